@@ -51,6 +51,7 @@ package folder
 //	remote          the members that were on other machines when they were last connected, for discovery
 //	seen            when each member, and each dialled address, was last connected
 //	index.db        entries, records, block lists, and what each node is known to have seen
+//	index.db.new    a copy that is about to replace it; a start removes it
 //	intents/        the log of swaps that are about to happen
 //	stamp           the last stamp issued; written without a sync
 //	audit/          hash-chained records of published and applied changes, their senders, and granted locks;

@@ -70,6 +70,9 @@ func (b *Bundle) record(i int) *Record {
 
 // without returns a copy of b that lacks the files for which gone is true.
 func (b *Bundle) without(gone []bool) *Bundle {
+	if !slices.Contains(gone, false) { // as in a move
+		return new(Bundle)
+	}
 	left := NewBundle(len(b.Files))
 	for i := range b.Files {
 		if !gone[i] {

@@ -23,9 +23,9 @@ type openBundle struct {
 	left int    // number of files that remain
 }
 
-// A readBundle is a cached bundle, valid for one transaction ID.
+// A readBundle is a cached bundle, valid for one snapshot.
 type readBundle struct {
-	state  int // the ID of the transaction
+	state  snapshotID
 	key    string
 	bundle *Bundle
 }
@@ -96,11 +96,11 @@ func (t *table) firstBundle(dir string) *Bundle {
 func (x *Index) bundled(t *table, key []byte) (b *Bundle, at int, err error) {
 	bundleKey := t.bundleKey(key)
 	last := x.lastBundle.Load()
-	if last == nil || last.state != t.tx.ID() || last.key != string(bundleKey) {
+	if last == nil || last.state != t.snapshot() || last.key != string(bundleKey) {
 		if b, err = t.storedBundle(bundleKey); b == nil {
 			return nil, 0, err
 		}
-		last = &readBundle{t.tx.ID(), string(bundleKey), b}
+		last = &readBundle{t.snapshot(), string(bundleKey), b}
 		x.lastBundle.Store(last)
 	}
 	if at, found := last.bundle.Files.Find(string(key[8:])); found {

@@ -24,9 +24,9 @@ type Change struct {
 	Bundle     *Bundle          // of files in the directory at Path; a commit stores all bundles first
 }
 
-// Commit applies the changes in order, and stores meta unless it is nil, in one transaction (two fsyncs). Concurrent
+// Commit applies the changes in order, and stores meta unless it is nil, atomically (two fsyncs). Concurrent
 // commits may finish in either order, so Reserved never decreases, except in the final commit of a clean shutdown.
-// After an error the index is unchanged, but if the disk itself failed, it may contain the changes when reopened.
+// After an error the index is unchanged, but if the disk itself failed, it may contain the changes, now or when reopened.
 // Parent directories need not be recorded first.
 func (x *Index) Commit(changes []Change, meta *Meta) error {
 	if len(changes) == 0 && meta == nil {
@@ -61,23 +61,29 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 			return fmt.Errorf("commit meta to index %s: %w", x.path, err)
 		}
 	}
-	err := x.guard(func() error {
-		if err := x.rewriteMetaPages(); err != nil {
+	stored := false
+	err := x.guard(func() (err error) {
+		if err := errors.Join(x.syncName(), x.rewriteMetaPages()); err != nil {
 			return err
 		}
-		err := x.db.Update(func(tx *bbolt.Tx) error { return write(tx, changes, &kept) })
-		if err != nil {
+		if stored, err = x.commitToCopy(changes, &kept); stored || x.brokenBy() != nil {
+			return err
+		}
+		err = x.db.Update(func(tx *bbolt.Tx) error { return write(tx, changes, &kept) })
+		if stored = err == nil; !stored {
 			x.lastTxFailed = true
 			_ = x.rewriteMetaPages() // now, while the pages are in memory; on failure the next commit retries
 		}
 		return err
 	})
+	if stored {
+		x.mu.Lock()
+		x.meta = kept
+		x.mu.Unlock()
+	}
 	if err != nil {
 		return fmt.Errorf("commit to index %s: %w", x.path, err)
 	}
-	x.mu.Lock()
-	x.meta = kept
-	x.mu.Unlock()
 	return nil
 }
 
@@ -112,7 +118,12 @@ func write(tx *bbolt.Tx, changes []Change, meta *Meta) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range sorted {
+	return t.write(sorted, sorted, meta)
+}
+
+// write stores the bundles of some changes, then the records of some, and then meta.
+func (t *table) write(bundles, records []*Change, meta *Meta) error {
+	for _, c := range bundles {
 		if c.Bundle == nil {
 			continue
 		}
@@ -120,7 +131,7 @@ func write(tx *bbolt.Tx, changes []Change, meta *Meta) error {
 			return fmt.Errorf("record the files in %q: %w", c.Path, err)
 		}
 	}
-	for _, c := range sorted {
+	for _, c := range records {
 		if err := t.apply(*c); err != nil {
 			return fmt.Errorf("record %q: %w", c.Path, err)
 		}

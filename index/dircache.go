@@ -7,7 +7,7 @@ import "sync/atomic"
 type dirCache struct{ last atomic.Pointer[knownDirs] }
 
 type knownDirs struct {
-	state int // the ID of the transaction, which changes with each commit
+	state snapshotID
 	ids   map[string]uint64
 }
 
@@ -16,8 +16,8 @@ const maxKnownDirs = 64
 // lendTo gives the IDs to a read transaction, which has them to itself until it calls done.
 func (c *dirCache) lendTo(t *table) (done func()) {
 	known := c.last.Swap(nil)
-	if known == nil || known.state != t.tx.ID() {
-		known = &knownDirs{t.tx.ID(), t.dirs}
+	if known == nil || known.state != t.snapshot() {
+		known = &knownDirs{t.snapshot(), t.dirs}
 	}
 	t.dirs = known.ids
 	return func() {

@@ -4,7 +4,8 @@
 // The file is a bbolt database: copy-on-write pages and two fsyncs a transaction, so that a crash at any instruction
 // leaves the last committed state, and there is no recovery code here. It is a cache that a scan of the folder can
 // rebuild, except for the synced versions. bbolt does not check its pages; every value carries a CRC32C over its key
-// and itself, and the number of records is kept, so that damage is detected (ErrDamaged) and never mistaken for data.
+// and itself, and the number of records is kept, so that damage is detected (ErrDamaged) and never mistaken for data. copy.go replaces
+// the file, to give free pages back or to make a huge commit in little memory.
 //
 // # Layout
 //
@@ -70,11 +71,12 @@ const lockWait = 200 * time.Millisecond
 type Index struct {
 	path     string
 	readOnly bool
-	file     *os.File // the one that db has open
-	db       *bbolt.DB
+	boltFile // rewrite replaces it, with both writing and mu held
 
-	writing      sync.Mutex // held during Commit
-	lastTxFailed bool       // the last transaction failed; guarded by writing
+	writing      sync.Mutex // held during Commit and Shrink; it guards the next three
+	lastTxFailed bool       // the last transaction failed
+	nameUnsynced bool       // see syncName
+	copyFailed   bool
 
 	lastBundle atomic.Pointer[readBundle]
 	lastDirs   dirCache
@@ -115,23 +117,47 @@ func OpenReadOnly(path string) (*Index, error) {
 	return x, nil
 }
 
-func (x *Index) open() error {
-	options := &bbolt.Options{
+// A boltFile is an open database.
+type boltFile struct {
+	file *os.File // the one that db has open
+	db   *bbolt.DB
+}
+
+func (f *boltFile) open(path string, readOnly bool) (err error) {
+	f.db, err = bbolt.Open(path, 0o600, &bbolt.Options{
 		Timeout:      lockWait,
 		FreelistType: bbolt.FreelistMapType,
-		NoStatistics: true,
-		ReadOnly:     x.readOnly,
-		OpenFile: func(name string, flag int, mode os.FileMode) (file *os.File, err error) {
-			file, err = durable.OpenFile(name, flag, mode)
-			x.file = file
-			return file, err
+		ReadOnly:     readOnly,
+		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+			f.file, err = durable.OpenFile(name, flag, mode)
+			return f.file, err
 		},
-	}
-	db, err := bbolt.Open(x.path, 0o600, options)
+	})
 	if err != nil {
 		return openError(err)
 	}
-	x.db = db
+	return nil
+}
+
+// hasName reports whether the file is the one at path.
+func (f *boltFile) hasName(path string) bool {
+	open, err1 := f.file.Stat()
+	named, err2 := os.Stat(path)
+	return err1 == nil && err2 == nil && os.SameFile(open, named)
+}
+
+func (x *Index) open() error {
+	err := x.boltFile.open(x.path, x.readOnly)
+	if err == nil && !x.hasName(x.path) { // another process has replaced the file while this one waited for the lock
+		_ = x.db.Close()
+		err = x.boltFile.open(x.path, x.readOnly)
+	}
+	if err != nil {
+		return err
+	}
+	if !x.readOnly {
+		x.removeCopy()
+	}
 	fresh, err := x.inspect()
 	switch {
 	case err != nil || !fresh:
@@ -201,19 +227,47 @@ func (x *Index) Close() error {
 	broken, closed := x.broken, x.closed
 	x.closed = true
 	x.mu.Unlock()
+	if broken == nil { // else a commit may be blocked forever
+		x.writing.Lock()
+		defer x.writing.Unlock()
+	}
+	f := x.current()
 	switch {
-	case closed || x.file == nil:
+	case closed || f.file == nil:
 		return nil
-	case broken != nil || x.db == nil: // db.Close might block forever; closing the file releases the lock
-		if err := x.file.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
+	case broken != nil || f.db == nil: // db.Close might block forever; closing the file releases the lock
+		if err := f.file.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
 			return fmt.Errorf("close index %s: %w", x.path, err)
 		}
 		return nil
 	}
-	if err := x.db.Close(); err != nil {
+	if err := f.db.Close(); err != nil {
 		return fmt.Errorf("close index %s: %w", x.path, err)
 	}
 	return nil
+}
+
+// current returns the file, for a caller that does not hold writing.
+func (x *Index) current() boltFile {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.boltFile
+}
+
+// read calls f in a read transaction.
+func (x *Index) read(f func(*bbolt.Tx) error) error {
+	return x.guard(func() error {
+		for {
+			db, begun := x.current().db, false
+			err := db.View(func(tx *bbolt.Tx) error {
+				begun = true
+				return f(tx)
+			})
+			if begun || db == x.current().db { // else rewrite has just closed it
+				return err
+			}
+		}
+	})
 }
 
 // Meta returns the meta record as of the last commit.
@@ -228,10 +282,7 @@ func (x *Index) Meta() Meta {
 // guard calls f, which uses the database. bbolt trusts its memory map, so truncated or unreadable pages cause a fault,
 // and garbage in them a panic. guard turns both into ErrDamaged, and all later calls fail with the same error.
 func (x *Index) guard(f func() error) (err error) {
-	x.mu.Lock()
-	err = x.broken
-	x.mu.Unlock()
-	if err != nil {
+	if err := x.brokenBy(); err != nil {
 		return err
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -244,11 +295,21 @@ func (x *Index) guard(f func() error) (err error) {
 			panic(foreign.value)
 		}
 		err = fmt.Errorf("%w: %v", ErrDamaged, p)
-		x.mu.Lock()
-		x.broken = err
-		x.mu.Unlock()
+		x.setBroken(err)
 	}()
 	return f()
+}
+
+func (x *Index) brokenBy() error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.broken
+}
+
+func (x *Index) setBroken(cause error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.broken = cause
 }
 
 // A callbackPanic wraps a panic in the caller's callback, which does not indicate damage.

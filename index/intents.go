@@ -111,6 +111,9 @@ func (l *Intents) begin() error {
 	return nil
 }
 
+// frameBuffers spares a large move a new buffer for each of its many calls of Append.
+var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // Append appends intents with one system call, so that they survive the death of the process once it has returned. They
 // survive a loss of power only after Sync, or syncfs(2) of the file system. After an error none is in the log.
 func (l *Intents) Append(intents ...Intent) error {
@@ -120,7 +123,10 @@ func (l *Intents) Append(intents ...Intent) error {
 			size += intents[i].Bundle.size()
 		}
 	}
-	b := make([]byte, 0, size)
+	buffer := frameBuffers.Get().(*[]byte)
+	defer frameBuffers.Put(buffer)
+	*buffer = slices.Grow((*buffer)[:0], size)
+	b := *buffer
 	for _, i := range intents {
 		var err error
 		if b, err = frameIntent(b, i); err != nil {

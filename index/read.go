@@ -29,15 +29,13 @@ func (x *Index) Load(each func(path string, r Record) error) error {
 
 // view calls f in a read transaction.
 func (x *Index) view(f func(*table) error) error {
-	return x.guard(func() error {
-		return x.db.View(func(tx *bbolt.Tx) error {
-			t, err := begin(tx)
-			if err != nil {
-				return err
-			}
-			defer x.lastDirs.lendTo(t)()
-			return f(t)
-		})
+	return x.read(func(tx *bbolt.Tx) error {
+		t, err := begin(tx)
+		if err != nil {
+			return err
+		}
+		defer x.lastDirs.lendTo(t)()
+		return f(t)
 	})
 }
 

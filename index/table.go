@@ -55,6 +55,14 @@ type table struct {
 	toPrune []string
 }
 
+// A snapshotID changes with each commit. The IDs of transactions start again in a file that Shrink has made.
+type snapshotID struct {
+	db *bbolt.DB
+	tx int
+}
+
+func (t *table) snapshot() snapshotID { return snapshotID{t.tx.DB(), t.tx.ID()} }
+
 func attach(tx *bbolt.Tx) *table {
 	return &table{
 		tx:      tx,

@@ -11,10 +11,13 @@ import (
 // Unmap releases the file's mapped pages from this process's memory. They stay in the page cache, and are mapped again
 // when needed.
 func (x *Index) Unmap() {
-	_ = x.guard(func() error { // errors are ignored: this is only advice
-		return x.db.View(func(tx *bbolt.Tx) error { // the map does not move during a transaction
-			_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, x.db.Info().Data, uintptr(tx.Size()), syscall.MADV_DONTNEED)
-			return nil
-		})
+	_ = x.read(func(tx *bbolt.Tx) error {
+		unmap(tx)
+		return nil
 	})
+}
+
+// unmap ignores errors: this is only advice. The map does not move until the transaction ends.
+func unmap(tx *bbolt.Tx) {
+	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), syscall.MADV_DONTNEED)
 }

@@ -32,10 +32,17 @@ func (r *Replica) finalCommit(clean bool) error {
 // A catalogHost is a replica as package catalog needs it.
 type catalogHost struct{ r *Replica }
 
-func (h catalogHost) Save(path string) index.Change             { return h.r.savePath(path) }
-func (h catalogHost) Meta(clean bool) *index.Meta               { return h.r.meta(clean) }
-func (h catalogHost) OldestIntent() uint64                      { return h.r.flusher.Oldest() }
-func (h catalogHost) Committed(err error, group []index.Change) { h.r.approvals.synced(err, group) }
+func (h catalogHost) Save(path string) index.Change { return h.r.savePath(path) }
+func (h catalogHost) Meta(clean bool) *index.Meta   { return h.r.meta(clean) }
+func (h catalogHost) OldestIntent() uint64          { return h.r.flusher.Oldest() }
+func (h catalogHost) Committed(err error, group []index.Change) {
+	h.r.approvals.synced(err, group)
+	for _, c := range group {
+		if c.Record == nil { // a dropped tombstone, which no other count includes
+			h.r.worked++
+		}
+	}
+}
 
 // BeforeIndex writes the audit, and syncs it with the log of intents and the folder. The syncs run together, so that a
 // file system can join them. A failure of the audit is retried and reported elsewhere.

@@ -9,7 +9,7 @@ import (
 
 // Much work leaves garbage, large empty tables, and block lists that the index has by now. An idle replica frees them.
 const (
-	muchWork  = 4096 // records loaded, changed or compared; a quarter of all records if that is more
+	muchWork  = 4096 // records loaded, changed, compared or dropped; a quarter of all records if that is more
 	restDelay = 500 * time.Millisecond
 )
 

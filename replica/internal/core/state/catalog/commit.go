@@ -51,6 +51,14 @@ func (cat *Catalog) RecordChanged(path string) {
 // MarkDirty adds a path to the next group. It neither schedules that group nor logs the path.
 func (cat *Catalog) MarkDirty(path string) { cat.dirty.Add(path) }
 
+// Expect makes room for n paths that are about to change.
+func (cat *Catalog) Expect(n int) {
+	cat.dirty.Grow(n)
+	if l := &cat.commit.log; l.begun {
+		l.unlogged = slices.Grow(l.unlogged, n)
+	}
+}
+
 // IsDirty reports whether a path waits for the next group.
 func (cat *Catalog) IsDirty(path string) bool { return cat.dirty.Has(path) }
 
@@ -198,7 +206,8 @@ func (cat *Catalog) rotate() (done func() error, err error) {
 	return done, nil
 }
 
-// writeGroup makes a group durable: first what the host has to write, then the index. Then it cuts the log.
+// writeGroup makes a group durable: first what the host has to write, then the index. Then it cuts the log, and
+// shrinks the index if that is mostly free.
 func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done func() error) error {
 	if err := cat.o.Host.BeforeIndex(meta, changes); err != nil {
 		return err
@@ -215,7 +224,13 @@ func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done fu
 	if err := cat.o.Root.At("commit.intents"); err != nil {
 		return err
 	}
-	return done()
+	if err := done(); err != nil {
+		return err
+	}
+	if err := cat.index.Shrink(); err != nil {
+		cat.o.Log.Warn("cannot give the free space in the index back to the disk; the next start tries again", "cause", err)
+	}
+	return nil
 }
 
 // gather takes all dirty paths for a group.
