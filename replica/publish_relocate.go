@@ -25,13 +25,15 @@ func (pb *publisher) relocate(op *treeOp) {
 	if len(paths) >= muchWork && pb.o.LargeMove != nil {
 		pb.o.LargeMove()
 	}
+	pb.catalog.Expect(len(paths) + 2*pb.tree.Below(op.from).Dirs) // the old names, and the new directories with their bundles
 	if op.noted {
 		pb.sessions.UnqueueMoved(paths)
 	}
 	pb.notes.Carry(n, func(c *reconcile.Carrier) {
-		bundled := make(map[string]bool, len(paths))
+		bundled := make(map[string]bool) // those that are still to come in paths
 		for _, path := range paths {
 			if bundled[path] {
+				delete(bundled, path)
 				continue
 			}
 			isDir := pb.tree.Kind(path) == merkle.Dir
@@ -60,7 +62,8 @@ func (pb *publisher) relocate(op *treeOp) {
 
 // pathsFrom returns the paths at and below a path, with the directories that are only implied.
 func (pb *publisher) pathsFrom(from string) []string {
-	paths := []string{from}
+	below := pb.tree.Below(from)
+	paths := append(make([]string, 0, 1+below.Files+below.Dirs+below.Symlinks+below.Tombstones), from)
 	for path := range pb.tree.PathsBelow(from) {
 		dir := dirOf(path)
 		for dir != from && pb.tree.Kind(dir) == 0 && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied

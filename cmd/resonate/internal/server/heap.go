@@ -28,12 +28,11 @@ const (
 // A pass gives all its memory back in a moment, and a user waits for it. So its small heap may use all of leastGarbage.
 const passPercent = 1200 // at most
 
-// The move of a large tree multiplies the heap for some seconds. That growth does not stay, and early collections would
-// take a fifth of the move's time.
+// The move of a large tree holds its old and its new names until it is committed, which is more than their first sync
+// held. Less garbage makes up for that.
 const (
-	moveGarbage = 256 << 20
-	movePercent = 300 // at most
-	moveFor     = 4   // collections
+	moveGarbage = 16 << 20
+	moveFor     = 16 // collections
 )
 
 // A heapPacer chooses how much garbage is allowed until the next collection. The zero value is ready.
@@ -51,7 +50,7 @@ func (p *heapPacer) percent(live uint64) int {
 		return percent
 	}
 	p.moving--
-	return max(percent, int(min(100*moveGarbage/max(live, 1), movePercent)))
+	return min(percent, int(max(100*moveGarbage/max(live, 1), leastPercent)))
 }
 
 // byGrowth is percent without a move.

@@ -24,9 +24,9 @@ func TestHeapPacer(t *testing.T) {
 	check("shrunk", 300, 100)
 	check("growing again", 500, leastPercent)
 	p = heapPacer{moving: 3}
-	check("a move begins", 48, movePercent)
-	check("a large move", 256, 100)
-	check("a move in a huge folder", 2000, leastPercent)
+	check("a move begins", 16, 100)
+	check("a move", 32, 50)
+	check("a large move", 80, leastPercent)
 	check("after a move", 96, 50)
 	p = heapPacer{ofPass: true}
 	check("a pass begins", 0, passPercent)
