@@ -166,8 +166,11 @@ type Peer struct {
 	// InUse counts the open files for which versions wait on the peer. Status.Problems names them.
 	InUse int `json:"in_use,omitempty"`
 	// Tombstones counts the deleted paths that this node must remember because the peer, which is not connected, has
-	// not seen their deletion. Remedy is set once they are many or old, and says how to release them.
+	// not seen their deletion. Renames counts the renames likewise. KeptBytes estimates what both take, in memory and
+	// again in the index. Remedy is set once they are many or old, and says how to release them.
 	Tombstones int    `json:"tombstones,omitempty"`
+	Renames    int    `json:"renames,omitempty"`
+	KeptBytes  int64  `json:"kept_bytes,omitempty"`
 	Remedy     string `json:"remedy,omitempty"`
 	// Paused is set if the peer refuses this node because the peer is paused.
 	Paused bool `json:"paused,omitempty"`

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"resonate/control"
+	"resonate/internal/leaf/amount"
 )
 
 // A Peer is the verdict on one peer of a folder.
@@ -63,7 +64,14 @@ func Absence(p control.Peer) string {
 	if p.Remedy == "" {
 		return ""
 	}
-	return "its absence keeps " + count(p.Tombstones, "deleted path", "deleted paths") + " in memory (tombstones); " + p.Remedy
+	kept := count(p.Tombstones, "deleted path", "deleted paths")
+	if p.KeptBytes == 0 { // a daemon of an earlier release
+		return "its absence keeps " + kept + " in memory (tombstones); " + p.Remedy
+	}
+	if p.Renames > 0 {
+		kept += " and " + count(p.Renames, "rename", "renames")
+	}
+	return "its absence keeps " + kept + ", which take about " + amount.Bytes(p.KeptBytes) + " of memory and as much in the index; " + p.Remedy
 }
 
 // connected judges a connected peer. Its InSync means that no work is left, even if the files differ.

@@ -9,13 +9,20 @@ import (
 	"resonate/reconcile"
 )
 
-// A tombstone is kept until all members have seen it. So a member that stays away costs memory on all others.
+// A tombstone, or the note of a rename, is kept until all members have seen it. So a member that stays away
+// costs memory and disk space on all others.
 
-// A member is named when it keeps manyTombstones after shortAbsence, or any after longAbsence.
+// A member is named when it keeps manyTombstones, with the notes, after shortAbsence, or any after longAbsence.
 const (
 	manyTombstones = 1000
 	shortAbsence   = 5 * time.Minute
 	longAbsence    = 7 * 24 * time.Hour
+)
+
+// About what a tombstone and a note take, in memory and again in the index.
+const (
+	tombstoneBytes = 250
+	noteBytes      = 400
 )
 
 // countShare bounds the time spent on counting tombstones to 1/countShare, however often the status is asked for.
@@ -23,7 +30,8 @@ const countShare = 50
 
 // unseen describes the tombstones that a member has not seen.
 type unseen struct {
-	count  int
+	count  int // with the notes
+	notes  int
 	oldest time.Time
 	valid  time.Time // until when it need not be counted again
 }
@@ -47,15 +55,16 @@ func (r *Reporter) addAbsence(p *control.Peer, now time.Time) {
 	if !now.Before(u.valid) {
 		began := time.Now()
 		count, oldest := r.catalog.Tree.UnseenTombstones(seen)
-		for _, note := range r.catalog.Tree.All(reconcile.NotesDir) {
-			if !note.Live() && !seen.Covers(note.Version.Vector) {
-				count--
-			}
+		notes := 0
+		for range r.catalog.Tree.UnseenIn(reconcile.NotesDir, seen) {
+			notes++
 		}
-		u = unseen{count, time.UnixMicro(int64(oldest)), now.Add(countShare * time.Since(began))}
+		u = unseen{count, notes, time.UnixMicro(int64(oldest)), now.Add(countShare * time.Since(began))}
 		r.unseen[id] = u
 	}
-	if p.Tombstones = u.count; u.worthTelling(p.Since, now) {
+	p.Tombstones, p.Renames = u.count-u.notes, u.notes
+	p.KeptBytes = int64(p.Tombstones)*tombstoneBytes + int64(p.Renames)*noteBytes
+	if u.worthTelling(p.Since, now) {
 		p.Remedy = fmt.Sprintf("connect it, or if it is gone for good: resonate peers forget %s", id.Short())
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"resonate/control"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/fixture"
 	"resonate/replica/internal/fixture/fakepeer"
 )
@@ -51,5 +52,21 @@ func TestAbsentMemberIsNamed(t *testing.T) {
 				t.Errorf("got %d tombstones and the remedy %q, want %d, and a remedy: %v", p.Tombstones, p.Remedy, row.count, row.named)
 			}
 		})
+	}
+}
+
+func TestRenamesCountForAnAbsentMember(t *testing.T) {
+	f := fixture.New(t)
+	r := New(f.Folder, f.Catalog, fakepeer.Sessions(t, f))
+	left := time.Now().Add(-90 * 24 * time.Hour)
+	member, by := merkle.NodeID{1}, reconcile.Author{Node: merkle.NodeID{2}, Stamp: merkle.Stamp(left.UnixMicro())}
+	r.sessions.SeenByMembers()[member] = nil
+	note := reconcile.PlainNote(reconcile.InParts, "a", "b", by)
+	f.Catalog.Tree.Put(note.Path, note.Entry)
+	f.Catalog.Tree.Put("a", reconcile.Publish(&merkle.Entry{}, nil, by))
+	s := control.Status{Peers: []control.Peer{{ID: member.String(), State: "away", Since: left}}}
+	r.Complete(&s, Work{})
+	if p := s.Peers[0]; p.Tombstones != 1 || p.Renames != 1 || p.KeptBytes != tombstoneBytes+noteBytes || p.Remedy == "" {
+		t.Errorf("got %+v, want one tombstone, one rename, their bytes and a remedy", p)
 	}
 }
