@@ -24,10 +24,10 @@ type Change struct {
 	Bundle     *Bundle          // of files in the directory at Path; a commit stores all bundles first
 }
 
-// Commit applies the changes in order, and stores meta unless it is nil, atomically (two fsyncs). Concurrent
-// commits may finish in either order, so Reserved never decreases, except in the final commit of a clean shutdown.
-// After an error the index is unchanged, but if the disk itself failed, it may contain the changes, now or when reopened.
-// Parent directories need not be recorded first.
+// Commit applies the changes in order, and stores meta unless it is nil, atomically (two fsyncs). Concurrent commits
+// may finish in either order, so Reserved never decreases, except in the final commit of a clean shutdown. After an
+// error the index is unchanged, but if the disk itself failed, it may contain the changes, now or when reopened. Parent
+// directories need not be recorded first.
 func (x *Index) Commit(changes []Change, meta *Meta) error {
 	if len(changes) == 0 && meta == nil {
 		return nil

@@ -73,8 +73,8 @@ func (x *Index) size() (bytes int64) {
 	return bytes
 }
 
-// commitToCopy makes a huge commit in a copy. If done is false, the index is unchanged, and the caller makes an ordinary
-// one: that needs less space, and reports the error if it has the same.
+// commitToCopy makes a huge commit in a copy. If done is false, the index is unchanged, and the caller makes an
+// ordinary one: that needs less space, and reports the error if it has the same.
 func (x *Index) commitToCopy(changes []Change, meta *Meta) (done bool, err error) {
 	if len(changes) < hugeCommit || x.readOnly || x.copyFailed {
 		return false, nil

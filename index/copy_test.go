@@ -44,7 +44,7 @@ func fileSize(t *testing.T, path string) int64 {
 func mostlyFree(t *testing.T) *Index {
 	t.Helper()
 	x := open(t, filepath.Join(t.TempDir(), "index.db"))
-	commitAll(t, x, withBundle("d", bundleOf(1, "kept")), put("large", merkle.File, blocks(50000)))
+	commitAll(t, x, withBundle("d", bundleOf(1, "kept")), put("large", merkle.File, slices.Repeat(blocks(2), 25000)))
 	commitAll(t, x, Change{Path: "large"})
 	return x
 }

@@ -4,8 +4,8 @@
 // The file is a bbolt database: copy-on-write pages and two fsyncs a transaction, so that a crash at any instruction
 // leaves the last committed state, and there is no recovery code here. It is a cache that a scan of the folder can
 // rebuild, except for the synced versions. bbolt does not check its pages; every value carries a CRC32C over its key
-// and itself, and the number of records is kept, so that damage is detected (ErrDamaged) and never mistaken for data. copy.go replaces
-// the file, to give free pages back or to make a huge commit in little memory.
+// and itself, and the number of records is kept, so that damage is detected (ErrDamaged) and never mistaken for data.
+// copy.go replaces the file, to give free pages back or to make a huge commit in little memory.
 //
 // # Layout
 //

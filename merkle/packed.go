@@ -13,7 +13,8 @@ type packed struct {
 }
 
 // sharedFields holds the other fields of an entry, shared by the plain files and directories of one operation. An entry
-// with anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole, or in a page.
+// with anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole, or in a
+// page.
 //
 // A file that was changed or deleted by itself shares them with no other. So they take only 80 bytes.
 type sharedFields struct {

@@ -25,7 +25,6 @@ func (pb *publisher) relocate(op *treeOp) {
 	if len(paths) >= muchWork && pb.o.LargeMove != nil {
 		pb.o.LargeMove()
 	}
-	pb.catalog.Expect(len(paths) + 2*pb.tree.Below(op.from).Dirs) // the old names, and the new directories with their bundles
 	if op.noted {
 		pb.sessions.UnqueueMoved(paths)
 	}

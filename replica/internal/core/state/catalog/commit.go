@@ -51,14 +51,6 @@ func (cat *Catalog) RecordChanged(path string) {
 // MarkDirty adds a path to the next group. It neither schedules that group nor logs the path.
 func (cat *Catalog) MarkDirty(path string) { cat.dirty.Add(path) }
 
-// Expect makes room for n paths that are about to change.
-func (cat *Catalog) Expect(n int) {
-	cat.dirty.Grow(n)
-	if l := &cat.commit.log; l.begun {
-		l.unlogged = slices.Grow(l.unlogged, n)
-	}
-}
-
 // IsDirty reports whether a path waits for the next group.
 func (cat *Catalog) IsDirty(path string) bool { return cat.dirty.Has(path) }
 

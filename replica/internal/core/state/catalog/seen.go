@@ -107,9 +107,7 @@ func (cat *Catalog) Expired(e *merkle.Entry) bool {
 // must be dropped again: no peer would take it, and the trees would differ for ever.
 func (cat *Catalog) DropTombstones(horizon merkle.Vector) {
 	cat.undelivered.deleted.dropUpTo(horizon.Of(cat.o.Self))
-	dropped := cat.Tree.DropTombstones(horizon)
-	cat.dirty.Grow(len(dropped))
-	for _, path := range dropped {
+	for _, path := range cat.Tree.DropTombstones(horizon) {
 		if rec := cat.records.loose[path]; rec != nil && rec.Kind == 0 {
 			cat.SetRecord(path, nil)
 		}

@@ -3,7 +3,6 @@ package pathset
 
 import (
 	"iter"
-	"maps"
 	"slices"
 )
 
@@ -27,16 +26,6 @@ func (s *Set) Add(path string) {
 	}
 	s.has[path], s.list = struct{}{}, append(s.list, path)
 	s.most = max(s.most, len(s.list))
-}
-
-// Grow makes room for n more paths, if that is more than the set has. Growing step by step would leave much garbage.
-func (s *Set) Grow(n int) {
-	if n <= max(s.Len(), small) {
-		return
-	}
-	has := make(map[string]struct{}, s.Len()+n)
-	maps.Copy(has, s.has)
-	s.has, s.list, s.most = has, slices.Grow(s.list, n), s.Len()+n
 }
 
 // Has reports whether the set has a path.
