@@ -29,7 +29,11 @@ func (s *Manager) beginRound(p *Peer, budget int) *round {
 // sendRound announces the next paths, up to an operation.
 func (s *Manager) sendRound(p *Peer, budget int) {
 	o := s.beginRound(p, budget)
-	o.list = make([]syncproto.Announcement, 0, min(len(p.out), maxRound))
+	paths := 0 // often one, between the moves of many files
+	for paths < min(len(p.out), maxRound) && !p.out[paths].single() {
+		paths++
+	}
+	o.list = make([]syncproto.Announcement, 0, paths)
 	for n := 0; n == 0 || n < maxRound && len(p.out) > 0 && !p.out[0].single() && !o.ends(); {
 		if files := o.addFurther(); files > 0 {
 			n += files
