@@ -20,7 +20,7 @@ func TestStatusNamesAnAbsentMember(t *testing.T) {
 }
 
 func TestStatusSaysWhatAnAbsenceCosts(t *testing.T) {
-	const note = "its absence keeps 9,000 deleted paths and 4,000 renames, which take about 4.0 MiB of memory and as much in the index; forget it\n"
+	const note = "its absence keeps 9,000 deleted paths and 4,000 renames, which take about 4 MiB of memory and as much in the index; forget it\n"
 	p := control.Peer{Name: "laptop", State: "away", Tombstones: 9000, Renames: 4000, KeptBytes: 4 << 20, Remedy: "forget it"}
 	if text := renderStatus(control.Status{Peers: []control.Peer{p}}, time.Now()); !strings.Contains(text, note) {
 		t.Errorf("the status is:\n%s\nwant: %s", text, note)
