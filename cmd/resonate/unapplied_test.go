@@ -20,7 +20,7 @@ var otherValues = map[string]string{
 	"history-age": "1d", "history-size": "1GiB", "hold": "7/7%", "http": "127.0.0.1:1", "http-keys": "keys", "keep-owner": "true",
 	"lazy": "true", "listen": "127.0.0.2", "lock-timeout": "7s", "log-json": "true", "log-level": "debug", "mark-locked": "true",
 	"max-recv": "1MB", "max-send": "1MB", "mode": "send", "mount": "auto", "mount-readonly": "true", "partition": "readonly",
-	"peer": "127.0.0.1:1", "port": "1", "publish": "local", "relay": "off", "session": "7s", "site": "berlin",
+	"peer": "127.0.0.1:1", "port": "1", "publish": "local", "relay": "off", "scan-interval": "1h", "session": "7s", "site": "berlin",
 	"for": "1s", "keep": "mine", "merge-cmd": "true", "name": "x", "nodes": "5", "offline": "1h", "rights": "locks", "since": "1h", "ttl": "1h", "why": "x",
 }
 
