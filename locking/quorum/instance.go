@@ -69,6 +69,7 @@ func (q *Quorum) start(kept *drive) (_ *instance, err error) {
 	}
 	i.transport = newTransport(&q.config, q.pace, r, i)
 	i.drive = &drive{machine: q.config.Machine, full: func() { signal(i.full) }, configured: q.wake}
+	i.drive.dueAt = i.store.endIfLong()
 	if kept == nil {
 		err = i.drive.reset()
 	} else {

@@ -43,6 +43,7 @@ type drive struct {
 	generation atomic.Uint64
 	applied    atomic.Uint64 // index
 	grown      atomic.Int64  // bytes of entries since the last snapshot
+	dueAt      uint64        // unless 0: a snapshot is due once the entry with this index is applied
 	full       func()        // called when a snapshot is due
 	committed  atomic.Pointer[raft.Configuration]
 	configured func() // called when a configuration is committed
@@ -67,8 +68,9 @@ func (d *drive) reset() error {
 // Apply returns the command's reply as a []byte, or nil if the entry is not a command.
 func (d *drive) Apply(l *raft.Log) any {
 	defer d.applied.Store(l.Index)
-	if d.grown.Add(int64(len(l.Data))) > maxGrown {
+	if d.grown.Add(int64(len(l.Data))) > maxGrown || d.dueAt != 0 && l.Index >= d.dueAt {
 		d.grown.Store(0)
+		d.dueAt = 0
 		d.full()
 	}
 	if len(l.Data) == 0 {

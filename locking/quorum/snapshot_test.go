@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -31,6 +32,27 @@ func TestASnapshotLeavesLaterEntries(t *testing.T) {
 		}
 		propose(t, a, "last")
 		n.agree(a.machine.all(), "b")
+	})
+}
+
+func TestShortRunsKeepTheLogShort(t *testing.T) {
+	simulated(t, []NodeID{"a"}, func(t *testing.T, n *testNet) {
+		a := n.cluster("a")
+		for range longAtStart {
+			propose(t, a, "early")
+		}
+		all := a.machine.all()
+		n.kill("a")
+		n.open("a")
+		n.agree(all, "a")
+		synctest.Wait()
+		store := n.nodes["a"].current.Load().store
+		if first, err := store.FirstIndex(); err != nil || first < longAtStart-trailing {
+			t.Errorf("the log begins at %d, %v, want only its last entries", first, err)
+		}
+		n.kill("a")
+		n.open("a")
+		n.agree(all, "a")
 	})
 }
 

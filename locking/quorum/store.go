@@ -162,6 +162,20 @@ func (s *store) Get(key []byte) ([]byte, error) {
 
 func (s *store) GetUint64(key []byte) (uint64, error) { return s.wal.GetUint64(key) }
 
+// longAtStart is the number of entries beyond which a start takes a snapshot. Raft's own timer never fires in a daemon
+// that runs for under a minute, and each start reads all entries since the last snapshot.
+const longAtStart = 4 * trailing
+
+// endIfLong returns the index of the last entry if the log has over longAtStart, and else 0.
+func (s *store) endIfLong() uint64 {
+	first, firstErr := s.FirstIndex()
+	last, err := s.LastIndex()
+	if errors.Join(firstErr, err) != nil || last-first < longAtStart {
+		return 0
+	}
+	return last
+}
+
 func (s *store) StoreLogs(logs []*raft.Log) error {
 	return s.write("append entries", func() error { return s.wal.StoreLogs(logs) })
 }
