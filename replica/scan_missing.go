@@ -53,8 +53,8 @@ func (sc *scanner) foundMissingBelow(path string, trigger evidence.Trigger) {
 	if sc.ctimesShowWrites() {
 		missing = sc.missingWithTree
 	}
-	for below, e := range sc.tree.All(path) {
-		if longGone := !e.Live() && !sc.catalog.HasLooseRecord(below) && sc.at(below).facts == 0; longGone {
+	for below := range sc.tree.PathsBelow(path) { // All would decode each note, in each scan
+		if longGone := sc.tree.Kind(below) == merkle.Tombstone && !sc.catalog.HasLooseRecord(below) && sc.at(below).facts == 0; longGone {
 			continue
 		}
 		if c := sc.at(below).change; c == nil || c.attrs != nil || c.trigger == evidence.ByScan { // else an event has reported it already

@@ -319,6 +319,7 @@ func (sc *scanner) compare(l listing, examine func(statResult)) {
 	defer sc.useScanEvidence(l.unwatched)()
 	listed := sc.completeEvidence(evidence.Evidence{Unwatched: l.unwatched || !sc.catalog.Scanned()})
 	for _, path := range sc.notListed(l, seen) { // first: a missing file may turn up under another name
+		sc.worked++ // tombstones leave garbage too
 		sc.scanPath(path, evidence.ByScan)
 	}
 	for _, e := range l.entries {
