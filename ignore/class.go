@@ -45,6 +45,7 @@ func parseClass(text string, i int) (c *class, next int, ok bool) {
 		i++
 	}
 	before := -1 // the byte with which a range may begin
+	closing := 0 // the next "]" that was searched for
 	for first := true; ; first = false {
 		if i >= len(text) {
 			return nil, 0, false
@@ -65,11 +66,12 @@ func parseClass(text string, i int) (c *class, next int, ok bool) {
 			c.add(byte(before), text[i])
 			before = -1
 		case b == '[' && strings.HasPrefix(text[i+1:], ":"):
-			end := strings.IndexByte(text[i+2:], ']')
-			if end < 0 {
-				return nil, 0, false
+			if closing < i+2 {
+				if closing = i + 2 + strings.IndexByte(text[i+2:], ']'); closing < i+2 {
+					return nil, 0, false
+				}
 			}
-			name, isName := strings.CutSuffix(text[i+2:i+2+end], ":")
+			name, isName := strings.CutSuffix(text[i+2:closing], ":")
 			if !isName {
 				c.add('[', '[')
 				before = '['
@@ -82,7 +84,7 @@ func parseClass(text string, i int) (c *class, next int, ok bool) {
 			for _, r := range ranges {
 				c.add(r[0], r[1])
 			}
-			i += 2 + end
+			i = closing
 			before = -1
 		default:
 			if b == '\\' {

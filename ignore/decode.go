@@ -11,6 +11,12 @@ import (
 // unchanged. sure is false if only part of the file is UTF-16, as after "echo x >> file" in a different shell. text is
 // then the data without zero bytes, which is correct for ASCII.
 func Decode(data []byte) (text []byte, sure bool) {
+	text, sure = toUTF8(data)
+	return newlines(text), sure
+}
+
+// toUTF8 is Decode, but leaves the line endings alone.
+func toUTF8(data []byte) (text []byte, sure bool) {
 	rest, marked := bytes.CutPrefix(data, []byte("\xef\xbb\xbf"))
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe")):
@@ -27,7 +33,7 @@ func Decode(data []byte) (text []byte, sure bool) {
 	if !sure {
 		text = bytes.ReplaceAll(rest, []byte{0}, nil)
 	}
-	return newlines(text), sure
+	return text, sure
 }
 
 // unmarked16 decodes UTF-16 without a byte order mark: its ASCII characters have a zero byte each, all on the same
@@ -86,6 +92,8 @@ func newlines(text []byte) []byte {
 			out = append(out, text[i])
 			end++
 		case end < len(text) && text[end] == '\n': // CRLF; earlier CRs belong to the name, as in "Icon\r"
+			out = append(out, returns...)
+		case bytes.HasSuffix(text[:i], []byte("[")) || bytes.HasPrefix(text[end:], []byte("]")): // in a set, as in "Icon[\r]"
 			out = append(out, returns...)
 		default:
 			out = append(out, bytes.Repeat([]byte("\n"), len(returns))...)

@@ -19,6 +19,7 @@ func TestDecode(t *testing.T) {
 		{"carriage returns", "x\r\ry\r", "x\n\ny\n", true},
 		{"carriage returns, and a line from elsewhere", "x\ry\rz\n", "x\ny\nz\n", true},
 		{"a name that ends in a carriage return", "Icon\r\r\nx\r\n", "Icon\r\r\nx\r\n", true},
+		{"a carriage return in a set", "Icon[\r]\na[b\r]\n", "Icon[\r]\na[b\r]\n", true},
 		{"an old code page", "B\xfcro\n", "B\xfcro\n", true},
 		{"UTF-16 behind ASCII", "a\nb\x00\r\x00\n\x00", "a\nb\r\n", false},
 		{"UTF-16 behind ASCII, shifted", "ab\nb\x00\r\x00\n\x00", "ab\nb\r\n", false},

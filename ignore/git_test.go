@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,7 +20,6 @@ import (
 
 // A gitCase is a folder with rule files, and the paths in it to ask about.
 type gitCase struct {
-	own   string
 	rules map[string]string // by directory
 	paths []string          // with a slash at the end: a directory
 }
@@ -29,12 +29,6 @@ type gitCase struct {
 // left out.
 func (c *gitCase) write(t *testing.T, repo string) {
 	t.Helper()
-	git(t, repo, nil, "init", "-q", ".")
-	own := filepath.Join(repo, ".git", "own")
-	if err := os.WriteFile(own, []byte(c.own), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	git(t, repo, nil, "config", "core.excludesFile", own)
 	git(t, repo, nil, "config", "core.ignoreCase", "false") // git init sets it on macOS and Windows
 	files := make(map[string]bool)
 	made := c.paths[:0]
@@ -92,9 +86,27 @@ func git(t *testing.T, repo string, input []byte, args ...string) []byte {
 	return out
 }
 
+// starsAfterLetter matches the first wildcard of a line, if that is "**" and no whole name.
+var starsAfterLetter = regexp.MustCompile(`(?m)^([^*?[\\\n]*[^*?[\\\n/])\*\*+`)
+
+// knowsStarsAfterLetter reports whether git takes those for one star, as it does since version 2.52.
+func knowsStarsAfterLetter(t *testing.T, repo string) bool {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(repo, ".gitignore"), []byte("foo**/bar\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	defer os.Remove(filepath.Join(repo, ".gitignore"))
+	return len(git(t, repo, nil, "check-ignore", "foobar")) == 0
+}
+
 // compare asks git and the Matcher about all paths of the case, and returns how many are ignored.
 func (c *gitCase) compare(t *testing.T, repo string) (ignored int) {
 	t.Helper()
+	if git(t, repo, nil, "init", "-q", "."); !knowsStarsAfterLetter(t, repo) {
+		for dir, text := range c.rules {
+			c.rules[dir] = starsAfterLetter.ReplaceAllString(text, "$1*")
+		}
+	}
 	c.write(t, repo)
 	var input []byte
 	for _, p := range c.paths {
@@ -104,7 +116,7 @@ func (c *gitCase) compare(t *testing.T, repo string) (ignored int) {
 	if len(out) != 4*len(c.paths)+1 {
 		t.Fatalf("git answers with %d fields to %d paths", len(out), len(c.paths))
 	}
-	files := map[string]string{"own": c.own}
+	files := make(map[string]string)
 	for dir, text := range c.rules {
 		files["/"+dir] = text
 	}
@@ -113,9 +125,6 @@ func (c *gitCase) compare(t *testing.T, repo string) (ignored int) {
 		name, isDir := strings.CutSuffix(p, "/")
 		source, line, pattern := out[4*i], out[4*i+1], out[4*i+2]
 		source = strings.Replace(source, ".gitignore", Name, 1)
-		if strings.HasSuffix(source, "/.git/own") {
-			source = "own"
-		}
 		want := fmt.Sprintf("%s:%s:%s", source, line, pattern)
 		r, got := m.Match(name, isDir)
 		by := "::"
@@ -123,7 +132,7 @@ func (c *gitCase) compare(t *testing.T, repo string) (ignored int) {
 			by = fmt.Sprintf("%s:%d:%s", r.Source, r.Line, r.Pattern)
 		}
 		if by != want || got != (source != "" && !strings.HasPrefix(pattern, "!")) {
-			t.Errorf("%q: got %v by %q, git says %q\nrules %q own %q", p, got, by, want, c.rules, c.own)
+			t.Errorf("%q: got %v by %q, git says %q\nrules %q", p, got, by, want, c.rules)
 		}
 		if got {
 			ignored++
@@ -144,7 +153,7 @@ func needGit(t *testing.T) {
 
 // randomCase makes up a folder of few names, so that patterns meet them often. Each top directory is a case of its own.
 func randomCase(rnd *rand.Rand, groups int) *gitCase {
-	c := &gitCase{own: randomRules(rnd), rules: map[string]string{"": randomRules(rnd)}}
+	c := &gitCase{rules: map[string]string{"": randomRules(rnd)}}
 	for g := range groups {
 		top := fmt.Sprintf("%c%d", 'a'+g%3, g)
 		dirs := []string{"", top}

@@ -47,27 +47,32 @@ func compile(text string, paths bool) (*glob, bool) {
 			g.steps = append(g.steps, step{kind: set, class: c})
 			g.least++
 			i = next
-		case '\\':
-			if i++; i == len(text) {
+		default:
+			plain, next, ok := literalAt(text, i)
+			if !ok {
 				return nil, false
 			}
-			fallthrough
-		default:
-			g.literal(text[i : i+1])
-			i++
+			g.steps = append(g.steps, step{kind: literal, text: plain})
+			g.least += len(plain)
+			i = next
 		}
 	}
 	return g, true
 }
 
-// literal adds text that is compared as it is.
-func (g *glob) literal(text string) {
-	g.least += len(text)
-	if n := len(g.steps); n > 0 && g.steps[n-1].kind == literal {
-		g.steps[n-1].text += text
-		return
+// literalAt returns the text from text[i] to the next wildcard without its escapes, and the index after it. ok is false
+// if it ends in an unterminated escape.
+func literalAt(text string, i int) (plain string, next int, ok bool) {
+	var b strings.Builder
+	for ; i < len(text) && text[i] != '*' && text[i] != '?' && text[i] != '['; i++ {
+		if text[i] == '\\' {
+			if i++; i == len(text) {
+				return "", 0, false
+			}
+		}
+		b.WriteByte(text[i])
 	}
-	g.steps = append(g.steps, step{kind: literal, text: text})
+	return b.String(), i, true
 }
 
 // stars adds the step for a run of asterisks at text[i], and returns the index after it.

@@ -154,8 +154,8 @@ func parseRule(line string) (rule, bool) {
 	case r.base && special == 0 && text[0] == '*' && !strings.ContainsAny(text[1:], `*?[\`):
 		r.suffix = text[1:]
 		return r, true
-	case !r.base: // git compares the part before the first special character separately
-		r.prefix, text = text[:special], text[special:]
+	case !r.base && special > 0: // the glob gets the last letter, which tells "a**" from "a/**"
+		r.prefix, text = text[:special-1], text[special-1:]
 	}
 	var ok bool
 	r.glob, ok = compile(text, !r.base)

@@ -21,13 +21,17 @@ var errMixed = errors.New("it is partly in UTF-16, as after >> in PowerShell")
 //
 // A line such as `Private\tax` matches what it does in git, and also the path that it is on Windows.
 func Read(source string, data []byte) (f *File, unsure error) {
-	text, sure := Decode(data)
+	text, sure := toUTF8(data)
 	if !sure {
 		unsure = errMixed
 	}
+	_, name := split(source)
+	if !strings.HasPrefix(name, rulefiles.GitName) || !bytes.Contains(text, []byte("\n")) { // for git, a CR ends no line
+		text = newlines(text)
+	}
 	f = Parse(source, text)
 	f.rules = append(f.rules, windowsRules(source, text)...)
-	if _, name := split(source); strings.HasPrefix(name, Name) {
+	if strings.HasPrefix(name, Name) {
 		unsure = cmp.Or(unsure, f.addIncludes(source, text))
 	}
 	if !utf8.Valid(text) {

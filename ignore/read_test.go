@@ -1,9 +1,12 @@
 package ignore
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"resonate/internal/testkit/level"
 )
 
 // wide returns text in UTF-16, the low byte first.
@@ -60,4 +63,42 @@ func FuzzRead(f *testing.F) {
 		read, _ := Read("x", text)
 		New(read, func(string) *File { return nil }).Ignored(path, false)
 	})
+}
+
+func TestReadAgreesWithTodaysGit(t *testing.T) {
+	for _, row := range []struct {
+		source, text, path string
+		want               bool
+	}{
+		{Name, "Icon[\r]\n", "Icon\r", true},
+		{".gitignore", "Icon[\r]", "Icon\r", true},
+		{".gitignore", "a\rb\n", "a\rb", true},
+		{".gitignore", "a\rb\n", "a", false},
+		{".gitignore", "a\rb\r", "a", true},
+		{Name, "foo**/bar", "foobar", false},
+		{Name, "foo**/bar", "foo/x/bar", false},
+		{Name, "foo**/bar", "food/bar", true},
+		{Name, "foo/**/bar", "foo/x/y/bar", true},
+	} {
+		f, _ := Read(row.source, []byte(row.text))
+		if got := New(f, func(string) *File { return nil }).Ignored(row.path, false); got != row.want {
+			t.Errorf("%q in %s ignores %q: got %v, want %v", row.text, row.source, row.path, got, row.want)
+		}
+	}
+}
+
+// A line whose cost grows with its square allocates gigabytes, or takes minutes.
+func TestLongestLine(t *testing.T) {
+	if level.RanAlone(t) {
+		return
+	}
+	for _, piece := range []string{"a", `\a`, "[:", "a/", "é"} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		f, _ := Read(Name, []byte("[x]["+strings.Repeat(piece, MaxSize/8)+"x]"+strings.Repeat(piece, MaxSize/4)+"x]"))
+		runtime.ReadMemStats(&after)
+		if got := after.TotalAlloc - before.TotalAlloc; f.Len() == 0 || got > 200*MaxSize {
+			t.Errorf("%s: got %d rules for %d bytes of memory, want a rule for at most 200 MiB", piece, f.Len(), got)
+		}
+	}
 }
