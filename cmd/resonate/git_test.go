@@ -80,6 +80,8 @@ var gitCases = []gitCase{
 	{name: "one tag twice", before: "commit x", one: "git tag v1.0", two: "git tag v1.0 HEAD~", conflict: "r/.git", then: "test $(git tag | wc -l) = 2"},
 	{name: "detached commits", before: "git checkout -q --detach", one: "commit x", two: "commit y", conflict: "r/.git", then: "git diff --cached --quiet"},
 	{name: "fetch, fetch", before: "git clone -q --bare . $SHARED/bare.git; git remote add origin $SHARED/bare.git; git fetch -q", one: "push x $SHARED/bare.git; git fetch -q", two: "push y $SHARED/bare.git; git fetch -q", then: "clean"},
+	{name: "commits in a shallow clone", before: "commit b; git clone -q --depth 1 file://$PWD $SHARED/shallow; rm -rf .git; mv $SHARED/shallow/.git .; git reset -q",
+		one: "commit x", two: "commit y", conflict: "r/.git", then: "clean; has x y"},
 	{name: "linked work tree", before: "git worktree add -q ../w; echo 'gitdir: ../r/.git/worktrees/w' >../w/.git", one: "cd ../w; commit x", two: "cd ../w; commit y", conflict: "r/.git", then: "cd ../w; git diff --cached --quiet"},
 	{name: "submodule", before: "git clone -q . $SHARED/sub; git -c protocol.file.allow=always submodule -q add $SHARED/sub lib/s; git commit -qm s", one: "cd lib/s; commit x; git gc -q", two: "cd lib/s; commit y", conflict: "r/.git/modules/lib/s", then: "cd lib/s; clean; has x y"},
 	{name: "bare: gc, push", before: "git clone -q --bare --no-hardlinks . ../bare.git; push b", one: "git -C ../bare.git gc -q", two: "push y", then: `cd ../bare.git; has y; test "$(git branch)" = "* main"`},

@@ -43,6 +43,7 @@ func (g *Guard) JoinTables(ctx context.Context, path, copyPath string, keepCopy 
 	}
 	j := reftable.Join{
 		Objects: filepath.Join(g.o.Folder.Root.Name(), f.Dir, "objects"), OnlyHead: f.WorkTree != "", Suffix: gitrepo.KeptSuffix(copyPath),
+		Shallow: g.Read(merkle.Join(f.Dir, "shallow")),
 	}
 	if j.OnlyHead {
 		kept = shared

@@ -15,6 +15,7 @@ import (
 // A Join adds to one stack what only another has.
 type Join struct {
 	Objects     string // the repository's directory of objects
+	Shallow     []byte // its file "shallow", which lists the commits whose parents it lacks; or nil
 	Kept, Other Stack
 	OnlyHead    bool   // Other is of a linked work tree, so only its detached HEAD counts
 	Suffix      string // for the name of a ref of Other whose name Kept uses otherwise
@@ -29,7 +30,7 @@ func (j Join) Run(ctx context.Context) (joined Stack, renamed []string, err erro
 	}
 	defer os.RemoveAll(temp)
 	m := merger{
-		kept: open(ctx, filepath.Join(temp, "kept"), j.Objects, j.Kept), other: open(ctx, filepath.Join(temp, "other"), j.Objects, j.Other),
+		kept: j.open(ctx, filepath.Join(temp, "kept"), j.Kept), other: j.open(ctx, filepath.Join(temp, "other"), j.Other),
 		suffix: j.Suffix,
 	}
 	m.refs = m.kept.refs()

@@ -57,8 +57,8 @@ type repository struct {
 	err error
 }
 
-// open creates a repository in dir, which uses the directory objects.
-func open(ctx context.Context, dir, objects string, s Stack) *repository {
+// open creates a repository in dir, which uses the objects of j.
+func (j Join) open(ctx context.Context, dir string, s Stack) *repository {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") })
 	r := &repository{ctx: ctx, dir: dir, env: append(env, "GIT_DIR="+dir, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_GLOBAL="+os.DevNull,
 		"GIT_NO_REPLACE_OBJECTS=1", "GIT_COMMITTER_NAME=resonate", "GIT_COMMITTER_EMAIL=resonate@localhost")}
@@ -67,8 +67,11 @@ func open(ctx context.Context, dir, objects string, s Stack) *repository {
 		r.err = fmt.Errorf("reftable needs git 2.45 or later, in the daemon's PATH or named by its variable GIT: %w", r.err)
 		return r
 	}
-	r.env = append(r.env, "GIT_OBJECT_DIRECTORY="+objects)
+	r.env = append(r.env, "GIT_OBJECT_DIRECTORY="+j.Objects)
 	r.err = os.WriteFile(filepath.Join(dir, gitrepo.TableListName), s.List, 0o600)
+	if j.Shallow != nil {
+		r.err = errors.Join(r.err, os.WriteFile(filepath.Join(dir, "shallow"), j.Shallow, 0o600))
+	}
 	for name, table := range s.Tables {
 		r.err = errors.Join(r.err, os.WriteFile(filepath.Join(dir, gitrepo.TablesName, name), table, 0o600))
 	}
