@@ -75,6 +75,8 @@ type Status struct {
 
 	// Warnings are about paths that sync, but perhaps not as the user has intended.
 	Warnings []Problem `json:"warnings,omitempty"`
+	// Notes explain what is left on this disk because it is ignored. They need no action, and the list is truncated.
+	Notes []Problem `json:"notes,omitempty"`
 
 	// Refused counts those of the problems that block nothing: the disk cannot store a name or an attribute.
 	Refused int `json:"refused,omitempty"`

@@ -3,6 +3,7 @@ package folder
 import (
 	"os"
 
+	"resonate/control"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -21,3 +22,35 @@ func UsualTurn() IOPriority { return CurrentIOPriority() }
 //
 // Deprecated: Use [Folder.SetMetadata].
 func (fo *Folder) Dress(f *os.File, e *merkle.Entry) (index.Disk, error) { return fo.SetMetadata(f, e) }
+
+// Missing returns a note for each missing rule file whose patterns still apply.
+//
+// Deprecated: That is no problem. The notes of a status have it.
+func (s *Rules) Missing(tree *merkle.Tree) (problems []control.Problem) {
+	for _, n := range (innerRules{s}).Notes(tree) {
+		if n.Cause == missingCause {
+			problems = append(problems, control.Problem{Path: n.Path, Cause: n.Cause})
+		}
+	}
+	return problems
+}
+
+// MissingRemedy returns a hint if the rules of a missing file ignore a path, and otherwise "".
+//
+// Deprecated: Such a path needs no remedy.
+func (s *Rules) MissingRemedy(path string, isDir bool) string {
+	if s.MovedRemedy(path, isDir) != "" || (innerRules{s}).WhyStays(path, isDir) == "" {
+		return ""
+	}
+	return stayHelp
+}
+
+// MovedRemedy returns a hint if a path is ignored only because it was before, and otherwise "".
+//
+// Deprecated: Such a path needs no remedy.
+func (s *Rules) MovedRemedy(path string, isDir bool) string {
+	if by, _ := s.Match(path, isDir); by != stayRule {
+		return ""
+	}
+	return stayHelp
+}

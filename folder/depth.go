@@ -7,6 +7,7 @@ import (
 
 	"resonate/control"
 	"resonate/ignore"
+	"resonate/internal/files/rulefiles"
 	"resonate/merkle"
 )
 
@@ -54,6 +55,9 @@ func (s *Rules) match(path string, isDir bool) (ignore.Rule, bool) {
 func (s *Rules) reserved(path, name string) *ignore.Rule {
 	if isDriveDir(path) {
 		return &driveRule
+	}
+	if rulefiles.IsBeingExpunged(path) {
+		return &expungedRule
 	}
 	if _, tooDeep := cutAtDepth(path); !tooDeep {
 		return s.ours.rule(path, name)

@@ -34,10 +34,10 @@ package folder
 //	rule-files      the last known patterns of each rule file, a line each: its directory (quoted) with inode and creation
 //	                time, the patterns (quoted), whether they outlast the file, and whether the directory has that path
 //	gitignore-files the same for each included .gitignore
-//	git-exposed     as ignored-paths, for those that stay ignored after a peer has changed what git ignores
 //	git-tracked/    a file for each work tree in which those count: the paths in its index, separated by zero bytes
-//	ignored-paths   the ignored paths that a rename could expose, a line each: the path (quoted), whether it is a
-//	                directory, its parent's inode and creation time, and whether it has moved away from its pattern
+//	ignored-paths   the outermost ignored paths, a line each: the path (quoted), whether it is a directory, its parent's
+//	                inode and creation time, and whether it stays ignored without a pattern
+//	ignore-first    empty; exists once the own patterns have the exceptions for what an earlier release has synced
 //	bind-mounts     a line each: its path (quoted), the synced directory's inode, and whether that is the mounted one
 //	selection       the directories that this machine keeps: a word and a quoted path on each line
 //	selection-moves the renames made here that unselected directories have yet to follow: both names, quoted

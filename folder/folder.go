@@ -123,6 +123,9 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 		fo.findModeless()
 		fo.Rules, err = newRules(fo.Root, cmp.Or(fo.rulesIn, fo.State), o)
 	}
+	if err == nil {
+		fo.Rules.seen.volume = &fo.Volume
+	}
 	if err != nil {
 		fo.Close()
 		return nil, err

@@ -2,6 +2,7 @@ package folder
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +10,6 @@ import (
 	"iter"
 	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 
@@ -34,6 +34,9 @@ var errTooLong = errors.New("longer than 1 MiB")
 
 // errLinked means that a rule file is a link. Its target may be missing or different on other machines.
 var errLinked = errors.New("it is a symbolic link")
+
+// errSparse means that a sparse checkout has left out a .gitignore whose patterns are not known.
+var errSparse = errors.New("a sparse checkout has left it out")
 
 // ErrBeingWritten means that a program is saving a rule file, which may be empty for a moment.
 var ErrBeingWritten = errors.New("it is being written")
@@ -60,11 +63,11 @@ type Rules struct {
 	usesGit     bool       // one of the former was seen to include the latter
 	layer       *gitignore.Layer
 	trees       *worktree.Set
-	exposed     *ignoredPaths // see rulesexposed.go
 
 	trashed   map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
 	binds     *bindMounts
 	seen      *ignoredPaths
+	kept      bool            // a path was kept since the last SaveKept: see rulesstay.go
 	otherCase map[string]bool // paths that a pattern misses only by its letter case
 
 	choice      choice // the selected directories: see selection.go
@@ -80,14 +83,16 @@ type ruleFiles struct {
 	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
 	saves   map[string]ruleSave     // by directory: see unsettled
 	last    *lastrules.Store
-	missing map[string]string // directories whose rules are from last, each with a path that they ignore, or ""
+	missing map[string]bool         // directories whose rules are from last
+	edited  map[string]*ignore.File // by directory: the rules before a change that refresh has yet to follow
 }
 
 func (s *Rules) openKind(name, lastFile string) (*ruleFiles, error) {
 	last, err := lastrules.Open(s.root, lastFile)
 	return &ruleFiles{
 		Rules: s, name: name, last: last, files: make(map[string]*ignore.File),
-		unread: make(map[string]bool), saves: make(map[string]ruleSave), missing: make(map[string]string),
+		unread: make(map[string]bool), saves: make(map[string]ruleSave), missing: make(map[string]bool),
+		edited: make(map[string]*ignore.File),
 	}, err
 }
 
@@ -125,10 +130,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	if s.binds, err = openBindMounts(root, filepath.Join(state, bindsFile)); err != nil {
 		return nil, err
 	}
-	if s.seen, err = openIgnoredPaths(root, filepath.Join(state, ignoredFile)); err != nil {
-		return nil, err
-	}
-	if s.exposed, err = openIgnoredPaths(root, filepath.Join(state, exposedFile)); err != nil {
+	if s.seen, err = openIgnoredPaths(root, state); err != nil {
 		return nil, err
 	}
 	text, err := durable.ReadFile(s.path)
@@ -145,6 +147,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	s.ours = findOurs(root.Name(), o)
 	s.matcher.Reserve(s.reserved)
 	s.matcher.SetFallback(s.fallback)
+	s.matcher.SetLastResort(s.lastResort)
 	return s, s.loadChoice(state)
 }
 
@@ -161,12 +164,9 @@ func (s *Rules) ignored(path string, isDir bool) bool {
 	if s.mountAbove(top) {
 		return true
 	}
-	by, ignored := s.match(path, isDir)
-	if ignored {
-		s.noteIgnored(path, isDir, by)
-	} else {
+	_, ignored := s.match(path, isDir)
+	if !ignored {
 		s.noteSynced(path, isDir)
-		s.seen.noteSynced(path, isDir)
 	}
 	return ignored
 }
@@ -175,7 +175,7 @@ func (s *Rules) ignored(path string, isDir bool) bool {
 // much faster than to ask about each.
 func (s *Rules) MayExclude(dir string, names iter.Seq[string]) bool {
 	for name := range names {
-		if strings.Contains(name, programDir) || dir == "" && isDriveDir(name) {
+		if strings.Contains(name, programDir) || strings.HasSuffix(dir, "/expunged") || dir == "" && isDriveDir(name) {
 			return true
 		}
 	}
@@ -186,7 +186,7 @@ func (s *Rules) mayExcludeIn(dir string) bool {
 	selects := s.Selection().Names("")
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	anywhere := selects || s.anyMount() || len(s.seen.moved) > 0
+	anywhere := selects || s.anyMount() || len(s.seen.staying) > 0
 	return anywhere || len(dir) >= MaxDepth || s.ours.mayDependOn(dir) || s.matcher.HasRules(dir)
 }
 
@@ -279,7 +279,7 @@ func (s *ruleFiles) block(dir string, cause error) *ignore.File {
 		return nil
 	}
 	path := merkle.Join(dir, s.name)
-	if info, err := s.root.Lstat(path); err != nil || info.Kind != beneath.File && info.Kind != beneath.Symlink {
+	if info, _ := s.root.Lstat(path); cause != errSparse && info.Kind != beneath.File && info.Kind != beneath.Symlink {
 		return nil
 	}
 	s.unread[dir] = true
@@ -341,6 +341,11 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && s.isLink(path) {
 		return v, errLinked
 	}
+	if Absent(err) && s.isSparse(dir) {
+		if _, known := s.last.Find(dir); !known {
+			return v, errSparse
+		}
+	}
 	if Absent(err) || errors.Is(err, beneath.ErrNotRegular) {
 		justGone := s.files[dir].Source() == path && !s.isMissing(dir) // editors and git remove it before they write it
 		return ruleVersion{absent: true, doubtful: justGone}, nil
@@ -373,6 +378,11 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 	return v, nil
 }
 
+// isSparse reports whether a directory exists, and a sparse checkout has left out its rule file.
+func (s *ruleFiles) isSparse(dir string) bool {
+	return s == s.git && s.trees.LeavesOut(merkle.Join(dir, s.name)) && s.seen.exists(cmp.Or(dir, "."))
+}
+
 func (s *Rules) isLink(path string) bool {
 	info, err := s.root.Lstat(path)
 	return err == nil && info.Kind == beneath.Symlink
@@ -397,41 +407,77 @@ func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 // Refresh reads a directory's rule file again, and reports whether the rules have changed. If the file cannot be read,
 // the known rules stay. With ErrUnsettled they stay too, and the file's new patterns are added.
 func (s *Rules) Refresh(dir string) (changed bool, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.shared.refresh(dir, false)
+	return innerRules{s}.Refresh(dir, ignore.Name, "", noRecords{})
 }
 
 // Adopt is Refresh for a rule file that resonate itself has replaced or removed. It never returns ErrUnsettled.
 func (s *Rules) Adopt(dir string) (changed bool, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.shared.refresh(dir, true)
+	return innerRules{s}.Refresh(dir, ignore.Name, merkle.Join(dir, ignore.Name), noRecords{})
 }
 
-func (s *ruleFiles) refresh(dir string, complete bool) (changed bool, err error) {
+// A change is the occasion for reading rules again.
+type change struct {
+	stays
+	written string // the file that resonate itself has just replaced or removed, or ""
+}
+
+// isLocal reports whether a program on this machine has changed a file.
+func (c change) isLocal(file string) bool {
+	info, err := c.root.Lstat(file)
+	if err != nil {
+		return c.written == "" && c.known.WasSynced(file) // a peer's move has taken the record along
+	}
+	return c.written == "" && !c.known.IsAsSynced(file, info)
+}
+
+func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 	if _, ignored := s.match(dir, true); dir != "" && ignored {
 		return false, nil
 	}
-	s.matcher.Ignored(merkle.Join(dir, s.name), false) // loads the directory's rules
+	path := merkle.Join(dir, s.name)
+	s.matcher.Ignored(path, false) // loads the directory's rules
 	v, err := s.read(dir)
-	v.doubtful = v.doubtful && !complete
+	if _, name := merkle.SplitPath(c.written); isVersionOf(s.name, name) {
+		v.doubtful = false
+	}
 	if meanwhile := s.unsettled(dir, v); meanwhile != nil {
 		return s.use(dir, meanwhile), ErrUnsettled
 	}
 	if err != nil && v.file == nil || errors.Is(err, ErrBeingWritten) {
 		if all := s.block(dir, err); all != nil {
-			return s.use(dir, all), err
+			changed = s.use(dir, all)
 		}
-		return false, err
+		if err == errSparse { // a warning reports it: the tracked files still sync
+			err = nil
+		}
+		return changed, err
 	}
-	delete(s.unread, dir)
-	delete(s.saves, dir)
+	wasUnread := s.unread[dir]
+	local := c.isLocal(path) && (!v.absent || wasUnread) // a file may vanish although nobody wants its files sent
+	if delete(s.saves, dir); wasUnread {
+		delete(s.unread, dir)
+		last := s.lastKnown(dir)
+		if changed, s.edited[dir] = s.use(dir, last), last; last != nil || !c.known.IsMadeHere(path) {
+			c.settle(dir) // nothing was recorded for that file, so these have lost other patterns meanwhile
+		}
+	}
 	if v.absent {
-		return s.keepOrDrop(dir), nil
+		changed = s.keepOrDrop(dir) || changed
+	} else {
+		if !local && !v.file.Keeps(s.files[dir]) {
+			c.noteAll(dir)
+		}
+		s.remember(dir, v.file)
+		changed = s.use(dir, v.file) || changed
 	}
-	s.remember(dir, v.file)
-	return s.use(dir, v.file), err
+	before, edited := s.edited[dir]
+	switch delete(s.edited, dir); {
+	case edited && local:
+		changed = s.releaseEdited(s.seen.below(dir), dir, before, s.files[dir]) || changed
+	case edited || changed:
+		changed = c.settle(dir) || changed
+	}
+	return changed, err
 }
 
 // use replaces the rules of a directory, and reports whether they have changed. The caller holds the mutex.
@@ -463,7 +509,8 @@ func (s *Rules) Forget(dir string) {
 		maps.DeleteFunc(kind.files, func(d string, _ *ignore.File) bool { return covers(d) })
 		maps.DeleteFunc(kind.unread, func(d string, _ bool) bool { return covers(d) })
 		maps.DeleteFunc(kind.saves, func(d string, _ ruleSave) bool { return covers(d) })
-		maps.DeleteFunc(kind.missing, func(d, _ string) bool { return covers(d) })
+		maps.DeleteFunc(kind.missing, func(d string, _ bool) bool { return covers(d) })
+		maps.DeleteFunc(kind.edited, func(d string, _ *ignore.File) bool { return covers(d) })
 	}
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.links, func(d string, _ bool) bool { return covers(d) })
@@ -480,10 +527,8 @@ func (s *Rules) NoteGone(path string) (hadBind bool) {
 	return s.binds.forgetBelow(path)
 }
 
-// Warnings returns the paths that a pattern misses by its letter case, after a rename, or after a peer's change.
-func (s *Rules) Warnings() []control.Problem {
-	return slices.Concat(s.OtherCase(), s.movedWarnings(), s.exposedWarnings())
-}
+// Warnings returns the paths that a pattern misses by its letter case, and the files of git that cannot be read.
+func (s *Rules) Warnings() []control.Problem { return append(s.OtherCase(), s.gitWarnings()...) }
 
 // DecodeText is ignore.Decode, for other files that people write.
 func DecodeText(data []byte) (text []byte, sure bool) { return ignore.Decode(data) }

@@ -14,9 +14,21 @@ import (
 
 // noteSynced notes a path that no rule matches, if one would in another case. The caller holds the mutex.
 func (s *Rules) noteSynced(path string, isDir bool) {
-	if _, is := s.matcher.OtherCase(path, isDir); is && len(s.otherCase) < maxAsked {
+	if _, is := s.missedByCase(path, isDir); is && len(s.otherCase) < maxAsked {
 		s.otherCase[path] = true
 	}
+}
+
+// missedByCase returns the pattern that misses a synced path only by its letter case. The caller holds the mutex.
+func (s *Rules) missedByCase(path string, isDir bool) (by ignore.Rule, ok bool) {
+	if by, ok = s.matcher.OtherCase(path, isDir); ok || !s.usesGit {
+		return by, ok
+	}
+	if by, ok = s.layer.OtherCase(path, isDir); ok {
+		exact, _ := s.match(path, isDir)
+		ok = exact == ignore.Rule{}
+	}
+	return by, ok
 }
 
 // OtherCase returns a warning for each pattern that misses a path on the disk only by its letter case.
@@ -26,7 +38,7 @@ func (s *Rules) OtherCase() (warnings []control.Problem) {
 	reported := make(map[ignore.Rule]bool)
 	for _, path := range slices.Sorted(maps.Keys(s.otherCase)) {
 		info, err := s.root.Lstat(path)
-		by, is := s.matcher.OtherCase(path, info.Kind == beneath.Dir)
+		by, is := s.missedByCase(path, info.Kind == beneath.Dir)
 		if err != nil || !is {
 			delete(s.otherCase, path)
 		} else if !reported[by] {

@@ -1,8 +1,14 @@
 package folder
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"resonate/control"
 	"resonate/ignore"
 	"resonate/internal/files/rulefiles"
+	"resonate/internal/files/worktree"
 	"resonate/merkle"
 )
 
@@ -11,7 +17,6 @@ import (
 // In the state directory:
 const (
 	lastGitRulesFile = "gitignore-files" // as lastRulesFile
-	exposedFile      = "git-exposed"     // as ignoredFile
 	trackedDir       = "git-tracked"     // see worktree.Set
 )
 
@@ -30,21 +35,21 @@ func (s *Rules) sharedIn(dir string) *ignore.File {
 
 // fallback returns the rule for a path that resonate's patterns do not ignore, or nil. The caller holds the mutex.
 func (s *Rules) fallback(path string, isDir bool) *ignore.Rule {
-	if s.usesGit {
-		by := s.layer.Rule(path, isDir)
-		if (by == nil || by.Negated) && s.exposed.rule(path, isDir) != nil {
-			return &exposedRule
-		}
-		if by != nil {
-			return by
-		}
+	if !s.usesGit {
+		return nil
 	}
-	return s.seen.rule(path, isDir)
+	return s.layer.Rule(path, isDir)
 }
 
 // includesGit is IncludesGit for a caller that holds the mutex.
 func (s *Rules) includesGit(dir string) bool {
 	return s.matcher.HasRules(dir) && s.usesGit && s.layer.Includes(dir)
+}
+
+func (s innerRules) UsesGit() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.usesGit
 }
 
 func (s innerRules) IncludesGit(dir string) bool {
@@ -69,21 +74,101 @@ func (s innerRules) DependOn(path string) (dir string, ok bool) {
 	return "", false
 }
 
-func (s innerRules) Refresh(dir string, complete bool) (changed bool, err error) {
+func (s innerRules) Refresh(dir, name, written string, known rulefiles.Records) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.refreshGit(dir, complete)
+	c := change{stays{s.Rules, known}, written}
+	if name == ignore.Name {
+		return s.shared.refresh(dir, c)
+	}
+	return s.refreshGit(dir, c)
 }
 
-func (s *Rules) refreshGit(dir string, complete bool) (changed bool, err error) {
+func (s *Rules) refreshGit(dir string, c change) (changed bool, err error) {
 	if s.includesGit(dir) {
-		changed, err = s.git.refresh(dir, complete)
+		changed, err = s.git.refresh(dir, c)
 	}
-	if s.usesGit && s.layer.Refresh(dir) {
-		s.reload(dir)
-		return true, err
+	if !s.usesGit {
+		return changed, err
 	}
-	return changed, err
+	differs, news := s.layer.Refresh(dir)
+	if !differs {
+		return changed, err
+	}
+	index, _ := worktree.IndexOf(s.root, dir)
+	local := c.isLocal(cmp.Or(index, dir))
+	if index == "" { // it is not synced
+		local = c.written == ""
+	}
+	if !local {
+		c.noteAll(dir)
+	}
+	for _, file := range news.Sparse {
+		home, _ := merkle.SplitPath(file)
+		_, _ = s.git.refresh(home, change{c.stays, cmp.Or(c.written, index)}) // a scan of that directory reports an error
+	}
+	s.reload(dir)
+	c.followIndex(news, local, c.written != "" || !c.known.IsMadeHere(index))
+	c.settle(dir)
+	return true, err
+}
+
+func (s innerRules) FollowLink(dir string, may bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.usesGit {
+		s.trees.FollowLink(dir, may && s.includesGit(dir))
+	}
+}
+
+// gitWarnings returns a warning for each index and left-out .gitignore that cannot be read.
+func (s *Rules) gitWarnings() (warnings []control.Problem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, index := range s.trees.Unreadable() {
+		warnings = append(warnings, control.Problem{
+			Path:   index,
+			Cause:  "git's index cannot be read, so tracked files that match a pattern may be left out",
+			Remedy: "check it with git status; it must be readable, and at most 256 MiB",
+		})
+	}
+	for _, dir := range slices.Sorted(maps.Keys(s.git.unread)) {
+		if file := merkle.Join(dir, s.git.name); s.git.isSparse(dir) && !s.seen.exists(file) {
+			warnings = append(warnings, control.Problem{
+				Path:   file,
+				Cause:  "its rules cannot be read: " + errSparse.Error(),
+				Remedy: "add it with git sparse-checkout add; until then, only tracked files in its directory are synced",
+			})
+		}
+	}
+	return warnings
+}
+
+func (s innerRules) Unindexed(path string, isDir bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.isIgnoredByGit(path, isDir) {
+		return false
+	}
+	for dir := path; dir != ""; {
+		dir, _ = merkle.SplitPath(dir)
+		if index, isTop := worktree.IndexOf(s.root, dir); isTop {
+			return index == "" || s.matcher.Ignored(index, false)
+		}
+	}
+	return true
+}
+
+// isIgnoredByGit reports whether only the pattern of a .gitignore ignores a path. The caller holds the mutex.
+func (s *Rules) isIgnoredByGit(path string, isDir bool) bool {
+	if !s.usesGit || s.mountAbove(path) {
+		return false
+	}
+	by, ignored := s.match(path, isDir)
+	if kind, dir := s.kindOf(by.Source); !ignored || kind != s.git || kind.unread[dir] {
+		return false
+	}
+	return !s.matcher.WithFiles(func(dir string) *ignore.File { return s.shared.files[dir] }).Ignored(path, isDir)
 }
 
 func (s innerRules) Unread(file string) bool {
@@ -96,10 +181,5 @@ func (s innerRules) Unread(file string) bool {
 func (s innerRules) Untracked(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.usesGit || s.mountAbove(path) {
-		return false
-	}
-	by, ignored := s.match(path, isDir)
-	kind, _ := s.kindOf(by.Source)
-	return ignored && kind == s.git && s.layer.Dropped(path)
+	return s.isIgnoredByGit(path, isDir) && s.layer.Dropped(path)
 }

@@ -47,7 +47,15 @@ func (s *ruleFiles) withCopies(dir string, file *ignore.File) *ignore.File {
 // Exposes reports whether renaming a directory would put something that is ignored now under a name that is not.
 // synced reports the files that need no look. The caller must Forget the new name afterwards.
 func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
-	if info, _ := s.root.Lstat(from); info.Kind != beneath.Dir || !s.mayExcludeIn(from) { // all rules are further down, and move along
+	if info, _ := s.root.Lstat(from); info.Kind != beneath.Dir {
+		return false
+	}
+	s.mu.Lock()
+	if s.matcher.HasRules(from) || s.matcher.HasRules(to) {
+		stays{s, noRecords{}}.noteAll(from)
+	}
+	s.mu.Unlock()
+	if !s.mayExcludeIn(from) { // all rules are further down, and move along
 		return false
 	}
 	movesAlong := Below(from)

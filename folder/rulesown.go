@@ -46,7 +46,7 @@ func (s *Rules) assumeOwn(patterns []string) {
 
 // RemoveOwn removes patterns from the machine's own, and returns how many were removed. Any other pattern that is the
 // path of a missing rule file removes the rules that were kept of that file. The path of what has stayed ignored
-// after a rename, or of its directory, releases that.
+// without a pattern, or of a directory above it, releases that.
 func (s *Rules) RemoveOwn(patterns []string) (int, error) {
 	kept := s.removeKept(patterns)
 	n, err := s.changeOwn(func(lines []string) ([]string, int) {
@@ -61,7 +61,12 @@ func (s *Rules) RemoveOwn(patterns []string) (int, error) {
 
 // changeOwn replaces the file of the machine's own patterns, and then puts them into effect. change returns the new
 // lines and the result, and leaves the old lines alone.
-func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (int, error) {
+func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (n int, err error) {
+	defer func() {
+		if n > 0 { // the paths that it has released
+			err = s.saveSeen()
+		}
+	}()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	lines, n := change(s.own)
@@ -69,7 +74,7 @@ func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (int, err
 		return 0, nil
 	}
 	text := ownText(lines)
-	if len(text) > ignore.MaxSize {
+	if len(text) > ignore.MaxSize && !hasOnlyExceptions(without(lines, s.own)) {
 		return 0, fmt.Errorf("%s would be %w", s.path, errTooLong)
 	}
 	if err := durable.ReplaceFile(s.path, text); err != nil {
@@ -81,9 +86,17 @@ func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (int, err
 
 // useOwn puts lines into effect. The caller holds the mutex.
 func (s *Rules) useOwn(lines []string) {
+	paths := slices.DeleteFunc(s.seen.below(""), func(p *ignoredPath) bool { return !p.stays && s.isExposed(p) }) // by another cause
+	before := ignore.Parse(s.path, ownText(s.own))
 	own, unsure := ignore.Read(s.path, ownText(lines))
 	s.own, s.unsure = lines, unsure
 	s.matcher.SetOwn(own)
+	s.releaseEdited(paths, "", before, own)
+}
+
+// hasOnlyExceptions reports whether all lines are like those of Upgrade, which must not fail for their number.
+func hasOnlyExceptions(lines []string) bool {
+	return !slices.ContainsFunc(lines, func(line string) bool { return !strings.HasPrefix(line, "!/") })
 }
 
 func ownText(lines []string) []byte {

@@ -2,11 +2,14 @@ package folder
 
 import (
 	"resonate/beneath"
+	"resonate/ignore"
 	"resonate/merkle"
 )
 
-// A file that is moved to a trash directory leaves its pattern behind. It stays ignored like one whose directory was
-// renamed: see rulesmoved.go.
+// A file that is moved to a trash directory leaves its pattern behind. It stays ignored: see rulesstay.go.
+
+// expungedRule ignores what is being emptied from a trash. It has lost its name, and is about to be deleted.
+var expungedRule = ignore.Rule{Source: "the trash", Pattern: "files that are being deleted"}
 
 func (s innerRules) NoteTrashed(path string, hidden func(info beneath.Info, known bool) bool) {
 	info, known, undecided := s.examineTrashed(path)
@@ -26,7 +29,7 @@ func (s innerRules) NoteTrashed(path string, hidden func(info beneath.Info, know
 func (s *Rules) examineTrashed(path string) (info beneath.Info, known, undecided bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.matcher.HasRules("") && s.shared.last.Empty() {
+	if !s.matcher.HasRules("") && s.shared.last.Empty() && len(s.seen.byName) == 0 {
 		return info, false, false
 	}
 	info, err := s.root.Lstat(path)

@@ -1,5 +1,5 @@
 // Package ignore decides which paths of a folder are not synced, by patterns in the syntax of gitignore(5). The
-// patterns come from rule files in any directory, and from a machine-local list with the lowest priority.
+// patterns come from rule files in any directory, and from a machine-local list with the highest priority.
 //
 // It matches as git does, quirks included, except that patterns and names are compared in Unicode's composed form
 // (NFC), and except for the journals of databases (see Matcher.Match) and for Windows paths (see Read). The tests

@@ -1,6 +1,7 @@
 package ignore
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,11 +11,14 @@ import (
 // A Matcher holds the rules of a folder. It loads a directory's rules when a path in it is first matched, and never for
 // an ignored directory. It is not safe for concurrent use.
 //
-// If several rules match a path, the one in the deeper directory wins, and within a file the later line. The
-// machine-local rules have the lowest priority. Nothing below an ignored directory can be included again.
+// If several rules match a path, a machine-local one wins, then the one in the deeper directory, and within a file the
+// later line. But a negated machine-local rule that is an exception to another of them leaves the path to the rule
+// files. Nothing below an ignored directory can be included again.
 type Matcher struct {
 	load     func(dir string) *File
 	own      *File
+	ignoring *File                               // own without the negated rules
+	last     func(path string, isDir bool) *Rule // may be nil
 	reserved func(path, name string) *Rule       // may be nil
 	fallback func(path string, isDir bool) *Rule // may be nil
 	dirs     map[string]*directory
@@ -22,7 +26,7 @@ type Matcher struct {
 
 // A directory holds the rules that apply in one directory.
 type directory struct {
-	lists   []list
+	lists   []list          // of the rule files
 	ignored *Rule           // the rule that ignores it or an ancestor
 	kids    map[string]bool // paths of its cached subdirectories
 }
@@ -36,14 +40,14 @@ type list struct {
 // New returns a Matcher with the machine-local rules own. It calls load once for each directory ("" is the folder), and
 // again after Forget. load returns nil if the directory has no rules.
 func New(own *File, load func(dir string) *File) *Matcher {
-	return &Matcher{load: load, own: own, dirs: make(map[string]*directory)}
+	m := &Matcher{load: load, dirs: make(map[string]*directory)}
+	m.SetOwn(own)
+	return m
 }
 
 // WithFiles returns a Matcher like m that gets the rules of directories from load.
 func (m *Matcher) WithFiles(load func(dir string) *File) *Matcher {
-	other := New(m.own, load)
-	other.reserved = m.reserved
-	return other
+	return &Matcher{load: load, own: m.own, ignoring: m.ignoring, reserved: m.reserved, dirs: make(map[string]*directory)}
 }
 
 // Reserve sets a function that is consulted first for each path, with the path's last element. If it returns a rule,
@@ -54,9 +58,13 @@ func (m *Matcher) Reserve(is func(path, name string) *Rule) { m.reserved = is }
 // very path. If it returns a rule, the path is ignored. Call SetFallback before the first Match.
 func (m *Matcher) SetFallback(rule func(path string, isDir bool) *Rule) { m.fallback = rule }
 
+// SetLastResort sets a function that is consulted for each path that nothing else ignores, even if a negated rule
+// matches it. If it returns a rule, the path is ignored. Call SetLastResort before the first Match.
+func (m *Matcher) SetLastResort(rule func(path string, isDir bool) *Rule) { m.last = rule }
+
 // SetOwn replaces the machine-local rules.
 func (m *Matcher) SetOwn(own *File) {
-	m.own = own
+	m.own, m.ignoring = own, new(File).Plus(own)
 	clear(m.dirs)
 }
 
@@ -78,8 +86,8 @@ func (m *Matcher) Forget(dir string) {
 // Match reports whether a path is ignored, and returns the deciding rule: the path's own, or that of its topmost
 // ignored ancestor. A negated rule means that the path is not ignored. The zero Rule means that none matches.
 //
-// Unlike in git, a file that no rule matches is ignored if it is named like the journal of an ignored SQLite database.
-// Synced alone, it would reveal the database's content, and corrupt the version that a peer has.
+// Unlike in git, a file is ignored if it is named like the journal of an ignored SQLite database, unless a rule of at
+// least that rank includes it. Synced alone, it would reveal the database's content, and corrupt a peer's version.
 func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	dir, name := split(path)
 	d := m.at(dir)
@@ -88,11 +96,6 @@ func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	}
 	if r := m.decides(d, path, name, isDir); r != nil {
 		return *r, !r.Negated
-	}
-	if u, role := unit.Of(name, unit.ByName); !isDir && role == unit.Journal {
-		if r := m.decides(d, path[:len(path)-len(name)]+u.Root, u.Root, false); r != nil && !r.Negated {
-			return *r, true
-		}
 	}
 	return Rule{}, false
 }
@@ -106,27 +109,73 @@ func (m *Matcher) Ignored(path string, isDir bool) bool {
 // HasRules reports whether any pattern applies in a directory, or that is ignored.
 func (m *Matcher) HasRules(dir string) bool {
 	d := m.at(dir)
-	return d.ignored != nil || len(d.lists) > 0
+	return d.ignored != nil || len(d.lists) > 0 || m.own.Len() > 0
 }
 
-// decides returns the deciding rule for a path in the directory d, or nil. A reserved path cannot be negated.
+// decides returns the deciding rule for a path in the directory d, or nil.
 func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
-	if m.reserved != nil {
-		if r := m.reserved(path, name); r != nil {
-			return r
-		}
+	r, rank := m.ruleFor(d, path, name, isDir)
+	if r.ignores() {
+		return r
 	}
-	r := d.find(path, name, isDir)
-	settled := r != nil && (!r.Negated || r.exact && !r.base)
-	if !settled && m.fallback != nil {
-		if by := m.fallback(path, isDir); by != nil {
+	if u, role := unit.Of(name, unit.ByName); !isDir && role == unit.Journal {
+		database := path[:len(path)-len(name)] + u.Root
+		if by, itsRank := m.ruleFor(d, database, u.Root, false); by.ignores() && itsRank > rank {
+			return by
+		}
+		if by := m.lastResort(database, false); by != nil && r == nil {
 			return by
 		}
 	}
-	if r == nil {
+	return cmp.Or(m.lastResort(path, isDir), r)
+}
+
+func (r *Rule) ignores() bool { return r != nil && !r.Negated }
+
+func (m *Matcher) lastResort(path string, isDir bool) *Rule {
+	if m.last == nil {
 		return nil
 	}
-	return &r.Rule
+	return m.last(path, isDir)
+}
+
+// The ranks of rules, from the lowest.
+const (
+	noRank = iota
+	fallbackRank
+	sharedRank
+	ownRank
+	reservedRank
+)
+
+// ruleFor returns the rule with the highest priority that matches a path in d itself, or nil.
+func (m *Matcher) ruleFor(d *directory, path, name string, isDir bool) (_ *Rule, rank int) {
+	if m.reserved != nil {
+		if r := m.reserved(path, name); r != nil {
+			return r, reservedRank
+		}
+	}
+	var own *rule
+	if m.own.Len() > 0 {
+		own = m.own.find(path, name, isDir)
+	}
+	if own != nil && (!own.Negated || m.ignoring.find(path, name, isDir) == nil) {
+		return &own.Rule, ownRank
+	}
+	r, rank := d.find(path, name, isDir), sharedRank
+	if r == nil {
+		r, rank = own, ownRank
+	}
+	settled := r != nil && (!r.Negated || r.exact && !r.base)
+	if !settled && m.fallback != nil {
+		if by := m.fallback(path, isDir); by != nil {
+			return by, fallbackRank
+		}
+	}
+	if r == nil {
+		return nil, noRank
+	}
+	return &r.Rule, rank
 }
 
 // find returns the pattern with the highest priority that matches a path in d, or nil.
@@ -146,17 +195,13 @@ func (m *Matcher) at(path string) *directory {
 	}
 	d := &directory{}
 	skip := 0
-	if path == "" {
-		if m.own.Len() > 0 {
-			d.lists = append(d.lists, list{file: m.own})
-		}
-	} else {
+	if path != "" {
 		parent, name := split(path)
 		above := m.at(parent)
 		if above.ignored != nil {
 			return above // nothing is cached below an ignored directory
 		}
-		if r := m.decides(above, path, name, true); r != nil && !r.Negated {
+		if r := m.decides(above, path, name, true); r.ignores() {
 			d.ignored = r
 		}
 		path = strings.Clone(path) // do not retain the longer string that it is a slice of

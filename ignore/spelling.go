@@ -1,7 +1,6 @@
 package ignore
 
 import (
-	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -65,11 +64,19 @@ func (f *File) lowerCase() *File {
 // OtherCase returns the rule that would ignore a path if case did not count, provided that no rule matches it as it is.
 func (m *Matcher) OtherCase(path string, isDir bool) (by Rule, ok bool) {
 	dir, name := split(path)
-	for _, l := range slices.Backward(m.at(dir).lists) {
-		if r := l.file.lowerCase().find(strings.ToLower(path[l.skip:]), strings.ToLower(name), isDir); r != nil {
-			exact, _ := m.Match(path, isDir)
-			return r.Rule, !r.Negated && exact == Rule{}
+	lower := func(l list) *rule {
+		if l.file.Len() == 0 {
+			return nil
 		}
+		return l.file.lowerCase().find(strings.ToLower(path[l.skip:]), strings.ToLower(name), isDir)
 	}
-	return Rule{}, false
+	r, lists := lower(list{file: m.own}), m.at(dir).lists
+	for i := len(lists) - 1; i >= 0 && r == nil; i-- {
+		r = lower(lists[i])
+	}
+	if r == nil {
+		return Rule{}, false
+	}
+	exact, _ := m.Match(path, isDir)
+	return r.Rule, !r.Negated && exact == Rule{}
 }

@@ -170,6 +170,10 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 		}
 		return ap.implyDir(dir)
 	}
+	if disk := ap.folder.DiskAt(dir); parent.IsDir() && disk.Kind == merkle.Dir && ap.ruleFiles.Unindexed(dir, true) {
+		ap.setDisk(dir, disk, nil) // see mayBeTracked
+		return nil
+	}
 	if parent.IsDir() { // synced, but removed unnoticed or never created
 		if ap.scanner.scanPath(dir, evidence.ByEvent); ap.at(dir).is(unpublished) {
 			return waitFor(dir)

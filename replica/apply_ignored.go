@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+	"io/fs"
 	"slices"
 
 	"resonate/beneath"
@@ -15,7 +17,7 @@ import (
 // ignoresIncoming reports whether the path of a peer's version is ignored or left out here.
 func (ap *applier) ignoresIncoming(in *incoming) bool {
 	if in.theirs.Live() {
-		return ap.leavesOut(in) || ap.rules.Ignored(in.path, in.theirs.IsDir())
+		return ap.leavesOut(in) || ap.rules.Ignored(in.path, in.theirs.IsDir()) && !ap.mayBeTracked(in)
 	}
 	if h := ap.at(in.path).held; h != nil && ap.catalog.Unselected(in.path, true) { // it may have no record
 		return ap.scanner.ignoresChange(h.change)
@@ -23,13 +25,30 @@ func (ap *applier) ignoresIncoming(in *incoming) bool {
 	return ap.catalog.IgnoresKnown(in.path) && !ap.ignoredByItsDeletion(in.path)
 }
 
-// ignoredByItsDeletion reports whether an unchanged path has only become ignored along with a peer's deletion of it.
-func (ap *applier) ignoredByItsDeletion(path string) bool {
-	have := ap.catalog.CurrentDisk(path)
-	if have.Kind == 0 || !ap.ruleFiles.Untracked(path, have.Kind == merkle.Dir) {
+// mayBeTracked reports whether a live version is applied although a .gitignore matches it. Its author did not ignore
+// it, and no index here can say that git does not track it. It replaces nothing but the synced version.
+func (ap *applier) mayBeTracked(in *incoming) bool {
+	mine := ap.tree.Get(in.path)
+	if in.own || mine != nil && reconcile.Concurrent(mine, in.theirs) || !ap.ruleFiles.Unindexed(in.path, in.theirs.IsDir()) {
 		return false
 	}
-	if have.Kind == merkle.Dir { // it stays, without a report, for the ignored files in it
+	info, err := ap.root.Lstat(in.path)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist) && ap.catalog.LastDisk(in.path).Kind == 0
+	}
+	have := ap.catalog.CurrentDisk(in.path)
+	return have.Kind == in.theirs.Kind && folder.SameDisk(have, info)
+}
+
+// ignoredByItsDeletion reports whether an unchanged path has only become ignored along with a peer's deletion of it, or
+// may have been tracked until then.
+func (ap *applier) ignoredByItsDeletion(path string) bool {
+	have := ap.catalog.CurrentDisk(path)
+	isDir := have.Kind == merkle.Dir
+	if have.Kind == 0 || !ap.ruleFiles.Untracked(path, isDir) && !ap.ruleFiles.Unindexed(path, isDir) {
+		return false
+	}
+	if isDir { // it stays, without a report, for the ignored files in it
 		entries, _ := ap.root.ReadDir(path)
 		return !slices.ContainsFunc(entries, func(e beneath.Entry) bool { return !ap.isLive(merkle.Join(path, e.Name)) })
 	}

@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"slices"
+
+	"resonate/beneath"
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/replica/internal/core/state/catalog"
@@ -21,13 +24,20 @@ func (ap *applier) removeLeft(dir string) error {
 	return ap.placer.RemoveDir(dir)
 }
 
-// leftBehindCause is the problem reported for a directory that stays although it was deleted elsewhere.
-const leftBehindCause = "deleted on another machine, but kept here because it contains ignored, held or unsyncable files"
-
-// leaveDir reports a directory that stays although a peer has deleted it.
+// leaveDir keeps a directory that a peer has deleted. That is a problem, unless all in it is ignored.
 func (ap *applier) leaveDir(dir string) {
 	ap.paths.mark(dir, leftBehind)
-	ap.problem(dir, leftBehindCause, "remove it if you no longer need its contents")
+	entries, err := ap.root.ReadDir(dir)
+	stuck := func(e beneath.Entry) bool {
+		path := merkle.Join(dir, e.Name)
+		return !ap.at(path).is(leftBehind) && !ap.ignores(path, ap.root.KindAt(path, e) == beneath.Dir)
+	}
+	if err == nil && len(entries) > 0 && !slices.ContainsFunc(entries, stuck) {
+		ap.problem(dir, "", "")
+		return
+	}
+	ap.problem(dir, "deleted on another machine, but kept here because it contains held or unsyncable files",
+		"remove it if you no longer need its contents")
 }
 
 // findLeft marks the directories that an earlier run left on disk, and that are not live in the tree.

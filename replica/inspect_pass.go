@@ -40,6 +40,11 @@ func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) 
 		for _, w := range ip.rules.Warnings() {
 			ip.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
 		}
+		for _, n := range ip.ruleFiles.Notes(ip.tree) {
+			if n.Remedy != "" {
+				ip.log.Warn(n.Cause, "path", n.Path, "remedy", n.Remedy)
+			}
+		}
 		for _, path := range ip.audit.MergedSince(since) {
 			side.Merged = append(side.Merged, control.PassMerge{Path: path})
 		}
@@ -110,7 +115,7 @@ func (ip *inspector) notSent() (list []control.PassDifference) {
 			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: ip.problems.First(path).Cause})
 		}
 	}
-	for _, p := range append(ip.rules.TooDeep(&ip.catalog.Tree), ip.rules.Missing(&ip.catalog.Tree)...) {
+	for _, p := range ip.rules.TooDeep(&ip.catalog.Tree) {
 		list = append(list, control.PassDifference{Path: p.Path, Kind: "problem", Cause: p.Cause + " (" + p.Remedy + ")"})
 	}
 	return list

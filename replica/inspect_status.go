@@ -82,6 +82,11 @@ func (ip *inspector) status(s *control.Status) {
 	for _, path := range ip.paths.sorted(troubled) {
 		s.Problems = ip.problems.Append(s.Problems, path)
 	}
+	for _, dir := range ip.paths.sorted(leftBehind) {
+		if !ip.at(dir).is(troubled) && !ip.at(dirOf(dir)).is(leftBehind) {
+			s.Notes = append(s.Notes, control.Problem{Path: dir, Cause: report.LeftBehindCause, Since: s.Started})
+		}
+	}
 	for i, p := range s.Problems {
 		s.Problems[i].NoRoom = ip.backlog.lacksRoom(p.Path)
 	}

@@ -12,6 +12,7 @@ import (
 	"resonate/folder"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/reread"
+	"resonate/replica/internal/core/state/loop"
 )
 
 // This file has the last stage of a wait (inspect_await.go): peers have the changes, and confirm that this
@@ -22,7 +23,7 @@ const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
 func (ip *inspector) Wait(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path})
+	return ip.wait(ctx, &waiter{path: path, endsDelay: true})
 }
 
 // WaitSent is Wait for a caller that asks the peers about their side itself.
@@ -32,7 +33,7 @@ func (ip *inspector) WaitSent(ctx context.Context, path string) error {
 
 // WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
 func (ip *inspector) WaitConnected(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, alone: true})
+	return ip.wait(ctx, &waiter{path: path, alone: true, endsDelay: true})
 }
 
 // WaitMajority implements control.Daemon.
@@ -40,7 +41,23 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hasStore := ip.o.Store != nil && ip.o.Store() != nil // which may be the only other member
-	return ip.wait(ctx, &waiter{path: path, majority: ip.copies.Poll(asking, path), alone: hasStore})
+	return ip.wait(ctx, &waiter{path: path, majority: ip.copies.Poll(asking, path), alone: hasStore, endsDelay: true})
+}
+
+// SendDelayed sends the new files that wait for a .gitignore to the connected peers, as before a stop. It returns at
+// once if there are none.
+func (ip *inspector) SendDelayed(ctx context.Context) error {
+	if !ip.ruleFiles.UsesGit() {
+		return nil
+	}
+	ip.flushEvents(ctx)
+	delayed, err := loop.Call(ctx, ip.loop, func() (bool, error) {
+		return ip.unpacking.Any(time.Now()) || ip.scanner.filesUnread() > 0, nil
+	})
+	if err != nil || !delayed {
+		return err
+	}
+	return ip.wait(ctx, &waiter{oneWay: true, alone: true, scanned: true, endsDelay: true})
 }
 
 // wait returns when the changes at and below w.path are delivered. If ctx ends first, the error says what is missing.
@@ -66,9 +83,13 @@ func waitEnded(ctx context.Context, err error) error {
 
 // unsettledFor returns why the folder may have changes for a waiter that are not published, or nil.
 func (ip *inspector) unsettledFor(w *waiter) error {
-	switch {
-	case !w.scanned && ip.scanner.scanIsDue():
+	if !w.scanned && ip.scanner.scanIsDue() {
 		return errComparing
+	}
+	if w.endsDelay && ip.unpacking.EndWaits(w.path, time.Now()) { // all rule files that are there have been seen
+		ip.loop.WakeIn(0)
+	}
+	switch {
 	case w.path == "" && ip.reread.Len(reread.Boot) > 0:
 		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", ip.reread.Len(reread.Boot))
 	case ip.backlog.busyAt(unsent|reconcile.Settling, w.covers):

@@ -118,6 +118,7 @@ type ledger struct {
 	// What belongs on this disk.
 	rules     *folder.Rules
 	ruleFiles rulefiles.Rules
+	forRules  catalog.ForRules
 	trash     trash.Guard
 	unpacking unpacking.Waits
 	selection *selection.Keeper

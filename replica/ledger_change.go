@@ -59,7 +59,11 @@ func (ld *ledger) changed(c *change) {
 	if before := ld.at(c.path).change; before != nil {
 		c.continues(before)
 	} else if c.attrs != nil && ld.catalog.Scanned() {
-		ld.unpacking.Note(c.path, c.attrs, time.Now())
+		var ctime int64
+		if ld.ctimesShowWrites() {
+			ctime = c.disk.CTime
+		}
+		ld.unpacking.Note(c.path, c.attrs, ctime, time.Now())
 	}
 	c.fresh = true
 	ld.paths.setChange(c.path, c)

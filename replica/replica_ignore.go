@@ -44,3 +44,11 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 		return n, err
 	})
 }
+
+// upgradeRules keeps a new release from changing which of the paths on the disk are ignored.
+func (r *Replica) upgradeRules() error {
+	if !r.tree.HasLive("") {
+		return r.ruleFiles.Upgrade(nil)
+	}
+	return r.ruleFiles.Upgrade(r.forRules)
+}

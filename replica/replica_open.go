@@ -144,7 +144,7 @@ func Open(o Options) (*Replica, error) {
 	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
 		r.selection.Load())
 	if err == nil { // these need the tree
-		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index))
+		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index), r.upgradeRules())
 	}
 	if err != nil {
 		r.Close()
@@ -200,7 +200,7 @@ func (r *Replica) initState() {
 		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
 	})
 	r.tree = &r.catalog.Tree
-	r.ruleFiles = rulefiles.Of(r.rules)
+	r.ruleFiles, r.forRules = rulefiles.Of(r.rules), catalog.ForRules{Catalog: r.catalog}
 	r.trash = trash.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
 	r.unpacking = unpacking.Waits{Tree: r.tree, Applies: r.ruleFiles.IncludesGit}
 	r.waiting = waiting.New(r.folder, r.tree, r.log)

@@ -13,14 +13,15 @@ import (
 // Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
 // the disk. So all trees become equal, whatever each machine ignores, and ignoring a path deletes it nowhere. An entry
 // that is not on disk is fetched once no rule matches it. While a path is ignored, its record has the flag Ignored, so
-// a file that goes missing does not count as deleted.
+// a file that goes missing does not count as deleted. The one exception is mayBeTracked. folder/rulesstay.go decides
+// when a path stops being ignored.
 
 // errIgnoredInTheWay reports that an ignored file is at the path of a peer's version.
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
 
 // foundIgnored handles an ignored path that exists on disk.
 func (sc *scanner) foundIgnored(path string, info beneath.Info, trigger evidence.Trigger) {
-	sc.rules.NoteIgnored(path, info.Kind == beneath.Dir)
+	sc.ruleFiles.NoteIgnored(path, info.Kind == beneath.Dir, sc.forRules)
 	if sc.rules.Mounted(path) {
 		sc.reportLeftOut(path, info)
 	} else if len(sc.at(path).incoming) == 0 {

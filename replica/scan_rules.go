@@ -3,11 +3,11 @@ package replica
 import (
 	"cmp"
 	"errors"
-	"strings"
 
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/internal/files/gitrepo"
 	"resonate/internal/files/rulefiles"
 	"resonate/merkle"
 )
@@ -17,29 +17,26 @@ import (
 // refreshRules rereads the rule files of a directory. If one may be half saved, it delays its publishing and returns
 // true.
 func (sc *scanner) refreshRules(dir string) (unsettled bool) {
-	changed, err := sc.rules.Refresh(dir)
+	changed, err := sc.ruleFiles.Refresh(dir, ignore.Name, "", sc.forRules)
 	unsettled = sc.followRules(dir, ignore.Name, changed, err)
-	changed, err = sc.ruleFiles.Refresh(dir, false)
+	mounted := sc.mountView.editor.Load() != nil // a link may lead into the mount, which the daemon must not access
+	sc.ruleFiles.FollowLink(dir, !mounted && sc.forRules.IsMadeHere(merkle.Join(dir, gitrepo.DirName)))
+	changed, err = sc.ruleFiles.Refresh(dir, rulefiles.GitName, "", sc.forRules)
 	return sc.followRules(dir, rulefiles.GitName, changed, err) || unsettled
 }
 
 // rereadOwnRules rereads the rules that depend on a path which this node has just written or removed.
 func (sc *scanner) rereadOwnRules(path string) {
-	var changed bool
-	var err error
 	dir, affects := sc.ruleFiles.DependOn(path)
-	switch _, name := merkle.SplitPath(path); {
-	case folder.HoldsRules(name):
-		changed, err = sc.rules.Adopt(dir)
-		sc.followRules(dir, ignore.Name, changed, err)
-	case affects:
-		changed, err = sc.ruleFiles.Receive(dir, strings.HasPrefix(name, rulefiles.GitName), func(path string, info beneath.Info) bool {
-			have := sc.catalog.LastDisk(path)
-			return have.Kind == merkle.Dir && info.Kind == beneath.Dir || folder.SameDisk(have, info)
-		})
-		sc.followRules(dir, rulefiles.GitName, changed, err)
+	if !affects {
+		return
 	}
-	if changed {
+	kind := rulefiles.GitName
+	if _, name := merkle.SplitPath(path); folder.HoldsRules(name) {
+		kind = ignore.Name
+	}
+	changed, err := sc.ruleFiles.Refresh(dir, kind, path, sc.forRules)
+	if sc.followRules(dir, kind, changed, err); changed {
 		sc.markUnfetched(dir)
 	}
 }
@@ -68,6 +65,7 @@ func (sc *scanner) followRules(dir, name string, changed bool, err error) (unset
 	if changed {
 		sc.rulesChanged(dir)
 	}
+	sc.ruleFiles.SaveKept()
 	sc.saveRules()
 	return unsettled
 }

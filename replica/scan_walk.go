@@ -122,7 +122,9 @@ func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
 		sc.evidence.FullScanEnded()
 		sc.retryLeftBehind()
 		if sc.ctx.Err() == nil { // else the scan is incomplete
-			sc.rules.Prune()
+			if sc.rules.Prune(); sc.ruleFiles.Settle(sc.forRules) {
+				sc.rulesChanged("")
+			}
 		}
 		sc.saveRules()
 	}

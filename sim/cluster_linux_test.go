@@ -50,6 +50,7 @@ type cluster struct {
 	mixed   *census     // nil: all nodes keep or show the whole folder
 	writer  *writer     // nil: any node may have a user
 	editors *editors    // nil: no program keeps a file open
+	private *secrets    // nil: no user has marked files
 }
 
 // settings are what the step "cluster" says.
@@ -75,6 +76,9 @@ func (c *cluster) configure(s step) {
 	}
 	if s.has("editors") {
 		c.editors = newEditors(c)
+	}
+	if s.has("private") {
+		c.private = newSecrets(c)
 	}
 	if s.has("store") {
 		c.bucket = newBucket(c, s)

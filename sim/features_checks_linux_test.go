@@ -30,6 +30,9 @@ var views = map[string]func(n *node, path string) []string{
 	"problems": func(n *node, _ string) []string {
 		return wordsOf(n.status().Problems, func(p control.Problem) string { return p.Path + "=" + p.Cause })
 	},
+	"notes": func(n *node, _ string) []string {
+		return wordsOf(n.status().Notes, func(p control.Problem) string { return p.Path + "=" + p.Cause })
+	},
 	"untaken": func(n *node, _ string) []string {
 		return wordsOf(n.status().Untaken, func(u control.Untaken) string { return u.Path })
 	},

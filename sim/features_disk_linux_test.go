@@ -81,6 +81,8 @@ func (n *node) diskStep(s step) (result any, err error) {
 		time.Sleep(2 * time.Second)
 		n.playAll(s)
 		n.awaitDaemon()
+	case "track":
+		return nil, n.track(s)
 	case "sync":
 		n.disk.Sync()
 	case "cp":

@@ -147,6 +147,8 @@ func (c *cluster) do(s step) {
 			c.mixed.agree(s.has("all"))
 		} else if c.editors != nil {
 			c.editors.agree()
+		} else if c.private != nil {
+			c.private.agree()
 		} else {
 			c.agree()
 		}
@@ -174,6 +176,9 @@ func (c *cluster) do(s step) {
 
 // do takes a step at one node.
 func (n *node) do(s step) {
+	if n.c.private != nil && n.c.private.step(n, s) {
+		return
+	}
 	if n.c.feature != nil && n.featureStep(s) || n.c.mixed != nil && n.mixedStep(s) || n.c.editors != nil && n.c.editors.step(n, s) {
 		return
 	}

@@ -167,8 +167,8 @@ func (j *journey) override() {
 		})
 		p.press("General", "Ignore rules") // loads them again
 	}
-	save("*.bak\r!build/")
-	p.sees("#tab [role=alert]", "build is still ignored, because of the rule build/ in line 1 of .resonateignore")
+	save("*.bak\r!/build/x")
+	p.sees("#tab [role=alert]", "build/x is still ignored, because of the rule build/ in line 1 of .resonateignore")
 }
 
 // approve waits until the desktop has all conflicts. Rewriting most files at once needs approval, on either page.

@@ -3,11 +3,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"resonate/internal/testkit/level"
@@ -130,6 +132,48 @@ func TestGitignoreKeepsPeersSecrets(t *testing.T) {
 		p.sync()
 		p.b.run("grep template .env")
 	})
+}
+
+func TestGitignoreInOddRepositories(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	const status = "resonate status || true"
+	for _, c := range []struct{ name, script, here, there string }{
+		{name: "a copied submodule", script: "echo 'gitdir: ../.git/modules/app' >app/.git"},
+		{name: "an empty repository in a tracked directory", script: "git init -q app"},
+		{name: "a link to a directory in the folder", script: "mv .git ../r.git; ln -s ../r.git .git"},
+		{name: "a link out of the folder", script: "mv .git $SHARED/r.git; ln -s $SHARED/r.git .git"},
+		{name: "an ignored repository", script: "echo .git >>../.resonateignore"},
+		{name: "a sparse checkout", script: "git sparse-checkout set --no-cone /app/", here: "r/.gitignore: its rules cannot be read"},
+		{name: "a damaged index", script: "echo DIRC >.git/index", here: "r/.git/index: git's index cannot be read", there: "true"},
+		{name: "another letter case", script: "echo x >app/.ENV", here: "r/app/.ENV: it is not ignored"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			p := gitPairWithDaemons(t)
+			p.sync()
+			p.a.run(`echo '#include .gitignore' >../.resonateignore; resonate ignore /r`)
+			p.a.create(gitCase{before: `printf '.env\n*.jar\nbackup\n' >.gitignore; mkdir app; touch app/w.jar app/backup-journal
+				git add -f .; git commit -qm x; echo SECRET >app/.env; ` + c.script})
+			p.sync()
+			p.a.run("resonate ignore remove /r")
+			p.sync()
+			p.b.run("if grep -rs SECRET ..; then false; fi; " + cmp.Or(c.there, "cat app/w.jar app/backup-journal"))
+			if got := p.a.run(status); !strings.Contains(got, c.here) {
+				t.Errorf("got the status\n%swant %q in it", got, c.here)
+			}
+		})
+	}
+}
+
+func TestStopSendsWhatWaitsForGitignore(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	p := gitPairWithDaemons(t)
+	p.a.run("echo '#include .gitignore' >../.resonateignore")
+	p.sync()
+	p.a.run("mkdir new; echo x >new/x; resonate stop ..")
+	p.b.run("cat new/x")
 }
 
 func TestGitWorkTreeOutlastsPruning(t *testing.T) {

@@ -33,11 +33,12 @@ Quote them for the shell, and put one that begins with a dash after --.
 A path such as ./private, src/out or ~/shared/secret means that one path, seen from the working directory.
 The daemon need not be running, so you can add patterns before the first start.
 
-Of this machine's patterns the later one wins, so adding one again moves it to the end. A .resonateignore wins over
-them all. If a rule overrides a pattern, the command names that rule, and exits with 1.
+This machine's patterns win over the rule files. Among them the later one wins, so adding one again moves it to the
+end. If a rule overrides a pattern, the command names that rule, and exits with 1.
 
-If a .resonateignore vanishes, the files that it ignored stay ignored. To sync them, remove its rules by its path:
-resonate ignore remove /app/.resonateignore`,
+A file that was ignored stays ignored if another machine removes its pattern, if its directory is renamed, or if its
+rule file vanishes. Nothing needs to be done about that. If you do want such a file synced, give "remove" its path, or
+that of the missing rule file. To get another machine's file of that name instead, first move yours out of the folder.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

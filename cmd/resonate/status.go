@@ -176,6 +176,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
 	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
 	renderProblems(&b, "warnings", s.Warnings, 0)
+	renderProblems(&b, "ignored leftovers", s.Notes, 0)
 	renderProblems(&b, "latest errors in the mount", s.MountErrors, 0)
 	renderProblems(&b, "recovered", s.Recovered, 0)
 	return b.String()
@@ -355,7 +356,10 @@ func renderProblems(b *strings.Builder, title string, problems []control.Problem
 	fmt.Fprintf(b, "\n%s (%s)\n", title, display.Number(len(problems)+more))
 	more += max(0, len(problems)-problemsShown)
 	for _, p := range problems[:min(len(problems), problemsShown)] {
-		fmt.Fprintf(b, "  %s: %s\n      %s\n", display.Name(p.Path), display.Text(p.Cause), display.Text(p.Remedy))
+		fmt.Fprintf(b, "  %s: %s\n", display.Name(p.Path), display.Text(p.Cause))
+		if p.Remedy != "" {
+			fmt.Fprintf(b, "      %s\n", display.Text(p.Remedy))
+		}
 	}
 	renderMore(b, more, "resonate status -json")
 }

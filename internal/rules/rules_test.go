@@ -59,10 +59,11 @@ func TestOverrides(t *testing.T) {
 		want              string
 	}{
 		{"in effect", "*.log", "/scans", Adding([]string{"/scans"}), ""},
-		{"the shared file", "# forms\n!/scans/*.pdf", "/scans/form.pdf", Adding([]string{"/scans/form.pdf"}),
-			"scans/form.pdf is still synced, because of the rule !/scans/*.pdf in line 2 of .resonateignore"},
-		{"a nested file", "", "*.txt", Adding([]string{"*.txt"}), "src/keep.txt is still synced, because of the rule !keep.txt in line 1 of src/.resonateignore"},
-		{"a path that is not here", "!*.iso", "/far/*.iso", Adding([]string{"/far/*.iso"}), "far/example.iso is still synced, because of the rule !*.iso in line 1 of .resonateignore"},
+		{"a shared negation", "!/scans/*.pdf", "/scans/form.pdf", Adding([]string{"/scans/form.pdf"}), ""},
+		{"the shared file", "# forms\n/scans", "!/scans/form.pdf", Adding([]string{"!/scans/form.pdf"}),
+			"scans/form.pdf is still ignored, because of the rule /scans in line 2 of .resonateignore"},
+		{"a nested file", "*.txt", "", Removing([]string{"!*.txt"}), "src/keep.txt is still synced, because of the rule !keep.txt in line 1 of src/.resonateignore"},
+		{"a path that is not here", "*.iso", "", Removing([]string{"/far/*.iso"}), "far/example.iso is still ignored, because of the rule *.iso in line 1 of .resonateignore"},
 		{"a new name of either kind", "!*/", "/new", Adding([]string{"/new"}), ""},
 		{"an ignored parent", "", "/photos !/photos/2024", Adding([]string{"!/photos/2024"}), "photos/2024 is still ignored, because of the rule /photos in line 1 of this machine's patterns"},
 		{"an intended exception", "", "*.pdf !form.pdf", Adding([]string{"*.pdf", "!form.pdf"}), ""},

@@ -7,7 +7,6 @@ import (
 
 	"resonate/ignore"
 	"resonate/merkle"
-	"resonate/reconcile"
 )
 
 // This file has the names that a folder leaves out: those that its rules ignore, and those that its disk refuses.
@@ -96,15 +95,10 @@ func (p *pass) unignore(r *row, s *side) {
 	case r.parent != nil && r.parent.at[s.index].Ignored:
 	case me.Found == nil:
 		me.Ignored, me.Lacking = false, me.Entry.Live()
-	case isDir(me.Found) || me.Entry.Live() || other.Entry.Live() || other.Found != nil:
-		r.unknown = "new ignore rules no longer ignore it, so it is synced too"
-	case r.parent != nil && r.parent.at[s.index].Held == HeldOldCopy:
-		r.unknown = "new ignore rules no longer ignore it, but its directory is held"
-	case s.Mode == modeReceive:
-		me.Ignored, me.Held = false, HeldLocal
-	default:
-		me.Ignored = false
-		p.enter(me, reconcile.Publish(me.Entry, me.Found, s.author()))
+	case me.Entry.Live() || other.Entry.Live() || other.Found != nil:
+		r.unknown = "new ignore rules no longer ignore it, but it is synced only if it was before, and has not changed"
+	default: // it stays ignored, as in folder.Rules
+		me.reserved = true
 	}
 }
 

@@ -38,6 +38,6 @@ export function Ignore({ folder }) {
       <p class="quiet">One pattern per line, as in .gitignore: <code>*.log</code> at any depth, <code>build/</code> for directories,${' '}
         <code>/notes.txt</code> only at the top, <code>!keep.log</code> for an exception.</p>
       <${Field} label="On all machines" rows="7" value=${fields.shared} onInput=${edit('shared')} hint="Saved as .resonateignore in the folder, and synced." />
-      <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="The later line wins. The rules for all machines take precedence." /><//></div>
+      <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="The later line wins. These take precedence over the rules for all machines." /><//></div>
     <${Preview} folder=${folder} fields=${fields} /></div>`
 }

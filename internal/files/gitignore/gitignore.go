@@ -1,6 +1,6 @@
 // Package gitignore applies .gitignore files where a .resonateignore includes them. A Layer is the fallback of an
 // ignore.Matcher, so resonate's own patterns come first. As in git, a pattern ignores nothing that is tracked, nothing
-// in a git directory, and nothing in another work tree inside its own.
+// in a git directory, and nothing in another work tree inside its own, unless it tracks files there.
 package gitignore
 
 import (
@@ -10,6 +10,7 @@ import (
 	"resonate/ignore"
 	"resonate/internal/files/gitrepo"
 	"resonate/internal/files/rulefiles"
+	"resonate/internal/files/unit"
 	"resonate/internal/files/worktree"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -41,9 +42,10 @@ type directory struct {
 	included bool
 	inGitDir bool
 	own, git patterns
-	tree     *worktree.Tree // the innermost; nil: none
-	former   *worktree.Tree // the innermost that has lost its .git; nil: none
-	excluded *ignore.Rule   // matches it or an ancestor
+	bare     bool             // it is a bare repository
+	tree     *worktree.Tree   // the innermost; nil: none
+	others   []*worktree.Tree // those that track files here too: outer ones, and those that have lost their .git
+	excluded *ignore.Rule     // matches it or an ancestor
 	kids     map[string]*directory
 }
 
@@ -73,15 +75,17 @@ func (l *Layer) load(dir string, above *directory) *directory {
 	own := l.own(dir)
 	d := &directory{
 		included: above.included || IncludedBy(own), own: above.own.with(dir, own), git: above.git,
-		tree: above.tree, former: above.former, excluded: above.excludes(dir, true), kids: make(map[string]*directory),
+		tree: above.tree, others: above.others, excluded: above.excludes(dir, true), kids: make(map[string]*directory),
 	}
 	if tree := l.trees.At(dir); tree != nil {
-		if d.tree = tree; above.tree != nil {
+		if d.tree = tree; above.tracksIn(dir) {
+			d.others = append(slices.Clip(d.others), above.tree)
+		} else if above.tree != nil {
 			d.git, d.excluded = nil, nil
 		}
 	} else if former := l.trees.Former(dir); former != nil {
-		d.former = former
-	} else if strings.HasSuffix(dir, gitrepo.DirName) { // a bare repository
+		d.others = append(slices.Clip(d.others), former)
+	} else if d.bare = l.trees.IsBare(dir); d.bare {
 		d.git = nil
 	}
 	if d.included && d.tree != nil && (d.tree != above.tree || !above.included) {
@@ -92,6 +96,8 @@ func (l *Layer) load(dir string, above *directory) *directory {
 	}
 	return d
 }
+
+func (d *directory) tracksIn(dir string) bool { return d.tree != nil && d.tree.TracksIn(dir) }
 
 // excludes returns the pattern that ignores a path in d unless git tracks it, or nil.
 func (d *directory) excludes(path string, isDir bool) *ignore.Rule {
@@ -107,10 +113,13 @@ func (d *directory) excludes(path string, isDir bool) *ignore.Rule {
 
 // Rule returns the rule for a path that resonate's own patterns do not ignore, or nil. It may be negated.
 func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
-	dir, _ := merkle.SplitPath(path)
+	dir, name := merkle.SplitPath(path)
 	d := l.at(dir)
 	by := d.excludes(path, isDir)
 	if by == nil {
+		if _, role := unit.Of(name, unit.ByName); role == unit.Journal && d.tracks(path, isDir) {
+			return &trackedRule // else it would share the rule of the file that it is named after
+		}
 		return nil
 	}
 	original := path
@@ -126,6 +135,14 @@ func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 	return by
 }
 
+// OtherCase returns the pattern that would ignore a path if case did not count, provided that none matches it as it is.
+func (l *Layer) OtherCase(path string, isDir bool) (by ignore.Rule, ok bool) {
+	dir, name := merkle.SplitPath(path)
+	d := l.at(dir)
+	by, ok = d.git.otherCase(path, isDir)
+	return by, ok && name != gitrepo.DirName && d.git.find(path, isDir) == nil && !d.tracks(path, isDir)
+}
+
 // Includes reports whether .gitignore files count in a directory.
 func (l *Layer) Includes(dir string) bool { return l.at(dir).included }
 
@@ -136,7 +153,7 @@ func (l *Layer) Tracks(path string, isDir bool) bool {
 }
 
 func (d *directory) tracks(path string, isDir bool) bool {
-	return d.tree != nil && d.tree.Tracks(path, isDir) || d.former != nil && d.former.Tracks(path, isDir)
+	return d.tree != nil && d.tree.Tracks(path, isDir) || slices.ContainsFunc(d.others, func(t *worktree.Tree) bool { return t.Tracks(path, isDir) })
 }
 
 // Dropped reports whether git was seen to cease tracking a path, or something below it.
@@ -146,29 +163,46 @@ func (l *Layer) Dropped(path string) bool {
 	return tree != nil && tree.Dropped(path)
 }
 
-// TopFor reports whether a path decides what git tracks, and returns the top of that work tree.
+// TopFor reports whether a path decides what is a repository or what git tracks, and returns the top of that work tree.
 func (l *Layer) TopFor(path string) (top string, ok bool) {
-	if dir, name := merkle.SplitPath(strings.TrimSuffix(path, "/"+gitrepo.IndexName)); name == gitrepo.DirName {
+	dir, name := merkle.SplitPath(path)
+	if name == gitrepo.DirName {
 		return dir, true
 	}
 	if tree := l.trees.WithIndex(path); tree != nil {
 		return tree.Top, true
 	}
-	return "", false
+	if !strings.HasSuffix(dir, gitrepo.DirName) || !worktree.MayDecide(name) {
+		return "", false
+	}
+	if top, name := merkle.SplitPath(dir); name == gitrepo.DirName {
+		return top, true
+	}
+	return dir, true
 }
 
 // Refresh checks whether dir is the top of a work tree, and what that tracks. It reports whether other paths may be
-// ignored now. The caller must then Forget dir.
-func (l *Layer) Refresh(dir string) (changed bool) {
+// ignored now. The caller must then Forget dir. Of the paths that have entered or left the index, it returns only those
+// that a pattern matches.
+func (l *Layer) Refresh(dir string) (changed bool, news worktree.Changes) {
 	d, tree := l.at(dir), l.trees.At(dir)
 	if tree == nil || d.inGitDir {
-		return d.tree != nil && d.tree.Top == dir
+		return d.tree != nil && d.tree.Top == dir || !d.inGitDir && d.bare != l.trees.IsBare(dir), news
 	}
-	return tree != d.tree || slices.ContainsFunc(tree.Changes(), func(path string) bool {
-		parent, _ := merkle.SplitPath(path)
+	if d.included && tree != d.tree {
+		tree.Load()
+	}
+	news = tree.Changes()
+	changed = tree != d.tree || len(news.Sparse) > 0
+	news.Paths = slices.DeleteFunc(news.Paths, func(path string) bool {
+		parent, name := merkle.SplitPath(path)
 		d := l.at(parent)
-		return d.excludes(path, false) != nil || d.excludes(path, true) != nil // a submodule is a directory
+		if u, role := unit.Of(name, unit.ByName); role == unit.Journal && d.excludes(merkle.Join(parent, u.Root), false) != nil {
+			return false
+		}
+		return d.excludes(path, false) == nil && d.excludes(path, true) == nil // a submodule is a directory
 	})
+	return changed || len(news.Paths) > 0, news
 }
 
 // Forget drops what is cached of dir and of everything below it.

@@ -45,3 +45,14 @@ func (p patterns) find(path string, isDir bool) *ignore.Rule {
 	}
 	return nil
 }
+
+// otherCase returns a rule that misses a path only by its letter case.
+func (p patterns) otherCase(path string, isDir bool) (by ignore.Rule, ok bool) {
+	for _, f := range slices.Backward(p) {
+		f.asked = strings.TrimPrefix(path[len(f.dir):], "/")
+		if by, ok = f.matcher.OtherCase(f.asked, isDir); by != (ignore.Rule{}) {
+			break
+		}
+	}
+	return by, ok
+}

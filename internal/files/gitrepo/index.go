@@ -17,6 +17,8 @@ const (
 	statSize     = 40     // the start of an entry: times, device, inode, mode, owner, size
 	modeAt       = 24     // in those
 	extendedFlag = 0x4000 // two more bytes of flags follow
+
+	skipWorkTreeFlag = 0x4000 // in those
 )
 
 // idSizes are the sizes of an object's ID. An index does not name its hash function.

@@ -27,10 +27,14 @@ func TestTrackedIsWhatGitLists(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", script, err)
 		}
-		got, ok := Tracked(func(name string) []byte {
+		files, ok := Tracked(func(name string) []byte {
 			data, _ := os.ReadFile(filepath.Join(dir, DirName, name))
 			return data
 		})
+		var got []string
+		for _, f := range files {
+			got = append(got, f.Name)
+		}
 		if !ok || !slices.Equal(slices.Sorted(slices.Values(got)), strings.Fields(string(want))) {
 			t.Errorf("after %s: got %q, %t, want %q", script, got, ok, want)
 		}
@@ -41,7 +45,7 @@ func FuzzTracked(f *testing.F) {
 	f.Add([]byte("DIRC\x00\x00\x00\x02\x00\x00\x00\x00link\x00\x00\x00\x24" + strings.Repeat("\x01", 56)))
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		Tracked(func(string) []byte { return data })
-		clearMarked(make([]string, 100), data)
+		clearMarked(make([]TrackedFile, 100), data)
 	})
 }
 

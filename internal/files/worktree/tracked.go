@@ -1,6 +1,7 @@
 package worktree
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -19,6 +20,8 @@ import (
 	"resonate/beneath"
 	"resonate/durable"
 	"resonate/internal/files/gitrepo"
+	"resonate/internal/files/rulefiles"
+	"resonate/merkle"
 )
 
 // maxIndex is the size of the largest index whose names are read: about two million files.
@@ -35,6 +38,7 @@ type Set struct {
 	byTop   map[string]*Tree
 	byIndex map[string]*Tree
 	awaited map[string]string // the tops of linked work trees, by the files that would lead to their indexes
+	outside map[string]string // by top: the git directory outside the folder that FollowLink has found
 
 	saving  sync.Mutex
 	mu      sync.Mutex
@@ -44,7 +48,7 @@ type Set struct {
 // NewSet returns a Set that stores its lists in the directory state. With "" it has none, and must not be saved.
 func NewSet(root *beneath.Root, state string) *Set {
 	return &Set{
-		root: root, state: state, awaited: make(map[string]string),
+		root: root, state: state, awaited: make(map[string]string), outside: make(map[string]string),
 		byTop: make(map[string]*Tree), byIndex: make(map[string]*Tree), unsaved: make(map[string][]string),
 	}
 }
@@ -55,40 +59,104 @@ type Tree struct {
 
 	set     *Set
 	index   string
+	outside string // if not "", the absolute path of the git directory, and index is not used
+	broken  bool   // the index cannot be read
 	loaded  bool
 	read    beneath.Info // of the index
 	ended   time.Time    // when its .git was found missing; zero: it is there
 	tracked []string
 	left    []string // no longer tracked
 	removed []string // those of left that have gone from the disk too, and were not seen since
-	news    []string // tracked or untracked since the last call of Changes
+	sparse  []string // the .gitignore files that a sparse checkout has left out
+	news    Changes  // since the last call of Changes
 }
 
-// At returns the work tree whose top is dir, or nil.
+// Changes are those of an index.
+type Changes struct {
+	Paths  []string // that have entered or left it
+	Sparse []string // the .gitignore files that a sparse checkout has taken away or brought back
+	First  bool     // nothing was known of it before
+}
+
+// At returns the work tree whose top is dir, or nil. A .git that leads to no repository makes none.
 func (s *Set) At(dir string) *Tree {
 	index, isTop := IndexOf(s.root, dir)
 	if !isTop {
 		return nil
 	}
+	var outside string
 	if index == "" {
-		index = s.foreignIndex(dir)
+		index, outside = s.foreignIndex(dir), s.outside[dir]
 	}
-	if t := s.byTop[dir]; t == nil || t.index != index {
-		s.byTop[dir] = &Tree{Top: dir, set: s, index: index}
+	if t := s.byTop[dir]; t == nil || t.index != index || t.outside != outside {
+		s.byTop[dir] = &Tree{Top: dir, set: s, index: index, outside: outside}
 	}
 	t := s.byTop[dir]
+	s.byIndex[index] = t
+	if outside == "" && (index == "" || !t.hasIndex() && !IsGitDir(s.root, path.Dir(index))) {
+		return nil
+	}
 	if !t.ended.IsZero() {
 		t.ended, t.read = time.Time{}, beneath.Info{}
 	}
-	s.byIndex[index] = t
 	return t
+}
+
+func (t *Tree) hasIndex() bool {
+	_, err := t.set.root.Lstat(t.index)
+	return err == nil
+}
+
+// FollowLink says whether the .git of dir may lead out of the folder, if it is a symbolic link. Only this machine's
+// user may cause that.
+func (s *Set) FollowLink(dir string, may bool) {
+	delete(s.outside, dir)
+	dotGit := path.Join(dir, gitrepo.DirName)
+	if _, err := s.root.Readlink(dotGit); !may || err != nil {
+		return
+	}
+	target, err := filepath.EvalSymlinks(filepath.Join(s.root.Name(), dotGit))
+	if err != nil {
+		return
+	}
+	if root, err := beneath.Open(target); err == nil {
+		defer root.Close()
+		if IsGitDir(root, ".") {
+			s.outside[dir] = target
+		}
+	}
+}
+
+// LeavesOut reports whether a sparse checkout keeps a .gitignore off the disk.
+func (s *Set) LeavesOut(file string) bool {
+	for dir := file; dir != ""; {
+		dir, _ = merkle.SplitPath(dir)
+		if t := s.byTop[dir]; t != nil && t.ended.IsZero() && covers(t.sparse, norm.NFC.String(file), false) {
+			return true
+		}
+	}
+	return false
+}
+
+// Unreadable returns the indexes that were needed, and cannot be read.
+func (s *Set) Unreadable() (indexes []string) {
+	for _, t := range s.byTop {
+		if t.broken && t.ended.IsZero() && t.exists(path.Join(t.Top, gitrepo.DirName)) {
+			indexes = append(indexes, cmp.Or(t.index, path.Join(t.Top, gitrepo.DirName, gitrepo.IndexName)))
+		}
+	}
+	slices.Sort(indexes)
+	return indexes
 }
 
 // Former returns the work tree that was seen at dir, where At finds none; or nil. It goes on to track each file until
 // that is changed. So the deletion of a project is synced whole, also if it begins with .git.
 func (s *Set) Former(dir string) *Tree {
 	t := s.byTop[dir]
-	if t != nil && t.ended.IsZero() {
+	if t == nil || !t.loaded {
+		return nil
+	}
+	if t.ended.IsZero() {
 		t.ended = time.Now()
 	}
 	return t
@@ -126,25 +194,40 @@ func (t *Tree) stateFile() string {
 
 // Load reads the index, unless that is unchanged. If it is unreadable, the last known paths stay.
 func (t *Tree) Load() {
-	root := t.set.root
 	if !t.loaded && t.set.state != "" {
 		stored, _ := durable.ReadFile(t.stateFile()) // without it, peers only keep more files
 		t.tracked = strings.FieldsFunc(string(stored), func(r rune) bool { return r == 0 })
 	}
 	t.loaded = true
-	info, err := root.Lstat(t.index)
-	if err != nil || info == t.read {
+	root, index := t.set.root, t.index
+	if t.outside != "" {
+		var err error
+		if root, err = beneath.Open(t.outside); err != nil {
+			return
+		}
+		defer root.Close()
+		index = gitrepo.IndexName
+	}
+	info, err := root.Lstat(index)
+	if t.broken = err != nil && !errors.Is(err, fs.ErrNotExist); err != nil || info == t.read {
 		return
 	}
-	names, ok := gitrepo.Tracked(func(name string) []byte { return readUpTo(root, path.Join(path.Dir(t.index), name), maxIndex) })
-	if !ok {
+	files, ok := gitrepo.Tracked(func(name string) []byte { return readUpTo(root, path.Join(path.Dir(index), name), maxIndex) })
+	if t.broken = !ok; !ok {
 		return
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !filepath.IsLocal(name) })
-	for i, name := range names {
-		names[i] = norm.NFC.String(path.Join(t.Top, name))
+	var names, sparse []string
+	for _, f := range files {
+		if !filepath.IsLocal(f.Name) {
+			continue
+		}
+		name := norm.NFC.String(path.Join(t.Top, f.Name))
+		if names = append(names, name); f.LeftOut && path.Base(name) == rulefiles.GitName {
+			sparse = append(sparse, name)
+		}
 	}
-	t.read = info
+	t.read, sparse = info, union(sparse)
+	t.sparse, t.news.Sparse = sparse, union(t.news.Sparse, without(sparse, t.sparse), without(t.sparse, sparse))
 	t.track(union(names))
 }
 
@@ -154,7 +237,8 @@ func (t *Tree) track(now []string) {
 	if len(added)+len(dropped) == 0 {
 		return
 	}
-	t.tracked, t.news = now, union(t.news, added, dropped)
+	t.news.First = t.news.First || len(t.tracked) == 0
+	t.tracked, t.news.Paths = now, union(t.news.Paths, added, dropped)
 	t.left = union(without(t.left, now), dropped)
 	t.removed = union(without(t.removed, now), slices.DeleteFunc(dropped, t.exists))
 	t.set.mu.Lock()
@@ -167,15 +251,17 @@ func (t *Tree) exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// Changes returns the paths that have entered or left the index since the last call. A tree that was never loaded has
-// none.
-func (t *Tree) Changes() (paths []string) {
+// Changes returns those since the last call. A tree that was never loaded has none.
+func (t *Tree) Changes() (news Changes) {
 	if t.loaded {
 		t.Load()
 	}
-	paths, t.news = t.news, nil
-	return paths
+	news, t.news = t.news, Changes{}
+	return news
 }
+
+// TracksIn reports whether git tracks files below a directory. A submodule there does not count.
+func (t *Tree) TracksIn(dir string) bool { return hasBelow(t.tracked, norm.NFC.String(dir)) }
 
 // Tracks reports whether git tracks a path, or something in that directory. A file that git has removed counts until
 // another takes its name, so that its deletion is synced.
@@ -205,8 +291,12 @@ func covers(list []string, path string, isDir bool) bool {
 	if _, found := slices.BinarySearch(list, path); found || !isDir {
 		return found
 	}
-	i, _ := slices.BinarySearch(list, path+"/")
-	return i < len(list) && strings.HasPrefix(list[i], path+"/")
+	return hasBelow(list, path)
+}
+
+func hasBelow(list []string, dir string) bool {
+	i, _ := slices.BinarySearch(list, dir+"/")
+	return i < len(list) && strings.HasPrefix(list[i], dir+"/")
 }
 
 func without(list, others []string) []string {
@@ -219,6 +309,11 @@ func union(lists ...[]string) []string {
 	return slices.Compact(all)
 }
 
+// IsBare reports whether dir is a repository without a work tree.
+func (s *Set) IsBare(dir string) bool {
+	return strings.HasSuffix(dir, gitrepo.DirName) && IsGitDir(s.root, dir)
+}
+
 // Prune forgets the known work trees whose directories are gone.
 func (s *Set) Prune() {
 	s.mu.Lock()
@@ -229,6 +324,7 @@ func (s *Set) Prune() {
 			s.unsaved[t.stateFile()] = nil
 		}
 	}
+	maps.DeleteFunc(s.outside, func(top, _ string) bool { return s.byTop[top] == nil })
 	maps.DeleteFunc(s.awaited, func(_, top string) bool { return s.byTop[top] == nil })
 	maps.DeleteFunc(s.byIndex, func(_ string, t *Tree) bool { return s.byTop[t.Top] != t })
 }

@@ -21,6 +21,9 @@ func IndexOf(root *beneath.Root, dir string) (index string, isTop bool) {
 		return path.Join(dotGit, gitrepo.IndexName), true
 	case beneath.File:
 		return linkedIndex(root, dir, string(Read(root, dotGit))), true
+	case beneath.Symlink:
+		target, _ := root.Readlink(dotGit)
+		return linkedIndex(root, dir, "gitdir: "+target), true
 	}
 	return "", false
 }
@@ -36,6 +39,22 @@ func linkedIndex(root *beneath.Root, dir, text string) string {
 		return index
 	}
 	return ""
+}
+
+// IsGitDir reports whether a directory has what git looks for in a repository.
+func IsGitDir(root *beneath.Root, dir string) bool {
+	has := func(name string) bool {
+		_, err := root.Lstat(path.Join(dir, name))
+		return err == nil
+	}
+	return has(gitrepo.HeadName) && (has(objectsName) || has("commondir"))
+}
+
+const objectsName = "objects"
+
+// MayDecide reports whether a name in a git directory matters for IsGitDir, or for what git tracks.
+func MayDecide(name string) bool {
+	return name == gitrepo.IndexName || name == gitrepo.HeadName || name == objectsName
 }
 
 // maxFile is the size of the largest file that is read. It bounds the memory, and the time that the loop takes.

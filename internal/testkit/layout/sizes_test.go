@@ -19,7 +19,7 @@ var largeTypes = map[string]int{
 	"replica/internal/core/peers/session.Manager": 169,
 	"replica.scanner":                      162,
 	"folder.Folder":                        140,
-	"replica.applier":                      149,
+	"replica.applier":                      150,
 	"replica.publisher":                    130,
 	"cmd/resonate/internal/manage.Manager": 131,
 	"replica.receiver":                     131,

@@ -70,7 +70,7 @@ func Explain(top string, overrides []rules.Override) error {
 	o := overrides[0]
 	remedy := "remove that rule with: resonate ignore -dir " + display.ShellWord(top) + " remove -- " + display.ShellWord(o.Rule)
 	if o.File != "" {
-		remedy = "change that rule in " + display.Name(filepath.Join(top, o.File)) + ", which applies to all machines and overrides this machine's patterns"
+		remedy = "change that rule in " + display.Name(filepath.Join(top, o.File)) + ", which applies to all machines"
 	}
 	if o.Ignored && strings.Contains(o.Path, "/") {
 		remedy += "\n  nothing in an ignored directory can be included: to include a part of DIR, ignore DIR/* instead of DIR"

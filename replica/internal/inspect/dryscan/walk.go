@@ -12,6 +12,8 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/ignore"
+	"resonate/internal/files/gitrepo"
+	"resonate/internal/files/rulefiles"
 	"resonate/internal/files/samefile"
 	"resonate/internal/survey"
 	"resonate/merkle"
@@ -33,6 +35,13 @@ func (s *Scan) directory(ctx context.Context, at place, list []beneath.Stat) err
 	dir, positions := at.path, make(map[string]int, len(list))
 	for name := range s.tree.Names(dir) {
 		positions[name] = -1
+	}
+	if slices.ContainsFunc(list, func(e beneath.Stat) bool {
+		return e.Name == ignore.Name || e.Name == rulefiles.GitName || e.Name == gitrepo.DirName
+	}) {
+		for _, name := range []string{ignore.Name, rulefiles.GitName} { // a user's edit may have released files
+			_, _ = rulefiles.Of(s.Folder.Rules).Refresh(dir, name, "", catalog.ForRules{Catalog: s.catalog}) // the pass reports an unusable file
+		}
 	}
 	keptRules := s.Folder.Rules.Kept(dir)
 	if keptRules != nil {

@@ -12,6 +12,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/files/rulefiles"
 	"resonate/internal/sys/kernel"
 	"resonate/members"
 	"resonate/merkle"
@@ -94,6 +95,15 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	for _, w := range r.folder.Rules.Warnings() {
 		w.Since = s.Started
 		s.Warnings = append(s.Warnings, w)
+	}
+	for _, n := range rulefiles.Of(r.folder.Rules).Notes(&r.catalog.Tree) {
+		list := &s.Notes
+		if n.Remedy != "" {
+			list = &s.Warnings
+		}
+		if len(*list) < maxListed {
+			*list = append(*list, control.Problem{Path: n.Path, Cause: n.Cause, Remedy: n.Remedy, Since: s.Started})
+		}
 	}
 	s.Watch = watchStatus(w.Watcher)
 	s.Watch.OpenFilesHidden = r.OpenFilesHidden
@@ -212,7 +222,7 @@ func watchStatus(w watcher.Status) control.Watch {
 }
 
 // addOwn adds resonate's own files in the folder to a status. It returns a problem for each nested synced folder,
-// each directory whose contents are too deep, and each missing rule file.
+// and each directory whose contents are too deep.
 func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	own, folders := r.folder.Rules.Apart()
 	for _, path := range own {
@@ -223,7 +233,7 @@ func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 	for _, dir := range folders {
 		problems = append(problems, control.Problem{Path: dir, Cause: ownFolder, Remedy: ownFolderRemedy + dir, Since: s.Started})
 	}
-	for _, p := range append(r.folder.Rules.TooDeep(&r.catalog.Tree), r.folder.Rules.Missing(&r.catalog.Tree)...) {
+	for _, p := range r.folder.Rules.TooDeep(&r.catalog.Tree) {
 		p.Since = s.Started
 		problems = append(problems, p)
 	}

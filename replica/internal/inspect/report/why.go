@@ -11,6 +11,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/files/rulefiles"
 	"resonate/internal/leaf/quote"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/shelf"
@@ -99,12 +100,16 @@ func seenOf(d index.Disk) *control.Seen {
 	return &control.Seen{Kind: d.Kind.String(), Mode: catalog.Octal(d.Mode), Size: d.Size, MTime: time.Unix(0, d.MTime), Inode: d.Inode}
 }
 
+// LeftBehindCause explains a directory that has only ignored files left.
+const LeftBehindCause = "deleted on another machine, but kept here for the ignored files in it"
+
 // judge sets the state of a path, with its cause and remedy.
 func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s *PathState) {
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
 	presence := r.catalog.Presence(w.Path)
 	mayBeDir := found.Kind == beneath.Dir || found.Kind == 0
-	missingRules, moved := r.folder.Rules.MissingRemedy(w.Path, mayBeDir), r.folder.Rules.MovedRemedy(w.Path, mayBeDir)
+	stays := rulefiles.Of(r.folder.Rules).WhyStays(w.Path, mayBeDir)
+	dir, _ := merkle.SplitPath(w.Path)
 	switch {
 	case folder.IsOurs(w.Path) && strings.HasPrefix(w.Path, folder.TmpDir+"/"):
 		say("own", "one of resonate's temporary files, which are never synced", "")
@@ -120,12 +125,14 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found beneath.Info, s 
 		say("ignored", "Windows or macOS keeps this directory for itself at the top of a drive: never synced", "")
 	case w.Ignored == notSelected:
 		say("ignored", control.NotSelectedCause, selectRemedy(w.Path, e))
-	case moved != "":
-		say("ignored", "still ignored, as before its directory was renamed or it was moved to the trash", moved)
-	case w.Ignored != "" && missingRules != "":
-		say("ignored", "still ignored by the rule "+w.Ignored+", whose file is missing", missingRules)
+	case stays != "":
+		say("ignored", stays, "")
 	case w.Ignored != "":
-		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to sync it")
+		say("ignored", "ignored by the rule "+w.Ignored, "")
+	case w.Problem == nil && r.catalog.IsLeftBehind(w.Path):
+		say("ignored", LeftBehindCause, "")
+	case found.Kind != 0 && catalog.IsRuleFile(w.Path) && r.catalog.IsLeftBehind(dir):
+		say("ignored", "its directory was "+LeftBehindCause, "")
 	case found.Kind != 0 && r.catalog.Clash(w.Path) != "":
 		say("not synced", catalog.ClashCause, catalog.ClashRemedy)
 	case w.Held != nil:

@@ -34,7 +34,8 @@ func (g *Guard) Examine(path string) {
 	for end := bin.Start + 1; ok && end <= len(path); end++ {
 		if item := path[:end]; (end == len(path) || path[end] == '/') && g.isNew(item) {
 			rulefiles.Of(g.Rules).NoteTrashed(item, func(info beneath.Info, known bool) bool {
-				moved := bin.Certain && info.CTime > info.MTime // a rename sets only the ctime
+				moved := bin.Certain && info.CTime > info.MTime          // a rename sets only the ctime
+				moved = moved || bin.Desktop && info.Kind == beneath.Dir // while it is emptied, its times are equal
 				return (moved || known || g.Rules.Ignored(bin.Parent+item[bin.Start:], info.Kind == beneath.Dir)) && !g.wasSynced(info)
 			})
 		}

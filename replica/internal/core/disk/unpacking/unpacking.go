@@ -2,15 +2,15 @@
 // order, so .env can be on the disk long before the .gitignore that lists it.
 //
 // The new paths below one synced directory wait until no more have appeared there for a moment. New directories wait
-// too, so a whole project stays together. A file that is written in a known project does not wait, nor does one that a
-// program waits for.
+// too, so a whole project stays together. A file that is written in a synced directory does not wait, nor does one that
+// a program or a user waits for.
 package unpacking
 
 import (
 	"maps"
 	"time"
 
-	"resonate/internal/files/rulefiles"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -31,15 +31,17 @@ type Waits struct {
 	swept   time.Time
 }
 
-// Note notes a path that was created or changed.
-func (w *Waits) Note(path string, attrs *merkle.Attributes, now time.Time) {
+// Note notes a path that was created or changed. ctime is that of its inode, or 0 if that proves nothing.
+func (w *Waits) Note(path string, attrs *merkle.Attributes, ctime int64, now time.Time) {
 	dir, _ := merkle.SplitPath(path)
 	above := w.syncedAbove(path, now)
 	if !w.Applies(dir) && !w.Applies(above) || w.Tree.Get(path).Live() {
 		return
 	}
-	justWritten := now.Sub(time.Unix(0, attrs.MTime)).Abs() < quiet // the files of an archive keep their dates
-	if attrs.Kind != merkle.Dir && justWritten && dir == above && w.inProject(dir) {
+	mtime := time.Unix(0, attrs.MTime) // the files of an archive keep their dates
+	written := now.Sub(mtime).Abs() < quiet || ctime != 0 && time.Unix(0, ctime).Sub(mtime).Abs() < quiet
+	if attrs.Kind != merkle.Dir && written && dir == above {
+		delete(w.found, path)
 		return
 	}
 	if w.found == nil {
@@ -88,18 +90,26 @@ func (w *Waits) SkipWait(path string, now time.Time) (waited bool) {
 // SkippedWait reports whether the wait of a directory was just cut short, so that its other files still have to wait.
 func (w *Waits) SkippedWait(dir string, now time.Time) bool { return now.Sub(w.skipped[dir]) < longest }
 
-// inProject reports whether a directory has synced contents, and a synced .gitignore applies to it.
-func (w *Waits) inProject(dir string) bool {
-	if !w.Tree.HasLive(dir) {
-		return false
-	}
-	for !w.Tree.Get(merkle.Join(dir, rulefiles.GitName)).Live() {
-		if dir == "" {
-			return false
+// EndWaits ends the waits at and below a path, and reports whether there were any.
+func (w *Waits) EndWaits(top string, now time.Time) (waited bool) {
+	covers := folder.Below(top)
+	for path := range w.found {
+		if covers(path) {
+			delete(w.found, path)
+			w.ended[path], waited = now, true
 		}
-		dir, _ = merkle.SplitPath(dir)
 	}
-	return w.Applies(dir)
+	return w.SkipWait(top, now) || waited
+}
+
+// Any reports whether a path waits.
+func (w *Waits) Any(now time.Time) bool {
+	for path := range w.found {
+		if w.Left(path, now) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // syncedAbove returns the nearest synced directory above a path. One whose wait was just skipped still counts as new.

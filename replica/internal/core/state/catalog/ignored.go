@@ -3,6 +3,8 @@ package catalog
 import (
 	"strings"
 
+	"resonate/beneath"
+	"resonate/folder"
 	"resonate/ignore"
 	"resonate/internal/files/rulefiles"
 	"resonate/merkle"
@@ -62,4 +64,27 @@ func (cat *Catalog) NoteBind(dir string, inode uint64) bool {
 		synced = cat.LastDisk(dir).Inode
 	}
 	return cat.o.Rules.NoteBind(dir, inode, synced)
+}
+
+// ForRules is a catalog as the ignore rules need it.
+type ForRules struct{ *Catalog }
+
+var _ rulefiles.Records = ForRules{}
+
+// IsAsSynced implements rulefiles.Records.
+func (cat ForRules) IsAsSynced(path string, info beneath.Info) bool {
+	have := cat.LastDisk(path)
+	return have.Kind == merkle.Dir && info.Kind == beneath.Dir || have.Kind != 0 && folder.SameDisk(have, info)
+}
+
+// IsMadeHere implements rulefiles.Records.
+func (cat ForRules) IsMadeHere(path string) bool {
+	e := cat.Tree.Get(path)
+	return !e.Live() || e.Version.Origin().Node == cat.o.Self
+}
+
+// WasSynced implements rulefiles.Records.
+func (cat ForRules) WasSynced(path string) bool {
+	rec := cat.Record(path)
+	return rec != nil && rec.Kind != 0 && !rec.Ignored && cat.Tree.Get(path).Live()
 }
