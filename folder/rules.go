@@ -85,6 +85,7 @@ type ruleFiles struct {
 	last    *lastrules.Store
 	missing map[string]bool         // directories whose rules are from last
 	edited  map[string]*ignore.File // by directory: the rules before a change that refresh has yet to follow
+	pinned  *string                 // the directory that refresh is working on: load must not read its file
 }
 
 func (s *Rules) openKind(name, lastFile string) (*ruleFiles, error) {
@@ -252,6 +253,9 @@ func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 // load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is
 // unreadable and no earlier rules are known, as after a restart, load ignores everything beside the file.
 func (s *ruleFiles) load(dir string) *ignore.File {
+	if s.pinned != nil && *s.pinned == dir {
+		return s.files[dir]
+	}
 	v, err := s.read(dir)
 	file := v.file
 	if errors.Is(err, ErrBeingWritten) || !s.unread[dir] && v.risks(s.files[dir]) {
@@ -436,6 +440,8 @@ func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 	}
 	path := merkle.Join(dir, s.name)
 	s.matcher.Ignored(path, false) // loads the directory's rules
+	s.pinned = &dir
+	defer func() { s.pinned = nil }()
 	v, err := s.read(dir)
 	if _, name := merkle.SplitPath(c.written); isVersionOf(s.name, name) {
 		v.doubtful = false
