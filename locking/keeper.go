@@ -86,7 +86,7 @@ type sessionState struct {
 	unanswered map[RequestID]recalling // the recalls since its last message
 }
 
-// A timer tracks the TTL of a held claim, or the wait limit of a queued one.
+// A timer tracks the TTL of a held claim, the wait limit of a queued one, or the end of a removed node's claim.
 type timer struct {
 	cause    Cause
 	deadline time.Duration
@@ -457,6 +457,24 @@ func (k *Keeper) Crashed(now time.Duration, node NodeID) {
 	for _, id := range slices.SortedFunc(maps.Keys(k.table.claims), compareIDs) {
 		if c := k.table.claims[id]; !c.Explicit() && c.Session.Node == node {
 			k.propose(&End{Endings: []Ending{{Request: id}}, Cause: Expired}, requestKey{})
+		}
+	}
+}
+
+// Removed ends all claims of a node that is no longer a member, also those that would outlive its session. It may be
+// called again and again.
+func (k *Keeper) Removed(now time.Duration, node NodeID) {
+	o := k.table.owners[node]
+	if o == nil {
+		return
+	}
+	for _, c := range o.claims {
+		if t := k.timers[c.Request]; t != nil && t.cause == Forced {
+			continue
+		}
+		k.timers[c.Request] = &timer{cause: Forced, deadline: now}
+		if c.Delegation { // its loans may still be in use
+			k.timers[c.Request].deadline += LoanLength
 		}
 	}
 }

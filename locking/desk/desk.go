@@ -236,6 +236,9 @@ func (d *Desk) turn() time.Duration {
 	for again := true; again; {
 		replies := []locking.Letter(nil)
 		if d.keeper != nil {
+			for id := range d.gone {
+				d.keeper.Removed(now, id)
+			}
 			out := d.keeper.Tick(now)
 			proposals, replies = append(proposals, out.Propose...), out.Send
 		}

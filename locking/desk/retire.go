@@ -223,12 +223,13 @@ func (d *Desk) campaigner(voters []locking.NodeID) (first locking.NodeID) {
 	return first
 }
 
-// Forget records that a node, which may be this one, is no longer a member, so that it loses its vote.
+// Forget records that a node, which may be this one, is no longer a member, so that it loses its vote and its locks.
 func (d *Desk) Forget(id locking.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.gone[id] {
 		d.gone[id] = true
+		d.wake()
 		trySend(d.retirements.due, struct{}{})
 	}
 }

@@ -334,3 +334,23 @@ func TestOnlyVoterLeavesAlone(t *testing.T) {
 		}
 	})
 }
+
+// TestRemovalEndsLocks removes a member that holds a lock of its session and one that outlives it.
+func TestRemovalEndsLocks(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		tm := newTeam(t, 3, "laptop")
+		stays, stolen := tm.members[1], tm.members[2]
+		trip := &locking.Acquire{Scopes: []locking.Scope{name("thesis")}, Mode: locking.Exclusive, Free: true, TTL: 7 * 24 * time.Hour}
+		if _, err := stolen.d.Lock(t.Context(), trip); err != nil {
+			t.Fatal(err)
+		}
+		tm.remove(stolen, stays)
+		for _, s := range []locking.Scope{name("thesis"), stolen.ownName()} {
+			if _, err := stays.lock(s, usualSession/4); err != nil {
+				t.Errorf("lock %v after the removal of its holder: %v", s, err)
+			}
+		}
+		tm.check("after the removal")
+	})
+}
