@@ -36,8 +36,9 @@ resonate machines remove old-laptop`,
 removes it.
 
 "remove" lists the machine's folders and offers, and asks. It then forgets the machine's node in each folder,
-permanently, and cancels the offers. A stopped or missing folder does so before it next connects. The machine keeps
-the files that it has. The command names those that no other machine stores.
+permanently, and cancels the offers. That holds for all members of these folders, and ends the machine's locks. A
+stopped or missing folder does so before it next connects. The machine keeps the files that it has. The command names
+those that no other machine stores. To take only this machine out of a folder, use resonate remove DIR.
 
 If a machine is forgotten in only one folder, resonate status warns that it still has the others. "keep" ends that
 warning.`,
@@ -177,9 +178,9 @@ func removeMachine(ctx context.Context, c *call, m *manage.Manager, wanted strin
 func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
 	text := fmt.Sprintf("%s (%.7s) has %s:\n", display.Text(plan.Name), plan.ID, display.Count(len(plan.Folders), "folder", "folders"))
 	for _, f := range plan.Folders {
-		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), shareWords[f.State])
+		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), shareWords[f.State]) + renderOthers(plan, f)
 	}
-	if err := c.print(plan, text+renderOffersOf(plan, "open")); err != nil {
+	if err := c.print(plan, text+renderOffersOf(plan, "open")+renderLeaving(plan)); err != nil {
 		return err
 	}
 	warnOfLastCopies(c, plan)
@@ -192,6 +193,28 @@ func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
 		err = errors.New(what + ": nothing was changed")
 	}
 	return err
+}
+
+// renderOthers names the other machines on which a removal from a folder acts.
+func renderOthers(r machine.Removal, f machine.RemovedFrom) string {
+	if len(f.Others) == 0 {
+		return ""
+	}
+	return display.Text("    the removal also cuts "+r.Name+" off from: "+strings.Join(f.Others, ", ")) + "\n"
+}
+
+// renderLeaving tells a user who only wants to leave how to do that.
+func renderLeaving(r machine.Removal) string {
+	if len(r.Folders) == 0 {
+		return ""
+	}
+	text := "\nThis removes " + display.Text(r.Name) + " for all members. To take only this machine out of a folder, run instead:\n"
+	for i, f := range r.Folders {
+		if i == 0 || f.Folder != r.Folders[i-1].Folder {
+			text += "  " + manage.RemoveAdvice(f.Folder) + "\n"
+		}
+	}
+	return text
 }
 
 func warnOfLastCopies(c *call, r machine.Removal) {
@@ -226,7 +249,7 @@ func renderRemoval(r machine.Removal) string {
 		if f.Locks != "" {
 			outcome += "; " + f.Locks
 		}
-		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), display.Text(outcome))
+		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), display.Text(outcome)) + renderOthers(r, f)
 	}
 	text += renderOffersOf(r, "cancelled") + "\nNot covered:\n"
 	for _, access := range r.Uncovered {

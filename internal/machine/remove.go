@@ -27,6 +27,8 @@ type RemovedFrom struct {
 	Locks string `json:"locks,omitempty"` // why locks are unavailable afterwards
 	Error string `json:"error,omitempty"` // why its daemon has not forgotten the node
 
+	Others []string `json:"others,omitempty"` // the other machines of the folder, which stop syncing it with the machine too
+
 	LastCopies *control.LastCopies `json:"last_copies,omitempty"` // nil: others store all that the node has
 }
 

@@ -66,6 +66,8 @@ function Removal({ id, name, close }) {
   return html`<${Form} title=${`Remove ${name} from all folders?`} submit=${plan.data && 'Remove the machine'} danger act=${act} close=${close}><${Pending} of=${plan} />
     ${plan.data && html`<p>No machine will sync ${folders.length === 1 ? 'this folder' : `these ${folders.length} folders`} with it again: <b>${folderNames(folders)}</b>.
         ${offers?.length > 0 && ` ${count(offers.length, 'open offer is', 'open offers are')} cancelled.`} It keeps the files that it has.</p>
+      ${folders.filter(f => f.others).map(f => html`<p>In ${baseName(f.folder)}, this also cuts it off from: <b>${visible(f.others.join(', '))}</b>.</p>`)}
+      <p>To take only this machine out of a folder, remove that folder instead.</p>
       ${folders.map(f => html`<${LastCopies} of=${f.last_copies} label=${baseName(f.folder)} />`)}
       ${uncovered?.length > 0 && html`<h3>This does not cover</h3><${Sentences} list=${uncovered} />`}`}<//>`
 }

@@ -36,7 +36,7 @@ func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Remov
 	plan := machine.Removal{ID: s.ID, Name: s.Name, Folders: []machine.RemovedFrom{}, Offers: []control.Offer{}, Uncovered: m.uncovered(r, found)}
 	plan.Advice = r.known.RenameAdvice(found)
 	for _, share := range s.Folders {
-		plan.Folders = append(plan.Folders, machine.RemovedFrom{Share: share})
+		plan.Folders = append(plan.Folders, machine.RemovedFrom{Share: share, Others: r.othersWith(share.Via, found)})
 	}
 	var asking sync.WaitGroup
 	for i, f := range plan.Folders {
@@ -50,6 +50,17 @@ func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Remov
 		}
 	}
 	return plan, nil
+}
+
+// othersWith returns the names of the machines, except one, that are members of the folder of the local node via.
+func (r roster) othersWith(via string, except *machine.Machine) (names []string) {
+	stays := func(s machine.Share) bool { return s.Via == via && !r.known.IsRemoved(s.Node) }
+	for _, other := range r.others {
+		if other != except && slices.ContainsFunc(r.known.Shares(other), stays) {
+			names = append(names, other.Label())
+		}
+	}
+	return names
 }
 
 // RemoveMachine has all the user's folders forget a machine's nodes, and cancels the offers to and from it. A daemon
