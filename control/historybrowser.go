@@ -20,7 +20,8 @@ const (
 // A HistoryBrowser is a [Daemon] that lists a part of the history, and reads no more than that. If the daemon is of an
 // earlier release, the methods of a Client return the whole list.
 type HistoryBrowser interface {
-	// LastVersions is AllHistory for about so many paths below dir: those whose versions came last.
+	// LastVersions is AllHistory for about so many paths below dir: those whose versions came last. If it leaves
+	// out others, it lists each version under the name that it is stored by, and without Ended.
 	LastVersions(ctx context.Context, dir string, paths int) (AllHistory, error)
 	// LastDeleted is Deleted for the last deletions: at least so many, if there are. The files of a directory that were
 	// deleted together count as one, and the swap files of editors as none.

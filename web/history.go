@@ -71,6 +71,9 @@ func (s *Server) browseHistory(r *http.Request, client *control.Client) (any, er
 	page.Rows, page.Offset = pageOf(r, rows)
 	var deleted control.DeletedFiles
 	if slices.ContainsFunc(page.Rows, func(row historyRow) bool { return row.Version.Kind == "directory" }) {
+		if all.More {
+			paths = pageSize + 1 // as on the first page of deleted files
+		}
 		deleted, _ = s.deletedFiles(r, client, paths) // the versions are useful without these counts
 	}
 	for i, row := range page.Rows {

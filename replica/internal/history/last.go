@@ -24,6 +24,8 @@ const leastPaths = 200
 type window struct {
 	paths pathSet
 	cut   time.Time // the other paths have no later version; zero: there are none
+	// remote has the versions that the peers and the store have listed for those paths. They cannot be fetched.
+	remote []version
 }
 
 // windowOf asks each history for its last paths.
@@ -33,13 +35,14 @@ func (r *Restorer) windowOf(ctx context.Context, s *survey, l listing) (w window
 		return w, err
 	}
 	versions, peersCut := s.askPeers(ctx, l)
-	w = window{pathSetOf(own...), later(cut, peersCut)}
-	for _, v := range slices.Concat(versions, s.store.list(l.paths)) {
+	w = window{pathSetOf(own...), later(cut, peersCut), slices.Concat(versions, s.store.list(l.paths))}
+	for _, v := range w.remote {
 		isPresent := func() bool { return v.kind != merkle.Dir && r.onDisk(v.Path) != 0 }
 		if v.Time.After(w.cut) && l.paths.covers(v.Path) && !w.paths.covers(v.Path) && !(l.absent && isPresent()) {
 			w.paths[v.Path] = true
 		}
 	}
+	w.remote = slices.DeleteFunc(w.remote, func(v version) bool { return !w.paths.covers(v.Path) })
 	return w, nil
 }
 
@@ -61,11 +64,15 @@ func (r *Restorer) LastVersions(ctx context.Context, dir string, paths int) (all
 	if err != nil {
 		return all, err
 	}
-	if !w.cut.IsZero() {
-		s.only = w.paths
+	if w.cut.IsZero() {
+		return r.allHistory(ctx, s)
 	}
-	all, err = r.allHistory(ctx, s)
-	all.More = !w.cut.IsZero()
+	local, err := r.local(w.paths)
+	s.versions = append(local, w.remote...)
+	for _, v := range s.listed() {
+		all.Versions = append(all.Versions, v.Version)
+	}
+	all.Unasked, all.More = s.unasked, true
 	return all, err
 }
 
