@@ -26,6 +26,9 @@ type Preview struct {
 	Here     int // files and symbolic links here
 	Held     int // further paths here, which are held and therefore not compared: in a receive-only folder, all new ones
 	Compared Comparison
+	// Yields says that the inviter's files keep their names, and those that differ here become conflict copies.
+	// Otherwise they are ordinary conflicts.
+	Yields bool
 }
 
 // Join joins the cluster of the node that created the code, and returns that node's name. addr is its HOST:PORT, or a
@@ -156,7 +159,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	if here+held == 0 {
 		return w, nil
 	}
-	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held}
+	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, Yields: n.replica.IsNewcomer()}
 	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
 	if p.Compared, err = compareTrees(n.treePages(ctx), theirs); err != nil {
 		return w, err
@@ -182,6 +185,9 @@ func (n *Node) treePages(ctx context.Context) func() (control.TreePage, error) {
 
 // joined stores the inviter and its members, and starts dialling them.
 func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.Key, name string, encoded []byte) error {
+	if err := n.replica.YieldTo(ctx, inviter.ID()); err != nil { // before a session can begin
+		return err
+	}
 	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		if _, err := set.Admit(inviter, members.FitName(name), time.Now()); err != nil {
 			return err

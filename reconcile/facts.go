@@ -195,6 +195,7 @@ type Place struct {
 	Resolved   bool          // the synced version is from a backup, and their conflict has since been resolved
 	Superseded *merkle.Entry // the synced or the announced version, if two moves have met: see Notes.Superseded
 	Yields     bool          // the synced version was made under a lost lock, and yields to any other
+	Brought    bool          // the synced version is a joining node's own, and no peer has been sent it
 	Fits       bool          // the disk has all the synced metadata that it can store
 	Ignored    bool          // an ignore rule matches it
 	MayLack    bool          // the content need not be here until somebody reads it

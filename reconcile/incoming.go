@@ -135,6 +135,9 @@ func (f *Facts) Plan() Plan {
 		return Plan{Entry: join(theirs, mine)}
 	}
 	plan := joinEqual(Merge(f.Path, f.Place.Agreed, f.Told.Entry), f.Place.Agreed, f.Told.Entry, f.Place.AuthorAway)
+	if mine, theirs := f.Place.Agreed, f.Told.Entry; f.Place.Brought && theirs.Live() && !Related(mine, theirs) {
+		plan = giveWay(f.Path, mine, theirs)
+	}
 	if f.Place.Yields || f.Place.Resolved && plan.Copy != nil {
 		return Plan{Entry: f.Told.Entry}
 	}

@@ -19,6 +19,7 @@
 //   - Which changes do not revive a deleted directory: [IsByProduct].
 //   - Which files make no conflict copies: desktop.go, git.go.
 //   - How attributes that one disk cannot store survive a first contact: plain.go.
+//   - What becomes of the files that a joining node brings: brought.go.
 //   - The base of edits after two equal merges: joint.go.
 package reconcile
 

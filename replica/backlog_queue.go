@@ -133,6 +133,7 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 		bl.notePrevious(in.path, in.theirs, bl.tree.Get(in.path))
 	}
 	bl.lineage.Announced(in.path, in.theirs)
+	bl.newcomer.Announced(in.path, in.theirs)
 	bl.fetcher.EndPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
 	bl.enqueueForgotten(in)
 	bl.enqueue(in)

@@ -28,6 +28,7 @@ import (
 	"resonate/replica/internal/core/peers/blockserver"
 	"resonate/replica/internal/core/peers/copies"
 	"resonate/replica/internal/core/peers/moves"
+	"resonate/replica/internal/core/peers/newcomer"
 	"resonate/replica/internal/core/peers/pause"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/session"
@@ -154,6 +155,7 @@ type ledger struct {
 	members  map[merkle.NodeID]merkle.Vector // what each member says it has seen
 	lazy     map[merkle.NodeID]bool          // the members that fetch files on demand
 	notes    *moves.Keeper
+	newcomer *newcomer.State
 	barriers *barriers.Set
 	blocks   *blockserver.Server
 	copies   *copies.Tracker

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"context"
 	"slices"
 
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/core/peers/session"
 )
 
@@ -15,6 +17,26 @@ func (ld *ledger) Members() *members.Set { return ld.sessions.Members() }
 
 // Name returns this node's name. Any goroutine may call it.
 func (ld *ledger) Name() string { return session.Name(ld.folder) }
+
+// IsNewcomer reports whether YieldTo would have an effect: the node knows no other, sends and receives, and its policy
+// is not reconcile.KeepLatest. Any goroutine may call it.
+func (ld *ledger) IsNewcomer() bool {
+	isOther := func(m members.Member) bool { return merkle.NodeID(m.ID) != ld.self }
+	return ld.o.yieldsOnJoin() && !slices.ContainsFunc(ld.Members().List(), isOther)
+}
+
+func (o *Options) yieldsOnJoin() bool { return o.Mode == Both && o.Policy != reconcile.KeepLatest }
+
+// YieldTo makes a newcomer join the inviter's folder without changing any file of it: where this node's files differ,
+// they become conflict copies. That outlasts a restart. Call it before the inviter becomes a member.
+func (ld *ledger) YieldTo(ctx context.Context, inviter members.ID) error {
+	return ld.loop.Try(ctx, func() error {
+		if !ld.IsNewcomer() {
+			return nil
+		}
+		return ld.newcomer.Begin(merkle.NodeID(inviter))
+	})
+}
 
 func (ld *ledger) isConnected(p *peer) bool { return ld.peers[p.ID] == p }
 

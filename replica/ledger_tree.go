@@ -44,6 +44,7 @@ func (ld *ledger) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 func (ld *ledger) enter(path string, e *merkle.Entry) {
 	ld.notes.Entering(path, e)
 	ld.splits.Entering(path, e)
+	ld.newcomer.Entering(path, e)
 	ld.catalog.PutEntry(path, e)
 	if ld.guard.Agreed(path, e.Live()); !e.Live() {
 		ld.bases.NoteDeleted(path)

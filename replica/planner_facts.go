@@ -23,7 +23,7 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.FromStore = pl.isFromStore(in)
 	p.AuthorAway = mine.Live() && (pl.isAuthorAway(mine) || pl.isAuthorAway(in.theirs))
 	p.Superseded = pl.notes.Notes.Superseded(path, mine, in.theirs)
-	p.Yields = pl.mountLocks.Yields(path)
+	p.Yields, p.Brought = pl.mountLocks.Yields(path), pl.newcomer.Yields(path)
 	p.Resolved = pl.backups.ResolvedBefore(in.path, mine, in.theirs, in.from)
 	plan := f.Plan()
 	if plan == (reconcile.Plan{}) {

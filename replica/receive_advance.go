@@ -210,6 +210,9 @@ func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Fact
 
 // carryOut takes a step that finishes a version, or hands it on.
 func (rc *receiver) carryOut(in *incoming, s reconcile.Step) error {
+	if err := rc.applier.setAsideBrought(in, s); err != nil {
+		return err
+	}
 	if err := rc.applier.beforeGitChange(in, s); err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ import (
 	"resonate/replica/internal/core/peers/copies"
 	"resonate/replica/internal/core/peers/fetcher"
 	"resonate/replica/internal/core/peers/moves"
+	"resonate/replica/internal/core/peers/newcomer"
 	"resonate/replica/internal/core/peers/pause"
 	"resonate/replica/internal/core/peers/rollcall"
 	"resonate/replica/internal/core/peers/session"
@@ -142,7 +143,7 @@ func Open(o Options) (*Replica, error) {
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
 	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
-		r.selection.Load())
+		r.selection.Load(), r.newcomer.Load(o.yieldsOnJoin()))
 	if err == nil { // these need the tree
 		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index), r.upgradeRules())
 	}
@@ -201,6 +202,7 @@ func (r *Replica) initState() {
 	})
 	r.tree = &r.catalog.Tree
 	r.ruleFiles, r.forRules = rulefiles.Of(r.rules), catalog.ForRules{Catalog: r.catalog}
+	r.newcomer = newcomer.New(newcomer.Config{Self: r.self, State: r.folder.State, Tree: r.tree, Host: newcomerHost{r}, Log: r.log})
 	r.trash = trash.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
 	r.unpacking = unpacking.Waits{Tree: r.tree, Applies: r.ruleFiles.IncludesGit}
 	r.waiting = waiting.New(r.folder, r.tree, r.log)

@@ -14,6 +14,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/core/peers/newcomer"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/replica/internal/core/peers/session"
 	"resonate/replica/internal/core/peers/unitorder"
@@ -97,6 +98,7 @@ func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
 	r.noteShown(p)
+	r.newcomer.Connected(p.ID)
 	if old != nil {
 		r.receiver.dropBatchesOf(old)
 	}
@@ -220,7 +222,7 @@ func (h sessionHost) BurstPause(changes int) time.Duration {
 
 func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 	s := h.r.at(path)
-	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path)
+	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path) || h.r.newcomer.Withholds(path)
 }
 
 func (h sessionHost) Receiving(p *peer) bool {
@@ -235,8 +237,15 @@ func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
 	h.r.backlog.enqueue(&incoming{path: path, theirs: e, forgottenBy: p})
 }
 
+func (h sessionHost) Compared(p *peer, found syncproto.Found) {
+	h.r.newcomer.Compared(newcomer.Peer{ID: p.ID, Seen: p.Seen}, found, !p.SkippedMoves())
+}
+
 func (h sessionHost) RootsEqual() {
 	for id, p := range h.r.peers {
+		if p.Root == h.r.tree.Root().State && h.r.sessions.Compares(p) {
+			h.r.newcomer.Equal(newcomer.Peer{ID: id, Seen: p.Seen})
+		}
 		if p.Root == h.r.tree.Root().State && !h.r.sessions.IsStore(id) { // a store shows the heads of several machines
 			h.r.git.NoteEqual(id)
 			h.r.checkpoints.NoteEqual(id)

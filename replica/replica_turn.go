@@ -20,6 +20,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tendOutgoing(now)
 	r.passOnFindings()
 	r.tendIncoming(now)
+	r.newcomer.Tend()
 	r.publisher.publishNotices()
 	r.scanner.scanMarked() // before the peers hear what this node has left to do
 	r.passOnFindings()

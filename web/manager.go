@@ -134,6 +134,7 @@ type Preview struct {
 	OnlyHere  Paths `json:"only_here"`  // will be sent
 	OnlyThere Paths `json:"only_there"` // will be received
 	Differing Paths `json:"differing"`  // both versions are kept, one as a conflict copy
+	Yields    bool  `json:"yields"`     // the other machine's versions keep their names
 }
 
 // Paths counts files, and names the first few.

@@ -31,8 +31,9 @@ func joinCommand() command {
 		example:  "resonate join desktop.local:7373 7J3K-... -dir ~/shared",
 		long: `The code contains the inviting node's fingerprint; nothing is sent to a node that does not match it. DIR
 is created if it does not exist. If it is not empty, join shows how the folders differ, and asks before it
-merges them: nothing is deleted, and if a file differs, both versions are kept. The new node then syncs
-with all members, not only the inviter.
+merges them. Nothing is deleted. If a file differs, the folder's version keeps the name, and the one in DIR becomes
+a conflict copy; with -conflict latest, the newer one wins. The new node then syncs with all members, not only the
+inviter.
 
 DIR may be running, removed, on a new disk, or left from an earlier installation. It then takes the place that this
 machine had in the folder.
@@ -181,6 +182,10 @@ func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
 
 func renderPreview(p node.Preview) string {
 	var b strings.Builder
+	differing := "different: both versions will be kept, one as a conflict copy"
+	if p.Yields {
+		differing = "different: the version there keeps the name, and the one here becomes a conflict copy"
+	}
 	fmt.Fprintf(&b, "%s has %s, %s. This folder is not empty:\n", display.Text(p.Inviter), display.Count(p.Files, "file", "files"), display.Bytes(p.Bytes))
 	for _, part := range []struct {
 		paths node.Paths
@@ -188,7 +193,7 @@ func renderPreview(p node.Preview) string {
 	}{
 		{p.Compared.OnlyHere, "only here: will be sent"},
 		{p.Compared.OnlyThere, "only there: will be received"},
-		{p.Compared.Differing, "different: both versions will be kept, one as a conflict copy"},
+		{p.Compared.Differing, differing},
 	} {
 		fmt.Fprintf(&b, "  %6d %s\n", part.paths.Count, part.what)
 		for _, path := range part.paths.Examples {
@@ -202,5 +207,8 @@ func renderPreview(p node.Preview) string {
 		fmt.Fprintf(&b, "  %6d here, but held: not sent, and not compared\n", p.Held)
 	}
 	fmt.Fprintf(&b, "  %6d identical\nNothing is deleted.\n", p.Compared.Same)
+	if p.Yields && p.Compared.Differing.Count > 0 {
+		b.WriteString("To keep the newer versions instead, run after the first sync: resonate conflicts resolve PATH -keep newer\n")
+	}
 	return b.String()
 }

@@ -43,6 +43,18 @@ func (g *Guard) beforePacked(dir, temp string, theirs *merkle.Entry, from reconc
 	return nil
 }
 
+// Hiding returns the loose refs that would hide other values in the packed-refs file for path, whose text is in file.
+func (g *Guard) Hiding(path, file string) (refs []string) {
+	dir, _ := merkle.SplitPath(path)
+	packed, _ := gitrepo.ParsePacked(g.Read(file))
+	for _, tip := range packed.ChangedSince(gitrepo.Packed{}) {
+		if ref := merkle.Join(dir, tip.Ref); g.tree.Kind(ref) == merkle.File && g.loose(dir, tip.Ref) != tip.ID {
+			refs = append(refs, ref)
+		}
+	}
+	return refs
+}
+
 // lostBefore reports whether this node has made the announced version theirs, lost it, and then made mine.
 func (g *Guard) lostBefore(theirs, mine *merkle.Entry) bool {
 	return theirs.Version.Origin().Node == g.o.Folder.Marker.Node && g.o.Host.Unsent(mine) && isOlder(theirs, mine)
@@ -165,8 +177,10 @@ func (g *Guard) MergePacked(copyPath string) error {
 	if text == nil || otherText == nil || !ok || !otherOK || !loser.Live() {
 		return fmt.Errorf("it or %s is missing, or is not a list of git refs: remove the copy by hand", path)
 	}
+	current := g.tree.Get(path)
+	brought := current.Live() && !reconcile.Related(current, loser) // by a joining node, which moves no ref of the folder
 	merged, displaced := gitrepo.MergePacked(g.baseOf(path, copyPath), named, other, func(old gitrepo.Tip, next string) bool {
-		return g.precedes(dir, old, next)
+		return (!brought || old.ID != named.ID(old.Ref)) && g.precedes(dir, old, next)
 	})
 	for _, tip := range displaced {
 		if err := g.writeCopy(dir, tip, cmp.Or(g.loose(dir, tip.Ref), merged.ID(tip.Ref)), loser); err != nil {

@@ -194,6 +194,7 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 		return err
 	}
 	s.findOverlap(p, found)
+	s.work.Compared(p, found)
 	if found.Ask != nil {
 		s.Send(p, found.Ask)
 	}

@@ -48,10 +48,21 @@ func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, 
 	}
 }
 
-// announceSubtree announces all at and below a path, where the peer has nothing.
-func (s *Manager) announceSubtree(p *Peer, top string) {
+// AnnounceWithheld announces paths that the peers lack, and that Work.Withholds has kept from them. They are sorted.
+func (s *Manager) AnnounceWithheld(paths []string) {
+	s.forward(nil, func(p *Peer) {
+		announce := bundling(s, p)
+		for _, path := range paths {
+			announce(path, s.tree.Get(path))
+		}
+	})
+}
+
+// bundling returns a function that announces entries which a peer lacks, parents first. Small files go with their
+// directories.
+func bundling(s *Manager, p *Peer) func(path string, e *merkle.Entry) {
 	withFiles := make(map[string]bool)
-	ask := func(path string, e *merkle.Entry) {
+	return func(path string, e *merkle.Entry) {
 		if dir, _ := merkle.SplitPath(path); withFiles[dir] && e.FitsBundle() {
 			delete(p.theirs, path)
 			return
@@ -65,6 +76,11 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 			p.announceWithFiles(path)
 		}
 	}
+}
+
+// announceSubtree announces all at and below a path, where the peer has nothing.
+func (s *Manager) announceSubtree(p *Peer, top string) {
+	ask := bundling(s, p)
 	if e := s.tree.Get(top); e != nil {
 		ask(top, e)
 	}

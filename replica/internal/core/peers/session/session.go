@@ -104,6 +104,8 @@ type Work interface {
 	RetryIncoming()
 	// TakeDeleted deletes the version e of path, because p has deleted it and has dropped the tombstone.
 	TakeDeleted(p *Peer, path string, e *merkle.Entry)
+	// Compared is called with each part of the result of a comparison with p's tree.
+	Compared(p *Peer, found syncproto.Found)
 	// RootsEqual is called when a peer has the same tree.
 	RootsEqual()
 	// CaughtUp is called when this node has everything that some peer has.

@@ -1,0 +1,29 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"resonate/internal/machine"
+	"resonate/node"
+)
+
+func TestRemovalNamesOtherMachines(t *testing.T) {
+	r := machine.Removal{Name: "desktop", Folders: []machine.RemovedFrom{
+		{Share: machine.Share{Folder: "club"}, Done: true, Others: []string{"laptop", "server"}},
+	}}
+	if got, want := renderRemoval(r), "cuts desktop off from: laptop, server\n"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
+	}
+}
+
+func TestPreviewSaysWhoKeepsTheName(t *testing.T) {
+	for _, yields := range []bool{false, true} {
+		got := renderPreview(node.Preview{Yields: yields, Compared: node.Comparison{Differing: node.Paths{Count: 1}}})
+		for _, words := range []string{"the version there keeps the name", "-keep newer"} {
+			if strings.Contains(got, words) != yields {
+				t.Errorf("got %q, want %q in it: %v", got, words, yields)
+			}
+		}
+	}
+}
