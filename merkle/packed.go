@@ -1,10 +1,12 @@
 package merkle
 
+import "bytes"
+
 // A packed is an optional entry in a quarter of the memory, since a folder may have millions. It holds the fields that
 // differ between plain files.
 //
-// If the entry is in a page, size is its offset there, and mtime its stamp. content then begins with its author, if the
-// vector has nothing but that stamp. So a search for expired tombstones decodes hardly any.
+// If the entry is in a page, size is its offset there, and mtime its stamp. If its vector has that stamp, content
+// holds the author, and then 1 if the vector has nothing else, or 2. So a search for expired tombstones decodes few.
 type packed struct {
 	shared  *sharedFields // nil: there is no entry
 	content Hash
@@ -97,13 +99,14 @@ func (p *packed) stamp() Stamp {
 
 // coveredBy reports whether seen covers the vector of the entry; there must be one.
 func (p *packed) coveredBy(seen Vector) bool {
-	switch {
-	case !p.paged():
+	if !p.paged() {
 		return seen.Covers(p.shared.version().Vector)
-	case p.content.IsZero():
-		return seen.Covers(p.encoding().Entry().Version.Vector)
 	}
-	return seen.Of(NodeID(p.content[:NodeIDSize])) >= p.stamp()
+	components := p.content[NodeIDSize]
+	if hasStamp := seen.Of(NodeID(p.content[:NodeIDSize])) >= p.stamp(); components == 1 || components > 1 && !hasStamp {
+		return hasStamp
+	}
+	return seen.Covers(p.encoding().Entry().Version.Vector)
 }
 
 // value returns the entry; there must be one.
@@ -165,6 +168,9 @@ type packer struct {
 
 	pages  *pageWriter   // nil until it is needed
 	ofPage *sharedFields // of the entries in its current page
+
+	lastPaged          packed
+	lastEncoded, tried []byte // of lastPaged; a buffer
 }
 
 // A sharedKey distinguishes most sharedFields.
@@ -179,8 +185,10 @@ const maxShared = 1024
 
 // pack returns e in compact form. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
-	if e.Kind == Tombstone && e.raw != nil && len(e.raw) <= maxPaged && new(Entry).decodeFields(e.raw, decodeVersion) == nil {
-		return k.inPage(e)
+	if e.Kind == Tombstone && (e.raw != nil || e.Version.Doubt != nil) {
+		if p, ok := k.inPage(e); ok {
+			return p
+		}
 	}
 	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil {
 		return packed{shared: &sharedFields{kind: e.Kind, rare: &rareFields{whole: new(*e)}}, size: e.Size}
@@ -191,20 +199,34 @@ func (k *packer) pack(e *Entry) packed {
 	return packed{shared: k.last, content: e.Content, size: e.Size, mtime: e.MTime}
 }
 
-// inPage is pack for a tombstone that fits a page.
-func (k *packer) inPage(e *Entry) packed {
+// inPage is pack for a tombstone, if that fits a page.
+func (k *packer) inPage(e *Entry) (_ packed, ok bool) {
+	var scratch [512]byte
+	encoded := e.Append(scratch[:0])
+	if bytes.Equal(encoded, k.lastEncoded) { // the tombstones of one operation
+		return k.lastPaged, true
+	}
+	if len(encoded) > maxPaged {
+		return packed{}, false
+	}
+	k.tried = append(k.tried[:0], encoded...)
+	if new(Entry).decodeFields(k.tried, decodeVersion) != nil {
+		return packed{}, false
+	}
 	if k.pages == nil {
 		k.pages = new(pageWriter)
 	}
-	c, v := k.pages.add(e.raw), &e.Version
+	c, v := k.pages.add(k.tried), &e.Version
 	if k.ofPage == nil || k.ofPage.rare.page != c.page {
 		k.ofPage = &sharedFields{kind: Tombstone, rare: &rareFields{page: c.page}}
 	}
 	p := packed{shared: k.ofPage, size: int64(c.at), mtime: int64(v.Stamp)}
-	if v.Vector.Equal(Vector{{v.Author, v.Stamp}}) {
+	if v.Vector.Of(v.Author) == v.Stamp {
 		copy(p.content[:], v.Author[:])
+		p.content[NodeIDSize] = byte(min(len(v.Vector), 2))
 	}
-	return p
+	k.lastPaged, k.lastEncoded, k.tried = p, k.tried, k.lastEncoded
+	return p, true
 }
 
 // intern returns the shared fields of a plain entry.

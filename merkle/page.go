@@ -2,9 +2,9 @@ package merkle
 
 import "encoding/binary"
 
-// A tombstone with further fields, such as the note of a rename, shares its version with no other entry, and there may
-// be very many while a member is away. But most of its bytes are those of the one before: node IDs, vectors, directory
-// names. So a tree keeps such entries encoded in pages, where each refers to what the page already has.
+// While a member is away, there may be very many tombstones with gaps, or with further fields such as the note of a
+// rename. Few of them share a version. But most of their bytes are those of the one before: node IDs, vectors, names of
+// directories. So a tree keeps such entries encoded in pages, where each refers to what the page already has.
 
 const (
 	pageSize = 8 << 10
@@ -24,7 +24,7 @@ type Encoding struct {
 }
 
 // Encoding returns the encoding of the entry at path. ok is false unless the tree keeps the entry in that form, as it
-// does with small tombstones that have further fields.
+// does with small tombstones that have further fields or a doubt.
 func (t *Tree) Encoding(path string) (_ Encoding, ok bool) {
 	if n := t.at(path); n != nil && n.paged() {
 		return n.encoding(), true
@@ -47,9 +47,7 @@ func (c Encoding) Append(b []byte) []byte {
 
 // Entry decodes the entry.
 func (c Encoding) Entry() *Entry {
-	var scratch [512]byte
-	e := &Entry{raw: append([]byte(nil), c.Append(scratch[:0])...)}
-	_ = e.decodeFields(e.raw, decodeVersion) // the packer has tried that
+	e, _ := DecodeEntry(c.Append(make([]byte, 0, 512))) // the packer has tried that
 	return e
 }
 

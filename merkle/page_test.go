@@ -84,3 +84,16 @@ func FuzzPages(f *testing.F) {
 		}
 	})
 }
+
+func TestTombstonesWithGapsArePaged(t *testing.T) {
+	var tree Tree
+	a := NodeID{1}
+	v := Version{Vector: Vector{{a, 9}}, Author: a, Stamp: 9, Doubt: &Doubt{Gaps: []Gap{{Node: a, After: 3, Last: 8}}}}
+	e := &Entry{Attributes: Attributes{Kind: Tombstone}, Version: v}
+	tree.Put("x", e)
+	tree.Put("y", e)
+	x, paged := tree.Encoding("x")
+	if y, _ := tree.Encoding("y"); !paged || x != y || !reflect.DeepEqual(tree.Get("y"), e) {
+		t.Errorf("paged: %v, shared: %v, entry %+v; want both, and %+v", paged, x == y, tree.Get("y"), e)
+	}
+}
