@@ -69,7 +69,10 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 			}
 			defer fo.Close()
 			ctx, stop := context.WithCancel(t.Context())
-			k := NewKeeper(fo, Bounds{Age: 30 * day, Size: 1 << 30, Reserve: 1}, log)
+			k := NewKeeper(fo, Bounds{Age: 30 * day, Size: 1 << 30, Reserve: 1 << 30}, log)
+			k.space = func() (free, capacity folder.Space, err error) { // other files have taken the reserve
+				return folder.Space{Bytes: 1 << 20}, folder.Space{Bytes: 1 << 40}, nil
+			}
 			go k.Run(ctx)
 			synctest.Wait()
 			work(fo, k)
@@ -94,7 +97,7 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 				}
 			}
 			want("a start", 20)
-			inState := watchAccess(t, fo.State)
+			inState := watchAccess(t, fo.State, filepath.Join(o.Dir, folder.TmpDir))
 			time.Sleep(10 * day)
 			if got := inState(); len(got) > 0 {
 				t.Errorf("at rest: got access to %q, want none", got)

@@ -60,7 +60,7 @@ func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Spa
 	switch {
 	case n.quota:
 		free.Bytes = 0
-	case !failed && free.Bytes < reserve.Bytes:
+	case !failed && isLow(free.Bytes, reserve.Bytes, k.enough.Bytes):
 		free.Bytes += k.downloading()
 	}
 	// Some file systems always report no free inode. Where that is true, a write fails soon.

@@ -122,12 +122,12 @@ func (k *Keeper) Run(ctx context.Context) {
 		k.mu.Unlock()
 		if !countAt.IsZero() && (due || !now.Before(countAt)) {
 			k.count(ctx)
-			countAt, spaceAt = time.Time{}, now
+			countAt, spaceAt, k.enough = time.Time{}, now, folder.Space{}
 		}
 		if due {
 			k.trim(ctx, now)
 			noteTrimmed()
-			trimAt, k.enough = now.Add(trimInterval), folder.Space{}
+			trimAt = now.Add(trimInterval)
 		}
 		if k.bounds.Reserve > 0 && (need.bytes > 0 || !now.Before(spaceAt)) {
 			spaceAt = time.Now().Add(k.giveWay(ctx, need))
