@@ -27,6 +27,11 @@ const (
 // Reserve returns how many bytes downloads leave free on a disk of some size.
 func Reserve(capacity uint64) int64 { return int64(min(capacity/100, maxReserve)) }
 
+// TimeToFill returns how long other programs need at least to write some bytes: a second for each GiB, up to a day.
+func TimeToFill(bytes int64) time.Duration {
+	return time.Duration(min(max(bytes>>30, 0), 24*60*60)) * time.Second
+}
+
 // A Disk reports its bytes and inodes. One that fails, or has the capacity 0, is taken to have room.
 type Disk interface {
 	Free() (uint64, error)
@@ -128,14 +133,16 @@ func (l *Ledger) check(n Need, more, others int64) error {
 	return &FullError{Need: n, Wanted: l.onDisk(n) + n.leaves(l.reserve), Missing: missing()}
 }
 
-// Below reports whether downloads have less room than some bytes. It asks the disk at most once a second.
+// Below reports whether downloads have less room than some bytes. It asks the disk at most once a second, and only if
+// other programs can have taken the rest meanwhile.
 func (l *Ledger) Below(bytes int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.measured) > time.Second {
+	spare := func() int64 { return l.free - l.written - l.claimed - l.reserve - bytes }
+	if time.Since(l.measured) > max(time.Second, TimeToFill(spare())) {
 		l.measure()
 	}
-	return l.known && l.free-l.written-l.claimed-l.reserve < bytes
+	return l.known && spare() < 0
 }
 
 func (l *Ledger) measure() {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 const mib = 1 << 20
@@ -35,6 +37,20 @@ func TestWholeBlocksAreMissing(t *testing.T) {
 	if got, want := l.Missing(append(slices.Repeat([]Need{{Bytes: 1}}, 7), Dir, Need{})), (Lack{Bytes: 6 * mib}); got != want {
 		t.Errorf("got %v missing, want %v", got, want)
 	}
+}
+
+func TestEmptyDiskIsSeldomAsked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{100 << 30, 100 << 30}
+		l := New(d)
+		for i, want := range []bool{false, false, true} {
+			if got := l.Below(mib); got != want {
+				t.Errorf("after %d minutes: got %v, want %v", i, got, want)
+			}
+			d.free = 0
+			time.Sleep(time.Minute)
+		}
+	})
 }
 
 func TestInodes(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"resonate/chores"
 	"resonate/folder"
+	"resonate/internal/sys/room"
 )
 
 // This file decides how much a history gives up when its disk runs out of blocks or inodes.
@@ -29,8 +30,8 @@ func (k *Keeper) reserve(capacity folder.Space) folder.Space {
 const (
 	// spaceInterval is the shortest time between two checks of the free space.
 	spaceInterval = 4 * time.Second
-	// In one second, other programs take at most about so much of a disk.
-	fastestBytes, fastestInodes = 1 << 30, 100_000
+	// inodeWeight is how many bytes a program can write in the time in which it makes one file.
+	inodeWeight = 10 << 10
 	// never is a pause that a change of the history ends first.
 	never = 365 * 24 * time.Hour
 )
@@ -47,12 +48,11 @@ func (k *Keeper) giveWay(ctx context.Context, n need) (pause time.Duration) {
 	}
 	k.makeRoom(ctx, n, free, capacity)
 	reserve := k.reserve(capacity)
-	seconds := (free.Bytes - reserve.Bytes) / fastestBytes
-	if free.Inodes > 0 {
-		seconds = min(seconds, (free.Inodes-reserve.Inodes)/fastestInodes)
+	spare := free.Bytes - reserve.Bytes
+	if free.Inodes > 0 && free.Inodes-reserve.Inodes < spare/inodeWeight {
+		spare = (free.Inodes - reserve.Inodes) * inodeWeight
 	}
-	seconds = min(max(seconds, 0), int64(never/time.Second))
-	return (time.Duration(seconds) * time.Second).Truncate(spaceInterval) + chores.Next(spaceInterval)
+	return room.TimeToFill(spare).Truncate(spaceInterval) + chores.Next(spaceInterval)
 }
 
 func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Space) {
