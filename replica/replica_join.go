@@ -1,7 +1,6 @@
 package replica
 
 import (
-
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
