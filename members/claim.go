@@ -16,7 +16,10 @@ type Claim struct {
 	Time    time.Time // of the profile, by the node's clock
 }
 
-const claimDomain = "resonate 2026 machine\x00"
+const (
+	claimDomain = "resonate 2026 machine\x00"
+	proofSize   = ed25519.PublicKeySize + ed25519.SignatureSize
+)
 
 // claimFields are the fields of a profile that hold a claim. Earlier releases store and relay any content there, so a
 // malformed claim must not invalidate the statement: all nodes have to keep the same ones.
@@ -32,9 +35,14 @@ func (f *claimFields) fields(c *wire.Codec) {
 
 func claimed(node Key) []byte { return append([]byte(claimDomain), node[:]...) }
 
+// Proof returns a machine's key, and its signature of this node's key.
+func (s *Set) Proof(machine ed25519.PrivateKey) []byte {
+	return slices.Concat([]byte(machine.Public().(ed25519.PublicKey)), ed25519.Sign(machine, claimed(s.Key())))
+}
+
 // ClaimedProfile is Profile with a claim of the machine that has this key and name.
 func (s *Set) ClaimedProfile(machine ed25519.PrivateKey, machineName, name string, addresses []string, witness bool, now time.Time) (changed bool, err error) {
-	proof := slices.Concat([]byte(machine.Public().(ed25519.PublicKey)), ed25519.Sign(machine, claimed(s.Key())))
+	proof := s.Proof(machine)
 	return s.profile(about{name: name, addresses: addresses, witness: witness, claim: claimFields{string(proof), FitName(machineName)}}, now)
 }
 
@@ -46,14 +54,18 @@ func readClaimFields(inside []byte) (f claimFields) {
 	return f
 }
 
-// verifiedClaim returns the claim in a profile, if it is valid.
+// verifiedClaim returns the claim in a profile or a grant, if it is valid.
 func (s *Statement) verifiedClaim() (Claim, bool) {
+	node := s.signer
+	if s.kind == kindGuest {
+		node = s.key
+	}
 	proof := []byte(s.claim.proof)
-	if len(proof) != ed25519.PublicKeySize+ed25519.SignatureSize {
+	if len(proof) != proofSize {
 		return Claim{}, false
 	}
 	key, signature := proof[:ed25519.PublicKeySize], proof[ed25519.PublicKeySize:]
-	if !ed25519.Verify(key, claimed(s.signer), signature) {
+	if !ed25519.Verify(key, claimed(node), signature) {
 		return Claim{}, false
 	}
 	return Claim{Key(key), FitName(s.claim.name), timeOf(s)}, true
@@ -66,11 +78,16 @@ func (v *view) verifyClaims() map[ID]Claim {
 			claims[id] = c
 		}
 	}
+	for id, g := range v.guests {
+		if c, ok := g.grant.verifiedClaim(); ok {
+			claims[id] = c
+		}
+	}
 	return claims
 }
 
-// Claim returns the claim in a node's current profile, if that has a valid one. Nodes of earlier releases and carried
-// folders have none.
+// Claim returns the claim in a node's current profile or a guest's grant, if that has a valid one. Nodes of earlier
+// releases and carried folders have none.
 func (s *Set) Claim(id ID) (c Claim, ok bool) {
 	c, ok = s.current.Load().claims()[id]
 	return c, ok

@@ -16,30 +16,46 @@ func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err erro
 	defer s.mu.Unlock()
 	v := s.current.Load()
 	id := key.ID()
-	switch own := v.admits[v.self.ID()]; {
-	case key == v.self:
-		return false, fmt.Errorf("admit node %s: a node cannot join itself: join from another folder", id)
-	case v.forgotten[id] != nil:
-		return false, fmt.Errorf("admit node %s: %w by node %s: its key is no longer valid: invite that folder again",
-			id, ErrForgotten, v.forgotten[id].by)
-	case slices.ContainsFunc(own, func(st *Statement) bool { return st.whom == id }):
+	if v.removal(id) == nil && slices.ContainsFunc(v.admits[v.self.ID()], func(st *Statement) bool { return st.whom == id }) {
 		return false, nil
-	case len(v.broughtBy(v.self.ID())) >= maxAdmits:
-		return false, fmt.Errorf("admit node %s: this node has already admitted %d nodes: forget unused ones, or invite from another member", id, maxAdmits)
+	}
+	if err := v.mayAdmit(key); err != nil {
+		return false, err
 	}
 	return s.addStatement(kindAdmit, about{key: key, name: name}, now)
 }
 
-// Forget permanently removes a known node, and fails with ErrUnknown for any other. It reports whether the set changed,
-// which it does not if the node is already forgotten. The nodes that it admitted, as far as this node knows, stay
-// members. Forgetting the own node means leaving the cluster; the other nodes' statements are kept, so that they can be
-// notified.
+// mayAdmit returns why this node cannot admit a key, as a member or as a guest; or nil.
+func (v *view) mayAdmit(key Key) error {
+	switch id := key.ID(); {
+	case key == v.self:
+		return fmt.Errorf("admit node %s: a node cannot join itself: join from another folder", id)
+	case v.removal(id) != nil:
+		return fmt.Errorf("admit node %s: %w by node %s: its key is no longer valid: invite that folder again",
+			id, ErrForgotten, v.removal(id).by)
+	case v.isGuest(v.self.ID()):
+		return fmt.Errorf("admit node %s: %w", id, ErrGuest)
+	case v.isGuest(id):
+		return fmt.Errorf("admit node %s: it is a guest: to make it a member, remove it, and invite it again", id)
+	case len(v.broughtBy(v.self.ID())) >= maxAdmits:
+		return fmt.Errorf("admit node %s: this node has already admitted %d nodes: forget unused ones, or invite from another member", id, maxAdmits)
+	}
+	return nil
+}
+
+// Forget permanently removes a known node or a guest, and fails with ErrUnknown for any other. It reports whether the
+// set changed, which it does not if the node is already forgotten. The nodes that it admitted, as far as this node
+// knows, stay. Forgetting the own node means leaving the cluster; the other nodes' statements are kept, so that they
+// can be notified.
 func (s *Set) Forget(id ID, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
-	if v.forgotten[id] != nil {
+	if v.removal(id) != nil {
 		return false, nil
+	}
+	if v.isGuest(id) && id != v.self.ID() {
+		return s.addStatement(kindEndGuest, about{whom: id}, now)
 	}
 	if _, ok := v.known[id]; !ok {
 		return false, fmt.Errorf("forget node %s: %w", id, ErrUnknown)
@@ -60,6 +76,11 @@ func (v *view) broughtBy(id ID) []ID {
 	var ids []ID
 	for _, st := range admits[:min(len(admits), maxAdmits)] {
 		ids = append(ids, st.whom)
+	}
+	for _, guest := range v.guestList() { // after the members, which matter more
+		if len(ids) < maxAdmits && guest.AdmittedBy == id && !guest.Forgotten {
+			ids = append(ids, guest.ID)
+		}
 	}
 	return ids
 }
@@ -137,7 +158,7 @@ func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 // microseconds, which puts it above numbers that a restored backup lacks.
 func (s *Set) addStatement(k kind, a about, now time.Time) (changed bool, err error) {
 	v := s.current.Load()
-	if f := v.forgotten[v.self.ID()]; f != nil {
+	if f := v.removal(v.self.ID()); f != nil {
 		return false, fmt.Errorf("this node is %w by node %s, and is no longer a member: to join again, run on another machine: resonate invite", ErrForgotten, f.by)
 	}
 	clock := uint64(max(1, now.UnixMicro()))

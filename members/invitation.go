@@ -26,7 +26,8 @@ type Invitation struct {
 	last  Ticket            // the last ticket issued
 	hash  [sha256.Size]byte // of the secret, so that a core dump does not reveal the code
 	until time.Time
-	wrong int // wrong guesses since the last New
+	guest bool // the code admits a guest
+	wrong int  // wrong guesses since the last New
 }
 
 // A Ticket identifies one presentation of the secret. Presenting it again, over another connection, yields another
@@ -35,10 +36,27 @@ type Ticket uint64
 
 // New creates a code for the inviter with the given key, valid for ttl from now. It invalidates any earlier code.
 func (i *Invitation) New(key Key, ttl time.Duration, now time.Time) Code {
+	return i.create(key, ttl, false, now)
+}
+
+// NewForGuest is New for a code that admits a guest.
+func (i *Invitation) NewForGuest(key Key, ttl time.Duration, now time.Time) Code {
+	return i.create(key, ttl, true, now)
+}
+
+// ForGuest reports whether the last code admits a guest.
+func (i *Invitation) ForGuest() bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.guest
+}
+
+func (i *Invitation) create(key Key, ttl time.Duration, guest bool, now time.Time) Code {
 	code := NewCode(key)
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.open, i.taken, i.hash, i.until, i.wrong = true, 0, sha256.Sum256(code.Secret[:]), now.Add(ttl), 0
+	i.guest = guest
 	return code
 }
 
@@ -113,20 +131,26 @@ func (i *Invitation) Open(now time.Time) (until time.Time) {
 	return until
 }
 
-// Encode returns the hash of the last code's secret and its expiry, for Restore.
+// Encode returns the hash of the last code's secret and its expiry, for Restore. A guest's code has one more byte, so
+// that an earlier release ignores it, instead of admitting a member.
 func (i *Invitation) Encode() []byte {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return binary.BigEndian.AppendUint64(slices.Clone(i.hash[:]), uint64(i.until.UnixMilli()))
+	data := binary.BigEndian.AppendUint64(slices.Clone(i.hash[:]), uint64(i.until.UnixMilli()))
+	if i.guest {
+		data = append(data, 1)
+	}
+	return data
 }
 
 // Restore opens the invitation that Encode has returned. It ignores data of another length.
 func (i *Invitation) Restore(data []byte) {
-	if len(data) != sha256.Size+8 {
+	const size = sha256.Size + 8
+	if len(data) != size && len(data) != size+1 {
 		return
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.open, i.taken, i.hash = true, 0, [sha256.Size]byte(data)
+	i.open, i.taken, i.hash, i.guest = true, 0, [sha256.Size]byte(data), len(data) > size
 	i.until = time.UnixMilli(int64(binary.BigEndian.Uint64(data[sha256.Size:])))
 }

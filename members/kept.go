@@ -17,9 +17,9 @@ type slot struct {
 func (s *Statement) slot() slot {
 	at := slot{signer: s.signer, kind: s.kind}
 	switch s.kind {
-	case kindAdmit:
+	case kindAdmit, kindGuest:
 		at.about = s.key
-	case kindForget, kindRename:
+	case kindForget, kindRename, kindEndGuest:
 		copy(at.about[:], s.whom[:])
 	case kindProfile:
 	default:

@@ -22,7 +22,8 @@
 // The second rule has a price: the holder of a stolen key can forget members for as long as one of them has not learned
 // that the key is forgotten, and still accepts it. Two nodes that forget each other are both forgotten.
 //
-// claim.go decides whether a node's claim to run on a machine is valid.
+// A guest may read the folder, and is no member: see guest.go. claim.go decides whether a node's claim to run on a
+// machine is valid.
 package members
 
 import (
@@ -119,6 +120,7 @@ type Member struct {
 	Witness   bool     // from its profile: it has no folder, so nobody waits for it to see a change
 	Carried   bool     // from its profile: it is a folder on a removable disk, which neither dials nor votes
 	Store     bool     // from its profile: it is an encrypted store, which is no machine, and neither dials nor votes
+	Guest     bool     // it may only read the folder
 
 	AdmittedBy ID        // its first admitter, by the signers' clocks; for a cluster's first node, the second
 	Since      time.Time // when that was; both are zero for this node until another admits it

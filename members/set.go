@@ -87,26 +87,31 @@ func (s *Set) Is(key Key) bool { return s.current.Load().isMember(key.ID()) }
 
 // Forgotten reports whether a node is forgotten, which is permanent. For this node's own ID, that means that it may no
 // longer take part. Member says who forgot it.
-func (s *Set) Forgotten(id ID) bool { return s.current.Load().forgotten[id] != nil }
+func (s *Set) Forgotten(id ID) bool { return s.current.Load().removal(id) != nil }
 
-// Member returns what is known of a node, and whether it is a member or was one.
+// Member returns what is known of a node, and whether it is or was a member or a guest.
 func (s *Set) Member(id ID) (m Member, ok bool) {
 	v := s.current.Load()
-	if !v.isMember(id) && v.forgotten[id] == nil {
+	if _, guest := v.guests[id]; !guest && !v.isMember(id) && v.forgotten[id] == nil {
 		return Member{}, false
 	}
 	return v.member(id), true
 }
 
 // List returns the members, including this node, and the forgotten nodes (see Member.Forgotten), in order of admission.
+// It has no guest but this node.
 func (s *Set) List() []Member {
 	v := s.current.Load()
 	var out []Member
 	for id := range v.known {
-		if v.isMember(id) || v.forgotten[id] != nil {
+		if v.isMember(id) || v.forgotten[id] != nil || id == v.self.ID() {
 			out = append(out, v.member(id))
 		}
 	}
-	slices.SortFunc(out, func(a, b Member) int { return cmp.Or(a.Since.Compare(b.Since), bytes.Compare(a.ID[:], b.ID[:])) })
+	slices.SortFunc(out, byAdmission)
 	return out
+}
+
+func byAdmission(a, b Member) int {
+	return cmp.Or(a.Since.Compare(b.Since), bytes.Compare(a.ID[:], b.ID[:]))
 }

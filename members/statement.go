@@ -15,7 +15,7 @@ import (
 	"resonate/wire"
 )
 
-// A kind is the type of a statement. The numbers are part of the format. Kinds above kindRename are stored and relayed,
+// A kind is the type of a statement. The numbers are part of the format. Other kinds are stored and relayed,
 // but have no meaning yet.
 type kind uint64
 
@@ -24,6 +24,9 @@ const (
 	kindForget  kind = 2 // a node is removed
 	kindProfile kind = 3 // the signer's name and addresses
 	kindRename  kind = 4 // a cluster-wide name for a member
+
+	kindGuest    kind = 6 // a key may read the folder
+	kindEndGuest kind = 7 // a guest is removed
 )
 
 // format is the wire format of statements, sets and the file. The field numbers in the fields methods are part of it.
@@ -48,6 +51,9 @@ var aboutFields = map[kind]uint64{
 	kindForget:  1<<aboutWhom | 1<<aboutBrought,
 	kindProfile: 1<<aboutName | 1<<aboutAddress | 1<<aboutWitness,
 	kindRename:  1<<aboutWhom | 1<<aboutName,
+
+	kindGuest:    1<<aboutWhom | 1<<aboutName,
+	kindEndGuest: 1 << aboutWhom,
 }
 
 const (
@@ -121,9 +127,9 @@ func (s *Statement) bodyFields(c *wire.Codec, inside *[]byte) {
 
 // fields defines the content fields of a statement of kind k.
 func (a *about) fields(c *wire.Codec, k kind) {
-	if k == kindAdmit {
+	if k == kindAdmit || k == kindGuest {
 		wire.FullArray(c, aboutWhom, a.key[:])
-	} else if k == kindForget || k == kindRename || !c.Writing() {
+	} else if k == kindForget || k == kindRename || k == kindEndGuest || !c.Writing() {
 		wire.FullArray(c, aboutWhom, a.whom[:])
 	}
 	wire.String(c, aboutName, &a.name)
@@ -241,10 +247,10 @@ func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
 	for _, address := range a.addresses {
 		err = cmp.Or(err, checkAddress(address))
 	}
-	if k == kindAdmit {
+	if k == kindAdmit || k == kindGuest {
 		a.whom = a.key.ID()
 	}
-	if k == kindProfile {
+	if k == kindProfile || k == kindGuest {
 		a.claim = readClaimFields(b)
 	}
 	return a, err

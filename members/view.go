@@ -24,7 +24,8 @@ type view struct {
 	names     map[ID]*Statement   // the winning rename of each node
 	brought   map[ID]map[ID]bool  // for each forgotten node: the admissions that all its forgetters list
 	admits    map[ID][]*Statement // by signer
-	claims    func() map[ID]Claim // the valid ones in the profiles
+	claims    func() map[ID]Claim // the valid ones in the profiles and the grants
+	guests    map[ID]guest
 }
 
 // derive computes the view of k for the node with key self.
@@ -37,7 +38,7 @@ func derive(self Key, k kept) *view {
 	v.claims = sync.OnceValue(v.verifyClaims)
 	h := sha256.New()
 	h.Write([]byte(setDomain))
-	var renames []*Statement
+	var renames, ofGuests []*Statement
 	for _, s := range k.sorted() {
 		h.Write(s.hash[:])
 		if s.signer == self {
@@ -52,6 +53,8 @@ func derive(self Key, k kept) *view {
 			v.profiles[s.by] = s
 		case kindRename:
 			renames = append(renames, s)
+		case kindGuest, kindEndGuest:
+			ofGuests = append(ofGuests, s)
 		}
 	}
 	v.digest = [sha256.Size]byte(h.Sum(nil))
@@ -69,6 +72,7 @@ func derive(self Key, k kept) *view {
 			v.names[s.whom] = s
 		}
 	}
+	v.guests = v.deriveGuests(ofGuests)
 	return v
 }
 
@@ -120,14 +124,20 @@ func (v *view) overridesName(s, other *Statement) bool {
 
 func (v *view) isMember(id ID) bool {
 	_, ok := v.reached[id]
-	return ok && v.forgotten[id] == nil
+	return ok && v.removal(id) == nil
 }
 
-// member describes the known node id.
+// removal returns the statement that has removed a member or a guest, or nil.
+func (v *view) removal(id ID) *Statement { return cmp.Or(v.forgotten[id], v.guests[id].end) }
+
+// member describes a known node, or a guest.
 func (v *view) member(id ID) Member {
 	m := Member{ID: id, Key: v.known[id]}
 	if s := v.admitted[id]; s != nil {
 		m.Name, m.AdmittedBy, m.Since = s.name, s.by, timeOf(s)
+	}
+	if s := v.guests[id].grant; s != nil {
+		m.Key, m.Guest, m.Name, m.AdmittedBy, m.Since = s.key, true, s.name, s.by, timeOf(s)
 	}
 	if s := v.profiles[id]; s != nil {
 		m.Addresses, m.Witness, m.Carried, m.Store = slices.Clone(s.addresses), s.witness, s.carried, s.store
@@ -136,7 +146,7 @@ func (v *view) member(id ID) Member {
 	if s := v.names[id]; s != nil {
 		m.Name = cmp.Or(s.name, m.Name)
 	}
-	if s := v.forgotten[id]; s != nil {
+	if s := v.removal(id); s != nil {
 		m.Forgotten, m.ForgottenBy, m.ForgottenAt = true, s.by, timeOf(s)
 	}
 	return m
