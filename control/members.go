@@ -27,7 +27,7 @@ type Cluster interface {
 	Leave(ctx context.Context) error
 }
 
-// Member is a current or forgotten member of the cluster.
+// Member is a current or forgotten member of the cluster, or a guest.
 type Member struct {
 	ID        string     `json:"id"`
 	Short     string     `json:"short"`
@@ -36,6 +36,7 @@ type Member struct {
 	Self      bool       `json:"self"`              // this node
 	Witness   bool       `json:"witness,omitempty"` // it has no files, and only votes on locks
 	Store     bool       `json:"store,omitempty"`   // it is the folder's encrypted store
+	Guest     bool       `json:"guest,omitempty"`   // it may only read the folder
 	Addresses []string   `json:"addresses"`         // HOST:PORT, as the node announces them
 	State     string     `json:"state"`             // as Peer.State; "this node", "store", "forgotten", or "" if it was never reached
 	Since     *time.Time `json:"since,omitempty"`   // as Peer.Since; nil if that is unknown
@@ -58,7 +59,8 @@ type Member struct {
 type Invitation struct {
 	Code      string    `json:"code"`
 	Until     time.Time `json:"until"`
-	Addresses []string  `json:"addresses"` // HOST:PORT of this node, the likeliest first; before them, the address of its relay
+	Addresses []string  `json:"addresses"`           // HOST:PORT of this node, the likeliest first; before them, the address of its relay
+	ReadOnly  bool      `json:"read_only,omitempty"` // it admits a guest
 	// OwnPort is set if Addresses begin with the machine's port. An earlier release can join only at this one.
 	OwnPort int `json:"own_port,omitempty"`
 	// RelayError is why the node's relay is missing from Addresses.
@@ -71,14 +73,21 @@ type Inviter interface {
 	InvitedUntil() time.Time
 }
 
+// A GuestInviter is a Cluster that can admit guests, which may only read the folder.
+type GuestInviter interface {
+	// InviteGuest is Invite for a code that admits a guest.
+	InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error)
+}
+
 const (
-	routeMembers = "/v1/members"
-	routeForget  = "/v1/members/forget"
-	routeRename  = "/v1/members/rename"
-	routeTrust   = "/v1/members/trust"
-	routeLeave   = "/v1/leave"
-	routeInvite  = "/v1/invite"
-	routeCancel  = "/v1/invite/cancel"
+	routeMembers     = "/v1/members"
+	routeForget      = "/v1/members/forget"
+	routeRename      = "/v1/members/rename"
+	routeTrust       = "/v1/members/trust"
+	routeLeave       = "/v1/leave"
+	routeInvite      = "/v1/invite"
+	routeInviteGuest = "/v1/invite/read-only" // a daemon of an earlier release would ignore a parameter
+	routeCancel      = "/v1/invite/cancel"
 )
 
 // cancelled is the response to cancel.
@@ -86,16 +95,24 @@ type cancelled struct {
 	Cancelled bool `json:"cancelled"`
 }
 
-// clusterRoutes adds the calls of a Cluster.
-func (s *server) clusterRoutes(c Cluster) {
-	s.get(routeMembers, without(c.Members))
-	s.post(routeInvite, func(r *http.Request) (any, error) {
+// withTTL returns the handler of a call that creates an invitation.
+func withTTL(invite func(context.Context, time.Duration) (Invitation, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
 		ttl, err := time.ParseDuration(r.Form.Get("ttl"))
 		if err != nil || ttl <= 0 {
 			return nil, fmt.Errorf("read ttl %q: want a time above 0: %w", r.Form.Get("ttl"), ErrBadArgument)
 		}
-		return c.Invite(r.Context(), ttl)
-	})
+		return invite(r.Context(), ttl)
+	}
+}
+
+// clusterRoutes adds the calls of a Cluster.
+func (s *server) clusterRoutes(c Cluster) {
+	s.get(routeMembers, without(c.Members))
+	s.post(routeInvite, withTTL(c.Invite))
+	if g, ok := c.(GuestInviter); ok {
+		s.post(routeInviteGuest, withTTL(g.InviteGuest))
+	}
 	s.post(routeCancel, func(r *http.Request) (any, error) {
 		there, err := c.CancelInvitation(r.Context())
 		return cancelled{there}, err
@@ -123,6 +140,11 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 // Invite implements [Cluster].
 func (c *Client) Invite(ctx context.Context, ttl time.Duration) (Invitation, error) {
 	return post[Invitation](ctx, c, routeInvite, url.Values{"ttl": {ttl.String()}})
+}
+
+// InviteGuest implements [GuestInviter].
+func (c *Client) InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error) {
+	return post[Invitation](ctx, c, routeInviteGuest, url.Values{"ttl": {ttl.String()}})
 }
 
 // CancelInvitation implements [Cluster].

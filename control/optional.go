@@ -48,6 +48,7 @@ type Offer struct {
 	Peer      string `json:"peer"`              // its name
 	Machine   string `json:"machine,omitempty"` // the name of the peer's machine, if that is known
 	MachineID string `json:"machine_id,omitempty"`
+	ReadOnly  bool   `json:"read_only,omitempty"` // it admits a guest
 	// State is "pending" (it awaits an answer), "queued" (not delivered yet), "unsupported" (the peer's resonate is too
 	// old) or "declined". A received offer is always pending. An accepted offer is not listed.
 	State string    `json:"state"`

@@ -18,10 +18,12 @@ type Status struct {
 	// State is one of "in sync", "syncing", "scanning", "no peer connected", "alone" (no member and no -peer), "held",
 	// "paused", "waiting" (for a lock, for a command under one, or for the Problems), "forgotten" (no longer a member),
 	// "checking" (a peer has not answered, as after a sleep), or "stopped: " with the cause.
-	State  string  `json:"state"`
-	Mode   string  `json:"mode"` // "both", "send" or "receive"
-	Paused *Paused `json:"paused,omitempty"`
-	Locks  string  `json:"locks,omitempty"` // why locks are unavailable, and the effect; "" if they are available
+	State string `json:"state"`
+	Mode  string `json:"mode"` // "both", "send" or "receive"
+	// ReadOnly is set if this node is a guest. Its Mode is then "receive", whatever its settings say.
+	ReadOnly bool    `json:"read_only,omitempty"`
+	Paused   *Paused `json:"paused,omitempty"`
+	Locks    string  `json:"locks,omitempty"` // why locks are unavailable, and the effect; "" if they are available
 	// Blocked is the first of the Problems that block syncing, or "".
 	Blocked string `json:"blocked,omitempty"`
 	// Temporary is set for a node that runs only for a pass, a login or one command. A daemon that starts replaces it.
@@ -55,9 +57,12 @@ type Status struct {
 	NoRoomInodes int64 `json:"no_room_inodes,omitempty"`
 
 	Peers []Peer `json:"peers"`
-	Relay *Relay `json:"relay,omitempty"` // nil if the node has none
-	Store *Store `json:"store,omitempty"` // nil if the folder has none
-	Sites []Site `json:"sites,omitempty"` // with -site; this node's site is first
+	// Guests are the machines that may only read the folder. They are not among the Peers, and have no part in the
+	// State.
+	Guests []Peer `json:"guests,omitempty"`
+	Relay  *Relay `json:"relay,omitempty"` // nil if the node has none
+	Store  *Store `json:"store,omitempty"` // nil if the folder has none
+	Sites  []Site `json:"sites,omitempty"` // with -site; this node's site is first
 
 	// Traffic since the start, without keep-alives.
 	MessagesSent       uint64 `json:"messages_sent"`

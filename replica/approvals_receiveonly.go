@@ -2,7 +2,9 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 
+	"resonate/members"
 	"resonate/replica/internal/core/safety/hold"
 )
 
@@ -11,6 +13,8 @@ import (
 // its original. In both cases the local file goes to the history. It stays held if that version changes nothing.
 
 var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or change that with resonate config set mode=both")
+
+var errGuestApproves = fmt.Errorf("%w, so it sends no changes: undo them with resonate held revert, or copy the files elsewhere", members.ErrGuest)
 
 // holdLocal holds a change on a receive-only node.
 func (av *approvals) holdLocal(c *change, why hold.Hold) {

@@ -3,6 +3,7 @@ package replica
 import (
 	"resonate/control"
 	"resonate/index"
+	"resonate/members"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/hold"
 	"resonate/replica/internal/core/safety/triage"
@@ -53,7 +54,11 @@ func (ld *ledger) describe(h *heldChange) control.Held {
 	} else if !ld.tree.Get(h.path).Live() {
 		effect = hold.Created
 	}
-	return h.Describe(h.path, effect, ld.o.Mode == Receive)
+	item := h.Describe(h.path, effect, ld.o.Mode == Receive)
+	if ld.o.guest && h.local() && !h.Reverting {
+		item.Cause, item.Remedy = "changed here, and "+members.ErrGuest.Error(), "copy elsewhere what you want to keep; undo it with: resonate held revert"
+	}
+	return item
 }
 
 // holdsNew reports whether a change has replaced the synced version by another content or kind.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"resonate/control"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -38,7 +39,11 @@ func (ld *ledger) YieldTo(ctx context.Context, inviter members.ID) error {
 	})
 }
 
-func (ld *ledger) isConnected(p *peer) bool { return ld.peers[p.ID] == p }
+// IsGuest reports whether the replica was opened as a guest's. One that joins as a guest has no sessions until it is
+// opened again.
+func (ld *ledger) IsGuest() bool { return ld.o.guest }
+
+func (ld *ledger) isConnected(p *peer) bool { return ld.sessions.IsOpen(p) }
 
 // isAway reports whether n is another member, and is not connected.
 func (ld *ledger) isAway(n merkle.NodeID) bool {
@@ -57,13 +62,16 @@ func (ld *ledger) otherMembers() []merkle.NodeID {
 	return slices.DeleteFunc(all, func(id merkle.NodeID) bool { return id == ld.self || ld.sessions.IsWitness(id) })
 }
 
-// expectsPeers reports whether the user has configured any peer.
+// expectsPeers reports whether the user has configured any peer. A guest is none.
 func (ld *ledger) expectsPeers() bool {
 	if ld.o.Network == nil {
 		return false
 	}
 	_, peers := ld.o.Network()
-	return len(peers) > 0
+	return slices.ContainsFunc(peers, func(p control.Peer) bool {
+		id, _ := merkle.ParseNodeID(p.ID)
+		return !ld.Members().IsGuest(members.ID(id))
+	})
 }
 
 // equalToAny reports whether a connected peer has the same tree.

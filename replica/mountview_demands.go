@@ -74,7 +74,7 @@ func (mv *mountView) endDownload(path string) {
 // fetchFor downloads a file for a peer that has found no other source, and has asked this node to search for it. The
 // peer may not be connected with the nodes that have it.
 func (mv *mountView) fetchFor(p *peer, path string) {
-	if mv.isNotDownloaded(path) && len(mv.peers) > 1 && slices.Contains(mv.at(path).seekers, p) {
+	if mv.isNotDownloaded(path) && (len(mv.peers) > 1 || p.Guest && len(mv.peers) > 0) && slices.Contains(mv.at(path).seekers, p) {
 		mv.addDemand(path).guessed = false
 	}
 }

@@ -25,6 +25,9 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Superseded = pl.notes.Notes.Superseded(path, mine, in.theirs)
 	p.Yields, p.Brought = pl.mountLocks.Yields(path), pl.newcomer.Yields(path)
 	p.Resolved = pl.backups.ResolvedBefore(in.path, mine, in.theirs, in.from)
+	if slices.ContainsFunc(in.from, func(from *peer) bool { return pl.sessions.Replaces(from, path, in.theirs) }) {
+		p.Yields, p.Superseded = true, nil
+	}
 	plan := f.Plan()
 	if plan == (reconcile.Plan{}) {
 		return
@@ -138,7 +141,7 @@ func (pl *planner) looksBinary(path string) bool {
 // author has lost it instead, and has gone on with later stamps.
 func (pl *planner) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	uncounted := func(p *peer) bool { return !reconcile.Counted(in.theirs, pl.members[p.ID], pl.catalog.Horizon()) }
-	if in.theirs.Live() && (in.aboveHorizon || slices.ContainsFunc(in.from, uncounted)) {
+	if pl.o.guest && (in.theirs.Live() || mine != nil) || in.theirs.Live() && (in.aboveHorizon || slices.ContainsFunc(in.from, uncounted)) {
 		return false
 	}
 	return reconcile.Obsolete(in.path, mine, in.theirs, pl.catalog.Seen(), pl.catalog.Horizon(), func(yield func(merkle.Vector) bool) {

@@ -151,7 +151,7 @@ func (pb *publisher) publishBatch(out []*change, op operation) {
 	for i, c := range out {
 		paths[i] = c.path
 	}
-	for _, p := range pb.peers {
+	for p := range pb.sessions.Receivers() {
 		queued[p] = p.Unqueue(paths)
 	}
 	pb.sessions.AnnounceBatch(op.by, len(out), nil, func() {
@@ -168,6 +168,9 @@ func (pb *publisher) publishBatch(out []*change, op operation) {
 
 // approve publishes held changes: those at and below the given paths, or all that are not being reverted.
 func (pb *publisher) approve(paths []string) (n int, err error) {
+	if pb.o.guest {
+		return 0, errGuestApproves
+	}
 	if pb.o.Mode == Receive {
 		return 0, errOnlyReceives
 	}

@@ -48,7 +48,7 @@ func (pb *publisher) announcePuts() {
 			continue
 		}
 		pb.paths.setPut(path, nil)
-		for _, p := range pb.peers {
+		for p := range pb.sessions.Receivers() {
 			p.Announce(path, true)
 		}
 	}

@@ -87,7 +87,7 @@ func (rc *receiver) storeSet(files []string, now time.Time) error {
 		in.content.Take()
 	}
 	rc.waiting.Put(set, now)
-	for _, p := range rc.peers {
+	for p := range rc.sessions.Receivers() {
 		p.AnnounceWaiting(slices.DeleteFunc(slices.Clone(files), func(path string) bool { return !isQueued(path) }))
 	}
 	return nil

@@ -53,7 +53,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 	}
 	if file := r.search.searched[content]; !has && file != "" {
 		now := r.tree.Get(file)
-		at, has = file, folder.IsOurs(file) || now.Live() && now.Content == content
+		at, has = file, folder.IsOurs(file) && !to.Guest || now.Live() && now.Content == content
 	}
 	return at, has, evicts
 }
@@ -65,7 +65,7 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 		return nil
 	}
 	err := r.loop.Do(r.ctx, func() { file, outcome = r.backlog.findContent(content, size) })
-	if err == nil && file == "" {
+	if err == nil && file == "" && !to.Guest {
 		file, _ = r.search.history.Find(r.ctx, r.folder, size, content)
 	}
 	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {

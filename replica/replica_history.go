@@ -65,7 +65,7 @@ func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
 	r := h.r
 	ids := slices.Concat(merkle.SortedNodes(r.peers), slices.DeleteFunc(merkle.SortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
 	for _, id := range ids {
-		if id == r.self || r.sessions.IsWitness(id) || r.sessions.IsStore(id) { // those serve no history
+		if id == r.self || r.o.guest || r.sessions.IsWitness(id) || r.sessions.IsStore(id) { // no history is served then
 			continue
 		}
 		one := history.Peer{Name: cmp.Or(r.sessions.MemberName(id), id.Short())}

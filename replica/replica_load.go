@@ -69,6 +69,9 @@ func (r *Replica) load() error {
 	if err := r.recoverFrom(left); err != nil {
 		return err
 	}
+	if r.o.guest {
+		disown(r)
+	}
 	r.loadShown()
 	r.loadPuts()
 	r.sessions.Loaded()

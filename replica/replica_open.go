@@ -84,6 +84,9 @@ func Open(o Options) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.guest = isGuest(p); o.guest {
+		o.Mode = Receive
+	}
 	r := assemble(&ledger{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now()})
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
@@ -235,7 +238,7 @@ func (r *Replica) initSessions() {
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.backlog.transfers,
 		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
-		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
+		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy, Guest: o.guest,
 		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged, Notes: notes, DueNotes: due,
 		Supplies: sessionHost{r}.supplies, Waiting: r.waiting,
 	})

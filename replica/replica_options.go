@@ -57,6 +57,8 @@ type Options struct {
 	BootID         string                    // for tests: "" is the kernel's
 	NoShortcuts    bool                      // for tests: handle each path by itself
 	EndTime        time.Duration             // for tests, which must not outrun a slow disk: 0 is endTime
+
+	guest bool // the members have admitted this node as a guest, and Mode is Receive
 }
 
 // folder returns the options for package folder.

@@ -25,7 +25,7 @@ func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.
 			b.spoiled = true
 		}
 		why := r.pause.Refusal()
-		for _, p := range r.peers {
+		for p := range r.sessions.Receivers() {
 			p.Close(why)
 			r.sessions.Remove(p)
 			r.audit.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.audit.NodeName(p.ID), Cause: why.Error()})

@@ -3,6 +3,7 @@ package replica
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -181,6 +182,9 @@ func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWri
 		syncproto.Line
 	}{in, stream, p}
 	if history.IsStream(in) {
+		if p.Guest {
+			return errors.New("a guest gets no history")
+		}
 		return h.r.restorer.Serve(ctx, both)
 	}
 	return syncproto.Serve(both, h.r.blocks.For(p))

@@ -39,6 +39,7 @@ type cluster struct {
 	kernel  *kernel.Kernel
 	nodes   []*node
 	cables  []*cable
+	guests  []*guest // they are not among the nodes
 	ledger  *ledger
 	grants  []*grant       // the explicit locks that users hold
 	running sync.WaitGroup // nodes and cables
@@ -132,6 +133,9 @@ func inLockstep(t *testing.T, seed uint64, logs bool, f func(*cluster)) outcome 
 			end()
 			for _, n := range c.nodes {
 				n.kill(0)
+			}
+			for _, g := range c.guests {
+				g.daemon.kill()
 			}
 			c.clients.Wait()
 			c.running.Wait()

@@ -40,6 +40,9 @@ func (c *cluster) agree() {
 	c.checkWhole(folder)
 	c.checkOwed(folder)
 	c.checkHolding(folder)
+	for _, g := range c.guests {
+		g.judge(folder)
+	}
 	c.endTimedRound()
 	c.ledger.endRound(first, folder)
 	c.noteJoined()

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"io"
 	"math"
 	"slices"
@@ -26,6 +27,7 @@ type cable struct {
 	since        time.Time          // when the session began; zero: there is none
 	parted       bool               // no session begins
 	begun        func()             // is called when a session begins; may be nil
+	guest        *guest             // that is at end b; nil: both are members
 }
 
 // cut ends the session, and allows no other for a time. What is on its way is lost.
@@ -60,7 +62,7 @@ func (w *cable) run(ctx context.Context) {
 		if w.parted || w.a.alone || w.b.alone {
 			continue
 		}
-		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving && w.sharesFolderID() {
+		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving && w.sharesFolderID() && w.guest.isTrustedBy(w.a) {
 			var session context.Context
 			session, w.end = context.WithCancel(ctx)
 			if w.begun != nil {
@@ -106,6 +108,9 @@ func (w *cable) newLink(ctx context.Context, own *daemon) *link {
 // serve runs one end of the session. The other end learns that it is over after all that was sent before.
 func (l *link) serve() {
 	defer context.AfterFunc(l.own.ctx, l.end)()
+	if g := l.cable.guest; g != nil && g.rogue && l.own == g.daemon {
+		l.control = g.tamper(l)
+	}
 	_ = l.own.replica.Serve(l.ctx, l) // a session that is refused is tried again
 	l.end()
 	if peer := l.other.own; l.own.desk != nil && peer.killed && oneIn(2) { // else it has not found out
@@ -122,7 +127,8 @@ type link struct {
 	own     *daemon
 	other   *link
 	cable   *cable
-	control *stream
+	control io.ReadWriteCloser
+	met     bool         // the replica has called Met
 	blocks  chan *stream // that the other end has opened
 }
 
@@ -159,6 +165,9 @@ func (l *link) AcceptBlocks(ctx context.Context) (io.ReadWriteCloser, error) {
 func (l *link) openLocks(_ context.Context, kind desk.Kind) (io.ReadWriteCloser, error) {
 	if err := l.ctx.Err(); err != nil {
 		return nil, err
+	}
+	if l.cable.guest != nil && !l.other.met { // package node sets the handlers then
+		return nil, errors.ErrUnsupported
 	}
 	near, far := l.streams()
 	l.other.own.on(func() {

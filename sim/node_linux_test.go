@@ -247,7 +247,7 @@ func (n *node) run(d *daemon) (err error) {
 		}
 		runs = append(runs, rounds)
 	}
-	if n.c.locks {
+	if n.c.locks && !d.replica.IsGuest() {
 		if d.desk, err = n.openDesk(d, log); err != nil {
 			d.replica.Close()
 			return err
@@ -289,6 +289,7 @@ func (n *node) openDesk(d *daemon, log *slog.Logger) (*desk.Desk, error) {
 
 func (d *daemon) met(ctx context.Context, l replica.Link) {
 	if l, direct := l.(*link); direct && d.desk != nil {
+		l.met = true
 		d.desk.Meet(ctx, locking.NodeID(l.Peer()), l.openLocks)
 	}
 }

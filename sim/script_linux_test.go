@@ -107,6 +107,10 @@ func (c *cluster) playLine(line string) {
 		return
 	}
 	who, s := parseStep(head), parseStep(tail)
+	if g := c.guest(who.verb); g != nil {
+		g.do(s)
+		return
+	}
 	switch n := c.node(who.verb); {
 	case len(who.args) == 0:
 		n.do(s)
@@ -138,6 +142,8 @@ func (c *cluster) do(s step) {
 		c.configure(s)
 	case "node":
 		c.addNode(s)
+	case "guest":
+		c.addGuest(s)
 	case "sleep":
 		time.Sleep(duration(s.arg(0)))
 	case "agree":

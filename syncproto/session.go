@@ -43,6 +43,8 @@ type Hello struct {
 
 	Local  bool     // the sender has started the receiver's end of the link, on its own machine
 	Unread []DirTag // the top-level directories of a new node that it is still reading; at most MaxUnread
+
+	Guest bool // as far as the sender knows, one side of this session is a guest
 }
 
 // MaxUnread is the most directories that a hello names.
@@ -144,6 +146,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 23, &m.Local)
 	wire.List(c, 24, &m.Unread, MaxUnread, func(t *DirTag, c *wire.Codec) { wire.Uint(c, 1, t) })
 	wire.Bool(c, 25, &m.Differences)
+	wire.Bool(c, 26, &m.Guest)
 }
 
 func (m *Hello) check() error {

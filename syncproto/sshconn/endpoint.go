@@ -83,6 +83,7 @@ type Config struct {
 	MayDial   func(ssh.PublicKey) error        // a further check of a trusted key that has dialled; nil: none
 	Joining   *Joining                         // nil: nobody can join
 	List      func(context.Context, io.Writer) // writes the list of files for DialList; nil: there is none
+	MayList   func(ssh.PublicKey) error        // a further check of a trusted key that asks for that list; nil: none
 	Route     Router                           // finds the node for a connection that does not name this one; nil: there is no other
 	Log       *slog.Logger                     // nil: discard
 	Keepalive time.Duration                    // interval of keep-alives; 0 means 15 s
@@ -113,6 +114,7 @@ type timing struct {
 type Endpoint struct {
 	identity   *Identity
 	trusted    func(ssh.PublicKey) error
+	mayList    func(ssh.PublicKey) error
 	mayDial    func(ssh.PublicKey) error
 	log        *slog.Logger
 	keepalive  time.Duration
@@ -159,7 +161,8 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	c.Keepalive = cmp.Or(max(c.Keepalive, 0), defaultKeepalive)
 	e := &Endpoint{
-		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, log: c.Log, keepalive: c.Keepalive,
+		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, mayList: c.MayList,
+		log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
 		route: c.Route, lobby: lobby{places: make(chan struct{}, maxInLobby)},
 		closed: make(chan struct{}),

@@ -37,6 +37,8 @@ const (
 type Joining struct {
 	// Open reports whether an invitation is open. If none is, a joiner is refused like any other stranger.
 	Open func() bool
+	// NeedsCode reports whether a joiner has to present a secret although its key is trusted. It may be nil.
+	NeedsCode func(key ssh.PublicKey) bool
 	// Check verifies the secret presented by the owner of key. A nil error admits the joiner, and may use up the
 	// secret. A *GuessError delays the reply.
 	Check func(key ssh.PublicKey, secret []byte, remote net.Addr) error
@@ -59,6 +61,7 @@ func (v *serverAuth) offerJoin(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.P
 	e := v.endpoint
 	err := e.permit(key)
 	switch {
+	case err == nil && e.joining != nil && e.joining.NeedsCode != nil && e.joining.NeedsCode(key):
 	case err == nil:
 		v.refused = true
 		return nil, &ssh.BannerError{Err: ErrMember, Message: memberRefusal}

@@ -20,9 +20,14 @@ const (
 // serveList serves a connection of listUser, until it ends.
 func (e *Endpoint) serveList(ctx context.Context, l *link) {
 	defer e.lists.Add(-1)
-	allowed := e.lists.Add(1) <= maxLists
+	allowed, refusal := e.lists.Add(1) <= maxLists, "too many lists are requested at once"
+	if e.mayList != nil {
+		if err := e.mayList(l.key); err != nil {
+			allowed, refusal = false, err.Error()
+		}
+	}
 	wanted := func(kind string) bool { return allowed && kind == listChannel }
-	e.serveOne(ctx, l, wanted, "too many lists are requested at once", func(ctx context.Context, s *stream) {
+	e.serveOne(ctx, l, wanted, refusal, func(ctx context.Context, s *stream) {
 		e.list(ctx, s)
 		s.Close()
 	})

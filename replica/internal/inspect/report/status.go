@@ -72,7 +72,9 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Folder = control.Folder{Path: r.folder.Root.Name(), ID: fmt.Sprintf("%x", id.ID), Shared: id.Shared}
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
+	s.Peers, s.Guests = r.splitGuests(s.Peers)
 	s.Peers = r.peerList(s.Peers, w)
+	s.ReadOnly = r.sessions.Members().IsGuest(members.ID(self))
 	r.addStore(s, w)
 	s.OnlyHere = r.undelivered(s, w) + w.Local
 	for i := range s.Peers {

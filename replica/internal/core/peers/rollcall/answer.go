@@ -38,7 +38,7 @@ func (c *Caller) Answer(p *session.Peer, m *syncproto.Barrier) {
 }
 
 func (c *Caller) reply(p *session.Peer, id uint64, missing error) {
-	if c.sessions.Peers()[p.ID] == p {
+	if c.sessions.IsOpen(p) {
 		c.host.Send(p, &syncproto.Barrier{ID: id, Passed: true, Confirm: true, Obstacle: syncproto.Reason(missing)})
 	}
 }

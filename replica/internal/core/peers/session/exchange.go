@@ -29,8 +29,11 @@ func (p *Peer) transmit(m syncproto.Message) {
 
 // Handle handles one message of a peer. An error ends the session.
 func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
-	if s.peers[p.ID] != p {
+	if !s.IsOpen(p) {
 		return errors.New("session is closed")
+	}
+	if p.Guest {
+		return s.guests.handle(p, m)
 	}
 	if p.Silence.answered() {
 		s.host.Returned()
@@ -39,6 +42,11 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 		return nil
 	}
 	s.widenIfFar(p)
+	return s.dispatch(p, m)
+}
+
+// dispatch acts on a message.
+func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
 	var err error
 	switch m := m.(type) {
 	case *syncproto.Ack:
@@ -153,7 +161,7 @@ func (s *Manager) StartDiff(p *Peer) {
 		p.caughtUp = p.Root
 		return
 	}
-	if p.diff != nil || p.diffed == key && !p.NeedsComparison() || (p.SendOnly && p.caughtUp == p.Root) {
+	if p.diff != nil || p.diffed == key && !p.NeedsComparison() || (p.SendOnly && p.caughtUp == p.Root && !s.o.Guest) {
 		return
 	}
 	p.diffed = key
@@ -212,6 +220,10 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 
 // askFor asks a peer for the entries that differ. It treats entries that the peer has forgotten as deleted.
 func (s *Manager) askFor(p *Peer, found syncproto.Found) {
+	if s.o.Guest {
+		s.followMember(p, found)
+		found.Absent = nil
+	}
 	p.entries = append(p.entries, withoutTops(p.toAsk(found), found.Subtrees)...)
 	p.subtrees = append(p.subtrees, found.Subtrees...)
 	if !s.mounted || found.Done || len(p.entries)+len(p.subtrees) >= syncproto.MaxOpenNotices {
@@ -272,7 +284,7 @@ func (s *Manager) EndTurn(now time.Time) {
 	if s.catalog.Scanned() && !reading {
 		s.unread.Store(false)
 	}
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		if m := p.sent.Update(now, p.Owes() || reading && !p.SendOnly, func() progress.Count { return s.leftFor(p) }); m != nil {
 			s.Send(p, m)
 		}

@@ -65,7 +65,7 @@ func (p *Peer) reaches(other *Peer) bool {
 
 // forward calls queue for each peer except from, which is the source of a change, or nil for a change of this node.
 func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		if p == from {
 			continue
 		}

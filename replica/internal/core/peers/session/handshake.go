@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,13 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 		}
 	}()
 	unread := s.unreadDirs()
-	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) { return s.hello(p, unread), s.host.Paused() })
+	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) {
+		err := s.host.Paused()
+		if err == nil && p.Guest { // a guest has no say in the folder's ID
+			err = s.adoptFolder(s.folder.Marker.Folder.ID)
+		}
+		return s.hello(p, unread), err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +77,10 @@ func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
 		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
 		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true, Differences: true,
-		Time: time.Now().UnixMicro(), Local: p.onDisk.Load(), Unread: unread,
+		Time: time.Now().UnixMicro(), Local: p.onDisk.Load(), Unread: unread, Guest: s.o.Guest,
+	}
+	if p.Guest {
+		s.guests.hello(h)
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()
@@ -92,7 +102,7 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	}
 	p.Name, p.AnswersCopyQueries, p.differences = h.Name, h.CopyQueries, h.Differences
 	p.Skew.Heard(h.Time, time.Now())
-	return s.refusesPeer(p)
+	return cmp.Or(s.refusesPeer(p), s.checkRoles(p, h))
 }
 
 // negotiateFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said
@@ -114,6 +124,9 @@ func (s *Manager) negotiateFolder(ctx context.Context, p *Peer, mine, theirs *sy
 	if reconcile.FolderID(accept.Folder) != id {
 		return errRetry
 	}
+	if p.Guest {
+		return nil
+	}
 	return s.loop.Try(ctx, func() error { return s.adoptFolder(id) })
 }
 
@@ -122,7 +135,12 @@ func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconci
 	f := s.folder.Marker.Folder
 	other := reconcile.Folder{ID: reconcile.FolderID(theirs.Folder), Shared: theirs.Shared, Since: time.Unix(theirs.SharedAt, 0)}
 	id, ok := reconcile.JoinFolders(f, other, now)
+	if s.o.Guest {
+		id, ok = other.ID, true
+	}
 	switch {
+	case p.Guest:
+		return f.ID, nil
 	case syncproto.FolderID(f.ID) != mine.Folder || f.Shared != mine.Shared:
 		return id, errRetry // it changed since the hello
 	case !ok:
@@ -154,7 +172,7 @@ func (s *Manager) adoptFolder(id reconcile.FolderID) error {
 		return fmt.Errorf("write marker: %w", err)
 	}
 	if changed {
-		for _, other := range s.peers {
+		for other := range s.Receivers() {
 			other.Close(errRetry)
 		}
 	}

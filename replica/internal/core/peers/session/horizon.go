@@ -77,18 +77,32 @@ func (s *Manager) learn(known []syncproto.Known, horizon merkle.Vector, p *Peer)
 // may be restored from a backup made before it met them, and what it lost would pass for deleted. It still drops its
 // tombstones, which no peer needs.
 func (s *Manager) AdvanceHorizon() {
-	h, alone := s.catalog.SeenDurably(), true
+	if s.o.Guest { // it takes the members' horizon, and no member needs its own tombstones
+		s.raiseHorizon(s.catalog.Horizon().With(s.self, s.catalog.Highest(s.self)))
+		return
+	}
+	h := s.catalog.SeenDurably()
 	for id, seen := range s.members {
 		if !s.IsWitness(id) {
 			s.catalog.NoteKnown(seen)
-			h, alone = h.Meet(seen), false
+			h = h.Meet(seen)
 		}
 	}
-	if alone {
+	if s.isAlone() {
 		s.dropSeen(s.catalog.SeenOrMade())
 		return
 	}
 	s.raiseHorizon(s.catalog.Horizon().Join(before(h, s.expiresLater)))
+}
+
+// isAlone reports whether this node knows no other member that has files.
+func (s *Manager) isAlone() bool {
+	for id := range s.members {
+		if !s.IsWitness(id) {
+			return false
+		}
+	}
+	return true
 }
 
 // ExpireLater leaves it to the next run, or to a peer, to raise the horizon past an operation. A pass would otherwise

@@ -93,8 +93,8 @@ func (s *Manager) membersChanged() {
 	s.noteReceivers()
 	s.reportForgotten()
 	s.saveMembers()
-	for id := range s.peers {
-		if s.Refuses(id) != nil {
+	for p := range s.Receivers() {
+		if s.Refuses(p.ID) != nil {
 			s.spreadNext = time.Time{} // a session is about to end, and the peer should learn why
 		}
 	}
@@ -131,6 +131,9 @@ func (s *Manager) spreadMembers(now time.Time) {
 		s.Send(p, news)
 		s.learn(p.Known, nil, p) // it may be about a node that has just become a member
 	}
+	for _, p := range s.guests.open {
+		s.Send(p, news)
+	}
 }
 
 // The owners of problems with the members. limitOwner is followed by a peer's ID.
@@ -163,10 +166,10 @@ func (s *Manager) reportForgotten() {
 // closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
 func (s *Manager) closeForgotten() {
 	self, _ := s.cluster.Member(members.ID(s.self))
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		err := s.refusesPeer(p)
 		// A node that leaves must be heard first: its peers then end the sessions.
-		if left := self.Forgotten && self.ForgottenBy == self.ID; err != nil && !left {
+		if left := self.Forgotten && self.ForgottenBy == self.ID; err != nil && (!left || p.Guest || s.o.Guest) {
 			p.Close(err)
 		}
 	}
@@ -184,6 +187,9 @@ func (s *Manager) Refuses(id merkle.NodeID) error {
 func (s *Manager) refusesPeer(p *Peer) error {
 	if isInProcess(p) {
 		return s.Refuses(s.self)
+	}
+	if s.RoleChanged() || p.Guest != s.isGuest(p.ID) {
+		return ErrRoleChanged
 	}
 	return s.Refuses(p.ID)
 }
@@ -285,11 +291,11 @@ func (s *Manager) HasReceiver() bool { return s.receives.Load() }
 // noteReceivers is called when the peers or the members have changed.
 func (s *Manager) noteReceivers() {
 	has := slices.ContainsFunc(s.cluster.List(), func(m members.Member) bool { return m.Store && !m.Forgotten })
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		has = has || !p.SendOnly
 	}
 	s.receives.Store(has)
 }
 
 // Compares reports whether this node's tree and a peer's should become equal.
-func (s *Manager) Compares(p *Peer) bool { return !s.o.Witness && !s.IsWitness(p.ID) }
+func (s *Manager) Compares(p *Peer) bool { return !s.o.Witness && !s.IsWitness(p.ID) && !p.Guest }

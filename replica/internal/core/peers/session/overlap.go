@@ -82,7 +82,7 @@ func (s *Manager) AwaitsLeader(dir string, now time.Time) bool {
 
 // AnnounceAdopted queues an adopted version for the peers that may lack it.
 func (s *Manager) AnnounceAdopted(path string, v *merkle.Version, from []*Peer) {
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		if !slices.Contains(from, p) && !p.Seen.Covers(v.Vector) {
 			p.Announce(path, true)
 		}

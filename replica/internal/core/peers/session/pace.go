@@ -78,7 +78,7 @@ func (a *pacing) count(o outgoing, by int) {
 
 // isEdit counts a change that is about to be announced, and reports whether it is an edit.
 func (s *Manager) isEdit(path string, kind recent.Kind) bool {
-	return len(s.peers) > 0 && s.recent.Note(path, kind, time.Now())
+	return len(s.peers)+len(s.guests.open) > 0 && s.recent.Note(path, kind, time.Now())
 }
 
 // noteEdit notes that a queued path is an edit.

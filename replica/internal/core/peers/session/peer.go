@@ -54,6 +54,7 @@ type Peer struct {
 	distance
 
 	// These never change, so any goroutine may read them.
+	Guest              bool // it may only read: see guests.go
 	AnswersCopyQueries bool
 	differences        bool // see syncproto.Hello
 
@@ -124,6 +125,8 @@ func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
 // errRetry ends a session that should be retried at once.
 var errRetry = errors.New("the folder is being shared with another node right now: try again")
 
+var errReplaced = errors.New("replaced by a newer session")
+
 // Serve syncs the folder with the node at the other end of link until the session ends or ctx does. It returns why the
 // peer must be refused, or nil where the session simply ended.
 func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
@@ -132,7 +135,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
 	defer stop()
 	p := &Peer{
-		ID: link.Peer(), Link: link, Close: cancel, relayed: isRelayed(link),
+		ID: link.Peer(), Guest: s.isGuest(link.Peer()), Link: link, Close: cancel, relayed: isRelayed(link),
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
 		oneWay: oneWay{caughtUp: noRoot},
 	}
@@ -159,10 +162,12 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 // startPeerWorkers starts the goroutines of a session. They end with ctx, with the source, or when stop is closed.
 func (s *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan struct{}) {
 	for range nearStreams {
-		s.loop.Go(func() { s.o.Receiver.FetchFrom(p.Source) })
+		if !p.Guest {
+			s.loop.Go(func() { s.o.Receiver.FetchFrom(p.Source) })
+		}
 	}
 	s.loop.Go(func() { s.acceptStreams(ctx, p) })
-	if s.o.Met != nil {
+	if s.o.Met != nil && !p.Guest && !s.o.Guest {
 		s.loop.Go(func() { s.o.Met(ctx, p.Link) })
 	}
 	s.loop.Go(func() { s.loadAndSend(ctx, p) })
@@ -189,7 +194,8 @@ func (s *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, de
 	var err error
 	for err == nil { // deliver waits until a message is handled, so that a peer cannot fill the memory
 		var m syncproto.Message
-		if m, err = p.receive(); err == nil {
+		// This is the gate for guests. It precedes deliver, which takes some messages past Handle.
+		if m, err = p.receive(); err == nil && (!p.Guest || syncproto.GuestMaySend(m)) {
 			err = deliver(ctx, p, m)
 		}
 	}
@@ -270,9 +276,17 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		p.Close(err)
 		return
 	}
+	if err := s.refusesPeer(p); err != nil { // likewise
+		p.Close(err)
+		return
+	}
+	if p.Guest {
+		s.guests.join(p, h)
+		return
+	}
 	old := s.peers[p.ID]
 	if old != nil {
-		old.Close(errors.New("replaced by a newer session"))
+		old.Close(errReplaced)
 	}
 	s.peers[p.ID], s.met[p.ID] = p, true
 	p.SendOnly, p.bundles = h.SendsOnly, h.Bundles
@@ -321,7 +335,7 @@ func (s *Manager) leave(p *Peer, left []*transfer.Job, err error) {
 	transfer.TakeBack(left)
 	s.host.Closed(p)
 	s.past.add(p)
-	if s.peers[p.ID] != p {
+	if !s.IsOpen(p) {
 		return
 	}
 	s.Remove(p)
@@ -346,6 +360,11 @@ func disconnectCause(l Link, err error) string {
 
 // Remove removes a session that has ended, or that the caller has closed.
 func (s *Manager) Remove(p *Peer) {
+	if p.Guest {
+		delete(s.guests.open, p.ID)
+		s.noteReceivers()
+		return
+	}
 	delete(s.peers, p.ID)
 	s.noteReceivers()
 	s.updateAudience()
@@ -356,7 +375,7 @@ func (s *Manager) Remove(p *Peer) {
 
 // CloseAll ends all sessions when Run does.
 func (s *Manager) CloseAll() {
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		p.Close(loop.ErrStopped)
 		s.host.Closed(p)
 	}

@@ -101,7 +101,7 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 		return
 	}
 	p.sentRoot, p.sentRootAt, p.dueSince = key, now, time.Time{}
-	root := s.rootMessage(reports.roots)
+	root := s.rootFor(p, reports.roots)
 	root.Ask = ask
 	if p.Indirect {
 		// The peer's own row shows it whether it was restored from a backup.
@@ -112,7 +112,17 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 }
 
 // SendRoot sends a peer the root at once, even if it is about to change.
-func (s *Manager) SendRoot(p *Peer) { s.Send(p, s.rootMessage(nil)) }
+func (s *Manager) SendRoot(p *Peer) { s.Send(p, s.rootFor(p, nil)) }
+
+// rootFor is rootMessage for a peer, which may be a guest.
+func (s *Manager) rootFor(p *Peer, equal []syncproto.RootID) *syncproto.Root {
+	m := s.rootMessage(equal)
+	if p.Guest {
+		m = &syncproto.Root{State: m.State, Content: m.Content, Time: m.Time}
+		m.Members, m.Horizon = s.guests.known()
+	}
+	return m
+}
 
 // rootMessage returns a Root message with the tree's root, and what each member has seen.
 func (s *Manager) rootMessage(equal []syncproto.RootID) *syncproto.Root {
@@ -141,6 +151,12 @@ func (s *Manager) compareLate(p *Peer, now time.Time) {
 // roots start a comparison.
 func (s *Manager) CompareRoots(p *Peer) {
 	root := s.tree.Root().State
+	if p.Guest { // it compares, and asks
+		if root == p.Root {
+			p.noteEqual()
+		}
+		return
+	}
 	if s.o.SendOnly && p.Seen.Covers(s.catalog.Seen()) {
 		p.WasEqual, p.Compared = true, true // in all that counts
 	}

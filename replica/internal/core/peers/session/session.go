@@ -16,7 +16,7 @@
 // In a large cluster, most changes need not be forwarded (forward.go), and roots travel through one node (hub.go).
 //
 // Some peers get fewer announcements, or none: those in other sites (sites.go), send-only nodes (sendonly.go) and
-// witnesses (members.go).
+// witnesses (members.go). Guests only receive (guests.go, asguest.go).
 //
 // All state belongs to the replica's loop. A session's own goroutines only read and write its streams (peer.go).
 //
@@ -145,10 +145,10 @@ type Options struct {
 	StoredBlocks func(path string) (merkle.BlockList, error) // reads a block list from the index
 
 	// These are the replica's options.
-	SendOnly, ReceiveOnly, Witness, Lazy bool
-	Site, Version                        string
-	Met                                  func(ctx context.Context, link Link)
-	MembersChanged                       func()
+	SendOnly, ReceiveOnly, Witness, Lazy, Guest bool
+	Site, Version                               string
+	Met                                         func(ctx context.Context, link Link)
+	MembersChanged                              func()
 }
 
 // A Manager has all sessions of one replica. It belongs to the replica's loop, except where a method says otherwise.
@@ -178,6 +178,7 @@ type Manager struct {
 	changes   int                             // of the tree, since the root was last sent
 	mounted   bool                            // see WantNotices
 	sites     siteState
+	guests    guests
 	membership
 
 	audience   *syncproto.Audience // this node's; nil: it has never had many peers
@@ -201,11 +202,12 @@ func New(o Options) *Manager {
 		peers: make(map[merkle.NodeID]*Peer), members: make(map[merkle.NodeID]merkle.Vector), lazy: make(map[merkle.NodeID]bool),
 		met: make(map[merkle.NodeID]bool), lastEqual: make(map[merkle.NodeID]merkle.Hash),
 	}
+	s.guests = guests{s, make(map[merkle.NodeID]*Peer)}
 	rand.Read(s.boot[:])
 	return s
 }
 
-// Peers returns the open sessions by node. The map stays up to date, and the caller must not change it.
+// Peers returns the open sessions with members. The map stays up to date, and the caller must not change it.
 func (s *Manager) Peers() map[merkle.NodeID]*Peer { return s.peers }
 
 // HasMet reports whether a node has had a session in this run. Others are reached only through third nodes, or are off.

@@ -48,7 +48,7 @@ func (a *outbox) AllUnacked(match func(path string) bool) bool {
 
 // Awaits reports whether some peer has yet to acknowledge path.
 func (s *Manager) Awaits(path string) bool {
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		if p.sent.Awaits(path) {
 			return true
 		}
@@ -139,7 +139,7 @@ func (s *Manager) Progress() (peers []*progress.Outgoing) {
 // Traffic sets the counts of messages and bytes in a status.
 func (s *Manager) Traffic(out *control.Status) {
 	t := s.past
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		t.add(p)
 	}
 	out.MessagesSent, out.MessagesReceived, out.BytesSent, out.BytesReceived = t.MessagesSent, t.MessagesReceived, t.BytesSent, t.BytesReceived
@@ -194,7 +194,7 @@ func (s *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause str
 
 // Shrink frees the memory of tables that have become empty.
 func (s *Manager) Shrink() {
-	for _, p := range s.peers {
+	for p := range s.Receivers() {
 		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
 		p.theirs, p.withFiles = shrunk(p.theirs), shrunk(p.withFiles)
 	}
