@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -20,12 +21,19 @@ import (
 
 // Invite implements control.Cluster. From the first invitation on, this node listens beyond its machine.
 func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error) {
+	return n.invite(ctx, ttl, false)
+}
+
+func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (control.Invitation, error) {
 	set := n.replica.Members()
-	if err := n.replica.Refuses(set.Key().ID()); err != nil {
+	if err := cmp.Or(n.replica.Refuses(set.Key().ID()), refuseGuest(set, "invite another machine")); err != nil {
 		return control.Invitation{}, err
 	}
-	now := time.Now()
-	code := n.invitation.New(set.Key(), ttl, now) // first, because it makes the node open a port of its own
+	now, create := time.Now(), n.invitation.New
+	if readOnly {
+		create = n.invitation.NewForGuest
+	}
+	code := create(set.Key(), ttl, now) // first, because it makes the node open a port of its own
 	err := n.listenPublicly("", members.Key{})
 	if err == nil {
 		err = durable.ReplaceFile(n.invitationPath(), n.invitation.Encode())
@@ -35,7 +43,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 		return control.Invitation{}, errors.Join(err, n.eraseInvitation())
 	}
 	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
-	made := control.Invitation{Code: code.String(), Until: now.Add(ttl)}
+	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), ReadOnly: readOnly}
 	made.Addresses, made.OwnPort = n.invitationAddresses()
 	if c := n.relay.client.Load(); c != nil {
 		if err := c.Await(ctx); err != nil {
@@ -59,12 +67,12 @@ func (n *Node) eraseInvitation() error {
 	return folder.IgnoreMissing(durable.Remove(n.invitationPath()))
 }
 
-// redeem uses up the invitation or the offer whose secret a joiner has presented.
-func (n *Node) redeem(key members.Key, ticket members.Ticket) error {
+// redeem uses up the invitation or the offer whose secret a joiner has presented, if it is as readOnly says.
+func (n *Node) redeem(key members.Key, ticket members.Ticket, readOnly bool) error {
 	switch {
-	case n.invitation.Use(ticket):
+	case n.invitation.ForGuest() == readOnly && n.invitation.Use(ticket):
 		return n.eraseInvitation()
-	case n.offers.agent.Redeem(key):
+	case n.offers.agent.Redeem(key, readOnly):
 		return nil
 	}
 	return errors.New("the invitation was cancelled or already used")

@@ -28,7 +28,8 @@ type Preview struct {
 	Compared Comparison
 	// Yields says that the inviter's files keep their names, and those that differ here become conflict copies.
 	// Otherwise they are ordinary conflicts.
-	Yields bool
+	Yields   bool
+	ReadOnly bool // this node becomes a guest: it sends nothing, and files that differ here go to its history
 }
 
 // Join joins the cluster of the node that created the code, and returns that node's name. addr is its HOST:PORT, or a
@@ -78,7 +79,11 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	}
 	var admitted joinAdmission
 	n.mayBeMember.Store(true)
-	err = t.send(joinDecision{Join: true, Replaces: n.predecessors(welcome.Absent)})
+	decision := joinDecision{Join: true, Replaces: n.predecessors(welcome.Absent)}
+	if welcome.ReadOnly && n.machines.key != nil {
+		decision.Proof, decision.Machine = n.replica.Members().Proof(n.machines.key.Private()), n.machines.store.Name()
+	}
+	err = t.send(decision)
 	if err == nil {
 		err = t.receive(&admitted)
 	}
@@ -142,7 +147,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	here, held := status.Files+status.Symlinks, len(status.Held)+status.HeldMore
 	err = t.send(joinHello{
 		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here+held > 0,
-		Progress: true,
+		Progress: true, Guest: true,
 	})
 	if err == nil {
 		w, err = n.readWelcome(t)
@@ -150,16 +155,19 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	switch {
 	case err != nil:
 		return w, err
-	case w.Shared && status.Folder.Shared && w.Folder != status.Folder.ID:
+	case (w.Shared || w.ReadOnly) && status.Folder.Shared && w.Folder != status.Folder.ID:
 		return w, ErrOtherFolder
 	case w.Refused != "":
 		return w, errors.New(w.Refused)
+	case isGuest(n.replica.Members()): // the members that it knows would go on treating it as one
+		return w, ErrOtherFolder
 	}
 	offers.ReportSize(ctx, status.Folder.Path, offers.Size{Files: here, Bytes: status.Bytes}, offers.Size{Files: w.Files, Bytes: w.Bytes, AtLeast: w.AtLeast})
 	if here+held == 0 {
 		return w, nil
 	}
-	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, Yields: n.replica.IsNewcomer()}
+	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, ReadOnly: w.ReadOnly}
+	p.Yields = !p.ReadOnly && n.replica.IsNewcomer()
 	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
 	if p.Compared, err = compareTrees(n.treePages(ctx), theirs); err != nil {
 		return w, err
@@ -189,6 +197,9 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 		return err
 	}
 	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
+		if isGuest(set) && set.Is(inviter) { // it has only been told another address
+			return nil
+		}
 		if _, err := set.Admit(inviter, members.FitName(name), time.Now()); err != nil {
 			return err
 		}
@@ -221,7 +232,8 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	_, ticket := n.tickets.of(keyOf(key))
 	defer n.invitation.GiveBack(ticket)
 	t := newJoinConn(s)
-	hello, err := n.welcome(ctx, t)
+	readOnly := ticket != 0 && n.invitation.ForGuest() || n.offers.agent.IsReadOnly(keyOf(key))
+	hello, err := n.welcome(ctx, t, readOnly)
 	if err != nil {
 		return err
 	}
@@ -229,14 +241,21 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	if err := t.receive(&decision); err != nil || !decision.Join {
 		return err
 	}
-	if err := n.redeem(keyOf(key), ticket); err != nil {
+	if err := n.redeem(keyOf(key), ticket, readOnly); err != nil {
 		return t.send(joinAdmission{Refused: err.Error()})
 	}
-	if err := n.retire(ctx, decision.Replaces); err != nil {
-		n.o.Folder.Log.Warn("cannot retire the previous node of a machine that joins again", "cause", err)
-	}
 	name := members.FitName(hello.Name)
-	if err := n.admit(ctx, keyOf(key), name); err != nil {
+	if readOnly {
+		err = n.sign(ctx, func(set *members.Set) (bool, error) {
+			return set.AdmitGuest(keyOf(key), name, decision.Proof, decision.Machine, time.Now())
+		})
+	} else {
+		if err := n.retire(ctx, decision.Replaces); err != nil {
+			n.o.Folder.Log.Warn("cannot retire the previous node of a machine that joins again", "cause", err)
+		}
+		err = n.admit(ctx, keyOf(key), name)
+	}
+	if err != nil {
 		return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))
 	}
 	n.o.Folder.Log.Info("joined", "name", name, "key", meshID(keyOf(key)).String(), "remote", remote.String())
@@ -252,7 +271,7 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 }
 
 // welcome describes the folder to a joiner and, on request, lists its files.
-func (n *Node) welcome(ctx context.Context, t *joinConn) (hello joinHello, err error) {
+func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello joinHello, err error) {
 	if err := t.receive(&hello); err != nil {
 		return hello, err
 	}
@@ -263,9 +282,14 @@ func (n *Node) welcome(ctx context.Context, t *joinConn) (hello joinHello, err e
 	}
 	w := joinWelcome{
 		Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared,
-		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, Absent: n.absentNodes(),
+		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, ReadOnly: readOnly,
+	}
+	if !readOnly {
+		w.Absent = n.absentNodes()
 	}
 	switch {
+	case readOnly && !hello.Guest:
+		w.Refused = "the invitation is read-only, which this version of resonate cannot accept: upgrade it, and use the same code"
 	case hello.Protocol != joinProtocol:
 		w.Refused = fmt.Sprintf("%s uses version %d of the join protocol, and this node %d: install the same version of resonate on both", w.Name, joinProtocol, hello.Protocol)
 	case hello.Shared && w.Shared && hello.Folder != w.Folder:

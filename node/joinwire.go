@@ -28,6 +28,7 @@ type joinHello struct {
 	Shared   bool   `json:"shared"`             // the ID is final
 	List     bool   `json:"list"`               // the inviter's tree is to be listed
 	Progress bool   `json:"progress,omitempty"` // the joiner understands joinWelcome.Scanning
+	Guest    bool   `json:"guest,omitempty"`    // the joiner understands joinWelcome.ReadOnly
 }
 
 // A joinWelcome answers it.
@@ -38,8 +39,9 @@ type joinWelcome struct {
 	Shared   bool   `json:"shared"`
 	Files    int    `json:"files"`
 	Bytes    int64  `json:"bytes"`
-	AtLeast  bool   `json:"at_least,omitempty"` // the inviter has not read all its files yet
-	Refused  string `json:"refused,omitempty"`  // why the join is refused
+	AtLeast  bool   `json:"at_least,omitempty"`  // the inviter has not read all its files yet
+	Refused  string `json:"refused,omitempty"`   // why the join is refused
+	ReadOnly bool   `json:"read_only,omitempty"` // the code admits a guest
 
 	Absent   []absentNode      `json:"absent,omitempty"`
 	Scanning *control.Progress `json:"scanning,omitempty"` // if set, this is only progress, and the welcome follows
@@ -49,6 +51,10 @@ type joinWelcome struct {
 type joinDecision struct {
 	Join     bool     `json:"join"`
 	Replaces []string `json:"replaces,omitempty"` // IDs from joinWelcome.Absent
+
+	// From a guest, whose profile no member keeps: the claim of its machine.
+	Proof   []byte `json:"proof,omitempty"`
+	Machine string `json:"machine,omitempty"`
 }
 
 // A joinAdmission is the inviter's last message, with the output of members.Set.Encode.

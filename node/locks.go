@@ -22,7 +22,7 @@ func (n *Node) openDesk() (err error) {
 		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, HandBack: n.handBack,
 		Lends: n.o.Folder.Site != "", Note: n.notes.Note, Hear: n.notes.Hear, Log: n.o.Folder.Log,
 	}))
-	if err == nil && !n.carried {
+	if err == nil && !n.carried && !n.replica.IsGuest() {
 		n.replica.UseLocks(n.desk)
 	}
 	n.locks = locker.New(locker.Config{
@@ -33,9 +33,9 @@ func (n *Node) openDesk() (err error) {
 }
 
 // runDesk runs the lock service. A carried folder takes no part in it: it would take a vote into a drawer, or bring one
-// machine's lock table to another that never reaches its voters.
+// machine's lock table to another that never reaches its voters. Nor does a guest.
 func (n *Node) runDesk(ctx context.Context) error {
-	if !n.carried {
+	if !n.carried && !n.replica.IsGuest() {
 		return n.desk.Run(ctx)
 	}
 	<-ctx.Done()
@@ -49,7 +49,8 @@ func (n *Node) handBack(ctx context.Context, id locking.RequestID) {
 	}
 }
 
-// met carries lock messages over a session until it closes. It is called once both sides agree on the folder.
+// met carries lock messages over a session until it closes. It is called once both sides agree on the folder,
+// unless one is a guest.
 func (n *Node) met(ctx context.Context, l replica.Link) {
 	ssh, ok := l.(link)
 	if !ok { // the store, which has neither locks nor passes

@@ -114,7 +114,7 @@ func (n *Node) removedAt(k *machine.Known, node string) time.Time {
 // noteForgotten adds the forgotten members to the folder's record.
 func (n *Node) noteForgotten() {
 	own, nodes := n.replica.Node().String(), map[string]time.Time{}
-	for _, m := range n.replica.Members().List() {
+	for _, m := range withGuests(n.replica.Members()) {
 		if m.Forgotten && m.ID.String() != own {
 			nodes[m.ID.String()] = m.ForgottenAt
 		}
@@ -131,7 +131,7 @@ func (n *Node) noteForgotten() {
 // removedMembers returns the members that belong to a removed machine.
 func (n *Node) removedMembers(k *machine.Known) []members.Member {
 	set := n.replica.Members()
-	return slices.DeleteFunc(set.List(), func(m members.Member) bool {
+	return slices.DeleteFunc(withGuests(set), func(m members.Member) bool {
 		return m.Forgotten || m.ID == set.Key().ID() || n.removedAt(k, m.ID.String()).IsZero()
 	})
 }
@@ -186,13 +186,15 @@ func (n *Node) NameMachines(st *control.Status) {
 	m, set := &n.machines, n.replica.Members()
 	k, _ := m.store.Load() // without it, the peers have only their own names
 	st.Machine, st.StillShared = m.store.Name(), m.store.StillShared(k, set.Key().ID().String())
-	for i, p := range st.Peers {
-		id, _ := merkle.ParseNodeID(p.ID)
-		claim, claimed := set.Claim(members.ID(id))
-		if other := k.Of(p.ID); other != nil {
-			st.Peers[i].Machine, st.Peers[i].MachineID = other.Label(), other.ID()
-		} else if claimed { // this machine, or one that is about to be listed
-			st.Peers[i].Machine, st.Peers[i].MachineID = claim.Name, claim.Machine.ID().String()
+	for _, peers := range [][]control.Peer{st.Peers, st.Guests} {
+		for i, p := range peers {
+			id, _ := merkle.ParseNodeID(p.ID)
+			claim, claimed := set.Claim(members.ID(id))
+			if other := k.Of(p.ID); other != nil {
+				peers[i].Machine, peers[i].MachineID = other.Label(), other.ID()
+			} else if claimed { // this machine, or one that is about to be listed
+				peers[i].Machine, peers[i].MachineID = claim.Name, claim.Machine.ID().String()
+			}
 		}
 	}
 }

@@ -52,5 +52,8 @@ func (n *Node) network() (string, []control.Peer) {
 		}
 		out = append(out, p)
 	}
+	for _, g := range n.replica.Members().Guests() { // the mesh lists one only while it is connected
+		out = append(out, control.Peer{ID: g.ID.String(), Since: n.seen.at(sshconn.PeerState{ID: meshID(g.Key)})})
+	}
 	return listen, out
 }

@@ -9,6 +9,7 @@
 //   - Which node gets an incoming connection: router.go, and allows in listen.go.
 //   - Whether a folder has a port of its own, and which: port.go. The host's port: sharedport.go.
 //   - What a node does before a sleep: sleep.go. How it applies the removal of a machine: machines.go.
+//   - What a guest may do: guests.go.
 //   - Who may use a store: openStore in store.go. Which peers a pass then waits for: store_sync.go.
 package node
 
@@ -104,6 +105,9 @@ type Node struct {
 	notes      *locker.Notes
 	changed    chan struct{} // the set of members has changed, or this node's addresses may have
 
+	roleChanged context.Context // see RoleChanged
+	changeRole  func()
+
 	mayBeMember atomic.Bool // see MayHaveJoined
 
 	mu    sync.Mutex
@@ -125,6 +129,7 @@ func Open(o Options) (_ *Node, err error) {
 	}
 	o.Folder.ConfigHome = o.ConfigHome
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
+	n.roleChanged, n.changeRole = context.WithCancel(context.Background())
 	if err := RefuseCarried(o.Folder.Dir, o.Folder.Fresh); err != nil && !o.Passive {
 		return nil, err
 	}
@@ -172,7 +177,8 @@ func (n *Node) connect() (err error) {
 	err = n.openPorts(sshconn.Config{
 		Identity: id, Trusted: n.trusted, MayDial: n.mayDial, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
 		Limit:   n.o.Limit,
-		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.serveJoin}, List: n.list,
+		Joining: &sshconn.Joining{Open: n.inviting, NeedsCode: n.needsCode, Check: n.invited, Serve: n.serveJoin},
+		List:    n.list, MayList: n.mayList,
 	})
 	if err != nil {
 		return &ListenError{err}
@@ -220,7 +226,7 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runDesk, n.store.Run}
 	runs = append(runs, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
-	if n.o.MarkLocked && !n.o.Folder.Witness {
+	if n.o.MarkLocked && !n.o.Folder.Witness && !n.replica.IsGuest() {
 		runs = append(runs, n.locks.MarkLocked)
 	}
 	if n.o.Discover || n.o.DiscoverLost && discover.Available() == nil {
@@ -345,6 +351,7 @@ func (n *Node) maintain(ctx context.Context) error {
 	var announced, announcedLocal []string
 	first, announcedName := true, ""
 	for {
+		n.noteRole()
 		n.keepPorts()
 		n.routed.Store(len(routeSources()) > 0)
 		if own := n.loopbacks(); !slices.Equal(own, announcedLocal) {
@@ -435,6 +442,11 @@ func (n *Node) dialMembers() {
 			there := known.Addresses(own.String(), m.ID.String(), slices.Concat(near, m.Addresses))
 			there = slices.DeleteFunc(there, func(addr string) bool { return slices.Contains(here, addr) })
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key), Addresses: there})
+		}
+	}
+	for _, g := range set.Guests() {
+		if g.Forgotten {
+			mesh.Drop(meshID(g.Key), n.replica.Refuses(g.ID))
 		}
 	}
 	if set.Forgotten(own) {

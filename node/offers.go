@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ func (n *Node) openOffers() {
 		Store: offers.Store{Dir: filepath.Dir(n.replica.State())}, Key: n.replica.Members().Key(), Log: n.o.Folder.Log,
 		Member: n.memberName, Machine: n.machineOf, Paired: n.machines.store.Given, Members: n.memberIDs, Expelled: n.machines.expelled,
 		Listen: n.listenForOffers, Relay: n.relayAddress, Size: n.offeredSize,
+		IsGuest: func(node string) bool { return hasGuest(n.replica.Members(), node) },
 	}
 }
 
@@ -54,7 +56,7 @@ func (n *Node) RefreshOffers() error { return n.offers.agent.Refresh() }
 // memberName returns the name of a node, and false if it or this node is forgotten.
 func (n *Node) memberName(node string) (string, bool) {
 	set := n.replica.Members()
-	list := set.List()
+	list := withGuests(set)
 	i := slices.IndexFunc(list, func(m members.Member) bool { return m.ID.String() == node })
 	if i < 0 { // a daemon of this user that has not become a member yet
 		return node, true
@@ -69,7 +71,7 @@ func (n *Node) memberName(node string) (string, bool) {
 
 // memberIDs returns the current members that have the folder's files.
 func (n *Node) memberIDs() (ids []string) {
-	for _, m := range n.replica.Members().List() {
+	for _, m := range withGuests(n.replica.Members()) {
 		if !m.Forgotten && !m.Witness {
 			ids = append(ids, m.ID.String())
 		}
@@ -91,7 +93,8 @@ func (n *Node) machineOf(node string) (name, machineID string, claimed bool) {
 // listenForOffers does for an offer what Invite does for a code, and returns the addresses for it. A node without
 // a relay adopts that of the carrier, which the two machines may need to reach each other.
 func (n *Node) listenForOffers(relay string) ([]string, error) {
-	if err := n.replica.Refuses(n.replica.Members().Key().ID()); err != nil {
+	set := n.replica.Members()
+	if err := cmp.Or(n.replica.Refuses(set.Key().ID()), refuseGuest(set, "offer it")); err != nil {
 		return nil, err
 	}
 	o := &n.offers

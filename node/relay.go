@@ -151,7 +151,7 @@ func (n *Node) rememberRelay() error {
 }
 
 func (n *Node) isMember(id sshconn.NodeID) bool {
-	return slices.ContainsFunc(n.replica.Members().List(), func(m members.Member) bool { return !m.Forgotten && meshID(m.Key) == id })
+	return slices.ContainsFunc(withGuests(n.replica.Members()), func(m members.Member) bool { return !m.Forgotten && meshID(m.Key) == id })
 }
 
 // Relay implements control.RelayUser.

@@ -29,6 +29,8 @@ func (n *Node) openStore() (err error) {
 		c.Refusal = errors.New("a folder with -lazy cannot use a store, because it does not keep all files: turn -lazy off")
 	case n.o.Folder.Witness:
 		c.Refusal = errors.New("a witness has no files, and cannot use a store")
+	case n.replica.IsGuest():
+		c.Refusal = refuseGuest(n.replica.Members(), "use a store")
 	case n.carried:
 		c.Refusal = errors.New("a carried folder cannot use a store, because the keys would be on its disk")
 	}

@@ -62,6 +62,9 @@ func (n *Node) addPeers(addresses []string) (remove func(), err error) {
 
 // openPass is a pass.Opener.
 func (n *Node) openPass(ctx context.Context, id string) (io.ReadWriteCloser, error) {
+	if n.replica.IsGuest() { // it gets no reports
+		return nil, errors.ErrUnsupported
+	}
 	return n.openStream(ctx, id, sshconn.PassStream)
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/sha256"
+	"fmt"
 	"io"
 	"slices"
 
@@ -11,17 +12,21 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// trusted checks whether a key may open a session. It must be a member's, or that of one of this user's daemons on this
-// machine, and not forgotten.
+// trusted checks whether a key may open a session. It must be a member's, a guest's, or that of one of this user's
+// daemons on this machine, and not forgotten.
 func (n *Node) trusted(key sshconn.PublicKey) error {
 	k := keyOf(key)
 	if err := n.replica.Refuses(k.ID()); err != nil {
 		return err
 	}
-	if n.replica.Members().Is(k) {
+	set := n.replica.Members()
+	if set.Is(k) || set.IsGuest(k.ID()) && !isGuest(set) {
 		return nil
 	}
 	err := n.trust.Check(key)
+	if err == nil && isGuest(set) {
+		err = fmt.Errorf("%w: %w, and syncs only with its members", sshconn.ErrUntrusted, members.ErrGuest)
+	}
 	if err != nil && n.isMembersMachine(k) {
 		return sshconn.ErrNotServed
 	}

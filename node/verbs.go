@@ -23,8 +23,8 @@ func (n *Node) Members(ctx context.Context) ([]control.Member, error) {
 		return nil, err
 	}
 	var out []control.Member
-	for _, m := range n.replica.Members().List() {
-		out = append(out, n.describe(m, status.Peers))
+	for _, m := range withGuests(n.replica.Members()) {
+		out = append(out, n.describe(m, slices.Concat(status.Peers, status.Guests)))
 	}
 	slices.SortStableFunc(out, func(a, b control.Member) int { return cmp.Compare(rank(a), rank(b)) })
 	return out, nil
@@ -45,7 +45,7 @@ func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	set := n.replica.Members()
 	out := control.Member{
 		ID: m.ID.String(), Short: merkle.NodeID(m.ID).Short(), Name: m.Name, Key: sshconn.AuthorizedKey(m.Key), Addresses: m.Addresses,
-		Self: m.ID == set.Key().ID(), Witness: m.Witness, Store: m.Store,
+		Self: m.ID == set.Key().ID(), Witness: m.Witness, Store: m.Store, Guest: m.Guest,
 	}
 	if out.Addresses == nil {
 		out.Addresses = []string{}
@@ -84,7 +84,7 @@ const minPrefix = 4
 // find returns the node that a user means.
 func (n *Node) find(node string) (members.Member, error) {
 	var found []members.Member
-	for _, m := range n.replica.Members().List() {
+	for _, m := range withGuests(n.replica.Members()) {
 		id := m.ID.String()
 		if id == node || m.Name == node || len(node) >= minPrefix && strings.HasPrefix(id, strings.ToLower(node)) {
 			found = append(found, m)
@@ -116,6 +116,9 @@ func (n *Node) admit(ctx context.Context, key members.Key, name string) error {
 
 // forget removes a member. Its vote on locks is moved first, because that may need its connections.
 func (n *Node) forget(ctx context.Context, id members.ID) error {
+	if set := n.replica.Members(); set.IsGuest(id) || isGuest(set) { // no vote is concerned
+		return n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(id, time.Now()) })
+	}
 	if !n.carried {
 		if err := n.desk.Retire(ctx, locking.NodeID(id)); err != nil {
 			return err
@@ -137,12 +140,15 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 	if m.ID == n.replica.Members().Key().ID() {
 		return control.Member{}, fmt.Errorf("%s is this node: to remove it, use resonate leave: %w", nameOf(m), control.ErrBadArgument)
 	}
+	if err := refuseGuest(n.replica.Members(), "remove a machine; to leave the folder, use resonate remove"); err != nil {
+		return control.Member{}, err
+	}
 	if err := n.forget(ctx, m.ID); err != nil {
 		return control.Member{}, fmt.Errorf("forget %s: %w", nameOf(m), err)
 	}
 	n.store.TellRemoval(ctx)
 	out, err := n.now(ctx, m.ID)
-	if err != nil || n.carried {
+	if err != nil || n.carried || m.Guest {
 		return out, err
 	}
 	q, err := n.locks.Quorum(ctx)
@@ -157,6 +163,12 @@ func (n *Node) Rename(ctx context.Context, node, name string) (control.Member, e
 	m, err := n.find(node)
 	if err != nil {
 		return control.Member{}, err
+	}
+	if err := refuseGuest(n.replica.Members(), "rename a node"); err != nil {
+		return control.Member{}, err
+	}
+	if m.Guest {
+		return control.Member{}, fmt.Errorf("%s is a guest: name its machine with resonate machines rename: %w", nameOf(m), control.ErrBadArgument)
 	}
 	err = n.sign(ctx, func(set *members.Set) (bool, error) { return set.Rename(m.ID, name, time.Now()) })
 	if errors.Is(err, members.ErrFormat) {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"resonate/control"
 	"resonate/internal/testkit/level"
 )
@@ -39,6 +41,10 @@ func TestJourneys(t *testing.T) {
 		j.run(j.addAndShare, j.ignore, j.override, j.undoDeletion, j.conflicts, j.stopAndStart, j.versions, j.download, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
+		t.Run("guest", func(t *testing.T) {
+			j := begin(t, program, false)
+			j.run(j.shareReadOnly)
+		})
 		t.Run("keyboard", func(t *testing.T) {
 			j := begin(t, program, true)
 			j.run(j.addAndShare, j.ignore, j.undoDeletion, j.conflicts, j.stopAndStart)
@@ -86,6 +92,42 @@ const (
 )
 
 func letter(i int) string { return fmt.Sprintf("letters/%03d.txt", i) }
+
+func (j *journey) shareReadOnly() {
+	j.t.Log("share a folder read-only, and remove the guest")
+	j.desktop.write("Documents/report.txt", report)
+	p := j.here
+	p.press("Add a folder")
+	p.enter("Directory", "~/Documents")
+	p.press("Add the folder", "Share Documents")
+	p.sees("#rights", "change and delete everything, read the history")
+	p.reach("Access")
+	p.do(chromedp.KeyEvent("R"))
+	p.sees("#rights", "can change nothing")
+	p.press("Create an invitation")
+	p.sees("dialog", "The code works once")
+	p.look("share-read-only")
+
+	j.laptop.write("Documents/todo.txt", "call back\n")
+	j.there.press("Join a folder")
+	j.there.enter("Address", p.text("#address"))
+	j.there.enter("Code", p.text("#code"))
+	j.there.enter("Directory", "~/Documents")
+	j.there.press("Join the folder")
+	j.there.sees("dialog", "nothing is sent")
+	j.there.press("Merge the folders")
+	p.sees("dialog", "laptop has joined as a guest")
+	p.press("Close")
+	j.bothHave("report.txt", report)
+	j.there.sees("main", "shared with you read-only")
+	p.sees("#folders", "Shared read-only")
+	p.sees("#machines", "laptop")
+	p.press("Documents", "Machines")
+	p.sees("main", "Guest, read-only")
+	p.look("guests")
+	p.press("Remove laptop", "Remove it from this folder")
+	j.there.sees("main", "Removed")
+}
 
 func (j *journey) addAndShare() {
 	j.t.Log("add a folder, and share it")

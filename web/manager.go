@@ -135,6 +135,8 @@ type Preview struct {
 	OnlyThere Paths `json:"only_there"` // will be received
 	Differing Paths `json:"differing"`  // both versions are kept, one as a conflict copy
 	Yields    bool  `json:"yields"`     // the other machine's versions keep their names
+	// ReadOnly is set if this machine becomes a guest. It then sends nothing, and files that differ go to its history.
+	ReadOnly bool `json:"read_only,omitempty"`
 }
 
 // Paths counts files, and names the first few.

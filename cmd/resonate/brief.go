@@ -82,13 +82,16 @@ func briefStatus(s control.Status, now time.Time) string {
 			a.say(1, p.Machine, p.Detail)
 		}
 	}
+	for _, g := range f.Guests {
+		a.say(1, g.Machine+" (guest)", g.State)
+	}
 	if f.Store != nil && !slices.ContainsFunc(f.Problems, func(p health.Problem) bool { return p.Cause != "" && p.Cause == f.Store.Detail }) {
 		a.say(1, "store", f.Store.State, f.Store.Detail)
 	}
 	if s.Progress != nil {
 		a.say(1, display.ProgressLine(*s.Progress, 79))
 	}
-	a.say(1, modeWords[s.Mode])
+	a.say(1, modeLine(s))
 	size := display.Count(s.Files, "file", "files") + ", " + display.Bytes(s.Bytes)
 	if s.NotStored > 0 {
 		size += ", " + display.Number(s.NotStored) + " not stored here"

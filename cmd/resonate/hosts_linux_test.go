@@ -66,6 +66,12 @@ func TestBackupServer(t *testing.T) {
 	runHosts(t, "backup-server.sh", "sshd", "ssh", "ssh-keygen")
 }
 
+// TestGuests shares folders read-only between three machines.
+func TestGuests(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "guests.sh")
+}
+
 // TestFirstContact starts from a machine that has nothing but a real sshd.
 func TestFirstContact(t *testing.T) {
 	level.E2E(t)

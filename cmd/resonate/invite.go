@@ -18,19 +18,23 @@ import (
 	"resonate/control"
 	"resonate/members"
 	"resonate/node"
+	"resonate/replica"
 	"resonate/service"
 )
 
 func inviteCommand() command {
 	return command{
 		name:     "invite",
-		operands: "[-ttl T] [-cancel] [-v] [-json]",
+		operands: "[-read-only] [-ttl T] [-cancel] [-v] [-json]",
 		settings: true,
 		short:    "create a code with which another machine can join",
 		example:  "resonate invite -dir ~/shared",
 		long: `Prints the command to run on the other machine. The code is valid once, for the time set by -ttl. It
 contains a secret, and this node's fingerprint, by which the other machine verifies it. A new code
 replaces the previous one; -cancel revokes it.
+
+The other machine becomes a full member, like one of your own: it can change and delete everything, read the history,
+and invite or remove machines. With -read-only it becomes a guest, which gets the current files and changes nothing.
 
 After the first invitation the daemon listens on all addresses of this machine, unless you set -listen. If the
 folder has no daemon, one is started in the foreground, with the folder's settings and the daemon's flags. But at a
@@ -44,15 +48,19 @@ refused: use resonate config set.`,
 			c.verboseFlag(set)
 			ttl := config.Duration(members.DefaultTTL)
 			set.Var(&ttl, "ttl", "the code is valid for this `time`")
+			readOnly := set.Bool("read-only", false, "admit a guest, which gets the files and can change nothing")
 			cancel := set.Bool("cancel", false, "cancel the open invitation")
 			return func(ctx context.Context, operands []string) error {
 				if ttl <= 0 {
 					return c.usage("-ttl must be above 0")
 				}
 				c.dir = s.Dir
-				i := inviting{c, time.Duration(ttl), string(s.Relay)}
+				i := inviting{c, time.Duration(ttl), string(s.Relay), *readOnly}
 				if *cancel {
 					return c.withDaemon(ctx, func(client *control.Client) error { return i.cancel(ctx, client) })
+				}
+				if _, given := config.GivenFlags(s.Flags)["mode"]; given && s.Mode == replica.Receive && !*readOnly {
+					c.warn("-mode receive is about this machine, and does not bind the invited one; for a copy that it cannot change, use: resonate invite -read-only")
 				}
 				if err := c.findFolder(); err != nil {
 					return err
@@ -82,13 +90,15 @@ refused: use resonate config set.`,
 // inviting is one call of invite.
 type inviting struct {
 	*call
-	ttl   time.Duration
-	relay string // the address of -relay, or ""
+	ttl      time.Duration
+	relay    string // the address of -relay, or ""
+	readOnly bool
 }
 
 // inviter is a node, or a client of its daemon.
 type inviter interface {
 	Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error)
+	control.GuestInviter
 	UseRelay(ctx context.Context, address string) error
 }
 
@@ -110,7 +120,11 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 			return failure.New("", err, "check the address, that resonate relay is running there, and that its port is open")
 		}
 	}
-	made, err := cluster.Invite(ctx, i.ttl)
+	invite := cluster.Invite
+	if i.readOnly {
+		invite = cluster.InviteGuest
+	}
+	made, err := invite(ctx, i.ttl)
 	if err != nil {
 		return err
 	}
@@ -138,10 +152,19 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
 		}
 	}
-	if made.OwnPort != 0 && !i.brief() {
+	if made.OwnPort != 0 && !i.brief() && !made.ReadOnly {
 		fmt.Fprintf(i.Out, "An earlier release of resonate can join only at port %d.\n", made.OwnPort)
 	}
+	fmt.Fprint(i.Out, rightsLine(made.ReadOnly))
 	return nil
+}
+
+// rightsLine says what an invitation or an offer lets the other machine do.
+func rightsLine(readOnly bool) string {
+	if readOnly {
+		return "It becomes a guest: it gets the current files, without their history, and can change nothing on your machines.\n"
+	}
+	return "It can change and delete everything, read the history, and invite or remove machines. To prevent that, use -read-only.\n"
 }
 
 // fromHome formats a folder relative to the home directory if possible, so that it also suits another machine.

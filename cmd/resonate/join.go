@@ -140,6 +140,9 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		return err
 	}
 	fmt.Fprintf(j.Out, "joined %s\n", display.Text(name))
+	if set := n.Replica().Members(); set.IsGuest(set.Key().ID()) {
+		fmt.Fprintln(j.Out, "This machine is a guest: the folder is read-only, and changes made here are not sent.")
+	}
 	if j.once {
 		return server.ErrDone
 	}
@@ -170,7 +173,11 @@ var oneWayNotes = map[replica.Mode]string{
 
 // decide shows the preview of a join, and asks for confirmation.
 func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
-	if _, err := io.WriteString(j.Out, renderPreview(p)+j.oneWay); err != nil || j.yes {
+	text := renderPreview(p)
+	if !p.ReadOnly {
+		text += j.oneWay
+	}
+	if _, err := io.WriteString(j.Out, text); err != nil || j.yes {
 		return err == nil, err
 	}
 	ok, err := terminal.Confirm(ctx, j.console, "Join? [y/N] ")
@@ -182,8 +189,10 @@ func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
 
 func renderPreview(p node.Preview) string {
 	var b strings.Builder
-	differing := "different: both versions will be kept, one as a conflict copy"
-	if p.Yields {
+	onlyHere, differing := "only here: will be sent", "different: both versions will be kept, one as a conflict copy"
+	if p.ReadOnly {
+		onlyHere, differing = "only here: will stay here, because the folder is read-only", "different: the version here goes to the history"
+	} else if p.Yields {
 		differing = "different: the version there keeps the name, and the one here becomes a conflict copy"
 	}
 	fmt.Fprintf(&b, "%s has %s, %s. This folder is not empty:\n", display.Text(p.Inviter), display.Count(p.Files, "file", "files"), display.Bytes(p.Bytes))
@@ -191,7 +200,7 @@ func renderPreview(p node.Preview) string {
 		paths node.Paths
 		what  string
 	}{
-		{p.Compared.OnlyHere, "only here: will be sent"},
+		{p.Compared.OnlyHere, onlyHere},
 		{p.Compared.OnlyThere, "only there: will be received"},
 		{p.Compared.Differing, differing},
 	} {

@@ -124,7 +124,9 @@ func renderMachine(m machine.Summary) string {
 		lines = append(lines, "at "+display.Text(shown))
 	}
 	for _, f := range m.Folders {
-		if m.Connected > 0 && f.State != machine.Connected {
+		if f.Guest {
+			lines = append(lines, display.Name(f.Folder)+": guest (read-only), "+shareWords[f.State])
+		} else if m.Connected > 0 && f.State != machine.Connected {
 			lines = append(lines, display.Name(f.Folder)+": "+shareWords[f.State])
 		}
 	}

@@ -25,17 +25,20 @@ import (
 func offerCommand() command {
 	return command{
 		name:     "offer",
-		operands: "MACHINE [-all] [-json]",
+		operands: "MACHINE [-read-only] [-all] [-json]",
 		short:    "offer this folder to a machine that another folder is paired with",
 		example: `resonate offer desktop -dir ~/photos
 resonate offer laptop -all`,
 		long: `MACHINE is a name from resonate machines, or the name or ID of one of its nodes. No code is needed. Nothing is shared
 until the offer is accepted there, with resonate offers accept. An offer is valid for 30 days, and is delivered when the
 machine is next connected. The offered folder must be running, and so must one that the two machines already share.
-At a terminal, the offered folder is started if necessary.`,
+At a terminal, the offered folder is started if necessary.
+
+The machine becomes a full member, or with -read-only a guest: see resonate help invite.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			all := set.Bool("all", false, "offer each folder that the machine does not have yet")
+			readOnly := set.Bool("read-only", false, "admit a guest, which gets the files and can change nothing")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
 					return c.usage("want the name of one machine")
@@ -45,15 +48,15 @@ At a terminal, the offered folder is started if necessary.`,
 					return err
 				}
 				if *all {
-					return offerAll(ctx, c, manage.New(h, c.Env), operands[0])
+					return offerAll(ctx, c, manage.New(h, c.Env), operands[0], *readOnly)
 				}
-				return offerOne(ctx, c, manage.New(h, c.Env), operands[0])
+				return offerOne(ctx, c, manage.New(h, c.Env), operands[0], *readOnly)
 			}
 		},
 	}
 }
 
-func offerOne(ctx context.Context, c *call, m *manage.Manager, machine string) error {
+func offerOne(ctx context.Context, c *call, m *manage.Manager, machine string, readOnly bool) error {
 	top, err := locate.Folder(c.dir)
 	if err != nil {
 		return err
@@ -66,22 +69,22 @@ func offerOne(ctx context.Context, c *call, m *manage.Manager, machine string) e
 			return err
 		}
 	}
-	made, err := m.Offer(ctx, top, machine)
+	made, err := m.OfferAs(ctx, top, machine, readOnly)
 	if err != nil {
 		return err
 	}
-	return c.print(made, offeredLine(made)+fmt.Sprintf("To accept it there:\n\n  resonate offers accept %s -dir %s\n\n", made.ID, fromHome(top, c.Env("HOME"))))
+	return c.print(made, offeredLine(made)+fmt.Sprintf("To accept it there:\n\n  resonate offers accept %s -dir %s\n\n", made.ID, fromHome(top, c.Env("HOME")))+rightsLine(readOnly))
 }
 
 func offeredLine(o control.Offer) string {
 	return fmt.Sprintf("offered %s to %s: %s\n", display.Name(o.Path), display.Name(cmp.Or(o.Machine, o.Peer)), display.OfferState(o))
 }
 
-func offerAll(ctx context.Context, c *call, m *manage.Manager, machine string) error {
+func offerAll(ctx context.Context, c *call, m *manage.Manager, machine string, readOnly bool) error {
 	if c.dir != "" {
 		return c.usage("-all and -dir exclude each other")
 	}
-	all, err := m.OfferAll(ctx, machine)
+	all, err := m.OfferAll(ctx, machine, readOnly)
 	if err != nil {
 		return err
 	}
@@ -99,7 +102,7 @@ func offerAll(ctx context.Context, c *call, m *manage.Manager, machine string) e
 	if len(all) == 0 {
 		text = display.Name(machine) + " has all folders already\n"
 	} else if len(made) > 0 {
-		text += "To accept them there, each into a directory of its name:\n\n  resonate offers accept -all -dir ~\n\n"
+		text += "To accept them there, each into a directory of its name:\n\n  resonate offers accept -all -dir ~\n\n" + rightsLine(readOnly)
 	}
 	return cmp.Or(c.print(made, text), someFailed(len(all)-len(made), len(all), "offered"))
 }

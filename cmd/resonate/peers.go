@@ -93,7 +93,7 @@ func forgetPeer(ctx context.Context, c *call, cluster *control.Client, node stri
 	result, err := confirmAndForget(ctx, c, cluster, node, yes)
 	if errors.Is(err, control.ErrNotFound) {
 		st, _ := cluster.Status(ctx) // without it, err stands
-		if of := slices.DeleteFunc(st.Peers, func(p control.Peer) bool { return p.Machine != node || node == "" }); len(of) == 1 {
+		if of := slices.DeleteFunc(slices.Concat(st.Peers, st.Guests), func(p control.Peer) bool { return p.Machine != node || node == "" }); len(of) == 1 {
 			result, err = confirmAndForget(ctx, c, cluster, of[0].ID, yes)
 		}
 	}
@@ -185,6 +185,8 @@ func renderMembers(list []control.Member, st control.Status, now time.Time) stri
 		state := memberState(m, st, now)
 		if m.Witness {
 			state = "witness, " + state
+		} else if m.Guest {
+			state = "guest (read-only), " + state
 		}
 		fmt.Fprintf(&b, "%-32s  %s\n", memberName(m), state)
 		if len(m.Addresses) > 0 {

@@ -121,7 +121,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	if health.OnlyHere(s) != "" {
 		line("unsent", "%s", display.Text(healthOf(s, now).Whereabouts))
 	}
-	if way := modeWords[s.Mode]; way != "" {
+	if way := modeLine(s); way != "" {
 		line("mode", "%s", way)
 	}
 	if s.Locks != "" {
@@ -169,6 +169,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		line([]string{"kernel", ""}[min(i, 1)], "lacks %s", display.Text(missing))
 	}
 	renderPeers(&b, s, now)
+	renderGuests(&b, s, now)
 	if len(s.Offers) > 0 {
 		b.WriteString("\n" + display.Offers(s.Offers))
 	}
@@ -202,6 +203,27 @@ var modeWords = map[string]string{
 	"send":    "send-only: changes from peers are not applied",
 	"receive": "receive-only: local changes are held",
 	"witness": "witness: this node has no files, and only votes on locks",
+}
+
+// modeLine describes how a node is limited, or returns "".
+func modeLine(s control.Status) string {
+	if s.ReadOnly {
+		return "read-only: this machine is a guest, and its changes are not sent"
+	}
+	return modeWords[s.Mode]
+}
+
+func renderGuests(b *strings.Builder, s control.Status, now time.Time) {
+	if len(s.Guests) > 0 {
+		fmt.Fprintf(b, "\nguests (%d), read-only\n", len(s.Guests))
+	}
+	for _, g := range s.Guests {
+		state := stateSince(g.State, g.Since, now)
+		if v := health.OfGuest(s, g); v.Connected {
+			state += ", " + v.State
+		}
+		fmt.Fprintf(b, "  %s  %s\n", peerName(g), state)
+	}
 }
 
 func renderWatch(b *strings.Builder, w control.Watch) {

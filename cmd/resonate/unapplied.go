@@ -31,7 +31,7 @@ func flagScopes(command string) []flagScope {
 		"clients": {{flags: words("rights"), verbs: words("add")}},
 		"cluster": {{flags: words("nodes http"), verbs: words("run")}, {flags: words("json"), verbs: words("status take-over")}},
 		"config":  {{flags: settings, without: "machine"}},
-		"invite":  {{flags: append(settingFlags(), "ttl"), without: "cancel"}},
+		"invite":  {{flags: append(settingFlags(), "ttl", "read-only"), without: "cancel"}},
 		"offers":  {{flags: settings, verbs: words("accept")}, {flags: words("json"), verbs: words("list")}},
 		"service": {
 			{flags: settings, verbs: words("install"), without: "all"},

@@ -29,7 +29,7 @@ var otherValues = map[string]string{
 // asked. JSON is -json in a row that succeeds in this order, so that its output can be checked.
 var flagRows = [][2]string{
 	{"daemon", "dir SETTINGS config yes"}, {"start", "dir SETTINGS all yes"}, {"join ADDRESS CODE", "dir SETTINGS no-daemon yes"},
-	{"invite", "dir JSON LOG cancel relay ttl v"}, {"invite -cancel", "dir JSON cancel v"},
+	{"invite", "dir JSON LOG cancel read-only relay ttl v"}, {"invite -cancel", "dir JSON cancel v"},
 	{"sync", "dir json LOG dry-run exclude peer timeout yes"}, {"sync -dry-run", "dir json LOG dry-run exclude mode peer timeout yes"},
 	{"service install", "dir SETTINGS all name"}, {"service uninstall", "dir all name"},
 	{"service status", "dir json all name"}, {"service logs", "dir all follow name"},
@@ -50,7 +50,7 @@ var flagRows = [][2]string{
 	{"machines remove x", "json yes"}, {"machines keep x", "json yes"},
 	{"peers list", "dir JSON yes"}, {"peers id", "dir JSON yes"}, {"peers forget x", "dir json yes"}, {"peers rename x y", "dir json yes"},
 	{"peers trust x", "dir json yes"},
-	{"offer x", "dir json all"}, {"offers list", "dir JSON yes"}, {"offers decline x", "dir yes"}, {"offers withdraw x", "dir yes"},
+	{"offer x", "dir json all read-only"}, {"offers list", "dir JSON yes"}, {"offers decline x", "dir yes"}, {"offers withdraw x", "dir yes"},
 	{"offers accept x", "dir all cache-size exclude history-age history-size lazy mode mount yes"},
 	{"lock sub", "dir JSON name offline permits shared ttl wait why"}, {"lock sub -- true", "dir name permits rollback shared ttl wait why"},
 	{"locks list", "dir JSON"}, {"unlock sub", "dir JSON force name"}, {"unlock sub -force", "dir json force name why"},

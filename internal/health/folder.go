@@ -14,6 +14,7 @@ type Folder struct {
 	Verdict
 	Running  bool      `json:"running"` // its daemon has answered
 	Peers    []Peer    `json:"peers"`
+	Guests   []Peer    `json:"guests,omitempty"`
 	Store    *Verdict  `json:"store,omitempty"` // nil if it has none
 	Problems []Problem `json:"problems"`        // only in a Report
 
@@ -27,6 +28,7 @@ var (
 	asking     = Verdict{Busy, "loading", "Loading…", ""}
 	paused     = Verdict{Idle, "paused", "Paused", ""}
 	alone      = Verdict{Idle, "alone", "Not shared", "no other machine has this folder yet"}
+	onlyGuests = Verdict{Idle, "only guests", "Shared read-only", "only guests have this folder, and their copies do not count as a backup"}
 	stopped    = Verdict{Warn, "no daemon", "Stopped", ""}
 	held       = Verdict{Warn, "held", "Needs approval", ""}
 	waiting    = Verdict{Warn, "waiting", "Waiting", "some changes are waiting for a lock"}
@@ -69,6 +71,9 @@ func Of(facts Facts) Folder {
 	case facts.Status != nil:
 		f.Running, f.Peers = true, peersOf(*facts.Status)
 		f.Verdict = running(*facts.Status, f.Peers)
+		for _, g := range facts.Status.Guests {
+			f.Guests = append(f.Guests, OfGuest(*facts.Status, g))
+		}
 		if s := facts.Status.Store; s != nil {
 			f.Store = new(OfStore(*s, facts.Status.Paused != nil))
 		}
@@ -91,6 +96,9 @@ func running(st control.Status, peers []Peer) Verdict {
 		return trouble
 	}
 	if v, ok := byState[st.State]; ok {
+		if v == alone && len(st.Guests) > 0 {
+			return onlyGuests
+		}
 		if v == waiting && st.Blocked != "" {
 			return blocked
 		}

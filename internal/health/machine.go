@@ -29,7 +29,7 @@ func machineOf(st control.Status, p control.Peer) string {
 func machines(folders []Folder) []Machine {
 	var peers []Peer
 	for _, f := range folders {
-		peers = append(peers, f.Peers...)
+		peers = append(append(peers, f.Peers...), f.Guests...)
 	}
 	all := []Machine{}
 	for _, shares := range groups(peers, func(p Peer) [2]string { return [2]string{p.Peer.MachineID, p.Machine} }) {
@@ -51,7 +51,9 @@ func machines(folders []Folder) []Machine {
 }
 
 // unreachable reports whether a peer is not connected, although nobody has paused or refused it.
-func (p Peer) unreachable() bool { return !p.Connected && p.Level == Idle && p.State != paused.State }
+func (p Peer) unreachable() bool {
+	return !p.Connected && !p.Guest && p.Level == Idle && p.State != paused.State
+}
 
 // namesShown is how many folders a title names.
 const namesShown = 10

@@ -13,6 +13,7 @@ type Peer struct {
 	Folder    string       `json:"folder"`  // the path of the folder here
 	Machine   string       `json:"machine"` // the name of the peer's machine
 	Connected bool         `json:"connected"`
+	Guest     bool         `json:"guest,omitempty"`
 	Peer      control.Peer `json:"peer"`
 }
 
@@ -109,4 +110,15 @@ func connected(st control.Status, p control.Peer) Verdict {
 		return inSync.because("it leaves out " + count(p.NotStored, "file", "files"))
 	}
 	return inSync
+}
+
+// OfGuest returns the verdict on a guest in a status. It has no part in that on the folder.
+func OfGuest(st control.Status, p control.Peer) Peer {
+	v := Peer{Verdict: offline, Guest: true, Folder: st.Folder.Path, Machine: machineOf(st, p), Connected: p.State == "connected", Peer: p}
+	if p.InSync {
+		v.Verdict = inSync
+	} else if v.Connected {
+		v.Verdict = syncing
+	}
+	return v
 }

@@ -117,6 +117,9 @@ func ofHeld(st control.Status) (list []Problem) {
 			p.Kind = "local"
 		}
 		p.Title = count(len(p.Paths)+p.More, what+" needs", what+"s need") + " approval"
+		if p.Kind == "local" && st.ReadOnly {
+			p.Title = count(len(p.Paths)+p.More, "change stays", "changes stay") + " on this machine"
+		}
 		list = append(list, p)
 	}
 	return list

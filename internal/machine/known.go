@@ -51,6 +51,7 @@ type Node struct {
 type Membership struct {
 	Name       string `json:"name,omitempty"` // the node's
 	Witness    bool   `json:"witness,omitempty"`
+	Guest      bool   `json:"guest,omitempty"`
 	Forgotten  bool   `json:"forgotten,omitempty"`
 	Intended   bool   `json:"intended,omitempty"` // its machine is meant to keep its other folders
 	AdmittedBy string `json:"admitted_by,omitempty"`

@@ -31,7 +31,7 @@ func NewReport(path string, set *members.Set, own members.Key) Report {
 	if set.Forgotten(self) {
 		return r // it shares nothing any more
 	}
-	for _, m := range set.List() {
+	for _, m := range slices.Concat(set.List(), set.Guests()) {
 		if claim, ok := set.Claim(m.ID); m.ID != self && !m.Store && (!ok || claim.Machine != own) {
 			r.Members = append(r.Members, Member{Member: m, Claim: claim})
 		}
@@ -85,7 +85,7 @@ func (n *Node) note(via string, member Member, own bool) {
 		n.In[via] = &Membership{}
 	}
 	in := n.In[via]
-	if in.Name, in.Witness = member.Name, member.Witness; member.Forgotten || in.Forgotten {
+	if in.Name, in.Witness, in.Guest = member.Name, member.Witness, member.Guest; member.Forgotten || in.Forgotten {
 		left := member.ForgottenBy == member.ID
 		*in = Membership{Name: in.Name, Forgotten: true, Intended: in.Intended || left}
 		return

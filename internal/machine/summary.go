@@ -37,6 +37,7 @@ type Share struct {
 	NodeName string `json:"node_name"`
 	Claimed  bool   `json:"claimed"`
 	Witness  bool   `json:"witness,omitempty"`
+	Guest    bool   `json:"guest,omitempty"` // it may only read the folder
 	State    string `json:"state"`
 }
 
@@ -46,6 +47,7 @@ func (k *Known) Shares(m *Machine) []Share {
 	for at, in := range m.current() {
 		shares = append(shares, Share{
 			Folder: k.Folders[at.via], Via: at.via, Node: at.node.ID, NodeName: in.Name, Claimed: at.node.Claimed, Witness: in.Witness,
+			Guest: in.Guest,
 		})
 	}
 	slices.SortStableFunc(shares, func(a, b Share) int { return strings.Compare(a.Folder, b.Folder) })

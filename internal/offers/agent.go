@@ -50,12 +50,14 @@ type Agent struct {
 	Members func() []string
 	// Size returns the size of the node's folder, and false while that is unknown. It may be nil.
 	Size func() (Size, bool)
+	// IsGuest reports whether a node may only read the folder. Its own offers are then dropped. It may be nil.
+	IsGuest func(node string) bool
 	// Expelled has the nodes that were removed. A restored Store may still have offers to them.
 	Expelled map[string]time.Time
 
 	mu      sync.Mutex
 	changed chan struct{}          // closed when the store may have changed
-	guests  map[string]members.Key // who has last presented the code of an offer, by its ID
+	joiners map[string]members.Key // who has last presented the code of an offer, by its ID
 }
 
 func (a *Agent) node() string { return a.Key.ID().String() }
@@ -182,32 +184,47 @@ func (a *Agent) OpenToOld() bool {
 	return slices.ContainsFunc(all, func(o Offer) bool { return a.admits(o) && o.Old })
 }
 
-// Present reports whether secret belongs to an open offer of this node's folder. If so, guest can Redeem that offer.
-func (a *Agent) Present(guest members.Key, secret []byte) bool {
+// OpenToGuest reports whether such an offer is read-only.
+func (a *Agent) OpenToGuest() bool {
+	all, _ := a.Store.Load() // a damaged store admits nobody
+	return slices.ContainsFunc(all, func(o Offer) bool { return a.admits(o) && o.ReadOnly })
+}
+
+// IsReadOnly reports whether joiner has presented the secret of an open offer that is read-only.
+func (a *Agent) IsReadOnly(joiner members.Key) bool {
+	all, _ := a.Store.Load() // a damaged store admits nobody
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.ContainsFunc(all, func(o Offer) bool { return a.admits(o) && o.ReadOnly && a.joiners[o.ID] == joiner })
+}
+
+// Present reports whether secret belongs to an open offer of this node's folder. If so, joiner can Redeem that offer.
+func (a *Agent) Present(joiner members.Key, secret []byte) bool {
 	all, _ := a.Store.Load() // a damaged store admits nobody
 	for _, o := range all {
 		if code, err := members.ParseCode(o.Code); err == nil && a.admits(o) && subtle.ConstantTimeCompare(code.Secret[:], secret) == 1 {
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			if a.guests == nil {
-				a.guests = map[string]members.Key{}
+			if a.joiners == nil {
+				a.joiners = map[string]members.Key{}
 			}
-			a.guests[o.ID] = guest
+			a.joiners[o.ID] = joiner
 			return true
 		}
 	}
 	return false
 }
 
-// Redeem removes the offer whose secret guest has presented, and reports whether it was still open.
-func (a *Agent) Redeem(guest members.Key) (redeemed bool) {
+// Redeem removes the offer whose secret joiner has presented, and reports whether it was still open. It leaves
+// one of the other kind than readOnly says.
+func (a *Agent) Redeem(joiner members.Key, readOnly bool) (redeemed bool) {
 	a.mu.Lock()
-	guests := maps.Clone(a.guests)
+	joiners := maps.Clone(a.joiners)
 	a.mu.Unlock()
 	var peer string
 	err := a.Store.Edit(func(o *Offer) bool {
-		key, presented := guests[o.ID]
-		used := presented && key == guest && a.admits(*o)
+		key, presented := joiners[o.ID]
+		used := presented && key == joiner && a.admits(*o) && o.ReadOnly == readOnly
 		if used {
 			redeemed, peer = true, o.Peer
 		}
@@ -218,7 +235,7 @@ func (a *Agent) Redeem(guest members.Key) (redeemed bool) {
 		return false
 	}
 	if redeemed {
-		if err := a.Paired(guest.ID().String(), peer); err != nil {
+		if err := a.Paired(joiner.ID().String(), peer); err != nil {
 			a.Log.Warn("cannot record which machine accepted an offer", "err", err)
 		}
 	}
@@ -334,6 +351,9 @@ func (a *Agent) receive(stream io.ReadWriter, p pair, remote string) error {
 	m, err := readMessage(stream)
 	if err != nil {
 		return err
+	}
+	if a.IsGuest != nil && a.IsGuest(p.peer) { // it may only answer
+		m.Offers = nil
 	}
 	if all, _ := a.Store.Load(); len(m.Offers) > 0 || slices.ContainsFunc(all, p.has) { // usually there is nothing to store
 		if err := a.store(m, p, remote); err != nil {

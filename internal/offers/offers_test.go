@@ -115,10 +115,10 @@ func TestCodeIsValidOnce(t *testing.T) {
 	if another := (&Agent{Store: a.Store, Key: members.Key{2}}); another.Open() || another.Present(guest, secret) {
 		t.Error("the offer admits to another folder of the same user")
 	}
-	if !a.Open() || !a.Present(guest, secret) || a.Redeem(other) || !a.Redeem(guest) {
+	if !a.Open() || !a.Present(guest, secret) || a.Redeem(other, false) || !a.Redeem(guest, false) {
 		t.Error("the offer does not admit exactly the node that presented its secret")
 	}
-	if a.Open() || a.Present(guest, secret) || a.Redeem(guest) {
+	if a.Open() || a.Present(guest, secret) || a.Redeem(guest, false) {
 		t.Error("the offer is valid twice")
 	}
 }
@@ -139,7 +139,7 @@ func TestCodeBecomesInvalid(t *testing.T) {
 		if err := change(a.Store); err != nil {
 			t.Fatal(err)
 		}
-		if a.Open() || a.Redeem(members.Key{3}) {
+		if a.Open() || a.Redeem(members.Key{3}, false) {
 			t.Errorf("%s: the offer still admits", name)
 		}
 	}

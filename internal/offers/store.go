@@ -18,6 +18,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/control"
@@ -45,7 +46,8 @@ type Invitation struct {
 	Code      string    `json:"code"`   // "" until the folder's node has made it
 	Addresses []string  `json:"addresses"`
 	Until     time.Time `json:"until"`
-	In        string    `json:"in,omitempty"` // the end of its parent's path, if another offered folder has its name
+	In        string    `json:"in,omitempty"`        // the end of its parent's path, if another offered folder has its name
+	ReadOnly  bool      `json:"read_only,omitempty"` // it admits a guest
 	Size
 }
 
@@ -67,6 +69,30 @@ type Offer struct {
 	Members []string `json:"members,omitempty"` // of the offered folder, when the offer was made
 }
 
+// readOnlyMark follows the Node of a read-only offer in the file. An earlier release ignores ReadOnly, and would admit
+// a member. It does not take such an offer for its own.
+const readOnlyMark = "/read-only"
+
+// storedOffer is an Offer without its methods.
+type storedOffer Offer
+
+// MarshalJSON implements json.Marshaler.
+func (o Offer) MarshalJSON() ([]byte, error) {
+	if o.ReadOnly && !o.Received() {
+		o.Node += readOnlyMark
+	}
+	return json.Marshal(storedOffer(o))
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *Offer) UnmarshalJSON(data []byte) error {
+	err := json.Unmarshal(data, (*storedOffer)(o))
+	if node, marked := strings.CutSuffix(o.Node, readOnlyMark); marked {
+		o.Node, o.ReadOnly = node, true
+	}
+	return err
+}
+
 // Received reports whether the offer was made by the peer.
 func (o Offer) Received() bool { return o.Node == "" }
 
@@ -78,7 +104,7 @@ func (o Offer) Describe() control.Offer {
 	return control.Offer{
 		ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, State: o.State, Until: o.Until,
 		Files: max(o.Files, 0), Bytes: max(o.Bytes, 0),
-		In: o.In, Peer: o.PeerName, Machine: o.Machine, MachineID: o.MachineID,
+		In: o.In, Peer: o.PeerName, Machine: o.Machine, MachineID: o.MachineID, ReadOnly: o.ReadOnly,
 	}
 }
 

@@ -62,7 +62,7 @@ function useLive() {
   const [{ report, closed }, show] = useState({})
   const [refreshes, setRefreshes] = useState(0)
   useEffect(() => { follow(show) }, [])
-  const pairing = JSON.stringify([report?.machine, report?.folders.map(f => [f.path, f.verdict.running, f.verdict.peers.map(p => [p.peer.id, p.machine, p.connected])])])
+  const pairing = JSON.stringify([report?.machine, report?.folders.map(f => [f.path, f.verdict.running, [...f.verdict.peers, ...f.verdict.guests || []].map(p => [p.peer.id, p.machine, p.connected])])])
   const about = useLoad(async () => report && get(manage, 'about'), [!report, refreshes], pairing).data
   return { closed, live: report && { ...withMachines(report, about), refresh: () => setRefreshes(n => n + 1) } }
 }

@@ -84,14 +84,14 @@ function OfferAll({ machine, close }) {
     return `Offered ${count(offered, 'folder')} to ${machine.name}. They sync once you accept them there.`
   }
   return html`<${Form} title=${`Offer all folders to ${machine.name}?`} submit="Offer the folders" act=${act} close=${close}>
-    <p>It will be able to read and change all files in ${count(folders.length, 'more folder')}: <b>${some(folders.map(f => f.name), 20)}</b>.</p><//>`
+    <p>It can change and delete everything, read the history, and invite or remove machines, in ${count(folders.length, 'more folder')}: <b>${some(folders.map(f => f.name), 20)}</b>.</p><//>`
 }
 
 export const offerAll = machine => open(OfferAll, { machine })
 
 function Shared({ machine, folder }) {
   const share = machine.shares.find(s => s.folder === folder)
-  const note = share ? [route(share.peer), peerNote(share)].filter(Boolean).join(' · ') : 'Not running on this machine'
+  const note = share ? [share.guest && 'Guest, read-only', route(share.peer), peerNote(share)].filter(Boolean).join(' · ') : 'Not running on this machine'
   return html`<${Row} icon="folder" href=${link(folder, 'machines')} name=${folder.name} verdict=${share || folder.verdict} note=${note} title=${share?.peer.error || note} />`
 }
 

@@ -23,7 +23,7 @@ function Offer({ offer }) {
   const button = (verb, act, kind) => html`<${Button} class=${kind} aria-label=${`${verb} ${offer.folder}`} act=${act}>${verb}<//>`
   const send = call => () => post(manage, call, { offer: offer.id })
   return html`<li><span class="busy"><${Icon} name=${offer.received ? 'join' : 'share'} /></span>
-    <p class="text">${offer.received ? html`${peer} offers the folder ${name}${sizeOf([offer])}` : html`You offered ${name} to ${peer}. <span class="quiet">${states[offer.state]}</span>`}</p>
+    <p class="text">${offer.received ? html`${peer} offers the folder ${name}${offer.read_only && ', read-only'}${sizeOf([offer])}` : html`You offered ${name} to ${peer}${offer.read_only && ', read-only'}. <span class="quiet">${states[offer.state]}</span>`}</p>
     <div class="actions">${offer.received ? [button('Decline', send('decline'), 'plain'), button('Accept', () => acceptOffer(offer), 'primary')]
       : button(offer.state === 'declined' ? 'Dismiss' : 'Withdraw', send('withdraw'))}</div></li>`
 }

@@ -36,7 +36,7 @@ export function Progress({ folder, named }) {
 export const Whereabouts = ({ of: { whereabouts } }) => whereabouts && html`<p id="whereabouts">${visible(whereabouts)}.</p>`
 
 export function facts({ status: st, verdict }) {
-  const names = [...new Set(verdict.peers.map(p => visible(p.machine)))].sort()
+  const names = [...new Set([...verdict.peers, ...verdict.guests || []].map(p => visible(p.machine)))].sort()
   return [count(st.files, 'file'), size(st.bytes), st.only_here > 0 && names.length > 0 && `${count(st.only_here, 'change')} only here`,
     st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
     { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',

@@ -25,10 +25,10 @@ function Invitation({ folder, made: { addresses: [address = 'HOST:PORT', ...othe
 }
 
 // Paired offers a folder to the machines that already share another one.
-function Paired({ live, folder, close }) {
+function Paired({ live, folder, readOnly, close }) {
   const list = live.machines.filter(m => m.stored?.folders.some(s => !s.witness) && lacking(live, m).includes(folder))
   const offer = m => async () => {
-    await post(manage, 'offer', { path: folder.path, machine: m.id })
+    await post(manage, readOnly ? 'offer/read-only' : 'offer', { path: folder.path, machine: m.id })
     close()
     return `Offered ${folder.name} to ${m.name}. It syncs once you accept it there.`
   }
@@ -45,31 +45,40 @@ function useOutcome(folder, made) {
   if (!made) return {}
   const open = folder?.status?.invited_until === made.until
   if (open) seen.current = made
-  const guest = folder?.members?.find(m => !made.members.includes(m.id))
-  const over = !open && (seen.current === made || guest || new Date(made.until) < new Date())
-  return { valid: !over, guest: over && guest }
+  const joiner = folder?.members?.find(m => !made.members.includes(m.id))
+  const over = !open && (seen.current === made || joiner || new Date(made.until) < new Date())
+  return { valid: !over, joiner: over && joiner }
 }
 
-function Joined({ live, folder, guest }) {
-  const id = folder.verdict.peers.find(p => p.peer.id === guest.id)?.peer.machine_id
+function Joined({ live, folder, joiner }) {
+  const id = folder.verdict.peers.find(p => p.peer.id === joiner.id)?.peer.machine_id
   const machine = live.machines.find(m => m.stored && m.id === id)
-  return html`<p class="note good"><${Icon} name="ok" /><span><bdi>${machineOf(folder, guest)}</bdi> has joined. The code is no longer valid.</span></p>
+  return html`<p class="note good"><${Icon} name="ok" /><span><bdi>${machineOf(folder, joiner)}</bdi> has joined${joiner.guest && ' as a guest'}. The code is no longer valid.</span></p>
     ${machine && lacking(live, machine).length > 0 && html`<div class="actions"><${Button} class="primary" icon="share" act=${() => offerAll(machine)}>Offer all folders…<//></div>`}`
+}
+
+const rights = {
+  full: 'The other machine can change and delete everything, read the history, and invite or remove machines.',
+  guest: 'The other machine gets the current files, without their history, and can change nothing on your machines.',
 }
 
 function Share({ path, name, close }) {
   const live = useContext(Live), folder = live?.folders.find(f => f.path === path)
   const [made, setMade] = useState()
-  const { valid, guest } = useOutcome(folder, made)
+  const [access, setAccess] = useState('full'), readOnly = access === 'guest'
+  const { valid, joiner } = useOutcome(folder, made)
   if (!folder?.status) return html`<${Form} title=${`Share ${name}`} close=${close}><${Note}>The folder is not running.<//><//>`
-  const invite = async () => setMade({ ...await post(folder, 'v1/invite', { ttl: '10m' }), members: folder.members.map(m => m.id) })
+  if (folder.status.read_only) return html`<${Form} title=${`Share ${name}`} close=${close}><${Note}>This folder is shared with you read-only. Only a full member can share it.<//><//>`
+  const invite = async () => setMade({ ...await post(folder, readOnly ? 'v1/invite/read-only' : 'v1/invite', { ttl: '10m' }), members: folder.members.map(m => m.id) })
   const cancel = async () => { await post(folder, 'v1/invite/cancel'); setMade() }
   return html`<${Form} title=${`Share ${name}`} close=${close}>
-    <${Paired} live=${live} folder=${folder} close=${close} /><h3>With a new machine</h3>
+    <label class="field"><span>Access</span><select id="access" value=${access} disabled=${valid} onChange=${e => setAccess(e.target.value)}>
+      <option value="full">Full member</option><option value="guest">Read-only guest</option></select><small id="rights">${rights[access]}</small></label>
+    <${Paired} live=${live} folder=${folder} readOnly=${readOnly} close=${close} /><h3>With a new machine</h3>
     <div class="stack" aria-live="polite">${valid ? html`<${Invitation} folder=${folder} made=${made} cancel=${cancel} />`
-      : guest ? html`<${Joined} live=${live} folder=${folder} guest=${guest} />`
+      : joiner ? html`<${Joined} live=${live} folder=${folder} joiner=${joiner} />`
       : html`${made && html`<${Note}>The code is no longer valid.<//>`}
-        <p class="quiet">An invitation lets one machine join. That machine can then read and change all files in the folder.</p>
+        <p class="quiet">An invitation lets one machine join.</p>
         <div class="actions"><${Button} class="primary" act=${invite}>Create an invitation<//></div>`}</div><//>`
 }
 
@@ -77,7 +86,7 @@ export const share = folder => open(Share, { path: folder.path, name: folder.nam
 
 function Member({ folder, member }) {
   const live = useContext(Live)
-  const verdict = folder.verdict.peers.find(p => p.peer.id === member.id), peer = verdict?.peer
+  const verdict = [...folder.verdict.peers, ...folder.verdict.guests || []].find(p => p.peer.id === member.id), peer = verdict?.peer
   const machine = live.machines.find(m => m.id && m.id === peer?.machine_id)
   const name = member.self ? live.name : machine?.name || visible(member.name || member.short)
   const question = {
@@ -90,11 +99,11 @@ function Member({ folder, member }) {
     return locks && `Removed ${name}. ${sentence(locks)}`
   }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
-    <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
-    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
+    <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', member.guest && 'Guest, read-only', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
+    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && !folder.status.read_only && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
       act=${remove}>Remove<//>`}</div></li>`
 }
 
-export const Members = ({ folder }) => html`<div class="bar"><p class="quiet">These machines have the folder.</p>
-    <${Button} icon="plus" act=${() => share(folder)}>Add a machine<//></div>
+export const Members = ({ folder }) => html`<div class="bar"><p class="quiet">These machines have the folder.${folder.status.read_only && ' It is shared with you read-only.'}</p>
+    ${!folder.status.read_only && html`<${Button} icon="plus" act=${() => share(folder)}>Add a machine<//>`}</div>
   <ul class="card rows">${folder.members.filter(m => m.state !== 'forgotten' && !m.store).map(m => html`<${Member} key=${m.id} folder=${folder} member=${m} />`)}</ul>`

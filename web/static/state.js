@@ -38,7 +38,7 @@ export const route = peer => ({ direct: 'direct', punched: 'direct through NAT',
 export function machineOf(folder, { id, name }) {
   const is = node => id ? node.id && (node.id.startsWith(id) || id.startsWith(node.id)) : node.name === name
   const member = folder.members.find(is)
-  return member?.self ? 'this machine' : visible(folder.verdict.peers.find(p => is(p.peer))?.machine || name || member?.name || id || '')
+  return member?.self ? 'this machine' : visible([...folder.verdict.peers, ...folder.verdict.guests || []].find(p => is(p.peer))?.machine || name || member?.name || id || '')
 }
 
 // sum adds up the transfer rates of folders.
@@ -80,5 +80,5 @@ export function withMachines(report, { name = '', version = '', home, failure, m
 }
 
 // lacking lists the running folders that a machine neither has nor was offered.
-export const lacking = (live, machine) => live.folders.filter(f => f.status && !f.witness && !machine.folders.includes(f) &&
+export const lacking = (live, machine) => live.folders.filter(f => f.status && !f.witness && !f.status.read_only && !machine.folders.includes(f) &&
   !f.status.offers?.some(o => !o.received && o.state !== 'declined' && o.machine_id === machine.id))

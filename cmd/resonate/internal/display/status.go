@@ -164,11 +164,15 @@ func Offers(list []control.Offer) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "offers (%d)\n", len(list))
 	for _, o := range list {
+		kind := ""
+		if o.ReadOnly {
+			kind = ", read-only"
+		}
 		if !o.Received {
-			fmt.Fprintf(&b, "  %s  %s to %s: %s\n", o.ID, Name(o.Path), Name(cmp.Or(o.Machine, o.Peer)), OfferState(o))
+			fmt.Fprintf(&b, "  %s  %s to %s%s: %s\n", o.ID, Name(o.Path), Name(cmp.Or(o.Machine, o.Peer)), kind, OfferState(o))
 			continue
 		}
-		fmt.Fprintf(&b, "  %s  %s offers the folder %s\n", o.ID, Name(cmp.Or(o.Machine, o.Peer)), Name(strings.TrimPrefix(o.In+"/"+o.Folder, "/")))
+		fmt.Fprintf(&b, "  %s  %s offers the folder %s%s\n", o.ID, Name(cmp.Or(o.Machine, o.Peer)), Name(strings.TrimPrefix(o.In+"/"+o.Folder, "/")), kind)
 		if o.Files > 0 {
 			fmt.Fprintf(&b, "      size:    %s, %s\n", Count(o.Files, "file", "files"), Bytes(o.Bytes))
 		}

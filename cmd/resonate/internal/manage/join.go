@@ -68,7 +68,7 @@ func previewOf(p node.Preview) *web.Preview {
 		return web.Paths{Count: p.Count, Examples: append([]string{}, p.Examples...)}
 	}
 	return &web.Preview{
-		Files: p.Files, Bytes: p.Bytes, Same: p.Compared.Same, Yields: p.Yields,
+		Files: p.Files, Bytes: p.Bytes, Same: p.Compared.Same, Yields: p.Yields, ReadOnly: p.ReadOnly,
 		OnlyHere: paths(p.Compared.OnlyHere), OnlyThere: paths(p.Compared.OnlyThere), Differing: paths(p.Compared.Differing),
 	}
 }

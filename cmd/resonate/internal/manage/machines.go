@@ -176,8 +176,9 @@ const peersTimeout = 10 * time.Second
 // A folderAnswer is a local folder, and the peers that its daemon reports.
 type folderAnswer struct {
 	config.Folder
-	running bool // even if it has not answered
-	peers   []control.Peer
+	readOnly bool // this machine is a guest in it
+	running  bool // even if it has not answered
+	peers    []control.Peer
 }
 
 // folderAnswers has an answer for each folder, by its path.
@@ -193,7 +194,7 @@ func (m *Manager) askFolders(ctx context.Context) folderAnswers {
 		asking.Go(func() {
 			err := a.call(ctx, peersTimeout, func(ctx context.Context, client *control.Client) error {
 				st, err := client.Status(ctx)
-				a.peers = st.Peers
+				a.peers, a.readOnly = slices.Concat(st.Peers, st.Guests), st.ReadOnly
 				return err
 			})
 			a.running = !errors.Is(err, control.ErrNoDaemon)

@@ -78,7 +78,12 @@ func carrierTo(to machine.Summary, wanted, own string) (machine.Share, error) {
 }
 
 // Offer implements web.Manager.
-func (m *Manager) Offer(ctx context.Context, path, wanted string) (made control.Offer, err error) {
+func (m *Manager) Offer(ctx context.Context, path, wanted string) (control.Offer, error) {
+	return m.OfferAs(ctx, path, wanted, false)
+}
+
+// OfferAs is Offer for a machine that becomes a guest if readOnly is set.
+func (m *Manager) OfferAs(ctx context.Context, path, wanted string, readOnly bool) (made control.Offer, err error) {
 	top, err := m.absolute(path)
 	if err != nil {
 		return made, err
@@ -94,7 +99,7 @@ func (m *Manager) Offer(ctx context.Context, path, wanted string) (made control.
 	if err != nil {
 		return made, err
 	}
-	return m.offer(ctx, top, to, carrier)
+	return m.offer(ctx, top, to, carrier, readOnly)
 }
 
 // Offered is the result of OfferAll for one folder.
@@ -105,7 +110,7 @@ type Offered struct {
 }
 
 // OfferAll offers a machine each folder that it lacks.
-func (m *Manager) OfferAll(ctx context.Context, wanted string) (all []Offered, err error) {
+func (m *Manager) OfferAll(ctx context.Context, wanted string, readOnly bool) (all []Offered, err error) {
 	to, err := m.FindMachine(ctx, wanted)
 	if err != nil {
 		return nil, err
@@ -118,6 +123,9 @@ func (m *Manager) OfferAll(ctx context.Context, wanted string) (all []Offered, e
 		if _, witness := locate.Below(m.homes.WitnessDir(), top); witness || m.isRemoved(top) || m.isSharedWith(top, to) || ctx.Err() != nil {
 			continue
 		}
+		if st := locate.Daemon(ctx, top); st != nil && st.ReadOnly { // it is another person's
+			continue
+		}
 		o := Offered{Path: top}
 		switch {
 		case !locate.HasMarker(top):
@@ -125,7 +133,7 @@ func (m *Manager) OfferAll(ctx context.Context, wanted string) (all []Offered, e
 		case !locate.HasDaemon(ctx, top):
 			o.Err = locate.StoppedError{Folder: top}
 		default:
-			o.Offer, o.Err = m.offer(ctx, top, to, carrier)
+			o.Offer, o.Err = m.offer(ctx, top, to, carrier, readOnly)
 		}
 		if all = append(all, o); o.Offer.State == offers.Queued && o.Err == nil {
 			carrier.State = machine.NotConnected // so that the next one is not awaited
@@ -135,13 +143,14 @@ func (m *Manager) OfferAll(ctx context.Context, wanted string) (all []Offered, e
 }
 
 // offer offers the running folder top to a machine.
-func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share) (control.Offer, error) {
+func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share, readOnly bool) (control.Offer, error) {
 	o := offers.Offer{
 		State: offers.Queued, Node: m.nodeOf(top), Path: top,
 		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
 	}
 	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")
 	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)
+	o.ReadOnly = readOnly
 	err := m.act(top, func(steps *rollback) error {
 		if err := m.record(&o, to, steps); err != nil {
 			return err
@@ -163,7 +172,8 @@ func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, car
 	return o.Describe(), err
 }
 
-// record stores a new offer. If the folder is on offer to that machine already, it sets o to that offer.
+// record stores a new offer. If the folder is on offer to that machine already, it sets o to that offer, or
+// replaces one of the other kind.
 func (m *Manager) record(o *offers.Offer, to machine.Summary, steps *rollback) error {
 	var nodes []string
 	for _, s := range to.Carriers() {
@@ -176,7 +186,7 @@ func (m *Manager) record(o *offers.Offer, to machine.Summary, steps *rollback) e
 		for _, p := range all {
 			switch {
 			case p.Received() || p.Answered():
-			case same(p):
+			case same(p) && p.ReadOnly == o.ReadOnly:
 				*o = p
 				return all
 			case p.Peer == o.Peer:

@@ -35,6 +35,9 @@ func (m *Manager) Calls() map[string]web.Call {
 		"POST /manage/machine/offer":  onMachine(m.offerAllForPage),
 		"POST /manage/machine/keep":   onMachine(m.KeepMachine),
 		"POST /manage/this-machine":   func(ctx context.Context, form url.Values) (any, error) { return m.SetMachine(ctx, form) },
+		"POST /manage/offer/read-only": func(ctx context.Context, form url.Values) (any, error) {
+			return m.OfferAs(ctx, form.Get("path"), form.Get("machine"), true)
+		},
 		"POST /manage/machine/rename": func(ctx context.Context, form url.Values) (any, error) {
 			return m.RenameMachine(ctx, form.Get("machine"), form.Get("name"))
 		},
@@ -53,7 +56,7 @@ func onMachine[T any](do func(ctx context.Context, machine string) (T, error)) w
 
 // offerAllForPage counts the folders that it has offered, and lists the others.
 func (m *Manager) offerAllForPage(ctx context.Context, machine string) (any, error) {
-	all, err := m.OfferAll(ctx, machine)
+	all, err := m.OfferAll(ctx, machine, false)
 	failed := []map[string]string{}
 	for _, o := range all {
 		if o.Err != nil {

@@ -19,6 +19,7 @@ import (
 // A mount is the mount of a daemon.
 type mount struct {
 	*node.MountedFolder
+	guest     bool
 	settings  *config.Settings
 	log       *slog.Logger
 	incidents *incidents.Log
@@ -26,7 +27,10 @@ type mount struct {
 }
 
 func newMount(s *config.Settings, n *node.Node, log *slog.Logger) *mount {
-	return &mount{MountedFolder: n.Mounted(replica.Reach(s.Mount.Publish)), settings: s, log: log, incidents: incidents.New(log)}
+	return &mount{
+		MountedFolder: n.Mounted(replica.Reach(s.Mount.Publish)), guest: n.Replica().IsGuest(),
+		settings: s, log: log, incidents: incidents.New(log),
+	}
 }
 
 // Incidents tells package fusefs where to record them.
@@ -45,7 +49,7 @@ func (m *mount) serve(ctx context.Context) error {
 	}
 	mounted, err := fusefs.New(fusefs.Options{
 		Dir: at, Store: s.Dir, Folder: m, Far: far, Inodes: m.InodesFile(), Lockers: m.LockersFile(),
-		ReadOnly: s.Mount.ReadOnly, AllowOther: s.Mount.AllowOther,
+		ReadOnly: s.Mount.ReadOnly || m.guest, AllowOther: s.Mount.AllowOther,
 		WriteWait: time.Duration(s.Mount.Wait), NameWait: cmp.Or(min(NameWait, time.Duration(s.Mount.Wait)), NameWait), Log: m.log,
 	})
 	if err != nil {

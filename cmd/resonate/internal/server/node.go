@@ -104,4 +104,9 @@ var Instrument = func(*replica.Options) error { return nil }
 var NameWait = time.Second
 
 // LockerOf returns the node's lock service. Tests replace it with a table in memory.
-var LockerOf = func(n *node.Node) control.Locker { return n.Locks() }
+var LockerOf = func(n *node.Node) control.Locker {
+	if n.Replica().IsGuest() {
+		return nil
+	}
+	return n.Locks()
+}

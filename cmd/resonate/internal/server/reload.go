@@ -95,6 +95,14 @@ func (r *reloader) reload() error {
 	return err
 }
 
+// reopenAsIs has the node opened again with the same settings.
+func (r *reloader) reopenAsIs() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next.Store(&change{r.process.Settings, r.process.source})
+	r.reopen()
+}
+
 // Reload implements control.Reloader.
 func (r *reloader) Reload(_ context.Context, keys []string) (reopens bool, err error) {
 	r.mu.Lock()

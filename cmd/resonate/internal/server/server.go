@@ -13,6 +13,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -202,7 +203,13 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	if o.scripts != nil {
 		part(func() error { return control.ServeREST(ctx, o.scripts, r.Served(), locker, n.Files(), p.log) })
 	}
-	part(func() error { return p.attend(ctx, n, begin) })
+	part(func() error {
+		err := p.attend(ctx, n, begin)
+		if err == nil && ctx.Err() == nil {
+			reload.reopenAsIs()
+		}
+		return err
+	})
 	if p.hosting != nil {
 		part(func() error {
 			p.hosting.Watch(ctx, r.Ping)
@@ -237,7 +244,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	return nil, err
 }
 
-// attend calls begin, and then shows the status line until ctx is done.
+// attend calls begin, and then shows the status line until ctx is done, or the node's role has changed.
 func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.Context, *node.Node) error) (err error) {
 	if begin != nil { // before the status line, because it may ask a question
 		err = begin(ctx, n)
@@ -248,6 +255,17 @@ func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.C
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() {
+		select {
+		case <-n.RoleChanged():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
 	if p.screen != nil && !p.role.passive() && p.hosting == nil {
 		terminal.ShowStatus(ctx, p.screen, n.Replica())
 	}
