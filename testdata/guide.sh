@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs docs/guide.md on three machines. Run it as root on Linux:
+# Runs docs/guide.md on four machines. Run it as root on Linux:
 #   RESONATE=$(which resonate) testdata/guide.sh
 #
 # Each line with a prompt is typed at a terminal, with the last invitation's code for CODE, and "y" for any question.
@@ -8,10 +8,10 @@
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 guide=$(dirname "${BASH_SOURCE[0]}")/../docs/guide.md
 
-hosts_up desktop laptop server
+hosts_up desktop laptop server anna
 # host -supervise runs the program by its real path, and a test binary is the program only by this name.
 cp --remove-destination "$RESONATE" "$hosts/bin/resonate"
-declare -A cd_line=([desktop]=cd [laptop]=cd [server]=cd)
+declare -A cd_line=([desktop]=cd [laptop]=cd [server]=cd [anna]=cd)
 only_looks='^(cat|ls|test)( |$)|^resonate (status|history|conflicts|offers|machines)$'
 may_ask='^resonate (join|remove|machines remove) '
 echo y >"$hosts/yes"
