@@ -23,8 +23,10 @@ log_in() {
 	session[$1]=$!
 	exec {fd}>"$hosts/$1/hold"
 	holds+=("$fd")
-	until_true 60 "$1 has a systemd" as "$1" systemctl --user is-system-running
+	until_true 60 "$1 has a systemd" has_started "$1"
 }
+# A systemd is "degraded" if any unit has failed, such as one that a file manager's package has installed.
+has_started() { [[ $(as "$1" systemctl --user is-system-running) =~ ^(running|degraded)$ ]]; }
 as() {
 	local home=$hosts/$1/home id=${user[$1]}
 	nsenter -t "${session[$1]}" --mount --uts --net setpriv --reuid "$id" --regid "$id" --clear-groups \

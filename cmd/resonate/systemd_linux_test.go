@@ -75,7 +75,9 @@ func newUserSession(t *testing.T) *userSession {
 	}
 	u.pid = cmd.Process.Pid
 	u.until("the session is up", func() error {
-		if out, _ := u.run("systemctl", "--user", "is-system-running"); strings.TrimSpace(out) != "running" {
+		// It is "degraded" if any unit has failed, such as one that a file manager's package has installed.
+		out, _ := u.run("systemctl", "--user", "is-system-running")
+		if state := strings.TrimSpace(out); state != "running" && state != "degraded" {
 			return fmt.Errorf("it is %s", out)
 		}
 		return nil
