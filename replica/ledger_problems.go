@@ -157,6 +157,8 @@ func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, errIgnoredInTheWay):
 		return "move it out of the way; resonate retries automatically"
+	case errkind.Is(err, syscall.ENOTEMPTY):
+		return "move the ignored and other unsynced files out of this directory; resonate retries automatically"
 	case errors.Is(err, errRulesUnread):
 		return "repair the .resonateignore or .gitignore above it; resonate retries automatically"
 	case errors.Is(err, folder.ErrNoSymlinks):

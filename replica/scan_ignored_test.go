@@ -145,3 +145,22 @@ func TestPatternsThatAreNone(t *testing.T) {
 		t.Errorf("patterns were added: %q", got)
 	}
 }
+
+// TestIgnoredFileKeepsItsDirectoryFromBecomingAFile has a peer put a file in the place of a directory.
+func TestIgnoredFileKeepsItsDirectoryFromBecomingAFile(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{rule: "*.key\n", "d/f": "f", "d/my.key": "secret"}), startNode(t, "b", nil)
+	connect(a, b)
+	until(t, "b has the directory", func() bool { return b.has("d/f", "f") })
+	b.remove("d")
+	b.write("d", "a file")
+	until(t, "a says what to do", func() bool {
+		return slices.ContainsFunc(a.status().Problems, func(p control.Problem) bool {
+			return p.Path == "d" && strings.Contains(p.Remedy, "move the ignored")
+		})
+	})
+	a.contains("d/my.key", "secret")
+	a.remove("d/my.key")
+	synced := tree{rule: "*.key\n", "d": "a file"}
+	settledAs(t, []string{rule, "d"}, map[*node]tree{a: synced, b: synced})
+}
