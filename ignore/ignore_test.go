@@ -57,6 +57,11 @@ func TestMatch(t *testing.T) {
 		{"a directory is no journal", files{"/": "x"}, "x-journal/", false, "::"},
 		{"a directory is no database", files{"/": "x/"}, "x-journal", false, "::"},
 		{"the log of an included database", files{"/": "*.db\n!x.db"}, "x.db-wal", false, "::"},
+		{"a swap file goes with its file", files{"/": "key.txt"}, "a/.key.txt.swp", true, ".resonateignore:1:key.txt"},
+		{"also that of a hidden file", files{"own": ".env"}, ".env.swp", true, "own:1:.env"},
+		{"a backup file", files{"/": ".env"}, ".env~", true, ".resonateignore:1:.env"},
+		{"an auto-save file", files{"/": "/a/key"}, "a/#key#", true, ".resonateignore:1:/a/key"},
+		{"the swap file of a synced file", files{"/": "key.txt"}, ".note.txt.swp", false, "::"},
 		{"an escaped space", files{"/": "x\\ "}, "x ", true, ".resonateignore:1:x\\ "},
 	}
 	for _, row := range rows {

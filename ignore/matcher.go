@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/internal/files/unit"
+	"resonate/internal/files/companion"
 )
 
 // A Matcher holds the rules of a folder. It loads a directory's rules when a path in it is first matched, and never for
@@ -86,8 +86,9 @@ func (m *Matcher) Forget(dir string) {
 // Match reports whether a path is ignored, and returns the deciding rule: the path's own, or that of its topmost
 // ignored ancestor. A negated rule means that the path is not ignored. The zero Rule means that none matches.
 //
-// Unlike in git, a file is ignored if it is named like the journal of an ignored SQLite database, unless a rule of at
-// least that rank includes it. Synced alone, it would reveal the database's content, and corrupt a peer's version.
+// Unlike in git, a file is ignored if it is named like the SQLite journal, or an editor's swap or backup file, of an
+// ignored file, unless a rule of at least that rank includes it. It would reveal that file's content, and a journal
+// would corrupt a peer's version.
 func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	dir, name := split(path)
 	d := m.at(dir)
@@ -118,12 +119,15 @@ func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
 	if r.ignores() {
 		return r
 	}
-	if u, role := unit.Of(name, unit.ByName); !isDir && role == unit.Journal {
-		database := path[:len(path)-len(name)] + u.Root
-		if by, itsRank := m.ruleFor(d, database, u.Root, false); by.ignores() && itsRank > rank {
+	if isDir {
+		return cmp.Or(m.lastResort(path, isDir), r)
+	}
+	for _, itsName := range companion.Of(name) {
+		original := path[:len(path)-len(name)] + itsName
+		if by, itsRank := m.ruleFor(d, original, itsName, false); by.ignores() && itsRank > rank {
 			return by
 		}
-		if by := m.lastResort(database, false); by != nil && r == nil {
+		if by := m.lastResort(original, false); by != nil && r == nil {
 			return by
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"resonate/ignore"
+	"resonate/internal/files/companion"
 	"resonate/internal/files/gitrepo"
 	"resonate/internal/files/rulefiles"
-	"resonate/internal/files/unit"
 	"resonate/internal/files/worktree"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -117,7 +117,7 @@ func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 	d := l.at(dir)
 	by := d.excludes(path, isDir)
 	if by == nil {
-		if _, role := unit.Of(name, unit.ByName); role == unit.Journal && d.tracks(path, isDir) {
+		if companion.Of(name) != nil && d.tracks(path, isDir) {
 			return &trackedRule // else it would share the rule of the file that it is named after
 		}
 		return nil
@@ -197,8 +197,10 @@ func (l *Layer) Refresh(dir string) (changed bool, news worktree.Changes) {
 	news.Paths = slices.DeleteFunc(news.Paths, func(path string) bool {
 		parent, name := merkle.SplitPath(path)
 		d := l.at(parent)
-		if u, role := unit.Of(name, unit.ByName); role == unit.Journal && d.excludes(merkle.Join(parent, u.Root), false) != nil {
-			return false
+		for _, original := range companion.Of(name) {
+			if d.excludes(merkle.Join(parent, original), false) != nil {
+				return false
+			}
 		}
 		return d.excludes(path, false) == nil && d.excludes(path, true) == nil // a submodule is a directory
 	})

@@ -69,7 +69,7 @@ var libraries = map[string][]string{
 
 // pure are the packages that decide and do not act; impure is what they therefore cannot need.
 var (
-	pure   = []string{"ignore", "internal/files/gitrepo", "internal/health", "internal/files/samefile", "internal/files/unit", "internal/files/wal", "locking", "merkle", "reconcile", "replica/internal/core/disk/renames", "textmerge", "wire"}
+	pure   = []string{"ignore", "internal/files/companion", "internal/files/gitrepo", "internal/health", "internal/files/samefile", "internal/files/unit", "internal/files/wal", "locking", "merkle", "reconcile", "replica/internal/core/disk/renames", "textmerge", "wire"}
 	impure = []string{"context", "io/fs", "log", "log/slog", "math/rand", "math/rand/v2", "net", "os", "path/filepath", "syscall"}
 )
 

@@ -1,0 +1,35 @@
+// Package companion recognises the files that a program keeps beside another file, and that have some of its content:
+// the journals of SQLite, and the swap, auto-save and backup files of editors. They are ignored with that file.
+package companion
+
+import (
+	"strings"
+
+	"resonate/internal/files/unit"
+)
+
+// Of returns the names of the files to which a file of this name may belong. For most names, there are none.
+func Of(name string) []string {
+	if u, role := unit.Of(name, unit.ByName); role == unit.Journal {
+		return []string{u.Root}
+	}
+	if original, ok := between("", name, "~"); ok {
+		return []string{original}
+	}
+	if original, ok := between("#", name, "#"); ok { // Emacs
+		return []string{original}
+	}
+	for _, suffix := range [...]string{".swp", ".swo", ".swn", ".kate-swp"} {
+		if original, ok := between(".", name, suffix); ok {
+			return []string{original, "." + original} // Vim adds no second dot
+		}
+	}
+	return nil
+}
+
+func between(prefix, name, suffix string) (middle string, ok bool) {
+	if len(name) <= len(prefix)+len(suffix) || !strings.HasSuffix(name, suffix) || !strings.HasPrefix(name, prefix) {
+		return "", false
+	}
+	return name[len(prefix) : len(name)-len(suffix)], true
+}
