@@ -85,6 +85,10 @@ readonly LARGE_TOOLS=(rclone:rclone /usr/lib/libreoffice/program/libswlo.so:libr
 	qemu-arm-static:qemu-user-static sshfs:sshfs mergerfs:mergerfs gocryptfs:gocryptfs encfs:encfs
 	inotifywait:inotify-tools minidlnad:minidlna lsyncd:lsyncd /usr/lib/python3/dist-packages/watchdog:python3-watchdog)
 
+# What .ci/with-desktop and its tests need.
+readonly DESKTOP_TOOLS=(Xvfb:xvfb dbus-send:dbus-bin openbox:openbox xfce4-panel:xfce4-panel xfce4-notifyd-config:xfce4-notifyd
+	xdotool:xdotool import:imagemagick /usr/share/icons/Adwaita:adwaita-icon-theme /usr/share/doc/librsvg2-common:librsvg2-common)
+
 # install_tools [FILE:PACKAGE...]: gets the programs that the steps need, from Debian's packages and as Go modules.
 install_tools() {
 	local pair packages=() sudo=()
