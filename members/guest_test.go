@@ -139,3 +139,19 @@ func FuzzGuest(f *testing.F) {
 		c.want("B", "AB", "")
 	})
 }
+
+// FuzzStoredInvitation checks that a stored invitation admits a member only if it has the form of the earlier releases.
+func FuzzStoredInvitation(f *testing.F) {
+	var made Invitation
+	made.NewForGuest(public('A'), time.Minute, at(0))
+	f.Add(made.Encode())
+	made.New(public('A'), time.Minute, at(0))
+	f.Add(made.Encode())
+	plain := len(made.Encode())
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var i Invitation
+		if i.Restore(data); i.open && i.ForGuest() == (len(data) == plain) {
+			t.Errorf("%d bytes: ForGuest is %t", len(data), i.ForGuest())
+		}
+	})
+}
