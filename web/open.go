@@ -51,6 +51,7 @@ func OpenInBrowser(ctx context.Context, link string) error {
 // unused reports whether the server of a link says that it is still valid.
 func unused(ctx context.Context, link string) (valid bool) {
 	page, secret, _ := strings.Cut(link, "#")
+	secret, _, _ = strings.Cut(secret, "/")
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, page+"unused", strings.NewReader(secret))
 	if err != nil {
 		return false

@@ -38,6 +38,8 @@ type Options struct {
 	Address string
 	// SignIns is the directory that remembers the signed-in browsers. If it is "", sign-ins end with the process.
 	SignIns string
+	// Place is where Link leads: what follows "#" in the page's address there. If it is "", that is the first screen.
+	Place string
 }
 
 // A Folder is one of the user's synced folders.
@@ -81,14 +83,14 @@ func Listen(o Options) (*Server, error) {
 		return nil, fmt.Errorf("show the page: %w", err)
 	}
 	s := &Server{o: o, ln: ln, signIns: signin.New(o.SignIns, ln.Addr().String())}
-	s.link = s.NewLink()
+	s.link = s.NewLink() + o.Place
 	return s, nil
 }
 
 // Link returns the one-time URL of the page. The secret is in the fragment, which browsers do not send.
 func (s *Server) Link() string { return s.link }
 
-// NewLink returns a further one-time URL, for another browser.
+// NewLink returns a further one-time URL, for another browser. A place may be appended, as in Options.
 func (s *Server) NewLink() string {
 	return fmt.Sprintf("http://%s/#%s", s.Address(), s.links.issue(struct{}{}))
 }

@@ -28,7 +28,7 @@ import (
 func webCommand() command {
 	return command{
 		name:     "web",
-		operands: "[-open] [-port N] [-sign-out]",
+		operands: "[-open] [-at PLACE] [-port N] [-sign-out]",
 		short:    "show all your folders on a page in the browser",
 		example:  "resonate web",
 		long: `Prints a link, which opens the page once, in one browser on this machine. The page shows all your synced folders,
@@ -37,10 +37,14 @@ with -port, this command serves the page until it exits. The browser stays signe
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			open := set.Bool("open", false, "open the page in the browser; if this command serves it, exit two minutes after it is closed")
+			place := set.String("at", "", "lead to this `place`: what follows # in the page's address there, such as /settings")
 			signOut := set.Bool("sign-out", false, "sign all browsers out, and exit")
 			var port config.Port
 			set.Var(&port, "port", "serve the page from this command, at this loopback `port`; 0 picks a free one")
 			return func(ctx context.Context, operands []string) error {
+				if *place != "" && !strings.HasPrefix(*place, "/") {
+					return c.usage("-at takes a place that begins with /, such as /settings")
+				}
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
@@ -49,12 +53,12 @@ with -port, this command serves the page until it exits. The browser stays signe
 					return signOutAll(c, h)
 				}
 				if !config.GivenFlags(set)["port"] {
-					if err := linkToHost(ctx, c, h, *open); !errors.Is(err, host.ErrNoHost) {
+					if err := linkToHost(ctx, c, h, *place, *open); !errors.Is(err, host.ErrNoHost) {
 						return err
 					}
 					port = 0 // RESONATE_PORT is meant for a daemon
 				}
-				return servePage(ctx, c, h, port, *open)
+				return servePage(ctx, c, h, port, *place, *open)
 			}
 		},
 	}
@@ -74,11 +78,12 @@ func signOutAll(c *call, h config.Homes) error {
 }
 
 // linkToHost prints a link to the page of the host.
-func linkToHost(ctx context.Context, c *call, h config.Homes, open bool) error {
+func linkToHost(ctx context.Context, c *call, h config.Homes, place string, open bool) error {
 	link, err := host.Of(h).Link(ctx)
 	if err != nil {
 		return err
 	}
+	link += place
 	if _, err := fmt.Fprintf(c.Out, "Open this link, which works once; the page stays open while the host runs:\n\n  %s\n\n", link); err != nil || !open {
 		return err
 	}
@@ -86,9 +91,9 @@ func linkToHost(ctx context.Context, c *call, h config.Homes, open bool) error {
 }
 
 // servePage serves the page from this process.
-func servePage(ctx context.Context, c *call, h config.Homes, port config.Port, open bool) error {
+func servePage(ctx context.Context, c *call, h config.Homes, port config.Port, place string, open bool) error {
 	o := webOptions(h, c.Env)
-	o.Address = "127.0.0.1:" + port.String()
+	o.Address, o.Place = "127.0.0.1:"+port.String(), place
 	s, err := web.Listen(o)
 	if errkind.Is(err, syscall.EADDRINUSE) {
 		return failure.New("", err, "choose another with -port; without -port you get the page of the host, if that is running")

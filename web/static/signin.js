@@ -34,8 +34,9 @@ export async function enter() {
   const challenge = await (await fetch('/challenge')).json()
   token = await tokenFor(challenge).catch(() => localStorage.getItem('resonate') || '')
   if (!hasSecret()) return
-  const secret = location.hash.slice(1)
-  history.replaceState(null, '', location.pathname)
+  const [, secret, place] = location.hash.match(/^#([^/]*)(.*)/) // a link may go on with a place on the page
+  history.replaceState(null, '', location.pathname + (place && '#' + place))
+  if (place) dispatchEvent(new HashChangeEvent('hashchange'))
   const answer = await fetch('/enter', { method: 'POST', body: secret, headers: authorization() })
   if (!answer.ok) return
   const grant = await answer.json()
