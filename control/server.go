@@ -31,6 +31,9 @@ func Serve(ctx context.Context, ln net.Listener, d Daemon, c Cluster, l Locker, 
 	s := &server{d: d, c: c, log: log, mux: http.NewServeMux()}
 	s.routes()
 	s.lockRoutes(l)
+	if d, ok := d.(DirectoryViewer); ok {
+		s.directoryRoute(d, l)
+	}
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", s.mux)
 	scripts := &rest{d: d, l: l, f: f, log: log}

@@ -137,7 +137,7 @@ func (r *Replica) writeModes() {
 	}
 }
 
-// served adds the methods of the history and of the search to a replica.
+// served adds the methods of the history, the search and the view of a directory to a replica.
 type served struct {
 	*Replica
 	control.HistoryAsker
@@ -145,10 +145,11 @@ type served struct {
 	control.FileRestorer
 	control.HistoryBrowser
 	control.Browser
+	control.DirectoryViewer
 }
 
 // Served returns the handler of the user's commands.
 func (r *Replica) Served() control.Daemon {
 	files := browse.Browser{Catalog: r.catalog, OnLoop: r.loop.DoFirst, Selection: r.folder.Rules.Selection}
-	return served{r, r.restorer, r.restorer, r.restorer, r.restorer, files}
+	return served{r, r.restorer, r.restorer, r.restorer, r.restorer, files, r.directoryViewer(r.resolver)}
 }
