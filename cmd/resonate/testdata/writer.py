@@ -3,10 +3,12 @@
 Each line of the input is "open PATH", "new PATH", "save PATH" or "close PATH", and is answered with "done". A save
 first adds the word "desktop" to the text.
 """
+
 import os
 import subprocess
 import sys
 import time
+from typing import Any
 
 import uno
 from com.sun.star.connection import NoConnectException
@@ -15,10 +17,12 @@ from com.sun.star.lang import DisposedException
 address = f"pipe,name=resonate-test-{os.getpid()};urp;"
 office = subprocess.Popen(
     ["soffice", "--headless", "--norestore", "-env:UserInstallation=" + uno.systemPathToFileUrl(sys.argv[1]), "--accept=" + address],
-    stdin=subprocess.DEVNULL, stdout=sys.stderr)
+    stdin=subprocess.DEVNULL,
+    stdout=sys.stderr,
+)
 
 
-def connect():
+def connect() -> Any:
     local = uno.getComponentContext()
     resolver = local.ServiceManager.createInstanceWithContext("com.sun.star.bridge.UnoUrlResolver", local)
     while office.poll() is None:
