@@ -129,12 +129,12 @@ type rates struct{ send, recv throttle }
 // Endpoints that share a Limit also dial as one machine: see sharedDials.
 type Limit struct {
 	rates rates
-	dials sharedDials
+	dials *sharedDials // a pointer, so that a Limit is comparable
 }
 
 // NewLimit returns a Limit that does not limit yet.
 func NewLimit() *Limit {
-	l := new(Limit)
+	l := &Limit{dials: new(sharedDials)}
 	l.Set(0, 0)
 	return l
 }
