@@ -46,15 +46,6 @@ func settledAs(t testing.TB, live []string, want map[*node]tree) {
 	})
 }
 
-// marked waits until a node knows by its record that a path is ignored, or no longer.
-func (n *node) marked(path string, want bool) {
-	n.t.Helper()
-	until(n.t, n.name+" has judged "+path, func() (is bool) {
-		n.inLoop(func(r *Replica) { is = r.catalog.Record(path) != nil && r.catalog.Record(path).Ignored == want })
-		return is
-	})
-}
-
 func (n *node) problemAt(path string) (cause string) {
 	for _, p := range n.status().Problems {
 		if p.Path == path {

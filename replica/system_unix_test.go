@@ -22,9 +22,6 @@ func inodeAt(full string) (uint64, error) {
 	return uint64(info.Sys().(*syscall.Stat_t).Ino), nil
 }
 
-// changeMetadata gives a file a new version with the same content.
-func (n *node) changeMetadata(p string) { n.chmod(p, 0o600) }
-
 // copyAll copies a directory with all its metadata.
 func copyAll(t testing.TB, from, to string) {
 	t.Helper()

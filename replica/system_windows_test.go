@@ -23,9 +23,6 @@ func inodeAt(full string) (uint64, error) {
 	return info.Inode, err
 }
 
-// changeMetadata gives a file a new version with the same content.
-func (n *node) changeMetadata(p string) { n.age(p, time.Now().Add(-time.Hour)) }
-
 // copyAll copies a directory with its modification times.
 func copyAll(t testing.TB, from, to string) {
 	t.Helper()

@@ -119,8 +119,11 @@ func TestManyChanges(t *testing.T) {
 func TestFileWithoutEventsIsAlwaysLookedAt(t *testing.T) {
 	enter(t)
 	for _, path := range []string{"/proc/self/stat", "a/b/file"} {
-		if w := new(Watch); !w.Changed(path) || !w.Changed(path) {
-			t.Errorf("%s counts as unchanged", path)
+		w := new(Watch)
+		for look := range 2 {
+			if !w.Changed(path) {
+				t.Errorf("%s counts as unchanged at look %d", path, look)
+			}
 		}
 	}
 }
