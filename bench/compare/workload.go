@@ -44,6 +44,7 @@ var workloads = []workload{
 	{name: "both", needs: keepsTwo, run: bothSides},
 	{name: "conflicts", needs: keepsTwo, run: conflicts},
 	{name: "nodes", needs: keepsMany, run: manyNodes},
+	{name: "guests", needs: keepsMany, run: manyGuests},
 	betweenDaemons.workload("return", (*catchUp).returns),
 	betweenDaemons.workload("equal", (*catchUp).joinsEqual),
 	betweenDaemons.workload("songs", (*catchUp).retagsSongs).onSlowLine(),
