@@ -33,9 +33,15 @@ func (b *board) note(s sighting) {
 	}
 }
 
-// report judges the listed folders, and those whose daemons have answered before they were listed.
-func (b *board) report(now time.Time) health.Report {
-	var all []health.Facts
+// allAnswer reports whether each listed folder has a status, and nothing is known against it.
+func (b *board) allAnswer() bool {
+	return !slices.ContainsFunc(b.listed, func(f Folder) bool { return b.daemons[f.Socket].status == nil || f.Failure != "" })
+}
+
+func (b *board) report(now time.Time) health.Report { return health.Judge(b.facts(), now) }
+
+// facts describes the listed folders, and those whose daemons have answered before they were listed.
+func (b *board) facts() (all []health.Facts) {
 	for _, f := range b.listed {
 		seen := b.daemons[f.Socket]
 		all = append(all, health.Facts{
@@ -49,5 +55,5 @@ func (b *board) report(now time.Time) health.Report {
 			all = append(all, health.Facts{Path: st.Folder.Path, Status: st})
 		}
 	}
-	return health.Judge(all, now)
+	return all
 }

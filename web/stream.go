@@ -10,14 +10,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"resonate/chores"
 	"resonate/control"
 )
 
 const (
 	lookInterval = 2 * time.Second        // how often idle folders are polled, and new ones are looked for
+	restInterval = 4 * time.Second        // the same for Follow, while nothing is under way
 	calm         = 150 * time.Millisecond // events within this time are sent together
 	answerTime   = 10 * time.Second       // after this, a daemon counts as not responding
 )
@@ -39,6 +40,16 @@ type folder struct {
 type detail struct {
 	conflicts bool
 	activity  bool // the locks and the changes
+	// onlyStatus leaves out all else, for a watcher that runs all day. That also asks less often.
+	onlyStatus bool
+}
+
+// pause returns the time until the next poll.
+func (d detail) pause(busy bool) time.Duration {
+	if d.onlyStatus && !busy {
+		return chores.Next(restInterval)
+	}
+	return lookInterval
 }
 
 // keyOf returns a folder's key, its node, from the path of its socket.
@@ -55,61 +66,19 @@ func keyOf(socket string) string {
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	s.pages.Add(1)
 	defer s.pages.Add(-1)
-	var watchers sync.WaitGroup
-	defer watchers.Wait()
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
 	want := detail{conflicts: r.FormValue("brief") != "true", activity: r.FormValue("quiet") != "true"}
-	sightings, ended, watched := make(chan sighting), make(chan string), map[string]bool{}
-	b := board{listed: s.list(ctx), daemons: map[string]sighting{}}
-	look := func() {
-		for _, socket := range s.sockets() {
-			if !watched[socket] {
-				watched[socket] = true
-				watchers.Go(func() {
-					s.watch(ctx, socket, want, sightings)
-					_ = send(ctx, ended, socket) // fails only if the page is closed
-				})
-			}
-		}
-	}
 	w.Header().Set("Content-Type", "text/event-stream")
-	tick := time.NewTicker(lookInterval)
-	defer tick.Stop()
 	out := eventWriter{w: w, sent: map[string][]byte{}}
-	var due <-chan time.Time // one report covers the sightings of a moment, because it judges all folders
-	relist := false
-	look()
-	s.report(out, &b)
-	for {
-		if http.NewResponseController(w).Flush() != nil {
-			return
+	s.follow(r.Context(), want, func(b *board, u update) error {
+		out.write(u.folder)
+		if u.report {
+			s.report(out, b)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case socket := <-ended:
-			delete(watched, socket)
-		case <-tick.C:
-			b.listed = s.list(ctx)
-			look()
-			s.report(out, &b)
+		if u.tick {
 			fmt.Fprint(w, ": still here\n\n") // a keep-alive for the page
-		case seen := <-sightings:
-			b.note(seen)
-			out.write(seen.data)
-			relist = relist || seen.status == nil // it may have stopped, or lost its disk
-			if due == nil {
-				due = time.After(calm)
-			}
-		case <-due:
-			if relist {
-				b.listed = s.list(ctx)
-			}
-			due, relist = nil, false
-			s.report(out, &b)
 		}
-	}
+		return http.NewResponseController(w).Flush()
+	})
 }
 
 // report sends the list of folders and the verdicts, if they have changed.

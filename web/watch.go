@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/health"
 )
 
 // watch sends the sightings of one daemon until it stops, or ctx is done.
@@ -37,8 +38,6 @@ func (s *Server) watch(ctx context.Context, socket string, want detail, sighting
 	})
 	var recent changes
 	var traffic rates
-	tick := time.NewTicker(lookInterval)
-	defer tick.Stop()
 	var last []byte
 	reading := want.activity
 	for {
@@ -52,7 +51,7 @@ func (s *Server) watch(ctx context.Context, socket string, want detail, sighting
 			return
 		case err != nil:
 			seen.failure = "its daemon does not respond: " + control.Words(err)
-		default:
+		case !want.onlyStatus:
 			store := cmp.Or(f.Status.Store, new(control.Store))
 			f.Rates = traffic.add(time.Now(), f.Status.BytesSent+store.BytesSent, f.Status.BytesReceived+store.BytesReceived)
 			if data, _ := json.Marshal(f); !bytes.Equal(data, last) {
@@ -65,7 +64,7 @@ func (s *Server) watch(ctx context.Context, socket string, want detail, sighting
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(want.pause(f.Status == nil || health.OfStatus(*f.Status).Level == health.Busy)):
 		case list := <-past:
 			recent.addOlder(list)
 			reading = false
@@ -107,7 +106,9 @@ func look(ctx context.Context, client *control.Client, want detail, recent *chan
 	if err != nil {
 		return f, err
 	}
-	f.Status = &st
+	if f.Status = &st; want.onlyStatus {
+		return f, nil
+	}
 	if st.Conflicts > 0 && want.conflicts {
 		if list, err := client.Conflicts(ctx, ""); err == nil {
 			f.Conflicts = list
