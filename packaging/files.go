@@ -71,7 +71,7 @@ func (r *release) gather(host string) error {
 		}
 		r.files = append(r.files, f)
 	}
-	return errors.Join(r.copyDocs(), r.copyUnits(), r.copyDesktopEntry(), r.copyRCScript())
+	return errors.Join(r.copyDocs(), r.copyUnits(), r.copyDesktopEntry(), r.copyExtension(), r.copyRCScript())
 }
 
 // copyRCScript adds the start script of FreeBSD.
@@ -84,14 +84,35 @@ func (r *release) copyRCScript() error {
 	return err
 }
 
-// copyDesktopEntry adds the menu entry that opens the web page, and its icon.
+// copyDesktopEntry adds the menu entry that opens the web page, the tray's start at login, and their icon.
 func (r *release) copyDesktopEntry() error {
 	entry, errEntry := os.ReadFile("packaging/resonate.desktop")
+	tray, errTray := os.ReadFile("service/resonate-tray.desktop")
 	icon, errIcon := os.ReadFile("web/static/icon.svg")
 	r.files = append(r.files,
 		file{pack: "/usr/share/applications/resonate.desktop", data: entry, mode: 0o644},
+		file{pack: "/etc/xdg/autostart/resonate-tray.desktop", data: tray, mode: 0o644},
 		file{pack: "/usr/share/icons/hicolor/scalable/apps/resonate.svg", data: icon, mode: 0o644})
-	return errors.Join(errEntry, errIcon)
+	return errors.Join(errEntry, errTray, errIcon)
+}
+
+// copyExtension adds the file managers' extension and its emblems, at the places of package filemanager. Only a file
+// manager loads them, so the package depends on nothing for them.
+func (r *release) copyExtension() error {
+	extension, err := os.ReadFile("internal/filemanager/resonate.py")
+	if err != nil {
+		return err
+	}
+	for _, manager := range []string{"nautilus", "nemo", "caja"} {
+		r.files = append(r.files, file{pack: "/usr/share/" + manager + "-python/extensions/resonate.py", data: extension, mode: 0o644})
+	}
+	emblems, err := filepath.Glob("internal/filemanager/emblems/*.svg")
+	for _, path := range emblems {
+		data, errRead := os.ReadFile(path)
+		err = errors.Join(err, errRead)
+		r.files = append(r.files, file{pack: "/usr/share/icons/hicolor/scalable/emblems/" + filepath.Base(path), data: data, mode: 0o644})
+	}
+	return err
 }
 
 // changelog returns the changelog that Debian requires, with one entry for this version.
@@ -214,8 +235,12 @@ func (r *release) writePackages(out string) error {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(source), 0o755), os.WriteFile(source, f.data, 0o644)); err != nil {
 			return err
 		}
+		kind := files.TypeFile
+		if strings.HasPrefix(f.pack, "/etc/") { // an upgrade keeps the administrator's changes
+			kind = files.TypeConfigNoReplace
+		}
 		contents = append(contents, &files.Content{
-			Source: source, Destination: f.pack, Packager: f.packager, FileInfo: &files.ContentFileInfo{Mode: f.mode, MTime: r.time, Owner: "root", Group: "root"},
+			Type: kind, Source: source, Destination: f.pack, Packager: f.packager, FileInfo: &files.ContentFileInfo{Mode: f.mode, MTime: r.time, Owner: "root", Group: "root"},
 		})
 	}
 	for _, kind := range []string{"deb", "rpm", "apk"} {
@@ -237,7 +262,7 @@ func (r *release) writePackage(out, kind string, contents files.Contents) error 
 		Description:     "keeps a folder the same on several machines, live and in both directions\nOne process runs all of a user's folders. It needs no server.",
 		DisableGlobbing: true,
 		Overridables: nfpm.Overridables{
-			Contents: contents, Suggests: []string{"fuse3", "openssh-client"}, // for -mount, and for -peer ssh://
+			Contents: contents, Suggests: []string{"fuse3", "openssh-client", "python3-nautilus"}, // for -mount, -peer ssh://, and the emblems
 			RPM: nfpm.RPM{BuildHost: "localhost", Summary: "Keeps a folder the same on several machines"},
 		},
 	})

@@ -59,13 +59,15 @@ func (r runEntry) Check(context.Context) error {
 	return nil
 }
 
-func (r runEntry) Enabled() bool {
+func (r runEntry) Enabled() bool { return r.has(runValue) }
+
+func (r runEntry) has(value string) bool {
 	key, err := registry.OpenKey(registry.CURRENT_USER, r.key, registry.QUERY_VALUE)
 	if err != nil {
 		return false
 	}
 	defer key.Close()
-	_, _, err = key.GetStringValue(runValue)
+	_, _, err = key.GetStringValue(value)
 	return err == nil
 }
 
@@ -94,9 +96,16 @@ func (r runEntry) Remove(ctx context.Context) error {
 	if err := r.Stop(ctx); err != nil {
 		return err
 	}
-	r.removeCopies(func(string) bool { return true })
-	_ = os.Remove(r.Programs) // fails if a copy is still running
+	r.removeUnusedCopies()
 	return nil
+}
+
+// removeUnusedCopies removes the copies, unless the host or the tray starts at login.
+func (r runEntry) removeUnusedCopies() {
+	if !r.has(runValue) && !r.has(trayValue) {
+		r.removeCopies(func(string) bool { return true })
+		_ = os.Remove(r.Programs) // fails if a copy is still running
+	}
 }
 
 func (r runEntry) State(context.Context) (State, error) {

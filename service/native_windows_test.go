@@ -60,6 +60,30 @@ func TestRunEntry(t *testing.T) {
 	}
 }
 
+// The host and the tray share the copies, which stay while either starts at login.
+func TestTrayEntry(t *testing.T) {
+	r, self := entryOfTest(t)
+	r.Stop = func(context.Context) error { return nil }
+	started, err := r.installTray(self)
+	if err != nil || !r.has(trayValue) || r.Enabled() {
+		t.Fatalf("install: %v; the tray starts at login: %v, the host: %v; want only the tray", err, r.has(trayValue), r.Enabled())
+	}
+	if err := r.Remove(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, program := range []string{started, CommandProgram(started)} {
+		if _, err := os.Stat(program); err != nil {
+			t.Errorf("after the host's removal: %v", err)
+		}
+	}
+	if err := r.removeTray(); err != nil || r.has(trayValue) {
+		t.Errorf("remove: %v; the entry is left: %v", err, r.has(trayValue))
+	}
+	if _, err := os.Stat(r.Programs); err == nil {
+		t.Errorf("%s is left", r.Programs)
+	}
+}
+
 func TestUpgradeReplacesARunningProgram(t *testing.T) {
 	r, self := entryOfTest(t)
 	if err := r.copyProgram(self); err != nil {

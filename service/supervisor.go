@@ -44,13 +44,19 @@ func (s Supervisor) Run(ctx context.Context) {
 	}
 }
 
+// CommandProgram returns the program that runs commands for the given one. They differ for the copy without a console
+// that Windows starts at login.
+func CommandProgram(program string) string {
+	if dir, name := filepath.Split(program); name == supervisorCopy {
+		return dir + hostCopy
+	}
+	return program
+}
+
 // runOnce runs the host until it exits. The host is detached, so that at a logout it can still close its folders after
 // the supervisor has been ended.
 func (s Supervisor) runOnce(ctx context.Context) error {
-	program := s.Program
-	if dir, name := filepath.Split(program); name == supervisorCopy {
-		program = dir + hostCopy
-	}
+	program := CommandProgram(s.Program)
 	cmd, err := process.Detach(func() *exec.Cmd {
 		cmd := exec.CommandContext(ctx, program, "host")
 		cmd.Dir = filepath.VolumeName(program) + string(filepath.Separator)

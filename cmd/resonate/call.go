@@ -84,7 +84,7 @@ func (c *call) writesState(operands []string) bool {
 			return false
 		}
 	}
-	return c.cmd.settings || slices.Contains(strings.Fields("daemon forget-folder host machines offer offers relay remove serve web witness"), c.cmd.name)
+	return c.cmd.settings || slices.Contains(strings.Fields("daemon desktop forget-folder host machines offer offers relay remove serve tray web witness"), c.cmd.name)
 }
 
 // parseTime parses the value of the flag with that name.

@@ -84,6 +84,7 @@ func commands() []command {
 		startCommand(),
 		syncCommand(),
 		webCommand(),
+		trayCommand(),
 		demoCommand(),
 		helpCommand(),
 	)
@@ -109,6 +110,7 @@ func commands() []command {
 		removeCommand(),
 		configCommand(),
 		serviceCommand(),
+		desktopCommand(),
 	)
 	group("Other machines",
 		machinesCommand(),

@@ -137,6 +137,8 @@ func webFolders(ctx context.Context, h config.Homes, lister *config.Lister) []we
 			f.Start, f.Restart = "", facts.Start
 		} else if !errors.Is(err, control.ErrNoDaemon) {
 			f.Failure = err.Error()
+		} else if hosted.At(found.Path).State == host.Starting { // it is not stopped
+			f.Start, f.Restart = "", facts.Start
 		}
 		f.Failure = cmp.Or(hostFailure(hosted, found, f.Start == ""), f.Failure)
 		all = append(all, f)

@@ -27,7 +27,7 @@ var layers = []struct{ name, patterns string }{
 
 	{"replica", "replica"},
 	{"node", "fusefs/... locker node/... internal/logins internal/machine internal/offers internal/relay internal/store/..."},
-	{"program", "cmd/... desktop selftest service/... web/... internal/filemanager internal/health internal/rules"},
+	{"program", "cmd/... desktop selftest service/... web/... internal/filemanager internal/glance internal/health internal/notices internal/rules"},
 
 	{"not in the program", `bench/... docs/... examples/... packaging/... sim/... internal/testkit/... control/locktest
 		fusefs/foldtest internal/store/memory internal/store/storetest replica/internal/fixture/...`},

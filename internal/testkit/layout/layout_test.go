@@ -37,10 +37,11 @@ const cli = "cmd/resonate/internal/"
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
 var libraries = map[string][]string{
 	"filippo.io/age":                                {"internal/store/format"},
+	"fyne.io/systray":                               {cli + "tray"},
 	"github.com/BurntSushi/toml":                    {cli + "config", "internal/machine"},
 	"github.com/VictoriaMetrics/metrics":            {"control"},
 	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/dirchanges", "watcher/internal/kqueue"},
-	"github.com/godbus/dbus/v5":                     {"desktop", "internal/sys/logind"},
+	"github.com/godbus/dbus/v5":                     {"internal/sys/logind", "internal/sys/sessionbus"},
 	"github.com/hanwen/go-fuse/v2":                  {"fusefs", "fusefs/foldtest"},
 	"github.com/hashicorp/go-hclog":                 {"locking/quorum"},
 	"github.com/hashicorp/raft":                     {"locking/quorum"},

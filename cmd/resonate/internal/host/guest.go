@@ -47,7 +47,7 @@ func (h *host) admit(name string, previous *guest) *guest {
 		name: name, log: h.log.With(server.LogKey, name), hangups: make(chan os.Signal, 1), cancel: cancel, done: make(chan struct{}),
 		now: Folder{Name: name, Path: h.pathOf(name), State: Starting},
 	}
-	with := server.Hosting{Network: h.port.network, Port: h.port.shared, Limit: h.limit, Hangups: g.hangups}
+	with := server.Hosting{Network: h.port.network, Port: h.port.shared, Limit: h.limit, Notices: h.notices, Hangups: g.hangups}
 	with.Watch = func(ctx context.Context, ping func(context.Context) error) { h.watch(ctx, g, ping) }
 	go func() {
 		defer close(g.done)

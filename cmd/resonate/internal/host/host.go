@@ -17,6 +17,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/notices"
 	"resonate/internal/sys/pathwatch"
 	"resonate/service"
 	"resonate/syncproto/sshconn"
@@ -38,6 +39,8 @@ type host struct {
 	stop  context.CancelCauseFunc
 	log   *slog.Logger
 	limit *sshconn.Limit
+
+	notices *notices.Teller
 
 	changing sync.Mutex // held while the settings are applied, which may take long
 	settings config.Machine
@@ -62,6 +65,7 @@ func Run(ctx context.Context, o Options) error {
 	defer lock.Close() // a process with a thread in a frozen disk keeps its files open when it exits
 	output, screen := terminal.LogOutput(o.Console.Err)
 	h := &host{Options: o, log: terminal.NewLogger(output, slog.LevelInfo, false, screen != nil), limit: sshconn.NewLimit()}
+	h.notices = notices.NewTeller(o.Homes.Store().Dir())
 	h.ctx, h.stop = context.WithCancelCause(ctx)
 	defer h.stop(nil)
 	pathwatch.Enable()

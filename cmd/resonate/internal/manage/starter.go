@@ -19,14 +19,17 @@ const hostTimeout = 3 * time.Minute
 
 // Starter returns what runs the host from each login on. native is false if that is systemd.
 func (m *Manager) Starter() (s service.Starter, native bool) {
-	s = service.Native(service.Places{
-		State: m.homes.State, Config: m.homes.Config, Programs: filepath.Join(m.homes.Store().Dir(), "program"), Log: m.HostLogPath(),
-		Stop: func(ctx context.Context) error { return ifRunning(m.host().Exit(ctx)) },
-	})
-	if s != nil {
+	places := Places(m.homes)
+	places.Log, places.Stop = m.HostLogPath(), func(ctx context.Context) error { return ifRunning(m.host().Exit(ctx)) }
+	if s = service.Native(places); s != nil {
 		return s, true
 	}
 	return m.unit(service.Host, ""), false
+}
+
+// Places returns the user's directories, as package service needs them.
+func Places(h config.Homes) service.Places {
+	return service.Places{State: h.State, Config: h.Config, Programs: filepath.Join(h.Store().Dir(), "program")}
 }
 
 func (m *Manager) unit(t service.Template, name string) service.Starter {

@@ -11,6 +11,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
+	"resonate/internal/notices"
 	"resonate/node"
 	"resonate/syncproto/sshconn"
 )
@@ -20,6 +21,7 @@ type Hosting struct {
 	Network config.Network
 	Port    *node.Port
 	Limit   *sshconn.Limit
+	Notices *notices.Teller
 	Hangups <-chan os.Signal // each one reloads the configuration
 	// Watch is called for each node that the folder opens, once its socket is open. It returns when ctx is done. ping
 	// returns when the node's loop has answered.

@@ -21,12 +21,12 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
-	"resonate/desktop"
 	"resonate/folder"
+	"resonate/internal/notices"
 	"resonate/internal/sys/pathwatch"
 	"resonate/internal/sys/private"
+	"resonate/internal/sys/sessionbus"
 	"resonate/node"
-	"resonate/replica"
 )
 
 // ErrDone is returned by the begin function of Run to stop the daemon without an error.
@@ -219,9 +219,9 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	if p.Manager != nil {
 		part(func() error { return notify.run(ctx, r.BriefStatus) })
 	}
-	if bus := c.Env("DBUS_SESSION_BUS_ADDRESS"); bus != "" && !s.Witness && p.role != Command { // there may be a desktop
+	if bus := c.Env(sessionbus.Variable); bus != "" && !s.Witness && p.role != Command { // there may be a desktop
 		part(func() error {
-			desktop.Watch(ctx, bus, filepath.Base(s.Dir), polled{r}, p.log)
+			p.teller().Watch(ctx, bus, polled{n}.status, p.log)
 			return nil
 		})
 	}
@@ -273,10 +273,29 @@ func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.C
 	return nil
 }
 
-// polled is a replica for a caller that asks for its status regularly.
-type polled struct{ *replica.Replica }
+// teller returns what shows the folder's desktop notifications.
+func (p *process) teller() *notices.Teller {
+	if p.hosting != nil {
+		return p.hosting.Notices
+	}
+	return notices.NewTeller(p.Homes.Store().Dir())
+}
 
-func (p polled) Status(ctx context.Context) (control.Status, error) { return p.BriefStatus(ctx) }
+// polled is a node for a caller that asks for its status regularly.
+type polled struct{ *node.Node }
+
+// status has what notifications need.
+func (p polled) status(ctx context.Context) (control.Status, error) {
+	st, err := p.Replica().BriefStatus(ctx)
+	if err != nil {
+		return st, err
+	}
+	st.Conflicts, err = p.Replica().CountConflicts(ctx)
+	if st.Offers = p.Offers(); len(st.Problems) > 0 {
+		p.NameMachines(&st)
+	}
+	return st, err
+}
 
 // daemonNode is the control.Cluster of a daemon.
 type daemonNode struct {

@@ -1,0 +1,97 @@
+package tray
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"sync"
+
+	"fyne.io/systray"
+
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/internal/glance"
+	"resonate/internal/notices"
+	"resonate/internal/sys/sessionbus"
+)
+
+var (
+	// In a menu, an underscore marks an access key.
+	escapeEntry = strings.NewReplacer("_", "__")
+	// Some panels take a tooltip for markup, and others would show its escapes. These characters only look alike.
+	escapeTooltip = strings.NewReplacer("<", "‹", ">", "›", "&", "＆")
+)
+
+// Check returns why this process cannot show a tray, or nil.
+func Check(env func(string) string) error {
+	if env(sessionbus.Variable) == "" {
+		return failure.New("show the tray", errors.New("there is no desktop session: "+sessionbus.Variable+" is not set"),
+			"run it on a desktop; elsewhere, use resonate status -all")
+	}
+	return nil
+}
+
+// panelName is held on the bus by a panel that shows icons.
+const panelName = "org.kde.StatusNotifierWatcher"
+
+// A busSession is a desktop with a session bus.
+type busSession struct {
+	bus    *sessionbus.Bus
+	places sync.Map // by the ID of an open notification
+}
+
+func claimSession(ctx context.Context, o Options, name string) (session, error) {
+	if err := Check(o.Env); err != nil {
+		return nil, err
+	}
+	bus, err := sessionbus.Dial(ctx, o.Env(sessionbus.Variable))
+	if err != nil {
+		return nil, err
+	}
+	if err := bus.Claim(name); err != nil {
+		bus.Close()
+		return nil, err
+	}
+	if !bus.IsHeld(ctx, panelName) {
+		o.Warn("no panel shows status icons; the icon appears when one does. GNOME needs the AppIndicator extension for that")
+	}
+	return &busSession{bus: bus}, nil
+}
+
+func (s *busSession) listen(clicked func(place string)) {
+	s.bus.Listen(func(id uint32, wasClicked bool) {
+		if place, ours := s.places.LoadAndDelete(id); ours && wasClicked {
+			clicked(place.(string))
+		}
+	})
+}
+
+func (s *busSession) notify(ctx context.Context, m notices.Message) (uint32, error) {
+	id, err := s.bus.Notify(ctx, sessionbus.Notification{Title: m.Title, Text: m.Text, Replaces: m.Replaces, Clickable: m.Place != ""})
+	if err == nil && m.Place != "" {
+		s.places.Store(id, m.Place)
+	}
+	return id, err
+}
+
+func (s *busSession) close() { s.bus.Close() }
+
+// startIcon exports the icon on the bus. Package systray registers it with each panel that starts.
+func startIcon() (end func(), err error) {
+	systray.SetTitle("resonate") // also its ID, by which a panel remembers its place
+	systray.SetIcon(pictureOf(glance.Working))
+	start, end := systray.RunWithExternalLoop(nil, nil)
+	start()
+	return end, nil
+}
+
+func iconFile(png []byte) []byte { return png }
+
+// openFolder opens an absolute path in the file manager.
+func openFolder(ctx context.Context, path string) error {
+	if err := runApart(ctx, exec.Command("xdg-open", path)); err != nil {
+		return fmt.Errorf("open %s: %w", path, err)
+	}
+	return nil
+}
