@@ -237,7 +237,10 @@ func TestNotificationsOnDesktop(t *testing.T) {
 	open.Close()
 	laptop.has(letter, "second")
 
+	t.Log("the laptop is removed while it is off")
+	laptop.run("stop", "-all")
 	desktop.run("machines", "remove", "laptop", "-yes")
+	laptop.run("start", "-all")
 	p.notifies("removed", trayFolder+": this machine was removed | The files stay, but no longer sync. To continue, remove the folder here, and join it again.")
 	laptop.opensPage(laptop.place("files"))
 }

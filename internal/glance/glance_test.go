@@ -83,6 +83,9 @@ func TestNews(t *testing.T) {
 		{"held", status(func(st *control.Status) { st.HeldMore = 200 }), "a b: changes need approval"},
 		{"a full disk", status(problem("x", syscall.ENOSPC.Error()), problem("y", syscall.ENOSPC.Error())), "a b: the disk is full"},
 		{"removed", status(func(st *control.Status) { st.State = "forgotten" }), "a b: this machine was removed"},
+		{"removed while it was away", status(func(st *control.Status) {
+			st.Peers[0].Error = "refused: node x reports that this node was forgotten: to join again, run on another machine: resonate invite"
+		}), "a b: this machine was removed"},
 		{"an offer", status(offer), "laptop offers the folder Music"},
 		{"an open file", status(problem("d/letter.odt", versionWaits)), "Close letter.odt to get laptop's version."},
 		{"one of several machines", status(problem("x", versionWaits), third), "Close x to get the other machine's version."},

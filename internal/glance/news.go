@@ -49,7 +49,7 @@ func NewsOf(st control.Status) *News {
 	add := func(key, title, text string) {
 		news.Notices = append(news.Notices, Notice{Key: top + "\x00" + key, Title: name + ": " + title, Text: text, Place: Place(top, "files")})
 	}
-	if st.State == "forgotten" {
+	if isRemoved(st) {
 		add("removed "+st.NodeID, "this machine was removed", "The files stay, but no longer sync. To continue, remove the folder here, and join it again.")
 		news.Notices[0].Unique = true
 	}
@@ -76,6 +76,13 @@ func NewsOf(st control.Status) *News {
 		}
 	}
 	return news
+}
+
+// isRemoved reports whether the node is no longer a member. One that was away at its removal, or whose connection was
+// closed first, learns of it only from a refusal.
+func isRemoved(st control.Status) bool {
+	return st.State == "forgotten" ||
+		slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return strings.Contains(p.Error, "reports that this node was forgotten") })
 }
 
 func offered(o control.Offer) string {
