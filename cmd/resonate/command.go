@@ -134,6 +134,7 @@ func commands() []command {
 		leaveCommand(),
 		forgetFolderCommand(),
 		serveCommand(),
+		fileManagerCommand(),
 	)
 	group("For scripts",
 		lockCommand(),

@@ -16,6 +16,7 @@ from gi.repository import Gio, GLib, GObject
 
 PROGRAM = b"resonate"
 RESTART_SECONDS = 10
+REFRESH_MILLISECONDS = 200
 PIPE_BUF = 4096  # a pipe that is ready takes so many bytes without blocking
 
 # The file manager has loaded its own library. The three have the same interface.
@@ -100,6 +101,7 @@ class Shown:
     def __init__(self) -> None:
         self.directories: dict[str, Directory] = {}
         self.program: Program | None = None
+        self.refresh_is_due = False
         self.start()
 
     def start(self) -> None:
@@ -125,8 +127,15 @@ class Shown:
             directory = self.directories[parent] = Directory()
             self.send("watch", [parent])
         key = unquote_to_bytes(name)
+        if key in directory.files and not self.refresh_is_due:  # it has changed, or is selected
+            self.refresh_is_due = True
+            GLib.timeout_add(REFRESH_MILLISECONDS, self.refresh)
         directory.files[key] = file.weak_ref()
         return directory.looks.get(key, NOTHING)
+
+    def refresh(self) -> None:
+        self.refresh_is_due = False
+        self.send("refresh", list(self.directories))
 
     def forget_closed(self) -> None:
         closed = [uri for uri, directory in self.directories.items() if not directory.is_shown()]
