@@ -60,6 +60,7 @@ func TestMatch(t *testing.T) {
 		{"a swap file goes with its file", files{"/": "key.txt"}, "a/.key.txt.swp", true, ".resonateignore:1:key.txt"},
 		{"also that of a hidden file", files{"own": ".env"}, ".env.swp", true, "own:1:.env"},
 		{"a backup file", files{"/": ".env"}, ".env~", true, ".resonateignore:1:.env"},
+		{"an undo file", files{"/": ".env"}, "..env.un~", true, ".resonateignore:1:.env"},
 		{"an auto-save file", files{"/": "/a/key"}, "a/#key#", true, ".resonateignore:1:/a/key"},
 		{"the swap file of a synced file", files{"/": "key.txt"}, ".note.txt.swp", false, "::"},
 		{"an escaped space", files{"/": "x\\ "}, "x ", true, ".resonateignore:1:x\\ "},

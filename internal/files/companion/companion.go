@@ -1,5 +1,5 @@
 // Package companion recognises the files that a program keeps beside another file, and that have some of its content:
-// the journals of SQLite, and the swap, auto-save and backup files of editors. They are ignored with that file.
+// the journals of SQLite, and the swap, undo and backup files of editors. They are ignored with that file.
 package companion
 
 import (
@@ -12,6 +12,9 @@ import (
 func Of(name string) []string {
 	if u, role := unit.Of(name, unit.ByName); role == unit.Journal {
 		return []string{u.Root}
+	}
+	if original, ok := between(".", name, ".un~"); ok { // Vim's undo file
+		return []string{original}
 	}
 	if original, ok := between("", name, "~"); ok {
 		return []string{original}
