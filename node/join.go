@@ -196,7 +196,7 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 	if err := n.replica.YieldTo(ctx, inviter.ID()); err != nil { // before a session can begin
 		return err
 	}
-	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
+	merge := func(set *members.Set) error {
 		if isGuest(set) && set.Is(inviter) { // it has only been told another address
 			return nil
 		}
@@ -208,7 +208,8 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 			_, err = set.Merge(list)
 		}
 		return err
-	})
+	}
+	err := n.machines.admitInviter(n.replica.Members(), inviter.ID(), func() error { return n.replica.ChangeMembers(ctx, merge) })
 	if err != nil {
 		return fmt.Errorf("import the members reported by %s: %w", at.Name, err)
 	}

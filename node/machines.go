@@ -79,6 +79,22 @@ func (n *Node) learnMachines() *machine.Known {
 	return known
 }
 
+// admitInviter runs merge, which adds the inviter and its members to the set. If the user had removed the inviter's
+// machine, that ends before followMachines can see the set.
+func (m *machines) admitInviter(set *members.Set, inviter members.ID, merge func() error) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := merge(); err != nil {
+		return err
+	}
+	claim, _ := set.Claim(inviter)
+	_, _ = m.store.Update(func(k *machine.Known) error { // learnMachines reports what is wrong with the store
+		k.Rejoin(inviter.String(), claim)
+		return nil
+	})
+	return nil
+}
+
 // machineReport returns the members, with the addresses that only this folder has for them.
 func (n *Node) machineReport() machine.Report {
 	r := machine.NewReport(n.machines.place, n.replica.Members(), machine.KeyOf(n.machines.key))

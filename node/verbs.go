@@ -140,15 +140,16 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 	if m.ID == n.replica.Members().Key().ID() {
 		return control.Member{}, fmt.Errorf("%s is this node: to remove it, use resonate leave: %w", nameOf(m), control.ErrBadArgument)
 	}
-	if err := refuseGuest(n.replica.Members(), "remove a machine; to leave the folder, use resonate remove"); err != nil {
-		return control.Member{}, err
+	refusal := refuseGuest(n.replica.Members(), "remove a member; to leave the folder, use resonate remove")
+	if refusal != nil && n.removedAt(n.learnMachines(), m.ID.String()).IsZero() { // a guest may shut out a whole machine
+		return control.Member{}, refusal
 	}
 	if err := n.forget(ctx, m.ID); err != nil {
 		return control.Member{}, fmt.Errorf("forget %s: %w", nameOf(m), err)
 	}
 	n.store.TellRemoval(ctx)
 	out, err := n.now(ctx, m.ID)
-	if err != nil || n.carried || m.Guest {
+	if err != nil || n.carried || m.Guest || n.replica.IsGuest() {
 		return out, err
 	}
 	q, err := n.locks.Quorum(ctx)

@@ -76,6 +76,19 @@ on guest resonate offers accept films -dir films
 until_true 60 "the guest has it" cmp "$hosts"/{desktop,guest}/films/film
 prints guest 'mode +read-only' status -dir films
 
+# A guest's removal of a member acts only on the guest, which can join that member again.
+mkdir "$hosts/server/notes" && echo note >"$hosts/server/notes/note"
+in_background server notes.log resonate -dir notes
+until_true 60 "the third folder runs" on server resonate wait -dir notes
+on guest resonate $(code_of server -read-only -dir notes) -dir notes -no-daemon
+on guest resonate machines remove server -yes | grep 'acts only here'
+prints desktop 'server:shared.*connected' peers -dir shared
+on guest resonate $(code_of server -read-only -dir notes) -dir notes2 -no-daemon
+echo later >"$hosts/server/notes/note"
+on server resonate wait -dir notes
+on guest resonate sync -dir notes2 -timeout 60s
+has "$hosts/guest/notes2/note" later
+
 # One removal holds on all members.
 on desktop resonate machines remove guest -yes
 until_true 60 "the server has removed it" prints server 'guest .read-only., forgotten' peers -dir shared

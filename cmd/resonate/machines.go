@@ -199,6 +199,9 @@ func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
 
 // renderOthers names the other machines on which a removal from a folder acts.
 func renderOthers(r machine.Removal, f machine.RemovedFrom) string {
+	if f.ReadOnly {
+		return "    this machine is a guest there: the removal acts only here\n"
+	}
 	if len(f.Others) == 0 {
 		return ""
 	}
@@ -210,7 +213,11 @@ func renderLeaving(r machine.Removal) string {
 	if len(r.Folders) == 0 {
 		return ""
 	}
-	text := "\nThis removes " + display.Text(r.Name) + " for all members. To take only this machine out of a folder, run instead:\n"
+	text := "\n"
+	if slices.ContainsFunc(r.Folders, func(f machine.RemovedFrom) bool { return !f.ReadOnly }) {
+		text += "This removes " + display.Text(r.Name) + " for all members. "
+	}
+	text += "To take only this machine out of a folder, run instead:\n"
 	for i, f := range r.Folders {
 		if i == 0 || f.Folder != r.Folders[i-1].Folder {
 			text += "  " + manage.RemoveAdvice(f.Folder) + "\n"

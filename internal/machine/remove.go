@@ -1,12 +1,14 @@
 package machine
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"resonate/control"
+	"resonate/members"
 )
 
 // A Removal describes what removing a machine does.
@@ -27,7 +29,8 @@ type RemovedFrom struct {
 	Locks string `json:"locks,omitempty"` // why locks are unavailable afterwards
 	Error string `json:"error,omitempty"` // why its daemon has not forgotten the node
 
-	Others []string `json:"others,omitempty"` // the other machines of the folder, which stop syncing it with the machine too
+	Others   []string `json:"others,omitempty"`    // the other machines of the folder, which stop syncing it with the machine too
+	ReadOnly bool     `json:"read_only,omitempty"` // this machine is a guest, so the removal acts only here
 
 	LastCopies *control.LastCopies `json:"last_copies,omitempty"` // nil: others store all that the node has
 }
@@ -38,6 +41,18 @@ func (k *Known) Remove(m *Machine, now time.Time) {
 	m.Removed, m.Address = now.UTC(), ""
 	for _, n := range k.WithAllNodes(m).Nodes {
 		n.Removed = true
+	}
+}
+
+// Rejoin ends the removal of a node whose folder the user has joined with its code, and of the machine that it claims.
+// A guest's removal reaches no member, so that node goes on. The machine's other nodes stay removed.
+func (k *Known) Rejoin(node string, claim members.Claim) {
+	m := k.of[node]
+	if m != nil {
+		m.node(node).Removed = false
+	}
+	if m = cmp.Or(m, k.byKey(keyText(claim.Machine))); m != nil && !m.Removed.IsZero() {
+		k.restore(m, true)
 	}
 }
 

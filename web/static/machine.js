@@ -57,6 +57,7 @@ function Removal({ id, name, close }) {
   const live = useContext(Live)
   const plan = useLoad(() => get(manage, 'machine/removal', { machine: id }), [])
   const { folders, offers, uncovered } = plan.data || {}
+  const shared = new Set(folders?.map(f => f.folder)).size, onlyHere = folders?.some(f => f.read_only) && folders.every(f => f.read_only)
   const act = async () => {
     const removal = await post(manage, 'machine/remove', { machine: id })
     live.refresh()
@@ -64,7 +65,7 @@ function Removal({ id, name, close }) {
     open(Removed, { name, removal })
   }
   return html`<${Form} title=${`Remove ${name} from all folders?`} submit=${plan.data && 'Remove the machine'} danger act=${act} close=${close}><${Pending} of=${plan} />
-    ${plan.data && html`<p>No machine will sync ${folders.length === 1 ? 'this folder' : `these ${folders.length} folders`} with it again: <b>${folderNames(folders)}</b>.
+    ${plan.data && html`<p>${onlyHere ? 'This machine will not' : 'No machine will'} sync ${shared === 1 ? 'this folder' : `these ${shared} folders`} with it again: <b>${folderNames(folders)}</b>.
         ${offers?.length > 0 && ` ${count(offers.length, 'open offer is', 'open offers are')} cancelled.`} It keeps the files that it has.</p>
       ${folders.filter(f => f.others).map(f => html`<p>In ${baseName(f.folder)}, this also cuts it off from: <b>${visible(f.others.join(', '))}</b>.</p>`)}
       <p>To take only this machine out of a folder, remove that folder instead.</p>

@@ -34,7 +34,7 @@ func Explain(on control.Resource, err error) error {
 	case errors.Is(err, control.ErrQueueFull):
 		return failure.New(what, err, "see who is waiting: resonate locks")
 	case errors.Is(err, control.ErrNoLocks):
-		return failure.New(what, err, "")
+		return failure.New(what, err, "if the folder is shared with you read-only, only its members can take locks")
 	case errors.Is(err, context.Canceled):
 		return failure.New(what, failure.Reworded{Text: "interrupted", Err: err}, "")
 	}

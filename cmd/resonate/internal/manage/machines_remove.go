@@ -36,8 +36,9 @@ func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Remov
 	plan := machine.Removal{ID: s.ID, Name: s.Name, Folders: []machine.RemovedFrom{}, Offers: []control.Offer{}, Uncovered: m.uncovered(r, found)}
 	plan.Advice = r.known.RenameAdvice(found)
 	for _, share := range s.Folders {
-		from := machine.RemovedFrom{Share: share}
-		if a := folders[share.Folder]; a == nil || !a.readOnly { // a guest's removal acts only on its own machine
+		a := folders[share.Folder]
+		from := machine.RemovedFrom{Share: share, ReadOnly: a != nil && a.readOnly}
+		if !from.ReadOnly {
 			from.Others = r.othersWith(share.Via, found)
 		}
 		plan.Folders = append(plan.Folders, from)
