@@ -8,6 +8,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/evidence"
 	"resonate/replica/internal/core/peers/unitorder"
+	"resonate/replica/internal/merge/checkpoint"
 )
 
 // A change is a difference between a path on disk and its record.
@@ -78,6 +79,15 @@ func (c *change) continues(before *change) {
 	c.early = before.early && before.sameContentAs(c)
 	c.recreated = c.attrs != nil && (before.recreated || before.attrs == nil)
 	c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
+}
+
+// forCheckpoints describes a change, whose path has the state p, to package checkpoint.
+func (c *change) forCheckpoints(p *pathState, locked bool) checkpoint.Change {
+	out := checkpoint.Change{Blocks: c.blocks, Locked: locked}
+	for _, in := range p.incoming {
+		out.Incoming = append(out.Incoming, in.theirs)
+	}
+	return out
 }
 
 // isDestructive reports whether c is a deletion or rewrite, which counts towards a burst.

@@ -128,7 +128,7 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.deletions.Published(c.path, time.Now())
 	} else {
 		e = pb.git.Indexes.Annotate(c.path, pb.withReplacement(c, e, synced), synced)
-		e = pb.checkpoints.Annotate(c.path, e, synced, op.locked)
+		e = pb.checkpoints.Annotate(c.path, e, synced, c.forCheckpoints(pb.at(c.path), op.locked))
 		pb.recordAsFound(c)
 	}
 	if e == nil {

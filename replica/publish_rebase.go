@@ -135,7 +135,7 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 	e := mine
 	if c.cause != reconcile.LockedMerge {
 		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: pb.self, Stamp: math.MaxInt64, Token: token})
-		e = pb.checkpoints.Annotate(c.path, e, mine, pb.rankByLocks(c, operation{}).locked)
+		e = pb.checkpoints.Annotate(c.path, e, mine, c.forCheckpoints(pb.at(c.path), pb.rankByLocks(c, operation{}).locked))
 	}
 	for i, in := range slices.Backward(queue) {
 		seen := func(next *incoming) bool {

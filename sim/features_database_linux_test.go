@@ -21,6 +21,9 @@ func (n *node) databaseStep(s step) (any, error) {
 		return nil, errNoCommand
 	}
 	path := n.abs(s.arg(0))
+	if s.verb == "sql-create" && slices.Contains(s.args[1:], "sized") {
+		return nil, os.WriteFile(path, walfile.FirstPage(1), 0o644)
+	}
 	if s.verb == "sql-create" {
 		return nil, os.WriteFile(path, []byte(n.c.feature.content("SQL:")+strings.Repeat("\x00", walfile.PageSize-16)), 0o644)
 	}
@@ -34,10 +37,16 @@ func (n *node) databaseStep(s step) (any, error) {
 	switch s.verb {
 	case "sql-insert":
 		next := len(pages)/walfile.PageSize + 1
+		if wal.SizeInHeader(pages) > 0 {
+			log = walfile.Append(log, 1, walfile.FirstPage(next), 0)
+		}
 		return nil, os.WriteFile(path+"-wal", walfile.Append(log, next, []byte(s.arg(1)), next), 0o644)
 	case "sql-checkpoint":
 		return nil, overwriteInPlace(path, pages)
 	case "sql-close":
+		if slices.Contains(s.args[1:], "padded") {
+			pages = append(pages, make([]byte, 8*walfile.PageSize)...)
+		}
 		err := errors.Join(overwriteInPlace(path, pages), os.Remove(path+"-wal"))
 		if open := n.c.feature.open[n]; open != nil {
 			delete(n.c.feature.open, n)

@@ -77,6 +77,20 @@ func (c Commits) Apply(part []byte, offset int64) {
 	}
 }
 
+// SizeInHeader returns the size in bytes that a database states in its header, which start must include. SQLite ignores
+// what follows in the file. It returns 0 if no valid size is stated: SQLite then takes that of the file.
+func SizeInHeader(start []byte) int64 {
+	const size, pageSizeAt, changesWord, pagesWord, validForWord = 100, 16, 6, 7, 23
+	if len(start) < size || word(start, changesWord) != word(start, validForWord) {
+		return 0
+	}
+	pageSize := int64(binary.BigEndian.Uint16(start[pageSizeAt:]))
+	if pageSize == 1 {
+		pageSize = 65536
+	}
+	return pageSize * int64(word(start, pagesWord))
+}
+
 // word returns the number at index i of a header.
 func word(header []byte, i int) uint32 { return binary.BigEndian.Uint32(header[4*i:]) }
 

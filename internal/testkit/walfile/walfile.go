@@ -6,6 +6,15 @@ import "encoding/binary"
 // PageSize is the size of each page.
 const PageSize = 512
 
+// FirstPage returns the first page of a database whose header states its number of pages.
+func FirstPage(pages int) []byte {
+	page := make([]byte, PageSize)
+	copy(page, "SQLite format 3\x00")
+	binary.BigEndian.PutUint16(page[16:], PageSize)
+	binary.BigEndian.PutUint32(page[28:], uint32(pages))
+	return page
+}
+
 // Append returns log with one more frame, which writes the page with a number from 1. data is padded with zeros. If
 // pages is not 0, the frame ends a commit, after which the database has so many. An empty log gets a header.
 func Append(log []byte, number int, data []byte, pages int) []byte {

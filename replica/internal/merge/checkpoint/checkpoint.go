@@ -6,6 +6,7 @@
 //
 //   - A change of the database is a checkpoint if it has exactly the content that was predicted from the synced
 //     database and log (predict.go). Its version names the log's origin as that of its content, and has no token.
+//     Bytes after the last page do not matter: a program may let the file grow in steps (SQLITE_FCNTL_CHUNK_SIZE).
 //   - A change of the database claims, in its vector, the origins of the logs that this disk has had beside it. So it
 //     has seen the content of their checkpoints, which lose without a conflict copy.
 //   - A claim also covers the earlier stamps of the log's author. So those are a gap, unless this node is known to
@@ -19,6 +20,7 @@ package checkpoint
 import (
 	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"resonate/folder"
 	"resonate/internal/files/unit"
@@ -98,10 +100,16 @@ func (t *Tracker) NeedsLaterStamp(path string, stamp merkle.Stamp) bool {
 	return e.Live() && e.Version.Vector.Of(t.self) >= stamp && t.isDatabase(database)
 }
 
+// A Change has what Annotate needs to know about a local change, besides its version.
+type Change struct {
+	Blocks   merkle.BlockList // of the file; nil if its content is as before
+	Locked   bool             // it was made under an explicit lock, and then never yields
+	Incoming []*merkle.Entry  // the peers' versions that wait for it
+}
+
 // Annotate returns e, this node's new version of path, with the claims of a database, and with its flag if it is a
-// checkpoint. before is the version that the disk had until then. Either may be nil. A version under an explicit lock
-// never yields.
-func (t *Tracker) Annotate(path string, e, before *merkle.Entry, locked bool) *merkle.Entry {
+// checkpoint. before is the version that the disk had until then. Either may be nil.
+func (t *Tracker) Annotate(path string, e, before *merkle.Entry, c Change) *merkle.Entry {
 	if t.changed[path] {
 		t.examine(path)
 	}
@@ -109,19 +117,28 @@ func (t *Tracker) Annotate(path string, e, before *merkle.Entry, locked bool) *m
 	if d == nil || !e.Live() || e.Kind != merkle.File || !before.Live() || before.Content != d.Content {
 		return e
 	}
-	v, gaps := e.Version, t.gapForOwnLog(path, d, e, before)
+	v, hasCommits := e.Version, t.isResult(path, d, e, c.Blocks)
+	var gaps []merkle.Gap
+	if !hasCommits {
+		gaps = t.gapForOwnLog(path, d, before)
+	}
 	if e.Content != before.Content {
 		gaps = append(gaps, d.gapsOfClaims(v.Vector)...)
 		v.Vector = v.Vector.Join(d.Had)
 	}
 	switch {
-	case locked:
+	case c.Locked:
 	case e.Content == before.Content:
 		if reconcile.SameMetadata(&e.Attributes, &before.Attributes) { // the log had been copied already
 			v.Token = merkle.Token{}
 		}
-	case e.Content == d.Result && v.Vector.Of(d.Log.Node) >= d.Log.Stamp && t.mayYield(before, d.Log):
+	case hasCommits && v.Vector.Of(d.Log.Node) >= d.Log.Stamp && t.mayYield(before, d.Log):
 		v.Content, v.Token = d.Log, merkle.Token{}
+		for _, theirs := range c.Incoming {
+			if t.differsInPadding(d, e, theirs) {
+				v.Vector = v.Vector.With(theirs.Version.Author, theirs.Version.Stamp)
+			}
+		}
 	}
 	if v.Doubt != nil {
 		gaps = append(gaps, v.Doubt.Gaps...)
@@ -129,10 +146,38 @@ func (t *Tracker) Annotate(path string, e, before *merkle.Entry, locked bool) *m
 	return reconcile.WithDoubt(e.WithVersion(v), merkle.Doubt{Gaps: gaps})
 }
 
-// gapForOwnLog returns a gap if e lacks the commits of this node's log, although its stamp is later. That is so after a
-// chmod, or a checkpoint of only some of them.
-func (t *Tracker) gapForOwnLog(path string, d *database, e, before *merkle.Entry) []merkle.Gap {
-	if d.Log.Node != t.self || e.Content == d.Result || before.Version.Vector.Of(t.self) >= d.Log.Stamp {
+// isResult reports whether e, which is on the disk, has the pages that a checkpoint gives the database.
+func (t *Tracker) isResult(path string, d *database, e *merkle.Entry, blocks merkle.BlockList) bool {
+	if d.Size == 0 || e.Size <= d.Size {
+		return e.Content == d.Result
+	}
+	if blocks == nil {
+		blocks = t.o.Catalog.BlocksOf(path, e.Content)
+	}
+	file, err := t.o.Folder.Root.OpenFile(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	found, err := pagesIn(file, blocks)
+	return err == nil && found == pages{d.Result, d.Size}
+}
+
+// differsInPadding reports whether theirs is a checkpoint of the same log as e, by a program that has left another
+// number of bytes after the last page. e may replace it. Only the author of the log can tell so of a padded one.
+func (t *Tracker) differsInPadding(d *database, e, theirs *merkle.Entry) bool {
+	v := theirs.Version
+	if theirs.Kind != merkle.File || v.Content != d.Log || theirs.Content == e.Content {
+		return false
+	}
+	hasLost := v.Doubt != nil && slices.ContainsFunc(v.Doubt.Gaps, func(g merkle.Gap) bool { return g.Node == v.Author })
+	return !hasLost && (theirs.Content == d.Result || d.Log.Node == t.self && d.Size > 0 && theirs.Size > d.Size)
+}
+
+// gapForOwnLog returns a gap for a version that lacks the commits of this node's log, although its stamp is later. That
+// is so after a chmod, or a checkpoint of only some of them.
+func (t *Tracker) gapForOwnLog(path string, d *database, before *merkle.Entry) []merkle.Gap {
+	if d.Log.Node != t.self || before.Version.Vector.Of(t.self) >= d.Log.Stamp {
 		return nil
 	}
 	if log := unit.Log(path); t.o.Catalog.LastDisk(log).Size == 0 || !t.isAsRecorded(log) {

@@ -69,7 +69,7 @@ func (r *rig) publish(content string, locked bool) (e *merkle.Entry) {
 		by := reconcile.Author{Node: r.self, Stamp: 90, Token: merkle.Token{Index: 1}}
 		attrs := fixture.File(content, by.Node, by.Stamp).Attributes
 		attrs.MTime++
-		e = New(r.config).Annotate("db", reconcile.Publish(before, &attrs, by), before, locked)
+		e = New(r.config).Annotate("db", reconcile.Publish(before, &attrs, by), before, Change{Blocks: merkle.BlocksIn([]byte(content)), Locked: locked})
 	})
 	return e
 }
@@ -198,5 +198,33 @@ func TestDamagedStateIsDropped(t *testing.T) {
 	got := r.store.load()
 	if left, _ := os.ReadDir(string(r.store)); len(got) > 0 || len(left) > 0 {
 		t.Errorf("loaded %v, and left %v; want nothing", got, left)
+	}
+}
+
+func TestBytesAfterTheLastPageDoNotMatter(t *testing.T) {
+	padding := strings.Repeat("\x00", 1<<20)
+	two := string(walfile.FirstPage(2))
+	before, after := two+page("old"), two+page("row")
+	for _, row := range []struct {
+		name, before, after string
+		yields              bool
+	}{
+		{"it grows by a step", before, after + padding, true},
+		{"it has room", before + padding, after + padding, true},
+		{"old pages stay", before + page("free"), after + page("free"), true},
+		{"another program cuts it", before + padding, after, true},
+		{"a real change", before, two + page("other row") + padding, false},
+		{"a new page", before, string(walfile.FirstPage(3)) + page("row") + page("own") + padding, false},
+		{"the header states no size", synced, withOwnRow, false},
+	} {
+		r := newRig(t)
+		r.putBy("db", row.before, peer, 10)
+		r.putLog()
+		r.equal(peer)
+		r.Do(func() { r.Finish(time.Now().Add(time.Hour)) })
+		r.Write("db", row.after)
+		if v := r.publish(row.after, false).Version; (v.Content.Stamp == logStamp) != row.yields {
+			t.Errorf("%s: got %+v; want it to yield: %t", row.name, v, row.yields)
+		}
 	}
 }

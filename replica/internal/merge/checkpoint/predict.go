@@ -29,31 +29,36 @@ type prediction struct {
 	read int64 // how many bytes it has read
 }
 
-// run returns the content hash.
-func (p *prediction) run(root *beneath.Root) (merkle.Hash, error) {
+// pages are the content of a database up to its last page. SQLite ignores what follows in the file.
+type pages struct {
+	hash merkle.Hash
+	size int64
+}
+
+func (p *prediction) run(root *beneath.Root) (pages, error) {
 	log, err := root.OpenFile(p.log)
 	if err != nil {
-		return merkle.Hash{}, err
+		return pages{}, err
 	}
 	defer log.Close()
 	database, err := root.OpenFile(p.database)
 	if err != nil {
-		return merkle.Hash{}, err
+		return pages{}, err
 	}
 	defer database.Close()
 	data := make([]byte, p.logSize)
 	if err := p.readAt(log, data, 0); err != nil {
-		return merkle.Hash{}, err
+		return pages{}, err
 	}
 	if merkle.BlocksIn(data).Root() != p.logContent {
-		return merkle.Hash{}, errChanged
+		return pages{}, errChanged
 	}
 	commits, ok := wal.Parse(data)
 	if !ok || commits.Size > p.blocks.Size()+p.logSize+merkle.MaxBlock { // SQLite calls that corrupt
-		return merkle.Hash{}, errNoCommits
+		return pages{}, errNoCommits
 	}
 	list, err := p.apply(database, commits)
-	return list.Root(), err
+	return pages{list.Root(), commits.Size}, err
 }
 
 // apply returns the blocks of the database after the commits. It reads only around the pages that they write.
@@ -92,6 +97,31 @@ func (p *prediction) readAt(f io.ReaderAt, data []byte, at int64) error {
 		return nil
 	}
 	return err
+}
+
+// pagesIn returns the pages of a database whose file has these blocks, as far as its header counts them. It reads at
+// most two blocks.
+func pagesIn(file io.ReaderAt, blocks merkle.BlockList) (pages, error) {
+	var found merkle.BlockList
+	var at, size int64
+	for i, b := range blocks {
+		if i > 0 && at+int64(b.Size) <= size {
+			found, at = append(found, b), at+int64(b.Size)
+			continue
+		}
+		data := make([]byte, b.Size)
+		if n, _ := file.ReadAt(data, at); n < len(data) || merkle.HashBlock(data) != b.Hash {
+			return pages{}, errChanged
+		}
+		if i == 0 {
+			size = wal.SizeInHeader(data)
+		}
+		if size-at < int64(b.Size) {
+			return pages{append(found, merkle.BlocksIn(data[:size-at])...).Root(), size}, nil
+		}
+		found, at = append(found, b), at+int64(b.Size)
+	}
+	return pages{found.Root(), at}, nil
 }
 
 // A chunker cuts data into blocks as soon as their boundaries are known.

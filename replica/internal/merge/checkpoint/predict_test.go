@@ -57,3 +57,19 @@ func TestPredictionReadsLittleAndVerifiesIt(t *testing.T) {
 		t.Errorf("of a changed database: got %v, want %v", err, errChanged)
 	}
 }
+
+func TestPagesIn(t *testing.T) {
+	data := append(noise(rand.New(rand.NewPCG(1, 2)), 1<<20), make([]byte, 1<<20)...)
+	for _, size := range []int64{0, 512, 4096, 1 << 20, 3 << 19, 2 << 20} {
+		copy(data, walfile.FirstPage(int(size/walfile.PageSize)))
+		want := pages{merkle.BlocksIn(data[:size]).Root(), size}
+		if got, err := pagesIn(bytes.NewReader(data), merkle.BlocksIn(data)); err != nil || got != want {
+			t.Errorf("got %v, %v; want %v", got, err, want)
+		}
+	}
+	blocks := merkle.BlocksIn(data)
+	data[5000]++
+	if _, err := pagesIn(bytes.NewReader(data), blocks); !errors.Is(err, errChanged) {
+		t.Errorf("of a changed file: got %v, want %v", err, errChanged)
+	}
+}

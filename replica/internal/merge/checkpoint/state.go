@@ -21,6 +21,7 @@ type facts struct {
 	Log     merkle.Component `json:"log"`     // the origin of the last log
 	Follows bool             `json:"follows"` // that log was written for Content
 	Result  merkle.Hash      `json:"result"`  // the content after its checkpoint; zero: not known
+	Size    int64            `json:"size"`    // of Result; 0 if an earlier release has predicted it
 
 	Had     merkle.Vector `json:"had"`     // the origins of the peers' logs that this disk has had
 	Claims  merkle.Vector `json:"claims"`  // those of Had that cover no other version of the database
@@ -35,6 +36,8 @@ type database struct {
 	tried     merkle.Component // the last log for which a prediction has begun
 	restUntil time.Time
 }
+
+func (d *database) setResult(p pages) { d.Result, d.Size = p.hash, p.size }
 
 func (d *database) needsPrediction() bool { return d.Follows && d.Result.IsZero() && d.tried != d.Log }
 

@@ -49,7 +49,7 @@ func (t *Tracker) Finish(deadline time.Time) {
 		d := t.databases[path]
 		if d.needsPrediction() && time.Now().Before(deadline) {
 			if p := t.prediction(path, d); p != nil {
-				d.Result = t.run(p)
+				d.setResult(t.run(p))
 			}
 		}
 		t.save(d)
@@ -88,7 +88,8 @@ func (t *Tracker) examine(path string) {
 	if log == nil || log.Version.Origin() == d.Log {
 		return
 	}
-	d.Log, d.Result = log.Version.Origin(), merkle.Hash{}
+	d.Log = log.Version.Origin()
+	d.setResult(pages{})
 	d.Follows = e != nil && t.isAsRecorded(path) && t.isDatabase(path)
 	if d.Follows && d.Log.Node != t.self && t.seesPrograms(path) {
 		d.Had, d.Doubted = d.Had.With(d.Log.Node, d.Log.Stamp), d.Doubted || log.Version.Doubt != nil
@@ -163,7 +164,7 @@ func (t *Tracker) start(path string, d *database) {
 		t.o.Loop.Post(func() {
 			t.working, d.restUntil = nil, time.Now().Add(leastRest+time.Duration(p.read)*(time.Second/readRate))
 			if d.Content == content && d.Log == log && d.Follows {
-				d.Result = result
+				d.setResult(result)
 			}
 			if t.databases[path] == d {
 				t.save(d)
@@ -173,11 +174,11 @@ func (t *Tracker) start(path string, d *database) {
 }
 
 // run returns the result of a prediction, or zero. Any goroutine may call it.
-func (t *Tracker) run(p *prediction) merkle.Hash {
+func (t *Tracker) run(p *prediction) pages {
 	result, err := p.run(t.o.Folder.Root)
 	if err != nil {
 		t.o.Log.Debug("cannot predict the checkpoint of a database", "path", p.database, "cause", err)
-		return merkle.Hash{}
+		return pages{}
 	}
 	return result
 }
