@@ -265,3 +265,15 @@ func (s *Split) UnmarshalJSON(data []byte) error {
 	type plain Split
 	return unmarshalNames(data, (*plain)(s), named{"from", &s.From}, named{"to", &s.To})
 }
+
+// MarshalJSON adds "path_base64" for text that is not UTF-8.
+func (u Unsent) MarshalJSON() ([]byte, error) {
+	type plain Unsent
+	return marshalNames(plain(u), named{"path", &u.Path})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (u *Unsent) UnmarshalJSON(data []byte) error {
+	type plain Unsent
+	return unmarshalNames(data, (*plain)(u), named{"path", &u.Path})
+}

@@ -51,6 +51,8 @@ type Status struct {
 
 	// OnlyHere counts this node's files, links and deletions that are not known to have reached a peer or the store.
 	OnlyHere int `json:"only_here,omitempty"`
+	// OnlyHerePaths are a few of them, sorted by path.
+	OnlyHerePaths []Unsent `json:"only_here_paths,omitempty"`
 	// NoRoom counts the incoming files that do not fit on the disk, and the bytes that have to be freed for them.
 	NoRoom Work `json:"no_room,omitzero"`
 	// NoRoomInodes is how many inodes have to be freed for them.
@@ -123,6 +125,12 @@ type Folder struct {
 	Path   string `json:"path"` // absolute
 	ID     string `json:"id"`
 	Shared bool   `json:"shared"` // the ID is final
+}
+
+// An Unsent is a change that is only on this machine.
+type Unsent struct {
+	Path    string `json:"path"`
+	Deleted bool   `json:"deleted,omitempty"`
 }
 
 // Roots are the two hashes over the whole tree, in hex. Equal Content means the same files. Equal State means that

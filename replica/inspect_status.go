@@ -105,7 +105,7 @@ func (ip *inspector) status(s *control.Status) {
 		Checking: ip.rollcall.Checking, Woke: ip.rollcall.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
 		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
 		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
-		Local:   ip.paths.count(onHold) + ip.paths.count(changedHere),
+		Local:   ip.localChanges(),
 		Unsent:  ip.backlog.busy(unsent|reconcile.Settling) || watching.Delayed > 0,
 		Syncing: ip.uncertain() || ip.reread.Len(reread.Boot) > 0 || ip.backlog.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})

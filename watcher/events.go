@@ -192,7 +192,7 @@ func (w *Watcher) reportAs(rel string, c Change) {
 		c = max(c, f.change, Content)
 		delete(w.settling.files, rel)
 		if f.delayed {
-			w.settling.delayed.Add(-1)
+			w.settling.setDelayed(rel, false)
 		}
 		w.epochs.end(f.epoch)
 	}

@@ -3,7 +3,8 @@ package watcher
 import (
 	"io/fs"
 	"maps"
-	"sync/atomic"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -16,7 +17,28 @@ type settling struct {
 
 	kept map[string]keptOpen // the large files that were last reported while they were open
 
-	delayed atomic.Int64 // see Status.Delayed
+	mu      sync.Mutex
+	delayed map[string]bool // see Watcher.Delayed
+}
+
+func (s *settling) setDelayed(rel string, delayed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !delayed {
+		delete(s.delayed, rel)
+		return
+	}
+	if s.delayed == nil {
+		s.delayed = make(map[string]bool)
+	}
+	s.delayed[rel] = true
+}
+
+// Delayed returns the large files that have changed, and are not reported yet because they are open.
+func (w *Watcher) Delayed() []string {
+	w.settling.mu.Lock()
+	defer w.settling.mu.Unlock()
+	return slices.Sorted(maps.Keys(w.settling.delayed))
 }
 
 // A large file that stays open and keeps its size, such as the disk of a virtual machine, waits twice as long for each
@@ -40,7 +62,7 @@ type settler struct {
 	size           int64
 	mtime          time.Time
 	grew           bool // its size changed between two checks
-	delayed        bool // it counts in settling.delayed
+	delayed        bool // it is in settling.delayed
 	kept           keptOpen
 	change         Change
 	epoch          uint64
@@ -104,7 +126,7 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	case w.t.isLarge(fi):
 		if !f.delayed {
 			f.delayed = true
-			w.settling.delayed.Add(1)
+			w.settling.setDelayed(rel, true)
 		}
 		isKept := f.kept.size == f.size
 		if isKept {

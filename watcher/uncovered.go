@@ -44,7 +44,7 @@ func (e errTwice) Error() string { return fmt.Sprintf("same directory as %q", e.
 
 // Status returns the present state.
 func (w *Watcher) Status() Status {
-	s := Status{Watched: int(w.watched.Load()), Overflows: w.overflows.Load(), Delayed: int(w.settling.delayed.Load())}
+	s := Status{Watched: int(w.watched.Load()), Overflows: w.overflows.Load(), Delayed: len(w.Delayed())}
 	select {
 	case <-w.ready:
 		s.Ready = true

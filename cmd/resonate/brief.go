@@ -56,6 +56,24 @@ func (a *answer) sayProblem(p health.Problem) {
 	a.say(2, cmp.Or(commandsFor[p.Kind], p.Remedy))
 }
 
+// unsentNames returns the lines that name the first changes which are only on this machine.
+func unsentNames(s control.Status, most int) (lines []string) {
+	if health.OnlyHere(s) == "" || len(s.OnlyHerePaths) == 0 {
+		return nil
+	}
+	for _, c := range s.OnlyHerePaths[:min(len(s.OnlyHerePaths), most)] {
+		name := display.Name(c.Path)
+		if c.Deleted {
+			name += " (deleted)"
+		}
+		lines = append(lines, name)
+	}
+	if more := s.OnlyHere - len(lines); more > 0 {
+		lines = append(lines, "and "+display.Number(more)+" more")
+	}
+	return lines
+}
+
 // briefStatus says what is wrong, what is only here and who is away, and then what goes on.
 func briefStatus(s control.Status, now time.Time) string {
 	var a answer
@@ -74,6 +92,9 @@ func briefStatus(s control.Status, now time.Time) string {
 		a.say(1, display.Count(n, "path was", "paths were")+" recovered after a failure (see: resonate status -v)")
 	}
 	a.say(1, f.Whereabouts)
+	for _, name := range unsentNames(s, pathsShown) {
+		a.say(3, name)
+	}
 	for _, p := range f.Peers {
 		switch {
 		case p.Connected && p.Peer.Blocked == "":

@@ -42,6 +42,8 @@ func TestAnswersOnATerminal(t *testing.T) {
 		Folder: control.Folder{Path: "/photos"}, NodeID: "own", State: "no peer connected", Files: 4, Bytes: 2048, OnlyHere: 3,
 		Peers:  []control.Peer{{ID: "other", Name: "desktop:photos", State: "away", Since: now.Add(-50 * time.Hour)}},
 		NoRoom: control.Work{Files: 2, Bytes: 23 << 20},
+
+		OnlyHerePaths: []control.Unsent{{Path: "draft", Deleted: true}, {Path: "letter"}},
 	}
 	for _, path := range []string{"a", "film"} {
 		s.Problems = append(s.Problems, control.Problem{Path: path, Cause: "no space", Remedy: "free some", NoRoom: true})
@@ -57,6 +59,9 @@ func TestAnswersOnATerminal(t *testing.T) {
       film
     free some
   3 changes are only on this machine; desktop was last seen 2 days ago
+      draft (deleted)
+      letter
+      and 1 more
   4 files, 2 KiB (details: resonate status -v)
 letter: this version is only on this machine
   last changed on this machine, 60 minutes ago

@@ -120,6 +120,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	}
 	if health.OnlyHere(s) != "" {
 		line("unsent", "%s", display.Text(healthOf(s, now).Whereabouts))
+		for _, name := range unsentNames(s, len(s.OnlyHerePaths)) {
+			line("", "%s", name)
+		}
 	}
 	if way := modeLine(s); way != "" {
 		line("mode", "%s", way)

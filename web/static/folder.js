@@ -45,7 +45,7 @@ export function Folder({ folder, tab, name }) {
       <p class="quiet"><${Path} text=${folder.path} />${folder.status && ' · ' + facts(folder)}</p>
       ${note && html`<p class="quiet">${note}</p>`}</div><${Controls} folder=${folder} /></div>
     <${Problems} list=${problems} />
-    <${Whereabouts} of=${verdict} />
+    <${Whereabouts} of=${verdict} folders=${[folder]} />
     ${!oneFile && html`<${Progress} folder=${folder} />`}<${Transfers} folder=${folder} />
     <${Offers} list=${offers([folder]).filter(o => !o.received)} />
     <nav class="tabs" aria-label="Sections">${Object.entries(tabs).map(([title, its]) => html`

@@ -1,7 +1,7 @@
 // The first screen: the problems, all folders and all machines, a row for each.
 import { useState } from './vendor/hooks.mjs'
 import { link, machineLink, manage, post } from './api.js'
-import { forAll, html, Button, Empty, Failure, Graph, Icon, Row, Search } from './parts.js'
+import { forAll, html, Button, Empty, Failure, Graph, Icon, Path, Row, Search } from './parts.js'
 import { folderNote, offers, progress, sum } from './state.js'
 import { baseName, count, size, some, visible } from './words.js'
 import { addFolder, joinFolder } from './add.js'
@@ -32,8 +32,18 @@ export function Progress({ folder, named }) {
     <small>${p.text}${file && html` · <bdi>${baseName(file.path)}</bdi>`}</small></div>`
 }
 
-// Whereabouts says what is only on this machine, and who is away.
-export const Whereabouts = ({ of: { whereabouts } }) => whereabouts && html`<p id="whereabouts">${visible(whereabouts)}.</p>`
+const unsentShown = 5
+
+// Whereabouts says what is only on this machine, and who is away. It names the first changes of the folders.
+export function Whereabouts({ of: { whereabouts }, folders }) {
+  if (!whereabouts) return null
+  const shared = folders.filter(f => f.status && (f.status.store || f.verdict.peers.length > 0))
+  const first = shared.flatMap(f => (f.status.only_here_paths || []).map(c => ({ ...c, path: folders.length > 1 ? `${f.name}/${c.path}` : c.path }))).slice(0, unsentShown)
+  const more = shared.reduce((n, f) => n + (f.status.only_here || 0), 0) - first.length
+  return html`<div id="whereabouts"><p>${visible(whereabouts)}.</p>
+    ${first.length > 0 && html`<ul class="bullets quiet" aria-label="Only on this machine">
+      ${first.map(c => html`<li key=${c.path}><${Path} text=${c.path} />${c.deleted && ' (deleted)'}</li>`)}${more > 0 && html`<li>and ${more.toLocaleString()} more</li>`}</ul>`}</div>`
+}
 
 export function facts({ status: st, verdict }) {
   const names = [...new Set([...verdict.peers, ...verdict.guests || []].map(p => visible(p.machine)))].sort()
@@ -87,6 +97,6 @@ export function Overview({ report }) {
   const { folders, level, label } = report
   if (folders.length === 0) return html`<${Welcome} />`
   return html`<h1 class=${'summary ' + level} tabindex="-1" aria-live="polite"><${Icon} name=${{ good: 'ok', warn: 'warn', bad: 'warn', busy: 'sync', idle: 'info' }[level]} /><span>${visible(label)}</span></h1>
-    <${Problems} list=${report.problems} named /><${Whereabouts} of=${report} /><${Offers} list=${offers(folders)} />
+    <${Problems} list=${report.problems} named /><${Whereabouts} of=${report} folders=${folders} /><${Offers} list=${offers(folders)} />
     <div class="columns overview"><${Folders} folders=${folders} /><${Machines} report=${report} /></div>`
 }

@@ -53,7 +53,7 @@ type Work struct {
 	BlockedOutbound func() error    // why a local change cannot enter the tree, or nil
 	Unpublished     func() []string // the paths of the changes that wait for that
 
-	Local int // the changes that are found, and are not in the tree yet
+	Local map[string]bool // the paths whose changes are not in the tree yet, and whether each is a deletion
 
 	Scanned  bool // the first scan has ended
 	Holding  bool // changes wait for the user's approval
@@ -76,7 +76,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Peers = r.peerList(s.Peers, w)
 	s.ReadOnly = r.sessions.Members().IsGuest(members.ID(self))
 	r.addStore(s, w)
-	s.OnlyHere = r.undelivered(s, w) + w.Local
+	r.addOnlyHere(s, w)
 	for i := range s.Peers {
 		r.addAbsence(&s.Peers[i], time.Now())
 	}

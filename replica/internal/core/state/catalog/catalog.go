@@ -76,7 +76,7 @@ type Catalog struct {
 	commit  commitState
 	scanned bool // see Scanned
 
-	undelivered undelivered
+	undelivered
 
 	tombstone *index.Record // the last one without a record that Stored has returned
 
@@ -92,9 +92,11 @@ type Catalog struct {
 
 // New returns an empty catalog.
 func New(o Options) *Catalog {
-	return &Catalog{
+	cat := &Catalog{
 		o: o, highest: make(map[merkle.NodeID]merkle.Stamp), commit: commitState{unsaved: make(map[string][]*index.Bundle)},
 	}
+	cat.Clear()
+	return cat
 }
 
 // UseIndex makes the catalog commit to x, and continues from the stamps and vectors that x has stored. stampFile holds
@@ -113,7 +115,7 @@ func (cat *Catalog) UseIndex(x *index.Index, stampFile string, sameBoot bool) {
 	cat.Stamps.Floor = max(meta.Reserved, merkle.Stamp(time.Now().UnixMicro()))
 	cat.seen, cat.horizon, cat.commit.gathered = meta.Seen, meta.Horizon, meta.Written
 	cat.NoteKnown(meta.Horizon)
-	cat.loadUndelivered(filepath.Join(filepath.Dir(stampFile), "undelivered"))
+	cat.undelivered.restore(filepath.Join(filepath.Dir(stampFile), "undelivered"))
 }
 
 // Close closes the stamp file, and saves which files are only here.
@@ -134,7 +136,7 @@ func (cat *Catalog) SetScanned(scanned bool) { cat.scanned = scanned }
 
 // Clear drops all entries and records, so that they can be loaded again.
 func (cat *Catalog) Clear() {
-	cat.Tree, cat.records, cat.undelivered = merkle.Tree{}, recordTable{}, undelivered{}
+	cat.Tree, cat.records, cat.undelivered = merkle.Tree{}, recordTable{}, undelivered{self: cat.o.Self, tree: &cat.Tree}
 }
 
 // ListPage calls each, on the loop, for the next n paths of part, and advances part. more is false at its end. Any

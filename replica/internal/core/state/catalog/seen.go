@@ -108,6 +108,7 @@ func (cat *Catalog) Expired(e *merkle.Entry) bool {
 func (cat *Catalog) DropTombstones(horizon merkle.Vector) {
 	cat.undelivered.deleted.dropUpTo(horizon.Of(cat.o.Self))
 	for _, path := range cat.Tree.DropTombstones(horizon) {
+		cat.undelivered.lifetimes.drop(hashOf(path))
 		if rec := cat.records.loose[path]; rec != nil && rec.Kind == 0 {
 			cat.SetRecord(path, nil)
 		}

@@ -113,10 +113,7 @@ func (cat *Catalog) PutEntry(path string, e *merkle.Entry) {
 			cat.SetRecord(path, rec)
 		}
 	}
-	if cat.Undelivered() > 0 {
-		cat.countUndelivered(path, cat.Tree.Get(path), -1)
-	}
-	cat.countUndelivered(path, e, 1)
+	cat.undelivered.replace(path, e)
 	if e == nil {
 		cat.Tree.Remove(path)
 	} else {
