@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -41,6 +42,9 @@ const (
 	KeepMine   Keep = "mine"   // keep the current file
 	KeepTheirs Keep = "theirs" // the copy replaces the file
 	KeepBoth   Keep = "both"   // the copy gets a plain name
+
+	// KeepNewer keeps the version that was modified last. A daemon accepts it only for a Split.
+	KeepNewer Keep = "newer"
 )
 
 // A Conflict is a path and its versions.
@@ -52,15 +56,45 @@ type Conflict struct {
 	// Repository is set if Path is a git directory. Copies then has all conflict copies in it.
 	Repository *RepositoryConflict `json:"repository,omitempty"`
 	// Split is set if a rename has left both Path and another name, or a change has brought back a removed Path.
-	// There are then no versions, and only KeepBoth resolves the conflict.
+	// Mine and Copies are then empty.
 	Split *Split `json:"split,omitempty"`
 }
 
-// A Split has the details of a file or directory that exists under two names.
+// A Split has the details of a file or directory that exists under two names. For Resolve, the new name is the
+// current file and the old one its copy: the chosen content ends up under the new name, and the old name is removed.
+// In a directory the choice applies to the files that both names have, and the others are moved. If To is empty, only
+// KeepBoth resolves the conflict.
 type Split struct {
 	From      string `json:"from"` // the name before the rename; the conflict's path, unless two machines have renamed it
 	To        string `json:"to"`   // the other name that exists; empty if the path was deleted, or no rename was seen
 	Directory bool   `json:"directory"`
+
+	// Old and New are the versions under the conflict's path and under To. They are nil if To is empty. Those of a
+	// directory have the authors and times of the file that was changed last under the old name, and differs.
+	Old *ConflictVersion `json:"old,omitempty"`
+	New *ConflictVersion `json:"new,omitempty"`
+}
+
+// AsCopy returns a split that has versions as if its old name were a conflict copy of the new one. It returns any other
+// conflict as it is.
+func (c Conflict) AsCopy() Conflict {
+	if c.Split == nil || c.Split.Old == nil || c.Split.New == nil {
+		return c
+	}
+	return Conflict{Path: c.Split.To, Mine: c.Split.New, Copies: []ConflictVersion{*c.Split.Old}}
+}
+
+// InResolvingOrder returns a sorted list of conflicts in the order in which to resolve them. A split directory takes
+// its contents along, so it comes after the conflicts in it.
+func InResolvingOrder(list []Conflict) []Conflict {
+	isDirectory := func(c Conflict) bool { return c.Split != nil && c.Split.Directory }
+	ordered := slices.DeleteFunc(slices.Clone(list), isDirectory)
+	for _, c := range slices.Backward(list) {
+		if isDirectory(c) {
+			ordered = append(ordered, c)
+		}
+	}
+	return ordered
 }
 
 // A RepositoryConflict has the details of a git repository that was changed on several machines.
@@ -190,10 +224,10 @@ func (s *server) resolverRoutes(d Resolver) {
 	s.get(routeConflict, with("path", d.Conflict))
 	s.post(routeResolve, func(r *http.Request) (any, error) {
 		switch keep := Keep(r.Form.Get("keep")); keep {
-		case KeepMine, KeepTheirs, KeepBoth:
+		case KeepMine, KeepTheirs, KeepBoth, KeepNewer:
 			return d.Resolve(r.Context(), r.Form.Get("path"), keep)
 		default:
-			return nil, fmt.Errorf("read keep %q: want mine, theirs or both: %w", keep, ErrBadArgument)
+			return nil, fmt.Errorf("read keep %q: want mine, theirs, newer or both: %w", keep, ErrBadArgument)
 		}
 	})
 	s.mux.HandleFunc("GET "+routeConflictDiff, s.bytes(d.ConflictDiff))

@@ -136,8 +136,8 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 		return do(ctx, s.args)
 	}
 	switch s.verb {
-	case "keep-both":
-		return r.Resolve(ctx, path, control.KeepBoth)
+	case "keep-both", "keep-mine", "keep-theirs", "keep-newer":
+		return r.Resolve(ctx, path, control.Keep(strings.TrimPrefix(s.verb, "keep-")))
 	case "select":
 		return nil, r.Select(ctx, control.SelectionChange{Remove: []string{""}, Add: s.args})
 	case "select-add":

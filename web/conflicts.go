@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"resonate/control"
+	"resonate/internal/health"
 	"resonate/textmerge"
 )
 
@@ -38,7 +39,7 @@ func versionsOf(c control.Conflict) (all []control.ConflictVersion) {
 		}
 		return all
 	}
-	if c.Mine == nil {
+	if c = c.AsCopy(); c.Mine == nil {
 		return c.Copies
 	}
 	return append([]control.ConflictVersion{*c.Mine}, c.Copies...)
@@ -58,14 +59,22 @@ func selected(r *http.Request, all []control.Conflict) (list []control.Conflict)
 	return list
 }
 
+func withMachineNames(ctx context.Context, client *control.Client, list ...control.Conflict) []control.Conflict {
+	st, _ := client.Status(ctx) // without it, the authors keep the names of their nodes
+	return health.WithMachineNames(st, list...)
+}
+
 func (s *Server) listConflicts(r *http.Request, client *control.Client) (any, error) {
-	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) { return client.Conflicts(r.Context(), "") })
+	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) {
+		all, err := client.Conflicts(r.Context(), "")
+		return withMachineNames(r.Context(), client, all...), err
+	})
 	list := selected(r, all)
 	page := conflictPage{Total: len(list), Authors: []author{}}
 	page.Rows, page.Offset = pageOf(r, list)
 	for _, c := range list {
 		for _, v := range versionsOf(c) {
-			if !slices.ContainsFunc(page.Authors, func(a author) bool { return a.Node == v.Node }) {
+			if v.Node != "" && !slices.ContainsFunc(page.Authors, func(a author) bool { return a.Node == v.Node }) {
 				page.Authors = append(page.Authors, author{v.Node, v.Name, v.Here})
 			}
 		}
@@ -110,14 +119,7 @@ func (ch choice) resolve(ctx context.Context, d control.Resolver, c control.Conf
 		return errors.New("it is a git repository: follow the steps that are listed with it")
 	}
 	if c.Split != nil {
-		if ch.keep != "both" && c.Split.To == "" {
-			return errors.New("it was removed on one machine, and changed on another: delete it, or keep it")
-		}
-		if ch.keep != "both" {
-			return errors.New("a rename has left it under two names: delete one of them, or keep both")
-		}
-		_, err := d.Resolve(ctx, c.Path, control.KeepBoth)
-		return err
+		return ch.resolveSplit(ctx, d, c)
 	}
 	winner, others := c.Path, control.KeepBoth
 	if ch.keep != "both" {
@@ -141,6 +143,27 @@ func (ch choice) resolve(ctx context.Context, d control.Resolver, c control.Conf
 		}
 	}
 	return nil
+}
+
+func (ch choice) resolveSplit(ctx context.Context, d control.Resolver, c control.Conflict) error {
+	keep := control.Keep(ch.keep)
+	switch {
+	case ch.keep == "both":
+	case c.Split.To == "":
+		return errors.New("it was removed on one machine, and changed on another: delete it, or keep it")
+	case c.Split.Old == nil: // its daemon is of an earlier release
+		return errors.New("a rename has left it under two names: delete one of them, or keep both")
+	case ch.keep != "newer":
+		winner, err := ch.winner(c)
+		if err != nil {
+			return err
+		}
+		if keep = control.KeepMine; winner == c.Path {
+			keep = control.KeepTheirs
+		}
+	}
+	_, err := d.Resolve(ctx, c.Path, keep)
+	return err
 }
 
 // A resolution is the outcome of resolving several conflicts.
@@ -170,7 +193,7 @@ func resolveConflicts(r *http.Request, client *control.Client) (any, error) {
 		return nil, errors.New("new conflicts have appeared, so nothing was resolved: check the list, and try again")
 	}
 	var done resolution
-	for _, c := range list {
+	for _, c := range control.InResolvingOrder(list) {
 		err := ch.resolve(r.Context(), client, c)
 		switch {
 		case err == nil:
@@ -206,6 +229,7 @@ func merge(r *http.Request, client *control.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	one = withMachineNames(ctx, client, one)[0].AsCopy()
 	one.Copies = slices.DeleteFunc(one.Copies, func(v control.ConflictVersion) bool { return v.Path != path })
 	if one.Mine == nil || len(one.Copies) != 1 {
 		return nil, fmt.Errorf("%s: the conflict no longer has two versions to compare", path)

@@ -64,3 +64,16 @@ func TestRepositoryIsResolvedOnlyAsAWhole(t *testing.T) {
 		t.Errorf("both: got %q, %v; want the copy resolved", r.calls, err)
 	}
 }
+
+func TestChoiceResolvesASplit(t *testing.T) {
+	split := control.Split{From: "old", To: "new", Old: &control.ConflictVersion{Path: "old", Node: "a"}, New: &control.ConflictVersion{Path: "new", Node: "b"}}
+	for ch, want := range map[choice]string{
+		{"version", "old"}: "old theirs", {"version", "new"}: "old mine", {"node", "a"}: "old theirs", {"node", "b"}: "old mine",
+		{keep: "newer"}: "old newer", {keep: "both"}: "old both",
+	} {
+		var r recorder
+		if err := ch.resolve(t.Context(), &r, control.Conflict{Path: "old", Split: &split}); err != nil || !slices.Equal(r.calls, []string{want}) {
+			t.Errorf("%v: got %q, %v; want %q", ch, r.calls, err, want)
+		}
+	}
+}

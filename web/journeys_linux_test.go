@@ -38,7 +38,7 @@ func TestJourneys(t *testing.T) {
 	program := build(t)
 	t.Run("mouse", func(t *testing.T) {
 		j := begin(t, program, false)
-		j.run(j.addAndShare, j.ignore, j.override, j.undoDeletion, j.conflicts, j.stopAndStart, j.versions, j.download, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
+		j.run(j.addAndShare, j.ignore, j.override, j.undoDeletion, j.conflicts, j.stopAndStart, j.splits, j.versions, j.download, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
 		t.Run("guest", func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestJourneys(t *testing.T) {
 		})
 		t.Run("keyboard", func(t *testing.T) {
 			j := begin(t, program, true)
-			j.run(j.addAndShare, j.ignore, j.undoDeletion, j.conflicts, j.stopAndStart)
+			j.run(j.addAndShare, j.ignore, j.undoDeletion, j.conflicts, j.stopAndStart, j.splits)
 		})
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
+	"resonate/internal/health"
 )
 
 func conflictsCommand() command {
@@ -50,9 +51,10 @@ version, mine is the current file and theirs is the copy. With several copies, "
 A git repository that was changed on two machines is one conflict, listed with the commands that join the two sides.
 Resolving it never discards a commit: a branch that is not kept gets another name.
 
-A file or directory that a rename has left under two names is listed as split. Delete one name, or use -keep both.
+A file or directory that a rename has left under two names is listed as split. The version that you keep gets the new
+name, and the old name is removed. In a directory, files that only the old name has are moved. -keep both leaves both.
 
-So is one that was removed on one machine, and changed on another.`,
+A file that was removed on one machine, and changed on another, is a split too. Delete it, or use -keep both.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -121,7 +123,7 @@ func (q conflictCall) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return q.print(list, renderConflicts(list, time.Local))
+	return q.print(list, renderConflicts(q.named(ctx, list...), time.Local))
 }
 
 func (q conflictCall) show(ctx context.Context) error {
@@ -129,7 +131,16 @@ func (q conflictCall) show(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return q.print(one, renderConflict(one, time.Local))
+	return q.print(one, renderConflict(q.named(ctx, one)[0], time.Local))
+}
+
+// named returns conflicts whose authors have the names of their machines, unless they are printed as JSON.
+func (q conflictCall) named(ctx context.Context, list ...control.Conflict) []control.Conflict {
+	if q.asJSON || len(list) == 0 {
+		return list
+	}
+	st, _ := q.client.Status(ctx) // without it, they keep the names of their nodes
+	return health.WithMachineNames(st, list...)
 }
 
 // diff prints the exact bytes to a file or a pipe, as patch needs them, and escapes control characters for a terminal.
@@ -159,7 +170,7 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	}
 	text := renderResolution(one, done)
 	if keep != control.KeepBoth && one.Repository == nil {
-		text += renderKept(one, done, time.Local)
+		text += renderKept(q.named(ctx, one)[0], done, time.Local)
 	}
 	return q.print(done, text)
 }
@@ -171,7 +182,7 @@ func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
 		return cmp.Or(err, control.ErrNotFound)
 	}
 	all := []control.Resolved{}
-	for _, one := range list {
+	for _, one := range control.InResolvingOrder(list) {
 		done, err := conflicts.Resolve(ctx, q.client, one, one.Path, keep)
 		switch {
 		case err == nil:
@@ -211,7 +222,11 @@ func renderKept(c control.Conflict, done control.Resolved, zone *time.Location) 
 	tell := func(fate string, v control.ConflictVersion) {
 		fmt.Fprintf(&b, "    %-15s %s  by %s\n", fate, conflicts.Edited(v).In(zone).Format(time.DateTime), by(v))
 	}
-	inName := slices.IndexFunc(done.Copies, func(r control.ResolvedCopy) bool { return r.Now == done.Path })
+	if c.Split != nil && c.Split.Directory {
+		return "" // each file has its own outcome
+	}
+	c = c.AsCopy()
+	inName := slices.IndexFunc(done.Copies, func(r control.ResolvedCopy) bool { return r.Now == c.Path })
 	if c.Mine != nil && inName < 0 {
 		tell("kept:", *c.Mine)
 	} else if c.Mine != nil {
@@ -235,16 +250,9 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 		return "no conflicts\n"
 	}
 	var b strings.Builder
-	line := func(label string, v control.ConflictVersion, path string) {
-		text := fmt.Sprintf("    %-6s %s %10s  by %s", label, conflicts.Edited(v).In(zone).Format(time.DateTime), display.Bytes(v.Size), by(v))
-		if path != "" {
-			text += "  " + display.Name(path)
-		}
-		b.WriteString(text + "\n")
-	}
 	for _, c := range list {
 		if c.Split != nil {
-			b.WriteString(renderSplit(c))
+			b.WriteString(renderSplit(c, zone))
 			continue
 		}
 		if c.Repository != nil {
@@ -253,15 +261,24 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 		}
 		fmt.Fprintf(&b, "%s\n", display.Name(c.Path))
 		if c.Mine != nil {
-			line(role(c, *c.Mine), *c.Mine, "")
+			b.WriteString(renderVersion(c, *c.Mine, "", zone))
 		} else {
 			b.WriteString("    file   deleted or moved since the conflict\n")
 		}
 		for _, v := range c.Copies {
-			line(role(c, v), v, v.Path)
+			b.WriteString(renderVersion(c, v, v.Path, zone))
 		}
 	}
 	return b.String()
+}
+
+// renderVersion formats one version of a conflict as a line, which ends with path unless that is empty.
+func renderVersion(c control.Conflict, v control.ConflictVersion, path string, zone *time.Location) string {
+	text := fmt.Sprintf("    %-6s %s %10s  by %s", role(c, v), conflicts.Edited(v).In(zone).Format(time.DateTime), display.Bytes(v.Size), by(v))
+	if path != "" {
+		text += "  " + display.Name(path)
+	}
+	return text + "\n"
 }
 
 // by names the author of a version.
@@ -270,7 +287,7 @@ func by(v control.ConflictVersion) string { return display.Text(cmp.Or(v.Name, v
 // renderConflict formats the details of one conflict.
 func renderConflict(c control.Conflict, zone *time.Location) string {
 	if c.Split != nil {
-		return renderSplit(c)
+		return renderSplit(c, zone)
 	}
 	if c.Repository != nil {
 		return renderConflicts(append([]control.Conflict{c}, c.Files()...), zone)

@@ -29,11 +29,8 @@ func renderRepository(c control.Conflict) string {
 
 // renderResolution is renderResolved for a conflict that may be a git repository's, or a split.
 func renderResolution(c control.Conflict, done control.Resolved) string {
-	if c.Split != nil && c.Split.To == "" {
-		return fmt.Sprintf("kept %s\n", display.Name(c.Path))
-	}
 	if c.Split != nil {
-		return fmt.Sprintf("kept both %s and %s\n", display.Name(c.Path), display.Name(c.Split.To))
+		return renderSplitResolved(c, done)
 	}
 	if c.Repository == nil {
 		return renderResolved(done)

@@ -2,13 +2,14 @@ package main
 
 import (
 	"fmt"
+	"time"
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/control"
 )
 
 // renderSplit formats a file or directory that a rename has left under two names, with what to do.
-func renderSplit(c control.Conflict) string {
+func renderSplit(c control.Conflict, zone *time.Location) string {
 	old, other := display.Name(c.Path), display.Name(c.Split.To)
 	if c.Split.To == "" {
 		return old + "\n    split: it was deleted or renamed on one machine, but changes from another have brought it back\n" +
@@ -19,11 +20,32 @@ func renderSplit(c control.Conflict) string {
 	if c.Split.From != c.Path {
 		cause = fmt.Sprintf("%s was renamed to %s on one machine, and to %s on another", display.Name(c.Split.From), old, other)
 	}
-	hidden := ""
-	if c.Split.Directory {
-		hidden = "    Check its hidden files first: a .git there may have commits that the other name lacks.\n"
+	text, resolve := fmt.Sprintf("%s\n    split: %s\n", old, cause), "resonate conflicts resolve "+display.ShellWord(c.Path)
+	if versions := c.AsCopy(); versions.Mine != nil {
+		text += renderVersion(versions, *c.Split.New, c.Split.To, zone) + renderVersion(versions, *c.Split.Old, c.Path, zone) +
+			fmt.Sprintf("    To keep one version, as %s: %s -keep newer, mine or theirs\n", other, resolve)
 	}
-	return fmt.Sprintf("%s\n    split: %s\n", old, cause) +
-		fmt.Sprintf("    Bring what you need from %s into %s, and delete %s.\n", old, other, old) + hidden +
-		fmt.Sprintf("    To keep both: resonate conflicts resolve %s -keep both\n", display.ShellWord(c.Path))
+	return text + fmt.Sprintf("    To keep both: %s -keep both\n", resolve)
+}
+
+// renderSplitResolved formats the result of resolving a split.
+func renderSplitResolved(c control.Conflict, done control.Resolved) string {
+	old, other := display.Name(c.Path), display.Name(c.Split.To)
+	switch {
+	case c.Split.To == "":
+		return fmt.Sprintf("kept %s\n", old)
+	case done.Keep == string(control.KeepBoth):
+		return fmt.Sprintf("kept both %s and %s\n", old, other)
+	case !c.Split.Directory:
+		done.Path = c.Split.To
+		return renderResolved(done)
+	}
+	moved := 0
+	for _, file := range done.Copies {
+		if file.Now != "" {
+			moved++
+		}
+	}
+	return fmt.Sprintf("moved %s from %s into %s, and removed %s: versions that were not kept are in the history\n",
+		display.Count(moved, "file", "files"), old, other, old)
 }

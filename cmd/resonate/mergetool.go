@@ -23,7 +23,7 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 	if err != nil {
 		return err
 	}
-	switch {
+	switch one = one.AsCopy(); {
 	case one.Split != nil:
 		return conflicts.SplitError(one)
 	case len(one.Copies) > 1:

@@ -1,7 +1,7 @@
 // The conflicts of a folder, a page at a time. Each machine has its own column, this machine the first.
 import { useState } from './vendor/hooks.mjs'
 import { get, post, Name } from './api.js'
-import { html, open, useList, Button, Empty, Pages, Path, Pending, Search } from './parts.js'
+import { html, open, useKeptFocus, useList, Button, Empty, Pages, Path, Pending, Search } from './parts.js'
 import { author, count, edited, size, visible, when } from './words.js'
 import { Merge } from './merge.js'
 
@@ -13,20 +13,31 @@ async function resolve(folder, fields) {
 
 const whose = a => a.here ? 'this machine' : author(a)
 
+// Renamed explains a split: a file or directory that a rename has left under two names.
+function Renamed({ conflict: { path, split: { from, to, directory, old } } }) {
+  const name = text => html`<b><bdi>${visible(text)}</bdi></b>`
+  return html`<p class="quiet">${from === path ? html`It was renamed to ${name(to)}, but changes from another machine have kept the old name.`
+      : html`${name(from)} was renamed to ${name(path)} on one machine, and to ${name(to)} on another.`}
+    ${old && (directory ? html` A choice moves its files into ${name(to)}, and applies to those that both have.` : html` The version that you keep will be ${name(to)}.`)}</p>`
+}
+
+// Conflict shows a file with its conflict copies. In a split, the old name counts as a copy of the new one.
 function Conflict({ folder, conflict, authors, checked, toggle }) {
-  const { mine, copies, path } = conflict
+  const { path, split } = conflict
+  const { mine, copies } = split?.old ? { mine: split.new, copies: [split.old] } : conflict
   const versions = [mine, ...copies].filter(Boolean)
   const keep = (keep, of) => () => resolve(folder, { path: Name.of(conflict), count: 1, keep, of })
   const newer = v => versions.length > 1 && versions.every(w => w === v || new Date(edited(w)) < new Date(edited(v)))
   const column = v => authors.findIndex(a => a.node === v.node)
   return html`<li><label class="file"><input type="checkbox" checked=${checked} onChange=${toggle} /><${Path} text=${path} /></label>
     ${authors.map(a => html`<div key=${a.node} class="cell">${versions.filter(v => v.node === a.node).map(v => html`<div key=${v.path} class="version">
-      <${Button} aria-label=${`Keep ${path} from ${whose(v)}`} act=${keep('version', Name.of(v))}>Keep<//>
-      <span><b class="narrow"><bdi>${author(v)}</bdi> </b>${when(edited(v))} <span class="quiet">· ${v.kind === 'file' ? size(v.size) : v.kind}</span>
+      <${Button} aria-label=${`Keep ${split ? v.path : path} from ${whose(v)}`} act=${keep('version', Name.of(v))}>Keep<//>
+      <span><b class="narrow"><bdi>${author(v)}</bdi> </b>${split && html`<${Path} text=${v.path} /><br />`}${when(edited(v))} <span class="quiet">· ${v.kind === 'file' ? size(v.size) : v.kind}</span>
         ${newer(v) && html` <span class="pill busy">Newer</span>`}</span></div>`)}</div>`)}
     <div class="actions">${mine?.kind === 'file' && copies.filter(c => c.kind === 'file').map(copy => html`<button key=${copy.path} class="plain"
         aria-label=${`Compare ${path}${copies.length > 1 ? ' from ' + whose(copy) : ''}`} onClick=${() => open(Merge, { folder, copy, flipped: column(copy) < column(mine) })}>Compare</button>`)}
-      <${Button} class="plain" aria-label=${'Keep both versions of ' + path} act=${keep('both')}>Keep both<//></div></li>`
+      <${Button} class="plain" aria-label=${'Keep both versions of ' + path} act=${keep('both')}>Keep both<//></div>
+    ${split && html`<${Renamed} conflict=${conflict} />`}</li>`
 }
 
 // Repository shows a git repository that was changed on several machines, with the steps that join the sides.
@@ -38,18 +49,6 @@ function Repository({ folder, conflict }) {
     <ol>${advice.map((step, i) => html`<li key=${i}>${visible(step.text)}${step.command && html`<pre>${visible(step.command)}</pre>`}</li>`)}</ol>
     <div class="actions"><${Button} class="plain" aria-label=${'Remove the conflict copies in ' + path} confirm=${confirm}
       act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Remove the copies<//></div></li>`
-}
-
-// Split shows a file or directory that a rename has left under two names.
-function Split({ folder, conflict }) {
-  const { path, split: { from, to } } = conflict
-  const name = text => html`<b><bdi>${visible(text)}</bdi></b>`
-  return html`<li class="repository"><${Path} text=${path} />
-    <p>${from === path ? html`It was renamed to ${name(to)}, but changes from another machine have kept the old name.`
-      : html`${name(from)} was renamed to ${name(path)} on one machine, and to ${name(to)} on another.`}</p>
-    <p>Bring what you need from ${name(path)} into ${name(to)}, and delete ${name(path)}.</p>
-    <div class="actions"><${Button} class="plain" aria-label=${`Keep both ${path} and ${to}`}
-      act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Keep both<//></div></li>`
 }
 
 // Returned shows a split whose new name is not known.
@@ -72,13 +71,14 @@ function Bulk({ folder, list, selected, done }) {
   return html`<div class="actions" role="group" aria-label="Resolve several conflicts"><span>Version to keep in ${scope}:</span>
     ${choice('The newer', `Each file keeps the version that was modified last. ${discarded}`, 'newer')}
     ${list.data.authors.map(a => choice(`From ${whose(a)}`, `Each file keeps the version from ${whose(a)}. ${discarded}`, 'node', a.node))}
-    ${choice('Both', 'Each conflict copy becomes an ordinary file, named after its machine.', 'both')}</div>`
+    ${choice('Both', 'Each conflict copy becomes an ordinary file, named after its machine. Renamed files keep both names.', 'both')}</div>`
 }
 
 export function Conflicts({ folder }) {
   const total = folder.status.conflicts
   const list = useList(async fields => ({ ...await get(folder, 'conflicts', fields), search: fields.search }), total + folder.status.roots.state)
   const [ticked, setTicked] = useState([])
+  const keptFocus = useKeptFocus('button')
   if (total === 0) return html`<div class="card"><${Empty} icon="ok" title="No conflicts"><p>If two machines change the same file at once, both versions are kept and listed here.</p><//></div>`
   if (!list.data) return html`<${Pending} of=${list} />`
   const { rows, authors } = list.data
@@ -87,9 +87,9 @@ export function Conflicts({ folder }) {
   return html`<div class="bar">${rows.length > 0 && html`<${Bulk} folder=${folder} list=${list} selected=${selected.map(c => Name.of(c))} done=${() => setTicked([])} />`}
       <${Search} label="Filter by path" value=${list.search} set=${list.setSearch} /></div>
     ${rows.length === 0 ? html`<div class="card"><${Empty} icon="conflict" title=${`No conflicts match “${visible(list.data.search)}”`} /></div>`
-      : html`<ul class="card rows conflicts" style=${{ '--machines': Math.max(authors.length, 1) }}>
+      : html`<ul class="card rows conflicts" ...${keptFocus} style=${{ '--machines': Math.max(authors.length, 1) }}>
         <li class="heads"><label class="file"><input type="checkbox" aria-label="Select this page" checked=${selected.length === rows.length}
           onChange=${e => setTicked(e.target.checked ? rows.map(c => c.path) : [])} />File</label>${authors.map(a => html`<bdi key=${a.node} class="cell">${author(a)}</bdi>`)}</li>
-        ${rows.map(c => html`<${c.repository ? Repository : c.split ? (c.split.to ? Split : Returned) : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
+        ${rows.map(c => html`<${c.repository ? Repository : c.split && !c.split.to ? Returned : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
     <${Pages} list=${list} />`
 }

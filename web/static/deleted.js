@@ -1,7 +1,7 @@
 // The deleted files of a folder, the newest first, and restoring them.
-import { useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
+import { useState } from './vendor/hooks.mjs'
 import { get, link, post, Name } from './api.js'
-import { html, open, useList, Button, Empty, Icon, Pages, Path, Pending, Search, Trail } from './parts.js'
+import { html, open, useKeptFocus, useList, Button, Empty, Icon, Pages, Path, Pending, Search, Trail } from './parts.js'
 import { machineOf, version } from './state.js'
 import { count, size, visible, when } from './words.js'
 import { restoreDeleted, RestoreToTime, Unasked } from './restore.js'
@@ -27,22 +27,10 @@ function Row({ folder, top, row: { deleted: d, is_dir: dir, files, kept, bytes }
       : html`<span class="pill idle" title="No connected machine keeps it">Unavailable</span>`}</div></li>`
 }
 
-// useKeptFocus returns the properties of a list. When its focused row goes, the row that takes its place gets the focus.
-function useKeptFocus() {
-  const ref = useRef(), last = useRef()
-  useLayoutEffect(() => {
-    if (!last.current || last.current.target.isConnected || document.activeElement !== document.body) return
-    const rows = [...ref.current?.children || []], row = rows[last.current.at] || rows.at(-1)
-    last.current = null
-    ;(row?.querySelector('.actions button') || row?.querySelector('input:enabled') || document.getElementById('tab')).focus({ preventScroll: true })
-  })
-  return { ref, onfocusin: ({ target }) => { last.current = { target, at: [...ref.current.children].indexOf(target.closest('li')) } } }
-}
-
 export function Deleted({ folder, name }) {
   const list = useList(fields => get(folder, 'deleted', { path: name, ...fields }), version(folder))
   const [selected, setSelected] = useState([]) // encoded names, also of other pages
-  const keptFocus = useKeptFocus()
+  const keptFocus = useKeptFocus('.actions button')
   const { rows, unasked } = list.data || {}
   const id = row => Name.of(row.deleted).encoded
   const select = ids => on => setSelected(now => [...now.filter(i => !ids.includes(i)), ...on ? ids : []])

@@ -165,6 +165,24 @@ export function useList(load, version, choice) {
   return { ...result, search, setSearch: search => set({ search, offset: 0 }), setOffset: offset => set({ search, offset }) }
 }
 
+// useKeptFocus returns the properties of a list. When its focused row goes, the row that takes its place gets the focus,
+// on the control that matches first. If the whole list goes with the focused control, the tab gets it.
+export function useKeptFocus(first) {
+  const ref = useRef(), last = useRef()
+  useEffect(() => {
+    const note = ({ target }) => { if (target.closest('#tab')) last.current = { target, at: [...ref.current?.children || []].indexOf(target.closest('li')) } }
+    document.addEventListener('focusin', note)
+    return () => document.removeEventListener('focusin', note)
+  }, [])
+  useLayoutEffect(() => {
+    if (!last.current || last.current.target.isConnected || document.activeElement !== document.body) return
+    const rows = [...ref.current?.children || []], row = rows[last.current.at] || rows.at(-1)
+    last.current = null
+    ;(row?.querySelector(first) || row?.querySelector('input:enabled') || document.getElementById('tab')).focus({ preventScroll: true })
+  })
+  return { ref }
+}
+
 // Pending stands in for a result of useLoad that has no data.
 export const Pending = ({ of }) => of.error ? html`<${Failure} error=${of.error} />` : !of.data && html`<p class="loading" role="status">Loading…</p>`
 

@@ -16,9 +16,6 @@ import (
 	"resonate/reconcile"
 )
 
-// KeepNewer keeps the version that was modified last. The daemon does not know this choice.
-const KeepNewer control.Keep = "newer"
-
 // A Resolver is the part of a daemon that Resolve needs.
 type Resolver interface {
 	Resolve(ctx context.Context, path string, keep control.Keep) (control.Resolved, error)
@@ -47,11 +44,12 @@ func Resolve(
 	if c.Repository != nil {
 		return resolveRepository(ctx, d, c, keep)
 	}
+	if c.Split != nil {
+		return resolveSplit(ctx, d, c, keep)
+	}
 	way, own := keep, OwnCopies(c)
 	switch {
-	case c.Split != nil && keep != control.KeepBoth:
-		return control.Resolved{}, SplitError(c)
-	case keep == KeepNewer:
+	case keep == control.KeepNewer:
 		newest, err := newestOf(c)
 		if err != nil {
 			return control.Resolved{}, err
@@ -80,7 +78,25 @@ func Resolve(
 	return done, err
 }
 
-// SplitError is the error for an attempt to keep only one name of a split, or to merge the two.
+// resolveSplit resolves a split. For the daemon, "mine" is the new name.
+func resolveSplit(ctx context.Context, d Resolver, c control.Conflict, keep control.Keep) (control.Resolved, error) {
+	way, oldIsOwn := keep, len(OwnCopies(c.AsCopy())) > 0
+	switch {
+	case keep == control.KeepBoth:
+	case c.Split.Old == nil:
+		return control.Resolved{}, SplitError(c)
+	case oldIsOwn && keep == control.KeepMine:
+		way = control.KeepTheirs
+	case oldIsOwn && keep == control.KeepTheirs:
+		way = control.KeepMine
+	}
+	done, err := d.Resolve(ctx, c.Path, way)
+	done.Keep = string(keep)
+	return done, err
+}
+
+// SplitError is the error for a choice or a merge in a split without versions. Its new name is not known, or its daemon
+// is of an earlier release.
 func SplitError(c control.Conflict) error {
 	if c.Split.To == "" {
 		return failure.New(display.Name(c.Path), errors.New("it was removed on one machine, and changed on another"),

@@ -39,11 +39,11 @@ func TestResolve(t *testing.T) {
 		{"mine is the copy", of(version("f", 1, false), version("c", 2, true)), "mine", "c theirs"},
 		{"theirs is current", of(version("f", 1, false), version("c", 2, true)), "theirs", "f mine"},
 		{"two copies are mine", of(version("f", 1, false), version("c", 2, true), version("d", 3, true)), "mine", ""},
-		{"the copy is newer", of(version("f", 1, true), version("c", 2, false)), KeepNewer, "c theirs"},
-		{"a tie", of(version("f", 2, false), version("c", 2, true)), KeepNewer, "f mine"},
-		{"current is newest", of(version("f", 9, false), version("c", 2, true), version("d", 3, false)), KeepNewer, "f mine"},
-		{"one of two copies", of(version("f", 1, true), version("c", 5, false), version("d", 3, false)), KeepNewer, "c theirs, f mine"},
-		{"deleted since", control.Conflict{Path: "f", Copies: []control.ConflictVersion{version("c", 1, false)}}, KeepNewer, ""},
+		{"the copy is newer", of(version("f", 1, true), version("c", 2, false)), control.KeepNewer, "c theirs"},
+		{"a tie", of(version("f", 2, false), version("c", 2, true)), control.KeepNewer, "f mine"},
+		{"current is newest", of(version("f", 9, false), version("c", 2, true), version("d", 3, false)), control.KeepNewer, "f mine"},
+		{"one of two copies", of(version("f", 1, true), version("c", 5, false), version("d", 3, false)), control.KeepNewer, "c theirs, f mine"},
+		{"deleted since", control.Conflict{Path: "f", Copies: []control.ConflictVersion{version("c", 1, false)}}, control.KeepNewer, ""},
 	} {
 		var asked calls
 		_, err := Resolve(t.Context(), &asked, row.c, "f", row.keep)

@@ -7,7 +7,7 @@
 // changes, and a crash half-way leaves both versions where a user finds them.
 //
 // The conflict copies in a git directory are one conflict (repository.go). So are the two names that a rename has left
-// (splits.go).
+// (splits.go, unite.go).
 package conflicts
 
 import (
@@ -275,6 +275,9 @@ func (r *Resolver) Conflict(ctx context.Context, path string) (control.Conflict,
 	for i, v := range c.Copies {
 		c.Copies[i].Text = r.whetherText(v)
 	}
+	if s := c.Split; s != nil && s.Old != nil {
+		s.Old.Text, s.New.Text = r.whetherText(*s.Old), r.whetherText(*s.New)
+	}
 	return c, nil
 }
 
@@ -315,33 +318,34 @@ func (r *Resolver) ConflictDiff(ctx context.Context, path string, w io.Writer) e
 	if c.Repository != nil {
 		return fmt.Errorf("%s is a git repository: compare its branches with git, or name one of its files: %w", path, control.ErrBadArgument)
 	}
-	if c.Split != nil && c.Split.To == "" {
-		return fmt.Errorf("%s was removed on one machine, so there is no other version to compare it with: %w", path, control.ErrBadArgument)
-	}
 	if c.Split != nil {
-		c = asVersions(c)
-	}
-	name, mine := "/dev/null", []byte(nil)
-	if c.Mine != nil {
-		if mine, err = r.textOf(c.Mine); err != nil {
-			return fmt.Errorf("compare %s: %w", c.Mine.Path, err)
-		}
-		name = c.Mine.Path
+		return r.diffSplit(ctx, c, w)
 	}
 	for _, v := range c.Copies {
-		theirs, err := r.textOf(&v)
-		if err != nil {
-			return fmt.Errorf("compare %s: %w", v.Path, err)
-		}
-		diff, err := textmerge.Unified(name, mine, v.Path, theirs)
-		if err == nil && len(diff) > 0 {
-			_, err = w.Write(diff)
-		}
-		if err != nil {
+		if err := r.diff(c.Mine, &v, w); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// diff writes the differences between two versions to w. A nil one counts as empty.
+func (r *Resolver) diff(from, to *control.ConflictVersion, w io.Writer) (err error) {
+	names, texts := [2]string{"/dev/null", "/dev/null"}, [2][]byte{}
+	for i, v := range [...]*control.ConflictVersion{from, to} {
+		if v == nil {
+			continue
+		}
+		names[i] = v.Path
+		if texts[i], err = r.textOf(v); err != nil {
+			return fmt.Errorf("compare %s: %w", v.Path, err)
+		}
+	}
+	diff, err := textmerge.Unified(names[0], texts[0], names[1], texts[1])
+	if err == nil && len(diff) > 0 {
+		_, err = w.Write(diff)
+	}
+	return err
 }
 
 // ConflictText writes the content of one version of a conflict to w.
@@ -350,7 +354,7 @@ func (r *Resolver) ConflictText(ctx context.Context, path string, w io.Writer) e
 	if err != nil {
 		return err
 	}
-	if c.Path == path && c.Mine == nil {
+	if c.Path == path && c.AsCopy().Mine == nil {
 		return fmt.Errorf("%s: the file no longer exists: %w", path, control.ErrNotFound)
 	}
 	f, err := r.o.Folder.Root.OpenFile(path)
@@ -365,6 +369,9 @@ func (r *Resolver) ConflictText(ctx context.Context, path string, w io.Writer) e
 // ConflictBase writes the common ancestor of a conflict copy and its file to w.
 func (r *Resolver) ConflictBase(ctx context.Context, path string, w io.Writer) error {
 	c, err := r.find(ctx, path)
+	if err == nil && c.Split != nil {
+		err = fmt.Errorf("the merge base of %s is unknown: %w", path, control.ErrNotFound)
+	}
 	if err == nil {
 		err = oneCopy(c)
 	}

@@ -27,6 +27,9 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 	if err == nil && keep == control.KeepTheirs && c.Split == nil {
 		err = oneCopy(c)
 	}
+	if err == nil && keep == control.KeepNewer && c.Split == nil {
+		err = fmt.Errorf("%s is no split: name the version to keep: %w", c.Path, control.ErrBadArgument)
+	}
 	done := control.Resolved{Path: c.Path, Keep: string(keep), Copies: []control.ResolvedCopy{}}
 	if err != nil {
 		return done, err
@@ -34,9 +37,11 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 	if err := r.joinTables(ctx, c, keep, &done); err != nil {
 		return done, err
 	}
-	err = r.o.Loop.Try(ctx, func() error {
-		if c.Split != nil {
-			return r.resolveSplit(c, keep)
+	err = r.o.Loop.Try(ctx, func() (err error) {
+		if c.Split != nil { // it has no copies
+			if done.Copies, err = r.resolveSplit(c, keep); err != nil {
+				return err
+			}
 		}
 		for _, file := range c.Files() {
 			for _, v := range file.Copies {
@@ -161,8 +166,12 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 	}
 	theirs := c.Copies[0]
 	known, err := r.find(ctx, theirs.Path)
-	if err == nil && (known.Path != c.Path || known.Split != nil) {
+	switch versions := known.AsCopy(); {
+	case err != nil:
+	case versions.Path != c.Path || len(versions.Copies) != 1 || versions.Copies[0].Path != theirs.Path:
 		err = fmt.Errorf("%s is not a conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
+	case known.Split != nil:
+		err = r.checkStandsAlone(theirs.Path, c.Path)
 	}
 	done := control.Resolved{Path: c.Path, Keep: "merged", Copies: []control.ResolvedCopy{{Path: theirs.Path}}}
 	if err != nil {
