@@ -8,7 +8,7 @@
 //   - Blocks on the local disk are copied (ownblocks.go): from the file at the path, from a file with the same content,
 //     or from a partial download (parts.go). If many are missing, the history is searched too (ownhistory.go).
 //   - On btrfs and XFS, unmoved blocks are cloned from the old version without being read (ownclone.go). On other file
-//     systems, a small edit becomes a patch (docs/advanced/files.md).
+//     systems, a small edit becomes a patch (docs/dev/files.md).
 //   - The other blocks are fetched in pieces, by any idle stream, from all Sources that have the content (long.go).
 //
 // Of a block that resembles a part of the old file, only the difference is fetched (differences.go).

@@ -42,7 +42,7 @@ func (u *user) hardLink() bool {
 
 // unseen reports whether a path is a hard link that its daemon may not have seen yet. A write through it, followed at
 // once by its removal, leaves no event for the first name: the kernel reports names, not files
-// (docs/advanced/files.md).
+// (docs/dev/files.md).
 func (u *user) unseen(path string) bool {
 	info, err := os.Lstat(path)
 	if err != nil {
