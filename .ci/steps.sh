@@ -87,7 +87,9 @@ readonly LARGE_TOOLS=(rclone:rclone /usr/lib/libreoffice/program/libswlo.so:libr
 
 # What .ci/with-desktop and its tests need.
 readonly DESKTOP_TOOLS=(Xvfb:xvfb dbus-send:dbus-bin openbox:openbox xfce4-panel:xfce4-panel xfce4-notifyd-config:xfce4-notifyd
-	xdotool:xdotool import:imagemagick /usr/share/icons/Adwaita:adwaita-icon-theme /usr/share/doc/librsvg2-common:librsvg2-common)
+	xdotool:xdotool import:imagemagick /usr/share/icons/Adwaita:adwaita-icon-theme /usr/share/doc/librsvg2-common:librsvg2-common
+	nautilus:nautilus /usr/share/doc/python3-nautilus:python3-nautilus nemo:nemo /usr/share/doc/nemo-python:nemo-python
+	caja:caja /usr/share/doc/python3-caja:python3-caja)
 
 # install_tools [FILE:PACKAGE...]: gets the programs that the steps need, from Debian's packages and as Go modules.
 install_tools() {

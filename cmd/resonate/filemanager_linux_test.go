@@ -17,6 +17,8 @@ import (
 	"resonate/internal/testkit/level"
 )
 
+const withLocks = envLocks + "=" + clusterLocks
+
 // An extension talks to "resonate file-manager" as the extension of a file manager does.
 type extension struct {
 	c        *cluster
@@ -122,7 +124,7 @@ func TestFileManagerFollowsTheDaemon(t *testing.T) {
 	bob := c.add("bob", ann)
 	ann.write(odd, "1")
 	ann.write("photos/cat.jpg", "2")
-	ann.start(envLocks + "=" + clusterLocks)
+	ann.start(withLocks)
 	link := filepath.Join(c.root, "link")
 	if err := os.Symlink(ann.dir, link); err != nil {
 		t.Fatal(err)
@@ -131,7 +133,7 @@ func TestFileManagerFollowsTheDaemon(t *testing.T) {
 	e.ask("watch", c.root, link, bob.dir)
 	e.shows(link+"/"+odd, "syncing"+plain)
 
-	bob.start(envLocks + "=" + clusterLocks)
+	bob.start(withLocks)
 	e.shows(link+"/"+odd, "synced"+plain)
 	e.shows(ann.dir, "synced"+plain) // in its parent
 	e.shows(bob.dir+"/photos", "synced"+plain+free)
