@@ -32,6 +32,9 @@ func (ip *inspector) unsettled(res *resolver, report func(string, control.PathSt
 			report(path, control.PathProblem)
 		}
 	}
+	for path := range ip.localChanges() { // also a file that is open
+		report(path, control.PathSyncing)
+	}
 	for p := range ip.backlog.pending(unsent|arriving, nil) {
 		report(p.path, control.PathSyncing)
 		for _, file := range p.hashing.unread() {

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import sys
+from collections import deque
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypedDict
 from urllib.parse import unquote_to_bytes
@@ -17,6 +18,8 @@ from gi.repository import Gio, GLib, GObject
 PROGRAM = b"resonate"
 RESTART_SECONDS = 10
 REFRESH_MILLISECONDS = 200
+LULL_MILLISECONDS = 300
+BATCH = 100  # files that get their emblems at once
 PIPE_BUF = 4096  # a pipe that is ready takes so many bytes without blocking
 
 # The file manager has loaded its own library. The three have the same interface.
@@ -52,8 +55,13 @@ class Directory:
         return any(file() for file in self.files.values())
 
     def show(self, name: bytes, look: Look) -> None:
+        is_first = name not in self.looks
         self.looks[name] = look
-        if name in self.files and (file := self.files[name]()):
+        if name not in self.files or not (file := self.files[name]()):
+            return
+        if is_first and name and look.emblem:  # there is no emblem to remove, and this is much faster
+            file.add_emblem(look.emblem)
+        else:
             file.invalidate_extension_info()
 
 
@@ -102,6 +110,8 @@ class Shown:
         self.directories: dict[str, Directory] = {}
         self.program: Program | None = None
         self.refresh_is_due = False
+        self.asked = 0  # files, since the file manager was last idle
+        self.waiting: deque[Any] = deque()
         self.start()
 
     def start(self) -> None:
@@ -115,7 +125,34 @@ class Shown:
         if self.program and uris:
             self.program.send(action, uris)
 
-    def look_of(self, file: Any, *, itself: bool = False) -> Look:
+    def decorate(self, file: Any) -> None:
+        """Give a file its emblem. Of many, the rest wait until the file manager is idle, so a large directory opens first."""
+        self.asked += 1
+        if self.asked == 1:
+            GLib.timeout_add(LULL_MILLISECONDS, self.await_lull, 0)
+        if self.asked <= BATCH:
+            self.add_emblem(file)
+        else:
+            self.waiting.append(file)
+
+    def await_lull(self, asked_before: int) -> None:
+        if self.asked - asked_before > BATCH:
+            GLib.timeout_add(LULL_MILLISECONDS, self.await_lull, self.asked)
+        else:
+            GLib.idle_add(self.on_idle, priority=GLib.PRIORITY_LOW)
+
+    def on_idle(self) -> bool:
+        for _ in range(min(BATCH, len(self.waiting))):
+            self.add_emblem(self.waiting.popleft())
+        if not self.waiting:
+            self.asked = 0
+        return bool(self.waiting)
+
+    def add_emblem(self, file: Any) -> None:
+        if emblem := self.look_of(file, has_changed=True).emblem:  # or it is new
+            file.add_emblem(emblem)
+
+    def look_of(self, file: Any, *, itself: bool = False, has_changed: bool = False) -> Look:
         """Return the look of a file, and have the file manager ask again when that changes."""
         uri: str = file.get_uri()
         if not uri.startswith("file:///"):
@@ -127,7 +164,7 @@ class Shown:
             directory = self.directories[parent] = Directory()
             self.send("watch", [parent])
         key = unquote_to_bytes(name)
-        if key in directory.files and not self.refresh_is_due:  # it has changed, or is selected
+        if has_changed and key in directory.files and not self.refresh_is_due:
             self.refresh_is_due = True
             GLib.timeout_add(REFRESH_MILLISECONDS, self.refresh)
         directory.files[key] = file.weak_ref()
@@ -181,8 +218,8 @@ class Resonate(GObject.GObject, manager.InfoProvider, manager.MenuProvider):  # 
         Resonate.loaded = True
 
     def update_file_info(self, file: Any) -> None:
-        if self.shown and (emblem := self.shown.look_of(file).emblem):
-            file.add_emblem(emblem)
+        if self.shown:
+            self.shown.decorate(file)
 
     def get_file_items(self, *arguments: Any) -> list[Any]:
         files = arguments[-1]

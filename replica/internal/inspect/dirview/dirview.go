@@ -137,7 +137,7 @@ func (q *query) isDecided(name string) bool {
 // judge notes what the tree and the records say about a path.
 func (q *query) judge(path string, e *merkle.Entry) {
 	switch cat := q.Catalog; {
-	case q.unsent && cat.IsOwnChange(path, e) && (e.Live() && cat.IsUndelivered(path, e) || !e.Live() && e.Version.Stamp > cat.Known()):
+	case q.unsent && cat.CountsAsUndelivered(path, e):
 		q.note(path, control.PathSyncing)
 	case q.lazy && e.Live() && cat.LastDisk(path).Kind == 0 && cat.Presence(path) == catalog.Evicted:
 		q.note(path, control.PathElsewhere)
