@@ -39,6 +39,7 @@ func (n *node) stayDown(down time.Duration) {
 func (n *node) stop(down time.Duration) {
 	n.stayDown(down)
 	d := n.daemon
+	d.ending = true
 	n.c.clients.Go(func() {
 		if d.serving && d.desk != nil {
 			d.on(d.desk.LetGo)

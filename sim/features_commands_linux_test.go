@@ -49,7 +49,7 @@ func (n *node) command(s step) (result any, err error) {
 }
 
 func (n *node) awaitDaemon() {
-	n.c.await(n.name+" runs", func() bool { return n.daemon.serving && n.daemon.ctx.Err() == nil })
+	n.c.await(n.name+" runs", func() bool { return n.daemon.serving && !n.daemon.ending && n.daemon.ctx.Err() == nil })
 }
 
 // machineStep takes the steps that need no daemon.

@@ -74,6 +74,7 @@ type daemon struct {
 	ctx     context.Context // ends when it is told to stop, or is killed
 	stop    context.CancelFunc
 	serving bool
+	ending  bool // it has been told to stop, and may still be serving
 	killed  bool
 
 	storeHistory earlier.Opener
