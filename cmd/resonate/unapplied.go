@@ -38,7 +38,7 @@ func flagScopes(command string) []flagScope {
 			{flags: words("follow"), verbs: words("logs")}, {flags: words("json"), verbs: words("status")},
 		},
 		"unlock": {{flags: words("why"), with: "force"}},
-		"web":    {{flags: words("open port"), without: "sign-out"}},
+		"web":    {{flags: words("at open port"), without: "sign-out"}},
 	}[command]
 }
 

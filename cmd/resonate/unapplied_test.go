@@ -42,7 +42,7 @@ var flagRows = [][2]string{
 	{"ignore list", "dir JSON remove"}, {"ignore add x", "dir JSON remove"}, {"ignore remove x", "dir JSON remove"},
 	{"pause", "dir JSON all for"}, {"resume", "dir JSON all"}, {"pin", "dir JSON"}, {"unpin x", "dir json"},
 	{"status", "dir JSON all v"}, {"why sub", "dir JSON v"}, {"tree", "dir JSON deleted depth"}, {"check", "dir JSON read repair"},
-	{"web", "open port sign-out"}, {"web -sign-out", "sign-out"}, {"version", "JSON"},
+	{"web", "at open port sign-out"}, {"web -sign-out", "sign-out"}, {"tray", "if-folders"}, {"version", "JSON"},
 	{"audit list", "dir JSON since"}, {"audit verify", "dir JSON"}, {"history list", "dir JSON local v"}, {"restore x", "dir json at"},
 	{"held list", "dir JSON"}, {"held approve", "dir JSON"}, {"held revert", "dir JSON"}, {"lost list", "dir JSON"}, {"lost accept", "dir JSON force"},
 	{"conflicts list", "dir JSON"}, {"conflicts show x", "dir json"}, {"conflicts diff x", "dir"}, {"conflicts resolve x", "dir json keep merge-cmd"},
