@@ -19,7 +19,9 @@ import (
 const (
 	shortestPause = 250 * time.Millisecond
 	longestPause  = 16 * time.Second
-	restFactor    = 10 // the pause after a round is at least so many times as long as the round
+	// restPerName keeps the rounds for large directories to about a tenth of the time. The duration of a round is no
+	// measure: it may have waited for an election.
+	restPerName = 100 * time.Microsecond
 )
 
 // namesPerUpdate keeps the file manager responsive while it reads the answer for a large directory.
@@ -77,9 +79,8 @@ func (f *folder) follow(ctx context.Context, socket string) {
 	defer listening.Wait()
 
 	for pause := shortestPause; ctx.Err() == nil; {
-		begun := time.Now()
 		news := f.round(ctx, client)
-		rest := max(shortestPause, min(restFactor*time.Since(begun), longestPause))
+		rest := f.rest()
 		if pause = min(2*pause, longestPause); news {
 			pause = shortestPause
 		}
@@ -90,6 +91,15 @@ func (f *folder) follow(ctx context.Context, socket string) {
 	for d := range f.shown {
 		f.show(d, nil)
 	}
+}
+
+// rest returns the shortest pause between two rounds.
+func (f *folder) rest() time.Duration {
+	names := 0
+	for _, looks := range f.shown {
+		names += len(looks)
+	}
+	return max(shortestPause, min(time.Duration(names)*restPerName, longestPause))
 }
 
 // await waits for some time, and reports whether a directory was opened, or the signal raised, before that was over.
