@@ -54,7 +54,7 @@ func menuOf(v glance.View) [len(sectionSizes)][]entry {
 	return [...][]entry{
 		append([]entry{{text: v.Heading}}, atMost(attention, maxAttention)...),
 		atMost(folders, maxFolders),
-		append(commands, entry{"Close the icon (syncing continues)", &action{quit: true}}),
+		append(commands, entry{"Close the icon (does not stop syncing)", &action{quit: true}}),
 	}
 }
 
