@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/control"
 )
@@ -22,8 +23,12 @@ func renderSplit(c control.Conflict, zone *time.Location) string {
 	}
 	text, resolve := fmt.Sprintf("%s\n    split: %s\n", old, cause), "resonate conflicts resolve "+display.ShellWord(c.Path)
 	if versions := c.AsCopy(); versions.Mine != nil {
+		choices := "newer, mine or theirs"
+		if conflicts.BothAreOwn(c) {
+			versions, choices = control.Conflict{Path: versions.Path}, "newer" // so that neither is labelled "mine"
+		}
 		text += renderVersion(versions, *c.Split.New, c.Split.To, zone) + renderVersion(versions, *c.Split.Old, c.Path, zone) +
-			fmt.Sprintf("    To keep one version, as %s: %s -keep newer, mine or theirs\n", other, resolve)
+			fmt.Sprintf("    To keep one version, as %s: %s -keep %s\n", other, resolve, choices)
 	}
 	return text + fmt.Sprintf("    To keep both: %s -keep both\n", resolve)
 }

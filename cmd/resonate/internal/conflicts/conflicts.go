@@ -78,6 +78,11 @@ func Resolve(
 	return done, err
 }
 
+// BothAreOwn reports whether both versions of a split count as this machine's, so that "mine" names neither.
+func BothAreOwn(c control.Conflict) bool {
+	return c.Split != nil && c.Split.Old != nil && c.Split.New != nil && c.Split.Old.Here && c.Split.New.Here
+}
+
 // resolveSplit resolves a split. For the daemon, "mine" is the new name.
 func resolveSplit(ctx context.Context, d Resolver, c control.Conflict, keep control.Keep) (control.Resolved, error) {
 	way, oldIsOwn := keep, len(OwnCopies(c.AsCopy())) > 0
@@ -85,6 +90,9 @@ func resolveSplit(ctx context.Context, d Resolver, c control.Conflict, keep cont
 	case keep == control.KeepBoth:
 	case c.Split.Old == nil:
 		return control.Resolved{}, SplitError(c)
+	case BothAreOwn(c) && keep != control.KeepNewer:
+		return control.Resolved{}, failure.New(display.Name(c.Path), errors.New("this machine has made both the rename and the last edit"),
+			"use -keep newer or -keep both, or delete the name that you do not want")
 	case oldIsOwn && keep == control.KeepMine:
 		way = control.KeepTheirs
 	case oldIsOwn && keep == control.KeepTheirs:

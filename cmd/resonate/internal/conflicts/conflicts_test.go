@@ -29,6 +29,9 @@ func TestResolve(t *testing.T) {
 	of := func(current control.ConflictVersion, copies ...control.ConflictVersion) control.Conflict {
 		return control.Conflict{Path: "f", Mine: &current, Copies: copies}
 	}
+	split := func(renamed, edited control.ConflictVersion) control.Conflict {
+		return control.Conflict{Path: "f", Split: &control.Split{From: "f", To: "g", Old: &edited, New: &renamed}}
+	}
 	for _, row := range []struct {
 		name string
 		c    control.Conflict
@@ -43,6 +46,9 @@ func TestResolve(t *testing.T) {
 		{"a tie", of(version("f", 2, false), version("c", 2, true)), control.KeepNewer, "f mine"},
 		{"current is newest", of(version("f", 9, false), version("c", 2, true), version("d", 3, false)), control.KeepNewer, "f mine"},
 		{"one of two copies", of(version("f", 1, true), version("c", 5, false), version("d", 3, false)), control.KeepNewer, "c theirs, f mine"},
+		{"the edit of a split is mine", split(version("g", 1, false), version("f", 2, true)), "mine", "f theirs"},
+		{"so is its rename", split(version("g", 1, true), version("f", 2, true)), "mine", ""},
+		{"the newer of those", split(version("g", 1, true), version("f", 2, true)), control.KeepNewer, "f newer"},
 		{"deleted since", control.Conflict{Path: "f", Copies: []control.ConflictVersion{version("c", 1, false)}}, control.KeepNewer, ""},
 	} {
 		var asked calls
