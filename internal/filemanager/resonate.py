@@ -73,7 +73,11 @@ class Program:
         self.process = Gio.Subprocess.new([PROGRAM, b"file-manager"], flags)
         self.received, self.ended = received, ended
         self.unsent = bytearray()
-        Gio.DataInputStream.new(self.process.get_stdout_pipe()).read_line_async(GLib.PRIORITY_DEFAULT, None, self.on_line)
+        self.read(Gio.DataInputStream.new(self.process.get_stdout_pipe()))
+
+    def read(self, lines: Any) -> None:
+        """Read the next message when the file manager is idle, so a large directory opens first."""
+        lines.read_line_async(GLib.PRIORITY_LOW, None, self.on_line)
 
     def send(self, action: str, uris: list[str]) -> None:
         idle = not self.unsent
@@ -99,7 +103,7 @@ class Program:
             self.process.force_exit()
             self.ended()
             return
-        lines.read_line_async(GLib.PRIORITY_DEFAULT, None, self.on_line)
+        self.read(lines)
         self.received(message)
 
 
