@@ -12,7 +12,7 @@ func TestPackCopiesOnlyArraysWithGaps(t *testing.T) {
 	level.E2E(t)
 	const n = 70 * chunkRecords
 	for _, deleted := range []int{10, n / 2} {
-		var cat Catalog
+		cat := New(Options{})
 		for i := range n {
 			path, rec := strconv.Itoa(i), Record{Inode: uint64(i)}
 			rec.SetBlocks(merkle.BlockList{{Size: 1}})
