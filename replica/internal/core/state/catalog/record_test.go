@@ -41,7 +41,7 @@ func TestRecordTable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")
 	}
-	var s Catalog
+	s := New(Options{})
 	random, want := rand.New(rand.NewPCG(1, 2)), make(map[string]int64)
 	paths := []string{"a", "a/b", "a/b/c", "d"}
 	for i := range 150 { // more than a list of the tree holds
