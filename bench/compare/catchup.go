@@ -210,7 +210,7 @@ func (c *catchUp) row(ctx context.Context, title string, act func() error, want 
 	if !c.hasDaemons() {
 		want = nil // a pass is timed until it exits
 	}
-	if c.p.line != nil {
+	if c.p.line != nil && c.p.line.rate > 0 {
 		title += fmt.Sprintf(", %d Mbit/s", c.p.line.rate)
 	}
 	if err := c.readyMachine(min(warmedForTree*int64(c.o.scale), warmedForAny)); err != nil {

@@ -14,14 +14,23 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 )
 
-// A line joins this program's network namespace to a second one, at a limited rate in each direction. It adds no delay.
-// The tool runs for folder a at the near end, and for folder b at the far end. A nil line is the loopback interface.
+// A line joins this program's network namespace to a second one. The tool runs for folder a at the near end, and for
+// folder b at the far end. A nil line is the loopback interface.
 type line struct {
-	rate   int       // Mbit/s
+	shape
 	keeper *exec.Cmd // keeps the far namespace alive until its input is closed
 	hangUp func() error
+	unplug func() error // removes the devices; nil if there are none
+}
+
+// A shape is the speed of a line. The zero shape needs no line.
+type shape struct {
+	rate   int           // Mbit/s in each direction; 0: unlimited
+	bucket string        // the token bucket of a limited rate
+	delay  time.Duration // of a round trip
 }
 
 // The ends of a line. The addresses are reserved for benchmarks (RFC 2544), and exist only in the two namespaces.
@@ -37,9 +46,12 @@ const (
 	slowBucket = "burst 32k latency 30ms"
 )
 
-// newLine makes a line. This program must be in its private network namespace.
-func newLine(ctx context.Context, rate int, bucket string) (*line, error) {
-	l := &line{rate: rate, keeper: inNewNetwork("cat")}
+// newLine makes a line, which is nil for the zero shape. This program must be in its private network namespace.
+func newLine(ctx context.Context, s shape) (*line, error) {
+	if s == (shape{}) {
+		return nil, nil
+	}
+	l := &line{shape: s, keeper: inNewNetwork("cat")}
 	input, err := l.keeper.StdinPipe()
 	if err == nil {
 		l.hangUp, err = input.Close, l.keeper.Start()
@@ -47,32 +59,61 @@ func newLine(ctx context.Context, rate int, bucket string) (*line, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a network namespace: %w", err)
 	}
-	commands := [][]string{strings.Fields(fmt.Sprintf("ip link add %[1]s type veth peer name %[1]s netns %d", lineDevice, l.keeper.Process.Pid))}
-	for _, setup := range []string{
-		"ip address add ADDRESS/24 dev " + lineDevice,
-		"ip link set " + lineDevice + " up",
-		"ip link set lo up",
-		fmt.Sprintf("tc qdisc add dev %s root tbf rate %dmbit %s", lineDevice, rate, bucket),
-	} {
-		commands = append(commands, strings.Fields(strings.Replace(setup, "ADDRESS", nearAddress, 1)),
-			l.atFarEnd(strings.Fields(strings.Replace(setup, "ADDRESS", farAddress, 1))...))
-	}
-	for _, c := range commands {
-		if err := runCommand(ctx, c...); err != nil {
-			return nil, errors.Join(fmt.Errorf("make a line, which needs iproute2 and nsenter: %w", err), l.close())
-		}
+	if err := l.connect(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("make a line, which needs iproute2 and nsenter: %w", err), l.close())
 	}
 	return l, nil
 }
 
+// connect makes both devices here, moves one to the far end, and sets them up.
+func (l *line) connect(ctx context.Context) (err error) {
+	const other = lineDevice + "-far"
+	if l.delay > 0 {
+		l.unplug, err = delayedDevices(lineDevice, other, l.delay)
+	} else {
+		l.unplug, err = directDevices(ctx, lineDevice, other)
+	}
+	if err != nil {
+		return err
+	}
+	setup := []string{
+		"ip address add ADDRESS/24 dev " + lineDevice,
+		"ip link set " + lineDevice + " txqueuelen 10000 up", // a TUN device drops what exceeds its queue
+		"ip link set lo up",
+	}
+	if l.rate > 0 {
+		setup = append(setup, fmt.Sprintf("tc qdisc add dev %s root tbf rate %dmbit %s", lineDevice, l.rate, l.bucket))
+	}
+	commands := [][]string{{"ip", "link", "set", other, "netns", strconv.Itoa(l.keeper.Process.Pid), "name", lineDevice}}
+	for _, c := range setup {
+		commands = append(commands, strings.Fields(strings.Replace(c, "ADDRESS", nearAddress, 1)),
+			l.atFarEnd(strings.Fields(strings.Replace(c, "ADDRESS", farAddress, 1))...))
+	}
+	for _, c := range commands {
+		if err := runCommand(ctx, c...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// directDevices makes two network devices that the kernel joins, without a delay.
+func directDevices(ctx context.Context, a, b string) (remove func() error, err error) {
+	if err := runCommand(ctx, "ip", "link", "add", a, "type", "veth", "peer", "name", b); err != nil {
+		return nil, err
+	}
+	return func() error { return runCommand(context.WithoutCancel(ctx), "ip", "link", "delete", a) }, nil
+}
+
 // close removes the line.
-func (l *line) close() error {
+func (l *line) close() (err error) {
 	if l == nil {
 		return nil
 	}
-	// The kernel would remove the device with the namespace, but too late for the next line.
-	_ = exec.Command("ip", "link", "delete", lineDevice).Run() // it may not have been made
-	return errors.Join(l.hangUp(), l.keeper.Wait())
+	if l.unplug != nil { // the kernel would remove a device with the namespace, but too late for the next line
+		err = l.unplug()
+	}
+	return errors.Join(err, l.hangUp(), l.keeper.Wait())
 }
 
 // near returns the address of the near end.

@@ -7,9 +7,10 @@
 // Both are then compared byte by byte, outside the measured time. So no tool is asked whether it has finished, and none
 // is trusted. Each tool watches, connects and polls as installed. A tool that is not installed is skipped with a note.
 // Everything runs on one machine. As root, it runs in its own network namespace, so that all bytes on the loopback
-// interface are the tool's. The workloads line-* put the second folder behind a rate-limited line. The workloads
-// save-* time the saves of a document while something else goes on, with a disk for each side. The workloads of
-// catching up are in catchup.go. A pass is timed until it exits, and where the folders begin equal, resonate is asked.
+// interface are the tool's. The workloads line-* put the second folder behind a rate-limited line, and -delay puts it
+// behind a line with a round-trip time. The workloads save-* time the saves of a document while something else goes on,
+// with a disk for each side. The workloads of catching up are in catchup.go. A pass is timed until it exits, and where
+// the folders begin equal, resonate is asked.
 //
 //	go run ./bench/compare -work /dev/shm -runs 3
 package main
@@ -28,6 +29,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // stage is the environment variable that passes the work directory to the child in the private network.
@@ -60,6 +62,7 @@ type options struct {
 	rates            []int // Mbit/s
 	quick, brief     bool
 	slow             bool
+	delay            time.Duration // of a round trip
 }
 
 func parse(args []string, errors io.Writer) (options, error) {
@@ -75,6 +78,7 @@ func parse(args []string, errors io.Writer) (options, error) {
 	flags.StringVar(&o.tree, "tree", "", "use the files in `DIR` instead of the sources of Go")
 	flags.IntVar(&o.scale, "scale", 1, "so many times the files in the workloads return, equal, moves and pass-*")
 	flags.BoolVar(&o.slow, "slow", false, "run the workloads return, equal, moves and pass-ssh over a line of 20 Mbit/s")
+	flags.DurationVar(&o.delay, "delay", 0, "join the two sides by a line with this round-trip `TIME`, such as 5ms for Wi-Fi")
 	tools := flags.String("tools", strings.Join(titles(toolbox), ","), "the `TOOLS`, with commas between")
 	cases := flags.String("cases", strings.Join(titles(workloads), ","), "the `WORKLOADS`, with commas between")
 	files := flags.String("files", "100000", "the `NUMBERS` of files of the workloads small and flat, with commas between")
@@ -88,6 +92,9 @@ func parse(args []string, errors io.Writer) (options, error) {
 	}
 	if o.scale < 1 {
 		return o, fmt.Errorf("-scale %d: want at least 1", o.scale)
+	}
+	if o.delay < 0 {
+		return o, fmt.Errorf("-delay %v: want at least 0", o.delay)
 	}
 	o.tools, o.workloads = strings.Split(*tools, ","), strings.Split(*cases, ",")
 	var err error
@@ -178,7 +185,11 @@ func measure(ctx context.Context, o options, traffic meter, out, notes io.Writer
 		}
 		slices.Reverse(tools) // the machine's speed drifts
 	}
-	fmt.Fprintf(out, "%s\n\n", describeMachine(o.work, begin))
+	header := describeMachine(o.work, begin)
+	if o.delay > 0 {
+		header += fmt.Sprintf(" A round trip between the two sides takes %v.", o.delay)
+	}
+	fmt.Fprintf(out, "%s\n\n", header)
 	return s.report.write(out)
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 func TestParseRefuses(t *testing.T) {
-	for _, args := range [][]string{{"more"}, {"-files", "1"}, {"-files", "1000,x"}, {"-nodes", "1"}, {"-scale", "0"}, {"-unknown"}} {
+	for _, args := range [][]string{{"more"}, {"-files", "1"}, {"-files", "1000,x"}, {"-nodes", "1"}, {"-scale", "0"}, {"-delay", "-5ms"}, {"-unknown"}} {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("parse(%q) took it", args)
 		}

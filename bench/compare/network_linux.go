@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/bench/internal/link"
 )
 
 // inPrivateNetwork returns a command that runs this program again in its own network namespace, isolated from all other
@@ -31,6 +34,19 @@ func inNewNetwork(program string) *exec.Cmd {
 	cmd := exec.Command(program)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setpgid: true}
 	return cmd
+}
+
+// delayedDevices makes two network devices, between which this program carries the packets with a delay.
+func delayedDevices(a, b string, roundTrip time.Duration) (remove func() error, err error) {
+	first, err := link.NewDevice(a)
+	if err != nil {
+		return nil, err
+	}
+	second, err := link.NewDevice(b)
+	if err != nil {
+		return nil, errors.Join(err, first.Close())
+	}
+	return link.Line{Delay: roundTrip / 2}.Join(first, second), nil
 }
 
 // raiseLoopback brings up the loopback interface, which is down in a new namespace: netdevice(7).

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"time"
 )
 
 // inPrivateNetwork returns nil: only Linux has network namespaces.
@@ -13,5 +14,9 @@ func inPrivateNetwork(context.Context, []string) *exec.Cmd { return nil }
 
 // inNewNetwork returns a command that fails to start.
 func inNewNetwork(string) *exec.Cmd { return &exec.Cmd{Err: errors.ErrUnsupported} }
+
+func delayedDevices(_, _ string, _ time.Duration) (func() error, error) {
+	return nil, errors.ErrUnsupported
+}
 
 func raiseLoopback() error { return nil }

@@ -8,7 +8,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 )
+
+// A pass syncs folder a to folder b once.
+type pass func(ctx context.Context, p *pair, r route) error
 
 // serveLogins starts the sshd for passes. The PATH of both sides then begins with the measured resonate, and with an
 // ssh that knows this server.
@@ -43,10 +47,20 @@ func passResonate(ctx context.Context, p *pair, r route) error {
 	return p.procs.call(ctx, p.resonate, "sync", p.a, "-yes", "-peer", p.target(r, "ssh://%s%s"))
 }
 
-func passRsync(flags string) func(context.Context, *pair, route) error {
+func passRsync(flags ...string) pass {
 	return func(ctx context.Context, p *pair, r route) error {
-		return p.procs.call(ctx, "rsync", flags, "--delete", "-e", "ssh -F "+p.state("ssh_config"), p.a+"/", p.target(r, "%s:%s")+"/")
+		rest := []string{"--delete", "-e", "ssh -F " + p.state("ssh_config"), p.a + "/", p.target(r, "%s:%s") + "/"}
+		return p.procs.call(ctx, "rsync", slices.Concat(flags, rest)...)
 	}
+}
+
+// passRsyncBackup has rsync do the job of resonate: it keeps what it replaces or deletes, and the result is durable.
+// The flush is not charged a second login.
+func passRsyncBackup(ctx context.Context, p *pair, r route) error {
+	if err := passRsync("-a", "--backup", "--backup-dir", p.state("backup"))(ctx, p, r); err != nil {
+		return err
+	}
+	return p.procs.call(ctx, "sync", "-f", p.b)
 }
 
 func passUnison(ctx context.Context, p *pair, r route) error {

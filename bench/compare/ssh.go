@@ -64,9 +64,9 @@ func startSSHD(ctx context.Context, p *pair) error {
 	return p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[0]) })
 }
 
-// pushRsync returns a push that runs rsync with these flags.
-func pushRsync(flags string) func(context.Context, *pair) error {
-	return func(ctx context.Context, p *pair) error { return passRsync(flags)(ctx, p, passOverSSH) }
+// overSSH returns a push that runs a pass over ssh.
+func overSSH(run pass) func(context.Context, *pair) error {
+	return func(ctx context.Context, p *pair) error { return run(ctx, p, passOverSSH) }
 }
 
 func prepareUnison(ctx context.Context, p *pair) error {

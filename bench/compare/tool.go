@@ -34,7 +34,7 @@ type tool struct {
 
 	// For the workloads of catching up. Each may be nil.
 	daemon func(p *pair, side string) error                              // starts one side
-	pass   func(ctx context.Context, p *pair, r route) error             // syncs once, and exits
+	pass   pass                                                          // syncs once, and exits
 	wait   func(ctx context.Context, p *pair, limit time.Duration) error // until the far daemon has compared all
 }
 
@@ -52,11 +52,15 @@ var toolbox = []tool{
 	{name: "cp", program: "cp", ability: copies, push: pushCp},
 	{
 		name: "rsync", program: "rsync", ability: updates,
-		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-a"), pass: passRsync("-a"),
+		prepare: prepareSSHD, start: startSSHD, push: overSSH(passRsync("-a")), pass: passRsync("-a"),
+	},
+	{
+		name: "rsync-backup", program: "rsync", ability: updates,
+		prepare: prepareSSHD, start: startSSHD, push: overSSH(passRsyncBackup), pass: passRsyncBackup,
 	},
 	{
 		name: "rsync-z", program: "rsync", ability: updates, lineOnly: true,
-		prepare: prepareSSHD, start: startSSHD, push: pushRsync("-az"), pass: passRsync("-az"),
+		prepare: prepareSSHD, start: startSSHD, push: overSSH(passRsync("-az")), pass: passRsync("-az"),
 	},
 	{
 		name: "unison", program: "unison", ability: keepsTwo,

@@ -98,62 +98,79 @@ var (
 
 // A series is one run of this program.
 type series struct {
-	o               options
-	size            sizes
-	traffic         meter
-	notes           io.Writer
-	report          *report
-	reportedMissing []string // tools already reported as missing
+	o       options
+	size    sizes
+	traffic meter
+	notes   io.Writer
+	report  *report
+	leftOut []string // tools and workloads already reported as left out
 }
 
-// runAll has one tool do one workload, in all its sizes.
+// runAll has one tool do one workload, in all its sizes and over all its lines.
 func (s *series) runAll(ctx context.Context, w workload, t tool) error {
-	slowed := s.o.slow && (w.route == betweenDaemons || w.route == passOverSSH)
 	unable := t.ability < w.needs || w.route != 0 && !t.takes(w.route)
-	if unable || t.lineOnly && !w.line && !slowed {
+	if unable || t.lineOnly && !w.line && !s.o.slows(w) {
 		return nil
 	}
 	if t.missing() {
-		if !slices.Contains(s.reportedMissing, t.name) {
-			s.reportedMissing = append(s.reportedMissing, t.name)
-			fmt.Fprintf(s.notes, "%s is left out: it is not on the PATH\n", t.name)
-		}
+		s.leaveOut(t.name, "it is not on the PATH")
 		return nil
 	}
-	switch _, private := s.traffic(); {
-	case !private && (w.line || w.disks || slowed):
+	if s.o.delay > 0 && w.needs == keepsMany {
+		s.leaveOut(w.name, "it has more than the two sides that -delay joins")
+		return nil
+	}
+	shapes := s.o.shapes(w)
+	if _, private := s.traffic(); !private && (w.disks || shapes[0] != shape{}) {
 		s.report.fail(t.name, w.name, errors.New("lines and disks need Linux and root"))
 		return nil
-	case w.line:
-		return s.runOverLines(ctx, w, t, s.o.rates, fastBucket)
-	case w.slow || slowed:
-		return s.runOverLines(ctx, w, t, []int{slowRate}, slowBucket)
 	}
 	numbers := s.o.files
 	if w.name != small && w.name != flat {
 		numbers = numbers[:1]
 	}
 	for _, n := range numbers {
-		s.size.files = max(n/s.size.shrink, filesPerDirectory)
-		if err := s.run(ctx, w, t, nil); err != nil {
-			return err
+		for _, shape := range shapes {
+			s.size.files, s.size.rate = max(n/s.size.shrink, filesPerDirectory), shape.rate
+			l, err := newLine(ctx, shape)
+			if err != nil {
+				return err
+			}
+			if err := errors.Join(s.run(ctx, w, t, l), l.close()); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// runOverLines has one tool do one workload at each rate, each time over a new line.
-func (s *series) runOverLines(ctx context.Context, w workload, t tool, rates []int, bucket string) error {
-	for _, s.size.rate = range rates {
-		l, err := newLine(ctx, s.size.rate, bucket)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(s.run(ctx, w, t, l), l.close()); err != nil {
-			return err
-		}
+// leaveOut reports once that a tool or a workload is not run.
+func (s *series) leaveOut(name, reason string) {
+	if !slices.Contains(s.leftOut, name) {
+		s.leftOut = append(s.leftOut, name)
+		fmt.Fprintf(s.notes, "%s is left out: %s\n", name, reason)
 	}
-	return nil
+}
+
+// slows reports whether -slow puts a workload on a slow line.
+func (o options) slows(w workload) bool {
+	return o.slow && (w.route == betweenDaemons || w.route == passOverSSH)
+}
+
+// shapes returns the lines over which a workload runs: at least one.
+func (o options) shapes(w workload) (all []shape) {
+	switch {
+	case w.line:
+		for _, rate := range o.rates {
+			all = append(all, shape{rate, fastBucket, o.delay})
+		}
+		return all
+	case w.slow || o.slows(w):
+		return []shape{{slowRate, slowBucket, o.delay}}
+	case w.route == passToDisk:
+		return []shape{{}}
+	}
+	return []shape{{delay: o.delay}}
 }
 
 // run has one tool do one workload on folders of its own. It fails only if ctx is done or the folders cannot be

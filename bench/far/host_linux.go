@@ -7,24 +7,16 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/bench/internal/link"
 )
 
-// A host is a network namespace whose only connection is a TUN device: the packets that its programs send are read from
-// the device, and those written to it are delivered to them. It uses the kernel's own TCP, with windows and slow start,
-// so the link's delay has the same effect as a real one.
+// A host is a network namespace whose only connection is a TUN device.
 type host struct {
 	address string
 	device  *os.File
 	calls   chan func() // run on the one thread that is in the namespace
 }
-
-// Both devices pass TCP data before segmentation, with a virtio header that says how to segment it. Otherwise copying
-// small packets would dominate the measurement.
-const (
-	offloadHeader = 10 // bytes: struct virtio_net_hdr
-	offloadCSum   = 1  // TUN_F_CSUM
-	offloadTSO4   = 2  // TUN_F_TSO4
-)
 
 const (
 	deviceName = "far0"
@@ -63,31 +55,20 @@ func (h *host) enter(address [4]byte) error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return fmt.Errorf("unshare: %w", err)
 	}
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	device, err := link.NewDevice(deviceName)
 	if err != nil {
-		return fmt.Errorf("open /dev/net/tun: %w", err)
-	}
-	if err := setUp(fd, address); err != nil {
-		unix.Close(fd)
 		return err
 	}
-	h.device = os.NewFile(uintptr(fd), deviceName)
+	if err := setUp(address); err != nil {
+		device.Close()
+		return err
+	}
+	h.device = device
 	return nil
 }
 
-// setUp creates the TUN device for fd, sets its address, and brings it up: netdevice(7).
-func setUp(fd int, address [4]byte) error {
-	request, err := unix.NewIfreq(deviceName)
-	if err != nil {
-		return err
-	}
-	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
-	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
-		return fmt.Errorf("make a TUN device: %w", err)
-	}
-	if err := unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, offloadCSum|offloadTSO4); err != nil {
-		return fmt.Errorf("have segments cut later: %w", err)
-	}
+// setUp sets the address of the device, and brings it up: netdevice(7).
+func setUp(address [4]byte) error {
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"resonate/bench/internal/link"
 )
 
 func main() {
@@ -120,18 +122,11 @@ func makeLink(o *options) (hosts [2]*host, stop func(), err error) {
 			return hosts, nil, err
 		}
 	}
-	done := make(chan error, 2)
-	for i := range hosts {
-		l := &line{delay: o.rtt / 2, rate: o.rate, queue: int64(o.queue.Seconds() * float64(o.rate) / 8), loss: o.loss}
-		go func() { done <- l.carry(hosts[i].device, hosts[1-i].device) }()
-	}
+	l := link.Line{Delay: o.rtt / 2, Rate: o.rate, Queue: int64(o.queue.Seconds() * float64(o.rate) / 8), Loss: o.loss}
+	cut := l.Join(hosts[0].device, hosts[1].device)
 	return hosts, func() {
-		hosts[0].device.Close()
-		hosts[1].device.Close()
-		for range hosts {
-			if err := <-done; err != nil {
-				fmt.Fprintln(os.Stderr, "far:", err)
-			}
+		if err := cut(); err != nil {
+			fmt.Fprintln(os.Stderr, "far:", err)
 		}
 	}, nil
 }

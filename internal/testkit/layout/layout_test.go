@@ -61,7 +61,7 @@ var libraries = map[string][]string{
 	"golang.org/x/crypto/ssh":                       {"internal/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "internal/logins", "internal/store/backend", "internal/store/storetest", "node"},
-	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/sys/atime", "internal/sys/kernel", "internal/sys/pathwatch", "internal/sys/sockopt", "internal/testkit/oldkernel", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
+	"golang.org/x/sys/unix":                         {cli + "terminal", "beneath", "bench/compare", "bench/far", "bench/internal/link", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/sys/atime", "internal/sys/kernel", "internal/sys/pathwatch", "internal/sys/sockopt", "internal/testkit/oldkernel", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
 	"golang.org/x/term":                             {cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest", "ignore", "internal/files/worktree", "internal/leaf/namesearch", "service"},
 	"golang.org/x/time/rate":                        {"bench/store", "internal/relay", "syncproto/sshconn"},

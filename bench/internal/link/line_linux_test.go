@@ -1,4 +1,4 @@
-package main
+package link
 
 import (
 	"io"
@@ -14,13 +14,13 @@ func TestLine(t *testing.T) {
 	const ms = time.Millisecond
 	for _, row := range []struct {
 		name string
-		line line
+		line Line
 		want []time.Duration // of packets of 1000 bytes
 	}{
-		{"delay alone", line{delay: 50 * ms}, []time.Duration{50 * ms, 50 * ms, 50 * ms}},
-		{"a rate", line{delay: 50 * ms, rate: 8e6, queue: 3000}, []time.Duration{51 * ms, 52 * ms, 53 * ms}},
-		{"a queue for two", line{delay: 50 * ms, rate: 8e6, queue: 2000}, []time.Duration{51 * ms, 52 * ms}},
-		{"nothing arrives", line{delay: 50 * ms, loss: 1}, nil},
+		{"delay alone", Line{Delay: 50 * ms}, []time.Duration{50 * ms, 50 * ms, 50 * ms}},
+		{"a rate", Line{Delay: 50 * ms, Rate: 8e6, Queue: 3000}, []time.Duration{51 * ms, 52 * ms, 53 * ms}},
+		{"a queue for two", Line{Delay: 50 * ms, Rate: 8e6, Queue: 2000}, []time.Duration{51 * ms, 52 * ms}},
+		{"nothing arrives", Line{Delay: 50 * ms, Loss: 1}, nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -34,7 +34,7 @@ func TestLine(t *testing.T) {
 					in.Close()
 				}()
 				go func() {
-					if err := row.line.carry(from, to); err != nil {
+					if err := row.line.carry(from, to, time.Sleep); err != nil {
 						t.Errorf("carry: %v", err)
 					}
 					to.Close()
