@@ -38,7 +38,7 @@ func TestJourneys(t *testing.T) {
 	program := build(t)
 	t.Run("mouse", func(t *testing.T) {
 		j := begin(t, program, false)
-		j.run(j.addAndShare, j.ignore, j.override, j.undoDeletion, j.conflicts, j.stopAndStart, j.splits, j.versions, j.download, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
+		j.run(j.addAndShare, j.ignore, j.override, j.typeWhileSaving, j.undoDeletion, j.conflicts, j.stopAndStart, j.splits, j.versions, j.download, j.burstAndLock, j.pause, j.offer, j.cutOff, j.unplug, j.syncthing, j.settings, j.relay, j.restart, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
 		t.Run("guest", func(t *testing.T) {
@@ -207,10 +207,29 @@ func (j *journey) override() {
 			}
 			return err
 		})
-		p.press("General", "Ignore rules") // loads them again
+		p.press("General")
+		p.lacks("#preview")
+		p.press("Ignore rules") // loads them again
 	}
 	save("*.bak\r!/build/x")
 	p.sees("#tab [role=alert]", "build/x is still ignored, because of the rule build/ in line 1 of .resonateignore")
+}
+
+func (j *journey) typeWhileSaving() {
+	j.t.Log("go on typing while the rules are saved")
+	p := j.here
+	p.press("Documents", "Settings", "Ignore rules")
+	p.replace("On all machines", "build/\r*.one")
+	evaluate[bool](p, `(real => {
+		const held = new Promise(resolve => { window.release = () => { window.fetch = real; resolve() } })
+		window.fetch = (url, options) => real(url, options).then(answer => url.endsWith("/rules") ? held.then(() => answer) : answer)
+	})(fetch), true`)
+	p.press("Save the rules")
+	j.bothHave(".resonateignore", "build/\n*.one\n")
+	p.replace("On all machines", "build/\r*.two")
+	evaluate[bool](p, "release(), true")
+	p.press("Save the rules")
+	j.bothHave(".resonateignore", "build/\n*.two\n")
 }
 
 // approve waits until the desktop has all conflicts. Rewriting most files at once needs approval, on either page.

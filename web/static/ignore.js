@@ -19,18 +19,33 @@ function Preview({ folder, fields }) {
       ${p.partial && html`<${Note}>The folder is large, so the preview covers only the first ${count(p.checked, 'path')}.<//>`}`}</div>`
 }
 
+// fieldsOf returns the form's fields for some rules. Each text has a second field with the text that its edit began from.
+function fieldsOf(rules) {
+  const own = rules.own.map(p => p + '\n').join('')
+  return { shared: rules.shared, shared_was: rules.shared, own, own_was: own }
+}
+
+// afterSaving returns the fields that were saved, but keeps a text that was changed after it had been sent. That is an
+// edit of the sent text, so the next save does not undo what was changed elsewhere.
+function afterSaving(now, sent, saved) {
+  const next = { ...saved }
+  for (const name of ['shared', 'own'].filter(name => now[name] !== sent[name])) {
+    next[name] = now[name]
+    if (saved[name] !== sent[name] + '\n') next[name + '_was'] = sent[name] // saving ends the last line
+  }
+  return next
+}
+
 export function Ignore({ folder }) {
-  const [saves, setSaves] = useState(0)
-  const rules = useLoad(() => get(folder, 'rules'), [saves])
-  const [draft, setDraft] = useState({})
+  const rules = useLoad(() => get(folder, 'rules'), [])
+  const [draft, setDraft] = useState()
   if (!rules.data) return html`<${Pending} of=${rules} />`
-  const was = { shared: rules.data.shared, own: rules.data.own.map(p => p + '\n').join('') }
-  const edits = draft.of === rules.data ? draft.edits : {}
-  const fields = { ...was, ...edits, shared_was: was.shared, own_was: was.own }
-  const edit = name => e => setDraft({ of: rules.data, edits: { ...edits, [name]: e.target.value } })
+  const fields = draft ?? fieldsOf(rules.data)
+  const edit = name => ({ target: { value } }) => setDraft(now => ({ ...(now ?? fields), [name]: value }))
   const save = async () => {
     const { overridden } = await post(folder, 'rules', fields)
-    setSaves(saves + 1)
+    const saved = fieldsOf(await get(folder, 'rules'))
+    setDraft(now => afterSaving(now ?? fields, fields, saved))
     if (overridden.length) throw new Error(`The rules are saved, but ${visible(overridden.join('; '))}. Change that rule.`)
     return 'Saved the ignore rules.'
   }
