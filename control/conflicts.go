@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 )
 
@@ -73,28 +72,6 @@ type Split struct {
 	// directory have the authors and times of the file that was changed last under the old name, and differs.
 	Old *ConflictVersion `json:"old,omitempty"`
 	New *ConflictVersion `json:"new,omitempty"`
-}
-
-// AsCopy returns a split that has versions as if its old name were a conflict copy of the new one. It returns any other
-// conflict as it is.
-func (c Conflict) AsCopy() Conflict {
-	if c.Split == nil || c.Split.Old == nil || c.Split.New == nil {
-		return c
-	}
-	return Conflict{Path: c.Split.To, Mine: c.Split.New, Copies: []ConflictVersion{*c.Split.Old}}
-}
-
-// InResolvingOrder returns a sorted list of conflicts in the order in which to resolve them. A split directory takes
-// its contents along, so it comes after the conflicts in it.
-func InResolvingOrder(list []Conflict) []Conflict {
-	isDirectory := func(c Conflict) bool { return c.Split != nil && c.Split.Directory }
-	ordered := slices.DeleteFunc(slices.Clone(list), isDirectory)
-	for _, c := range slices.Backward(list) {
-		if isDirectory(c) {
-			ordered = append(ordered, c)
-		}
-	}
-	return ordered
 }
 
 // A RepositoryConflict has the details of a git repository that was changed on several machines.

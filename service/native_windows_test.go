@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/windows/registry"
+
+	"resonate/internal/leaf/atlogin"
 )
 
 // entryOfTest uses a key of its own, so that Windows never runs it.
@@ -45,7 +47,7 @@ func TestRunEntry(t *testing.T) {
 	if got, _, _ := key.GetStringValue(runValue); got != `"`+r.Programs+`\resonatew.exe" host -supervise` {
 		t.Errorf("the entry is %s", got)
 	}
-	for name, want := range map[string]uint16{supervisorCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_GUI, hostCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_CUI} {
+	for name, want := range map[string]uint16{atlogin.SupervisorCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_GUI, atlogin.HostCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_CUI} {
 		image, _ := os.ReadFile(filepath.Join(r.Programs, name))
 		f, err := pe.NewFile(bytes.NewReader(image))
 		if err != nil {
@@ -71,7 +73,7 @@ func TestTrayEntry(t *testing.T) {
 	if err := r.Remove(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, program := range []string{started, CommandProgram(started)} {
+	for _, program := range []string{started, atlogin.CommandProgram(started)} {
 		if _, err := os.Stat(program); err != nil {
 			t.Errorf("after the host's removal: %v", err)
 		}
@@ -89,7 +91,7 @@ func TestUpgradeReplacesARunningProgram(t *testing.T) {
 	if err := r.copyProgram(self); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(r.Programs, hostCopy)
+	path := filepath.Join(r.Programs, atlogin.HostCopy)
 	running := exec.Command(path, "wait")
 	input, _ := running.StdinPipe()
 	if err := running.Start(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"resonate/internal/leaf/atlogin"
 	"resonate/internal/leaf/sleep"
 	"resonate/internal/sys/process"
 )
@@ -14,8 +15,6 @@ import (
 const (
 	// SupervisorFlag makes "resonate host" run a Supervisor.
 	SupervisorFlag = "supervise"
-	// On Windows, the supervisor and the host run from copies of the program with these names.
-	supervisorCopy, hostCopy = "resonatew.exe", "resonate.exe"
 	// The pause before a restart doubles up to lastPause.
 	firstPause, lastPause = time.Second, 16 * time.Second
 )
@@ -44,19 +43,10 @@ func (s Supervisor) Run(ctx context.Context) {
 	}
 }
 
-// CommandProgram returns the program that runs commands for the given one. They differ for the copy without a console
-// that Windows starts at login.
-func CommandProgram(program string) string {
-	if dir, name := filepath.Split(program); name == supervisorCopy {
-		return dir + hostCopy
-	}
-	return program
-}
-
 // runOnce runs the host until it exits. The host is detached, so that at a logout it can still close its folders after
 // the supervisor has been ended.
 func (s Supervisor) runOnce(ctx context.Context) error {
-	program := CommandProgram(s.Program)
+	program := atlogin.CommandProgram(s.Program)
 	cmd, err := process.Detach(func() *exec.Cmd {
 		cmd := exec.CommandContext(ctx, program, "host")
 		cmd.Dir = filepath.VolumeName(program) + string(filepath.Separator)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"golang.org/x/sys/windows/registry"
+
+	"resonate/internal/leaf/atlogin"
 )
 
 const trayValue = "resonate-tray"
@@ -24,7 +26,7 @@ func (r runEntry) installTray(program string) (string, error) {
 	if err := r.copyProgram(program); err != nil {
 		return "", fmt.Errorf("copy the program to %s: %w", r.Programs, err)
 	}
-	command := `"` + r.supervisor() + `" tray -` + TrayFlag
+	command := `"` + r.supervisor() + `" tray -` + atlogin.TrayFlag
 	if err := r.edit(func(key registry.Key) error { return key.SetStringValue(trayValue, command) }); err != nil {
 		return "", fmt.Errorf("write the tray's start-up entry: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"resonate/control"
 	"resonate/internal/health"
+	"resonate/internal/splitconflict"
 	"resonate/textmerge"
 )
 
@@ -39,7 +40,7 @@ func versionsOf(c control.Conflict) (all []control.ConflictVersion) {
 		}
 		return all
 	}
-	if c = c.AsCopy(); c.Mine == nil {
+	if c = splitconflict.AsCopy(c); c.Mine == nil {
 		return c.Copies
 	}
 	return append([]control.ConflictVersion{*c.Mine}, c.Copies...)
@@ -193,7 +194,7 @@ func resolveConflicts(r *http.Request, client *control.Client) (any, error) {
 		return nil, errors.New("new conflicts have appeared, so nothing was resolved: check the list, and try again")
 	}
 	var done resolution
-	for _, c := range control.InResolvingOrder(list) {
+	for _, c := range splitconflict.InResolvingOrder(list) {
 		err := ch.resolve(r.Context(), client, c)
 		switch {
 		case err == nil:
@@ -229,7 +230,7 @@ func merge(r *http.Request, client *control.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	one = withMachineNames(ctx, client, one)[0].AsCopy()
+	one = splitconflict.AsCopy(withMachineNames(ctx, client, one)[0])
 	one.Copies = slices.DeleteFunc(one.Copies, func(v control.ConflictVersion) bool { return v.Path != path })
 	if one.Mine == nil || len(one.Copies) != 1 {
 		return nil, fmt.Errorf("%s: the conflict no longer has two versions to compare", path)

@@ -18,6 +18,7 @@ import (
 	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/internal/health"
+	"resonate/internal/splitconflict"
 )
 
 func conflictsCommand() command {
@@ -182,7 +183,7 @@ func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
 		return cmp.Or(err, control.ErrNotFound)
 	}
 	all := []control.Resolved{}
-	for _, one := range control.InResolvingOrder(list) {
+	for _, one := range splitconflict.InResolvingOrder(list) {
 		done, err := conflicts.Resolve(ctx, q.client, one, one.Path, keep)
 		switch {
 		case err == nil:
@@ -225,7 +226,7 @@ func renderKept(c control.Conflict, done control.Resolved, zone *time.Location) 
 	if c.Split != nil && c.Split.Directory {
 		return "" // each file has its own outcome
 	}
-	c = c.AsCopy()
+	c = splitconflict.AsCopy(c)
 	inName := slices.IndexFunc(done.Copies, func(r control.ResolvedCopy) bool { return r.Now == c.Path })
 	if c.Mine != nil && inName < 0 {
 		tell("kept:", *c.Mine)

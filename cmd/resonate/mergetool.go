@@ -14,6 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
+	"resonate/internal/splitconflict"
 	"resonate/internal/sys/process"
 )
 
@@ -23,7 +24,7 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 	if err != nil {
 		return err
 	}
-	switch one = one.AsCopy(); {
+	switch one = splitconflict.AsCopy(one); {
 	case one.Split != nil:
 		return conflicts.SplitError(one)
 	case len(one.Copies) > 1:

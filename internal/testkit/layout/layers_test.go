@@ -11,7 +11,7 @@ import (
 var layers = []struct{ name, patterns string }{
 	{"system", "beneath/... chores durable wire internal/leaf/... internal/sys/..."},
 	{"model", "audit bases ignore index locking members merkle reconcile textmerge internal/files/..."},
-	{"disk and network", "control/... discover folder/... locking/desk locking/quorum syncproto/... transfer watcher/..."},
+	{"disk and network", "control/... discover folder/... locking/desk locking/quorum syncproto/... transfer watcher/... internal/splitconflict"},
 
 	{"core: state", "replica/internal/core/state/..."},
 	{"core: disk", "replica/internal/core/disk/..."},

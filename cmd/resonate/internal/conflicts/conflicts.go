@@ -13,6 +13,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
+	"resonate/internal/splitconflict"
 	"resonate/reconcile"
 )
 
@@ -85,7 +86,7 @@ func BothAreOwn(c control.Conflict) bool {
 
 // resolveSplit resolves a split. For the daemon, "mine" is the new name.
 func resolveSplit(ctx context.Context, d Resolver, c control.Conflict, keep control.Keep) (control.Resolved, error) {
-	way, oldIsOwn := keep, len(OwnCopies(c.AsCopy())) > 0
+	way, oldIsOwn := keep, len(OwnCopies(splitconflict.AsCopy(c))) > 0
 	switch {
 	case keep == control.KeepBoth:
 	case c.Split.Old == nil:

@@ -24,6 +24,7 @@ import (
 	"resonate/bases"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/splitconflict"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/placer"
@@ -354,7 +355,7 @@ func (r *Resolver) ConflictText(ctx context.Context, path string, w io.Writer) e
 	if err != nil {
 		return err
 	}
-	if c.Path == path && c.AsCopy().Mine == nil {
+	if c.Path == path && splitconflict.AsCopy(c).Mine == nil {
 		return fmt.Errorf("%s: the file no longer exists: %w", path, control.ErrNotFound)
 	}
 	f, err := r.o.Folder.Root.OpenFile(path)

@@ -14,6 +14,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/files/gitrepo"
+	"resonate/internal/splitconflict"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -166,7 +167,7 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 	}
 	theirs := c.Copies[0]
 	known, err := r.find(ctx, theirs.Path)
-	switch versions := known.AsCopy(); {
+	switch versions := splitconflict.AsCopy(known); {
 	case err != nil:
 	case versions.Path != c.Path || len(versions.Copies) != 1 || versions.Copies[0].Path != theirs.Path:
 		err = fmt.Errorf("%s is not a conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
