@@ -52,6 +52,7 @@ package folder
 //	seen            when each member, and each dialled address, was last connected
 //	index.db        entries, records, block lists, and what each node is known to have seen
 //	index.db.new    a copy that is about to replace it; a start removes it
+//	index.db.parked what a large move has yet to commit, in place of memory; a start removes it
 //	intents/        the log of swaps that are about to happen
 //	stamp           the last stamp issued; written without a sync
 //	audit/          hash-chained records of published and applied changes, their senders, and granted locks;

@@ -14,6 +14,8 @@ import (
 type Bundle struct {
 	Files merkle.Bundle
 	disks []bundledDisk // one for each file
+
+	parked *parkedBundle // if not nil, the other fields are empty: see Index.Park
 }
 
 // A bundledDisk is what a bundle keeps of a Disk, and the hash of the file's one block.
@@ -29,7 +31,7 @@ const bundledDiskSize = 2 + 5*8 + merkle.HashSize
 
 // NewBundle returns an empty bundle that has room for n files.
 func NewBundle(n int) *Bundle {
-	return &Bundle{make(merkle.Bundle, 0, n), make([]bundledDisk, 0, n)}
+	return &Bundle{Files: make(merkle.Bundle, 0, n), disks: make([]bundledDisk, 0, n)}
 }
 
 // Add appends a file, whose name must sort after all others. It returns false, and adds nothing, if d has more than a
@@ -45,6 +47,34 @@ func (b *Bundle) Add(f merkle.BundledFile, d Disk, blocks merkle.BlockList) bool
 	}
 	b.Files, b.disks = append(b.Files, f), append(b.disks, row)
 	return true
+}
+
+// Len returns the number of files.
+func (b *Bundle) Len() int {
+	if b.parked != nil {
+		return len(b.parked.names)
+	}
+	return len(b.Files)
+}
+
+// Names returns the sorted names of the files. The result is read-only.
+func (b *Bundle) Names() []string {
+	if b.parked != nil {
+		return b.parked.names
+	}
+	names := make([]string, len(b.Files))
+	for i := range b.Files {
+		names[i] = b.Files[i].Name
+	}
+	return names
+}
+
+// Find returns the index of the file with a name.
+func (b *Bundle) Find(name string) (at int, found bool) {
+	if b.parked != nil {
+		return slices.BinarySearch(b.parked.names, name)
+	}
+	return b.Files.Find(name)
 }
 
 // Disk returns the on-disk state of the ith file.
@@ -130,4 +160,4 @@ func (b *Bundle) check() error {
 }
 
 // size returns about how many bytes the encoded bundle has.
-func (b *Bundle) size() int { return 128 + len(b.Files)*(bundledDiskSize+64) }
+func (b *Bundle) size() int { return 128 + b.Len()*(bundledDiskSize+64) }

@@ -161,3 +161,17 @@ func TestBundleInTheLogStandsForItsFiles(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestChangeOfSeveralNames(t *testing.T) {
+	x := open(t, filepath.Join(t.TempDir(), "index"))
+	commitAll(t, x, put("top", merkle.File, nil))
+	tombstone := put("", merkle.Tombstone, nil).Record
+	commitAll(t, x, Change{Path: "d", Names: []string{"a", "c"}, Record: tombstone}, withBundle("d", bundleOf(7, "a", "b", "c")))
+	for path, want := range map[string]merkle.Kind{"d": merkle.Dir, "d/a": merkle.Tombstone, "d/b": merkle.File, "d/c": merkle.Tombstone} {
+		if got, _, err := x.Read(path); err != nil || got.Entry.Kind != want {
+			t.Errorf("%s: got %+v, %v, want a %s", path, got, err, want)
+		}
+	}
+	commitAll(t, x, Change{Path: "d", Names: []string{"a", "c"}}, Change{Names: []string{"top"}})
+	wantPaths(t, x, "d", "d/b")
+}

@@ -191,6 +191,10 @@ func (t *table) removeBundled(path string, key []byte) error {
 // putBundle records the files of a bundle in the directory at path. A file that has a record keeps one. All get records
 // if their names interleave with those of a stored bundle.
 func (t *table) putBundle(path string, b *Bundle) error {
+	b, err := b.Load()
+	if err != nil {
+		return err
+	}
 	dir, err := t.makeDir(path)
 	if err != nil {
 		return err

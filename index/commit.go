@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -22,6 +23,35 @@ type Change struct {
 	Blocks     merkle.BlockList // the content's block list, or nil to store none
 	KeepBlocks bool             // keep the stored block list, and ignore Blocks
 	Bundle     *Bundle          // of files in the directory at Path; a commit stores all bundles first
+
+	// Names, if there are any, are those of paths in the directory at Path. The change is then made to each of them, and
+	// not to the directory. No other change of the commit may name them, except in a bundle.
+	Names []string
+}
+
+// Paths yields the paths whose records c sets.
+func (c *Change) Paths() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if len(c.Names) == 0 {
+			yield(c.Path)
+		}
+		for _, name := range c.Names {
+			if !yield(merkle.Join(c.Path, name)) {
+				return
+			}
+		}
+	}
+}
+
+// Len returns the number of those paths.
+func (c *Change) Len() int { return max(len(c.Names), 1) }
+
+// CountPaths returns the sum of the changes' Len.
+func CountPaths(changes []Change) (n int) {
+	for i := range changes {
+		n += changes[i].Len()
+	}
+	return n
 }
 
 // Commit applies the changes in order, and stores meta unless it is nil, atomically (two fsyncs). Concurrent commits
@@ -111,7 +141,7 @@ func write(tx *bbolt.Tx, changes []Change, meta *Meta) error {
 	if err != nil {
 		return err
 	}
-	if len(changes) >= manyChanges {
+	if CountPaths(changes) >= manyChanges {
 		t.records.FillPercent = fullPage
 	}
 	sorted, err := t.inKeyOrder(changes)
@@ -132,8 +162,11 @@ func (t *table) write(bundles, records []*Change, meta *Meta) error {
 		}
 	}
 	for _, c := range records {
-		if err := t.apply(*c); err != nil {
-			return fmt.Errorf("record %q: %w", c.Path, err)
+		one := *c
+		for one.Path = range c.Paths() {
+			if err := t.apply(one); err != nil {
+				return fmt.Errorf("record %q: %w", one.Path, err)
+			}
 		}
 	}
 	for _, dir := range t.toPrune {
@@ -158,7 +191,10 @@ func (t *table) inKeyOrder(changes []Change) ([]*Change, error) {
 	order, ids := make([]int, len(changes)), make([]uint64, len(changes))
 	known := make(map[string]uint64)
 	for i, c := range changes {
-		dir, _ := merkle.SplitPath(c.Path)
+		dir := c.Path
+		if len(c.Names) == 0 {
+			dir, _ = merkle.SplitPath(c.Path)
+		}
 		if known[dir] == 0 {
 			id, err := t.dirID(dir)
 			if err != nil {

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 
 	"go.etcd.io/bbolt"
 
@@ -76,11 +76,12 @@ func (x *Index) size() (bytes int64) {
 // commitToCopy makes a huge commit in a copy. If done is false, the index is unchanged, and the caller makes an
 // ordinary one: that needs less space, and reports the error if it has the same.
 func (x *Index) commitToCopy(changes []Change, meta *Meta) (done bool, err error) {
-	if len(changes) < hugeCommit || x.readOnly || x.copyFailed {
+	paths := CountPaths(changes)
+	if paths < hugeCommit || x.readOnly || x.copyFailed {
 		return false, nil
 	}
 	size := x.size()
-	if size == 0 || size > int64(len(changes))*copyPerChange {
+	if size == 0 || size > int64(paths)*copyPerChange {
 		return false, nil
 	}
 	written := *meta
@@ -113,20 +114,35 @@ func writeInSteps(db *bbolt.DB, changes []Change, meta *Meta) error {
 			})
 		}
 	}
-	start, files := 0, 0
-	for i, c := range sorted {
-		if c.Bundle != nil {
-			files += len(c.Bundle.Files)
-		}
-		if files >= commitStep || files > 0 && i == len(sorted)-1 {
-			step(sorted[start:i+1], nil)
-			start, files = i+1, 0
-		}
+	for bundles := range inSteps(sorted, bundledFiles) {
+		step(bundles, nil)
 	}
-	for records := range slices.Chunk(sorted, commitStep) {
+	for records := range inSteps(sorted, (*Change).Len) {
 		step(nil, records)
 	}
 	return err
+}
+
+// inSteps cuts changes into parts whose sizes add up to about commitStep. It omits a last part of size 0.
+func inSteps(changes []*Change, size func(*Change) int) iter.Seq[[]*Change] {
+	return func(yield func([]*Change) bool) {
+		start, sum := 0, 0
+		for i, c := range changes {
+			if sum += size(c); sum >= commitStep || sum > 0 && i == len(changes)-1 {
+				if !yield(changes[start : i+1]) {
+					return
+				}
+				start, sum = i+1, 0
+			}
+		}
+	}
+}
+
+func bundledFiles(c *Change) int {
+	if c.Bundle == nil {
+		return 0
+	}
+	return c.Bundle.Len()
 }
 
 // rewrite replaces the index with a new file, which starts as its first size bytes, and which fill completes. replaced

@@ -80,6 +80,7 @@ type Index struct {
 
 	lastBundle atomic.Pointer[readBundle]
 	lastDirs   dirCache
+	parking    *parkingFile // nil: no bundle is parked
 
 	mu     sync.Mutex
 	meta   Meta
@@ -157,6 +158,7 @@ func (x *Index) open() error {
 	}
 	if !x.readOnly {
 		x.removeCopy()
+		x.removeParked()
 	}
 	fresh, err := x.inspect()
 	switch {
@@ -230,6 +232,9 @@ func (x *Index) Close() error {
 	if broken == nil { // else a commit may be blocked forever
 		x.writing.Lock()
 		defer x.writing.Unlock()
+	}
+	if !closed {
+		x.DropParked()
 	}
 	f := x.current()
 	switch {

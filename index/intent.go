@@ -114,6 +114,12 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 	if len(i.Blocks) > maxIntentBlocks {
 		i.Blocks = nil
 	}
+	if i.Bundle != nil {
+		var err error
+		if i.Bundle, err = i.Bundle.Load(); err != nil {
+			return b, err
+		}
+	}
 	start := len(b)
 	out := appendIntent(append(b, make([]byte, intentHeaderSize)...), i)
 	message := out[start+intentHeaderSize:]

@@ -3,6 +3,7 @@ package merkle
 import (
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -164,7 +165,22 @@ func BundleField(c *wire.Codec, n wire.Number, b *Bundle) {
 }
 
 // Bundle returns all files in the directory at path that fit a bundle. They may be more than MaxBundle.
-func (t *Tree) Bundle(path string) Bundle {
+func (t *Tree) Bundle(path string) Bundle { return t.bundleOf(t.fitBundle(path)) }
+
+// Bundles is Bundle in parts of at most MaxBundle files. The caller may change the tree meanwhile, except for the files
+// that are still to come.
+func (t *Tree) Bundles(path string) iter.Seq[Bundle] {
+	return func(yield func(Bundle) bool) {
+		for nodes := range slices.Chunk(t.fitBundle(path), MaxBundle) {
+			if !yield(t.bundleOf(nodes)) {
+				return
+			}
+		}
+	}
+}
+
+// fitBundle returns the files in the directory at path that fit a bundle, sorted by name.
+func (t *Tree) fitBundle(path string) []*node {
 	n := t.at(path)
 	if n == nil {
 		return nil
@@ -178,6 +194,13 @@ func (t *Tree) Bundle(path string) Bundle {
 	})
 	if n.children().split != nil {
 		slices.SortFunc(nodes, func(a, c *node) int { return strings.Compare(a.name, c.name) })
+	}
+	return nodes
+}
+
+func (t *Tree) bundleOf(nodes []*node) Bundle {
+	if len(nodes) == 0 {
+		return nil
 	}
 	b := make(Bundle, len(nodes))
 	bundler := t.Bundler()

@@ -1,6 +1,9 @@
 package merkle
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // CoveredTombstones returns the paths of the tombstones at or below a horizon.
 func (t *Tree) CoveredTombstones(horizon Vector) (paths []string) {
@@ -10,6 +13,24 @@ func (t *Tree) CoveredTombstones(horizon Vector) (paths []string) {
 		}
 	})
 	return paths
+}
+
+// DropCovered is DropTombstones in less memory: it returns the sorted names in each directory.
+func (t *Tree) DropCovered(horizon Vector) map[string][]string {
+	covered := make(map[string][]string)
+	t.top.children().tombstones("", func(dir string, n *node) {
+		if n.coveredBy(horizon) {
+			covered[dir] = append(covered[dir], n.name)
+		}
+	})
+	for dir, names := range covered {
+		slices.Sort(names)
+		for _, name := range names {
+			t.top.below.drop(Join(dir, name))
+		}
+		t.forgetLookups()
+	}
+	return covered
 }
 
 // DropTombstones removes the tombstones at or below the horizon, which every member has seen, and returns their paths.

@@ -34,8 +34,9 @@ func newBundled(files int) *bundled {
 }
 
 // enterBundle adds the files of a bundle to the tree and the records. Their paths must be new. It calls each before it
-// adds a file; the next call overwrites the entry. how names the step in the log.
-func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
+// adds a file; the next call overwrites the entry. how names the step in the log. It returns the bundle as the
+// catalog keeps it.
+func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) *index.Bundle {
 	logs := ld.log.Enabled(ld.ctx, slog.LevelDebug)
 	var e merkle.Entry
 	for i, path := range b.paths {
@@ -58,6 +59,7 @@ func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path
 	}
 	ld.worked += len(b.paths)
 	ld.bases.CountNew(len(b.paths), ld.sessions.LastChange)
-	ld.catalog.AddBundle(dir, b.Bundle)
+	kept := ld.catalog.AddBundle(dir, b.Bundle)
 	ld.markChanged(dir)
+	return kept
 }

@@ -152,7 +152,7 @@ func (pb *publisher) publishBatch(out []*change, op operation) {
 		paths[i] = c.path
 	}
 	for p := range pb.sessions.Receivers() {
-		queued[p] = p.Unqueue(paths)
+		queued[p] = p.Unqueue(slices.Values(paths))
 	}
 	pb.sessions.AnnounceBatch(op.by, len(out), nil, func() {
 		for p, paths := range queued {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -21,25 +22,17 @@ func (pb *publisher) relocate(op *treeOp) {
 	if n == nil {
 		n = reconcile.ExactNote(op.from, op.to, op.by)
 	}
-	paths := pb.pathsFrom(op.from)
-	if len(paths) >= muchWork && pb.o.LargeMove != nil {
+	below := pb.tree.Below(op.from)
+	if below.Files+below.Dirs+below.Symlinks+below.Tombstones >= muchWork && pb.o.LargeMove != nil {
 		pb.o.LargeMove()
 	}
 	if op.noted {
-		pb.sessions.UnqueueMoved(paths)
+		pb.sessions.UnqueueMoved(pb.pathsFrom(op.from))
 	}
+	r := relocation{op: op}
 	pb.notes.Carry(n, func(c *reconcile.Carrier) {
-		bundled := make(map[string]bool) // those that are still to come in paths
-		for _, path := range paths {
-			if bundled[path] {
-				delete(bundled, path)
-				continue
-			}
-			isDir := pb.tree.Kind(path) == merkle.Dir
-			if pb.relocatePath(op, path, c); isDir && c.IsExact() && pb.allows(bundleMoved, path) {
-				pb.relocateBundles(op, path, c, bundled)
-			}
-		}
+		r.carrier = c
+		pb.relocateTree(&r, op.from)
 	})
 	switch {
 	case op.entries < largeTree:
@@ -56,22 +49,56 @@ func (pb *publisher) relocate(op *treeOp) {
 	pb.mountView.showMovedNotDownloaded(op.from, op.to)
 	pb.rules.Forget(op.from)
 	pb.rules.Forget(op.to)
-	pb.followMove(op, paths)
+	pb.followMove(op, r.inbound)
 }
 
-// pathsFrom returns the paths at and below a path, with the directories that are only implied.
-func (pb *publisher) pathsFrom(from string) []string {
-	below := pb.tree.Below(from)
-	paths := append(make([]string, 0, 1+below.Files+below.Dirs+below.Symlinks+below.Tombstones), from)
-	for path := range pb.tree.PathsBelow(from) {
-		dir := dirOf(path)
-		for dir != from && pb.tree.Kind(dir) == 0 && !slices.Contains(paths[max(0, len(paths)-64):], dir) { // implied
-			paths = append(paths, dir)
-			dir = dirOf(dir)
+// pathsFrom yields a path, and those of the entries below it.
+func (pb *publisher) pathsFrom(from string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if yield(from) {
+			pb.tree.PathsBelow(from)(yield)
 		}
-		paths = append(paths, path)
 	}
-	return paths
+}
+
+// A relocation is the state of one call of relocate.
+type relocation struct {
+	op       *treeOp
+	carrier  *reconcile.Carrier
+	inbound  []string // the old paths to which versions were on their way
+	unmapped int      // op.entries when the index was last unmapped
+}
+
+// relocateTree moves a path, which may be a directory that is only implied, and then all below it. The new names are
+// elsewhere, so it need not list the old ones beforehand.
+func (pb *publisher) relocateTree(r *relocation, path string) {
+	if pb.at(path).is(inbound) {
+		r.inbound = append(r.inbound, path)
+	}
+	isDir := pb.tree.Kind(path) == merkle.Dir
+	pb.relocatePath(r.op, path, r.carrier)
+	pb.unmapIndex(r)
+	var bundled []string
+	if isDir && r.carrier.IsExact() && pb.allows(bundleMoved, path) {
+		bundled = pb.relocateBundles(r, path)
+	}
+	var others []string
+	for name := range pb.tree.Names(path) {
+		if _, done := slices.BinarySearch(bundled, name); !done {
+			others = append(others, name)
+		}
+	}
+	for _, name := range others {
+		pb.relocateTree(r, merkle.Join(path, name))
+	}
+}
+
+// unmapIndex keeps the index from becoming resident as a whole, while a move reads the block lists of its files.
+func (pb *publisher) unmapIndex(r *relocation) {
+	if r.op.entries-r.unmapped >= muchWork {
+		pb.index.Unmap()
+		r.unmapped = r.op.entries
+	}
 }
 
 func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.Carrier) {
@@ -120,14 +147,15 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.Carrier)
 }
 
 // relocateBundles is relocatePath for the small plain files in a directory, which are then logged and stored as bundles
-// again. It adds their old paths to done.
-func (pb *publisher) relocateBundles(op *treeOp, dir string, c *reconcile.Carrier, done map[string]bool) {
+// again. It returns their sorted names.
+func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) {
+	op, c := r.op, r.carrier
 	newDir := op.to + dir[len(op.from):]
-	for files := range slices.Chunk(pb.tree.Bundle(dir), merkle.MaxBundle) {
+	for files := range pb.tree.Bundles(dir) {
 		paths, newPaths := files.Paths(dir), files.Paths(newDir)
 		lists, err := pb.index.BlocksOfAll(paths)
 		if err != nil {
-			return
+			return done
 		}
 		b := newBundled(len(files))
 		var before, after *merkle.Version
@@ -151,27 +179,30 @@ func (pb *publisher) relocateBundles(op *treeOp, dir string, c *reconcile.Carrie
 			}
 			if f.Version = after; b.add(newPaths[i], f, rec.Disk(), lists[i], nil) {
 				pb.leaveTombstone(path, tombstone)
-				done[path] = true
 			}
 		}
 		if op.entries += len(b.Files); len(b.Files) > 0 {
-			pb.enterBundle(newDir, b, "moved", func(path string, _ *merkle.Entry) { pb.own.RecordChanged(path) })
+			names := pb.enterBundle(newDir, b, "moved", func(path string, _ *merkle.Entry) { pb.own.RecordChanged(path) }).Names()
+			pb.catalog.MarkNamesChanged(dir, names)
+			done = append(done, names...)
 		}
+		pb.unmapIndex(r)
 	}
+	return done
 }
 
 // movesPlainly reports whether nothing but its record is known of a file, and nothing at all of its new name.
 func (pb *publisher) movesPlainly(path, there string, rec *catalog.Record) bool {
 	_, isCopy := reconcile.ParseCopy(there)
 	settled := rec.FitsBundle() && !pb.tick.Racy(rec.Disk()) && !pb.tick.MayHideWrite(rec.Disk()) && !pb.reread.Has(path, reread.Any)
-	return settled && !isCopy && pb.at(path).facts == 0 && pb.isIdle(there, 0) && pb.tree.Kind(there) == 0 && !pb.catalog.HasLooseRecord(there)
+	alone := pb.at(path).facts == 0 && pb.tree.Below(path) == merkle.Summary{} // it may have replaced a directory
+	return settled && !isCopy && alone && pb.isIdle(there, 0) && pb.tree.Kind(there) == 0 && !pb.catalog.HasLooseRecord(there)
 }
 
-// leaveTombstone leaves only a tombstone at the old name of such a file.
+// leaveTombstone leaves only a tombstone at the old name of such a file. The caller marks the path as changed.
 func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
-	pb.catalog.SetRecord(path, nil)
+	pb.catalog.ReleaseRecord(path)
 	pb.enter(path, tombstone)
-	pb.catalog.MarkChanged(path)
 	pb.ownWrites.Drop(path)
 	pb.readOnly.RecordChanged(path)
 	pb.own.RecordChanged(path)

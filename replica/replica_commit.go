@@ -39,7 +39,7 @@ func (h catalogHost) Committed(err error, group []index.Change) {
 	h.r.approvals.synced(err, group)
 	for _, c := range group {
 		if c.Record == nil { // a dropped tombstone, which no other count includes
-			h.r.worked++
+			h.r.worked += c.Len()
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -184,7 +185,7 @@ func (s *Manager) comparePostponed(p *Peer, now time.Time) {
 
 // UnqueueMoved removes the queued announcements of paths that are being moved. They would go out as deletions, ahead of
 // the move. A peer that lacks their versions asks for the parts of the move.
-func (s *Manager) UnqueueMoved(paths []string) {
+func (s *Manager) UnqueueMoved(paths iter.Seq[string]) {
 	for p := range s.Receivers() {
 		if p.FollowsNotes && len(p.queued) > 0 {
 			for _, path := range p.Unqueue(paths) {

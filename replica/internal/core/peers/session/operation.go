@@ -1,6 +1,7 @@
 package session
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -90,8 +91,8 @@ func (s *Manager) AnnounceBatch(by reconcile.Author, n int, from *Peer, announce
 }
 
 // Unqueue removes the queued announcements of paths, and returns the paths that had one.
-func (a *outbox) Unqueue(paths []string) (queued []string) {
-	for _, path := range paths {
+func (a *outbox) Unqueue(paths iter.Seq[string]) (queued []string) {
+	for path := range paths {
 		if _, ok := a.queued[path]; ok {
 			queued = append(queued, path)
 			delete(a.queued, path)

@@ -25,7 +25,6 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/core/state/loop"
-	"resonate/replica/internal/core/state/pathset"
 )
 
 // A Host is what a catalog needs of its replica. The loop calls all methods except BeforeIndex.
@@ -72,7 +71,7 @@ type Catalog struct {
 	intents *index.Intents
 	stamp   lastStamp
 	records recordTable
-	dirty   pathset.Set // paths whose state in the index is outdated
+	dirty   dirtySet // paths whose state in the index is outdated
 	commit  commitState
 	scanned bool // see Scanned
 

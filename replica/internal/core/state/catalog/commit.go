@@ -22,6 +22,7 @@ type commitState struct {
 	took     time.Duration              // by the last group
 	failed   error                      // why the last group could not be written
 	writing  []index.Change             // the group that is being written
+	paths    int                        // in writing
 	written  bool                       // that has succeeded; its worker sets this
 	unsaved  map[string][]*index.Bundle // by directory: the bundles that the index lacks, oldest first
 	log      writeAheadLog
@@ -38,6 +39,23 @@ func (cat *Catalog) MarkChanged(path string) {
 	cat.dirty.Add(path)
 	cat.commit.log.add(path)
 	cat.CommitSoon()
+}
+
+// MarkNamesChanged is MarkChanged for the paths of sorted names in a directory. It keeps names, which must not change.
+// If the paths have equal tombstones, they take hardly any memory on their way to the index.
+func (cat *Catalog) MarkNamesChanged(dir string, names []string) {
+	cat.dirty.addNames(dir, names)
+	cat.commit.log.addNames(dir, names)
+	cat.CommitSoon()
+}
+
+// markDirtyAgain is for a change that was not written.
+func (cat *Catalog) markDirtyAgain(c index.Change) {
+	if len(c.Names) > 0 {
+		cat.dirty.addNames(c.Path, c.Names)
+	} else {
+		cat.dirty.Add(c.Path)
+	}
 }
 
 // RecordChanged is MarkChanged, and also notifies the replica, which compares the record with its entry.
@@ -123,7 +141,7 @@ func (cat *Catalog) CommitLater() {
 func (cat *Catalog) FinalCommit(clean bool) error {
 	for _, c := range cat.commit.writing { // the loop has ended before it got the result
 		if !cat.commit.written {
-			cat.dirty.Add(c.Path)
+			cat.markDirtyAgain(c)
 		} else if c.Bundle != nil {
 			cat.commit.saved(c.Path, c.Bundle)
 		}
@@ -167,6 +185,7 @@ func (cat *Catalog) CommitWhenDue(now time.Time) {
 		return
 	}
 	cat.commit.running, cat.commit.writing, cat.commit.written = true, changes, false
+	cat.commit.paths = index.CountPaths(changes)
 	cat.o.Loop.Go(func() {
 		err := cat.writeGroup(changes, meta, done)
 		took := time.Since(now)
@@ -210,7 +229,7 @@ func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done fu
 	if err := cat.index.Commit(changes, meta); err != nil {
 		return fmt.Errorf("write index: %w", err)
 	}
-	if len(changes) >= largeGroup || slices.ContainsFunc(changes, func(c index.Change) bool { return c.Bundle != nil }) {
+	if index.CountPaths(changes) >= largeGroup || slices.ContainsFunc(changes, func(c index.Change) bool { return c.Bundle != nil }) {
 		cat.index.Unmap() // in a first sync, the whole index would otherwise become resident
 	}
 	if err := cat.o.Root.At("commit.intents"); err != nil {
@@ -227,16 +246,13 @@ func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done fu
 
 // gather takes all dirty paths for a group.
 func (cat *Catalog) gather() []index.Change {
-	changes := make([]index.Change, 0, cat.dirty.Len())
-	for path := range cat.dirty.All() {
+	changes := make([]index.Change, 0, cat.dirty.single.Len()+len(cat.dirty.lists))
+	for path := range cat.dirty.single.All() {
 		cat.dropEmpty(path)
-		c := cat.o.Host.Save(path)
-		for _, c.Bundle = range cat.commit.unsaved[path] {
-			changes = append(changes, c)
-		}
-		if c.Bundle == nil {
-			changes = append(changes, c)
-		}
+		changes = cat.withBundles(changes, cat.o.Host.Save(path))
+	}
+	for dir, names := range cat.dirty.allLists() {
+		changes = cat.gatherNames(changes, dir, names)
 	}
 	cat.dirty.Clear()
 	cat.commit.due, cat.commit.gathered = time.Time{}, time.Now().UnixNano()
@@ -246,15 +262,53 @@ func (cat *Catalog) gather() []index.Change {
 	return changes
 }
 
+// gatherNames appends the changes of a list of dirty names. Neighbours with the same tombstone, or with nothing, share
+// one.
+func (cat *Catalog) gatherNames(changes []index.Change, dir string, names []string) []index.Change {
+	start := 0 // of the names that the last change has, if it can take the next one
+	for i, name := range names {
+		path := merkle.Join(dir, name)
+		if cat.dirty.single.Has(path) {
+			start = i + 1
+			continue
+		}
+		cat.dropEmpty(path)
+		c := cat.o.Host.Save(path)
+		switch last := len(changes) - 1; {
+		case c.Record != nil && c.Record != cat.tombstone || cat.commit.unsaved[path] != nil:
+			changes, start = cat.withBundles(changes, c), i+1
+		case start < i && i-start < merkle.MaxBundle && changes[last].Record == c.Record:
+			changes[last].Names = names[start : i+1]
+		default:
+			changes, start = append(changes, index.Change{Path: dir, Names: names[i : i+1], Record: c.Record}), i
+		}
+	}
+	return changes
+}
+
+// withBundles appends c: once for each unsaved bundle of its path, if there are any.
+func (cat *Catalog) withBundles(changes []index.Change, c index.Change) []index.Change {
+	for _, c.Bundle = range cat.commit.unsaved[c.Path] {
+		changes = append(changes, c)
+	}
+	if c.Bundle == nil {
+		changes = append(changes, c)
+	}
+	return changes
+}
+
 // commitEnded handles the result of a commit. After a failure the paths become dirty again, and are retried.
 func (cat *Catalog) commitEnded(err error, changes []index.Change) {
-	cat.commit.running, cat.commit.writing = false, nil
+	cat.commit.running, cat.commit.writing, cat.commit.paths = false, nil, 0
 	cat.o.Host.Committed(err, changes)
 	if err == nil {
 		for _, c := range changes {
 			if c.Bundle != nil {
 				cat.commit.saved(c.Path, c.Bundle)
 			}
+		}
+		if len(cat.commit.unsaved)+len(cat.commit.log.bundles) == 0 {
+			cat.index.DropParked()
 		}
 		if cat.commit.failed != nil {
 			cat.o.Host.Failed(nil)
@@ -267,8 +321,8 @@ func (cat *Catalog) commitEnded(err error, changes []index.Change) {
 		return
 	}
 	for _, c := range changes {
-		cat.dirty.Add(c.Path)
-		if rec := cat.Record(c.Path); rec != nil && rec.Blocks() == nil {
+		cat.markDirtyAgain(c)
+		if rec := cat.Record(c.Path); rec != nil && len(c.Names) == 0 && rec.Blocks() == nil {
 			rec.SetBlocks(c.Blocks)
 		}
 	}
@@ -285,12 +339,13 @@ func (cat *Catalog) commitEnded(err error, changes []index.Change) {
 // group is large: they take two thirds as much memory as all else that is known of a small file. They stay in any case
 // while they are to be announced.
 func (cat *Catalog) dropLists(group []index.Change) {
+	large := index.CountPaths(group) >= largeGroup
 	for _, c := range group {
 		rec := cat.Record(c.Path)
-		if rec == nil || rec.Blocks() == nil || cat.dirty.Has(c.Path) {
+		if rec == nil || len(c.Names) > 0 || rec.Blocks() == nil || cat.dirty.Has(c.Path) {
 			continue
 		}
-		if len(rec.Blocks()) > maxListInMemory || len(group) >= largeGroup && !cat.o.Host.Queued(c.Path) {
+		if len(rec.Blocks()) > maxListInMemory || large && !cat.o.Host.Queued(c.Path) {
 			rec.SetBlocks(nil)
 		}
 	}
@@ -306,12 +361,16 @@ const largeGroup = 256
 func Paths(group []index.Change) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, c := range group {
-			paths := []string{c.Path}
-			if c.Bundle != nil {
-				paths = append(paths, c.Bundle.Files.Paths(c.Path)...)
-			}
-			for _, path := range paths {
+			for path := range c.Paths() {
 				if !yield(path) {
+					return
+				}
+			}
+			if c.Bundle == nil {
+				continue
+			}
+			for _, name := range c.Bundle.Names() {
+				if !yield(merkle.Join(c.Path, name)) {
 					return
 				}
 			}
@@ -319,10 +378,19 @@ func Paths(group []index.Change) iter.Seq[string] {
 	}
 }
 
-// AddBundle logs and commits a bundle of a directory with that directory, which the caller marks as changed.
-func (cat *Catalog) AddBundle(dir string, b *index.Bundle) {
+// parkFrom is how many names of tombstones wait for the next group before its further bundles leave the memory. Such a
+// group has a large move, which cannot be committed in parts.
+const parkFrom = 8192
+
+// AddBundle logs and commits a bundle of a directory with that directory, which the caller marks as changed. It returns
+// the bundle that it keeps, which may be parked.
+func (cat *Catalog) AddBundle(dir string, b *index.Bundle) *index.Bundle {
+	if cat.dirty.listed >= parkFrom {
+		b = cat.index.Park(b)
+	}
 	cat.commit.unsaved[dir] = append(cat.commit.unsaved[dir], b)
 	cat.commit.log.addBundle(dir, b)
+	return b
 }
 
 // saved notes that the index has a bundle of a directory.
@@ -337,11 +405,11 @@ func (c *commitState) saved(dir string, b *index.Bundle) {
 func (cat *Catalog) UnsavedBundles() int { return len(cat.commit.unsaved) }
 
 // UnsavedBundle returns the uncommitted bundle that has the file at path, and the file's position in it. It returns nil
-// if there is none. The file may have changed since.
+// if there is none. The file may have changed since, and the bundle may be parked.
 func (cat *Catalog) UnsavedBundle(path string) (*index.Bundle, int) {
 	dir, name := merkle.SplitPath(path)
 	for _, b := range slices.Backward(cat.commit.unsaved[dir]) {
-		if i, found := b.Files.Find(name); found {
+		if i, found := b.Find(name); found {
 			return b, i
 		}
 	}
@@ -353,7 +421,11 @@ func (cat *Catalog) UnsavedBlocks(path string, rec *Record, e *merkle.Entry) mer
 	if rec != nil && rec.Blocks() != nil {
 		return rec.Blocks()
 	}
-	if b, i := cat.UnsavedBundle(path); b != nil && e.Live() && e.Content == b.Files[i].Content {
+	b, i := cat.UnsavedBundle(path)
+	if b == nil || !e.Live() {
+		return nil
+	}
+	if b, err := b.Load(); err == nil && e.Content == b.Files[i].Content { // the commit reports an error
 		return b.Blocks(i)
 	}
 	return nil

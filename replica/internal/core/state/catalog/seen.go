@@ -1,9 +1,9 @@
 package catalog
 
 import (
+	"maps"
 	"slices"
 
-	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -83,7 +83,7 @@ func (cat *Catalog) SeenDurably() merkle.Vector {
 
 // deletionUnsaved reports whether the index still lacks a tombstone that seen covers.
 func (cat *Catalog) deletionUnsaved(seen merkle.Vector) bool {
-	if cat.dirty.Len()+len(cat.commit.writing) >= largeGroup && !cat.Tree.HasTombstone(seen) { // a faster walk
+	if cat.dirty.Len()+cat.commit.paths >= largeGroup && !cat.Tree.HasTombstone(seen) { // a faster walk
 		return false
 	}
 	covered := func(path string) bool {
@@ -95,7 +95,14 @@ func (cat *Catalog) deletionUnsaved(seen merkle.Vector) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(cat.commit.writing, func(c index.Change) bool { return covered(c.Path) })
+	for i := range cat.commit.writing {
+		for path := range cat.commit.writing[i].Paths() {
+			if covered(path) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Expired reports whether e is a tombstone that every member has seen, and that is no longer needed.
@@ -107,12 +114,16 @@ func (cat *Catalog) Expired(e *merkle.Entry) bool {
 // must be dropped again: no peer would take it, and the trees would differ for ever.
 func (cat *Catalog) DropTombstones(horizon merkle.Vector) {
 	cat.undelivered.deleted.dropUpTo(horizon.Of(cat.o.Self))
-	for _, path := range cat.Tree.DropTombstones(horizon) {
-		cat.undelivered.lifetimes.drop(hashOf(path))
-		if rec := cat.records.loose[path]; rec != nil && rec.Kind == 0 {
-			cat.SetRecord(path, nil)
+	covered := cat.Tree.DropCovered(horizon)
+	for _, dir := range slices.Sorted(maps.Keys(covered)) {
+		for _, name := range covered[dir] {
+			path := merkle.Join(dir, name)
+			cat.undelivered.lifetimes.drop(hashOf(path))
+			if rec := cat.records.loose[path]; rec != nil && rec.Kind == 0 {
+				cat.SetRecord(path, nil)
+			}
 		}
-		cat.dirty.Add(path)
+		cat.dirty.addNames(dir, covered[dir])
 		cat.CommitLater()
 	}
 }

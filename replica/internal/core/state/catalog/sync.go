@@ -91,7 +91,9 @@ func recordedFiles(group []index.Change) iter.Seq2[string, index.Disk] {
 	return func(yield func(string, index.Disk) bool) {
 		own := make(map[string]bool, len(group)) // a record overrides a bundle
 		for _, c := range group {
-			own[c.Path] = true
+			for path := range c.Paths() {
+				own[path] = true
+			}
 			if rec := c.Record; rec != nil && rec.Disk.Kind == merkle.File && rec.Disk.Inode != 0 && !yield(c.Path, rec.Disk) {
 				return
 			}
@@ -100,8 +102,12 @@ func recordedFiles(group []index.Change) iter.Seq2[string, index.Disk] {
 			if c.Bundle == nil {
 				continue
 			}
-			for i, path := range c.Bundle.Files.Paths(c.Path) {
-				if !own[path] && !yield(path, c.Bundle.Disk(i)) {
+			b, err := c.Bundle.Load()
+			if err != nil { // the commit will fail for the same reason
+				continue
+			}
+			for i, path := range b.Files.Paths(c.Path) {
+				if !own[path] && !yield(path, b.Disk(i)) {
 					return
 				}
 			}

@@ -11,8 +11,9 @@ import (
 // key. A path whose entry changes gets a loose record in a map, until the next Pack.
 type recordTable struct {
 	loose  map[string]*Record
-	chunks [][]Record // tag n is the nth record in these
-	tagged int        // how many of them are in use
+	chunks [][]Record   // tag n is the nth record in these
+	tagged int          // how many of them are in use
+	free   []merkle.Tag // see ReleaseRecord
 }
 
 // chunkRecords is how many records are allocated at a time: 64 KiB.
@@ -24,12 +25,17 @@ func (t *recordTable) byTag(tag merkle.Tag) *Record {
 
 // add copies a record into the chunks, and returns its tag.
 func (t *recordTable) add(rec *Record) merkle.Tag {
+	t.tagged++
+	if last := len(t.free) - 1; last >= 0 {
+		tag := t.free[last]
+		t.free, *t.byTag(tag) = t.free[:last], *rec
+		return tag
+	}
 	if n := len(t.chunks); n == 0 || len(t.chunks[n-1]) == chunkRecords {
 		t.chunks = append(t.chunks, make([]Record, 0, chunkRecords))
 	}
 	last := len(t.chunks) - 1
 	t.chunks[last] = append(t.chunks[last], *rec)
-	t.tagged++
 	return merkle.Tag(last*chunkRecords + len(t.chunks[last]))
 }
 
@@ -82,6 +88,15 @@ func (cat *Catalog) SetRecord(path string, rec *Record) {
 		cat.records.loose = make(map[string]*Record)
 	}
 	cat.records.loose[path] = rec
+}
+
+// ReleaseRecord removes the record of a path, and lets the next packed one take its place. The caller must no longer use
+// what Record has returned for the path.
+func (cat *Catalog) ReleaseRecord(path string) {
+	if tag := cat.Tree.Tag(path); tag != 0 {
+		cat.records.free = append(cat.records.free, tag)
+	}
+	cat.SetRecord(path, nil)
 }
 
 // dropEmpty removes the record of a deleted path if that says nothing. It would take more memory than the tombstone.

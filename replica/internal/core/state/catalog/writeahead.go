@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -19,10 +20,17 @@ import (
 type writeAheadLog struct {
 	begun    bool           // from then on, the logged state of a path is never older than its state in the index
 	unlogged []string       // paths that have changed since they were logged; some more than once
+	lists    []nameList     // further such paths
 	bundles  []index.Intent // not logged yet. They are older than the states of unlogged
 	seen     merkle.Hash    // the hash that WriteAheadSeen has last logged
 	again    time.Time      // when to retry after an error
 	err      error
+}
+
+// A nameList stands for the paths of names in a directory.
+type nameList struct {
+	dir   string
+	names []string
 }
 
 // WriteAheadSeen is WriteAhead for a message that also says what the members have seen. seen is a hash of that: if it
@@ -82,6 +90,33 @@ func (l *writeAheadLog) add(path string) {
 	}
 }
 
+// addNames is add for the paths of names in a directory.
+func (l *writeAheadLog) addNames(dir string, names []string) {
+	if l.begun {
+		l.lists = append(l.lists, nameList{dir, names})
+	}
+}
+
+// paths yields the paths that are to be logged.
+func (l *writeAheadLog) paths() iter.Seq[string] {
+	slices.Sort(l.unlogged)
+	l.unlogged = slices.Compact(l.unlogged)
+	return func(yield func(string) bool) {
+		for _, path := range l.unlogged {
+			if !yield(path) {
+				return
+			}
+		}
+		for _, list := range l.lists {
+			for _, name := range list.names {
+				if !yield(merkle.Join(list.dir, name)) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // addBundle is add for the files of a bundle.
 func (l *writeAheadLog) addBundle(dir string, b *index.Bundle) {
 	if l.begun {
@@ -100,12 +135,19 @@ func (cat *Catalog) WriteAhead(last ...index.Intent) error {
 				l.addBundle(dir, b)
 			}
 		}
-		l.unlogged = append(l.unlogged, slices.Sorted(cat.dirty.All())...)
+		l.unlogged = append(l.unlogged, slices.Sorted(cat.dirty.single.All())...)
+		for dir, names := range cat.dirty.allLists() {
+			l.addNames(dir, names)
+		}
 		for _, c := range cat.commit.writing {
-			l.unlogged = append(l.unlogged, c.Path)
+			if len(c.Names) > 0 {
+				l.addNames(c.Path, c.Names)
+			} else {
+				l.unlogged = append(l.unlogged, c.Path)
+			}
 		}
 	}
-	if len(l.unlogged)+len(last) == 0 {
+	if len(l.unlogged)+len(l.lists)+len(last) == 0 {
 		return nil
 	}
 	if l.err != nil && time.Now().Before(l.again) {
@@ -124,29 +166,28 @@ func (cat *Catalog) logChanged(last []index.Intent) error {
 		return err
 	}
 	l := &cat.commit.log
-	slices.Sort(l.unlogged)
-	paths := slices.Compact(l.unlogged)
 	bundles := l.bundles
 	for ; len(bundles) > logBundles; bundles = bundles[logBundles:] {
 		if err := cat.intents.Append(bundles[:logBundles]...); err != nil {
 			return err
 		}
 	}
-	list := append(make([]index.Intent, 0, len(bundles)+min(len(paths), logMany)+len(last)), bundles...)
-	for more := true; more; list = list[:0] {
-		n := min(len(paths), logMany)
-		for _, path := range paths[:n] {
-			list = append(list, intent.WithNext(intent.Record(cat.o.Host.Save(path))))
+	list := append(make([]index.Intent, 0, len(bundles)+min(len(l.unlogged), logMany)+len(last)), bundles...)
+	for path := range l.paths() {
+		if len(list) >= logMany {
+			if err := cat.intents.Append(list...); err != nil {
+				return err
+			}
+			list = list[:0]
 		}
-		if paths = paths[n:]; len(paths) == 0 {
-			list, more = append(list, last...), false
-			list[len(list)-1].More = false
-		}
-		if err := cat.intents.Append(list...); err != nil {
-			return err
-		}
+		list = append(list, intent.WithNext(intent.Record(cat.o.Host.Save(path))))
 	}
-	l.bundles = nil
+	list = append(list, last...)
+	list[len(list)-1].More = false
+	if err := cat.intents.Append(list...); err != nil {
+		return err
+	}
+	l.bundles, l.lists = nil, nil
 	if l.unlogged = l.unlogged[:0]; cap(l.unlogged) > logMany {
 		l.unlogged = nil
 	}

@@ -1,0 +1,137 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"resonate/internal/testkit/level"
+	"resonate/replica/internal/core/safety/reread"
+	"resonate/replica/internal/core/state/catalog"
+)
+
+// withLargeTree returns two nodes at rest, whose directory d has so many files that its move parks bundles.
+func withLargeTree(t *testing.T, files int) (a, b *node, line *wire) {
+	tr := tree{}
+	for i := range files {
+		tr[fmt.Sprintf("d/%d/photo-%06d", i/200, i)] = "the same content"
+	}
+	a, b = newNode(t, "a", tr), newNode(t, "b", nil)
+	for path := range tr {
+		a.aged(path)
+	}
+	for _, n := range []*node{a, b} {
+		n.o.Log = slog.New(slog.DiscardHandler) // a test's log stays in memory
+		n.start()
+	}
+	line = connect(a, b)
+	settled(t, a, b)
+	for _, n := range []*node{a, b} {
+		until(t, "all files are trusted", func() (all bool) {
+			n.inLoop(func(r *Replica) { all = r.reread.Len(reread.Tick) == 0 })
+			return all
+		})
+	}
+	settled(t, a, b)
+	return a, b, line
+}
+
+func liveHeap() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the sync.Pools
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc)
+}
+
+// hasParked reports whether bundles wait in a file.
+func (n *node) hasParked() bool {
+	_, err := os.Stat(n.indexFile() + ".parked")
+	return err == nil
+}
+
+// maxMoveMemory is how many bytes of the live heap a moved file may take in addition, while the move is committed. Its
+// tombstone takes 110.
+const maxMoveMemory = 260
+
+func TestMemoryOfAMove(t *testing.T) {
+	level.Slow(t)
+	if level.RanAlone(t) {
+		return
+	}
+	const files = 30_000
+	a, b, _ := withLargeTree(t, files)
+	before := liveHeap()
+	var writing atomic.Int32
+	measured := make(chan struct{})
+	for _, n := range []*node{a, b} {
+		n.inLoop(func(r *Replica) { r.catalog.HoldCommits(true) })
+	}
+	a.rename("d", "e")
+	for _, n := range []*node{a, b} {
+		until(t, "the move is in the tree", func() bool { return n.entry("e/0").Live() })
+		n.once("commit.index", func() { writing.Add(1); <-measured })
+		n.inLoop(func(r *Replica) { r.catalog.HoldCommits(false); r.catalog.CommitAt(time.Now()) })
+	}
+	defer close(measured)
+	until(t, "both commit", func() bool { return writing.Load() == 2 })
+	each := (liveHeap() - before) / files / 2
+	if t.Logf("%d bytes for each moved file", each); each > maxMoveMemory {
+		t.Errorf("want at most %d", maxMoveMemory)
+	}
+}
+
+// TestLargeMoveOutlastsFailedCommits moves a tree twice, and edits it, while no commit succeeds. The sender's commits
+// then work again, and the receiver is killed.
+func TestLargeMoveOutlastsFailedCommits(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	const files = 10_000
+	a, b, line := withLargeTree(t, files)
+	var failed atomic.Int32
+	for _, n := range []*node{a, b} {
+		n.on("commit.index", func() error { failed.Add(1); return errors.New("not now") })
+	}
+	a.rename("d", "e")
+	until(t, "b has followed", func() bool { return b.entry("e/0").Live() })
+	a.rename("e", "f")
+	until(t, "b has followed again", func() bool { return b.entry("f/0").Live() })
+	a.write("f/49/photo-009999", "edited")
+	until(t, "b has the edit", func() bool { return b.has("f/49/photo-009999", "edited") })
+	then := failed.Load()
+	until(t, "commits have failed", func() bool { return failed.Load() > then+1 })
+	if !a.hasParked() || !b.hasParked() {
+		t.Fatal("no bundles are parked")
+	}
+	line.cut()
+	b.kill()
+	a.on("commit.index", nil)
+	b.on("commit.index", nil)
+	b.start()
+	line.restore()
+	settled(t, a, b)
+	sameFolders(t, a, b)
+	for _, n := range []*node{a, b} {
+		until(t, "nothing is parked", func() bool { return !n.hasParked() })
+		n.inLoop(func(r *Replica) {
+			if got := r.tree.Root().Files; got != files {
+				t.Errorf("%s has %d files, want %d", n.name, got, files)
+			}
+			for path := range r.catalog.RecordsWhere((*catalog.Record).HoldsSyncedFile) {
+				if e := r.tree.Get(path); e.Version.Author != a.replica().self || r.catalog.BlocksOf(path, e.Content) == nil {
+					t.Errorf("%s has published %s again, or lacks its blocks", n.name, path)
+					return
+				}
+			}
+		})
+	}
+	for _, n := range []*node{a, b} {
+		n.stopNode()
+		n.sound()
+	}
+}
