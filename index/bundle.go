@@ -15,7 +15,9 @@ type Bundle struct {
 	Files merkle.Bundle
 	disks []bundledDisk // one for each file
 
-	parked *parkedBundle // if not nil, the other fields are empty: see Index.Park
+	loose  bool               // see NewLooseBundle
+	lists  []merkle.BlockList // one for each file of a loose bundle
+	parked *parkedBundle      // if not nil, the bundle has no files of its own: see Index.Park
 }
 
 // A bundledDisk is what a bundle keeps of a Disk, and the hash of the file's one block.
@@ -34,19 +36,40 @@ func NewBundle(n int) *Bundle {
 	return &Bundle{Files: make(merkle.Bundle, 0, n), disks: make([]bundledDisk, 0, n)}
 }
 
+// NewLooseBundle is NewBundle for files of any size but 0. Such a bundle has no stored form. A commit gives each
+// of its files a record, and an intent cannot have it.
+func NewLooseBundle(n int) *Bundle {
+	b := NewBundle(n)
+	b.loose = true
+	return b
+}
+
+// IsLoose reports whether b is from NewLooseBundle.
+func (b *Bundle) IsLoose() bool { return b.loose }
+
 // Add appends a file, whose name must sort after all others. It returns false, and adds nothing, if d has more than a
 // bundle can hold.
 func (b *Bundle) Add(f merkle.BundledFile, d Disk, blocks merkle.BlockList) bool {
 	if d.Kind != merkle.File || d.Size != f.Size || !d.XattrHash.IsZero() || d.Refused != "" || d.Owner != "" ||
-		len(blocks) != int(min(f.Size, 1)) || len(b.Files) == merkle.MaxBundle {
+		!b.holdsList(blocks, f.Size) || len(b.Files) == merkle.MaxBundle {
 		return false
 	}
 	row := bundledDisk{mode: d.Mode, inode: d.Inode, mtime: d.MTime, ctime: d.CTime, checked: d.Checked, looked: d.Looked}
-	if len(blocks) > 0 {
+	if b.loose {
+		b.lists = append(b.lists, blocks)
+	} else if len(blocks) > 0 {
 		row.block = blocks[0].Hash
 	}
 	b.Files, b.disks = append(b.Files, f), append(b.disks, row)
 	return true
+}
+
+// holdsList reports whether b can hold the block list of a file with a size.
+func (b *Bundle) holdsList(blocks merkle.BlockList, size int64) bool {
+	if b.loose {
+		return size > 0 && blocks.Size() == size
+	}
+	return len(blocks) == int(min(size, 1))
 }
 
 // Len returns the number of files.
@@ -71,10 +94,13 @@ func (b *Bundle) Names() []string {
 
 // Find returns the index of the file with a name.
 func (b *Bundle) Find(name string) (at int, found bool) {
-	if b.parked != nil {
-		return slices.BinarySearch(b.parked.names, name)
+	switch {
+	case b.parked == nil:
+		return b.Files.Find(name)
+	case name < b.parked.names[0]: // callers try all bundles of a directory, from the last
+		return 0, false
 	}
-	return b.Files.Find(name)
+	return slices.BinarySearch(b.parked.names, name)
 }
 
 // Disk returns the on-disk state of the ith file.
@@ -88,6 +114,9 @@ func (b *Bundle) Disk(i int) Disk {
 
 // Blocks returns the block list of the ith file, nil if that is empty.
 func (b *Bundle) Blocks(i int) merkle.BlockList {
+	if b.loose {
+		return b.lists[i]
+	}
 	if b.Files[i].Size == 0 {
 		return nil
 	}

@@ -199,6 +199,10 @@ func (t *table) putBundle(path string, b *Bundle) error {
 	if err != nil {
 		return err
 	}
+	if b.loose {
+		_, err = t.recordApart(path, dir, b, true)
+		return err
+	}
 	first, last := makeKey(dir, b.Files[0].Name), makeKey(dir, b.Files[len(b.Files)-1].Name)
 	before := t.bundleKey(last)
 	stored, err := t.openBundle(before)

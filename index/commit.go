@@ -24,8 +24,8 @@ type Change struct {
 	KeepBlocks bool             // keep the stored block list, and ignore Blocks
 	Bundle     *Bundle          // of files in the directory at Path; a commit stores all bundles first
 
-	// Names, if there are any, are those of paths in the directory at Path. The change is then made to each of them, and
-	// not to the directory. No other change of the commit may name them, except in a bundle.
+	// Names, if there are any, are those of paths in the directory at Path. The change is then made to each of them,
+	// and not to the directory. No other change of the commit may name them, except in a bundle.
 	Names []string
 }
 

@@ -3,6 +3,7 @@ package index
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -115,6 +116,9 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 		i.Blocks = nil
 	}
 	if i.Bundle != nil {
+		if i.Bundle.loose {
+			return b, errors.New("a loose bundle cannot be logged")
+		}
 		var err error
 		if i.Bundle, err = i.Bundle.Load(); err != nil {
 			return b, err

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	"resonate/durable"
+	"resonate/merkle"
+	"resonate/wire"
 )
 
 // A move is committed as a whole, so all bundles of its new names wait for one commit. They would take as much memory
@@ -34,9 +37,9 @@ type loadedBundle struct {
 	*Bundle
 }
 
-// Park writes b to a temporary file, and returns a bundle that stands for it until DropParked or Close. Commit and
-// Intents.Append take that like any other. Else only its Len, Names, Find and Load may be used. If the file cannot be
-// written, Park returns b. It must not run concurrently with itself, DropParked or Close.
+// Park writes b, which has files, to a temporary file. It returns a bundle that stands for b until DropParked or Close.
+// Commit and Intents.Append take that like any other. Else only its Len, Names, Find, IsLoose and Load may be used. If
+// the file cannot be written, Park returns b. It must not run concurrently with itself, DropParked or Close.
 func (x *Index) Park(b *Bundle) *Bundle {
 	if x.parking == nil {
 		f, err := durable.OpenFile(x.path+parkedSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -45,13 +48,13 @@ func (x *Index) Park(b *Bundle) *Bundle {
 		}
 		x.parking = &parkingFile{file: f}
 	}
-	p, value := x.parking, sealedBundle(nil, b)
+	p, value := x.parking, seal(nil, wire.Append(unsealed(b.size()), b.withoutSizes().parkedFields))
 	if _, err := p.file.WriteAt(value, p.size); err != nil {
 		return b
 	}
 	parked := &parkedBundle{p, p.size, len(value), b.Names()}
 	p.size += int64(len(value))
-	return &Bundle{parked: parked}
+	return &Bundle{loose: b.loose, parked: parked}
 }
 
 // DropParked removes the file of the parked bundles, which nobody may use any more.
@@ -93,5 +96,37 @@ func (p *parkedBundle) read() (*Bundle, error) {
 		return nil, err
 	}
 	b := new(Bundle)
-	return b, cmp.Or(strict.Decode(message, b.fields), b.check())
+	if err := cmp.Or(strict.Decode(message, b.parkedFields), b.check()); err != nil {
+		return nil, err
+	}
+	for i, list := range b.lists {
+		b.loose, b.Files[i].Size = true, list.Size()
+	}
+	return b, nil
+}
+
+// withoutSizes returns b in a form that can be encoded. The sizes in a loose bundle are too large for that, and follow
+// from the block lists.
+func (b *Bundle) withoutSizes() *Bundle {
+	if !b.loose {
+		return b
+	}
+	files := slices.Clone(b.Files)
+	for i := range files {
+		files[i].Size = 0
+	}
+	return &Bundle{Files: files, disks: b.disks, lists: b.lists}
+}
+
+// parkedFields is fields, with the block lists of a loose bundle.
+func (b *Bundle) parkedFields(c *wire.Codec) {
+	b.fields(c)
+	for _, list := range b.lists {
+		c.Write(3, list.Append)
+	}
+	if encoded, read := c.ReadItem(3); read {
+		list, err := merkle.DecodeBlockList(encoded)
+		b.lists = append(b.lists, list)
+		c.Fail(err)
+	}
 }

@@ -79,3 +79,27 @@ func TestParkedBundlesGoWithTheRun(t *testing.T) {
 	}
 	wantNothingParked(t, open(t, x.path))
 }
+
+func TestLooseBundleBecomesRecords(t *testing.T) {
+	x, b, small := open(t, filepath.Join(t.TempDir(), "index")), NewLooseBundle(2), bundleOf(7, "a", "b")
+	for i, f := range small.Files {
+		list, d := blocks(3+i), small.Disk(i)
+		f.Size, d.Size = list.Size(), list.Size()
+		if b.Add(f, d, list[1:]) || !b.Add(f, d, list) {
+			t.Fatalf("%s is taken with a part of its blocks, or not with all", f.Name)
+		}
+	}
+	commitAll(t, x, withBundle("d", small))
+	for dir, b := range map[string]*Bundle{"d": b, "e": x.Park(b)} {
+		commitAll(t, x, withBundle(dir, b))
+		if err := openLog(t, t.TempDir()).Append(Intent{Path: dir, Bundle: b}); err == nil {
+			t.Errorf("%s: a loose bundle is logged", dir)
+		}
+	}
+	wantStored(t, x, 6, 4)
+	for _, path := range []string{"d/b", "e/b"} {
+		if got, list, err := x.Read(path); err != nil || !reflect.DeepEqual(got, b.record(1)) || !reflect.DeepEqual(list, blocks(4)) {
+			t.Errorf("%s: got %+v with %d blocks, %v, want %+v with 4", path, got, len(list), err, b.record(1))
+		}
+	}
+}

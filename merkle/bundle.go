@@ -165,29 +165,33 @@ func BundleField(c *wire.Codec, n wire.Number, b *Bundle) {
 }
 
 // Bundle returns all files in the directory at path that fit a bundle. They may be more than MaxBundle.
-func (t *Tree) Bundle(path string) Bundle { return t.bundleOf(t.fitBundle(path)) }
+func (t *Tree) Bundle(path string) Bundle { return t.bundleOf(t.sortedWhere(path, (*node).fitsBundle)) }
 
-// Bundles is Bundle in parts of at most MaxBundle files. The caller may change the tree meanwhile, except for the files
+// PlainFiles yields what Bundle returns, and then the files that only their size keeps out of a bundle. Each part has
+// files of one of these kinds, and at most MaxBundle. The caller may change the tree meanwhile, except for the files
 // that are still to come.
-func (t *Tree) Bundles(path string) iter.Seq[Bundle] {
+func (t *Tree) PlainFiles(path string) iter.Seq[Bundle] {
 	return func(yield func(Bundle) bool) {
-		for nodes := range slices.Chunk(t.fitBundle(path), MaxBundle) {
-			if !yield(t.bundleOf(nodes)) {
-				return
+		isLarge := func(n *node) bool { return n.isPlainFile() && !n.fitsBundle() }
+		for _, kind := range [...][]*node{t.sortedWhere(path, (*node).fitsBundle), t.sortedWhere(path, isLarge)} {
+			for nodes := range slices.Chunk(kind, MaxBundle) {
+				if !yield(t.bundleOf(nodes)) {
+					return
+				}
 			}
 		}
 	}
 }
 
-// fitBundle returns the files in the directory at path that fit a bundle, sorted by name.
-func (t *Tree) fitBundle(path string) []*node {
+// sortedWhere returns the nodes in the directory at path that match, sorted by name.
+func (t *Tree) sortedWhere(path string, match func(*node) bool) []*node {
 	n := t.at(path)
 	if n == nil {
 		return nil
 	}
 	var nodes []*node
 	n.children().each(func(c *node) bool {
-		if c.fitsBundle() {
+		if match(c) {
 			nodes = append(nodes, c)
 		}
 		return true
@@ -210,9 +214,9 @@ func (t *Tree) bundleOf(nodes []*node) Bundle {
 	return b
 }
 
-func (n *node) fitsBundle() bool {
-	return n.kind() == File && n.shared.rare.whole == nil && n.size <= MinBlock
-}
+func (n *node) fitsBundle() bool { return n.isPlainFile() && n.size <= MinBlock }
+
+func (n *node) isPlainFile() bool { return n.kind() == File && n.shared.rare.whole == nil }
 
 // A Bundler takes the files of a bundle from a tree. It is valid until the tree changes.
 type Bundler struct {

@@ -6,20 +6,26 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"resonate/internal/testkit/level"
+	"resonate/merkle"
 	"resonate/replica/internal/core/safety/reread"
 	"resonate/replica/internal/core/state/catalog"
 )
 
 // withLargeTree returns two nodes at rest, whose directory d has so many files that its move parks bundles.
+// Every fourth is too large for a bundle that is stored.
 func withLargeTree(t *testing.T, files int) (a, b *node, line *wire) {
-	tr := tree{}
+	tr, large := tree{}, strings.Repeat("\x00\x01", merkle.MinBlock/2+1)
 	for i := range files {
-		tr[fmt.Sprintf("d/%d/photo-%06d", i/200, i)] = "the same content"
+		path := fmt.Sprintf("d/%d/photo-%06d", i/200, i)
+		if tr[path] = "the same content"; i%4 == 0 {
+			tr[path] = large
+		}
 	}
 	a, b = newNode(t, "a", tr), newNode(t, "b", nil)
 	for path := range tr {
@@ -29,12 +35,14 @@ func withLargeTree(t *testing.T, files int) (a, b *node, line *wire) {
 		n.o.Log = slog.New(slog.DiscardHandler) // a test's log stays in memory
 		n.start()
 	}
-	line = connect(a, b)
+	line = newWire(a, b)
+	line.addr = "127.0.0.1:1" // the contexts of compression come and go by timers
+	line.restore()
 	settled(t, a, b)
 	for _, n := range []*node{a, b} {
-		until(t, "all files are trusted", func() (all bool) {
-			n.inLoop(func(r *Replica) { all = r.reread.Len(reread.Tick) == 0 })
-			return all
+		until(t, "all files are trusted, and the memory is given back", func() (is bool) {
+			n.inLoop(func(r *Replica) { is = r.reread.Len(reread.Tick) == 0 && r.worked < muchWork && !r.bases.Working() })
+			return is
 		})
 	}
 	settled(t, a, b)
@@ -56,29 +64,37 @@ func (n *node) hasParked() bool {
 }
 
 // maxMoveMemory is how many bytes of the live heap a moved file may take in addition, while the move is committed. Its
-// tombstone takes 110.
-const maxMoveMemory = 260
+// tombstone takes 110, and the buffers of a commit as much in so small a tree.
+const maxMoveMemory = 360
 
 func TestMemoryOfAMove(t *testing.T) {
 	level.Slow(t)
 	if level.RanAlone(t) {
 		return
 	}
-	const files = 30_000
+	const files = 20_000
 	a, b, _ := withLargeTree(t, files)
 	before := liveHeap()
 	var writing atomic.Int32
 	measured := make(chan struct{})
 	for _, n := range []*node{a, b} {
-		n.inLoop(func(r *Replica) { r.catalog.HoldCommits(true) })
+		n.inLoop(func(r *Replica) { r.catalog.HoldCommits(true); r.bases.Hold(true) }) // the bases have a bound of their own
 	}
 	a.rename("d", "e")
 	for _, n := range []*node{a, b} {
-		until(t, "the move is in the tree", func() bool { return n.entry("e/0").Live() })
+		until(t, "the move is in the tree, and scanned", func() (is bool) {
+			n.inLoop(func(r *Replica) { is = r.tree.HasLive("e") && !r.backlog.busy(changing) })
+			return is
+		})
 		n.once("commit.index", func() { writing.Add(1); <-measured })
 		n.inLoop(func(r *Replica) { r.catalog.HoldCommits(false); r.catalog.CommitAt(time.Now()) })
 	}
-	defer close(measured)
+	defer func() {
+		close(measured)
+		for _, n := range []*node{a, b} {
+			n.inLoop(func(r *Replica) { r.bases.Hold(false) })
+		}
+	}()
 	until(t, "both commit", func() bool { return writing.Load() == 2 })
 	each := (liveHeap() - before) / files / 2
 	if t.Logf("%d bytes for each moved file", each); each > maxMoveMemory {

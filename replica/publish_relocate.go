@@ -7,6 +7,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/core/safety/reread"
@@ -27,7 +28,7 @@ func (pb *publisher) relocate(op *treeOp) {
 		pb.o.LargeMove()
 	}
 	if op.noted {
-		pb.sessions.UnqueueMoved(pb.pathsFrom(op.from))
+		pb.sessions.UnqueueMoved(pathsFrom(pb.tree, op.from))
 	}
 	r := relocation{op: op}
 	pb.notes.Carry(n, func(c *reconcile.Carrier) {
@@ -53,10 +54,10 @@ func (pb *publisher) relocate(op *treeOp) {
 }
 
 // pathsFrom yields a path, and those of the entries below it.
-func (pb *publisher) pathsFrom(from string) iter.Seq[string] {
+func pathsFrom(t *merkle.Tree, from string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if yield(from) {
-			pb.tree.PathsBelow(from)(yield)
+			t.PathsBelow(from)(yield)
 		}
 	}
 }
@@ -77,10 +78,11 @@ func (pb *publisher) relocateTree(r *relocation, path string) {
 	}
 	isDir := pb.tree.Kind(path) == merkle.Dir
 	pb.relocatePath(r.op, path, r.carrier)
-	pb.unmapIndex(r)
+	r.unmapNowAndThen(pb.index)
 	var bundled []string
 	if isDir && r.carrier.IsExact() && pb.allows(bundleMoved, path) {
 		bundled = pb.relocateBundles(r, path)
+		slices.Sort(bundled)
 	}
 	var others []string
 	for name := range pb.tree.Names(path) {
@@ -93,10 +95,10 @@ func (pb *publisher) relocateTree(r *relocation, path string) {
 	}
 }
 
-// unmapIndex keeps the index from becoming resident as a whole, while a move reads the block lists of its files.
-func (pb *publisher) unmapIndex(r *relocation) {
+// unmapNowAndThen keeps the index from becoming resident as a whole, while a move reads the block lists of its files.
+func (r *relocation) unmapNowAndThen(x *index.Index) {
 	if r.op.entries-r.unmapped >= muchWork {
-		pb.index.Unmap()
+		x.Unmap()
 		r.unmapped = r.op.entries
 	}
 }
@@ -146,18 +148,21 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.Carrier)
 	pb.relocateState(path, there)
 }
 
-// relocateBundles is relocatePath for the small plain files in a directory, which are then logged and stored as bundles
-// again. It returns their sorted names.
+// relocateBundles is relocatePath for the plain files in a directory, which get no state of their own. The small ones
+// are logged and stored as bundles again. It returns the names of all that it has moved.
 func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) {
 	op, c := r.op, r.carrier
 	newDir := op.to + dir[len(op.from):]
-	for files := range pb.tree.Bundles(dir) {
+	for files := range pb.tree.PlainFiles(dir) {
 		paths, newPaths := files.Paths(dir), files.Paths(newDir)
 		lists, err := pb.index.BlocksOfAll(paths)
 		if err != nil {
 			return done
 		}
 		b := newBundled(len(files))
+		if files[0].Size > merkle.MinBlock {
+			b.Bundle = index.NewLooseBundle(len(files))
+		}
 		var before, after *merkle.Version
 		var tombstone *merkle.Entry
 		for i, f := range files {
@@ -179,6 +184,8 @@ func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) 
 			}
 			if f.Version = after; b.add(newPaths[i], f, rec.Disk(), lists[i], nil) {
 				pb.leaveTombstone(path, tombstone)
+				pb.bases.Moved(path, newPaths[i])
+				pb.checkpoints.Note(newPaths[i])
 			}
 		}
 		if op.entries += len(b.Files); len(b.Files) > 0 {
@@ -186,7 +193,7 @@ func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) 
 			pb.catalog.MarkNamesChanged(dir, names)
 			done = append(done, names...)
 		}
-		pb.unmapIndex(r)
+		r.unmapNowAndThen(pb.index)
 	}
 	return done
 }
@@ -206,6 +213,7 @@ func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
 	pb.ownWrites.Drop(path)
 	pb.readOnly.RecordChanged(path)
 	pb.own.RecordChanged(path)
+	pb.checkpoints.Note(path)
 	pb.noteVacated(path)
 }
 

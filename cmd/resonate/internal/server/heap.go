@@ -28,11 +28,11 @@ const (
 // A pass gives all its memory back in a moment, and a user waits for it. So its small heap may use all of leastGarbage.
 const passPercent = 1200 // at most
 
-// The move of a large tree holds its old and its new names until it is committed, which is more than their first sync
+// The move of a large tree holds its old and its new names until all have seen it, which is more than their first sync
 // held. Less garbage makes up for that.
 const (
 	moveGarbage = 16 << 20
-	moveFor     = 16 // collections
+	moveFor     = 48 // collections; about as many as it takes until its tombstones are dropped
 )
 
 // A heapPacer chooses how much garbage is allowed until the next collection. The zero value is ready.

@@ -23,9 +23,11 @@ func (s *dirtySet) Add(path string) { s.single.Add(path) }
 
 // addNames adds the paths of sorted names in a directory. It keeps names, which must not change.
 func (s *dirtySet) addNames(dir string, names []string) {
-	isListed := func(name string) bool { return s.isListed(dir, name) }
-	if slices.ContainsFunc(names, isListed) {
-		names = slices.DeleteFunc(slices.Clone(names), isListed)
+	for _, list := range s.lists[dir] {
+		has := func(name string) bool { return hasName(list, name) }
+		if len(names) > 0 && names[0] <= list[len(list)-1] && slices.ContainsFunc(names, has) {
+			names = slices.DeleteFunc(slices.Clone(names), has)
+		}
 	}
 	if len(names) == 0 {
 		return
@@ -43,13 +45,16 @@ func (s *dirtySet) Has(path string) bool {
 }
 
 func (s *dirtySet) isListed(dir, name string) bool {
-	return slices.ContainsFunc(s.lists[dir], func(names []string) bool {
-		if name < names[0] || name > names[len(names)-1] {
-			return false
-		}
-		_, found := slices.BinarySearch(names, name)
-		return found
-	})
+	return slices.ContainsFunc(s.lists[dir], func(list []string) bool { return hasName(list, name) })
+}
+
+// hasName reports whether a sorted list, which is not empty, has a name.
+func hasName(list []string, name string) bool {
+	if name < list[0] || name > list[len(list)-1] { // as with most lists of a large directory
+		return false
+	}
+	_, found := slices.BinarySearch(list, name)
+	return found
 }
 
 // Len returns the number of paths. One that is both single and in a list counts twice.

@@ -90,8 +90,8 @@ func (cat *Catalog) SetRecord(path string, rec *Record) {
 	cat.records.loose[path] = rec
 }
 
-// ReleaseRecord removes the record of a path, and lets the next packed one take its place. The caller must no longer use
-// what Record has returned for the path.
+// ReleaseRecord removes the record of a path, and lets the next packed one take its place. The caller must no longer
+// use what Record has returned for the path.
 func (cat *Catalog) ReleaseRecord(path string) {
 	if tag := cat.Tree.Tag(path); tag != 0 {
 		cat.records.free = append(cat.records.free, tag)

@@ -119,7 +119,9 @@ func (l *writeAheadLog) paths() iter.Seq[string] {
 
 // addBundle is add for the files of a bundle.
 func (l *writeAheadLog) addBundle(dir string, b *index.Bundle) {
-	if l.begun {
+	if b.IsLoose() {
+		l.addNames(dir, b.Names())
+	} else if l.begun {
 		l.bundles = append(l.bundles, intent.WithNext(intent.Bundle(dir, b, "")))
 	}
 }
