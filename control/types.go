@@ -191,6 +191,9 @@ type Peer struct {
 	Paused bool `json:"paused,omitempty"`
 	// RootSent is set once the peer has sent its root after the hello. It is known only inside the daemon.
 	RootSent bool `json:"-"`
+
+	// AddressInUse is where the session reaches the peer, if that is not Address, which the user may have configured.
+	AddressInUse string `json:"address_in_use,omitempty"`
 }
 
 // Site is this node's site, or that of a connected peer.

@@ -30,7 +30,7 @@ func (n *Node) network() (string, []control.Peer) {
 	}
 	out := []control.Peer{}
 	for _, s := range mesh.Peers() {
-		p := control.Peer{Address: s.Address, State: string(s.State), Since: s.Since}
+		p := control.Peer{Address: s.Address, AddressInUse: s.InUse, State: string(s.State), Since: s.Since}
 		if s.ID != (sshconn.NodeID{}) {
 			p.ID = shortID(s.ID).String()
 		}

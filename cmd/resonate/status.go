@@ -296,7 +296,7 @@ func renderPeers(b *strings.Builder, s control.Status, now time.Time) {
 // peerName formats a peer's ID, name and address, as far as they are known.
 func peerName(p control.Peer) string {
 	var known []string
-	for _, s := range []string{p.ID, p.Name, p.Address} {
+	for _, s := range []string{p.ID, p.Name, cmp.Or(p.AddressInUse, p.Address)} {
 		if s != "" {
 			known = append(known, display.Name(s))
 		}

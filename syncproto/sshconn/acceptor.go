@@ -176,12 +176,12 @@ func (m *Mesh) takeAccepted(l *link, h hello) (*claim, error) {
 }
 
 // acceptPair pairs a second connection with the control connection and starts the session. If the session exists, it
-// adds the connection to it.
+// adds the connection to it. A request on the control connection starts a session without a second one.
 func (m *Mesh) acceptPair(l *link, payload []byte) ([]byte, bool) {
 	m.mu.Lock()
 	c := m.claims[l.peer]
 	m.mu.Unlock()
-	if c == nil || c.dialled || l == c.control || string(payload) != string(c.token[:]) {
+	if c == nil || c.dialled || string(payload) != string(c.token[:]) {
 		return nil, false
 	}
 	select {
@@ -191,7 +191,7 @@ func (m *Mesh) acceptPair(l *link, payload []byte) ([]byte, bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.claims[l.peer] != c || c.control.abandoned || l.abandoned || l.claim != nil || l.session.Load() != nil {
+	if m.claims[l.peer] != c || c.control.abandoned || l.abandoned || l.claim != nil && l.claim != c || l.session.Load() != nil {
 		return nil, false
 	}
 	if c.session != nil {
@@ -203,8 +203,9 @@ func (m *Mesh) acceptPair(l *link, payload []byte) ([]byte, bool) {
 	}
 	c.session = m.newSession(m.ctx, c, l)
 	m.wg.Go(func() { m.runSession(c) }) // safe: receive is still in m.wg, so Run has not returned
-	close(c.control.joined)
-	close(l.joined)
+	if close(l.joined); l != c.control {
+		close(c.control.joined)
+	}
 	return m.endpoint.instance[:], true
 }
 

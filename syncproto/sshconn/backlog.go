@@ -1,6 +1,7 @@
 package sshconn
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -16,11 +17,12 @@ func (s *Session) Backlog() (bytes, rate int64, known bool) {
 	return bytes, rate, known
 }
 
-// ControlBacklog returns how many bytes of the control connection wait in the kernel, and the bytes a second that the
-// line carries. Either is 0 if unknown.
+// ControlBacklog returns how many bytes of the control connection wait for the line, in the kernel or further on, and
+// the bytes a second that the line carries.
 func (s *Session) ControlBacklog() (bytes, rate int64) {
-	bytes, _, rate, _ = s.sampleQueues()
-	return bytes, rate
+	unsent, _, drained, _ := s.sampleQueues()
+	bytes, rate = s.flight.backlog(time.Now())
+	return max(bytes, unsent), cmp.Or(drained, rate)
 }
 
 // sampleQueues returns the unsent bytes of the control connection and of all connections, and the rate of the line.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -98,12 +97,9 @@ func TestSessionThroughACommand(t *testing.T) {
 	if p := b.mesh.Peers(); len(p) != 1 || p[0].Address != addr.Name || p[0].Session != sb {
 		t.Errorf("peers: got %+v, want %s connected", p, addr.Name)
 	}
-	pids := []int{pidOf(sb.control), pidOf(sb.blocks[0])}
-	sb.Close()
-	for _, pid := range pids {
-		if process.Exists(pid) {
-			t.Error("the command of a session that was closed still runs")
-		}
+	pid := pidOf(sb.control)
+	if sb.Close(); process.Exists(pid) {
+		t.Error("the command of a session that was closed still runs")
 	}
 	a.next(t)
 	b.next(t)
@@ -130,41 +126,6 @@ func TestAcceptWaitsForRun(t *testing.T) {
 		go mesh.Run(t.Context())
 		if err := <-accepted; err != nil {
 			t.Errorf("a connection before Run: %v", err)
-		}
-	})
-}
-
-// A login may be slow: its user has to touch a key, or the node is busy with a slow disk.
-func TestSlowSecondLogin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var sessions, logins atomic.Int32
-		start := func(peers ...Address) *Mesh {
-			e, err := Listen(nil, Config{Identity: newTestIdentity(t), Trusted: trustAll})
-			if err != nil {
-				t.Fatal(err)
-			}
-			mesh, err := NewMesh(e, peers, func(ctx context.Context, _ *Session) error {
-				sessions.Add(1)
-				<-ctx.Done()
-				return nil
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			go mesh.Run(t.Context())
-			return mesh
-		}
-		there := start()
-		start(Address{Name: "ssh://there", Dial: func(context.Context) (net.Conn, error) {
-			if logins.Add(1) == 2 {
-				time.Sleep(commandTimeout - time.Second)
-			}
-			near, far := relayedPipe()
-			return near, there.Accept(far)
-		}})
-		time.Sleep(commandTimeout)
-		if sessions.Load() != 2 || logins.Load() != 2 {
-			t.Errorf("got %d ends of a session after %d logins, want 2 after 2", sessions.Load(), logins.Load())
 		}
 	})
 }

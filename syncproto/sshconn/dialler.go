@@ -25,7 +25,7 @@ type dialler struct {
 	// Used only by keepDialling.
 	pause  backoff
 	paused time.Time // when the pause before this attempt began; zero if there was none, or it was cut short
-	moved  bool      // the last session was ended in order to leave the relay
+	ended  error     // why the last session ended, until the next attempt
 	direct *link     // the first connection of the next session, if this side ended it
 
 	// Guarded by the mesh's mutex.
@@ -101,13 +101,13 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 	}
 	d.paused = time.Time{}
 	d.discardDirect()
-	d.direct = m.leaveRelay(ctx, d, c)
+	d.direct = m.awaitBetterWay(ctx, d, c)
 	select {
 	case <-c.gone:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	d.moved = isMove(c.err)
+	d.ended = c.err
 	if d.direct != nil || c.lasted >= m.endpoint.timing.settled && stateAfter(c.err) != Refused {
 		d.pause.reset()
 		m.mu.Lock()
@@ -309,9 +309,24 @@ func (m *Mesh) firstAddress(d *dialler) Address {
 
 // raceFor returns the next attempt to reach the dialler's peer, and advice to add to its errors, if there is any.
 func (m *Mesh) raceFor(d *dialler) (r race, advice error) {
+	ended := d.ended
+	d.ended = nil
+	var networks localNetworks
+	if endedFor(ended, errMovingToLocal) {
+		networks = m.endpoint.readNetState().local
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r = race{addrs: slices.Clone(d.addrs), needless: func() bool { return m.currentClaim(d) != nil }}
+	switch r.ahead = len(r.addrs); {
+	case endedFor(ended, errMovingToLocal):
+		r.addrs, r.ahead = networks.first(r.addrs)
+		r.headStart = moveHeadStart
+	case endedFor(ended, errMoving):
+		r.headStart = moveHeadStart
+	case len(r.addrs) > 0:
+		r.headStart = relayHeadStart
+	}
 	if !d.member {
 		if d.known && m.members[d.id] != nil { // if it has gone, any other trusted node may answer
 			r.addrs[0].To = d.id.Tag()
@@ -320,12 +335,6 @@ func (m *Mesh) raceFor(d *dialler) (r race, advice error) {
 	}
 	id := d.id
 	r.want = &id
-	switch {
-	case d.moved:
-		d.moved, r.headStart = false, moveHeadStart
-	case len(r.addrs) > 0:
-		r.headStart = relayHeadStart
-	}
 	if m.relay != nil {
 		r.addrs = append(r.addrs, relayAddress(m.relay, id))
 	}
@@ -382,8 +391,8 @@ func (m *Mesh) setUp(ctx context.Context, d *dialler, l *link) (*claim, error) {
 	return c, nil
 }
 
-// pair requests the session and adds the second connection, plus extra ones if the round trip is long. It gives up when
-// soon is done.
+// pair requests the session. Unless one connection is enough, it adds the second, plus extra ones if the round trip is
+// long. It gives up when soon is done.
 func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 	greeting := hello{token: c.token, instance: m.endpoint.instance}
 	began := time.Now()
@@ -392,6 +401,11 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 		return m.whyRefused(c, err)
 	}
 	c.stream = &stream{Channel: channel}
+	if addr.isCommand() {
+		if err := m.useSingle(soon, c); err != errNeedsPair {
+			return err
+		}
+	}
 	if addr.Dial == nil { // dial the same IP address: a name may resolve to several machines
 		addr = TCP(c.control.conn.RemoteAddr().String())
 	}

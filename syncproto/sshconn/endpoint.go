@@ -2,14 +2,15 @@
 //
 // Each pair of nodes keeps one Session: two SSH connections, dialled by the same side. The control connection carries
 // small messages; the blocks connection carries bulk, on any number of channels, so that bulk never delays a message.
-// If the round trip is long, there are several connections for blocks. A Mesh keeps exactly one session with each peer:
-// it listens, dials, redials, and resolves simultaneous dials. An SSH client that is not a node gets nothing: no shell,
-// no command, no forwarding.
+// If the round trip is long, there are several connections for blocks. Over a command, one connection carries both. A
+// Mesh keeps exactly one session with each peer: it listens, dials, redials, resolves simultaneous dials, and moves a
+// session to a better way. An SSH client that is not a node gets nothing: no shell, no command, no forwarding.
 //
 // On the wire (RFC 4250 to 4254, names in the form of RFC 4251 section 6): the dialler opens a channel
 // "control@resonate" whose extra data is a random token and the instance of its process, 16 bytes each; on a second
 // connection it sends the global request "blocks@resonate" with the token, whose answer carries the acceptor's
-// instance; if the round trip is long, it repeats that on a few more connections. Then either side opens
+// instance; if the round trip is long, it repeats that on a few more connections. Over a command, it first tries that
+// request on the control connection. Then either side opens
 // "block@resonate" channels, and on the control connection "raft@resonate" and "locks@resonate"; it sends
 // "keepalive@resonate" and, before it closes, "bye@resonate" with the reason.
 //
@@ -106,7 +107,7 @@ type timing struct {
 	far       time.Duration // round trip above which blocks use several connections
 	redial    span
 	refused   span
-	direct    span // until a relayed session first looks for a direct way, and between further tries
+	direct    span // until a session first looks for a better way, and between further tries of a relayed one
 	idle      span // how long it must then be idle before it moves, and how long that is awaited
 }
 

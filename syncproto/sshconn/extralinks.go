@@ -105,7 +105,7 @@ func (s *Session) removeExtra(l *link) bool {
 func (s *Session) links() []*link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]*link{s.control}, s.blocks...)
+	return slices.Compact(append([]*link{s.control}, s.blocks...))
 }
 
 // leastUsed returns the block connection on which this side has the fewest channels open, and increments its count.

@@ -86,7 +86,7 @@ func (l *link) serveChannels(m *Mesh) {
 		switch kind, s := c.ChannelType(), l.session.Load(); {
 		case kind == controlChannel && m != nil:
 			m.acceptControl(l, c)
-		case kind == blockChannel && s != nil && s.control != l:
+		case kind == blockChannel && s != nil && (s.control != l || s.single):
 			s.acceptBlocks(l, c)
 		case maxInbound[Kind(kind)] > 0 && s != nil && s.control == l:
 			s.offer(Kind(kind), c)

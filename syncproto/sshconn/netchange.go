@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
+	"slices"
 	"time"
 
 	"resonate/chores"
@@ -19,6 +21,7 @@ const (
 // sleep.
 type netState struct {
 	addrs     map[string]bool
+	local     localNetworks
 	up, awake time.Duration
 }
 
@@ -29,7 +32,27 @@ func readNetState() netState {
 	for _, a := range all {
 		s.addrs[a.String()] = true
 	}
+	s.local = readLocalNetworks()
 	return s
+}
+
+// readLocalNetworks returns the networks of the interfaces that are up and have multicast. Those of VPNs are point to
+// point, or have none.
+func readLocalNetworks() (networks localNetworks) {
+	const need, never = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
+	devices, _ := net.Interfaces() // on error, no network counts as local
+	for _, dev := range devices {
+		if dev.Flags&need != need || dev.Flags&never != 0 {
+			continue
+		}
+		addrs, _ := dev.Addrs()
+		for _, a := range addrs {
+			if p, err := netip.ParsePrefix(a.String()); err == nil && !p.Addr().IsLinkLocalUnicast() {
+				networks = append(networks, p)
+			}
+		}
+	}
+	return networks
 }
 
 // changeSince describes a relevant change since then, or returns "". A removed address is not relevant: its connections
@@ -41,6 +64,11 @@ func (now netState) changeSince(then netState) string {
 	for a := range now.addrs {
 		if !then.addrs[a] {
 			return "the machine has a new address, " + a
+		}
+	}
+	for _, p := range now.local {
+		if !slices.Contains(then.local, p) {
+			return "the machine is in the network " + p.String() + " again"
 		}
 	}
 	return ""

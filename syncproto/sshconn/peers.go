@@ -2,6 +2,7 @@ package sshconn
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -21,6 +22,7 @@ const (
 type PeerState struct {
 	Address   string   // as configured; otherwise the current, last or first-tried address
 	Addresses []string // all addresses that are dialled; Address is first if it is among them
+	InUse     string   // where the session reaches the peer, if that is not the configured Address
 	ID        NodeID   // zero if not known
 	State     State
 	Since     time.Time
@@ -41,6 +43,9 @@ func (m *Mesh) Peers() []PeerState {
 		p.Address, p.Addresses = d.addrs[0].Name, names(d.addrs)
 		if member := m.members[p.ID]; d.known && member != nil {
 			p.Addresses = append(p.Addresses, slices.DeleteFunc(names(member.addrs), func(name string) bool { return name == p.Address })...)
+		}
+		if at := p.Session.reachedAt(p.Addresses); at != p.Address {
+			p.InUse = at
 		}
 		told[p.ID] = true
 		list = append(list, p)
@@ -74,6 +79,27 @@ func (m *Mesh) Peers() []PeerState {
 		return cmp.Or(a.ID.compare(b.ID), cmp.Compare(a.Address, b.Address))
 	})
 	return append(list, others...)
+}
+
+// reachedAt returns the address that a session uses: if the peer has dialled, the one of known with the IP address that
+// it came from. It returns "" for a nil session, a relayed one, and a peer's login.
+func (s *Session) reachedAt(known []string) string {
+	if s == nil || s.control.route() == Relayed {
+		return ""
+	}
+	if s.dialled && !s.control.addr.relay {
+		return s.control.addr.Name
+	}
+	from := addrPortOf(s.control.conn.RemoteAddr()).Addr()
+	if !from.IsValid() {
+		return ""
+	}
+	for _, name := range known {
+		if at, err := netip.ParseAddrPort(name); err == nil && at.Addr().Unmap() == from || from.IsLoopback() && TCP(name).isLoopback() {
+			return name
+		}
+	}
+	return s.Addr()
 }
 
 // peerState returns the state of a dialler's peer, without its addresses. The caller holds m.mu.

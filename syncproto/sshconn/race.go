@@ -12,14 +12,15 @@ const (
 	raceStep       = 40 * time.Millisecond  // between two addresses
 	handshakeStep  = time.Second            // the same after an address has accepted the connection
 	relayHeadStart = 300 * time.Millisecond // of the addresses over the relay
-	moveHeadStart  = 3 * time.Second        // the same after a session was ended in order to leave the relay
+	moveHeadStart  = 3 * time.Second        // the same after a session was ended in order to move it
 )
 
 // race describes one attempt to reach a peer.
 type race struct {
 	addrs     []Address     // a relay comes last
 	want      *NodeID       // nil accepts any permitted node
-	headStart time.Duration // the relay is not called earlier
+	ahead     int           // how many of addrs have a head start
+	headStart time.Duration // the others are not dialled earlier
 	retry     retry
 	needless  func() bool // if set, it is asked before each address whether the peer has connected meanwhile
 }
@@ -44,7 +45,7 @@ func (m *Mesh) race(ctx context.Context, r race) (*link, attempts) {
 		if started == len(r.addrs) {
 			return
 		}
-		if r.addrs[started].relay {
+		if started >= r.ahead {
 			after = max(after, r.headStart-time.Since(began))
 		}
 		next.Reset(after)

@@ -8,9 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
-
-	"resonate/internal/leaf/sleep"
 )
 
 // A Relay makes connections to nodes that cannot be dialled, through a host that both sides can reach.
@@ -56,18 +53,15 @@ func (l *link) route() Route {
 	return Direct
 }
 
-// Route returns the way that the session takes. It is Relayed if either connection of the pair is.
+// Route returns the way that the session takes. It is Relayed if any of its connections is.
 func (s *Session) Route() Route {
-	if s.links()[1].route() == Relayed {
+	if slices.ContainsFunc(s.links(), func(l *link) bool { return l.route() == Relayed }) {
 		return Relayed
 	}
 	return s.control.route()
 }
 
-var (
-	errMoving       = errors.New("moving from the relay to a direct connection")
-	errRelayChanged = errors.New("the relay is no longer used")
-)
+var errRelayChanged = errors.New("the relay is no longer used")
 
 // SetRelay sets the relay through which members are called if their addresses do not answer first; nil means none.
 // Every member is called, because it may have got its relay after the two last met. Relayed sessions end.
@@ -120,98 +114,4 @@ func (m *Mesh) relayAdvice(d *dialler) error {
 		unless = ", unless it has that one under another address"
 	}
 	return fmt.Errorf("the peer uses the relay %s: give this node the same one with -relay%s", strings.TrimPrefix(d.relay, RelayPrefix), unless)
-}
-
-// isMove reports whether either side ended a session in order to replace it with a direct one.
-func isMove(err error) bool {
-	theirs, ok := errors.AsType[*FarewellError](err)
-	return errors.Is(err, errMoving) || ok && theirs.Reason == errMoving.Error()
-}
-
-// leaveRelay looks for a direct way to the peer for as long as c's session is relayed. When there is one, it ends the
-// session and returns the first connection for the next one. It returns nil once the session is direct or has ended.
-func (m *Mesh) leaveRelay(ctx context.Context, d *dialler, c *claim) *link {
-	t := m.endpoint.timing
-	for pause := t.direct.least; ; { // soon, since the relay may only have been faster
-		select {
-		case <-time.After(pause):
-		case <-d.wake:
-		case <-c.gone:
-			return nil
-		case <-ctx.Done():
-			return nil
-		}
-		m.mu.Lock()
-		s, usesRelay := c.session, m.relay != nil
-		m.mu.Unlock()
-		if s == nil && usesRelay {
-			pause = t.direct.least
-			continue
-		}
-		if s == nil || s.Route() != Relayed {
-			return nil
-		}
-		if l := m.moveSession(ctx, d, s); l != nil {
-			return l
-		}
-		pause = t.direct.most
-	}
-}
-
-// moveSession ends s, once it is idle, if the peer can be reached directly. It returns the direct connection, or nil.
-func (m *Mesh) moveSession(ctx context.Context, d *dialler, s *Session) *link {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	l := m.reachDirectly(ctx, d, s.peer)
-	if l == nil {
-		return nil
-	}
-	l.dismiss() // the peer would not keep it for as long as s may be busy
-	s.awaitIdle(ctx, m.endpoint.timing.idle)
-	if l = m.reachDirectly(ctx, d, s.peer); l != nil {
-		s.end(errMoving)
-	}
-	return l
-}
-
-// reachDirectly returns a connection to the peer that does not pass the relay, or nil.
-func (m *Mesh) reachDirectly(ctx context.Context, d *dialler, id NodeID) *link {
-	m.mu.Lock()
-	addrs := slices.DeleteFunc(slices.Clone(d.addrs), func(a Address) bool { return a.Dial != nil })
-	relay := m.relay
-	m.mu.Unlock()
-	l, _ := m.race(ctx, race{addrs: addrs, want: &id})
-	if l == nil && d.member && relay != nil && relay.MayPunch(id) {
-		l, _ = m.race(ctx, race{addrs: []Address{relayAddress(relay, id)}, want: &id})
-	}
-	if l != nil && l.route() == Relayed {
-		l.dismiss()
-		return nil
-	}
-	return l
-}
-
-// idleBytes is the traffic up to which a session counts as idle: keep-alives and the heartbeats of the lock service.
-const idleBytes = 16 << 10
-
-// awaitIdle returns when the session has been idle for within.least. It waits for at most within.most, because a
-// transfer that takes longer gains the most from leaving the relay.
-func (s *Session) awaitIdle(ctx context.Context, within span) {
-	ctx, cancel := context.WithTimeout(ctx, within.most)
-	defer cancel()
-	for ctx.Err() == nil {
-		before := s.traffic()
-		if sleep.For(ctx, within.least); s.traffic()-before <= idleBytes {
-			return
-		}
-	}
-}
-
-// traffic returns the bytes that the session's connections have sent and received.
-func (s *Session) traffic() (n int64) {
-	for _, l := range s.links() {
-		n += l.wire.received() + l.wire.sent.Load()
-	}
-	return n
 }

@@ -64,7 +64,7 @@ func TestRelayedSessionBecomesDirect(t *testing.T) {
 				t.Fatalf("got route %s, want the relay", first.Route())
 			}
 			open(r, n)
-			if err := wantEnd(t, first); !isMove(err) {
+			if err := wantEnd(t, first); !endedFor(err, errMoving) {
 				t.Errorf("the relayed session ended with %v", err)
 			}
 			if got := n.next(t).Route(); got != want {

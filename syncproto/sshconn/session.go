@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,21 +29,22 @@ type Stream interface {
 
 // Session is the pair of connections to one peer, plus extra block connections if the round trip is long. It is safe
 // for concurrent use. If either connection of the pair is lost, the session ends and all its streams fail. If an extra
-// connection is lost, only the streams on it fail.
+// connection is lost, only the streams on it fail. Over a command, one connection stands for the pair.
 type Session struct {
 	peer      NodeID
 	dialled   bool // by this side
+	single    bool // the control connection is also blocks[0]: see single.go
 	keepalive time.Duration
 	answer    time.Duration // timeout for the reply to a probe
 	control   *link
 	stream    Stream
 
-	inbound chan *stream
+	inbound chan Stream
 	slots   chan struct{} // one for each inbound block channel that is not closed
-	rtt     atomic.Int64
 	sent    atomic.Uint64
 	extras  extras
 	drain   drainMeter
+	flight  flightMeter
 
 	mu     sync.Mutex
 	blocks []*link // blocks[0] belongs to the pair; none is added once ctx is done
@@ -57,24 +59,30 @@ type Session struct {
 func (m *Mesh) newSession(ctx context.Context, c *claim, blocks *link) *Session {
 	s := &Session{
 		peer: c.id, dialled: c.dialled, keepalive: m.endpoint.keepalive, answer: m.endpoint.timing.answer,
-		control: c.control, blocks: []*link{blocks}, stream: c.stream,
-		inbound: make(chan *stream, maxInboundBlocks),
+		control: c.control, blocks: []*link{blocks}, single: blocks == c.control,
+		inbound: make(chan Stream, maxInboundBlocks),
 		slots:   make(chan struct{}, maxInboundBlocks),
 		closed:  make(chan struct{}),
 		extras:  extras{handlers: make(map[Kind]Handler), open: make(map[Kind]int)},
 	}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	c.stream.release = s.finishSoon
+	s.stream = meteredStream{s.limited(c.stream, false), s}
 	c.control.session.Store(s)
 	blocks.session.Store(s)
-	blocks.wire.bulk.Store(true)
+	blocks.wire.bulk.Store(!s.single)
 	return s
 }
 
 func (s *Session) start() {
 	s.mu.Lock()
 	s.monitor(s.control)
-	s.monitor(s.blocks[0]) // add does this for extra links
+	if s.single {
+		s.control.wire.byChannel.Store(true)
+		s.wg.Go(func() { s.beat(s.keepalive) })
+	} else {
+		s.monitor(s.blocks[0]) // add does this for extra links
+	}
 	s.mu.Unlock()
 	go s.finish()
 }
@@ -98,12 +106,17 @@ func (s *Session) Addr() string { return s.control.conn.RemoteAddr().String() }
 // Control returns the one message stream.
 func (s *Session) Control() Stream { return s.stream }
 
-// RTT returns the round trip of the control connection as of the last keep-alive, 0 before the first.
-func (s *Session) RTT() time.Duration { return time.Duration(s.rtt.Load()) }
+// RTT returns the round trip of the control connection as of the last keep-alive that did not wait behind data, 0
+// before the first.
+func (s *Session) RTT() time.Duration { return s.flight.roundTrip() }
 
 // Room returns how many bytes can be sent now without exceeding Config.MaxSend. The control stream is not throttled, so
 // its owner should send only urgent data beyond that.
 func (s *Session) Room() int { return s.control.wire.rates.send.room() }
+
+// RecvLimited reports whether Config.MaxRecv or a shared limit applies. The peer should then send no bulk data over the
+// control stream.
+func (s *Session) RecvLimited() bool { return s.control.wire.rates.recv.room() < math.MaxInt }
 
 // Keepalives returns the numbers of keep-alives sent and received.
 func (s *Session) Keepalives() (sent, received uint64) {
@@ -147,7 +160,7 @@ func (s *Session) OpenBlocks(ctx context.Context) (Stream, error) {
 		}
 		return nil, fmt.Errorf("open block channel: %w", err)
 	}
-	return &stream{Channel: c, release: func() { l.opened.Add(-1) }}, nil
+	return s.limited(&stream{Channel: c, release: func() { l.opened.Add(-1) }}, true), nil
 }
 
 // AcceptBlocks returns the next block channel that the peer has opened. The peer may have at most 16 open at a time.
@@ -175,7 +188,7 @@ func (s *Session) acceptBlocks(l *link, c ssh.NewChannel) {
 		return
 	}
 	l.discard(requests)
-	s.inbound <- &stream{Channel: channel, release: func() { <-s.slots }} // never blocks: one place per slot
+	s.inbound <- s.limited(&stream{Channel: channel, release: func() { <-s.slots }}, true) // never blocks: one place per slot
 }
 
 // watch waits for l to close. It then ends the session, or only removes l if that is an extra link.
@@ -217,12 +230,8 @@ func (s *Session) ping(l *link) {
 		began := time.Now()
 		s.sent.Add(1)
 		l.wire.ask()
-		rtt, err := l.roundTrip()
-		if err != nil {
+		if s.measure(l) != nil {
 			return
-		}
-		if l == s.control {
-			s.rtt.Store(int64(rtt))
 		}
 		for asked := false; !asked; {
 			select {
@@ -235,6 +244,20 @@ func (s *Session) ping(l *link) {
 			}
 		}
 	}
+}
+
+// measure sends a keep-alive, and waits for the answer.
+func (s *Session) measure(l *link) error {
+	if l != s.control {
+		_, err := l.roundTrip()
+		return err
+	}
+	s.flight.ask(time.Now())
+	rtt, err := l.roundTrip()
+	if err == nil {
+		s.flight.answered(rtt, time.Now())
+	}
+	return err
 }
 
 // watchSilence ends the session, or closes an extra link, after a silence in which the peer had at

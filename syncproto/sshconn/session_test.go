@@ -142,7 +142,8 @@ func (e endless) Read([]byte) (int, error) { <-e.gone; return 0, io.EOF }
 // for ever.
 func TestPeerIgnoresTheEnd(t *testing.T) {
 	_, _, s, _ := connected(t, func(n *node) { n.timing.answer = 100 * time.Millisecond })
-	s.stream.(*stream).Channel = endless{s.stream.(*stream).Channel, s.Done()}
+	c := s.stream.(meteredStream).Stream.(*stream)
+	c.Channel = endless{c.Channel, s.Done()}
 	read := make(chan error, 1)
 	go func() {
 		_, err := s.Control().Read(make([]byte, 1))

@@ -197,8 +197,8 @@ func TestMemberGetsStreamsAlone(t *testing.T) {
 	if _, _, err := client.OpenChannel(controlChannel, hello{}.bytes()); !errors.As(err, &rejected) {
 		t.Errorf("second control channel: got %v, want a rejection", err)
 	}
-	if ok, _, err := client.SendRequest(blocksRequest, true, make([]byte, tokenSize)); ok || err != nil {
-		t.Errorf("pairing with itself: got %v, %v, want a refusal", ok, err)
+	if ok, _, err := client.SendRequest(blocksRequest, true, []byte("not the token...")); ok || err != nil {
+		t.Errorf("a session with another token: got %v, %v, want a refusal", ok, err)
 	}
 	if got := a.served.Load(); got != 0 {
 		t.Errorf("sessions: got %d, want none", got)
@@ -212,7 +212,7 @@ func TestSessionGivesStreamsAlone(t *testing.T) {
 	for _, s := range []*Session{sa, sb} {
 		wantNothingElse(t, s.control.conn, controlChannel, blockChannel, joinChannel)
 		wantNothingElse(t, s.blocks[0].conn, controlChannel, joinChannel)
-		wantNoService(t, s.stream.(*stream).Channel)
+		wantNoService(t, s.stream.(meteredStream).Stream.(*stream).Channel)
 		blocks, err := s.OpenBlocks(t.Context())
 		if err != nil {
 			t.Fatal(err)

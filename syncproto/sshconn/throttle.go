@@ -2,7 +2,9 @@ package sshconn
 
 import (
 	"context"
+	"io"
 	"math"
+	"net"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -123,6 +125,43 @@ func (e *Endpoint) SetRates(send, recv int64) {
 
 // rates are the limits of an endpoint, in both directions.
 type rates struct{ send, recv throttle }
+
+// read reads from a connection or channel. It throttles bulk data until ctx is done, and counts other data. r may be
+// nil.
+func (r *rates) read(ctx context.Context, from io.Reader, p []byte, bulk bool) (int, error) {
+	if r == nil {
+		return from.Read(p)
+	}
+	if !bulk {
+		n, err := from.Read(p)
+		r.recv.count(n)
+		return n, err
+	}
+	n, err := from.Read(p[:r.recv.piece(len(p))])
+	_ = r.recv.waitAll(ctx, n) // the data is already here, so this delays the next read
+	return n, err
+}
+
+// write is the counterpart of read.
+func (r *rates) write(ctx context.Context, to io.Writer, p []byte, bulk bool) (sent int, err error) {
+	if r == nil {
+		return to.Write(p)
+	}
+	if !bulk {
+		sent, err = to.Write(p)
+		r.send.count(sent)
+		return sent, err
+	}
+	for sent < len(p) && err == nil {
+		var n int
+		if n, err = r.send.wait(ctx, len(p)-sent); err != nil {
+			return sent, net.ErrClosed
+		}
+		n, err = to.Write(p[sent : sent+n])
+		sent += n
+	}
+	return sent, err
+}
 
 // A Limit is a limit on the total rate of several endpoints. It applies in addition to their own.
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -97,10 +98,19 @@ func TestRatesOfSessions(t *testing.T) {
 	for name, set := range map[string]func(a, b *node){
 		"sent":     func(a, _ *node) { a.SetRates(limit, 0) },
 		"received": func(_, b *node) { b.SetRates(0, limit) },
+
+		"sent over a command":     func(a, _ *node) { a.SetRates(limit, 0) },
+		"received over a command": func(_, b *node) { b.SetRates(0, limit) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b, sa, sb := connected(t)
-			set(a, b)
+			connect := connected
+			if strings.HasSuffix(name, "command") {
+				connect = connectedByCommand
+			}
+			a, b, sa, sb := connect(t)
+			if set(a, b); sb.RecvLimited() != strings.HasPrefix(name, "received") {
+				t.Errorf("the receiver's limit is reported as %v", sb.RecvLimited())
+			}
 			from, to := blockStream(t, sa, sb)
 			began := time.Now()
 			written := make(chan error, 1)

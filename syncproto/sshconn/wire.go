@@ -18,6 +18,8 @@ type wire struct {
 	ctx    context.Context
 	cancel context.CancelFunc // called by Close
 
+	byChannel atomic.Bool // the limits apply to its channels instead: see single.go
+
 	began time.Time
 	last  atomic.Int64 // time of the last read, in nanoseconds since began
 	bytes atomic.Int64 // received
@@ -36,53 +38,32 @@ func newWire(conn net.Conn, r *rates) *wire {
 }
 
 func (w *wire) Read(p []byte) (int, error) {
-	bulk := w.rates != nil && w.bulk.Load()
-	if bulk {
-		p = p[:w.rates.recv.piece(len(p))]
-	}
-	n, err := w.reader.Read(p)
-	if n <= 0 {
-		return n, err
-	}
-	w.last.Store(int64(time.Since(w.began)))
-	w.bytes.Add(int64(n))
-	switch {
-	case bulk:
-		for got := 0; got < n; { // the data is already here, so this delays the next read
-			k, closed := w.rates.recv.wait(w.ctx, n-got)
-			if closed != nil {
-				break
-			}
-			got += k
-		}
-	case w.rates != nil:
-		w.rates.recv.count(n)
+	return w.limits().read(w.ctx, heardReader{w}, p, w.bulk.Load())
+}
+
+// heardReader reads a wire without its rate limits.
+type heardReader struct{ w *wire }
+
+func (r heardReader) Read(p []byte) (int, error) {
+	n, err := r.w.reader.Read(p)
+	if n > 0 {
+		r.w.last.Store(int64(time.Since(r.w.began)))
+		r.w.bytes.Add(int64(n))
 	}
 	return n, err
 }
 
 func (w *wire) Write(p []byte) (int, error) {
 	w.sent.Add(int64(len(p)))
-	if w.rates == nil || !w.bulk.Load() {
-		n, err := w.Conn.Write(p)
-		if w.rates != nil {
-			w.rates.send.count(n)
-		}
-		return n, err
+	return w.limits().write(w.ctx, w.Conn, p, w.bulk.Load())
+}
+
+// limits returns the rate limits that apply to the connection as a whole, or nil.
+func (w *wire) limits() *rates {
+	if w.byChannel.Load() {
+		return nil
 	}
-	sent := 0
-	for sent < len(p) {
-		k, err := w.rates.send.wait(w.ctx, len(p)-sent)
-		if err != nil {
-			return sent, net.ErrClosed
-		}
-		n, err := w.Conn.Write(p[sent : sent+k])
-		sent += n
-		if err != nil {
-			return sent, err
-		}
-	}
-	return sent, nil
+	return w.rates
 }
 
 // Close also unblocks reads and writes that are waiting for the rate limit.

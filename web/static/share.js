@@ -99,7 +99,7 @@ function Member({ folder, member }) {
     return locks && `Removed ${name}. ${sentence(locks)}`
   }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
-    <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', member.guest && 'Guest, read-only', peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
+    <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', member.guest && 'Guest, read-only', peer?.address_in_use || peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
     ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && !folder.status.read_only && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
       act=${remove}>Remove<//>`}</div></li>`
 }
