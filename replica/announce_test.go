@@ -5,37 +5,59 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"resonate/replica/internal/core/peers/session"
 	"resonate/syncproto"
 )
 
-// TestFarPeerGetsFewBytesAlong: a message to a peer over a slow line must not wait behind all small files that were
-// just found.
-func TestFarPeerGetsFewBytesAlong(t *testing.T) {
+// A slowLink is a line that carries 1 MB a second, on which waiting bytes wait.
+type slowLink struct {
+	*pipe
+	waiting *atomic.Int64
+}
+
+func (l slowLink) ControlBacklog() (bytes, rate int64) { return l.waiting.Load(), 1e6 }
+
+// At any distance small files go with their announcements, but only while the line has room for them.
+func TestSmallFilesGoAlongAsTheLineHasRoom(t *testing.T) {
 	t.Parallel()
-	const size, count = 8000, 60
+	const size, count = 8000, 100
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)
 	l.end.other.rtt = 20 * time.Millisecond
 	l.meet()
 	l.isMet()
+	var waiting atomic.Int64
+	waiting.Store(1 << 20)
 	n.inLoop(func(r *Replica) {
+		r.peers[l.id].Link = slowLink{l.end.other, &waiting}
 		for i := range count {
-			n.write(fmt.Sprint(i), strings.Repeat("n", size))
+			n.write(fmt.Sprint("new/", i), strings.Repeat("n", size))
 		}
 	})
+	until(t, "a queue", func() (queued bool) {
+		n.inLoop(func(r *Replica) {
+			p := r.peers[l.id]
+			if queued = r.tree.Below("new").Files == count; queued && p.Queued() == 0 {
+				t.Error("all was sent to a full line")
+			}
+		})
+		return queued
+	})
+	waiting.Store(0)
 	along := 0
 	for told := 0; told < count; {
 		for _, a := range next[*syncproto.Announcements](l).List {
-			along += len(a.Data)
-			told++
+			if along += len(a.Data) + len(slices.Concat(a.Contents...)); !a.Entry.IsDir() {
+				told++
+			}
+			told += len(a.Files)
 		}
 	}
-	if most := session.InlineFar + size; along < session.InlineFar/2 || along > most {
-		t.Errorf("%d files of %d bytes: %d bytes went along, want at most %d", count, size, along, most)
+	if along != size*count {
+		t.Errorf("%d files of %d bytes: %d bytes went along, want all", count, size, along)
 	}
 }
 

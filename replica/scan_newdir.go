@@ -173,7 +173,7 @@ func (sc *scanner) finishedSubtrees(yield func(*subtree) bool) {
 	}
 }
 
-// outruns reports whether files that are read now would only wait in memory: for locks, or for a near peer that is
+// outruns reports whether files that are read now would only wait in memory: for locks, or for a peer that is
 // still being sent earlier ones. It waits only for those that have answered lately.
 func (sc *scanner) outruns(now time.Time) bool {
 	if sc.paths.count(changedHere) >= maxStaged/2 &&

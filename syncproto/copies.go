@@ -58,7 +58,7 @@ type Shortfall struct {
 
 	inUse string // paths, separated by zero bytes, so that a Shortfall is comparable
 
-	nearlyFull bool // contents that it has not asked for may not fit on its disk
+	nearlyFull bool // contents that it has not asked for may not fit on its disk, or within its rate limit
 }
 
 func init() { unexported.NearlyFull = func(m any) *bool { return &m.(*Shortfall).nearlyFull } }

@@ -33,7 +33,7 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	refused, held := t.host.Differences()
 	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: t.leftOut(now)}
 	own.Blocked, own.Scanning = t.blockage(blockedAt), !t.catalog.Scanned()
-	*unexported.NearlyFull(&own) = t.host.NearlyFull()
+	*unexported.NearlyFull(&own) = t.host.NearlyFull() || t.recvLimited() // either way, it asks for contents
 	own.SetInUse(t.host.InUse())
 	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
 		return
@@ -52,6 +52,16 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 			t.sessions.Send(p, new(own))
 		}
 	}
+}
+
+// recvLimited reports whether this node has a limit on the rate at which it receives.
+func (t *Tracker) recvLimited() bool {
+	for _, p := range t.sessions.Peers() {
+		if p.RecvLimited() {
+			return true
+		}
+	}
+	return false
 }
 
 // isUrgent reports whether a change of the shortfall must not wait for shortfallInterval. A peer that does not know of

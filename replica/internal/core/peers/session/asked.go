@@ -38,8 +38,8 @@ func (s *Manager) answerDeferred(p *Peer, now time.Time) {
 	p.seenAsks = nil
 }
 
-// missedEdit reports whether a near peer was away when the content of e was written, so that it is worth sending along.
+// missedEdit reports whether a peer was away when the content of e was written, so that it is worth sending along.
 func (p *Peer) missedEdit(e *merkle.Entry) bool {
 	origin := e.Version.Origin()
-	return p.isNear() && !p.fetchesDifference(e) && len(p.Seen) > 0 && origin.Node != p.ID && p.Seen.Of(origin.Node) < origin.Stamp
+	return !p.Indirect && !p.fetchesDifference(e) && len(p.Seen) > 0 && origin.Node != p.ID && p.Seen.Of(origin.Node) < origin.Stamp
 }

@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// A timedLink is a login whose round trip a test sets.
+// A timedLink has an address, and a round trip that a test sets.
 type timedLink struct {
 	Link
-	rtt time.Duration
+	addr string
+	rtt  time.Duration
 }
 
 func (l *timedLink) RTT() time.Duration { return l.rtt }
-func (l *timedLink) Addr() string       { return "standard input" }
+func (l *timedLink) Addr() string       { return l.addr }
 
 func TestALateAnswerDoesNotMakeAPeerFar(t *testing.T) {
-	link := &timedLink{}
-	login, disk := &Peer{Link: link}, &Peer{Link: link}
-	disk.onDisk.Store(true)
+	link := &timedLink{addr: "127.0.0.1:7373"}
+	loopback := &Peer{Link: link}
 	for _, row := range []struct {
-		rtt  time.Duration
-		near bool
-	}{{0, false}, {time.Second, false}, {time.Millisecond, true}, {time.Second, true}} {
+		rtt   time.Duration
+		local bool
+	}{{time.Second, false}, {time.Millisecond, true}, {time.Second, true}} {
 		link.rtt = row.rtt
-		if login.isNear() != row.near || login.isLocal() {
-			t.Errorf("a login after %v: near %v, local %v; want %v and false", row.rtt, login.isNear(), login.isLocal(), row.near)
-		}
-		if !disk.isNear() || !disk.isLocal() {
-			t.Errorf("a disk after %v: near %v, local %v; want both", row.rtt, disk.isNear(), disk.isLocal())
+		login := &timedLink{addr: "standard input", rtt: row.rtt}
+		overSSH, disk := &Peer{Link: login}, &Peer{Link: login}
+		disk.onDisk.Store(true)
+		if loopback.isLocal() != row.local || overSSH.isLocal() || !disk.isLocal() {
+			t.Errorf("local after %v: loopback %v, a login %v, a disk %v", row.rtt, loopback.isLocal(), overSSH.isLocal(), disk.isLocal())
 		}
 	}
 }

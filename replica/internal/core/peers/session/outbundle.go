@@ -13,7 +13,7 @@ import (
 const bundledCost = 64
 
 // bareCost is what it counts without its content. The peer then keeps a state for each file, which maxHeardOf bounds.
-const bareCost = inlineNear / maxHeardOf
+const bareCost = maxInline / maxHeardOf
 
 // announceWithFiles queues a directory for announcement, and all files in it that fit a bundle.
 func (a *outbox) announceWithFiles(dir string) {
@@ -166,15 +166,12 @@ func (o *round) countBundle(a *syncproto.Announcement, counted string) {
 
 // bundleRoom returns how many bytes of files may go with a directory.
 func (o *round) bundleRoom(dir string) int {
-	p, most := o.p, o.p.maxInline()
-	if !p.bundles || p.inBatch || o.s.lazy[p.ID] || p.inlineBytes >= most || len(dir) > syncproto.MaxBundlePath {
+	p := o.p
+	if !p.bundles || p.inBatch || o.s.lazy[p.ID] || !p.takesInline() || len(dir) > syncproto.MaxBundlePath {
 		return 0
 	}
-	room := min(o.room, 2*o.budget) // more than is left of the budget: a whole bundle is cheaper than its parts
-	if p.isNear() {                 // it is sent no more until it has room again
-		return min(syncproto.MaxBundleBytes, room)
-	}
-	return min(most-p.inlineBytes, room)
+	// This may be more than is left of the budget and of maxInline: a whole bundle is cheaper than its parts.
+	return min(syncproto.MaxBundleBytes, o.room, 2*o.budget)
 }
 
 // contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file must be

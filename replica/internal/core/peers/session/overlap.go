@@ -151,15 +151,15 @@ func (s *Manager) listDir(dir string) (files int, dirs []string) {
 	return files, dirs
 }
 
-// hasCopy reports whether a peer can take the small file e at path from another directory. A near peer is sent it
-// anyway: that is faster than to find and copy each file.
+// hasCopy reports whether a peer can take the small file e at path from another directory. A peer on this machine
+// is sent it anyway: that is faster than to find and copy each file.
 func (s *Manager) hasCopy(p *Peer, path string, e *merkle.Entry) bool {
-	return p.WasEqual && !p.isNear() && s.work.IsCopy(path, e)
+	return p.WasEqual && !p.isLocal() && s.work.IsCopy(path, e)
 }
 
 // mayHaveBundle reports whether a peer may have most of the bytes of a bundle.
 func (s *Manager) mayHaveBundle(p *Peer, dir string, files merkle.Bundle) bool {
-	if p.isNear() || !p.WasEqual {
+	if p.isLocal() || !p.WasEqual {
 		return p.mayHaveFiles(dir)
 	}
 	copied := int64(0)

@@ -7,13 +7,12 @@ import (
 
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/recent"
-	"resonate/syncproto/sshconn"
 )
 
 // This file decides what may be sent to a peer now, so that an edit never waits behind bulk work.
 //
-// Bulk work is announced in order, and no faster than the line carries it. A near peer gets the contents of small files
-// with their announcements, which is the cheapest way. So its queue can be long. When something in the queue is urgent:
+// Bulk work is announced in order, and no faster than the line carries it. The contents of new small files go with
+// their announcements, which is the cheapest way. So the queue can be long. When something in the queue is urgent:
 //
 //   - An edit (package recent) overtakes the queue, with its content. A plain folder gets each file when its content
 //     is there, in no order. A mount keeps the order by the notices of what is overtaken.
@@ -24,26 +23,21 @@ import (
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
 	MaxUnacked = 4096
-	// maxHeardOf applies where the peer fetches most contents, so that announcements need not wait for those. It bounds
-	// the peer's memory, at about a kilobyte for each.
+	// maxHeardOf applies on another machine, so that announcements need not wait for the contents that it fetches. It
+	// bounds the peer's memory, at about a kilobyte for each.
 	maxHeardOf = 32768
 )
 
-// inlineNear and InlineFar limit the bytes of small files that are in flight inside announcements. inlineNear applies
-// to a peer nearer than nearRTT. The peer fetches the rest over its block streams.
-const (
-	inlineNear = 8 << 20
-	InlineFar  = 256 << 10
-	nearRTT    = 2 * time.Millisecond
-)
+// maxInline limits the bytes of small files in announcements that a peer has not acknowledged. It bounds the peer's
+// memory. How many of them may wait for the line follows from its rate and round trip: see backlog.
+const maxInline = 8 << 20
 
 // A round of announcements begins when less than a budget of bytes waits for the line, and adds about as much.
 const (
-	budgetTime       = 30 * time.Millisecond // the budget is what the line carries in this time
-	minBudget        = 16 << 10
-	maxBudget        = 4 << 20
-	unmeasuredBudget = 512 << 10 // while the rate of the line is unknown
-	budgetPoll       = 2 * time.Millisecond
+	budgetTime = 30 * time.Millisecond // the budget is what the line carries in this time
+	minBudget  = 16 << 10
+	maxBudget  = 512 << 10
+	budgetPoll = 2 * time.Millisecond
 
 	maxQueued = 1 << 20 // bytes in the queue to the peer above which not even urgent announcements are added
 )
@@ -177,7 +171,7 @@ const stuckTime = 500 * time.Millisecond
 // when to ask again. Announcements in a batch do not count.
 func (p *Peer) awaitAcks(now time.Time) time.Duration {
 	most := MaxUnacked
-	if p.hurried() || !p.isNear() && !p.isLimited() {
+	if p.hurried() || !p.isLocal() && !p.isLimited() {
 		most = maxHeardOf
 	}
 	if len(p.unacked) < most+p.batched+p.stuck {
@@ -194,20 +188,19 @@ func (p *Peer) awaitAcks(now time.Time) time.Duration {
 	return 0
 }
 
-// A meteredLink is a Link that can tell how many bytes of its control stream wait in the kernel, and the bytes a second
-// that the line carries. Either is 0 if unknown.
+// A meteredLink is a Link that can tell how many bytes of its control stream wait for the line, and the bytes a second
+// that this carries.
 type meteredLink interface {
 	ControlBacklog() (bytes, rate int64)
 }
 
 // backlog returns how many bytes wait to be sent over the control stream, and the budget for them.
 func (p *Peer) backlog() (bytes, budget int) {
-	bytes, budget = p.conn.Queued()+p.loadBytes, unmeasuredBudget
+	bytes, budget = p.conn.Queued()+p.loadBytes, maxBudget
 	if link, ok := p.Link.(meteredLink); ok {
-		unsent, rate := link.ControlBacklog()
-		if bytes += int(unsent); rate > 0 {
-			budget = int(min(max(float64(rate)*budgetTime.Seconds(), minBudget), maxBudget))
-		}
+		waiting, rate := link.ControlBacklog()
+		bytes += int(waiting)
+		budget = int(min(max(float64(rate)*budgetTime.Seconds(), minBudget), maxBudget))
 	}
 	return bytes, budget
 }
@@ -215,42 +208,36 @@ func (p *Peer) backlog() (bytes, budget int) {
 // Congested reports whether so many bytes wait in the connection that nothing should be added.
 func (p *Peer) Congested() bool { return p.conn.Queued() >= maxQueued }
 
-// AckTime is how long a near peer may acknowledge nothing and still count as keeping up.
+// AckTime is how long a peer may acknowledge nothing and still count as keeping up.
 const AckTime = 200 * time.Millisecond
 
-// full reports whether a near peer has its limit of small files in flight, and is still acknowledging them. It is then
+// full reports whether a peer has its limit of small files in flight, and is still acknowledging them. It is then
 // better to wait for the peer than to make it fetch.
 func (p *Peer) full() bool {
-	return p.inlineBytes >= inlineNear && p.isNear() && time.Since(p.lastAck) < AckTime
+	return p.inlineBytes >= maxInline && !p.Indirect && time.Since(p.lastAck) < AckTime
 }
 
-// isNear reports whether p gets nearly all small files with their announcements. A relay has buffers of its own, whose
-// backlog this node cannot see.
-func (p *Peer) isNear() bool {
-	rtt := p.leastRTT()
-	short := p.onDisk.Load() || rtt > 0 && rtt < nearRTT
-	return short && !p.Indirect && !p.relayed
-}
-
-func isRelayed(l Link) bool {
-	routed, ok := l.(interface{ Route() sshconn.Route })
-	return ok && routed.Route() == sshconn.Relayed
+// hasFastLine reports whether the line carries the limit of small files within a second.
+func (p *Peer) hasFastLine() bool {
+	link, ok := p.Link.(meteredLink)
+	if !ok {
+		return true
+	}
+	_, rate := link.ControlBacklog()
+	return rate >= maxInline
 }
 
 // RoomForInline is the free space below which a node wants only the contents of edits with their announcements.
-const RoomForInline = 3 * inlineNear
+const RoomForInline = 3 * maxInline
 
-// maxInline returns how many bytes of small files may be in flight to p.
-func (p *Peer) maxInline() int {
-	switch {
-	case p.Indirect:
-		return 0 // other peers bring it the bytes
-	case p.NearlyFull:
-		return 0 // it asks for what fits
-	case p.isNear():
-		return inlineNear
-	}
-	return InlineFar
+// takesInline reports whether bulk work may send p more small files with their announcements. Other peers bring an
+// indirect one the bytes, and one that is nearly full asks for what fits.
+func (p *Peer) takesInline() bool { return p.inlineBytes < maxInline && !p.Indirect && !p.NearlyFull }
+
+// RecvLimited reports whether a rate limit applies to what is received. Only block streams wait for that.
+func (p *Peer) RecvLimited() bool {
+	link, ok := p.Link.(interface{ RecvLimited() bool })
+	return ok && link.RecvLimited()
 }
 
 // isLimited reports whether a rate limit applies to what is sent.

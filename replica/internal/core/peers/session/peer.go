@@ -47,7 +47,6 @@ type Peer struct {
 	Close     context.CancelCauseFunc
 	Since     time.Time
 	far       bool        // it has FarStreams block streams
-	relayed   bool        // its connections pass a relay
 	helloCut  bool        // the hello had no room for what this node has seen
 	helloRoot merkle.Hash // the root in that hello
 	route
@@ -94,7 +93,7 @@ type Peer struct {
 	audiences
 	hubState
 
-	NearlyFull bool         // it has reported less room than RoomForInline
+	NearlyFull bool         // it has reported less room than RoomForInline, or a rate limit
 	Had        merkle.Stamp // this node's last stamp when the trees were last equal
 }
 
@@ -135,7 +134,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
 	defer stop()
 	p := &Peer{
-		ID: link.Peer(), Guest: s.isGuest(link.Peer()), Link: link, Close: cancel, relayed: isRelayed(link),
+		ID: link.Peer(), Guest: s.isGuest(link.Peer()), Link: link, Close: cancel,
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
 		oneWay: oneWay{caughtUp: noRoot},
 	}

@@ -120,7 +120,7 @@ func (o *round) count(bytes int) {
 func (o *round) addContent(a *syncproto.Announcement, read bool) int {
 	s, p, e := o.s, o.p, a.Entry
 	room := 0
-	if dir, _ := merkle.SplitPath(a.Path); p.inlineBytes < p.maxInline() && o.bytes < o.budget && !p.mayHaveFiles(dir) {
+	if dir, _ := merkle.SplitPath(a.Path); p.takesInline() && o.bytes < o.budget && !p.mayHaveFiles(dir) {
 		room = o.room
 	}
 	if a.Edit && !p.Indirect && e.Size > int64(room) {

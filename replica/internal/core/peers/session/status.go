@@ -56,13 +56,13 @@ func (s *Manager) Awaits(path string) bool {
 	return false
 }
 
-// Outruns reports whether all near peers are still being sent earlier files, and one of them has made progress lately.
-// Files that are read now would then only wait in memory.
+// Outruns reports whether all peers on fast lines are still being sent earlier files, and one of them has made progress
+// lately. Files that are read now would then only wait in memory.
 func (s *Manager) Outruns(now time.Time) bool {
 	behind := false
 	for _, p := range s.peers {
 		switch {
-		case p.SendOnly || !p.isNear() || s.lazy[p.ID]:
+		case p.SendOnly || p.Indirect || s.lazy[p.ID] || !p.hasFastLine():
 		case len(p.out) == 0:
 			return false
 		default:
