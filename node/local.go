@@ -65,7 +65,7 @@ func serveLocal(ctx context.Context, dir string) (net.Conn, error) {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "RESONATE_") || strings.HasPrefix(v, "NOTIFY_SOCKET=") || strings.HasPrefix(v, "DBUS_SESSION_BUS_ADDRESS=")
 	})
-	return sshconn.DialProgram(ctx, []string{program, "serve", "-stdio", "-dir", dir}, env, flushTime)
+	return sshconn.DialProgram(ctx, []string{program, "serve", "-stdio", "-one-pass", "-dir", dir}, env, flushTime)
 }
 
 // localPeers are the folders on this machine that passes are using.

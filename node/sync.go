@@ -83,6 +83,9 @@ func (n *Node) servePasses(ctx context.Context, s *sshconn.Session) {
 	s.Handle(sshconn.PassStream, func(accept func() (sshconn.Stream, error)) error {
 		stream, err := accept()
 		if err == nil {
+			if s.Addr() != stdioAddr.String() { // this pass has not started the node
+				n.replica.WatchFolder()
+			}
 			pass.Serve(ctx, passFolder{n.replica}, shortID(s.Peer()).String(), stream)
 		}
 		return err

@@ -14,6 +14,10 @@ import (
 	"resonate/replica/internal/core/state/loop"
 )
 
+// WatchFolder makes a node with Options.OnePass follow changes as a daemon does. Its own pass needs only the first
+// scan, but any other user of the node expects more.
+func (ip *inspector) WatchFolder() { ip.events.Watch() }
+
 // AwaitBases returns when the bases for later merges are stored. A node that is about to exit has little time for that.
 func (ip *inspector) AwaitBases(ctx context.Context) error { return ip.bases.Await(ctx) }
 

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"resonate/replica/internal/core/disk/events"
 	"resonate/replica/internal/core/peers/rollcall"
 	"resonate/replica/internal/inspect/report"
 )
@@ -20,7 +19,6 @@ type inspector struct {
 	scanner   *scanner
 	backlog   *backlog
 
-	events     *events.Source // the watcher, for goroutines other than the loop
 	reporter   *report.Reporter
 	rollcall   *rollcall.Caller
 	fullCopies report.FullCopies

@@ -13,6 +13,7 @@ import (
 	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/replica/internal/core/disk/editors"
+	"resonate/replica/internal/core/disk/events"
 	"resonate/replica/internal/core/disk/flush"
 	"resonate/replica/internal/core/disk/fsclock"
 	"resonate/replica/internal/core/disk/inuse"
@@ -105,6 +106,7 @@ type ledger struct {
 	nextMarker time.Time // when the marker is checked next
 	watches    markerWatches
 	watcher    *watcher.Watcher // set by watch: only the loop and its workers may use it
+	events     *events.Source   // the watcher, for other goroutines
 	ownWrites  folder.OwnWrites
 	tick       fsclock.Tick // of the clock of the folder's file system
 	metadata   metadata.Rules

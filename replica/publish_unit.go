@@ -77,6 +77,7 @@ func (h unitChanges) Find(found func()) {
 		u, _ := unit.InRepository(dir + "/")
 		return u.Kind == unit.Git
 	}
+	pb.events.Watch() // git may have written more objects behind the scan
 	pb.loop.Go(func() {
 		if err := pb.watcher.SyncDirs(pb.ctx, inRepository); err != nil {
 			pb.log.Debug("publishing a repository before all events have arrived", "cause", err)

@@ -196,7 +196,9 @@ func assemble(ld *ledger) *Replica {
 
 // initState makes the catalog, and the features that need no peers.
 func (r *Replica) initState() {
-	r.events = events.New(r.loop)
+	if r.events = events.New(r.loop); r.o.OnePass && !r.folder.Carried {
+		r.events.Defer()
+	}
 	r.problems = problems.New(func(path string, has bool) { r.paths.note(path, troubled, has) }, r.log)
 	r.waits = inuse.NewWaits(inUseHost{r.applier}, r.problems)
 	r.catalog = catalog.New(catalog.Options{

@@ -25,7 +25,7 @@ type Options struct {
 	CacheSize   int64            // with Lazy: how many bytes of peers' files stay here; 0: any
 	KeepOwner   bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
 	Fresh       bool             // forget the sync state, but delete no files
-	OnePass     bool             // the node was started for one pass, and ends with it
+	OnePass     bool             // the node was started for one pass, and ends with it: see WatchFolder
 	LargeMove   func()           // if not nil, it is called before a move that takes much memory; it must not block
 	Version     string
 	Burst       reconcile.Burst

@@ -38,7 +38,7 @@ const (
 
 // rescanWhenDue starts a scan of the whole folder for the changes that raise no event.
 func (sc *scanner) rescanWhenDue(now time.Time) {
-	if !sc.catalog.Scanned() || sc.scans > 0 {
+	if !sc.catalog.Scanned() || sc.scans > 0 || sc.events.Deferred() {
 		return
 	}
 	wait := cmp.Or(sc.o.ScanInterval, DefaultScanInterval) - now.Sub(sc.lastScan)
@@ -345,7 +345,7 @@ func (sc *scanner) compare(l listing, examine func(statResult)) {
 
 // useScanEvidence treats what is examined as listed by a scan, until end is called.
 func (sc *scanner) useScanEvidence(unwatched bool) (end func()) {
-	return sc.evidence.UseScan(unwatched || !sc.catalog.Scanned() || sc.folder.Carried)
+	return sc.evidence.UseScan(unwatched || !sc.catalog.Scanned() || sc.unwatched())
 }
 
 // examineListed looks again at a path that differs from its record, because its listing may be stale. A new file needs

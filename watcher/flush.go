@@ -117,6 +117,7 @@ func (w *Watcher) reached(name string) {
 		f.seen = true
 		return
 	}
+	w.rechecks() // their signal may be handled after this event
 	w.collectCloses()
 	w.rescanUncovered()
 	w.settling.hurryLarge(w.t)

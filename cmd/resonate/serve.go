@@ -39,16 +39,17 @@ with the folder's settings, until the connection closes or a daemon starts. The 
 			stdio := set.Bool("stdio", false, "use standard input and output")
 			list := set.Bool("list", false, "print the folder's files for a preview instead, and change nothing")
 			streams := set.Bool("streams", false, "serve several such requests over standard input and output, so that one login is enough")
+			onePass := set.Bool("one-pass", false, "the peer makes one pass, so a temporary node need not watch the folder")
 			return func(ctx context.Context, operands []string) error {
 				switch {
 				case *list:
 					return preview.Serve(ctx, c.dir, c.console)
 				case *streams:
 					defer survivePipe()()
-					return logins.Serve(ctx, c.In, c.Out, (&streamServer{call: c}).answer)
+					return logins.Serve(ctx, c.In, c.Out, (&streamServer{call: c, onePass: *onePass}).answer)
 				case *stdio:
 					defer survivePipe()()
-					return serveStdio(ctx, c)
+					return serveStdio(ctx, c, *onePass)
 				}
 				return c.usage("-stdio is required")
 			}
@@ -68,11 +69,12 @@ func survivePipe() (undo func()) {
 type loginConn struct {
 	io.Reader
 	io.Writer
-	serve func(context.Context, *node.Node) error // gives it to a node of this process
+	onePass bool                                    // the peer ends it after one pass
+	serve   func(context.Context, *node.Node) error // gives it to a node of this process
 }
 
-func serveStdio(ctx context.Context, c *call) error {
-	return serveConn(ctx, c, loginConn{c.In, c.Out, func(up context.Context, n *node.Node) error {
+func serveStdio(ctx context.Context, c *call, onePass bool) error {
+	return serveConn(ctx, c, loginConn{c.In, c.Out, onePass, func(up context.Context, n *node.Node) error {
 		in, isFile := c.In.(*os.File)
 		out, alsoFile := c.Out.(*os.File)
 		if !isFile || !alsoFile {
@@ -84,8 +86,9 @@ func serveStdio(ctx context.Context, c *call) error {
 
 // A streamServer answers the streams of one login.
 type streamServer struct {
-	call *call
-	own  atomic.Pointer[node.Node] // the temporary node that the first connection has started
+	call    *call
+	onePass bool
+	own     atomic.Pointer[node.Node] // the temporary node that the first connection has started
 }
 
 func (s *streamServer) answer(ctx context.Context, kind logins.Kind, stream net.Conn) error {
@@ -100,7 +103,7 @@ func (s *streamServer) answer(ctx context.Context, kind logins.Kind, stream net.
 	case n != nil:
 		return n.ServeLogin(ctx, stream)
 	}
-	return serveConn(ctx, c, loginConn{stream, stream, func(up context.Context, n *node.Node) error {
+	return serveConn(ctx, c, loginConn{stream, stream, s.onePass, func(up context.Context, n *node.Node) error {
 		s.own.Store(n)
 		return n.ServeLogin(up, stream)
 	}})
@@ -161,6 +164,7 @@ func serveLogin(ctx context.Context, c *call, conn loginConn) error {
 	if err != nil {
 		return err
 	}
+	f.ServesPass = conn.onePass
 	return f.Use(ctx, c.console, proxy, func(up context.Context, n *node.Node) error {
 		up, cancel := context.WithCancel(up)
 		defer cancel()

@@ -95,7 +95,7 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 			_ = undo() // err says more
 		}
 	}()
-	pool := logins.Pool{KeepRefusals: true}
+	pool := logins.Pool{KeepRefusals: true, OnePass: true}
 	var checks preview.Checks
 	ctx, cancel := context.WithCancel(logins.NewContext(ctx, &pool))
 	defer pool.Close()

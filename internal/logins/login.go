@@ -23,9 +23,15 @@ const (
 	forcedStart = "resonate-stdio-1 "
 )
 
-// chooseScript precedes the script of a request. An earlier release would refuse the flag, or do more than is asked.
-const chooseScript = `case $(resonate serve -h 2>&1) in *-streams*) echo; exec resonate serve -streams -dir "$1"; esac; ` +
-	`echo; echo ` + scriptLine + `; `
+// chooseScript returns what precedes the script of a request. An earlier release would refuse the flags, or do more
+// than is asked.
+func chooseScript(onePass bool) string {
+	choices := `*-streams*) echo; exec resonate serve -streams -dir "$1";;`
+	if onePass {
+		choices = `*-one-pass*) echo; exec resonate serve -streams -one-pass -dir "$1";; ` + choices
+	}
+	return `case $(resonate serve -h 2>&1) in ` + choices + ` esac; echo; echo ` + scriptLine + `; `
+}
 
 // maxOutput bounds what login scripts may print before one of those lines.
 const maxOutput = 64 << 10
@@ -67,7 +73,7 @@ func (a *address) open(ctx context.Context, r Request) (net.Conn, error) {
 	if a.shared == nil || a.shared.ended.Load() {
 		a.shared.close()
 		a.shared = nil
-		conn, streams, err := logIn(ctx, r)
+		conn, streams, err := logIn(ctx, r, a.onePass)
 		if err != nil && a.keepsRefusal && sshlogin.Refused(err) {
 			a.refusal = err
 		}
@@ -102,8 +108,8 @@ func (l *login) open(ctx context.Context, kind Kind) (net.Conn, error) {
 
 // logIn starts ssh, and reports whether streams follow. Otherwise the connection has all that the script has printed,
 // or the reason why the login has failed. A refusal is returned as an error.
-func logIn(ctx context.Context, r Request) (_ net.Conn, streams bool, err error) {
-	conn, err := sshconn.DialCommand(ctx, r.Command(chooseScript+r.Script))
+func logIn(ctx context.Context, r Request, onePass bool) (_ net.Conn, streams bool, err error) {
+	conn, err := sshconn.DialCommand(ctx, r.Command(chooseScript(onePass)+r.Script))
 	if err != nil {
 		return nil, false, err
 	}

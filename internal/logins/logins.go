@@ -39,6 +39,8 @@ type Pool struct {
 	// KeepRefusals says that a login that the server has refused is not tried again. Many servers ban a client that
 	// fails a few times in a row.
 	KeepRefusals bool
+	// OnePass says that the logins end after one pass. The other machines are told so.
+	OnePass bool
 
 	mu        sync.Mutex
 	addresses map[string]*address
@@ -48,7 +50,7 @@ type Pool struct {
 type address struct {
 	held chan struct{} // open while Hold applies; nil: it never did. The pool's mutex guards it
 
-	keepsRefusal bool
+	keepsRefusal, onePass bool
 
 	turn    chan struct{} // has a token while a goroutine uses the fields below
 	shared  *login        // may be nil
@@ -81,7 +83,7 @@ func (p *Pool) at(name string) *address {
 		p.addresses = make(map[string]*address)
 	}
 	if p.addresses[name] == nil {
-		p.addresses[name] = &address{keepsRefusal: p.KeepRefusals, turn: make(chan struct{}, 1)}
+		p.addresses[name] = &address{keepsRefusal: p.KeepRefusals, onePass: p.OnePass, turn: make(chan struct{}, 1)}
 	}
 	return p.addresses[name]
 }

@@ -35,7 +35,7 @@ type Opener func(ctx context.Context, id string) (io.ReadWriteCloser, error)
 // Run makes a pass: see control.Syncer. The caller has the addresses dialled.
 func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]control.PeerSync, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	r := &run{open: open, addresses: addresses, begun: time.Now()}
+	r := &run{open: open, addresses: addresses, begun: time.Now(), side: newSide()}
 	defer r.wg.Wait()
 	defer cancel()
 	r.wg.Go(func() { r.side.follow(ctx, f) })
@@ -65,7 +65,7 @@ type run struct {
 	open      Opener
 	addresses []string
 	begun     time.Time
-	side      side
+	side      *side
 	peers     []*peer
 	wg        sync.WaitGroup
 }
@@ -150,6 +150,7 @@ func (r *run) listen(ctx context.Context, p *peer, id string) {
 	readReports(stream, func(there report) {
 		if p.there.Store(&there); there.Synced {
 			stream.Close()
+			r.side.wake()
 		}
 	})
 }

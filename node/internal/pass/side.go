@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"resonate/control"
-	"resonate/internal/leaf/sleep"
 )
 
 // A Folder is the local replica.
@@ -53,6 +52,17 @@ const busyTime = 5 * time.Second
 type side struct {
 	scanned, published atomic.Bool
 	delivered          atomic.Pointer[time.Time] // when Folder.Wait returned
+	news               chan struct{}             // has a token when the next status is due at once
+}
+
+func newSide() *side { return &side{news: make(chan struct{}, 1)} }
+
+// wake ends the pause before the next status.
+func (s *side) wake() {
+	select {
+	case s.news <- struct{}{}:
+	default:
+	}
 }
 
 // follow records the steps of the folder until ctx is done.
@@ -65,6 +75,7 @@ func (s *side) follow(ctx context.Context, f Folder) {
 	}
 	if s.published.Store(true); f.Wait(ctx, "") == nil {
 		s.delivered.Store(new(time.Now()))
+		s.wake()
 	}
 }
 
@@ -110,7 +121,7 @@ func Serve(ctx context.Context, f Folder, id string, stream io.ReadWriteCloser) 
 
 	reporting, stopReports := context.WithCancel(ctx)
 	defer stopReports()
-	var s side
+	s := newSide()
 	reported := make(chan struct{})
 	wg.Go(func() { s.follow(reporting, f) })
 	wg.Go(func() {
@@ -169,7 +180,16 @@ func readReports(stream io.Reader, each func(report)) {
 // cost more. The interval is reset when the peers have everything. It returns false if ctx is done.
 func (s *side) pace(ctx context.Context, begun time.Time) bool {
 	const tick = 10 * time.Millisecond
-	for slept := tick; sleep.For(ctx, tick) == nil; slept += tick {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for slept := tick; ; slept += tick {
+		select {
+		case <-ticker.C:
+		case <-s.news:
+			return ctx.Err() == nil
+		case <-ctx.Done():
+			return false
+		}
 		interval := time.Since(begun) / 8
 		if at := s.delivered.Load(); at != nil {
 			interval = time.Since(*at) / 40
@@ -178,5 +198,4 @@ func (s *side) pace(ctx context.Context, begun time.Time) bool {
 			return true
 		}
 	}
-	return false
 }

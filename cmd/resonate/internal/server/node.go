@@ -51,7 +51,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	if f.Portless && o.AnyPort && o.Listen == "" {
 		o.Listen, o.Port, o.AnyPort = "127.0.0.1", 0, false
 	}
-	o.Folder.OnePass = f.role == Pass
+	o.Folder.OnePass = f.onePass()
 	o.Folder.LargeMove = func() { moveBegun.Store(true) }
 	o.OverSSH, o.Passive, o.Inviting = f.role == Temporary, f.role.passive(), s.Inviting
 	o.Relay, o.RelayConfigured = string(s.Relay), s.RelayInFile()

@@ -53,6 +53,8 @@ type Folder struct {
 	Manager  *service.Manager // is notified of the daemon's state; nil: none
 	// Portless is set if the node runs only to join. It then takes no port, which the folder would have to keep.
 	Portless bool
+	// ServesPass is set if the node of a login runs only for the peer's pass.
+	ServesPass bool
 
 	role   Role
 	env    func(string) string
@@ -61,6 +63,9 @@ type Folder struct {
 
 	hosting *Hosting // nil: the folder does not run in the host
 }
+
+// onePass reports whether the node ends with a pass, on either side.
+func (f *Folder) onePass() bool { return f.role == Pass || f.ServesPass }
 
 // A source is what the caller has said about the settings.
 type source struct {

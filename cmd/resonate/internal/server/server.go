@@ -61,7 +61,7 @@ func (f *Folder) Run(ctx context.Context, c terminal.Console, begin func(context
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	pacer := heapPacer{ofPass: f.role == Pass || folder.IsCarried(f.Settings.Dir)}
+	pacer := heapPacer{ofPass: f.onePass() || folder.IsCarried(f.Settings.Dir)}
 	pacer.apply(ctx, f.env)
 	o, err := p.open(ctx)
 	if err == nil && !f.role.temporary() {
@@ -199,7 +199,9 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 		})
 	}
 	part(func() error { return n.Run(nodeCtx) })
-	part(func() error { return control.Serve(ctx, o.control, r.Served(), cluster, locker, n.Files(), p.log) })
+	part(func() error {
+		return control.Serve(ctx, sharing{o.control, r}, r.Served(), cluster, locker, n.Files(), p.log)
+	})
 	if o.scripts != nil {
 		part(func() error { return control.ServeREST(ctx, o.scripts, r.Served(), locker, n.Files(), p.log) })
 	}

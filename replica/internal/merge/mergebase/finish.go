@@ -2,10 +2,13 @@ package mergebase
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"resonate/bases"
+	"resonate/merkle"
 )
 
 // A base that is not stored when the node exits is lost if the file is edited before the next start.
@@ -25,12 +28,40 @@ func (k *Keeper) Await(ctx context.Context) error {
 // Finish stores the bases that are left, as far as it gets until the deadline. Call it when the loop and its workers
 // have ended.
 func (k *Keeper) Finish(deadline time.Time) {
-	if !k.Enabled() || k.Done() {
-		return
+	var err error
+	switch {
+	case !k.Enabled():
+	case !k.Done():
+		err = k.storeRest(func() bool { return time.Now().After(deadline) })
+	case k.Hurried:
+		err = k.writeComplete()
 	}
-	if err := k.storeRest(func() bool { return time.Now().After(deadline) }); err != nil {
+	if err != nil {
 		k.log.Debug("cannot store merge bases", "cause", err)
 	}
+}
+
+// completeFile has the root of the tree for which a pass has stored all bases. It lies in the store, and is lost with
+// it.
+const completeFile = "complete"
+
+// readComplete reads completeFile, and reports whether there is one.
+func (k *Keeper) readComplete() bool {
+	data, err := os.ReadFile(filepath.Join(k.Store.Dir, completeFile))
+	if err != nil || len(data) != len(k.completeAt) {
+		return false
+	}
+	k.completeAt = merkle.Hash(data)
+	return true
+}
+
+// writeComplete writes completeFile, unless it is up to date. Like the store, it need not survive a loss of power.
+func (k *Keeper) writeComplete() error {
+	root := k.tree.Root().State
+	if root == k.completeAt {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(k.Store.Dir, completeFile), root[:], 0o600)
 }
 
 // storeRest stores the texts in memory, the queued files, and then all others. It stops between two steps if it is

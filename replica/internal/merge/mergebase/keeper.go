@@ -71,6 +71,8 @@ type Keeper struct {
 	listed  []string         // the paths that list has found, in the order to keep them
 	noTexts map[[8]byte]bool // contents that are not text, which no node keeps, by the start of their hashes
 
+	completeAt merkle.Hash // the root of the tree for which an earlier pass has stored all bases, or zero
+
 	branched   map[string]bool // paths whose records list earlier versions
 	deleted    []string        // those of them that were deleted, the oldest first
 	othersKnow merkle.Stamp    // peers may know this node's versions up to here; none was connected since
@@ -205,13 +207,16 @@ func (k *Keeper) Tend(now time.Time) {
 	if !k.Enabled() || k.working {
 		return
 	}
+	unkept, unlisted := k.queue.Len(), !k.listing || len(k.listed) > 0
+	if unkept+k.fresh.Len() == 0 && !unlisted {
+		return
+	}
 	if !k.opening {
 		k.opening, k.working = true, true
 		k.loop.Go(k.open)
 		return
 	}
-	unkept, unlisted := k.queue.Len(), !k.listing || len(k.listed) > 0
-	if unkept+k.fresh.Len() == 0 && !unlisted || !k.Store.Opened() {
+	if !k.Store.Opened() {
 		return
 	}
 	if k.awaited > 0 {
@@ -288,8 +293,13 @@ func (k *Keeper) pack(texts []bases.Text, files []file) {
 }
 
 // OpenBeside opens the store of an earlier run while load runs, which needs only one processor. The loop must not have
-// begun. Tend reports an error.
+// begun. Tend reports an error. After a pass that has stored all bases, the next one opens it only for a change.
 func (k *Keeper) OpenBeside(load func() error) error {
+	if k.Hurried && k.readComplete() {
+		err := load()
+		k.listing = err == nil && k.tree.Root().State == k.completeAt
+		return err
+	}
 	var opening sync.WaitGroup
 	defer opening.Wait()
 	if _, err := os.Stat(k.Store.Dir); err == nil && k.enabled {

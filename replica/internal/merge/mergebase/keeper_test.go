@@ -107,3 +107,28 @@ func TestOlderTextsDoNotDisplaceStoredOnes(t *testing.T) {
 		t.Errorf("got %v to store, want none", got)
 	}
 }
+
+func TestPassWithoutAChangeLeavesTheStoreClosed(t *testing.T) {
+	f := fixture.New(t)
+	texts := manyTexts(f)
+	var k *Keeper
+	pass := func() (opened bool) {
+		k = New(true, f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
+		defer k.Close()
+		k.Hurried = true
+		if err := k.OpenBeside(func() error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+		f.EachTurn(k.Tend)
+		f.Until(k.Done)
+		f.EachTurn(func(time.Time) {})
+		k.Finish(time.Now().Add(time.Hour))
+		return k.Store.Opened()
+	}
+	if first, second := pass(), pass(); !first || second {
+		t.Errorf("the store was opened by the first pass: %v, by the second: %v", first, second)
+	}
+	texts["later"] = f.Sync("later", "synced by a node that was killed\n")
+	pass()
+	wantStored(t, k, texts)
+}

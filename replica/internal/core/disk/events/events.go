@@ -3,6 +3,7 @@ package events
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"resonate/replica/internal/core/state/loop"
@@ -14,6 +15,10 @@ type Source struct {
 	loop    *loop.Loop
 	started chan struct{} // closed when watcher is set
 	watcher *watcher.Watcher
+
+	mu       sync.Mutex
+	deferred bool // see Defer
+	recheck  bool // Watch was called before Start
 }
 
 // New returns a Source whose events go to l.
@@ -21,8 +26,34 @@ func New(l *loop.Loop) *Source { return &Source{loop: l, started: make(chan stru
 
 // Start supplies the watcher. Call it once.
 func (s *Source) Start(w *watcher.Watcher) {
-	s.watcher = w
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.watcher = w; s.recheck {
+		w.Recheck(".")
+	}
 	close(s.started)
+}
+
+// Defer says that only the top directory is to be watched, until Watch is called. Call it before the watcher is made.
+func (s *Source) Defer() { s.deferred = true }
+
+// Deferred reports whether Defer applies.
+func (s *Source) Deferred() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.deferred
+}
+
+// Watch ends the effect of Defer. The folder is then scanned again, and a later Flush waits for that to be requested.
+func (s *Source) Watch() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.deferred {
+		return
+	}
+	if s.deferred, s.recheck = false, s.watcher == nil; !s.recheck {
+		s.watcher.Recheck(".")
+	}
 }
 
 // Flush returns when the loop has been given the events of all changes made so far. It does not wait for the scans
