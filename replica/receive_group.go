@@ -21,7 +21,7 @@ import (
 // (receive_group_newdir.go): written as a temporary directory, and renamed as a whole.
 const (
 	maxStaged      = 1000                   // entries
-	maxStagedBytes = 4 << 20                // half of what a near peer sends before it waits
+	maxStagedBytes = 4 << 20                // half of what a peer sends before it waits
 	maxStagedFile  = 1 << 20                // a larger file is applied alone, after the directory
 	gatherPause    = 700 * time.Millisecond // it is written when nothing has arrived for this long
 	gatherTime     = 10 * time.Second       // or when it is this old

@@ -59,7 +59,7 @@ var flagRows = [][2]string{
 	{"wait", "dir majority timeout"}, {"events", "dir since"}, {"on-change -- true", "dir"}, {"selftest", "dir json for"},
 	{"elect x -- true", "dir ttl why"}, {"run-once x -- true", "dir for wait why"},
 	{"stop", "dir all"}, {"leave", "dir json yes"}, {"remove", "dir json yes"}, {"forget-folder", "dir json yes"},
-	{"host", "supervise"}, {"demo", "for"}, {"serve", "dir list stdio streams"}, {"witness", "LOG discover fresh listen peer port relay session"},
+	{"host", "supervise"}, {"demo", "for"}, {"serve", "dir list one-pass stdio streams"}, {"witness", "LOG discover fresh listen peer port relay session"},
 	{"relay", "LOG host listen max-connections max-nodes max-rate metrics state"},
 }
 
