@@ -31,6 +31,7 @@ const writerPatience = 500 * time.Millisecond
 // AwaitTaken leaves out the changes that wait for a command, or for the holder of a lock: that may be the peer's user.
 func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
 	ip := h.ip
+	ip.events.Watch() // the scan of a pass may be long ago
 	ip.flushEvents(ctx)
 	if ctx.Err() != nil {
 		return errScanning

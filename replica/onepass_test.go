@@ -36,6 +36,17 @@ func TestPassWatchesOnlyForOtherUsers(t *testing.T) {
 	}
 }
 
+func TestWaitFindsLateChangesOfAPeerInAPass(t *testing.T) {
+	t.Parallel()
+	far, near := startPass(t, tree{"dir/old": "1"}), startNode(t, "near", nil)
+	connect(near, far)
+	until(t, "the first file", func() bool { return near.has("dir/old", "1") })
+	far.write("dir/late", "2")
+	if err := near.r.Load().Wait(t.Context(), ""); err != nil || !near.has("dir/late", "2") {
+		t.Errorf("the wait has ended with %v, and without the peer's change", err)
+	}
+}
+
 // The scan may list the objects before a commit, and the refs after it.
 func TestPassWatchesWhenARepositoryHasChanged(t *testing.T) {
 	t.Parallel()

@@ -196,7 +196,7 @@ func assemble(ld *ledger) *Replica {
 
 // initState makes the catalog, and the features that need no peers.
 func (r *Replica) initState() {
-	if r.events = events.New(r.loop); r.o.OnePass && !r.folder.Carried {
+	if r.events = events.New(r.loop); r.endsSoon() {
 		r.events.Defer()
 	}
 	r.problems = problems.New(func(path string, has bool) { r.paths.note(path, troubled, has) }, r.log)

@@ -188,7 +188,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	if p.role.temporary() {
 		cluster = temporaryNode{n, stop}
 	}
-	locker := LockerOf(n)
+	locker := p.lockerFor(n)
 	nodeCtx := ctx
 	if s.Mount.Path != "" { // the node outlasts the mount, which needs locks to write memory maps back
 		var stopNode context.CancelCauseFunc

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"sync"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"resonate/internal/leaf/sleep"
 	"resonate/locking"
 	"resonate/node"
-	"resonate/replica"
 )
 
 var (
@@ -49,21 +47,6 @@ func (f *Folder) Use(ctx context.Context, c terminal.Console, other func(*contro
 			return err
 		}
 	}
-}
-
-// sharing is the control socket of a node. Through it other processes use the node of a pass, for longer or later than
-// its scan.
-type sharing struct {
-	net.Listener
-	replica *replica.Replica
-}
-
-func (s sharing) Accept() (net.Conn, error) {
-	conn, err := s.Listener.Accept()
-	if err == nil {
-		s.replica.WatchFolder()
-	}
-	return conn, err
 }
 
 // runFor runs a temporary node until work returns.
