@@ -22,7 +22,8 @@ func (ap *applier) finishDirs(now time.Time) {
 	if ap.backlog.busy(flowing) {
 		return
 	}
-	needsQuiet := ap.paths.count(deletePending) > 0 || ap.paths.count(mtimeDue) > 0 && !ap.endsSoon()
+	awaited := ap.endsSoon() || ap.waiters > 0 // a program that runs next must not see directories change
+	needsQuiet := ap.paths.count(deletePending) > 0 || ap.paths.count(mtimeDue) > 0 && !awaited
 	if wait := quietTime - now.Sub(ap.sessions.LastChange); needsQuiet && wait > 0 {
 		ap.loop.WakeIn(wait)
 		return

@@ -104,6 +104,31 @@ func TestDirectoryTimeOnALazyNode(t *testing.T) {
 	}
 }
 
+// TestDirectoryTimeIsSetWhenWaitReturns stands for tar after "resonate wait": it fails if a directory changes under it.
+func TestDirectoryTimeIsSetWhenWaitReturns(t *testing.T) {
+	t.Parallel()
+	old := time.Unix(1_600_000_000, 0)
+	a, b := newNode(t, "a", tree{"d/e/f": "1"}), newNode(t, "b", nil)
+	if err := os.Chtimes(a.path("d"), old, old); err != nil {
+		t.Fatal(err)
+	}
+	b.o.Lazy = true
+	a.start()
+	b.start()
+	connect(a, b)
+	until(t, "b has heard of the file", func() bool { return b.entry("d/e/f") != nil })
+	if err := b.r.Load().Wait(t.Context(), ""); err != nil {
+		t.Fatal(err)
+	}
+	info, err := os.Stat(b.path("d"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !info.ModTime().Equal(old) {
+		t.Errorf("the directory is dated %v, want %v", info.ModTime(), old)
+	}
+}
+
 // appendTo edits a file in place.
 func (n *node) appendTo(p string) {
 	n.t.Helper()

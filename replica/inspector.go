@@ -22,5 +22,4 @@ type inspector struct {
 	reporter   *report.Reporter
 	rollcall   *rollcall.Caller
 	fullCopies report.FullCopies
-	waiters    int // callers of Wait
 }

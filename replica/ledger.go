@@ -99,6 +99,7 @@ type ledger struct {
 	oldLists  transfer.OldLists
 	audit     *auditlog.Writer
 	worked    int // as muchWork counts, since the last rest
+	waiters   int // callers of Wait
 
 	// The disk.
 	folder     *folder.Folder
