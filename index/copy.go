@@ -50,13 +50,40 @@ func (x *Index) Shrink() error {
 		if !x.isMostlyFree() {
 			return nil
 		}
-		_, err := x.rewrite(0, func(db *bbolt.DB) error { return bbolt.Compact(db, x.db, shrinkStep) })
+		_, err := x.rewrite(0, x.compactInto)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("shrink index %s: %w", x.path, err)
 	}
 	return nil
+}
+
+// compactInto copies all buckets to an empty database. Unlike bbolt.Compact, it does not keep both files in memory.
+func (x *Index) compactInto(db *bbolt.DB) error {
+	return x.db.View(func(old *bbolt.Tx) error {
+		return old.ForEach(func(name []byte, from *bbolt.Bucket) (err error) {
+			c := from.Cursor()
+			key, value := c.First()
+			for first := true; err == nil && (first || key != nil); first = false {
+				err = db.Update(func(tx *bbolt.Tx) error {
+					to, err := tx.CreateBucketIfNotExists(name)
+					if err != nil {
+						return err
+					}
+					unmap(old)
+					unmap(tx)
+					to.FillPercent = fullPage
+					for size := 0; key != nil && size < shrinkStep && err == nil; key, value = c.Next() {
+						size += len(key) + len(value)
+						err = to.Put(key, value)
+					}
+					return err
+				})
+			}
+			return err
+		})
+	})
 }
 
 func (x *Index) isMostlyFree() bool {

@@ -279,6 +279,7 @@ func TestHistoryGivesWayToAVersion(t *testing.T) {
 		return syscall.EDQUOT
 	})
 	b.start()
+	until(t, "the history is measured", func() bool { return b.replica().keeper.Size() != nil })
 	if s, err := b.replica().Served().Status(t.Context()); err != nil || s.History.Versions != 1 || s.History.Inodes != 2 || s.History.Bytes < 512 {
 		t.Errorf("size of the history: got %+v, %v, want the blocks of 1 version and its directory", s.History, err)
 	}
