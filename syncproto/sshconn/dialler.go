@@ -234,7 +234,7 @@ func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
 		defer leave()
 	}
 	r, advice := m.raceFor(d)
-	r.retry = again
+	r.retry, r.paired = again, true
 	var failed attempts
 	for len(r.addrs) > 0 {
 		first, errs := d.direct, attempts(nil)
@@ -367,6 +367,7 @@ func (m *Mesh) prefer(d *dialler, addr Address) {
 func (m *Mesh) setUp(ctx context.Context, d *dialler, l *link) (*claim, error) {
 	soon, cancel := context.WithTimeout(ctx, m.endpoint.timeLimit(l.addr))
 	defer cancel()
+	defer func() { l.second.drop() }()
 	l.start(nil)
 	c := newClaim(l, true)
 	c.token = newToken()
@@ -426,7 +427,7 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 
 // pairBlocks adds the second connection, which completes the session.
 func (m *Mesh) pairBlocks(soon context.Context, c *claim, addr Address) error {
-	blocks, err := m.endpoint.dial(soon, addr, &c.id)
+	blocks, err := m.takeSecond(soon, c.control, addr)
 	if err != nil {
 		return err
 	}

@@ -122,17 +122,22 @@ func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (l *link, joins b
 type hostCheck struct {
 	want   *NodeID // nil accepts any permitted key
 	permit func(ssh.PublicKey) error
+	passed func(NodeID) // if not nil, it is called when the key is first accepted
 	got    ssh.PublicKey
 	err    error
 	banner string
 }
 
 func (h *hostCheck) check(_ string, _ net.Addr, key ssh.PublicKey) error {
+	first := h.got == nil // the keys are renewed from time to time
 	h.got = key
 	if h.want != nil && idOf(key) != *h.want {
 		h.err = fmt.Errorf("another node answered: %s instead of %s, whose folder may be stopped", idOf(key), *h.want)
 	} else {
 		h.err = h.permit(key)
+	}
+	if first && h.err == nil && h.passed != nil {
+		h.passed(idOf(key))
 	}
 	return h.err
 }
@@ -155,12 +160,12 @@ func (e *Endpoint) dial(ctx context.Context, addr Address, want *NodeID) (*link,
 	if err != nil {
 		return nil, err
 	}
-	return e.handshake(ctx, conn, addr, want)
+	return e.handshake(ctx, conn, addr, want, nil)
 }
 
-// handshake is the second half of dial. On error the connection is closed.
-func (e *Endpoint) handshake(ctx context.Context, conn net.Conn, addr Address, want *NodeID) (*link, error) {
-	host := hostCheck{want: want, permit: e.permit}
+// handshake is the second half of dial. On error the connection is closed. For passed, see hostCheck.
+func (e *Endpoint) handshake(ctx context.Context, conn net.Conn, addr Address, want *NodeID, passed func(NodeID)) (*link, error) {
+	host := hostCheck{want: want, permit: e.permit, passed: passed}
 	if want != nil {
 		addr.To = want.Tag()
 	}

@@ -27,6 +27,7 @@ type link struct {
 	key      ssh.PublicKey // of the peer
 	peer     NodeID        // its ID
 	addr     Address       // at which it was dialled; zero for an accepted link
+	second   *secondDial   // dialled along with it, and not taken yet; may be nil
 	channels <-chan ssh.NewChannel
 	requests <-chan *ssh.Request
 
@@ -77,6 +78,7 @@ func (l *link) shut() {
 
 // dismiss shuts a link that was never started.
 func (l *link) dismiss() {
+	l.second.drop()
 	l.start(nil)
 	l.shut()
 }

@@ -3,6 +3,7 @@ package sshconn
 import (
 	"context"
 	"errors"
+	"net"
 	"time"
 )
 
@@ -22,6 +23,7 @@ type race struct {
 	ahead     int           // how many of addrs have a head start
 	headStart time.Duration // the others are not dialled earlier
 	retry     retry
+	paired    bool        // the link is for a session, which needs a second one
 	needless  func() bool // if set, it is asked before each address whether the peer has connected meanwhile
 }
 
@@ -91,7 +93,7 @@ func (m *Mesh) runRacer(racing context.Context, r race, i int, opened chan<- str
 		opened <- struct{}{}
 		ctx, cancel := context.WithTimeout(m.ctx, e.timeLimit(addr))
 		defer cancel()
-		result.link, result.err = e.handshake(ctx, conn, addr, r.want)
+		result.link, result.err = m.shakeHands(ctx, conn, addr, r)
 	}
 	select {
 	case results <- result:
@@ -100,6 +102,26 @@ func (m *Mesh) runRacer(racing context.Context, r race, i int, opened chan<- str
 			result.link.dismiss()
 		}
 	}
+}
+
+// shakeHands makes a link of a connection. Over TCP it also begins the second one of a pair.
+func (m *Mesh) shakeHands(ctx context.Context, conn net.Conn, addr Address, r race) (*link, error) {
+	begun := make(chan *secondDial, 1)
+	l, err := m.endpoint.handshake(ctx, conn, addr, r.want, func(id NodeID) {
+		if r.paired && addr.Dial == nil {
+			begun <- m.dialSecond(conn, id)
+		}
+	})
+	select {
+	case second := <-begun:
+		if err != nil {
+			second.drop()
+		} else {
+			l.second = second
+		}
+	default:
+	}
+	return l, err
 }
 
 // timeLimit returns the time allowed for each step from dialling addr to a session.

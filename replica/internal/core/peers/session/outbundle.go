@@ -187,9 +187,11 @@ func (o *round) contentOf(path string, f *merkle.BundledFile) (data []byte, ok b
 // readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content is sent
 // inline, and the peer asks for each.
 func (s *Manager) readBundled(a *syncproto.Announcement) {
+	survey := s.folder.Root.Survey()
+	defer survey.Close()
 	for i := 0; i < len(a.Contents); i++ {
 		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
-			if a.Contents[i] = s.ReadInline(merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
+			if a.Contents[i] = readSmall(s.folder, survey.Open, merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
 				a.Contents = nil
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"time"
 
+	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/syncproto"
@@ -178,10 +180,15 @@ func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 // ReadInline reads a small file. It returns nil if it cannot, and the peer then asks for the content. The peer checks
 // by the hash that the bytes are those announced.
 func (s *Manager) ReadInline(path string, size int64) []byte {
-	if s.folder.Rules.IsPrivate(path) {
+	return readSmall(s.folder, s.folder.Root.Open, path, size)
+}
+
+// readSmall is ReadInline with a way to open files.
+func readSmall(fo *folder.Folder, open func(string) (*beneath.Reader, error), path string, size int64) []byte {
+	if fo.Rules.IsPrivate(path) {
 		return nil
 	}
-	f, err := s.folder.Root.Open(path)
+	f, err := open(path)
 	if err != nil {
 		return nil
 	}
