@@ -26,7 +26,7 @@ func (s *Manager) Confirms(p *Peer, path string) bool {
 	}
 	p.confirming[path] = e.Hash()
 	p.Announce(path, true)
-	p.noteEdit(path)
+	p.noteEdit(queuedEdit{path: path})
 	s.loop.WakeIn(0)
 	return false
 }

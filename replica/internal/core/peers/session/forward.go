@@ -82,9 +82,9 @@ func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
 func (s *Manager) Announce(path string, kind recent.Kind, newContent bool, from *Peer) {
 	edit := s.isEdit(path, kind)
 	s.forward(from, func(p *Peer) {
-		asksForIt := !edit && kind == recent.Changed && p.usesDifferences() && p.fetchesDifference(s.tree.Get(path))
-		if p.Announce(path, newContent && !asksForIt); edit && !p.SendOnly {
-			p.noteEdit(path)
+		difference := kind == recent.Changed && p.usesDifferences() && p.fetchesDifference(s.tree.Get(path))
+		if p.Announce(path, newContent && (edit || !difference)); edit && !p.SendOnly {
+			p.noteEdit(queuedEdit{path, difference})
 		}
 	})
 }

@@ -1,8 +1,6 @@
 package session
 
 import (
-	"slices"
-
 	"resonate/merkle"
 )
 
@@ -60,7 +58,7 @@ func (o *round) run(dir string) (files merkle.Bundle, contents [][]byte) {
 			break
 		}
 		data, atHand := o.contentOf(item.path, &f)
-		if room -= int(f.Size) + bundledCost; !atHand || room < 0 || slices.Contains(o.p.edits, item.path) {
+		if room -= int(f.Size) + bundledCost; !atHand || room < 0 || o.p.editAt(item.path) >= 0 {
 			break
 		}
 		files, contents = append(files, f), append(contents, data)

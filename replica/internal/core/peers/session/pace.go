@@ -52,9 +52,9 @@ const (
 
 // pacing is what is urgent among the announcements to a peer.
 type pacing struct {
-	edits        []string // the queued paths that are edits, the newest last
-	urgent       int      // queued items that somebody waits for, other than edits
-	ordered      int      // queued operations and boundaries of batches, which no edit overtakes
+	edits        []queuedEdit // the queued paths that are edits, the newest last
+	urgent       int          // queued items that somebody waits for, other than edits
+	ordered      int          // queued operations and boundaries of batches, which no edit overtakes
 	unackedEdits int
 	editBytes    int // of their contents
 	loadBytes    int // of the rounds that are being loaded
@@ -75,15 +75,31 @@ func (s *Manager) isEdit(path string, kind recent.Kind) bool {
 	return len(s.peers)+len(s.guests.open) > 0 && s.recent.Note(path, kind, time.Now())
 }
 
-// noteEdit notes that a queued path is an edit.
-func (a *pacing) noteEdit(path string) {
-	a.takeEdit(path)
-	a.edits = append(a.edits[max(0, len(a.edits)+1-maxQueuedEdits):], path)
+// A queuedEdit is a queued path that is an edit.
+type queuedEdit struct {
+	path       string
+	difference bool // as bulk work, the peer would fetch it as a difference
+}
+
+// noteEdit notes that a queued path is an edit. The oldest of too many becomes bulk work.
+func (a *outbox) noteEdit(e queuedEdit) {
+	if a.takeEdit(e.path); len(a.edits) == maxQueuedEdits {
+		if oldest := a.edits[0]; oldest.difference && a.IsQueued(oldest.path) {
+			a.queued[oldest.path] = false
+		}
+		a.edits = a.edits[1:]
+	}
+	a.edits = append(a.edits, e)
+}
+
+// editAt returns the index of a path in edits, or -1.
+func (a *pacing) editAt(path string) int {
+	return slices.IndexFunc(a.edits, func(e queuedEdit) bool { return e.path == path })
 }
 
 // takeEdit reports whether a path was noted as an edit, and forgets that.
 func (a *pacing) takeEdit(path string) bool {
-	i := slices.Index(a.edits, path)
+	i := a.editAt(path)
 	if i >= 0 {
 		a.edits = slices.Delete(a.edits, i, i+1)
 	}
@@ -112,7 +128,8 @@ func (s *Manager) overtake(p *Peer) (sent bool) {
 		return false
 	}
 	o := s.beginRound(p, 0)
-	for _, path := range slices.Clone(p.edits) {
+	for _, edit := range slices.Clone(p.edits) {
+		path := edit.path
 		var above []string
 		for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
 			if p.IsQueued(dir) {
