@@ -20,6 +20,9 @@ type wire struct {
 
 	byChannel atomic.Bool // the limits apply to its channels instead: see single.go
 
+	encrypted atomic.Bool // the handshake is over
+	joiner    packetJoiner
+
 	began time.Time
 	last  atomic.Int64 // time of the last read, in nanoseconds since began
 	bytes atomic.Int64 // received
@@ -54,6 +57,13 @@ func (r heardReader) Read(p []byte) (int, error) {
 }
 
 func (w *wire) Write(p []byte) (int, error) {
+	if w.encrypted.Load() {
+		return w.joiner.write(p, w.send)
+	}
+	return w.send(p)
+}
+
+func (w *wire) send(p []byte) (int, error) {
 	w.sent.Add(int64(len(p)))
 	return w.limits().write(w.ctx, w.Conn, p, w.bulk.Load())
 }
