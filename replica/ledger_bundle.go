@@ -43,7 +43,7 @@ func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path
 		e = b.Files[i].Entry()
 		disk := b.Disk(i)
 		each(path, &e)
-		ld.bases.Keep(path, e.Content, b.contents[i])
+		ld.bases.Adopt(path, e.Content, b.contents[i])
 		ld.enter(path, &e)
 		var rec catalog.Record
 		rec.SetDisk(disk)

@@ -154,16 +154,15 @@ func (a *Announcement) appendContents(b []byte) []byte {
 	return b
 }
 
-// cutContents splits a copy of all into the contents of Files.
+// cutContents splits all into the contents of Files. Each is a copy of its own, so that it can be kept alone.
 func (a *Announcement) cutContents(all []byte) error {
 	if int64(len(all)) != a.Files.Bytes() || len(all) > MaxBundleBytes {
 		return malformed("%d bytes of content for the files in %.200q, whose size is %d", len(all), a.Path, a.Files.Bytes())
 	}
-	all = bytes.Clone(all)
 	a.Contents = make([][]byte, len(a.Files))
 	for i := range a.Files {
 		n := a.Files[i].Size
-		a.Contents[i], all = all[:n:n], all[n:]
+		a.Contents[i], all = bytes.Clone(all[:n]), all[n:]
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package syncproto
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -41,14 +42,13 @@ type Conn struct {
 
 	messagesSent, bytesSent, messagesReceived, bytesReceived atomic.Uint64
 
-	mu      sync.Mutex
-	ready   sync.Cond // signals a change of chunks or err
-	chunks  [][]byte  // frames waiting to be written, concatenated
-	scratch []byte    // for encoding
-	queued  int       // bytes in chunks or being written
-	paused  bool      // the writer is to see whether its burst has ended
-	begun   bool      // something was sent
-	err     error     // why nothing more can be sent
+	mu     sync.Mutex
+	ready  sync.Cond // signals a change of chunks or err
+	chunks [][]byte  // frames waiting to be written, concatenated
+	queued int       // bytes in chunks or being written
+	paused bool      // the writer is to see whether its burst has ended
+	begun  bool      // something was sent
+	err    error     // why nothing more can be sent
 }
 
 // Counts are the traffic totals of a Conn. Messages count as sent when queued, bytes when written.
@@ -108,12 +108,9 @@ func (c *Conn) Send(m Message) error {
 	if !c.begun {
 		limit = MaxHello
 	}
-	frame, err := appendFrame(c.scratch[:0], m, limit)
+	frame, err := appendFrame(takeBuffer(), m, limit)
 	if err != nil {
 		return fmt.Errorf("send: %w", err)
-	}
-	if cap(frame) <= maxBlockFrame { // do not retain an unusually large buffer
-		c.scratch = frame
 	}
 	if c.queued+len(frame) > maxQueued {
 		c.err = ErrSlow
@@ -126,13 +123,17 @@ func (c *Conn) Send(m Message) error {
 	return nil
 }
 
-// enqueue appends a copy of frame to the queue. Small frames share a chunk, and so a single write.
+// enqueue appends frame to the queue, and takes over its buffer. Small frames share a chunk, and so a single write.
 func (c *Conn) enqueue(frame []byte) {
-	last := len(c.chunks) - 1
-	if last >= 0 && len(c.chunks[last])+len(frame) <= streamBuffer {
+	switch last := len(c.chunks) - 1; {
+	case len(frame) > streamBuffer:
+		c.chunks = append(c.chunks, frame)
+	case last >= 0 && len(c.chunks[last])+len(frame) <= streamBuffer:
 		c.chunks[last] = append(c.chunks[last], frame...)
-	} else {
-		c.chunks = append(c.chunks, append([]byte(nil), frame...))
+		releaseBuffer(frame)
+	default:
+		c.chunks = append(c.chunks, bytes.Clone(frame))
+		releaseBuffer(frame)
 	}
 	c.queued += len(frame)
 	c.ready.Signal()
@@ -169,6 +170,7 @@ func (c *Conn) write() {
 			pause.Reset(burstPause - time.Since(p.last))
 		}
 		c.wrote(len(chunk))
+		releaseBuffer(chunk)
 	}
 }
 

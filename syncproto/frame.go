@@ -27,6 +27,10 @@ func newFrameReader(r io.Reader) *frameReader {
 // next returns the next frame without its length. It is valid until the next call. At the end of the stream between
 // two frames the error is io.EOF.
 func (r *frameReader) next(limit int) ([]byte, error) {
+	if cap(r.buf) > streamBuffer {
+		releaseBuffer(r.buf)
+		r.buf = nil
+	}
 	size, err := format.ReadLength(r.r, binary.MaxVarintLen64)
 	switch {
 	case err == io.EOF:
@@ -36,8 +40,8 @@ func (r *frameReader) next(limit int) ([]byte, error) {
 	case size > uint64(limit):
 		return nil, &TooLong{r.peekKind(), size, uint64(limit)}
 	}
-	if cap(r.buf) > maxBlockFrame {
-		r.buf = nil // do not retain an unusually large buffer
+	if size > streamBuffer {
+		r.buf = takeBuffer()
 	}
 	if r.buf, err = wire.Fill(r.buf, r.r, int(size), streamBuffer); err != nil {
 		return nil, fmt.Errorf("read frame of %d bytes: %w", size, err)

@@ -16,7 +16,7 @@ var largeTypes = map[string]int{
 	"locking/desk.Desk":    183,
 	"fusefs.node":          175,
 	"node.Node":            177,
-	"replica/internal/core/peers/session.Manager": 182,
+	"replica/internal/core/peers/session.Manager": 181,
 	"replica.scanner":                      162,
 	"folder.Folder":                        140,
 	"replica.applier":                      153,

@@ -184,20 +184,6 @@ func (o *round) contentOf(path string, f *merkle.BundledFile) (data []byte, ok b
 	return data, int64(len(data)) == f.Size || o.s.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content is sent
-// inline, and the peer asks for each.
-func (s *Manager) readBundled(a *syncproto.Announcement) {
-	survey := s.folder.Root.Survey()
-	defer survey.Close()
-	for i := 0; i < len(a.Contents); i++ {
-		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
-			if a.Contents[i] = readSmall(s.folder, survey.Open, merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
-				a.Contents = nil
-			}
-		}
-	}
-}
-
 // filesOwed returns the files that go, or went, with the announcement of a directory and are not acknowledged.
 func (s *Manager) filesOwed(p *Peer) (paths []string) {
 	for dir := range p.withFiles {

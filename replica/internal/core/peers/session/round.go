@@ -2,11 +2,8 @@ package session
 
 import (
 	"context"
-	"io"
 	"time"
 
-	"resonate/beneath"
-	"resonate/folder"
 	"resonate/merkle"
 	"resonate/replica/internal/core/peers/progress"
 	"resonate/syncproto"
@@ -158,16 +155,7 @@ func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 			return
 		case next := <-p.loads:
 			p.transmitNotices(next.notices)
-			list := next.list
-			for i := range list {
-				if a := &list[i]; a.Data != nil && len(a.Data) == 0 {
-					a.Data = s.ReadInline(a.Path, a.Entry.Size)
-				}
-				s.readBundled(&list[i])
-			}
-			for m := range syncproto.SplitAnnouncements(list, announceSize) {
-				p.transmit(m)
-			}
+			sendWithContents(s.folder, p, next.list)
 			s.loop.Post(func() {
 				p.loading--
 				p.loadBytes -= next.bytes
@@ -175,29 +163,6 @@ func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 			})
 		}
 	}
-}
-
-// ReadInline reads a small file. It returns nil if it cannot, and the peer then asks for the content. The peer checks
-// by the hash that the bytes are those announced.
-func (s *Manager) ReadInline(path string, size int64) []byte {
-	return readSmall(s.folder, s.folder.Root.Open, path, size)
-}
-
-// readSmall is ReadInline with a way to open files.
-func readSmall(fo *folder.Folder, open func(string) (*beneath.Reader, error), path string, size int64) []byte {
-	if fo.Rules.IsPrivate(path) {
-		return nil
-	}
-	f, err := open(path)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	data := make([]byte, size)
-	if _, err := io.ReadFull(f, data); err != nil {
-		return nil
-	}
-	return data
 }
 
 // describe adds to an announcement what spares the peer a round trip.
