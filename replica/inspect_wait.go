@@ -151,7 +151,10 @@ func (ip *inspector) undelivered(w *waiter) error {
 	if w.oneWay {
 		return err
 	}
-	return cmp.Or(err, w.call.Missing(), ip.undownloaded(w.covers))
+	if err = cmp.Or(err, w.call.Missing()); err != nil { // Missing also asks the peers
+		return err
+	}
+	return ip.undownloaded(w.covers)
 }
 
 // undownloaded returns an error if a covered path is in the tree and belongs on this disk, but has not arrived, as

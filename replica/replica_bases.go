@@ -19,10 +19,12 @@ func (h basesHost) Receiving(path string, content merkle.Hash) bool {
 	return slices.ContainsFunc(h.r.at(path).incoming, func(in *incoming) bool { return in.theirs.Content == content })
 }
 
-// Serving reports whether a peer is working through announcements, and may be fetching. A stuck peer does not count.
+// Serving reports whether a peer is working through announcements, and may be fetching, or is about to ask for them. A
+// stuck peer does not count.
 func (h basesHost) Serving(now time.Time) bool {
 	for _, p := range h.r.peers {
-		if !p.Idle() && (now.Sub(p.LastAck()) < 4*fresh.Delay || now.Sub(p.Since) < 4*fresh.Delay) {
+		acknowledges, isNew := now.Sub(p.LastAck()) < 4*fresh.Delay, now.Sub(p.Since) < 4*fresh.Delay
+		if !p.Idle() && (acknowledges || isNew) || isNew && !p.WasEqual {
 			return true
 		}
 	}

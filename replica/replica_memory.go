@@ -28,6 +28,7 @@ func (r *Replica) freeMemory(now time.Time) {
 		r.paths.setTimed(dir, nil)
 	}
 	r.paths.shrink()
+	r.tree.Root() // a peer that connects need not wait for the hashes
 	r.tree.Compact()
 	r.catalog.Pack()
 	r.bases.Shrink()

@@ -229,6 +229,9 @@ func (s *Manager) askFor(p *Peer, found syncproto.Found) {
 	if !s.mounted || found.Done || len(p.entries)+len(p.subtrees) >= syncproto.MaxOpenNotices {
 		s.sendAsks(p)
 	}
+	if p.seenAtDiff.Covers(s.catalog.Horizon()) { // this node knows of all deletions that the peer may have forgotten
+		return
+	}
 	for _, path := range found.Absent {
 		if e := s.tree.Get(path); e.Live() && s.wasDeleted(p, path, e) {
 			s.work.TakeDeleted(p, path, e)
