@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"resonate/internal/sys/localnet"
 )
 
 // A place is this machine's links that support multicast DNS, and the address to announce there.
@@ -34,29 +36,13 @@ func announced(at []netip.AddrPort) (port uint16, only netip.Addr) {
 // findPlace returns the place of the nodes that listen on one address, or on all if that is zero.
 func findPlace(only netip.Addr) place {
 	p := place{only: only}
-	devices, _ := net.Interfaces() // on failure, there are no links
-	for _, dev := range devices {
-		const need, never = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
-		if dev.Flags&need != need || dev.Flags&never != 0 {
-			continue
-		}
-		l := link{dev: dev, prefixes: prefixes(dev)}
+	for _, dev := range localnet.Interfaces() {
+		l := link{dev: dev, prefixes: localnet.Prefixes(dev)}
 		if len(l.prefixes) > 0 && (!p.only.IsValid() || l.has(p.only)) {
 			p.links = append(p.links, l)
 		}
 	}
 	return p
-}
-
-func prefixes(dev net.Interface) []netip.Prefix {
-	addrs, _ := dev.Addrs() // fails if the interface was removed
-	var out []netip.Prefix
-	for _, a := range addrs {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-			out = append(out, prefix)
-		}
-	}
-	return out
 }
 
 func (l link) has(addr netip.Addr) bool {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"resonate/internal/sys/localnet"
 )
 
 // maxSearchers is how many folders of a process announce themselves to one machine at a time. An earlier release looks
@@ -77,6 +79,6 @@ func IsElsewhere(address string) bool {
 	}
 	devices, err := net.Interfaces()
 	return err == nil && !slices.ContainsFunc(devices, func(dev net.Interface) bool {
-		return link{dev, prefixes(dev)}.has(at.Addr().Unmap())
+		return link{dev, localnet.Prefixes(dev)}.has(at.Addr().Unmap())
 	})
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"time"
 
 	"resonate/chores"
 	"resonate/internal/leaf/sleep"
+	"resonate/internal/sys/localnet"
 )
 
 const (
@@ -36,18 +36,10 @@ func readNetState() netState {
 	return s
 }
 
-// readLocalNetworks returns the networks of the interfaces that are up and have multicast. Those of VPNs are point to
-// point, or have none.
 func readLocalNetworks() (networks localNetworks) {
-	const need, never = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
-	devices, _ := net.Interfaces() // on error, no network counts as local
-	for _, dev := range devices {
-		if dev.Flags&need != need || dev.Flags&never != 0 {
-			continue
-		}
-		addrs, _ := dev.Addrs()
-		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && !p.Addr().IsLinkLocalUnicast() {
+	for _, dev := range localnet.Interfaces() {
+		for _, p := range localnet.Prefixes(dev) {
+			if !p.Addr().IsLinkLocalUnicast() {
 				networks = append(networks, p)
 			}
 		}
