@@ -97,6 +97,35 @@ func TestSmallFilesKeepALimit(t *testing.T) {
 	}
 }
 
+// Only block streams wait for a limit on what is received, so bulk work must not come with its announcements.
+func TestLimitedReceiverFetchesSmallFiles(t *testing.T) {
+	t.Parallel()
+	const size, count = 2000, 300
+	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
+	w := newWire(a, b)
+	w.addr = "127.0.0.1:1"
+	w.restore()
+	settled(t, a, b)
+	sender, receiver := a.replica().self, b.replica().self
+	b.inLoop(func(r *Replica) { r.peers[sender].Link.(*pipe).limited.Store(true) })
+	until(t, "a has heard of the limit", func() (has bool) {
+		a.inLoop(func(r *Replica) { has = r.peers[receiver].NearlyFull })
+		return has
+	})
+	files := tree{}
+	a.atOnce(func() {
+		for i := range count {
+			path := fmt.Sprint("new/", i)
+			files[path] = fmt.Sprintf("%0*d", size, i)
+			a.write(path, files[path])
+		}
+	})
+	holds(t, files, a, b)
+	if fetched := w.blocks.Load(); fetched < size*count*3/4 { // a few count as edits
+		t.Errorf("%d of %d bytes were fetched", fetched, size*count)
+	}
+}
+
 // bytesAlong returns how many bytes of a file come with its next announcement.
 func bytesAlong(l *liar, path string) int {
 	l.t.Helper()

@@ -108,6 +108,7 @@ type pipe struct {
 	once    *sync.Once
 	count   func(int) bool
 	jammed  atomic.Bool   // see ControlBacklog
+	limited atomic.Bool   // see RecvLimited
 	taken   atomic.Int64  // of the room that there is for what this end sends
 	rtt     time.Duration // as it is told to the node; 0: a millisecond
 
@@ -134,6 +135,7 @@ func (l *pipe) Addr() string                        { return cmp.Or(l.addr, "pip
 func (l *pipe) Control() io.ReadWriteCloser         { return l.control }
 func (l *pipe) RTT() time.Duration                  { return cmp.Or(l.rtt, time.Millisecond) }
 func (l *pipe) Room() int                           { return math.MaxInt - int(l.taken.Load()) }
+func (l *pipe) RecvLimited() bool                   { return l.limited.Load() }
 func (l *pipe) Keepalives() (sent, received uint64) { return 0, 0 }
 
 func (l *pipe) OpenBlocks(ctx context.Context) (io.ReadWriteCloser, error) {
