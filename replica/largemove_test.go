@@ -49,11 +49,17 @@ func withLargeTree(t *testing.T, files int) (a, b *node, line *wire) {
 	return a, b, line
 }
 
-func liveHeap() int {
+// liveHeap measures the heap while the loops of both nodes wait. All that is allocated during a collection counts as
+// live, and under the race detector a sync.Pool loses so many items that a scan allocates more than a move keeps.
+func liveHeap(a, b *node) int {
 	var m runtime.MemStats
-	runtime.GC()
-	runtime.GC() // empties the sync.Pools
-	runtime.ReadMemStats(&m)
+	a.inLoop(func(*Replica) {
+		b.inLoop(func(*Replica) {
+			runtime.GC()
+			runtime.GC() // empties the sync.Pools
+			runtime.ReadMemStats(&m)
+		})
+	})
 	return int(m.HeapAlloc)
 }
 
@@ -64,8 +70,8 @@ func (n *node) hasParked() bool {
 }
 
 // maxMoveMemory is how many bytes of the live heap a moved file may take in addition, while the move is committed. Its
-// tombstone takes 110, and the buffers of a commit as much in so small a tree.
-const maxMoveMemory = 360
+// tombstone takes 110, and the buffers of a commit as much in so small a tree. Without parking it is about 350.
+const maxMoveMemory = 300
 
 func TestMemoryOfAMove(t *testing.T) {
 	level.Slow(t)
@@ -74,7 +80,7 @@ func TestMemoryOfAMove(t *testing.T) {
 	}
 	const files = 20_000
 	a, b, _ := withLargeTree(t, files)
-	before := liveHeap()
+	before := liveHeap(a, b)
 	var writing atomic.Int32
 	measured := make(chan struct{})
 	for _, n := range []*node{a, b} {
@@ -82,8 +88,11 @@ func TestMemoryOfAMove(t *testing.T) {
 	}
 	a.rename("d", "e")
 	for _, n := range []*node{a, b} {
-		until(t, "the move is in the tree, and scanned", func() (is bool) {
-			n.inLoop(func(r *Replica) { is = r.tree.HasLive("e") && !r.backlog.busy(changing) })
+		until(t, "the move is in the tree", func() bool { return n.entry("e/0").Live() })
+		until(t, "the new name is scanned", func() (is bool) {
+			if n.replica().events.Flush(t.Context()) == nil { // the watcher asks for that scan
+				n.inLoop(func(r *Replica) { is = !r.scanner.scanIsDue() && !r.backlog.busy(changing) })
+			}
 			return is
 		})
 		n.once("commit.index", func() { writing.Add(1); <-measured })
@@ -96,7 +105,7 @@ func TestMemoryOfAMove(t *testing.T) {
 		}
 	}()
 	until(t, "both commit", func() bool { return writing.Load() == 2 })
-	each := (liveHeap() - before) / files / 2
+	each := (liveHeap(a, b) - before) / files / 2
 	if t.Logf("%d bytes for each moved file", each); each > maxMoveMemory {
 		t.Errorf("want at most %d", maxMoveMemory)
 	}
