@@ -36,6 +36,8 @@ type stores struct {
 
 func (h stores) Save(path string) index.Change { return (*h.cat).Stored(path, false) }
 
+func (stores) Committed(error, []index.Change) {}
+
 // TestListedNamesAreGatheredAsTheyAre has names that have changed again since they were listed.
 func TestListedNamesAreGatheredAsTheyAre(t *testing.T) {
 	var cat *Catalog
@@ -55,6 +57,16 @@ func TestListedNamesAreGatheredAsTheyAre(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s%s %d", c.Path, c.Names, stamp))
 	}
 	if want := []string{"x/c[] 1", "x[a b] 1", "x[d] 1", "x[e] 2", "x[f g] 0", "x/h[] 2", "x[i] 2"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestListedNamesAreDirtyAfterAFailedCommit(t *testing.T) {
+	var cat *Catalog
+	cat = New(Options{Host: stores{cat: &cat}})
+	cat.MarkNamesChanged("x", []string{"a", "b"})
+	cat.commitEnded(ErrChanged, cat.gather())
+	if got, want := slices.Sorted(cat.dirty.All()), []string{"x/a", "x/b"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
