@@ -18,7 +18,7 @@ import (
 //
 // It reads only names, and only in the mirrors that are new enough.
 func (fo *Folder) LastKept(ctx context.Context, top string, most int, absent bool) (paths []string, cut time.Time, err error) {
-	if _, err := fo.HistoryTotals.Check(ctx); err != nil {
+	if _, err := fo.HistoryTotals.check(ctx); err != nil {
 		return nil, cut, err
 	}
 	last := lastPaths{fo: fo, most: most, absent: absent, newest: make(map[string]time.Time)}

@@ -84,8 +84,8 @@ func (t *HistoryTotals) Use(ctx context.Context) (HistoryUse, error) {
 	})
 }
 
-// Check is Use, and looks for changes in all mirrors. That takes one stat of each.
-func (t *HistoryTotals) Check(ctx context.Context) (HistoryUse, error) {
+// check is Use, and looks for changes in all mirrors. That takes one stat of each.
+func (t *HistoryTotals) check(ctx context.Context) (HistoryUse, error) {
 	return t.update(ctx, func() { t.compare(t.all()) })
 }
 

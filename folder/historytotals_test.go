@@ -81,7 +81,7 @@ func TestWrongTotalDropsNothing(t *testing.T) {
 	film := h.put("film", now.Add(-time.Minute), 4<<20)
 	before, err := h.MeasureHistory()
 	h.must(errors.Join(err, os.Truncate(film, 0))) // which leaves the times of the directory as they are
-	if use, err := h.HistoryTotals.Check(t.Context()); err != nil || use != before {
+	if use, err := h.HistoryTotals.check(t.Context()); err != nil || use != before {
 		t.Fatalf("got %+v, %v, want the wrong total %+v", use, err, before)
 	}
 	h.must(h.TrimHistory(t.Context(), now, 0, before.Bytes-1<<20))

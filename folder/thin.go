@@ -32,7 +32,7 @@ func (fo *Folder) FinishPatches() error {
 // ThinHistory replaces whole versions of large files by differences, where that saves half of their space.
 func (fo *Folder) ThinHistory(ctx context.Context, now time.Time) (failed error) {
 	failed = fo.FinishPatches()
-	_, err := fo.HistoryTotals.Check(ctx)
+	_, err := fo.HistoryTotals.check(ctx)
 	for _, m := range fo.HistoryTotals.mirrors((*mirrorTotals).needsThinning) {
 		done, err := fo.thinMirror(ctx, m.dir, now)
 		if failed = errors.Join(failed, err); done && err == nil {

@@ -62,7 +62,7 @@ func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Du
 		expired = now.Add(-maxAge)
 		failed = t.expire(ctx, expired)
 	}
-	use, err := fo.HistoryTotals.Check(ctx)
+	use, err := fo.HistoryTotals.check(ctx)
 	if err != nil || maxSize == 0 || use.Bytes <= maxSize {
 		return cmp.Or(failed, err)
 	}
@@ -93,7 +93,7 @@ func (fo *Folder) FreeHistory(ctx context.Context, now time.Time, bytes int64) (
 // ShrinkHistory removes versions until it has freed need, and returns about how much it has freed. A file that has a
 // name outside the history stays, because removing it would free nothing.
 func (fo *Folder) ShrinkHistory(ctx context.Context, now time.Time, need Space) (freed Space, failed error) {
-	use, err := fo.HistoryTotals.Check(ctx)
+	use, err := fo.HistoryTotals.check(ctx)
 	if err != nil {
 		return freed, err
 	}
@@ -108,7 +108,7 @@ type trimming struct {
 
 // expire removes the versions that were archived before a time. It reads only the mirrors that have some.
 func (t trimming) expire(ctx context.Context, before time.Time) (failed error) {
-	if _, err := t.fo.HistoryTotals.Check(ctx); err != nil {
+	if _, err := t.fo.HistoryTotals.check(ctx); err != nil {
 		return err
 	}
 	w := spaceWalk{fo: t.fo, before: before, visit: func(versions []stored) {
@@ -142,14 +142,14 @@ func (t trimming) limit(ctx context.Context, most int64, expired time.Time) erro
 		if err != nil || freed == (Space{}) {
 			break
 		}
-		use, err = t.fo.HistoryTotals.Check(ctx)
+		use, err = t.fo.HistoryTotals.check(ctx)
 	}
 	return err
 }
 
 // walk visits the versions of each path. A file with several names in the history has a share of its space under each.
 func (t trimming) walk(ctx context.Context, visit func([]stored)) error {
-	if _, err := t.fo.HistoryTotals.Check(ctx); err != nil {
+	if _, err := t.fo.HistoryTotals.check(ctx); err != nil {
 		return err
 	}
 	names := t.fo.HistoryTotals.linkedNames()

@@ -72,8 +72,8 @@ func (b *Bundle) holdsList(blocks merkle.BlockList, size int64) bool {
 	return len(blocks) == int(min(size, 1))
 }
 
-// Len returns the number of files.
-func (b *Bundle) Len() int {
+// count returns the number of files.
+func (b *Bundle) count() int {
 	if b.parked != nil {
 		return len(b.parked.names)
 	}
@@ -189,4 +189,4 @@ func (b *Bundle) check() error {
 }
 
 // size returns about how many bytes the encoded bundle has.
-func (b *Bundle) size() int { return 128 + b.Len()*(bundledDiskSize+64) }
+func (b *Bundle) size() int { return 128 + b.count()*(bundledDiskSize+64) }

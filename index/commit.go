@@ -46,8 +46,8 @@ func (c *Change) Paths() iter.Seq[string] {
 // Len returns the number of those paths.
 func (c *Change) Len() int { return max(len(c.Names), 1) }
 
-// CountPaths returns the sum of the changes' Len.
-func CountPaths(changes []Change) (n int) {
+// countPaths returns the sum of the changes' Len.
+func countPaths(changes []Change) (n int) {
 	for i := range changes {
 		n += changes[i].Len()
 	}
@@ -141,7 +141,7 @@ func write(tx *bbolt.Tx, changes []Change, meta *Meta) error {
 	if err != nil {
 		return err
 	}
-	if CountPaths(changes) >= manyChanges {
+	if countPaths(changes) >= manyChanges {
 		t.records.FillPercent = fullPage
 	}
 	sorted, err := t.inKeyOrder(changes)

@@ -103,7 +103,7 @@ func (x *Index) size() (bytes int64) {
 // commitToCopy makes a huge commit in a copy. If done is false, the index is unchanged, and the caller makes an
 // ordinary one: that needs less space, and reports the error if it has the same.
 func (x *Index) commitToCopy(changes []Change, meta *Meta) (done bool, err error) {
-	paths := CountPaths(changes)
+	paths := countPaths(changes)
 	if paths < hugeCommit || x.readOnly || x.copyFailed {
 		return false, nil
 	}
@@ -169,7 +169,7 @@ func bundledFiles(c *Change) int {
 	if c.Bundle == nil {
 		return 0
 	}
-	return c.Bundle.Len()
+	return c.Bundle.count()
 }
 
 // rewrite replaces the index with a new file, which starts as its first size bytes, and which fill completes. replaced

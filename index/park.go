@@ -38,7 +38,7 @@ type loadedBundle struct {
 }
 
 // Park writes b, which has files, to a temporary file. It returns a bundle that stands for b until DropParked or Close.
-// Commit and Intents.Append take that like any other. Else only its Len, Names, Find, IsLoose and Load may be used. If
+// Commit and Intents.Append take that like any other. Else only its Names, Find, IsLoose and Load may be used. If
 // the file cannot be written, Park returns b. It must not run concurrently with itself, DropParked or Close.
 func (x *Index) Park(b *Bundle) *Bundle {
 	if x.parking == nil {

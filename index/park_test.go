@@ -23,8 +23,8 @@ func TestParkedBundleIsStoredAndLogged(t *testing.T) {
 	x, plain := open(t, filepath.Join(dir, "index")), open(t, filepath.Join(dir, "plain"))
 	first, second := bundleOf(7, "a", "b"), bundleOf(8, "c", "d", "e")
 	parked := []*Bundle{x.Park(first), x.Park(second)}
-	if at, found := parked[1].Find("e"); parked[1].Files != nil || parked[1].Len() != 3 || at != 2 || !found {
-		t.Errorf("parked: %d files in memory, %d in all, e at %d (%v)", len(parked[1].Files), parked[1].Len(), at, found)
+	if at, found := parked[1].Find("e"); parked[1].Files != nil || parked[1].count() != 3 || at != 2 || !found {
+		t.Errorf("parked: %d files in memory, %d in all, e at %d (%v)", len(parked[1].Files), parked[1].count(), at, found)
 	}
 	commitAll(t, x, withBundle("d", parked[1]), withBundle("e", parked[0]))
 	commitAll(t, plain, withBundle("d", second), withBundle("e", first))

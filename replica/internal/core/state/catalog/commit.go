@@ -185,7 +185,7 @@ func (cat *Catalog) CommitWhenDue(now time.Time) {
 		return
 	}
 	cat.commit.running, cat.commit.writing, cat.commit.written = true, changes, false
-	cat.commit.paths = index.CountPaths(changes)
+	cat.commit.paths = countPaths(changes)
 	cat.o.Loop.Go(func() {
 		err := cat.writeGroup(changes, meta, done)
 		took := time.Since(now)
@@ -229,7 +229,7 @@ func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done fu
 	if err := cat.index.Commit(changes, meta); err != nil {
 		return fmt.Errorf("write index: %w", err)
 	}
-	if index.CountPaths(changes) >= largeGroup || slices.ContainsFunc(changes, func(c index.Change) bool { return c.Bundle != nil }) {
+	if countPaths(changes) >= largeGroup || slices.ContainsFunc(changes, func(c index.Change) bool { return c.Bundle != nil }) {
 		cat.index.Unmap() // in a first sync, the whole index would otherwise become resident
 	}
 	if err := cat.o.Root.At("commit.intents"); err != nil {
@@ -339,7 +339,7 @@ func (cat *Catalog) commitEnded(err error, changes []index.Change) {
 // group is large: they take two thirds as much memory as all else that is known of a small file. They stay in any case
 // while they are to be announced.
 func (cat *Catalog) dropLists(group []index.Change) {
-	large := index.CountPaths(group) >= largeGroup
+	large := countPaths(group) >= largeGroup
 	for _, c := range group {
 		rec := cat.Record(c.Path)
 		if rec == nil || len(c.Names) > 0 || rec.Blocks() == nil || cat.dirty.Has(c.Path) {
@@ -356,6 +356,14 @@ const maxListInMemory = 1
 
 // largeGroup is the number of changes from which a group counts as large.
 const largeGroup = 256
+
+// countPaths returns how many records a group sets, without those in its bundles.
+func countPaths(group []index.Change) (n int) {
+	for i := range group {
+		n += group[i].Len()
+	}
+	return n
+}
 
 // Paths returns the paths of a group, including the files of its bundles.
 func Paths(group []index.Change) iter.Seq[string] {
