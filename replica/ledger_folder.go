@@ -67,9 +67,6 @@ func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
 // endsSoon reports whether the node runs only for a pass or a command. Its first scan has then found all that counts.
 func (ld *ledger) endsSoon() bool { return ld.o.OnePass || ld.folder.Carried }
 
-// unwatched reports whether changes below the top directory raise no events.
-func (ld *ledger) unwatched() bool { return ld.events.Deferred() }
-
 // IsDatabase reports whether the file at path is an SQLite database.
 func (ld *ledger) IsDatabase(path string) bool { return unit.IsDatabase(ld.root.Open)(path) }
 

@@ -51,7 +51,7 @@ func (rc *receiver) move(op *treeOp) error {
 	}
 	if rec.Disk().Kind != merkle.Dir {
 		rc.applier.noteOwnWrite(op.to, rec.Disk())
-	} else if op.rescanned = rc.isLargeTree(op.from) && !rc.unwatched(); op.rescanned {
+	} else if op.rescanned = rc.isLargeTree(op.from) && !rc.events.Deferred(); op.rescanned {
 		rc.ownWrites.AddMoved(op.to, rec.Inode)
 	}
 	inUse := rc.applier.filesInUse(op.from)

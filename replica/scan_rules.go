@@ -105,7 +105,7 @@ func (sc *scanner) foundBind(dir string, inode uint64) {
 // skipsWatch reports whether the watcher should skip a directory's contents. Any goroutine may call it. A
 // carried folder is scanned at each pass, and has no daemon in between.
 func (sc *scanner) skipsWatch(dir string) bool {
-	if sc.unwatched() || sc.rules.Ignored(dir, true) {
+	if sc.events.Deferred() || sc.rules.Ignored(dir, true) {
 		return true
 	}
 	info, err := sc.root.Lstat(dir)

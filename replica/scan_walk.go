@@ -345,7 +345,7 @@ func (sc *scanner) compare(l listing, examine func(statResult)) {
 
 // useScanEvidence treats what is examined as listed by a scan, until end is called.
 func (sc *scanner) useScanEvidence(unwatched bool) (end func()) {
-	return sc.evidence.UseScan(unwatched || !sc.catalog.Scanned() || sc.unwatched())
+	return sc.evidence.UseScan(unwatched || !sc.catalog.Scanned() || sc.events.Deferred())
 }
 
 // examineListed looks again at a path that differs from its record, because its listing may be stale. A new file needs

@@ -37,7 +37,7 @@ func (s *Source) Start(w *watcher.Watcher) {
 // Defer says that only the top directory is to be watched, until Watch is called. Call it before the watcher is made.
 func (s *Source) Defer() { s.deferred = true }
 
-// Deferred reports whether Defer applies.
+// Deferred reports whether Defer applies: changes below the top directory then raise no events.
 func (s *Source) Deferred() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
