@@ -12,7 +12,14 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/core/disk/inuse"
 	"resonate/replica/internal/core/disk/probe"
+	"resonate/syncproto"
 	"resonate/transfer"
+)
+
+// The problem of a version whose data does not match its hash.
+const (
+	causeChanging  = "it keeps changing on the machine that sends it, or is damaged there"
+	remedyChanging = "close it in the program that writes it, ignore it, or run there: resonate check -read; resonate retries automatically"
 )
 
 // blocked notes why a version cannot go on, and when it is tried again.
@@ -65,7 +72,11 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 				remedy = "the disk has no free inodes: remove some files; resonate retries automatically"
 			}
 		}
-		ap.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedy)
+		cause := "the peer's version cannot be applied: " + err.Error()
+		if errors.Is(err, syncproto.ErrWrongHash) {
+			cause, remedy = causeChanging, remedyChanging
+		}
+		ap.problem(in.path, cause, remedy)
 	}
 	ap.retryAt(in.path, in.obstacle.until, now)
 }

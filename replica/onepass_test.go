@@ -1,19 +1,29 @@
 package replica
 
 import (
+	"os"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"resonate/syncproto"
 )
 
 // startPass starts the node of a pass, and waits until it has published what its scan has found.
 func startPass(t *testing.T, tr tree) *node {
 	n := newNode(t, "n", tr)
+	n.runPass()
+	return n
+}
+
+// runPass is startPass for a node that is made already.
+func (n *node) runPass() {
 	n.o.OnePass = true
 	n.start()
-	if err := n.r.Load().WaitConnected(t.Context(), ""); err != nil {
-		t.Fatal(err)
+	if err := n.r.Load().WaitConnected(n.t.Context(), ""); err != nil {
+		n.t.Fatal(err)
 	}
-	return n
 }
 
 func TestPassWatchesOnlyForOtherUsers(t *testing.T) {
@@ -54,4 +64,40 @@ func TestPassWatchesWhenARepositoryHasChanged(t *testing.T) {
 	if n.r.Load().events.Deferred() {
 		t.Error("the refs were published without watching for more objects")
 	}
+}
+
+// The scan of a pass has found a version that is gone when the peer asks for it.
+func TestPassSendsAFileThatChangedAfterItsScan(t *testing.T) {
+	t.Parallel()
+	scanned, later := strings.Repeat("1", 2*syncproto.MaxInline), strings.Repeat("2", 3*syncproto.MaxInline)
+	for _, c := range []struct {
+		name       string
+		change     func(*node)
+		path, want string
+	}{
+		{"rewritten", func(n *node) { n.write("dir/log", later) }, "dir/log", later},
+		{"renamed", func(n *node) { n.rename("dir/log", "dir/log.1") }, "dir/log.1", scanned},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			pass, peer := startPass(t, tree{"dir/log": scanned, "dir/other": "other"}), startNode(t, "peer", nil)
+			c.change(pass)
+			connect(pass, peer)
+			until(t, "the file as it is now", func() bool { return peer.has(c.path, c.want) && peer.has("dir/other", "other") })
+		})
+	}
+}
+
+func TestPassReportsAFileThatKeepsChanging(t *testing.T) {
+	t.Parallel()
+	text := func(n int64) string {
+		return strings.Repeat("x", 2*syncproto.MaxInline) + strings.Repeat("y", int(n)) + "z"
+	}
+	pass, peer := startPass(t, tree{"dir/busy": text(0), "dir/other": "other"}), startNode(t, "peer", nil)
+	var writes atomic.Int64
+	pass.on("serve", func() error { return os.WriteFile(pass.path("dir/busy"), []byte(text(writes.Add(1))), 0o644) })
+	connect(pass, peer)
+	until(t, "the problem, and the other file", func() bool {
+		return strings.Contains(peer.status().Blocked, "dir/busy: "+causeChanging) && peer.has("dir/other", "other")
+	})
 }

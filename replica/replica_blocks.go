@@ -16,6 +16,17 @@ type blocksHost struct{ r *Replica }
 
 func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path) }
 
+func (h blocksHost) ReadWhileOpen(path string) bool { return h.r.at(path).is(openForWriting) }
+func (h blocksHost) Watch()                         { h.r.events.Watch() }
+
+func (h blocksHost) ReadAgain(path string) bool {
+	if h.r.at(path).is(unpublished) {
+		return false
+	}
+	h.r.scanner.markForReading(path)
+	return true
+}
+
 func (h blocksHost) MayOffer(path string, info beneath.Info) bool {
 	r := h.r
 	moved := r.renames.HasLeft(info.Inode)

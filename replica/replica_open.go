@@ -255,7 +255,7 @@ func (r *Replica) initSessions() {
 	r.planner.inquiries = inquiry.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,
-		Host: blocksHost{r},
+		Host: blocksHost{r}, OnePass: r.endsSoon(),
 	})
 }
 

@@ -16,6 +16,11 @@ type Content interface {
 	io.Closer
 }
 
+// A changingContent is a Content whose file may have been written to. Serve tells it of a block that does not match.
+type changingContent interface {
+	Changed()
+}
+
 // A Source provides the files for Serve. Paths come from the peer unchecked, so a Source must confine them to its root.
 // It returns ErrGone if the path does not have the requested content.
 type Source interface {
@@ -58,8 +63,8 @@ type server struct {
 // space until it is closed.
 const keepOpen = 2 * time.Second
 
-// Serve answers the requests on stream from src. It returns nil when the peer closes the stream. It does not verify
-// data against its hash; the peer does. The caller must close the stream, which also stops Serve.
+// Serve answers the requests on stream from src. It returns nil when the peer closes the stream. It also sends
+// data that does not match its hash; the peer verifies it. The caller must close the stream, which also stops Serve.
 func Serve(stream io.ReadWriter, src Source) error {
 	s := &server{packer: newPacker(stream, maxBlockFrame), src: src}
 	s.packer.line, _ = stream.(Line)
@@ -202,6 +207,9 @@ func (s *server) read(w *Want) ([]byte, error) {
 		s.data = make([]byte, size)
 	}
 	n, err := s.open.ReadAt(s.data[:size], w.Offset)
+	if c, ok := s.open.(changingContent); ok && !w.matches(s.data[:n]) {
+		c.Changed()
+	}
 	switch {
 	case n == size:
 		return s.data[:size], nil

@@ -1,5 +1,6 @@
 // Package blockserver answers the peers' requests for file contents and block lists. It also offers the blocks of a
-// large new file while that is still being read (offer.go).
+// large new file while that is still being read (offer.go), and finds the files that have changed since the scan of a
+// pass (outdated.go).
 package blockserver
 
 import (
@@ -17,7 +18,7 @@ import (
 	"resonate/transfer"
 )
 
-// A Host is what a Server needs of its replica. The loop calls all methods except Search.
+// A Host is what a Server needs of its replica. The loop calls all methods except Search and Watch.
 type Host interface {
 	// Locate returns the path of a file with the content that a peer has asked for, and whether there is one. flush is
 	// true if the peer may be about to evict its own copy, so that the file must be durable first.
@@ -28,6 +29,12 @@ type Host interface {
 	MayOffer(path string, info beneath.Info) bool
 	// MayUndo reports whether a change of path is undone if its command fails. It is then not offered.
 	MayUndo(path string) bool
+	// ReadWhileOpen reports whether a program had the file open for writing when it was read.
+	ReadWhileOpen(path string) bool
+	// ReadAgain has a synced file read again. It returns false if a change of the file is known already.
+	ReadAgain(path string) bool
+	// Watch has the folder scanned again, and watched from then on.
+	Watch()
 }
 
 // Options are the surroundings of a Server.
@@ -39,6 +46,7 @@ type Options struct {
 	Sessions *session.Manager
 	OldLists *transfer.OldLists // the block lists of replaced versions
 	Host     Host
+	OnePass  bool // the node ends with a pass, and may not watch its folder
 }
 
 // A Server serves the files of one replica. Any goroutine may call its methods, unless they say otherwise.
@@ -47,12 +55,13 @@ type Server struct {
 	// may change it before the replica runs.
 	OfferPause time.Duration
 
-	o      Options
-	offers offers
+	o       Options
+	offers  offers
+	rereads map[string]int // by path: see outdated.go; only the loop uses it
 }
 
 // New returns a Server.
-func New(o Options) *Server { return &Server{o: o, OfferPause: offerPause} }
+func New(o Options) *Server { return &Server{o: o, OfferPause: offerPause, rereads: map[string]int{}} }
 
 // For returns the source that answers a peer's requests for blocks.
 func (s *Server) For(p *session.Peer) syncproto.Source { return source{s, p} }
@@ -75,44 +84,60 @@ func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content
 	if err != nil {
 		return nil, err
 	}
+	var c syncproto.Content = f.Reader
 	if f.Opened().Size >= transfer.MinTracked {
-		return s.server.offers.sending.Track(f, path, content), nil
+		c = s.server.offers.sending.Track(f.Reader, path, content)
 	}
-	return f, nil
+	if f.doubted != "" {
+		c = doubtedContent{c, s.server, f.doubted, content}
+	}
+	return c, nil
+}
+
+// A file is open to be served.
+type file struct {
+	*beneath.Reader
+	doubted string // its path, if it may have been written to since the scan of a pass
 }
 
 // find opens a file that has the given content. An offered content is found under the path of its offer.
-func (s source) find(path string, content merkle.Hash) (*beneath.Reader, error) {
+func (s source) find(path string, content merkle.Hash) (file, error) {
 	if beneath.Valid(path) != nil || folder.IsOurs(path) || s.server.o.Folder.Rules.IsPrivate(path) {
-		return nil, syncproto.ErrGone
+		return file{}, syncproto.ErrGone
 	}
 	if s.server.offers.has(path, content) {
 		return s.open(path)
 	}
 	var has, evicts bool
 	var at string
+	var scanned scannedFile
 	err := s.server.o.Loop.Do(s.server.o.Context, func() {
 		at, has, evicts = s.server.o.Host.Locate(s.to, path, content)
+		if has && s.server.o.OnePass {
+			scanned = scannedFile{at, s.server.o.Catalog.CurrentDisk(at), s.server.o.Host.ReadWhileOpen(at)}
+		}
 	})
 	if err != nil || !has {
-		return nil, syncproto.ErrGone
+		return file{}, syncproto.ErrGone
 	}
 	// A lazy node asks for a content of its own before it evicts the file. A power cut must not undo its rename here.
 	for dir := at; evicts && dir != ""; {
 		dir, _ = merkle.SplitPath(dir)
 		if err := s.server.o.Folder.Root.Sync(cmp.Or(dir, ".")); err != nil {
-			return nil, err
+			return file{}, err
 		}
 	}
-	return s.open(at)
+	f, err := s.open(at)
+	s.server.compare(&f, scanned)
+	return f, err
 }
 
-func (s source) open(path string) (*beneath.Reader, error) {
+func (s source) open(path string) (file, error) {
 	f, err := s.server.o.Folder.Root.Open(path)
 	if err != nil {
-		return nil, syncproto.ErrGone
+		return file{}, syncproto.ErrGone
 	}
-	return f, nil
+	return file{Reader: f}, nil
 }
 
 // List implements syncproto.Source. It also serves the list of a replaced version while this node remembers it, so that
@@ -133,7 +158,7 @@ func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, e
 		return list, nil
 	}
 	// The list is not stored: the file is a conflict copy, or there was a crash.
-	list, _, err = merkle.SplitFile(s.server.o.Folder.Reader(s.server.o.Context, f, false), nil)
+	list, _, err = merkle.SplitFile(s.server.o.Folder.Reader(s.server.o.Context, f.Reader, false), nil)
 	if err != nil || list.Root() != content {
 		return nil, syncproto.ErrGone
 	}
