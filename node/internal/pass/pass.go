@@ -87,6 +87,7 @@ type peer struct {
 	root     string
 	activity string
 	active   time.Time // when activity last changed
+	asked    time.Time // when its reports were last asked for
 	blocked  time.Time // since when there is a problem; zero: there is none
 	unsent   time.Time // when a side last had changes to publish, while there was a problem
 	settled  time.Time // since when an old peer is in sync; zero: it is not
@@ -107,8 +108,9 @@ func (r *run) step(ctx context.Context, s snapshot) bool {
 	}
 	waiting, synced := 0, 0
 	for _, p := range r.peers {
-		if !p.over && p.State == "connected" && !p.old.Load() && !p.far().Synced && !p.listening.Swap(true) {
+		if !p.over && p.State == "connected" && !p.old.Load() && p.needsReports(now) && !p.listening.Swap(true) {
 			id := p.ID
+			p.asked = now
 			r.wg.Go(func() { r.listen(ctx, p, id) })
 		}
 		if !p.over {
@@ -137,7 +139,13 @@ func (r *run) find(p control.Peer) *peer {
 	return found
 }
 
-// listen reads the reports of one session.
+// needsReports reports whether to ask for the peer's reports. They end once its changes have arrived, which may be
+// before it gets a file that it cannot apply. So it is asked again whenever the pass has come to a halt.
+func (p *peer) needsReports(now time.Time) bool {
+	return !p.far().Synced || now.Sub(p.active) >= problemTime && !p.asked.After(p.active)
+}
+
+// listen reads the reports of one session. Of a peer that was in sync already, it takes only the problem.
 func (r *run) listen(ctx context.Context, p *peer, id string) {
 	defer p.listening.Store(false)
 	stream, err := r.open(ctx, id)
@@ -148,7 +156,13 @@ func (r *run) listen(ctx context.Context, p *peer, id string) {
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	readReports(stream, func(there report) {
-		if p.there.Store(&there); there.Synced {
+		known := p.far()
+		if known.Synced {
+			known.Problem = there.Problem
+		} else {
+			known = there
+		}
+		if p.there.Store(&known); there.Synced {
 			stream.Close()
 			r.side.wake()
 		}

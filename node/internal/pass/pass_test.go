@@ -126,6 +126,17 @@ func TestRun(t *testing.T) {
 			},
 			took: 100 * time.Second, cause: "f: unreadable",
 		},
+		"a file that the peer keeps failing at, after it was in sync": {
+			here: func(d time.Duration, s *control.Status, p *control.Peer) {
+				s.BytesSent, p.InSync, p.ToSend.Files = uint64(d/(stallTime/2)), false, 1
+			},
+			there: func(d time.Duration, s *control.Status, _ *control.Peer) {
+				if d > time.Second {
+					s.Blocked = "f: it keeps changing"
+				}
+			},
+			took: problemTime, cause: "on that machine: f: it keeps changing",
+		},
 		"a peer that cannot be dialled is not awaited": {
 			here: func(_ time.Duration, s *control.Status, _ *control.Peer) {
 				s.Peers = []control.Peer{{ID: "other", State: "away"}}
