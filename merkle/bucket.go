@@ -11,10 +11,11 @@ const bucketSize = 64
 
 // A bucket is a list of nodes sorted by name, or, with more than bucketSize of them, sixteen buckets.
 type bucket struct {
-	list  []*node
-	split *[16]bucket
-	count int
-	sums  *sums // nil: to be computed, or empty
+	list   []*node
+	folded *foldedList // instead of list
+	split  *[16]bucket
+	count  int
+	sums   *sums // nil: to be computed, or empty
 }
 
 // nameHash returns the nibbles that lead to a name's bucket.
@@ -42,28 +43,34 @@ func (b *bucket) findBy(w *lookupKey) *node {
 	for depth := 0; b.split != nil; depth++ {
 		b = &b.split[w.nibble(depth)]
 	}
-	if i, ok := b.index(w.name); ok {
+	if b.folded != nil {
+		return b.folded.find(w.name)
+	}
+	if i, ok := indexOf(b.list, w.name); ok {
 		return b.list[i]
 	}
 	return nil
 }
 
-func (b *bucket) index(name string) (int, bool) {
-	return slices.BinarySearchFunc(b.list, name, func(n *node, name string) int { return strings.Compare(n.name, name) })
+func indexOf(list []*node, name string) (int, bool) {
+	return slices.BinarySearchFunc(list, name, func(n *node, name string) int { return strings.Compare(n.name, name) })
 }
 
 // spareNodes is how many nodes are allocated at a time: 4 KiB. Long-lived nodes scattered among short-lived objects
 // would keep whole pages from being freed.
 const spareNodes = 46
 
-func (b *bucket) invalidate(w *lookupKey) {
+// prepareChange drops the sums on the way to a name, and unfolds its list. It reports whether that was folded.
+func (b *bucket) prepareChange(w *lookupKey) bool {
 	b.sums = nil
 	for depth := 0; b.split != nil; depth++ {
 		b = &b.split[w.nibble(depth)]
 		b.sums = nil
 	}
+	return b.unfold()
 }
 
+// insert adds a node, after prepareChange.
 func (b *bucket) insert(n *node, w *lookupKey, depth int) {
 	b.count++
 	b.sums = nil
@@ -79,16 +86,16 @@ func (b *bucket) insert(n *node, w *lookupKey, depth int) {
 		b.split[w.nibble(depth)].insert(n, w, depth+1)
 		return
 	}
-	i, _ := b.index(n.name)
+	i, _ := indexOf(b.list, n.name)
 	b.list = slices.Insert(b.list, i, n)
 }
 
-// remove takes a name, which must be there, out of b.
+// remove takes a name, which must be there, out of b, after prepareChange.
 func (b *bucket) remove(w *lookupKey, depth int) {
 	b.count--
 	b.sums = nil
 	if b.split == nil {
-		i, _ := b.index(w.name)
+		i, _ := indexOf(b.list, w.name)
 		b.list = slices.Delete(b.list, i, i+1)
 		return
 	}
@@ -113,7 +120,7 @@ func (b *bucket) each(yield func(*node) bool) bool {
 		}
 		return true
 	}
-	for _, n := range b.list {
+	for _, n := range b.nodes() {
 		if !yield(n) {
 			return false
 		}

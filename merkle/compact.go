@@ -25,6 +25,7 @@ func (k *stringChunks) keep(s string) string {
 // Compact moves the tree's lists and sums into contiguous chunks, and drops their spare capacity. It hashes nothing.
 func (t *Tree) Compact() {
 	t.forgetLookups()
+	t.freed = nil
 	if t.top.below != nil {
 		t.top.below = new(compaction).directory(t.top.below)
 	}

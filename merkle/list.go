@@ -125,12 +125,13 @@ func (b *bucket) tails(name string, h *tails) {
 		}
 		return
 	}
-	i, found := b.index(name)
+	list := b.nodes()
+	i, found := indexOf(list, name)
 	if found {
 		i++
 	}
-	if i < len(b.list) {
-		*h = append(*h, b.list[i:])
+	if i < len(list) {
+		*h = append(*h, list[i:])
 	}
 }
 

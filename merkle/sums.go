@@ -58,7 +58,7 @@ func (b *bucket) summed() *sums {
 			s.add(b.split[i].summed())
 		}
 	} else {
-		for _, n := range b.list {
+		for _, n := range b.nodes() {
 			own := n.count()
 			s.add(&own)
 		}
@@ -103,7 +103,7 @@ func (b *bucket) stateHash() Hash {
 	list := listDomain.begin()
 	var last packed
 	var hash Hash
-	for _, n := range b.list {
+	for _, n := range b.nodes() {
 		if n.packed != last { // the tombstones of one operation are alike
 			last, hash = n.packed, n.hash()
 		}
@@ -159,7 +159,7 @@ func (b *bucket) live(to []*node) []*node {
 		}
 		return to
 	}
-	for _, n := range b.list {
+	for _, n := range b.list { // a folded list has none
 		if n.live() || n.children().summed().names > 0 {
 			to = append(to, n)
 		}

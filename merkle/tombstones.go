@@ -75,7 +75,7 @@ func (t *Tree) UnseenIn(dir string, seen Vector) iter.Seq[string] {
 }
 
 // tombstones calls each for every tombstone in and below b, a bucket of the directory dir. It skips subtrees without
-// tombstones, because it runs whenever the horizon rises, which is after every edit.
+// tombstones, because it runs whenever the horizon rises, which is after every edit. each must not keep the node.
 func (b *bucket) tombstones(dir string, each func(dir string, n *node)) {
 	if b.sums != nil && b.sums.tombstones == 0 {
 		return
@@ -85,6 +85,12 @@ func (b *bucket) tombstones(dir string, each func(dir string, n *node)) {
 			b.split[i].tombstones(dir, each)
 		}
 		return
+	}
+	if b.folded != nil {
+		n := &node{packed: b.folded.tombstone}
+		for _, n.name = range b.folded.names {
+			each(dir, n)
+		}
 	}
 	for _, n := range b.list {
 		if n.kind() == Tombstone {

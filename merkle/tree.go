@@ -17,7 +17,8 @@ type Tree struct {
 	top    node
 	packer packer
 	names  stringChunks
-	spare  []node // preallocated
+	spare  []node  // preallocated
+	freed  []*node // of folded lists
 
 	// Lookup caches: callers ask for one path several times in a row, and then for its neighbours. So even reading a
 	// Tree modifies it.
@@ -74,18 +75,29 @@ func (t *Tree) touch(n *node, name string) *node {
 		n.below = new(bucket)
 	}
 	w := t.key(name)
+	if n.below.prepareChange(w) {
+		t.forgetLookups() // they may have copies
+	}
 	if c := n.below.findBy(w); c != nil {
-		n.below.invalidate(w)
 		return c
+	}
+	c := t.newNode()
+	c.name = t.names.keep(name)
+	n.below.insert(c, w, 0)
+	return c
+}
+
+func (t *Tree) newNode() (n *node) {
+	if last := len(t.freed) - 1; last >= 0 {
+		n, t.freed[last] = t.freed[last], nil
+		t.freed = t.freed[:last]
+		return n
 	}
 	if len(t.spare) == 0 {
 		t.spare = make([]node, spareNodes)
 	}
-	c := &t.spare[0]
-	t.spare = t.spare[1:]
-	c.name = t.names.keep(name)
-	n.below.insert(c, w, 0)
-	return c
+	n, t.spare = &t.spare[0], t.spare[1:]
+	return n
 }
 
 // step splits the first name off a path.
@@ -224,8 +236,8 @@ func (t *Tree) Remove(path string) {
 func (b *bucket) drop(path string) {
 	name, rest := step(path)
 	w := &lookupKey{name: name}
+	b.prepareChange(w)
 	n := b.findBy(w)
-	b.invalidate(w)
 	if rest == "" {
 		n.packed = packed{}
 	} else {

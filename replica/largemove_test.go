@@ -70,8 +70,9 @@ func (n *node) hasParked() bool {
 }
 
 // maxMoveMemory is how many bytes of the live heap a moved file may take in addition, while the move is committed. Its
-// tombstone takes 110, and the buffers of a commit as much in so small a tree. Without parking it is about 350.
-const maxMoveMemory = 300
+// names take about 55, and the buffers of a commit twice as much in so small a tree.
+// Without folded tombstones it is over 50 more, and without parking 130.
+const maxMoveMemory = 210
 
 func TestMemoryOfAMove(t *testing.T) {
 	level.Slow(t)

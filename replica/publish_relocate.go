@@ -24,13 +24,13 @@ func (pb *publisher) relocate(op *treeOp) {
 		n = reconcile.ExactNote(op.from, op.to, op.by)
 	}
 	below := pb.tree.Below(op.from)
-	if below.Files+below.Dirs+below.Symlinks+below.Tombstones >= muchWork && pb.o.LargeMove != nil {
+	r := relocation{op: op, large: below.Files+below.Dirs+below.Symlinks+below.Tombstones >= muchWork}
+	if r.large && pb.o.LargeMove != nil {
 		pb.o.LargeMove()
 	}
 	if op.noted {
 		pb.sessions.UnqueueMoved(pathsFrom(pb.tree, op.from))
 	}
-	r := relocation{op: op}
 	pb.notes.Carry(n, func(c *reconcile.Carrier) {
 		r.carrier = c
 		pb.relocateTree(&r, op.from)
@@ -65,6 +65,7 @@ func pathsFrom(t *merkle.Tree, from string) iter.Seq[string] {
 // A relocation is the state of one call of relocate.
 type relocation struct {
 	op       *treeOp
+	large    bool
 	carrier  *reconcile.Carrier
 	inbound  []string // the old paths to which versions were on their way
 	unmapped int      // op.entries when the index was last unmapped
@@ -92,6 +93,9 @@ func (pb *publisher) relocateTree(r *relocation, path string) {
 	}
 	for _, name := range others {
 		pb.relocateTree(r, merkle.Join(path, name))
+	}
+	if r.large && isDir {
+		pb.tree.FoldTombstones(path)
 	}
 }
 

@@ -32,7 +32,7 @@ const passPercent = 1200 // at most
 // held. Less garbage makes up for that.
 const (
 	moveGarbage = 16 << 20
-	moveFor     = 48 // collections; about as many as it takes until its tombstones are dropped
+	moveFor     = 128 // collections; more than it takes until its tombstones are dropped
 )
 
 // A heapPacer chooses how much garbage is allowed until the next collection. The zero value is ready.
