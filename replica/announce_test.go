@@ -5,20 +5,11 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"resonate/syncproto"
 )
-
-// A slowLink is a line that carries 1 MB a second, on which waiting bytes wait.
-type slowLink struct {
-	*pipe
-	waiting *atomic.Int64
-}
-
-func (l slowLink) ControlBacklog() (bytes, rate int64) { return l.waiting.Load(), 1e6 }
 
 // At any distance small files go with their announcements, but only while the line has room for them.
 func TestSmallFilesGoAlongAsTheLineHasRoom(t *testing.T) {
@@ -29,10 +20,8 @@ func TestSmallFilesGoAlongAsTheLineHasRoom(t *testing.T) {
 	l.end.other.rtt = 20 * time.Millisecond
 	l.meet()
 	l.isMet()
-	var waiting atomic.Int64
-	waiting.Store(1 << 20)
-	n.inLoop(func(r *Replica) {
-		r.peers[l.id].Link = slowLink{l.end.other, &waiting}
+	l.end.other.jammed.Store(true)
+	n.inLoop(func(*Replica) {
 		for i := range count {
 			n.write(fmt.Sprint("new/", i), strings.Repeat("n", size))
 		}
@@ -46,7 +35,7 @@ func TestSmallFilesGoAlongAsTheLineHasRoom(t *testing.T) {
 		})
 		return queued
 	})
-	waiting.Store(0)
+	l.end.other.jammed.Store(false)
 	along := 0
 	for told := 0; told < count; {
 		for _, a := range next[*syncproto.Announcements](l).List {
