@@ -29,7 +29,7 @@ func (s stalling) Hold(context.Context, Claim) (Hold, error) {
 func TestInvalidationWaitsForARenameOutsideTheKernel(t *testing.T) {
 	level.E2E(t)
 	var store string
-	_, store, dir := mounted(t, stalling{stall: func() {
+	m, store, dir := mounted(t, stalling{stall: func() {
 		if err := os.Remove(filepath.Join(store, "other")); err != nil {
 			return // the rename's second lock
 		}
@@ -43,6 +43,7 @@ func TestInvalidationWaitsForARenameOutsideTheKernel(t *testing.T) {
 	}})
 	for _, name := range []string{"f", "other"} {
 		must(t, os.WriteFile(filepath.Join(store, name), nil, 0o644))
+		m.Settle(t.Context()) // else the event of that write could drop the name from the kernel's cache again
 		_, err := os.Stat(filepath.Join(dir, name))
 		must(t, err)
 	}
