@@ -108,7 +108,7 @@ install_tools() {
 	go version &&
 		GOBIN=$tools go install honnef.co/go/tools/cmd/staticcheck@v0.8.2 &&
 		GOBIN=$tools go install gotest.tools/gotestsum@v1.13.0 &&
-		go build -o "$work/retest" ./internal/testkit/retest
+		go build -o "$work/retest" ./internal/test/retest
 }
 
 # compile_first [FLAG...] PACKAGE...: compiles tests, so that the compiler does not delay those that begin first.
@@ -121,7 +121,7 @@ report() {
 	gotestsum --format pkgname --format-hide-empty-pkg --hide-summary "${HIDE-skipped}" --jsonfile "$events" --raw-command -- "$@" -count=1 -json
 }
 
-# measure COMMAND...: is report, but a test that fails in real time runs ten more times: see internal/testkit/retest.
+# measure COMMAND...: is report, but a test that fails in real time runs ten more times: see internal/test/retest.
 measure() { report "$@" || "$work/retest" "$events" "$work/chance" "$@"; }
 
 # at LEVEL RUNNER COMMAND...: runs tests at the level slow, e2e or soak, through report or measure. Unlike the build tag,
@@ -145,7 +145,7 @@ run_group() {
 	[ -z "$1" ] || "${@:2}" -run "^($(cut -d' ' -f2 <<<"$1" | paste -sd'|'))\$" $(cut -d' ' -f1 <<<"$1" | sort -ru) </dev/null
 }
 
-# on_disk COMMAND...: gives the tests of a command a real disk: see InMemory in internal/testkit/level.
+# on_disk COMMAND...: gives the tests of a command a real disk: see InMemory in internal/test/level.
 on_disk() { TMPDIR=${TMPDIR:-/tmp} "$@"; }
 
 # in_gate prints the end-to-end tests that .ci/run runs.
@@ -165,7 +165,7 @@ fixed_seeds() {
 	local row runs code=0
 	for row in "${FIXED_SEEDS[@]}"; do
 		runs=$((${row#*:} / 2))
-		report go test -vet=off -timeout 0 ./sim -run "^${row%:*}\$" -sim-seed $((101 + $1 * runs)) -sim-runs "$runs" -sim-workers 2 || code=1
+		report go test -vet=off -timeout 0 ./internal/test/sim -run "^${row%:*}\$" -sim-seed $((101 + $1 * runs)) -sim-runs "$runs" -sim-workers 2 || code=1
 	done
 	return "$code"
 }

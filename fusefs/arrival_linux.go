@@ -11,7 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // arrivalStep is the interval at which a creation that waits for its lock checks whether the file has arrived.
@@ -30,7 +30,7 @@ func (n *node) holdToCreate(request *fuse.Context, name string, dir bool) (Hold,
 		ctx, cancel := waitFor(request, most)
 		var checks sync.WaitGroup
 		checks.Go(func() {
-			for !arrived && sleep.For(ctx, arrivalStep) == nil {
+			for !arrived && timers.Sleep(ctx, arrivalStep) == nil {
 				arrived = exists()
 			}
 			cancel()
@@ -60,7 +60,7 @@ func (d directory) openArrived(ctx *fuse.Context, flags uint32, name string, out
 		return d.m.stale.note(name)
 	}
 	mayOpen := n.kind == unix.S_IFREG && ctx.Uid == d.m.owner.Uid && out.Uid == ctx.Uid && out.Mode&0o600 == 0o600
-	if !mayOpen || d.expected(name).isLarge() || n.isFar() && out.Size > largeFile {
+	if !mayOpen || d.expected(name).isLarge() || n.isRemote() && out.Size > largeFile {
 		err = d.m.stale.note(name)
 	} else if err = n.open(ctx, out.NodeId, flags, &out.OpenOut); err == unix.ESTALE {
 		err = errVanished

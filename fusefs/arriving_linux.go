@@ -13,7 +13,7 @@ import (
 // Options.Far. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
 
 // mayLack reports whether the folder may have files that are not downloaded.
-func (m *Mount) mayLack() bool { return m.o.Far != nil || m.far != nil && m.expects() }
+func (m *Mount) mayLack() bool { return m.o.Remote != nil || m.remote != nil && m.expects() }
 
 // IsOpen reports whether a program has the store's file at a path open. It does not call the folder.
 func (m *Mount) IsOpen(path string) bool {
@@ -29,10 +29,10 @@ func (m *Mount) IsOpen(path string) bool {
 // holdEntry is hold for a change that needs no content. If the file is not downloaded, n then stands for that.
 func (n *node) holdEntry(ctx context.Context, c Claim) (Hold, string, error) {
 	c.Shallow = n.isDir()
-	c.Entry = n.kind == unix.S_IFREG && (n.isFar() || !n.isOpen())
+	c.Entry = n.kind == unix.S_IFREG && (n.isRemote() || !n.isOpen())
 	hold, p, err := n.hold(ctx, c)
 	var st unix.Statx_t
-	if err != nil || !c.Entry || n.m.expectedAt(p) == nil || !n.m.statFar(p, &st) {
+	if err != nil || !c.Entry || n.m.expectedAt(p) == nil || !n.m.statRemote(p, &st) {
 		return hold, p, err
 	}
 	n.mu.Lock()
@@ -65,7 +65,7 @@ func needsNoContent(flags uint32) bool {
 // read while it arrives.
 func (n *node) awaitArriving(request *fuse.Context, p string, v *Expected, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	switch {
-	case n.m.arrivals == nil, !v.isLarge(), n.isOpen() && !n.isFar(), n.rewrite.pending.Load() != nil:
+	case n.m.arrivals == nil, !v.isLarge(), n.isOpen() && !n.isRemote(), n.rewrite.pending.Load() != nil:
 	case needsNoContent(flags):
 		ctx, cancel, claim := waiting(request, n.m.o.WriteWait)
 		defer cancel()
@@ -111,13 +111,13 @@ func (n *node) openArriving(request *fuse.Context, p string, flags uint32, out *
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
 	d := &download{arrivesAt: p}
-	coming, far, err := n.m.arrivals.ReadArriving(ctx, p, func(at string) { n.arrived(d, at) })
+	coming, remote, err := n.m.arrivals.ReadArriving(ctx, p, func(at string) { n.arrived(d, at) })
 	if coming == nil {
 		return nil, err
 	}
 	_, _, name := n.lastSeen()
 	dir, _ := n.m.identityAbove(p)
-	d.Coming, d.stat = coming, describeFar(dir, name, far)
+	d.Coming, d.stat = coming, describeRemote(dir, name, remote)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if d.placed {
@@ -154,6 +154,6 @@ func (n *node) arrived(d *download, path string) {
 		ref.Close()
 		return
 	}
-	n.farEdits.Add(1)
+	n.remoteEdits.Add(1)
 	n.showEdit(true)
 }

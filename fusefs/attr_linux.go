@@ -6,12 +6,12 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
 	defer n.showTruncation(out, st)
-	if n.m.o.Far != nil {
+	if n.m.o.Remote != nil {
 		st = new(n.steadied(*st))
 	}
 	*out = fuse.Attr{
@@ -75,7 +75,7 @@ func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 
 // resize truncates a file. It downloads only the bytes that remain.
 func (n *node) resize(ctx *fuse.Context, flags uint32, size int64) error {
-	if err := n.truncateFar(ctx, flags, size); err != nil {
+	if err := n.truncateRemote(ctx, flags, size); err != nil {
 		return err
 	}
 	return n.write(ctx, flags, truncate(size))
@@ -106,10 +106,10 @@ func (n *node) changeAttributesNow(request *fuse.Context, in *fuse.SetAttrIn, br
 		return n.onDownloaded(request, func(f *file) error { return n.m.visibly(func() error { return do(f) }) })
 	}
 	defer n.m.keepHere(p)()
-	if in != nil && n.setFar(p, in) {
+	if in != nil && n.setRemoteAttrs(p, in) {
 		return nil
 	}
-	if brief && n.isFar() && n.on(func(beneath.Ref) error { return nil }) == errFar { // and not stale
+	if brief && n.isRemote() && n.on(func(safefs.Ref) error { return nil }) == errNotDownloaded { // and not stale
 		if err := n.m.bringing(p).briefly(request, brief); err != nil {
 			return err
 		}
@@ -172,12 +172,12 @@ func timesOf(in *fuse.SetAttrIn) *[2]unix.Timespec {
 // GetXAttr implements fuse.RawFileSystem.
 func (s *server) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	n := s.node(in.NodeId)
-	if s.o.Far != nil && name == stateXattr {
-		return sized(n.farState(dest))
+	if s.o.Remote != nil && name == stateXattr {
+		return sized(n.remoteState(dest))
 	}
 	size, err := n.readXattrs(
-		func(ref beneath.Ref) (int, error) { return ref.GetXattr(name, dest) },
-		func(far *FarFile) (int, error) { return far.getXattr(name, dest) })
+		func(ref safefs.Ref) (int, error) { return ref.GetXattr(name, dest) },
+		func(remote *RemoteFile) (int, error) { return remote.getXattr(name, dest) })
 	if err == unix.EOPNOTSUPP && (name == accessACL || name == defaultACL) { // else the kernel refuses all access
 		err = unix.ENODATA
 	}
@@ -187,15 +187,15 @@ func (s *server) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, des
 // ListXAttr implements fuse.RawFileSystem.
 func (s *server) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
 	return sized(s.node(in.NodeId).readXattrs(
-		func(ref beneath.Ref) (int, error) { return ref.ListXattrs(dest) },
-		func(far *FarFile) (int, error) { return far.listXattrs(dest) }))
+		func(ref safefs.Ref) (int, error) { return ref.ListXattrs(dest) },
+		func(remote *RemoteFile) (int, error) { return remote.listXattrs(dest) }))
 }
 
 func sized(size int, err error) (uint32, fuse.Status) { return uint32(max(size, 0)), statusOf(err) }
 
 // SetXAttr implements fuse.RawFileSystem.
 func (s *server) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
-	if s.o.Far != nil && name == stateXattr {
+	if s.o.Remote != nil && name == stateXattr {
 		return fuse.EPERM
 	}
 	n := s.node(in.NodeId)

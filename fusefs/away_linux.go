@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"resonate/internal/files/unit"
+	"resonate/pkg/appfiles"
 )
 
 // Without a majority, two kinds of exclusive locks are granted on this machine alone: those on a file that it has
@@ -120,7 +120,7 @@ const (
 // checkpoint begins with the second.
 func (n *node) isLockOfWALReader(l rangeLock) bool {
 	path, err := n.path()
-	if err != nil || l.start < walWrite || l.end > walInUse || !unit.IsSharedMemory(n.m.root.OpenFile, path) {
+	if err != nil || l.start < walWrite || l.end > walInUse || !appfiles.IsSharedMemory(n.m.root.OpenFile, path) {
 		return false
 	}
 	has := func(first, last uint64) bool {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"resonate/internal/files/unit"
-	"resonate/internal/sys/process"
+	"resonate/pkg/appfiles"
+	"resonate/pkg/sys/process"
 )
 
 // A lock that lasts is declared to the cluster, with its user and program. If the file is only read under it, the lock
@@ -181,7 +181,7 @@ func (n *node) isWALDatabase() bool {
 		return false
 	}
 	defer f.release()
-	var header unit.Header
+	var header appfiles.Header
 	_, err := readAt(int(f.ref), header[:], 0)
 	return err == nil && header.UsesLog()
 }

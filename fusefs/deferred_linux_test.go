@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A distant folder needs longer for each lock than a request may block its directory.
-type distant struct{ shelf }
+type distant struct{ fakeFolder }
 
 func (distant) Hold(_ context.Context, c Claim) (Hold, error) {
 	if c.Brief > 0 {
@@ -33,11 +33,11 @@ func (c *ignoringCloud) Fetch(context.Context, string) error { return c.fetch() 
 
 func TestRenameWaitsForLockAndContentWithoutBlocking(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	far, listed := new(ignoringCloud), make(chan error, 1)
-	far.size.Store(1)
-	far.fetch = func() error {
+	remote, listed := new(ignoringCloud), make(chan error, 1)
+	remote.size.Store(1)
+	remote.fetch = func() error {
 		go func() {
 			_, err := os.ReadDir(dir)
 			listed <- err
@@ -47,9 +47,9 @@ func TestRenameWaitsForLockAndContentWithoutBlocking(t *testing.T) {
 		case <-time.After(20 * time.Second):
 			t.Error("the directory cannot be listed during the download")
 		}
-		defer far.size.Store(0)
+		defer remote.size.Store(0)
 		return os.WriteFile(filepath.Join(store, "f"), []byte("x"), 0o644)
 	}
-	mountedWith(t, Options{Dir: dir, Store: store, Folder: distant{}, Far: far, WriteWait: time.Hour, NameWait: time.Hour})
+	mountedWith(t, Options{Dir: dir, Store: store, Folder: distant{}, Remote: remote, WriteWait: time.Hour, NameWait: time.Hour})
 	must(t, os.Rename(filepath.Join(dir, "f"), filepath.Join(dir, "ignored")))
 }

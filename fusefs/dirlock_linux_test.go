@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A stalling folder grants each lock when a function has returned.
 type stalling struct {
-	shelf
+	fakeFolder
 	stall func()
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // mostUnsynced is how many changed names, and how many of their directories, the mount remembers.
@@ -202,7 +202,7 @@ func (d directory) sendWithoutContents(request *fuse.Context, sections []*writin
 // returns the others.
 func (d directory) awaitTransfer(ctx context.Context, all, left []string) []string {
 	rest, bulk := slices.Clone(left), len(left) > fewNames
-	for len(rest) == len(left) && sleep.For(ctx, lockedWait) == nil {
+	for len(rest) == len(left) && timers.Sleep(ctx, lockedWait) == nil {
 		slow, _ := d.m.arrivals.InTransfer(ctx, all) // if the folder has stopped, send says so
 		rest = slices.DeleteFunc(rest, func(p string) bool { return slices.Contains(slow, p) || bulk && d.dirtySize(path.Base(p)) > 0 })
 	}

@@ -10,19 +10,19 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A landing has one file, f, which is downloaded just when the mount asks for the names that are not downloaded.
 type landing struct {
-	Far
+	RemoteFiles
 	store string
 	done  atomic.Bool
 }
 
-func (l *landing) FarAt(string) *FarFile { return nil }
+func (l *landing) RemoteAt(string) *RemoteFile { return nil }
 
-func (l *landing) FarIn(string) []string {
+func (l *landing) RemoteIn(string) []string {
 	if !l.done.Swap(true) {
 		_ = os.WriteFile(filepath.Join(l.store, "f"), []byte("content"), 0o644) // else the test misses it
 	}
@@ -31,9 +31,9 @@ func (l *landing) FarIn(string) []string {
 
 func TestListingHasAFileThatIsDownloadedMeanwhile(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	mountedWith(t, Options{Dir: dir, Store: store, Folder: shelf{}, Far: &landing{store: store}})
+	mountedWith(t, Options{Dir: dir, Store: store, Folder: fakeFolder{}, Remote: &landing{store: store}})
 	if names, err := os.ReadDir(dir); err != nil || len(names) != 1 {
 		t.Errorf("got %v, %v, want the file f", names, err)
 	}
@@ -43,8 +43,8 @@ func TestListingHasAFileThatIsDownloadedMeanwhile(t *testing.T) {
 func TestForgottenNodeIsNotFoundAgain(t *testing.T) {
 	m := new(Mount)
 	m.nodes.begin(m, identity{inode: inode{number: 1}, kind: unix.S_IFDIR})
-	far, here := identity{inode: inode{number: farBit}, kind: unix.S_IFREG}, identity{inode: inode{number: 2}, kind: unix.S_IFREG}
-	n := m.nodes.refer(m, far, 2, nil, "")
+	remote, here := identity{inode: inode{number: remoteBit}, kind: unix.S_IFREG}, identity{inode: inode{number: 2}, kind: unix.S_IFREG}
+	n := m.nodes.refer(m, remote, 2, nil, "")
 	n.forget(1)
 	n.become(here)
 	if found := m.nodes.refer(m, here, 2, nil, ""); m.node(found.id) != found {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // The folder puts every version from a peer in place by a rename. If the peer has replaced the file, that is all: open
@@ -75,10 +75,10 @@ func (n *node) showEdit(open bool) {
 	})
 }
 
-// EditFar implements Follower.
-func (m *Mount) EditFar(path string, mode uint32, size, mtime int64, from, until time.Time) {
+// EditRemote implements Follower.
+func (m *Mount) EditRemote(path string, mode uint32, size, mtime int64, from, until time.Time) {
 	var st unix.Statx_t
-	n := m.farNode(path, &FarFile{Mode: mode, Size: size, MTime: mtime}, &st)
+	n := m.remoteNode(path, &RemoteFile{Mode: mode, Size: size, MTime: mtime}, &st)
 	switch {
 	case n == nil || n.isLost():
 		return
@@ -87,7 +87,7 @@ func (m *Mount) EditFar(path string, mode uint32, size, mtime int64, from, until
 		return
 	}
 	n.mu.Lock()
-	n.farEdits.Add(1)
+	n.remoteEdits.Add(1)
 	open := n.file != nil && n.file.download != nil
 	n.keepForReaders(period{from, until})
 	var err error
@@ -102,26 +102,26 @@ func (m *Mount) EditFar(path string, mode uint32, size, mtime int64, from, until
 	n.showEdit(open)
 }
 
-// ReplaceFar implements Follower.
-func (m *Mount) ReplaceFar(path string) {
-	n := m.farNode(path, new(FarFile), new(unix.Statx_t))
+// ReplaceRemote implements Follower.
+func (m *Mount) ReplaceRemote(path string) {
+	n := m.remoteNode(path, new(RemoteFile), new(unix.Statx_t))
 	if n == nil {
 		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.farEdits.Add(1); n.file != nil && n.file.download != nil {
+	if n.remoteEdits.Add(1); n.file != nil && n.file.download != nil {
 		m.nodes.detach(n) // its readers keep the old version, and miss the edits of the new one
 	}
 }
 
-// farNode returns the node of a path that is not downloaded, or nil. st describes f at that path.
-func (m *Mount) farNode(p string, f *FarFile, st *unix.Statx_t) *node {
+// remoteNode returns the node of a path that is not downloaded, or nil. st describes f at that path.
+func (m *Mount) remoteNode(p string, f *RemoteFile, st *unix.Statx_t) *node {
 	dir, ok := m.identityAbove(p)
 	if !ok {
 		return nil
 	}
-	*st = describeFar(dir, path.Base(p), f)
+	*st = describeRemote(dir, path.Base(p), f)
 	return m.nodes.nodeOf(identityOf(st))
 }
 
@@ -139,14 +139,14 @@ func (m *Mount) CutOff(path string) {
 }
 
 // identify is openKind for a caller that needs only the identity.
-func (m *Mount) identify(path string, kind uint16) (beneath.Ref, identity, bool) {
+func (m *Mount) identify(path string, kind uint16) (safefs.Ref, identity, bool) {
 	var st unix.Statx_t
 	ref, ok := m.openKind(path, kind, &st)
 	return ref, identityOf(&st), ok
 }
 
 // openKind opens and describes a path, if it has the given S_IFMT bits.
-func (m *Mount) openKind(path string, kind uint16, st *unix.Statx_t) (beneath.Ref, bool) {
+func (m *Mount) openKind(path string, kind uint16, st *unix.Statx_t) (safefs.Ref, bool) {
 	m.closing.RLock()
 	ref, err := m.root.Ref(path)
 	m.closing.RUnlock()
@@ -155,7 +155,7 @@ func (m *Mount) openKind(path string, kind uint16, st *unix.Statx_t) (beneath.Re
 	}
 	if ref.Stat(st) != nil || st.Mode&unix.S_IFMT != kind {
 		ref.Close()
-		return beneath.NoRef, false
+		return safefs.NoRef, false
 	}
 	return ref, true
 }
@@ -180,7 +180,7 @@ func (t *table) dropAlias(is identity) {
 }
 
 // goOnWith gives n another inode. If n is open, it takes over ref and returns true. The caller holds the mutex.
-func (n *node) goOnWith(ref beneath.Ref, is identity) bool {
+func (n *node) goOnWith(ref safefs.Ref, is identity) bool {
 	n.become(is)
 	if n.file == nil {
 		return false

@@ -74,7 +74,7 @@ func statusOf(err error) fuse.Status {
 		return fuse.Status(errno)
 	case errors.Is(err, errNameless):
 		return fuse.ENOENT
-	case errors.Is(err, errFar):
+	case errors.Is(err, errNotDownloaded):
 		return fuse.Status(syscall.ESTALE)
 	case errors.Is(err, ErrHeld), errors.Is(err, context.DeadlineExceeded):
 		return fuse.EBUSY

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestChangesShowDuringASeriesOfWrites(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	must(t, os.WriteFile(filepath.Join(store, "other"), nil, 0o644))
 	log, err := os.Create(filepath.Join(dir, "log"))
 	must(t, err)

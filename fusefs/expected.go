@@ -21,10 +21,10 @@ type Expecter interface {
 // one that is not downloaded, also without Options.Far.
 type Arrivals interface {
 	Expecter
-	Far
+	RemoteFiles
 	// ReadArriving is AwaitExpected for a program that only reads. It may return the version before it is complete. It
 	// then calls placed when that, or an edit of it, is in the store. placed does not call the folder.
-	ReadArriving(ctx context.Context, path string, placed func(path string)) (Coming, *FarFile, error)
+	ReadArriving(ctx context.Context, path string, placed func(path string)) (Coming, *RemoteFile, error)
 	// InTransfer returns those of paths for which Folder.Sync waits until a content has been sent.
 	InTransfer(ctx context.Context, paths []string) ([]string, error)
 }
@@ -40,7 +40,7 @@ type Refresher interface {
 type Expected struct {
 	Kind     ExpectedKind
 	Replaces bool // it is no edit of the file that has the name now
-	FarFile
+	RemoteFile
 }
 
 // An ExpectedKind says what a path is about to become.

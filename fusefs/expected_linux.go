@@ -13,7 +13,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // This file gives close-to-open consistency: lookup and open give the newest version that the folder has been told of.
@@ -70,7 +70,7 @@ const statxExpected = 1 << 30
 
 // showEdit gives the attributes of a file those of its expected edit.
 func (v *Expected) showEdit(st *unix.Statx_t) {
-	edited := describeFar(identity{}, "", &v.FarFile)
+	edited := describeRemote(identity{}, "", &v.RemoteFile)
 	st.Mask |= statxExpected
 	st.Mode, st.Size, st.Blocks, st.Mtime = edited.Mode, edited.Size, edited.Blocks, edited.Mtime
 }
@@ -82,7 +82,7 @@ func (d directory) statExpected(name string, v *Expected, st *unix.Statx_t) erro
 	}
 	if v.Replaces || d.child(name).readsArriving() || d.ref.StatName(name, st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		is, _, _ := d.lastSeen()
-		*st = describeFar(is, name, &v.FarFile)
+		*st = describeRemote(is, name, &v.RemoteFile)
 	} else if n := d.m.nodes.nodeOf(identityOf(st)); n == nil || !n.isOpen() { // its readers go by the size
 		v.showEdit(st)
 	}
@@ -143,8 +143,8 @@ func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool, o
 		return nil, nil
 	}
 	is, parent, name := n.lastSeen()
-	far, v := is.number&farBit != 0, parent.expected(name)
-	outdated := !far && (v.takesName() || n.isOpen() && !n.hasName())
+	absent, v := is.number&remoteBit != 0, parent.expected(name)
+	outdated := !absent && (v.takesName() || n.isOpen() && !n.hasName())
 	if outdated && !repeated {
 		n.m.stale.found(request.Pid, n)
 		return nil, n.m.stale.note(name)
@@ -171,19 +171,19 @@ func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool, o
 func (n *node) hasName() bool {
 	var st unix.Statx_t
 	_, parent, name := n.lastSeen()
-	if parent == nil || parent.on(func(dir beneath.Ref) error { return dir.StatName(name, &st) }) != nil {
+	if parent == nil || parent.on(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) != nil {
 		return false
 	}
 	return n.m.nodes.nodeOf(identityOf(&st)) == n
 }
 
-// isFar reports whether n stands for a file that was not in the store when it was last seen. n may be nil.
-func (n *node) isFar() bool {
+// isRemote reports whether n stands for a file that was not in the store when it was last seen. n may be nil.
+func (n *node) isRemote() bool {
 	if n == nil {
 		return false
 	}
 	is, _, _ := n.lastSeen()
-	return is.number&farBit != 0
+	return is.number&remoteBit != 0
 }
 
 // isExpected reports whether n, which is far, stands for a version that is still on its way. If a program has waited
@@ -203,7 +203,7 @@ func (m *Mount) Refresh(paths []string) {
 			continue
 		}
 		child, v := dir.child(name), m.expectedAt(p)
-		edited := child != nil && !child.isFar() && v.isFile() && !v.Replaces
+		edited := child != nil && !child.isRemote() && v.isFile() && !v.Replaces
 		if child != nil && (!edited || child.known.Load()) {
 			files = append(files, child)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // A file is an inode of the store that is open. All handles of a node share one.
@@ -16,20 +16,20 @@ import (
 // Its descriptor is not open for writing: the folder neither sends nor replaces a file that is. A second descriptor is
 // opened for writes, and closed when they pause.
 type file struct {
-	ref      beneath.Ref
+	ref      safefs.Ref
 	users    atomic.Int32
 	download *download // nil: all of the content is here
 
 	mu       sync.Mutex
-	readable bool        // else ref is opened with O_PATH
-	writer   beneath.Ref // NoRef: closed
-	writing  int         // changes that use writer
-	keeps    bool        // the mode allows no new writer, so this one stays while a handle may write
+	readable bool       // else ref is opened with O_PATH
+	writer   safefs.Ref // NoRef: closed
+	writing  int        // changes that use writer
+	keeps    bool       // the mode allows no new writer, so this one stays while a handle may write
 }
 
 // newFile returns a file with one user.
-func newFile(ref beneath.Ref, readable bool) *file {
-	f := &file{ref: ref, readable: readable, writer: beneath.NoRef}
+func newFile(ref safefs.Ref, readable bool) *file {
+	f := &file{ref: ref, readable: readable, writer: safefs.NoRef}
 	f.users.Store(1)
 	return f
 }
@@ -45,7 +45,7 @@ func (f *file) release() {
 		return
 	}
 	f.ref.Close()
-	if f.writer != beneath.NoRef {
+	if f.writer != safefs.NoRef {
 		f.writer.Close()
 	}
 	if f.download != nil {
@@ -63,7 +63,7 @@ func (f *file) stat(st *unix.Statx_t) error {
 
 // reopen opens the file for reading or writing. The kernel has allowed that when the program opened it, so a mode that
 // forbids it by now is lifted for the moment. The caller holds the mutex.
-func (f *file) reopen(flags int) (beneath.Ref, error) {
+func (f *file) reopen(flags int) (safefs.Ref, error) {
 	ref, err := f.ref.Reopen(flags)
 	var st unix.Statx_t
 	if err != unix.EACCES || f.ref.Stat(&st) != nil || f.ref.Chmod(uint32(st.Mode)&0o7777|0o600) != nil {
@@ -72,7 +72,7 @@ func (f *file) reopen(flags int) (beneath.Ref, error) {
 	ref, err = f.ref.Reopen(flags)
 	if failed := f.ref.Chmod(uint32(st.Mode) & 0o7777); failed != nil && err == nil {
 		ref.Close()
-		return beneath.NoRef, failed
+		return safefs.NoRef, failed
 	}
 	return ref, err
 }
@@ -104,7 +104,7 @@ func (f *file) makeReadable() error {
 func (f *file) beginWrite(folder Folder) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.writer == beneath.NoRef {
+	if f.writer == safefs.NoRef {
 		if f.readable {
 			folder.Opens(int(f.ref))
 		}
@@ -129,11 +129,11 @@ func (f *file) endWrite() {
 func (f *file) closeWriter(wanted bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.writer == beneath.NoRef || f.writing > 0 || f.keeps && wanted {
+	if f.writer == safefs.NoRef || f.writing > 0 || f.keeps && wanted {
 		return false
 	}
 	f.writer.Close()
-	f.writer = beneath.NoRef
+	f.writer = safefs.NoRef
 	return true
 }
 
@@ -141,7 +141,7 @@ func (f *file) closeWriter(wanted bool) bool {
 func (f *file) chmod(perm uint32, written bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.keeps = written && perm&unix.S_IWUSR == 0; f.keeps && f.writer == beneath.NoRef {
+	if f.keeps = written && perm&unix.S_IWUSR == 0; f.keeps && f.writer == safefs.NoRef {
 		f.writer, _ = f.ref.Reopen(unix.O_WRONLY) // else the next write reports it
 	}
 	return f.ref.Chmod(perm)

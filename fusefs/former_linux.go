@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"resonate/internal/sys/process"
+	"resonate/pkg/sys/process"
 )
 
 // A program's lock ends with the mount, and the program is not told. It can go on to write by path in the next mount,

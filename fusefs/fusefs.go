@@ -74,10 +74,10 @@ type Follower interface {
 	Editor
 	// EditMade is Edit for a peer's next content.
 	EditMade(path, temp string, from, until time.Time) (done func(swapped bool))
-	// EditFar is called before a file that is not downloaded gets a peer's edit in place, with the new attributes.
-	EditFar(path string, mode uint32, size, mtime int64, from, until time.Time)
-	// ReplaceFar is called before another file gets the name of such a file.
-	ReplaceFar(path string)
+	// EditRemote is called before a file that is not downloaded gets a peer's edit in place, with the new attributes.
+	EditRemote(path string, mode uint32, size, mtime int64, from, until time.Time)
+	// ReplaceRemote is called before another file gets the name of such a file.
+	ReplaceRemote(path string)
 }
 
 // A Rewriter is a View that knows which files programs are writing from the start, as by "command >file".
@@ -110,7 +110,7 @@ type Claim struct {
 	Wait   time.Duration // how long to wait while another node uses the lock; 0: until ctx ends
 
 	Entry   bool          // no content is needed: see Arrivals
-	Removes bool          // with Entry: the paths are deleted, and Far.RemoveFar may get a file that is only expected
+	Removes bool          // with Entry: the paths are deleted, and RemoteFiles.RemoveRemote may get a file that is only expected
 	Shallow bool          // the newest versions below the paths are not needed
 	Brief   time.Duration // how long to wait for a transfer until the error is ErrArriving; 0: while bytes flow
 }
@@ -150,9 +150,9 @@ type Options struct {
 	Dir        string // the mountpoint
 	Store      string // the plain folder
 	Folder     Folder
-	Far        Far    // nil: all files are in Store
-	Inodes     string // with Far: the file that keeps inode numbers and ctimes between mounts; "": none
-	Lockers    string // the file that tells the next mount which processes have held locks; "": none
+	Remote     RemoteFiles // nil: all files are in Store
+	Inodes     string      // with RemoteFiles: the file that keeps inode numbers and ctimes between mounts; "": none
+	Lockers    string      // the file that tells the next mount which processes have held locks; "": none
 	ReadOnly   bool
 	AllowOther bool
 	WriteWait  time.Duration // how long a write waits for another node's lock

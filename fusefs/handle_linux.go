@@ -14,8 +14,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
-	"resonate/internal/leaf/incidents"
+	"resonate/fusefs/incidents"
+	"resonate/pkg/fs/safefs"
 )
 
 // A handle is a file that a program has open.
@@ -99,7 +99,7 @@ type version struct {
 const versionTick = 50 * time.Millisecond
 
 func versionOf(st *unix.Statx_t) version {
-	if isFar(st) || time.Since(time.Unix(st.Ctime.Sec, int64(st.Ctime.Nsec))) < versionTick {
+	if isRemote(st) || time.Since(time.Unix(st.Ctime.Sec, int64(st.Ctime.Nsec))) < versionTick {
 		return version{}
 	}
 	return version{st.Ino, st.Size, st.Mtime, st.Ctime}
@@ -166,7 +166,7 @@ func (n *node) openHere(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (*ha
 	}
 	switch access := flags & unix.O_ACCMODE; {
 	case f.download != nil && access != unix.O_RDONLY:
-		err = errFar
+		err = errNotDownloaded
 	case access != unix.O_WRONLY:
 		err = f.makeReadable()
 	}
@@ -198,7 +198,7 @@ func (n *node) openFile(st *unix.Statx_t) (*file, error) {
 
 // openCreated takes over the descriptor by which a file was created. Until that is closed, the folder does not take the
 // file for complete.
-func (n *node) openCreated(ctx *fuse.Context, writer beneath.Ref, st *unix.Statx_t, flags uint32, out *fuse.OpenOut) (*handle, error) {
+func (n *node) openCreated(ctx *fuse.Context, writer safefs.Ref, st *unix.Statx_t, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	ref, err := writer.Reopen(unix.O_RDONLY)
 	readable := err == nil
 	if err == unix.EACCES {
@@ -296,7 +296,7 @@ func (n *node) closed(writer bool) {
 // Read implements fuse.RawFileSystem.
 func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fuse.ReadResult, fuse.Status) {
 	off, n := int64(in.Offset), s.node(in.NodeId)
-	edits := n.farEdits.Load()
+	edits := n.remoteEdits.Load()
 	ctx := request(cancel, &in.InHeader)
 	f, err := n.reachToRead(ctx, in.NodeId)
 	if s.outlastsSilence(ctx, err) {

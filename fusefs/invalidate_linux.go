@@ -165,12 +165,12 @@ func (n *node) cacheable(st *unix.Statx_t) bool {
 	if n.isDir() {
 		return !n.m.deferred.any.Load() // a deferred request depends on the kernel asking for them
 	}
-	return st.Nlink == 1 && !isFar(st) && st.Mask&statxExpected == 0
+	return st.Nlink == 1 && !isRemote(st) && st.Mask&statxExpected == 0
 }
 
 // keepEntry lets the kernel cache the name of n in a watched directory, and its attributes st.
 func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
-	if isFar(st) {
+	if isRemote(st) {
 		return
 	}
 	out.SetEntryTimeout(keepTime)
@@ -194,7 +194,7 @@ func (n *node) invalidate(content bool) bool {
 func (n *node) absent(name string) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Far != nil { // a file that is not downloaded appears without an event
+	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Remote != nil { // a file that is not downloaded appears without an event
 		return false
 	}
 	if time.Since(n.kept.shared) < sharedTime {
@@ -442,7 +442,7 @@ func (n *node) nameChanged(name string) {
 	}
 	n.settled(name)
 	// A file keeps its node if it has only a new inode in the kernel, or may have been evicted or have arrived.
-	if !stays && n.m.o.Far == nil && !child.isFar() {
+	if !stays && n.m.o.Remote == nil && !child.isRemote() {
 		n.dropChild(name, child)
 	}
 	n.m.dirLocks.await(n)

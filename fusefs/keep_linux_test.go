@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // peerEdits puts an edit of the file f into the store as the folder does. The peer has made it at some time.
@@ -66,7 +66,7 @@ func TestReaderDuringAnEdit(t *testing.T) {
 			}},
 		} {
 			t.Run(name, func(t *testing.T) {
-				m, store, dir := mounted(t, shelf{})
+				m, store, dir := mounted(t, fakeFolder{})
 				must(t, os.WriteFile(filepath.Join(store, "f"), old, 0o644))
 				made := time.Now()
 				reader, err := os.Open(filepath.Join(dir, "f"))
@@ -98,7 +98,7 @@ func TestReaderDuringAnEdit(t *testing.T) {
 // TestOpenRightAfterAnEdit opens a file before the kernel has been told of its new size.
 func TestOpenRightAfterAnEdit(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	must(t, os.WriteFile(filepath.Join(store, "f"), nil, 0o644))
 	for i := range 500 {
 		want := bytes.Repeat([]byte{'a' + byte(i%26)}, 1+i*997%3000)

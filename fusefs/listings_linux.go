@@ -11,8 +11,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
-	"resonate/internal/leaf/listorder"
+	"resonate/fusefs/listorder"
+	"resonate/pkg/fs/safefs"
 )
 
 // Each name has a fixed place in the listing of its directory, whatever comes and goes beside it. So a program that
@@ -24,12 +24,12 @@ const dotPlace, dotDotPlace = 1, 2
 func placeOf(name string) uint64 { return listorder.Rank(name)>>2 + dotDotPlace + 1 }
 
 // modeOf maps each kind to its type bits in a listing.
-var modeOf = map[beneath.Kind]uint32{beneath.File: unix.S_IFREG, beneath.Dir: unix.S_IFDIR, beneath.Symlink: unix.S_IFLNK}
+var modeOf = map[safefs.Kind]uint32{safefs.File: unix.S_IFREG, safefs.Dir: unix.S_IFDIR, safefs.Symlink: unix.S_IFLNK}
 
 // OpenDir implements fuse.RawFileSystem. If it is refused, the kernel opens directories by itself, and caches their
 // listings. That is right only where all changes raise events.
 func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
-	if s.invalidator.fd >= 0 && s.o.Far == nil {
+	if s.invalidator.fd >= 0 && s.o.Remote == nil {
 		return fuse.ENOSYS
 	}
 	return fuse.OK
@@ -89,7 +89,7 @@ func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut
 // list returns the names after a place.
 func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 	d.watch()
-	absent := append(d.expectedFiles(), d.farNames()...) // before the store is listed, to miss none that arrives
+	absent := append(d.expectedFiles(), d.remoteNames()...) // before the store is listed, to miss none that arrives
 	entries, err := d.ref.List()
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 			list = append(list, fuse.DirEntry{Name: e.Name, Mode: modeOf[e.Kind], Off: placeOf(e.Name)})
 		}
 	}
-	absent = append(absent, d.farNames()...) // nor one that is evicted
+	absent = append(absent, d.remoteNames()...) // nor one that is evicted
 	for _, name := range absent {
 		list = append(list, fuse.DirEntry{Name: name, Mode: unix.S_IFREG, Off: placeOf(name)})
 	}
@@ -112,12 +112,12 @@ func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 	return list[sort.Search(len(list), func(i int) bool { return list[i].Off > after }):], nil
 }
 
-// farNames returns the names of the files that are not downloaded.
-func (d directory) farNames() []string {
-	if d.m.o.Far == nil || ours(d.at) {
+// remoteNames returns the names of the files that are not downloaded.
+func (d directory) remoteNames() []string {
+	if d.m.o.Remote == nil || ours(d.at) {
 		return nil
 	}
-	return d.m.o.Far.FarIn(d.at)
+	return d.m.o.Remote.RemoteIn(d.at)
 }
 
 // numberAbove returns the inode number of "..".

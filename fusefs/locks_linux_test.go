@@ -12,15 +12,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestLocksOfProcessEndAtClose locks a file by fcntl, and closes a descriptor of it that is open for reading alone: the
 // one of the lock, and another one. An open file locks it as somebody else would.
 func TestLocksOfProcessEndAtClose(t *testing.T) {
 	level.E2E(t)
-	_, store, dir := mounted(t, shelf{})
+	_, store, dir := mounted(t, fakeFolder{})
 	must(t, os.WriteFile(filepath.Join(store, "f"), nil, 0o644))
 	open := func(flags int) *os.File {
 		f, err := os.OpenFile(filepath.Join(dir, "f"), flags, 0)
@@ -69,7 +69,7 @@ func (s *countingSection) Sync(context.Context, []string) error {
 }
 
 type oneSection struct {
-	shelf
+	fakeFolder
 	section *countingSection
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
-	"resonate/internal/sys/kernel"
+	"resonate/pkg/fs/safefs"
+	"resonate/pkg/sys/kernel"
 )
 
 // marker is the directory of resonate's own files. It is in no listing. The mount shows those files in it by which
@@ -37,7 +37,7 @@ func (n *node) isMarker() bool {
 // A directory is a node that is reached for one request.
 type directory struct {
 	*node
-	ref beneath.Ref
+	ref safefs.Ref
 	at  string // its path
 }
 
@@ -52,7 +52,7 @@ func (n *node) in(do func(d directory) error) error {
 
 // inAt is in for a caller that has just found the directory's path. Asking the kernel again costs as much as an open.
 func (n *node) inAt(at string, do func(d directory) error) error {
-	return n.on(func(ref beneath.Ref) error { return do(directory{n, ref, at}) })
+	return n.on(func(ref safefs.Ref) error { return do(directory{n, ref, at}) })
 }
 
 func (d directory) pathOf(name string) string { return path.Join(d.at, name) }
@@ -71,12 +71,12 @@ func (d directory) statName(name string, st *unix.Statx_t) error {
 		return d.statExpected(name, v, st)
 	}
 	err := d.ref.StatName(name, st)
-	if err != unix.ENOENT || d.m.o.Far == nil {
+	if err != unix.ENOENT || d.m.o.Remote == nil {
 		return err
 	}
-	if f := d.m.farAt(d.pathOf(name)); f != nil {
+	if f := d.m.remoteAt(d.pathOf(name)); f != nil {
 		is, _, _ := d.lastSeen()
-		*st = describeFar(is, name, f)
+		*st = describeRemote(is, name, f)
 		return nil
 	}
 	return d.ref.StatName(name, st) // it may just have been downloaded
@@ -110,11 +110,11 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 // surelyLacks reports whether a name is missing, if that can be told without the directory's path, which is slow to
 // find. The kernel asks so before each creation. Only a directory in which the last lookup has failed is tried.
 func (n *node) surelyLacks(name string) bool {
-	if !n.lacked.Load() || n.m.o.Far != nil || n.m.expects() || !n.isWatched() {
+	if !n.lacked.Load() || n.m.o.Remote != nil || n.m.expects() || !n.isWatched() {
 		return false
 	}
 	var st unix.Statx_t
-	return n.on(func(dir beneath.Ref) error { return dir.StatName(name, &st) }) == unix.ENOENT
+	return n.on(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) == unix.ENOENT
 }
 
 // lookup returns the node of a name, with a reference for the kernel.
@@ -143,7 +143,7 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 			return nil, err
 		}
 		child := d.enter(name, &st, kept, out)
-		if d.m.edits.Load() == edits || child.isFar() || child.hasName() {
+		if d.m.edits.Load() == edits || child.isRemote() || child.hasName() {
 			return child, nil
 		}
 		child.forget(1) // the file's node has gone on with a peer's edit meanwhile
@@ -153,7 +153,7 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 
 // enter is lookup for a name that st describes. kept says that the directory was watched before.
 func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.EntryOut) *node {
-	if before := d.child(name); before != nil && (d.m.o.Far != nil || before.isFar()) {
+	if before := d.child(name); before != nil && (d.m.o.Remote != nil || before.isRemote()) {
 		before.mu.Lock()
 		is, _, _ := before.lastSeen()
 		if f := before.file; !before.adopt(is, st) && f != nil && f.download != nil && is == identityOf(st) {
@@ -181,7 +181,7 @@ func (n *node) describe(out *fuse.EntryOut, st *unix.Statx_t) {
 
 // Readlink implements fuse.RawFileSystem.
 func (s *server) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []byte, _ fuse.Status) {
-	err := s.node(in.NodeId).on(func(ref beneath.Ref) error {
+	err := s.node(in.NodeId).on(func(ref safefs.Ref) error {
 		text, err := ref.Target()
 		target = []byte(text)
 		return err
@@ -192,7 +192,7 @@ func (s *server) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []byte, 
 // StatFs implements fuse.RawFileSystem.
 func (s *server) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	var st unix.Statfs_t
-	err := s.node(fuse.FUSE_ROOT_ID).on(func(ref beneath.Ref) error { return kernel.Fstatfs(int(ref), &st) })
+	err := s.node(fuse.FUSE_ROOT_ID).on(func(ref safefs.Ref) error { return kernel.Fstatfs(int(ref), &st) })
 	*out = fuse.StatfsOut{
 		Blocks: st.Blocks, Bfree: st.Bfree, Bavail: st.Bavail, Files: st.Files, Ffree: st.Ffree,
 		Bsize: uint32(st.Bsize), NameLen: uint32(st.Namelen), Frsize: uint32(st.Frsize),

@@ -12,12 +12,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A rival makes what the mount is about to make.
 type rival struct {
-	shelf
+	fakeFolder
 	store atomic.Value // a string
 }
 

@@ -19,21 +19,21 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
-	"resonate/internal/leaf/incidents"
-	"resonate/internal/sys/kernel"
-	"resonate/internal/sys/process"
+	"resonate/fusefs/incidents"
+	"resonate/pkg/fs/safefs"
+	"resonate/pkg/sys/kernel"
+	"resonate/pkg/sys/process"
 )
 
 // A Mount is a folder that is mounted.
 type Mount struct {
 	o        Options
-	expecter Expecter   // o.Folder, if it is one
-	arrivals Arrivals   // likewise
-	far      Far        // o.Far, or else arrivals
-	owner    fuse.Owner // of this process
-	umask    uint32     // likewise
-	root     *beneath.Root
+	expecter Expecter    // o.Folder, if it is one
+	arrivals Arrivals    // likewise
+	remote   RemoteFiles // o.Far, or else arrivals
+	owner    fuse.Owner  // of this process
+	umask    uint32      // likewise
+	root     *safefs.Root
 	prefix   string // the kernel's path of the store, with a slash behind it
 	server   *fuse.Server
 	closed   chan struct{} // closed when no more requests are served
@@ -102,13 +102,13 @@ func New(o Options) (_ *Mount, err error) {
 	}
 	m.expecter, _ = o.Folder.(Expecter)
 	m.arrivals, _ = o.Folder.(Arrivals)
-	if m.far = o.Far; m.far == nil {
-		m.far = m.arrivals
+	if m.remote = o.Remote; m.remote == nil {
+		m.remote = m.arrivals
 	}
 	if err := m.openStore(); err != nil {
 		return nil, err
 	}
-	if o.Far != nil && o.Inodes != "" {
+	if o.Remote != nil && o.Inodes != "" {
 		m.steady.table.Load(o.Inodes)
 	}
 	m.loadFormerLockers()
@@ -154,7 +154,7 @@ func deviceWithoutStatx(path string) (uint64, error) {
 		return 0, err
 	}
 	defer unix.Close(fd)
-	if resolved, err := beneath.Ref(fd).Path(); err == nil {
+	if resolved, err := safefs.Ref(fd).Path(); err == nil {
 		var major, minor uint32
 		if _, err := fmt.Sscanf(ownDevice(resolved), "%d:%d", &major, &minor); err == nil {
 			return unix.Mkdev(major, minor), nil
@@ -180,7 +180,7 @@ func mountOptions(o Options) *fuse.MountOptions {
 
 // openStore opens the folder, and makes it the root node.
 func (m *Mount) openStore() (err error) {
-	if m.root, err = beneath.Open(m.o.Store); err != nil {
+	if m.root, err = safefs.Open(m.o.Store); err != nil {
 		return err
 	}
 	ref, err := m.root.Ref(".")

@@ -22,19 +22,19 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
-// A shelf is a folder that nobody else has.
-type shelf struct{}
+// A fakeFolder is a folder that nobody else has.
+type fakeFolder struct{}
 
-func (shelf) Hold(context.Context, Claim) (Hold, error) { return unshared{}, nil }
-func (shelf) Opens(int)                                 {}
-func (shelf) Written(int, int64, int64)                 {}
-func (shelf) Wrote(string)                              {}
-func (shelf) Sync(context.Context, string) error        { return nil }
-func (shelf) Shown(View)                                {}
+func (fakeFolder) Hold(context.Context, Claim) (Hold, error) { return unshared{}, nil }
+func (fakeFolder) Opens(int)                                 {}
+func (fakeFolder) Written(int, int64, int64)                 {}
+func (fakeFolder) Wrote(string)                              {}
+func (fakeFolder) Sync(context.Context, string) error        { return nil }
+func (fakeFolder) Shown(View)                                {}
 
 // mounted mounts a new folder, and returns both.
 func mounted(t *testing.T, folder Folder, expected ...string) (m *Mount, store, dir string) {
@@ -77,9 +77,9 @@ func mountedWith(t *testing.T, o Options, expected ...string) *Mount {
 // attributes, and until then it has no time for the root.
 func TestMountingMakesNoRequestToTheMount(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	m, err := New(Options{Dir: dir, Store: store, Folder: shelf{}, Log: slog.New(slog.DiscardHandler)})
+	m, err := New(Options{Dir: dir, Store: store, Folder: fakeFolder{}, Log: slog.New(slog.DiscardHandler)})
 	must(t, err)
 	defer m.Close()
 	var st unix.Statx_t
@@ -122,7 +122,7 @@ func must(t *testing.T, err error) {
 // TestKernelForgets changes all that the kernel keeps behind its back.
 func TestKernelForgets(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	in := func(name string) string { return filepath.Join(dir, name) }
 	content := func(name, want string) func() error {
 		return func() error {
@@ -185,7 +185,7 @@ func TestKernelForgets(t *testing.T) {
 // TestSettled has each change be there once the mount says so.
 func TestSettled(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	for i := range 100 {
 		name, want := fmt.Sprint("f", i%3), fmt.Sprint("content ", i)
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -207,7 +207,7 @@ func TestSettled(t *testing.T) {
 // TestUsersWriteTakesPrivilegesAway has a user change a program that gives others the rights of root.
 func TestUsersWriteTakesPrivilegesAway(t *testing.T) {
 	level.E2E(t)
-	_, store, dir := mounted(t, shelf{})
+	_, store, dir := mounted(t, fakeFolder{})
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
 	for _, command := range []string{"echo more >> %s", "echo new > %s", "truncate -s 1 %s"} {
 		path := filepath.Join(store, "f")
@@ -227,7 +227,7 @@ func TestUsersWriteTakesPrivilegesAway(t *testing.T) {
 // TestContainerHasTheMount ends a mount that is in another namespace, too, where it goes on.
 func TestContainerHasTheMount(t *testing.T) {
 	level.E2E(t)
-	m, _, _ := mounted(t, shelf{})
+	m, _, _ := mounted(t, fakeFolder{})
 	container := exec.Command("sleep", "1000")
 	container.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS}
 	must(t, container.Start())
@@ -240,7 +240,7 @@ func TestContainerHasTheMount(t *testing.T) {
 // TestDirectoriesAreSynced does what databases do once they have made a file.
 func TestDirectoriesAreSynced(t *testing.T) {
 	level.E2E(t)
-	_, _, dir := mounted(t, shelf{})
+	_, _, dir := mounted(t, fakeFolder{})
 	must(t, os.Mkdir(filepath.Join(dir, "sub"), 0o755))
 	for _, path := range []string{dir, filepath.Join(dir, "sub")} {
 		f, err := os.Open(path)
@@ -252,7 +252,7 @@ func TestDirectoriesAreSynced(t *testing.T) {
 
 // A fickle folder grants locks that can be lost, and none once another node has them.
 type fickle struct {
-	shelf
+	fakeFolder
 	mu    sync.Mutex
 	taken bool // before the folder is used
 	held  []*fickleHold
@@ -345,7 +345,7 @@ func TestNonblockingWriteDoesNotWait(t *testing.T) {
 // TestDirectoryIsListedWhileItChanges deletes what is in a large directory as it is read, as rm -r does.
 func TestDirectoryIsListedWhileItChanges(t *testing.T) {
 	level.E2E(t)
-	_, store, dir := mounted(t, shelf{})
+	_, store, dir := mounted(t, fakeFolder{})
 	const files = 1000
 	must(t, os.Mkdir(filepath.Join(store, "d"), 0o755))
 	for i := range files {
@@ -383,7 +383,7 @@ func TestLostEvents(t *testing.T) {
 }
 
 func loseEvents(t *testing.T, asked bool) {
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	must(t, os.WriteFile(filepath.Join(store, "f"), []byte("old"), 0o644))
 	m.Settle(t.Context())
 	if asked {

@@ -10,7 +10,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // This file creates, removes and renames names, each under the cluster's lock of its path.
@@ -55,14 +55,14 @@ func (n *node) add(ctx *fuse.Context, name string, dir bool, do func(d directory
 
 // admit is called before a name is created.
 func (d directory) admit(ctx *fuse.Context, name string) error {
-	if d.m.farAt(d.pathOf(name)) != nil {
+	if d.m.remoteAt(d.pathOf(name)) != nil {
 		return unix.EEXIST
 	}
 	return d.m.addToSections(ctx.Pid, nil, d.pathOf(name))
 }
 
 // make creates anything but an open file.
-func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fuse.EntryOut, create func(beneath.Ref, uint32) error) fuse.Status {
+func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fuse.EntryOut, create func(safefs.Ref, uint32) error) fuse.Status {
 	return n.m.answer(n.id, n.add(ctx, name, mode&unix.S_IFMT == unix.S_IFDIR, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
@@ -89,7 +89,7 @@ func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fus
 // Mkdir implements fuse.RawFileSystem.
 func (s *server) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
 	return s.node(in.NodeId).make(request(cancel, &in.InHeader), name, in.Mode|unix.S_IFDIR, in.Umask, out,
-		func(dir beneath.Ref, perm uint32) error { return dir.Mkdir(name, perm) })
+		func(dir safefs.Ref, perm uint32) error { return dir.Mkdir(name, perm) })
 }
 
 // Mknod implements fuse.RawFileSystem. Devices are not synced, and the mount has none.
@@ -99,13 +99,13 @@ func (s *server) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, ou
 		return fuse.EPERM
 	}
 	return s.node(in.NodeId).make(request(cancel, &in.InHeader), name, in.Mode, in.Umask, out,
-		func(dir beneath.Ref, perm uint32) error { return dir.Mknod(name, kind|perm) })
+		func(dir safefs.Ref, perm uint32) error { return dir.Mknod(name, kind|perm) })
 }
 
 // Symlink implements fuse.RawFileSystem.
 func (s *server) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
 	return s.node(in.NodeId).make(request(cancel, in), name, 0o777, 0, out,
-		func(dir beneath.Ref, _ uint32) error { return dir.Symlink(name, target) })
+		func(dir safefs.Ref, _ uint32) error { return dir.Symlink(name, target) })
 }
 
 // Link implements fuse.RawFileSystem.
@@ -118,7 +118,7 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 	defer s.keepHere(p)()
 	n := s.node(in.NodeId)
 	return n.deferrable(in.Pid, func(brief bool) error {
-		if err == nil && (target.isFar() || s.expectedAt(p).isFile()) {
+		if err == nil && (target.isRemote() || s.expectedAt(p).isFile()) {
 			if err := s.bringing(p).briefly(ctx, brief); err != nil {
 				return err
 			}
@@ -204,7 +204,7 @@ func (d directory) create(ctx *fuse.Context, in *fuse.CreateIn, name string, out
 		return nil, err
 	}
 	c := d.m.creation(d.ref, ctx.Caller, in.Mode, in.Umask)
-	var ref beneath.Ref
+	var ref safefs.Ref
 	err = d.m.visibly(func() (err error) {
 		ref, err = d.ref.Open(name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY, c.initial())
 		return err
@@ -217,7 +217,7 @@ func (d directory) create(ctx *fuse.Context, in *fuse.CreateIn, name string, out
 }
 
 // open finishes a file that was created with a descriptor, and opens it. enter returns its node.
-func (c creation) open(ctx *fuse.Context, ref beneath.Ref, flags uint32, out *fuse.CreateOut, enter func(*unix.Statx_t) *node) (*handle, error) {
+func (c creation) open(ctx *fuse.Context, ref safefs.Ref, flags uint32, out *fuse.CreateOut, enter func(*unix.Statx_t) *node) (*handle, error) {
 	var st unix.Statx_t
 	if err := c.finish(ref, &st); err != nil {
 		ref.Close()
@@ -277,7 +277,7 @@ func (d directory) unlink(name string, flags int) error {
 // Rmdir implements fuse.RawFileSystem.
 func (s *server) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	return s.node(in.NodeId).remove(request(cancel, in), name, true, func(d directory) error {
-		if p := d.pathOf(name); s.expectsFileIn(p) || s.mayLack() && len(s.far.FarIn(p)) > 0 {
+		if p := d.pathOf(name); s.expectsFileIn(p) || s.mayLack() && len(s.remote.RemoteIn(p)) > 0 {
 			return unix.ENOTEMPTY
 		}
 		err := d.unlink(name, unix.AT_REMOVEDIR)
@@ -341,7 +341,7 @@ func (d directory) rename(r renaming, name string, to directory, newName string,
 		if to.statName(newName, target) != nil {
 			target = nil
 		}
-		done, err = r.renameFar(target, flags)
+		done, err = r.renameRemote(target, flags)
 	}
 	if !done {
 		err = d.m.visibly(func() error { return d.ref.Rename(name, to.ref, newName, flags) })

@@ -57,10 +57,10 @@ type node struct {
 	asking turn // held while the cluster's lock of the file is asked for
 	kept   kept // of a directory
 
-	inodes   inodes
-	rewrite  rewrite
-	created  atomic.Pointer[time.Time] // when a program created it with O_EXCL; nil: none has
-	farEdits atomic.Uint32             // how often a peer has changed it while it was not downloaded
+	inodes      inodes
+	rewrite     rewrite
+	created     atomic.Pointer[time.Time] // when a program created it with O_EXCL; nil: none has
+	remoteEdits atomic.Uint32             // how often a peer has changed it while it was not downloaded
 
 	known   atomic.Bool // the kernel may have its attributes; set before they are read
 	paged   atomic.Bool // it is open, and the kernel may have pages of it

@@ -10,7 +10,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // The kernel checks modes and ACLs before it asks the mount. The daemon then acts with its own rights, so this file
@@ -31,7 +31,7 @@ type creation struct {
 }
 
 // creation finds out how a caller's file in a directory is to be created.
-func (m *Mount) creation(dir beneath.Ref, caller fuse.Caller, mode, umask uint32) creation {
+func (m *Mount) creation(dir safefs.Ref, caller fuse.Caller, mode, umask uint32) creation {
 	if mode&unix.S_IFMT == unix.S_IFREG {
 		mode = m.unshown(caller.Pid, mode)
 	}
@@ -52,7 +52,7 @@ func (m *Mount) creation(dir beneath.Ref, caller fuse.Caller, mode, umask uint32
 	return c
 }
 
-func hasDefaultACL(dir beneath.Ref) bool {
+func hasDefaultACL(dir safefs.Ref) bool {
 	size, err := dir.GetXattr(defaultACL, nil)
 	return err == nil && size > 0
 }
@@ -70,7 +70,7 @@ func ownUmask() uint32 {
 func (c creation) initial() uint32 { return c.perm &^ privileged }
 
 // finish sets owner and mode of the new file, and describes it.
-func (c creation) finish(ref beneath.Ref, st *unix.Statx_t) error {
+func (c creation) finish(ref safefs.Ref, st *unix.Statx_t) error {
 	perm := c.perm
 	if c.uid >= 0 {
 		if err := ref.Chown(c.uid, c.gid); err == unix.EPERM { // a user's daemon is not in that group, or FAT has no owners

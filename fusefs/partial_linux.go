@@ -12,7 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // A large file can be read while it is downloaded: the node opens the download's temporary file, and each read waits
@@ -37,7 +37,7 @@ func (d *download) shown() unix.Statx_t { return *cmp.Or(d.changed.Load(), &d.st
 // showMetadata shows the programs that have a download open the metadata that its path has now.
 func (n *node) showMetadata(path string) {
 	var st unix.Statx_t
-	if !n.isOpen() || !n.m.statFar(path, &st) {
+	if !n.isOpen() || !n.m.statRemote(path, &st) {
 		return
 	}
 	n.mu.Lock()
@@ -49,11 +49,11 @@ func (n *node) showMetadata(path string) {
 
 // became reports whether st describes that version. Any other must not be mixed with what was read of it.
 func (d *download) became(st *unix.Statx_t) bool {
-	if d.arrivesAt != "" && !isFar(st) { // the store may have an older version that looks alike: see arrived
+	if d.arrivesAt != "" && !isRemote(st) { // the store may have an older version that looks alike: see arrived
 		return false
 	}
 	mtime := d.shown().Mtime
-	sameTime := st.Mtime.Sec == mtime.Sec && (!isFar(st) || st.Mtime.Nsec == mtime.Nsec) // a disk may round it
+	sameTime := st.Mtime.Sec == mtime.Sec && (!isRemote(st) || st.Mtime.Nsec == mtime.Nsec) // a disk may round it
 	return st.Size == d.stat.Size && sameTime || d.emptied
 }
 
@@ -62,7 +62,7 @@ type postponed int64
 
 func (postponed) File() *os.File                            { return nil }
 func (p postponed) Size() int64                             { return int64(p) }
-func (postponed) Await(context.Context, int64, int64) error { return errFar }
+func (postponed) Await(context.Context, int64, int64) error { return errNotDownloaded }
 func (postponed) Over() bool                                { return false }
 func (postponed) Close()                                    {}
 
@@ -87,7 +87,7 @@ func (n *node) readFrom(d *download) error {
 	if n.file != nil {
 		n.file.release()
 	}
-	n.file = newFile(beneath.Ref(fd), true)
+	n.file = newFile(safefs.Ref(fd), true)
 	n.file.download = d
 	return nil
 }
@@ -96,12 +96,12 @@ func (n *node) readFrom(d *download) error {
 func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 	d := new(download)
 	p, err := n.path()
-	if err != nil || !n.m.statFar(p, &d.stat) {
+	if err != nil || !n.m.statRemote(p, &d.stat) {
 		return nil, nil
 	}
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
-	if d.Coming, err = n.m.far.FetchAhead(ctx, p); err != nil {
+	if d.Coming, err = n.m.remote.FetchAhead(ctx, p); err != nil {
 		return nil, notSupplied(err)
 	}
 	if d.Coming == nil {
@@ -114,10 +114,10 @@ func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 // openPartial opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
 // store, or is open already.
 func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
-	return n.openFar(request, flags, out, func() (*download, error) {
-		edits := n.farEdits.Load()
+	return n.openRemote(request, flags, out, func() (*download, error) {
+		edits := n.remoteEdits.Load()
 		d, err := n.fetchAhead(request)
-		if d != nil && !d.begins(request) { // a peer may have overwritten it, and then openFar takes the new version
+		if d != nil && !d.begins(request) { // a peer may have overwritten it, and then openRemote takes the new version
 			n.awaitEdit(edits)
 		}
 		return d, err
@@ -139,7 +139,7 @@ const editWait = time.Second
 
 // awaitEdit reports whether n has had more than some edits, or gets one soon.
 func (n *node) awaitEdit(edits uint32) bool {
-	for begun := time.Now(); n.farEdits.Load() == edits; time.Sleep(editWait / 100) {
+	for begun := time.Now(); n.remoteEdits.Load() == edits; time.Sleep(editWait / 100) {
 		if time.Since(begun) > editWait {
 			return false
 		}
@@ -160,10 +160,10 @@ func (n *node) openPostponed(request *fuse.Context, flags uint32, out *fuse.Open
 	if !n.m.mayLack() {
 		return nil, nil
 	}
-	return n.openFar(request, flags, out, func() (*download, error) {
+	return n.openRemote(request, flags, out, func() (*download, error) {
 		var st unix.Statx_t
 		p, err := n.path()
-		if err != nil || !n.m.statFar(p, &st) {
+		if err != nil || !n.m.statRemote(p, &st) {
 			return nil, nil
 		}
 		n.m.used(p)
@@ -171,18 +171,18 @@ func (n *node) openPostponed(request *fuse.Context, flags uint32, out *fuse.Open
 	})
 }
 
-// openFar opens the download that begin returns, if any. It begins again if a peer has edited the file meanwhile.
-func (n *node) openFar(request *fuse.Context, flags uint32, out *fuse.OpenOut, begin func() (*download, error)) (*handle, error) {
-	edits := n.farEdits.Load()
+// openRemote opens the download that begin returns, if any. It begins again if a peer has edited the file meanwhile.
+func (n *node) openRemote(request *fuse.Context, flags uint32, out *fuse.OpenOut, begin func() (*download, error)) (*handle, error) {
+	edits := n.remoteEdits.Load()
 	d, err := begin()
 	if d == nil {
 		return nil, err
 	}
 	n.mu.Lock()
-	if n.file == nil && n.farEdits.Load() != edits {
+	if n.file == nil && n.remoteEdits.Load() != edits {
 		n.mu.Unlock()
 		d.Close()
-		return n.openFar(request, flags, out, begin)
+		return n.openRemote(request, flags, out, begin)
 	}
 	defer n.mu.Unlock()
 	if n.file == nil {
@@ -229,7 +229,7 @@ func (n *node) emptyPostponed(path string) error {
 	if was, err := n.giveUpDownload(); !was || err != nil {
 		return err
 	}
-	return n.m.far.EmptyFar(path)
+	return n.m.remote.EmptyRemote(path)
 }
 
 // giveUpDownload prepares the programs that have a download open for its truncation, and reports whether there are any.

@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"resonate/internal/leaf/idle"
+	"resonate/pkg/timers"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 )
 
 // A patience is a context for calls that programs do not expect to be interrupted, such as open and write. It ends when
-// the wait has made no progress for some time (see package idle), or when a signal asks the program to stop. Other
+// the wait has made no progress for some time (see package timers), or when a signal asks the program to stop. Other
 // signals do not end it: a timer's would make a write fail. It costs nothing unless a caller waits on it.
 type patience struct {
 	context.Context // that of the request, without its cancellation
@@ -72,7 +72,7 @@ func (p *patience) Deadline() (time.Time, bool) { return p.current(true).Deadlin
 
 // waitFor returns a context that ends after a time without progress, or when the program of a request is to stop.
 func waitFor(request context.Context, most time.Duration) (context.Context, context.CancelFunc) {
-	long, cancel := idle.WithTimeout(context.WithoutCancel(request), most)
+	long, cancel := timers.WithIdleTimeout(context.WithoutCancel(request), most)
 	f, ok := request.(*fuse.Context)
 	if !ok {
 		return long, cancel

@@ -16,14 +16,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestPermissionsAreTheFolders runs commands as other users, in the mount and in a plain directory.
 func TestPermissionsAreTheFolders(t *testing.T) {
 	level.E2E(t)
-	_, _, dir := mounted(t, shelf{})
+	_, _, dir := mounted(t, fakeFolder{})
 	plain := t.TempDir()
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
 	acl := func(user byte) []byte { // user::rw-, user:N:rw-, group::---, mask::rw-, other::---
@@ -65,7 +65,7 @@ func TestPermissionsAreTheFolders(t *testing.T) {
 
 func TestUnnamedFileGetsAName(t *testing.T) {
 	level.E2E(t)
-	_, store, dir := mounted(t, shelf{})
+	_, store, dir := mounted(t, fakeFolder{})
 	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o640)
 	if errors.Is(err, unix.EOPNOTSUPP) {
 		t.Skip("this kernel does not pass O_TMPFILE on")
@@ -84,7 +84,7 @@ func TestUnnamedFileGetsAName(t *testing.T) {
 
 func TestListingHasDotsAndNumbers(t *testing.T) {
 	level.E2E(t)
-	_, _, dir := mounted(t, shelf{})
+	_, _, dir := mounted(t, fakeFolder{})
 	must(t, os.MkdirAll(filepath.Join(dir, "d", "sub"), 0o755))
 	fd, err := unix.Open(filepath.Join(dir, "d"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	must(t, err)
@@ -111,7 +111,7 @@ func TestListingHasDotsAndNumbers(t *testing.T) {
 // one.
 func TestSharedFlocksBecomeExclusive(t *testing.T) {
 	level.E2E(t)
-	_, _, dir := mounted(t, shelf{})
+	_, _, dir := mounted(t, fakeFolder{})
 	var files [2]*os.File
 	for i := range files {
 		f, err := os.Create(filepath.Join(dir, "f"))
@@ -135,7 +135,7 @@ func TestSharedFlocksBecomeExclusive(t *testing.T) {
 // TestOpenNeverFailsWhileAFileIsReplaced replaces a file in the folder as fast as can be.
 func TestOpenNeverFailsWhileAFileIsReplaced(t *testing.T) {
 	level.E2E(t)
-	_, store, dir := mounted(t, shelf{})
+	_, store, dir := mounted(t, fakeFolder{})
 	replace := func() error {
 		return errors.Join(os.WriteFile(filepath.Join(store, "new"), []byte("whole"), 0o644), os.Rename(filepath.Join(store, "new"), filepath.Join(store, "f")))
 	}
@@ -160,7 +160,7 @@ func TestOpenNeverFailsWhileAFileIsReplaced(t *testing.T) {
 // TestDirectoryWithoutADescriptorIsNotMixedUp has a directory be replaced that the mount could not keep open.
 func TestDirectoryWithoutADescriptorIsNotMixedUp(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	m.pinned.Add(m.mostPinned)
 	must(t, os.Mkdir(filepath.Join(dir, "d"), 0o755))
 	fd, err := unix.Open(filepath.Join(dir, "d"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -176,7 +176,7 @@ func TestDirectoryWithoutADescriptorIsNotMixedUp(t *testing.T) {
 
 // A forestalled folder has a peer that creates each file first, and keeps it locked.
 type forestalled struct {
-	shelf
+	fakeFolder
 	store *atomic.Pointer[string]
 }
 
@@ -214,7 +214,7 @@ func TestFileInTheHistoryRefusesWrites(t *testing.T) {
 		{name: "the directory of a scratch file", removed: "d/f", moved: "d"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			_, store, dir := mounted(t, shelf{}, "ESTALE")
+			_, store, dir := mounted(t, fakeFolder{}, "ESTALE")
 			old := filepath.Join(store, marker, "history", "old")
 			must(t, os.MkdirAll(filepath.Dir(old), 0o755))
 			must(t, os.Mkdir(filepath.Join(dir, "d"), 0o755))

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // This file finds a node in the store. A directory and an open file have a descriptor, which follows every rename. Any
@@ -19,8 +19,8 @@ import (
 // kernel looks the name up again. So no request ever reaches another file than the one that it is about.
 
 var (
-	errNameless = errors.New("the file has no name in the folder")
-	errFar      = errors.New("the file is not downloaded")
+	errNameless      = errors.New("the file has no name in the folder")
+	errNotDownloaded = errors.New("the file is not downloaded")
 )
 
 // reach returns the file of a node, which the caller has to release.
@@ -39,7 +39,7 @@ func (n *node) reach() (*file, error) {
 }
 
 // on calls do with the file of a node.
-func (n *node) on(do func(beneath.Ref) error) error {
+func (n *node) on(do func(safefs.Ref) error) error {
 	f, err := n.reach()
 	if err != nil {
 		return err
@@ -49,32 +49,32 @@ func (n *node) on(do func(beneath.Ref) error) error {
 }
 
 // openByName opens a node where it was last seen. The caller holds its mutex.
-func (n *node) openByName(flags int, st *unix.Statx_t) (ref beneath.Ref, err error) {
+func (n *node) openByName(flags int, st *unix.Statx_t) (ref safefs.Ref, err error) {
 	is, parent, name := n.lastSeen()
 	if parent == nil {
-		return beneath.NoRef, n.m.stale.note(name)
+		return safefs.NoRef, n.m.stale.note(name)
 	}
-	if is.number&farBit != 0 && n.isExpected(parent, name) {
-		return beneath.NoRef, errFar
+	if is.number&remoteBit != 0 && n.isExpected(parent, name) {
+		return safefs.NoRef, errNotDownloaded
 	}
-	err = parent.on(func(dir beneath.Ref) error {
+	err = parent.on(func(dir safefs.Ref) error {
 		ref, err = dir.Open(name, flags, 0)
 		return err
 	})
 	switch {
-	case err == unix.ENOENT && n.m.o.Far != nil && n.kind == unix.S_IFREG:
-		return beneath.NoRef, errFar // or deleted: the caller finds out
+	case err == unix.ENOENT && n.m.o.Remote != nil && n.kind == unix.S_IFREG:
+		return safefs.NoRef, errNotDownloaded // or deleted: the caller finds out
 	case err == unix.ENOENT, err == unix.ELOOP, err == unix.ENXIO:
-		return beneath.NoRef, n.m.stale.note(name)
+		return safefs.NoRef, n.m.stale.note(name)
 	case err != nil:
-		return beneath.NoRef, err
+		return safefs.NoRef, err
 	}
 	if err = ref.Stat(st); err == nil && identityOf(st) != is && !n.adopt(is, st) {
 		err = n.m.stale.note(name)
 	}
 	if err != nil {
 		ref.Close()
-		return beneath.NoRef, err
+		return safefs.NoRef, err
 	}
 	return ref, nil
 }
@@ -90,14 +90,14 @@ func (n *node) stat(st *unix.Statx_t) error {
 	}
 	is, parent, name := n.lastSeen()
 	v, err := parent.expected(name), error(unix.ENOENT)
-	if v.isFile() && is.number&farBit != 0 {
+	if v.isFile() && is.number&remoteBit != 0 {
 		n.mu.Unlock()
 		above, _, _ := parent.lastSeen()
-		*st = describeFar(above, name, &v.FarFile)
+		*st = describeRemote(above, name, &v.RemoteFile)
 		return nil
 	}
 	if parent != nil {
-		err = parent.on(func(dir beneath.Ref) error { return dir.StatName(name, st) })
+		err = parent.on(func(dir safefs.Ref) error { return dir.StatName(name, st) })
 	}
 	same := err == nil && (identityOf(st) == is || n.adopt(is, st))
 	n.mu.Unlock()
@@ -105,7 +105,7 @@ func (n *node) stat(st *unix.Statx_t) error {
 	case same && v.isFile() && !v.Replaces && n.kind == unix.S_IFREG:
 		v.showEdit(st)
 		return nil
-	case same, err == unix.ENOENT && parent != nil && n.statFar(parent, name, st):
+	case same, err == unix.ENOENT && parent != nil && n.statRemote(parent, name, st):
 		return nil
 	case err == nil, err == unix.ENOENT:
 		return n.m.stale.note(name)
@@ -127,7 +127,7 @@ func (n *node) path() (string, error) {
 			return p, nil
 		}
 		var st unix.Statx_t // it may have another hard link, or a path too long for the kernel to tell
-		if parent == nil || parent.on(func(dir beneath.Ref) error { return dir.StatName(name, &st) }) != nil || identityOf(&st) != is {
+		if parent == nil || parent.on(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) != nil || identityOf(&st) != is {
 			return "", errNameless
 		}
 	}
@@ -147,7 +147,7 @@ func (n *node) below(name string) (string, error) {
 }
 
 // pathOf returns the path in the folder that the kernel has for a descriptor.
-func (m *Mount) pathOf(ref beneath.Ref, is identity) (string, bool) {
+func (m *Mount) pathOf(ref safefs.Ref, is identity) (string, bool) {
 	whole, err := ref.Path()
 	p, inside := strings.CutPrefix(whole, m.prefix)
 	if err != nil || !inside || hidden(p) { // the folder keeps deleted and replaced files in its history
@@ -175,7 +175,7 @@ func (n *node) refuseDisplaced(f *file) error {
 }
 
 // pin gives a directory its descriptor, unless too many have one.
-func (n *node) pin(parent beneath.Ref, name string) {
+func (n *node) pin(parent safefs.Ref, name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.file != nil || n.m.pinned.Load() >= n.m.mostPinned {
@@ -261,7 +261,7 @@ func (s *staleNames) isRepeat(thread uint32, n *node) bool {
 }
 
 // keepOpen takes over a descriptor of n, and keeps the file open for staleTime.
-func (n *node) keepOpen(ref beneath.Ref) {
+func (n *node) keepOpen(ref safefs.Ref) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var st unix.Statx_t

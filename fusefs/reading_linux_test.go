@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestLongReadsAreNotLogged reads a file in the largest parts that the kernel asks for.
@@ -19,7 +19,7 @@ func TestLongReadsAreNotLogged(t *testing.T) {
 	var lines bytes.Buffer
 	log.SetOutput(&lines) // the library's, too
 	defer log.SetOutput(os.Stderr)
-	_, store, dir := mounted(t, shelf{})
+	_, store, dir := mounted(t, fakeFolder{})
 	want := bytes.Repeat([]byte("0123456789abcdef"), 4<<16)
 	must(t, os.WriteFile(filepath.Join(store, "f"), want, 0o644))
 	got, err := os.ReadFile(filepath.Join(dir, "f"))

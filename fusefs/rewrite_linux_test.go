@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func holdsText(path, want string) error {
@@ -58,7 +58,7 @@ func TestRewriteIsWithheldUntilItIsDone(t *testing.T) {
 		"rename": func(f *os.File) error { return os.Rename(f.Name(), f.Name()+"2") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, store, dir := mounted(t, shelf{})
+			m, store, dir := mounted(t, fakeFolder{})
 			stored, shown := filepath.Join(store, "f"), filepath.Join(dir, "f")
 			must(t, os.WriteFile(stored, []byte("the old content"), 0o644))
 			f := redirect(t, shown)
@@ -84,7 +84,7 @@ func TestRewriteIsWithheldUntilItIsDone(t *testing.T) {
 
 func TestRewriteWithoutOutput(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	stored, shown := filepath.Join(store, "f"), filepath.Join(dir, "f")
 	must(t, os.WriteFile(stored, []byte("old"), 0o644))
 	must(t, redirect(t, shown).Close())
@@ -127,7 +127,7 @@ func TestOutputOfALogIsSent(t *testing.T) {
 
 // A contested folder has a peer that holds every lock, until it is freed.
 type contested struct {
-	shelf
+	fakeFolder
 	free atomic.Bool
 }
 
@@ -171,7 +171,7 @@ func TestLockFileOfAnotherMachine(t *testing.T) {
 
 // A recording folder lists the paths that fsync waits for.
 type recording struct {
-	shelf
+	fakeFolder
 	mu     sync.Mutex
 	synced []string
 }

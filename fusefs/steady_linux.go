@@ -11,19 +11,18 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/beneath"
-	"resonate/fusefs/internal/shown"
+	"resonate/pkg/fs/safefs"
 )
 
-// With a Far, programs must not see downloads and evictions. The folder announces them (see Cache), and the mount
-// carries the attributes that it has shown over to the new state of the file and of its directory.
+// With a RemoteFiles, programs must not see downloads and evictions. The folder announces them (see Cache), and the
+// mount carries the attributes that it has shown over to the new state of the file and of its directory.
 //
 // Without an entry in the table, the inode number of a file is a hash. That is so for files in the store, too: the disk
 // reuses the inode of an evicted file, whose number is still shown.
 
 // steady is the state that hides downloads and evictions.
 type steady struct {
-	table shown.Table
+	table shownTable
 
 	// mu is locked during a download's last step and during an eviction, and read-locked by requests that must not see
 	// half of one. Its holder must not wait for the folder, nor for the mutex of a node.
@@ -33,25 +32,25 @@ type steady struct {
 
 var _ Cache = (*Mount)(nil)
 
-// farBit is in the st_ino of a file that is not downloaded. The rest is the file's key, and is not shown.
-const farBit = 1 << 63
+// remoteBit is in the st_ino of a file that is not downloaded. The rest is the file's key, and is not shown.
+const remoteBit = 1 << 63
 
-func isFar(st *unix.Statx_t) bool { return st.Ino&farBit != 0 }
+func isRemote(st *unix.Statx_t) bool { return st.Ino&remoteBit != 0 }
 
-// describeFar describes a file that is not downloaded. Its key does not change when a directory above it is renamed.
-func describeFar(dir identity, name string, f *FarFile) unix.Statx_t {
+// describeRemote describes a file that is not downloaded. Its key does not change when a directory above it is renamed.
+func describeRemote(dir identity, name string, f *RemoteFile) unix.Statx_t {
 	t := unix.NsecToTimespec(f.MTime)
 	when := unix.StatxTimestamp{Sec: int64(t.Sec), Nsec: uint32(t.Nsec)}
 	return unix.Statx_t{
-		Ino: shown.Hash(name, dir.number, uint64(dir.born)) | farBit, Nlink: 1, Mode: uint16(unix.S_IFREG | f.Mode), Uid: f.UID, Gid: f.GID,
+		Ino: shownHash(name, dir.number, uint64(dir.born)) | remoteBit, Nlink: 1, Mode: uint16(unix.S_IFREG | f.Mode), Uid: f.UID, Gid: f.GID,
 		Size: uint64(f.Size), Blksize: 4096, Atime: when, Mtime: when, Ctime: when,
 		Blocks: (uint64(f.Size) + 4095) / 4096 * 8, // with none, tar and cp take the file for one hole
 	}
 }
 
-// asFar describes a file of the store as it is when it is not downloaded.
-func asFar(dir identity, name string, st *unix.Statx_t) unix.Statx_t {
-	return describeFar(dir, name, &FarFile{Mode: uint32(st.Mode), Size: int64(st.Size), MTime: nanoseconds(st.Mtime)})
+// asRemote describes a file of the store as it is when it is not downloaded.
+func asRemote(dir identity, name string, st *unix.Statx_t) unix.Statx_t {
+	return describeRemote(dir, name, &RemoteFile{Mode: uint32(st.Mode), Size: int64(st.Size), MTime: nanoseconds(st.Mtime)})
 }
 
 func nanoseconds(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }
@@ -61,32 +60,32 @@ func nanoseconds(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec)
 func hashedNumber(hash uint64) uint64 { return hash>>12 | 1<<52 }
 
 // keyOf returns the key of a file in the table, and the attributes that it shows without an entry.
-func keyOf(st *unix.Statx_t) (key uint64, real shown.Attrs) {
-	real = shown.Attrs{
+func keyOf(st *unix.Statx_t) (key uint64, real shownAttrs) {
+	real = shownAttrs{
 		Number: st.Ino, Size: st.Size, Blocks: st.Blocks, MTime: nanoseconds(st.Mtime), CTime: nanoseconds(st.Ctime), Mode: uint32(st.Mode),
 	}
-	if isFar(st) { // with the mtime, a new file differs from one that has been renamed away
-		real.Number = hashedNumber(shown.Hash("", st.Ino, uint64(real.MTime)))
+	if isRemote(st) { // with the mtime, a new file differs from one that has been renamed away
+		real.Number = hashedNumber(shownHash("", st.Ino, uint64(real.MTime)))
 		return st.Ino, real
 	}
 	is := identityOf(st)
-	if key = shown.Hash("", is.number, uint64(is.born)); is.kind == unix.S_IFREG {
+	if key = shownHash("", is.number, uint64(is.born)); is.kind == unix.S_IFREG {
 		real.Number = hashedNumber(key)
 	}
 	return key, real
 }
 
 // get returns the attributes to show. The caller holds the mutex.
-func (s *steady) get(st *unix.Statx_t) shown.Attrs {
+func (s *steady) get(st *unix.Statx_t) shownAttrs {
 	key, real := keyOf(st)
-	if a, edited := s.table.Get(key, real); !edited || !isFar(st) {
+	if a, edited := s.table.Get(key, real); !edited || !isRemote(st) {
 		return a
 	}
 	return real // it may be another file of that name
 }
 
 // put makes a file show the attributes a until it changes. The caller holds the mutex.
-func (s *steady) put(st *unix.Statx_t, a shown.Attrs) {
+func (s *steady) put(st *unix.Statx_t, a shownAttrs) {
 	key, real := keyOf(st)
 	if a.Mode = real.Mode; a == real {
 		s.table.Delete(key)
@@ -97,7 +96,7 @@ func (s *steady) put(st *unix.Statx_t, a shown.Attrs) {
 
 // saveInodes saves the table for the next mount.
 func (m *Mount) saveInodes() {
-	if m.o.Far == nil || m.o.Inodes == "" {
+	if m.o.Remote == nil || m.o.Inodes == "" {
 		return
 	}
 	if err := m.steady.table.Save(m.o.Inodes); err != nil {
@@ -107,7 +106,7 @@ func (m *Mount) saveInodes() {
 
 // numberOf returns the inode number for a new node.
 func (m *Mount) numberOf(st *unix.Statx_t) uint64 {
-	if m.o.Far == nil && !isFar(st) {
+	if m.o.Remote == nil && !isRemote(st) {
 		return st.Ino
 	}
 	m.steady.mu.RLock()
@@ -145,7 +144,7 @@ func setStamp(stamp *unix.StatxTimestamp, ns int64) {
 
 // visibly runs a system call that changes a directory, so that the change is not hidden along with a download.
 func (m *Mount) visibly(call func() error) error {
-	if m.o.Far != nil {
+	if m.o.Remote != nil {
 		m.steady.mu.RLock()
 		defer m.steady.mu.RUnlock()
 	}
@@ -161,7 +160,7 @@ func (d directory) touch() {
 
 // keepHere prevents evictions at and below some paths, until end is called.
 func (m *Mount) keepHere(paths ...string) (end func()) {
-	if m.o.Far == nil {
+	if m.o.Remote == nil {
 		return func() {}
 	}
 	s := &m.steady
@@ -188,7 +187,7 @@ func (m *Mount) identityAbove(p string) (identity, bool) {
 }
 
 // hideIn locks the mutex, and hides what changes in a directory until end is called.
-func (s *steady) hideIn(dir beneath.Ref) (end func()) {
+func (s *steady) hideIn(dir safefs.Ref) (end func()) {
 	s.mu.Lock()
 	var before, after unix.Statx_t
 	if dir.Stat(&before) != nil {
@@ -232,8 +231,8 @@ func (m *Mount) Download(p string) (done func(placed bool)) {
 		var st unix.Statx_t
 		var n *node
 		if placed && dir.StatName(path.Base(p), &st) == nil {
-			far := asFar(above, path.Base(p), &st)
-			n = m.carry(&far, &st, false)
+			remote := asRemote(above, path.Base(p), &st)
+			n = m.carry(&remote, &st, false)
 		}
 		if end(); n != nil {
 			n.mu.Lock()
@@ -266,12 +265,12 @@ func (m *Mount) Evict(p string, evict func() bool) bool {
 		return false
 	}
 	if !evict() {
-		if dir.StatName(name, &after) == nil && identityOf(&after) == identityOf(&before) && asFar(above, name, &after) == asFar(above, name, &before) {
+		if dir.StatName(name, &after) == nil && identityOf(&after) == identityOf(&before) && asRemote(above, name, &after) == asRemote(above, name, &before) {
 			m.carry(&before, &after, false) // it may have been moved away and back
 		}
 		return false
 	}
-	after = asFar(above, name, &before)
+	after = asRemote(above, name, &before)
 	m.carry(&before, &after, false)
 	if key, _ := keyOf(&before); identityOf(&before).born == 0 { // the next file with this inode has the same key
 		m.steady.table.Delete(key)
@@ -280,15 +279,15 @@ func (m *Mount) Evict(p string, evict func() bool) bool {
 	return true
 }
 
-// MovedFar implements Cache.
-func (m *Mount) MovedFar(from, to string, mode uint32, size, mtime int64) {
+// RemoteMoved implements Cache.
+func (m *Mount) RemoteMoved(from, to string, mode uint32, size, mtime int64) {
 	oldDir, oldOK := m.identityAbove(from)
 	newDir, newOK := m.identityAbove(to)
 	if !oldOK || !newOK {
 		return
 	}
-	f := &FarFile{Mode: mode, Size: size, MTime: mtime}
-	before, after := describeFar(oldDir, path.Base(from), f), describeFar(newDir, path.Base(to), f)
+	f := &RemoteFile{Mode: mode, Size: size, MTime: mtime}
+	before, after := describeRemote(oldDir, path.Base(from), f), describeRemote(newDir, path.Base(to), f)
 	m.steady.mu.Lock()
 	n := m.carry(&before, &after, true)
 	m.steady.mu.Unlock()
@@ -307,10 +306,10 @@ func (m *Mount) MovedFar(from, to string, mode uint32, size, mtime int64) {
 	}
 }
 
-// changedFar gives a file that is not downloaded a new ctime. before describes it before the change.
-func (n *node) changedFar(before *unix.Statx_t) {
+// remoteChanged gives a file that is not downloaded a new ctime. before describes it before the change.
+func (n *node) remoteChanged(before *unix.Statx_t) {
 	var st unix.Statx_t
-	if n.stat(&st) != nil || !isFar(&st) {
+	if n.stat(&st) != nil || !isRemote(&st) {
 		return
 	}
 	s := &n.m.steady

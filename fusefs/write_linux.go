@@ -303,7 +303,7 @@ func truncate(size int64) edit {
 
 // write changes the content of a file under its lock. flags are those that it is open with.
 func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
-	awaitsDownload := flags&unix.O_NONBLOCK != 0 && n.isFar() // its open has not waited for that, so beginWrite does
+	awaitsDownload := flags&unix.O_NONBLOCK != 0 && n.isRemote() // its open has not waited for that, so beginWrite does
 	if awaitsDownload || flags&unix.O_NONBLOCK != 0 && len(n.m.lockers.of(request.Pid)) > 0 {
 		flags &^= unix.O_NONBLOCK
 	}
@@ -360,7 +360,7 @@ func (n *node) beginWrite(ctx context.Context) (f *file, fd int, err error) {
 		} else if f, err = n.openFile(&st); err != nil {
 			return err
 		}
-		if err = errFar; f.download == nil {
+		if err = errNotDownloaded; f.download == nil {
 			fd, err = f.beginWrite(n.m.o.Folder)
 		}
 		if err != nil {

@@ -9,14 +9,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // TestWriterWhoseLockEndsAtClose does what LibreOffice does when it loads a document. A peer's version has to wait for
 // that program, although it still has a lock on another document.
 func TestWriterWhoseLockEndsAtClose(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, shelf{})
+	m, store, dir := mounted(t, fakeFolder{})
 	open := func(name string) *os.File {
 		must(t, os.WriteFile(filepath.Join(store, name), nil, 0o644))
 		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 var (
@@ -130,7 +130,7 @@ func (a *app) close(c *section) {
 	a.end(c)
 	if c.id != (RequestID{}) {
 		delete(a.locks, c.id)
-		if err := a.s.holder.Unlock(a.s.clock(), c.id, a.left([]Scope{onePath(c.path)}), a.s.holder.Heard()); err != nil {
+		if err := a.s.holder.Unlock(a.s.clock(), c.id, a.left([]Scope{onePath(c.path)}), a.s.holder.HighestIndex()); err != nil {
 			a.s.w.t.Fatal(err)
 		}
 	} else {
@@ -214,7 +214,7 @@ func (a *app) event(e Event) {
 		delete(a.locks, e.Request)
 	case Give:
 		a.s.on(w.upTo(5*time.Millisecond), func() {
-			if err := a.s.holder.Give(a.s.clock(), e.Request, a.left(e.Scopes), a.s.holder.Heard()); err != nil {
+			if err := a.s.holder.Give(a.s.clock(), e.Request, a.left(e.Scopes), a.s.holder.HighestIndex()); err != nil {
 				w.t.Fatal(err)
 			}
 			a.s.flush()
@@ -373,8 +373,8 @@ func TestSimulation(t *testing.T) {
 			}
 			t.Logf("%d commands, %d steps, events %v", len(w.log), steps, w.judge.events)
 			for _, s := range w.nodes {
-				if len(s.app.asks)+len(s.app.locks) > 0 || !s.holder.Sure(s.clock()) {
-					t.Errorf("node %d: %d still wait, sure %v", s.n, len(s.app.asks)+len(s.app.locks), s.holder.Sure(s.clock()))
+				if len(s.app.asks)+len(s.app.locks) > 0 || !s.holder.LeaseValid(s.clock()) {
+					t.Errorf("node %d: %d still wait, sure %v", s.n, len(s.app.asks)+len(s.app.locks), s.holder.LeaseValid(s.clock()))
 				}
 			}
 		})

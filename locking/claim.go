@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Claim is a lock that is held or queued. Its slices must not be modified.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Command is one log entry: a pointer to one of the structs below. It is encoded as a protobuf message with a single

@@ -1,6 +1,6 @@
 package locking
 
-import "resonate/wire"
+import "resonate/pkg/encoding/wire"
 
 func (c *Open) kind() commandKind    { return kindOpen }
 func (c *Close) kind() commandKind   { return kindClose }

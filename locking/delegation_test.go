@@ -244,7 +244,7 @@ func TestWhatIsLeftBehindComesWithTheGrant(t *testing.T) {
 }
 
 // If versions are dropped for lack of room, a grant reports them as unknown. It never names an older one as the newest.
-func TestForgettingIsToldAsNotKnowing(t *testing.T) {
+func TestForgettingIsReportedAsNotKnowing(t *testing.T) {
 	table := NewTable(nil)
 	index := uint64(0)
 	apply := func(c Command) *Result {

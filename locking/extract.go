@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // shortTTL is the longest TTL of a lock that an extract omits. A node that continues a table from an extract first

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // commands are commands of every kind, with next to nothing in them, and with everything.

@@ -134,8 +134,8 @@ func NewHolder(node NodeID, host string, length time.Duration, now time.Duration
 	}
 }
 
-// Sure reports whether the session's lease is valid now.
-func (h *Holder) Sure(now time.Duration) bool {
+// LeaseValid reports whether the session's lease is valid now.
+func (h *Holder) LeaseValid(now time.Duration) bool {
 	return now < h.until && now-h.ticked <= h.length/3
 }
 
@@ -147,7 +147,7 @@ func (h *Holder) valid(k *holding, now time.Duration) bool {
 	if k.token == (Token{}) || k.deadline != 0 && now >= k.deadline {
 		return false
 	}
-	return k.free || h.Sure(now)
+	return k.free || h.LeaseValid(now)
 }
 
 // Valid returns the token of a request's claim, and reports whether the claim is held and valid.
@@ -262,11 +262,11 @@ func (h *Holder) askFor(k *holding) {
 	h.request(k.Acquire)
 }
 
-// Heard returns the highest log index seen. Call it before looking up the versions to pass to Unlock or Give.
-func (h *Holder) Heard() uint64 { return h.heard }
+// HighestIndex returns the highest log index seen. Call it before looking up the versions to pass to Unlock or Give.
+func (h *Holder) HighestIndex() uint64 { return h.heard }
 
-// Unlock releases or cancels a claim of this node, or a free claim of any node. seen is what Heard returned before left
-// was computed. An empty left means that nothing was changed under the claim.
+// Unlock releases or cancels a claim of this node, or a free claim of any node. seen is what HighestIndex returned
+// before left was computed. An empty left means that nothing was changed under the claim.
 func (h *Holder) Unlock(now time.Duration, id RequestID, left []Left, seen uint64) error {
 	h.now = now
 	e := &End{Endings: []Ending{{Request: id, Left: h.trustedLeft(left)}}, Seen: seen}
@@ -317,12 +317,13 @@ func (h *Holder) Renew(now time.Duration, id RequestID, ttl time.Duration) {
 	h.send(&Renew{h.next(), id, ttl})
 }
 
-// Doubt drops the lease and sends a KeepAlive at the next Tick. Call it when this node changes to another table.
-func (h *Holder) Doubt() { h.until, h.alive, h.unheard = 0, 0, 0 }
+// DropLease drops the lease and sends a KeepAlive at the next Tick. Call it when this node changes to another table.
+func (h *Holder) DropLease() { h.until, h.alive, h.unheard = 0, 0, 0 }
 
-// Resumed is Doubt for a suspend that the clock has not counted. Answers to earlier KeepAlives no longer give a lease.
+// Resumed is DropLease for a suspend that the clock has not counted. Answers to earlier KeepAlives no longer give a
+// lease.
 func (h *Holder) Resumed(now time.Duration) {
-	h.Doubt()
+	h.DropLease()
 	h.resumed = now
 }
 

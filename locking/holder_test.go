@@ -21,7 +21,7 @@ func newQuiet(t testing.TB) *quiet {
 	}
 	q.run(3 * time.Second)
 	for _, s := range q.nodes {
-		if !s.holder.Sure(s.clock()) {
+		if !s.holder.LeaseValid(s.clock()) {
 			t.Fatalf("node %d has no session after 3 s", s.n)
 		}
 	}
@@ -91,7 +91,7 @@ func (q *quiet) give(n int, version string) []Scope {
 		left = append(left, leftAt(s, version))
 	}
 	s := q.nodes[n]
-	if err := s.holder.Give(s.clock(), e.Request, left, s.holder.Heard()); err != nil {
+	if err := s.holder.Give(s.clock(), e.Request, left, s.holder.HighestIndex()); err != nil {
 		q.t.Fatal(err)
 	}
 	s.flush()
@@ -276,7 +276,7 @@ func TestAfterAWhileAllIsAskedForAgain(t *testing.T) {
 	id := q.need(2, Got).Request
 	q.endUse(2, "a/y")
 	s := q.nodes[2]
-	if err := s.holder.Unlock(s.clock(), id, nil, s.holder.Heard()); err != nil {
+	if err := s.holder.Unlock(s.clock(), id, nil, s.holder.HighestIndex()); err != nil {
 		t.Fatal(err)
 	}
 	s.flush()
@@ -343,12 +343,12 @@ func TestResumeDropsTheLease(t *testing.T) {
 	s.now += time.Millisecond
 	s.Resumed(s.now)
 	s.Receive(s.now, &Alive{Number: before.Number, Session: before.Session})
-	if s.Sure(s.now) {
+	if s.LeaseValid(s.now) {
 		t.Error("the lease is valid after a suspend")
 	}
 	after := sent[*KeepAlive](s)
 	s.Receive(s.now, &Alive{Number: after.Number, Session: after.Session})
-	if !s.Sure(s.now) {
+	if !s.LeaseValid(s.now) {
 		t.Error("the lease is not valid after the leader has answered")
 	}
 }
@@ -438,7 +438,7 @@ func messages() []Message {
 	return []Message{
 		&Request{}, &Request{1, []byte("c")}, &Answer{}, &Answer{1, 2, []byte("r")}, &KeepAlive{}, &KeepAlive{1, s, 3},
 		&Alive{}, &Alive{1, s, true}, &Renew{}, &Renew{1, id(2), time.Hour}, &Renewed{}, &Renewed{1, id(2), time.Hour},
-		&Told{}, &Told{id(1), 2, 3, time.Second, []byte("r")}, &Gone{}, &Gone{id(1), Token{1, 2}, Forced, "b: why"},
+		&ClaimUpdate{}, &ClaimUpdate{id(1), 2, 3, time.Second, []byte("r")}, &Gone{}, &Gone{id(1), Token{1, 2}, Forced, "b: why"},
 		&Recall{}, &Recall{id(1), Token{1, 2}, []Scope{tree(""), onePath("a")}},
 		&State{}, &State{s, 9, []ClaimState{{Request: id(1), Token: Token{1, 2}}, {Request: id(2), Free: []Scope{named("n")}}}},
 		&State{s, 9, []ClaimState{{Request: id(3), Token: Token{1, 2}, Free: []Scope{tree("d")}, Mode: Shared}}},
@@ -456,7 +456,7 @@ func TestALateGrantIsNotTrusted(t *testing.T) {
 		q.run(100 * time.Millisecond)
 		k.token, k.deadline, k.index = Token{}, 0, 0
 		r := Result{Status: Granted, Grant: &Grant{Token: Token{0, 99}}}
-		s.holder.Receive(s.clock(), &Told{Request: id, Index: 99, Number: number, Remaining: time.Hour, Result: r.encode()})
+		s.holder.Receive(s.clock(), &ClaimUpdate{Request: id, Index: 99, Number: number, Remaining: time.Hour, Result: r.encode()})
 		want := number != 0
 		if got := q.valid(1, id); got != want {
 			t.Errorf("told after message %d: valid %v, want %v", number, got, want)
@@ -512,7 +512,7 @@ func (s *straight) begin() {
 	s.answer(open, Result{Status: Done, Epoch: s.command(open).(*Open).epoch()})
 	alive := sent[*KeepAlive](s)
 	s.Receive(s.now, &Alive{Number: alive.Number, Session: alive.Session})
-	if !s.Sure(s.now) {
+	if !s.LeaseValid(s.now) {
 		s.t.Fatal("the session is not sure")
 	}
 }
@@ -544,7 +544,7 @@ func TestADelegationOfManyPathsIsGivenUp(t *testing.T) {
 	for _, p := range paths {
 		s.EndUse(p)
 	}
-	if err := s.Give(s.now, id, left, s.Heard()); err != nil {
+	if err := s.Give(s.now, id, left, s.HighestIndex()); err != nil {
 		t.Fatal(err)
 	}
 	end, ok := s.command(sent[*Request](s)).(*End)

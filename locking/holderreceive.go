@@ -17,9 +17,9 @@ func (h *Holder) Receive(now time.Duration, m Message) {
 		h.handleAlive(m)
 	case *Renewed:
 		h.renewed(m)
-	case *Told:
+	case *ClaimUpdate:
 		h.heard = max(h.heard, m.Index)
-		h.handleTold(m)
+		h.handleClaimUpdate(m)
 	case *Gone:
 		h.handleGone(m)
 	case *Recall:
@@ -224,7 +224,7 @@ func (h *Holder) handleAlive(m *Alive) {
 	if until <= h.until || h.now >= until || at < h.resumed {
 		return
 	}
-	was := h.Sure(h.now)
+	was := h.LeaseValid(h.now)
 	if h.now-h.ticked > h.length/3 {
 		return // Tick has to detect the gap first
 	}
@@ -294,7 +294,7 @@ func (h *Holder) lose(k *holding, cause Cause) {
 	h.emit(Event{What: Lost, Request: k.Request, Cause: cause, Holding: k.holding()})
 }
 
-func (h *Holder) handleTold(m *Told) {
+func (h *Holder) handleClaimUpdate(m *ClaimUpdate) {
 	res, err := DecodeResult(m.Result)
 	if err != nil {
 		return

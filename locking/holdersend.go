@@ -190,8 +190,8 @@ func (h *Holder) Repeat() {
 // Settled reports whether all of this node's requests have been answered.
 func (h *Holder) Settled() bool { return len(h.requests) == 0 }
 
-// Owed reports whether an answer from the leader is overdue.
-func (h *Holder) Owed(now time.Duration) bool {
+// AnswerOverdue reports whether an answer from the leader is overdue.
+func (h *Holder) AnswerOverdue(now time.Duration) bool {
 	if h.unheard != 0 && now >= h.unheard+resendInterval {
 		return true
 	}
@@ -210,8 +210,8 @@ func (h *Holder) Probe() {
 	}
 }
 
-// Unheard returns how long the oldest unanswered KeepAlive has been waiting, or 0 if there is none.
-func (h *Holder) Unheard(now time.Duration) time.Duration {
+// UnansweredFor returns how long the oldest unanswered KeepAlive has been waiting, or 0 if there is none.
+func (h *Holder) UnansweredFor(now time.Duration) time.Duration {
 	if h.unheard == 0 || now-h.ticked > h.length/3 {
 		return 0
 	}

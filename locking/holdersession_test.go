@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A node that came to another table finds out at once that it has no session there, and asks again in another one.
@@ -34,7 +34,7 @@ func TestAFreeLockIsNotHeldInATableThatLacksIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.answer(sent[*Request](s), Result{Status: Granted, Grant: &Grant{Token: Token{1, 7}}})
-	s.Doubt()
+	s.DropLease()
 	s.Receive(s.now, &Alive{Number: sent[*KeepAlive](s).Number, Session: s.Session(), Over: true})
 	open := sent[*Request](s)
 	if _, held := s.Valid(s.now, id); !held {
@@ -52,13 +52,13 @@ func TestAFreeLockIsNotHeldInATableThatLacksIt(t *testing.T) {
 func TestADoubtfulSessionIsAskedForAtOnce(t *testing.T) {
 	s := newStraight(t)
 	s.now += time.Millisecond
-	s.Doubt()
-	if s.Sure(s.now) {
+	s.DropLease()
+	if s.LeaseValid(s.now) {
 		t.Error("the session is sure still")
 	}
 	alive := sent[*KeepAlive](s)
 	s.Receive(s.now, &Alive{Number: alive.Number, Session: alive.Session})
-	if !s.Sure(s.now) {
+	if !s.LeaseValid(s.now) {
 		t.Error("the session is not sure, though the leader has answered")
 	}
 }
@@ -83,7 +83,7 @@ func TestAClosedSessionIsTheLast(t *testing.T) {
 
 func TestAnAnswerThatIsOwed(t *testing.T) {
 	s := newStraight(t)
-	if s.Owed(s.now + time.Hour) {
+	if s.AnswerOverdue(s.now + time.Hour) {
 		t.Error("something is owed, and nothing was asked")
 	}
 	if _, err := s.Lock(s.now, &Acquire{Scopes: []Scope{onePath("x")}}); err != nil {
@@ -91,17 +91,17 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 	}
 	asked := sent[*Request](s)
 	for later, want := range map[time.Duration]bool{0: false, resendInterval - 1: false, resendInterval: true} {
-		if got := s.Owed(s.now + later); got != want {
+		if got := s.AnswerOverdue(s.now + later); got != want {
 			t.Errorf("after %v: got %v, want %v", later, got, want)
 		}
 	}
 	s.now += 3 * resendInterval / 2
 	s.Tick(s.now) // it is sent again, and is still owed
-	if !s.Owed(s.now) {
+	if !s.AnswerOverdue(s.now) {
 		t.Error("what was said again is not owed")
 	}
 	s.answer(asked, deny(Taken))
-	if s.Owed(s.now + time.Hour) {
+	if s.AnswerOverdue(s.now + time.Hour) {
 		t.Error("it is owed, and was answered")
 	}
 
@@ -111,11 +111,11 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 		s.now = s.Next()
 	}
 	alive := sent[*KeepAlive](s)
-	if next := s.Next(); next > s.now+resendInterval || !s.Owed(s.now+resendInterval) || s.Owed(s.now) {
-		t.Errorf("of a KeepAlive at %v: Next is %v, owed %v", s.now, next, s.Owed(s.now+resendInterval))
+	if next := s.Next(); next > s.now+resendInterval || !s.AnswerOverdue(s.now+resendInterval) || s.AnswerOverdue(s.now) {
+		t.Errorf("of a KeepAlive at %v: Next is %v, owed %v", s.now, next, s.AnswerOverdue(s.now+resendInterval))
 	}
 	s.Receive(s.now, &Alive{Number: alive.Number, Session: alive.Session})
-	if s.Owed(s.now + time.Hour) {
+	if s.AnswerOverdue(s.now + time.Hour) {
 		t.Error("the session is owed an answer, and has it")
 	}
 }
@@ -171,7 +171,7 @@ func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
 	}
 	q.nodes[1].cut = 0
 	q.run(10 * time.Second)
-	if !q.valid(1, id) || !q.nodes[1].holder.Sure(q.nodes[1].clock()) {
+	if !q.valid(1, id) || !q.nodes[1].holder.LeaseValid(q.nodes[1].clock()) {
 		t.Error("it is gone on return")
 	}
 	q.nodes[1].start()
@@ -244,7 +244,7 @@ func TestANewLeaderKnowsWhoIsThere(t *testing.T) {
 		}
 	}
 	s := q.nodes[1]
-	if err := s.holder.Unlock(s.clock(), id, []Left{leftAt(onePath("a"), "v")}, s.holder.Heard()); err != nil {
+	if err := s.holder.Unlock(s.clock(), id, []Left{leftAt(onePath("a"), "v")}, s.holder.HighestIndex()); err != nil {
 		t.Fatal(err)
 	}
 	s.flush()

@@ -60,7 +60,7 @@ func (h *Holder) shrinkIdle() {
 		k := h.claims[id]
 		if k.mayShrink() && h.now >= k.usedAt+idleTime {
 			k.usedAt = h.now // if it is still there after another idleTime, this is repeated
-			if h.Sure(h.now) && !h.needs(k, k.scopes...) {
+			if h.LeaseValid(h.now) && !h.needs(k, k.scopes...) {
 				h.shrink(k)
 			}
 		}

@@ -52,7 +52,7 @@ type Keeper struct {
 // An Out is the work that a Keeper asks its caller to do.
 type Out struct {
 	Propose []Proposal
-	Send    []Letter
+	Send    []Envelope
 }
 
 // A Proposal is a command for the log. Pass its outcome to Keeper.Done.
@@ -61,9 +61,9 @@ type Proposal struct {
 	from    requestKey
 }
 
-// A Letter is a message to a node. If Verify is set, it may be sent only after a quorum has confirmed that this node is
-// still the leader, in a round that began after the request arrived.
-type Letter struct {
+// A Envelope is a message to a node. If Verify is set, it may be sent only after a quorum has confirmed that this node
+// is still the leader, in a round that began after the request arrived.
+type Envelope struct {
 	To      NodeID
 	Message Message
 	Verify  bool
@@ -199,7 +199,7 @@ func (k *Keeper) heardOf(from NodeID, number uint64) {
 }
 
 func (k *Keeper) send(to NodeID, m Message, verify bool) {
-	k.out.Send = append(k.out.Send, Letter{to, m, verify})
+	k.out.Send = append(k.out.Send, Envelope{to, m, verify})
 }
 
 func (k *Keeper) propose(c Command, from requestKey) {
@@ -234,7 +234,7 @@ func (k *Keeper) request(from NodeID, m *Request) {
 }
 
 // isExpiring reports whether the next Tick ends a session, as after a sleep of this node. Its holder might never learn
-// the token of a last grant, and would take that for another node's: see Holder.Unbroken.
+// the token of a last grant, and would take that for another node's: see Holder.IsContinuous.
 func (k *Keeper) isExpiring(of Session) bool {
 	s := k.sessions[of.Node]
 	return s != nil && s.epoch == of.Epoch && s.closing == 0 && k.now >= s.last+grace(s.length)
@@ -406,7 +406,7 @@ func (k *Keeper) follow(c Change) {
 
 // sendGrant notifies c's node that c, which was queued, is now granted.
 func (k *Keeper) sendGrant(c *claim) {
-	m := &Told{Request: c.Request, Index: k.table.index}
+	m := &ClaimUpdate{Request: c.Request, Index: k.table.index}
 	if s := k.sessions[c.Session.Node]; s != nil {
 		m.Number = s.number
 	}

@@ -66,9 +66,9 @@ func (h *Holder) endTokens() {
 	}
 }
 
-// Unbroken reports whether g, which answers Regain, continues a lock that this node has held under a token until the
-// end of a session. Whoever has held it since has left a token above all of that session.
-func (h *Holder) Unbroken(lapsed Token, g *Grant) bool {
+// IsContinuous reports whether g, which answers Regain, continues a lock that this node has held under a token until
+// the end of a session. Whoever has held it since has left a token above all of that session.
+func (h *Holder) IsContinuous(lapsed Token, g *Grant) bool {
 	if g.Previous == (Token{}) || g.Token.Generation != lapsed.Generation {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"hash/fnv"
 	"time"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Message is sent between a node's Holder and the leader's Keeper. It is a pointer to one of the structs below, and
@@ -25,13 +25,13 @@ const (
 	kindKeepAlive messageKind = 2
 	kindRenew     messageKind = 3
 
-	kindAnswer  messageKind = 16
-	kindAlive   messageKind = 17
-	kindRenewed messageKind = 18
-	kindTold    messageKind = 19
-	kindGone    messageKind = 20
-	kindRecall  messageKind = 21
-	kindState   messageKind = 22
+	kindAnswer      messageKind = 16
+	kindAlive       messageKind = 17
+	kindRenewed     messageKind = 18
+	kindClaimUpdate messageKind = 19
+	kindGone        messageKind = 20
+	kindRecall      messageKind = 21
+	kindState       messageKind = 22
 )
 
 // MaxMessage is the maximum size of a message in bytes.
@@ -78,8 +78,8 @@ type Renewed struct {
 	TTL     time.Duration // counted from when the Renew was sent; 0 if the claim is not held
 }
 
-// A Told notifies a node of the state of a queued claim: it has been granted, or it is waiting.
-type Told struct {
+// A ClaimUpdate notifies a node of the state of a queued claim: it has been granted, or it is waiting.
+type ClaimUpdate struct {
 	Request   RequestID
 	Index     uint64 // log index at which Result was true
 	Number    uint64 // the last message received from the holder
@@ -123,16 +123,16 @@ const (
 )
 
 var newMessage = map[messageKind]func() Message{
-	kindRequest:   func() Message { return new(Request) },
-	kindKeepAlive: func() Message { return new(KeepAlive) },
-	kindRenew:     func() Message { return new(Renew) },
-	kindAnswer:    func() Message { return new(Answer) },
-	kindAlive:     func() Message { return new(Alive) },
-	kindRenewed:   func() Message { return new(Renewed) },
-	kindTold:      func() Message { return new(Told) },
-	kindGone:      func() Message { return new(Gone) },
-	kindRecall:    func() Message { return new(Recall) },
-	kindState:     func() Message { return new(State) },
+	kindRequest:     func() Message { return new(Request) },
+	kindKeepAlive:   func() Message { return new(KeepAlive) },
+	kindRenew:       func() Message { return new(Renew) },
+	kindAnswer:      func() Message { return new(Answer) },
+	kindAlive:       func() Message { return new(Alive) },
+	kindRenewed:     func() Message { return new(Renewed) },
+	kindClaimUpdate: func() Message { return new(ClaimUpdate) },
+	kindGone:        func() Message { return new(Gone) },
+	kindRecall:      func() Message { return new(Recall) },
+	kindState:       func() Message { return new(State) },
 }
 
 // EncodeMessage encodes m, without a length prefix.
@@ -154,16 +154,16 @@ func DecodeMessage(b []byte) (Message, error) {
 	return m, nil
 }
 
-func (m *Request) messageKind() messageKind   { return kindRequest }
-func (m *KeepAlive) messageKind() messageKind { return kindKeepAlive }
-func (m *Renew) messageKind() messageKind     { return kindRenew }
-func (m *Answer) messageKind() messageKind    { return kindAnswer }
-func (m *Alive) messageKind() messageKind     { return kindAlive }
-func (m *Renewed) messageKind() messageKind   { return kindRenewed }
-func (m *Told) messageKind() messageKind      { return kindTold }
-func (m *Gone) messageKind() messageKind      { return kindGone }
-func (m *Recall) messageKind() messageKind    { return kindRecall }
-func (m *State) messageKind() messageKind     { return kindState }
+func (m *Request) messageKind() messageKind     { return kindRequest }
+func (m *KeepAlive) messageKind() messageKind   { return kindKeepAlive }
+func (m *Renew) messageKind() messageKind       { return kindRenew }
+func (m *Answer) messageKind() messageKind      { return kindAnswer }
+func (m *Alive) messageKind() messageKind       { return kindAlive }
+func (m *Renewed) messageKind() messageKind     { return kindRenewed }
+func (m *ClaimUpdate) messageKind() messageKind { return kindClaimUpdate }
+func (m *Gone) messageKind() messageKind        { return kindGone }
+func (m *Recall) messageKind() messageKind      { return kindRecall }
+func (m *State) messageKind() messageKind       { return kindState }
 
 func (m *Request) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Number)
@@ -196,7 +196,7 @@ func (m *Renew) fields(c *wire.Codec) {
 
 func (m *Renewed) fields(c *wire.Codec) { (*Renew)(m).fields(c) }
 
-func (m *Told) fields(c *wire.Codec) {
+func (m *ClaimUpdate) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Number)
 	wire.Array(c, 2, m.Request[:])
 	wire.Uint(c, 3, &m.Index)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Place is a position in the table's log. It orders News the same way on all nodes.
@@ -20,9 +20,9 @@ func (p Place) Compare(q Place) int {
 	return cmp.Or(cmp.Compare(p.Generation, q.Generation), cmp.Compare(p.Index, q.Index), cmp.Compare(p.Nth, q.Nth))
 }
 
-// News reports that an explicit lock was granted or ended. Delegations produce no News, because they move between nodes
-// with every edit.
-type News struct {
+// LockEvent reports that an explicit lock was granted or ended. Delegations produce no LockEvent, because they move
+// between nodes with every edit.
+type LockEvent struct {
 	At    Place
 	Ago   time.Duration // age of the event when it is reported
 	Over  bool          // the lock ended; otherwise it was granted
@@ -35,7 +35,7 @@ type News struct {
 type Report struct {
 	After, Upto Place // the report has all news between these places
 	Gap         bool  // news before Upto was dropped; News lists the locks held at Upto instead
-	News        []News
+	News        []LockEvent
 }
 
 // Past stores the recent news of a table, in log order. The zero value is valid for a new table. It is not safe for
@@ -46,7 +46,7 @@ type Past struct {
 }
 
 type pastNews struct {
-	News
+	LockEvent
 	when time.Duration
 }
 
@@ -75,7 +75,7 @@ func (p *Past) Changed(t *Table, c Change, now time.Duration) {
 		p.news = slices.Delete(p.news, 0, gone)
 	}
 	// Copy By, so that it does not keep the whole command in memory.
-	n := News{At: at, Over: c.What == ClaimEnded, Claim: c.Claim, Cause: c.Cause, By: strings.Clone(c.By)}
+	n := LockEvent{At: at, Over: c.What == ClaimEnded, Claim: c.Claim, Cause: c.Cause, By: strings.Clone(c.By)}
 	p.news = append(p.news, pastNews{n, now})
 }
 
@@ -103,7 +103,7 @@ func (p *Past) Report(t *Table, after Place, now time.Duration) Report {
 			break
 		}
 		n.Ago = max(now-n.when, 0)
-		r.News = append(r.News, n.News)
+		r.News = append(r.News, n.LockEvent)
 	}
 	return r
 }
@@ -114,7 +114,7 @@ func (p *Past) Held(t *Table) Report {
 	for _, s := range []Scope{{Kind: Tree}, {Kind: Name}} {
 		for _, c := range t.Claims(s) {
 			if c.Held && c.Explicit() && len(r.News) < maxGap {
-				r.News = append(r.News, News{At: r.Upto, Claim: c})
+				r.News = append(r.News, LockEvent{At: r.Upto, Claim: c})
 			}
 		}
 	}
@@ -131,10 +131,10 @@ func (r *Report) fields(c *wire.Codec) {
 	wire.Message(c, 1, r.After.fields)
 	wire.Message(c, 2, r.Upto.fields)
 	wire.Bool(c, 3, &r.Gap)
-	wire.List(c, 4, &r.News, max(maxReport, maxGap), (*News).fields)
+	wire.List(c, 4, &r.News, max(maxReport, maxGap), (*LockEvent).fields)
 }
 
-func (n *News) fields(c *wire.Codec) {
+func (n *LockEvent) fields(c *wire.Codec) {
 	wire.Message(c, 1, n.At.fields)
 	durationField(c, 2, &n.Ago)
 	wire.Bool(c, 3, &n.Over)

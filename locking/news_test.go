@@ -20,16 +20,16 @@ func newsOf(t testing.TB) (table *Table, past *Past, do func(Command)) {
 	}
 }
 
-// told is one piece of news, without the fields that all share.
-type told struct {
+// seenEvent is one piece of news, without the fields that all share.
+type seenEvent struct {
 	id   RequestID
 	over bool
 	ago  time.Duration
 }
 
-func toldIn(r Report) (out []told) {
+func eventsIn(r Report) (out []seenEvent) {
 	for _, n := range r.News {
-		out = append(out, told{n.Claim.Request, n.Over, n.Ago})
+		out = append(out, seenEvent{n.Claim.Request, n.Over, n.Ago})
 	}
 	return out
 }
@@ -45,21 +45,21 @@ func TestNews(t *testing.T) {
 	do(delegate(2, s, onePath("a")))
 	do(lock(3, s, named("n")))
 	middle := past.Report(table, begin, 9*time.Second)
-	if want := []told{{id(1), false, 7 * time.Second}}; !reflect.DeepEqual(toldIn(middle), want) {
-		t.Errorf("what is held: got %v, want %v", toldIn(middle), want)
+	if want := []seenEvent{{id(1), false, 7 * time.Second}}; !reflect.DeepEqual(eventsIn(middle), want) {
+		t.Errorf("what is held: got %v, want %v", eventsIn(middle), want)
 	}
 	do(release(1))
 	then := past.Report(table, middle.Upto, 9*time.Second)
-	if want := []told{{id(1), true, 4 * time.Second}, {id(3), false, 4 * time.Second}}; !reflect.DeepEqual(toldIn(then), want) {
-		t.Errorf("after that: got %v, want %v", toldIn(then), want)
+	if want := []seenEvent{{id(1), true, 4 * time.Second}, {id(3), false, 4 * time.Second}}; !reflect.DeepEqual(eventsIn(then), want) {
+		t.Errorf("after that: got %v, want %v", eventsIn(then), want)
 	}
 	if got := past.Report(table, begin, 0); len(got.News) != 3 || got.Gap {
-		t.Errorf("all: got %v", toldIn(got))
+		t.Errorf("all: got %v", eventsIn(got))
 	}
 	table.Raise(7) // at no index of its own; all sessions end
 	last := past.Report(table, past.news[2].At, 0)
-	if want := []told{{id(3), true, 0}}; !reflect.DeepEqual(toldIn(last), want) {
-		t.Errorf("after a raise: got %v, want %v", toldIn(last), want)
+	if want := []seenEvent{{id(3), true, 0}}; !reflect.DeepEqual(eventsIn(last), want) {
+		t.Errorf("after a raise: got %v, want %v", eventsIn(last), want)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestNewsAfterAGap(t *testing.T) {
 	}
 	late := past.news[0].At
 	gap := past.Report(table, begin, 0)
-	if want := []told{{id(1), false, 0}}; !gap.Gap || !reflect.DeepEqual(toldIn(gap), want) {
+	if want := []seenEvent{{id(1), false, 0}}; !gap.Gap || !reflect.DeepEqual(eventsIn(gap), want) {
 		t.Errorf("who has missed too much: got %+v, want a gap, and %v", gap, want)
 	}
 	if r := past.Report(table, gap.Upto, 0); r.Gap || len(r.News) > 0 {
@@ -97,7 +97,7 @@ func TestNewsAfterAGap(t *testing.T) {
 }
 
 func FuzzReport(f *testing.F) {
-	r := Report{After: Place{1, 2, 3}, Upto: Place{4, 5, 6}, Gap: true, News: []News{
+	r := Report{After: Place{1, 2, 3}, Upto: Place{4, 5, 6}, Gap: true, News: []LockEvent{
 		{At: Place{7, 8, 9}, Ago: time.Second, Over: true, Claim: Claim{Request: id(1), Scopes: []Scope{named("n")}}},
 		{Cause: Forced, By: "me"},
 	}}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Result is the table's answer to a command.

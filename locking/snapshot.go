@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // snapshotFormat is the version of the format, in its first field.

@@ -296,7 +296,7 @@ func TestARequestIsOneForAllNodes(t *testing.T) {
 	g.want(free(b), Denied, Elsewhere)
 	// The node dies while it waits. The request is repeated through the other node, and the original arrives late.
 	g.want(&Close{a, Expired}, Done, NoReason)
-	if got := g.table.Fate(id(1)); got != NoReason {
+	if got := g.table.EndReason(id(1)); got != NoReason {
 		t.Errorf("what waited is over: %v", got)
 	}
 	g.want(free(a), Denied, NoSession)

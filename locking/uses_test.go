@@ -15,7 +15,7 @@ func (q *quiet) obey(n int, d time.Duration) {
 		for _, e := range events {
 			if e.What != Give {
 				q.events[n] = append(q.events[n], e)
-			} else if err := s.holder.Give(s.clock(), e.Request, nil, s.holder.Heard()); err != nil {
+			} else if err := s.holder.Give(s.clock(), e.Request, nil, s.holder.HighestIndex()); err != nil {
 				q.t.Fatal(err)
 			}
 		}

@@ -41,8 +41,9 @@ func (t *Table) Claim(id RequestID) (Claim, bool) {
 	return c.Claim, true
 }
 
-// Fate returns why a request has no claim. It returns NoReason if the request is unknown, forgotten or still active.
-func (t *Table) Fate(id RequestID) Reason { return t.finished.reasons[id] }
+// EndReason returns why a request has no claim. It returns NoReason if the request is unknown, forgotten or still
+// active.
+func (t *Table) EndReason(id RequestID) Reason { return t.finished.reasons[id] }
 
 func (t *Table) sortedOwners() []*owner {
 	return slices.SortedFunc(maps.Values(t.owners), func(a, b *owner) int { return compareIDs(a.node, b.node) })

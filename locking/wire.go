@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // format is the wire format of commands, results, messages and snapshots. The field numbers in the fields methods are

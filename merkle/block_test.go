@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func noise(seed uint64, n int) []byte {

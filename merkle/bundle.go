@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Bundle holds the entries of small plain files of one directory, sorted by name. Most files are of this kind and are

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // TestShortCutsKeepHashes changes a tree in runs of neighbours, and sums and compacts it in between. Its root must be

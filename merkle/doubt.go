@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Doubt qualifies a version that was made while its author may have lost earlier ones. It is immutable.

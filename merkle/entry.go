@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Kind is the type of an entry.

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func testVersion(stamps ...Stamp) Version {

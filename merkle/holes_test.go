@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A holey is a sparse file in memory.

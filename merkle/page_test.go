@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // tombstoneWith returns a tombstone with a further field.

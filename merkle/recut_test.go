@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A counted is a file that counts what is read of it.

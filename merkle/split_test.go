@@ -33,10 +33,10 @@ func TestSplitAtEqualsSplit(t *testing.T) {
 	} {
 		want := cutAll(row.data)
 		for _, workers := range []int{0, 3} {
-			var told BlockList
-			got, err := SplitAt(bytes.NewReader(row.data), int64(len(row.data)), workers, func(l BlockList) { told = append(told, l...) })
-			if err != nil || !slices.Equal(got, want) || !slices.Equal(told, want) {
-				t.Errorf("%s, %d workers: SplitAt = %v, %v, and told %v; want %v", row.name, workers, sizes(got), err, sizes(told), sizes(want))
+			var announced BlockList
+			got, err := SplitAt(bytes.NewReader(row.data), int64(len(row.data)), workers, func(l BlockList) { announced = append(announced, l...) })
+			if err != nil || !slices.Equal(got, want) || !slices.Equal(announced, want) {
+				t.Errorf("%s, %d workers: SplitAt = %v, %v, and told %v; want %v", row.name, workers, sizes(got), err, sizes(announced), sizes(want))
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Stamp is one tick of a node's counter: max(last + 1, microseconds since 1970). A node never gives the same stamp

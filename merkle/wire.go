@@ -1,6 +1,6 @@
 package merkle
 
-import "resonate/wire"
+import "resonate/pkg/encoding/wire"
 
 // Entries and versions have a codec that is written by hand. Their bytes are hashed, and those of a newer resonate are
 // kept as they came. They are encoded for every hash, into buffers on the stack that a wire.Codec would move to the

@@ -79,7 +79,7 @@ func (r *release) copyRCScript() error {
 	if r.os != "freebsd" {
 		return nil
 	}
-	script, err := os.ReadFile("service/rc.d/resonate")
+	script, err := os.ReadFile("internal/daemon/service/rc.d/resonate")
 	r.files = append(r.files, file{archive: "rc.d/resonate", data: script, mode: 0o755})
 	return err
 }
@@ -87,8 +87,8 @@ func (r *release) copyRCScript() error {
 // copyDesktopEntry adds the menu entry that opens the web page, the tray's start at login, and their icon.
 func (r *release) copyDesktopEntry() error {
 	entry, errEntry := os.ReadFile("packaging/resonate.desktop")
-	tray, errTray := os.ReadFile("service/resonate-tray.desktop")
-	icon, errIcon := os.ReadFile("web/static/icon.svg")
+	tray, errTray := os.ReadFile("internal/daemon/service/resonate-tray.desktop")
+	icon, errIcon := os.ReadFile("internal/ui/web/static/icon.svg")
 	r.files = append(r.files,
 		file{pack: "/usr/share/applications/resonate.desktop", data: entry, mode: 0o644},
 		file{pack: "/etc/xdg/autostart/resonate-tray.desktop", data: tray, mode: 0o644},
@@ -99,14 +99,14 @@ func (r *release) copyDesktopEntry() error {
 // copyExtension adds the file managers' extension and its emblems, at the places of package filemanager. Only a file
 // manager loads them, so the package depends on nothing for them.
 func (r *release) copyExtension() error {
-	extension, err := os.ReadFile("internal/filemanager/resonate.py")
+	extension, err := os.ReadFile("cmd/resonate/internal/filemanager/resonate.py")
 	if err != nil {
 		return err
 	}
 	for _, manager := range []string{"nautilus", "nemo", "caja"} {
 		r.files = append(r.files, file{pack: "/usr/share/" + manager + "-python/extensions/resonate.py", data: extension, mode: 0o644})
 	}
-	emblems, err := filepath.Glob("internal/filemanager/emblems/*.svg")
+	emblems, err := findFiles("cmd/resonate/internal/filemanager/emblems/*.svg")
 	for _, path := range emblems {
 		data, errRead := os.ReadFile(path)
 		err = errors.Join(err, errRead)
@@ -133,9 +133,9 @@ var docs = []string{
 func (r *release) copyDocs() error {
 	var paths []string
 	for _, pattern := range docs {
-		found, err := filepath.Glob(pattern)
-		if err != nil || len(found) == 0 {
-			return errors.Join(err, fmt.Errorf("there is no %s", pattern))
+		found, err := findFiles(pattern)
+		if err != nil {
+			return err
 		}
 		paths = append(paths, found...)
 	}
@@ -153,7 +153,7 @@ func (r *release) copyDocs() error {
 // copyUnits adds the systemd units, which expect the program in /usr/bin.
 func (r *release) copyUnits() error {
 	for _, units := range []struct{ pattern, dir string }{{"*.service", "user"}, {"system/*.service", "system"}} {
-		paths, err := filepath.Glob("service/units/" + units.pattern)
+		paths, err := findFiles("internal/daemon/service/units/" + units.pattern)
 		if err != nil {
 			return err
 		}
@@ -166,6 +166,15 @@ func (r *release) copyUnits() error {
 		}
 	}
 	return nil
+}
+
+// findFiles returns the files that match a pattern. It fails if there is none, because then the files have moved.
+func findFiles(pattern string) ([]string, error) {
+	found, err := filepath.Glob(pattern)
+	if err == nil && len(found) == 0 {
+		return nil, fmt.Errorf("no file matches %s", pattern)
+	}
+	return found, err
 }
 
 func zipped(data []byte) []byte {

@@ -46,7 +46,7 @@ func modulesOf(t target, info *buildinfo.BuildInfo) ([]module, error) {
 		}
 		out = append(out, m)
 	}
-	scripts, err := scriptsOf("web/static/vendor")
+	scripts, err := scriptsOf("internal/ui/web/static/vendor")
 	return append(out, scripts...), err
 }
 

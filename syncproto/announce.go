@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // Announcements is a message that sends entries to a peer.
@@ -72,15 +72,15 @@ func (a *Announcement) SetDifference(base merkle.Hash, from, list merkle.BlockLi
 }
 
 // A Move announces that one operation moved a path and everything below it. A receiver whose subtrees have the hashes
-// State and Stood derives all entries and tombstones itself. Any other receiver replies with Expand.
+// State and TargetState derives all entries and tombstones itself. Any other receiver replies with Expand.
 type Move struct {
-	Seq      uint64
-	From, To string
-	State    merkle.Hash   // hash of the subtree at From, including its own entry
-	Stood    merkle.Hash   // the same for To before the move; zero if nothing was known there
-	Author   merkle.NodeID // who made the move; zero means the sender
-	Stamp    merkle.Stamp
-	Token    merkle.Token
+	Seq         uint64
+	From, To    string
+	State       merkle.Hash   // hash of the subtree at From, including its own entry
+	TargetState merkle.Hash   // the same for To before the move; zero if nothing was known there
+	Author      merkle.NodeID // who made the move; zero means the sender
+	Stamp       merkle.Stamp
+	Token       merkle.Token
 
 	Uncertain *Uncertain     // nil: the derived entries get no gaps for the author's stamps
 	Behind    *merkle.Vector // nil: nor for those of other nodes. See reconcile.Author
@@ -246,7 +246,7 @@ func (m *Move) fields(c *wire.Codec) {
 	wire.Uint(c, 6, &m.Stamp)
 	wire.Uint(c, 7, &m.Token.Generation)
 	wire.Uint(c, 8, &m.Token.Index)
-	wire.Array(c, 9, m.Stood[:])
+	wire.Array(c, 9, m.TargetState[:])
 	wire.Optional(c, 10, &m.Uncertain, (*Uncertain).fields)
 	wire.Optional(c, 11, &m.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
 	wire.Bool(c, 12, &m.Noted)

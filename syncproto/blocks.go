@@ -1,9 +1,9 @@
 package syncproto
 
 import (
-	"resonate/internal/leaf/delta"
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/delta"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Status is the outcome of a request.

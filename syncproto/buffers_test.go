@@ -36,8 +36,8 @@ func TestSharedBuffersKeepMessagesApart(t *testing.T) {
 	var conns sync.WaitGroup
 	for conn := range 4 {
 		conns.Go(func() {
-			near, far := net.Pipe()
-			from, to := NewConn(near), NewConn(far)
+			near, remote := net.Pipe()
+			from, to := NewConn(near), NewConn(remote)
 			defer from.Close()
 			defer to.Close()
 			for i := range messages {

@@ -2,7 +2,7 @@ package syncproto
 
 import (
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // Members carries the sender's view of the cluster's membership, as encoded by members.Set.Encode. It is sent after the
@@ -26,17 +26,17 @@ func (m *Members) check() error {
 // A Site describes the sender's role in the exchange between sites. It goes to nodes of any site, after the hellos if
 // both name a site, and again whenever it changes.
 type Site struct {
-	Speaks bool   // the sender represents its site: it exchanges changes with other sites
-	Relays bool   // the sender could represent it: it accepts and forwards everything
-	Sites  uint32 // number of other sites that it is connected to
-	Nodes  uint32 // number of nodes in those sites that it is connected to
-	Away   uint32 // distance to those sites: the bit length of the mean round trip in units of 8 ms
+	IsGateway bool   // the sender represents its site: it exchanges changes with other sites
+	Relays    bool   // the sender could represent it: it accepts and forwards everything
+	Sites     uint32 // number of other sites that it is connected to
+	Nodes     uint32 // number of nodes in those sites that it is connected to
+	Away      uint32 // distance to those sites: the bit length of the mean round trip in units of 8 ms
 }
 
 func (m *Site) kind() Kind { return KindSite }
 
 func (m *Site) fields(c *wire.Codec) {
-	wire.Bool(c, 1, &m.Speaks)
+	wire.Bool(c, 1, &m.IsGateway)
 	wire.Bool(c, 2, &m.Relays)
 	wire.Uint(c, 3, &m.Sites)
 	wire.Uint(c, 4, &m.Nodes)

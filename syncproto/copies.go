@@ -3,9 +3,8 @@ package syncproto
 import (
 	"strings"
 
-	"resonate/internal/leaf/unexported"
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A tree also has the paths that its node ignores, cannot store or has not downloaded. So equal trees do not show that
@@ -58,10 +57,8 @@ type Shortfall struct {
 
 	inUse string // paths, separated by zero bytes, so that a Shortfall is comparable
 
-	nearlyFull bool // contents that it has not asked for may not fit on its disk, or within its rate limit
+	NearlyFull bool // contents that it has not asked for may not fit on its disk, or within its rate limit
 }
-
-func init() { unexported.NearlyFull = func(m any) *bool { return &m.(*Shortfall).nearlyFull } }
 
 // maxInUse is how many open files a Shortfall names.
 const maxInUse = 16
@@ -178,7 +175,7 @@ func (m *Shortfall) fields(c *wire.Codec) {
 	wire.String(c, 4, &m.inUse)
 	wire.String(c, 5, &m.Blocked)
 	wire.Bool(c, 6, &m.Scanning)
-	wire.Bool(c, 7, &m.nearlyFull)
+	wire.Bool(c, 7, &m.NearlyFull)
 }
 
 func (m *Shortfall) check() error {

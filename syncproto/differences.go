@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"resonate/internal/leaf/delta"
 	"resonate/merkle"
+	"resonate/pkg/encoding/delta"
 )
 
 // Differences is Blocks for a peer whose hello has Differences. old returns the bytes that the block of a want probably

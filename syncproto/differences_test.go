@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"resonate/internal/leaf/delta"
 	"resonate/merkle"
+	"resonate/pkg/encoding/delta"
 )
 
 func TestDifferences(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Difference encodes a block list as edits to the list of another content, which the receiver may have.

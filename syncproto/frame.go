@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // streamBuffer is the size of read and write buffers, in bytes: two SSH packets.

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	testlevel "resonate/internal/testkit/level"
+	testlevel "resonate/internal/test/level"
 	"resonate/merkle"
 )
 

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	testlevel "resonate/internal/testkit/level"
+	testlevel "resonate/internal/test/level"
 	"resonate/merkle"
 )
 

@@ -2,7 +2,7 @@ package syncproto
 
 import (
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // AskLevels requests levels of the peer's tree, for up to MaxPlaces places.

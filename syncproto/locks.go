@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // Barrier asks the peer to reply once it has announced, on this stream, everything that it has synced so far. The reply

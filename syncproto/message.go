@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A Kind says which message a frame holds: the number of the one field of its envelope.

@@ -15,9 +15,9 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	testlevel "resonate/internal/testkit/level"
+	testlevel "resonate/internal/test/level"
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -372,11 +372,11 @@ func TestSetDifference(t *testing.T) {
 }
 
 func TestSetBlocks(t *testing.T) {
-	for _, row := range []struct{ blocks, told int }{{1, 1}, {announcedBlocks, announcedBlocks}, {announcedBlocks + 1, 0}} {
+	for _, row := range []struct{ blocks, announced int }{{1, 1}, {announcedBlocks, announcedBlocks}, {announcedBlocks + 1, 0}} {
 		var a Announcement
 		a.SetBlocks(manyBlocks(row.blocks))
-		if len(a.Blocks) != row.told || a.BlockCount != uint64(row.blocks) {
-			t.Errorf("list of %d: got %d blocks and count %d, want %d and %d", row.blocks, len(a.Blocks), a.BlockCount, row.told, row.blocks)
+		if len(a.Blocks) != row.announced || a.BlockCount != uint64(row.blocks) {
+			t.Errorf("list of %d: got %d blocks and count %d, want %d and %d", row.blocks, len(a.Blocks), a.BlockCount, row.announced, row.blocks)
 		}
 	}
 }

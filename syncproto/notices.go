@@ -2,7 +2,7 @@ package syncproto
 
 import (
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // Notices tell a peer of changes whose announcements come later than those of changes made after them. A node sends

@@ -105,7 +105,7 @@ func controlSamples() []sample {
 			Token: merkle.Token{Generation: 1, Index: 2},
 		}},
 		{"move-extreme", &Move{
-			Seq: math.MaxUint64, From: longest, To: longest, Stood: hash(2), Stamp: math.MaxUint64,
+			Seq: math.MaxUint64, From: longest, To: longest, TargetState: hash(2), Stamp: math.MaxUint64,
 			Token: merkle.Token{Generation: math.MaxUint64, Index: math.MaxUint64},
 		}},
 		{"move-horizon", &Move{Seq: 1, From: "a", To: "b", Stamp: 3, Horizon: &vector}},
@@ -140,7 +140,7 @@ func controlSamples() []sample {
 		{"batch-least", &Batch{Stamp: 1}},
 		{"batch", &Batch{Author: node(1), Stamp: math.MaxUint64, End: true}},
 		{"site-least", &Site{}},
-		{"site", &Site{Speaks: true, Relays: true, Sites: 2, Nodes: math.MaxUint32, Away: 6}},
+		{"site", &Site{IsGateway: true, Relays: true, Sites: 2, Nodes: math.MaxUint32, Away: 6}},
 		{"loan-asked", &Loan{ID: 1, Paths: []string{"a", "d/b"}}},
 		{"loan-granted", &Loan{ID: 1, Step: LoanGranted, Token: merkle.Token{Generation: 2, Index: 300}}},
 		{"loan-returned", &Loan{ID: 1, Step: LoanReturned, Stamp: 7}},

@@ -237,17 +237,17 @@ func (s *server) list(m *ListRequest) error {
 		}
 	}
 	piece := &ListReply{Status: OK, Total: uint64(len(list))}
-	told, room := uint64(0), MaxBlocks
+	announced, room := uint64(0), MaxBlocks
 	for e := range edits(base, list) {
 		if len(e.New) > room || len(piece.Edits) == maxEdits {
 			if err := s.reply(piece); err != nil {
 				return err
 			}
-			piece = &ListReply{Status: OK, Total: piece.Total, From: told}
+			piece = &ListReply{Status: OK, Total: piece.Total, From: announced}
 			room = MaxBlocks
 		}
 		piece.Edits = append(piece.Edits, e)
-		told += e.Count + uint64(len(e.New))
+		announced += e.Count + uint64(len(e.New))
 		room -= len(e.New)
 	}
 	piece.Last = true

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // A FolderID names a folder.

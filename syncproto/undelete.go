@@ -1,6 +1,6 @@
 package syncproto
 
-import "resonate/wire"
+import "resonate/pkg/encoding/wire"
 
 // An Undelete says that the sender's whole folder was moved away or removed, and that its deletions of these paths were
 // only a part of that. The receiver restores them from the history.

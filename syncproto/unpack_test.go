@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	testlevel "resonate/internal/testkit/level"
+	testlevel "resonate/internal/test/level"
 	"resonate/merkle"
 )
 

@@ -3,7 +3,7 @@
 # intents. TestUpgrade runs it for each release. It needs root, for a network namespace:
 #   OLD_TEST=/tmp/released.test RESONATE=$(which resonate) testdata/upgrade-killed.sh
 # OLD_TEST is the release's `go test -c ./cmd/resonate`, which dies at a label on request. With LOGS=DIR, the script also
-# saves the logs of its last round, as in replica/internal/core/state/intent/testdata.
+# saves the logs of its last round, as in internal/engine/state/intent/testdata.
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up machine
 mkdir "$hosts/released"

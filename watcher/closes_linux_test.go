@@ -54,9 +54,9 @@ func TestClosed(t *testing.T) {
 	r.flush()
 }
 
-// TestOrdinaryWriteIsToldOnce has files closed of which the next batch says that they were written to: that adds
+// TestOrdinaryWriteIsReportedOnce has files closed of which the next batch says that they were written to: that adds
 // nothing.
-func TestOrdinaryWriteIsToldOnce(t *testing.T) {
+func TestOrdinaryWriteIsReportedOnce(t *testing.T) {
 	w := &Watcher{pending: newPending(), closed: map[string]bool{"written": true, "touched": true, "mapped": true}, closedOut: make(map[string]bool)}
 	w.pending.add("written", Content)
 	w.pending.add("touched", Attributes)

@@ -34,15 +34,15 @@ func TestFlushUnderLoad(t *testing.T) {
 	defer r.mu.Unlock()
 	for i := range writers {
 		for j := range files {
-			if p := fmt.Sprintf("w%d/d%d/f%d", i, j%40, j); !r.told(p) {
+			if p := fmt.Sprintf("w%d/d%d/f%d", i, j%40, j); !r.wasReported(p) {
 				t.Fatalf("flushed without %s, status %+v, rescan %q", p, r.Status(), keys(r.rescan))
 			}
 		}
 	}
 }
 
-// told reports whether the path was reported, itself or by a rescan.
-func (r *rig) told(p string) bool {
+// wasReported reports whether the path was reported, itself or by a rescan.
+func (r *rig) wasReported(p string) bool {
 	if r.paths[p] || r.rescan["."] {
 		return true
 	}
@@ -106,7 +106,7 @@ func TestSync(t *testing.T) {
 	r.idle <- struct{}{} // the reader has handled the batches that it received
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.told("closed") || r.told("open") {
+	if !r.wasReported("closed") || r.wasReported("open") {
 		t.Errorf("got %q, want only the closed file", keys(r.paths))
 	}
 }
@@ -187,7 +187,7 @@ func TestFlushEndsGathering(t *testing.T) {
 	r.flush()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.told("f") {
+	if !r.wasReported("f") {
 		t.Error("flushed without what was written")
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // replica is the simplest reader. It remembers each path, and looks again only at those that are reported.

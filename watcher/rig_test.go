@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 
 	"go.uber.org/goleak"
 )

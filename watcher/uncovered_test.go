@@ -130,13 +130,13 @@ func TestLimit(t *testing.T) {
 	r.reset()
 	r.flush()
 	r.mu.Lock()
-	if !r.told(hidden) {
+	if !r.wasReported(hidden) {
 		t.Errorf("flushed without %s: rescans %q", hidden, keys(r.rescan))
 	}
 	r.mu.Unlock()
 
 	do(t, r.root, "mkdir new/a\nwrite new/a/f")
-	r.wait("new directory beyond the limit is told", func() bool { return r.paths["new"] && r.told("new/a/f") })
+	r.wait("new directory beyond the limit is told", func() bool { return r.paths["new"] && r.wasReported("new/a/f") })
 
 	limit.Store(1000)
 	deadline := time.Now().Add(patience)
@@ -243,7 +243,7 @@ func TestUnreadableDirectory(t *testing.T) {
 	do(t, r.root, "chmod secret\nwrite secret/f")
 	r.flush()
 	r.mu.Lock()
-	if !r.paths["secret"] || !r.told("secret/f") {
+	if !r.paths["secret"] || !r.wasReported("secret/f") {
 		t.Errorf("after chmod: reported %q, rescan %q, want secret/f told", keys(r.paths), keys(r.rescan))
 	}
 	r.mu.Unlock()
@@ -320,7 +320,7 @@ func TestOverflowAfterFlushWasSeen(t *testing.T) {
 	r.stop()
 }
 
-func TestTold(t *testing.T) {
+func TestReported(t *testing.T) {
 	if got := withRemedy(syscall.ENOSPC); !errors.Is(got, syscall.ENOSPC) || !strings.Contains(got.Error(), "sysctl fs.inotify.max_user_watches=") {
 		t.Errorf("told(ENOSPC) = %v", got)
 	}

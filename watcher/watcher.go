@@ -26,7 +26,7 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/internal/sys/pathwatch"
+	"resonate/pkg/fs/pathwatch"
 )
 
 // ErrRootGone is returned (wrapped) by Run when the root was removed, moved, unmounted or replaced.

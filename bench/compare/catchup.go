@@ -55,16 +55,16 @@ func (c *catchUp) passes(ctx context.Context) error {
 	if err := c.plant(ctx); err != nil {
 		return err
 	}
-	if err := c.afterChange(ctx, title+"the first", far, unchanged); err != nil {
+	if err := c.afterChange(ctx, title+"the first", distant, unchanged); err != nil {
 		return err
 	}
-	if err := c.resume(ctx, far); err != nil { // a tool may read files again that were new in the last pass
+	if err := c.resume(ctx, distant); err != nil { // a tool may read files again that were new in the last pass
 		return err
 	}
 	return c.play(ctx, []absence{
-		{title + "no change", far, unchanged},
-		{title + "a third edited", far, c.editThird},
-		{title + "the tree moved", far, c.moveTree("archive/tree")},
+		{title + "no change", distant, unchanged},
+		{title + "a third edited", distant, c.editThird},
+		{title + "the tree moved", distant, c.moveTree("archive/tree")},
 	})
 }
 
@@ -77,10 +77,10 @@ func (c *catchUp) returns(ctx context.Context) error {
 		return err
 	}
 	return c.play(ctx, []absence{
-		{"Joining with an empty folder", far, func() ([]condition, error) { return mirrored(c.p.a, c.p.b) }},
-		{"Peer away, a third edited", far, c.editThird},
-		{"Peer away, a third deleted", far, c.deleteThird},
-		{"Peer away, the tree renamed", far, c.moveTree("renamed")},
+		{"Joining with an empty folder", distant, func() ([]condition, error) { return mirrored(c.p.a, c.p.b) }},
+		{"Peer away, a third edited", distant, c.editThird},
+		{"Peer away, a third deleted", distant, c.deleteThird},
+		{"Peer away, the tree renamed", distant, c.moveTree("renamed")},
 		{"Daemon stopped, the tree moved", near, c.moveTree("archive/renamed")},
 	})
 }
@@ -100,7 +100,7 @@ func (c *catchUp) joinsEqual(ctx context.Context) error {
 		return err
 	}
 	return c.row(ctx, "Joining with equal files", func() error {
-		if err := c.resume(ctx, far); err != nil || c.p.tool.wait == nil {
+		if err := c.resume(ctx, distant); err != nil || c.p.tool.wait == nil {
 			return err
 		}
 		if err := c.p.await(ctx, c.size.stepTimeout, pollSlow, exists(filepath.Join(c.p.b, "new"), 0)); err != nil {
@@ -122,7 +122,7 @@ func (c *catchUp) movesEach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	begin := func() error { return errors.Join(c.startNear(), c.resume(ctx, far)) }
+	begin := func() error { return errors.Join(c.startNear(), c.resume(ctx, distant)) }
 	if _, err := c.timed(ctx, c.p, c.size.stepTimeout, begin, all...); err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (c *catchUp) movesEach(ctx context.Context) error {
 		if c.hasDaemons() {
 			return nil
 		}
-		return c.resume(ctx, far)
+		return c.resume(ctx, distant)
 	}, want...)
 }
 

@@ -35,9 +35,9 @@ type shape struct {
 
 // The ends of a line. The addresses are reserved for benchmarks (RFC 2544), and exist only in the two namespaces.
 const (
-	lineDevice  = "line"
-	nearAddress = "198.18.0.1"
-	farAddress  = "198.18.0.2"
+	lineDevice    = "line"
+	nearAddress   = "198.18.0.1"
+	remoteAddress = "198.18.0.2"
 )
 
 // The token buckets of lines, as tc-tbf(8) takes them. The burst adds to the queue, so a slow line has a small one.
@@ -87,7 +87,7 @@ func (l *line) connect(ctx context.Context) (err error) {
 	commands := [][]string{{"ip", "link", "set", other, "netns", strconv.Itoa(l.keeper.Process.Pid), "name", lineDevice}}
 	for _, c := range setup {
 		commands = append(commands, strings.Fields(strings.Replace(c, "ADDRESS", nearAddress, 1)),
-			l.atFarEnd(strings.Fields(strings.Replace(c, "ADDRESS", farAddress, 1))...))
+			l.atRemoteEnd(strings.Fields(strings.Replace(c, "ADDRESS", remoteAddress, 1))...))
 	}
 	for _, c := range commands {
 		if err := runCommand(ctx, c...); err != nil {
@@ -124,16 +124,16 @@ func (l *line) near() string {
 	return nearAddress
 }
 
-// far returns the address of the far end.
-func (l *line) far() string {
+// remote returns the address of the far end.
+func (l *line) remote() string {
 	if l == nil {
 		return "127.0.0.1"
 	}
-	return farAddress
+	return remoteAddress
 }
 
-// atFarEnd returns a command line that runs command at the far end.
-func (l *line) atFarEnd(command ...string) []string {
+// atRemoteEnd returns a command line that runs command at the far end.
+func (l *line) atRemoteEnd(command ...string) []string {
 	if l == nil {
 		return command
 	}

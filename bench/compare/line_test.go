@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestShapes(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestParseRefuses(t *testing.T) {

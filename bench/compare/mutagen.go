@@ -64,5 +64,5 @@ func runMutagen(ctx context.Context, p *pair, session, a, b string) error {
 	if known, _ := filepath.Glob(p.state("mutagen", "sessions", "*")); len(known) > 0 {
 		return nil
 	}
-	return p.procs.call(ctx, "mutagen", "sync", "create", "--name="+session, a, p.line.far()+":"+b)
+	return p.procs.call(ctx, "mutagen", "sync", "create", "--name="+session, a, p.line.remote()+":"+b)
 }

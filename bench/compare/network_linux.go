@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/bench/internal/link"
+	"resonate/bench/link"
 )
 
 // inPrivateNetwork returns a command that runs this program again in its own network namespace, isolated from all other

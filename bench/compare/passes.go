@@ -40,7 +40,7 @@ func (p *pair) target(r route, remote string) string {
 	if r == passToDisk {
 		return p.b
 	}
-	return fmt.Sprintf(remote, p.line.far(), p.b)
+	return fmt.Sprintf(remote, p.line.remote(), p.b)
 }
 
 func passResonate(ctx context.Context, p *pair, r route) error {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestRsyncBackupKeepsOldVersions(t *testing.T) {

@@ -60,10 +60,10 @@ func TestReport(t *testing.T) {
 	}
 }
 
-func TestGrownCPUTimeIsTold(t *testing.T) {
+func TestGrownCPUTimeIsReported(t *testing.T) {
 	const row = "sources" + firstSync + ", CPU s"
-	const told = "\nSLOWER: " + row + ": 1.20 times that of before, in the best run of each\n"
-	for now, want := range map[float64]string{2.2: "", 2.4: told} {
+	const reported = "\nSLOWER: " + row + ": 1.20 times that of before, in the best run of each\n"
+	for now, want := range map[float64]string{2.2: "", 2.4: reported} {
 		r := newReport()
 		r.add(row, before, 2)
 		for _, figure := range []float64{3, now, 4} {

@@ -24,7 +24,7 @@ func (r *requests) repeat(ctx context.Context, p *pair) error {
 	for i := 0; p.isResonate() && pauseFor(ctx, requestPause+jitter()) == nil; i++ {
 		side, dir := near, p.a
 		if i%2 == 1 {
-			side, dir = far, p.b
+			side, dir = distant, p.b
 		}
 		for _, request := range []struct {
 			times *[]float64

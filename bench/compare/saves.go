@@ -112,7 +112,7 @@ func (c scene) timeSaves(ctx context.Context, s *series, p *pair, ends []conditi
 		}
 		saves = append(saves, milliseconds(took))
 		if err = errors.Join(err, pauseFor(ctx, savePause/2)); err == nil && c.fsync {
-			took, err = timeFlush(p.state(far, fmt.Sprint("flushed", len(saves))))
+			took, err = timeFlush(p.state(distant, fmt.Sprint("flushed", len(saves))))
 			fsyncs = append(fsyncs, milliseconds(took))
 		}
 		if err = errors.Join(err, pauseFor(ctx, savePause/2+jitter())); err != nil {

@@ -73,7 +73,7 @@ func sendFiles(n, size int) func(context.Context, *series, *pair) (load, error) 
 // writeToDisk overwrites a large file beside the receiver's folder again and again, and never flushes it.
 func writeToDisk(_ context.Context, s *series, p *pair) (load, error) {
 	return load{run: func(ctx context.Context) error {
-		f, err := os.Create(p.state(far, "other"))
+		f, err := os.Create(p.state(distant, "other"))
 		if err != nil {
 			return err
 		}

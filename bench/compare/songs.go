@@ -33,10 +33,10 @@ func (c *catchUp) retagsSongs(ctx context.Context) error {
 	if err := runCommand(ctx, "cp", "-a", filepath.Join(c.p.a, c.top), c.p.b); err != nil { // the line would take half a minute
 		return err
 	}
-	if err := errors.Join(c.startNear(), c.resume(ctx, far), c.letNotice(ctx)); err != nil {
+	if err := errors.Join(c.startNear(), c.resume(ctx, distant), c.letNotice(ctx)); err != nil {
 		return err
 	}
-	return c.afterChange(ctx, "Peer away, new tags in 100 songs", far, func() ([]condition, error) {
+	return c.afterChange(ctx, "Peer away, new tags in 100 songs", distant, func() ([]condition, error) {
 		return c.writeSongs(c.p.a, "The album with its real name")
 	})
 }

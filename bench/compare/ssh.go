@@ -29,7 +29,7 @@ func prepareSSHD(ctx context.Context, p *pair) error {
 		}
 	}
 	server := []string{
-		fmt.Sprintf("Port %d", p.ports[0]), "ListenAddress " + p.line.far(), "HostKey " + p.state("host-key"),
+		fmt.Sprintf("Port %d", p.ports[0]), "ListenAddress " + p.line.remote(), "HostKey " + p.state("host-key"),
 		"AuthorizedKeysFile " + p.state("user-key.pub"), "StrictModes no", "UsePAM no", "PasswordAuthentication no",
 		"PidFile none", "UseDNS no",
 		fmt.Sprintf("SetEnv HOME=%s PATH=%s UNISON=%s", p.state("home"), p.searchPath(), p.state("unison-far")),
@@ -58,10 +58,10 @@ func startSSHD(ctx context.Context, p *pair) error {
 			return err
 		}
 	}
-	if err := p.spawnAt(far, server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
+	if err := p.spawnAt(distant, server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
 		return err
 	}
-	return p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[0]) })
+	return p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.remote(), p.ports[0]) })
 }
 
 // overSSH returns a push that runs a pass over ssh.
@@ -86,6 +86,6 @@ func startUnison(ctx context.Context, p *pair) error {
 	if _, err := exec.LookPath("unison-fsmonitor"); err == nil {
 		repeat = "watch"
 	}
-	return p.procs.spawn(program, p.a, "ssh://"+p.line.far()+"/"+filepath.ToSlash(p.b), "-sshargs", "-F "+p.state("ssh_config"),
+	return p.procs.spawn(program, p.a, "ssh://"+p.line.remote()+"/"+filepath.ToSlash(p.b), "-sshargs", "-F "+p.state("ssh_config"),
 		"-servercmd", program, "-ui", "text", "-batch", "-auto", "-confirmbigdel=false", "-repeat", repeat)
 }

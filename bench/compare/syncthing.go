@@ -30,8 +30,8 @@ var syncthingOptions = map[string]string{
 
 func prepareSyncthing(ctx context.Context, p *pair) error {
 	p.procs.env = append(p.procs.env, "STNOUPGRADE=1", "STNODEFAULTFOLDER=1")
-	sides := []string{p.state(near, "config.xml"), p.state(far, "config.xml")}
-	addresses := []string{fmt.Sprintf("tcp://%s:%d", p.line.near(), p.ports[0]), fmt.Sprintf("tcp://%s:%d", p.line.far(), p.ports[1])}
+	sides := []string{p.state(near, "config.xml"), p.state(distant, "config.xml")}
+	addresses := []string{fmt.Sprintf("tcp://%s:%d", p.line.near(), p.ports[0]), fmt.Sprintf("tcp://%s:%d", p.line.remote(), p.ports[1])}
 	var texts, devices, ids []string
 	for i, config := range sides {
 		if err := p.procs.call(ctx, "syncthing", "generate", "--home="+filepath.Dir(config)); err != nil {
@@ -84,10 +84,10 @@ func configured(text, dir, ids, devices, address string) (string, error) {
 // startSyncthing starts the far side first and waits for it to listen: a near side that finds nobody tries again only
 // after seconds.
 func startSyncthing(ctx context.Context, p *pair) error {
-	if err := serveSyncthing(p, far); err != nil {
+	if err := serveSyncthing(p, distant); err != nil {
 		return err
 	}
-	if err := p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.far(), p.ports[1]) }); err != nil {
+	if err := p.await(ctx, startTime, pollFast, func() bool { return listening(p.line.remote(), p.ports[1]) }); err != nil {
 		return err
 	}
 	return serveSyncthing(p, near)

@@ -78,8 +78,8 @@ var toolbox = []tool{
 
 // The sides of folder a and of folder b. Each has a directory of that name in the pair's state.
 const (
-	near = "near"
-	far  = "far"
+	near    = "near"
+	distant = "far"
 )
 
 // A pair is two folders that a tool keeps the same, and what it needs for that.
@@ -119,14 +119,14 @@ func (p *pair) prepare(ctx context.Context, disks bool) (err error) {
 		return fmt.Errorf("make a folder to work in: %w", err)
 	}
 	if disks {
-		for _, side := range []string{near, far} {
+		for _, side := range []string{near, distant} {
 			d, err := newDisk(ctx, p.state(side))
 			if err != nil {
 				return err
 			}
 			p.disks = append(p.disks, d)
 		}
-		p.a, p.b = p.state(near, "a"), p.state(far, "b")
+		p.a, p.b = p.state(near, "a"), p.state(distant, "b")
 	}
 	if err := errors.Join(os.Mkdir(p.a, 0o700), os.Mkdir(p.b, 0o700)); err != nil {
 		return fmt.Errorf("make a folder to work in: %w", err)
@@ -217,14 +217,14 @@ func startResonate(_ context.Context, p *pair) error { return startDaemons(p) }
 
 // startDaemons starts resonate in both folders, with more flags in the first.
 func startDaemons(p *pair, first ...string) error {
-	if err := startDaemon(p, far); err != nil { // the daemons may start in any order
+	if err := startDaemon(p, distant); err != nil { // the daemons may start in any order
 		return err
 	}
 	return startDaemon(p, near, first...)
 }
 
 func startDaemon(p *pair, side string, more ...string) error {
-	hosts := []string{p.line.far(), p.line.near()}
+	hosts := []string{p.line.remote(), p.line.near()}
 	i, dir := 0, p.b
 	if side == near {
 		i, dir = 1, p.a
@@ -242,8 +242,8 @@ func waitResonate(ctx context.Context, p *pair, limit time.Duration) error {
 // spawnAt starts a long-running process on one side.
 func (p *pair) spawnAt(side, program string, args ...string) error {
 	command := append([]string{program}, args...)
-	if side == far {
-		command = p.line.atFarEnd(command...)
+	if side == distant {
+		command = p.line.atRemoteEnd(command...)
 	}
 	if err := p.procs.spawn(command[0], command[1:]...); err != nil {
 		return err

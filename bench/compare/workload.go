@@ -370,7 +370,7 @@ func renameWithOneAway(ctx context.Context, s *series, p *pair) error {
 		return err
 	}
 	first := func() error {
-		peer := fmt.Sprintf("%s:%d", p.line.far(), p.ports[0])
+		peer := fmt.Sprintf("%s:%d", p.line.remote(), p.ports[0])
 		return errors.Join(p.begin(ctx), p.procs.spawn(p.resonate, "-dir", third, "-port", "0", "-peer", peer))
 	}
 	restart := func() error {

@@ -25,7 +25,7 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/internal/relay"
+	"resonate/internal/network/relay"
 	"resonate/syncproto/sshconn"
 )
 

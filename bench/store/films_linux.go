@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"resonate/control"
-	"resonate/internal/leaf/sleep"
+	"resonate/internal/control"
+	"resonate/pkg/timers"
 )
 
 const (
@@ -63,7 +63,7 @@ func films(l *lab) {
 
 // awaitStore waits until a condition holds for the store of a machine's daemon.
 func (l *lab) awaitStore(machine, what string, done func(control.Store) bool) {
-	for begun := time.Now(); l.err == nil; l.fail(sleep.For(l.ctx, 100*time.Millisecond)) {
+	for begun := time.Now(); l.err == nil; l.fail(timers.Sleep(l.ctx, 100*time.Millisecond)) {
 		var s control.Store
 		if l.fail(json.Unmarshal([]byte(l.resonate(machine, "store", "-json")), &s)); l.err != nil || done(s) {
 			return

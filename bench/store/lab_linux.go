@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // A lab runs the steps of one scene. After a failure, further steps do nothing.
@@ -82,7 +82,7 @@ func (l *lab) daemon(machine string) (kill func()) {
 	}
 	answers := func() bool { return l.command(machine, *program, "status", "-dir", l.folder(machine)).Run() == nil }
 	for begun := time.Now(); l.err == nil && !answers() && time.Since(begun) < time.Minute; {
-		l.fail(sleep.For(l.ctx, 100*time.Millisecond))
+		l.fail(timers.Sleep(l.ctx, 100*time.Millisecond))
 	}
 	return func() { _, _ = daemon.Process.Kill(), daemon.Wait() }
 }

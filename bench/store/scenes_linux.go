@@ -5,7 +5,7 @@ import (
 	"os"
 	"syscall"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // sources uploads a tree with each tool, and downloads it to a new machine. The times include the first scan.
@@ -41,7 +41,7 @@ func edit(l *lab) {
 		l.write("a", "0/0", 200)
 		l.resonate("a", "wait")
 	})
-	l.measure("at rest", func() { l.fail(sleep.For(l.ctx, *rest)) })
+	l.measure("at rest", func() { l.fail(timers.Sleep(l.ctx, *rest)) })
 }
 
 // large measures the memory for one large file.

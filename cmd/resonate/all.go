@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
 )
 
 // withAll runs the -all form of a command that otherwise takes a folder.
-func withAll(c *call, operands []string, do func(*manage.Manager) error) error {
+func withAll(c *call, operands []string, do func(*admin.Manager) error) error {
 	if len(operands) > 0 || c.dir != "" && c.dir != c.Env(config.Variable("dir")) {
 		return c.usage("-all takes no folder")
 	}
@@ -19,7 +19,7 @@ func withAll(c *call, operands []string, do func(*manage.Manager) error) error {
 	if err != nil {
 		return err
 	}
-	return do(manage.New(h, c.Env))
+	return do(admin.New(h, c.Env))
 }
 
 // An outcome is what -all -json prints for one folder.
@@ -31,7 +31,7 @@ type outcome struct {
 }
 
 // printOutcomes prints a line for each folder. It fails if the action has failed for any.
-func printOutcomes(c *call, all []manage.Outcome, line func(manage.Outcome) string) error {
+func printOutcomes(c *call, all []admin.Outcome, line func(admin.Outcome) string) error {
 	list, failed := []outcome{}, 0
 	var text strings.Builder
 	if len(all) == 0 {
@@ -42,7 +42,7 @@ func printOutcomes(c *call, all []manage.Outcome, line func(manage.Outcome) stri
 		if o.Err == nil {
 			words = line(o)
 		} else {
-			one.Error = control.Words(o.Err)
+			one.Error = control.ErrorText(o.Err)
 			words, failed = "failed: "+display.Text(one.Error)+"\n", failed+1
 		}
 		list = append(list, one)

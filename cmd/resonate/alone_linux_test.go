@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/localnodes"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
+	"resonate/internal/ui/display"
 )
 
 // TestRandomOperationsAlone has one user work on one of three nodes, while a daemon is killed and started again and

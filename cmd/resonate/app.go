@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"github.com/xrash/smetrics"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/failure"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/failure"
 )
 
 // appOf converts the command table for urfave/cli, which selects the command and parses its flags. Operands bypass it,

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/replica"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/engine/replica"
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 func auditCommand() command {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
+	"resonate/internal/control"
 )
 
 func TestRenderAudited(t *testing.T) {

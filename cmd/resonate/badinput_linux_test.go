@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // nobody is the user that owns nothing.

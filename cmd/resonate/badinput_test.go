@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/folder"
-	"resonate/internal/testkit/level"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
 )
 
 // refuses runs the daemon with the given arguments and wants it to end at once, with code 1 and a message that holds

@@ -7,17 +7,17 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/control"
-	"resonate/internal/health"
-	"resonate/internal/leaf/amount"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/health"
+	"resonate/pkg/text/humanize"
 )
 
 // This file has what status and why print on a terminal: a few lines with names, and without hashes or IDs.
 
 // healthOf returns the verdict on a running folder, with its problems.
 func healthOf(s control.Status, now time.Time) health.Folder {
-	return health.Judge([]health.Facts{{Path: s.Folder.Path, Status: &s, Start: startAdvice(s.Folder.Path)}}, now).Folders[0]
+	return health.Assess([]health.Facts{{Path: s.Folder.Path, Status: &s, Start: startAdvice(s.Folder.Path)}}, now).Folders[0]
 }
 
 // An answer is lines of text that are safe for a terminal.
@@ -139,8 +139,8 @@ func briefWhy(w control.Why, s control.Status, now time.Time) string {
 		a.say(1, "this change is only on this machine")
 		changed, version = "the previous version was made", "the previous version"
 	}
-	if v := w.Agreed; v != nil {
-		a.say(1, fmt.Sprintf("%s on %s, %s", changed, name(v.Author.Node, v.Author.Name), amount.Ago(now.Sub(v.Author.Time))))
+	if v := w.Synced; v != nil {
+		a.say(1, fmt.Sprintf("%s on %s, %s", changed, name(v.Author.Node, v.Author.Name), humanize.Ago(now.Sub(v.Author.Time))))
 	}
 	for _, l := range w.Locks {
 		a.say(1, "locked by "+display.Holder(l, now, now.Location()))
@@ -166,7 +166,7 @@ func whyHeadline(w control.Why, self string) string {
 		return w.State
 	case w.State != "agreed":
 		return w.Cause
-	case w.Agreed.Author.Node == self && !slices.ContainsFunc(w.Peers, has):
+	case w.Synced.Author.Node == self && !slices.ContainsFunc(w.Peers, has):
 		return "this version is only on this machine"
 	}
 	return "up to date on this machine"
@@ -186,5 +186,5 @@ func briefHas(p control.PeerHas, since, now time.Time) string {
 	if since.IsZero() {
 		return text
 	}
-	return text + "; last seen " + amount.Ago(now.Sub(since))
+	return text + "; last seen " + humanize.Ago(now.Sub(since))
 }

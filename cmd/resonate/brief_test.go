@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
+	"resonate/internal/control"
 )
 
 func TestWhyOnATerminal(t *testing.T) {
 	now := time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC)
 	s := control.Status{NodeID: "own", Store: &control.Store{ID: "store"}}
 	w := control.Why{
-		Path: "letter", State: "held", Cause: "many files were deleted", Agreed: &control.Agreed{Author: control.StampOf{Node: "own", Time: now.Add(-time.Hour)}},
+		Path: "letter", State: "held", Cause: "many files were deleted", Synced: &control.SyncedEntry{Author: control.StampOf{Node: "own", Time: now.Add(-time.Hour)}},
 		Peers: []control.PeerHas{{ID: "other", Name: "desktop", Has: "yes"}, {ID: "store", Name: "store", Has: "not known", Seen: true}},
 	}
 	const want = `letter: many files were deleted
@@ -49,7 +49,7 @@ func TestAnswersOnATerminal(t *testing.T) {
 		s.Problems = append(s.Problems, control.Problem{Path: path, Cause: "no space", Remedy: "free some", NoRoom: true})
 	}
 	w := control.Why{
-		Path: "letter", State: "agreed", Agreed: &control.Agreed{Author: control.StampOf{Node: "own", Time: now.Add(-time.Hour)}},
+		Path: "letter", State: "agreed", Synced: &control.SyncedEntry{Author: control.StampOf{Node: "own", Time: now.Add(-time.Hour)}},
 		Peers: []control.PeerHas{{ID: "other", Has: "not known"}},
 	}
 	got := briefStatus(s, now) + briefWhy(w, s, now)

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/lockrun"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/terminal"
 )
 
 // A call is one run of a command, with the values of the flags that many commands have.
@@ -112,7 +112,7 @@ func (c *call) withDaemon(ctx context.Context, do func(*control.Client) error) e
 	if !locate.IsStopped(err) || !c.cmd.alone || !c.usedByPasses() {
 		return err
 	}
-	f, err := server.Open(c.dir, nil, server.Command, c.Env)
+	f, err := runner.Open(c.dir, nil, runner.Command, c.Env)
 	if err != nil {
 		return err
 	}

@@ -10,13 +10,13 @@ import (
 	"io"
 	"log/slog"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/replica"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/engine/replica"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/terminal"
 )
 
 func checkCommand() command {
@@ -103,7 +103,7 @@ func (p *checkPrinter) end(o control.CheckOptions) error {
 	if err := p.printSummary(); err != nil {
 		return err
 	}
-	left := p.sum.Differences - p.sum.Mended
+	left := p.sum.Differences - p.sum.Repaired
 	if left == 0 {
 		return nil
 	}
@@ -132,8 +132,8 @@ func (p *checkPrinter) printSummary() error {
 	} else {
 		text += ": " + display.Count(s.Differences, "difference", "differences")
 	}
-	if s.Mended > 0 {
-		text += fmt.Sprintf(", %s repaired", display.Number(s.Mended))
+	if s.Repaired > 0 {
+		text += fmt.Sprintf(", %s repaired", display.Number(s.Repaired))
 	}
 	_, err := fmt.Fprintln(p.out, text)
 	return err

@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 func clientsCommand() command {
@@ -41,7 +41,7 @@ once. "revoke" invalidates it immediately. Tokens apply to this folder's node, a
 				if err != nil {
 					return err
 				}
-				keys, err := server.KeysDir(state)
+				keys, err := runner.KeysDir(state)
 				if errors.Is(err, fs.ErrNotExist) { // its daemon had another environment
 					err = failure.New("", fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(c.dir)), "start the daemon first, with its usual flags")
 				}

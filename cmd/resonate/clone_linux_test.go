@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var cloningMkfs = flag.String("mkfs", "mkfs.xfs", "what makes the file system on which blocks are cloned")

@@ -9,12 +9,12 @@ import (
 	"io"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/localnodes"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/terminal"
 )
 
 func clusterCommand() command {

@@ -17,11 +17,11 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/internal/sys/process"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/test/level"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/sys/process"
 )
 
 // TestClusterRun runs a cluster by the one command, calls it as a client without a node does, and runs it again.

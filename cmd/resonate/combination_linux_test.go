@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var combinationSteps = flag.Int("combination-steps", 150, "make so many operations and faults in each run of TestCombinations")

@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // The ways in which a machine meets the first one.
@@ -38,7 +38,7 @@ type features struct {
 	ignores         bool // names that end in .private
 	hosted          bool // it runs in "resonate host"
 	stores          bool // it has joined the store, whatever its transport
-	far             bool // its line has 40 ms and 20 Mbit/s
+	distant         bool // its line has 40 ms and 20 Mbit/s
 	old             bool // it begins with -old-release
 }
 
@@ -52,7 +52,7 @@ func drawFeatures(r *rand.Rand, withOld bool) []features {
 		*f = features{
 			mode:      []string{"both", "both", "both", "receive", "send"}[r.IntN(5)],
 			transport: []string{byPort, byPort, byRelay, byLogin, byStore}[r.IntN(5)],
-			mounts:    oneIn(2), lazy: oneIn(2), ignores: oneIn(3), hosted: oneIn(2), stores: oneIn(4), far: oneIn(2), old: oneIn(4),
+			mounts:    oneIn(2), lazy: oneIn(2), ignores: oneIn(3), hosted: oneIn(2), stores: oneIn(4), distant: oneIn(2), old: oneIn(4),
 		}
 		if i == 0 {
 			f.mode, f.transport, f.lazy, f.ignores = "both", byPort, false, false
@@ -278,7 +278,7 @@ func (m *station) meet(first *station) {
 
 // through returns the address at which the machine reaches another over its line.
 func (m *station) through(address string) string {
-	if !m.far {
+	if !m.distant {
 		return address
 	}
 	return startProxy(m.w.t.(*testing.T), distance{40 * time.Millisecond, 20e6 / 8}, address)

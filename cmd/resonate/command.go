@@ -5,10 +5,10 @@ import (
 	"flag"
 	"io"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 // daemonName is the command that runs when none is named.

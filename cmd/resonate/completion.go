@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
+	"resonate/internal/daemon/config"
 )
 
 func completionCommand() command {

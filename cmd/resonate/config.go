@@ -9,11 +9,11 @@ import (
 	"os"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 func configCommand() command {
@@ -167,7 +167,7 @@ func machineConfig(ctx context.Context, c *call, flags *config.Settings, verb st
 	if err != nil {
 		return err
 	}
-	m := manage.New(h, c.Env)
+	m := admin.New(h, c.Env)
 	if verb == "set" {
 		values, err := assignments(c, flags, "machine", operands)
 		if err != nil {
@@ -233,7 +233,7 @@ func setConfig(ctx context.Context, c *call, flags *config.Settings, operands []
 	if err := cmp.Or(err, homesErr); err != nil {
 		return withoutMkdir(err)
 	}
-	saved, err := manage.New(h, c.Env).Set(ctx, top, values)
+	saved, err := admin.New(h, c.Env).Set(ctx, top, values)
 	if err != nil {
 		return err
 	}

@@ -11,14 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/conflicts"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/internal/health"
-	"resonate/internal/splitconflict"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/health"
+	"resonate/internal/ui/terminal"
 )
 
 func conflictsCommand() command {
@@ -183,7 +182,7 @@ func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
 		return cmp.Or(err, control.ErrNotFound)
 	}
 	all := []control.Resolved{}
-	for _, one := range splitconflict.InResolvingOrder(list) {
+	for _, one := range control.InResolvingOrder(list) {
 		done, err := conflicts.Resolve(ctx, q.client, one, one.Path, keep)
 		switch {
 		case err == nil:
@@ -226,7 +225,7 @@ func renderKept(c control.Conflict, done control.Resolved, zone *time.Location) 
 	if c.Split != nil && c.Split.Directory {
 		return "" // each file has its own outcome
 	}
-	c = splitconflict.AsCopy(c)
+	c = control.SplitAsCopy(c)
 	inName := slices.IndexFunc(done.Copies, func(r control.ResolvedCopy) bool { return r.Now == c.Path })
 	if c.Mine != nil && inName < 0 {
 		tell("kept:", *c.Mine)

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
 )
 
 // renderRepository formats the conflict of a git repository, with its advice.

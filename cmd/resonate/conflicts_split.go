@@ -5,9 +5,8 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/conflicts"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/control"
-	"resonate/internal/splitconflict"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
 )
 
 // renderSplit formats a file or directory that a rename has left under two names, with what to do.
@@ -23,7 +22,7 @@ func renderSplit(c control.Conflict, zone *time.Location) string {
 		cause = fmt.Sprintf("%s was renamed to %s on one machine, and to %s on another", display.Name(c.Split.From), old, other)
 	}
 	text, resolve := fmt.Sprintf("%s\n    split: %s\n", old, cause), "resonate conflicts resolve "+display.ShellWord(c.Path)
-	if versions := splitconflict.AsCopy(c); versions.Mine != nil {
+	if versions := control.SplitAsCopy(c); versions.Mine != nil {
 		choices := "newer, mine or theirs"
 		if conflicts.BothAreOwn(c) {
 			versions, choices = control.Conflict{Path: versions.Path}, "newer" // so that neither is labelled "mine"

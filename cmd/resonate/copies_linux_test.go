@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/fusefs/foldtest"
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/casefoldfs"
+	"resonate/internal/test/level"
+	"resonate/pkg/timers"
 )
 
 // A copyTrial asks one feature of a node whether it takes its peer for a copy of a file.
@@ -107,7 +107,7 @@ func TestWhoCountsAsACopy(t *testing.T) {
 			node := c.add("node")
 			peer := c.add("peer", node)
 			if state.refuses {
-				if err := foldtest.Mount(t, t.TempDir(), peer.dir, foldtest.Options{Refuse: "%"}); err != nil {
+				if err := casefoldfs.Mount(t, t.TempDir(), peer.dir, casefoldfs.Options{Refuse: "%"}); err != nil {
 					t.Fatal(err)
 				}
 				t.Cleanup(peer.kill)
@@ -225,7 +225,7 @@ func secondsLeft(ctx context.Context) string {
 // comesTrue reports whether a condition holds before ctx ends.
 func comesTrue(ctx context.Context, condition func() bool) bool {
 	for !condition() {
-		if sleep.For(ctx, 200*time.Millisecond) != nil {
+		if timers.Sleep(ctx, 200*time.Millisecond) != nil {
 			return false
 		}
 	}

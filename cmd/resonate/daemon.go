@@ -6,10 +6,10 @@ import (
 	"flag"
 	"fmt"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/service"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/daemon/service"
+	"resonate/internal/ui/locate"
 )
 
 func daemonCommand() command {
@@ -44,7 +44,7 @@ func startDaemon(ctx context.Context, flags *config.Settings, yes bool, operands
 	if err := noOperands(flags.Flags, operands); err != nil {
 		return err
 	}
-	f, err := server.Open("", flags, server.Daemon, c.Env)
+	f, err := runner.Open("", flags, runner.Daemon, c.Env)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func upgradeUnits(ctx context.Context, manager *service.Manager, h config.Homes,
 }
 
 // prepareDaemon asks what has to be asked before a daemon starts. It creates a new folder that an ssh peer will fill.
-func prepareDaemon(ctx context.Context, f *server.Folder, yes bool, c console) error {
+func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c console) error {
 	if err := makeFirst(f.Settings, f.Homes); err != nil {
 		return err
 	}
@@ -85,12 +85,12 @@ func prepareDaemon(ctx context.Context, f *server.Folder, yes bool, c console) e
 
 // openNamed opens the folder dir, or else the one that contains the working directory. It may be missing only if
 // makeFirst would create it.
-func openNamed(dir string, flags *config.Settings, role server.Role, env func(string) string) (*server.Folder, error) {
+func openNamed(dir string, flags *config.Settings, role runner.Role, env func(string) string) (*runner.Folder, error) {
 	top, notFound := locate.Folder(dir)
 	if notFound != nil && !errors.Is(notFound, locate.ErrMissing) {
 		return nil, notFound
 	}
-	f, err := server.Open(top, flags, role, env)
+	f, err := runner.Open(top, flags, role, env)
 	if notFound != nil && (err != nil || !isFirst(f.Settings, f.Homes)) {
 		return nil, notFound
 	}

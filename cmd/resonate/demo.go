@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/localnodes"
+	"resonate/internal/daemon/config"
 )
 
 // demoRoot is the demo's directory, below the working directory.

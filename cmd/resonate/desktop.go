@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/manage"
+	"resonate/cmd/resonate/internal/filemanager"
 	"resonate/cmd/resonate/internal/tray"
-	"resonate/internal/filemanager"
-	"resonate/internal/sys/process"
-	"resonate/service"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/service"
+	"resonate/pkg/sys/process"
 )
 
 func desktopCommand() command {
@@ -71,7 +71,7 @@ func installDesktop(c *call, h config.Homes) error {
 	if err := errors.Join(errProgram, errData); err != nil {
 		return err
 	}
-	started, err := service.InstallTray(manage.Places(h), program)
+	started, err := service.InstallTray(admin.Places(h), program)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func uninstallDesktop(ctx context.Context, c *call, h config.Homes) error {
 	if data != "" {
 		err = filemanager.Uninstall(data)
 	}
-	if err := errors.Join(err, service.RemoveTray(manage.Places(h))); err != nil {
+	if err := errors.Join(err, service.RemoveTray(admin.Places(h))); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(c.Out, "the tray is stopped, and what resonate desktop install has set up is removed")

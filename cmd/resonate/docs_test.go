@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/cmd/resonate/internal/config"
+	"resonate/internal/daemon/config"
 )
 
 // The part of referencePage between these two headings is generated from the help.

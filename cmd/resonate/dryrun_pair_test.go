@@ -21,9 +21,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/folder"
-	"resonate/ignore"
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/folder/ignore"
 )
 
 // A folderPair is the folder d on two machines. The first reaches the second through a stand-in for ssh.
@@ -53,7 +53,7 @@ type pairSide struct {
 	received   diskState
 }
 
-const farFolder = "user@there:d"
+const remoteFolder = "user@there:d"
 
 // standInSSH runs its last argument in the home of the second machine.
 const standInSSH = `#!/bin/sh
@@ -134,7 +134,7 @@ func (s *pairSide) run(codes []int, args ...string) string {
 func (p *folderPair) pass() {
 	p.tell("pass")
 	before := p.disks()
-	p.sides[0].run([]int{0, exitTimeout}, "sync", "d", "-peer", farFolder, "-port", "0")
+	p.sides[0].run([]int{0, exitTimeout}, "sync", "d", "-peer", remoteFolder, "-port", "0")
 	p.met = true
 	for i, s := range p.sides {
 		s.awaitExit()

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/folder"
-	"resonate/internal/survey"
-	"resonate/internal/testkit/level"
-	"resonate/reconcile"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/internal/test/level"
 )
 
 var dryRunSeeds = flag.Int("dry-run-seeds", 0, "TestDryRunListsThePass runs with this `number` of seeds")
@@ -67,7 +67,7 @@ receive       done/
 delete there  done/final/deleted
 send          done/final/edited
 dry run with `
-		if got := here.run([]int{0}, "sync", "d", "-peer", farFolder, "-dry-run"); !strings.HasPrefix(got, want) {
+		if got := here.run([]int{0}, "sync", "d", "-peer", remoteFolder, "-dry-run"); !strings.HasPrefix(got, want) {
 			t.Errorf("with a daemon: %v; got:\n%swant:\n%s", daemon, got, want)
 		}
 		p.compareDryRun()
@@ -127,7 +127,7 @@ func (p *folderPair) compareDryRun() bool {
 	before, untouched := p.disks(), p.fingerprint()
 	p.noteSeen()
 	var report dryRunReport
-	out := p.sides[0].run([]int{0}, "sync", "d", "-peer", farFolder, "-dry-run", "-json")
+	out := p.sides[0].run([]int{0}, "sync", "d", "-peer", remoteFolder, "-dry-run", "-json")
 	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Peers) != 1 {
 		p.t.Fatalf("the dry run printed %s: %v", out, err)
 	}
@@ -202,7 +202,7 @@ func (s *pairSide) addWrongRenames(done lineSet, before diskState, files map[str
 
 // A listLine is a line of a dry run, without its reason.
 type listLine struct {
-	action     survey.Action
+	action     dryrun.Action
 	side, path string
 }
 
@@ -225,7 +225,7 @@ func (s lineSet) without(other lineSet) (texts []string) {
 func listedLines(peer dryRunPeer) lineSet {
 	lines := make(lineSet)
 	for _, c := range peer.Changes {
-		if c.Action == survey.Differs {
+		if c.Action == dryrun.Differs {
 			c.Side = ""
 		}
 		if c.To == "" {
@@ -240,11 +240,11 @@ func (p *folderPair) doneLines(before, after [2]diskState) lineSet {
 	lines, paths := make(lineSet), make(map[string]bool)
 	for i, side := range p.sides {
 		for _, held := range side.held() {
-			lines[listLine{survey.Held, side.word, held}] = after[i][held].kind != "file" && after[i][held].kind != "link"
+			lines[listLine{dryrun.Held, side.word, held}] = after[i][held].kind != "file" && after[i][held].kind != "link"
 		}
 		for name := range after[i] {
 			if c, isCopy := reconcile.ParseCopy(name); isCopy && !p.seen[name] {
-				lines[listLine{survey.Conflict, "", c.Path}] = false
+				lines[listLine{dryrun.Conflict, "", c.Path}] = false
 			} else {
 				paths[name] = true
 			}
@@ -262,29 +262,29 @@ func (p *folderPair) doneLines(before, after [2]diskState) lineSet {
 // describe adds the lines for one path.
 func (p *folderPair) describe(lines lineSet, name string, before, after [2]diskFile) {
 	isDir := !slices.ContainsFunc(append(before[:], after[:]...), diskFile.isFile)
-	_, conflict := lines[listLine{survey.Conflict, "", name}]
+	_, conflict := lines[listLine{dryrun.Conflict, "", name}]
 	isNew := func(f diskFile) bool {
 		return f.kind == "file" && f.content != before[0].content && f.content != before[1].content
 	}
 	merged := before[0].kind == "file" && before[1].kind == "file" && slices.ContainsFunc(after[:], isNew)
 	if merged && !conflict {
-		lines[listLine{survey.Merge, "", name}] = false
+		lines[listLine{dryrun.Merge, "", name}] = false
 	}
 	for i := range before {
 		switch {
 		case conflict || merged || before[i] == after[i]:
 		case after[i].kind == "" || before[i].isFile() && !after[i].isFile():
-			lines[listLine{[]survey.Action{survey.DeleteHere, survey.DeleteThere}[i], "", name}] = isDir
+			lines[listLine{[]dryrun.Action{dryrun.DeleteHere, dryrun.DeleteThere}[i], "", name}] = isDir
 		default:
-			lines[listLine{[]survey.Action{survey.Receive, survey.Send}[i], "", name}] = isDir
+			lines[listLine{[]dryrun.Action{dryrun.Receive, dryrun.Send}[i], "", name}] = isDir
 		}
 		if side := p.sides[i]; side.heldFiles[name] && before[i].content != after[i].content && before[i].isFile() {
-			lines[listLine{survey.Overwrite, side.word, name}] = false
+			lines[listLine{dryrun.Overwrite, side.word, name}] = false
 		}
 	}
 	explained := slices.ContainsFunc(slices.Collect(maps.Keys(lines)), func(l listLine) bool { return l.path == name })
 	if after[0] != after[1] && !explained && !mayBeIgnored(name) {
-		lines[listLine{survey.Differs, "", name}] = isDir
+		lines[listLine{dryrun.Differs, "", name}] = isDir
 	}
 }
 
@@ -296,18 +296,18 @@ func mayBeIgnored(name string) bool {
 func (p *folderPair) allowRaces(listed, done lineSet) {
 	var open []string
 	for l := range listed {
-		if l.action == survey.Unknown {
+		if l.action == dryrun.Unknown {
 			open = append(open, l.path)
 		}
-		if l.action == survey.Blocked || l.action == survey.Differs && mayBeIgnored(l.path) { // the disks only differ
+		if l.action == dryrun.Blocked || l.action == dryrun.Differs && mayBeIgnored(l.path) { // the disks only differ
 			delete(listed, l)
 			maps.DeleteFunc(done, func(k listLine, isDir bool) bool {
-				return k.action == survey.Differs && (k.path == l.path || isDir && folder.Below(k.path)(l.path))
+				return k.action == dryrun.Differs && (k.path == l.path || isDir && folder.Below(k.path)(l.path))
 			})
 		}
 	}
 	for l := range done { // a restored lock table grants no locks for a while, so neither merges nor the latest wins
-		if l.action == survey.Conflict && p.restoredState && p.policy != "copy" {
+		if l.action == dryrun.Conflict && p.restoredState && p.policy != "copy" {
 			open = append(open, l.path)
 		}
 	}
@@ -319,7 +319,7 @@ func (p *folderPair) allowRaces(listed, done lineSet) {
 			_, isListed := listed[l]
 			_, isDone := done[l]
 			switch {
-			case l.action != survey.Held || l.side != s.word || s.mode == "receive":
+			case l.action != dryrun.Held || l.side != s.word || s.mode == "receive":
 			case isListed && isDone:
 				common = common || strings.HasPrefix(l.path, "many/")
 			default:
@@ -333,9 +333,9 @@ func (p *folderPair) allowRaces(listed, done lineSet) {
 	for _, lines := range []lineSet{listed, done} {
 		maps.DeleteFunc(lines, func(l listLine, _ bool) bool {
 			related := folder.Below(open...)(l.path) || slices.ContainsFunc(open, folder.Below(l.path))
-			afterRestore := p.restored && (l.action == survey.Overwrite || l.action == "renamed")
+			afterRestore := p.restored && (l.action == dryrun.Overwrite || l.action == "renamed")
 			unselected := folder.Below(slices.Concat(p.sides[0].unselected, p.sides[1].unselected)...)(l.path)
-			return related || l.action == survey.Differs && (mayBeIgnored(l.path) || unselected) || afterRestore
+			return related || l.action == dryrun.Differs && (mayBeIgnored(l.path) || unselected) || afterRestore
 		})
 	}
 }

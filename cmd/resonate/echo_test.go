@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // envQuietNet is set if the test binary runs in its own network namespace, without other traffic.

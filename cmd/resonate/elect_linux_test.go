@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/child"
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // A helper is a command of resonate, or another program, that a test runs beside daemons.
@@ -311,7 +311,7 @@ func payOnce(t *testing.T, program string, s syscall.Signal) {
 	struck := make(chan string, 1)
 	clients, first := map[string]*helper{}, map[string]*daemon{}
 	proxy := httputil.NewSingleHostReverseProxy(bank)
-	door := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		starting.Lock()
 		once.Do(func() {
 			who := r.URL.Query().Get("client")
@@ -328,13 +328,13 @@ func payOnce(t *testing.T, program string, s syscall.Signal) {
 		starting.Unlock()
 		proxy.ServeHTTP(w, r)
 	}))
-	t.Cleanup(door.Close)
+	t.Cleanup(server.Close)
 	starting.Lock()
 	for i, name := range []string{"x", "y", "z"} {
 		servers := []string{nodes[i].dir, nodes[(i+1)%3].dir, nodes[(i+2)%3].dir}
 		first[name] = nodes[i]
 		h := &helper{Cmd: exec.Command(program, "pay", "-payment", "42", "-client", name, "-amount", "100", "-servers", strings.Join(servers, ","),
-			"-bank", door.URL, "-ttl", "2s", "-wait", "40s")}
+			"-bank", server.URL, "-ttl", "2s", "-wait", "40s")}
 		h.run(t)
 		clients[name] = h
 	}

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/control"
-	"resonate/replica"
+	"resonate/internal/control"
+	"resonate/internal/engine/replica"
 )
 
 func eventsCommand() command {

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // TestCarriedOnExFAT carries a folder between two machines on a real exFAT file system.

@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"resonate/cmd/resonate/internal/child"
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/folder"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 // The exit codes, as help lists them.
@@ -60,7 +60,7 @@ func exitCode(err error) int {
 
 // printError writes an error on one line, and its remedy on the next.
 func printError(w io.Writer, err error) {
-	lines := strings.FieldsFunc(control.Words(err), func(r rune) bool { return r == '\n' || r == '\r' })
+	lines := strings.FieldsFunc(control.ErrorText(err), func(r rune) bool { return r == '\n' || r == '\r' })
 	for i, line := range lines {
 		lines[i] = strings.TrimSpace(line)
 	}
@@ -80,7 +80,7 @@ func withHints(err error, env func(string) string) error {
 		return err
 	}
 	if stopped, ok := errors.AsType[locate.StoppedError](err); ok {
-		if folder.IsCarried(stopped.Folder) {
+		if folder.IsPortable(stopped.Folder) {
 			return failure.New("", err, "a carried folder has no daemon; sync it with: "+carriedAdvice(stopped.Folder))
 		}
 		if cause := whyNotHosted(stopped.Folder, env); cause != "" {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"resonate/control"
+	"resonate/internal/control"
 )
 
 // explain describes how the daemons and their folders differ.
@@ -47,18 +47,18 @@ func (c *cluster) explain(paths ...string) {
 
 // why is resonate why -json.
 func (d *daemon) why(path string) string {
-	return d.told(func(ctx context.Context, client *control.Client) (any, error) { return client.Why(ctx, path) })
+	return d.reported(func(ctx context.Context, client *control.Client) (any, error) { return client.Why(ctx, path) })
 }
 
 // lockTable is resonate locks -json: what nodes keep after use is in it, too.
 func (d *daemon) lockTable() string {
-	return d.told(func(ctx context.Context, client *control.Client) (any, error) {
+	return d.reported(func(ctx context.Context, client *control.Client) (any, error) {
 		return client.Locks(ctx, control.Resource{})
 	})
 }
 
-// told returns the daemon's response as JSON, or the error.
-func (d *daemon) told(ask func(context.Context, *control.Client) (any, error)) string {
+// reported returns the daemon's response as JSON, or the error.
+func (d *daemon) reported(ask func(context.Context, *control.Client) (any, error)) string {
 	d.mu.Lock()
 	client := d.client
 	d.mu.Unlock()
@@ -81,11 +81,11 @@ func (d *daemon) linesOf(path string, n int) string {
 	if err != nil {
 		return err.Error()
 	}
-	var told []string
+	var reported []string
 	for line := range strings.Lines(string(log)) {
 		if strings.Contains(line, path) {
-			told = append(told, line)
+			reported = append(reported, line)
 		}
 	}
-	return strings.Join(told[max(0, len(told)-n):], "")
+	return strings.Join(reported[max(0, len(reported)-n):], "")
 }

@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"strings"
 
-	"resonate/control"
-	"resonate/folder"
+	"resonate/internal/control"
+	"resonate/internal/folder"
 )
 
 // A fileAnswer is a node's response to a PUT or GET of a file.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"resonate/audit"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/folder/audit"
+	"resonate/internal/test/safety"
 	"resonate/merkle"
 )
 

@@ -6,11 +6,11 @@ import (
 	"flag"
 	"io"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/emblems"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/folder"
-	"resonate/internal/sys/sessionbus"
+	"resonate/cmd/resonate/internal/filemanager"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/folder"
+	"resonate/pkg/sys/sessionbus"
 )
 
 func fileManagerCommand() command {
@@ -28,7 +28,7 @@ files to standard output, until the input ends. It also carries out what you cho
 					return err
 				}
 				defer survivePipe()()
-				return emblems.Serve(ctx, inputUntil(ctx, c.In), c.Out, emblems.Options{
+				return filemanager.Serve(ctx, inputUntil(ctx, c.In), c.Out, filemanager.Options{
 					Sockets:  func() []string { return folder.ControlSockets(h.State, h.Runtime) },
 					User:     userName(c.Env),
 					OpenPage: func(ctx context.Context, place string) error { return openPageAt(ctx, *c, h, place) },

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 const withLocks = envLocks + "=" + clusterLocks

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/internal/filemanager"
+	"resonate/cmd/resonate/internal/filemanager"
 )
 
 // A fileWindow is a real file manager on the desktop of .ci/with-desktop, with the extension. Its pixels tell the
@@ -79,7 +79,7 @@ func (w *fileWindow) close() {
 	}
 }
 
-// emblemColours are those of internal/filemanager/emblems.
+// emblemColours are those of cmd/resonate/internal/filemanager/emblems.
 var emblemColours = map[uint32]string{0x1f8a4c: "synced", 0x2a78c8: "syncing", 0xc62828: "problem", 0xc96a00: "locked", 0x6b7683: "elsewhere"}
 
 type seenEmblem struct {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // TestFilesSession runs the script whose session examples/http.md shows, and compares the two.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
+	"resonate/internal/daemon/config"
 )
 
 // endOfFlags ends the flags, and begins the command line of another command.

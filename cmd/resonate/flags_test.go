@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"resonate/cmd/resonate/internal/config"
+	"resonate/internal/daemon/config"
 )
 
 // parse reads a command line into set, as that of a command, and returns the operands.

@@ -12,16 +12,16 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/health"
-	"resonate/node"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/folder"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/health"
+	"resonate/internal/ui/locate"
 )
 
 // A folderStatus is one of the user's folders, with its status if its daemon runs.
@@ -65,7 +65,7 @@ func userFolders(ctx context.Context, env func(string) string) ([]folderStatus, 
 func factsOf(f config.Folder) health.Facts {
 	facts := health.Facts{
 		Path: f.Path, Missing: f.Missing, MovedTo: f.MovedTo, Witness: f.Witness,
-		Start: startAdvice(cmp.Or(f.MovedTo, f.Path)), Forget: manage.RemoveAdvice(f.Path),
+		Start: startAdvice(cmp.Or(f.MovedTo, f.Path)), Forget: admin.RemoveAdvice(f.Path),
 	}
 	if f.Witness {
 		facts.Start = "resonate witness -port " + display.ShellWord(filepath.Base(f.Path))

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/locate"
 )
 
 // TestStatusOfAllFolders lists the folders of the user whether a daemon runs or not.

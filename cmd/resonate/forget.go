@@ -8,15 +8,15 @@ import (
 	"os"
 	"path/filepath"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/lastcopy"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/node"
-	"resonate/web"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/folder"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/web"
 )
 
 func forgetFolderCommand() command {
@@ -51,7 +51,7 @@ what only this machine stores, run resonate leave before you stop the daemon.`,
 				}
 				was, err := h.Forget(c.dir, c.Env("HOME"))
 				if errors.Is(err, folder.ErrInUse) {
-					return failure.New("", err, "or do both with: "+manage.RemoveAdvice(was.Path))
+					return failure.New("", err, "or do both with: "+admin.RemoveAdvice(was.Path))
 				}
 				if err != nil {
 					return err
@@ -68,7 +68,7 @@ func uncheckedCopies(ctx context.Context, h config.Homes, dir string) *control.L
 	if err != nil || locate.Running(ctx, top) || !isShared(top) {
 		return nil
 	}
-	last := lastcopy.Describe("", control.LastCopies{}, control.ErrNoDaemon)
+	last := display.LastCopyWarning("", control.LastCopies{}, control.ErrNoDaemon)
 	if !hasLeft(h, top) {
 		last.Warning += " While the folder runs, resonate leave names them."
 	}

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // A gitCase is what happens to the repository "r" on two machines while they are apart. Its scripts run in r.
@@ -307,7 +307,7 @@ func gitInPasses(t *testing.T, c gitCase, variant int) {
 	} else {
 		p.compareDryRun()
 	}
-	machines[0].counter = "resonate sync .. -peer " + farFolder + " -port 0 -json"
+	machines[0].counter = "resonate sync .. -peer " + remoteFolder + " -port 0 -json"
 	gitMeeting(c, commits, p.pass, machines...)
 }
 

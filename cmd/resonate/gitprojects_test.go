@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // A gitPair is two machines. sync returns when each has the changes of the other.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // readAtStart is the most that a daemon may read when it starts on a folder that it knows: state, not content.

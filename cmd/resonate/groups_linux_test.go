@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/folder"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestPowerCutsInGroups cuts the power of real file systems while a machine applies the edits, deletions and new files

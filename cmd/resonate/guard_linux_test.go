@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/child"
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // guarded is a command that waits for another one, which it has started: $1 is what that does on SIGTERM, and $0 gets

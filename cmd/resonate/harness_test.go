@@ -20,12 +20,12 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/localnodes"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/leaf/incidents"
-	"resonate/internal/sys/process"
-	"resonate/internal/testkit/safety"
-	"resonate/internal/testkit/settle"
+	"resonate/fusefs/incidents"
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/test/safety"
+	"resonate/internal/test/settle"
+	"resonate/pkg/sys/process"
 )
 
 // scratch returns a directory that is removed at the end: in memory where there is such a place, because tests make and

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/preview"
-	"resonate/control"
-	"resonate/folder"
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 func heldCommand() command {
@@ -69,7 +69,7 @@ to the history.`,
 // passAdvice says how to make a pass with the folder c.dir.
 func passAdvice(ctx context.Context, c *call) string {
 	switch {
-	case folder.IsCarried(c.dir):
+	case folder.IsPortable(c.dir):
 		return carriedAdvice(c.dir)
 	case preview.OnlyAnswers(ctx, c.dir, c.Env):
 		return "run resonate sync on a machine that connects to this one"

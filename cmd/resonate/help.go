@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"resonate/cmd/resonate/internal/config"
+	"resonate/internal/daemon/config"
 )
 
 // overview is the help without a command. It fits a terminal of 24 lines, with the next prompt.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/conflicts"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/control"
-	"resonate/internal/files/swapfile"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/pkg/appfiles"
 )
 
 func historyCommand() command {
@@ -95,7 +95,7 @@ func historyTable(kept []control.Version, named string, zone *time.Location) str
 	fmt.Fprintf(&b, "%-9s %-*s  %-10s %10s  %s\n", "WAS", len(keptTime), "AT", "KIND", "SIZE", "PATH")
 	hidden := 0
 	for i, k := range kept {
-		if k.Path != named && swapfile.Is(k.Path) {
+		if k.Path != named && appfiles.IsSwapFile(k.Path) {
 			hidden++
 			continue
 		}

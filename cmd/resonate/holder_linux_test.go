@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // heldSession is short, so that a dead node's locks expire soon.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"flag"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/service"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/daemon/service"
 )
 
 func hostCommand() command {
@@ -26,7 +26,7 @@ for you; use this command for a service manager other than systemd. SIGHUP reloa
 				manager := service.FromEnvironment()
 				h, err := config.FindHomes(c.Env)
 				if err == nil && *supervise {
-					return manage.New(h, c.Env).Supervise(ctx)
+					return admin.New(h, c.Env).Supervise(ctx)
 				}
 				if err == nil {
 					upgradeUnits(ctx, manager, h, c.console)

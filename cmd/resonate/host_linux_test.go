@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/testkit/level"
-	"resonate/service"
+	"resonate/internal/daemon/service"
+	"resonate/internal/test/level"
 )
 
 // TestHostUnderSystemd moves a service into the host, and has one of the host's folders hang.

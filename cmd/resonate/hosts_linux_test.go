@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"testing"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestThreeHosts pairs three machines, cuts one off, and has one forgotten; TestReadmePairing runs the README's lines

@@ -7,15 +7,15 @@ import (
 	"log/slog"
 	"slices"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/patterns"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/internal/rules"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/ignorefile"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/patterns"
+	"resonate/internal/ui/terminal"
 )
 
 func ignoreCommand() command {
@@ -96,9 +96,9 @@ var pastTense = map[string]string{"add": "added", "remove": "removed"}
 
 // changePatterns adds or removes the patterns that the operands stand for, prints how many, and checks the effect.
 func changePatterns(ctx context.Context, c *call, list patterns.List, verb string, operands []string) (err error) {
-	change, goals, stored := list.Ignore, rules.Adding, []control.Pattern(nil)
+	change, goals, stored := list.Ignore, ignorefile.Adding, []control.Pattern(nil)
 	if verb == "remove" {
-		change, goals = list.Unignore, rules.Removing
+		change, goals = list.Unignore, ignorefile.Removing
 		if stored, err = list.Ignored(ctx); err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 
 // printChange prints how many patterns have changed. It fails if they are overridden, unless the user has only removed
 // one of several rules that ignore a path.
-func printChange(c *call, verb string, n int, converted string, overrides []rules.Override) error {
+func printChange(c *call, verb string, n int, converted string, overrides []ignorefile.Override) error {
 	done := pastTense[verb]
 	result, text := map[string]any{done: n}, done+" "+display.Count(n, "pattern", "patterns")
 	if len(overrides) > 0 {
@@ -153,7 +153,7 @@ func printChange(c *call, verb string, n int, converted string, overrides []rule
 		return err
 	}
 	err := patterns.Explain(c.dir, overrides)
-	if err != nil && verb == "remove" && !slices.ContainsFunc(overrides, func(o rules.Override) bool { return !o.Ignored }) {
+	if err != nil && verb == "remove" && !slices.ContainsFunc(overrides, func(o ignorefile.Override) bool { return !o.Ignored }) {
 		c.warn(err.Error() + "\n  " + adviceOf(err))
 		return nil
 	}
@@ -162,7 +162,7 @@ func printChange(c *call, verb string, n int, converted string, overrides []rule
 
 // readdedWarnings returns a warning for each removed pattern that the folder's settings add again.
 func readdedWarnings(c *call, removed []string) (warnings []string) {
-	f, err := server.Open(c.dir, nil, server.Command, c.Env)
+	f, err := runner.Open(c.dir, nil, runner.Command, c.Env)
 	if err != nil {
 		return nil // the next start reports it
 	}

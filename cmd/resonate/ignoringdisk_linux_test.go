@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // envIgnores names a key of ignorable. The daemon's disk then accepts those metadata, and does not store them.

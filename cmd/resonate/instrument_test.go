@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/beneath"
-	"resonate/replica"
+	"resonate/internal/engine/replica"
+	"resonate/pkg/fs/safefs"
 )
 
 // Environment variables by which a test instruments a daemon.
@@ -44,7 +44,7 @@ func instrumentFromEnv(o *replica.Options) error {
 		return err
 	}
 	if stall := os.Getenv(envStall); stall != "" {
-		o.Fault = func(l beneath.Label) error {
+		o.Fault = func(l safefs.Label) error {
 			for ; l == "serve"; time.Sleep(20 * time.Millisecond) {
 				if _, err := os.Stat(stall); err != nil {
 					break
@@ -57,7 +57,7 @@ func instrumentFromEnv(o *replica.Options) error {
 	if spec == "" && list == "" {
 		return nil
 	}
-	f := fault{seen: make(map[beneath.Label]int), list: list}
+	f := fault{seen: make(map[safefs.Label]int), list: list}
 	if spec != "" {
 		label, rest, _ := strings.Cut(spec, ":")
 		count, how, _ := strings.Cut(rest, ":")
@@ -70,7 +70,7 @@ func instrumentFromEnv(o *replica.Options) error {
 		if f.err, ok = errs[how]; !ok {
 			return fmt.Errorf("read %s=%s: %q is no way to fail", envFault, spec, how)
 		}
-		f.label, f.n = beneath.Label(label), n
+		f.label, f.n = safefs.Label(label), n
 	}
 	o.Fault = f.at
 	return nil
@@ -79,14 +79,14 @@ func instrumentFromEnv(o *replica.Options) error {
 // A fault counts the labels that are reached, and acts at one of them.
 type fault struct {
 	mu    sync.Mutex
-	seen  map[beneath.Label]int
+	seen  map[safefs.Label]int
 	list  string
-	label beneath.Label
+	label safefs.Label
 	n     int
 	err   error // nil: the process exits as by kill -9; errHang: the goroutine hangs at the label
 }
 
-func (f *fault) at(l beneath.Label) error {
+func (f *fault) at(l safefs.Label) error {
 	err := f.reached(l)
 	if errors.Is(err, errHang) {
 		select {} // blocks only this goroutine
@@ -96,7 +96,7 @@ func (f *fault) at(l beneath.Label) error {
 
 var errHang = errors.New("hang here")
 
-func (f *fault) reached(l beneath.Label) error {
+func (f *fault) reached(l safefs.Label) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.seen[l]++

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 var interruptions = flag.Int("interruptions", 10, "how often TestInterruptedAtTheGrant ends a command that waits for a lock")

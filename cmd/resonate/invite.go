@@ -9,17 +9,17 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/patterns"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/control"
-	"resonate/members"
-	"resonate/node"
-	"resonate/replica"
-	"resonate/service"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/daemon/service"
+	"resonate/internal/engine/replica"
+	"resonate/internal/network/members"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/patterns"
 )
 
 func inviteCommand() command {
@@ -106,7 +106,7 @@ type inviter interface {
 func (i inviting) startDaemon(ctx context.Context, flags *config.Settings) error {
 	flags.Inviting = true
 	flags.Relay = "" // invite sets it, so that one that does not work is not remembered
-	f, err := server.Open(i.dir, flags, server.Pairing, i.Env)
+	f, err := runner.Open(i.dir, flags, runner.Pairing, i.Env)
 	if err != nil {
 		return err
 	}

@@ -9,17 +9,17 @@ import (
 	"log/slog"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/internal/offers"
-	"resonate/members"
-	"resonate/node"
-	"resonate/replica"
-	"resonate/service"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/daemon/service"
+	"resonate/internal/engine/replica"
+	"resonate/internal/network/members"
+	"resonate/internal/network/offers"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/terminal"
 )
 
 func joinCommand() command {
@@ -85,13 +85,13 @@ func (j *joining) run(ctx context.Context, s *config.Settings) error {
 	if s.Dir == "" {
 		return errNoFolder
 	}
-	f, err := server.Open("", s, server.Pairing, j.Env) // wrong flags must not stop a running folder
+	f, err := runner.Open("", s, runner.Pairing, j.Env) // wrong flags must not stop a running folder
 	if err != nil {
 		return err
 	}
 	j.dir, j.oneWay = f.Settings.Dir, oneWayNotes[f.Settings.Mode]
 	background := !j.once && goesToHost(ctx, j.call, j.dir, s)
-	err = manage.New(f.Homes, j.Env).JoinWith(ctx, j.dir, func(wasRunning bool) (bool, error) {
+	err = admin.New(f.Homes, j.Env).JoinWith(ctx, j.dir, func(wasRunning bool) (bool, error) {
 		background = background || wasRunning
 		j.once = j.once || background
 		err := j.attempt(ctx, s)
@@ -105,7 +105,7 @@ func (j *joining) run(ctx context.Context, s *config.Settings) error {
 
 // attempt runs the directory's node, and has it join.
 func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
-	f, err := server.Open("", s, server.Pairing, j.Env)
+	f, err := runner.Open("", s, runner.Pairing, j.Env)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func makeMissing(dir string, h config.Homes) error {
 	if dir == "" {
 		return errNoFolder
 	}
-	return manage.MakeFolder(dir, h.State)
+	return admin.MakeFolder(dir, h.State)
 }
 
 func (j *joining) join(ctx context.Context, n *node.Node) error {
@@ -144,7 +144,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		fmt.Fprintln(j.Out, "This machine is a guest: the folder is read-only, and changes made here are not sent.")
 	}
 	if j.once {
-		return server.ErrDone
+		return runner.ErrDone
 	}
 	if terminal.Is(j.In) {
 		fmt.Fprintf(j.Out, "Ctrl-C stops syncing. To keep syncing in the background, run in another terminal:\n  %s\n", startAdvice(j.dir))
@@ -161,7 +161,7 @@ func (c *call) showSize(dir string, here, there offers.Size) {
 	if here.Files == 0 { // otherwise the preview says it
 		fmt.Fprintf(c.Err, "the folder has %s\n", size)
 	}
-	if missing := manage.MissingRoom(dir, here, there); missing > 0 {
+	if missing := admin.MissingRoom(dir, here, there); missing > 0 {
 		c.warn("not all of the folder fits on this disk: " + display.Bytes(missing) + " are missing; choose directories with: resonate select only DIR -dir " + display.ShellWord(dir))
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/folder"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/folder"
+	"resonate/internal/test/safety"
 )
 
 // playPatch has the receiver patch a large file, of which its history has the version before. It is started with env,
@@ -22,7 +22,7 @@ import (
 func playPatch(t *testing.T, env ...string) string {
 	p := newPair(t, true)
 	a, b := p.publisher, p.receiver
-	first := make([]byte, folder.MinThinned)
+	first := make([]byte, folder.MinDeltaSize)
 	rand.NewChaCha8([32]byte{}).Read(first)
 	second, third := slices.Clone(first), slices.Clone(first)
 	second[1<<20]++

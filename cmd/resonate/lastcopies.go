@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 
-	"resonate/cmd/resonate/internal/lastcopy"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/terminal"
 )
 
 // askLastCopies asks a daemon what only one node stores. node is "" for its own.
 func askLastCopies(ctx context.Context, client *control.Client, node string) (control.LastCopies, error) {
-	ctx, cancel := context.WithTimeout(ctx, lastcopy.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, display.LastCopyTimeout)
 	defer cancel()
 	return client.LastCopies(ctx, node)
 }

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // declineOnTerminal runs a command on a terminal, and answers no. It must fail with the warning.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/folder"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // lateMoves is the work of two users whose machines are apart. One renames projects and letters. The other edits,

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // besideFull starts a full daemon on a folder, and a lazy one on an empty folder beside it. It returns once both agree.

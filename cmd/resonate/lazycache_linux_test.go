@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/folder"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var (

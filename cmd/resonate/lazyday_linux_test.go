@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
-	"resonate/internal/testkit/settle"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
+	"resonate/internal/test/settle"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 var lazyModelSeeds = flag.Int("lazy-model-seeds", 2, "TestMountModelLazy runs with this `number` of seeds")

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestLazyRenamesAsOnADisk renames files that are not downloaded: over others, to ignored names, and with a pin.

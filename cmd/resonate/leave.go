@@ -5,9 +5,9 @@ import (
 	"errors"
 	"flag"
 
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/lastcopy"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 func leaveCommand() command {
@@ -45,7 +45,7 @@ type leaveResult struct {
 
 func leave(ctx context.Context, c *call, client *control.Client, yes bool) error {
 	found, err := askLastCopies(ctx, client, "")
-	last := lastcopy.Describe("", found, err)
+	last := display.LastCopyWarning("", found, err)
 	if err := c.confirmLastCopies(ctx, last, "Leave anyway?", yes); err != nil {
 		return err
 	}

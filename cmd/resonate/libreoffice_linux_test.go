@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // debiansPython is the one that has the module uno.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var lineCuts = flag.Int("line-cuts", 3, "at how many points TestLineCuts cuts each kind of work")
@@ -159,16 +159,16 @@ func startFuse(t *testing.T, to string) *fuse {
 	})
 	wg.Go(func() {
 		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
-			far, err := net.Dial("tcp", to)
+			remote, err := net.Dial("tcp", to)
 			if err != nil {
 				near.Close()
 				continue
 			}
-			f.update(func() { f.conns = append(f.conns, far) })
-			wg.Go(func() { f.carry(far, near) })
+			f.update(func() { f.conns = append(f.conns, remote) })
+			wg.Go(func() { f.carry(remote, near) })
 			wg.Go(func() {
-				defer far.Close()
-				_, _ = io.Copy(far, near) // until either is closed
+				defer remote.Close()
+				_, _ = io.Copy(remote, near) // until either is closed
 			})
 		}
 	})

@@ -13,11 +13,11 @@ import (
 	"slices"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/lockrun"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/locate"
 )
 
 func lockCommand() command {

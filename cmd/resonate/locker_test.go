@@ -5,9 +5,9 @@ import (
 	"crypto/rand"
 	"os"
 
-	"resonate/control"
-	"resonate/control/locktest"
-	"resonate/node"
+	"resonate/internal/control"
+	"resonate/internal/control/locktest"
+	"resonate/internal/node"
 )
 
 // envLocks has a daemon in a test offer locks, which are in its memory; or those of the cluster.

@@ -18,9 +18,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var (

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
 )
 
 func locksCommand() command {

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
-	"resonate/folder"
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 func lostCommand() command {

@@ -10,15 +10,15 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/internal/health"
-	"resonate/internal/leaf/amount"
-	"resonate/internal/machine"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/network/machine"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/health"
+	"resonate/internal/ui/terminal"
+	"resonate/pkg/text/humanize"
 )
 
 func machinesCommand() command {
@@ -58,16 +58,16 @@ warning.`,
 					return err
 				}
 				if verb == "remove" {
-					return removeMachine(ctx, c, manage.New(h, c.Env), rest[0], *yes)
+					return removeMachine(ctx, c, admin.New(h, c.Env), rest[0], *yes)
 				}
-				return runMachines(ctx, c, manage.New(h, c.Env), verb, rest)
+				return runMachines(ctx, c, admin.New(h, c.Env), verb, rest)
 			}
 		},
 	}
 }
 
 // runMachines runs a verb other than remove, with the right number of operands.
-func runMachines(ctx context.Context, c *call, m *manage.Manager, verb string, operands []string) (err error) {
+func runMachines(ctx context.Context, c *call, m *admin.Manager, verb string, operands []string) (err error) {
 	var changed machine.Summary
 	switch verb {
 	case "rename":
@@ -88,7 +88,7 @@ func runMachines(ctx context.Context, c *call, m *manage.Manager, verb string, o
 	return c.print(changed, renderMachine(changed)+"\n")
 }
 
-func listMachines(ctx context.Context, c *call, m *manage.Manager) error {
+func listMachines(ctx context.Context, c *call, m *admin.Manager) error {
 	list, err := m.ListMachines(ctx)
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func renderMachine(m machine.Summary) string {
 		}
 	}
 	if !m.LastSeen.IsZero() {
-		lines = append(lines, "last seen "+amount.Ago(time.Since(m.LastSeen)))
+		lines = append(lines, "last seen "+humanize.Ago(time.Since(m.LastSeen)))
 	}
 	if m.Advice != "" {
 		lines = append(lines, display.Text(m.Advice))
@@ -147,7 +147,7 @@ var shareWords = map[string]string{
 }
 
 // removeMachine asks, unless yes is set, and removes a machine.
-func removeMachine(ctx context.Context, c *call, m *manage.Manager, wanted string, yes bool) error {
+func removeMachine(ctx context.Context, c *call, m *admin.Manager, wanted string, yes bool) error {
 	if !yes {
 		plan, err := m.PlanRemoval(ctx, wanted)
 		if err == nil {
@@ -220,7 +220,7 @@ func renderLeaving(r machine.Removal) string {
 	text += "To take only this machine out of a folder, run instead:\n"
 	for i, f := range r.Folders {
 		if i == 0 || f.Folder != r.Folders[i-1].Folder {
-			text += "  " + manage.RemoveAdvice(f.Folder) + "\n"
+			text += "  " + admin.RemoveAdvice(f.Folder) + "\n"
 		}
 	}
 	return text
@@ -283,7 +283,7 @@ func machineNotes(c *call, all []folderStatus) (text string) {
 	for _, f := range all {
 		facts = append(facts, health.Facts{Path: f.Folder, Status: f.Status})
 	}
-	for _, m := range health.Judge(facts, time.Now()).Machines {
+	for _, m := range health.Assess(facts, time.Now()).Machines {
 		if m.ID != "" && slices.ContainsFunc(m.Shares, func(p health.Peer) bool { return !p.Connected }) {
 			state := strings.TrimSuffix(m.State+"; "+m.LastSeen(time.Now()), "; ")
 			text += display.Text(strings.TrimSuffix(m.Name+": "+state+"; "+m.Detail, "; ")) + "\n"

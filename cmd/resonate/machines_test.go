@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/machine"
-	"resonate/node"
+	"resonate/internal/network/machine"
+	"resonate/internal/node"
 )
 
 func TestRemovalNamesOtherMachines(t *testing.T) {

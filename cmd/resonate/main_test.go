@@ -15,16 +15,16 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/internal/testkit/level"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/test/level"
 )
 
 func TestMain(m *testing.M) {
-	server.Instrument = instrumentFromEnv // daemons in tests are this binary, executed again
-	server.LockerOf = lockerFromEnv
-	server.NameWait = time.Minute
+	runner.Instrument = instrumentFromEnv // daemons in tests are this binary, executed again
+	runner.LockerOf = lockerFromEnv
+	runner.NameWait = time.Minute
 	testscript.Main(noLeaks{m}, programs)
 }
 
@@ -88,5 +88,5 @@ func runScripts(t *testing.T, dir string) {
 // stopFolders stops the host and the daemons that a test has left in the background.
 func stopFolders(home string) {
 	h := config.Homes{State: home + "/.local/state", Config: home + "/.config"}
-	_, _, _ = manage.New(h, func(string) string { return home }).StopAll(context.Background()) // they may be gone
+	_, _, _ = admin.New(h, func(string) string { return home }).StopAll(context.Background()) // they may be gone
 }

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/web"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/web"
 )
 
 // A pageUser is a user without systemd who has run resonate web, and makes the page's requests.

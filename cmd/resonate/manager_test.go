@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // A supervisor imitates systemd for a unit with Type=notify, WatchdogSec and Restart=on-failure. It receives
@@ -24,7 +24,7 @@ type supervisor struct {
 	d        *daemon
 	socket   string
 	watchdog time.Duration
-	told     chan string // the notifications
+	notified chan string // the notifications
 	all      []string    // of the running daemon
 	heard    time.Time   // READY=1 or WATCHDOG=1; zero: not ready yet
 	aborted  time.Time   // when the watchdog struck
@@ -37,7 +37,7 @@ type supervisor struct {
 func supervise(d *daemon, watchdog time.Duration, env ...string) *supervisor {
 	t := d.c.t
 	t.Helper()
-	s := &supervisor{d: d, socket: filepath.Join(d.c.root, d.name+".notify"), watchdog: watchdog, told: make(chan string, 1000), env: env}
+	s := &supervisor{d: d, socket: filepath.Join(d.c.root, d.name+".notify"), watchdog: watchdog, notified: make(chan string, 1000), env: env}
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: s.socket, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func supervise(d *daemon, watchdog time.Duration, env ...string) *supervisor {
 			if err != nil {
 				return
 			}
-			s.told <- string(buffer[:n])
+			s.notified <- string(buffer[:n])
 		}
 	}()
 	t.Cleanup(func() {
@@ -82,7 +82,7 @@ func (s *supervisor) turn() {
 	}
 	for more := true; more; {
 		select {
-		case text := <-s.told:
+		case text := <-s.notified:
 			s.all = append(s.all, text)
 			if strings.Contains(text, "READY=1") || strings.Contains(text, "WATCHDOG=1") && !s.heard.IsZero() {
 				s.heard = time.Now()
@@ -135,8 +135,8 @@ func (s *supervisor) tells(text string) {
 }
 
 func (s *supervisor) has(text string) bool {
-	for _, told := range s.all {
-		if strings.Contains(told, text) {
+	for _, notified := range s.all {
+		if strings.Contains(notified, text) {
 			return true
 		}
 	}
@@ -242,7 +242,7 @@ func TestWatchdog(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if row.env != "" && (!stuck || !strings.Contains(string(log), "SIGABRT") || !strings.Contains(string(log), "resonate/replica.")) {
+			if row.env != "" && (!stuck || !strings.Contains(string(log), "SIGABRT") || !strings.Contains(string(log), "resonate/internal/engine/replica.")) {
 				t.Errorf("told that it does not answer: %v; want that, and its goroutines in the log:\n%s", stuck, b.lastLines(20))
 			}
 		})
@@ -271,7 +271,7 @@ func TestWorkingDaemonIsLeftAlone(t *testing.T) {
 }
 
 // A daemon that cannot start says why, and is not tried again where that is of no use.
-func TestFailureIsTold(t *testing.T) {
+func TestFailureIsReported(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	c := newCluster(t)

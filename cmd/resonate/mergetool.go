@@ -10,12 +10,11 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/conflicts"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/internal/splitconflict"
-	"resonate/internal/sys/process"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/sys/process"
 )
 
 // merge runs the user's merge tool on temporary copies of both versions, and submits the result.
@@ -24,7 +23,7 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 	if err != nil {
 		return err
 	}
-	switch one = splitconflict.AsCopy(one); {
+	switch one = control.SplitAsCopy(one); {
 	case one.Split != nil:
 		return conflicts.SplitError(one)
 	case len(one.Copies) > 1:

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // arrivingOperations each run in a directory of their own, with the arriving file d/f and the small file d/small. $new

@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // mountedPair returns two mounted nodes. The first one is the voter.

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // mustLock takes an explicit lock on a file.

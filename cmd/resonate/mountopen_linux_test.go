@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestMountKeepsAnOpenFileUntilItIsLocked(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/locate"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/locate"
 )
 
 // wholeFolderCommands act on a folder's settings or state, which are stored by its own path. All others work through a

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/posixtest"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // otherThanPOSIX are tests of go-fuse which ask for something else than a local file system does, or the mount.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var silences = []time.Duration{3 * time.Second, 8 * time.Second, 20 * time.Second}

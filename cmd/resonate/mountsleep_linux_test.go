@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // awaitListed waits until "resonate locks" shows a text, or no longer does.

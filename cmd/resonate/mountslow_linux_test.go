@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // TestMountOpensTheNewestVersion has a job write its results and then a file "done", on a line that takes seconds for

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var (

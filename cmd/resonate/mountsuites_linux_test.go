@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // TestMountUnderStress has the file system stressors of stress-ng at work in a mount, one after the other, and fio

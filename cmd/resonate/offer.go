@@ -7,19 +7,19 @@ import (
 	"flag"
 	"fmt"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/cmd/resonate/internal/patterns"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/internal/offers"
-	"resonate/node"
-	"resonate/replica"
-	"resonate/web"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/engine/replica"
+	"resonate/internal/network/offers"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/patterns"
+	"resonate/internal/ui/terminal"
+	"resonate/internal/ui/web"
 )
 
 func offerCommand() command {
@@ -48,20 +48,20 @@ The machine becomes a full member, or with -read-only a guest: see resonate help
 					return err
 				}
 				if *all {
-					return offerAll(ctx, c, manage.New(h, c.Env), operands[0], *readOnly)
+					return offerAll(ctx, c, admin.New(h, c.Env), operands[0], *readOnly)
 				}
-				return offerOne(ctx, c, manage.New(h, c.Env), operands[0], *readOnly)
+				return offerOne(ctx, c, admin.New(h, c.Env), operands[0], *readOnly)
 			}
 		},
 	}
 }
 
-func offerOne(ctx context.Context, c *call, m *manage.Manager, machine string, readOnly bool) error {
+func offerOne(ctx context.Context, c *call, m *admin.Manager, machine string, readOnly bool) error {
 	top, err := locate.Folder(c.dir)
 	if err != nil {
 		return err
 	}
-	if terminal.Attended(c.console) && !locate.HasDaemon(ctx, top) {
+	if terminal.IsInteractive(c.console) && !locate.HasDaemon(ctx, top) {
 		if _, err := m.FindMachine(ctx, machine); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func offeredLine(o control.Offer) string {
 	return fmt.Sprintf("offered %s to %s: %s\n", display.Name(o.Path), display.Name(cmp.Or(o.Machine, o.Peer)), display.OfferState(o))
 }
 
-func offerAll(ctx context.Context, c *call, m *manage.Manager, machine string, readOnly bool) error {
+func offerAll(ctx context.Context, c *call, m *admin.Manager, machine string, readOnly bool) error {
 	if c.dir != "" {
 		return c.usage("-all and -dir exclude each other")
 	}
@@ -173,7 +173,7 @@ func (o *offersOptions) run(ctx context.Context, operands []string) error {
 		return err
 	}
 	ctx = offers.WithSizeReport(ctx, o.showSize)
-	m, done := manage.New(h, o.Env), ""
+	m, done := admin.New(h, o.Env), ""
 	switch n := len(operands); {
 	case o.all && n == 1 && operands[0] == "accept":
 		return o.acceptAll(ctx, m)
@@ -196,7 +196,7 @@ func (o *offersOptions) run(ctx context.Context, operands []string) error {
 	return err
 }
 
-func (o *offersOptions) list(ctx context.Context, m *manage.Manager) error {
+func (o *offersOptions) list(ctx context.Context, m *admin.Manager) error {
 	list, err := m.Offers(ctx)
 	if err != nil {
 		return err
@@ -216,14 +216,14 @@ func (o *offersOptions) newFolder() (f web.NewFolder, err error) {
 
 // decide shows the preview for a folder that is not empty, and asks.
 func (o *offersOptions) decide(ctx context.Context, top string, p node.Preview) (bool, error) {
-	o.warn(server.FirstWarning(top))
+	o.warn(runner.FirstWarning(top))
 	var mode replica.Mode
 	_ = mode.UnmarshalText([]byte(o.settings["mode"])) // the flag was checked, or is not set
 	return (&joining{call: o.call, yes: o.yes, oneWay: oneWayNotes[mode]}).decide(ctx, p)
 }
 
-func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer string) (err error) {
-	if o.dir == "" && terminal.Attended(o.console) {
+func (o *offersOptions) accept(ctx context.Context, m *admin.Manager, offer string) (err error) {
+	if o.dir == "" && terminal.IsInteractive(o.console) {
 		if o.dir, err = m.PlaceAtHome(offer); err != nil {
 			return err
 		}
@@ -238,11 +238,11 @@ func (o *offersOptions) accept(ctx context.Context, m *manage.Manager, offer str
 		}
 	}
 	peer, err := m.AcceptAsking(ctx, f, offer, func(p node.Preview) (bool, error) { return o.decide(ctx, f.Path, p) })
-	return o.report(ctx, m, manage.Accepted{Path: f.Path, Peer: peer, Err: err})
+	return o.report(ctx, m, admin.Accepted{Path: f.Path, Peer: peer, Err: err})
 }
 
 // report prints that an offer was accepted, or returns why it was not.
-func (o *offersOptions) report(ctx context.Context, m *manage.Manager, a manage.Accepted) error {
+func (o *offersOptions) report(ctx context.Context, m *admin.Manager, a admin.Accepted) error {
 	if errors.Is(a.Err, node.ErrDeclined) {
 		return failure.New("", node.ErrDeclined, "the offer is still valid")
 	}
@@ -254,7 +254,7 @@ func (o *offersOptions) report(ctx context.Context, m *manage.Manager, a manage.
 	return err
 }
 
-func (o *offersOptions) acceptAll(ctx context.Context, m *manage.Manager) error {
+func (o *offersOptions) acceptAll(ctx context.Context, m *admin.Manager) error {
 	f, err := o.newFolder()
 	if err != nil {
 		return err
@@ -266,7 +266,7 @@ func (o *offersOptions) acceptAll(ctx context.Context, m *manage.Manager) error 
 	all, err := m.AcceptAll(ctx, f, func(top string, p node.Preview) (bool, error) {
 		fmt.Fprintf(o.Out, "%s:\n", display.Name(top))
 		return o.decide(ctx, top, p)
-	}, func(a manage.Accepted) {
+	}, func(a admin.Accepted) {
 		if err := o.report(ctx, m, a); err != nil {
 			failed++
 			printError(o.Err, err)

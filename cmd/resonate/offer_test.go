@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/web"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/ui/web"
 )
 
 // says runs a command until its output has the text.

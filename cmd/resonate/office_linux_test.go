@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestOffice has three ordinary users, 40 ms apart, keep documents open under locks in their mounts. Meanwhile they

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/child"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
 )
 
 // quietPeriod is how long no change must arrive before the command runs. Files that are saved together arrive within

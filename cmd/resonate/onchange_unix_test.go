@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/child"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/failure"
 )
 
 // The command runs once for changes that arrive together, once more for those during a run, and never concurrently.
@@ -24,8 +24,8 @@ func TestOnChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var told bytes.Buffer
-	o := onChange{console: console{Out: &told, Err: &told}, program: p, path: "site", quiet: 50 * time.Millisecond}
+	var reported bytes.Buffer
+	o := onChange{console: console{Out: &reported, Err: &reported}, program: p, path: "site", quiet: 50 * time.Millisecond}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	events := make(chan control.Event)
@@ -73,7 +73,7 @@ func TestOnChange(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if want := "resonate: sh exited with code 3\n"; !strings.HasPrefix(told.String(), want) {
-		t.Errorf("told %q, want %q", told.String(), want)
+	if want := "resonate: sh exited with code 3\n"; !strings.HasPrefix(reported.String(), want) {
+		t.Errorf("told %q, want %q", reported.String(), want)
 	}
 }

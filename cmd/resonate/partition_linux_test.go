@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // A parted is three machines of which one is to be cut off from the two others. It is not the one that leads, so that
@@ -101,7 +101,7 @@ func (p *parted) gets(d *daemon, name, text string) {
 func (p *parted) explained(d *daemon, path string) control.Why {
 	p.t.Helper()
 	why, err := d.client.Why(p.t.Context(), path)
-	if err != nil || why.Agreed == nil {
+	if err != nil || why.Synced == nil {
 		p.t.Fatalf("why %s of %s: %+v, %v", path, d.name, why, err)
 	}
 	return why
@@ -133,7 +133,7 @@ func (p *parted) contents(d *daemon) map[string]string {
 func TestPartitionReadOnly(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"its": "base\n", "theirs": "base\n"}, "-partition", "readonly")
-	before := p.explained(p.off, "its").Agreed.Entry
+	before := p.explained(p.off, "its").Synced.Entry
 	mend := p.part("local changes wait")
 
 	p.write(p.off, "its", "edited by the one\n")
@@ -146,7 +146,7 @@ func TestPartitionReadOnly(t *testing.T) {
 		return nil
 	})
 	pause(3500 * time.Millisecond) // where changes go out without locks, they do after 3
-	if why := p.explained(p.off, "its"); why.State != "changed" || why.Agreed.Entry != before {
+	if why := p.explained(p.off, "its"); why.State != "changed" || why.Synced.Entry != before {
 		t.Errorf("the edit while there are no locks: got %+v, want it not let out", why)
 	}
 	if err := p.has(p.off, "its", "edited by the one\n"); err != nil {
@@ -162,7 +162,7 @@ func TestPartitionReadOnly(t *testing.T) {
 		p.gets(d, "theirs", "edited by the two\n")
 	}
 	p.mustAgree()
-	agreed := p.explained(p.off, "its").Agreed
+	agreed := p.explained(p.off, "its").Synced
 	if s, err := p.off.status(); err != nil || agreed.Token == "0" || agreed.Author.Node != s.NodeID {
 		t.Errorf("the edit afterwards: got %+v, want it to be by %s, under a token (%v)", agreed, s.NodeID, err)
 	}
@@ -204,7 +204,7 @@ func TestPartitionWritable(t *testing.T) {
 	}
 	p.until(time.Minute, func() error {
 		for _, name := range []string{"apart.txt", "same.txt"} {
-			if why := p.explained(p.off, name); why.State != "agreed" || why.Agreed.Token != "0" || why.Agreed.Author.Node != s.NodeID {
+			if why := p.explained(p.off, name); why.State != "agreed" || why.Synced.Token != "0" || why.Synced.Author.Node != s.NodeID {
 				return fmt.Errorf("%s: %+v, want it let out without a lock", name, why)
 			}
 		}

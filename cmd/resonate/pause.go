@@ -6,9 +6,9 @@ import (
 	"flag"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
 )
 
 func pauseCommand() command {
@@ -27,9 +27,9 @@ detected, and are merged with the peers' changes when syncing resumes. A pause p
 			all := set.Bool("all", false, "pause all your running folders")
 			return func(ctx context.Context, operands []string) error {
 				if *all {
-					return withAll(c, operands, func(m *manage.Manager) error {
+					return withAll(c, operands, func(m *admin.Manager) error {
 						paused, err := m.PauseAll(ctx, time.Duration(length))
-						return cmp.Or(err, printOutcomes(c, paused, func(o manage.Outcome) string {
+						return cmp.Or(err, printOutcomes(c, paused, func(o admin.Outcome) string {
 							return "paused" + untilWords(*o.Paused, time.Local) + " -all\n"
 						}))
 					})
@@ -67,9 +67,9 @@ func resumeCommand() command {
 			all := set.Bool("all", false, "resume all your running folders")
 			return func(ctx context.Context, operands []string) error {
 				if *all {
-					return withAll(c, operands, func(m *manage.Manager) error {
+					return withAll(c, operands, func(m *admin.Manager) error {
 						resumed, err := m.ResumeAll(ctx)
-						return cmp.Or(err, printOutcomes(c, resumed, func(o manage.Outcome) string { return resumedWords(o.WasPaused) }))
+						return cmp.Or(err, printOutcomes(c, resumed, func(o admin.Outcome) string { return resumedWords(o.WasPaused) }))
 					})
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {

@@ -11,13 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/lastcopy"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
-	"resonate/internal/health"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/health"
 )
 
 func peersCommand() command {
@@ -99,7 +98,7 @@ func forgetPeer(ctx context.Context, c *call, cluster *control.Client, node stri
 	}
 	if h, homesErr := config.FindHomes(c.Env); err == nil && homesErr == nil {
 		var unknown error
-		if result.StillShared, unknown = manage.New(h, c.Env).StillShared(result.ID); unknown != nil {
+		if result.StillShared, unknown = admin.New(h, c.Env).StillShared(result.ID); unknown != nil {
 			c.warn("its machine may still have other folders: " + unknown.Error())
 		}
 	}
@@ -109,7 +108,7 @@ func forgetPeer(ctx context.Context, c *call, cluster *control.Client, node stri
 func confirmAndForget(ctx context.Context, c *call, cluster *control.Client, node string, yes bool) (m changedMember, _ error) {
 	found, err := askLastCopies(ctx, cluster, node)
 	if misnamed := errors.Is(err, control.ErrNotFound) || errors.Is(err, control.ErrBadArgument); !misnamed { // Forget reports that
-		m.LastCopies = lastcopy.Describe(node, found, err)
+		m.LastCopies = display.LastCopyWarning(node, found, err)
 	}
 	if err := c.confirmLastCopies(ctx, m.LastCopies, "Forget it anyway?", yes); err != nil {
 		return m, err

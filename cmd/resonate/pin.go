@@ -6,9 +6,9 @@ import (
 	"flag"
 	"fmt"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 func pinCommand() command {

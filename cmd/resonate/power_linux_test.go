@@ -19,9 +19,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/folder"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 var (

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/durable"
+	"resonate/pkg/fs/durable"
 )
 
 // A powerWork is the sender's workload during a power cut.

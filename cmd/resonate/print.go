@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"resonate/cmd/resonate/internal/display"
+	"resonate/internal/ui/display"
 )
 
 // print prints v with -json, and otherwise the text.

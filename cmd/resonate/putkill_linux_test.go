@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // A putDeath is a moment at which a daemon dies that has the lock of a path, and puts a content there.

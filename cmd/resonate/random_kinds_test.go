@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/safety"
+	"resonate/internal/ui/locate"
 )
 
 // oddNames are such as make trouble elsewhere: twins in case and in form, control characters, bytes that are no text,

@@ -7,12 +7,12 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/control"
-	"resonate/internal/relay"
-	"resonate/service"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/daemon/service"
+	"resonate/internal/network/relay"
+	"resonate/internal/ui/display"
 )
 
 func relayCommand() command {
@@ -26,7 +26,7 @@ contains a secret: whoever has it can use the relay, for any number of folders. 
 data. Machines connect directly where their routers allow it.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
-			var s server.RelaySettings
+			var s runner.RelaySettings
 			set.StringVar(&s.Listen, "listen", ":7300", "listen on this `address`, as HOST:PORT or :PORT")
 			set.StringVar(&s.Host, "host", "", "the `name` or IP address by which nodes reach this host, with :PORT if that differs; by default an address of this machine")
 			set.StringVar(&s.State, "state", "", "keep the relay's key and secret in this `directory`; by default ~/.local/state/resonate/relay")
@@ -43,7 +43,7 @@ data. Machines connect directly where their routers allow it.`,
 	}
 }
 
-func runRelay(ctx context.Context, s server.RelaySettings, c *call) error {
+func runRelay(ctx context.Context, s runner.RelaySettings, c *call) error {
 	if s.Limits.Nodes < 2 || s.Limits.Pairs < 2 {
 		return c.usage("-max-nodes and -max-connections must be at least 2")
 	}
@@ -54,7 +54,7 @@ func runRelay(ctx context.Context, s server.RelaySettings, c *call) error {
 		}
 		s.State = filepath.Join(h.State, "resonate", "relay")
 	}
-	return server.RunRelay(ctx, s, service.FromEnvironment(), c.console, func(address string) {
+	return runner.RunRelay(ctx, s, service.FromEnvironment(), c.console, func(address string) {
 		fmt.Fprintf(c.Out, "On a machine that has a folder to share:\n\n  resonate invite -relay %s\n\n", addressWord(address))
 	})
 }

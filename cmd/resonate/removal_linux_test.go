@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // TestRemovalsKeepLocks goes from three machines to one, which holds a lock throughout: the leader dies and is

@@ -7,13 +7,12 @@ import (
 	"flag"
 	"fmt"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/lastcopy"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
-	"resonate/web"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/web"
 )
 
 func removeCommand() command {
@@ -61,7 +60,7 @@ func removeFolder(ctx context.Context, c *call, yes bool) error {
 	if err := c.confirmLastCopies(ctx, last, "Remove the folder anyway?", yes); err != nil {
 		return err
 	}
-	removed, err := manage.New(h, c.Env).Remove(ctx, c.dir)
+	removed, err := admin.New(h, c.Env).Remove(ctx, c.dir)
 	if err != nil {
 		return err
 	}
@@ -78,7 +77,7 @@ func ownLastCopies(ctx context.Context, top string) *control.LastCopies {
 		found, err = askLastCopies(ctx, client, "")
 		return err
 	})
-	return lastcopy.Describe("", found, err)
+	return display.LastCopyWarning("", found, err)
 }
 
 func renderRemoved(r web.Removed) string {

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/failure"
 )
 
 // Each lock is listed once, with its waiters below. Cached locks are only counted.
@@ -118,10 +118,10 @@ func TestRenderStatusIsShort(t *testing.T) {
 
 func TestRenderModes(t *testing.T) {
 	s := control.Status{
-		Mode: "send", Untaken: make([]control.Untaken, 11), UntakenMore: 1,
+		Mode: "send", Untaken: make([]control.UnappliedChange, 11), UntakenMore: 1,
 		Peers: []control.Peer{{ID: "p", State: "connected", SendsOnly: true, InSync: true}},
 	}
-	s.Untaken[0] = control.Untaken{Path: "a\x1b", Peer: "nas"}
+	s.Untaken[0] = control.UnappliedChange{Path: "a\x1b", Peer: "nas"}
 	text := renderStatus(s, noon)
 	for _, want := range []string{
 		"mode       send-only", "not applied (12)", "12 changes from peers are not applied: this node is send-only", "\"a\\x1b\"  (nas)",

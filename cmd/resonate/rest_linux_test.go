@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // restDoc has the session of testdata/rest.sh in it.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // TestRestoreWhereItWasDeleted has a user delete files, and want them back on the same machine.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/folder"
-	"resonate/internal/testkit/level"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
 )
 
 // startAsNobody starts the daemon as the user nobody.

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/internal/survey"
-	"resonate/internal/testkit/level"
+	"resonate/internal/daemon/config"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/test/level"
 )
 
 // protectingSettings are the settings that say what is done to a folder's files, each with a value that is not its
@@ -193,7 +193,7 @@ func (u *pageUser) hasProtectingSettings() {
 // listsWithProtectingSettings checks the listing for a dry run, which opens no node.
 func (u *pageUser) listsWithProtectingSettings() {
 	u.t.Helper()
-	list, err := survey.Read(io.NopCloser(strings.NewReader(u.must("serve", "-list", "-dir", "d"))))
+	list, err := dryrun.Read(io.NopCloser(strings.NewReader(u.must("serve", "-list", "-dir", "d"))))
 	if err != nil {
 		u.t.Fatal(err)
 	}

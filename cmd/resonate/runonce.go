@@ -6,10 +6,10 @@ import (
 	"flag"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/lockrun"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
 )
 
 // runOnceFor is how long after its start a run counts. It exceeds the clock differences under NTP, and is below a

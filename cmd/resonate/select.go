@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/patterns"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/patterns"
 )
 
 func selectCommand() command {

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
-	"resonate/selftest"
+	"resonate/cmd/resonate/internal/selftest"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 // minSelftest is the shortest test that can measure anything.

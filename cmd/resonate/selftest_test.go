@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
-	"resonate/selftest"
+	"resonate/cmd/resonate/internal/selftest"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // startWithLocks starts three daemons of which each has the two others as peers, one after the other, and waits until
@@ -134,8 +134,8 @@ func TestSelftestInterrupted(t *testing.T) {
 	c := startWithLocks(t, clusterLocks)
 	a, b := c.daemons[0], c.daemons[1]
 	for _, row := range []struct {
-		name string
-		far  func() error
+		name   string
+		remote func() error
 	}{
 		{"edits", func() error {
 			names, err := filepath.Glob(filepath.Join(b.dir, selftest.DirPrefix+"*", "file0.txt"))
@@ -159,7 +159,7 @@ func TestSelftestInterrupted(t *testing.T) {
 			code, out, problems := a.selftest(ctx, "-for", "3s")
 			ended <- fmt.Sprintf("%d\n%s%s", code, out, problems)
 		}()
-		c.until(time.Minute, row.far)
+		c.until(time.Minute, row.remote)
 		cancel()
 		if got := <-ended; !strings.HasPrefix(got, "1\n") || !strings.HasSuffix(got, "\nresonate: selftest: interrupted\n") {
 			t.Errorf("%s: got %q, want exit code 1 and that it was interrupted", row.name, got)

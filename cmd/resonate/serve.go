@@ -13,16 +13,16 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/farside"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/preview"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/logins"
-	"resonate/node"
+	"resonate/cmd/resonate/internal/remotesetup"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/folder"
+	"resonate/internal/network/sshlogin"
+	"resonate/internal/node"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/timers"
 )
 
 func serveCommand() command {
@@ -46,7 +46,7 @@ with the folder's settings, until the connection closes or a daemon starts. The 
 					return preview.Serve(ctx, c.dir, c.console)
 				case *streams:
 					defer survivePipe()()
-					return logins.Serve(ctx, c.In, c.Out, (&streamServer{call: c, onePass: *onePass}).answer)
+					return sshlogin.Serve(ctx, c.In, c.Out, (&streamServer{call: c, onePass: *onePass}).answer)
 				case *stdio:
 					defer survivePipe()()
 					return serveStdio(ctx, c, *onePass)
@@ -91,15 +91,15 @@ type streamServer struct {
 	own     atomic.Pointer[node.Node] // the temporary node that the first connection has started
 }
 
-func (s *streamServer) answer(ctx context.Context, kind logins.Kind, stream net.Conn) error {
+func (s *streamServer) answer(ctx context.Context, kind sshlogin.Kind, stream net.Conn) error {
 	c := s.call
 	switch n := s.own.Load(); {
-	case kind == logins.List:
+	case kind == sshlogin.List:
 		console := c.console
 		console.Out = stream
 		return preview.Serve(ctx, c.dir, console)
-	case kind != logins.Node:
-		return farside.Answer(ctx, kind, c.dir, stream)
+	case kind != sshlogin.Node:
+		return remotesetup.Answer(ctx, kind, c.dir, stream)
 	case n != nil:
 		return n.ServeLogin(ctx, stream)
 	}
@@ -113,7 +113,7 @@ func (s *streamServer) answer(ctx context.Context, kind logins.Kind, stream net.
 func serveConn(ctx context.Context, c *call, conn loginConn) error {
 	for end := time.Now().Add(locate.AnswerTime); ; {
 		err := serveLogin(ctx, c, conn)
-		if !errors.Is(err, errNoGreeting) || time.Now().After(end) || sleep.For(ctx, 20*time.Millisecond) != nil {
+		if !errors.Is(err, errNoGreeting) || time.Now().After(end) || timers.Sleep(ctx, 20*time.Millisecond) != nil {
 			return err
 		}
 	}
@@ -160,7 +160,7 @@ func serveLogin(ctx context.Context, c *call, conn loginConn) error {
 	if !locate.IsStopped(err) {
 		return err
 	}
-	f, err := server.Open(c.dir, nil, server.Temporary, c.Env)
+	f, err := runner.Open(c.dir, nil, runner.Temporary, c.Env)
 	if err != nil {
 		return err
 	}

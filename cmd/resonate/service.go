@@ -10,15 +10,15 @@ import (
 	"strings"
 	"syscall"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/service"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/daemon/service"
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 func serviceCommand() command {
@@ -150,7 +150,7 @@ func (o serviceOptions) logs(ctx context.Context) error {
 
 // showLogFile shows the end of the log of a folder that was started without systemd.
 func (o serviceOptions) showLogFile(path string) error {
-	lines, err := manage.Tail(path, logLines)
+	lines, err := admin.Tail(path, logLines)
 	if err == nil && o.follow {
 		return o.usage("-follow needs systemd; the folder's log is " + display.Name(path))
 	}
@@ -205,7 +205,7 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 // noServiceAdvice is the remedy for uninstalling a directory that has no service.
 func noServiceAdvice(top string) string {
 	if locate.HasMarker(top) {
-		return "to stop syncing the folder for good: " + manage.RemoveAdvice(top)
+		return "to stop syncing the folder for good: " + admin.RemoveAdvice(top)
 	}
 	return "list the configurations with: resonate config"
 }
@@ -292,7 +292,7 @@ func (o serviceOptions) status(ctx context.Context) error {
 
 // serviceStatus asks the service manager and the host. The host needs no service manager.
 func (v served) serviceStatus(ctx context.Context, env func(string) string) (serviceStatus, error) {
-	starter, native := manage.New(v.homes, env).Starter()
+	starter, native := admin.New(v.homes, env).Starter()
 	if !native {
 		starter = service.UnitStarter(v.homes.Config, v.template(), v.config.Name, v.homes.Systemd)
 	}

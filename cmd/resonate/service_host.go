@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
-	"resonate/service"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/daemon/service"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 // onHost runs a verb of the service command with -all.
@@ -68,13 +68,13 @@ func foldersApart(ctx context.Context, h config.Homes, home string) (apart []hos
 // isNative reports whether the system has one service, for the host, in place of systemd's units.
 func (o serviceOptions) isNative() bool {
 	h, _ := config.FindHomes(o.Env) // the verbs report that
-	_, native := manage.New(h, o.Env).Starter()
+	_, native := admin.New(h, o.Env).Starter()
 	return native
 }
 
 // installHost makes this program the host's service.
 func (o serviceOptions) installHost(ctx context.Context, h config.Homes) error {
-	if err := manage.New(h, o.Env).InstallHost(ctx); err != nil {
+	if err := admin.New(h, o.Env).InstallHost(ctx); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(o.Out, "the host runs this program, now and from each login on")
@@ -90,7 +90,7 @@ func (o serviceOptions) installInHost(ctx context.Context) error {
 	if o.name != "" {
 		return o.usage("-name needs systemd; on this system all folders run in the host")
 	}
-	m := manage.New(h, o.Env)
+	m := admin.New(h, o.Env)
 	starter, _ := m.Starter()
 	if err := starter.Check(ctx); err != nil {
 		return err
@@ -112,11 +112,11 @@ func (o serviceOptions) hostLogs(ctx context.Context, h config.Homes, name strin
 	if service.Enabled(h.Config, service.Host.File()) {
 		args := service.Journal(service.Host.File(), o.follow)
 		if name != "" {
-			args = append(args, "--grep="+manage.LogPattern(name), "--case-sensitive")
+			args = append(args, "--grep="+admin.LogPattern(name), "--case-sensitive")
 		}
 		return showJournal(args)
 	}
-	m := manage.New(h, o.Env)
+	m := admin.New(h, o.Env)
 	if o.follow {
 		return o.usage("-follow needs systemd; the host's log is " + display.Name(m.HostLogPath()))
 	}
@@ -130,7 +130,7 @@ func (o serviceOptions) hostLogs(ctx context.Context, h config.Homes, name strin
 
 // release takes a folder out of the host.
 func (o serviceOptions) release(ctx context.Context, v served) error {
-	last, err := manage.New(v.homes, o.Env).Release(ctx, v.config)
+	last, err := admin.New(v.homes, o.Env).Release(ctx, v.config)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (o serviceOptions) releaseAll(ctx context.Context, h config.Homes) error {
 	if err != nil {
 		return err
 	}
-	if err := manage.New(h, o.Env).RemoveHost(ctx); err != nil {
+	if err := admin.New(h, o.Env).RemoveHost(ctx); err != nil {
 		return err
 	}
 	fmt.Fprintln(o.Out, "the host is stopped and disabled")

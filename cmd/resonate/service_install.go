@@ -8,14 +8,14 @@ import (
 	"os"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/control"
-	"resonate/service"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/daemon/service"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 // serviceDeadline limits each request to systemd, including the start of a daemon.
@@ -49,16 +49,16 @@ func (o serviceOptions) install(ctx context.Context) error {
 	}
 	v.hosted, v.mounts = false, draft.Settings().Mount.Path != ""
 	other, err := v.otherDaemon(ctx, systemd)
-	if err := cmp.Or(err, manage.CheckTakeOver(other, draft.Settings(), o.settings)); err != nil {
+	if err := cmp.Or(err, admin.CheckTakeOver(other, draft.Settings(), o.settings)); err != nil {
 		return err
 	}
 	if _, err := draft.Save(); err != nil {
 		return err
 	}
-	if printChanges(o.call, manage.Saved{Taken: draft.Taken}); isNew {
+	if printChanges(o.call, admin.Saved{Taken: draft.Taken}); isNew {
 		fmt.Fprintf(o.Out, "wrote %s\n", display.Name(v.config.Path))
 	}
-	o.warn(server.FirstWarning(v.folder), manage.New(v.homes, o.Env).AgentWarning(ctx, systemd, draft.Settings()))
+	o.warn(runner.FirstWarning(v.folder), admin.New(v.homes, o.Env).AgentWarning(ctx, systemd, draft.Settings()))
 	path, err := systemd.Provide(ctx, v.template(), v.config.Name, program)
 	if err != nil {
 		return err
@@ -66,11 +66,11 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if path != "" {
 		fmt.Fprintf(o.Out, "wrote %s\n", display.Name(path))
 	}
-	if _, err := manage.New(v.homes, o.Env).Release(ctx, v.config); err != nil {
+	if _, err := admin.New(v.homes, o.Env).Release(ctx, v.config); err != nil {
 		return err
 	}
 	if other != nil {
-		if err := manage.Stop(ctx, v.folder); err != nil {
+		if err := admin.Stop(ctx, v.folder); err != nil {
 			return err
 		}
 		what := fmt.Sprintf("the daemon with pid %d", other.PID)

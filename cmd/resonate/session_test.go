@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/settle"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
+	"resonate/internal/test/settle"
 )
 
 // startLockers starts daemons that know each other, with the locks of the cluster, and waits until all have these and

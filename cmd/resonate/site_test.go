@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"resonate/control"
+	"resonate/internal/control"
 )
 
 func TestSiteLines(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 var (
@@ -60,9 +60,9 @@ func newSites(t *testing.T) *siteMap {
 // apart returns nil when the first node has found the six nodes of other sites far.
 func (s *siteMap) apart() error {
 	st, err := s.daemons[0].status()
-	far := slices.DeleteFunc(st.Peers, func(p control.Peer) bool { return p.RTTMillis < float64(siteRTT.Milliseconds()) })
-	if err != nil || len(far) != 6 {
-		return fmt.Errorf("%d peers are far, want 6: %v", len(far), err)
+	distant := slices.DeleteFunc(st.Peers, func(p control.Peer) bool { return p.RTTMillis < float64(siteRTT.Milliseconds()) })
+	if err != nil || len(distant) != 6 {
+		return fmt.Errorf("%d peers are far, want 6: %v", len(distant), err)
 	}
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // A distance is what lies between two machines.
@@ -47,7 +47,7 @@ func (u *uplink) send(n int) time.Time {
 
 // mountedApart is mounted with a distance between each two daemons. It needs no privileges: they connect through
 // proxies. They have no other address of each other, because they listen on loopback and share no state directory.
-func mountedApart(t *testing.T, far distance, names ...string) *cluster {
+func mountedApart(t *testing.T, apart distance, names ...string) *cluster {
 	if !level.CanMount() {
 		skip(t, "needs /dev/fuse, and root or fusermount3")
 	}
@@ -56,7 +56,7 @@ func mountedApart(t *testing.T, far distance, names ...string) *cluster {
 		d := c.add(name)
 		d.args, d.state = []string{"-mount", "auto", "-listen", "127.0.0.1"}, filepath.Join(c.root, "state-"+name)
 		for _, peer := range c.daemons[:i] {
-			proxy := startProxy(t, far, fmt.Sprint("127.0.0.1:", peer.lastPort()))
+			proxy := startProxy(t, apart, fmt.Sprint("127.0.0.1:", peer.lastPort()))
 			d.args, proxies[d] = append(d.args, "-peer", proxy), append(proxies[d], proxy)
 		}
 		d.startMounted()
@@ -77,7 +77,7 @@ func mountedApart(t *testing.T, far distance, names ...string) *cluster {
 }
 
 // startProxy forwards connections to an address over a distance, until the test ends. It returns its own address.
-func startProxy(t *testing.T, far distance, to string) string {
+func startProxy(t *testing.T, apart distance, to string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func startProxy(t *testing.T, far distance, to string) string {
 		l.Close()
 		wg.Wait()
 	})
-	there, back := &uplink{rate: far.rate}, &uplink{rate: far.rate}
+	there, back := &uplink{rate: apart.rate}, &uplink{rate: apart.rate}
 	wg.Go(func() {
 		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
 			other, err := net.Dial("tcp", to)
@@ -98,8 +98,8 @@ func startProxy(t *testing.T, far distance, to string) string {
 				continue
 			}
 			context.AfterFunc(ctx, func() { near.Close(); other.Close() })
-			wg.Go(func() { carryBytes(near, other, there, far.rtt/2) })
-			wg.Go(func() { carryBytes(other, near, back, far.rtt/2) })
+			wg.Go(func() { carryBytes(near, other, there, apart.rtt/2) })
+			wg.Go(func() { carryBytes(other, near, back, apart.rtt/2) })
 		}
 	})
 	return l.Addr().String()

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/folder"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/terminal"
 )
 
 func startCommand() command {
@@ -99,7 +99,7 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 	if err := checkPresent(c, dir); err != nil {
 		return err
 	}
-	f, err := openNamed(dir, flags, server.Pairing, c.Env)
+	f, err := openNamed(dir, flags, runner.Pairing, c.Env)
 	if err != nil {
 		return err
 	}
@@ -108,8 +108,8 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 	if err := prepareDaemon(ctx, f, yes, c.console); err != nil {
 		return errors.Join(err, undo())
 	}
-	c.warn(server.FirstWarning(top))
-	m := manage.New(f.Homes, c.Env)
+	c.warn(runner.FirstWarning(top))
+	m := admin.New(f.Homes, c.Env)
 	started, err := m.StartWith(ctx, top, flags)
 	if err != nil {
 		return errors.Join(err, undo())
@@ -135,11 +135,11 @@ func checkPresent(c *call, dir string) error {
 	if dir == "" || err != nil || homesErr != nil {
 		return nil // opening the folder reports those
 	}
-	return manage.New(h, c.Env).CheckPresent(top)
+	return admin.New(h, c.Env).CheckPresent(top)
 }
 
 // whereStarted describes the process that runs a folder.
-func whereStarted(s manage.Started) string {
+func whereStarted(s admin.Started) string {
 	where := "in the background, until this machine restarts"
 	switch {
 	case s.AtLogin:
@@ -158,7 +158,7 @@ func whereStarted(s manage.Started) string {
 }
 
 // printChanges shows what a new configuration file has taken from the folder's last daemon.
-func printChanges(c *call, saved manage.Saved) {
+func printChanges(c *call, saved admin.Saved) {
 	if len(saved.Taken) > 0 {
 		fmt.Fprintf(c.Out, "kept from the folder's last run: %s\n", display.Text(strings.Join(saved.Taken, ", ")))
 	}
@@ -181,7 +181,7 @@ func startAll(ctx context.Context, c *call, flags *config.Settings) error {
 			fmt.Fprintf(c.Out, "%s is left to its passes and logins\n", display.Name(f.Path))
 			continue
 		default:
-			err = manage.New(h, c.Env).HoldUnlessStarted(ctx, f.Path, func() error { return startFolder(ctx, c, f.Path, flags, false) })
+			err = admin.New(h, c.Env).HoldUnlessStarted(ctx, f.Path, func() error { return startFolder(ctx, c, f.Path, flags, false) })
 		}
 		if tried++; err != nil {
 			failed++
@@ -211,7 +211,7 @@ func goesToHost(ctx context.Context, c *call, top string, flags *config.Settings
 	}
 	_, noHost := host.Of(h).Status(ctx)
 	file, configured := h.FileFor(top, c.Env("HOME"))
-	return noHost == nil && configured && h.IsHosted(file.Name) || terminal.Attended(c.console)
+	return noHost == nil && configured && h.IsHosted(file.Name) || terminal.IsInteractive(c.console)
 }
 
 // handToHost starts the folder top for invite or join. It reports on standard error, because their output may be JSON.

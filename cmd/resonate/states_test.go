@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/testkit/level"
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
+	"resonate/internal/ui/locate"
 )
 
 // A household is a desktop and a laptop that share the folder docs.

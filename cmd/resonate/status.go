@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/health"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/health"
+	"resonate/internal/ui/locate"
 )
 
 func statusCommand() command {
@@ -91,7 +91,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		fmt.Fprintf(&b, "%-10s %s\n", label, fmt.Sprintf(format, args...))
 	}
 	start := startAdvice(s.Folder.Path)
-	if s.Temporary && folder.IsCarried(s.Folder.Path) {
+	if s.Temporary && folder.IsPortable(s.Folder.Path) {
 		start = carriedAdvice(s.Folder.Path)
 	}
 	shared := "not yet shared"
@@ -359,7 +359,7 @@ func renderHeld(b *strings.Builder, held []control.Held, more int) {
 	renderMore(b, more, "resonate held")
 }
 
-func renderUntaken(b *strings.Builder, untaken []control.Untaken, more int) {
+func renderUntaken(b *strings.Builder, untaken []control.UnappliedChange, more int) {
 	if len(untaken) == 0 {
 		return
 	}

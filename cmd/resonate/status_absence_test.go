@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
+	"resonate/internal/control"
 )
 
 func TestStatusNamesAnAbsentMember(t *testing.T) {

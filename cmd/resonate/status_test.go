@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
+	"resonate/internal/control"
 )
 
 func TestStatusTellsOnceWhatIsOwn(t *testing.T) {

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 func stopCommand() command {
@@ -29,7 +29,7 @@ the host or its service restarts, as at your next login. resonate pause and reso
 			all := set.Bool("all", false, "stop all your folders, and the host")
 			return func(ctx context.Context, operands []string) error {
 				if *all {
-					return withAll(c, operands, func(m *manage.Manager) error { return stopAll(ctx, c, m) })
+					return withAll(c, operands, func(m *admin.Manager) error { return stopAll(ctx, c, m) })
 				}
 				if waited, err := stopWaiting(ctx, c, operands); err != nil || waited {
 					return err
@@ -39,15 +39,15 @@ the host or its service restarts, as at your next login. resonate pause and reso
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					answered := c.warnIfSilent()
-					lacking := manage.UploadLast(ctx, client, func() {
+					lacking := admin.UploadLast(ctx, client, func() {
 						answered()
 						c.warn("uploading the last changes to the store")
 					})
 					answered()
 					defer c.warnIfSilent()()
-					programs := manage.MountUsers(ctx, client)
+					programs := admin.MountUsers(ctx, client)
 					if err := client.Stop(ctx); err != nil {
-						return failure.New("stop the daemon", err, manage.StopAdvice)
+						return failure.New("stop the daemon", err, admin.StopAdvice)
 					}
 					defer warnLacking(c, c.dir, lacking)
 					defer warnMountUsers(c, c.dir, programs)
@@ -90,13 +90,13 @@ func stopWaiting(ctx context.Context, c *call, operands []string) (bool, error) 
 	if named := cmp.Or(c.dir, cmp.Or(operands...)); named != "" {
 		top, _ = locate.Abs(named) // the command reports that later
 	}
-	if waited, err := manage.New(h, c.Env).StopWaiting(ctx, top); err != nil || !waited || locate.Running(ctx, top) {
+	if waited, err := admin.New(h, c.Env).StopWaiting(ctx, top); err != nil || !waited || locate.Running(ctx, top) {
 		return false, err
 	}
 	return true, printStopped(c, top)
 }
 
-func stopAll(ctx context.Context, c *call, m *manage.Manager) error {
+func stopAll(ctx context.Context, c *call, m *admin.Manager) error {
 	for _, o := range m.UploadAll(ctx) {
 		defer warnLacking(c, o.Path, o.Lacking)
 		defer warnMountUsers(c, o.Path, o.Programs)
@@ -108,5 +108,5 @@ func stopAll(ctx context.Context, c *call, m *manage.Manager) error {
 	if err != nil || hostRan && len(others) == 0 {
 		return err
 	}
-	return printOutcomes(c, others, func(manage.Outcome) string { return "stopped\n" })
+	return printOutcomes(c, others, func(admin.Outcome) string { return "stopped\n" })
 }

@@ -10,15 +10,15 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/internal/health"
-	"resonate/node"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/health"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/terminal"
 )
 
 func storeCommand() command {
@@ -58,7 +58,7 @@ type storing struct {
 	*call
 	flags  *config.Settings
 	yes    bool
-	folder *server.Folder
+	folder *runner.Folder
 	state  string // the state directory of the last temporary node; "" if a daemon has done the work
 }
 
@@ -97,7 +97,7 @@ func (s *storing) openSynced() (err error) {
 	if !locate.HasMarker(s.dir) {
 		return failure.New(display.Name(s.dir), errors.New("it is not a synced folder, and has no store"), "see: resonate help store")
 	}
-	s.folder, err = server.Open(s.dir, s.flags, server.Command, s.Env)
+	s.folder, err = runner.Open(s.dir, s.flags, runner.Command, s.Env)
 	return err
 }
 

@@ -8,17 +8,17 @@ import (
 	"io"
 	"os"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/node"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
-	"resonate/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/terminal"
 )
 
 // The only variables from which the keys of an S3 store are read.
@@ -56,7 +56,7 @@ func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
 			err = errors.Join(err, undo())
 		}
 	}()
-	if err := cmp.Or(manage.MakeFolder(s.dir, h.State), b.open(ctx)); err != nil {
+	if err := cmp.Or(admin.MakeFolder(s.dir, h.State), b.open(ctx)); err != nil {
 		return err
 	}
 	if b.access.Address = at.String(); at.Kind == backend.S3 {
@@ -72,7 +72,7 @@ func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
 }
 
 func (b *beginning) open(ctx context.Context) (err error) {
-	if b.folder, err = server.Open(b.dir, b.flags, server.Pass, b.Env); err != nil {
+	if b.folder, err = runner.Open(b.dir, b.flags, runner.Pass, b.Env); err != nil {
 		return err
 	}
 	s := b.folder.Settings
@@ -83,7 +83,7 @@ func (b *beginning) open(ctx context.Context) (err error) {
 	if err := b.checkRunning(ctx, b.dir, b.flags); err != nil {
 		return err
 	}
-	b.warn(server.FirstWarning(b.dir))
+	b.warn(runner.FirstWarning(b.dir))
 	return b.folder.CheckKeepsRules()
 }
 

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
+	"resonate/internal/control"
 	"resonate/internal/store/storetest"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // A storeWorld is some machines and the store through which they sync.
@@ -363,7 +363,7 @@ func TestStoreBesidePeers(t *testing.T) {
 	t.Parallel()
 	w := newStoreWorld(t, "")
 	a := w.machine("a")
-	paired, far := w.machine("paired", a), w.machine("far")
+	paired, distant := w.machine("paired", a), w.machine("far")
 	a.start(envLocks + "=" + clusterLocks)
 	paired.start()
 	w.expect(paired, 0, "", "wait") // until the two have met, either folder's ID may change
@@ -372,12 +372,12 @@ func TestStoreBesidePeers(t *testing.T) {
 	w.put(paired, map[string]string{"from-paired": "paired"})
 	w.expect(paired, 0, "", "wait", "-majority")
 	w.sync(a)
-	w.put(far, map[string]string{"from-far": "far"})
-	w.join(far)
+	w.put(distant, map[string]string{"from-far": "far"})
+	w.join(distant)
 	w.sync(a)
 	w.expect(a, 0, "", "wait")
 	want := map[string]string{"from-paired": "paired", "from-far": "far"}
-	w.holds(far, want)
+	w.holds(distant, want)
 	w.holds(paired, want)
 
 	w.must(os.RemoveAll(w.address))

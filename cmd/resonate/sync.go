@@ -8,15 +8,15 @@ import (
 	"log/slog"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/onepass"
 	"resonate/cmd/resonate/internal/preview"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/control"
-	"resonate/internal/logins"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/network/sshlogin"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 func syncCommand() command {
@@ -52,7 +52,7 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 					ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(timeout), timedOut(control.ErrTimeout, timeout))
 					defer cancel()
 				}
-				f, err := openNamed(s.Dir, s, server.Pass, c.Env)
+				f, err := openNamed(s.Dir, s, runner.Pass, c.Env)
 				if err != nil {
 					return err
 				}
@@ -95,9 +95,9 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 			_ = undo() // err says more
 		}
 	}()
-	pool := logins.Pool{KeepRefusals: true, OnePass: true}
+	pool := sshlogin.Pool{KeepRefusals: true, OnePass: true}
 	var checks preview.Checks
-	ctx, cancel := context.WithCancel(logins.NewContext(ctx, &pool))
+	ctx, cancel := context.WithCancel(sshlogin.NewContext(ctx, &pool))
 	defer pool.Close()
 	defer checks.Wait()
 	defer cancel()

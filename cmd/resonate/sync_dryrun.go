@@ -7,10 +7,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/onepass"
 	"resonate/cmd/resonate/internal/preview"
-	"resonate/internal/survey"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/ui/display"
 )
 
 // A dryRunReport is the JSON of a dry run.
@@ -21,7 +21,7 @@ type dryRunReport struct {
 type dryRunPeer struct {
 	Name      string                `json:"name"`
 	Changes   []dryRunChange        `json:"changes"`
-	Counts    map[survey.Action]int `json:"counts"`
+	Counts    map[dryrun.Action]int `json:"counts"`
 	Notes     []string              `json:"notes"`
 	Connected bool                  `json:"connected,omitempty"` // it sent no list: Counts has what the daemon has left to do
 	Optional  bool                  `json:"optional,omitempty"`
@@ -34,7 +34,7 @@ type dryRunChange struct {
 	To        string        `json:"to,omitempty"`          // the new name, for a rename
 	ToBytes   []byte        `json:"to_base64,omitempty"`
 	Directory bool          `json:"directory,omitempty"`
-	Action    survey.Action `json:"action"`
+	Action    dryrun.Action `json:"action"`
 	Side      string        `json:"side,omitempty"`
 	Reason    string        `json:"reason,omitempty"`
 }
@@ -60,7 +60,7 @@ func dryRun(ctx context.Context, c *call, p onepass.Pass) error {
 func dryRunPeerOf(o preview.Outcome) dryRunPeer {
 	peer := dryRunPeer{Name: o.Peer, Changes: []dryRunChange{}, Counts: o.Counts, Notes: append([]string{}, o.Notes...), Connected: o.Live}
 	if o.Err != nil {
-		peer.Error, peer.Optional, peer.Counts = o.Err.Error(), o.Optional, map[survey.Action]int{}
+		peer.Error, peer.Optional, peer.Counts = o.Err.Error(), o.Optional, map[dryrun.Action]int{}
 	}
 	for _, c := range o.Changes {
 		change := dryRunChange{Path: c.Path, To: c.To, Directory: c.Dir, Action: c.Action, Side: c.Side, Reason: c.Reason}
@@ -101,14 +101,14 @@ func renderOutcome(o preview.Outcome) string {
 
 // totals has the words that follow the count of each action.
 var totals = []struct {
-	action survey.Action
+	action dryrun.Action
 	words  string
 }{
-	{survey.RenameHere, "to rename here"}, {survey.RenameThere, "to rename there"},
-	{survey.Send, "to send"}, {survey.Receive, "to receive"}, {survey.DeleteHere, "to delete here"}, {survey.DeleteThere, "to delete there"},
-	{survey.Merge, "to merge"}, {survey.Conflict, "changed on both sides"}, {survey.Overwrite, "with local changes to overwrite"},
-	{survey.Held, "held"}, {survey.Differs, "left different"}, {survey.Refused, "refused"}, {survey.Unreadable, "unreadable"},
-	{survey.Blocked, "blocked"}, {survey.Unknown, "unknown"},
+	{dryrun.RenameHere, "to rename here"}, {dryrun.RenameThere, "to rename there"},
+	{dryrun.Send, "to send"}, {dryrun.Receive, "to receive"}, {dryrun.DeleteHere, "to delete here"}, {dryrun.DeleteThere, "to delete there"},
+	{dryrun.Merge, "to merge"}, {dryrun.Conflict, "changed on both sides"}, {dryrun.Overwrite, "with local changes to overwrite"},
+	{dryrun.Held, "held"}, {dryrun.Differs, "left different"}, {dryrun.Refused, "refused"}, {dryrun.Unreadable, "unreadable"},
+	{dryrun.Blocked, "blocked"}, {dryrun.Unknown, "unknown"},
 }
 
 func renderTotals(o preview.Outcome) string {
@@ -122,5 +122,5 @@ func renderTotals(o preview.Outcome) string {
 	if o.Live {
 		return text + "; the daemon is connected to it"
 	}
-	return fmt.Sprintf("%s; %s the same", text, display.Number(o.Counts[survey.Same]))
+	return fmt.Sprintf("%s; %s the same", text, display.Number(o.Counts[dryrun.Same]))
 }

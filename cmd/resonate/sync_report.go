@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/onepass"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 // passReport is what "resonate sync -json" prints.

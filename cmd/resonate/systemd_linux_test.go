@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/sys/process"
-	"resonate/internal/testkit/level"
-	"resonate/service"
+	"resonate/internal/daemon/service"
+	"resonate/internal/test/level"
+	"resonate/pkg/sys/process"
 )
 
 // A userSession is a systemd that runs services of a user without privileges, as it would after a login.

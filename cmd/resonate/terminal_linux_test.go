@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/ui/terminal"
 )
 
 // TestCtrlCIsAnAnswer interrupts a question before anything is typed, which means no.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/sys/process"
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
+	"resonate/pkg/sys/process"
 )
 
 // locksDoc contains sessions. A line that starts with a machine's name and "$ " is a command, and its output follows.

@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/tray"
-	"resonate/internal/leaf/atlogin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/service"
 )
 
 func trayCommand() command {
@@ -23,7 +23,7 @@ to what needs you. While it runs, a click on a notification opens its place on t
 Folders sync with or without it.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
-			ifFolders := set.Bool(atlogin.TrayFlag, false, "exit at once if you have no folder; for the start at login")
+			ifFolders := set.Bool(service.TrayFlag, false, "exit at once if you have no folder; for the start at login")
 			return func(ctx context.Context, _ []string) error {
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
@@ -37,7 +37,7 @@ Folders sync with or without it.`,
 				if err != nil {
 					return fmt.Errorf("find the program: %w", err)
 				}
-				return tray.Run(ctx, tray.Options{Homes: h, Env: c.Env, Program: atlogin.CommandProgram(program), Page: webOptions(h, c.Env), Warn: c.warn})
+				return tray.Run(ctx, tray.Options{Homes: h, Env: c.Env, Program: service.CommandProgram(program), Page: webOptions(h, c.Env), Warn: c.warn})
 			}
 		},
 	}

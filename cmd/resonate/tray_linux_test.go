@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"testing"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/host"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
 )
 
 // A trayUser is a machine with a host. Only the laptop has the desktop's session.

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/server"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 // This file refuses the flags that a command would not apply. Environment variables are meant for all commands, and
@@ -90,7 +90,7 @@ func (c *call) checkRunning(ctx context.Context, top string, flags *config.Setti
 	if st == nil {
 		return nil
 	}
-	recorded, err := server.Open(top, nil, server.Pairing, c.Env)
+	recorded, err := runner.Open(top, nil, runner.Pairing, c.Env)
 	if err != nil {
 		return err
 	}

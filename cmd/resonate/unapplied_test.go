@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // otherValues has a value for each refused flag that is no switch. The folder of the test has other ones.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/lockrun"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 func unlockCommand() command {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
-	"resonate/cmd/resonate/internal/buildinfo"
+	"resonate/internal/daemon/buildinfo"
 )
 
 func versionCommand() command {

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/replica"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/engine/replica"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/terminal"
 )
 
 func waitCommand() command {
@@ -75,7 +75,7 @@ func checkSynced(ctx context.Context, client *control.Client, path string) error
 	if err != nil {
 		return err
 	}
-	agreed := w.Agreed != nil && w.Agreed.Kind != "deleted" || len(w.Incoming) > 0
+	agreed := w.Synced != nil && w.Synced.Kind != "deleted" || len(w.Incoming) > 0
 	switch {
 	case w.State == "ignored" || w.State == "own" || w.State == "not synced" && !agreed:
 		return failure.New(display.Name(path), errors.New("it is not sent to peers: "+display.Text(w.Cause)), display.Text(w.Remedy))

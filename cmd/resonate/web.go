@@ -13,16 +13,16 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/cmd/resonate/internal/manage"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/machine"
-	"resonate/internal/sys/errkind"
-	"resonate/replica"
-	"resonate/web"
+	"resonate/internal/control"
+	"resonate/internal/daemon/admin"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/engine/replica"
+	"resonate/internal/folder"
+	"resonate/internal/network/machine"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/web"
+	"resonate/pkg/sys/errkind"
 )
 
 func webCommand() command {
@@ -117,7 +117,7 @@ func webOptions(h config.Homes, env func(string) string) web.Options {
 		Sockets: func() []string { return folder.ControlSockets(h.State, h.Runtime) },
 		Past:    pastChanges,
 		Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, h, lister) },
-		Manager: manage.New(h, env),
+		Manager: admin.New(h, env),
 		SignIns: signInDir(h),
 	}
 }

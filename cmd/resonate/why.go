@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 func whyCommand() command {
@@ -106,8 +106,8 @@ func renderWhy(w control.Why, zone *time.Location) string {
 	for _, l := range w.Locks {
 		line("locked", "by %s", display.Holder(l, time.Now(), zone))
 	}
-	if w.Agreed != nil {
-		renderAgreed(line, *w.Agreed, zone)
+	if w.Synced != nil {
+		renderAgreed(line, *w.Synced, zone)
 	}
 	if w.Recorded != nil {
 		line("recorded", "%s", describeSeen(*w.Recorded, zone))
@@ -165,7 +165,7 @@ func renderWhyConflicts(path, operand string, list []control.Conflict) string {
 var hasWords = map[string]string{"yes": "has this version", "no": "does not have this version"}
 
 // renderAgreed formats the synced version of a path.
-func renderAgreed(line func(label, format string, args ...any), a control.Agreed, zone *time.Location) {
+func renderAgreed(line func(label, format string, args ...any), a control.SyncedEntry, zone *time.Location) {
 	parts := []string{a.Kind}
 	if a.Mode != "" {
 		parts = append(parts, "mode "+a.Mode)

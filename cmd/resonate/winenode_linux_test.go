@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
-	"resonate/beneath"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/internal/testkit/settle"
+	"resonate/internal/control"
+	"resonate/internal/test/settle"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/fs/safefs"
 )
 
 // envWine names Wine's loader. The script .ci/with-wine sets it, and WINEPREFIX.
@@ -248,7 +248,7 @@ func mustBeOnWindows(path string, linux map[string][]byte) bool {
 		return false
 	}
 	for ; path != "."; path = filepath.Dir(path) {
-		if beneath.CheckWindowsName(filepath.Base(path)) != nil {
+		if safefs.CheckWindowsName(filepath.Base(path)) != nil {
 			return false
 		}
 		for other := range linux {

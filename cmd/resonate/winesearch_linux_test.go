@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"resonate/folder"
-	"resonate/internal/testkit/level"
-	"resonate/internal/testkit/safety"
+	"resonate/internal/folder"
+	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 )
 
 // TestRandomOperationsWithWine has users work at once on a Windows node and two Linux nodes, with the same few names.

@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/testkit/settle"
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/test/settle"
 )
 
 func init() { programs["user"] = serveUser }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/internal/sys/private"
-	"resonate/node"
-	"resonate/service"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/daemon/service"
+	"resonate/internal/node"
+	"resonate/pkg/fs/private"
 )
 
 func witnessCommand() command {
@@ -55,7 +55,7 @@ func runWitness(ctx context.Context, s *config.Settings, operands []string, c *c
 	if err := private.MkdirAll(s.Dir); err != nil {
 		return fmt.Errorf("create the witness's state: %w", err)
 	}
-	f, err := server.Open("", s, server.Daemon, c.Env)
+	f, err := runner.Open("", s, runner.Daemon, c.Env)
 	if err != nil {
 		return err
 	}

@@ -20,8 +20,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
-	"resonate/control/locktest"
+	"resonate/internal/control"
+	"resonate/internal/control/locktest"
 )
 
 // envClient has the test binary be the program.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 var benchNames = []NodeID{"a", "b", "c", "d", "e"}

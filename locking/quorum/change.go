@@ -137,8 +137,8 @@ func (q *Quorum) share() error {
 
 // Note records the generations that another node knows of. For this node's own table, that is how a client learns the
 // generation and whether the table is shared. For other tables, it lets the leader raise this table above them (see
-// Meet), and makes a table founded here later start above them.
-func (q *Quorum) Note(theirs Standing) error {
+// Reconcile), and makes a table founded here later start above them.
+func (q *Quorum) Note(theirs TableState) error {
 	if highest := max(theirs.Generation, theirs.Seen); highest >= maxGeneration {
 		return fmt.Errorf("note generation %d: %w", highest, ErrFormat)
 	}

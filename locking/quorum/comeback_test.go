@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // comeBack is how long a table may be without a leader while a majority runs.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/durable"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
+	"resonate/pkg/fs/durable"
 )
 
 // A Copy is the state of a table outside of a log. A new log can start from it.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // full fails writes as a full disk does: the first time at what op names, if anything, and from then on all.
@@ -130,7 +130,7 @@ func TestALeaderWhoseDiskIsFullIsReplaced(t *testing.T) {
 }
 
 // An entry that cannot be read, or not be understood, ends the log's use, and not the program.
-func TestAnEntryThatCannotBeReadIsTold(t *testing.T) {
+func TestAnEntryThatCannotBeReadIsReported(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")
@@ -188,10 +188,10 @@ func TestAFullFileSystem(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	filler := make([]byte, 100<<10)
-	told := []string{"1:one"}
+	applied := []string{"1:one"}
 	for err = nil; err == nil; { // the log's reserved space is used up
 		if _, _, err = a.Propose(ctx, filler); err == nil {
-			told = append(told, "1:"+string(filler[:20]))
+			applied = append(applied, "1:"+string(filler[:20]))
 		}
 	}
 	wait(t, func() error {
@@ -207,12 +207,12 @@ func TestAFullFileSystem(t *testing.T) {
 	propose(t, a, "two")
 	wait(t, func() error {
 		all := a.machine.all()
-		if len(all) < len(told)+1 || all[len(all)-1] != "1:two" || len(all) > len(told)+2 {
-			return fmt.Errorf("%d commands were told to be taken in, and %d are applied", len(told)+1, len(all))
+		if len(all) < len(applied)+1 || all[len(all)-1] != "1:two" || len(all) > len(applied)+2 {
+			return fmt.Errorf("%d commands were told to be taken in, and %d are applied", len(applied)+1, len(all))
 		}
 		return nil
 	})
-	t.Logf("%d commands were taken in while the disk was full", len(told)-1)
+	t.Logf("%d commands were taken in while the disk was full", len(applied)-1)
 }
 
 // skip leaves a test out, except where all must run.

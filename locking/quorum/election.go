@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // poll requests a vote from the log at address. It fails unless the configuration lists this log as a voter. A log that
@@ -46,7 +46,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	began, step := time.Now(), t.pace.raft/10
 	var err error
 	for pause := time.Duration(t.place()) * step; time.Since(began)+pause < t.pace.raft; pause = step + rand.N(2*step) {
-		if sleep.For(t.ctx, pause) != nil {
+		if timers.Sleep(t.ctx, pause) != nil {
 			return raft.ErrTransportShutdown
 		}
 		if t.credit.heardSince(began) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // Raft adds one voter at a time. Going from one voter to three thus passes through two, when the death of either stops
@@ -45,7 +45,7 @@ func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID, reached
 		if next, err := q.leader(); err == nil || errors.As(err, &other) && other.Leader != "" {
 			return next, err
 		}
-		if err := sleep.For(ctx, catchUp); err != nil {
+		if err := timers.Sleep(ctx, catchUp); err != nil {
 			return nil, fmt.Errorf("wait for the election: %w", err)
 		}
 	}

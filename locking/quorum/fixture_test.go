@@ -21,7 +21,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestMain(m *testing.M) {
@@ -298,15 +298,15 @@ func (n *testNet) dialler(from NodeID) func(context.Context, NodeID) (io.ReadWri
 		}
 		q := there.Quorum
 		a, b := net.Pipe()
-		near, far := &pipe{a, n, ends}, &pipe{b, n, ends}
-		n.pipes[near], n.pipes[far] = struct{}{}, struct{}{}
+		near, remote := &pipe{a, n, ends}, &pipe{b, n, ends}
+		n.pipes[near], n.pipes[remote] = struct{}{}, struct{}{}
 		n.mu.Unlock()
-		if err := q.Accept(from, far); err != nil {
+		if err := q.Accept(from, remote); err != nil {
 			n.mu.Lock()
 			n.sent[ends]++
 			n.mu.Unlock()
 			near.Close()
-			far.Close()
+			remote.Close()
 			return nil, fmt.Errorf("%s refuses: %w", to, err)
 		}
 		return near, nil

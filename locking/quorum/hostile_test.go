@@ -18,9 +18,9 @@ import (
 // visit opens a stream to a node as peer, and greets it.
 func visit(t *testing.T, to *testNode, peer NodeID, g greeting) (net.Conn, *bufio.Reader, greeting) {
 	t.Helper()
-	near, far := net.Pipe()
+	near, remote := net.Pipe()
 	t.Cleanup(func() { near.Close() })
-	if err := to.Accept(peer, far); err != nil {
+	if err := to.Accept(peer, remote); err != nil {
 		t.Fatal(err)
 	}
 	if err := writeFrame(near, g.encode()); err != nil {
@@ -118,25 +118,25 @@ func TestStreamsOfOnePeerAreBounded(t *testing.T) {
 		a := n.cluster("a")
 		var open []net.Conn
 		for range maxCallers {
-			near, far := net.Pipe()
+			near, remote := net.Pipe()
 			open = append(open, near)
-			if err := a.Accept("x", far); err != nil {
+			if err := a.Accept("x", remote); err != nil {
 				t.Fatal(err)
 			}
 		}
-		near, far := net.Pipe()
+		near, remote := net.Pipe()
 		defer near.Close()
-		if err := a.Accept("x", far); err == nil || !strings.Contains(err.Error(), "open already") {
+		if err := a.Accept("x", remote); err == nil || !strings.Contains(err.Error(), "open already") {
 			t.Errorf("one too many: got %v", err)
 		}
-		if err := a.Accept("y", far); err != nil {
+		if err := a.Accept("y", remote); err != nil {
 			t.Errorf("of another peer: got %v", err)
 		}
 		open[0].Close()
 		wait(t, func() error {
-			near, far := net.Pipe()
+			near, remote := net.Pipe()
 			open = append(open, near)
-			return a.Accept("x", far)
+			return a.Accept("x", remote)
 		})
 		for _, c := range open {
 			c.Close()
@@ -148,8 +148,8 @@ func TestWithoutALogStreamsAreRefused(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")
-		_, far := net.Pipe()
-		if err := n.nodes["a"].Accept("x", far); !errors.Is(err, ErrNoTable) {
+		_, remote := net.Pipe()
+		if err := n.nodes["a"].Accept("x", remote); !errors.Is(err, ErrNoTable) {
 			t.Errorf("got %v, want ErrNoTable", err)
 		}
 	})

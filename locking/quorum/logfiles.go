@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 
-	"resonate/durable"
+	"resonate/pkg/fs/durable"
 )
 
 // logFiles is the library's access to the log's files, with a cheaper flush. A lock waits for that flush. If it changes

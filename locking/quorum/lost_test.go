@@ -246,7 +246,7 @@ func TestAnOnlyVoterThatLostItsLogBeginsAbove(t *testing.T) {
 		}
 		n.leader("a")
 		s := a.Standing()
-		if v := Meet(b.Standing(), s); v.Do != Follow || v.Raise != 0 {
+		if v := Reconcile(b.Standing(), s); v.Do != Follow || v.Raise != 0 {
 			t.Fatalf("b does %+v, want follow at once", v)
 		}
 		if err := b.Follow(s.Table, s.Generation); err != nil {
@@ -282,10 +282,10 @@ func TestTakeOverByAVoter(t *testing.T) {
 		n.leader("a", "b")
 		for _, old := range []*testNode{a, b} {
 			mine, theirs := old.Standing(), c.Standing()
-			if v := Meet(theirs, mine); v.Do != Stay || v.Raise != 0 {
+			if v := Reconcile(theirs, mine); v.Do != Stay || v.Raise != 0 {
 				t.Errorf("c does %+v, want to stay", v)
 			}
-			if v := Meet(mine, theirs); v.Do != Follow {
+			if v := Reconcile(mine, theirs); v.Do != Follow {
 				t.Fatalf("%s does %v, want follow", old.id, v.Do)
 			}
 			if err := old.Follow(theirs.Table, theirs.Generation); err != nil {
@@ -367,7 +367,7 @@ func TestATableDissolves(t *testing.T) {
 		}
 
 		// Entries that a client has seen are not forgotten.
-		if err := b.Note(Standing{Table: newID(), Generation: 7}); err != nil {
+		if err := b.Note(TableState{Table: newID(), Generation: 7}); err != nil {
 			t.Fatal(err)
 		}
 		n.kill("b")
@@ -479,8 +479,8 @@ func TestALogThatNobodyFillsIsGivenUp(t *testing.T) {
 		if err := b.Follow(a.Status().Table, 1); err != nil {
 			t.Fatal(err)
 		}
-		near, far := net.Pipe()
-		if err := b.Accept("c", far); err != nil {
+		near, remote := net.Pipe()
+		if err := b.Accept("c", remote); err != nil {
 			t.Fatal(err)
 		}
 		if got := b.Status().Role; got != Voter {

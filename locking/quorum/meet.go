@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"fmt"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
-// A Standing is the state of a node's table, as it announces it to other nodes.
-type Standing struct {
+// A TableState is the state of a node's table, as it announces it to other nodes.
+type TableState struct {
 	Node       NodeID
 	Table      TableID // zero if it has none
 	Generation uint64  // of the table
@@ -18,15 +18,15 @@ type Standing struct {
 	Shared     bool    // other nodes have used the table
 	Voter      bool
 	Alone      bool // it is the only voter
-	Led        bool // the node can reach the table's leader
+	HasLeader  bool // the node can reach the table's leader
 	// Deprecated: Lapsed is zero. An only voter that has lost its log is Restored.
-	Lapsed   TableID
-	Voters   uint64 // from a voter: the number of voters that it knows of
-	Turn     uint64 // how often the table's only vote has been handed over
-	Heir     NodeID // the recipient, if this node made the last hand-over
-	Offer    LogID  // the copy that the recipient is to take, until it is known to have done so
-	Restored bool   // its state is an old copy, and it has not yet learned who votes
-	Heard    uint64 // from a client: the highest index in an answer of any leader of the table
+	Lapsed       TableID
+	Voters       uint64 // from a voter: the number of voters that it knows of
+	Turn         uint64 // how often the table's only vote has been handed over
+	Recipient    NodeID // the recipient, if this node made the last hand-over
+	Offer        LogID  // the copy that the recipient is to take, until it is known to have done so
+	Restored     bool   // its state is an old copy, and it has not yet learned who votes
+	HighestIndex uint64 // from a client: the highest index in an answer of any leader of the table
 }
 
 // An Action is what a node should do after it has met another.
@@ -45,7 +45,7 @@ func (a Action) String() string {
 	return [...]string{"stay", "found", "follow", "wait", "take", "withdraw"}[a]
 }
 
-// A Verdict is the result of Meet.
+// A Verdict is the result of Reconcile.
 type Verdict struct {
 	Do  Action
 	Why string
@@ -54,11 +54,11 @@ type Verdict struct {
 	Raise uint64
 }
 
-// Meet decides what the node in state mine does about the node in state theirs. Both decide independently and
+// Reconcile decides what the node in state mine does about the node in state theirs. Both decide independently and
 // consistently, and all nodes end up in one table, whatever the order of meetings. A shared table ranks above a lone
 // node's; then the higher generation wins, which favors a table that was taken over; then the smaller ID. Giving up a
 // table is safe: its locks are fenced, because the winner's generation is raised above it.
-func Meet(mine, theirs Standing) Verdict {
+func Reconcile(mine, theirs TableState) Verdict {
 	switch {
 	case mine.Table == TableID{} && theirs.Table == TableID{}:
 		if mine.Node < theirs.Node {
@@ -77,36 +77,36 @@ func Meet(mine, theirs Standing) Verdict {
 	return Verdict{Raise: over(mine, theirs)}
 }
 
-// meetInTable is Meet for two nodes of one table.
-func meetInTable(mine, theirs Standing) Verdict {
-	later, given := theirs.Turn > mine.Turn, theirs.Heir == mine.Node
+// meetInTable is Reconcile for two nodes of one table.
+func meetInTable(mine, theirs TableState) Verdict {
+	later, given := theirs.Turn > mine.Turn, theirs.Recipient == mine.Node
 	switch {
 	case later && given && theirs.Offer != LogID{} && !mine.Restored:
 		return Verdict{Do: Take, Why: fmt.Sprintf("node %s has handed over its vote", theirs.Node)}
 	case later && (given || mine.Alone):
 		return Verdict{Do: Withdraw, Why: fmt.Sprintf("node %s knows of a hand-over of the vote that this node has forgotten", theirs.Node)}
-	case mine.Alone && max(theirs.Index, theirs.Heard) > mine.Index:
+	case mine.Alone && max(theirs.Index, theirs.HighestIndex) > mine.Index:
 		return Verdict{Do: Withdraw, Why: fmt.Sprintf("node %s knows entry %d of the log, and this node, the only voter, has %d",
-			theirs.Node, max(theirs.Index, theirs.Heard), mine.Index)}
+			theirs.Node, max(theirs.Index, theirs.HighestIndex), mine.Index)}
 	}
 	// The other node may know of a table that this table's leader has not met.
 	return Verdict{Raise: above(mine.Generation, max(mine.Seen, theirs.Seen))}
 }
 
 // before reports whether a's table ranks above b's, and so is kept when they meet.
-func before(a, b Standing) bool {
+func before(a, b TableState) bool {
 	if a.Shared != b.Shared {
 		return a.Shared
 	}
 	return cmp.Or(-cmp.Compare(a.Generation, b.Generation), bytes.Compare(a.Table[:], b.Table[:])) < 0
 }
 
-func follow(mine, theirs Standing, why string) Verdict {
+func follow(mine, theirs TableState, why string) Verdict {
 	return Verdict{Do: Follow, Why: why, Raise: over(theirs, mine)}
 }
 
 // over returns the generation that winner's table needs to be above all that loser has seen, or 0 if it already is.
-func over(winner, loser Standing) uint64 {
+func over(winner, loser TableState) uint64 {
 	return above(winner.Generation, max(loser.Seen, loser.Generation))
 }
 
@@ -119,7 +119,7 @@ func above(generation, seen uint64) uint64 {
 
 const maxStanding = 1 << 10
 
-func (s *Standing) fields(c *wire.Codec) {
+func (s *TableState) fields(c *wire.Codec) {
 	wire.String(c, 1, &s.Node)
 	wire.FullArray(c, 2, s.Table[:])
 	wire.Uint(c, 3, &s.Generation)
@@ -128,21 +128,21 @@ func (s *Standing) fields(c *wire.Codec) {
 	wire.Bool(c, 6, &s.Shared)
 	wire.Bool(c, 7, &s.Voter)
 	wire.Bool(c, 8, &s.Alone)
-	wire.Bool(c, 9, &s.Led)
+	wire.Bool(c, 9, &s.HasLeader)
 	wire.Uint(c, 11, &s.Voters)
 	wire.Uint(c, 12, &s.Turn)
-	wire.String(c, 13, &s.Heir)
+	wire.String(c, 13, &s.Recipient)
 	wire.Array(c, 14, s.Offer[:])
 	wire.Bool(c, 15, &s.Restored)
-	wire.Uint(c, 16, &s.Heard)
+	wire.Uint(c, 16, &s.HighestIndex)
 }
 
-// Encode returns the message that DecodeStanding reads.
-func (s *Standing) Encode() []byte { return wire.Append(nil, s.fields) }
+// Encode returns the message that DecodeTableState reads.
+func (s *TableState) Encode() []byte { return wire.Append(nil, s.fields) }
 
-// DecodeStanding reads a message from a peer. The caller checks that Node is the sender.
-func DecodeStanding(b []byte) (Standing, error) {
-	var s Standing
+// DecodeTableState reads a message from a peer. The caller checks that Node is the sender.
+func DecodeTableState(b []byte) (TableState, error) {
+	var s TableState
 	if len(b) > maxStanding {
 		return s, fmt.Errorf("read standing: %w", malformed("%d bytes", len(b)))
 	}
@@ -151,7 +151,7 @@ func DecodeStanding(b []byte) (Standing, error) {
 		err = malformed("a node ID or generation")
 	}
 	if err != nil {
-		return Standing{}, fmt.Errorf("read standing: %w", err)
+		return TableState{}, fmt.Errorf("read standing: %w", err)
 	}
 	return s, nil
 }

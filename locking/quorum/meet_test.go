@@ -7,21 +7,21 @@ import (
 	"slices"
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func tableOf(b byte) TableID { return TableID{b} }
 
 func TestMeet(t *testing.T) {
-	none := func(node NodeID) Standing { return Standing{Node: node} }
-	lone := func(node NodeID, table byte, generation uint64) Standing {
-		return Standing{Node: node, Table: tableOf(table), Generation: generation, Voter: true, Alone: true, Led: true}
+	none := func(node NodeID) TableState { return TableState{Node: node} }
+	lone := func(node NodeID, table byte, generation uint64) TableState {
+		return TableState{Node: node, Table: tableOf(table), Generation: generation, Voter: true, Alone: true, HasLeader: true}
 	}
-	shared := func(s Standing) Standing { s.Shared = true; return s }
-	client := func(s Standing) Standing { s.Shared, s.Voter, s.Alone = true, false, false; return s }
+	shared := func(s TableState) TableState { s.Shared = true; return s }
+	client := func(s TableState) TableState { s.Shared, s.Voter, s.Alone = true, false, false; return s }
 	for _, row := range []struct {
 		name  string
-		a, b  Standing
+		a, b  TableState
 		doesA Action
 		doesB Action
 		raise uint64 // by the table that stays
@@ -40,7 +40,7 @@ func TestMeet(t *testing.T) {
 			if turn {
 				a, b, doesA, doesB = b, a, doesB, doesA
 			}
-			va, vb := Meet(a, b), Meet(b, a)
+			va, vb := Reconcile(a, b), Reconcile(b, a)
 			if va.Do != doesA || vb.Do != doesB {
 				t.Errorf("%s: %s does %v and %s does %v, want %v and %v", row.name, a.Node, va.Do, b.Node, vb.Do, doesA, doesB)
 			}
@@ -50,8 +50,8 @@ func TestMeet(t *testing.T) {
 		}
 	}
 	old, c := lone("a", 1, 2), client(lone("b", 1, 2))
-	old.Index, c.Index, c.Led = 10, 20, true
-	if v := Meet(old, c); v.Do != Withdraw {
+	old.Index, c.Index, c.HasLeader = 10, 20, true
+	if v := Reconcile(old, c); v.Do != Withdraw {
 		t.Errorf("an only voter whose client knows more of its log: got %v, want withdraw", v.Do)
 	}
 }
@@ -86,14 +86,14 @@ func TestTablesThatMeetBecomeOne(t *testing.T) {
 // meetings is some nodes, each with what its record would say, of which the first with a table leads it.
 type meetings struct {
 	*rand.Rand
-	nodes  []Standing
+	nodes  []TableState
 	next   byte
-	raises []Standing // what leaders have put into their logs, and is not there yet
+	raises []TableState // what leaders have put into their logs, and is not there yet
 }
 
 func newMeetings(seed uint64) *meetings {
 	w := &meetings{Rand: rand.New(rand.NewPCG(seed, 1)), next: 100}
-	w.nodes = make([]Standing, 2+w.IntN(6))
+	w.nodes = make([]TableState, 2+w.IntN(6))
 	for i := range w.nodes {
 		n := &w.nodes[i]
 		n.Node = NodeID(fmt.Sprint("n", i))
@@ -106,15 +106,15 @@ func newMeetings(seed uint64) *meetings {
 
 // meet has nodes exchange their standings, in any order and with delays.
 func (w *meetings) meet(times int) {
-	type told struct {
+	type applied struct {
 		to     int
-		theirs Standing
+		theirs TableState
 	}
-	var late []told
+	var late []applied
 	for range times {
 		i, j := w.IntN(len(w.nodes)), w.IntN(len(w.nodes))
 		if i != j {
-			late = append(late, told{i, w.nodes[j]})
+			late = append(late, applied{i, w.nodes[j]})
 		}
 		for len(late) > w.IntN(4) {
 			k := w.IntN(len(late))
@@ -144,13 +144,13 @@ func (w *meetings) raised() {
 
 // first returns which node leads a table, -1 for none.
 func (w *meetings) first(table TableID) int {
-	return slices.IndexFunc(w.nodes, func(n Standing) bool { return n.Table == table })
+	return slices.IndexFunc(w.nodes, func(n TableState) bool { return n.Table == table })
 }
 
 // hears does what a node does when it learns of another's table.
-func (w *meetings) hears(i int, theirs Standing) {
+func (w *meetings) hears(i int, theirs TableState) {
 	mine := &w.nodes[i]
-	v := Meet(*mine, theirs)
+	v := Reconcile(*mine, theirs)
 	r := &record{table: mine.Table, generation: mine.Generation, seen: mine.Seen}
 	switch v.Do {
 	case Found:
@@ -170,33 +170,33 @@ func (w *meetings) hears(i int, theirs Standing) {
 			r.seen = max(r.seen, theirs.Generation, theirs.Seen)
 		}
 		if w.first(mine.Table) == i && v.Raise > 0 {
-			w.raises = append(w.raises, Standing{Table: mine.Table, Generation: v.Raise})
+			w.raises = append(w.raises, TableState{Table: mine.Table, Generation: v.Raise})
 		}
 	}
 	mine.Table, mine.Generation, mine.Seen = r.table, r.generation, r.seen
 }
 
 func TestStandingIsReadAsWritten(t *testing.T) {
-	s := Standing{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Voter: true, Alone: true, Led: true, Voters: 3,
-		Turn: 5, Heir: "h", Offer: LogID{6}, Restored: true, Heard: 7}
-	if got, err := DecodeStanding(s.Encode()); err != nil || got != s {
+	s := TableState{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Voter: true, Alone: true, HasLeader: true, Voters: 3,
+		Turn: 5, Recipient: "h", Offer: LogID{6}, Restored: true, HighestIndex: 7}
+	if got, err := DecodeTableState(s.Encode()); err != nil || got != s {
 		t.Errorf("got %+v, %v, want %+v", got, err, s)
 	}
 	s.Generation = maxGeneration
-	if _, err := DecodeStanding(s.Encode()); err == nil {
+	if _, err := DecodeTableState(s.Encode()); err == nil {
 		t.Error("a generation that leaves no room was taken in")
 	}
 }
 
 func FuzzDecodeStanding(f *testing.F) {
-	s := Standing{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Heir: "h", Offer: LogID{5}, Voters: 3}
+	s := TableState{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Recipient: "h", Offer: LogID{5}, Voters: 3}
 	f.Add(s.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := DecodeStanding(b)
+		s, err := DecodeTableState(b)
 		if err != nil {
 			return
 		}
-		if again, err := DecodeStanding(s.Encode()); err != nil || !reflect.DeepEqual(again, s) {
+		if again, err := DecodeTableState(s.Encode()); err != nil || !reflect.DeepEqual(again, s) {
 			t.Errorf("read again as %+v, %v, want %+v", again, err, s)
 		}
 	})

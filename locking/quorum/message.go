@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // MaxCommand bounds a command, in bytes.

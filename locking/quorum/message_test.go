@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"resonate/internal/testkit/level"
-	"resonate/wire"
+	"resonate/internal/test/level"
+	"resonate/pkg/encoding/wire"
 )
 
 var sampleConfig = raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{

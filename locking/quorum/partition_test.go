@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
@@ -183,7 +183,7 @@ func TestWhatWasTakenInStays(t *testing.T) {
 	n.cluster(names...)
 
 	var mu sync.Mutex
-	told := make(map[uint64]string)
+	applied := make(map[uint64]string)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for _, name := range names {
@@ -203,10 +203,10 @@ func TestWhatWasTakenInStays(t *testing.T) {
 					continue
 				}
 				mu.Lock()
-				if was, ok := told[index]; ok {
+				if was, ok := applied[index]; ok {
 					t.Errorf("index %d was told of %s and of %s", index, was, command)
 				}
-				told[index] = command
+				applied[index] = command
 				mu.Unlock()
 			}
 		})
@@ -242,8 +242,8 @@ func TestWhatWasTakenInStays(t *testing.T) {
 	all := l.machine.all()
 	n.agree(all, names...)
 	var order []string
-	for _, index := range slices.Sorted(maps.Keys(told)) {
-		order = append(order, told[index])
+	for _, index := range slices.Sorted(maps.Keys(applied)) {
+		order = append(order, applied[index])
 	}
 	for i, line := range all {
 		all[i] = strings.TrimPrefix(line, "1:")

@@ -23,11 +23,11 @@ type peer struct {
 	mark    mark  // the furthest position seen of that log
 
 	// What it has acknowledged as a follower in term.
-	term  uint64
-	beat  time.Time     // when its last acknowledged heartbeat was sent
-	next  time.Duration // the interval that this heartbeat promised
-	index uint64
-	told  uint64 // the commit index that it knows
+	term        uint64
+	beat        time.Time     // when its last acknowledged heartbeat was sent
+	next        time.Duration // the interval that this heartbeat promised
+	index       uint64
+	knownCommit uint64 // the commit index that it knows
 }
 
 func (p *peer) take() *line {
@@ -121,14 +121,14 @@ func (p *peer) heard(q *request, began time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.term != q.term {
-		p.term, p.beat, p.index, p.told = q.term, time.Time{}, 0, 0
+		p.term, p.beat, p.index, p.knownCommit = q.term, time.Time{}, 0, 0
 	}
 	if q.heartbeat() {
 		p.beat, p.next = began, time.Duration(q.next)*time.Millisecond
 		return
 	}
 	p.index = max(p.index, q.index+uint64(len(q.entries)))
-	p.told = max(p.told, q.commit)
+	p.knownCommit = max(p.knownCommit, q.commit)
 }
 
 // doubt makes sure that the next heartbeat is really sent, and soon.
@@ -144,7 +144,7 @@ func (p *peer) doubt() {
 func (p *peer) onCredit(q *request, interval time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.term != q.term || !q.heartbeat() && (q.index != p.index || q.commit > p.told) {
+	if p.term != q.term || !q.heartbeat() && (q.index != p.index || q.commit > p.knownCommit) {
 		return 0
 	}
 	return max(0, min(interval, p.next)-time.Since(p.beat))

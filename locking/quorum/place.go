@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"resonate/beneath"
+	"resonate/pkg/fs/safefs"
 )
 
 // place identifies the file in which a log stores its votes. A copy of the log has a different place.
@@ -26,7 +26,7 @@ func logDir(dir string, id LogID) string { return filepath.Join(dir, logPrefix+i
 
 // placeOf returns the place of the log in dir.
 func placeOf(dir string) (place, error) {
-	info, err := beneath.StatPath(filepath.Join(dir, votesFile))
+	info, err := safefs.StatPath(filepath.Join(dir, votesFile))
 	if err != nil {
 		return place{}, fmt.Errorf("inspect lock log: %w", err)
 	}

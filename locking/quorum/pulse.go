@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"resonate/chores"
+	"resonate/pkg/timers"
 )
 
 // pulse synchronizes an idle leader's heartbeats. Raft runs a goroutine per follower that sends a heartbeat a tenth of
@@ -28,7 +28,7 @@ func (u *pulse) beat() <-chan struct{} {
 		u.next = next
 		// Align to the clock, so that delays do not accumulate. Raft checks its lease one timeout after the last
 		// answers, which then coincides with every second beat.
-		time.AfterFunc(chores.Next(u.every), func() {
+		time.AfterFunc(timers.UntilTick(u.every), func() {
 			u.mu.Lock()
 			u.next = nil
 			u.mu.Unlock()

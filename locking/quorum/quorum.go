@@ -2,10 +2,10 @@
 // table, which this package treats as opaque.
 //
 // A node either founds a table as its only voter, or follows another node's table as a client, which keeps no log until
-// the leader makes it a voter. Fixed rules decide who votes (Voters), and which table is kept when two meet (Meet).
-// Tables are disposable. Each has a generation above those of all tables that its members have seen, which fences the
-// grants of earlier tables. A sole voter can hand over its vote (vote.go). One that is restored from a backup does not
-// continue its log (restored.go).
+// the leader makes it a voter. Fixed rules decide who votes (Voters), and which table is kept when two meet
+// (Reconcile). Tables are disposable. Each has a generation above those of all tables that its members have seen, which
+// fences the grants of earlier tables. A sole voter can hand over its vote (vote.go). One that is restored from a
+// backup does not continue its log (restored.go).
 //
 // The Raft library provides elections, replication and storage. The transport is our own, over streams that the caller
 // supplies, for four reasons: messages are size-checked before allocation and cannot crash the program; the stream

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // Raft changes one voter at a time, and each step takes effect before it is committed. A step after which the reachable
@@ -150,7 +150,7 @@ func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddr
 		return err
 	}
 	for target := i.raft.LastIndex(); !i.transport.peer(id).has(address, target); {
-		if err := sleep.For(ctx, catchUp); err != nil {
+		if err := timers.Sleep(ctx, catchUp); err != nil {
 			return fmt.Errorf("wait until it has the log: %w", err)
 		}
 		if !i.leads() {

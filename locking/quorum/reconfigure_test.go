@@ -106,7 +106,7 @@ func TestUncommittedEntriesAreNotAnnounced(t *testing.T) {
 			}
 			return nil
 		})
-		if v := Meet(leader.Standing(), a.Standing()); v.Do != Stay {
+		if v := Reconcile(leader.Standing(), a.Standing()); v.Do != Stay {
 			t.Errorf("got %v (%s), want %v", v.Do, v.Why, Stay)
 		}
 	})

@@ -12,10 +12,10 @@ import (
 //
 // The node detects this at startup, because copied files have a different identity: see stamp. A snapshot of a file
 // system or a machine keeps the identity. That case is detected at the first meeting with a node that knows of a later
-// turn or log entry: see Meet.
+// turn or log entry: see Reconcile.
 
 // Withdraw marks this node as restored and deletes its log, because theirs shows that its state is outdated.
-func (q *Quorum) Withdraw(theirs Standing) error {
+func (q *Quorum) Withdraw(theirs TableState) error {
 	return q.change(func(r *record) error {
 		if r.table != theirs.Table {
 			return fmt.Errorf("withdraw from table %s: this node has table %s", theirs.Table, r.table)
@@ -40,11 +40,11 @@ func (q *Quorum) Rejoin() error {
 
 // Awaits reports whether the restored node in state mine must not recover its table because of the node in state
 // theirs: that one votes, knows a leader, is handing over the vote, has a table to follow, or should recover it itself.
-func Awaits(mine, theirs Standing) bool {
+func Awaits(mine, theirs TableState) bool {
 	if theirs.Table != mine.Table {
-		return Meet(mine, theirs).Do == Follow
+		return Reconcile(mine, theirs).Do == Follow
 	}
-	return theirs.Voter || theirs.Led || theirs.Offer != LogID{} || theirs.Restored && theirs.Node < mine.Node
+	return theirs.Voter || theirs.HasLeader || theirs.Offer != LogID{} || theirs.Restored && theirs.Node < mine.Node
 }
 
 // Recover makes a restored node the only voter of a new table, with a higher generation, that starts from c. The caller

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/durable"
+	"resonate/pkg/fs/durable"
 )
 
 // The library (1.7.3) mishandles a follower whose log extends beyond a snapshot of the leader. It refuses entries that

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"resonate/beneath"
-	"resonate/durable"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/safefs"
 )
 
 // A stamp is an empty file whose name, inode and ctime are stored in the record. A copy of a file never has the
@@ -35,7 +35,7 @@ func (s stamp) name() string { return stampPrefix + hex.EncodeToString(s.id[:]) 
 
 // stat returns s with the current inode and ctime of its file in dir.
 func (s stamp) stat(dir string) (stamp, error) {
-	info, err := beneath.StatPath(filepath.Join(dir, s.name()))
+	info, err := safefs.StatPath(filepath.Join(dir, s.name()))
 	if err != nil {
 		return stamp{}, err
 	}

@@ -56,17 +56,18 @@ func (q *Quorum) status() Status {
 // Changes returns a channel that signals changes of Status. Several changes may be merged into one signal.
 func (q *Quorum) Changes() <-chan struct{} { return q.changes }
 
-// Standing returns the state to announce to other nodes. On a client, the caller fills in Index, Heard and Led.
-func (q *Quorum) Standing() Standing {
+// Standing returns the state to announce to other nodes. On a client, the caller fills in Index, HighestIndex and
+// HasLeader.
+func (q *Quorum) Standing() TableState {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := q.record
-	s := Standing{
+	s := TableState{
 		Node: q.config.Node, Table: r.table, Generation: r.generation, Seen: r.seen, Shared: r.shared,
-		Voter: r.log != LogID{}, Alone: r.alone, Turn: r.turn, Heir: r.recipient, Offer: r.offer, Restored: r.restored,
+		Voter: r.log != LogID{}, Alone: r.alone, Turn: r.turn, Recipient: r.recipient, Offer: r.offer, Restored: r.restored,
 	}
 	if i := q.current.Load(); i != nil {
-		s.Led, s.Index, s.Voters = i.leader() != "", i.raft.LastIndex(), uint64(len(i.voters()))
+		s.HasLeader, s.Index, s.Voters = i.leader() != "", i.raft.LastIndex(), uint64(len(i.voters()))
 		if !r.alone { // later entries may have been overwritten elsewhere, and must not make a sole voter look restored
 			s.Index = max(i.raft.CommitIndex(), i.raft.AppliedIndex())
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
 
-	"resonate/durable"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
+	"resonate/pkg/fs/durable"
 )
 
 // segmentSize is the preallocated size of a log file, in bytes. The library's default of 64 MiB is meant for servers.

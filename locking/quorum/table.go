@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"resonate/durable"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
+	"resonate/pkg/fs/durable"
 )
 
 const idSize = 16

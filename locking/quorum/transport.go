@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // pace holds the timeouts and intervals.
@@ -327,7 +327,7 @@ func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Dura
 			return a, nil
 		}
 		p.doubt()
-		if sleep.For(t.ctx, t.pace.raft/2) != nil || !t.host.replicates(p.id, q.term) {
+		if timers.Sleep(t.ctx, t.pace.raft/2) != nil || !t.host.replicates(p.id, q.term) {
 			return answer{}, err
 		}
 	}

@@ -75,9 +75,9 @@ func (q *Quorum) Give(recipient NodeID, offer Copy) error {
 }
 
 // Take makes this node the only voter, as the giver's standing says. It does nothing until Keep has stored the offer.
-func (q *Quorum) Take(giver Standing) error {
+func (q *Quorum) Take(giver TableState) error {
 	c := q.copies.get(giver.Table)
-	if c.Offer == (LogID{}) || c.Offer != giver.Offer || giver.Heir != q.config.Node {
+	if c.Offer == (LogID{}) || c.Offer != giver.Offer || giver.Recipient != q.config.Node {
 		return nil
 	}
 	return q.change(func(r *record) error {
@@ -102,7 +102,7 @@ type handOvers struct {
 
 // after returns what is known after a meeting with a node of the same table. A turn is learned from voters only. From
 // others, a recipient could learn its turn before it has taken the vote, and would then never take it.
-func (h handOvers) after(theirs Standing) handOvers {
+func (h handOvers) after(theirs TableState) handOvers {
 	switch {
 	case theirs.Voter && theirs.Turn > h.turn:
 		return handOvers{turn: theirs.Turn}

@@ -8,25 +8,25 @@ import (
 )
 
 func TestMeetInOneTable(t *testing.T) {
-	client := Standing{Node: "a", Table: tableOf(1), Generation: 2, Shared: true, Turn: 1}
+	client := TableState{Node: "a", Table: tableOf(1), Generation: 2, Shared: true, Turn: 1}
 	voter, restored := client, client
 	voter.Voter, voter.Alone, voter.Index, restored.Restored = true, true, 10, true
 	for _, row := range []struct {
 		name         string
-		mine, theirs Standing
+		mine, theirs TableState
 		want         Action
 	}{
-		{"the recipient takes the vote", client, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Take},
-		{"but only once", client, Standing{Turn: 1, Heir: "a", Offer: LogID{1}}, Stay},
-		{"another node does not", client, Standing{Turn: 2, Heir: "c", Offer: LogID{1}}, Stay},
-		{"a restored recipient may have taken it before", restored, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Withdraw},
-		{"a recipient has forgotten that it took it", client, Standing{Turn: 2, Heir: "a"}, Withdraw},
-		{"a voter has forgotten that it gave it", voter, Standing{Turn: 2, Voter: true}, Withdraw},
-		{"a voter has forgotten an entry", voter, Standing{Turn: 1, Heard: 11}, Withdraw},
-		{"a voter has all entries", voter, Standing{Turn: 1, Heard: 10}, Stay},
+		{"the recipient takes the vote", client, TableState{Turn: 2, Recipient: "a", Offer: LogID{1}}, Take},
+		{"but only once", client, TableState{Turn: 1, Recipient: "a", Offer: LogID{1}}, Stay},
+		{"another node does not", client, TableState{Turn: 2, Recipient: "c", Offer: LogID{1}}, Stay},
+		{"a restored recipient may have taken it before", restored, TableState{Turn: 2, Recipient: "a", Offer: LogID{1}}, Withdraw},
+		{"a recipient has forgotten that it took it", client, TableState{Turn: 2, Recipient: "a"}, Withdraw},
+		{"a voter has forgotten that it gave it", voter, TableState{Turn: 2, Voter: true}, Withdraw},
+		{"a voter has forgotten an entry", voter, TableState{Turn: 1, HighestIndex: 11}, Withdraw},
+		{"a voter has all entries", voter, TableState{Turn: 1, HighestIndex: 10}, Stay},
 	} {
 		row.theirs.Node, row.theirs.Table, row.theirs.Generation = "b", row.mine.Table, row.mine.Generation
-		if got := Meet(row.mine, row.theirs).Do; got != row.want {
+		if got := Reconcile(row.mine, row.theirs).Do; got != row.want {
 			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // ErrFormat is wrapped by every error about malformed bytes from a peer or from disk.

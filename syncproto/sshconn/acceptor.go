@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // rejectDuplicate is from the range that RFC 4254 section 5.1 leaves for private use.
@@ -25,7 +25,7 @@ func (m *Mesh) admit(ctx context.Context, g *pendingConn) {
 	g.evict = cancel
 	a := e.limiterOf(g).enter(g, time.Now())
 	for a.wait > 0 && ctx.Err() == nil {
-		sleep.For(ctx, a.wait)
+		timers.Sleep(ctx, a.wait)
 		a = e.limiterOf(g).enter(g, time.Now())
 	}
 	if a.crowded && !g.stray && e.notices.due("listener", "crowded", time.Now()) {

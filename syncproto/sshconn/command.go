@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/internal/sys/errkind"
-	"resonate/internal/sys/process"
+	"resonate/pkg/sys/errkind"
+	"resonate/pkg/sys/process"
 )
 
 const (

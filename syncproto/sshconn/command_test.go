@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"resonate/internal/sys/process"
+	"resonate/pkg/sys/process"
 )
 
 // carry copies between the standard streams and a TCP connection.
@@ -118,8 +118,8 @@ func TestAcceptWaitsForRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		near, far := net.Pipe()
-		defer far.Close()
+		near, remote := net.Pipe()
+		defer remote.Close()
 		accepted := make(chan error, 1)
 		go func() { accepted <- mesh.Accept(near) }()
 		synctest.Wait()
@@ -131,16 +131,16 @@ func TestAcceptWaitsForRun(t *testing.T) {
 }
 
 // relayedPipe is a net.Pipe on which both ends can write before either reads, as SSH does.
-func relayedPipe() (near, far net.Conn) {
+func relayedPipe() (near, remote net.Conn) {
 	near, a := net.Pipe()
-	b, far := net.Pipe()
+	b, remote := net.Pipe()
 	relay := func(to, from net.Conn) {
 		io.Copy(to, from)
 		to.Close()
 	}
 	go relay(a, b)
 	go relay(b, a)
-	return near, far
+	return near, remote
 }
 
 func TestAcceptIsBounded(t *testing.T) {
@@ -152,11 +152,11 @@ func TestAcceptIsBounded(t *testing.T) {
 		t.Errorf("closed after %v, before the deadline", took)
 	}
 	a.stop()
-	near, far := net.Pipe()
+	near, remote := net.Pipe()
 	if err := a.mesh.Accept(near); err == nil {
 		t.Error("a mesh that has ended took a connection")
 	}
-	if _, err := far.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+	if _, err := remote.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("the connection: got %v, want it closed", err)
 	}
 }

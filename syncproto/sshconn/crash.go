@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/internal/sys/errkind"
+	"resonate/pkg/sys/errkind"
 )
 
 // crashProbe bounds the wait for a refusal from the port of a peer that may have crashed.

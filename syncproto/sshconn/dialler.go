@@ -411,7 +411,7 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 		addr = TCP(c.control.conn.RemoteAddr().String())
 	}
 	var more *extraLinks
-	if far := m.endpoint.timing.far; !addr.isCommand() && time.Since(began) >= far && c.control.isFar(soon, far) {
+	if distantRTT := m.endpoint.timing.distantRTT; !addr.isCommand() && time.Since(began) >= distantRTT && c.control.isDistant(soon, distantRTT) {
 		more = m.dialExtra(soon, c.id, addr)
 	}
 	err = m.pairBlocks(soon, c, addr)

@@ -97,18 +97,18 @@ type Config struct {
 
 // timing holds the durations that tests shorten.
 type timing struct {
-	connect   time.Duration // for a TCP connection to one address
-	handshake time.Duration // for each step from TCP connection to session
-	command   time.Duration // the same with Address.Dial, which may use agents and jump hosts
-	settled   time.Duration // a session that lasted this long resets the backoff
-	join      time.Duration // for the whole exchange with an invited stranger
-	answer    time.Duration // for the reply to a probe
-	netPoll   time.Duration // interval of the checks for network changes
-	far       time.Duration // round trip above which blocks use several connections
-	redial    span
-	refused   span
-	direct    span // until a session first looks for a better way, and between further tries of a relayed one
-	idle      span // how long it must then be idle before it moves, and how long that is awaited
+	connect    time.Duration // for a TCP connection to one address
+	handshake  time.Duration // for each step from TCP connection to session
+	command    time.Duration // the same with Address.Dial, which may use agents and jump hosts
+	settled    time.Duration // a session that lasted this long resets the backoff
+	join       time.Duration // for the whole exchange with an invited stranger
+	answer     time.Duration // for the reply to a probe
+	netPoll    time.Duration // interval of the checks for network changes
+	distantRTT time.Duration // round trip above which blocks use several connections
+	redial     span
+	refused    span
+	direct     span // until a session first looks for a better way, and between further tries of a relayed one
+	idle       span // how long it must then be idle before it moves, and how long that is awaited
 }
 
 // Endpoint is where a node listens, with its key. A Mesh runs on it.
@@ -169,18 +169,18 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),
 		timing: timing{
-			connect:   connectTimeout,
-			handshake: handshakeTimeout,
-			command:   commandTimeout,
-			settled:   settledAfter,
-			join:      joinTime,
-			answer:    answerTime,
-			netPoll:   netPollInterval,
-			far:       farRTT,
-			redial:    span{100 * time.Millisecond, 5 * time.Second},
-			refused:   span{time.Second, 30 * time.Second},
-			direct:    span{settledAfter, time.Minute},
-			idle:      span{time.Second, time.Minute},
+			connect:    connectTimeout,
+			handshake:  handshakeTimeout,
+			command:    commandTimeout,
+			settled:    settledAfter,
+			join:       joinTime,
+			answer:     answerTime,
+			netPoll:    netPollInterval,
+			distantRTT: distantRTT,
+			redial:     span{100 * time.Millisecond, 5 * time.Second},
+			refused:    span{time.Second, 30 * time.Second},
+			direct:     span{settledAfter, time.Minute},
+			idle:       span{time.Second, time.Minute},
 		},
 	}
 	e.SetRates(c.MaxSend, c.MaxRecv)

@@ -12,12 +12,12 @@ func TestExtraStreamsGoBesideTheMessages(t *testing.T) {
 	if _, err := sb.Open(t.Context(), RaftStream); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "this kind of stream is not supported, or not ready yet") {
 		t.Errorf("before there is a handler: got %v, want a refusal", err)
 	}
-	far := make(chan Stream, 1)
+	remote := make(chan Stream, 1)
 	for _, s := range []*Session{sa, sb} {
 		for _, kind := range []Kind{RaftStream, LocksStream} {
 			s.Handle(kind, func(accept func() (Stream, error)) error {
 				c, err := accept()
-				far <- c
+				remote <- c
 				return err
 			})
 		}
@@ -28,7 +28,7 @@ func TestExtraStreamsGoBesideTheMessages(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := <-far
+			c := <-remote
 			exchange(t, near, c, "there")
 			exchange(t, c, near, "and back")
 			near.Close()
@@ -56,10 +56,10 @@ func TestExtraStreamsAreRefusedWithTheHandlersReason(t *testing.T) {
 
 func TestExtraStreamsAreBounded(t *testing.T) {
 	_, _, sa, sb := connected(t)
-	far := make(chan Stream, maxInbound[RaftStream]+1)
+	remote := make(chan Stream, maxInbound[RaftStream]+1)
 	sa.Handle(RaftStream, func(accept func() (Stream, error)) error {
 		c, err := accept()
-		far <- c
+		remote <- c
 		return err
 	})
 	for range maxInbound[RaftStream] {
@@ -74,7 +74,7 @@ func TestExtraStreamsAreBounded(t *testing.T) {
 	if _, err := sb.Open(t.Context(), LocksStream); err == nil || !strings.Contains(err.Error(), "as asked") {
 		t.Errorf("the other kind: got %v, want its own count", err)
 	}
-	c := <-far
+	c := <-remote
 	c.Close()
 	c.Close()
 	if _, err := sb.Open(t.Context(), RaftStream); err != nil {

@@ -12,7 +12,7 @@ import (
 // with a long round trip. So the dialling side adds extra block connections to a distant peer. A peer that does not
 // support them refuses them, and the session uses only the pair.
 const (
-	farRTT     = 30 * time.Millisecond
+	distantRTT = 30 * time.Millisecond
 	wideBlocks = 4           // block connections to a distant peer, including the pair's
 	joinGrace  = time.Second // extra time for the extra connections, for busy machines
 )

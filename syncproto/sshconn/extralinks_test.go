@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// far gives a session whose dialling side takes its peer for a far one; that side's is the second.
-func far(t *testing.T) (sa, sb *Session) {
+// remote gives a session whose dialling side takes its peer for a far one; that side's is the second.
+func remote(t *testing.T) (sa, sb *Session) {
 	t.Helper()
-	_, _, sa, sb = farNodes(t)
+	_, _, sa, sb = distantNodes(t)
 	return sa, sb
 }
 
-func farNodes(t *testing.T) (a, b *node, sa, sb *Session) {
+func distantNodes(t *testing.T) (a, b *node, sa, sb *Session) {
 	t.Helper()
 	a = listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
-	b = listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, func(n *node) { n.timing.far = 0 }).run(t, a.addr())
+	b = listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, func(n *node) { n.timing.distantRTT = 0 }).run(t, a.addr())
 	wide := func(s *Session) bool { return s != nil && s.ctx.Err() == nil && len(s.links()) == 1+wideBlocks }
 	for range 5 {
 		for end := time.Now().Add(patience / 4); time.Now().Before(end); time.Sleep(time.Millisecond) {
@@ -37,9 +37,9 @@ func farNodes(t *testing.T) (a, b *node, sa, sb *Session) {
 	return nil, nil, nil, nil
 }
 
-// TestBlocksOfFarPeers has block channels spread over several connections, in both directions, all of which serve.
-func TestBlocksOfFarPeers(t *testing.T) {
-	sa, sb := far(t)
+// TestBlocksOfDistantPeers has block channels spread over several connections, in both directions, all of which serve.
+func TestBlocksOfDistantPeers(t *testing.T) {
+	sa, sb := remote(t)
 	for _, side := range [][2]*Session{{sa, sb}, {sb, sa}} {
 		for range 3 * wideBlocks {
 			from, err := side[0].OpenBlocks(t.Context())
@@ -68,7 +68,7 @@ func TestBlocksOfFarPeers(t *testing.T) {
 
 // TestFurtherConnectionIsLost has a session go on without one of its further connections, and not without the first.
 func TestFurtherConnectionIsLost(t *testing.T) {
-	sa, sb := far(t)
+	sa, sb := remote(t)
 	sb.links()[wideBlocks].conn.Close()
 	eventually(t, "both do without it", func() bool { return len(sa.links()) == wideBlocks && len(sb.links()) == wideBlocks })
 	for range 2 * wideBlocks {
@@ -91,7 +91,7 @@ func TestFurtherConnectionIsLost(t *testing.T) {
 
 // TestFurtherConnectionsAreBounded has a peer ask for one more than there may be.
 func TestFurtherConnectionsAreBounded(t *testing.T) {
-	a, b, sa, _ := farNodes(t)
+	a, b, sa, _ := distantNodes(t)
 	b.mesh.mu.Lock()
 	secret := b.mesh.claims[a.identity.id].token
 	b.mesh.mu.Unlock()

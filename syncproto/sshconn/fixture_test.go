@@ -17,7 +17,7 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/crypto/ssh"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // pipeTo is set for a process of this test that is to be what ssh(1) would be: its
@@ -252,16 +252,16 @@ func (p *proxy) accept(target string) {
 		if err != nil {
 			return
 		}
-		far, err := net.Dial("tcp", target)
+		remote, err := net.Dial("tcp", target)
 		if err != nil {
 			near.Close()
 			continue
 		}
 		p.mu.Lock()
-		p.conns = append(p.conns, near, far)
+		p.conns = append(p.conns, near, remote)
 		p.mu.Unlock()
-		p.wg.Go(func() { p.forward(near, far) })
-		p.wg.Go(func() { p.forward(far, near) })
+		p.wg.Go(func() { p.forward(near, remote) })
+		p.wg.Go(func() { p.forward(remote, near) })
 	}
 }
 

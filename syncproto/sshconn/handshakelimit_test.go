@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
+	"resonate/pkg/timers"
 )
 
 // crowd counts the connections in their handshake.
@@ -70,19 +70,19 @@ func (v *visitors) wantOut(t *testing.T, want ...string) {
 	v.out = nil
 }
 
-func TestDoor(t *testing.T) {
-	const far, near, local = "192.0.2.1/32", "192.0.2.2/32", "127.0.0.0/8"
+func TestHTTPListener(t *testing.T) {
+	const distant, near, local = "192.0.2.1/32", "192.0.2.2/32", "127.0.0.0/8"
 	t.Run("too many of one source", func(t *testing.T) {
 		var v visitors
 		v.enter(t, "other", near, 0)
-		v.enter(t, "talks", far, 1000)
+		v.enter(t, "talks", distant, 1000)
 		for i := range maxOfOneSource - 1 {
-			v.enter(t, fmt.Sprint(i), far, 10)
+			v.enter(t, fmt.Sprint(i), distant, 10)
 		}
 		v.wantOut(t)
-		v.enter(t, "new", far, 0)
+		v.enter(t, "new", distant, 0)
 		v.wantOut(t, "0")
-		v.enter(t, "newer", far, 0) // the newest is spared, the one before has said less than any
+		v.enter(t, "newer", distant, 0) // the newest is spared, the one before has said less than any
 		v.wantOut(t, "new")
 	})
 	t.Run("too many in all", func(t *testing.T) {
@@ -121,25 +121,25 @@ func TestDoor(t *testing.T) {
 		if got := v.handshakeLimiter.crowd(); got != maxHandshakes {
 			t.Errorf("inside: got %d, want %d", got, maxHandshakes)
 		}
-		if a := v.handshakeLimiter.enter(&pendingConn{wire: &wire{}, source: netip.MustParsePrefix(far)}, oldest); a.wait > 0 || !a.crowded {
+		if a := v.handshakeLimiter.enter(&pendingConn{wire: &wire{}, source: netip.MustParsePrefix(distant)}, oldest); a.wait > 0 || !a.crowded {
 			t.Errorf("from elsewhere: got %+v, want no wait", a)
 		}
 		v.wantOut(t, "0")
 	})
 	t.Run("who has left", func(t *testing.T) {
 		var v visitors
-		g := v.enter(t, "early", far, 0)
+		g := v.enter(t, "early", distant, 0)
 		if !v.leave(g) || v.leave(g) {
 			t.Error("leave: want true, then false")
 		}
 		for range maxOfOneSource {
-			v.enter(t, "later", far, 0)
+			v.enter(t, "later", distant, 0)
 		}
 		v.wantOut(t)
 	})
 }
 
-func TestDoorRate(t *testing.T) {
+func TestHTTPListenerRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d handshakeLimiter
 		come := func(source string) bool {
@@ -189,7 +189,7 @@ func flood(t *testing.T, addr string, connections int, say string) {
 	})
 	for range connections {
 		wg.Go(func() {
-			for ; ctx.Err() == nil; sleep.For(ctx, 10*time.Millisecond) {
+			for ; ctx.Err() == nil; timers.Sleep(ctx, 10*time.Millisecond) {
 				var d net.Dialer
 				c, err := d.DialContext(ctx, "tcp", addr)
 				if err != nil {

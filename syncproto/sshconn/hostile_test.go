@@ -22,8 +22,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
+	"resonate/pkg/timers"
 )
 
 // besieged is set for a process of this test that runs two nodes, which exchange
@@ -76,7 +76,7 @@ func (x *exchanges) serve(ctx context.Context, s *Session) error {
 		x.report.Messages++
 		x.report.Worst = max(x.report.Worst, time.Since(began))
 		x.mu.Unlock()
-		sleep.For(ctx, 5*time.Millisecond)
+		timers.Sleep(ctx, 5*time.Millisecond)
 	}
 	return nil
 }
@@ -334,7 +334,7 @@ func slowBytes(c net.Conn) {
 		if _, err := c.Write([]byte{b}); err != nil {
 			return
 		}
-		sleep.For(context.Background(), 50*time.Millisecond)
+		timers.Sleep(context.Background(), 50*time.Millisecond)
 	}
 }
 
@@ -451,7 +451,7 @@ func (o *openSSH) freePort(t *testing.T) string {
 func (o *openSSH) connects(t *testing.T, port, say string) {
 	var all sync.WaitGroup
 	all.Go(func() {
-		for deadline := time.Now().Add(patience); time.Now().Before(deadline); sleep.For(context.Background(), 5*time.Millisecond) {
+		for deadline := time.Now().Add(patience); time.Now().Before(deadline); timers.Sleep(context.Background(), 5*time.Millisecond) {
 			c, err := net.Dial("tcp", "127.0.0.1:"+port)
 			if err != nil {
 				continue

@@ -18,9 +18,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/durable"
-	"resonate/internal/sys/flock"
-	"resonate/internal/sys/private"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/flock"
+	"resonate/pkg/fs/private"
 )
 
 // PublicKey is an SSH public key. The alias saves other packages from importing the SSH library.

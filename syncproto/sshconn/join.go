@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // ErrMember is wrapped by the error for a joining node that is already a member, and can simply connect.
@@ -94,7 +94,7 @@ func (v *serverAuth) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secre
 		e.log.Warn("refused a machine that tried to join", "remote", meta.RemoteAddr().String(), "key", ssh.FingerprintSHA256(key), "err", err)
 	}
 	if guess, ok := errors.AsType[*GuessError](err); ok {
-		sleep.For(v.ctx, min(guess.Pause, maxGuessPause))
+		timers.Sleep(v.ctx, min(guess.Pause, maxGuessPause))
 	}
 	return nil, &ssh.BannerError{Err: err, Message: guessRefusal}
 }
@@ -112,7 +112,7 @@ func (e *Endpoint) serveJoin(ctx context.Context, l *link) {
 			e.log.Warn("the new machine did not join", "remote", remote.String(), "key", fingerprint, "err", err)
 		}
 		s.Close()
-		sleep.For(ctx, partingTime) // so that the stranger can read to the end
+		timers.Sleep(ctx, partingTime) // so that the stranger can read to the end
 		cancel()
 	})
 }
@@ -154,11 +154,11 @@ func keepAlive(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration)
 	asking.Go(func() {
 		for ctx.Err() == nil {
 			conn.SendRequest(keepaliveRequest, true, nil) // usually refused, which also shows life
-			sleep.For(ctx, every)
+			timers.Sleep(ctx, every)
 		}
 	})
 	for ctx.Err() == nil && w.silence() < 2*every {
-		sleep.For(ctx, 2*every-w.silence())
+		timers.Sleep(ctx, 2*every-w.silence())
 	}
 	conn.Close()
 	asking.Wait()

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
+	"resonate/pkg/timers"
 )
 
 // inviter is a node that trusts nobody, and has an invitation with the secret
@@ -360,7 +360,7 @@ func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
 	}
 	defer s.Close()
 	exchange(t, s, s, "hello")
-	sleep.For(t.Context(), 5*keepalive)
+	timers.Sleep(t.Context(), 5*keepalive)
 	exchange(t, s, s, "still there, though nothing was said for a while")
 	p.silent.Store(true)
 	heard := make(chan error, 1)

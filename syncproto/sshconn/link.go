@@ -191,12 +191,12 @@ func (l *link) roundTrip() (time.Duration, error) {
 	return time.Since(began), err
 }
 
-// isFar reports whether a peer that answered late has a round trip of at least far, and is not merely busy.
-func (l *link) isFar(ctx context.Context, far time.Duration) bool {
-	if minRTT(l.wire.Conn) >= far {
+// isRemote reports whether a peer that answered late has a round trip of at least far, and is not merely busy.
+func (l *link) isDistant(ctx context.Context, distantRTT time.Duration) bool {
+	if minRTT(l.wire.Conn) >= distantRTT {
 		return true
 	}
 	defer context.AfterFunc(ctx, l.close)()
 	rtt, err := l.roundTrip()
-	return err == nil && rtt >= far
+	return err == nil && rtt >= distantRTT
 }

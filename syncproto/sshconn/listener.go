@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/internal/sys/errkind"
-	"resonate/internal/sys/sockopt"
+	"resonate/pkg/sys/errkind"
+	"resonate/pkg/sys/sockopt"
 )
 
 // portTries limits the attempts to find a port that is free on all of several addresses.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestBothDialAtOnce(t *testing.T) {

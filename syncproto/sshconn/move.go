@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/leaf/sleep"
+	"resonate/pkg/timers"
 )
 
 // A session takes whichever way answers first. It later moves to a better one: from a relay to any direct connection,
@@ -154,7 +154,7 @@ func (s *Session) awaitIdle(ctx context.Context, within span) {
 	defer cancel()
 	for ctx.Err() == nil {
 		before := s.traffic()
-		if sleep.For(ctx, within.least); s.traffic()-before <= idleBytes {
+		if timers.Sleep(ctx, within.least); s.traffic()-before <= idleBytes {
 			return
 		}
 	}

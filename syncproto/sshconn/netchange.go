@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"resonate/chores"
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/sys/localnet"
+	"resonate/pkg/sys/localnet"
+	"resonate/pkg/timers"
 )
 
 const (
@@ -89,7 +88,7 @@ func (m *Mesh) watchNetwork(ctx context.Context) {
 	e := m.endpoint
 	then := e.readNetState()
 	for {
-		if sleep.For(ctx, chores.Next(e.timing.netPoll)) != nil {
+		if timers.Sleep(ctx, timers.UntilTick(e.timing.netPoll)) != nil {
 			return
 		}
 		now := e.readNetState()

@@ -37,7 +37,7 @@ func (m *Mesh) Peers() []PeerState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var list, others []PeerState
-	told := make(map[NodeID]bool)
+	notified := make(map[NodeID]bool)
 	for _, d := range m.peers {
 		p := m.peerState(d)
 		p.Address, p.Addresses = d.addrs[0].Name, names(d.addrs)
@@ -47,12 +47,12 @@ func (m *Mesh) Peers() []PeerState {
 		if at := p.Session.reachedAt(p.Addresses); at != p.Address {
 			p.InUse = at
 		}
-		told[p.ID] = true
+		notified[p.ID] = true
 		list = append(list, p)
 	}
 	for id, d := range m.members {
-		if !told[id] {
-			told[id] = true
+		if !notified[id] {
+			notified[id] = true
 			p := m.peerState(d)
 			if left, was := m.departed[id]; was && p.Session == nil && len(d.addrs) == 0 {
 				p = left // why it left is more useful than errNoAddress
@@ -65,13 +65,13 @@ func (m *Mesh) Peers() []PeerState {
 		}
 	}
 	for id, c := range m.claims {
-		if c.session != nil && !told[id] {
-			told[id] = true
+		if c.session != nil && !notified[id] {
+			notified[id] = true
 			others = append(others, c.peerState())
 		}
 	}
 	for id, p := range m.departed {
-		if !told[id] {
+		if !notified[id] {
 			others = append(others, p)
 		}
 	}

@@ -75,7 +75,7 @@ func TestRelayedSessionBecomesDirect(t *testing.T) {
 }
 
 func TestDistantPeerGetsExtraConnectionsThroughTheRelay(t *testing.T) {
-	r, n, s := calling(t, false, func(n *node) { n.timing.far = 0 })
+	r, n, s := calling(t, false, func(n *node) { n.timing.distantRTT = 0 })
 	if got := r.calls.Load(); got != 1+wideBlocks {
 		t.Errorf("got %d calls, want %d", got, 1+wideBlocks)
 	}

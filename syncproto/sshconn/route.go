@@ -123,8 +123,8 @@ func (s *Session) Forward(stream Stream, route Router) {
 	case to.Conn != nil:
 		splice(s.ctx, stream, first, to.Conn)
 	case to.Mesh != nil:
-		near, far := net.Pipe()
-		to.Mesh.AcceptForwarded(far, c)
+		near, remote := net.Pipe()
+		to.Mesh.AcceptForwarded(remote, c)
 		splice(s.ctx, stream, first, near)
 	default:
 		stream.Close()

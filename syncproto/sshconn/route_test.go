@@ -71,8 +71,8 @@ func behindAPort(t *testing.T, forwarded bool) (inner, port *node) {
 		case !forwarded:
 			return Destination{Mesh: inner.mesh}
 		}
-		near, far := net.Pipe()
-		inner.mesh.AcceptForwarded(far, c)
+		near, remote := net.Pipe()
+		inner.mesh.AcceptForwarded(remote, c)
 		return Destination{Conn: near}
 	}
 	return inner, listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustNobody, func(n *node) { n.route = route }).run(t)
@@ -137,9 +137,9 @@ func TestUnknownNameGetsThePortsOwnNode(t *testing.T) {
 func TestUnknownNamesAreLimitedSeparately(t *testing.T) {
 	n := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
 	greets := func(to Tag) bool {
-		near, far := net.Pipe()
+		near, remote := net.Pipe()
 		defer near.Close()
-		n.mesh.take(t.Context(), &forwardedConn{far, Caller{Remote: netip.MustParseAddrPort("192.0.2.1:1")}}, []byte(clientVersion(to)+"\r\n"))
+		n.mesh.take(t.Context(), &forwardedConn{remote, Caller{Remote: netip.MustParseAddrPort("192.0.2.1:1")}}, []byte(clientVersion(to)+"\r\n"))
 		_, err := near.Read(make([]byte, 1))
 		return err == nil
 	}
@@ -155,12 +155,12 @@ func TestLobbyClosesTheLongestSilent(t *testing.T) {
 	l := lobby{places: make(chan struct{}, 2)}
 	closed := make(chan int, 3)
 	for i := range 3 {
-		near, far := net.Pipe()
+		near, remote := net.Pipe()
 		defer near.Close()
-		l.enter(t.Context(), far)
+		l.enter(t.Context(), remote)
 		go func() {
 			defer l.leave()
-			if _, open := l.hear(t.Context(), far, patience); !open {
+			if _, open := l.hear(t.Context(), remote, patience); !open {
 				closed <- i
 			}
 		}()

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/chores"
+	"resonate/pkg/timers"
 )
 
 // maxInboundBlocks bounds the block channels that a peer has open at a time:
@@ -235,7 +235,7 @@ func (s *Session) ping(l *link) {
 		}
 		for asked := false; !asked; {
 			select {
-			case <-time.After(chores.Next(every) + turn):
+			case <-time.After(timers.UntilTick(every) + turn):
 				asked = l.wire.silence() > silent || time.Since(began) > min(began.Sub(first), 4*every)
 			case <-l.kick:
 				asked = true

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 // exchange writes a line at one end and reads it at the other.
@@ -56,14 +56,14 @@ func TestStreams(t *testing.T) {
 				near.Close()
 			})
 			wg.Go(func() {
-				far, err := ends[1].AcceptBlocks(ctx)
+				remote, err := ends[1].AcceptBlocks(ctx)
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				question, _ := io.ReadAll(far)
-				fmt.Fprintf(far, "%s%s", question, question)
-				far.Close()
+				question, _ := io.ReadAll(remote)
+				fmt.Fprintf(remote, "%s%s", question, question)
+				remote.Close()
 			})
 		}
 	}
@@ -113,17 +113,17 @@ func TestCloseTellsThePeer(t *testing.T) {
 	if !errors.Is(sa.Err(), errClosed) {
 		t.Errorf("own reason: got %v, want %v", sa.Err(), errClosed)
 	}
-	var told *FarewellError
-	if err := wantEnd(t, sb); !errors.As(err, &told) || errors.Is(err, ErrRefused) {
+	var reported *FarewellError
+	if err := wantEnd(t, sb); !errors.As(err, &reported) || errors.Is(err, ErrRefused) {
 		t.Errorf("peer's reason: got %v, want a farewell", err)
 	}
 	if err := <-written; err == nil {
 		t.Error("a write outlived its session")
 	}
-	if _, err := sb.OpenBlocks(t.Context()); !errors.As(err, &told) {
+	if _, err := sb.OpenBlocks(t.Context()); !errors.As(err, &reported) {
 		t.Errorf("OpenBlocks after the end: got %v", err)
 	}
-	if _, err := sb.AcceptBlocks(t.Context()); !errors.As(err, &told) {
+	if _, err := sb.AcceptBlocks(t.Context()); !errors.As(err, &reported) {
 		t.Errorf("AcceptBlocks after the end: got %v", err)
 	}
 	b.next(t) // and it is dialled again
@@ -158,13 +158,13 @@ func TestPeerIgnoresTheEnd(t *testing.T) {
 	}
 }
 
-func TestServeErrorIsTold(t *testing.T) {
+func TestServeErrorIsReported(t *testing.T) {
 	t.Parallel()
-	t.Run("who fails with its stream", func(t *testing.T) { testServeErrorIsTold(t, io.EOF) })
-	t.Run("who ends with its stream", func(t *testing.T) { testServeErrorIsTold(t, nil) })
+	t.Run("who fails with its stream", func(t *testing.T) { testServeErrorIsReported(t, io.EOF) })
+	t.Run("who ends with its stream", func(t *testing.T) { testServeErrorIsReported(t, nil) })
 }
 
-func testServeErrorIsTold(t *testing.T, end error) {
+func testServeErrorIsReported(t *testing.T, end error) {
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll)
 	a.serve = func(_ context.Context, s *Session) error {
 		return errors.Join(errors.New("folder IDs differ\x1b[2J: 1 and 2"), s.Control().Close())
@@ -199,7 +199,7 @@ func TestIdleTraffic(t *testing.T) {
 	const interval = 500 * time.Millisecond // a busy machine must not look dead
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval)).run(t)
 	p := newProxy(t, a.addr())
-	near := func(n *node) { n.timing.far = time.Hour } // else a slow handshake adds connections
+	near := func(n *node) { n.timing.distantRTT = time.Hour } // else a slow handshake adds connections
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval), near).run(t, p.addr())
 	sa, sb := a.next(t), b.next(t)
 	const each = 5 // in three intervals: three on the control connection, two on the other

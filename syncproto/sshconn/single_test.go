@@ -55,14 +55,14 @@ func TestSlowSecondLogin(t *testing.T) {
 		var sessions, logins atomic.Int32
 		there := startMesh(t, &sessions)
 		startMesh(t, &sessions, Address{Name: "ssh://there", Dial: func(context.Context) (net.Conn, error) {
-			near, far := relayedPipe()
+			near, remote := relayedPipe()
 			if logins.Add(1) > 1 {
 				time.Sleep(commandTimeout - time.Second)
-				return near, there.Accept(far)
+				return near, there.Accept(remote)
 			}
 			there.awaitRun(t.Context())
 			go func() {
-				g := &pendingConn{wire: newWire(far, &there.endpoint.rates), uncounted: true}
+				g := &pendingConn{wire: newWire(remote, &there.endpoint.rates), uncounted: true}
 				if l, _, err := there.endpoint.accept(t.Context(), g); err == nil {
 					l.requests = refusingSingle(l)
 					l.start(there)

@@ -152,11 +152,11 @@ func blockStream(t *testing.T, from, to *Session) (Stream, Stream) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	far, err := to.AcceptBlocks(t.Context())
+	remote, err := to.AcceptBlocks(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return near, far
+	return near, remote
 }
 
 // TestLimitedSessionEndsAtOnce: stop fails where Run does not return in a second.

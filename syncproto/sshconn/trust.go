@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"resonate/durable"
-	"resonate/internal/sys/flock"
-	"resonate/internal/sys/private"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/flock"
+	"resonate/pkg/fs/private"
 )
 
 // ErrUntrusted is wrapped by errors for a key that is not trusted.

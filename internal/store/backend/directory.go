@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"resonate/durable"
-	"resonate/internal/sys/errkind"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/sys/errkind"
 )
 
 // NewDirectory returns the backend for a directory of this machine. It keeps nothing open between calls, so the disk

@@ -9,7 +9,7 @@ import (
 	"errors"
 
 	"resonate/internal/store/backend"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 const (

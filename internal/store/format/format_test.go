@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/network/members"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/memory"
 	"resonate/internal/store/storetest"
-	"resonate/members"
 	"resonate/merkle"
+	"resonate/pkg/encoding/wire"
 	"resonate/syncproto"
-	"resonate/wire"
 )
 
 var want = storetest.Want

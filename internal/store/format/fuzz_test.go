@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"resonate/internal/store/backend"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // hasKind fails unless a decoder has succeeded, or says what is wrong with the object.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/network/members"
 	"resonate/internal/store/backend"
-	"resonate/members"
 	"resonate/merkle"
+	"resonate/pkg/encoding/wire"
 	"resonate/syncproto"
-	"resonate/wire"
 )
 
 // The most items in the lists of a head.

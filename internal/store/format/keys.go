@@ -9,10 +9,10 @@ import (
 
 	"filippo.io/age"
 
+	"resonate/internal/network/members"
 	"resonate/internal/store/backend"
-	"resonate/members"
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 const (

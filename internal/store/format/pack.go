@@ -6,7 +6,7 @@ import (
 
 	"resonate/internal/store/backend"
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
 )
 
 // The limits of a pack. With them, the list of its blocks fits into a segment.

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"io"
 
-	"resonate/internal/leaf/crockford"
+	"resonate/pkg/encoding/crockford"
 )
 
 const (

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"resonate/beneath"
 	"resonate/internal/store/backend"
 	"resonate/merkle"
-	"resonate/wire"
+	"resonate/pkg/encoding/wire"
+	"resonate/pkg/fs/safefs"
 )
 
 // A Segment is a part of a writer's tree, or of the changes to it. The segments of a head apply in order, and a later
@@ -79,9 +79,9 @@ func (e *Earlier) check() error {
 		return errors.New("an earlier version has no entry, or a time out of range")
 	}
 	if e.MovedTo != "" {
-		return errors.Join(beneath.Valid(e.Path), beneath.Valid(e.MovedTo))
+		return errors.Join(safefs.Valid(e.Path), safefs.Valid(e.MovedTo))
 	}
-	return beneath.Valid(e.Path)
+	return safefs.Valid(e.Path)
 }
 
 func (p *PathEntry) fields(c *wire.Codec) {
@@ -89,7 +89,7 @@ func (p *PathEntry) fields(c *wire.Codec) {
 	merkle.EntryField(c, 2, &p.Entry)
 }
 
-func (p *PathEntry) check() error { return beneath.Valid(p.Path) }
+func (p *PathEntry) check() error { return safefs.Valid(p.Path) }
 
 func (p *ListPart) fields(c *wire.Codec) {
 	wire.Array(c, 1, p.Content[:])

@@ -62,8 +62,8 @@ func inBubble(t *testing.T, m backend.Meter, s script) *bucket {
 		if addr != "mock.invalid:80" {
 			t.Errorf("dialed %s", addr)
 		}
-		near, far := net.Pipe()
-		l <- far
+		near, remote := net.Pipe()
+		l <- remote
 		return near, nil
 	}
 	return b

@@ -20,8 +20,8 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 
-	"resonate/internal/leaf/sleep"
 	"resonate/internal/store/backend"
+	"resonate/pkg/timers"
 )
 
 // placeholder is the host and the bucket that minio-go is given. It would replace Amazon's hosts by others, so it is
@@ -208,7 +208,7 @@ func (t *transport) waitForTurn(c *call) error {
 	}
 	c.silence.Done()
 	defer c.silence.Wait()
-	return sleep.For(c.ctx, wait)
+	return timers.Sleep(c.ctx, wait)
 }
 
 // pace starts a pause if the service throttles requests. Amazon answers 503 then, and others 429.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/pkg/sftp"
 
+	"resonate/internal/network/sshlogin"
 	"resonate/internal/store/backend"
-	"resonate/internal/sys/sshlogin"
 	"resonate/syncproto/sshconn"
 )
 

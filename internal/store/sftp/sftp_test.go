@@ -13,9 +13,9 @@ import (
 
 	"github.com/pkg/sftp"
 
+	"resonate/internal/network/sshlogin"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/storetest"
-	"resonate/internal/sys/sshlogin"
 )
 
 var want = storetest.Want
@@ -71,8 +71,8 @@ func openMock(t *testing.T, meter backend.Meter) (*mock, backend.Backend) {
 	m := &mock{files: sftp.InMemHandler()}
 	m.files.FileGet = readers{m.files.FileGet}
 	m.server = newServer(sshlogin.Target{Host: "mock"}, func(context.Context) (io.ReadWriteCloser, error) {
-		near, far := net.Pipe()
-		server := sftp.NewRequestServer(mockConn{far, m, m.dials.Add(1)}, m.files)
+		near, remote := net.Pipe()
+		server := sftp.NewRequestServer(mockConn{remote, m, m.dials.Add(1)}, m.files)
 		go func() {
 			server.Serve()
 			m.ended.Add(1)

@@ -3,25 +3,25 @@ package kqueue
 import (
 	"golang.org/x/sys/unix"
 
-	"resonate/watcher/internal/kqueue/standin"
+	"resonate/watcher/internal/kqueue/fakekqueue"
 )
 
 // Linux has no kqueue. Tests run this package over a stand-in.
 
-type keventT = standin.Kevent_t
+type keventT = fakekqueue.Kevent_t
 
 const (
-	filterRead, filterVnode = standin.EVFILT_READ, standin.EVFILT_VNODE
+	filterRead, filterVnode = fakekqueue.EVFILT_READ, fakekqueue.EVFILT_VNODE
 
-	evAdd, evDelete, evClear = standin.EV_ADD, standin.EV_DELETE, standin.EV_CLEAR
+	evAdd, evDelete, evClear = fakekqueue.EV_ADD, fakekqueue.EV_DELETE, fakekqueue.EV_CLEAR
 
-	noteDelete, noteWrite  = standin.NOTE_DELETE, standin.NOTE_WRITE
-	noteAttrib, noteRename = standin.NOTE_ATTRIB, standin.NOTE_RENAME
+	noteDelete, noteWrite  = fakekqueue.NOTE_DELETE, fakekqueue.NOTE_WRITE
+	noteAttrib, noteRename = fakekqueue.NOTE_ATTRIB, fakekqueue.NOTE_RENAME
 )
 
 var (
-	newKqueue, closeKqueue = standin.Kqueue, standin.Close
-	kevent, setKevent      = standin.Kevent, standin.SetKevent
+	newKqueue, closeKqueue = fakekqueue.Kqueue, fakekqueue.Close
+	kevent, setKevent      = fakekqueue.Kevent, fakekqueue.SetKevent
 )
 
 const openForEvents = unix.O_RDONLY

@@ -13,10 +13,10 @@ import (
 	"syscall"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/internal/sys/process"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/terminal"
+	"resonate/pkg/sys/process"
 )
 
 // Program is a command that is run for the user.

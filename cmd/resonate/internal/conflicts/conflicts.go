@@ -10,11 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
-	"resonate/internal/splitconflict"
-	"resonate/reconcile"
+	"resonate/internal/control"
+	"resonate/internal/reconcile"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 // A Resolver is the part of a daemon that Resolve needs.
@@ -86,7 +85,7 @@ func BothAreOwn(c control.Conflict) bool {
 
 // resolveSplit resolves a split. For the daemon, "mine" is the new name.
 func resolveSplit(ctx context.Context, d Resolver, c control.Conflict, keep control.Keep) (control.Resolved, error) {
-	way, oldIsOwn := keep, len(OwnCopies(splitconflict.AsCopy(c))) > 0
+	way, oldIsOwn := keep, len(OwnCopies(control.SplitAsCopy(c))) > 0
 	switch {
 	case keep == control.KeepBoth:
 	case c.Split.Old == nil:

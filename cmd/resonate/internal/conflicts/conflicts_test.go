@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
+	"resonate/internal/control"
 )
 
 // calls records what a daemon is asked to do. The path "gone" has no conflict.

@@ -16,12 +16,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/internal/leaf/sleep"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/timers"
 )
 
 const (
@@ -103,7 +103,7 @@ func (d *group) printEndpoints(ctx context.Context) error {
 		if _, err := d.statuses(ctx); err != nil { // one may have ended
 			return err
 		}
-		if err := sleep.For(wait, agreePoll); err != nil {
+		if err := timers.Sleep(wait, agreePoll); err != nil {
 			return err
 		}
 	}
@@ -180,7 +180,7 @@ func (d *group) supervise(ctx context.Context) error {
 				case <-n.ended:
 				}
 				d.printf("node %s has exited; restarting it", n.name)
-				if sleep.For(ctx, clusterPause) != nil {
+				if timers.Sleep(ctx, clusterPause) != nil {
 					return nil
 				}
 				n.client.Close()

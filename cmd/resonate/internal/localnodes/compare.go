@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/locate"
 )
 
 // An EntryInfo holds the attributes that CompareFolders compares.

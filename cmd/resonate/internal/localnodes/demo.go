@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/internal/leaf/sleep"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/timers"
 )
 
 const (
@@ -207,7 +207,7 @@ func programName() string {
 // watch prints a line whenever the nodes agree on a new state, until ctx is done or a node exits.
 func (d *demo) watch(ctx context.Context) error {
 	last, apart := "", false
-	for sleep.For(ctx, 50*time.Millisecond) == nil {
+	for timers.Sleep(ctx, 50*time.Millisecond) == nil {
 		all, err := d.statuses(ctx)
 		if err != nil {
 			return err

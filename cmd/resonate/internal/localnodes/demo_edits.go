@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/durable"
+	"resonate/internal/ui/display"
+	"resonate/pkg/fs/durable"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"runtime"
 	"strings"
 
-	"resonate/cmd/resonate/internal/display"
+	"resonate/internal/ui/display"
 )
 
 // generatedFiles is the size of the generated tree, which is used if Go is not installed.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/locate"
+	"resonate/internal/ui/locate"
 )
 
 func TestCompareFoldersSeesEveryDifference(t *testing.T) {

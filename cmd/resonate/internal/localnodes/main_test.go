@@ -3,7 +3,7 @@ package localnodes
 import (
 	"testing"
 
-	"resonate/internal/testkit/level"
+	"resonate/internal/test/level"
 )
 
 func TestMain(m *testing.M) {

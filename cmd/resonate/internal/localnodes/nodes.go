@@ -16,12 +16,12 @@ import (
 	"sync"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/control"
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/sys/process"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/sys/process"
+	"resonate/pkg/timers"
 )
 
 const (
@@ -122,7 +122,7 @@ func (d *group) environment() []string {
 func (n *node) awaitStart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("node %s did not answer in %v", n.name, startTimeout))
 	defer cancel()
-	for sleep.For(ctx, 10*time.Millisecond) == nil {
+	for timers.Sleep(ctx, 10*time.Millisecond) == nil {
 		if n.exited() {
 			return n.dead()
 		}
@@ -203,7 +203,7 @@ func (d *group) converge(ctx context.Context) error {
 		if err != nil || agree(all) {
 			return err
 		}
-		if err := sleep.For(ctx, agreePoll); err != nil {
+		if err := timers.Sleep(ctx, agreePoll); err != nil {
 			return fmt.Errorf("%w: %s", err, sizesLine(d.nodes, all))
 		}
 	}

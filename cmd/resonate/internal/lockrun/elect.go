@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/control"
-	"resonate/internal/leaf/sleep"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/pkg/timers"
 )
 
 // electWait limits one lock request. The pause between failed requests grows from electPause to electMaxPause.
@@ -47,7 +47,7 @@ func (g *Guard) Elect(ctx context.Context, q control.LockRequest) error {
 // awaitTurn waits until this machine holds the lock. It prints each new error once and retries, so that a standby
 // survives a restart of its daemon. Only an invalid request is final.
 func awaitTurn(ctx context.Context, g *Guard, q control.LockRequest) (held heldLock, err error) {
-	told := ""
+	reported := ""
 	for pause := electPause; ; pause = min(2*pause, electMaxPause) {
 		begin := time.Now()
 		held, err = g.acquire(ctx, q)
@@ -58,11 +58,11 @@ func awaitTurn(ctx context.Context, g *Guard, q control.LockRequest) (held heldL
 			pause = electPause / 2 // we have waited
 			continue
 		}
-		if text := err.Error(); text != told {
-			told = text
+		if text := err.Error(); text != reported {
+			reported = text
 			g.warnf("%s: waiting: %v", display.Resource(q.Resource), err)
 		}
-		if sleep.For(ctx, pause) != nil {
+		if timers.Sleep(ctx, pause) != nil {
 			return held, ctx.Err()
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/terminal"
 )
 
 // refusals is a Locker that fails with each of these in turn, and then grants.
@@ -31,15 +31,15 @@ func (r *refusals) Lock(context.Context, control.LockRequest) (control.Lock, err
 // A standby keeps waiting across a restart of its daemon, whatever error that causes.
 func TestTurnOutlivesDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var told bytes.Buffer
+		var reported bytes.Buffer
 		r := &refusals{left: []error{
 			errors.New("ask the daemon at s: EOF"), errors.New("context canceled"), fmt.Errorf("%w: this node is ending", control.ErrNoLocks),
 			control.ErrNoDaemon, fmt.Errorf("its turn came while nothing was heard of this node: %w", control.ErrNotHeld),
 		}}
-		g := &Guard{Console: terminal.Console{Err: &told}, locker: r}
+		g := &Guard{Console: terminal.Console{Err: &reported}, locker: r}
 		held, err := awaitTurn(t.Context(), g, control.LockRequest{Resource: control.Resource{Name: "x"}, TTL: time.Minute})
 		if err != nil || held.ID != "granted" {
-			t.Errorf("got %q, %v; want the lock in the end; told:\n%s", held.ID, err, &told)
+			t.Errorf("got %q, %v; want the lock in the end; told:\n%s", held.ID, err, &reported)
 		}
 	})
 }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/control"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 const noMajorityRemedy = "see which voters are offline: resonate cluster; if they are permanently lost: resonate " +

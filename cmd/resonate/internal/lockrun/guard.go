@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/child"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/internal/sys/process"
+	"resonate/internal/control"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/terminal"
+	"resonate/pkg/sys/process"
 )
 
 // keepTimeout limits the final renewal of a lock that outlives this process.

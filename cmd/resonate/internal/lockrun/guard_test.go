@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/control/locktest"
+	"resonate/internal/control"
+	"resonate/internal/control/locktest"
+	"resonate/internal/ui/terminal"
 )
 
 // renewals is a Locker that answers renewals, and never reports the end of a lock.

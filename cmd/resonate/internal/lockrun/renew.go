@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/control"
-	"resonate/internal/leaf/sleep"
+	"resonate/internal/control"
+	"resonate/pkg/timers"
 )
 
 // errNotRenewed means that renewals failed for so long that another node may soon get the lock.
@@ -80,7 +80,7 @@ func watchLock(ctx context.Context, locker control.Locker, id string) error {
 		case isLost(err):
 			return err
 		}
-		if sleep.For(ctx, time.Second) != nil { // the daemon may be down; failing renewals report that
+		if timers.Sleep(ctx, time.Second) != nil { // the daemon may be down; failing renewals report that
 			return nil
 		}
 	}

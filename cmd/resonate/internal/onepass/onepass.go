@@ -7,19 +7,19 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/internal/leaf/sleep"
-	"resonate/node"
+	"resonate/internal/control"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/terminal"
+	"resonate/pkg/timers"
 )
 
 // A Pass is one pass over a folder.
 type Pass struct {
-	*server.Folder
+	*runner.Folder
 	Console terminal.Console
 	Named   []string // the addresses to wait for; none: all peers
 
@@ -49,7 +49,7 @@ func (p Pass) Run(ctx context.Context) (r Result, err error) {
 			return err
 		})
 		switch {
-		case errors.Is(err, server.ErrYielded):
+		case errors.Is(err, runner.ErrYielded):
 		case errors.Is(err, errUnsuitable):
 			if err := p.awaitExit(ctx, *other); err != nil {
 				return r, err
@@ -79,7 +79,7 @@ func (p Pass) current(ctx context.Context, was control.Status) *control.Status {
 // exits reports whether a node has gone. It waits a moment for that.
 func (p Pass) exits(ctx context.Context, was control.Status) bool {
 	for range 10 {
-		if sleep.For(ctx, 100*time.Millisecond) != nil {
+		if timers.Sleep(ctx, 100*time.Millisecond) != nil {
 			return false
 		}
 		if p.current(ctx, was) == nil {
@@ -100,7 +100,7 @@ func (p Pass) awaitExit(ctx context.Context, other control.Status) error {
 		fmt.Fprintf(p.Console.Err, "waiting: %s\n", busy)
 	}
 	var last string
-	for active := time.Now(); time.Since(active) < idleTime && ctx.Err() == nil; _ = sleep.For(ctx, 100*time.Millisecond) {
+	for active := time.Now(); time.Since(active) < idleTime && ctx.Err() == nil; _ = timers.Sleep(ctx, 100*time.Millisecond) {
 		now := p.current(ctx, other)
 		if now == nil && ctx.Err() == nil {
 			return nil

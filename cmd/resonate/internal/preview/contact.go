@@ -7,13 +7,13 @@ import (
 	"os"
 	"slices"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/farside"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/internal/survey"
-	"resonate/node"
+	"resonate/cmd/resonate/internal/remotesetup"
+	"resonate/internal/daemon/config"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/terminal"
 )
 
 // A Contact prepares the first contact with peers. It offers to copy this program to a machine that lacks it, and asks
@@ -61,7 +61,7 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 // BeforeSync prepares the peers of one pass: those at the named addresses, or else all. It adds to checks what can go
 // on while the folder's node starts. ctx must have a pool of logins.
 func (c Contact) BeforeSync(ctx context.Context, named []string, checks *Checks) error {
-	if err := node.RefuseCarried(c.Settings.Dir, c.Settings.Fresh); err != nil {
+	if err := node.RefusePortable(c.Settings.Dir, c.Settings.Fresh); err != nil {
 		return err
 	}
 	l, err := open(ctx, c.Settings, c.Homes, c.Console.Env)
@@ -124,16 +124,16 @@ func (c Contact) mustAsk(l *local, peer node.Contact) bool {
 // prepare prepares the peer whose name is an ssh:// address at which no node was met yet.
 func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error {
 	addr := peer.Name
-	facts, err := farside.Probe(ctx, addr)
+	facts, err := remotesetup.Probe(ctx, addr)
 	switch {
-	case errors.Is(err, farside.ErrWindows):
+	case errors.Is(err, remotesetup.ErrWindows):
 		return failure.New("sync with "+display.Name(addr), err, "pair without ssh: run resonate invite on one machine, and the command that it prints on the other")
 	case err != nil && (c.mustAsk(l, peer) || ctx.Err() != nil):
 		return noPreview(addr, err)
 	case err != nil:
 		return nil // the node tries again, and reports the failure
 	case l.sharesOther(facts.Shared): // a login would make the nodes members, and merge folders that were only just shared
-		return failure.New("sync with "+display.Name(addr), otherFolderError{survey.ErrOtherFolder}, "check the address and the path")
+		return failure.New("sync with "+display.Name(addr), otherFolderError{dryrun.ErrOtherFolder}, "check the address and the path")
 	case !facts.HasProgram:
 		if err := c.copyProgram(ctx, addr, facts); err != nil {
 			return err
@@ -144,9 +144,9 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 			"unless it runs an earlier release; review the patterns there with: resonate ignore\n", display.Name(addr))
 	}
 	switch {
-	case facts.Folder == farside.Missing:
+	case facts.Folder == remotesetup.Missing:
 		return c.makeFolder(ctx, addr)
-	case facts.Folder == farside.Full && c.mustAsk(l, peer):
+	case facts.Folder == remotesetup.Full && c.mustAsk(l, peer):
 		return c.confirmMerge(ctx, l, peer)
 	}
 	return nil
@@ -163,7 +163,7 @@ type otherFolderError struct{ error }
 func (otherFolderError) Unwrap() error { return ErrUnreachable }
 
 func (c Contact) makeFolder(ctx context.Context, addr string) error {
-	if err := farside.MakeFolder(ctx, addr); err != nil {
+	if err := remotesetup.MakeFolder(ctx, addr); err != nil {
 		return failure.New("create the folder "+display.Name(addr), err, "create the directory above it first, or correct the path")
 	}
 	fmt.Fprintf(c.screen().Out, "created the folder %s\n", display.Name(addr))
@@ -176,26 +176,26 @@ func noPreview(peer string, err error) error {
 }
 
 // copyProgram copies this program to a machine that lacks it, if the user agrees.
-func (c Contact) copyProgram(ctx context.Context, addr string, facts farside.Facts) error {
+func (c Contact) copyProgram(ctx context.Context, addr string, facts remotesetup.Facts) error {
 	missing := fmt.Errorf("resonate is not installed on the machine of %s", display.Name(addr))
 	switch {
-	case facts.Platform != farside.Platform:
-		return failure.New("", missing, fmt.Sprintf("install it there: that machine is %s, and this program is for %s", display.Text(facts.Platform), farside.Platform))
+	case facts.Platform != remotesetup.Platform:
+		return failure.New("", missing, fmt.Sprintf("install it there: that machine is %s, and this program is for %s", display.Text(facts.Platform), remotesetup.Platform))
 	case !c.Yes && !c.attended():
-		return failure.New("", missing, "install it there, or add -yes to copy this program to "+farside.Target)
+		return failure.New("", missing, "install it there, or add -yes to copy this program to "+remotesetup.Target)
 	case !c.Yes:
-		question := fmt.Sprintf("%v.\nCopy this program to %s there? [y/N] ", missing, farside.Target)
+		question := fmt.Sprintf("%v.\nCopy this program to %s there? [y/N] ", missing, remotesetup.Target)
 		if yes, err := terminal.Confirm(ctx, c.screen(), question); err != nil || !yes {
 			return errors.Join(err, failure.New("", missing, "install it there, and try again"))
 		}
 	}
-	fmt.Fprintf(c.screen().Out, "copying resonate to %s on the other machine\n", farside.Target)
+	fmt.Fprintf(c.screen().Out, "copying resonate to %s on the other machine\n", remotesetup.Target)
 	program, err := os.Executable()
 	if err == nil {
-		err = farside.Copy(ctx, addr, program)
+		err = remotesetup.Copy(ctx, addr, program)
 	}
 	if err != nil {
-		return failure.New("copy resonate to the machine of "+display.Name(addr), err, farside.CopyRemedy(err))
+		return failure.New("copy resonate to the machine of "+display.Name(addr), err, remotesetup.CopyRemedy(err))
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (c Contact) copyProgram(ctx context.Context, addr string, facts farside.Fac
 // confirmMerge shows the preview and asks, if both folders have files and do not belong together yet.
 func (c Contact) confirmMerge(ctx context.Context, l *local, peer node.Contact) error {
 	var p node.Preview
-	err := l.withRemote(ctx, peer, func(there survey.Listing) error {
+	err := l.withRemote(ctx, peer, func(there dryrun.Listing) error {
 		if l.shared() && there.Folder == fmt.Sprintf("%x", l.folder.Marker.Folder.ID) {
 			return nil
 		}
@@ -213,13 +213,13 @@ func (c Contact) confirmMerge(ctx context.Context, l *local, peer node.Contact) 
 		if err != nil {
 			return err
 		}
-		return survey.Compare(here, there, func(change survey.Change) error { count(&p, change); return nil })
+		return dryrun.Compare(here, there, func(change dryrun.Change) error { count(&p, change); return nil })
 	})
-	failed, isFar := errors.AsType[unreachable](err)
+	failed, isRemote := errors.AsType[unreachable](err)
 	switch {
-	case isFar && failed.member && l.shared():
+	case isRemote && failed.member && l.shared():
 		return nil
-	case isFar:
+	case isRemote:
 		return noPreview(peer.Name, err)
 	case err != nil:
 		return fmt.Errorf("compare with %s: %w", display.Name(peer.Name), err)
@@ -237,7 +237,7 @@ func (c Contact) confirmMerge(ctx context.Context, l *local, peer node.Contact) 
 const maxExamples = 10
 
 // count adds a file to a preview, if the pass would sync it.
-func count(p *node.Preview, c survey.Change) {
+func count(p *node.Preview, c dryrun.Change) {
 	if c.Dir || c.Reason != "" || c.To != "" {
 		return
 	}
@@ -250,9 +250,9 @@ func count(p *node.Preview, c survey.Change) {
 	}
 	paths := &p.Compared.Differing
 	switch {
-	case c.Here == nil && c.Action != survey.Conflict:
+	case c.Here == nil && c.Action != dryrun.Conflict:
 		paths = &p.Compared.OnlyThere
-	case c.There == nil && c.Action != survey.Conflict:
+	case c.There == nil && c.Action != dryrun.Conflict:
 		paths = &p.Compared.OnlyHere
 	case c.SameContent():
 		p.Compared.Same++

@@ -9,13 +9,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/mounts"
-	"resonate/folder"
-	"resonate/internal/survey"
-	"resonate/node"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/folder"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 // An absentError says that the disk of a local peer is not there, or does not seem to be.
@@ -70,10 +69,10 @@ func (c Contact) prepareLocal(ctx context.Context, l *local, addr string) error 
 }
 
 // isEmpty reports whether the directory is empty or missing.
-func (d disk) isEmpty() bool { return mounts.IsEmpty(d.dir) }
+func (d disk) isEmpty() bool { return locate.IsEmpty(d.dir) }
 
 // withLocal calls use with the listing of the folder at a file:// address.
-func (l *local) withLocal(ctx context.Context, addr string, use func(survey.Listing) error) error {
+func (l *local) withLocal(ctx context.Context, addr string, use func(dryrun.Listing) error) error {
 	d, err := l.inspect(addr)
 	switch {
 	case err != nil:
@@ -81,9 +80,9 @@ func (l *local) withLocal(ctx context.Context, addr string, use func(survey.List
 	case errors.As(d.doubt, new(absentError)):
 		return d.doubt
 	case d.isEmpty():
-		return use(survey.Empty(d.dir))
+		return use(dryrun.Empty(d.dir))
 	}
-	return l.withNeighbour(ctx, d.dir, func(there survey.Listing) error {
+	return l.withNeighbour(ctx, d.dir, func(there dryrun.Listing) error {
 		there.Name = d.dir
 		return use(there)
 	})
@@ -200,11 +199,11 @@ func (l *local) inspectUnsynced(d *disk, addr string) error {
 	}
 	d.isNew = true
 	switch unused := d.isEmpty(); {
-	case unused && mounts.LacksDisk(d.dir):
+	case unused && locate.LacksDisk(d.dir):
 		d.doubt, d.needsPerson = absent("no disk is mounted there", "mount it; to use this directory without a disk, put a file into it"), true
-	case unused && met == "" && folder.WasCarried(d.dir, l.homes.State) && !mounts.Apart(d.dir, l.settings.Dir):
+	case unused && met == "" && folder.WasPortable(d.dir, l.homes.State) && !locate.Apart(d.dir, l.settings.Dir):
 		d.doubt, d.needsPerson = absent(gone, "mount it; to use this directory without a disk, put a file into it"), true
-	case d.missing && mounts.IsEmpty(parent) && !mounts.IsMountPoint(parent):
+	case d.missing && locate.IsEmpty(parent) && !locate.IsMountPoint(parent):
 		d.doubt = absent(display.Name(parent)+" is empty, like a mount point without its disk", "mount the disk; or create the folder, or add -yes")
 	}
 	return nil

@@ -5,18 +5,18 @@ import (
 	"errors"
 	"slices"
 
-	"resonate/cmd/resonate/internal/farside"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/control"
-	"resonate/internal/survey"
-	"resonate/node"
+	"resonate/cmd/resonate/internal/remotesetup"
+	"resonate/internal/control"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/node"
 )
 
 // An Outcome is what a sync with one peer would do.
 type Outcome struct {
 	Peer     string
-	Changes  []survey.Change // without the files that are the same
-	Counts   map[survey.Action]int
+	Changes  []dryrun.Change // without the files that are the same
+	Counts   map[dryrun.Action]int
 	Notes    []string // what the lists leave unknown
 	Live     bool     // the daemon is syncing with the peer now; Counts has what is left, and no change was listed
 	Err      error    // why the peer could not be compared
@@ -24,7 +24,7 @@ type Outcome struct {
 }
 
 // DryRun calls done with the outcome for each peer of the folder, or for those at the named addresses.
-func DryRun(ctx context.Context, f *server.Folder, env func(string) string, named []string, done func(Outcome)) error {
+func DryRun(ctx context.Context, f *runner.Folder, env func(string) string, named []string, done func(Outcome)) error {
 	l, err := open(ctx, f.Settings, f.Homes, env)
 	if err != nil {
 		return err
@@ -45,14 +45,14 @@ func DryRun(ctx context.Context, f *server.Folder, env func(string) string, name
 		if err != nil {
 			return err
 		}
-		o := Outcome{Peer: peer.Name, Counts: map[survey.Action]int{}, Optional: len(peer.Addresses) == 0}
+		o := Outcome{Peer: peer.Name, Counts: map[dryrun.Action]int{}, Optional: len(peer.Addresses) == 0}
 		if s := f.Settings; s.Given("mode") && s.Mode.String() != here.Mode {
 			o.Notes = append(o.Notes, "here: the running node has the mode "+here.Mode+", and so has this list")
 		}
 		if hasStore {
 			o.Notes = append(o.Notes, errStore.Error()+"; a sync may bring further changes from it")
 		}
-		compare := func(there survey.Listing) error { return o.compare(here, there) }
+		compare := func(there dryrun.Listing) error { return o.compare(here, there) }
 		o.Err = l.withRemote(ctx, peer, compare)
 		if errors.As(o.Err, new(unreachable)) {
 			o.fallBack(ctx, peer, status, compare)
@@ -71,7 +71,7 @@ var errStore = errors.New("a dry run does not read the store")
 const oldPeer = "resonate is of an earlier release; its list does not show what it holds, ignores or can merge, nor whether it was restored from a backup"
 
 // compare fills in the outcome from two listings.
-func (o *Outcome) compare(here, there survey.Listing) error {
+func (o *Outcome) compare(here, there dryrun.Listing) error {
 	o.Peer = there.Name
 	if there.Node == nil {
 		there.Notes = []string{oldPeer}
@@ -82,8 +82,8 @@ func (o *Outcome) compare(here, there survey.Listing) error {
 	for _, note := range there.Notes {
 		o.Notes = append(o.Notes, "there: "+note)
 	}
-	return survey.Compare(here, there, func(c survey.Change) error {
-		if o.Counts[c.Action]++; c.Action != survey.Same {
+	return dryrun.Compare(here, there, func(c dryrun.Change) error {
+		if o.Counts[c.Action]++; c.Action != dryrun.Same {
 			o.Changes = append(o.Changes, c)
 		}
 		return nil
@@ -92,21 +92,21 @@ func (o *Outcome) compare(here, there survey.Listing) error {
 
 // fallBack handles a peer that has sent no listing. The daemon may be connected to it, or it may be a machine with
 // neither the program nor files.
-func (o *Outcome) fallBack(ctx context.Context, peer node.Contact, status control.Status, compare func(survey.Listing) error) {
+func (o *Outcome) fallBack(ctx context.Context, peer node.Contact, status control.Status, compare func(dryrun.Listing) error) {
 	for _, p := range status.Peers {
 		if p.State == "connected" && (p.ID == peer.ID || slices.Contains(peer.Addresses, p.Address)) {
 			o.Peer, o.Live, o.Err, o.Optional = p.Name, true, nil, false
-			o.Counts[survey.Send], o.Counts[survey.Receive] = p.ToSend.Files, p.ToReceive.Files
+			o.Counts[dryrun.Send], o.Counts[dryrun.Receive] = p.ToSend.Files, p.ToReceive.Files
 			return
 		}
 	}
 	if peer.ID == "" && node.IsLogin(peer.Name) {
-		switch facts, err := farside.Probe(ctx, peer.Name); {
+		switch facts, err := remotesetup.Probe(ctx, peer.Name); {
 		case err != nil:
 		case facts.NoParent:
 			o.Err = errNoParent
-		case facts.Folder != farside.Full:
-			o.Err = compare(survey.Empty(peer.Name))
+		case facts.Folder != remotesetup.Full:
+			o.Err = compare(dryrun.Empty(peer.Name))
 		}
 	}
 }

@@ -16,17 +16,17 @@ import (
 	"strings"
 	"time"
 
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/locate"
-	"resonate/cmd/resonate/internal/patterns"
-	"resonate/cmd/resonate/internal/server"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/control"
-	"resonate/folder"
-	"resonate/internal/survey"
-	"resonate/node"
-	"resonate/replica"
+	"resonate/internal/control"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/engine/replica"
+	"resonate/internal/folder"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/patterns"
+	"resonate/internal/ui/terminal"
 )
 
 // A local is a folder on this machine, opened for reading.
@@ -37,7 +37,7 @@ type local struct {
 	folder   *folder.Folder  // nil: the directory does not exist yet
 	daemon   *control.Client // nil: none runs
 	contacts *node.Contacts
-	listing  *survey.Listing // nil until it is needed, and always if the daemon lists the folder
+	listing  *dryrun.Listing // nil until it is needed, and always if the daemon lists the folder
 	streams  []io.Closer     // of the daemon's listings
 }
 
@@ -92,17 +92,17 @@ func (l *local) full() bool {
 }
 
 // list returns the folder's listing. Its items can be read once.
-func (l *local) list(ctx context.Context) (list survey.Listing, err error) {
+func (l *local) list(ctx context.Context) (list dryrun.Listing, err error) {
 	host, _ := os.Hostname()
 	s := l.settings
 	o := replica.ListOptions{Folder: l.folder, Exclude: patterns.WithForeign(s.Dir, s.Exclude), Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
-		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, Burst: server.Burst(s),
+		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, Burst: runner.Burst(s),
 	}}
 	switch {
 	case l.listing != nil:
 		return *l.listing, nil
 	case l.folder == nil:
-		list = survey.Empty(o.Name)
+		list = dryrun.Empty(o.Name)
 		list.Mode, list.Node.Patterns = s.Mode.String(), []byte(strings.Join(o.Exclude, "\n"))
 		return list, nil
 	case l.daemon != nil:
@@ -122,18 +122,18 @@ func (l *local) list(ctx context.Context) (list survey.Listing, err error) {
 }
 
 // listByDaemon returns the listing of the running daemon, which has its own settings.
-func (l *local) listByDaemon(ctx context.Context) (survey.Listing, error) {
+func (l *local) listByDaemon(ctx context.Context) (dryrun.Listing, error) {
 	stream, err := l.daemon.OpenListing(ctx, l.settings.Exclude)
 	if err != nil {
-		return survey.Listing{}, err
+		return dryrun.Listing{}, err
 	}
 	l.streams = append(l.streams, stream)
-	return survey.Read(stream)
+	return dryrun.Read(stream)
 }
 
 // openOther opens a folder with its recorded settings, as a login to it would.
 func openOther(ctx context.Context, dir string, env func(string) string) (*local, error) {
-	f, err := server.Open(dir, nil, server.Temporary, env)
+	f, err := runner.Open(dir, nil, runner.Temporary, env)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func Serve(ctx context.Context, dir string, c terminal.Console) (err error) {
 	if _, err := os.Stat(filepath.Dir(dir)); errors.Is(err, os.ErrNotExist) {
 		return errNoParent
 	}
-	return survey.Write(c.Out, func() (survey.Listing, error) { return l.list(ctx) })
+	return dryrun.Write(c.Out, func() (dryrun.Listing, error) { return l.list(ctx) })
 }
 
 // errOld means that a peer cannot list its files.
@@ -190,7 +190,7 @@ type unreachable struct {
 func (e unreachable) Unwrap() error { return e.error }
 
 // withRemote calls use with the listing of a peer, from the first of its addresses that answers.
-func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(survey.Listing) error) error {
+func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(dryrun.Listing) error) error {
 	var failed unreachable
 	for _, addr := range peer.Addresses {
 		if node.IsLocal(addr) {
@@ -203,8 +203,8 @@ func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(surv
 		if err == nil {
 			defer stream.Close()
 			defer context.AfterFunc(ctx, func() { stream.Close() })()
-			var there survey.Listing
-			if there, err = survey.Read(stream); err == nil {
+			var there dryrun.Listing
+			if there, err = dryrun.Read(stream); err == nil {
 				return use(there)
 			}
 		}
@@ -235,7 +235,7 @@ func (l *local) neighbour(ctx context.Context, addr, id string) string {
 	return ""
 }
 
-func (l *local) withNeighbour(ctx context.Context, dir string, use func(survey.Listing) error) error {
+func (l *local) withNeighbour(ctx context.Context, dir string, use func(dryrun.Listing) error) error {
 	other, err := openOther(ctx, dir, l.env)
 	if err != nil {
 		return err

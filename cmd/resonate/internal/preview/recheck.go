@@ -5,9 +5,9 @@ import (
 	"errors"
 	"sync"
 
-	"resonate/cmd/resonate/internal/farside"
-	"resonate/internal/logins"
-	"resonate/node"
+	"resonate/cmd/resonate/internal/remotesetup"
+	"resonate/internal/network/sshlogin"
+	"resonate/internal/node"
 )
 
 // Checks log in at the ssh:// addresses of known peers, while the folder's node starts. That node then uses the same
@@ -26,7 +26,7 @@ var ErrChanged = errors.New("the node at an ssh:// address has changed")
 // start begins the check of an address. ctx must have a pool of logins. Unless asks is set, the folder's node reports
 // whatever is wrong there.
 func (k *Checks) start(ctx context.Context, l *local, addr string, asks bool) {
-	release := logins.FromContext(ctx).Hold(addr)
+	release := sshlogin.FromContext(ctx).Hold(addr)
 	if asks {
 		k.deciding.Add(1)
 	}
@@ -35,7 +35,7 @@ func (k *Checks) start(ctx context.Context, l *local, addr string, asks bool) {
 			defer k.deciding.Done()
 		}
 		id, err := node.Identify(ctx, addr)
-		if differs := err == nil && l.isReplaced(addr, id) || err != nil && farside.LoggedIn(err); !differs || !asks {
+		if differs := err == nil && l.isReplaced(addr, id) || err != nil && remotesetup.LoggedIn(err); !differs || !asks {
 			release()
 			return
 		}
@@ -58,7 +58,7 @@ func (k *Checks) Wait() { k.running.Wait() }
 
 // Resolve asks the questions after ErrChanged. It ends the logins of ctx first.
 func (c Contact) Resolve(ctx context.Context, k *Checks) error {
-	logins.FromContext(ctx).Close()
+	sshlogin.FromContext(ctx).Close()
 	l, err := open(ctx, c.Settings, c.Homes, c.Console.Env)
 	if err != nil {
 		return err

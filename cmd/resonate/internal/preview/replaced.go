@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/cmd/resonate/internal/farside"
-	"resonate/cmd/resonate/internal/terminal"
-	"resonate/internal/logins"
-	"resonate/internal/survey"
-	"resonate/node"
+	"resonate/cmd/resonate/internal/remotesetup"
+	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/network/sshlogin"
+	"resonate/internal/node"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/terminal"
 )
 
 // forgot reports whether the node that was met at an address is forgotten.
@@ -71,11 +71,11 @@ func (c Contact) accept(l *local, addr, id string) error {
 
 // prepareAgain prepares an ssh:// address at which a node was met before.
 func (c Contact) prepareAgain(ctx context.Context, l *local, addr string) error {
-	ctx = logins.NewContext(ctx, nil) // a connection to the node there would not outlast a question
+	ctx = sshlogin.NewContext(ctx, nil) // a connection to the node there would not outlast a question
 	id, err := node.Identify(ctx, addr)
 	confirmed := false
 	if err != nil {
-		facts, err := farside.Probe(ctx, addr)
+		facts, err := remotesetup.Probe(ctx, addr)
 		if err != nil {
 			return context.Cause(ctx) // without one, the node tries again and reports the failure
 		}
@@ -108,14 +108,14 @@ func stranger(addr string) node.Contact { return node.Contact{Name: addr, Addres
 
 // reinstall provides the program and the folder, where a new installation lacks them. It reports whether it has created
 // the folder, to which the user has then agreed.
-func (c Contact) reinstall(ctx context.Context, l *local, addr string, facts farside.Facts) (created bool, err error) {
+func (c Contact) reinstall(ctx context.Context, l *local, addr string, facts remotesetup.Facts) (created bool, err error) {
 	if !facts.HasProgram {
 		if err := c.copyProgram(ctx, addr, facts); err != nil {
 			return false, err
 		}
 	}
 	// A machine that remembers a missing folder refuses to list it: its disk is not mounted.
-	if facts.Folder != farside.Missing || l.withRemote(ctx, stranger(addr), func(survey.Listing) error { return nil }) != nil {
+	if facts.Folder != remotesetup.Missing || l.withRemote(ctx, stranger(addr), func(dryrun.Listing) error { return nil }) != nil {
 		return false, nil
 	}
 	if err := c.confirmReplaced(ctx, l, addr); err != nil {

@@ -9,8 +9,8 @@ import (
 
 	"fyne.io/systray"
 
-	"resonate/cmd/resonate/internal/display"
-	"resonate/internal/glance"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/traystate"
 )
 
 // Package systray binds the main goroutine to its thread, which only macOS needs, and which would slow all commands.
@@ -23,7 +23,7 @@ const tooltipWidth = 63
 // systray, removing an item races with a click on it.
 type icon struct {
 	close    func()
-	state    glance.State
+	state    traystate.State
 	sections [len(sectionSizes)][]*slot
 }
 
@@ -52,11 +52,11 @@ func openIcon(ctx context.Context, parts *sync.WaitGroup, clicked func(action)) 
 			parts.Go(func() { s.listen(ctx, clicked) })
 		}
 	}
-	ic.show(glance.View{State: glance.Working, Heading: "Loading…"})
+	ic.show(traystate.View{State: traystate.Working, Heading: "Loading…"})
 	return ic, nil
 }
 
-func (ic *icon) show(v glance.View) {
+func (ic *icon) show(v traystate.View) {
 	for i, entries := range menuOf(v) {
 		for j, s := range ic.sections[i] {
 			if j < len(entries) {

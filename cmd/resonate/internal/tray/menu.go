@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"resonate/internal/glance"
+	"resonate/internal/ui/traystate"
 )
 
 // An action is what a click does. At most one field is set.
@@ -32,7 +32,7 @@ const (
 var sectionSizes = [...]int{1 + maxAttention, maxFolders, 4}
 
 // menuOf returns the sections of the menu.
-func menuOf(v glance.View) [len(sectionSizes)][]entry {
+func menuOf(v traystate.View) [len(sectionSizes)][]entry {
 	var attention, folders []entry
 	for _, it := range v.Attention {
 		attention = append(attention, entry{it.Text, new(openPage(it.Place))})
@@ -40,15 +40,15 @@ func menuOf(v glance.View) [len(sectionSizes)][]entry {
 	for _, f := range v.Folders {
 		do := action{folder: string(f.Path)}
 		if f.Gone {
-			do = openPage(glance.Place(string(f.Path), "files"))
+			do = openPage(traystate.Place(string(f.Path), "files"))
 		}
 		folders = append(folders, entry{f.Text, &do})
 	}
-	commands := []entry{{"Open the page", new(openPage(glance.Overview))}}
-	if slices.ContainsFunc(v.Folders, func(f glance.Folder) bool { return f.News != nil && !f.Paused }) {
+	commands := []entry{{"Open the page", new(openPage(traystate.Overview))}}
+	if slices.ContainsFunc(v.Folders, func(f traystate.Folder) bool { return f.News != nil && !f.Paused }) {
 		commands = append(commands, entry{"Pause syncing", &action{command: []string{"pause", "-all"}}})
 	}
-	if slices.ContainsFunc(v.Folders, func(f glance.Folder) bool { return f.Paused }) {
+	if slices.ContainsFunc(v.Folders, func(f traystate.Folder) bool { return f.Paused }) {
 		commands = append(commands, entry{"Resume syncing", &action{command: []string{"resume", "-all"}}})
 	}
 	return [...][]entry{
@@ -63,5 +63,5 @@ func atMost(list []entry, n int) []entry {
 	if len(list) <= n {
 		return list
 	}
-	return append(list[:n-1], entry{fmt.Sprintf("%d more…", len(list)-n+1), new(openPage(glance.Overview))})
+	return append(list[:n-1], entry{fmt.Sprintf("%d more…", len(list)-n+1), new(openPage(traystate.Overview))})
 }

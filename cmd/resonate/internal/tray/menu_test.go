@@ -4,26 +4,26 @@ import (
 	"slices"
 	"testing"
 
-	"resonate/internal/glance"
+	"resonate/internal/ui/traystate"
 )
 
 // A slot that the icon lacks would drop an entry silently.
 func TestLongMenuFillsItsSlots(t *testing.T) {
-	v := glance.View{Heading: "Much", Attention: make([]glance.Item, 100), Folders: make([]glance.Folder, 100)}
-	v.Folders[0].Paused, v.Folders[1].News = true, new(glance.News)
+	v := traystate.View{Heading: "Much", Attention: make([]traystate.Item, 100), Folders: make([]traystate.Folder, 100)}
+	v.Folders[0].Paused, v.Folders[1].News = true, new(traystate.Alerts)
 	menu := menuOf(v)
 	for i, section := range menu {
 		if len(section) != sectionSizes[i] {
 			t.Errorf("section %d has %d entries, want %d", i, len(section), sectionSizes[i])
 		}
 	}
-	if last := menu[1][maxFolders-1]; last.text != "89 more…" || !slices.Equal(last.do.command, openPage(glance.Overview).command) {
+	if last := menu[1][maxFolders-1]; last.text != "89 more…" || !slices.Equal(last.do.command, openPage(traystate.Overview).command) {
 		t.Errorf("the folders end with %q, which does %v; want 89 more on the page", last.text, last.do)
 	}
 }
 
 func TestMissingFolderLeadsToThePage(t *testing.T) {
-	got := menuOf(glance.View{Folders: []glance.Folder{{Path: []byte("/a"), Gone: true}}})[1][0].do
+	got := menuOf(traystate.View{Folders: []traystate.Folder{{Path: []byte("/a"), Gone: true}}})[1][0].do
 	if want := openPage("/%2Fa/files/"); got.folder != "" || !slices.Equal(got.command, want.command) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -7,7 +7,7 @@ import (
 	"image/png"
 	"math"
 
-	"resonate/internal/glance"
+	"resonate/internal/ui/traystate"
 )
 
 // pictureSize is the width and height of an icon in pixels. The panel scales it down.
@@ -25,19 +25,19 @@ type design struct {
 
 var (
 	grey    = color.NRGBA{0x86, 0x86, 0x86, 0xff}
-	designs = map[glance.State]design{
-		glance.InSync:  {color.NRGBA{0x2e, 0x8f, 0x4a, 0xff}, disc(0.97), line(0.14, -0.46, 0.03, -0.14, 0.36, 0.46, -0.32)},
-		glance.Working: {color.NRGBA{0x2f, 0x80, 0xd4, 0xff}, func(x, y float64) bool { return turningArrow(x, y) || turningArrow(-x, -y) }, nothing},
-		glance.OnlyHere: {
+	designs = map[traystate.State]design{
+		traystate.InSync:  {color.NRGBA{0x2e, 0x8f, 0x4a, 0xff}, disc(0.97), line(0.14, -0.46, 0.03, -0.14, 0.36, 0.46, -0.32)},
+		traystate.Working: {color.NRGBA{0x2f, 0x80, 0xd4, 0xff}, func(x, y float64) bool { return turningArrow(x, y) || turningArrow(-x, -y) }, nothing},
+		traystate.OnlyHere: {
 			color.NRGBA{0xc2, 0x6a, 0x00, 0xff}, polygon(0, -1, 1, 0, 0, 1, -1, 0),
 			union(line(0.13, 0, 0.48, 0, -0.1), polygon(0, -0.62, 0.46, -0.02, -0.46, -0.02)),
 		},
-		glance.Paused: {grey, union(line(0.26, -0.45, -0.62, -0.45, 0.62), line(0.26, 0.45, -0.62, 0.45, 0.62)), nothing},
-		glance.NeedsYou: {
+		traystate.Paused: {grey, union(line(0.26, -0.45, -0.62, -0.45, 0.62), line(0.26, 0.45, -0.62, 0.45, 0.62)), nothing},
+		traystate.NeedsYou: {
 			color.NRGBA{0xe8, 0x48, 0x3f, 0xff}, union(polygon(0, -0.8, 0.87, 0.78, -0.87, 0.78), line(0.12, 0, -0.8, 0.87, 0.78, -0.87, 0.78, 0, -0.8)),
 			union(line(0.13, 0, -0.34, 0, 0.16), line(0.15, 0, 0.57, 0, 0.58)),
 		},
-		glance.Idle: {grey, func(x, y float64) bool { return disc(0.92)(x, y) && !disc(0.58)(x, y) }, nothing},
+		traystate.Idle: {grey, func(x, y float64) bool { return disc(0.92)(x, y) && !disc(0.58)(x, y) }, nothing},
 	}
 )
 
@@ -81,10 +81,10 @@ func polygon(p ...float64) shape {
 
 // pictureOf returns the icon of a state as a PNG. No pixel is partly transparent, because package systray gives those
 // wrong colours. The scaling smooths the edges.
-func pictureOf(state glance.State) []byte {
+func pictureOf(state traystate.State) []byte {
 	d, ok := designs[state]
 	if !ok { // the host is of a later release
-		d = designs[glance.Idle]
+		d = designs[traystate.Idle]
 	}
 	picture := image.NewNRGBA(image.Rect(0, 0, pictureSize, pictureSize))
 	at := func(pixel int) float64 { return float64(2*pixel+1)/pictureSize - 1 }

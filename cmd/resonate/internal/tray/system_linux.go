@@ -10,10 +10,10 @@ import (
 
 	"fyne.io/systray"
 
-	"resonate/cmd/resonate/internal/failure"
-	"resonate/internal/glance"
-	"resonate/internal/notices"
-	"resonate/internal/sys/sessionbus"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/notify"
+	"resonate/internal/ui/traystate"
+	"resonate/pkg/sys/sessionbus"
 )
 
 var (
@@ -67,7 +67,7 @@ func (s *busSession) listen(clicked func(place string)) {
 	})
 }
 
-func (s *busSession) notify(ctx context.Context, m notices.Message) (uint32, error) {
+func (s *busSession) notify(ctx context.Context, m notify.Message) (uint32, error) {
 	id, err := s.bus.Notify(ctx, sessionbus.Notification{Title: m.Title, Text: m.Text, Replaces: m.Replaces, Clickable: m.Place != ""})
 	if err == nil && m.Place != "" {
 		s.places.Store(id, m.Place)
@@ -80,7 +80,7 @@ func (s *busSession) close() { s.bus.Close() }
 // startIcon exports the icon on the bus. Package systray registers it with each panel that starts.
 func startIcon() (end func(), err error) {
 	systray.SetTitle("resonate") // also its ID, by which a panel remembers its place
-	systray.SetIcon(pictureOf(glance.Working))
+	systray.SetIcon(pictureOf(traystate.Working))
 	start, end := systray.RunWithExternalLoop(nil, nil)
 	start()
 	return end, nil

@@ -6,7 +6,7 @@ import (
 	"context"
 	"sync"
 
-	"resonate/internal/glance"
+	"resonate/internal/ui/traystate"
 )
 
 // Check returns why this process cannot show a tray.
@@ -15,7 +15,7 @@ func Check(func(string) string) error { return ErrUnsupported }
 func claimSession(context.Context, Options, string) (session, error) { return nil, ErrUnsupported }
 
 type icon struct {
-	show  func(glance.View)
+	show  func(traystate.View)
 	close func()
 }
 

@@ -13,7 +13,7 @@ import (
 	"fyne.io/systray"
 	"golang.org/x/sys/windows"
 
-	"resonate/internal/notices"
+	"resonate/internal/ui/notify"
 )
 
 var (
@@ -49,7 +49,7 @@ func (s eventSession) listen(func(string)) {
 }
 
 // notify does nothing: there are no notifications on Windows.
-func (eventSession) notify(context.Context, notices.Message) (uint32, error) { return 0, nil }
+func (eventSession) notify(context.Context, notify.Message) (uint32, error) { return 0, nil }
 
 // close leaves the handles to the end of the process, because listen may still use them.
 func (s eventSession) close() { _ = windows.SetEvent(s.closed) }

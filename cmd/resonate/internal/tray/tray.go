@@ -12,15 +12,14 @@ import (
 	"sync"
 	"time"
 
-	"resonate/chores"
-	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
-	"resonate/cmd/resonate/internal/host"
-	"resonate/internal/glance"
-	"resonate/internal/leaf/sleep"
-	"resonate/internal/notices"
-	"resonate/internal/sys/process"
-	"resonate/web"
+	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/notify"
+	"resonate/internal/ui/traystate"
+	"resonate/internal/ui/web"
+	"resonate/pkg/sys/process"
+	"resonate/pkg/timers"
 )
 
 // hostInterval is how often a tray without a host looks for one.
@@ -42,7 +41,7 @@ type Options struct {
 type session interface {
 	// listen returns when the session has ended, or another tray has taken over. It reports clicks on notifications.
 	listen(clicked func(place string))
-	notify(ctx context.Context, m notices.Message) (id uint32, err error)
+	notify(ctx context.Context, m notify.Message) (id uint32, err error)
 	// close also ends listen.
 	close()
 }
@@ -51,14 +50,14 @@ type session interface {
 type tray struct {
 	Options
 	session session
-	teller  *notices.Teller
+	teller  *notify.Notifier
 	parts   sync.WaitGroup
 }
 
 // Run shows the icon until ctx is done, the user quits, or the session ends. It takes over from a tray that is running.
 // A process can call it only once.
 func Run(ctx context.Context, o Options) (err error) {
-	t := &tray{Options: o, teller: notices.NewTeller(o.Homes.Store().Dir())}
+	t := &tray{Options: o, teller: notify.NewNotifier(o.Homes.Store().Dir())}
 	if t.session, err = claimSession(ctx, o, t.teller.TrayName()); err != nil {
 		return err
 	}
@@ -66,7 +65,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer t.session.close()
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
-	actions, views := make(chan action), make(chan glance.View)
+	actions, views := make(chan action), make(chan traystate.View)
 	icon, err := openIcon(ctx, &t.parts, func(a action) { send(ctx, actions, a) })
 	if err != nil {
 		return err
@@ -76,7 +75,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		t.session.listen(func(place string) { send(ctx, actions, openPage(place)) })
 		quit()
 	})
-	t.parts.Go(func() { t.follow(ctx, func(v glance.View) { send(ctx, views, v) }) })
+	t.parts.Go(func() { t.follow(ctx, func(v traystate.View) { send(ctx, views, v) }) })
 	var due <-chan time.Time
 	for {
 		select {
@@ -85,11 +84,11 @@ func Run(ctx context.Context, o Options) (err error) {
 		case v := <-views:
 			icon.show(v)
 			if t.note(v) && due == nil {
-				due = time.After(notices.GatherTime)
+				due = time.After(notify.GatherTime)
 			}
 		case <-due:
 			due = nil
-			if err := t.teller.Tell(time.Now(), func(m notices.Message) (uint32, error) { return t.session.notify(ctx, m) }); err != nil {
+			if err := t.teller.Notify(time.Now(), func(m notify.Message) (uint32, error) { return t.session.notify(ctx, m) }); err != nil {
 				t.Warn(err.Error())
 			}
 		case a := <-actions:
@@ -104,7 +103,7 @@ func Run(ctx context.Context, o Options) (err error) {
 // Stop ends the tray of this session, if one is running.
 func Stop(ctx context.Context, o Options) {
 	o.Warn = func(...string) {}
-	if s, err := claimSession(ctx, o, notices.NewTeller(o.Homes.Store().Dir()).TrayName()); err == nil { // else there is none
+	if s, err := claimSession(ctx, o, notify.NewNotifier(o.Homes.Store().Dir()).TrayName()); err == nil { // else there is none
 		s.close()
 	}
 }
@@ -118,7 +117,7 @@ func send[T any](ctx context.Context, to chan<- T, v T) {
 
 // follow reports each view until ctx is done. Folders can also run without a host, or with one of an earlier release.
 // The tray then asks their daemons itself, as resonate web does.
-func (t *tray) follow(ctx context.Context, show func(glance.View)) {
+func (t *tray) follow(ctx context.Context, show func(traystate.View)) {
 	var stopAsking func()
 	endAsking := func() {
 		if stopAsking != nil {
@@ -127,8 +126,8 @@ func (t *tray) follow(ctx context.Context, show func(glance.View)) {
 		}
 	}
 	defer endAsking()
-	for err := ctx.Err(); err == nil; err = sleep.For(ctx, chores.Next(hostInterval)) {
-		_ = host.Of(t.Homes).Glance(ctx, func(v glance.View) { // the next view shows what a failure means
+	for err := ctx.Err(); err == nil; err = timers.Sleep(ctx, timers.UntilTick(hostInterval)) {
+		_ = host.Of(t.Homes).WatchTrayState(ctx, func(v traystate.View) { // the next view shows what a failure means
 			endAsking()
 			show(v)
 		})
@@ -138,10 +137,10 @@ func (t *tray) follow(ctx context.Context, show func(glance.View)) {
 	}
 }
 
-func (t *tray) askDaemons(ctx context.Context, show func(glance.View)) (stop func()) {
+func (t *tray) askDaemons(ctx context.Context, show func(traystate.View)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
-	asking.Go(func() { host.Glance(ctx, t.Page, func(v glance.View) error { show(v); return nil }) })
+	asking.Go(func() { host.WatchTrayState(ctx, t.Page, func(v traystate.View) error { show(v); return nil }) })
 	return func() {
 		cancel()
 		asking.Wait()
@@ -149,7 +148,7 @@ func (t *tray) askDaemons(ctx context.Context, show func(glance.View)) (stop fun
 }
 
 // note reports whether a view has something to tell.
-func (t *tray) note(v glance.View) (fresh bool) {
+func (t *tray) note(v traystate.View) (fresh bool) {
 	for _, f := range v.Folders {
 		fresh = f.News != nil && t.teller.Note(string(f.Path), *f.News, time.Now()) || fresh
 	}
@@ -167,7 +166,7 @@ func (t *tray) act(ctx context.Context, a action) {
 	if err != nil && ctx.Err() == nil {
 		text := display.Text(err.Error())
 		t.Warn(text)
-		_, _ = t.session.notify(ctx, notices.Message{Title: "resonate has failed", Text: text}) // the warning has it too
+		_, _ = t.session.notify(ctx, notify.Message{Title: "resonate has failed", Text: text}) // the warning has it too
 	}
 }
 

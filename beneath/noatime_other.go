@@ -1,5 +1,0 @@
-//go:build !linux
-
-package beneath
-
-const oNoATime = 0

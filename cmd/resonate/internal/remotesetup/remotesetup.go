@@ -1,0 +1,280 @@
+// Package remotesetup prepares the machine at an ssh:// address: it finds out what is there, copies this program to it,
+// and creates the folder.
+package remotesetup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/internal/network/sshlogin"
+	"resonate/internal/node"
+	"resonate/pkg/sys/process"
+)
+
+// Target is where Copy puts the program. Every later login looks there.
+const Target = "~/.local/bin/resonate"
+
+// A Folder is the state of the folder on the other machine.
+type Folder string
+
+// The states of a folder.
+const (
+	Missing Folder = "missing"
+	Empty   Folder = "empty"
+	Full    Folder = "full"
+)
+
+// Facts describe the other machine.
+type Facts struct {
+	Platform   string // GOOS/GOARCH, or uname's words where Go has none
+	HasProgram bool
+	Folder     Folder
+	Syncthing  bool     // the folder has a .stignore, and is not synced yet, nor has rules for resonate
+	Shared     [16]byte // the ID under which the folder is shared; zero if it is not, or that is unknown
+	NoParent   bool     // the directory above the folder is missing too
+}
+
+// Platform is this program's.
+const Platform = runtime.GOOS + "/" + runtime.GOARCH
+
+const (
+	probeWord     = "resonate-probe "
+	syncthingWord = "resonate-probe-stignore"
+	noParent      = "no-parent"    // the probe's word for a Missing folder with Facts.NoParent
+	probeEnd      = "resonate-end" // follows the folder's marker
+	probeScript   = `p=no; command -v resonate >/dev/null && p=yes; f=missing; [ -d "$(dirname -- "$1")" ] || f=` + noParent + `; ` +
+		`if [ -e "$1" ]; then f=full; l=$(ls -A -- "$1") && case $l in ""|.resonate) f=empty; esac; fi; ` +
+		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"; head -c 4096 2>/dev/null <"$1/` + folder.MarkerPath + `"; echo; echo ` + probeEnd + `; ` +
+		`if [ -e "$1/.stignore" ] && [ ! -e "$1/.resonateignore" ] && [ ! -e "$1/.resonate" ]; then echo ` + syncthingWord + `; fi`
+	// commandTime limits a login that copies nothing.
+	commandTime = 30 * time.Second
+)
+
+// Probe logs in and reports what is there. It changes nothing.
+func Probe(ctx context.Context, addr string) (Facts, error) {
+	out, err := ask(ctx, addr, sshlogin.Probe, probeScript)
+	var facts Facts
+	if err == nil {
+		facts, err = parseProbe(out)
+	}
+	if err != nil && ctx.Err() == nil && !errors.As(err, new(loginError)) && isWindows(ctx, addr) {
+		err = ErrWindows
+	}
+	return facts, err
+}
+
+// ErrWindows means that the login has a shell of Windows.
+var ErrWindows = errors.New("that machine runs Windows, and a login over ssh needs sh there")
+
+// systemQuestion prints Windows_NT in cmd.exe and in PowerShell, whose error messages depend on the language.
+const systemQuestion = "echo %OS% $env:OS"
+
+func isWindows(ctx context.Context, addr string) bool {
+	argv, err := node.LoginCommand(addr, "")
+	if err != nil {
+		return false
+	}
+	argv[len(argv)-1] = systemQuestion
+	out, _ := login(ctx, addr, argv, nil) // a failure prints nothing
+	return strings.Contains(out, "Windows_NT")
+}
+
+// parseProbe finds the probe's line among whatever else a login prints.
+func parseProbe(out string) (Facts, error) {
+	_, line, _ := strings.Cut(out, "\n"+probeWord)
+	line, rest, _ := strings.Cut(line, "\n")
+	words := strings.Fields(line)
+	if len(words) != 4 || !slices.Contains([]Folder{Missing, Empty, Full, noParent}, Folder(words[3])) {
+		return Facts{}, fmt.Errorf("unexpected answer %.80q: the login must be able to run sh", out)
+	}
+	f := Facts{Platform: strings.ToLower(words[0]) + "/" + architecture(words[1]), HasProgram: words[2] == "yes", Folder: Folder(words[3])}
+	f.Syncthing = strings.Contains(out, syncthingWord)
+	marker, _, _ := strings.Cut(rest, "\n"+probeEnd)
+	if m, err := folder.ParseMarker(marker); err == nil && m.Folder.Shared {
+		f.Shared = m.Folder.ID
+	}
+	if f.Folder == noParent {
+		f.Folder, f.NoParent = Missing, true
+	}
+	return f, nil
+}
+
+// architecture converts the output of uname -m to a GOARCH.
+func architecture(machine string) string {
+	if machine != "arm64" && strings.HasPrefix(machine, "arm") {
+		return "arm"
+	}
+	renamed := map[string]string{"x86_64": "amd64", "aarch64": "arm64", "loongarch64": "loong64", "i386": "386", "i686": "386"}
+	return cmp.Or(renamed[machine], machine)
+}
+
+// MakeFolder creates the folder. Its parent must exist.
+func MakeFolder(ctx context.Context, addr string) error {
+	_, err := ask(ctx, addr, sshlogin.MakeFolder, mkdirScript)
+	return err
+}
+
+const mkdirScript = `mkdir -- "$1"`
+
+// Answer is the far side of Probe and MakeFolder, for the folder dir.
+func Answer(ctx context.Context, kind sshlogin.Kind, dir string, out io.Writer) error {
+	script, known := map[sshlogin.Kind]string{sshlogin.Probe: probeScript, sshlogin.MakeFolder: mkdirScript}[kind]
+	if !known {
+		return fmt.Errorf("unknown request %q: upgrade resonate on this machine", kind)
+	}
+	var words tail
+	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir)
+	cmd.Stdout, cmd.Stderr = out, &words
+	if err := cmd.Run(); err != nil {
+		return errors.New(cmp.Or(words.lastLine(), err.Error()))
+	}
+	return nil
+}
+
+const doesNotRun = "the copy does not run there"
+
+// copyScript writes its input to a temporary directory beside Target. It renames the file only if it has the SHA-256 in
+// $sum, and runs. It never replaces a file.
+const copyScript = `fail() { echo "$*" >&2; exit 1; }; d=$HOME/.local/bin; mkdir -p "$d" || exit; ` +
+	`if [ -e "$d/resonate" ] || [ -L "$d/resonate" ]; then fail "$d/resonate exists, but cannot be run: repair or remove it"; fi; ` +
+	`w=$(mktemp -d "$d/.resonate.XXXXXX") || exit; t=$w/resonate; ` +
+	`clean() { rm -f "$t"; rmdir "$w"; }; trap clean EXIT; trap "exit 1" HUP INT PIPE TERM; ` +
+	`cat >"$t" || exit; ` +
+	`s=$({ sha256sum <"$t" || shasum -a 256 <"$t" || sha256 <"$t" || openssl dgst -sha256 <"$t"; } 2>/dev/null) || ` +
+	`fail "the copy cannot be verified: there is no sha256sum, shasum, sha256 or openssl"; ` +
+	`case $s in *$sum*) ;; *) fail "the copy is damaged: its SHA-256 differs"; esac; ` +
+	`chmod 755 "$t" || exit; v=$("$t" version 2>&1) || fail "` + doesNotRun + `:" $v; ` +
+	`sync "$t" 2>/dev/null; mv "$t" "$d/resonate"`
+
+// Copy copies the program file to Target.
+func Copy(ctx context.Context, addr, program string) error {
+	data, err := os.ReadFile(program)
+	if err != nil {
+		return err
+	}
+	argv, err := node.LoginCommand(addr, fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript))
+	if err == nil {
+		_, err = login(ctx, addr, argv, bytes.NewReader(data))
+	}
+	return err
+}
+
+// CopyRemedy returns what to do after an error of Copy.
+func CopyRemedy(err error) string {
+	info, ok := debug.ReadBuildInfo()
+	return copyRemedy(err, ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"}))
+}
+
+func copyRemedy(err error, cgo bool) string {
+	if cgo && strings.Contains(err.Error(), doesNotRun) {
+		return "this program needs this machine's C library: build it with CGO_ENABLED=0 and try again, or install a release there"
+	}
+	return "install it there by hand"
+}
+
+// ask makes a request of a login that later ones can share, and returns the end of the answer.
+func ask(ctx context.Context, addr string, kind sshlogin.Kind, script string) (string, error) {
+	if err := node.CheckLogin(addr); err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, errSilent)
+	defer cancel()
+	conn, err := sshlogin.Open(ctx, sshlogin.Request{Address: addr, Kind: kind, Script: script, Command: func(script string) []string {
+		argv, _ := node.LoginCommand(addr, script) // the address is valid
+		return argv
+	}})
+	if err != nil {
+		return "", loginError{node.ExplainLogin(addr, err)}
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	var out tail
+	_, err = io.Copy(&out, conn)
+	switch exit, exited := errors.AsType[*process.ExitError](err); {
+	case ctx.Err() != nil:
+		return "", loginError{context.Cause(ctx)}
+	case err == nil, exited && exit.Code == 0:
+		return string(out), nil
+	case !exited:
+		return "", err
+	case exit.Code == exitSSH:
+		return "", loginError{node.ExplainLogin(addr, errors.New(exit.Reason))}
+	default:
+		return "", errors.New(strings.TrimPrefix(exit.Reason, "resonate: "))
+	}
+}
+
+var errSilent = fmt.Errorf("ssh: no answer for %v", commandTime)
+
+// LoggedIn reports whether an error is that of a command on the other machine, and not of ssh.
+func LoggedIn(err error) bool {
+	exit, exited := errors.AsType[*process.ExitError](err)
+	return exited && exit.Code != exitSSH
+}
+
+// A loginError means that ssh itself has failed, so that nothing has run there.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() error { return e.error }
+
+// exitSSH is the exit code of ssh for its own errors.
+const exitSSH = 255
+
+// login runs a command line of ssh, and returns the end of its output. With input it has no time limit, but ssh gives
+// up on a machine that stops answering.
+func login(ctx context.Context, addr string, argv []string, input io.Reader) (string, error) {
+	if input == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, commandTime, errSilent)
+		defer cancel()
+	}
+	var out, words tail
+	cmd := exec.CommandContext(ctx, argv[0], append([]string{"-o", "ServerAliveInterval=10"}, argv[1:]...)...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, &out, &words
+	cmd.WaitDelay = time.Second / 4 // a master for shared connections may keep the pipes open
+	err := cmd.Run()
+	switch last := words.lastLine(); {
+	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+		return string(out), nil
+	case ctx.Err() != nil:
+		return "", loginError{context.Cause(ctx)}
+	case last != "":
+		err = node.ExplainLogin(addr, errors.New(last))
+	default:
+		err = fmt.Errorf("ssh: %w", err)
+	}
+	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == exitSSH {
+		err = loginError{err}
+	}
+	return "", err
+}
+
+// maxOutput is how many bytes a tail keeps.
+const maxOutput = 4 << 10
+
+// tail keeps the end of what is written to it.
+type tail []byte
+
+func (t *tail) Write(p []byte) (int, error) {
+	*t = append(*t, p...)
+	*t = (*t)[max(0, len(*t)-maxOutput):]
+	return len(p), nil
+}
+
+func (t tail) lastLine() string {
+	lines := strings.Split(strings.TrimSpace(string(t)), "\n")
+	return strings.TrimSpace(lines[len(lines)-1])
+}

@@ -1,0 +1,167 @@
+//go:build !386 && !arm
+
+package fusefs
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"path"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// A renaming is a request to rename.
+type renaming struct {
+	m        *Mount
+	request  context.Context
+	brief    bool // see deferrable
+	from, to string
+	via      string // a free name for an exchange; "": it is none
+}
+
+// exchangeName returns a free name for an exchange, or "" if the mount needs none.
+func (m *Mount) exchangeName(flags uint32) string {
+	if !m.mayLack() || flags&unix.RENAME_EXCHANGE == 0 {
+		return ""
+	}
+	return "resonate-exchange-" + rand.Text()
+}
+
+// renameRemote renames what is not downloaded, or has such files in it, or replaces such a file. It leaves other
+// renames to the caller. target describes the new name, and is nil if that is free.
+func (r renaming) renameRemote(target *unix.Statx_t, flags uint) (done bool, err error) {
+	m := r.m
+	switch {
+	case target != nil && flags&unix.RENAME_NOREPLACE != 0:
+		return true, unix.EEXIST
+	case flags&unix.RENAME_WHITEOUT != 0 && (m.hasRemote(r.from) || m.hasRemote(r.to)):
+		return true, unix.EINVAL
+	case target != nil && r.via == "" && target.Mode&unix.S_IFMT == unix.S_IFDIR && !m.isEmpty(r.to):
+		return true, unix.ENOTEMPTY
+	}
+	err = errors.ErrUnsupported
+	if !r.needsContent() {
+		done, err = r.move(target != nil)
+	}
+	if !errors.Is(err, errors.ErrUnsupported) {
+		return done, err
+	}
+	if err = wait(r.bring).briefly(r.request, r.brief); err != nil {
+		return true, err
+	}
+	if m.hasRemote(r.from) || r.via != "" && m.hasRemote(r.to) {
+		return true, causedError{unix.EIO, "a peer has added a file to the directory during its rename"}
+	}
+	if done, err = r.move(target != nil); errors.Is(err, errors.ErrUnsupported) && !m.hasRemote(r.from) && !m.hasRemote(r.to) {
+		return false, nil
+	}
+	return done, err
+}
+
+// needsContent reports whether files have to be downloaded before the rename.
+func (r renaming) needsContent() bool {
+	return r.m.leavesSync(r.from, r.to) || r.via != "" && r.m.leavesSync(r.to, r.from)
+}
+
+func (r renaming) bringIfNeeded(request context.Context) error {
+	if !r.needsContent() {
+		return nil
+	}
+	return r.bring(request)
+}
+
+// bring downloads all that the rename moves.
+func (r renaming) bring(request context.Context) error {
+	err := r.m.bringAll(request, r.from)
+	if err == nil && r.via != "" {
+		err = r.m.bringAll(request, r.to)
+	}
+	return err
+}
+
+// move lets the folder do the rename, unless all affected files are in the store.
+func (r renaming) move(taken bool) (done bool, err error) {
+	if !r.m.hasRemote(r.from) && !r.m.hasRemote(r.to) {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.request), moveTime)
+	defer cancel()
+	replacer, ok := r.m.remote.(Replacer)
+	switch {
+	case !taken:
+		return true, r.m.remote.Move(ctx, r.from, r.to)
+	case ok && r.via != "":
+		return true, replacer.Exchange(ctx, r.from, r.to, r.via)
+	case ok:
+		return true, replacer.MoveOver(ctx, r.from, r.to)
+	case r.via != "" || r.m.hasRemote(r.from):
+		return true, errors.ErrUnsupported
+	}
+	err = r.m.remote.RemoveRemote(r.to)
+	return err != nil, err
+}
+
+// hasRemote reports whether a file at or below a path is not downloaded.
+func (m *Mount) hasRemote(p string) bool {
+	if m.remoteAt(p) != nil {
+		return true
+	}
+	info, err := m.root.Lstat(p) // the save of a file need not wait for the folder
+	return err == nil && modeOf[info.Kind] == unix.S_IFDIR && m.remote.RemoteBelow(p)
+}
+
+// isEmpty reports whether a directory is empty. It leaves a failure to the rename.
+func (m *Mount) isEmpty(dir string) bool {
+	absent := m.remote.RemoteBelow(dir) // first: a file may be downloaded meanwhile
+	entries, _ := m.root.ReadDir(dir)
+	return len(entries) == 0 && !absent
+}
+
+// leavesSync reports whether a rename takes files that are not downloaded to ignored names. The other machines delete
+// those.
+func (m *Mount) leavesSync(from, to string) bool {
+	rules, ok := m.remote.(Ignorer)
+	return ok && m.hasRemote(from) && rules.WouldIgnore(from, to)
+}
+
+// bringAtOnce is how many files bringAll downloads at the same time.
+const bringAtOnce = 32
+
+// bringAll downloads all files at and below a path. It stops at the first failure.
+func (m *Mount) bringAll(request context.Context, top string) error {
+	var work sync.WaitGroup
+	var failed atomic.Pointer[error]
+	slots := make(chan struct{}, bringAtOnce)
+	for _, p := range m.remoteFiles(top, []string{top}) {
+		if slots <- struct{}{}; failed.Load() != nil {
+			break
+		}
+		work.Go(func() {
+			if err := m.bring(request, p); err != nil {
+				failed.Store(&err)
+			}
+			<-slots
+		})
+	}
+	if work.Wait(); failed.Load() != nil {
+		return *failed.Load()
+	}
+	return nil
+}
+
+// remoteFiles adds the files below a directory that are not downloaded to a list.
+func (m *Mount) remoteFiles(dir string, list []string) []string {
+	for _, name := range m.remote.RemoteIn(dir) {
+		list = append(list, path.Join(dir, name))
+	}
+	entries, _ := m.root.ReadDir(dir) // the caller checks that all has come
+	for _, e := range entries {
+		if modeOf[e.Kind] == unix.S_IFDIR {
+			list = m.remoteFiles(path.Join(dir, e.Name), list)
+		}
+	}
+	return list
+}

@@ -1,0 +1,306 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// MaxTreePage is the most entries that one page of a tree holds.
+const MaxTreePage = 1024
+
+// A TreeQuery asks for one page of the tree. Names are in ascending order, with each directory before its contents.
+type TreeQuery struct {
+	Path    string
+	After   string // the last path of the previous page; "": start at Path itself
+	Depth   int    // levels below Path; 0: all
+	Deleted bool   // list tombstones too
+	Limit   int    // entries; 0 or more than MaxTreePage: MaxTreePage
+
+	Versions bool // fill in TreeEntry.Version
+}
+
+// A TreePage is a page of a tree. Between two pages the tree may change.
+type TreePage struct {
+	Entries []TreeEntry `json:"entries"`
+	More    bool        `json:"more"` // there may be another page
+}
+
+// A TreeEntry is the synced version of one path.
+type TreeEntry struct {
+	Path   string     `json:"path"` // "": the folder itself
+	Kind   string     `json:"kind"` // "file", "directory", "symlink", "deleted"
+	Mode   string     `json:"mode,omitempty"`
+	Size   int64      `json:"size"` // for a directory, the total of its files
+	MTime  *time.Time `json:"mtime,omitempty"`
+	Hash   string     `json:"hash,omitempty"`   // of a file's content
+	Target string     `json:"target,omitempty"` // of a symlink
+	Below  *Roots     `json:"below,omitempty"`  // for a directory, the hashes of its contents
+
+	Version string `json:"version,omitempty"` // its encoded version vector in base64, if the query asks for that
+}
+
+// Why is everything that a node knows about a path.
+type Why struct {
+	Path  string `json:"path"`
+	Known bool   `json:"known"` // the path is synced, or about to be
+	// State is one of "agreed", "deleted", "changed", "incoming", "held", "not synced", "not here", "ignored", "own",
+	// "unknown".
+	State   string `json:"state"`
+	Cause   string `json:"cause"` // in a sentence
+	Remedy  string `json:"remedy,omitempty"`
+	Next    string `json:"next"`              // what the node does next for the path, or waits for
+	Ignored string `json:"ignored,omitempty"` // the rule that ignores the path, and its source
+	// NotStored says why this node is no copy of the synced version, or of all that is in a directory; "" if it is one.
+	NotStored string `json:"not_stored,omitempty"`
+
+	Synced    *SyncedEntry `json:"agreed,omitempty"`
+	Recorded  *Seen        `json:"recorded,omitempty"` // the state when it was last written or read
+	Found     *Seen        `json:"found,omitempty"`    // as it is now
+	FoundFail string       `json:"found_error,omitempty"`
+	Incoming  []Pending    `json:"incoming"`
+	Held      *Held        `json:"held,omitempty"`
+	Problem   *Problem     `json:"problem,omitempty"`
+	Peers     []PeerHas    `json:"peers"`
+	Kept      int          `json:"kept"`            // earlier versions in the history
+	Locks     []Lock       `json:"locks,omitempty"` // that cover the path; resonate why adds them
+}
+
+// SyncedEntry is an entry with its version.
+type SyncedEntry struct {
+	Kind    string     `json:"kind"`
+	Mode    string     `json:"mode,omitempty"`
+	Size    int64      `json:"size"`
+	MTime   *time.Time `json:"mtime,omitempty"`
+	Hash    string     `json:"hash,omitempty"` // of a file's content
+	Target  string     `json:"target,omitempty"`
+	Below   *Roots     `json:"below,omitempty"`  // of a directory
+	Xattrs  []string   `json:"xattrs,omitempty"` // their names
+	Owner   string     `json:"owner,omitempty"`
+	Link    string     `json:"link,omitempty"` // of a file with several names: what its names share
+	Entry   string     `json:"entry"`          // hash over all of the entry: equal on all nodes that have this version
+	Author  StampOf    `json:"author"`
+	Content StampOf    `json:"content"`                   // the operation that wrote the content; differs from Author after a metadata change
+	Token   string     `json:"token"`                     // GENERATION.INDEX of the lock it was made under; "0": none
+	Vector  []StampOf  `json:"vector"`                    // for each node, the newest operation that this version has seen
+	Hint    *time.Time `json:"directory_mtime,omitempty"` // as announced; not part of the version
+}
+
+// StampOf is an operation of a node.
+type StampOf struct {
+	Node  string    `json:"node"`           // full ID
+	Name  string    `json:"name,omitempty"` // "" if unknown
+	Stamp uint64    `json:"stamp"`
+	Time  time.Time `json:"time"` // the stamp as a time: that of the operation, or later
+}
+
+// Seen is the state of a path on disk.
+type Seen struct {
+	Kind    string    `json:"kind"`
+	Mode    string    `json:"mode"`
+	Size    int64     `json:"size"`
+	MTime   time.Time `json:"mtime"`
+	Inode   uint64    `json:"inode"`
+	Target  string    `json:"target,omitempty"`
+	Suspect bool      `json:"suspect,omitempty"` // the record is not trusted until the file is read again
+}
+
+// Pending is a version that a peer has announced and that is not in place yet.
+type Pending struct {
+	Kind   string    `json:"kind"`
+	Size   int64     `json:"size"`
+	Hash   string    `json:"hash,omitempty"`
+	Author StampOf   `json:"author"`
+	From   []string  `json:"from"` // peers
+	Since  time.Time `json:"since"`
+	Waits  string    `json:"waits"` // what it waits for
+}
+
+// PeerHas reports whether a peer stores exactly this node's synced version.
+type PeerHas struct {
+	ID        string `json:"id"`
+	Name      string `json:"name,omitempty"`
+	Connected bool   `json:"connected"`
+	Has       string `json:"has"` // "yes", "no", "not known"
+	Cause     string `json:"cause"`
+	// Knows is set if the version has reached the peer, even if it ignores the path, cannot store it or has not
+	// downloaded it.
+	Knows bool `json:"knows,omitempty"`
+	// Seen is set if a peer that is not connected had seen the version, or a later one, at the last contact. It is
+	// not set for a file that Status.OnlyHere counts.
+	Seen bool `json:"seen,omitempty"`
+}
+
+// CheckOptions select how thorough a check is, and whether it repairs.
+type CheckOptions struct {
+	Read   bool // read every file, and compare its content
+	Repair bool // repair the differences
+}
+
+// A CheckReport has exactly one of its fields set.
+type CheckReport struct {
+	Difference *Difference   `json:"difference,omitempty"`
+	Progress   *Progress     `json:"progress,omitempty"`
+	Summary    *CheckSummary `json:"summary,omitempty"`
+}
+
+// A Difference is a mismatch that a check has found.
+type Difference struct {
+	Path     string `json:"path"` // "": the index as a whole
+	What     string `json:"what"` // "index", "record", "blocks", "missing", "unknown", "changed", "content", "unreadable"
+	Expected string `json:"expected"`
+	Found    string `json:"found"`
+	Repair   string `json:"repair,omitempty"` // the repair that was made, or that would be made
+	Repaired bool   `json:"mended"`           // it is fully repaired
+}
+
+// A CheckSummary is the last report of a check.
+type CheckSummary struct {
+	Files       int   `json:"files"`
+	Directories int   `json:"directories"`
+	Symlinks    int   `json:"symlinks"`
+	BytesRead   int64 `json:"bytes_read"`
+	Differences int   `json:"differences"`
+	Repaired    int   `json:"mended"`
+}
+
+// Tree implements [Daemon].
+func (c *Client) Tree(ctx context.Context, q TreeQuery) (TreePage, error) {
+	form := url.Values{"path": {q.Path}, "after": {q.After}, "depth": {strconv.Itoa(q.Depth)}, "limit": {strconv.Itoa(q.Limit)},
+		"deleted": {strconv.FormatBool(q.Deleted)}, "versions": {strconv.FormatBool(q.Versions)}}
+	return get[TreePage](ctx, c, routeTree, form)
+}
+
+// Why implements [Daemon].
+func (c *Client) Why(ctx context.Context, path string) (Why, error) {
+	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}})
+}
+
+// A LocalExplainer is a Daemon that can explain a path without asking its peers.
+type LocalExplainer interface {
+	// WhyLocal is like Why, but does not find out which nodes store the path. PeerHas.Knows is still set.
+	WhyLocal(ctx context.Context, path string) (Why, error)
+}
+
+// WhyLocal calls [LocalExplainer.WhyLocal] if d has it, and otherwise Why.
+func WhyLocal(ctx context.Context, d Daemon, path string) (Why, error) {
+	if local, ok := d.(LocalExplainer); ok {
+		return local.WhyLocal(ctx, path)
+	}
+	return d.Why(ctx, path)
+}
+
+// WhyLocal implements [LocalExplainer].
+func (c *Client) WhyLocal(ctx context.Context, path string) (Why, error) {
+	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}, "local": {"true"}})
+}
+
+// A WhyQuery asks for a part of what Why returns.
+type WhyQuery struct {
+	Path  string
+	Local bool // as for WhyLocal
+	Kept  bool // count the versions in the history, which lists a directory of it
+}
+
+// An Explainer is a Daemon that can leave out the parts of Why that a caller does not need.
+type Explainer interface {
+	Explain(ctx context.Context, q WhyQuery) (Why, error)
+}
+
+// Explain implements [Explainer]. A daemon of an earlier release always counts the versions.
+func (c *Client) Explain(ctx context.Context, q WhyQuery) (Why, error) {
+	form := url.Values{"path": {q.Path}, "local": {strconv.FormatBool(q.Local)}, "kept": {strconv.FormatBool(q.Kept)}}
+	return get[Why](ctx, c, routeWhy, form)
+}
+
+// checkLine is one line of the response to check: a report, or the error that stopped it.
+type checkLine struct {
+	CheckReport
+	Failure *failure `json:"failure,omitempty"`
+}
+
+// Check implements [Daemon].
+func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckReport) error) error {
+	form := url.Values{"read": {strconv.FormatBool(o.Read)}, "repair": {strconv.FormatBool(o.Repair)}}
+	resp, err := c.send(ctx, http.MethodPost, routeCheck, form)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	for lines := json.NewDecoder(resp.Body); ; {
+		var line checkLine
+		if err := lines.Decode(&line); err != nil {
+			if errors.Is(err, io.EOF) {
+				err = errors.New("it stopped before the check was complete")
+			}
+			return c.transportError(err)
+		}
+		if line.Failure != nil {
+			return decodeError(*line.Failure)
+		}
+		if err := report(line.CheckReport); err != nil {
+			return err
+		}
+		if line.Summary != nil {
+			return nil
+		}
+	}
+}
+
+// tree takes "path", "after", "depth", "limit" and "deleted".
+func (s *server) tree(r *http.Request) (any, error) {
+	q := TreeQuery{Path: r.Form.Get("path"), After: r.Form.Get("after"), Deleted: r.Form.Get("deleted") == "true"}
+	q.Versions = r.Form.Get("versions") == "true"
+	var err error
+	if q.Depth, err = formNumber(r.Form, "depth", 0); err != nil {
+		return nil, err
+	}
+	if q.Limit, err = formNumber(r.Form, "limit", 0); err != nil {
+		return nil, err
+	}
+	page, err := s.d.Tree(r.Context(), q)
+	page.Entries = notNil(page.Entries)
+	return page, err
+}
+
+// why takes "path", "local" and "kept".
+func (s *server) why(r *http.Request) (_ any, err error) {
+	q := WhyQuery{Path: r.Form.Get("path"), Local: r.Form.Get("local") == "true", Kept: r.Form.Get("kept") != "false"}
+	var w Why
+	switch d, ok := s.d.(Explainer); {
+	case ok:
+		w, err = d.Explain(r.Context(), q)
+	case q.Local:
+		w, err = WhyLocal(r.Context(), s.d, q.Path)
+	default:
+		w, err = s.d.Why(r.Context(), q.Path)
+	}
+	w.Incoming, w.Peers = notNil(w.Incoming), notNil(w.Peers)
+	return w, err
+}
+
+// check takes "read" and "repair". It streams a line for each report, since a check can be long.
+func (s *server) check(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	if err := r.ParseForm(); err != nil {
+		s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	lines, flusher := json.NewEncoder(w), http.NewResponseController(w)
+	tell := func(line checkLine) error { return errors.Join(lines.Encode(line), flusher.Flush()) }
+	o := CheckOptions{Read: r.Form.Get("read") == "true", Repair: r.Form.Get("repair") == "true"}
+	err := s.d.Check(r.Context(), o, func(report CheckReport) error { return tell(checkLine{CheckReport: report}) })
+	if err == nil {
+		return
+	}
+	f, _ := encodeError(err)
+	if err := tell(checkLine{Failure: &f}); err != nil && r.Context().Err() == nil {
+		s.log.Warn("could not answer a control call", "call", r.URL.Path, "err", err)
+	}
+}

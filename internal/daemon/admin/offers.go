@@ -1,0 +1,294 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/network/machine"
+	"resonate/internal/network/offers"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/web"
+	"resonate/pkg/timers"
+)
+
+// deliveryWait is how long Offer waits for a connected peer to confirm.
+const deliveryWait = 10 * time.Second
+
+func (m *Manager) store() offers.Store {
+	return offers.Store{Dir: filepath.Join(m.homes.State, "resonate")}
+}
+
+// nodeOf returns the node ID of the folder top, or "" if it has none.
+func (m *Manager) nodeOf(top string) string {
+	state, err := folder.StateOf(top, m.homes.State)
+	if err != nil {
+		return ""
+	}
+	return filepath.Base(state)
+}
+
+// Machines implements web.Manager.
+func (m *Manager) Machines(ctx context.Context, path string) ([]web.Machine, error) {
+	top, err := m.known(path)
+	if err != nil {
+		return nil, err
+	}
+	all, err := m.ListMachines(ctx)
+	lacking := []web.Machine{}
+	for _, other := range all {
+		if carriers := other.Carriers(); len(carriers) > 0 && !m.isSharedWith(top, other) {
+			c := carriers[0]
+			lacking = append(lacking, web.Machine{ID: c.Node, Name: other.Name, Via: c.Folder, Connected: c.State == machine.Connected})
+		}
+	}
+	return lacking, err
+}
+
+// isSharedWith reports whether a machine has the folder top.
+func (m *Manager) isSharedWith(top string, other machine.Summary) bool {
+	node := m.nodeOf(top)
+	return slices.ContainsFunc(other.Folders, func(s machine.Share) bool { return s.Via == node && !s.Witness })
+}
+
+// carrierTo returns the share through which to send an offer of the node own, which may be "", to a machine. If the
+// user has named one of the machine's nodes, that gets it.
+func carrierTo(to machine.Summary, wanted, own string) (machine.Share, error) {
+	if len(to.Folders) == 0 {
+		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("it no longer shares any folder with this machine"),
+			"if another machine has replaced it, find the name of that with: resonate machines")
+	}
+	carriers := slices.DeleteFunc(to.Carriers(), func(s machine.Share) bool { return s.Via == own })
+	if len(carriers) == 0 {
+		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("no other running folder is paired with it"),
+			"start a folder that you already share with it, or pair this one with: resonate invite")
+	}
+	named := slices.IndexFunc(carriers, func(s machine.Share) bool { return s.Node == wanted || s.NodeName == wanted })
+	return carriers[max(named, 0)], nil
+}
+
+// Offer implements web.Manager.
+func (m *Manager) Offer(ctx context.Context, path, wanted string) (control.Offer, error) {
+	return m.OfferAs(ctx, path, wanted, false)
+}
+
+// OfferAs is Offer for a machine that becomes a guest if readOnly is set.
+func (m *Manager) OfferAs(ctx context.Context, path, wanted string, readOnly bool) (made control.Offer, err error) {
+	top, err := m.absolute(path)
+	if err != nil {
+		return made, err
+	}
+	if !locate.Running(ctx, top) {
+		return made, locate.StoppedError{Folder: top}
+	}
+	to, err := m.FindMachine(ctx, wanted)
+	if err != nil {
+		return made, err
+	}
+	carrier, err := carrierTo(to, wanted, m.nodeOf(top))
+	if err != nil {
+		return made, err
+	}
+	return m.offer(ctx, top, to, carrier, readOnly)
+}
+
+// Offered is the result of OfferAll for one folder.
+type Offered struct {
+	Path  string
+	Offer control.Offer
+	Err   error // why it was not offered
+}
+
+// OfferAll offers a machine each folder that it lacks.
+func (m *Manager) OfferAll(ctx context.Context, wanted string, readOnly bool) (all []Offered, err error) {
+	to, err := m.FindMachine(ctx, wanted)
+	if err != nil {
+		return nil, err
+	}
+	carrier, err := carrierTo(to, wanted, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, top := range folder.Folders(m.homes.State) {
+		if _, witness := locate.Below(m.homes.WitnessDir(), top); witness || m.isRemoved(top) || m.isSharedWith(top, to) || ctx.Err() != nil {
+			continue
+		}
+		if st := locate.Daemon(ctx, top); st != nil && st.ReadOnly { // it is another person's
+			continue
+		}
+		o := Offered{Path: top}
+		switch {
+		case !locate.HasMarker(top):
+			o.Err = fmt.Errorf("offer %s: the folder is missing", display.Name(top))
+		case !locate.HasDaemon(ctx, top):
+			o.Err = locate.StoppedError{Folder: top}
+		default:
+			o.Offer, o.Err = m.offer(ctx, top, to, carrier, readOnly)
+		}
+		if all = append(all, o); o.Offer.State == offers.Queued && o.Err == nil {
+			carrier.State = machine.NotConnected // so that the next one is not awaited
+		}
+	}
+	return all, ctx.Err()
+}
+
+// offer offers the running folder top to a machine.
+func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share, readOnly bool) (control.Offer, error) {
+	o := offers.Offer{
+		State: offers.Queued, Node: m.nodeOf(top), Path: top,
+		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
+	}
+	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")
+	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)
+	o.ReadOnly = readOnly
+	err := m.act(top, func(steps *rollback) error {
+		if err := m.record(&o, to, steps); err != nil {
+			return err
+		}
+		for _, at := range []string{carrier.Folder, top, carrier.Folder} { // to add the relay, to add the code, and to send it
+			if err := refresh(ctx, at); err != nil {
+				return fmt.Errorf("offer %s: the daemon of %s: %w", display.Name(top), display.Name(at), err)
+			}
+		}
+		if carrier.State == machine.Connected {
+			o.State = m.awaitDelivery(ctx, o.ID)
+		}
+		if o.State == offers.Unsupported {
+			return failure.New("offer to "+display.Name(to.Name), errors.New("its version of resonate is too old for offers"),
+				"upgrade resonate there, or pair this folder with a code: resonate invite")
+		}
+		return nil
+	})
+	return o.Describe(), err
+}
+
+// record stores a new offer. If the folder is on offer to that machine already, it sets o to that offer, or
+// replaces one of the other kind.
+func (m *Manager) record(o *offers.Offer, to machine.Summary, steps *rollback) error {
+	var nodes []string
+	for _, s := range to.Carriers() {
+		nodes = append(nodes, s.Node)
+	}
+	var full error
+	err := m.store().Update(func(all []offers.Offer) []offers.Offer {
+		same := func(p offers.Offer) bool { return p.Node == o.Node && slices.Contains(nodes, p.Peer) }
+		open := 0
+		for _, p := range all {
+			switch {
+			case p.Received() || p.Answered():
+			case same(p) && p.ReadOnly == o.ReadOnly:
+				*o = p
+				return all
+			case p.Peer == o.Peer:
+				open++
+			}
+		}
+		if open >= offers.MaxOpen {
+			full = failure.New("offer to "+display.Name(o.PeerName), fmt.Errorf("it has not answered %d earlier offers", open), "withdraw some of them first")
+			return all
+		}
+		steps.add(func() error { return m.store().Edit(func(p *offers.Offer) bool { return p.ID != o.ID }) })
+		return append(slices.DeleteFunc(all, same), *o)
+	})
+	return cmp.Or(err, full)
+}
+
+// awaitDelivery returns the state of an offer once it is no longer queued, or after a while.
+func (m *Manager) awaitDelivery(ctx context.Context, id string) string {
+	ctx, cancel := context.WithTimeout(ctx, deliveryWait)
+	defer cancel()
+	for {
+		if o, err := m.find(id, false); err == nil && o.State != offers.Queued {
+			return o.State
+		}
+		if timers.Sleep(ctx, pollInterval) != nil {
+			return offers.Queued
+		}
+	}
+}
+
+// refresh has the daemon of the folder top act on the stored offers.
+func refresh(ctx context.Context, top string) error {
+	return locate.WithDaemon(ctx, top, func(client *control.Client) error { return client.RefreshOffers(ctx) })
+}
+
+// Offers implements web.Manager.
+func (m *Manager) Offers(context.Context) ([]control.Offer, error) {
+	all, err := m.store().Load()
+	list := []control.Offer{}
+	for _, o := range all {
+		if o.Shown() {
+			list = append(list, o.Describe())
+		}
+	}
+	return list, err
+}
+
+// find returns the one received, or made, offer that has this ID or folder name.
+func (m *Manager) find(name string, received bool) (offers.Offer, error) {
+	all, err := m.store().Load()
+	if err != nil {
+		return offers.Offer{}, err
+	}
+	all = slices.DeleteFunc(all, func(o offers.Offer) bool {
+		return !o.Shown() || o.Received() != received || o.ID != name && o.Folder != name
+	})
+	switch len(all) {
+	case 1:
+		return all[0], nil
+	case 0:
+		return offers.Offer{}, failure.New("offer "+display.Name(name), control.ErrNotFound, "it may have been withdrawn or answered; list the offers with: resonate offers")
+	}
+	return offers.Offer{}, failure.New("offer "+display.Name(name), errors.New("several offers match"), "give the ID that resonate offers shows")
+}
+
+// settle gives an offer a state, or removes it if state is "", and has the peer notified.
+func (m *Manager) settle(ctx context.Context, o offers.Offer, state string) error {
+	err := m.store().Edit(func(p *offers.Offer) bool {
+		if p.ID == o.ID && p.Peer == o.Peer && p.Node == o.Node {
+			p.State = state
+		}
+		return p.State != ""
+	})
+	// A stopped daemon notifies the peer when it next connects.
+	_ = m.withNode(ctx, o.Carrier, func(client *control.Client) error { return client.RefreshOffers(ctx) })
+	return err
+}
+
+// withNode calls do with the daemon of the user's node that has this ID.
+func (m *Manager) withNode(ctx context.Context, id string, do func(*control.Client) error) error {
+	for _, top := range locate.Folders(m.homes.State) {
+		if m.nodeOf(top) == id {
+			return locate.WithDaemon(ctx, top, do)
+		}
+	}
+	return fmt.Errorf("node %s: %w", id, control.ErrNoDaemon)
+}
+
+// Decline implements web.Manager.
+func (m *Manager) Decline(ctx context.Context, offer string) error {
+	o, err := m.find(offer, true)
+	if err != nil {
+		return err
+	}
+	return m.settle(ctx, o, offers.Declined)
+}
+
+// Withdraw implements web.Manager.
+func (m *Manager) Withdraw(ctx context.Context, offer string) error {
+	o, err := m.find(offer, false)
+	if err != nil {
+		return err
+	}
+	return m.settle(ctx, o, "")
+}

@@ -1,0 +1,349 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/BurntSushi/toml"
+
+	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/pkg/fs/private"
+)
+
+// File is the TOML configuration file of one daemon. Its keys are the daemon's flags.
+type File struct {
+	Name string // the name for -config; "" if the file is in another directory
+	Path string
+
+	inState bool // resonate has written it to a node's state directory
+	anyMode bool // other users may be able to write it
+}
+
+const (
+	configExt     = ".toml"
+	maxConfigSize = 1 << 20
+	// maxProblems bounds the work for a file of another kind: the TOML library goes through all lines to find a key's.
+	maxProblems = 100
+)
+
+// flagOnly lists the flags that a file may not set, with the reason.
+var flagOnly = map[string]string{"fresh": "it would reset the node at every start: give it once, as a flag"}
+
+// Problem is an error in a configuration file.
+type Problem struct {
+	file  string
+	line  int    // 0: the file as a whole
+	Key   string // "": none
+	Cause string // includes the remedy
+}
+
+func (p Problem) Error() string {
+	text := position(p.file, p.line) + ": "
+	if p.Key != "" {
+		text += display.Name(p.Key) + ": "
+	}
+	return text + p.Cause
+}
+
+// ProblemsError returns a usage error for the problems, or nil if there are none. A service manager does not retry
+// after a usage error.
+func ProblemsError(problems []Problem) error {
+	switch len(problems) {
+	case 0:
+		return nil
+	case 1:
+		return failure.Usage{Cause: problems[0].Error(), Remedy: "check the file again with: resonate config check"}
+	}
+	return failure.Usage{Cause: fmt.Sprintf("%s (and %d more)", problems[0], len(problems)-1), Remedy: "see all: resonate config check"}
+}
+
+// problemsError is ProblemsError for the problems of this file.
+func (f File) problemsError(problems []Problem) error {
+	if f.inState && len(problems) > 0 {
+		return failure.Usage{Cause: problems[0].Error(), Remedy: "correct or remove that file, which has the flags of an earlier run"}
+	}
+	return ProblemsError(problems)
+}
+
+// read returns the text of the file. It refuses a file that another user can write, because the file controls what
+// happens to a folder.
+func (f File) read() (string, []Problem) {
+	wrong := func(format string, args ...any) []Problem {
+		return []Problem{{file: f.Path, Cause: fmt.Sprintf(format, args...)}}
+	}
+	st, err := os.Stat(f.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return "", wrong("it does not exist: create it with resonate start, or by hand (docs/settings.md)")
+	case err != nil:
+		return "", wrong("%v", errors.Unwrap(err))
+	case !st.Mode().IsRegular():
+		return "", wrong("it is not a regular file: replace it with one")
+	case f.anyMode:
+	case f.inState: // it is as safe as the node's key, and its disk may have no modes
+	default:
+		if err := checkWriters(f.Path, st); err != nil {
+			return "", wrong("%v", err)
+		}
+	}
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return "", wrong("%v: give yourself access with %s", errors.Unwrap(err), locate.AccessAdvice("r", f.Path))
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxConfigSize+1))
+	switch {
+	case err != nil:
+		return "", wrong("%v", err)
+	case len(text) > maxConfigSize:
+		return "", wrong("larger than %s: shorten it", display.Bytes(maxConfigSize))
+	}
+	return f.decode(text)
+}
+
+// decode converts the file to UTF-8, unless its encoding is ambiguous.
+func (f File) decode(saved []byte) (string, []Problem) {
+	text, sure := folder.DecodeText(saved)
+	if !sure {
+		return "", []Problem{{file: f.Path, Cause: "it is partly in UTF-16: save it again in UTF-8"}}
+	}
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; !utf8.Valid(line) {
+			return "", []Problem{{file: f.Path, line: number, Cause: "it has characters in a legacy encoding: save the file in UTF-8"}}
+		}
+	}
+	return string(text), nil
+}
+
+// Load reads the settings that no flag or variable has set from the file that -config names, if any.
+func (s *Settings) Load(h Homes, home string) error {
+	if s.Config == "" {
+		return nil
+	}
+	file, err := h.File(s.Config)
+	if err != nil {
+		return err
+	}
+	return ProblemsError(s.Fill(file, home))
+}
+
+// Fill reads the settings that no flag or variable has set from f. It returns all problems; if there are any, s may be
+// partly filled. home replaces ~ in paths.
+func (s *Settings) Fill(f File, home string) []Problem {
+	s.File = f
+	text, problems := f.read()
+	if problems != nil {
+		return problems
+	}
+	return s.Parse(f.Path, text, home)
+}
+
+// Parse is Fill for text that has been read already.
+func (s *Settings) Parse(path, text, home string) []Problem {
+	keys := schema{flags: New().Flags, home: home, example: `dir = "~/shared"`} // also validates what a flag overrides
+	return keys.parse(path, text, func(k *configKey, line int) error {
+		if _, given := s.from[k.name]; given {
+			return nil
+		}
+		s.from[k.name] = origin{from: fromFile, file: path, line: line}
+		return k.into(s.Flags)
+	})
+}
+
+// A schema describes a kind of settings file: a folder's, or the machine's.
+type schema struct {
+	flags          *flag.FlagSet // one for each key; parse sets them
+	home           string        // replaces ~ in paths
+	example        string        // a valid line with a string
+	emptyIsDefault bool
+}
+
+// parse passes each valid key to take, and returns the problems, up to maxProblems.
+func (s schema) parse(path, text string, take func(k *configKey, line int) error) []Problem {
+	var values map[string]toml.Primitive
+	meta, err := toml.Decode(text, &values)
+	if err != nil {
+		return []Problem{s.syntaxProblem(path, err)}
+	}
+	var problems []Problem
+	seen := map[string]bool{}
+	for _, key := range meta.Keys() {
+		if seen[key[0]] {
+			continue // in a table, which is refused as a whole
+		}
+		if len(problems) == maxProblems {
+			break
+		}
+		seen[key[0]] = true
+		k := &configKey{schema: s, name: key[0]}
+		line := lineOf(&meta, values, key, k)
+		err := k.problem
+		if err == nil {
+			err = take(k, line)
+		}
+		if err != nil {
+			problems = append(problems, Problem{path, line, k.name, err.Error()})
+		}
+	}
+	slices.SortStableFunc(problems, func(a, b Problem) int { return a.line - b.line })
+	return problems
+}
+
+// lineOf passes the value of key[0] to k, and returns the key's line, or 0 if it is unknown.
+func lineOf(meta *toml.MetaData, table map[string]toml.Primitive, key toml.Key, k *configKey) int {
+	var at toml.ParseError
+	if errors.As(meta.PrimitiveDecode(table[key[0]], k), &at) && at.Position.Line > 0 || len(key) == 1 {
+		return at.Position.Line
+	}
+	var below map[string]toml.Primitive // key[0] has no line of its own, as in a.b = 1
+	if err := meta.PrimitiveDecode(table[key[0]], &below); err != nil {
+		return 0
+	}
+	return lineOf(meta, below, key[1:], &configKey{schema: k.schema})
+}
+
+// syntaxProblem describes a TOML syntax error.
+func (s schema) syntaxProblem(path string, err error) Problem {
+	if at, ok := errors.AsType[toml.ParseError](err); ok {
+		cause := strings.TrimSuffix(display.Text(at.Message), ".")
+		return Problem{path, at.Position.Line, at.LastKey, cause + "; fix the line: valid lines look like port = 7373 or " + s.example}
+	}
+	return Problem{file: path, Cause: display.Text(err.Error())}
+}
+
+// configKey receives the value of one key. It always returns an error to the TOML library, which reports the line of a
+// key only with an error.
+type configKey struct {
+	schema
+	name    string
+	texts   []string // arguments for the flag's Set method
+	problem error
+}
+
+var errLine = errors.New("only for its line")
+
+// UnmarshalTOML implements toml.Unmarshaler.
+func (k *configKey) UnmarshalTOML(v any) error {
+	k.problem = k.take(v)
+	return errLine
+}
+
+func (k *configKey) take(v any) error {
+	f := k.flags.Lookup(k.name)
+	if f == nil {
+		return fmt.Errorf("unknown key: want one of %s", strings.Join(keysOf(k.flags), ", "))
+	}
+	if why := flagOnly[k.name]; why != "" {
+		return errors.New(why)
+	}
+	if v == "" && k.emptyIsDefault {
+		return nil
+	}
+	texts, err := flagTexts(f, v)
+	if err != nil {
+		return err
+	}
+	if argument, _ := flag.UnquoteUsage(f); argument == "folder" {
+		if texts, err = expandHome(texts, k.home); err != nil {
+			return err
+		}
+	}
+	if k.name == "peer" && slices.ContainsFunc(texts, hasRelativePeer) {
+		return errors.New("want an absolute path, or one that starts with ~/")
+	}
+	k.texts = texts
+	return k.into(k.flags)
+}
+
+// into sets the key's flag in set.
+func (k *configKey) into(set *flag.FlagSet) error {
+	f := set.Lookup(k.name)
+	for _, text := range k.texts {
+		if err := f.Value.Set(text); err != nil {
+			return fmt.Errorf("invalid value %q: %w", text, err)
+		}
+	}
+	return nil
+}
+
+// Keys lists the keys of a configuration file.
+func Keys() []string { return keysOf(New().Flags) }
+
+// InFile reports whether a setting comes from the file that -config names.
+func (s *Settings) InFile(key string) bool {
+	return s.from[key].from == fromFile && !s.from[key].inherited
+}
+
+// keysOf lists the keys that a file may set.
+func keysOf(set *flag.FlagSet) []string {
+	var keys []string
+	set.VisitAll(func(f *flag.Flag) {
+		if flagOnly[f.Name] == "" {
+			keys = append(keys, f.Name)
+		}
+	})
+	return keys
+}
+
+// expandHome replaces a leading ~ with home. It refuses relative paths, which have no meaning in a file.
+func expandHome(paths []string, home string) ([]string, error) {
+	var out []string
+	for _, p := range paths {
+		if rest, ok := locate.CutHome(p); ok {
+			if home == "" {
+				return nil, errors.New("HOME is not set: use an absolute path")
+			}
+			p = filepath.Join(home, rest)
+		}
+		if !filepath.IsAbs(p) {
+			return nil, fmt.Errorf("invalid value %q: want an absolute path, or one that starts with ~/", p)
+		}
+		out = append(out, p)
+	}
+	return out, nil
+}
+
+// checkWriters returns an error if another user can write a file.
+func checkWriters(path string, st fs.FileInfo) error {
+	err := private.Ensure(path, st.Mode(), private.NoWrite)
+	switch {
+	case errors.Is(err, private.ErrMode):
+		return fmt.Errorf("mode %04o lets other users write it: review it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(path))
+	case err == nil && !private.OwnerTrusted(path, st):
+		return errors.New("another user owns it and can write it: review it, then change its owner with chown")
+	}
+	return err
+}
+
+// Folder returns the folder that the file names, or "" if it names none. It does so even if the file has problems:
+// the folder must not be opened as if it had no configuration.
+func (f File) Folder(home string) string {
+	s := New()
+	if s.Fill(f, home) == nil || s.Dir != "" {
+		return s.Dir
+	}
+	if st, err := os.Stat(f.Path); err != nil || !st.Mode().IsRegular() || st.Size() > maxConfigSize {
+		return ""
+	}
+	saved, _ := os.ReadFile(f.Path) // an unreadable file names none
+	text, _ := folder.DecodeText(saved)
+	for line := range strings.Lines(string(text)) {
+		if s = New(); strings.Contains(line, "dir") && s.Parse(f.Path, line, home) == nil && s.Dir != "" {
+			return s.Dir
+		}
+	}
+	return ""
+}

@@ -1,0 +1,153 @@
+// Package editors remembers what a program still has in memory after a peer's change has replaced or renamed its file.
+//
+// An editor saves by path, and many close the file while they do. A version that has waited for the close then comes
+// in just before the save, which has never seen it. No system says which program has made a save, so replaced.go goes
+// by evidence in the files. After a rename, the save brings the old name back: renamed.go. A version that has not
+// waited may come in during a save, too: unfinished.go. What renames show of a save: saves.go.
+package editors
+
+import (
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+	"resonate/pkg/encoding/wire"
+	"resonate/pkg/fs/durable"
+)
+
+const (
+	listName  = "editors" // in the state directory
+	maxListed = 256       // of each kind; the oldest are dropped
+	lookEvery = time.Second
+)
+
+// Config has the dependencies of a List.
+type Config struct {
+	Self   merkle.NodeID
+	Folder *folder.Folder
+	Tree   *merkle.Tree
+	Log    *slog.Logger
+}
+
+// A List belongs to a replica's loop.
+type List struct {
+	Config
+	replaced   map[string]*replaced
+	renamed    []Rename               // the oldest first
+	wroteLock  map[string]bool        // see WroteLock; false: the file was gone at the last look
+	stillOpen  map[string]bool        // see SavedUnseen and LockRemoved
+	renamedAt  map[string]renameEvent // see NoteRename
+	unfinished map[uint64]string      // by inode: the files that were open for writing when they were last read
+	changed    bool                   // since it was saved
+	nextLook   time.Time
+}
+
+// New returns an empty List.
+func New(c Config) *List {
+	return &List{
+		Config: c, replaced: make(map[string]*replaced), stillOpen: make(map[string]bool), unfinished: make(map[uint64]string),
+		wroteLock: make(map[string]bool), renamedAt: make(map[string]renameEvent),
+	}
+}
+
+// Tend follows the files and the programs, and saves the list. isOpen reports whether a program has a file open for
+// writing. It returns the renames whose old names this node has just published again.
+func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Rename) {
+	split = l.takeSplit()
+	if now.Before(l.nextLook) || len(l.replaced)+len(l.renamed)+len(l.wroteLock)+len(l.renamedAt) == 0 && !l.changed {
+		return split
+	}
+	l.nextLook = now.Add(lookEvery)
+	l.lookAtReplaced()
+	l.lookAtRenamed(now, isOpen)
+	l.dropRenameEvents(now)
+	l.lookAtLockFiles()
+	l.save()
+	return split
+}
+
+// Save looks at the files a last time, for the saves whose events have not come, and saves the list. recorded returns
+// the record of a path.
+func (l *List) Save(recorded func(path string) index.Disk) {
+	l.findFinished(recorded)
+	for path, f := range l.replaced {
+		if info, err := l.Folder.Root.Lstat(path); err == nil && info.Inode != f.inode && l.Folder.Volume.StableIDs() {
+			f.savedOver, l.changed = true, true
+		}
+	}
+	l.lookAtReplaced()
+	l.save()
+}
+
+// Close releases the files.
+func (l *List) Close() {
+	for _, f := range l.replaced {
+		f.stopLooking()
+	}
+}
+
+// stored is the stored form of a List. The numbers of the fields are part of the format.
+type stored struct {
+	replaced []replaced
+	renamed  []Rename
+}
+
+func (s *stored) fields(c *wire.Codec) {
+	wire.List(c, 1, &s.replaced, maxListed, func(f *replaced, c *wire.Codec) {
+		wire.String(c, 1, &f.path)
+		merkle.EntryField(c, 2, &f.opened)
+		wire.Array(c, 3, f.content[:])
+		wire.Uint(c, 4, &f.inode)
+		wire.Fixed(c, 5, &f.since)
+		wire.Fixed(c, 6, &f.times.Access)
+		wire.Fixed(c, 7, &f.times.Modify)
+		wire.Bool(c, 8, &f.unread)
+		wire.Fixed(c, 9, &f.came)
+		wire.Bool(c, 10, &f.byLock)
+		wire.Bool(c, 11, &f.savedOver)
+	})
+	wire.List(c, 2, &s.renamed, maxListed, func(r *Rename, c *wire.Codec) {
+		wire.String(c, 1, &r.Old)
+		wire.String(c, 2, &r.New)
+	})
+}
+
+var listFormat = wire.Format{Err: merkle.ErrFormat}
+
+func (l *List) file() string { return filepath.Join(l.Folder.State, listName) }
+
+func (l *List) save() {
+	if !l.changed {
+		return
+	}
+	l.changed = false
+	s := stored{renamed: l.renamed}
+	for _, path := range slices.Sorted(maps.Keys(l.replaced)) {
+		s.replaced = append(s.replaced, *l.replaced[path])
+	}
+	if err := durable.ReplaceFile(l.file(), wire.Append(nil, s.fields)); err != nil {
+		l.Log.Warn("cannot save the list of files that changed under a program: save and close them before a restart", "cause", err)
+	}
+}
+
+// Load reads the list of an earlier run.
+func (l *List) Load() {
+	var s stored
+	data, err := durable.ReadFile(l.file())
+	if err == nil {
+		err = listFormat.Decode(data, s.fields)
+	}
+	if folder.IgnoreMissing(err) != nil {
+		l.Log.Warn("cannot read the list of files that changed under a program: open them again before you save", "cause", err)
+		return
+	}
+	for _, f := range s.replaced {
+		l.resume(&f)
+	}
+	l.renamed = s.renamed
+}

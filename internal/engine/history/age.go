@@ -1,0 +1,83 @@
+package history
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"time"
+
+	"resonate/pkg/fs/durable"
+)
+
+// A version ages only by time that the daemon has seen pass. A long step between two readings of the clock may be a
+// wrong clock, and then all versions would seem expired at once. So such a gap does not count, even where the machine
+// was merely off.
+
+const (
+	// gapPart says how long a step must be to be a gap: over 1/gapPart of the age at which versions expire.
+	gapPart = 4
+	// leastGap is well over the time between two readings.
+	leastGap = 3 * trimInterval
+	// savesPerGap says how often the time is saved while it passes without a gap.
+	savesPerGap = 8
+)
+
+// A calendar is what is known of the time that has passed. Its JSON is a format.
+type calendar struct {
+	Seen time.Time `json:"seen"` // the last look at the clock
+	Gaps []gap     `json:"gaps"` // the oldest first
+}
+
+type gap struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// loadCalendar reads a calendar. One that is missing or damaged is empty.
+func loadCalendar(file string) (c calendar) {
+	text, err := os.ReadFile(file)
+	if err != nil || json.Unmarshal(text, &c) != nil {
+		return calendar{}
+	}
+	return c
+}
+
+func (c *calendar) save(file string) error {
+	text, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return durable.ReplaceFile(file, append(text, '\n'))
+}
+
+// look notes the time. It returns the length of the gap that ends now, or 0, and whether the calendar has changed.
+func (c *calendar) look(now time.Time, maxAge time.Duration) (skipped time.Duration, changed bool) {
+	now = now.Round(0)
+	longest := max(maxAge/gapPart, leastGap)
+	switch step := now.Sub(c.Seen); {
+	case step > longest:
+		c.Gaps, skipped = append(c.Gaps, gap{c.Seen, now}), step
+	case step < 0: // the clock was set back
+		c.Gaps = slices.DeleteFunc(c.Gaps, func(g gap) bool { return !g.From.Before(now) })
+		if n := len(c.Gaps); n > 0 && c.Gaps[n-1].To.After(now) {
+			c.Gaps[n-1].To = now
+		}
+	case step < longest/savesPerGap:
+		return 0, false
+	}
+	c.Seen = now
+	expired := now.Add(-c.extend(now, maxAge))
+	c.Gaps = slices.DeleteFunc(c.Gaps, func(g gap) bool { return !g.To.After(expired) })
+	return skipped, true
+}
+
+// extend returns how far back from now a version must be dated to have a given age, which gaps do not count for.
+func (c *calendar) extend(now time.Time, age time.Duration) time.Duration {
+	from := now.Add(-age)
+	for _, g := range slices.Backward(c.Gaps) {
+		if g.To.After(from) {
+			from = from.Add(-g.To.Sub(g.From))
+		}
+	}
+	return now.Sub(from)
+}

@@ -1,0 +1,127 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/pkg/fs/diskspace"
+	"resonate/pkg/timers"
+)
+
+// This file decides how much a history gives up when its disk runs out of blocks or inodes.
+
+func (k *Keeper) diskSpace() (free, capacity folder.Space, err error) {
+	freeBytes, freeErr := k.folder.Root.Free()
+	allBytes, allErr := k.folder.Root.Capacity()
+	freeInodes, allInodes, inodesErr := k.folder.Root.Inodes()
+	free = folder.Space{Bytes: int64(freeBytes), Inodes: int64(freeInodes)}
+	return free, folder.Space{Bytes: int64(allBytes), Inodes: int64(allInodes)}, errors.Join(freeErr, allErr, inodesErr)
+}
+
+// reserve returns how much the history leaves free of a disk, whose size in bytes is known.
+func (k *Keeper) reserve(capacity folder.Space) folder.Space {
+	bytes := min(k.bounds.Reserve, capacity.Bytes/4)
+	return folder.Space{Bytes: bytes, Inodes: int64(float64(capacity.Inodes) * float64(bytes) / float64(capacity.Bytes))}
+}
+
+const (
+	// spaceInterval is the shortest time between two checks of the free space.
+	spaceInterval = 4 * time.Second
+	// inodeWeight is how many bytes a program can write in the time in which it makes one file.
+	inodeWeight = 10 << 10
+	// never is a pause that a change of the history ends first.
+	never = 365 * 24 * time.Hour
+)
+
+// giveWay removes versions if the disk is about to be full, or a write has failed. It returns how long the reserve will
+// stay free at least.
+func (k *Keeper) giveWay(ctx context.Context, n need) (pause time.Duration) {
+	if use, known := k.folder.HistoryTotals.Last(); known && use.Inodes == 0 && n.bytes == 0 {
+		return never
+	}
+	free, capacity, err := k.space()
+	if err != nil || capacity.Bytes == 0 { // some file systems do not know
+		return trimInterval
+	}
+	k.makeRoom(ctx, n, free, capacity)
+	reserve := k.reserve(capacity)
+	spare := free.Bytes - reserve.Bytes
+	if free.Inodes > 0 && free.Inodes-reserve.Inodes < spare/inodeWeight {
+		spare = (free.Inodes - reserve.Inodes) * inodeWeight
+	}
+	return diskspace.TimeToFill(spare).Truncate(spaceInterval) + timers.UntilTick(spaceInterval)
+}
+
+func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Space) {
+	reserve, failed := k.reserve(capacity), n.bytes > 0
+	switch {
+	case n.quota:
+		free.Bytes = 0
+	case !failed && isLow(free.Bytes, reserve.Bytes, k.enough.Bytes):
+		free.Bytes += k.downloading()
+	}
+	// Some file systems always report no free inode. Where that is true, a write fails soon.
+	hasInodes := capacity.Inodes > 0 && (free.Inodes > 0 || failed)
+	fewInodes := hasInodes && isLow(free.Inodes, reserve.Inodes, k.enough.Inodes)
+	if !failed && !fewInodes && !isLow(free.Bytes, reserve.Bytes, k.enough.Bytes) {
+		return
+	}
+	lackOf := func(size folder.HistoryUse) folder.Space {
+		lack := folder.Space{Bytes: shortfall(free.Bytes, size.Bytes, n.bytes, reserve.Bytes)}
+		if hasInodes {
+			lack.Inodes = shortfall(free.Inodes, size.Inodes, min(n.bytes, 1), reserve.Inodes)
+		}
+		return lack
+	}
+	size, _ := k.folder.HistoryTotals.Use(ctx) // after an error it is empty, and nothing goes
+	lack := lackOf(size)
+	if lack.Bytes > 0 || lack.Inodes > 0 { // the totals may be too high
+		size, _ = k.folder.HistoryTotals.Measure(ctx)
+		lack = lackOf(size)
+	}
+	if lack.Bytes <= 0 && lack.Inodes <= 0 {
+		if !failed {
+			k.enough = folder.Space{Bytes: max(min(free.Bytes, reserve.Bytes), 1), Inodes: max(min(free.Inodes, reserve.Inodes), 1)}
+		}
+		return
+	}
+	freed, err := k.folder.ShrinkHistory(ctx, time.Now(), lack)
+	if err != nil && ctx.Err() == nil {
+		k.log.Warn("cannot trim the history", "cause", err)
+	}
+	if freed.Bytes > 0 {
+		k.log.Warn("the disk is nearly full: versions are removed from the history", "bytes", freed.Bytes, "inodes", freed.Inodes)
+	}
+}
+
+// isLow reports whether less than the reserve is free, and clearly less than was last found to be enough. enough is 0
+// if nothing was.
+func isLow(free, reserve, enough int64) bool {
+	return free < reserve && (enough == 0 || free < enough-enough/16)
+}
+
+// downloading returns the size of the files that are being fetched. One of them may fill the disk and still not fit,
+// and the history must not go for that. If it does fit, Failed makes room.
+func (k *Keeper) downloading() (bytes int64) {
+	stats, _ := k.folder.Root.StatDir(folder.TmpDir) // what cannot be listed counts as used
+	for _, s := range stats {
+		if s.Err == nil && strings.HasSuffix(s.Name, folder.Partial) && time.Since(time.Unix(0, s.Info.CTime)) < time.Minute {
+			bytes += s.Info.Size
+		}
+	}
+	return bytes
+}
+
+// shortfall returns how many bytes, or inodes, a history of some size is to give up, so that a file that takes need
+// fits and the reserve stays free. Where other files leave less than the reserve, the history may still take half of
+// what they leave. It gives up nothing for a file that would not fit anyway.
+func shortfall(free, size, need, reserve int64) int64 {
+	room := free + size
+	if need > room {
+		return 0
+	}
+	return need + min(reserve, (room-need)/2) - free
+}

@@ -1,0 +1,258 @@
+package dryrun
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// synced is the version that both folders had after their last pass.
+var synced = version(nil, file("1\n2\n3\n4\n5\n"), 1, 1)
+
+func file(text string) *merkle.Attributes {
+	return &merkle.Attributes{Kind: merkle.File, Mode: 0o644, Size: int64(len(text)), Content: hashOf([]byte(text))}
+}
+
+func version(old *merkle.Entry, a *merkle.Attributes, node byte, stamp merkle.Stamp) *merkle.Entry {
+	return reconcile.Publish(old, a, reconcile.Author{Node: merkle.NodeID{node}, Stamp: stamp})
+}
+
+func unchanged(path string) Item {
+	return Item{Path: path, Entry: synced, Found: &synced.Attributes, Synced: synced.Version.Vector}
+}
+
+// edited returns the item of a text that a node has changed.
+func edited(path string, node byte, text string) Item {
+	it := unchanged(path)
+	it.Edited, it.Found, it.Bases = true, file(text), []*merkle.Entry{synced}
+	it.Entry = version(synced, it.Found, node, 2)
+	it.Text = func(e *merkle.Entry) []byte {
+		if e.Content == synced.Content {
+			return []byte("1\n2\n3\n4\n5\n")
+		}
+		return []byte(text)
+	}
+	return it
+}
+
+func deleted(path string, node byte) Item {
+	return Item{Path: path, Entry: version(synced, nil, node, 2), Synced: synced.Version.Vector, Edited: true}
+}
+
+func created(path string, node byte, a *merkle.Attributes) Item {
+	return Item{Path: path, Entry: version(nil, a, node, 2), Found: a, Edited: true}
+}
+
+func held(it Item, h Hold) Item {
+	it.Entry, it.Held, it.Bases = synced, h, nil
+	return it
+}
+
+func listingOf(h Header, node byte, items ...Item) Listing {
+	h.Node = cmp.Or(h.Node, new(Node))
+	h.Node.ID, h.Node.Stamp = merkle.NodeID{node}, 2
+	return Listing{Header: h, Items: func(yield func(Item, error) bool) {
+		for _, it := range items {
+			if !yield(it, nil) {
+				return
+			}
+		}
+	}}
+}
+
+// listing returns new files at the paths.
+func listing(h Header, paths ...string) Listing {
+	var items []Item
+	for _, path := range paths {
+		items = append(items, created(path, 1, file("x")))
+	}
+	return listingOf(h, 1, items...)
+}
+
+func received(t *testing.T, text string) Listing {
+	l, err := Read(io.NopCloser(strings.NewReader(text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func changes(here, there Listing) (list []string, err error) {
+	err = Compare(here, there, func(c Change) error {
+		list = append(list, strings.TrimSpace(string(c.Action)+" "+c.Path+" "+c.Side))
+		return nil
+	})
+	return list, err
+}
+
+func sent(t testing.TB, l Listing) string {
+	var b bytes.Buffer
+	if err := Write(&b, func() (Listing, error) { return l, nil }); err != nil {
+		t.Fatal(err)
+	}
+	return b.String()
+}
+
+func TestCompare(t *testing.T) {
+	dir := &merkle.Attributes{Kind: merkle.Dir, Mode: 0o755}
+	refused := Item{Path: "f", Entry: synced, Refused: true}
+	executable := edited("f", 2, "1\n2\n3\n4\n5\n")
+	executable.Found.Mode = 0o755
+	executable.Entry = version(synced, executable.Found, 2, 2)
+	unlisted := created("d", 2, dir)
+	unlisted.Problem = "permission denied"
+	seen := Vector(synced.Version.Vector.With(merkle.NodeID{2}, 5))
+	large := strings.Repeat("line\n", maxLineTexts/5+1)
+	for name, row := range map[string]struct {
+		here, there []Item
+		remote      Header
+		want        string
+	}{
+		"same":     {[]Item{unchanged("f")}, []Item{unchanged("f")}, Header{}, "same f"},
+		"edited":   {[]Item{edited("f", 1, "a")}, []Item{unchanged("f")}, Header{}, "send f"},
+		"deleted":  {[]Item{unchanged("f")}, []Item{deleted("f", 2)}, Header{}, "delete here f"},
+		"both new": {[]Item{created("f", 1, file("a"))}, []Item{created("f", 2, file("b"))}, Header{}, "conflict f"},
+		"merge": {
+			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "1\n2\n3\n4\nb\n")}, Header{}, "merge f",
+		},
+		"an edit keeps a change of the mode": {
+			[]Item{edited("f", 1, "a")}, []Item{executable}, Header{}, "receive f, send f",
+		},
+		"the same line": {
+			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "b\n2\n3\n4\n5\n")}, Header{}, "conflict f",
+		},
+		"a text that is too large to list": {
+			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, large)}, Header{}, "conflict f, unknown f",
+		},
+		"a receive-only peer loses its edit": {
+			[]Item{deleted("f", 1)}, []Item{held(edited("f", 2, "b"), HeldLocal)}, Header{Mode: "receive"}, "delete there f, overwrite f there",
+		},
+		"a send-only peer": {[]Item{edited("f", 1, "a")}, []Item{unchanged("f")}, Header{Mode: "send"}, "differs f there"},
+		"a burst":          {[]Item{edited("f", 1, "a")}, []Item{held(deleted("f", 2), HeldBurst)}, Header{}, "held f there"},
+		"an old copy":      {[]Item{unchanged("f")}, []Item{held(deleted("f", 2), HeldUndo)}, Header{}, "send f"},
+		"deleted long ago": {[]Item{unchanged("f")}, nil, Header{Node: &Node{Seen: seen, Horizon: seen}}, "delete here f"},
+		"ignored there":    {[]Item{created("f", 1, file("a"))}, nil, Header{Node: &Node{Patterns: []byte("f")}}, ""},
+		"a refused name":   {[]Item{edited("f", 1, "a")}, []Item{refused}, Header{}, "refused f there"},
+		"names that clash": {
+			[]Item{created("F", 1, file("a")), unchanged("f")}, []Item{unchanged("f")}, Header{Node: &Node{Folds: true}}, "same f, refused F there",
+		},
+		"only an empty directory is named": {
+			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("e", 1, dir)}, nil, Header{}, "send d/f, send e",
+		},
+		"an unreadable directory": {
+			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("g", 1, file("a"))}, []Item{unlisted}, Header{},
+			"unreadable d there, blocked d/f there, send g",
+		},
+	} {
+		got, err := changes(listingOf(Header{}, 1, row.here...), received(t, sent(t, listingOf(row.remote, 2, row.there...))))
+		if err != nil || strings.Join(got, ", ") != row.want {
+			t.Errorf("%s: got %q, %v, want %q", name, got, err, row.want)
+		}
+	}
+	if _, err := changes(listing(Header{Folder: "1"}), listing(Header{Folder: "2"})); !errors.Is(err, ErrOtherFolder) {
+		t.Errorf("two shared folders: got %v, want %v", err, ErrOtherFolder)
+	}
+}
+
+// An oldLine has the fields of a listing that earlier releases send and read.
+type oldLine struct {
+	Header *struct{ Name, Folder, Mode string } `json:"listing,omitempty"`
+
+	Path, Content, Version []byte `json:",omitempty"`
+	Kind, Mode             string `json:",omitempty"`
+	Size                   int64  `json:",omitempty"`
+	Edited, End            bool   `json:",omitempty"`
+}
+
+func TestListingOfAnEarlierRelease(t *testing.T) {
+	there := listingOf(Header{Name: "b"}, 2, edited("both", 2, "b"), deleted("gone", 2), unchanged("mine"), created("new", 2, file("n")), unchanged("same"))
+	var old bytes.Buffer
+	for text := range strings.Lines(sent(t, there)) {
+		var l oldLine
+		if err := errors.Join(json.Unmarshal([]byte(text), &l), json.NewEncoder(&old).Encode(&l)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	here := listingOf(Header{}, 1, edited("both", 1, "a"), unchanged("gone"), edited("mine", 1, "a"), unchanged("same"))
+	want := []string{"same same", "conflict both", "unknown both", "delete here gone", "send mine", "receive new"}
+	if got, err := changes(here, received(t, old.String())); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
+// A list that breaks off must not pass for that of a folder with fewer files.
+func TestIncompleteListing(t *testing.T) {
+	whole := sent(t, listing(Header{}, "a", "b"))
+	for name, text := range map[string]string{
+		"cut":      strings.TrimSuffix(whole, `{"end":true}`+"\n"),
+		"unsorted": sent(t, listing(Header{}, "b", "a")),
+		"error":    strings.Replace(whole, `"end":true`, `"error":"disk failed"`, 1),
+	} {
+		there, err := Read(io.NopCloser(strings.NewReader(text)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := changes(Empty(""), there); err == nil {
+			t.Errorf("%s: got %q, want an error", name, got)
+		}
+	}
+}
+
+func TestListingFollowsLoginOutput(t *testing.T) {
+	whole := sent(t, listing(Header{}, "a", "b"))
+	for _, row := range []struct {
+		name, text string
+		ok         bool
+	}{
+		{"before the header", "Welcome\n\n" + whole, true},
+		{"too much", strings.Repeat("\n", maxSkipped+1) + whole, false},
+		{"after the header", strings.Replace(whole, "\n", "\nWelcome\n", 1), false},
+	} {
+		there, err := Read(io.NopCloser(strings.NewReader(row.text)))
+		if err == nil {
+			_, err = changes(Empty(""), there)
+		}
+		if (err == nil) != row.ok {
+			t.Errorf("%s: got the error %v, want success: %v", row.name, err, row.ok)
+		}
+	}
+}
+
+func TestSlowAndSilentSenders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := io.Pipe()
+		if _, err := Read(r); err == nil || !strings.Contains(err.Error(), "no answer") {
+			t.Errorf("silent: got %v, want no answer", err)
+		}
+		r, w := io.Pipe()
+		go Write(w, func() (Listing, error) {
+			time.Sleep(10 * silenceTime)
+			return Empty("slow"), nil
+		})
+		if l, err := Read(r); err != nil || l.Name != "slow" {
+			t.Errorf("slow: got %q, %v, want its header", l.Name, err)
+		}
+		r.Close()
+	})
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add(sent(f, listing(Header{Name: "a"}, "a", "a/b")))
+	f.Add(sent(f, listingOf(Header{}, 2, edited("a", 2, "b"), held(deleted("b", 2), HeldUndo))))
+	f.Add("Welcome\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		if there, err := Read(io.NopCloser(strings.NewReader(text))); err == nil {
+			_, _ = changes(listingOf(Header{}, 1, edited("a", 1, "a"), unchanged("b")), there)
+		}
+	})
+}

@@ -1,0 +1,73 @@
+package doclocks
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// Unlocked finds the renames that this node has made without their locks, as when it was cut off, while another node
+// held a lock on what was renamed. It belongs to the replica's loop.
+type Unlocked struct {
+	Own func() []*reconcile.Note // the notes of this node's renames
+
+	kept  map[string]bool   // the old names that a lock's holder has kept
+	last  time.Time         // when the last of those was announced
+	notes []*reconcile.Note // when the first was: they may expire meanwhile
+}
+
+func nameAfter(n *reconcile.Note, path string) string {
+	if folder.Below(n.From)(path) {
+		return n.NewName(path)
+	}
+	return path
+}
+
+// Kept notes that the holder of a lock has kept a path that this node has deleted, perhaps by a rename.
+func (u *Unlocked) Kept(path string, now time.Time) {
+	if u.kept == nil {
+		u.kept, u.notes = make(map[string]bool), u.Own()
+	}
+	u.kept[path], u.last = true, now
+}
+
+// renames returns the renames that were made without a lock, the oldest first.
+func (u *Unlocked) renames() []*reconcile.Note {
+	list := slices.DeleteFunc(slices.Concat(u.notes, u.Own()), func(n *reconcile.Note) bool {
+		return n.By.Token != (merkle.Token{}) || n.Kind == reconcile.FormerName
+	})
+	slices.SortFunc(list, reconcile.CompareNotes)
+	return slices.CompactFunc(list, func(a, b *reconcile.Note) bool { return a.Path == b.Path })
+}
+
+// KeptSince returns when the last path was kept; zero if none waits.
+func (u *Unlocked) KeptSince() time.Time { return u.last }
+
+// TakeKept returns the renames that have moved the kept paths, each as the old name and the name that it has now. A
+// path that came back may have been renamed again, so it can have several. Directories come before their contents.
+func (u *Unlocked) TakeKept() (moved [][2]string) {
+	renames := u.renames()
+	for path := range u.kept {
+		for i, r := range renames {
+			if nameAfter(r, path) == path {
+				continue
+			}
+			// The file may have been renamed by itself as well, later or with another directory.
+			for _, from := range []string{r.From, path} {
+				to := from
+				for _, later := range renames[i:] {
+					to = nameAfter(later, to)
+				}
+				if to != from {
+					moved = append(moved, [2]string{from, to})
+				}
+			}
+		}
+	}
+	slices.SortFunc(moved, func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
+	u.kept, u.notes, u.last = nil, nil, time.Time{}
+	return slices.Compact(moved)
+}

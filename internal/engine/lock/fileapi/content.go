@@ -1,0 +1,123 @@
+package fileapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/state/intent"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto"
+)
+
+// maxReceiving is how many contents are received at a time: each takes a buffer of some MiB.
+const maxReceiving = 16
+
+// A Content is a script's content that is to be put at some path: a temporary file on the folder's file system, with
+// its blocks. Only one goroutine uses it at a time.
+type Content struct {
+	s      *Server
+	Temp   string // "" once it is in place
+	Blocks merkle.BlockList
+	Data   []byte // of a small file
+
+	// These are set for each attempt to put it in place.
+	Attrs merkle.Attributes
+	Disk  index.Disk
+}
+
+// Receive reads all of content into a temporary file. It closes the file, because many may wait for long. The caller
+// must always discard the result.
+func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, error) {
+	select {
+	case s.receiving <- struct{}{}:
+		defer func() { <-s.receiving }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	c := &Content{s: s, Temp: s.Folder.TempName() + intent.UploadSuffix + folder.Partial}
+	f, err := s.Folder.Root.Create("put.create", c.Temp, 0o600)
+	if err != nil {
+		return nil, DiskError(err)
+	}
+	if err := errors.Join(c.readInto(f, content), f.Close()); err != nil {
+		c.Discard()
+		return nil, fmt.Errorf("receive the content: %w", DiskError(err))
+	}
+	return c, nil
+}
+
+func (c *Content) readInto(f *os.File, content io.Reader) (err error) {
+	c.Blocks, _, err = merkle.Split(io.TeeReader(content, folder.SparseWriter(f)), nil)
+	if c.Blocks == nil {
+		c.Blocks = merkle.BlockList{}
+	}
+	if err == nil {
+		_, err = folder.EndSparse(f, c.Blocks.Size())
+	}
+	if err == nil && c.Blocks.Size() <= syncproto.MaxInline {
+		c.Data = make([]byte, c.Blocks.Size())
+		_, err = f.ReadAt(c.Data, 0)
+	}
+	return err
+}
+
+// open opens the file again.
+func (c *Content) open() (*os.File, error) {
+	if c.Temp == "" {
+		return nil, errors.New("the file was changed locally right after it was written: upload it again")
+	}
+	_ = c.s.Folder.Root.Chmod("put.open", c.Temp, 0o600) // an earlier attempt may have set a mode that forbids opening
+	return c.s.Folder.Root.Reopen("put.open", c.Temp)
+}
+
+// Discard removes the temporary file. If the file is in place instead, Discard logs that: from then on the script may
+// get its answer, and the file survives a kill.
+func (c *Content) Discard() {
+	_ = c.s.Loop.Do(context.Background(), func() { // else it is removed at the next start
+		switch {
+		case c.Temp == "" && c.s.Folder.Marker.Folder.Shared:
+			_ = c.s.Catalog.WriteAhead()
+		case c.Temp != "" && !c.s.Temps.IsPending(c.Temp): // else it now holds the displaced file
+			c.s.Temps.RemoveOrRetry("put.remove", c.Temp)
+		}
+	})
+}
+
+// DiskError marks an error of the file system, so that scripts can recognise a full disk.
+func DiskError(err error) error {
+	if folder.NoRoom(err) {
+		return fmt.Errorf("%w: %w", control.ErrNoSpace, err)
+	}
+	return err
+}
+
+// prepare gives the temporary file the attributes that it needs to replace mine, and syncs it to disk.
+func (c *Content) prepare(mine *merkle.Entry) (err error) {
+	c.Attrs = merkle.Attributes{
+		Kind: merkle.File, Mode: newMode, Size: c.Blocks.Size(), MTime: time.Now().UnixNano(), Content: c.Blocks.Root(), Owner: c.s.Folder.OwnOwner(),
+	}
+	if mine.Live() && mine.Kind == merkle.File {
+		c.Attrs.Mode, c.Attrs.Owner = mine.Mode&keptMode, mine.Owner
+		for _, x := range mine.Xattrs {
+			if x.Name != safefs.XattrCapability {
+				c.Attrs.Xattrs = append(c.Attrs.Xattrs, x)
+			}
+		}
+	}
+	f, err := c.open()
+	if err != nil {
+		return DiskError(err)
+	}
+	if c.Disk, err = c.s.Folder.SetMetadata(f, &merkle.Entry{Attributes: c.Attrs}); err == nil {
+		err = f.Sync()
+	}
+	return DiskError(errors.Join(err, f.Close()))
+}

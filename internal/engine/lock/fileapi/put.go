@@ -1,0 +1,248 @@
+package fileapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/peers/copies"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/pkg/timers"
+)
+
+const (
+	putTime   = time.Minute     // for all that is done under the lock
+	askTime   = 5 * time.Second // of that, for learning the newest version
+	askAgain  = 50 * time.Millisecond
+	maxAsking = 32     // puts and gets that ask the peers at a time; a peer limits its barriers
+	newMode   = 0o644  // of a new file
+	keptMode  = 0o1777 // the bits that a replaced file keeps: a write would clear the others
+)
+
+// ErrLockLost reports that a lock was lost before anything was done under it.
+var ErrLockLost = errors.New("the lock was lost")
+
+// A Change is a script's change of one path.
+type Change struct {
+	control.FilePut
+	File  *Content      // nil: the path is deleted
+	Token locking.Token // of the lock of its path
+
+	// These are set for each attempt.
+	Old, New *merkle.Entry // Old is nil if the path has never existed
+}
+
+// Put makes all changes, or none. Without together there is one change, and it is not sent as a batch.
+func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]control.FileVersion, error) {
+	ctx, cancel := context.WithTimeout(ctx, putTime)
+	defer cancel()
+	if err := s.askMajority(ctx); err != nil {
+		return nil, err
+	}
+	defer s.note(changes...)()
+	versions, recipients, err := s.putWhenFree(ctx, changes, together)
+	if err != nil {
+		return nil, s.tooLate(ctx, changes, err)
+	}
+	if err := s.awaitMajority(ctx, recipients, changes...); err != nil {
+		return nil, fmt.Errorf("%s: the change is stored on this node, but not yet on a majority of the voters, so it may be superseded: %w: %w",
+			changes[0].Path, control.ErrTimeout, err)
+	}
+	return versions, nil
+}
+
+// putWhenFree makes all changes as soon as none of them has to wait.
+// recipients are the peers that they are announced to.
+func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, recipients copies.Recipients, err error) {
+	err = retry(ctx, func() error {
+		err := s.Loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
+		for _, c := range changes {
+			if err == nil && c.File != nil {
+				err = c.File.prepare(c.Old)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return s.Loop.Try(ctx, func() error {
+			if err := s.putNow(changes, together); err != nil {
+				return err
+			}
+			versions, recipients = s.versions(changes), s.Copies.Recipients()
+			return nil
+		})
+	})
+	if errors.As(err, new(LaterError)) {
+		err = fmt.Errorf("nothing was written: %w", err)
+	}
+	return versions, recipients, err
+}
+
+// mayPutAll returns why a change cannot be made now, or at all. Otherwise it notes which entry each change replaces.
+func (s *Server) mayPutAll(changes []*Change, together bool) (later error) {
+	for _, c := range changes {
+		old, err := s.mayPut(c.FilePut, together)
+		switch {
+		case errors.As(err, new(LaterError)): // another change may fail for good
+			later = AboutPath(c.Path, err)
+		case err != nil:
+			return err
+		}
+		c.Old = old
+	}
+	return later
+}
+
+// mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
+func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error) {
+	if err := s.Writer.Writable(q.Path, together); err != nil {
+		return nil, err
+	}
+	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
+	var compared []merkle.NodeID
+	for id, p := range s.Sessions.Peers() {
+		if p.Compared {
+			compared = append(compared, id)
+		}
+	}
+	if err := s.Copies.NeedMajority(compared); err != nil {
+		return nil, err
+	}
+	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+		if e := s.Catalog.Tree.Get(dir); e.Live() && !e.IsDir() {
+			return nil, fmt.Errorf("%s is a %s, not a directory: %w", dir, e.Kind, control.ErrNotAFile)
+		}
+	}
+	mine := s.Catalog.Tree.Get(q.Path)
+	if mine.IsDir() || s.Catalog.Tree.HasLive(q.Path) {
+		return nil, fmt.Errorf("%s is a directory: %w", q.Path, control.ErrNotAFile)
+	}
+	if !s.Writer.Storable(q.Path) {
+		return nil, fmt.Errorf("this file system does not allow the name %s: %w", q.Path, control.ErrNotSynced)
+	}
+	if now := s.Host.Describe(mine); !q.Wants(now) {
+		return nil, &control.ChangedError{Path: q.Path, Current: now}
+	}
+	return mine, nil
+}
+
+// putNow checks the changes again and makes them. It does both in one turn of the loop, so nothing comes in between.
+func (s *Server) putNow(changes []*Change, together bool) error {
+	by, err := s.Writer.Author()
+	if err != nil {
+		return DiskError(err)
+	}
+	var work []*Change
+	for _, c := range changes {
+		if err := s.plan(c, by, together); err != nil {
+			return AboutPath(c.Path, err)
+		}
+		if c.New != nil {
+			work = append(work, c)
+		}
+	}
+	return s.Writer.Apply(work, by, together)
+}
+
+// plan computes the new entry of a change. That is nil if nothing changes.
+func (s *Server) plan(c *Change, by reconcile.Author, together bool) error {
+	switch now, err := s.mayPut(c.FilePut, together); {
+	case err != nil:
+		return err
+	case !merkle.SameEntry(now, c.Old):
+		return LaterError{"it has just changed"}
+	case !s.hasLock(c):
+		return ErrLockLost
+	}
+	by.Token = merkle.Token(c.Token)
+	var attrs *merkle.Attributes
+	if c.File != nil {
+		attrs = &c.File.Attrs
+	}
+	c.New = reconcile.MarkReplaced(reconcile.Publish(c.Old, attrs, by), c.Old, true, nil)
+	return nil
+}
+
+func (s *Server) hasLock(c *Change) bool {
+	return s.Locks.Check(locking.Scope{Kind: locking.OnePath, Path: c.Path}, c.Token)
+}
+
+// versions returns the synced versions of the changes' paths.
+func (s *Server) versions(changes []*Change) (versions []control.FileVersion) {
+	for _, c := range changes {
+		v := s.Host.Describe(s.Catalog.Tree.Get(c.Path))
+		if v == nil { // a deletion of a path that never existed
+			v = &control.FileVersion{Kind: merkle.Tombstone.String()}
+		}
+		versions = append(versions, *v)
+	}
+	return versions
+}
+
+// askMajority asks every peer to announce all that it has. It fails unless a majority of the voters answers. A peer
+// that has just connected compares trees with this node first.
+func (s *Server) askMajority(ctx context.Context) error {
+	for end := time.Now().Add(askTime); ; {
+		heard, err := s.askPeers(ctx)
+		if err != nil {
+			return err
+		}
+		if err = s.Copies.NeedMajority(heard); err == nil || time.Now().After(end) {
+			return err
+		}
+		if timers.Sleep(ctx, askAgain) != nil {
+			return err
+		}
+	}
+}
+
+// awaitMajority waits until a majority of the voters stores the synced versions of the changes' paths. It fails if a
+// lock is lost first. recipients holds the peers to which those versions were announced.
+func (s *Server) awaitMajority(ctx context.Context, recipients copies.Recipients, changes ...*Change) error {
+	lost, since := false, time.Now()
+	err := s.Loop.Await(ctx, func() bool {
+		all := true
+		for _, c := range changes {
+			lost = lost || !s.hasLock(c)
+			all = s.Copies.MajorityStores(copies.Need{Path: c.Path, Since: since, To: recipients}) && all
+		}
+		return lost || all
+	})
+	if err == nil && lost {
+		return ErrLockLost
+	}
+	return err
+}
+
+// tooLate returns the error of a failed put. If the put failed because another version is there, tooLate first waits
+// until a majority of the voters has that version. Otherwise the version could be lost with this node, and a script
+// that had put it and got no answer would take it for done.
+func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) error {
+	var changed *control.ChangedError
+	if !errors.As(err, &changed) {
+		return err
+	}
+	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
+	var recipients copies.Recipients // nil: a majority has it
+	reachErr := s.Loop.Do(ctx, func() {
+		if s.Catalog.Tree.Get(c.Path) != nil && !s.Copies.MajorityStores(copies.Need{Path: c.Path, Since: time.Now()}) {
+			recipients = s.Copies.AnnounceToVoters(c.Path)
+		}
+	})
+	if reachErr == nil && recipients != nil {
+		reachErr = s.awaitMajority(ctx, recipients, c)
+	}
+	switch {
+	case reachErr == nil:
+		return err
+	case errors.Is(reachErr, ErrLockLost):
+		return reachErr
+	}
+	return fmt.Errorf("%s: nothing was written: the current version is not yet on a majority of the voters, so it may be superseded: %w: %w",
+		c.Path, control.ErrTimeout, reachErr)
+}

@@ -1,0 +1,102 @@
+package checkpoint
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/merkle"
+)
+
+// facts are what is known of one content of a database on this disk, and of the logs that came after it. Each stays
+// true, so a stored copy does no harm if it is out of date.
+type facts struct {
+	Path    []byte      `json:"path"` // not a string: it need not be UTF-8
+	Content merkle.Hash `json:"content"`
+
+	Log     merkle.Component `json:"log"`     // the origin of the last log
+	Follows bool             `json:"follows"` // that log was written for Content
+	Result  merkle.Hash      `json:"result"`  // the content after its checkpoint; zero: not known
+	Size    int64            `json:"size"`    // of Result; 0 if an earlier release has predicted it
+
+	Had     merkle.Vector `json:"had"`     // the origins of the peers' logs that this disk has had
+	Claims  merkle.Vector `json:"claims"`  // those of Had that cover no other version of the database
+	Doubted bool          `json:"doubted"` // the author of one of them may have lost versions
+}
+
+// A database is a file that has or had a log beside it.
+type database struct {
+	facts
+	stored facts // as in the state directory
+
+	tried     merkle.Component // the last log for which a prediction has begun
+	restUntil time.Time
+}
+
+func (d *database) setResult(p pages) { d.Result, d.Size = p.hash, p.size }
+
+func (d *database) needsPrediction() bool { return d.Follows && d.Result.IsZero() && d.tried != d.Log }
+
+// prove notes that the database's entry covers all its versions up to known.
+func (d *database) prove(known merkle.Vector) {
+	for _, c := range d.Had {
+		if known.Of(c.Node) >= c.Stamp {
+			d.Claims = d.Claims.With(c.Node, c.Stamp)
+		}
+	}
+}
+
+// gapsOfClaims returns the gaps for a version that has seen the given vector, and adds the claims. Without them it
+// would displace versions of a log's author that have not arrived yet, or that the author has lost.
+func (d *database) gapsOfClaims(seen merkle.Vector) (gaps []merkle.Gap) {
+	for _, c := range d.Had {
+		after := seen.Of(c.Node)
+		if !d.Doubted {
+			after = max(after, d.Claims.Of(c.Node))
+		}
+		if after < c.Stamp-1 {
+			gaps = append(gaps, merkle.Gap{Node: c.Node, After: after, Last: c.Stamp - 1})
+		}
+	}
+	return gaps
+}
+
+// A store is the directory that has one file of facts for each database. Nothing in it is flushed.
+type store string
+
+func (s store) fileFor(path string) string {
+	return filepath.Join(string(s), merkle.HashBlock([]byte(path)).String())
+}
+
+// load returns the stored facts, and removes damaged ones.
+func (s store) load() (all []facts) {
+	entries, _ := os.ReadDir(string(s)) // unreadable facts are unknown ones
+	for _, e := range entries {
+		file := filepath.Join(string(s), e.Name())
+		data, _ := os.ReadFile(file)
+		var f facts
+		if json.Unmarshal(data, &f) != nil || s.fileFor(string(f.Path)) != file {
+			_ = os.Remove(file) // or at the next start
+			continue
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+func (s store) save(f facts) error {
+	data, err := json.Marshal(f)
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(string(s), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return os.WriteFile(s.fileFor(string(f.Path)), data, 0o600)
+}
+
+func (s store) remove(path string) error { return folder.IgnoreMissing(os.Remove(s.fileFor(path))) }

@@ -1,0 +1,114 @@
+package gitsync
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles/gitrepo"
+)
+
+// Indexes tells a refresh of a git index from a real change. By then git has replaced the synced version, so the digest
+// of that is stored in the state directory, with the names of its files. Neither is flushed: without them, a refresh
+// counts as a change, and the files that a checkout deletes count towards a burst.
+type Indexes struct {
+	Folder *folder.Folder
+
+	lastContent merkle.Hash // of the index that was parsed last
+	lastStaged  gitrepo.Staged
+}
+
+// Annotate returns e, the new version of path after agreed. If it only refreshes a git index, it gets a flag that says
+// so.
+func (x *Indexes) Annotate(path string, e, agreed *merkle.Entry) *merkle.Entry {
+	if e.Live() && x.isRefresh(path, agreed, &e.Attributes) {
+		return reconcile.Refreshed(e, agreed)
+	}
+	return e
+}
+
+// isRefresh reports whether path is a git index, and its file, which have describes, stages the same as agreed.
+func (x *Indexes) isRefresh(path string, agreed *merkle.Entry, have *merkle.Attributes) bool {
+	if !agreed.Live() || agreed.Kind != merkle.File || have.Kind != merkle.File || gitrepo.RoleOf(path) != gitrepo.Index {
+		return false
+	}
+	if have.Content == agreed.Content {
+		return true
+	}
+	before, known := x.stored(path, agreed.Content)
+	now, valid := x.parse(path, have.Content)
+	return known && valid && before == now
+}
+
+// parse returns the digest of the index at path, if that has the given content.
+func (x *Indexes) parse(path string, content merkle.Hash) (gitrepo.Staged, bool) {
+	if content != x.lastContent {
+		data := readFile(x.Folder, path)
+		staged, ok := gitrepo.ParseIndex(data)
+		if !ok || transfer.BlocksIn(data).Root() != content {
+			return gitrepo.Staged{}, false
+		}
+		x.lastContent, x.lastStaged = content, staged
+	}
+	return x.lastStaged, true
+}
+
+// fileFor returns the file that has the content hash and the digest of the index at path.
+func (x *Indexes) fileFor(path string) string {
+	return filepath.Join(x.Folder.State, "git", merkle.HashBlock([]byte(path)).String())
+}
+
+// stored returns the stored digest of the index at path, if it is that of the given content.
+func (x *Indexes) stored(path string, content merkle.Hash) (s gitrepo.Staged, ok bool) {
+	data, _ := os.ReadFile(x.fileFor(path)) // an unreadable digest is an unknown one
+	if data, ok = bytes.CutPrefix(data, content[:]); !ok || len(data) != len(s) {
+		return s, false
+	}
+	return gitrepo.Staged(data), true
+}
+
+// namesSuffix makes the name of the file that lists an index's files, each ended by a zero byte.
+const namesSuffix = "-names"
+
+// tracked returns the stored names of the files in the index at path.
+func (x *Indexes) tracked(path string) map[string]bool {
+	data, _ := os.ReadFile(x.fileFor(path) + namesSuffix)
+	names := make(map[string]bool)
+	for name := range strings.SplitSeq(string(data), "\x00") {
+		names[name] = true
+	}
+	return names
+}
+
+// store stores the digest and the names of e, the synced version of the index at path, if that is on the disk.
+func (x *Indexes) store(path string, e *merkle.Entry) error {
+	file := x.fileFor(path)
+	if !e.Live() || e.Kind != merkle.File {
+		return errors.Join(folder.IgnoreMissing(os.Remove(file)), folder.IgnoreMissing(os.Remove(file+namesSuffix)))
+	}
+	_, err := os.Stat(file + namesSuffix)
+	hasNames := err == nil
+	if _, ok := x.stored(path, e.Content); ok && hasNames {
+		return nil
+	}
+	staged, ok := x.parse(path, e.Content)
+	if !ok {
+		return nil
+	}
+	if before, _ := os.ReadFile(file); !hasNames || !bytes.HasSuffix(before, staged[:]) { // a refresh changes no name
+		var names []byte
+		for name := range gitrepo.IndexFiles(readFile(x.Folder, path)) {
+			names = append(append(names, name...), 0)
+		}
+		if err := writeState(file+namesSuffix, names); err != nil {
+			return err
+		}
+	}
+	return writeState(file, append(e.Content[:], staged[:]...))
+}

@@ -1,0 +1,175 @@
+package fence
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/merkle"
+	"resonate/pkg/fs/durable"
+)
+
+// The kinds of lines: see docs/formats.md.
+const (
+	pathLine      = "path"
+	tokenLine     = "token"
+	overtakenLine = "overtaken"
+)
+
+// A line says one thing about the section of a lock.
+type line struct {
+	kind, lock, path string
+	token            merkle.Token
+}
+
+const lineFormat = "%s %q %q %d %d\n"
+
+func encode(lines []line) (text []byte) {
+	for _, l := range lines {
+		text = fmt.Appendf(text, lineFormat, l.kind, l.lock, l.path, l.token.Generation, l.token.Index)
+	}
+	return text
+}
+
+// decode skips what it cannot read: a line that was being written.
+func decode(text string) (lines []line) {
+	for text := range strings.Lines(text) {
+		var l line
+		_, err := fmt.Sscanf(text, lineFormat, &l.kind, &l.lock, &l.path, &l.token.Generation, &l.token.Index)
+		if err == nil && strings.HasSuffix(text, "\n") {
+			lines = append(lines, l)
+		}
+	}
+	return lines
+}
+
+// A log is the file of a table. It may say more than the table, and never less.
+type log struct {
+	name     string
+	file     *os.File           // nil: not open
+	has      map[line]time.Time // when each line was last needed
+	unsynced bool
+	unnamed  bool // the name of the file may not be on the disk
+	tidied   time.Time
+}
+
+func (g *log) read() ([]line, error) {
+	g.has = make(map[line]time.Time)
+	text, err := os.ReadFile(g.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	lines := decode(string(text))
+	for _, l := range lines {
+		g.has[l] = time.Time{}
+	}
+	return lines, err
+}
+
+func (g *log) close() {
+	if g.file != nil {
+		g.file.Close()
+		g.file = nil
+	}
+}
+
+// append adds the lines that the file lacks.
+func (g *log) append(lines []line, now time.Time) (err error) {
+	lines = slices.DeleteFunc(lines, func(l line) bool {
+		_, has := g.has[l]
+		if has {
+			g.has[l] = now
+		}
+		return has
+	})
+	if len(lines) == 0 {
+		return nil
+	}
+	text := encode(lines)
+	if g.file == nil {
+		if g.file, err = os.OpenFile(g.name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600); err != nil {
+			return err
+		}
+		g.unnamed, text = true, append([]byte("\n"), text...) // the last line may be cut short
+	}
+	if _, err := g.file.Write(text); err != nil {
+		g.close()
+		return err
+	}
+	for _, l := range lines {
+		g.has[l] = now
+		g.unsynced = g.unsynced || l.kind != tokenLine // a token only orders two sections that are both lost
+	}
+	return nil
+}
+
+func (g *log) sync() (err error) {
+	if !g.unsynced || g.file == nil {
+		return nil
+	}
+	if err = g.file.Sync(); err == nil && g.unnamed {
+		err = durable.SyncDir(filepath.Dir(g.name))
+	}
+	if err == nil {
+		g.unsynced, g.unnamed = false, false
+	}
+	return err
+}
+
+func (g *log) isDue(now time.Time) bool { return len(g.has) > 0 && now.Sub(g.tidied) >= keepTime }
+
+// manyTokens is the number of outdated tokens at which the file is rewritten.
+const manyTokens = 10000
+
+// tidy drops the lines that are neither needed now, nor were a moment ago.
+func (g *log) tidy(needed []line, now time.Time) error {
+	g.tidied = now
+	for _, l := range needed {
+		if _, has := g.has[l]; has {
+			g.has[l] = now
+		}
+	}
+	var kept []line
+	tokens := 0
+	for l, used := range g.has {
+		if now.Sub(used) < keepTime {
+			kept = append(kept, l)
+		} else if l.kind == tokenLine {
+			tokens++
+		}
+	}
+	if len(kept) > 0 && len(kept)+tokens == len(g.has) && tokens < manyTokens {
+		return nil
+	}
+	slices.SortFunc(kept, func(a, b line) int { return a.token.Compare(b.token) }) // the last token counts
+	return g.compact(kept)
+}
+
+// compact replaces the file by one with these lines.
+func (g *log) compact(lines []line) (err error) {
+	if len(g.has) == 0 {
+		return nil
+	}
+	g.close()
+	if len(lines) > 0 {
+		err = durable.ReplaceFile(g.name, encode(lines))
+	} else if err = os.Remove(g.name); err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = durable.SyncDir(filepath.Dir(g.name))
+	}
+	if err != nil {
+		return err
+	}
+	before := maps.Clone(g.has)
+	clear(g.has)
+	for _, l := range lines {
+		g.has[l] = before[l]
+	}
+	g.unsynced = false
+	return nil
+}

@@ -1,0 +1,161 @@
+package mountlock
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/internal/engine/mount/fence"
+	"resonate/internal/engine/peers/session"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+)
+
+// Without a majority, a program gets an exclusive lock only where no other node can have one: under this node's
+// check-out (resonate lock -offline), and on a new file that no peer has heard of.
+
+// checkOutOf returns the token of the check-out that covers s. That of a database covers its shared memory, which
+// SQLite locks only under a lock on the database.
+func (m *Manager) checkOutOf(s locking.Scope) (locking.Token, bool) {
+	token, ok := m.Host.CheckOut(s)
+	if database := appfiles.Named(s.Path).Root; !ok && s == onePath(appfiles.SharedMemory(database)) {
+		token, ok = m.Host.CheckOut(onePath(database))
+		return token, ok && appfiles.IsDatabase(m.Folder.Root.OpenFile)(database)
+	}
+	return token, ok
+}
+
+func (m *Manager) hasCheckedOut(scopes ...locking.Scope) bool {
+	return !slices.ContainsFunc(scopes, func(s locking.Scope) bool {
+		_, ok := m.checkOutOf(s)
+		return !ok
+	})
+}
+
+// isCheckedOut reports whether a check-out keeps h valid. One that follows a lapse says nothing of the time between.
+func (h *Hold) isCheckedOut() bool {
+	return h.lapse.since.Load() == nil && h.m.hasCheckedOut(h.scopes...)
+}
+
+// isAwayWithCheckOut reports whether there is no lease besides. The changes then need no section: the next holder gets
+// them with the end of the check-out.
+func (h *Hold) isAwayWithCheckOut() bool { return h.isCheckedOut() && !h.m.Locks.Sure() }
+
+// useCheckOut is use while locks are unavailable, for a hold that cannot do without one.
+func (h *Hold) useCheckOut() bool {
+	m := h.m
+	if h.alone || !h.o.Sure && !m.ReadOnly || !h.isCheckedOut() {
+		return false
+	}
+	token, _ := m.checkOutOf(h.scopes[0])
+	h.lapse.away = true
+	m.Locks.NarrowUse(nil, h.scopes)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h.keepUnder(&locking.Grant{Token: token})
+	return true
+}
+
+// tendCheckOut requests a claim for a program's lock when the majority is back, so that it outlasts the check-out.
+func (h *Hold) tendCheckOut() {
+	switch l := &h.lapse; {
+	case !h.m.Locks.Sure():
+		l.away = true
+	case !l.locking && (l.away || !h.hasClaims()):
+		h.requestAgain()
+	}
+}
+
+// private has the holds of new files that are locked on this node alone.
+type private struct {
+	any atomic.Bool
+
+	mu    sync.Mutex
+	holds []*Hold
+
+	contact time.Time // when a peer was last heard; the loop owns it
+}
+
+func (p *private) has(path string) bool {
+	if !p.any.Load() {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.holds, func(h *Hold) bool { return h.path == path })
+}
+
+// set adds or removes h, and reports whether it was there.
+func (p *private) set(h *Hold, is bool) (was bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	was = slices.Contains(p.holds, h)
+	p.holds = slices.DeleteFunc(p.holds, func(o *Hold) bool { return o == h })
+	if is {
+		p.holds = append(p.holds, h)
+	}
+	p.any.Store(len(p.holds) > 0)
+	return was
+}
+
+func (m *Manager) noteContact() {
+	for _, p := range m.Sessions.Peers() {
+		if heard := p.Silence.Heard(); heard.After(m.private.contact) {
+			m.private.contact = heard
+		}
+	}
+}
+
+// KeepPrivate withholds the file of h, which has no lock, until h ends. The error is ErrCutOff if a peer may have got
+// the file since it was created.
+func (h *Hold) KeepPrivate(created time.Time) error {
+	m := h.m
+	return m.Loop.Try(m.Loop.Context(), func() error {
+		m.noteContact()
+		if m.ReadOnly || !m.private.has(h.path) && m.private.contact.After(created) {
+			return ErrCutOff
+		}
+		m.private.set(h, true)
+		return nil
+	})
+}
+
+func (h *Hold) endPrivacy() {
+	if m := h.m; m.private.any.Load() && m.private.set(h, false) {
+		go m.Loop.Post(func() { m.resume([]string{h.path}) }) // the caller may be the loop
+	}
+}
+
+// WithholdScratch is called before the shared memory of a database is changed under h, which has no valid lock. Another
+// node may be using that file, so it is treated as if written under a lost lock.
+func (h *Hold) WithholdScratch() error {
+	switch {
+	case h.m.ReadOnly:
+		return ErrCutOff
+	case h.grant != nil:
+		return h.Withhold()
+	}
+	_, err := h.m.fences.Withhold(h.path, merkle.Token{}, time.Now())
+	return err
+}
+
+// isScratch reports whether a section is only the shared memory of a database, and was changed without any lock.
+func isScratch(s fence.Snapshot) bool {
+	return s.Token == merkle.Token{} && len(s.Paths) == 1 && s.Lock == appfiles.SharedMemory(appfiles.Named(s.Lock).Root)
+}
+
+// scratchOwner returns the connected peer whose shared memory was changed by readers that have closed it since, or nil.
+// Its version is put back. To lock the file or to send it would cut off a program that has the database open there.
+func (m *Manager) scratchOwner(s fence.Snapshot) *session.Peer {
+	e := m.Catalog.Tree.Get(s.Lock)
+	if s.State != fence.Lost || !isScratch(s) || !e.Live() {
+		return nil
+	}
+	p := m.Sessions.Peers()[e.Version.Author]
+	if p == nil || p.SendOnly || m.Folder.Root.InUse(s.Lock) {
+		return nil
+	}
+	return p
+}

@@ -1,0 +1,350 @@
+package mountlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/mount/fence"
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/pkg/timers"
+)
+
+// ErrHeld is the error of Hold while another node holds the lock.
+var ErrHeld = errors.New("another node holds the lock")
+
+// ErrCutOff is the error of Hold if no majority is reachable, and the change must not be made without a lock.
+var ErrCutOff = errors.New("no majority of the voters is reachable")
+
+// ErrArriving is the error of Hold if a version is still on its way after Options.Brief.
+var ErrArriving = errors.New("the newest version is still being transferred")
+
+// Arrivals is the part of a Host for files that are still arriving.
+type Arrivals interface {
+	// Adopt turns the covered files that are being transferred into files that are not downloaded, where it can.
+	Adopt(covers func(string) bool)
+	// LacksOnlyContent reports whether the newest version of a path is in the tree, and is not downloaded.
+	LacksOnlyContent(path string) bool
+	// Removable reports whether the version that is on its way to a path can be deleted before it has arrived.
+	Removable(path string) bool
+	// Announced returns a condition that holds when peers have announced the covered files that they are reading now.
+	// It returns nil if there are none.
+	Announced(covers func(string) bool) func() bool
+}
+
+// A Hold is the right to change some paths, with the newest version of them in the folder.
+type Hold struct {
+	m       *Manager
+	o       Options
+	path    string // of the first scope that was asked for
+	scopes  []locking.Scope
+	alone   bool              // the cluster has no other member
+	grant   *locking.Grant    // nil: locks are unavailable, and changes are published without one
+	tokens  []locking.Token   // of the locks that this node had before, if the hold uses several
+	barrier *barriers.Barrier // nil: the newest versions are here
+	until   time.Time         // when it ends at the latest, once it was released
+
+	claim locking.RequestID // of a shared hold, which has no uses; zero: it is exclusive
+	owner string            // of that claim
+
+	madeWay  bool              // see makeWayAfter
+	blocker  locking.RequestID // the claim that its request last waited for
+	advanced time.Time         // see advances
+
+	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
+
+	dropped  atomic.Bool                   // it has ended, though a program may still rely on it
+	section  atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
+	delivery deliveryWait                  // for the changes in section
+	lapse    lapse
+}
+
+// Options are the options of a request for a Hold.
+type Options struct {
+	Sure   bool          // for a program's lock, which needs a majority unless this node is alone
+	Shared bool          // with Sure: without a majority it is granted on this node alone
+	Linked bool          // the other hard links of the file are held, too
+	Dir    bool          // the paths are directories
+	Wait   time.Duration // how long to wait while another node uses the lock; 0: until the context ends
+	Owner  fmt.Stringer  // with Shared: the program, which may join the shared lock of another node; nil: it does not
+
+	Entry   bool          // the newest versions have to be in the tree, and need not be downloaded
+	Removes bool          // with Entry: the paths are deleted, so it is enough that the newest versions are announced
+	Shallow bool          // the versions below the paths are not needed
+	Brief   time.Duration // how long to wait for a version that is on its way; 0: while bytes flow
+
+	resolves bool // it is for a lost section, and waits for no version
+}
+
+const (
+	holdStep    = 20 * time.Millisecond // the interval at which Hold checks whether locks are available
+	publishMost = 5 * time.Second       // how long the end of a hold waits for changes that are read, and not published
+)
+
+// holdOn returns the hold under which a path is changed; nil: there is none.
+func (m *Manager) holdOn(path string) *Hold {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if of := m.byPath[path]; len(of) > 0 {
+		return of[0]
+	}
+	for _, h := range m.trees {
+		if InScopes(h.scopes, path) {
+			return h
+		}
+	}
+	return nil
+}
+
+func (h *Hold) ready() bool { return h.barrier.Passed() }
+
+// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If locks
+// are unavailable, or the lock holder has gone away, it returns a Hold without a lock where o and ReadOnly allow that.
+func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (*Hold, error) {
+	h := &Hold{m: m, o: o, path: scopes[0].Path, scopes: scopes}
+	if !o.resolves && (h.dropIgnored() || !o.Linked && h.useNow()) {
+		return h, nil
+	}
+	for begun, first := time.Now(), true; ; first = false {
+		var state reconcile.Locks
+		var had, here, renamed bool
+		var announced func() bool
+		err := m.Loop.Do(ctx, func() {
+			if renamed = first && h.mayBeRenamed(); renamed {
+				return
+			}
+			if first && !o.Sure && !o.resolves {
+				if announced = m.Host.Announced(h.covers); announced != nil {
+					return
+				}
+			}
+			state = m.Permits.State(time.Now())
+			h.alone = m.Locks == nil || !m.Host.SharesLocks()
+			h.addOtherNames()
+			if state == reconcile.LocksGranted {
+				had = h.use()
+			} else {
+				had = h.useCheckOut()
+			}
+			here = had && h.here()
+			m.allowFastHolds(here)
+		})
+		if err == nil && renamed {
+			h.awaitRename(ctx)
+			begun = time.Now()
+			continue
+		}
+		if err == nil && announced != nil {
+			if err = h.awaitArrival(ctx, announced, func() bool { return true }); err == nil {
+				begun = time.Now()
+				continue
+			}
+		}
+		if err == nil && !had && state == reconcile.LocksGranted {
+			had, err = h.ask(ctx, begun)
+		}
+		switch cutOff := state == reconcile.LocksCutOff; {
+		case err != nil:
+			return nil, err
+		case here:
+			return h, nil
+		case had:
+			return h, h.arrived(ctx)
+		case cutOff && !o.Shared, state == reconcile.NoLocks && !h.alone && o.Sure && !o.Shared:
+			return nil, ErrCutOff
+		case cutOff, state == reconcile.NoLocks:
+			return h, h.arrived(ctx)
+		}
+		if state == reconcile.LocksSoon {
+			timers.ResetIdle(ctx)
+		}
+		if err := timers.Sleep(ctx, holdStep); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// mayBeRenamed reports whether a program locks a file with an unknown name. The file may just have been renamed in the
+// plain folder, and another node may have locked it under its old name.
+func (h *Hold) mayBeRenamed() bool {
+	return h.o.Sure && !h.o.resolves && h.m.Catalog.CurrentDisk(h.path).Kind == 0
+}
+
+// awaitRename waits for the watcher to report such a rename.
+func (h *Hold) awaitRename(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = h.m.Events.Flush(ctx) // without all events, the lock covers the names that are known
+}
+
+// addOtherNames extends the hold of a file to the names that other nodes may know it by: its hard links, and its name
+// before an unpublished rename.
+func (h *Hold) addOtherNames() {
+	m := h.m
+	if !h.o.Linked && !h.o.Sure || h.scopes[0].Kind != locking.OnePath {
+		return
+	}
+	scopes := slices.Clone(h.scopes)
+	for _, name := range m.Host.OtherNames(h.path, h.o.Linked) {
+		scopes = append(scopes, onePath(name))
+	}
+	slices.SortFunc(scopes, locking.Scope.Compare)
+	if scopes = slices.Compact(scopes); !permits.TooMany(scopes) {
+		h.scopes = scopes
+	}
+}
+
+// covers reports whether the hold waits for the versions of a path: those at and below its own. A program's lock also
+// waits for the names that begin with its file's, since a journal belongs to the file that it is named after.
+func (h *Hold) covers(path string) bool {
+	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
+		rest, ok := strings.CutPrefix(path, s.Path)
+		return ok && (h.o.Sure || rest == "" || rest[0] == '/' && !h.o.Shallow)
+	})
+}
+
+// needs is covers without the files of which the hold has all that it needs.
+func (h *Hold) needs(path string) bool {
+	if !h.covers(path) || h.o.Entry && h.m.Host.LacksOnlyContent(path) {
+		return false
+	}
+	return !h.o.Removes || !h.m.Host.Removable(path)
+}
+
+// skipsRelays reports whether the peers may answer the hold's barrier before their own downloads of its path have
+// ended. This node has been told of the version, and needs no content.
+func (h *Hold) skipsRelays() bool {
+	return h.o.Entry && (h.m.Host.Expects(h.covers) || h.m.Host.LacksOnlyContent(h.path))
+}
+
+// here reports whether the newest version is in the folder.
+func (h *Hold) here() bool {
+	if h.o.resolves {
+		return h.ready()
+	}
+	if h.o.Entry && h.ready() {
+		h.m.Host.Adopt(h.covers)
+	}
+	h.m.Host.Hurry(h.needs)
+	// If the last holder has gone without releasing the lock, nothing says which files it has changed. So a program's
+	// lock then waits some seconds for all.
+	all := h.o.Sure && h.barrier.FencedWithin(2*barriers.AnswerTime)
+	return h.ready() && !h.m.blocks(h) && !h.m.Host.Expects(h.needs) &&
+		(h.grant == nil || !h.m.Host.AwaitsVersion(h.needs, h.o.Sure, all))
+}
+
+// arrived returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
+func (h *Hold) arrived(ctx context.Context) error {
+	err := h.awaitArrival(ctx, h.here, func() bool {
+		return h.m.Host.AwaitsVersion(h.needs, false, false) || h.m.Host.Expects(h.needs)
+	})
+	if err != nil {
+		h.End()
+	}
+	return err
+}
+
+// awaitArrival returns when done holds. It waits as long as something is underWay, or for Options.Brief.
+func (h *Hold) awaitArrival(ctx context.Context, done, underWay func() bool) error {
+	var w deliveryWait
+	begun, late := time.Now(), false
+	err := h.m.Loop.Await(ctx, func() bool {
+		if done() {
+			return true
+		}
+		arrives := underWay()
+		if w.probe(h.m, time.Now()); arrives || !h.ready() {
+			timers.ResetIdle(ctx)
+		}
+		late = arrives && h.o.Brief > 0 && time.Since(begun) >= h.o.Brief
+		return late
+	})
+	if err == nil && late {
+		return ErrArriving
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return ErrHeld
+	}
+	return err
+}
+
+// Valid reports whether the lock is still held.
+func (h *Hold) Valid() bool {
+	s := h.section.Load()
+	return h.hasLock() && h.lapse.since.Load() == nil && (s == nil || h.m.fences.State(s) == fence.Held)
+}
+
+func (h *Hold) hasLock() bool {
+	return h.grant == nil || !h.dropped.Load() && (h.hasClaims() || h.isCheckedOut())
+}
+
+// hasClaims reports whether the claims under which h was granted are valid.
+func (h *Hold) hasClaims() bool {
+	return !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
+}
+
+// check reports whether one of the hold's locks is still held, and covers s.
+func (h *Hold) check(s locking.Scope) bool {
+	holds := func(t locking.Token) bool { return h.m.Locks.Check(s, t) }
+	return holds(h.token()) || slices.ContainsFunc(h.tokens, holds)
+}
+
+// Sure reports whether no other node can have the lock.
+func (h *Hold) Sure() bool { return h.grant != nil || h.alone }
+
+// errUnlocked ends the wait of a hold that continues without its lock.
+var errUnlocked = errors.New("the lock is not needed")
+
+// ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
+// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has Options.Sure.
+func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
+	if !h.o.Sure && !h.m.ReadOnly && h.m.Permits.LeaderAbsent() {
+		return true, nil
+	}
+	borrowed, others := h.borrowAll()
+	if len(others) > 0 {
+		err = h.await(ctx, others, begun)
+	}
+	if h.grant == nil {
+		h.m.Permits.EndUses(borrowed)
+	}
+	switch {
+	case err == errUnlocked:
+		return true, nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return false, ErrHeld
+	}
+	return h.grant != nil, err // without a grant the caller asks again: there may be a new leader
+}
+
+// queuedPatience is how long a rename waits behind another node's request, by when a delegation would be recalled.
+const queuedPatience = 300 * time.Millisecond
+
+// judgeWait returns an error if a hold that waits behind b continues without its lock, or has waited long enough. The
+// time counts only while another node is known to use the lock: detecting an absent node takes longer.
+func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
+	m, now := h.m, time.Now()
+	if absent && !h.o.Sure {
+		return errUnlocked
+	}
+	if renames := len(h.scopes) > 1 && !h.o.Sure && !h.o.Linked; renames && now.Sub(begun) >= queuedPatience && permits.WaitsForOwn(m.Locks, b) {
+		return errUnlocked // it is then published as a rename in the plain folder is
+	}
+	busy := !h.o.Sure && m.ReadOnly
+	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {
+		holder := m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
+		busy = h.o.Sure || answers(holder) || b.Explicit() || b.Firm() && holder == nil && !absent || m.ReadOnly
+	}
+	if !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait || now.Sub(h.advanced) < h.o.Wait {
+		return nil
+	}
+	return ErrHeld
+}

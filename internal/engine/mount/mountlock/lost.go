@@ -1,0 +1,352 @@
+package mountlock
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/mount/fence"
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/problems"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// This file resolves the sections of package fence whose lock was lost. Until then, nothing at their paths is
+// published, announced or put in place.
+//
+// A section is overtaken as soon as a peer announces a later version of one of its paths. Each path then gets the
+// peers' version, and changes that no peer has received become conflict copies. Otherwise this node takes the lock
+// again, and asks the peers for their versions. If none is later, the changes are sent like any others.
+
+// fencesFile is in the state directory.
+const fencesFile = "fences"
+
+// askAgainTime is the pause after a round of questions that has decided nothing.
+const askAgainTime = 200 * time.Millisecond
+
+// A resolution is the state of one lost section.
+type resolution struct {
+	locking bool              // the lock is being asked for
+	hold    *Hold             // nil: it is not held
+	asking  bool              // the peers were asked for their versions
+	asked   *barriers.Barrier // the barrier that follows those requests; nil: there is no peer
+	after   time.Time
+}
+
+func (o *resolution) unlock() {
+	if o.hold != nil {
+		o.hold.m.Drop(o.hold)
+	}
+	o.hold = nil
+}
+
+// Withholds reports whether a path belongs to a lost section, or has a lock that only this node knows of.
+func (m *Manager) Withholds(path string) bool {
+	return m.fences.StateOf(path) >= fence.Lost || m.private.has(path)
+}
+
+// Defers reports whether peers' versions of a path have to wait.
+func (m *Manager) Defers(path string) bool {
+	return m.fences.StateOf(path) >= fence.Lost && m.yielding[path] == nil
+}
+
+// blocks reports whether a hold has to wait for a resolution.
+func (m *Manager) blocks(h *Hold) bool {
+	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
+		state := m.fences.StateOf(s.Path)
+		return state == fence.Overtaken || state == fence.Lost && h.o.Sure && h.Sure() && h.hasLock()
+	})
+}
+
+// Tend continues to resolve the lost sections, and removes the finished ones from the table.
+func (m *Manager) Tend(now time.Time) {
+	m.noteContact()
+	m.tendLapses(now)
+	for _, s := range m.fences.Unresolved() {
+		if m.lost[s.Section] == nil {
+			m.lost[s.Section] = new(resolution)
+		}
+		if m.Loop.WakeIn(askAgainTime); m.Catalog.Scanned() {
+			m.advance(s, m.lost[s.Section], now)
+		}
+	}
+	more, err := m.fences.Tidy(now, func(path string) bool {
+		if m.Host.Work(path).unsent() {
+			return false
+		}
+		return m.isStored(path) || len(m.Sessions.Peers()) == 0 && m.Locks.Status().Leading
+	})
+	if m.failed(err); more {
+		m.Loop.WakeIn(time.Second)
+	}
+}
+
+// fencesOwner is the owner of a problem with the file of sections.
+const fencesOwner problems.Owner = "locked sections"
+
+// failed shows the result of a write of the sections in the status, and reports whether it is an error.
+func (m *Manager) failed(err error) bool {
+	if err == nil {
+		m.Problems.Clear(fencesOwner, folder.StateDir)
+		return false
+	}
+	m.Problems.Report(fencesOwner, folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+m.Folder.State)
+	return true
+}
+
+func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
+	if s.State == fence.Lost && m.isOvertaken(s) {
+		if m.failed(m.fences.Overtake(s.Section, now)) {
+			return
+		}
+		s.State, o.asking, o.after = fence.Overtaken, false, now
+	}
+	if s.State == fence.Overtaken { // so that the peers need not wait
+		o.unlock()
+	}
+	switch {
+	case s.State == fence.Lost && m.regains(s.Section):
+	case s.State == fence.Lost && m.hasCheckedOut(onePath(s.Lock)) && !m.Locks.Sure(): // it was lost only by a restart
+		m.resolve(s.Section, s.Paths...)
+	case o.asking && !o.asked.Passed(), now.Before(o.after):
+	case o.asking:
+		o.asking, o.after = false, now.Add(askAgainTime)
+		m.answered(s, o)
+	case s.State == fence.Overtaken && m.isYielding(s):
+	case s.State == fence.Lost && isScratch(s) && m.Host.SharesLocks() && !m.Locks.Sure(): // it may need no lock
+	case s.State == fence.Overtaken, o.hold != nil, m.scratchOwner(s) != nil:
+		o.asking, o.asked = true, m.askPeers(s.Lock, s.Token, s.Paths)
+	case !o.locking:
+		m.lock(s, o)
+	}
+	for _, path := range s.Paths {
+		if m.Host.Work(path).Deleted && m.yielding[path] != nil { // it was moved aside
+			m.Host.DropChange(path)
+			m.Host.Resume(path)
+		}
+	}
+}
+
+// isOvertaken reports whether a peer has announced a version that was made after the lock was lost, or without a lock.
+func (m *Manager) isOvertaken(s fence.Snapshot) bool {
+	return slices.ContainsFunc(s.Paths, func(path string) bool { return m.isOvertakenAt(path, s.Token) })
+}
+
+func (m *Manager) isOvertakenAt(path string, lost merkle.Token) bool {
+	synced := m.Catalog.Tree.Get(path)
+	return slices.ContainsFunc(m.Host.Incoming(path), func(e *merkle.Entry) bool {
+		isNew := synced == nil || synced.Version.Vector.Of(e.Version.Author) < e.Version.Stamp
+		return isNew && m.mayFollow(e, lost)
+	})
+}
+
+// mayFollow reports whether another node has made e under a later lock than a lost one, or without a lock.
+func (m *Manager) mayFollow(e *merkle.Entry, lost merkle.Token) bool {
+	v := e.Version
+	return v.Author != m.Self && (v.Token == merkle.Token{} || v.Token.Compare(lost) > 0)
+}
+
+// isYielding reports whether a peer's version is on its way to each path.
+func (m *Manager) isYielding(s fence.Snapshot) bool {
+	return !slices.ContainsFunc(s.Paths, func(path string) bool {
+		w := m.Host.Work(path)
+		return m.yielding[path] == nil || len(m.Host.Incoming(path)) == 0 || w.Changed && !w.Deleted
+	})
+}
+
+// lock requests the lock of a section on a worker.
+func (m *Manager) lock(s fence.Snapshot, o *resolution) {
+	o.locking = true
+	m.Loop.Go(func() {
+		h, err := m.Hold(m.Loop.Context(), []locking.Scope{onePath(s.Lock)}, Options{Sure: true, Wait: time.Second, resolves: true})
+		m.Loop.Post(func() {
+			switch o.locking = false; {
+			case err != nil:
+				o.after = time.Now().Add(askAgainTime)
+			case m.lost[s.Section] == o:
+				o.hold = h
+			default:
+				m.Drop(h)
+			}
+		})
+	})
+}
+
+// askPeers asks the peers for their versions of the paths of a lock. It returns the barrier that follows the requests.
+func (m *Manager) askPeers(lock string, token merkle.Token, paths []string) *barriers.Barrier {
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(m.Sessions.Peers())), func(p *session.Peer) bool { return p.SendOnly })
+	for _, p := range peers {
+		for _, ask := range syncproto.Ask(paths, nil) {
+			m.Sessions.Send(p, ask)
+		}
+	}
+	m.Loop.WakeIn(0)
+	return m.Barriers.AskLost(onePath(lock), token, peers...)
+}
+
+// HasLostLater reports whether this node Withholds changes that it has made under a later lock than a peer's lost one.
+func (m *Manager) HasLostLater(b *syncproto.Barrier) bool {
+	if b.Lost == (merkle.Token{}) {
+		return false
+	}
+	s := m.fences.Of(b.Path)
+	return s.State >= fence.Lost && s.Token.Compare(b.Lost) > 0
+}
+
+// answered continues a resolution when the peers have announced their versions.
+func (m *Manager) answered(s fence.Snapshot, o *resolution) {
+	b, hold := o.asked, o.hold
+	defer o.unlock()
+	if p := m.scratchOwner(s); p != nil && slices.Contains(b.Answered(), p.ID) {
+		if m.failed(m.fences.Overtake(s.Section, time.Now())) {
+			return
+		}
+		s.State = fence.Overtaken
+	}
+	switch {
+	case b != nil && (b.LostLater() || len(b.Answered()) == 0):
+	case s.State == fence.Overtaken && b != nil:
+		for _, path := range s.Paths {
+			m.yield(s.Section, path)
+		}
+	case s.State == fence.Lost && hold != nil && hold.Valid():
+		m.resolve(s.Section, s.Paths...)
+	}
+}
+
+// resolve lets paths be synced again.
+func (m *Manager) resolve(s *fence.Section, paths ...string) {
+	m.failed(m.fences.Resolve(s, paths...))
+	if m.fences.Of(s.Lock).Section != s {
+		m.forget(s)
+	}
+	m.resume(paths)
+}
+
+// forget ends the resolution of a section.
+func (m *Manager) forget(s *fence.Section) {
+	if o := m.lost[s]; o != nil {
+		o.unlock()
+		delete(m.lost, s)
+	}
+}
+
+// resume continues the work at paths that were withheld.
+func (m *Manager) resume(paths []string) {
+	for _, path := range paths {
+		delete(m.yielding, path)
+		for _, p := range m.Sessions.Peers() {
+			p.Announce(path, false)
+		}
+		m.Host.Resume(path)
+	}
+	m.Loop.WakeIn(0)
+}
+
+// yield replaces a path of an overtaken section by the version that the peers have announced.
+func (m *Manager) yield(s *fence.Section, path string) {
+	w, incoming, synced := m.Host.Work(path), m.Host.Incoming(path), m.Catalog.Tree.Get(path)
+	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(synced.Version.Vector) }
+	delivered := synced == nil || synced.Version.Author != m.Self || slices.ContainsFunc(incoming, known)
+	now := m.Folder.DiskAt(path)
+	switch {
+	case w.Reading: // try again in the next round
+		return
+	case now.Kind == merkle.Dir, delivered && !w.Changed && m.isRecorded(path, now) && (now.Kind != 0 || !synced.Live()):
+		m.resolve(s, path)
+		return
+	case now.Kind != 0 && !m.Host.MoveAside(path):
+		return
+	}
+	if m.Host.Refetch(path, !delivered && len(incoming) == 0); len(m.Host.Incoming(path)) == 0 {
+		m.resolve(s, path)
+		return
+	}
+	m.yielding[path] = s
+	m.Host.Resume(path)
+}
+
+// isRecorded reports whether the file at a path is the one that was last read there. The watcher may not have reported
+// the last write before the machine slept.
+func (m *Manager) isRecorded(path string, now index.Disk) bool {
+	d := m.Catalog.CurrentDisk(path)
+	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
+}
+
+// errUndelivered reports that the lock of a Hold was lost before a peer has the change.
+var errUndelivered = errors.New("the lock was lost before a peer had the changes")
+
+// Add notes that a program which has locked the file of h is about to change paths.
+func (h *Hold) Add(paths []string) error {
+	if h.grant == nil || h.isAwayWithCheckOut() {
+		return nil
+	}
+	paths = h.m.synced(paths)
+	h.lapse.noteWritten(paths)
+	s, err := h.m.fences.Add(validity{h}, h.path, merkle.Token(h.token()), paths, time.Now())
+	if s == nil {
+		return errUndelivered
+	}
+	h.section.Store(s)
+	return err
+}
+
+// Withhold is Add for the locked file itself, while the lock has lapsed.
+func (h *Hold) Withhold() error {
+	s, err := h.m.fences.Withhold(h.path, merkle.Token(h.token()), time.Now())
+	h.section.Store(s)
+	return err
+}
+
+// validity is a Hold as its section sees it.
+type validity struct{ h *Hold }
+
+func (v validity) Valid() bool { return v.h.hasLock() }
+
+// deliverMost is how long the release of a program's lock waits for peers that answer, and make no progress.
+const deliverMost = 10 * time.Second
+
+// mayEnd reports whether the peers have the changes of a released hold, or waiting for that is useless.
+func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
+	section := h.section.Load()
+	if section == nil || h.isAwayWithCheckOut() {
+		return true
+	}
+	s := m.fences.Of(section.Lock)
+	if s.Section != section || s.State != fence.Held || s.Holds > 1 { // a later hold has the same lock
+		return true
+	}
+	lacking := slices.DeleteFunc(s.Paths, func(path string) bool { return m.isDelivered(h, path, now) })
+	if len(lacking) == 0 {
+		return true
+	}
+	m.Host.SkipWait(lacking...)
+	if h.delivery.probe(m, now); m.delivers(lacking, now) {
+		h.delivery.progressed = now
+	}
+	waited := now.Sub(h.delivery.progressed)
+	mayStore := func(path string) bool {
+		_, may := m.Copies.Stored(m.need(path, time.Time{}))
+		return may
+	}
+	useless := waited > deliverMost || waited > session.SilentTime && !slices.ContainsFunc(lacking, mayStore)
+	return useless && m.Locks.Unheard() < permits.ProbeAgain
+}
+
+// isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
+// for the paths that its hold covers. A peer with -lazy has to know of the version, and fetches it when it is read.
+func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
+	if m.Host.Work(path).unsent() {
+		return false
+	}
+	peers := m.Copies.Present(now)
+	_, all := m.Copies.Among(peers, path)
+	return all && len(peers) > 0 || !h.Shared() && h.covers(path) && m.isStored(path)
+}

@@ -1,0 +1,235 @@
+// Package mountlock takes the lock of a path before a mount changes the path (see package fusefs). Such a lock is a
+// Hold.
+//
+// The replica finds the change on disk, like any program's, and publishes it under that same lock. A second request
+// would queue behind the nodes that wait for the first lock.
+//
+// A Hold uses a delegation that this node already has (use.go), or asks the lock table (hold.go). It ends when the
+// changes made under it are published (release.go). A program's own lock, from flock or fcntl, also waits until peers
+// have the changes (reach.go). If such a lock is lost, its changes are withheld until it is known whether another node
+// has changed the same files (lost.go). One that lasts is shown to all nodes, and may be shared with them (program.go).
+// One that has expired returns to its program if no other node has used it meanwhile (lapse.go).
+//
+// How long a program waits in a silence is in lease.go, and which locks it gets without a majority in away.go.
+package mountlock
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/internal/engine/disk/events"
+	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/mount/fence"
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/problems"
+	"resonate/internal/folder"
+	"resonate/locking"
+	"resonate/locking/lockservice"
+	"resonate/merkle"
+)
+
+// A Host is what a Manager needs of its replica. The loop calls it.
+type Host interface {
+	Arrivals
+	Local
+	Files
+	// SharesLocks reports whether the cluster has another member, which locks must keep out.
+	SharesLocks() bool
+	// CheckOut returns the token of this node's check-out that covers s. Any goroutine may call it.
+	CheckOut(s locking.Scope) (_ locking.Token, ok bool)
+	// CountIncoming returns how many paths have a peer's version waiting.
+	CountIncoming() int
+	// Hurry fetches the incoming versions of the covered paths first.
+	Hurry(covers func(string) bool)
+	// SkipWait has new paths sent without waiting for a rule file, because a program waits for them.
+	SkipWait(paths ...string)
+	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
+	// one counts that has to be asked for again. With all, the versions of other paths count too.
+	AwaitsVersion(covers func(string) bool, retried, all bool) bool
+	// Expects reports whether the mount shows a version of a covered path that is not in the folder yet.
+	Expects(covers func(string) bool) bool
+	// Resume continues the work that has waited at a path.
+	Resume(path string)
+}
+
+// Local is what a Manager needs to know of unpublished changes. The loop calls it.
+type Local interface {
+	// Observe scans paths as if the watcher had reported them.
+	Observe(paths ...string)
+	// Work returns what is unpublished at a path.
+	Work(path string) Work
+	// Unsent returns a new list of the paths that are changed or being read, and CountUnsent its length.
+	Unsent() []string
+	CountUnsent() int
+	// OtherNames returns the name that a file had before an unpublished rename, and with linked its hard links.
+	OtherNames(path string, linked bool) []string
+}
+
+// Files is what a Manager needs of its replica to resolve a lost lock. The loop calls it.
+type Files interface {
+	// Incoming returns the peers' versions that wait at a path.
+	Incoming(path string) []*merkle.Entry
+	// DropChange forgets the unpublished change of a path.
+	DropChange(path string)
+	// MoveAside makes a conflict copy of the file at a path, and reports whether it could. It removes the shared
+	// memory of a database instead.
+	MoveAside(path string) bool
+	// Refetch forgets what is on disk at a path, and fetches the synced version. With unknown, no peer has heard of
+	// that version, and it is forgotten too.
+	Refetch(path string, unknown bool)
+}
+
+// Work is what is unpublished at a path.
+type Work struct {
+	Changed bool // a change waits to be published
+	Deleted bool // that change is a deletion
+	Reading bool // the file is being read
+	Resting bool // it changes during every read, and is left alone for a while
+	Held    bool // a change waits for the user's approval, or is being undone
+}
+
+func (w Work) unsent() bool { return w.Changed || w.Reading }
+
+// progresses reports whether the file is being read now. That takes as long as its size requires.
+func (w Work) progresses() bool { return w.Reading && !w.Resting }
+
+// Config has the dependencies of a Manager.
+type Config struct {
+	Self     merkle.NodeID
+	ReadOnly bool // without a majority of the voters, no change is allowed
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Loop     *loop.Loop
+	Events   *events.Source
+	Problems *problems.Set
+	Sessions *session.Manager
+	Copies   *copies.Tracker
+	Barriers *barriers.Set
+	Permits  *permits.Manager
+	Locks    *lockservice.Service // nil: no change needs a lock. It may be set until the loop runs
+	Host     Host
+	Log      *slog.Logger
+}
+
+// A Manager has the holds of one replica. Any goroutine but the loop may call the methods that take a context, and
+// Wrote. Only the loop may call the others.
+type Manager struct {
+	Config
+	fences *fence.Table
+
+	settle   atomic.Pointer[func(context.Context)] // see ShowIn; nil: there is no mount
+	released released
+	private  private
+
+	mu       sync.Mutex
+	byPath   map[string][]*Hold // by each of their paths
+	trees    []*Hold            // those that cover a whole directory
+	programs []*Hold            // those of the locks that programs have now
+	atRest   bool               // see useNow
+
+	// The loop owns the rest.
+	ending    []*Hold // they end when their changes are published
+	endedLast time.Time
+	lapsesAt  time.Time // when tendLapses is due
+	lost      map[*fence.Section]*resolution
+	yielding  map[string]*fence.Section // the paths that are to get a peer's version, whatever is synced here
+}
+
+// New returns a Manager without holds. Call Load next.
+func New(c Config) *Manager {
+	return &Manager{
+		Config: c, released: released{more: make(chan struct{}, 1)}, byPath: make(map[string][]*Hold),
+		lost: make(map[*fence.Section]*resolution), yielding: make(map[string]*fence.Section),
+	}
+}
+
+// Load loads the locked sections of the last run.
+func (m *Manager) Load() (err error) {
+	m.fences, err = fence.Open(filepath.Join(m.Folder.State, fencesFile))
+	return err
+}
+
+// Close closes the file of sections.
+func (m *Manager) Close() {
+	if m.fences != nil {
+		_ = m.fences.Close() // else the next run resolves more sections than it has to
+	}
+}
+
+// ShowIn registers a mount. settle returns when the mount shows all that is in the folder.
+func (m *Manager) ShowIn(settle func(context.Context)) { m.settle.Store(&settle) }
+
+// Settle returns when the mount, if there is one, shows all that is in the folder.
+func (m *Manager) Settle(ctx context.Context) {
+	if settle := m.settle.Load(); settle != nil {
+		(*settle)(ctx)
+	}
+}
+
+// StartBarrier is called with each new grant of a lock. See barriers.Set.AfterGrant.
+func (m *Manager) StartBarrier(g *locking.Grant, about locking.Scope, only bool) *barriers.Barrier {
+	m.lapsesAt = time.Time{} // a lapsed hold would keep this lock in use
+	return m.Barriers.AfterGrant(g, about, only, m.settle.Load() != nil)
+}
+
+// Any reports whether there is a hold.
+func (m *Manager) Any() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.byPath)+len(m.trees)+len(m.ending) > 0
+}
+
+// Covers reports whether a path is changed under a hold, and whether the peers have announced their versions since.
+func (m *Manager) Covers(path string) (held, ready bool) {
+	h := m.holdOn(path)
+	return h != nil, h != nil && h.ready()
+}
+
+// TokenFor returns the token of the hold under which path is changed, and whether that hold is ready. held is false if
+// there is none, or if its lock is lost or does not cover s.
+func (m *Manager) TokenFor(s locking.Scope, path string) (token merkle.Token, held, ready bool) {
+	if h := m.holdOn(path); h != nil && (!h.ready() || h.check(s)) {
+		return merkle.Token(h.token()), true, h.ready()
+	}
+	return token, false, false
+}
+
+// Drop ends a hold at once. Its changes must be published already.
+func (m *Manager) Drop(h *Hold) {
+	if h.grant != nil {
+		h.drop()
+	}
+}
+
+// InSection reports whether a path was changed under a program's lock, and the next holder of that lock needs it.
+func (m *Manager) InSection(path string) bool { return m.fences.StateOf(path) != fence.None }
+
+// Yields reports whether a path is to get a peer's version, whatever is synced here.
+func (m *Manager) Yields(path string) bool { return m.yielding[path] != nil }
+
+// Yielded notes that such a path has got the peer's version.
+func (m *Manager) Yielded(path string) { m.resolve(m.yielding[path], path) }
+
+func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
+
+// InScopes reports whether path is in one of scopes.
+func InScopes(scopes []locking.Scope, path string) bool {
+	return slices.ContainsFunc(scopes, func(s locking.Scope) bool { return s.Covers(onePath(path)) })
+}
+
+// Higher returns the higher of two tokens.
+func Higher(t, u merkle.Token) merkle.Token {
+	if t.Compare(u) < 0 {
+		return u
+	}
+	return t
+}

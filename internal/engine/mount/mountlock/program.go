@@ -1,0 +1,197 @@
+package mountlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/engine/peers/session"
+	"resonate/locking"
+	"resonate/locking/lockservice"
+	"resonate/merkle"
+	"resonate/pkg/timers"
+)
+
+// A program's lock begins as an exclusive use of a delegation, like any hold: that costs no message, and a database
+// that reads and then writes needs no second request. If the lock lasts, the mount declares it or, if it is only
+// shared, replaces it by a shared claim. A shared lock that meets such a claim of another node joins it.
+//
+// A shared hold allows no change. A node that has one asks for the right to change the file by an upgrade, which goes
+// ahead of the requests that wait for its shared claim. So does the request to rename a locked file's directory.
+
+// ErrDeadlock is the error of Hold if this node and another share a lock, and each waits for the other to release it.
+var ErrDeadlock = fmt.Errorf("%w, and waits for this node", ErrHeld)
+
+// These end a wait, and make Hold send another request.
+var (
+	errJoin  = errors.New("the lock is shared")
+	errAgain = errors.New("the request is withdrawn")
+)
+
+const (
+	// shareWait is how long Share waits for the requests that are queued before it.
+	shareWait = 2 * time.Second
+	// makeWayAfter is how long a request waits for a delegation until it goes to the end of the queue, once. The holder
+	// may be queued behind it for a claim of its own, and a leader of an earlier release does not make way for that.
+	makeWayAfter = time.Second
+)
+
+// Declare shows all nodes that a program has locked the file of h, by a claim on that file alone. It does not wait.
+func (h *Hold) Declare(owner string, since time.Time) {
+	if h.grant == nil {
+		return
+	}
+	if owner = locking.StampOwner(since, owner); !h.Shared() && !h.isAwayWithCheckOut() {
+		h.declare(owner)
+	}
+	h.noteDeclared(owner)
+}
+
+func (h *Hold) declare(owner string) {
+	for _, s := range h.scopes {
+		h.m.Locks.Declare(s, owner)
+	}
+}
+
+// Shared reports whether programs on other nodes may hold the lock, too. Then h allows no change.
+func (h *Hold) Shared() bool { return h.claim != locking.RequestID{} }
+
+// Share returns a shared Hold to replace h, which the caller then ends. It returns nil if h is to stay.
+func (h *Hold) Share(owner string, since time.Time) *Hold {
+	if h.grant == nil || h.Shared() && h.owner == owner || h.isCheckedOut() {
+		return nil
+	}
+	m := h.m
+	ctx, cancel := context.WithTimeout(m.Loop.Context(), shareWait)
+	defer cancel()
+	shared := &Hold{m: m, o: Options{Sure: true}, path: h.path, scopes: h.scopes, owner: owner}
+	err := m.Permits.Await(ctx, permits.Request{
+		Scopes: h.scopes, Claim: locking.SharedByProgram(h.scopes, locking.StampOwner(since, owner)),
+		Keep:  func(id locking.RequestID, g *locking.Grant) { shared.claim, shared.grant = id, g },
+		Judge: func(*locking.Claim, bool) error { return nil },
+	})
+	if err != nil || shared.grant == nil {
+		return nil
+	}
+	if !h.Valid() { // another node may have changed the file in between
+		shared.End()
+		return nil
+	}
+	shared.noteDeclared(locking.StampOwner(since, owner))
+	return shared
+}
+
+var wholeFolder = []locking.Scope{{Kind: locking.Tree}}
+
+// await asks the lock table for scopes. It returns nil without a grant if the caller is to ask again.
+func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Time) error {
+	var blocker *locking.Claim
+	asked := time.Now()
+	r := permits.Request{Scopes: scopes, Keep: func(_ locking.RequestID, g *locking.Grant) { h.keep(g) }}
+	if h.m.sharesAny(scopes) && !h.o.Shared || !h.o.Sure && h.m.locksAny(scopes) {
+		r.Claim = locking.Upgrade(scopes)
+	}
+	r.Judge = func(b *locking.Claim, absent bool) error {
+		if blocker = b; h.advances(b) {
+			h.blocker, h.advanced = b.Request, time.Now()
+			timers.ResetIdle(ctx)
+		}
+		if h.o.Sure && h.m.lacksMajority() {
+			return errAgain // Hold decides what is possible without one
+		}
+		if (h.o.Sure || h.m.ReadOnly && h.m.locksAny(wholeFolder)) && h.m.awaitsLeader() {
+			h.advanced = time.Now()
+			timers.ResetIdle(ctx)
+			return nil
+		}
+		if err := h.judgeWait(b, absent, begun); err != nil || absent && !h.joins(b) {
+			return err
+		}
+		return h.judgeRequest(r.Claim, b, time.Since(asked))
+	}
+	err := h.m.Permits.Await(ctx, r)
+	if err == errJoin {
+		h.owner = h.o.Owner.String()
+		r.Claim = locking.SharedByProgram(scopes, locking.StampOwner(time.Now(), h.owner))
+		r.Keep = func(id locking.RequestID, g *locking.Grant) { h.claim = id; h.keep(g) }
+		err = h.m.Permits.Await(ctx, r)
+	}
+	switch {
+	case err == errAgain:
+		h.madeWay = true
+		return nil
+	case errors.Is(err, lockservice.ErrDeadlock):
+		return ErrDeadlock
+	case !h.o.Sure && (errors.Is(err, ErrHeld) || errors.Is(err, context.DeadlineExceeded)):
+		h.m.Permits.LogBusy(h.path, blocker)
+	}
+	return err
+}
+
+// advances reports whether a wait behind b is work that goes on, and does not count against its time-out. For a change,
+// that is a queue which moves. For a program's lock, it is a node that has no such lock: one that lasts is declared.
+// That node still delivers its data, or is silent until its lease ends.
+func (h *Hold) advances(b *locking.Claim) bool {
+	if b == nil || b.Firm() {
+		return false
+	}
+	if !h.o.Sure {
+		return b.Request != h.blocker
+	}
+	holder := h.m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
+	return b.Held && !h.o.resolves && (!answers(holder) || holder.WantsNotices())
+}
+
+// answers reports whether a peer, which may be nil, is connected and not late with an answer.
+func answers(p *session.Peer) bool {
+	return p != nil && p.Silence.Left(time.Now()) > session.SilentTime-barriers.ProbeAfter
+}
+
+// judgeRequest returns an error if a request that has waited behind b is to be replaced. c is nil for a delegation.
+func (h *Hold) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Duration) error {
+	switch {
+	case b == nil:
+	case c != nil:
+		if c.Delegation && waited >= 2*makeWayAfter && h.stuckBehind(b) {
+			return ErrDeadlock
+		}
+	case h.joins(b):
+		return errJoin
+	case b.Held && !b.Firm() && waited >= makeWayAfter && !h.madeWay:
+		return errAgain
+	}
+	return nil
+}
+
+// joins reports whether h may share the lock b.
+func (h *Hold) joins(b *locking.Claim) bool {
+	return b != nil && b.Held && b.Mode == locking.Shared && h.o.Shared && h.o.Owner != nil
+}
+
+// stuckBehind reports whether b, which blocks an upgrade, is queued for a shared lock of this node. Only a leader of an
+// earlier release leaves it there.
+func (h *Hold) stuckBehind(b *locking.Claim) bool {
+	return !b.Held && b.Mode != locking.Shared && h.m.Locks.Unheard() == 0 && h.m.sharesAny(b.Scopes)
+}
+
+// sharesAny reports whether a program of this node has a shared claim in scopes.
+func (m *Manager) sharesAny(scopes []locking.Scope) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.programs, func(h *Hold) bool { return h.Shared() && h.overlaps(scopes) })
+}
+
+// locksAny reports whether a program of this node has a lock in scopes.
+func (m *Manager) locksAny(scopes []locking.Scope) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.programs, func(h *Hold) bool { return h.overlaps(scopes) })
+}
+
+func (h *Hold) overlaps(scopes []locking.Scope) bool {
+	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return slices.ContainsFunc(scopes, s.Overlaps) })
+}

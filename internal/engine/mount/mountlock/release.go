@@ -1,0 +1,207 @@
+package mountlock
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"resonate/internal/engine/state/loop"
+)
+
+// This file ends a Hold when the changes that were made under it are published.
+
+// released is the queue of holds that are to end. Any goroutine may add to it.
+type released struct {
+	mu       sync.Mutex
+	list     []*Hold
+	more     chan struct{}
+	gathers  bool    // a timer will call wake
+	flushing []*Hold // those that were taken from list, and whose events are awaited
+
+	scanned string // the file that Wrote has last passed to the loop, until its hold is released
+
+	since   time.Time       // the start of the window in which files are counted
+	files   map[string]bool // changed since
+	rushing bool            // the previous window had many
+}
+
+// While a program changes many files at once, their changes gather and are published together. That takes a third less
+// processor time, which the program needs.
+const (
+	RushPause = 100 * time.Millisecond
+	rushTime  = 100 * time.Millisecond
+	RushFiles = 16 // in that time
+)
+
+// WritePause is how long events gather after a write in the mount, so that a series of writes needs one check. The
+// mount itself reports when the file is closed. The watcher's report then makes the loop read the file again, and must
+// not delay sending it. So the end of its hold, which needs that report, waits as long, unless something else changes.
+const WritePause = 4 * time.Millisecond
+
+// rushes counts a file that was changed, and reports whether many are. The caller holds the mutex.
+func (q *released) rushes(path string, now time.Time) bool {
+	if past := now.Sub(q.since); past > rushTime {
+		q.rushing = len(q.files) > RushFiles && past < 2*rushTime
+		q.since, q.files = now, make(map[string]bool)
+	}
+	q.files[path] = true
+	return q.rushing || len(q.files) > RushFiles
+}
+
+// unreported reports whether the watcher may not have reported the change under a released hold yet. A later change
+// must not be scanned before it. An earlier change of the one file that is to be scanned does not count.
+func (q *released) unreported(scanned ...string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	other := func(h *Hold) bool {
+		return len(scanned) != 1 || len(h.scopes) != 1 || h.scopes[0] != onePath(scanned[0])
+	}
+	return slices.ContainsFunc(q.list, other) || slices.ContainsFunc(q.flushing, other)
+}
+
+// scansNow reports whether a closed file is to be scanned before the watcher reports it.
+func (q *released) scansNow(path string) bool {
+	unreported := q.unreported(path)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.rushes(path, time.Now()) || unreported {
+		return false
+	}
+	q.scanned = path
+	return true
+}
+
+// wake wakes EndHolds to end the released holds.
+func (q *released) wake() {
+	q.mu.Lock()
+	q.gathers = false
+	q.mu.Unlock()
+	select {
+	case q.more <- struct{}{}:
+	default:
+	}
+}
+
+// End releases the lock once all changes made under it are published. It does not wait for that.
+func (h *Hold) End() {
+	if h.grant == nil {
+		h.endPrivacy()
+		return
+	}
+	h.m.mu.Lock()
+	h.m.programs = slices.DeleteFunc(h.m.programs, func(o *Hold) bool { return o == h })
+	h.m.mu.Unlock()
+	q := &h.m.released
+	q.mu.Lock()
+	q.list = append(q.list, h)
+	pause, gathers := q.pauseFor(h), q.gathers
+	q.gathers = gathers || pause == RushPause
+	q.mu.Unlock()
+	if pause == 0 {
+		q.wake()
+	} else if !gathers {
+		h.m.Events.Gather(pause)
+		time.AfterFunc(pause, q.wake)
+	}
+}
+
+// pauseFor returns how long the end of a released hold may wait. The caller holds the mutex.
+func (q *released) pauseFor(h *Hold) time.Duration {
+	rushes, scanned := q.rushes(h.path, time.Now()), q.scanned == h.path
+	q.scanned = ""
+	switch {
+	case h.o.Sure || h.section.Load() != nil: // another node may wait for what a program has locked
+		return 0
+	case rushes:
+		return RushPause
+	case scanned:
+		return WritePause
+	}
+	return 0
+}
+
+// EndHolds ends the released holds, until ctx ends.
+func (m *Manager) EndHolds(ctx context.Context) {
+	for {
+		m.released.mu.Lock()
+		fresh := m.released.list
+		m.released.list, m.released.flushing = nil, fresh
+		m.released.mu.Unlock()
+		if len(fresh) > 0 {
+			short, cancel := context.WithTimeout(ctx, publishMost)
+			// If this fails, as on a full disk, the locks end before the changes are known, which may then conflict.
+			_ = m.Events.Flush(short)
+			cancel()
+			m.released.mu.Lock()
+			m.released.flushing = nil
+			m.released.mu.Unlock()
+			for _, h := range fresh {
+				h.until = time.Now().Add(publishMost)
+			}
+			if m.Loop.Do(ctx, func() { m.ending = append(m.ending, fresh...) }) != nil {
+				return // the loop has ended, or is about to
+			}
+		}
+		select {
+		case <-m.released.more:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Up to fewChanges changes are examined after each turn of the loop; more are examined at intervals.
+const fewChanges = 100
+
+// EndPublished ends the holds whose changes are all published. A change that is held back delays the end only until
+// Hold.until.
+func (m *Manager) EndPublished(now time.Time) {
+	m.allowFastHolds(false)
+	if len(m.ending) == 0 || m.Host.CountUnsent() > fewChanges && now.Sub(m.endedLast) < loop.PollInterval {
+		return
+	}
+	m.endedLast = now
+	under := slices.DeleteFunc(m.Host.Unsent(), m.Withholds)
+	slices.Sort(under)
+	m.ending = slices.DeleteFunc(m.ending, func(h *Hold) bool {
+		if !h.Shared() && m.awaitsPublication(h, under, now) || !m.mayEnd(h, now) {
+			return false
+		}
+		h.drop()
+		m.Loop.WakeIn(0)
+		return true
+	})
+	m.Loop.WakeIn(loop.PollInterval)
+}
+
+// awaitsPublication reports whether a released hold waits for one of the unsent paths, which are sorted. The time that
+// a file takes to be read does not count.
+func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (waits bool) {
+	for _, s := range h.scopes {
+		i, _ := slices.BinarySearch(unsent, s.Path)
+		for ; i < len(unsent) && strings.HasPrefix(unsent[i], s.Path); i++ {
+			if !h.covers(unsent[i]) {
+				continue
+			}
+			if h.o.Sure || h.section.Load() != nil { // a program's lock, which an archiver does not take
+				m.Host.SkipWait(unsent[i])
+			}
+			if waits = true; m.Host.Work(unsent[i]).progresses() && InScopes(h.scopes, unsent[i]) {
+				h.until = now.Add(publishMost)
+				return true
+			}
+		}
+	}
+	return waits && now.Before(h.until)
+}
+
+// Wrote makes the loop scan a file that a mount has closed. The watcher reports it too, but only after a delay.
+func (m *Manager) Wrote(path string) {
+	if !m.released.scansNow(path) {
+		return // the watcher reports them all at once, and in order
+	}
+	// If the queue is full, the loop has enough to do until the watcher reports the file.
+	m.Loop.TryPost(func() { m.Host.Observe(path) })
+}

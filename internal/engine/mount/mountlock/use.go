@@ -1,0 +1,217 @@
+package mountlock
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/folder"
+	"resonate/locking"
+	"resonate/merkle"
+)
+
+// This file lets a Hold use the locks that this node already has, and keeps the list of holds.
+
+// useNow is the fast form of use, for when neither a version nor a lock is on its way to this node. It does not ask the
+// loop, which may be busy: a program that makes many files would wait for it each time.
+func (h *Hold) useNow() bool {
+	m := h.m
+	if slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return m.Withholds(s.Path) }) {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.atRest && m.Loop.Context().Err() == nil && m.Locks.Sure() && h.useAll()
+}
+
+// allowFastHolds enables useNow if a hold has just succeeded, until a lock is requested or a version arrives.
+func (m *Manager) allowFastHolds(had bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.atRest = (had || m.atRest) && m.Permits.Len()+m.Barriers.Len()+m.Host.CountIncoming() == 0
+}
+
+// ExpectVersions makes the next hold ask the loop, because a lock may soon bring versions.
+func (m *Manager) ExpectVersions() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.atRest = false
+}
+
+// use takes the lock under a delegation that this node has, and the newest version with it.
+func (h *Hold) use() bool {
+	m := h.m
+	if slices.ContainsFunc(h.scopes, m.Permits.AwaitsNewestIn) {
+		return false // the newest version may not be here yet
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if h.barrier = m.pendingBarrier(h.scopes); h.o.Sure {
+		h.barrier.Persist()
+	}
+	return h.useAll()
+}
+
+// pendingBarrier returns the latest open barrier of a hold whose grant overlaps scopes. A hold that uses a lock before
+// its newest versions are here must wait for them, too. The caller is the loop, and holds the mutex.
+func (m *Manager) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier) {
+	if m.Barriers.Len() == 0 {
+		return nil
+	}
+	for _, holds := range m.byPath {
+		for _, o := range holds {
+			about := func(s locking.Scope) bool {
+				return slices.ContainsFunc(permits.GrantedScopes(o.grant, o.scopes), s.Overlaps)
+			}
+			if !o.ready() && (last == nil || last.ID() < o.barrier.ID()) && slices.ContainsFunc(scopes, about) {
+				last = o.barrier
+			}
+		}
+	}
+	return last
+}
+
+// useAll takes the delegations that cover the scopes, to publish changes under them. The caller holds the mutex, as for
+// keepUnder.
+func (h *Hold) useAll() bool {
+	m := h.m
+	var token merkle.Token
+	for i, s := range h.scopes {
+		t, ok := m.Locks.Use(s)
+		if !ok {
+			t, ok = h.borrow(s)
+		}
+		if !ok {
+			m.Permits.EndUses(h.scopes[:i])
+			return false
+		}
+		if token = Higher(token, merkle.Token(t)); len(h.scopes) > 1 {
+			h.tokens = append(h.tokens, t)
+		}
+	}
+	h.keepUnder(&locking.Grant{Token: locking.Token(token)})
+	return true
+}
+
+// Locked notes that a program has locked the file under h.
+func (h *Hold) Locked() {
+	m := h.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if h.grant != nil && !slices.Contains(m.programs, h) {
+		m.programs = append(m.programs, h)
+	}
+}
+
+// borrow begins a use of a scope that a program of this node has locked, although another node has asked for it. That
+// node waits for the program, and the program may have to rename or delete the file first. After a rename, its lock
+// keeps the former name in this way. The caller holds the mutex.
+func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {
+	for _, lender := range h.m.programs {
+		if t, ok := lender.reserved[s]; ok && h.m.Locks.Check(s, t) {
+			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
+			return t, true
+		}
+		if (!h.o.Sure || s.Path != h.path) && !lender.Shared() && slices.Contains(lender.scopes, s) && lender.Valid() {
+			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
+			return lender.token(), true
+		}
+	}
+	return locking.Token{}, false
+}
+
+// ReserveNewNames keeps the new names of locked files in use when a move is published. The mount hears of the move by
+// itself, and a peer could lock such a name before the mount has done so.
+func (m *Manager) ReserveNewNames(from, to string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, h := range m.programs {
+		if !folder.Below(from)(h.path) || h.dropped.Load() {
+			continue
+		}
+		s := onePath(to + h.path[len(from):])
+		if _, has := h.reserved[s]; has {
+			continue
+		}
+		if t, ok := m.Locks.Use(s); ok {
+			if h.reserved == nil {
+				h.reserved = make(map[locking.Scope]locking.Token)
+			}
+			h.reserved[s] = t
+		}
+	}
+}
+
+// borrowAll borrows what it can, and returns that and the other scopes.
+func (h *Hold) borrowAll() (borrowed, others []locking.Scope) {
+	h.m.mu.Lock()
+	defer h.m.mu.Unlock()
+	for _, s := range h.scopes {
+		if t, ok := h.borrow(s); ok {
+			borrowed, h.tokens = append(borrowed, s), append(h.tokens, t)
+		} else {
+			others = append(others, s)
+		}
+	}
+	return borrowed, others
+}
+
+// keep registers the hold, so that its changes are published under g until it ends.
+func (h *Hold) keep(g *locking.Grant) {
+	m := h.m
+	var about locking.Scope // this node may hear of the author only through other nodes
+	if len(h.scopes) == 1 && !h.skipsRelays() {
+		about = h.scopes[0]
+	}
+	if h.barrier = m.StartBarrier(g, about, false); h.o.Sure {
+		h.barrier.Persist()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h.keepUnder(g)
+}
+
+func (h *Hold) keepUnder(g *locking.Grant) {
+	m := h.m
+	if h.grant = g; h.Shared() { // no change is published under it
+		return
+	}
+	for _, s := range h.scopes {
+		m.byPath[s.Path] = append(m.byPath[s.Path], h)
+	}
+	if h.scopes[0].Kind == locking.Tree {
+		m.trees = append(m.trees, h)
+	}
+}
+
+// drop ends what keep began, once. The caller is the loop.
+func (h *Hold) drop() {
+	if h.dropped.Load() {
+		return
+	}
+	m, same := h.m, func(o *Hold) bool { return o == h }
+	if s := h.section.Load(); s != nil {
+		m.fences.Release(s, validity{h})
+	}
+	h.dropped.Store(true)
+	if h.Shared() {
+		m.Locks.EndShared(cmp.Or(h.lapse.claim, h.claim))
+	} else {
+		m.Permits.EndUses(h.scopes)
+	}
+	m.mu.Lock()
+	m.Permits.EndUses(slices.Collect(maps.Keys(h.reserved)))
+	m.programs = slices.DeleteFunc(m.programs, same)
+	m.trees = slices.DeleteFunc(m.trees, same)
+	for _, s := range h.scopes {
+		if m.byPath[s.Path] = slices.DeleteFunc(m.byPath[s.Path], same); len(m.byPath[s.Path]) == 0 {
+			delete(m.byPath, s.Path)
+		}
+	}
+	m.mu.Unlock()
+	for _, s := range h.scopes {
+		m.Host.Resume(s.Path)
+	}
+}

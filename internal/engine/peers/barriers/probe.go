@@ -1,0 +1,29 @@
+package barriers
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+)
+
+const (
+	ProbeAfter = 200 * time.Millisecond // how long a wait may take until the nodes that it depends on are probed
+	ProbeAgain = 500 * time.Millisecond // between the probes of one wait
+)
+
+// A Prober finds out during a wait whether peers are absent. The zero value has not begun.
+type Prober struct{ since, probed time.Time }
+
+// Probe probes the peers that owe no answer yet, if that is due. It reports whether it was.
+func (w *Prober) Probe(bs *Set, now time.Time) bool {
+	if w.since.IsZero() {
+		w.since = now
+	}
+	if now.Sub(w.since) < ProbeAfter || now.Sub(w.probed) < ProbeAgain {
+		return false
+	}
+	w.probed = now
+	bs.Probe(slices.DeleteFunc(bs.except(), func(p *session.Peer) bool { return p.Silence.Waiting() })...)
+	return true
+}

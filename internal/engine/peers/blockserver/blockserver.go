@@ -1,0 +1,174 @@
+// Package blockserver answers the peers' requests for file contents and block lists. It also offers the blocks of a
+// large new file while that is still being read (offer.go), and finds the files that have changed since the scan of a
+// pass (outdated.go).
+package blockserver
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto"
+)
+
+// A Host is what a Server needs of its replica. The loop calls all methods except Search and Watch.
+type Host interface {
+	// Locate returns the path of a file with the content that a peer has asked for, and whether there is one. flush is
+	// true if the peer may be about to evict its own copy, so that the file must be durable first.
+	Locate(to *session.Peer, path string, content merkle.Hash) (at string, found, flush bool)
+	// Search looks for a content under any name, for a peer that needs it at path. Locate finds it afterwards.
+	Search(to *session.Peer, path string, content merkle.Hash, size int64) error
+	// MayOffer reports whether a file that is being read is worth offering.
+	MayOffer(path string, info safefs.Info) bool
+	// MayUndo reports whether a change of path is undone if its command fails. It is then not offered.
+	MayUndo(path string) bool
+	// ReadWhileOpen reports whether a program had the file open for writing when it was read.
+	ReadWhileOpen(path string) bool
+	// ReadAgain has a synced file read again. It returns false if a change of the file is known already.
+	ReadAgain(path string) bool
+	// Watch has the folder scanned again, and watched from then on.
+	Watch()
+}
+
+// Options are the surroundings of a Server.
+type Options struct {
+	Context  context.Context // ends with the replica
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Loop     *loop.Loop
+	Sessions *session.Manager
+	OldLists *transfer.OldLists // the block lists of replaced versions
+	Host     Host
+	OnePass  bool // the node ends with a pass, and may not watch its folder
+}
+
+// A Server serves the files of one replica. Any goroutine may call its methods, unless they say otherwise.
+type Server struct {
+	// OfferPause is how long a file is read before it is offered, and the time between offers of further blocks. Tests
+	// may change it before the replica runs.
+	OfferPause time.Duration
+
+	o       Options
+	offers  offers
+	rereads map[string]int // by path: see outdated.go; only the loop uses it
+}
+
+// New returns a Server.
+func New(o Options) *Server { return &Server{o: o, OfferPause: offerPause, rereads: map[string]int{}} }
+
+// For returns the source that answers a peer's requests for blocks.
+func (s *Server) For(p *session.Peer) syncproto.Source { return source{s, p} }
+
+// Underway returns the large files that peers are fetching. awaited reports whether a peer may still want a path.
+func (s *Server) Underway(now time.Time, awaited func(path string) bool) []transfer.SentFile {
+	return s.offers.sending.Underway(now, awaited)
+}
+
+// A source serves this node's files to a peer.
+type source struct {
+	server *Server
+	to     *session.Peer
+}
+
+// OpenContent implements syncproto.Source. It tracks the peer's progress through a large file.
+func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content, error) {
+	_ = s.server.o.Folder.Root.At("serve") // for tests of a stalled line
+	f, err := s.find(path, content)
+	if err != nil {
+		return nil, err
+	}
+	var c syncproto.Content = f.Reader
+	if f.Opened().Size >= transfer.MinTracked {
+		c = s.server.offers.sending.Track(f.Reader, path, content)
+	}
+	if f.doubted != "" {
+		c = doubtedContent{c, s.server, f.doubted, content}
+	}
+	return c, nil
+}
+
+// A file is open to be served.
+type file struct {
+	*safefs.Reader
+	doubted string // its path, if it may have been written to since the scan of a pass
+}
+
+// find opens a file that has the given content. An offered content is found under the path of its offer.
+func (s source) find(path string, content merkle.Hash) (file, error) {
+	if safefs.Valid(path) != nil || folder.IsOurs(path) || s.server.o.Folder.Rules.IsPrivate(path) {
+		return file{}, syncproto.ErrGone
+	}
+	if s.server.offers.has(path, content) {
+		return s.open(path)
+	}
+	var has, evicts bool
+	var at string
+	var scanned scannedFile
+	err := s.server.o.Loop.Do(s.server.o.Context, func() {
+		at, has, evicts = s.server.o.Host.Locate(s.to, path, content)
+		if has && s.server.o.OnePass {
+			scanned = scannedFile{at, s.server.o.Catalog.CurrentDisk(at), s.server.o.Host.ReadWhileOpen(at)}
+		}
+	})
+	if err != nil || !has {
+		return file{}, syncproto.ErrGone
+	}
+	// A lazy node asks for a content of its own before it evicts the file. A power cut must not undo its rename here.
+	for dir := at; evicts && dir != ""; {
+		dir, _ = merkle.SplitPath(dir)
+		if err := s.server.o.Folder.Root.Sync(cmp.Or(dir, ".")); err != nil {
+			return file{}, err
+		}
+	}
+	f, err := s.open(at)
+	s.server.compare(&f, scanned)
+	return f, err
+}
+
+func (s source) open(path string) (file, error) {
+	f, err := s.server.o.Folder.Root.Open(path)
+	if err != nil {
+		return file{}, syncproto.ErrGone
+	}
+	return file{Reader: f}, nil
+}
+
+// List implements syncproto.Source. It also serves the list of a replaced version while this node remembers it, so that
+// another list can be sent as the difference to it.
+func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, err error) {
+	f, err := s.find(path, content)
+	if err != nil {
+		if list := s.server.o.OldLists.Get(content); list != nil {
+			return list, nil
+		}
+		return nil, err
+	}
+	defer f.Close()
+	if doErr := s.server.o.Loop.Do(s.server.o.Context, func() { list, err = s.server.o.Catalog.BlockList(path) }); doErr != nil {
+		return nil, syncproto.ErrGone
+	}
+	if err == nil && list.Root() == content {
+		return list, nil
+	}
+	// The list is not stored: the file is a conflict copy, or there was a crash.
+	list, _, err = merkle.SplitFile(s.server.o.Folder.Reader(s.server.o.Context, f.Reader, false), nil)
+	if err != nil || list.Root() != content {
+		return nil, syncproto.ErrGone
+	}
+	return list, nil
+}
+
+// Search implements syncproto.Searcher.
+func (s source) Search(path string, content merkle.Hash, size int64) error {
+	return s.server.o.Host.Search(s.to, path, content, size)
+}
+
+// Brief implements syncproto.BriefSource.
+func (source) Brief() bool { return safefs.HandlesBlock }

@@ -1,0 +1,153 @@
+package blockserver
+
+import (
+	"crypto/rand"
+	"io"
+	"sync"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/transfer"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto"
+)
+
+// A node offers a large new file to its peers while it reads the file. They fetch the blocks before the announcement,
+// so reading and sending overlap. The node does not offer a path that is already synced, nor a file that has the size
+// of a synced one and may be its copy: the peers would have most of it already.
+
+// offerPause is the default of Server.OfferPause.
+const offerPause = 100 * time.Millisecond
+
+// An offer is a large file that is being read.
+type offer struct {
+	path string
+	name merkle.Hash // random: replaces the file hash, which is not known yet
+	info safefs.Info
+
+	sent    map[*session.Peer]int // how many blocks each peer was sent; only the loop uses it
+	refused bool                  // it must not be offered; only the loop uses it
+
+	mu   sync.Mutex
+	list merkle.BlockList // as far as it was read
+	last time.Time        // when it was last sent, or reading began
+	made bool             // it was sent at all
+}
+
+// offers are the offers that peers may fetch from: the open one, whose file is being read, and the one before it, which
+// peers may still be fetching. It is safe for concurrent use.
+type offers struct {
+	sending transfer.Sending // of these, and of what is announced
+
+	mu            sync.Mutex
+	open, earlier *offer
+}
+
+// begin opens an offer. It returns nil if another is open, if the file has several names, or if it was offered already.
+// A file is read twice if it was renamed, or if an event came while it was read.
+func (o *offers) begin(path string, info safefs.Info) *offer {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.open != nil || info.Links > 1 || o.earlier != nil && o.earlier.info.Inode == info.Inode && o.earlier.info.MTime == info.MTime {
+		return nil
+	}
+	o.open = &offer{path: path, info: info, sent: make(map[*session.Peer]int), last: time.Now()}
+	rand.Read(o.open.name[:])
+	return o.open
+}
+
+// end closes the open offer.
+func (o *offers) end() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.open.made {
+		o.earlier = o.open
+	}
+	o.open = nil
+}
+
+// has reports whether a path was offered under a name.
+func (o *offers) has(path string, name merkle.Hash) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	is := func(x *offer) bool { return x != nil && x.path == path && x.name == name }
+	return is(o.open) || is(o.earlier)
+}
+
+// SplitLong reads a large file into blocks, and offers it meanwhile.
+func (s *Server) SplitLong(path string, source io.ReaderAt, info safefs.Info) (merkle.BlockList, error) {
+	o := s.offers.begin(path, info)
+	if o == nil {
+		return s.o.Folder.SplitLong(source, info.Size, nil)
+	}
+	defer s.offers.end()
+	list, err := s.o.Folder.SplitLong(source, info.Size, func(l merkle.BlockList) { s.grown(o, l) })
+	if o.made {
+		s.o.Loop.Post(func() { s.sendOffer(o) })
+		if err == nil {
+			err = s.o.Folder.Root.At("offer.read")
+		}
+	}
+	return list, err
+}
+
+// grown adds blocks that were read, and offers them if that is due.
+func (s *Server) grown(o *offer, list merkle.BlockList) {
+	o.mu.Lock()
+	o.list = append(o.list, list...)
+	due := time.Since(o.last) >= s.OfferPause
+	if due {
+		o.last, o.made = time.Now(), true
+	}
+	o.mu.Unlock()
+	if due {
+		s.o.Loop.Post(func() { s.sendOffer(o) })
+	}
+}
+
+// sendOffer sends each peer the hashes of the blocks that it was not offered yet.
+func (s *Server) sendOffer(o *offer) {
+	if o.refused = o.refused || s.o.Host.MayUndo(o.path) || len(o.sent) == 0 && !s.o.Host.MayOffer(o.path, o.info); o.refused {
+		return
+	}
+	o.mu.Lock()
+	list := o.list[:min(len(o.list), transfer.MaxOffer)]
+	o.mu.Unlock()
+	for _, p := range s.o.Sessions.Peers() {
+		if p.SendOnly || p.Indirect {
+			continue
+		}
+		for at := o.sent[p]; at < len(list) && !p.Congested(); at = o.sent[p] {
+			blocks := list[at:min(at+syncproto.MaxOffered, len(list))]
+			o.sent[p] = at + len(blocks)
+			s.o.Sessions.Send(p, &syncproto.Offer{Path: o.path, Name: o.name, Size: o.info.Size, From: uint64(at), Blocks: blocks})
+		}
+	}
+}
+
+// WithdrawOffer ends the offer of path, because the file has changed. After a mere rename, the offer is still good.
+func (s *Server) WithdrawOffer(path string, now safefs.Info) {
+	o := s.offers.takeBack(path, now)
+	if o == nil {
+		return
+	}
+	for p := range o.sent {
+		if s.o.Sessions.Peers()[p.ID] == p {
+			s.o.Sessions.Send(p, &syncproto.Offer{Path: o.path, Name: o.name, Size: o.info.Size})
+		}
+	}
+}
+
+// takeBack forgets the finished offer of path, and returns it. It returns nil if there is none, or if the file was not
+// written to since.
+func (o *offers) takeBack(path string, now safefs.Info) *offer {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	offer := o.earlier
+	if offer == nil || offer.path != path || offer.info.MTime == now.MTime && offer.info.Size == now.Size {
+		return nil
+	}
+	o.earlier = nil
+	return offer
+}

@@ -1,0 +1,189 @@
+// Package fetcher gets the contents that incoming versions need, each into a verified temporary file.
+//
+// A Table has a row for each wanted content, with a Want for each version that needs it. A content of several blocks is
+// downloaded once: the other wants wait, and then find it on this disk. So a rename during a download is only a second
+// want in the same row.
+//
+//   - Where a content comes from, in order: sources.go.
+//   - Which peers are asked: peers.go.
+//   - How a download ends: results.go.
+//   - If no source has the content: search.go.
+//   - Files that a peer offers before it knows their hashes: prefetch.go.
+//
+// The table belongs to a replica's loop, and never calls the replica. That decides when a content is fetched or
+// searched for, and collects the results in each turn. Package transfer moves the bytes.
+package fetcher
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/disk/postponed"
+	"resonate/internal/engine/disk/tempfiles"
+	"resonate/internal/engine/disk/unstorable"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/contents"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/pkg/fs/diskspace"
+	"resonate/syncproto"
+)
+
+// Config holds the surroundings of a Table.
+type Config struct {
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Loop     *loop.Loop
+	Temps    *tempfiles.Manager
+	Receiver *transfer.Receiver
+	Room     *diskspace.Ledger // that of Receiver
+
+	// The contents on this disk.
+	Contents   *contents.Index
+	Unstorable *unstorable.Store
+	Waiting    *postponed.Store
+	Parts      *transfer.Parts
+	History    *folder.HistorySearch
+
+	// Package session keeps these up to date.
+	Peers map[merkle.NodeID]*session.Peer
+	Lazy  map[merkle.NodeID]bool
+}
+
+// A Table holds the wanted contents.
+type Table struct {
+	c          Config
+	rows       map[merkle.Hash]row
+	prefetches []*Prefetch
+	ended      []func() Result // each finishes a piece of work that has ended
+	canceling  int             // downloads of removed wants that have not ended yet
+	lastDirect time.Time       // when a direct peer last brought a version
+	nextWalk   time.Time       // the earliest time to look for the contents in the folder again
+}
+
+// A row is the state of one content.
+type row struct {
+	wants    []*Want
+	download *Want  // it gets the content block by block, or has got it and is not in place yet; nil: none does
+	inFolder string // a file that had the content at the last walk; "": none
+}
+
+// New returns an empty table.
+func New(c Config) *Table { return &Table{c: c, rows: make(map[merkle.Hash]row)} }
+
+// A Want is the need of one version for its content. It must not be copied after Add.
+type Want struct {
+	// What was announced with the version.
+	Data       []byte           // the content of a small file
+	Blocks     merkle.BlockList // nil: to be asked for
+	Count      uint64           // of blocks; 0: unknown
+	Difference *syncproto.Difference
+
+	// Local is a file in the folder or the history that has the content; "": none is known.
+	Local string
+
+	path    string
+	entry   *merkle.Entry
+	job     *transfer.Job
+	full    *diskspace.FullError // why the last fetch has failed, if it did not fit
+	lacking []merkle.NodeID      // the peers that have searched for the content in vain
+
+	// Failed fetches: all, those since a new supplier announced the version, and those since a peer connected.
+	failures, sinceSupplier, sinceJoin int32
+
+	state    State
+	listed   bool // between Add and Remove
+	viaRelay bool
+	hurried  bool
+}
+
+// A State says what is being done for a Want. It returns to Idle when the result is collected.
+type State uint8
+
+// The states.
+const (
+	Idle State = iota
+	Fetching
+	Searching
+)
+
+// State returns what is being done for w.
+func (w *Want) State() State { return w.state }
+
+// Job returns the running job, or the last one if that has not brought the whole content. It may be nil.
+func (w *Want) Job() *transfer.Job { return w.job }
+
+// Refused returns the bytes for which the last fetch has found no room, or 0.
+func (w *Want) Refused() int64 {
+	if w.full == nil {
+		return 0
+	}
+	return w.full.Need.Bytes
+}
+
+// hasRow reports whether an entry has a content that can be shared.
+func hasRow(e *merkle.Entry) bool { return e.Kind == merkle.File && e.Size > 0 }
+
+// Add enters w as the want of the version e of a path. Nothing is fetched before Start.
+func (t *Table) Add(w *Want, path string, e *merkle.Entry) {
+	w.path, w.entry, w.listed = path, e, true
+	if hasRow(e) {
+		r := t.rows[e.Content]
+		r.wants = append(r.wants, w)
+		t.store(e.Content, r)
+	}
+}
+
+// Remove ends a want, and cancels its download. The next fetch of that content waits for the blocks that are on the
+// line, and then goes on with all that have come.
+func (t *Table) Remove(w *Want) {
+	if !w.listed {
+		return
+	}
+	w.listed = false
+	if !hasRow(w.entry) {
+		return
+	}
+	r := t.rows[w.entry.Content]
+	i := slices.Index(r.wants, w)
+	r.wants = slices.Delete(r.wants, i, i+1)
+	if job := w.job; w.state == Fetching && job.IsLong() {
+		r.download = w
+		t.canceling++
+		t.c.Loop.Go(func() { t.c.Receiver.Cancel(job) })
+	} else if r.download == w {
+		r.download = nil
+	}
+	t.store(w.entry.Content, r)
+}
+
+// store writes a row back, or deletes it if it is empty.
+func (t *Table) store(content merkle.Hash, r row) {
+	if len(r.wants) == 0 && r.download == nil {
+		delete(t.rows, content)
+	} else {
+		t.rows[content] = r
+	}
+}
+
+// Paths returns the paths that want a content, the earliest first. The caller must not add or remove wants meanwhile.
+func (t *Table) Paths(content merkle.Hash) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, w := range t.rows[content].wants {
+			if !yield(w.path) {
+				return
+			}
+		}
+	}
+}
+
+// Canceling reports whether the download of a removed want has yet to end.
+func (t *Table) Canceling() bool { return t.canceling > 0 }
+
+// Shrink frees the memory of deleted rows.
+func (t *Table) Shrink() { t.rows = maps.Collect(maps.All(t.rows)) }

@@ -1,0 +1,141 @@
+package fetcher
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/transfer"
+	"resonate/merkle"
+)
+
+// AnnouncerTries is how often the peers that announced a content are asked before others are asked too.
+const AnnouncerTries = 3
+
+func (t *Table) isConnected(p *session.Peer) bool { return t.c.Peers[p.ID] == p }
+
+func (t *Table) anyConnected(peers []*session.Peer) bool {
+	return slices.ContainsFunc(peers, t.isConnected)
+}
+
+func isDirect(p *session.Peer) bool { return !p.Indirect }
+
+// peersFor returns the suppliers of a version. Without any, it returns its other announcers, which may have got the
+// content since. If those have failed too often, it returns any one peer, a different one at each try.
+func (t *Table) peersFor(w *Want, req Request, try int) []*session.Peer {
+	peers := t.Rank(req.Suppliers)
+	if len(peers) == 0 {
+		peers = t.Rank(req.Announcers)
+	}
+	if len(peers) > 0 && w.sinceSupplier <= AnnouncerTries || len(t.c.Peers) == 0 {
+		return peers
+	}
+	all := t.LikelyPeers()
+	return []*session.Peer{all[try%len(all)]}
+}
+
+// Rank returns the connected peers among announcers, the latest first, and silent ones last. It leaves out the indirect
+// ones if there are others.
+func (t *Table) Rank(announcers []*session.Peer) (peers []*session.Peer) {
+	for _, p := range slices.Backward(announcers) {
+		if t.isConnected(p) && !slices.Contains(peers, p) {
+			peers = append(peers, p)
+		}
+	}
+	if slices.ContainsFunc(peers, isDirect) {
+		peers = slices.DeleteFunc(peers, func(p *session.Peer) bool { return p.Indirect })
+	}
+	slices.SortStableFunc(peers, func(a, b *session.Peer) int { return transfer.SilentLast(a.Source, b.Source) })
+	return peers
+}
+
+// LikelyPeers returns all peers, in the order in which they are asked for a content that none has offered.
+func (t *Table) LikelyPeers() (all []*session.Peer) {
+	for _, id := range merkle.SortedNodes(t.c.Peers) {
+		all = append(all, t.c.Peers[id])
+	}
+	now := time.Now()
+	slices.SortStableFunc(all, func(a, b *session.Peer) int {
+		return cmp.Or(trueLast(a.Silence.Absent(now), b.Silence.Absent(now)), trueLast(t.c.Lazy[a.ID], t.c.Lazy[b.ID]),
+			trueLast(a.Indirect, b.Indirect))
+	})
+	return all
+}
+
+// trueLast orders false before true.
+func trueLast(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// SupplierAdded makes the suppliers be asked first again, since there is a new one.
+func (w *Want) SupplierAdded() { w.sinceSupplier = 0 }
+
+// UseSuppliers lets a running download use the suppliers that have announced the version since it began.
+func (t *Table) UseSuppliers(w *Want, suppliers []*session.Peer) {
+	if w.state == Fetching && w.job.IsLong() {
+		for _, p := range t.Rank(suppliers) {
+			w.job.AddSource(p.Source)
+		}
+	}
+}
+
+// PeerJoined is called when a peer has connected, which may have got the content while it was away.
+func (w *Want) PeerJoined(id merkle.NodeID) {
+	w.sinceJoin = 0
+	w.forgetAnswer(id)
+}
+
+// AskedAll reports whether so many fetches have failed that each connected peer has had its turn.
+func (t *Table) AskedAll(w *Want) bool { return int(w.sinceJoin) > len(t.c.Peers) }
+
+// With sites, a node prefers to fetch from a peer that it exchanges changes with directly (see package session). It
+// fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that the file
+// takes at slowLine bytes a second. However much else arrives, no file waits longer than maxRelayWait, unless it takes
+// that long itself.
+const (
+	fetchAfter   = time.Second
+	slowLine     = 128 << 10
+	maxRelayWait = 30 * time.Minute
+)
+
+// awaitsRelay reports whether a fetch waits for a nearer peer than those that it would ask.
+func (t *Table) awaitsRelay(w *Want, req Request, peers []*session.Peer, now time.Time) bool {
+	if w.hurried || req.AnyPeer || len(req.Announcers) == 0 || slices.ContainsFunc(peers, isDirect) {
+		return false
+	}
+	limit := fetchAfter + time.Duration(w.entry.Size/slowLine)*time.Second
+	waited := now.Sub(req.Since)
+	return min(waited, now.Sub(t.lastDirect)) < limit && waited < max(limit, maxRelayWait)
+}
+
+// Arrived is called with the announcers of a version that has been handled. Others wait while direct peers deliver.
+func (t *Table) Arrived(announcers []*session.Peer) {
+	if slices.ContainsFunc(announcers, isDirect) {
+		t.lastDirect = time.Now()
+	}
+}
+
+// AwaitsRelay reports whether w has waited for a nearer peer, and its fetch has not begun since.
+func (w *Want) AwaitsRelay() bool { return w.viaRelay }
+
+// Hurry records that a caller waits for the content, so that any peer will do.
+func (w *Want) Hurry() { w.hurried = true }
+
+// Hurried reports whether Hurry was called.
+func (w *Want) Hurried() bool { return w.hurried }
+
+// Advance moves a fetch that waits for a stream to the front of the peers' queues.
+func (t *Table) Advance(w *Want) {
+	if w.state == Fetching && w.job.Hurry() {
+		for _, p := range t.c.Peers {
+			p.Source.Advance(w.job)
+		}
+	}
+}

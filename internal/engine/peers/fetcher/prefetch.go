@@ -1,0 +1,118 @@
+package fetcher
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A node prefetches what a peer offers: block by block, from that peer alone, into a partial download. When the file is
+// announced, the prefetch ends and the fetch goes on in the same temporary file. The node trusts an offer for nothing
+// else. It checks each block by its hash. If the file is never announced, the partial download expires like any other.
+
+// A Prefetch is the download of an offered file. Each peer has at most one that is not ending.
+type Prefetch struct {
+	*transfer.Job
+	Since time.Time
+
+	from   *session.Peer
+	ending bool // it asks for no more blocks
+}
+
+// Prefetches returns the running prefetches. The caller must not change the list.
+func (t *Table) Prefetches() []*Prefetch { return t.prefetches }
+
+func (t *Table) findPrefetch(match func(*Prefetch) bool) *Prefetch {
+	if i := slices.IndexFunc(t.prefetches, match); i >= 0 {
+		return t.prefetches[i]
+	}
+	return nil
+}
+
+// PrefetchAt returns the prefetch of a path, or nil.
+func (t *Table) PrefetchAt(path string) *Prefetch {
+	return t.findPrefetch(func(j *Prefetch) bool { return j.Path == path })
+}
+
+func (t *Table) prefetchFrom(p *session.Peer) *Prefetch {
+	return t.findPrefetch(func(j *Prefetch) bool { return j.from == p && !j.ending })
+}
+
+// IsNew reports whether an offer begins a file of which nothing is being fetched, or was kept. A wanted content of the
+// same size may be that file under another name.
+func (t *Table) IsNew(m *syncproto.Offer) bool {
+	if m.From != 0 || len(m.Blocks) == 0 || t.PrefetchAt(m.Path) != nil || t.c.Parts.Has(m.Path) {
+		return false
+	}
+	for _, r := range t.rows {
+		if len(r.wants) > 0 && r.wants[0].entry.Size == m.Size {
+			return false
+		}
+	}
+	return true
+}
+
+// StartPrefetch begins to fetch a new offer, in place of the peer's last one. Offered has to follow.
+func (t *Table) StartPrefetch(p *session.Peer, m *syncproto.Offer) error {
+	t.EndPrefetchFrom(p)
+	job, err := t.c.Receiver.Prefetch(p.Source, m)
+	if err != nil {
+		return err
+	}
+	j := &Prefetch{Job: job, Since: time.Now(), from: p}
+	job.Ended = func(_ index.Disk, err error) {
+		t.prefetches = slices.DeleteFunc(t.prefetches, func(other *Prefetch) bool { return other == j })
+		t.c.Parts.KeepOffered(job, err)
+		t.ended = append(t.ended, func() Result { return Result{Outcome: Released, Path: job.Path} })
+	}
+	t.prefetches = append(t.prefetches, j)
+	return nil
+}
+
+// Offered adds blocks to a peer's prefetch, if it has one. An offer that does not continue the prefetch ends it.
+func (t *Table) Offered(p *session.Peer, m *syncproto.Offer) {
+	j := t.prefetchFrom(p)
+	if j == nil {
+		return
+	}
+	continues := j.Path == m.Path && j.Entry.Content == m.Name && len(m.Blocks) > 0 && m.From == uint64(len(j.Blocks))
+	if !continues || !j.Extend(m.Blocks) {
+		t.stop(j)
+		return
+	}
+	p.Source.Put(j.Job) // if the source is closed, the session ends
+}
+
+// EndPrefetch ends the prefetch of a path, or of the same content elsewhere. It returns its path until it is over, and
+// then "".
+func (t *Table) EndPrefetch(path string, content merkle.Hash) string {
+	j := t.PrefetchAt(path)
+	if j == nil && !content.IsZero() {
+		j = t.findPrefetch(func(j *Prefetch) bool { return j.Offered() == content })
+	}
+	if j == nil {
+		return ""
+	}
+	t.stop(j)
+	return j.Path
+}
+
+// EndPrefetchFrom ends the prefetch of what a peer offers.
+func (t *Table) EndPrefetchFrom(p *session.Peer) {
+	if j := t.prefetchFrom(p); j != nil {
+		t.stop(j)
+	}
+}
+
+// stop makes a prefetch ask for no more blocks. Those already asked for still come.
+func (t *Table) stop(j *Prefetch) {
+	if !j.ending {
+		j.ending = true
+		t.c.Loop.Go(t.c.Receiver.EndPrefetch(j.Job))
+	}
+}

@@ -1,0 +1,210 @@
+package fetcher
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"resonate/internal/engine/disk/unstorable"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+)
+
+// MaxWait is how long a version waits for the same content to arrive under another name.
+const MaxWait = 30 * time.Second
+
+// A Request is what the replica knows of a version when it asks for the content.
+type Request struct {
+	Announcers []*session.Peer // the newest last; their sessions may have ended
+	Suppliers  []*session.Peer // those of them that have the content
+	Names      []string        // the paths at which peers may have it; each try takes the next
+	Since      time.Time       // when the version came
+	Rotation   int             // added to the number of failures where that picks a peer or a name
+
+	Edit          bool // it is a recent edit, and no bulk work
+	Missed        bool // the last try has found no source
+	NotDownloaded bool // the file at its path has no blocks on this disk
+	AnyPeer       bool // it must not wait for a nearer peer
+	Independent   bool // it must not wait for the download of another path, which may wait for this one
+}
+
+// A Source is a way to get a content.
+type Source uint8
+
+// The sources, in the order in which Choose prefers them.
+const (
+	Inline Source = iota // the bytes that came with the announcement
+	Copy                 // a file on this disk, without a peer
+	Whole                // one request to one peer, which may send its difference from the file at the path
+	Blocks               // the blocks that are on this disk (see transfer.Own), and the others, or their differences, from all suppliers
+)
+
+// A Plan says how a content is fetched.
+type Plan struct {
+	Source Source
+	Peers  []*session.Peer
+
+	// For Blocks, the caller adds what it knows of the path. Own.Twin and Own.Kept are set by the table.
+	Own      transfer.Own
+	Demanded bool // a program waits for a part of the file
+
+	name       string
+	blocks     merkle.BlockList
+	edit       bool
+	unsupplied bool // the version was announced, but by no connected peer that has the content
+}
+
+// A BusyError reports that the content is being downloaded for a path. A Result with that path follows, or the path's
+// version is put in place.
+type BusyError struct{ Path string }
+
+func (e BusyError) Error() string { return "it is being fetched for " + e.Path }
+
+// ErrAwaitsRelay reports that a content is to come from a nearer peer than those that have announced it.
+var ErrAwaitsRelay = errors.New("waiting for a closer peer to get it first")
+
+// ErrClosed reports that the receiver has stopped.
+var ErrClosed = errors.New("the receiver is closed")
+
+// Choose picks the source of a content. It fails with transfer.ErrNoSource, ErrAwaitsRelay or a BusyError. If the
+// content did not fit and still does not, it fails with a diskspace.FullError, so that no peer is asked again.
+func (t *Table) Choose(w *Want, req Request, now time.Time) (Plan, error) {
+	e, try := w.entry, int(w.failures)+req.Rotation
+	p := Plan{name: req.Names[try%len(req.Names)], blocks: w.Blocks, edit: req.Edit}
+	if w.full != nil {
+		claim, err := t.c.Room.Claim(w.full.Need)
+		if err != nil {
+			return p, err
+		}
+		claim.Release()
+	}
+	if e.Size == 0 || int64(len(w.Data)) == e.Size {
+		p.Source = Inline
+		return p, nil
+	}
+	if file, blocks := t.storedCopy(w, req.Missed); file != "" {
+		p.Source, p.Own.Twin, p.blocks = Copy, file, blocks
+		return p, nil
+	}
+
+	p.Peers = t.peersFor(w, req, try)
+	p.unsupplied = len(req.Announcers) > 0 && !t.anyConnected(req.Suppliers)
+	if len(p.Peers) == 0 {
+		w.countFailure()
+		return p, transfer.ErrNoSource
+	}
+	if t.awaitsRelay(w, req, p.Peers, now) {
+		w.viaRelay = true
+		return p, ErrAwaitsRelay
+	}
+	if path := t.EndPrefetch(w.path, e.Content); path != "" {
+		return p, BusyError{path}
+	}
+	other := t.rows[e.Content].download
+	mayWait := other != nil && now.Sub(req.Since) < MaxWait
+	if mayWait && !other.listed { // it was canceled, and is about to leave a partial download
+		return p, BusyError{other.path}
+	}
+
+	p.Own.Twin = t.twin(w)
+	if p.Own.Twin == "" && t.fitsOneRequest(w, req) {
+		p.Source = Whole
+		return p, nil
+	}
+	if mayWait && other.path != w.path && !req.Independent {
+		return p, BusyError{other.path}
+	}
+	p.Source = Blocks
+	return p, nil
+}
+
+// storedCopy returns the file in which package postponed has stored a content, or "". If a copy of that file has just
+// failed, it is damaged, and is dropped.
+func (t *Table) storedCopy(w *Want, missed bool) (string, merkle.BlockList) {
+	file, blocks := t.c.Waiting.Content(w.path, w.entry.Content)
+	if file != "" && file == w.Local && missed {
+		w.Local = ""
+		t.c.Waiting.Drop(w.path)
+		return "", nil
+	}
+	return file, blocks
+}
+
+// twin returns a file on this disk that is known to have the content, or "".
+func (t *Table) twin(w *Want) string {
+	switch {
+	case w.Local != "":
+		return w.Local
+	case t.c.Unstorable.Has(w.entry.Content):
+		return unstorable.Path(w.entry.Content)
+	}
+	return cmp.Or(t.c.Contents.Find(w.entry), t.c.Contents.FindSmall(w.path, w.entry))
+}
+
+// fitsOneRequest reports whether a content is small, and none of its blocks can be expected on this disk.
+func (t *Table) fitsOneRequest(w *Want, req Request) bool {
+	job := transfer.Job{Entry: w.entry, Blocks: w.Blocks}
+	return len(w.Blocks) == 1 || w.entry.Size <= merkle.MinBlock || job.FitsOneRequest() && req.NotDownloaded && !t.c.Parts.Has(w.path)
+}
+
+// Start carries out a plan that Choose has just made. Unless it fails, a Result follows.
+func (t *Table) Start(w *Want, p Plan) error {
+	job := &transfer.Job{
+		Path: w.path, Named: p.name, Entry: w.entry, Temp: t.c.Folder.TempName(), Edit: p.edit,
+		Data: w.Data, Blocks: p.blocks, Count: w.Count, Difference: w.Difference,
+		Replaces: t.c.Catalog.CurrentDisk(w.path).Kind == merkle.File,
+	}
+	if job.Blocks == nil && p.Own.Twin != "" {
+		job.Blocks = t.c.Catalog.BlocksOf(p.Own.Twin, w.entry.Content)
+	}
+	d := download{w, job, p.Source, p.unsupplied}
+	job.Ended = func(disk index.Disk, err error) {
+		t.ended = append(t.ended, func() Result { return t.finish(d, disk, err) })
+		if errors.Is(err, transfer.ErrNotBegun) { // the only end that can come in the middle of a turn
+			t.c.Loop.WakeIn(0)
+		}
+	}
+	if err := t.submit(w, job, p); err != nil {
+		w.countFailure()
+		return err
+	}
+	w.state, w.job, w.viaRelay = Fetching, job, false
+	return nil
+}
+
+// submit gives a job to the workers of its source.
+func (t *Table) submit(w *Want, job *transfer.Job, p Plan) error {
+	content := w.entry.Content
+	switch p.Source {
+	case Inline:
+		if !t.c.Receiver.PutSmall(job) {
+			return ErrClosed
+		}
+	case Copy:
+		w.Local, p.Own.Kept = p.Own.Twin, t.c.Parts.Take(w.path, content)
+		job.MakeLong(nil, p.Own, false)
+		t.c.Loop.Go(func() { t.c.Receiver.CopyLocal(job) })
+	case Whole:
+		if !p.Peers[0].Source.Put(job) {
+			return transfer.ErrNoSource
+		}
+	case Blocks:
+		sources := make([]*transfer.Source, len(p.Peers))
+		for i, peer := range p.Peers {
+			sources[i] = peer.Source
+		}
+		p.Own.Kept = t.c.Parts.Take(w.path, content)
+		job.MakeLong(sources, p.Own, p.Demanded)
+		if !sources[0].Put(job) {
+			t.endDownload(w)
+			t.c.Parts.Keep(job, nil) // for the next try
+			return transfer.ErrNoSource
+		}
+		r := t.rows[content]
+		r.download = w
+		t.store(content, r)
+	}
+	return nil
+}

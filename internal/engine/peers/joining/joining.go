@@ -1,0 +1,311 @@
+// Package joining keeps the files that a joining node brings from taking the names of the folder's files.
+//
+// The node announces none of its own versions until it has read its disk, and has compared its tree with that of a
+// member. A path that both have is contested. The node's version of it stays withheld until the folder's has replaced
+// it (internal/reconcile/brought.go). So does what depends on it: the paths below it, and the rest of its git
+// repository or database. The join is over when no path is contested.
+//
+// The members know nothing of this, so they may be of any release. If a version reaches them anyway, it is an ordinary
+// conflict. Only the inviter's ID is stored: after a restart, a new comparison finds what is still contested.
+package joining
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/pkg/appfiles/gitrepo"
+	"resonate/pkg/fs/durable"
+	"resonate/syncproto"
+)
+
+// A Host is what a State needs of its replica.
+type Host interface {
+	// Reading reports whether the disk may have files that are not read yet.
+	Reading() bool
+	// Unpublished returns the paths that are read, and not in the tree yet.
+	Unpublished() []string
+	// IsMember reports whether a node is a member, and is not forgotten.
+	IsMember(id merkle.NodeID) bool
+	// IsConnected reports whether there is a session with a node.
+	IsConnected(id merkle.NodeID) bool
+	// Announce announces paths that were withheld. They are sorted.
+	Announce(paths []string)
+}
+
+// Config has the dependencies of a State.
+type Config struct {
+	Self  merkle.NodeID
+	State string // the state directory
+	Tree  *merkle.Tree
+	Host  Host
+	Log   *slog.Logger
+}
+
+// A Peer is a connected node, with what it has seen.
+type Peer struct {
+	ID   merkle.NodeID
+	Seen merkle.Vector
+}
+
+// A State is the progress of a node's join. It belongs to the replica's loop. Outside a join, its methods do nothing.
+type State struct {
+	c    Config
+	file string
+	join
+}
+
+type join struct {
+	inviter merkle.NodeID // zero: the node is not joining
+
+	comparing map[merkle.NodeID]*differences // the comparisons under way
+	first     *differences                   // the first complete one, until the disk is read
+	source    merkle.NodeID                  // the peer of the last complete one
+	answered  map[string]bool                // differing paths at which the folder has nothing that would replace ours
+
+	sorted    bool            // the contested paths are known; until then, any path may be
+	contested map[string]bool // the folder's version has yet to replace this node's
+	units     map[string]int  // how many of them are in each repository or database
+	withheld  map[string]bool // to be announced once they are free
+	reviewAt  int             // the number of contested paths at which withheld is looked at again
+}
+
+// differences are the paths at which a peer has other entries, and the directories that only it has.
+type differences struct{ entries, subtrees []string }
+
+// New returns the state of a node that is not joining. Call Load next.
+func New(c Config) *State { return &State{c: c, file: filepath.Join(c.State, "joining")} }
+
+// Load resumes a join that the last run has not finished. If yields is false, it ends that join instead.
+func (s *State) Load(yields bool) error {
+	id, err := os.ReadFile(s.file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return fmt.Errorf("read the state of the join: %w", err)
+	case !yields || len(id) != len(s.inviter):
+		s.end()
+	default:
+		s.start(merkle.NodeID(id))
+	}
+	return nil
+}
+
+// Begin starts a join, durably. The node must never have had a session.
+func (s *State) Begin(inviter merkle.NodeID) error {
+	if err := durable.ReplaceFile(s.file, inviter[:]); err != nil {
+		return fmt.Errorf("save the state of the join: %w", err)
+	}
+	s.start(inviter)
+	return nil
+}
+
+func (s *State) start(inviter merkle.NodeID) {
+	s.join = join{
+		inviter: inviter, comparing: make(map[merkle.NodeID]*differences), answered: make(map[string]bool),
+		contested: make(map[string]bool), units: make(map[string]int), withheld: make(map[string]bool),
+	}
+}
+
+// end ends the join, and announces all that is still withheld.
+func (s *State) end() {
+	s.join = join{sorted: true, withheld: s.withheld}
+	s.release()
+	s.join = join{}
+	if err := durable.Remove(s.file); err != nil && !errors.Is(err, fs.ErrNotExist) { // the next run ends it again
+		s.c.Log.Warn("cannot save that the join is complete", "cause", err)
+	}
+}
+
+func (s *State) active() bool { return !s.inviter.IsZero() }
+
+// hasFolder reports whether a peer's tree stands for the folder. That of another newcomer does not.
+func (s *State) hasFolder(p Peer) bool {
+	return s.active() && (p.ID == s.inviter || len(p.Seen) > 0 || !s.c.Host.IsMember(s.inviter))
+}
+
+// isOwn reports whether only this node has had a part in e, which may be nil.
+func (s *State) isOwn(e *merkle.Entry) bool {
+	return e != nil && len(e.Version.Vector) == 1 && e.Version.Vector[0].Node == s.c.Self
+}
+
+// Connected notes that a session with a peer begins.
+func (s *State) Connected(id merkle.NodeID) { delete(s.comparing, id) }
+
+// Equal notes that a peer has the same tree.
+func (s *State) Equal(p Peer) {
+	if s.hasFolder(p) {
+		s.end()
+	}
+}
+
+// Compared takes the next part of a comparison with a peer's tree. whole is false if that has skipped some paths.
+func (s *State) Compared(p Peer, found syncproto.Found, whole bool) {
+	if !s.active() {
+		return
+	}
+	d := s.comparing[p.ID]
+	if d == nil {
+		d = new(differences)
+		s.comparing[p.ID] = d
+	}
+	d.entries, d.subtrees = append(d.entries, found.Entries...), append(d.subtrees, found.Subtrees...)
+	if !found.Done {
+		return
+	}
+	delete(s.comparing, p.ID)
+	if !whole || !s.hasFolder(p) || p.ID != s.source && s.c.Host.IsConnected(s.source) {
+		return
+	}
+	if s.source = p.ID; !s.sorted {
+		s.first = d
+		return
+	}
+	still := s.contestedIn(d) // the peer may have dropped a path before it has announced it
+	for path := range s.contested {
+		if !still[path] {
+			s.settle(path)
+		}
+	}
+	s.reviewAt = len(s.contested)
+}
+
+// contestedIn returns the differing paths at which a version of the folder may displace something of this node.
+func (s *State) contestedIn(d *differences) map[string]bool {
+	paths, differs, subtrees := make(map[string]bool), make(map[string]bool), make(map[string]bool)
+	for _, path := range slices.Concat(d.entries, d.subtrees) {
+		differs[path] = true
+		if e := s.c.Tree.Get(path); s.isOwn(e) || e == nil && IsPackedRefs(path) {
+			paths[path] = true
+		}
+	}
+	for _, top := range d.subtrees { // what is here below it was read after the comparison
+		subtrees[top] = true
+		for path, e := range s.c.Tree.All(top) {
+			if s.isOwn(e) {
+				paths[path] = true
+			}
+		}
+	}
+	for _, path := range s.c.Host.Unpublished() {
+		if s.c.Tree.Get(path) == nil && (differs[path] || isBelow(path, subtrees)) {
+			paths[path] = true
+		}
+	}
+	return paths
+}
+
+func isBelow(path string, dirs map[string]bool) bool {
+	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+		if dirs[dir] {
+			return true
+		}
+	}
+	return false
+}
+
+// IsPackedRefs reports whether path is the list of packed refs of a git repository. It competes with the loose refs.
+func IsPackedRefs(path string) bool {
+	f, ok := gitrepo.Locate(path)
+	return ok && path == merkle.Join(f.Dir, gitrepo.PackedRefsName)
+}
+
+// unitOf returns the repository or the database that path may belong to, or else path.
+func unitOf(path string) string { return appfiles.Named(path).Root }
+
+// Announced notes a peer's version of a path. A deletion displaces nothing, nor does a version that stems from ours.
+func (s *State) Announced(path string, theirs *merkle.Entry) {
+	switch {
+	case !s.active(), theirs.Live() && theirs.Version.Vector.Of(s.c.Self) == 0:
+	case s.sorted:
+		s.settle(path)
+	default:
+		s.answered[path] = true
+	}
+}
+
+// Entering notes that e becomes the synced version of a path.
+func (s *State) Entering(path string, e *merkle.Entry) {
+	if len(s.contested) > 0 && !s.isOwn(e) {
+		s.settle(path)
+	}
+}
+
+func (s *State) settle(path string) {
+	if s.contested[path] {
+		delete(s.contested, path)
+		s.units[unitOf(path)]--
+	}
+}
+
+// Tend takes the join as far as it can go. Call it in each turn.
+func (s *State) Tend() {
+	if s.first != nil && !s.c.Host.Reading() {
+		for path := range s.contestedIn(s.first) {
+			if !s.answered[path] {
+				s.contested[path] = true
+				s.units[unitOf(path)]++
+			}
+		}
+		s.first, s.answered, s.sorted, s.reviewAt = nil, nil, true, len(s.contested)
+	}
+	switch {
+	case !s.sorted:
+	case len(s.contested) == 0:
+		s.end()
+	case len(s.contested) <= s.reviewAt: // not after each path, which would take quadratic time
+		s.reviewAt = len(s.contested) / 2
+		s.release()
+	}
+}
+
+// release announces the withheld paths that are free by now.
+func (s *State) release() {
+	var free []string
+	for path := range s.withheld {
+		if !s.isOwn(s.c.Tree.Get(path)) {
+			delete(s.withheld, path)
+		} else if !s.waits(path) {
+			delete(s.withheld, path)
+			free = append(free, path)
+		}
+	}
+	if slices.Sort(free); len(free) > 0 {
+		s.c.Host.Announce(free)
+	}
+}
+
+// waits reports whether a path may be contested, or depends on one that is.
+func (s *State) waits(path string) bool {
+	return !s.sorted || s.units[unitOf(path)] > 0 || isBelow(path, s.contested)
+}
+
+// Withholds reports whether the synced version of a path must not be announced yet. If so, it is announced later.
+func (s *State) Withholds(path string) bool {
+	if !s.active() || !s.isOwn(s.c.Tree.Get(path)) || !s.waits(path) {
+		return false
+	}
+	s.withheld[path] = true
+	return true
+}
+
+// Sorting reports whether a join has yet to find out which paths are contested.
+func (s *State) Sorting() bool { return s.active() && !s.sorted }
+
+// Contested reports whether the folder has, or may have, a version of a path that displaces something of this node.
+func (s *State) Contested(path string) bool { return s.Sorting() || s.contested[path] }
+
+// Yields reports whether the synced version of a path is this node's, and gives way to the folder's.
+func (s *State) Yields(path string) bool { return s.Contested(path) && s.isOwn(s.c.Tree.Get(path)) }
+
+// OnlyHere reports whether a path is this node's, and is not known to be contested.
+func (s *State) OnlyHere(path string) bool {
+	e := s.c.Tree.Get(path)
+	return e.Live() && s.isOwn(e) && !s.contested[path]
+}

@@ -1,0 +1,136 @@
+package moves
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// This node's own notes are its log of the renames that a member may not have seen.
+
+// AddPlain writes a note that no node follows: see reconcile.PlainNote.
+func (k *Keeper) AddPlain(kind reconcile.NoteKind, from, to string, by reconcile.Author) {
+	if n := reconcile.PlainNote(kind, from, to, by); n != nil && folder.Allowed(from) == nil && folder.Allowed(to) == nil {
+		k.Add(n)
+		k.Catalog.Stamped(by)
+	}
+}
+
+// Record is AddPlain as an operation of its own, without a lock.
+func (k *Keeper) Record(kind reconcile.NoteKind, from, to string) error {
+	stamp, err := k.Catalog.Stamps.Next()
+	if err == nil {
+		k.AddPlain(kind, from, to, reconcile.Author{Node: k.Self, Stamp: stamp})
+	}
+	return err
+}
+
+// InParts records a move that is published as deletions and creations, unless it is a part of a recorded one.
+func (k *Keeper) InParts(from, to string) {
+	for n := range k.Notes.FromAbove(from) {
+		if n.Kind == reconcile.InParts && n.By.Node == k.Self && n.NewName(from) == to && !n.SeenBy(k.Catalog.Tree.Get(from)) {
+			return
+		}
+	}
+	if err := k.Record(reconcile.InParts, from, to); err != nil {
+		k.Log.Debug("a move leaves no note", "from", from, "to", to, "cause", err)
+	}
+}
+
+// KeepBoth ends a split on all nodes.
+func (k *Keeper) KeepBoth(s reconcile.Split) error {
+	if err := k.Record(reconcile.KeptBoth, s.Old, s.New); err != nil {
+		return err
+	}
+	if n := k.Notes.Get(s.Notes[1]); n != nil && !n.Withdrawn() { // its stamp may be the later one, by another clock
+		k.Add(n.Withdraw(merkle.Version{Author: k.Self, Stamp: k.Catalog.Stamps.Last()}))
+	}
+	return k.Catalog.WriteAhead()
+}
+
+// Own returns the notes of this node's renames, withdrawn or not, the oldest first.
+func (k *Keeper) Own() []*reconcile.Note { return k.ownUnseen(nil) }
+
+// ownUnseen is Own without the notes that seen covers.
+func (k *Keeper) ownUnseen(seen merkle.Vector) []*reconcile.Note {
+	return slices.DeleteFunc(k.Notes.Unseen(&k.Catalog.Tree, seen), func(n *reconcile.Note) bool {
+		return n.By.Node != k.Self || n.Kind == reconcile.KeptBoth || n.Kind == reconcile.Over
+	})
+}
+
+// unseenRenames has at least this node's renames after a stamp. The zero value is outdated.
+type unseenRenames struct {
+	valid bool
+	after merkle.Stamp
+	notes []*reconcile.Note
+}
+
+// FormerNames returns path, and the names by which connected peers may still know that file, the last one first.
+func (k *Keeper) FormerNames(path string) []string {
+	seenByAll := k.Catalog.Stamps.Last()
+	for _, p := range k.Sessions.Peers() {
+		seenByAll = min(seenByAll, p.Seen.Of(k.Self))
+	}
+	if !k.unseen.valid || seenByAll < k.unseen.after {
+		others := slices.DeleteFunc(slices.Clone(k.Catalog.Seen()), func(c merkle.Component) bool { return c.Node == k.Self })
+		k.unseen = unseenRenames{true, seenByAll, k.ownUnseen(others.With(k.Self, seenByAll))}
+	}
+	names := []string{path}
+	for _, n := range slices.Backward(k.unseen.notes) {
+		if n.By.Stamp <= seenByAll {
+			break
+		}
+		if folder.Below(n.To)(path) {
+			path = n.From + path[len(n.To):]
+			names = append(names, path)
+		}
+	}
+	return names
+}
+
+// ImportLogs turns the logs of renames that earlier releases have left in a state directory into notes. Call it before
+// the loop runs. A log is removed when its notes are in the index.
+func (k *Keeper) ImportLogs(state string, x *index.Index) error {
+	var stamp merkle.Stamp
+	var from, to string
+	for _, log := range []struct {
+		name, format string
+		fields       []any
+		kind         reconcile.NoteKind
+	}{
+		{"renamed-unlocked", "%d %q %q\n", []any{&stamp, &from, &to}, reconcile.InParts},
+		{"renamed", "%q %q\n", []any{&from, &to}, reconcile.FormerName},
+	} {
+		file := filepath.Join(state, log.name)
+		if _, err := os.Lstat(file); folder.Absent(err) {
+			continue
+		}
+		var failed error
+		err := folder.ReadPathList(file, log.format, func() { failed = cmp.Or(failed, k.Record(log.kind, from, to)) }, log.fields...)
+		if err = errors.Join(err, failed, k.commitOwn(x)); err == nil {
+			err = os.Remove(file)
+		}
+		if err != nil {
+			return fmt.Errorf("import the renames in %s: %w", file, err)
+		}
+	}
+	return nil
+}
+
+func (k *Keeper) commitOwn(x *index.Index) error {
+	var changes []index.Change
+	for _, n := range k.Own() {
+		if n.Kind != reconcile.Whole { // a recovered move is committed with its entries
+			changes = append(changes, index.Change{Path: n.Path, Record: &index.Record{Entry: n.Entry}})
+		}
+	}
+	return x.Commit(changes, nil)
+}

@@ -1,0 +1,127 @@
+package moves
+
+import (
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A connected peer sends a move as a message, before it has made the note. The message is queued as an exact note that
+// never enters the tree, and is tried once, in the same turn. If that fails, it keeps the place for the real note.
+// Its sender is asked for the single entries if there is no note, or if following that leaves something out.
+
+// A Move is a queued move.
+type Move struct {
+	*reconcile.Note
+	Noted   bool           // it has a note, or that is on its way
+	Horizon *merkle.Vector // the mover's, if its message has that
+}
+
+// IsMessage reports whether only the message of the move has arrived.
+func (m Move) IsMessage() bool { return m.Entry == nil }
+
+// noteTime is how long a message waits for its note to be announced.
+const noteTime = 500 * time.Millisecond
+
+// A message has arrived in this turn.
+type message struct {
+	*queued
+	from *session.Peer
+}
+
+// completeMoves are the moves of which this run knows that the tree has all that they have moved. That goes without
+// saying for those that the node has seen, so they are dropped from time to time. The zero value is empty.
+type completeMoves struct {
+	set  map[merkle.Component]bool
+	kept int // how many were left the last time
+}
+
+func idOf(by reconcile.Author) merkle.Component {
+	return merkle.Component{Node: by.Node, Stamp: by.Stamp}
+}
+
+func (c *completeMoves) has(by reconcile.Author) bool { return c.set[idOf(by)] }
+
+func (c *completeMoves) drop(by reconcile.Author) { delete(c.set, idOf(by)) }
+
+func (c *completeMoves) add(by reconcile.Author, seen merkle.Vector) {
+	if c.set == nil || len(c.set) >= 2*c.kept+manyNotes {
+		unseen := make(map[merkle.Component]bool)
+		for id := range c.set {
+			if seen.Of(id.Node) < id.Stamp {
+				unseen[id] = true
+			}
+		}
+		c.set, c.kept = unseen, len(unseen)
+	}
+	c.set[idOf(by)] = true
+}
+
+// HandleMove takes a peer's message of a move, whose number is seq.
+func (k *Keeper) HandleMove(p *session.Peer, seq uint64, m Move) {
+	q := k.queue[m.Path]
+	switch {
+	case q == nil && (k.complete.has(m.By) || m.Noted && m.In(k.Catalog.Seen())):
+		p.Ack(seq)
+		return
+	case q == nil:
+		q = &queued{Move: m, came: time.Now()}
+		k.enqueue(q)
+	case q.From != m.From || q.To != m.To: // two moves with one stamp
+		k.Sessions.Send(p, &syncproto.Expand{Seq: seq})
+		return
+	}
+	q.senders = append(q.senders, sender{peer: p, seq: seq, ofMessage: true})
+	k.untried = append(k.untried, message{q, p})
+}
+
+// TriedMessages reports whether Tend has run since the last message came.
+func (k *Keeper) TriedMessages() bool { return len(k.untried) == 0 }
+
+// fitsMessage reports whether a message may be tried. It tells the result only if both names are as the mover had them.
+func (k *Keeper) fitsMessage(q *queued) bool {
+	tree := &k.Catalog.Tree
+	return q.retry.IsZero() && tree.State(q.From) == q.State && tree.State(q.To) == q.TargetState
+}
+
+// tryMessage is try for a message.
+func (k *Keeper) tryMessage(q *queued, prepared func() bool) obstacle {
+	if !k.fitsMessage(q) || k.Host.Delays(q.Move) {
+		return itsNote
+	}
+	plan := reconcile.Follow(q.Note, k.follower())
+	if plan.Verdict != reconcile.Rename {
+		return itsNote
+	}
+	if err := k.follow(q, plan, prepared()); err != nil {
+		k.Log.Debug("cannot follow the message of a move", "from", q.From, "to", q.To, "cause", err)
+		return itsNote
+	}
+	return nothing
+}
+
+// endMessages lets the messages that were not followed wait for their notes, and ends those for which none comes.
+func (k *Keeper) endMessages(now time.Time) {
+	for _, m := range k.untried {
+		if !m.complete {
+			k.Host.Postponed(m.Note, m.from)
+		}
+	}
+	k.untried = nil
+	for _, n := range k.Due.Sorted() {
+		q := k.queue[n.Path]
+		if !q.IsMessage() {
+			continue
+		}
+		q.retry = q.came.Add(noteTime)
+		if q.Noted && k.Notes.Get(q.Path) == nil && now.Before(q.retry) {
+			k.Loop.WakeIn(q.retry.Sub(now))
+			continue
+		}
+		k.finish(q)
+		k.Loop.WakeIn(0) // for the notes behind it
+	}
+}

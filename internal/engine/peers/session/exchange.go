@@ -1,0 +1,333 @@
+package session
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"resonate/internal/engine/peers/progress"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// Send logs all state that a message may reveal, so that it survives a kill, and then sends the message.
+func (s *Manager) Send(p *Peer, m syncproto.Message) {
+	_ = s.catalog.WriteAhead()
+	p.transmit(m)
+}
+
+// transmit is Send for goroutines other than the loop. What m reveals must be logged already.
+func (p *Peer) transmit(m syncproto.Message) {
+	if err := p.conn.Send(m); err != nil {
+		p.Close(fmt.Errorf("send: %w", err))
+	}
+}
+
+// Handle handles one message of a peer. An error ends the session.
+func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
+	if !s.IsOpen(p) {
+		return errors.New("session is closed")
+	}
+	if p.Guest {
+		return s.guests.handle(p, m)
+	}
+	if p.Silence.answered() {
+		s.host.Returned()
+	}
+	if s.o.SendOnly && s.discardChange(p, m) {
+		return nil
+	}
+	s.addStreamsIfDistant(p)
+	return s.dispatch(p, m)
+}
+
+// dispatch acts on a message.
+func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
+	var err error
+	switch m := m.(type) {
+	case *syncproto.Ack:
+		if len(m.Seqs) == 0 {
+			p.worked.note()
+		}
+		for _, seq := range m.Seqs {
+			p.acked(seq)
+		}
+		s.Pump(p)
+	case *syncproto.Root:
+		p.Skew.Heard(m.Time, time.Now())
+		p.setRoot(m.State, m.Members)
+		p.RootSent, p.contentOf = true, rootPair{m.State, m.Content}
+		s.learn(m.Members, m.Horizon, p)
+		s.handleHub(p, m)
+		if !s.leavesToOthers(p) {
+			s.CompareRoots(p)
+		}
+	case *syncproto.AskLevels:
+		s.work.FlushRenames()
+		s.sendLevels(p, m)
+	case *syncproto.Levels:
+		err = s.handleLevels(p, m)
+	case *syncproto.AskEntries:
+		err = s.handleAskEntries(p, m.Paths)
+	case *syncproto.AskSubtrees:
+		// so that one message costs no more than one walk through the tree
+		err = eachAllowed(folder.Outermost(m.Paths), func(top string) { s.announceSubtree(p, top) })
+		s.Pump(p)
+	case *syncproto.Expand:
+		s.work.FlushRenames()
+		s.expand(p, m.Seq)
+	case *syncproto.Notices:
+		if m.Wanted {
+			p.asksFollow = m.Asking
+			s.startNotices(p)
+		}
+		err = s.host.Handle(p, m)
+	case *syncproto.Audience:
+		p.audience = slices.SortedFunc(slices.Values(m.Nodes), compareIDs)
+	case *syncproto.Members:
+		err = s.handleMembers(p, m)
+	case *syncproto.Site:
+		p.Rank = *m
+		s.reelect()
+	case *syncproto.Bye:
+		return &ByeError{m.Reason}
+	case *syncproto.Unknown:
+		s.log.Debug("skipped a message of an unknown kind", "peer", p.ID.Short(), "kind", m.Kind)
+	default:
+		err = s.host.Handle(p, m)
+	}
+	if err != nil {
+		return &protocolError{p.ID.Short(), err}
+	}
+	return nil
+}
+
+func eachAllowed(paths []string, do func(string)) error {
+	for _, path := range paths {
+		if err := folder.Allowed(path); err != nil {
+			return err
+		}
+		do(path)
+	}
+	return nil
+}
+
+// handleAskEntries announces the requested paths, live ones first, so that the peer never lacks both names of a moved
+// file.
+func (s *Manager) handleAskEntries(p *Peer, paths []string) error {
+	var gone []string
+	err := eachAllowed(paths, func(path string) {
+		switch e := s.tree.Get(path); {
+		case s.defersAnswer(p, path, e, len(paths)):
+		case e.Live():
+			s.Reannounce(p, path, p.missedEdit(e))
+		default:
+			gone = append(gone, path)
+		}
+	})
+	for _, path := range gone {
+		s.Reannounce(p, path, false)
+	}
+	return err
+}
+
+// Reannounce announces a path that the peer asks for, whatever it announced before. bare means that the peer has
+// nothing there.
+func (s *Manager) Reannounce(p *Peer, path string, bare bool) {
+	delete(p.theirs, path)
+	p.Announce(path, bare)
+	s.LastChange = time.Now()
+}
+
+// A diffKey is what the result of a comparison depends on. Besides the roots, the peer's vector and the horizon decide
+// whether an entry that the peer lacks counts as deleted.
+type diffKey struct {
+	mine, theirs  merkle.Hash
+	seen, horizon string // encoded vectors
+	begun         bool   // tells the key of two new, empty folders from that of no comparison
+}
+
+// StartDiff starts a comparison with the peer's tree, unless one is under way or was done with the same diffKey.
+func (s *Manager) StartDiff(p *Peer) {
+	key := diffKey{
+		mine: s.tree.Root().State, theirs: p.Root, begun: true,
+		seen: string(merkle.EncodeVector(p.Seen)), horizon: string(merkle.EncodeVector(s.catalog.Horizon())),
+	}
+	if !s.Compares(p) {
+		p.caughtUp = p.Root
+		return
+	}
+	if p.diff != nil || p.diffed == key && !p.NeedsComparison() || (p.SendOnly && p.caughtUp == p.Root && !s.o.Guest) {
+		return
+	}
+	p.diffed = key
+	p.lacking, p.askedSubtrees = make(map[string]bool), false
+	p.diff, p.seenAtDiff = syncproto.NewDiff(), s.catalog.Seen()
+	p.diff.Filter, p.diffObsolete = func(step *merkle.Step) { s.filterStep(p, step) }, false
+	p.postponed, p.comparesDue = time.Time{}, false
+	s.Send(p, p.diff.Start())
+}
+
+// startFirstDiff is StartDiff for a new session. A peer that returns with a tree that this node has had too has nothing
+// new, so the comparison ends at the root. If the roots do not become equal then, the next one is complete.
+func (s *Manager) startFirstDiff(p *Peer) {
+	s.StartDiff(p)
+	if s.o.Lazy || s.o.SendOnly || p.SendOnly { // a lazy node has a use for the peer's older versions
+		return
+	}
+	if root, ok := s.lastEqual[p.ID]; ok && root == p.Root && p.diff != nil {
+		p.diffObsolete, p.diffed.mine = true, noRoot
+	}
+}
+
+// filterStep takes out of a step of the comparison what need not be asked for. That is everything if the roots have
+// become equal meanwhile: this node then drops its tombstones first, and would fetch them all again.
+func (s *Manager) filterStep(p *Peer, step *merkle.Step) {
+	if p.diffObsolete {
+		*step = merkle.Step{}
+	}
+	s.withoutMoving(p, step)
+}
+
+func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
+	if p.diff == nil {
+		return errors.New("unrequested tree levels")
+	}
+	found, err := p.diff.Take(s.tree, m)
+	if err != nil {
+		return err
+	}
+	s.findOverlap(p, found)
+	s.work.Compared(p, found)
+	if found.Ask != nil {
+		s.Send(p, found.Ask)
+	}
+	if s.o.SendOnly {
+		s.noteUntaken(p, found)
+	} else {
+		s.askFor(p, found)
+	}
+	if found.Done {
+		p.diff, p.Compared = nil, p.Compared || p.postponed.IsZero()
+		s.LastChange = time.Now()
+	}
+	return nil
+}
+
+// askFor asks a peer for the entries that differ. It treats entries that the peer has forgotten as deleted.
+func (s *Manager) askFor(p *Peer, found syncproto.Found) {
+	if s.o.Guest {
+		s.followMember(p, found)
+		found.Absent = nil
+	}
+	p.entries = append(p.entries, withoutTops(p.toAsk(found), found.Subtrees)...)
+	p.subtrees = append(p.subtrees, found.Subtrees...)
+	if !s.mounted || found.Done || len(p.entries)+len(p.subtrees) >= syncproto.MaxOpenNotices {
+		s.sendAsks(p)
+	}
+	if p.seenAtDiff.Covers(s.catalog.Horizon()) { // this node knows of all deletions that the peer may have forgotten
+		return
+	}
+	for _, path := range found.Absent {
+		if e := s.tree.Get(path); e.Live() && s.wasDeleted(p, path, e) {
+			s.work.TakeDeleted(p, path, e)
+		}
+	}
+}
+
+// sendAsks asks a peer for what a comparison has found. A node with a mount asks for all of it at once, so that it
+// hears of the changes together: the peer has made them in an order that the trees do not show.
+func (s *Manager) sendAsks(p *Peer) {
+	asks := syncproto.Ask(p.entries, p.subtrees)
+	if p.askedNotices && s.mounted && len(asks) > 1 {
+		s.Send(p, &syncproto.Notices{Wanted: true, Asking: true})
+		asks = append(asks, &syncproto.Notices{Wanted: true})
+	}
+	for _, ask := range asks {
+		s.Send(p, ask)
+		p.askedAt = time.Now()
+	}
+	p.entries, p.subtrees = nil, nil
+}
+
+// askedTime is how long a peer may take to announce the versions that it was asked for.
+const askedTime = 2 * time.Second
+
+// AwaitsVersions reports whether versions that a comparison has found may still be on their way. No message says that
+// they are complete, unless the roots become equal.
+func (s *Manager) AwaitsVersions(now time.Time) bool {
+	for _, p := range s.peers {
+		if wait := p.askedAt.Add(askedTime).Sub(now); wait > 0 && p.Root != s.tree.Root().State {
+			s.loop.WakeIn(wait)
+			return true
+		}
+	}
+	return false
+}
+
+// withoutTops removes the tops of subtrees from entries: each comes with its subtree.
+func withoutTops(entries, subtrees []string) []string {
+	tops := make(map[string]bool, len(subtrees))
+	for _, path := range subtrees {
+		tops[path] = true
+	}
+	return slices.DeleteFunc(entries, func(path string) bool { return tops[path] })
+}
+
+// EndTurn runs at the end of each turn of the loop. It sends announcements and acknowledgements, and the root when
+// nothing else is left.
+func (s *Manager) EndTurn(now time.Time) {
+	s.spreadMembers(now)
+	parts := rootParts{sync.OnceValue(s.Knowledge), sync.OnceValue(s.agreement)}
+	reading := s.work.Reading()
+	if s.catalog.Scanned() && !reading {
+		s.unread.Store(false)
+	}
+	for p := range s.Receivers() {
+		if m := p.sent.Update(now, p.HasUnsent() || reading && !p.SendOnly, func() progress.Count { return s.leftFor(p) }); m != nil {
+			s.Send(p, m)
+		}
+		s.endUploads(p, now)
+		s.answerDeferred(p, now)
+		s.Pump(p)
+		s.closeNotices(p)
+		for len(p.acks) > 0 {
+			n := min(len(p.acks), syncproto.MaxAcks)
+			s.Send(p, &syncproto.Ack{Seqs: slices.Clone(p.acks[:n])})
+			p.acks = p.acks[n:]
+		}
+		s.reportWork(p, now)
+		s.comparePostponed(p, now)
+		s.catchUp(p)
+		s.sendRoot(p, now, parts)
+	}
+}
+
+// NoteVersion notes that the peer has announced the version e of path. It is not announced back.
+func (p *Peer) NoteVersion(path string, e *merkle.Entry) { p.theirs[path] = e.Hash() }
+
+// Ack queues the acknowledgement of an announcement or an operation of the peer.
+func (p *Peer) Ack(seq uint64) { p.acks = append(p.acks, seq) }
+
+// Comparing reports whether this node is comparing the peer's tree with its own.
+func (p *Peer) Comparing() bool { return p.diff != nil }
+
+// AskAgain makes the next comparison with each peer find path again, even if no root has changed.
+func (s *Manager) AskAgain(path string) {
+	clear(s.lastEqual)
+	for _, p := range s.peers {
+		p.diffed = diffKey{}
+		p.askAgain(path)
+	}
+}
+
+// wasDeleted reports whether a peer lacks e because every member has seen its deletion.
+func (s *Manager) wasDeleted(p *Peer, path string, e *merkle.Entry) bool {
+	horizon := s.catalog.Horizon()
+	counted := reconcile.Counted(e, p.Reported(s.self), horizon) || s.cameFromStore(p, e)
+	return counted && reconcile.Forgotten(path, e, p.seenAtDiff, p.Seen, horizon)
+}

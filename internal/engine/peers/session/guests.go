@@ -1,0 +1,127 @@
+package session
+
+import (
+	"errors"
+	"iter"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/network/members"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// This file has a member's side of a session with a guest, and asguest.go has the other side.
+//
+// A guest is not among the Peers. So nothing counts its copy, waits for it, fetches from it or tells it of locks. It is
+// only among the Receivers, which are sent the changes. What it sends is dropped unless syncproto.GuestMaySend allows
+// it, and that changes only the state of its own session.
+
+// guests serves the guests of a Manager.
+type guests struct {
+	s    *Manager
+	open map[merkle.NodeID]*Peer
+}
+
+// Guests returns the open sessions with guests, by node. The caller must not change the map.
+func (s *Manager) Guests() map[merkle.NodeID]*Peer { return s.guests.open }
+
+// Receivers yields the open sessions with members, and then those with guests.
+func (s *Manager) Receivers() iter.Seq[*Peer] {
+	return func(yield func(*Peer) bool) {
+		for _, sessions := range [...]map[merkle.NodeID]*Peer{s.peers, s.guests.open} {
+			for _, p := range sessions {
+				if !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// IsOpen reports whether p is the current session with a member or a guest.
+func (s *Manager) IsOpen(p *Peer) bool { return s.peers[p.ID] == p || s.guests.open[p.ID] == p }
+
+// checkRoles refuses a session unless both sides agree on who is a guest. A node that does not know yet that it is a
+// guest is served as one, and learns it from the set of members.
+func (s *Manager) checkRoles(p *Peer, theirs *syncproto.Hello) error {
+	switch {
+	case s.o.Guest && !theirs.Guest:
+		return errors.New("that machine does not know this one as a guest: it has not heard of the invitation, or its resonate is too old")
+	case theirs.Guest && !s.o.Guest && !p.Guest && !s.cluster.Is(p.Link.Key()):
+		return errors.New("this machine has not heard of that guest's invitation yet")
+	}
+	return nil
+}
+
+// hello takes out of a hello what concerns only members.
+func (g *guests) hello(h *syncproto.Hello) {
+	h.Members, h.Horizon = g.known()
+	h.Guest, h.SendsOnly, h.History, h.MergeQueries = true, true, false, false
+	h.Highest, h.Site, h.Unread = 0, "", nil
+}
+
+// known returns what a guest is told that this node has seen, and up to where it has dropped tombstones. A
+// guest has nothing to give back, so this node's own changes always count as seen.
+func (g *guests) known() ([]syncproto.Known, merkle.Vector) {
+	s := g.s
+	seen, horizon := s.catalog.SeenOrMade(), s.catalog.Horizon()
+	if s.isAlone() {
+		horizon = seen
+	}
+	return []syncproto.Known{{Node: s.self, Seen: seen}}, horizon
+}
+
+// join is Manager.join for a guest.
+func (g *guests) join(p *Peer, h *syncproto.Hello) {
+	s := g.s
+	if old := g.open[p.ID]; old != nil {
+		old.Close(errReplaced)
+	} else {
+		s.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: s.o.Journal.NodeName(p.ID)})
+	}
+	g.open[p.ID] = p
+	s.log.Info("a guest has connected", "peer", p.ID.Short(), "name", p.Name, "address", p.Link.Addr())
+	p.bundles, p.FollowsNotes, p.Compared = h.Bundles, h.MoveNotes, true
+	p.setRoot(h.Root, h.Members)
+	s.noteReceivers()
+	s.Send(p, &syncproto.Members{Set: s.cluster.Encode()})
+	p.AnnounceWaiting(s.o.Waiting.Paths())
+	if p.helloCut || p.helloRoot != s.tree.Root().State {
+		s.SendRoot(p)
+	}
+	s.announceNotes(p)
+	s.CompareRoots(p)
+}
+
+// handle is Manager.Handle for the messages that a guest may send.
+func (g *guests) handle(p *Peer, m syncproto.Message) error {
+	s := g.s
+	defer func(last time.Time) { s.LastChange = last }(s.LastChange) // its requests must not delay the members' roots
+	switch m := m.(type) {
+	case *syncproto.Root:
+		p.setRoot(m.State, m.Members)
+		p.RootSent = true
+		s.CompareRoots(p)
+		return nil
+	case *syncproto.AskEntries: // so that its queue is no longer than the tree
+		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return s.tree.Get(path) == nil })
+	case *syncproto.AskSubtrees:
+		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return s.tree.Get(path) == nil && !s.tree.HasLive(path) })
+	case *syncproto.CopyQuery:
+		m.Await, m.Fetch = nil, false
+	case *syncproto.Barrier:
+		if m.Passed || m.Comes { // it is asked nothing
+			return nil
+		}
+		if !m.Confirm {
+			p.QueuePassed(m)
+			return nil
+		}
+	}
+	return s.dispatch(p, m)
+}
+
+// isGuest reports whether a node is a guest, or was one.
+func (s *Manager) isGuest(id merkle.NodeID) bool { return s.cluster.IsGuest(members.ID(id)) }

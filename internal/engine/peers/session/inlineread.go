@@ -1,0 +1,76 @@
+package session
+
+import (
+	"io"
+	"slices"
+	"sync"
+
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto"
+)
+
+// This file reads the small files that go with their announcements. It does not need the loop.
+
+// roundBuffers has the buffers for the bundled files of a round. These are needed only until they are encoded.
+var roundBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// sendWithContents reads the contents that announcements still lack, and sends them.
+func sendWithContents(fo *folder.Folder, p *Peer, list []syncproto.Announcement) {
+	buffer := roundBuffers.Get().(*[]byte)
+	defer roundBuffers.Put(buffer)
+	*buffer = (*buffer)[:0]
+	for i := range list {
+		if a := &list[i]; a.Data != nil && len(a.Data) == 0 {
+			a.Data = readInline(fo, a.Path, a.Entry.Size)
+		}
+		*buffer = readBundled(fo, &list[i], *buffer)
+	}
+	for m := range syncproto.SplitAnnouncements(list, announceSize) {
+		p.transmit(m)
+	}
+}
+
+// ReadInline reads a small file. It returns nil if it cannot, and the peer then asks for the content. The peer checks
+// by the hash that the bytes are those announced.
+func (s *Manager) ReadInline(path string, size int64) []byte { return readInline(s.folder, path, size) }
+
+func readInline(fo *folder.Folder, path string, size int64) []byte {
+	data := make([]byte, size)
+	if !readSmall(fo, fo.Root.Open, path, data) {
+		return nil
+	}
+	return data
+}
+
+// readBundled reads those files of an announcement that are not in memory, and appends them to buffer. If one cannot be
+// read, no content is sent inline, and the peer asks for each.
+func readBundled(fo *folder.Folder, a *syncproto.Announcement, buffer []byte) []byte {
+	survey := fo.Root.Survey()
+	defer survey.Close()
+	for i := 0; i < len(a.Contents); i++ {
+		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
+			start := len(buffer)
+			buffer = slices.Grow(buffer, int(f.Size))[:start+int(f.Size)]
+			if a.Contents[i] = buffer[start:]; !readSmall(fo, survey.Open, merkle.Join(a.Path, f.Name), a.Contents[i]) {
+				a.Contents = nil
+			}
+		}
+	}
+	return buffer
+}
+
+// readSmall fills data from the start of a file, and reports whether it could.
+func readSmall(fo *folder.Folder, open func(string) (*safefs.Reader, error), path string, data []byte) bool {
+	if fo.Rules.IsPrivate(path) {
+		return false
+	}
+	f, err := open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_, err = io.ReadFull(f, data)
+	return err == nil
+}

@@ -1,0 +1,301 @@
+package session
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/state/problems"
+	"resonate/internal/folder"
+	"resonate/internal/network/members"
+	"resonate/merkle"
+	"resonate/syncproto"
+	"resonate/syncproto/sshconn"
+)
+
+// A node sends the set of members to every peer after the hellos, and again whenever the set changes. It merges the
+// sets of its peers into its own. It admits as a member any node that could open a session and shares the folder. A
+// forgotten node gets no more sessions, and tombstones do not wait for it.
+
+// membership is the set of members, and how far it is saved and sent.
+type membership struct {
+	cluster *members.Set // safe for others, too; changed by the loop alone
+	File    members.File
+	settled [32]byte // digest of the set that was last put into effect
+	unsaved bool     // it could not be saved
+
+	spread     [32]byte     // digest of the set that all peers were sent
+	spreadMark members.Mark // of that set
+	spreadNext time.Time    // peers are sent no other set before then
+}
+
+// A ForgottenError reports that a node is no longer a member.
+type ForgottenError struct {
+	Node, By string // names for people
+	Self     bool   // it is this node
+	Left     bool   // it has removed itself
+}
+
+// how says how the node has ceased to be a member.
+func (e *ForgottenError) how() string {
+	if e.Left {
+		return "has left the folder"
+	}
+	return "was forgotten by " + e.By
+}
+
+func (e *ForgottenError) Error() string {
+	if e.Self {
+		return "this node " + e.how() + ": local changes are no longer synced; to join again, run on another machine: resonate invite"
+	}
+	return "node " + e.Node + " " + e.how() + ": to return, it must join again"
+}
+
+// Is matches sshconn.ErrForgotten if the other node is the forgotten one.
+func (e *ForgottenError) Is(target error) bool { return target == sshconn.ErrForgotten && !e.Self }
+
+// LoadMembers reads the stored set of members.
+func (s *Manager) LoadMembers() (err error) {
+	s.File.Path = folder.MembersPath(s.folder.State)
+	if s.cluster, err = s.File.Load(s.folder.Identity.Private()); err == nil {
+		s.settled = s.cluster.Digest()
+		s.spread = s.settled
+		s.noteReceivers()
+	}
+	return err
+}
+
+// Members returns the set of members, which any goroutine may read. Only ChangeMembers may change it.
+func (s *Manager) Members() *members.Set { return s.cluster }
+
+// ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
+// ends the sessions with forgotten nodes.
+func (s *Manager) ChangeMembers(ctx context.Context, change func(*members.Set) error) (err error) {
+	failed := s.loop.Do(ctx, func() {
+		err = change(s.cluster)
+		s.membersChanged()
+	})
+	return errors.Join(err, failed)
+}
+
+// membersChanged saves and sends the set if it has changed, and closes the sessions with forgotten nodes.
+func (s *Manager) membersChanged() {
+	digest := s.cluster.Digest()
+	if digest == s.settled {
+		return
+	}
+	s.settled = digest
+	s.noteReceivers()
+	s.reportForgotten()
+	s.saveMembers()
+	for p := range s.Receivers() {
+		if s.Refuses(p.ID) != nil {
+			s.spreadNext = time.Time{} // a session is about to end, and the peer should learn why
+		}
+	}
+	s.spreadMembers(time.Now())
+	s.closeForgotten()
+	if s.o.MembersChanged != nil {
+		s.o.MembersChanged()
+	}
+}
+
+// When many nodes meet, the set changes with each of them, and each node would send all of it to all others each time.
+// So a node with more than fewPeers sends only what is new, and then rests by spreadRest for each further peer.
+const (
+	fewPeers   = 8
+	spreadRest = 50 * time.Millisecond
+)
+
+// spreadMembers sends the set to all peers, if it has changed and that is due.
+func (s *Manager) spreadMembers(now time.Time) {
+	if s.spread == s.settled {
+		return
+	}
+	if now.Before(s.spreadNext) {
+		s.loop.WakeIn(s.spreadNext.Sub(now))
+		return
+	}
+	s.spread, s.spreadNext = s.settled, now.Add(time.Duration(len(s.peers)-fewPeers)*spreadRest)
+	if len(s.peers) <= fewPeers {
+		s.spreadMark = members.Mark{}
+	}
+	news := new(syncproto.Members)
+	news.Set, s.spreadMark = s.cluster.EncodeSince(s.spreadMark)
+	for _, p := range s.peers {
+		s.Send(p, news)
+		s.learn(p.Known, nil, p) // it may be about a node that has just become a member
+	}
+	for _, p := range s.guests.open {
+		s.Send(p, news)
+	}
+}
+
+// The owners of problems with the members. limitOwner is followed by a peer's ID.
+const (
+	savingOwner    problems.Owner = "member list"
+	forgottenOwner problems.Owner = "forgotten"
+	limitOwner     problems.Owner = "members of "
+)
+
+// saveMembers saves the members at once, so that a forgotten node stays forgotten after a crash. A failure is reported,
+// and the loop tries again.
+func (s *Manager) saveMembers() {
+	err := s.File.Save(s.cluster)
+	switch {
+	case err != nil:
+		s.o.Problems.Report(savingOwner, folder.StateDir, "cannot save the member list: "+err.Error(), "free space on the disk of "+s.folder.State)
+	case s.unsaved:
+		s.o.Problems.Clear(savingOwner, folder.StateDir)
+	}
+	s.unsaved = err != nil
+}
+
+// reportForgotten reports a problem if this node is forgotten.
+func (s *Manager) reportForgotten() {
+	if e, ok := errors.AsType[*ForgottenError](forgottenIn(s.cluster, members.ID(s.self))); ok {
+		s.o.Problems.Report(forgottenOwner, folder.StateDir, "this node "+e.how()+": local changes are no longer synced", "to join again, run on another machine: resonate invite")
+	}
+}
+
+// closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
+func (s *Manager) closeForgotten() {
+	self, _ := s.cluster.Member(members.ID(s.self))
+	for p := range s.Receivers() {
+		err := s.refusesPeer(p)
+		// A node that leaves must be heard first: its peers then end the sessions.
+		if left := self.Forgotten && self.ForgottenBy == self.ID; err != nil && (!left || p.Guest || s.o.Guest) {
+			p.Close(err)
+		}
+	}
+	maps.DeleteFunc(s.members, func(id merkle.NodeID, _ merkle.Vector) bool { return s.cluster.Forgotten(members.ID(id)) })
+	s.AdvanceHorizon()
+}
+
+// Refuses returns why a node gets no session: it is forgotten, or this node is. Any goroutine may call it.
+func (s *Manager) Refuses(id merkle.NodeID) error {
+	return cmp.Or(forgottenIn(s.cluster, members.ID(s.self)), forgottenIn(s.cluster, members.ID(id)))
+}
+
+// refusesPeer is Refuses for a session. A store that was removed is still read: this process shows it, and only the
+// heads that members have signed. Whoever connects with the store's key is refused.
+func (s *Manager) refusesPeer(p *Peer) error {
+	if isInProcess(p) {
+		return s.Refuses(s.self)
+	}
+	if s.RoleChanged() || p.Guest != s.isGuest(p.ID) {
+		return ErrRoleChanged
+	}
+	return s.Refuses(p.ID)
+}
+
+func isInProcess(p *Peer) bool {
+	_, ok := p.Link.(interface{ InProcess() })
+	return ok
+}
+
+func forgottenIn(set *members.Set, id members.ID) error {
+	m, known := set.Member(id)
+	if !known || !m.Forgotten {
+		return nil
+	}
+	by, _ := set.Member(m.ForgottenBy)
+	return &ForgottenError{Node: nameOf(m), By: nameOf(by), Self: id == set.Key().ID(), Left: m.ForgottenBy == id}
+}
+
+// nameOf returns a member's name, or else its short ID.
+func nameOf(m members.Member) string { return cmp.Or(m.Name, merkle.NodeID(m.ID).Short()) }
+
+// handleMembers merges a peer's set of members into this node's.
+func (s *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
+	owner := limitOwner + problems.Owner(p.ID.String())
+	if bytes.Equal(m.Set, s.cluster.Encode()) {
+		s.o.Problems.Clear(owner, folder.StateDir)
+		return nil
+	}
+	list, err := members.Decode(m.Set)
+	if err != nil {
+		return err
+	}
+	if _, err = s.cluster.Merge(list); errors.Is(err, members.ErrFormat) {
+		return err
+	}
+	if err != nil { // there are too many: the peers can do nothing about that
+		s.o.Problems.Report(owner, folder.StateDir, fmt.Sprintf("cannot accept all membership changes from peer %s: %v", p.ID.Short(), err),
+			"forget unused members (resonate peers forget), or start again with fewer")
+	} else {
+		s.o.Problems.Clear(owner, folder.StateDir)
+	}
+	s.membersChanged()
+	return nil
+}
+
+// admit makes a peer a member, once it has opened a session and shares the folder.
+func (s *Manager) admit(p *Peer) {
+	key := p.Link.Key()
+	if s.cluster.Is(key) || isInProcess(p) {
+		return
+	}
+	if _, err := s.cluster.Admit(key, members.FitName(p.Name), time.Now()); err != nil {
+		s.log.Warn("cannot add the peer as a member", "peer", p.ID.Short(), "cause", err)
+	}
+}
+
+// NameOf returns what a connected node, or this one, calls itself. It returns "" for others.
+func (s *Manager) NameOf(n merkle.NodeID) string {
+	if p := s.peers[n]; p != nil {
+		return p.Name
+	}
+	if n == s.self {
+		return Name(s.folder)
+	}
+	return ""
+}
+
+// MemberName is NameOf that also knows the names of members that are not connected.
+func (s *Manager) MemberName(n merkle.NodeID) string {
+	if name := s.NameOf(n); name != "" {
+		return name
+	}
+	member, _ := s.cluster.Member(members.ID(n))
+	return member.Name
+}
+
+// A witness is a member without files, which votes on locks. Its peers treat it as a send-only node (sendonly.go) that
+// has nothing to send. They announce no change to it, never wait for it, and do not compare trees with it. Tombstones
+// are dropped whatever it has seen. A witness declares itself in the set of members.
+
+// IsWitness reports whether a node has no files.
+func (s *Manager) IsWitness(id merkle.NodeID) bool {
+	if id == s.self {
+		return s.o.Witness
+	}
+	m, _ := s.cluster.Member(members.ID(id))
+	return m.Witness
+}
+
+// IsStore reports whether a member is an encrypted store.
+func (s *Manager) IsStore(id merkle.NodeID) bool {
+	m, _ := s.cluster.Member(members.ID(id))
+	return m.Store
+}
+
+// HasReceiver reports whether a connected peer or a store takes this node's changes. Any goroutine may call it.
+func (s *Manager) HasReceiver() bool { return s.receives.Load() }
+
+// noteReceivers is called when the peers or the members have changed.
+func (s *Manager) noteReceivers() {
+	has := slices.ContainsFunc(s.cluster.List(), func(m members.Member) bool { return m.Store && !m.Forgotten })
+	for p := range s.Receivers() {
+		has = has || !p.SendOnly
+	}
+	s.receives.Store(has)
+}
+
+// Compares reports whether this node's tree and a peer's should become equal.
+func (s *Manager) Compares(p *Peer) bool { return !s.o.Witness && !s.IsWitness(p.ID) && !p.Guest }

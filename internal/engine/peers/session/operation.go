@@ -1,0 +1,109 @@
+package session
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// An Operation is a move, or a recursive deletion, of a path and everything below it. It is sent as one message.
+type Operation struct {
+	From, To        string      // To is empty for a deletion
+	State, Replaced merkle.Hash // of the subtrees at From and To, before the operation
+	By              reconcile.Author
+	Noted           bool           // its note follows
+	Horizon         *merkle.Vector // as in syncproto.Move
+}
+
+// AnnounceOperation queues an operation for all peers except the one that it came from.
+func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
+	edit := s.isEdit(op.From, Changed)
+	s.forward(from, func(p *Peer) {
+		if !p.SendOnly {
+			p.push(outgoing{op: op, urgent: edit})
+		}
+	})
+}
+
+func (o *Operation) message(seq uint64) syncproto.Message {
+	by, state := o.By, o.State
+	var uncertain *syncproto.Uncertain
+	if u := by.Uncertain; u.First != 0 {
+		uncertain, state = &syncproto.Uncertain{State: state, Since: u.Since, First: u.First}, merkle.Hash{}
+	}
+	if o.To == "" {
+		return &syncproto.RemoveAll{
+			Seq: seq, Path: o.From, State: state, Author: by.Node, Stamp: by.Stamp, Token: by.Token, Uncertain: uncertain,
+		}
+	}
+	return &syncproto.Move{
+		Seq: seq, From: o.From, To: o.To, State: state, TargetState: o.Replaced, Author: by.Node, Stamp: by.Stamp, Token: by.Token,
+		Uncertain: uncertain, Behind: by.Behind, Noted: o.Noted, Horizon: o.Horizon,
+	}
+}
+
+// expand announces each entry that an operation has changed: the new names first, so that a peer always has one of the
+// two.
+func (s *Manager) expand(p *Peer, seq uint64) {
+	u, ok := p.unacked[seq]
+	if !ok || u.op == nil {
+		return
+	}
+	p.acked(seq)
+	for _, top := range []string{u.op.To, u.op.From} {
+		if top == "" {
+			continue
+		}
+		p.Announce(top, false)
+		for path := range s.tree.All(top) {
+			p.Announce(path, false)
+		}
+	}
+	s.LastChange = time.Now()
+	s.Pump(p)
+}
+
+// AnnounceBatch sends as one batch what announce queues: n changes at most. from is a peer that the batch came from, or
+// nil.
+func (s *Manager) AnnounceBatch(by reconcile.Author, n int, from *Peer, announce func()) {
+	if n < 2 {
+		announce()
+		return
+	}
+	boundary := func(end bool) {
+		queue := func(p *Peer) {
+			if !p.SendOnly {
+				p.push(outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
+			}
+		}
+		if s.forward(from, queue); from != nil {
+			queue(from) // it may be sent parts that came from other peers
+		}
+	}
+	boundary(false)
+	announce()
+	boundary(true)
+}
+
+// Unqueue removes the queued announcements of paths, and returns the paths that had one.
+func (a *outbox) Unqueue(paths iter.Seq[string]) (queued []string) {
+	for path := range paths {
+		if _, ok := a.queued[path]; ok {
+			queued = append(queued, path)
+			delete(a.queued, path)
+			a.takeEdit(path)
+			a.noteDequeued(path)
+		}
+	}
+	if len(queued) > 0 {
+		a.out = slices.DeleteFunc(a.out, func(o outgoing) bool {
+			_, still := a.queued[o.path]
+			return !o.single() && !still
+		})
+	}
+	return queued
+}

@@ -1,0 +1,172 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A new node may have the same files as its peer, as after a change from another sync tool. Its tree does not show that
+// until it has read them. So its hello names the top-level directories that it is reading. In those that both nodes
+// have, neither sends contents unasked until their trees have been equal. Each fetches what it turns out to lack.
+
+const (
+	minUnreadFiles = 32  // in a directory that a hello names: fewer cost less than the fetching of all the others
+	maxProbedDirs  = 512 // that are listed for one hello
+)
+
+// An overlap is where a peer may have this node's files, whatever the trees say.
+type overlap struct {
+	shared []syncproto.DirTag
+	unsure []syncproto.DirTag // this node's unread directories, until a comparison has shown which the peer has
+
+	led     []syncproto.DirTag // those in which the peer publishes first: see Leads
+	lastLed time.Time          // when this node last adopted a version of it
+}
+
+// topOf returns the tag of the top-level directory that contains dir. Files in the folder's root have their own.
+func topOf(dir string) syncproto.DirTag {
+	top, _, _ := strings.Cut(dir, "/")
+	return syncproto.TagOf(top)
+}
+
+// overlapOf returns what follows from the hellos.
+func overlapOf(mine, theirs *syncproto.Hello) overlap {
+	o := overlap{shared: theirs.Unread}
+	if hasOwnFiles := !theirs.Root.IsZero() && theirs.Highest == 0; hasOwnFiles {
+		o.unsure = mine.Unread
+	}
+	isAhead := compareIDs(theirs.Node, mine.Node) < 0
+	if theirs.Root.IsZero() != mine.Root.IsZero() {
+		isAhead = mine.Root.IsZero()
+	}
+	if (isAhead || len(theirs.Unread) == 0) && !mine.SendsOnly {
+		o.led, o.lastLed = mine.Unread, time.Now()
+	}
+	return o
+}
+
+// mayHaveFiles reports whether the peer may have the files in dir already.
+func (p *Peer) mayHaveFiles(dir string) bool {
+	if p.WasEqual || len(p.shared)+len(p.unsure) == 0 {
+		return false
+	}
+	top := topOf(dir)
+	return slices.Contains(p.shared, top) || slices.Contains(p.unsure, top)
+}
+
+// Leads reports whether this node is new, and may have the same files in dir as the peer. It then adopts the peer's
+// versions for them. Of two new nodes, one leads.
+func (p *Peer) Leads(dir string) bool {
+	return len(p.led) > 0 && p.mayHaveFiles(dir) && slices.Contains(p.led, topOf(dir))
+}
+
+// NoteLed notes that such a peer is still announcing directories.
+func (p *Peer) NoteLed(now time.Time) { p.lastLed = now }
+
+// AwaitsLeader reports whether the new directory dir should not be read yet, since its versions may be on their way.
+func (s *Manager) AwaitsLeader(dir string, now time.Time) bool {
+	for _, p := range s.peers {
+		if wait := p.lastLed.Add(askedTime).Sub(now); wait > 0 && p.Leads(dir) {
+			s.loop.WakeIn(wait)
+			return true
+		}
+	}
+	return false
+}
+
+// AnnounceAdopted queues an adopted version for the peers that may lack it.
+func (s *Manager) AnnounceAdopted(path string, v *merkle.Version, from []*Peer) {
+	for p := range s.Receivers() {
+		if !slices.Contains(from, p) && !p.Seen.Covers(v.Vector) {
+			p.Announce(path, true)
+		}
+	}
+}
+
+// findOverlap notes in which unread directories a comparison has found something of the peer.
+func (s *Manager) findOverlap(p *Peer, found syncproto.Found) {
+	if len(p.unsure) == 0 {
+		return
+	}
+	share := func(dir string) {
+		if top := topOf(dir); slices.Contains(p.unsure, top) && !slices.Contains(p.shared, top) {
+			p.shared = append(p.shared, top)
+		}
+	}
+	for _, dir := range found.Subtrees {
+		share(dir)
+	}
+	for _, path := range found.Entries {
+		if dir, _ := merkle.SplitPath(path); dir != "" || s.folder.DiskAt(path).Kind == merkle.File {
+			share(dir)
+		}
+	}
+	if found.Done {
+		p.unsure = nil
+	}
+}
+
+// Loaded is called when the index is loaded, before any session.
+func (s *Manager) Loaded() { s.unread.Store(s.catalog.RecordCount() == 0) }
+
+// unreadDirs returns the directories for a hello. It reads the disk, so the loop must not call it.
+func (s *Manager) unreadDirs() (tags []syncproto.DirTag) {
+	if !s.unread.Load() {
+		return nil
+	}
+	files, tops := s.listDir("")
+	if files >= minUnreadFiles {
+		tags = append(tags, topOf(""))
+	}
+	probed := 0
+	for _, top := range tops {
+		files = 0
+		for dirs := []string{top}; len(dirs) > 0 && files < minUnreadFiles && probed < maxProbedDirs; probed++ {
+			n, below := s.listDir(dirs[len(dirs)-1])
+			files, dirs = files+n, append(dirs[:len(dirs)-1], below...)
+		}
+		if files >= minUnreadFiles && len(tags) < syncproto.MaxUnread {
+			tags = append(tags, topOf(top))
+		}
+	}
+	return tags
+}
+
+// listDir counts the files in a directory, and returns the directories in it that are synced.
+func (s *Manager) listDir(dir string) (files int, dirs []string) {
+	entries, _ := s.folder.Root.ReadDir(cmp.Or(dir, ".")) // the scan reports errors
+	for _, e := range entries {
+		if folder.KindOf(e.Kind) != merkle.Dir {
+			files++
+		} else if path := merkle.Join(dir, e.Name); !folder.IsOurs(path) && !s.folder.Rules.Ignored(path, true) {
+			dirs = append(dirs, path)
+		}
+	}
+	return files, dirs
+}
+
+// hasCopy reports whether a peer can take the small file e at path from another directory. A peer on this machine
+// is sent it anyway: that is faster than to find and copy each file.
+func (s *Manager) hasCopy(p *Peer, path string, e *merkle.Entry) bool {
+	return p.WasEqual && !p.isLocal() && s.work.IsCopy(path, e)
+}
+
+// mayHaveBundle reports whether a peer may have most of the bytes of a bundle.
+func (s *Manager) mayHaveBundle(p *Peer, dir string, files merkle.Bundle) bool {
+	if p.isLocal() || !p.WasEqual {
+		return p.mayHaveFiles(dir)
+	}
+	copied := int64(0)
+	for i, path := range files.Paths(dir) {
+		if s.hasCopy(p, path, new(files[i].Entry())) {
+			copied += files[i].Size
+		}
+	}
+	return 2*copied > files.Bytes()
+}

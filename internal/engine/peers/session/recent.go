@@ -1,0 +1,111 @@
+package session
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+)
+
+// This file tells a user's edit from bulk work, such as a copied folder, a checkout or an unpacked archive. An
+// edit is a change with few others near it, in place and in time.
+//
+// Changes are counted in groups. A new directory is one group with all that is created below it. Any other directory
+// has two: one for the files that are added to it, and one for those that it had. So a document stays an edit while
+// photos are copied beside it.
+
+// A change is an edit unless Few other paths of its group have changed within the span before it.
+const (
+	Few  = 8
+	span = time.Second
+)
+
+// groupLife is how long a group is kept without a change. Bulk work pauses while it waits for a peer.
+const groupLife = 5 * time.Second
+
+// A ChangeKind says what has happened at a path.
+type ChangeKind uint8
+
+// The kinds of change.
+const (
+	Changed ChangeKind = iota // or deleted, or moved
+	NewFile                   // or a new link
+	NewDir
+)
+
+// ChangeKindOf returns the kind of change that replaces the entry old, which may be nil, by e.
+func ChangeKindOf(old, e *merkle.Entry) ChangeKind {
+	switch {
+	case old.Live() || !e.Live():
+		return Changed
+	case e.IsDir():
+		return NewDir
+	}
+	return NewFile
+}
+
+// RecentChanges are the recent changes of a folder. The zero value is ready for use. It is not safe for concurrent use.
+type RecentChanges struct {
+	groups map[key]*group
+	swept  time.Time
+}
+
+// A key names a group. With NewDir, the group covers the whole subtree at dir.
+type key struct {
+	dir  string
+	kind ChangeKind
+}
+
+type group struct {
+	last []change // at most Few+1, of different paths, the newest last
+}
+
+type change struct {
+	path string
+	at   time.Time
+}
+
+// Note counts a change, and reports whether it is an edit.
+func (c *RecentChanges) Note(path string, kind ChangeKind, now time.Time) (edit bool) {
+	c.sweep(now)
+	k := c.keyOf(path, kind)
+	g := c.groups[k]
+	if g == nil {
+		g = new(group)
+		c.groups[k] = g
+	}
+	g.last = slices.DeleteFunc(g.last, func(o change) bool { return o.path == path || now.Sub(o.at) > span })
+	edit = len(g.last) < Few
+	g.last = append(slices.Delete(g.last, 0, max(0, len(g.last)-Few)), change{path, now})
+	if kind == NewDir && k.kind != NewDir { // one of many new directories is bulk work from its start
+		c.groups[key{path, NewDir}] = &group{slices.Clone(g.last)}
+	}
+	return edit
+}
+
+// keyOf returns the group of a change.
+func (c *RecentChanges) keyOf(path string, kind ChangeKind) key {
+	dir, _ := merkle.SplitPath(path)
+	if kind == Changed {
+		return key{dir, Changed}
+	}
+	for above := dir; above != ""; above, _ = merkle.SplitPath(above) {
+		if k := (key{above, NewDir}); c.groups[k] != nil {
+			return k
+		}
+	}
+	return key{dir, NewFile}
+}
+
+// sweep drops the groups that have been idle for groupLife.
+func (c *RecentChanges) sweep(now time.Time) {
+	if now.Sub(c.swept) < span {
+		return
+	}
+	c.swept = now
+	maps.DeleteFunc(c.groups, func(_ key, g *group) bool { return now.Sub(g.last[len(g.last)-1].at) > groupLife })
+	if len(c.groups) == 0 { // a map keeps its memory
+		c.groups = make(map[key]*group)
+	}
+}

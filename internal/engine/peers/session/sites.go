@@ -1,0 +1,226 @@
+package session
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// With sites, a change crosses the line between two sites only once. All sessions stay open, for locks, for members,
+// and for requests. But changes go from site to site through one node of each, its speaker. A node announces a change
+// late to the other nodes of a remote site, or not at all: their roots mostly show by then that their speaker has
+// brought it.
+//
+// Urgent changes are announced at once, and fetched from any peer that has them. A change is urgent if a lock holder
+// waits for it, or if a majority must have it. So the choice of speakers affects only the traffic on the line. Two
+// speakers in one site cost a second crossing, and none costs a delay.
+
+// The timing of sites.
+const (
+	speakAfter = 2 * time.Second // after the start: by then the node has met its site
+	betterFor  = 5 * time.Second // how long a node must be better connected than the speaker
+
+	// A node announces to an indirect peer after announceAfter, and a millisecond later for each path.
+	announceAfter = 3 * time.Second
+	// A node asks an indirect peer for the difference when nothing has changed for askAfter.
+	askAfter = 10 * time.Second
+
+	nearSite = 8 // milliseconds: no site is nearer than another below this
+)
+
+// siteState is this node's role in its site. It is unused if this node has no site.
+type siteState struct {
+	rank           syncproto.Site // as last sent to the peers
+	candidateSince time.Time      // since when this node would be the one to speak
+	elected        time.Time      // when TendSites last chose the speaker
+}
+
+// A route says how changes travel between this node and a peer.
+type route struct {
+	Site      string
+	Rank      syncproto.Site
+	Indirect  bool      // changes go to it, and come from it, through other nodes
+	flushing  bool      // though indirect, it gets announcements now
+	heldSince time.Time // since when announcements are held back; zero: none are
+}
+
+// outranks reports whether node a is a better speaker for a site than b.
+func outranks(a merkle.NodeID, s syncproto.Site, b merkle.NodeID, t syncproto.Site) bool {
+	return cmp.Or(better(s, t), compareIDs(a, b)) > 0
+}
+
+// better compares two nodes of a site by how well they are connected with the others.
+func better(s, t syncproto.Site) int {
+	return cmp.Or(cmp.Compare(s.Sites, t.Sites), cmp.Compare(s.Nodes, t.Nodes), cmp.Compare(t.Away, s.Away))
+}
+
+// TendSites decides whether this node is the speaker of its site, and with which peers it exchanges changes directly.
+func (s *Manager) TendSites(now time.Time) {
+	if s.o.Site == "" {
+		return
+	}
+	if now.Sub(s.sites.elected) >= time.Second || s.sites.elected.IsZero() {
+		s.sites.elected = now
+		own := s.rankNow()
+		if own.IsGateway = s.speaks(own, now); own != s.sites.rank {
+			s.sites.rank = own
+			for _, p := range s.peers {
+				s.sendRank(p)
+			}
+		}
+	}
+	for _, p := range s.peers {
+		s.route(p)
+	}
+}
+
+// Rank returns this node's rank in its site. settled is false while the node is about to become the speaker.
+func (s *Manager) Rank() (rank syncproto.Site, settled bool) {
+	return s.sites.rank, s.sites.candidateSince.IsZero()
+}
+
+// reelect makes TendSites decide again in this turn.
+func (s *Manager) reelect() { s.sites.elected = time.Time{} }
+
+// sendRank sends this node's rank to a peer that has a site.
+func (s *Manager) sendRank(p *Peer) {
+	if s.o.Site != "" && p.Site != "" {
+		own := s.sites.rank
+		s.Send(p, &own)
+	}
+}
+
+// rankNow finds out how well this node is connected with other sites.
+func (s *Manager) rankNow() syncproto.Site {
+	nearest := make(map[string]time.Duration)
+	own := syncproto.Site{Relays: !s.o.SendOnly && !s.o.ReceiveOnly && !s.o.Lazy && s.host.Paused() == nil}
+	for _, p := range s.peers {
+		if p.Site == "" || p.Site == s.o.Site {
+			continue
+		}
+		own.Nodes++
+		rtt := p.leastRTT()
+		if least, known := nearest[p.Site]; !known || rtt < least {
+			nearest[p.Site] = rtt
+		}
+	}
+	if own.Sites = uint32(len(nearest)); own.Sites == 0 {
+		return own
+	}
+	var sum time.Duration
+	for _, rtt := range nearest {
+		sum += rtt
+	}
+	away := func(rtt time.Duration) uint32 { return uint32(bits.Len64(uint64(rtt.Milliseconds() / nearSite))) }
+	mean := sum / time.Duration(len(nearest))
+	own.Away = s.sites.rank.Away
+	if own.Away < away(mean*4/5) || own.Away > away(mean*5/4) { // a round trip is never quite as long as the last
+		own.Away = away(mean)
+	}
+	return own
+}
+
+// speaks reports whether this node, with the given rank, is the speaker of its site. A speaker goes on until a better
+// node speaks.
+func (s *Manager) speaks(own syncproto.Site, now time.Time) bool {
+	var outranked bool         // another node of the site is a better speaker
+	var spoken, overruled bool // another node speaks; and it is a better speaker
+	best := own.Relays         // this node is better connected than every speaker
+	for _, p := range s.peers {
+		if p.Site != s.o.Site || !p.Rank.Relays {
+			continue
+		}
+		ahead := !own.Relays || outranks(p.ID, p.Rank, s.self, own)
+		outranked = outranked || ahead
+		if p.Rank.IsGateway {
+			spoken, overruled = true, overruled || ahead
+			best = best && better(own, p.Rank) > 0
+		}
+	}
+	switch {
+	case s.sites.rank.IsGateway:
+		return !overruled
+	case !spoken && !outranked:
+		return s.speaksAfter(0, now)
+	case !spoken: // another is about to
+		return s.speaksAfter(speakAfter, now)
+	case best && !outranked:
+		return s.speaksAfter(betterFor, now)
+	}
+	s.sites.candidateSince = time.Time{}
+	return false
+}
+
+// speaksAfter reports whether this node has been the one to speak for so long.
+func (s *Manager) speaksAfter(long time.Duration, now time.Time) bool {
+	if s.sites.candidateSince.IsZero() {
+		s.sites.candidateSince = now
+	}
+	wait := max(long-now.Sub(s.sites.candidateSince), speakAfter-now.Sub(s.started))
+	if wait > 0 {
+		s.loop.WakeIn(max(wait, time.Second))
+		return false
+	}
+	s.sites.candidateSince = time.Time{}
+	return true
+}
+
+// route decides whether this node exchanges changes with a peer directly.
+func (s *Manager) route(p *Peer) {
+	elsewhere := s.o.Site != "" && p.Site != "" && p.Site != s.o.Site
+	indirect := elsewhere && !(s.sites.rank.IsGateway && p.Rank.IsGateway)
+	if indirect == p.Indirect {
+		return
+	}
+	p.Indirect = indirect
+	s.updateAudience()
+	s.log.Debug("the route for changes to a site has changed", "peer", p.ID.Short(), "site", p.Site, "through others", indirect)
+	if indirect {
+		return
+	}
+	p.flushing, p.heldSince = false, time.Time{}
+	p.sentRoot = rootKey{} // send the root again, with what each member has seen
+	if !p.Compared {
+		s.StartDiff(p)
+	}
+	s.work.RetryIncoming()
+}
+
+// answerIn returns how much longer a peer with a different tree may take to catch up. After that this node asks it for
+// the difference.
+func (s *Manager) answerIn(p *Peer, now time.Time) time.Duration {
+	if !p.Indirect {
+		return answerDelay - now.Sub(p.sentRootAt)
+	}
+	return askAfter - min(now.Sub(p.sentRootAt), now.Sub(s.LastChange))
+}
+
+// Sites returns the sites that this node knows of, its own first.
+func (s *Manager) Sites() []control.Site {
+	if s.o.Site == "" {
+		return nil
+	}
+	list := []control.Site{{Name: s.o.Site}}
+	add := func(name string, id merkle.NodeID, speaks bool) {
+		at := slices.IndexFunc(list, func(site control.Site) bool { return site.Name == name })
+		if at < 0 {
+			at, list = len(list), append(list, control.Site{Name: name})
+		}
+		if list[at].Nodes++; speaks {
+			list[at].By = append(list[at].By, id.String())
+		}
+	}
+	add(s.o.Site, s.self, s.sites.rank.IsGateway)
+	for _, id := range merkle.SortedNodes(s.peers) {
+		if p := s.peers[id]; p.Site != "" {
+			add(p.Site, id, p.Rank.IsGateway)
+		}
+	}
+	slices.SortFunc(list[1:], func(a, b control.Site) int { return cmp.Compare(a.Name, b.Name) })
+	return list
+}

@@ -1,0 +1,175 @@
+// Package synccheck makes "in sync" an answer of the peers instead of a memory of them.
+//
+// A session can look alive for half a minute after its network has gone, and equal trees say nothing of changes that a
+// peer has not published. So a wait asks each peer, which confirms once this node has all its changes (answer.go).
+// After a sleep, a peer counts as unchecked until it has answered (sleep.go). Nothing is sent at other times.
+//
+// The question is a barrier, which all releases answer when they have announced what is in their tree.
+package synccheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/loop"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+const (
+	retryPause = 250 * time.Millisecond // until a peer that could not confirm is asked again
+	repeatTime = 10 * time.Second       // until an unanswered question is repeated: an overloaded peer drops it
+)
+
+// A Host is what a Caller needs of its replica. The loop calls all methods except AwaitTaken.
+type Host interface {
+	// Send sends a message at once.
+	Send(to *session.Peer, m syncproto.Message)
+	// NewBarrierID returns a number that no other barrier of this node has.
+	NewBarrierID() uint64
+	// Arriving reports whether announced versions at or below a path are not applied yet.
+	Arriving(path string) bool
+	// AwaitTaken returns nil when p has the changes that were made here so far, at and below a path. If they need a
+	// user, or ctx ends, it returns what is missing.
+	AwaitTaken(ctx context.Context, p *session.Peer, path string) error
+}
+
+// A Caller asks and answers for one replica. It belongs to the replica's loop.
+type Caller struct {
+	loop     *loop.Loop
+	sessions *session.Manager
+	host     Host
+
+	open      map[uint64]*question  // this node's, by ID
+	answering map[*session.Peer]int // how many questions of a peer are in work
+
+	awake, woke time.Time // when the loop last ran; when it last did so after a sleep
+	afterSleep  *Call     // nil: all have answered
+}
+
+// New returns the Caller of a replica.
+func New(l *loop.Loop, sessions *session.Manager, host Host) *Caller {
+	return &Caller{
+		loop: l, sessions: sessions, host: host,
+		open: make(map[uint64]*question), answering: make(map[*session.Peer]int),
+	}
+}
+
+// A Call asks each peer one question, until it is confirmed. A new session with a node is asked again.
+type Call struct {
+	caller    *Caller
+	ask       syncproto.Barrier
+	questions map[*session.Peer]*question
+}
+
+type question struct {
+	peer     *session.Peer
+	id       uint64
+	next     time.Time // when it is sent again
+	compared bool      // when it was first sent, this node had asked for all that the peer had before the session
+	answer   *syncproto.Barrier
+	missing  error // nil: it is confirmed
+}
+
+var (
+	errUnanswered = errors.New("it has not answered yet")
+	errArriving   = errors.New("its changes have not all arrived yet")
+)
+
+// ForChanges begins a Call that a peer confirms when this node has its changes at and below a path. Call End later.
+func (c *Caller) ForChanges(path string) *Call {
+	return c.begin(syncproto.Barrier{Path: path, Below: true, Only: path != "", Confirm: true})
+}
+
+// ForAnswer begins a Call that any answer confirms. The answer follows the peer's announcements at and below a path.
+func (c *Caller) ForAnswer(path string) *Call {
+	return c.begin(syncproto.Barrier{Path: path, Below: path != "", Only: path != ""})
+}
+
+func (c *Caller) begin(ask syncproto.Barrier) *Call {
+	return &Call{caller: c, ask: ask, questions: make(map[*session.Peer]*question)}
+}
+
+// End drops the open questions of a call, which may be nil.
+func (call *Call) End() {
+	if call == nil {
+		return
+	}
+	for _, q := range call.questions {
+		delete(call.caller.open, q.id)
+	}
+}
+
+// Missing is MissingFrom for all connected peers that have a folder. It names the first that has not confirmed.
+func (call *Call) Missing() (first error) {
+	peers := call.caller.sessions.Peers()
+	for _, id := range merkle.SortedNodes(peers) {
+		if !call.caller.hasFolder(peers[id]) {
+			continue
+		}
+		if err := call.MissingFrom(peers[id]); err != nil && first == nil {
+			first = fmt.Errorf("peer %s (%s): %w", peers[id].Name, id.Short(), err)
+		}
+	}
+	return first
+}
+
+func (c *Caller) hasFolder(p *session.Peer) bool {
+	return c.sessions.Compares(p) && !c.sessions.IsStore(p.ID)
+}
+
+// MissingFrom returns why a peer has not confirmed, or nil if it has. It asks the peer if that is due.
+func (call *Call) MissingFrom(p *session.Peer) error {
+	q, now := call.questions[p], time.Now()
+	if q == nil {
+		q = &question{peer: p, missing: errUnanswered}
+		call.questions[p] = q
+	}
+	if q.missing != nil && q.answer != nil {
+		q.missing = call.judge(q)
+	}
+	if q.missing != nil && !now.Before(q.next) {
+		call.send(q, now)
+	}
+	return q.missing
+}
+
+// judge returns what is still missing after an answer.
+func (call *Call) judge(q *question) error {
+	switch {
+	case q.answer.Obstacle != "":
+		return errors.New(q.answer.Obstacle)
+	case q.answer.Confirm || !call.ask.Confirm:
+		return nil
+	case !q.compared || q.peer.Comparing() || call.caller.host.Arriving(call.ask.Path): // an earlier release only announces
+		return errArriving
+	}
+	return nil
+}
+
+func (call *Call) send(q *question, now time.Time) {
+	c, p := call.caller, q.peer
+	if c.open[q.id] == nil { // otherwise a late answer is as good as a new one
+		q.id, q.answer, q.compared = c.host.NewBarrierID(), nil, p.Compared || c.sessions.InSync(p)
+		c.open[q.id] = q
+	}
+	ask := call.ask
+	ask.ID, q.next = q.id, now.Add(repeatTime)
+	p.Silence.Asked(now)
+	c.host.Send(p, &ask)
+}
+
+// TakeAnswer handles a peer's answer to a barrier, if that is a question of this package.
+func (c *Caller) TakeAnswer(p *session.Peer, m *syncproto.Barrier) {
+	switch q := c.open[m.ID]; {
+	case q == nil || q.peer != p:
+	case m.Passed:
+		delete(c.open, m.ID)
+		q.answer, q.next = m, time.Now().Add(retryPause)
+	case q.missing == errUnanswered:
+		q.missing = errArriving
+	}
+}

@@ -1,0 +1,164 @@
+package unitorder
+
+import (
+	"iter"
+	"time"
+
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+)
+
+// A State says how far the local change of a path has come.
+type State uint8
+
+// The states.
+const (
+	Settled State = iota // there is none, or it is held
+	Reading
+	Written // it is read, and not published yet
+	Deleted // likewise
+)
+
+// Changes are the local changes of a replica.
+type Changes interface {
+	// Find calls found on the loop when all changes that were made in repositories so far are known.
+	Find(found func())
+	// Writes yields the files that are being read, or are written and not published.
+	Writes() iter.Seq[string]
+	// State returns the state of a path.
+	State(path string) State
+	// Check scans a path if it differs from its record.
+	Check(path string)
+}
+
+// Patience is how long a change waits for another that is read, and still not published. That one waits for a lock,
+// whose holder may in turn wait for this node.
+const Patience = 10 * time.Second
+
+// An Outbox orders the local changes of all units. Programs write them in a safe order, but events, scans and reads do
+// not keep it.
+type Outbox struct {
+	tree    *merkle.Tree
+	changes Changes
+	next    *census // that new changes join; nil: none has
+	finding bool
+}
+
+// NewOutbox returns an Outbox for the changes that are to enter tree.
+func NewOutbox(tree *merkle.Tree, changes Changes) *Outbox {
+	return &Outbox{tree: tree, changes: changes}
+}
+
+// A census lists the unpublished files of repositories, at a time when all that preceded some changes was known.
+type census struct {
+	writes map[group][]write // nil: it is not taken yet
+}
+
+type group struct {
+	unit appfiles.Unit
+	rank appfiles.Rank
+}
+
+type write struct {
+	path   string
+	synced merkle.Hash // of the version that it replaces
+}
+
+// A Ticket is the state of one change. Each new change starts with the zero value.
+type Ticket struct {
+	Awaited string // the path that it waits for, if that is known
+
+	census *census
+	since  time.Time // since when it waits for no read
+}
+
+// waitFor notes that the change waits for a path, unless its patience has ended. It reports whether it waits.
+func (t *Ticket) waitFor(path string, s State, now time.Time) bool {
+	if s == Reading || t.since.IsZero() {
+		t.since = now
+	}
+	if now.Sub(t.since) < Patience {
+		t.Awaited = path
+	}
+	return t.Awaited != ""
+}
+
+// AwaitsWrites reports whether a change in the repository u waits for files of a lower rank. Deletions do not wait for
+// each other: the guard against bursts passes them together.
+func (o *Outbox) AwaitsWrites(t *Ticket, u appfiles.Unit, rank appfiles.Rank, now time.Time) bool {
+	t.Awaited = ""
+	if t.census == nil || t.census.writes == nil {
+		return o.awaitCensus(t)
+	}
+	for lower := appfiles.WriteData; lower < min(rank, appfiles.DeletePointer); lower++ {
+		path, state := o.firstUnpublished(t.census, group{u, lower})
+		switch {
+		case path == "":
+		case state == Settled || state == Deleted: // it may be in a pack by now
+			t.census = nil
+			return o.awaitCensus(t)
+		case t.waitFor(path, state, now):
+			return true
+		}
+	}
+	return false
+}
+
+// awaitCensus makes a change wait for the next census, unless it has one. It returns true.
+func (o *Outbox) awaitCensus(t *Ticket) bool {
+	if t.census == nil {
+		if o.next == nil {
+			o.next = new(census)
+		}
+		t.census = o.next
+	}
+	return true
+}
+
+// firstUnpublished returns a file of a census that has not entered the tree, or "".
+func (o *Outbox) firstUnpublished(c *census, g group) (string, State) {
+	for ; len(c.writes[g]) > 0; c.writes[g] = c.writes[g][1:] {
+		w := c.writes[g][0]
+		e, state := o.tree.Get(w.path), o.changes.State(w.path)
+		if published := e.Live() && (state == Settled || e.Hash() != w.synced); !published {
+			return w.path, state
+		}
+	}
+	return "", Settled
+}
+
+// Tend begins the census that changes wait for. Call it in each turn.
+func (o *Outbox) Tend() {
+	if o.next == nil || o.finding {
+		return
+	}
+	c := o.next
+	o.next, o.finding = nil, true
+	o.changes.Find(func() {
+		o.finding, c.writes = false, make(map[group][]write)
+		for path := range o.changes.Writes() {
+			if u, role := appfiles.InRepository(path); role != appfiles.Other {
+				g := group{u, role.Rank(false)}
+				c.writes[g] = append(c.writes[g], write{path, o.tree.Get(path).Hash()})
+			}
+		}
+	})
+}
+
+// AwaitsDatabase reports whether a change of a database or journal waits for another of these: they are published
+// together. along reports whether the change of a path is about to be published.
+func (o *Outbox) AwaitsDatabase(t *Ticket, u appfiles.Unit, along func(path string) bool, now time.Time) bool {
+	t.Awaited = ""
+	for _, path := range FilesOf(u) {
+		if along(path) {
+			continue
+		}
+		if o.changes.State(path) == Settled { // the event of an open file comes late
+			o.changes.Check(path)
+		}
+		if state := o.changes.State(path); state != Settled {
+			t.waitFor(path, state, now)
+		}
+	}
+	return t.Awaited != ""
+}

@@ -1,0 +1,252 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"syscall"
+	"time"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/disk/placer"
+	"resonate/internal/engine/state/intent"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/pkg/sys/errkind"
+)
+
+// This file creates and removes directories, and makes way for them.
+
+// besideDelay is how long a version that replaces a directory waits for the deletions in it, which arrive one by one.
+const besideDelay = 5 * quietTime
+
+// besideDir handles a version that replaces a directory with live entries. Their deletions may still arrive. If they do
+// not, the directory stays, and the version becomes a conflict copy.
+func (ap *applier) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (done bool, err error) {
+	for below, old := range ap.tree.All(in.path) {
+		if old.Live() && (len(ap.at(below).incoming) > 0 || ap.at(below).is(unpublished)) {
+			return false, waitFor(below)
+		}
+	}
+	now := time.Now()
+	if now.Sub(ap.sessions.LastChange) < quietTime || now.Sub(in.came) < besideDelay || ap.moreToCome(in.theirs, in.came, now) {
+		ap.retryAt(in.path, now.Add(quietTime), now)
+		return false, waitFor(in.path)
+	}
+	op, err := ap.begin(merkle.Token{})
+	if err != nil {
+		return false, err
+	}
+	disk := ap.folder.DiskAt(in.path) // the record is that of a file if the directory is a held change
+	if disk.Kind != merkle.Dir {
+		return false, ap.whyNotRecorded(in.path)
+	}
+	plan := op.makeWay(in.path, e, ap.dirAttributes(in.path, &disk))
+	if done, err := ap.applyAsCopy(in, plan, reconcile.Plan{Entry: plan.Copy}, flush); !done {
+		return false, err
+	}
+	ap.setDisk(in.path, disk, nil)
+	op.entered()
+	ap.finish(in, plan.Entry)
+	return true, nil
+}
+
+// recordNewDir records a directory that the placer has made, even if it could not set its attributes: it must not look
+// like a user's. It returns the error for the caller.
+func (ap *applier) recordNewDir(path string, disk index.Disk, err error) error {
+	if disk.Kind != 0 {
+		ap.setDisk(path, disk, nil)
+	}
+	return ap.putFailed(path, placer.Result{}, err)
+}
+
+// implyDir creates a directory that has no entry, because a path in it has one.
+func (ap *applier) implyDir(dir string) error {
+	// After a kill it must not look like a user's: it would be published, and overwrite the real one's attributes.
+	if err := ap.placer.Intend(intent.ImpliedDir(dir)); err != nil {
+		return err
+	}
+	disk, err := ap.placer.MakeDir(dir, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode}})
+	if err != nil {
+		return ap.putFailed(dir, placer.Result{}, err)
+	}
+	ap.setDisk(dir, disk, nil)
+	ap.inherit(dir, nil)
+	ap.paths.mark(dir, deletePending)
+	_ = ap.catalog.WriteAhead() // with its attributes
+	return nil
+}
+
+// emptyDir ends what is left in a directory that e replaces or deletes. A deleted one stays if it has live entries: a
+// tombstone loses to the directory's contents. If those are all deletions that have failed so far, it waits for them.
+func (ap *applier) emptyDir(path string, e *merkle.Entry) (stays bool, err error) {
+	if e.Live() {
+		ap.finishDeletesBelow(path)
+		ap.dismissBelow(path)
+		return false, nil
+	}
+	if ap.at(path).held.local() && !ap.tree.Get(path).IsDir() {
+		ap.dismissBelow(path)
+	}
+	if doomed := ap.stuckDeletion(path); doomed != "" {
+		return true, waitFor(doomed)
+	}
+	return ap.hasLive(path), nil
+}
+
+// commitDirRemoval removes a directory. If it has unknown contents, these are scanned, and a deletion stays pending.
+func (ap *applier) commitDirRemoval(p *placer.Prepared) error {
+	_, err := p.Commit()
+	switch {
+	case err == nil:
+		ap.dropDisk(p.Path)
+	case p.Entry.Live():
+		ap.scanChildren(p.Path)
+	case errkind.Is(err, syscall.ENOTEMPTY), errors.Is(err, fs.ErrExist):
+		ap.scanChildren(p.Path)
+		ap.deferDeletion(p.Path, p.Expect)
+		return nil
+	}
+	return err
+}
+
+// deferDeletion notes that a deleted directory, which have describes, stays while it has live entries.
+func (ap *applier) deferDeletion(path string, have index.Disk) {
+	if ap.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and its contents need its record
+		ap.setDisk(path, have, nil)
+	}
+	ap.paths.mark(path, deletePending)
+}
+
+// stuckDeletion returns a live path below dir if peers have deleted all such paths, and each removal has failed.
+func (ap *applier) stuckDeletion(dir string) (last string) {
+	for path, e := range ap.tree.All(dir) {
+		if !e.Live() || ap.catalog.Skips(path, e.IsDir()) {
+			continue
+		}
+		queue := ap.at(path).incoming
+		if len(queue) == 0 || !queue[0].failed() || queue[len(queue)-1].theirs.Live() {
+			return ""
+		}
+		last = path
+	}
+	return last
+}
+
+// scanChildren scans the direct children of a directory that has unknown contents.
+func (ap *applier) scanChildren(dir string) {
+	entries, err := ap.root.ReadDir(dir)
+	if err != nil {
+		return
+	}
+	for _, e := range entries {
+		ap.markForScan(merkle.Join(dir, e.Name))
+	}
+}
+
+// makeWay ensures that the directory of e, a version of path, exists if e is live. A synced file in its place becomes a
+// conflict copy. came is when e was announced, or zero.
+func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
+	dir := dirOf(path)
+	if dir == "" || !e.Live() {
+		return nil
+	}
+	if ap.undoInWay(dir) {
+		return waitFor(dir)
+	}
+	if rec := ap.catalog.Record(dir); rec != nil && rec.Disk().Kind == merkle.Dir {
+		return nil
+	}
+	if len(ap.at(dir).incoming) > 0 || ap.at(dir).is(unpublished) {
+		return waitFor(dir)
+	}
+	parent := ap.tree.Get(dir)
+	if !parent.Live() { // not announced, or deleted meanwhile: it is implied
+		if err := ap.makeWay(dir, e, came); err != nil {
+			return err
+		}
+		return ap.implyDir(dir)
+	}
+	if disk := ap.folder.DiskAt(dir); parent.IsDir() && disk.Kind == merkle.Dir && ap.ruleFiles.Unindexed(dir, true) {
+		ap.setDisk(dir, disk, nil) // see mayBeTracked
+		return nil
+	}
+	if parent.IsDir() { // synced, but removed unnoticed or never created
+		if ap.scanner.scanPath(dir, changecheck.ByEvent); ap.at(dir).is(unpublished) {
+			return waitFor(dir)
+		}
+		return ap.implyDir(dir)
+	}
+	// Usually the directory's version is on its way. And only a node that has the content can make the conflict copy.
+	if ap.moreToCome(e, came, time.Now()) || ap.isNotDownloaded(dir) {
+		return waitFor(dir)
+	}
+	op, err := ap.begin(merkle.Token{})
+	if err != nil {
+		return err
+	}
+	plan := op.makeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode, Owner: ap.folder.OwnOwner()})
+	return ap.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, op, ap.flushNow)
+}
+
+// inherit gives the recorded path what a file that is created in its directory gets. e is as for inheritGroup.
+func (ap *applier) inherit(path string, e *merkle.Entry) {
+	ap.reportNotInherited(path, ap.metadata.Inherit(path, e))
+	ap.inheritGroup(path, e)
+}
+
+// inheritRestored is inherit for what a command has put at path.
+func (ap *applier) inheritRestored(path string) {
+	ap.reportNotInherited(path, ap.metadata.InheritRestored(path, time.Now()))
+	ap.inheritGroup(path, nil)
+}
+
+// inheritGroup gives path the group and setgid bit that new files in its directory get. A rename does not set them, and
+// a chmod clears the bit. With KeepOwner, the owner in e wins. e is the entry that was put at path, or nil.
+func (ap *applier) inheritGroup(path string, e *merkle.Entry) {
+	dir := dirOf(path)
+	if ap.o.KeepOwner && (e == nil || e.Owner != "") {
+		return
+	}
+	if rec := ap.catalog.Record(dir); dir != "" && rec != nil && rec.Mode&folder.SetGroup == 0 {
+		return
+	}
+	above, err := ap.root.Lstat(cmp.Or(dir, "."))
+	if err != nil || above.Mode&folder.SetGroup == 0 {
+		return
+	}
+	info, err := ap.root.Lstat(path)
+	if err != nil || info.Kind == safefs.File && info.Links > 1 { // it has names in other directories too
+		return
+	}
+	if info.GID != above.GID {
+		err = ap.root.Chown("apply.group", path, info.UID, above.GID)
+	}
+	if err == nil && info.Kind == safefs.Dir && info.Mode&folder.SetGroup == 0 {
+		err = ap.root.Chmod("apply.group", path, info.Mode|folder.SetGroup)
+	}
+	if err != nil {
+		ap.reportPartial(cmp.Or(dir, "."), "new files cannot get this directory's group: "+err.Error(), "make this user a member of the group")
+		return
+	}
+	if info.Kind == safefs.Dir {
+		ap.placer.ReadBackMode(path, info)
+	}
+}
+
+// dirAttributes returns the attributes with which an implied directory is published.
+func (ap *applier) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
+	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: ap.folder.OwnOwner()}
+	info, err := ap.root.Lstat(dir)
+	if err != nil || info.Kind != safefs.Dir {
+		return attrs
+	}
+	if a, err := ap.folder.AttributesAt(dir); err == nil {
+		a.On(disk)
+		attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
+	}
+	return attrs
+}

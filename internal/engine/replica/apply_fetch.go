@@ -1,0 +1,74 @@
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"resonate/internal/engine/peers/fetcher"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// This file starts the download of a version's content. receive_fetched.go continues when that has ended.
+
+// relayPoll is how often a node checks whether a nearer peer has a content, plus half a millisecond for each incoming
+// file.
+const relayPoll = 50 * time.Millisecond
+
+// fetch starts to fetch the content of a queued version.
+func (ap *applier) fetch(in *incoming) error {
+	p, now := ap.at(in.path), time.Now()
+	plan, err := ap.backlog.fetcher.Choose(&in.want, fetcher.Request{
+		Announcers: in.from, Suppliers: in.suppliers(), Names: ap.backlog.formerNames(in.path), Since: in.came, Edit: in.edit,
+		Missed: in.awaitsSource(), NotDownloaded: ap.isNotDownloaded(in.path), AnyPeer: in.failed() || p.is(unpublished),
+		Independent: in.inBatch != nil || p.rebase != nil,
+	}, now)
+	switch busy, isBusy := errors.AsType[fetcher.BusyError](err); {
+	case isBusy:
+		return waitFor(busy.Path)
+	case errors.Is(err, fetcher.ErrAwaitsRelay):
+		in.obstacle.until = now.Add(relayPoll + time.Duration(ap.paths.count(inbound))*time.Millisecond/2)
+		return obstacle{why: reconcile.ForNearer}
+	case err != nil:
+		return err
+	case plan.Source == fetcher.Copy:
+		in.endPause()
+	case plan.Source == fetcher.Blocks:
+		ap.completePlan(&plan, in.path, in.theirs)
+		plan.Own.Patches = ap.triesPatch(in)
+	}
+	ap.problems.Clear(roomOwner, in.path)
+	return ap.backlog.fetcher.Start(&in.want, plan)
+}
+
+// completePlan adds what is known of a path to the plan to fetch e for it block by block.
+func (ap *applier) completePlan(plan *fetcher.Plan, path string, e *merkle.Entry) {
+	plan.Own.Old, plan.Own.Former = ap.knownAt(path), ap.notes.OldName(path, e)
+	if rec := ap.catalog.Record(path); rec != nil {
+		plan.Own.Base = rec.Blocks()
+	}
+	plan.Demanded = ap.at(path).is(demanded)
+}
+
+// triesPatch reports whether the fetch of a version may use a patch. It may not after a failed one.
+func (ap *applier) triesPatch(in *incoming) bool {
+	last := in.want.Job()
+	return in.theirs.Size >= folder.MinDeltaSize && (last == nil || last.Patch == nil) && ap.mayPatch(in)
+}
+
+// mayPatch reports whether a version simply replaces the synced file, which then goes to the history.
+func (ap *applier) mayPatch(in *incoming) bool {
+	p, e, mine := ap.at(in.path), in.theirs, ap.tree.Get(in.path)
+	switch {
+	case p.first() != in || in.own || in.inBatch != nil || ap.o.Lazy || ap.at(dirOf(in.path)).is(noRenames):
+	case ap.folder.Volume.Positional: // the note of a patch knows its two files by their IDs
+	case p.is(unpublished|beingRebased) || ap.uncertain() || ap.knownAt(in.path) == nil:
+	case e.Version.Vector.Compare(mine.Version.Vector) != merkle.After:
+	case !e.Link.IsZero() || !mine.Link.IsZero() || e.Mode&folder.Unlocked != folder.Unlocked:
+	default:
+		info, err := ap.root.Lstat(in.path)
+		return err == nil && info.Links == 1 && ap.checkUnused(in.path, e, ap.mountView.probe()) == nil && !ap.hasUnseenJournal(in)
+	}
+	return false
+}

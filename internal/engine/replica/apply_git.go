@@ -1,0 +1,27 @@
+package replica
+
+import "resonate/internal/reconcile"
+
+// sender returns the peer that has announced a version first. ok is false if none has.
+func (in *incoming) sender() (s reconcile.Sender, ok bool) {
+	if len(in.from) == 0 {
+		return s, false
+	}
+	return reconcile.Sender{Author: in.theirs.Version.Author, Peer: in.from[0].ID, Seen: in.from[0].Seen}, true
+}
+
+// beforeGitChange protects a git repository from the effects of a step that puts a peer's version in place.
+func (ap *applier) beforeGitChange(in *incoming, s reconcile.Step) error {
+	if s.Do != reconcile.DoPut && s.Do != reconcile.DoAwaitBatch {
+		return nil
+	}
+	if ap.at(in.path).held.ofCopy() {
+		if err := ap.git.BeforeRestore(in.path, in.content.Temp(), ap.backups.Mismatch.Restored); err != nil {
+			return err
+		}
+	}
+	if from, ok := in.sender(); ok {
+		return ap.git.BeforePut(in.path, in.content.Temp(), in.theirs, from)
+	}
+	return nil
+}

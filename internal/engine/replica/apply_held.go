@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/safety/hold"
+	"resonate/internal/folder"
+	"resonate/merkle"
+)
+
+// This file has what applying a version does to a held change at its path, or in its way.
+
+// asUndone checks that nothing new was written at a path whose change is being undone.
+func (ap *applier) asUndone(path string) error {
+	h := ap.at(path).held
+	if h == nil || !h.Reverting {
+		return nil
+	}
+	if info, err := ap.root.Lstat(path); err != nil || folder.SameDisk(h.disk, info) {
+		return nil
+	}
+	ap.markForScan(path)
+	return errChangedHere
+}
+
+// holdsContent reports whether the held change at path is a file with the content of e, which then needs no fetch.
+func (ap *applier) holdsContent(path string, e *merkle.Entry) bool {
+	h := ap.at(path).held
+	if !h.local() || h.attrs == nil || h.attrs.Kind != merkle.File || e.Kind != merkle.File || h.attrs.Content != e.Content {
+		return false
+	}
+	info, err := ap.root.Lstat(path)
+	return err == nil && ap.scanner.verdict(h.disk, info, changecheck.Evidence{Writes: changecheck.SuspectedIf(!h.keepBlocks)}).SameContentAndMode()
+}
+
+// endHeld ends a hold when the synced version is back. It marks an undone path as reverted while others are held.
+func (ap *applier) endHeld(path string) {
+	why := ap.at(path).held.why()
+	undone := why.Is(hold.Burst) && why.Reverting
+	ap.dropHold(path)
+	if ap.paths.count(onHold) == 0 {
+		ap.paths.unmarkAll(reverted)
+	} else if undone {
+		ap.paths.mark(path, reverted)
+	}
+}
+
+// undoInWay undoes a local change where a peer's version needs a directory. It returns true if the version must wait.
+func (ap *applier) undoInWay(dir string) bool {
+	h := ap.at(dir).held
+	if !h.local() {
+		return false
+	}
+	e, isDir := ap.tree.Get(dir), ap.folder.DiskAt(dir).Kind == merkle.Dir
+	switch {
+	case isDir && e.IsDir():
+		return false
+	case e.Live(): // a displaced file becomes a conflict copy, so it must be on disk
+		ap.backlog.reinstate(dir)
+		return true
+	case len(ap.at(dir).incoming) > 0:
+		return true
+	case isDir:
+		ap.dropHold(dir)
+		return false
+	}
+	return !ap.dismiss(dir)
+}
+
+// dismissBelow dismisses the held new paths below a directory that is about to be replaced.
+func (ap *applier) dismissBelow(path string) {
+	if ap.o.Mode != Receive {
+		return
+	}
+	covers := folder.Below(path)
+	var which []string
+	for p, h := range ap.paths.holds() {
+		if h.local() && p != path && covers(p) && !ap.tree.Get(p).Live() {
+			which = append(which, p)
+		}
+	}
+	ap.dismissAll(which)
+}
+
+// dismissAll dismisses paths, children before parents, and returns how many are gone.
+func (ap *applier) dismissAll(paths []string) (n int) {
+	slices.SortFunc(paths, func(a, b string) int { return strings.Compare(b, a) })
+	for _, path := range paths {
+		if ap.dismiss(path) {
+			n++
+		}
+	}
+	return n
+}
+
+// dismiss moves a held new file to the history, or removes a held new directory if it is empty. It reports success.
+func (ap *applier) dismiss(path string) bool {
+	err := ap.placer.InWritable(path, func() error {
+		if ap.folder.DiskAt(path).Kind == merkle.Dir {
+			return ap.placer.Direct.RemoveEmpty("revert.rmdir", path)
+		}
+		if err := ap.mountView.probe().Check(path); err != nil {
+			return err
+		}
+		return ap.placer.Direct.ToHistory(path)
+	})
+	if folder.IgnoreMissing(err) != nil {
+		ap.log.Warn("the held local change is kept", "path", path, "cause", err)
+		return false
+	}
+	ap.dropHold(path)
+	ap.problem(path, "", "")
+	ap.scanner.noteLeftShrank(path)
+	ap.resume(path)
+	return true
+}

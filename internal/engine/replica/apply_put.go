@@ -1,0 +1,317 @@
+package replica
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"resonate/internal/engine/disk/placer"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/intent"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/pkg/sys/errkind"
+)
+
+// This file is the replica's side of package placer: what it expects at a path, and how it records the result. It
+// serves peers' versions, uploads, merges and repairs alike.
+
+// newPut describes the change of a path to e. content may be nil. over is the local change on disk, which e includes,
+// or nil.
+func (ap *applier) newPut(path string, e *merkle.Entry, content *placer.Content, over *change) placer.Put {
+	mine, held := ap.tree.Get(path), ap.at(path).held
+	put := placer.Put{Change: intent.Change{Path: path, Entry: e}, Content: content, Expect: ap.catalog.LastDisk(path)}
+	put.HasOld = !ap.at(path).is(onHold) && ap.catalog.CurrentDisk(path).Kind != 0 && mine.Live()
+	if content != nil {
+		put.Blocks = content.Blocks()
+	}
+	if mine != nil {
+		put.Old = mine.Content
+	}
+	switch {
+	case over != nil:
+		put.Expect, put.Old = over.disk, over.attrs.Content
+	case held != nil:
+		put.Expect = ap.folder.DiskAt(path)
+		if held.Reverting && held.attrs != nil && put.Expect.Kind == merkle.File && held.disk.Kind == merkle.File {
+			// So that an edit since asUndone is detected, also if it has left the size and the times as they were.
+			put.Expect, put.Old, put.HasOld = held.disk, held.attrs.Content, true
+		}
+	}
+	put.InPlace = put.Action() == placer.Swap && ap.sameOnDisk(path, e, over) && !ap.partsFrom(path, e)
+	return put
+}
+
+// sameOnDisk reports whether a path holds the content of e already.
+func (ap *applier) sameOnDisk(path string, e *merkle.Entry, over *change) bool {
+	if ap.at(path).held != nil {
+		return ap.holdsContent(path, e)
+	}
+	if over != nil {
+		return over.attrs.Content == e.Content
+	}
+	mine := ap.tree.Get(path)
+	return mine != nil && ap.catalog.CurrentDisk(path).Kind == e.Kind && merkle.SameContent(mine, e)
+}
+
+// putMetadata gives the file at path, which has the content of e, the metadata of e. over is as for newPut.
+func (ap *applier) putMetadata(path string, e *merkle.Entry, over *change) error {
+	put := ap.newPut(path, e, nil, over)
+	put.InPlace = true
+	return ap.put(put)
+}
+
+// put carries out a put in this turn, and waits for its flush. What it displaces goes to the history.
+func (ap *applier) put(put placer.Put) error {
+	p, ready, err := ap.preparePut(put, ap.flushNow)
+	if !ready {
+		return err
+	}
+	return ap.commitPut(&p, func(d placer.Displaced) { ap.keepDisplaced(d) })
+}
+
+// preparePut logs the intent of a put, and calls flush if it needs one. ready reports whether it may be committed now.
+func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepared, ready bool, err error) {
+	if err := ap.checkPut(&put); err != nil {
+		return placer.Prepared{Put: put}, false, err
+	}
+	switch path := put.Path; put.Action() {
+	case placer.MakeDir, placer.Create:
+		if put.Entry.Kind != merkle.File && ap.at(path).is(inbound) { // a file has got its room for its download
+			if err := ap.room.Take(needOf(put.Entry, 0)); err != nil {
+				return placer.Prepared{Put: put}, false, err
+			}
+		}
+	case placer.Remove:
+		if put.Away == "" {
+			put.Away = ap.tempAt(path)
+		}
+	case placer.RemoveDir:
+		if stays, err := ap.emptyDir(path, put.Entry); stays || err != nil {
+			return placer.Prepared{Put: put}, err == nil, err
+		}
+	case placer.SetMetadata:
+		if put.Entry.IsDir() {
+			ap.paths.unmark(path, deletePending)
+			break
+		}
+		ap.readOnly.UndoAt(path)
+		if h := ap.at(path).held; h != nil && !h.keepBlocks {
+			put.Blocks = h.blocks
+		}
+	}
+	if p, err = ap.placer.Prepare(put); err != nil || !p.NeedsFlush() {
+		return p, err == nil, err
+	}
+	ready, err = flush(p.Content)
+	return p, ready, err
+}
+
+// commitPut changes the path on disk, and updates its record. It passes a displaced file to keep. A new inode inherits
+// its directory's group and default ACL.
+func (ap *applier) commitPut(p *placer.Prepared, keep func(placer.Displaced)) error {
+	before := ap.catalog.LastDisk(p.Path).Inode
+	err := ap.commitSteps(p, keep)
+	if errkind.Is(err, syscall.EXDEV) {
+		if err = ap.prepareAcrossDevices(p, err); err == nil {
+			err = ap.commitSteps(p, keep)
+		}
+	}
+	if now := ap.catalog.CurrentDisk(p.Path); now.Kind != 0 && now.Inode != before {
+		ap.inherit(p.Path, p.Entry)
+	}
+	return err
+}
+
+// commitSteps commits p. If that has only cleared the path, it replaces p by the second step, and commits that too.
+func (ap *applier) commitSteps(p *placer.Prepared, keep func(placer.Displaced)) (err error) {
+	switch p.Does {
+	case placer.Nothing:
+		ap.recordUntouched(p)
+	case placer.Create, placer.Swap:
+		err = ap.commitFile(p, keep)
+	case placer.Remove:
+		err = ap.commitRemoval(p, keep)
+	case placer.SetMetadata:
+		err = ap.commitMetadata(p)
+	case placer.MakeDir:
+		res, failed := p.Commit()
+		err = ap.recordNewDir(p.Path, res.Disk, failed)
+	case placer.RemoveDir:
+		err = ap.commitDirRemoval(p)
+	}
+	if cleared := p.Does == placer.Remove || p.Does == placer.RemoveDir; err != nil || !cleared || !p.Entry.Live() || p.Shelved {
+		return err
+	}
+	p.Expect = index.Disk{}
+	if *p, err = ap.placer.Prepare(p.Put); err != nil {
+		return err
+	}
+	return ap.commitSteps(p, keep)
+}
+
+// recordUntouched records a deletion that removes nothing.
+func (ap *applier) recordUntouched(p *placer.Prepared) {
+	path := p.Path
+	if p.Expect.Kind == merkle.Dir {
+		ap.deferDeletion(path, p.Expect)
+		return
+	}
+	if ap.hasLive(path) { // a directory whose name this disk cannot store
+		ap.paths.mark(path, deletePending)
+	}
+	ap.mountView.showMovedNotDownloaded(path, ap.mountView.arrivedAs(path, p.Entry))
+	if ap.isUnstorable(path) || ap.catalog.CurrentDisk(path).Kind != 0 { // it had gone already
+		ap.dropDisk(path)
+	}
+}
+
+// commitFile puts a file or symlink in place.
+func (ap *applier) commitFile(p *placer.Prepared, keep func(placer.Displaced)) error {
+	path, spare := p.Path, ap.spareBlocks(&p.Put)
+	before := time.Now()
+	ap.noteOwnWrite(path, p.Content.Disk())
+	replacing := ap.editors.Replacing(path, p.Content.Temp(), p.Entry, ap.useOf(path))
+	swapped := ap.mountView.beginSwap(p)
+	res, err := p.Commit()
+	replacing.Done(err == nil, res.Info.Inode, res.Info.CTime)
+	if swapped(err == nil); err != nil {
+		return ap.putFailed(path, res, err)
+	}
+	ap.ownWrites.Renamed(path, res.Info.CTime)
+	if p.Does == placer.Swap {
+		ap.scanner.scanNamesLeft(path)
+	}
+	res.Disk.ReadAt = lookedAfter(before)
+	ap.recordPlaced(&res.Disk, res.Info)
+	if p.Does == placer.Swap && ap.repairsDamage(path, p.Entry) {
+		ap.keepUsersMetadata(res.Displaced.Temp, path)
+	}
+	ap.setDisk(path, res.Disk, p.Blocks)
+	if res.Linked {
+		ap.linkedTo(p.Entry, res.Disk)
+	}
+	if res.Displaced.Spare = spare; p.Does == placer.Swap {
+		keep(res.Displaced)
+	}
+	return nil
+}
+
+// commitRemoval removes a file or symlink.
+func (ap *applier) commitRemoval(p *placer.Prepared, keep func(placer.Displaced)) error {
+	removed := ap.mountView.beginRemoval(p.Path, p.Entry)
+	res, err := p.Commit()
+	if removed(err == nil); err != nil {
+		return ap.putFailed(p.Path, res, err)
+	}
+	ap.noteRemoved(p.Path, p.Entry)
+	ap.scanner.scanNamesLeft(p.Path)
+	ap.dropDisk(p.Path)
+	keep(res.Displaced)
+	return nil
+}
+
+// commitMetadata sets the metadata of a path that already has the right kind and content.
+func (ap *applier) commitMetadata(p *placer.Prepared) error {
+	path := p.Path
+	res, err := p.Commit()
+	if err != nil {
+		ap.recordHalfway(path, p.Expect, res.Disk)
+		return ap.putFailed(path, res, err)
+	}
+	if p.Entry.IsDir() {
+		ap.setDisk(path, res.Disk, nil)
+		return nil
+	}
+	res.Disk = catalog.Doubted(res.Disk, catalog.Unread)
+	rec := ap.catalog.EnsureRecord(path)
+	rec.SetDisk(res.Disk)
+	if h := ap.at(path).held; h != nil && !h.keepBlocks {
+		rec.SetBlocks(h.blocks)
+	}
+	ap.reportRefused(path, res.Disk)
+	ap.markChanged(path)
+	for _, q := range ap.recordOtherNames(path, p.Expect) {
+		ap.markForScan(q)
+	}
+	return nil
+}
+
+// recordHalfway records the mode and attributes that a failed put has changed, so that they do not look like a user's.
+func (ap *applier) recordHalfway(path string, had, left index.Disk) {
+	rec := ap.catalog.Record(path)
+	if rec == nil || rec.Kind != left.Kind || rec.Inode != left.Inode {
+		return
+	}
+	if left.ReadAt != had.ReadAt {
+		rec.SetDisk(folder.WithAttributes(rec.Disk(), left))
+	}
+	if left.Mode != had.Mode {
+		rec.Mode = left.Mode
+	}
+	ap.markChanged(path)
+}
+
+// putFailed scans what a user has changed while the placer worked at path, and returns the error for the caller.
+func (ap *applier) putFailed(path string, res placer.Result, err error) error {
+	if errors.Is(err, placer.ErrOccupied) {
+		return ap.whyNotRecorded(path)
+	}
+	if res.Rewritten {
+		ap.doubtContent(path)
+	}
+	if res.Beside != "" {
+		ap.markForScan(res.Beside)
+	}
+	if res.Rescan {
+		ap.markForScan(path)
+	}
+	return err
+}
+
+// keepDisplaced makes a displaced file its conflict copy, and returns the stat of that, or moves it to the history.
+func (ap *applier) keepDisplaced(d placer.Displaced) (info safefs.Info, copied bool) {
+	ap.readOnly.UndoAt(d.Temp)
+	info, copied = ap.placer.Keep(d)
+	if d.CopyPath == "" {
+		ap.keeper.Displaced(d.Disk.Size)
+	}
+	return info, copied
+}
+
+// keepSuperseded moves a file that the version by replaces to the history. If it is the synced version and by has seen
+// that, a lazy node keeps it only as part of its cache.
+func (ap *applier) keepSuperseded(d placer.Displaced, by *merkle.Entry) {
+	if ap.o.CacheSize > 0 && ap.at(d.Path).held == nil {
+		if mine := ap.tree.Get(d.Path); mine.Live() && by.Version.Vector.Covers(mine.Version.Vector) {
+			defer func(from time.Time) { ap.keeper.Replaced(from, time.Now()) }(time.Now())
+		}
+	}
+	ap.keepDisplaced(d)
+}
+
+// repairsDamage reports whether e is the synced version of path, and replaces a file that may be damaged.
+func (ap *applier) repairsDamage(path string, e *merkle.Entry) bool {
+	h := ap.at(path).held
+	return h != nil && h.Reason == index.HeldDamaged && merkle.SameEntry(ap.tree.Get(path), e)
+}
+
+// keepUsersMetadata copies the mode and attributes that a user set on the damaged file at temp to the repaired one. The
+// resulting event publishes them like any change.
+func (ap *applier) keepUsersMetadata(temp, path string) {
+	recorded, damaged := ap.catalog.CurrentDisk(path), ap.folder.DiskAt(temp)
+	if recorded.Kind != merkle.File || damaged.Kind != merkle.File || damaged.MTime != recorded.MTime ||
+		damaged.Mode == recorded.Mode && damaged.XattrHash == recorded.XattrHash {
+		return
+	}
+	ap.ownWrites.Drop(path)
+	list, _, err := ap.root.Xattrs(temp)
+	if err == nil {
+		_, err = ap.root.SetXattrs("apply.xattrs", path, list)
+	}
+	if err = errors.Join(err, ap.root.Chmod("apply.chmod", path, damaged.Mode)); err != nil {
+		ap.log.Warn("the repaired file has its earlier mode or attributes", "path", path, "cause", err)
+	}
+}

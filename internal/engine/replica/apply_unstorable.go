@@ -1,0 +1,109 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/engine/disk/unstorable"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// This file handles what this disk cannot store. It puts entries on the shelf and takes them off: see package
+// unstorable.
+
+// isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be
+// there, so the disk is not asked: thousands of versions may wait for that directory, and each is retried every second.
+func (ap *applier) isRefused(path string, e *merkle.Entry) bool {
+	dir := dirOf(path)
+	dirIsComing := dir != "" && ap.at(dir).is(inbound) && ap.catalog.CurrentDisk(dir).Kind == 0 && !ap.isUnstorable(dir)
+	if dirIsComing && !ap.unstorable.MayRefuse(strings.TrimPrefix(path, dir+"/")) && !ap.unstorable.RefusesKind(e) {
+		return false
+	}
+	return e.Live() && ap.isOffDisk(path) && ap.unstorable.Obstacle(path, e) != nil
+}
+
+// storeOffDisk shelves e: it adds it to the tree, although this disk cannot store its name.
+func (ap *applier) storeOffDisk(in *incoming, e *merkle.Entry) error {
+	o := ap.unstorable.Obstacle(in.path, e)
+	if o == nil { // it has just gone
+		return errChangedHere
+	}
+	blocks, fetched := in.content.Blocks(), in.content.Ready() && e.Content == in.theirs.Content
+	if fetched && e.Kind == merkle.File && e.Size > 0 && !ap.unstorable.Has(e.Content) {
+		if err := ap.unstorable.Put(in.content.Temp(), e.Content); err != nil {
+			return err
+		}
+		in.content.Take()
+	}
+	mine := ap.tree.Get(in.path)
+	rec := ap.catalog.EnsureRecord(in.path)
+	switch {
+	case blocks != nil && blocks.Root() == e.Content:
+		rec.SetBlocks(blocks)
+	case mine == nil || mine.Content != e.Content:
+		rec.SetBlocks(nil)
+	}
+	rec.SetDisk(index.Disk{Refused: catalog.RefusedName + "\x00"})
+	rec.ClearSuspect()
+	rec.Ignored, rec.Behind = false, false
+	ap.markChanged(in.path)
+	ap.paths.setUnstorable(in.path, o.ClashesWith)
+	ap.unstorable.Changed()
+	ap.reportUnstorable(in.path, o)
+	in.dirMTime = 0
+	ap.finish(in, e)
+	return nil
+}
+
+// reportUnstorable reports to the user the topmost path that this disk cannot store.
+func (ap *applier) reportUnstorable(at string, o *unstorable.NameConflict) {
+	if at != o.Path {
+		ap.paths.setRefusal(at, nil)
+	}
+	ap.reportPartial(o.Path, "not stored here: "+o.Cause(), o.Remedy())
+}
+
+// retryUnstorable queues the shelved entries whose obstacle may be gone.
+func (ap *applier) retryUnstorable() {
+	if ap.paths.count(vacated) > 0 {
+		for path, p := range ap.paths.with(unstorableName) {
+			if dir := dirOf(path); ap.at(p.clashesWith).is(vacated) || dir != "" && ap.at(dir).is(vacated) {
+				ap.paths.mark(path, becomingStorable)
+			}
+		}
+		ap.paths.unmarkAll(vacated)
+	}
+	for _, path := range ap.paths.sorted(becomingStorable) {
+		if len(ap.at(path).incoming) == 0 { // else it waits for the queued versions, which may change nothing
+			ap.paths.unmark(path, becomingStorable)
+			ap.backlog.fetchAbsent(path)
+		}
+	}
+}
+
+var errNameReserved = errors.New("another spelling of its name has only just been freed, and a program may be saving that file")
+
+// takesReservedName reports whether a shelved entry would take a name that a user has only just freed.
+func (ap *applier) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
+	return f.Place.Unstorable && !f.Place.Refused && in.theirs.Live() && ap.unstorable.IsReserved(ap.at(in.path).clashesWith, now)
+}
+
+// retryClashing queues the shelved entries for which in has made room. in is acknowledged when they are in place.
+func (ap *applier) retryClashing(in *incoming) {
+	if !ap.at(in.path).is(vacated) {
+		return
+	}
+	for _, path := range ap.paths.sorted(unstorableName) {
+		if p := ap.at(path); p.clashesWith == in.path && len(p.incoming) == 0 {
+			ap.backlog.fetchAbsent(path)
+			if own := ap.at(path).first(); own != nil {
+				own.acks = slices.Clone(shareAcks(in.acks, 1))
+			}
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/engine/disk/reader"
+	"resonate/merkle"
+)
+
+// A new node may have the same files as its peer. If it published them, every node would have to join two versions of
+// each. So it reads a directory when the peer has announced it, and records the equal files as if it had received
+// them. Nothing on the disk changes. What differs, or is not announced in time, is published as usual.
+
+// adoptFound records a new path under the version that waits for it, if the two are equal.
+func (av *approvals) adoptFound(c *change) bool {
+	at, dir := av.at(c.path), dirOf(c.path)
+	in := at.first()
+	if in == nil || c.attrs == nil || c.links > 1 || at.is(onHold|beingRebased) || av.planner.leader(in) == nil {
+		return false
+	}
+	equal := merkle.SameEntry(in.theirs, &merkle.Entry{Attributes: *c.attrs, Version: in.theirs.Version})
+	if !equal || dir != "" && av.tree.Kind(dir) != merkle.Dir || !av.planner.wouldCreate(in) {
+		return false
+	}
+	av.recordAsFound(c)
+	av.audit.Adopted(c.path, in.theirs, idOf(in.announcer()))
+	av.setSyncedSilently(c.path, in.theirs)
+	av.sessions.AnnounceAdopted(c.path, &in.theirs.Version, in.from)
+	av.resume(c.path)
+	return true
+}
+
+// adoptBundles is adoptFound for the files of a subtree that came in bundles. It returns the other jobs of plain.
+func (av *approvals) adoptBundles(t *subtree, plain []int) (left []int) {
+	if !av.scanner.isReadForAdoption(t) {
+		return plain
+	}
+	end := 0
+	for _, p := range t.portions {
+		end += p.count
+		n, _ := slices.BinarySearch(plain, end)
+		left, plain = append(left, av.adoptBundle(t, p.path, plain[:n])...), plain[n:]
+	}
+	return left
+}
+
+// adoptBundle is adoptBundles for one directory. The jobs are sorted by name.
+func (av *approvals) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
+	in := av.at(dir).first()
+	if in == nil || in.bundle == nil || av.planner.leader(in) == nil || av.tree.Kind(dir) != merkle.Dir {
+		return jobs
+	}
+	theirs, b := in.bundle, newBundled(len(jobs))
+	var accepted *merkle.Version
+	add := func(path string, res *reader.Result) bool {
+		at, announced := theirs.files.Find(path[len(dir)+1:])
+		if !announced || !av.isIdle(path, 0) || av.tree.Kind(path) != 0 {
+			return false
+		}
+		f := theirs.files[at]
+		attrs, disk := av.scanner.contentRead(res)
+		equal := attrs.FitsBundle() && attrs.Content == f.Content && attrs.Mode == f.Mode && attrs.MTime == f.MTime
+		if !equal || f.Version != accepted && !av.planner.wouldCreate(theirs.version(path)) {
+			return false
+		}
+		accepted = f.Version
+		return b.add(path, f, disk, res.Blocks, res.Data)
+	}
+	for _, i := range jobs {
+		if !add(t.Results[i].Path, &t.Results[i]) {
+			left = append(left, i)
+		}
+	}
+	if len(b.Files) > 0 {
+		av.planner.leader(in).NoteLed(time.Now()) // its next announcements may wait for this one
+		av.enterBundle(dir, b, "adopted", func(path string, e *merkle.Entry) {
+			av.audit.Adopted(path, e, idOf(theirs.from[0]))
+			av.sessions.AnnounceAdopted(path, &e.Version, theirs.from)
+		})
+	}
+	return left
+}

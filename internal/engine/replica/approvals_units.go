@@ -1,0 +1,59 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"resonate/pkg/appfiles"
+)
+
+// A repository or a database is held as a whole: see hold.Units.
+
+// holdUnits holds the waiting changes that were found before another file of their unit was held.
+func (av *approvals) holdUnits() {
+	rules := av.triage()
+	for before := 0; before != av.paths.count(onHold); { // one that joins may make others join
+		before = av.paths.count(onHold)
+		for _, c := range av.paths.changes() {
+			if h := rules.Joins(av.forTriage(c)); h.Reason != 0 && c.provisional == nil {
+				av.holdChange(c, h)
+			}
+		}
+	}
+}
+
+// undoLocalDatabase reverts the database that a journal waits for on a receive-only node, which waits for no user.
+func (av *approvals) undoLocalDatabase(journal string) {
+	if database := av.heldUnits.Awaited(journal, false); av.at(database).held.staysHeld() {
+		av.undo([]string{database})
+	}
+}
+
+// checkJournals returns an error if approving the chosen paths would give a database a journal of another version.
+func (av *approvals) checkJournals(chosen map[string]bool) error {
+	for _, path := range slices.Sorted(maps.Keys(chosen)) {
+		if u, _ := appfiles.InRepository(path); u.Kind == appfiles.Git || av.at(path).held.attrs == nil {
+			continue
+		}
+		for _, other := range appfiles.ReadWith(path) {
+			if !av.hasPeersChange(other) {
+				continue
+			}
+			if _, binds := av.heldUnits.Binds(path); binds {
+				return fmt.Errorf("a peer has changed %s, which would corrupt the held database: copy the database and "+
+					"its journal elsewhere if you need them, then run resonate held revert %s", other, path)
+			}
+		}
+	}
+	return nil
+}
+
+// hasPeersChange reports whether a peer's version waits that writes or deletes the file at path.
+func (av *approvals) hasPeersChange(path string) bool {
+	synced := av.tree.Get(path)
+	return slices.ContainsFunc(av.at(path).incoming, func(in *incoming) bool {
+		known := synced != nil && synced.Version.Vector.Covers(in.theirs.Version.Vector)
+		return !known && (in.theirs.Live() || synced.Live())
+	})
+}

@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// This file gathers the facts from which reconcile.Next decides the next step of a path. It changes nothing.
+
+// facts returns the facts that follow from the state of a path.
+func (bl *backlog) facts(path string, p *pathState, now time.Time) reconcile.Facts {
+	f := bl.localFacts(path, p, now)
+	if in := p.first(); in != nil {
+		f.Incoming = bl.incomingFacts(p, in, now)
+		f.Node.Complete = f.Incoming.Lost && bl.allWereAsked(in, p.held)
+	}
+	return f
+}
+
+// allWereAsked reports whether each member that may have the content of a version has been asked for it. What an absent
+// member is known to have seen lags behind, so a user's revert waits for all. An old copy never replaces a version
+// without the user's approval.
+func (bl *backlog) allWereAsked(in *incoming, h *heldChange) bool {
+	return !h.ofCopy() && bl.fetcher.AskedAll(&in.want) && !anyKey(bl.members, func(n merkle.NodeID) bool {
+		return bl.isAway(n) && (len(bl.peers) == 0 || h.why().IsReverted() && !h.local() || bl.members[n].Covers(in.theirs.Version.Vector))
+	})
+}
+
+// localFacts is facts without the incoming versions.
+func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
+	f := reconcile.Facts{
+		Path: path, Held: p.held.fact(),
+		Undoable: bl.rollback.Covers(path), Fenced: bl.mountLocks.Defers(path), DeletedButNotEmpty: p.is(deletePending), MetadataDiffers: p.is(metadataDiffers),
+		Node: reconcile.Node{
+			Policy: bl.o.Policy, Locks: bl.permits.LastState(), Paused: bl.pause.On(),
+			Recovering: !bl.catalog.Scanned() && (bl.unclean || bl.judgesBackup()),
+			Connected:  len(bl.peers) > 0, Quiet: now.Sub(bl.sessions.LastChange),
+		},
+	}
+	switch {
+	case p.is(unsteady):
+		f.Reading = reconcile.KeepsChanging
+	case p.is(beingRead | mustScan):
+		f.Reading = reconcile.BeingRead
+	}
+	if c := p.change; c != nil {
+		f.Change = reconcile.Change{
+			Found: true, Attrs: c.attrs, Cause: c.cause, BurstChecked: c.judged, InCommand: bl.batches.Covers(path), Together: c.set != nil || c.early,
+			Gathers: c.gathers(), Awaits: bl.lockAwaited(path), Old: c.old, LockSkipped: c.waived,
+			Early: bl.awaitsReview(c), Backdated: bl.awaitsRestore(c),
+		}
+		if bl.at(c.order.Awaited).is(unsteady) { // that may take long
+			f.Change.Awaits = cmp.Or(f.Change.Awaits, reconcile.ForUnit)
+		}
+	}
+	return f
+}
+
+// incomingFacts returns the facts of in, the first version in the queue of a path.
+func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reconcile.Incoming {
+	lost := !in.content.Ready() && in.tries > triesToReport && in.obstacle.why == reconcile.ForSource
+	// A peer with the same tree as this node no longer has the version.
+	connected := func(from *peer) bool {
+		return bl.peers[from.ID] == from && !(lost && from.Root == bl.tree.Root().State)
+	}
+	isHere := in.content.Ready() || bl.waiting.Has(in.path, in.theirs)
+	t := reconcile.Incoming{
+		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: bl.catalog.HasRules(in.path), Age: now.Sub(in.came),
+		Followed: len(p.incoming) > 1, Orphaned: !isHere && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
+		Unannounced: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && bl.hasNoSource(in),
+		Uploading: bl.awaitsUpload(in, now),
+		Fetching:  in.underWay(), Fetched: in.content.Ready(), Inline: int64(len(in.want.Data)) == in.theirs.Size,
+		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.obstacle.path,
+		Pause: in.obstacle.until.Sub(now), PauseReason: cmp.Or(in.obstacle.why, reconcile.ForRetry), Failed: in.failed(), Reported: p.is(troubled),
+	}
+	for _, next := range p.incoming[1:] {
+		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
+		t.Overtaken = t.Overtaken || order == merkle.After && !next.letsPass && in.phase != phaseFlushed // else a file that keeps changing is never applied
+		t.Duplicate = t.Duplicate || order == merkle.Same && in.missed()
+	}
+	if in.order != nil {
+		unitVersion{bl, in}.amend(&t)
+	}
+	t.Sourceless = t.Sourceless || in.givenUp && !t.Fetched || in.dependent
+	switch {
+	case in.packed():
+		t.Batch = reconcile.BatchPacked
+	case in.inBatch != nil:
+		t.Batch = reconcile.BatchOpen
+	}
+	return t
+}

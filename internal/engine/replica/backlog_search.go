@@ -1,0 +1,86 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"resonate/internal/engine/peers/copies"
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A node that is lazy, or keeps only some directories, can announce a version whose content it does not have, as after
+// a rename. The receiver then searches for the content by its hash: in its own folder and history, and then in those of
+// its peers. It gives the version up when every member that can have the content has answered that it has not. A revert
+// searches likewise: it may just have moved the only copy to the history, under another name. For any other version
+// the search begins just before it is reported, and only the user gives it up (backlog_lost.go).
+
+// searchState is the loop's state of these searches.
+type searchState struct {
+	searched map[merkle.Hash]string // the files that this node has found for its peers
+	history  folder.HistorySearch
+	lost     *copies.LostList
+	previous previousVersions
+	noSearch bool // for tests: behave like a release that does not search
+}
+
+// maxSearched limits the entries of searchState.searched.
+const maxSearched = 1024
+
+// mayBeNameOnly reports whether a version may be no more than a new name for a content that its author never had.
+func (bl *backlog) mayBeNameOnly(in *incoming) bool {
+	if len(in.from) == 0 {
+		return bl.o.Lazy || bl.at(in.path).held.why().IsReverted()
+	}
+	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !bl.lazy[p.ID] && !bl.copies.LeavesOut(p) })
+}
+
+// needsSearch reports whether the content of a version is searched for, after a fetch has failed.
+func (bl *backlog) needsSearch(in *incoming) bool {
+	if bl.search.noSearch {
+		return false
+	}
+	unsupplied := len(in.from) > 0 && !bl.hasSupplier(in)
+	return bl.mayBeNameOnly(in) || unsupplied || in.tries >= triesToReport && !bl.paths.undoes(in)
+}
+
+// hasNoSource reports whether no member has the content of a version that lazy nodes have announced. A lazy member that
+// has never changed the file need not answer: it can only have a copy of what another member has had.
+func (bl *backlog) hasNoSource(in *incoming) bool {
+	if bl.o.Lazy || len(in.want.Lacking()) == 0 || in.want.Local != "" || !bl.mayBeNameOnly(in) {
+		return false
+	}
+	return !slices.ContainsFunc(bl.unasked(in), func(id merkle.NodeID) bool {
+		return !bl.lazy[id] || in.theirs.Version.Vector.Of(id) != 0
+	})
+}
+
+// errChanging tells a peer that the only file with a content has a change that is not published yet.
+var errChanging = errors.New("the file is being changed")
+
+// findContent returns a file in the folder that has a content. Else it returns syncproto.ErrGone, or errChanging.
+func (bl *backlog) findContent(content merkle.Hash, size int64) (file string, err error) {
+	err = syncproto.ErrGone
+	if !bl.catalog.Scanned() {
+		err = errChanging
+	}
+	for path, e := range bl.tree.All("") {
+		if e.Size != size || e.Kind != merkle.File || e.Content != content || bl.rules.IsPrivate(path) {
+			continue
+		}
+		switch at, here := bl.unstorable.ContentAt(path, e); {
+		case bl.at(path).held.staysHeld(): // it is never published
+		case bl.at(path).is(unpublished):
+			err = errChanging
+		case here:
+			return at, nil
+		}
+	}
+	for _, h := range bl.paths.holds() {
+		if h.staysHeld() && h.attrs != nil && h.attrs.Content == content {
+			err = errChanging
+		}
+	}
+	return "", err
+}

@@ -1,0 +1,231 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/mount/mountlock"
+	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/synccheck"
+	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/pkg/fs/safefs"
+)
+
+// This file has the one way to wait for the changes that were made in the folder so far. The mount's fsync does not use
+// it: it knows its file, and must not wait for a scan (internal/mount/mountlock/reach.go).
+
+// A stage says how far a local change has come.
+type stage int
+
+const (
+	stageFound     stage = iota + 1 // the loop knows of it, by an event, the first scan, or a scan for lost events
+	stageRead                       // its content is read
+	stagePublished                  // it is in the tree, or held
+	stageDelivered                  // it is not held, and peers have it (inspect_wait.go)
+)
+
+// A waiter waits until the changes at some paths have reached a stage.
+type waiter struct {
+	covers func(string) bool
+	upTo   stage
+	except reconcile.Work // only for stagePublished: work that it does not wait for
+	found  bool           // they have reached stageFound
+	why    error          // what it has last waited for
+
+	// Only for stageDelivered.
+	path      string
+	majority  *copies.Poll    // if not nil, more than half of the nodes must store the path, instead of the connected peers
+	alone     bool            // it is no failure if no peer is connected that accepts changes
+	oneWay    bool            // the peers are not asked for their changes
+	call      *synccheck.Call // the question to the peers; nil: it is not asked
+	endsDelay bool            // new paths no longer wait for a .gitignore
+	scanned   bool            // the path was compared with the disk
+	asked     time.Time       // when the wait began
+	since     time.Time       // when all its changes were published here; zero: not yet
+}
+
+// What a waiter may wait for.
+var (
+	errScanning  = errors.New("the folder is still being scanned")
+	errComparing = errors.New("the folder is still being compared with the index")
+	errUnread    = errors.New("changed files are still being read")
+	errUnsent    = errors.New("changes are not sent yet")
+)
+
+// await returns when the covered changes that were made before the call have reached a stage. It may be called before
+// Run, and waits for it. The loop must not call it.
+func (ip *inspector) await(ctx context.Context, covers func(string) bool, upTo stage) error {
+	return ip.awaitWith(ctx, &waiter{covers: covers, upTo: upTo})
+}
+
+// awaitWith is await with a waiter of the caller's. One that has been used goes on from the stage that it has reached.
+func (ip *inspector) awaitWith(ctx context.Context, w *waiter) error {
+	if w.asked = time.Now(); !w.found {
+		if err := ip.events.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	every := loop.PollInterval
+	if w.upTo == stageDelivered {
+		if err := ip.loop.Do(ctx, func() { ip.waiters++; ip.scanForWaiter(w) }); err != nil {
+			return err
+		}
+		defer ip.loop.Post(func() { ip.waiters--; w.call.End() })
+		every = deliveryInterval
+	}
+	err := ip.loop.AwaitEvery(ctx, every, func() bool {
+		if w.upTo == stageDelivered && ip.pause.On() { // it would wait until the pause ends
+			w.why = ip.pause.Err()
+			return true
+		}
+		w.why = ip.missingFor(w)
+		return w.why == nil || errors.Is(w.why, control.ErrContentLost)
+	})
+	if err != nil {
+		return err
+	}
+	return w.why
+}
+
+// flushEvents gives the loop the events so far, for a wait that must go on whatever programs do. Files that are being
+// written delay it by at most writerPatience.
+func (ip *inspector) flushEvents(ctx context.Context) {
+	flushing, cancel := context.WithTimeout(ctx, writerPatience)
+	defer cancel()
+	if ip.events.Flush(flushing) != nil {
+		_ = ip.events.Sync(ctx) // on a full disk both fail, and the events still arrive
+	}
+}
+
+// missingFor returns what a waiter still waits for, or nil.
+func (ip *inspector) missingFor(w *waiter) error {
+	switch {
+	case w.found:
+	case !ip.catalog.Scanned():
+		return errScanning
+	case ip.scanner.eventsMissing():
+		return errComparing
+	}
+	w.found = true
+	if w.covers != nil && ip.scanner.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
+		return errComparing
+	}
+	switch {
+	case w.upTo == stageRead && ip.reads(w.covers):
+		return errUnread
+	case w.upTo == stagePublished && ip.backlog.busyAt(unsent&^w.except, w.covers):
+		return errUnsent
+	case w.upTo == stageDelivered:
+		return ip.undelivered(w)
+	}
+	return nil
+}
+
+// reads reports whether a covered file is being read, or about to be. A file that keeps changing does not count.
+func (ip *inspector) reads(covers func(string) bool) bool {
+	now := time.Now()
+	return ip.paths.any(mustScan, covers) || ip.paths.any(beingRead, func(path string) bool {
+		p := ip.at(path)
+		return !p.hashing.until.After(now) && p.coveredBy(covers)
+	})
+}
+
+// inScopes returns a function that reports whether a path is in one of scopes.
+func inScopes(scopes ...locking.Scope) func(string) bool {
+	return func(path string) bool { return mountlock.InScopes(scopes, path) }
+}
+
+// AwaitPublished returns when all changes made in scopes so far are published.
+func (ip *inspector) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
+	return ip.await(ctx, inScopes(scopes...), stagePublished)
+}
+
+// AwaitOwnChanges returns when the first scan has ended, and the changes so far are in the tree, except in files that
+// are still being written. After that scan it waits no longer than most.
+func (ip *inspector) AwaitOwnChanges(ctx context.Context, most time.Duration) error {
+	if err := ip.loop.Await(ctx, ip.catalog.Scanned); err != nil {
+		return err
+	}
+	soon, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	ip.flushEvents(soon)
+	_ = ip.awaitWith(soon, &waiter{upTo: stagePublished, except: reconcile.AwaitingReread, found: true})
+	return ctx.Err()
+}
+
+// AwaitRead returns when all changes made in s so far are read, which takes long for large files. It fails if that
+// takes longer than reading can: then a program keeps changing them.
+func (ip *inspector) AwaitRead(ctx context.Context, s locking.Scope) error {
+	w := &waiter{covers: inScopes(s), upTo: stageFound}
+	if err := ip.awaitWith(ctx, w); err != nil {
+		return err
+	}
+	var most time.Duration
+	if err := ip.loop.Do(ctx, func() { most = ip.longestRead(w.covers) }); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	w.upTo = stageRead
+	return ip.awaitWith(ctx, w)
+}
+
+// The slowest reading that AwaitRead allows for.
+const (
+	slowestByte = 100 * time.Nanosecond // 10 MB/s
+	slowestFile = 20 * time.Millisecond
+	leastToRead = 5 * time.Second // however little there is
+)
+
+// longestRead returns how long it may take to read the covered files that are being read now.
+func (ip *inspector) longestRead(covers func(string) bool) time.Duration {
+	most := leastToRead
+	for path, h := range ip.paths.hashings() {
+		for _, f := range append(h.unread(), statResult{path, h.info}) {
+			if covers(f.path) {
+				most += slowestFile + time.Duration(f.info.Size)*slowestByte
+			}
+		}
+	}
+	return most
+}
+
+// AwaitFound returns when the loop knows of all changes and renames that were made in the folder so far.
+func (ip *inspector) AwaitFound(ctx context.Context) error { return ip.await(ctx, nil, stageFound) }
+
+// scanForWaiter compares a waiter's file or directory with the disk.
+func (ip *inspector) scanForWaiter(w *waiter) {
+	covers := folder.Below(w.path)
+	for path := range ip.paths.with(openForWriting) {
+		if covers(path) {
+			ip.scanner.readIfClosed(path)
+		}
+	}
+	for path, p := range ip.paths.with(unsteady) {
+		if p.hashing.forPeers && covers(path) {
+			ip.scanner.endRest(path)
+		}
+	}
+	if w.path != "" {
+		for _, path := range ip.reread.Below(w.path, reread.Boot) {
+			ip.scanner.readAheadOfBacklog(path)
+		}
+		info, err := ip.root.Lstat(w.path)
+		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
+			ip.scanner.scanPath(w.path, changecheck.ByScan)
+		}
+		if w.scanned = err != nil || info.Kind != safefs.Dir; w.scanned {
+			return
+		}
+	}
+	if w.scanned = w.scanned || ip.scanner.firstListsAfter(w.asked); !w.scanned {
+		ip.scanner.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
+	}
+}

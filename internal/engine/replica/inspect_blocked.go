@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"resonate/internal/folder"
+)
+
+// Equal trees do not prove equal folders. What cannot be read is in no tree, a rule file that cannot be used leaves out
+// the wrong files, and a peer's version may be unable to come in. Such a problem blocks the sync: status does not say
+// "in sync", and wait does not return. What is left out by design, such as a socket or a mount, blocks nothing.
+
+// errRulesUnread is the error of a peer's version that has to wait for a rule file.
+var errRulesUnread = errors.New("its ignore rules cannot be read")
+
+// lostAndFound is at the root of a file system. Only root can read it, and no user owns it.
+const lostAndFound = "lost+found"
+
+// blockedAt returns the first problem that blocks the sync at or below at, or nil.
+func (ip *inspector) blockedAt(at string) error {
+	return ip.firstBlocked(func(path string) bool { return ip.blocksSync(path, at) })
+}
+
+// blockedOutbound returns the first problem that may keep a change of this folder out of the tree, or nil.
+func (ip *inspector) blockedOutbound() error {
+	return ip.firstBlocked(func(path string) bool {
+		onlyInbound := (ip.at(path).is(inbound) || ip.isWaiting(path)) && !ip.unreadable(path) && !ip.at(path).is(badRules)
+		return !onlyInbound && ip.blocksSync(path, "")
+	})
+}
+
+func (ip *inspector) firstBlocked(counts func(path string) bool) error {
+	var first string
+	for path := range ip.paths.with(troubled) {
+		if (first == "" || ip.precedes(path, first)) && counts(path) {
+			first = path
+		}
+	}
+	if first == "" {
+		return nil
+	}
+	if ip.backlog.lacksRoom(first) {
+		return ip.backlog.diskFull(first)
+	}
+	p := ip.problems.First(first)
+	remedy := p.Remedy
+	if ip.problems.FirstOwner(first) == readOwner {
+		remedy += ", or ignore it"
+	}
+	return fmt.Errorf("%s: %s (%s)", first, p.Cause, remedy)
+}
+
+// precedes orders problems by path. Rule files and a full disk come first, because they cause other problems.
+func (ip *inspector) precedes(a, b string) bool {
+	if ruleA, ruleB := ip.at(a).is(badRules), ip.at(b).is(badRules); ruleA != ruleB {
+		return ruleA
+	}
+	if fullA, fullB := ip.backlog.lacksRoom(a), ip.backlog.lacksRoom(b); fullA != fullB {
+		return fullA
+	}
+	return a < b
+}
+
+// blocksSync reports whether the problem of path blocks the sync at or below at.
+func (ip *inspector) blocksSync(path, at string) bool {
+	overlaps := func(scope string) bool { return folder.Below(at)(scope) || folder.Below(scope)(at) }
+	switch p := ip.at(path); {
+	case filepath.IsAbs(path): // this machine's own patterns
+		return true
+	case p.is(badRules):
+		return overlaps(dirOf(path))
+	case ip.scanner.hasClash(path):
+		return overlaps(dirOf(path))
+	case p.is(inbound), ip.isWaiting(path):
+		return overlaps(path)
+	case !ip.unreadable(path) && !ip.inUse(path) || !overlaps(path):
+		return false
+	case path == lostAndFound:
+		return false
+	case path == at && !ip.tree.Get(path).Live(): // the wait command reports at once that this path is not synced
+		return false
+	}
+	// An unreadable path has no record. So its problem can outlast a move of its directory, or a new rule above it.
+	_, err := ip.root.Lstat(path)
+	return !folder.Absent(err) && !ip.rules.Ignored(path, false)
+}

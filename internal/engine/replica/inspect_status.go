@@ -1,0 +1,278 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/inspect/report"
+	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/progress"
+	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+)
+
+var _ control.Daemon = (*Replica)(nil)
+
+// fullCopyTime is how long a status waits for peers to say whether they have a full copy.
+const fullCopyTime = 500 * time.Millisecond
+
+// Status implements control.Daemon.
+func (ip *inspector) Status(ctx context.Context) (s control.Status, err error) {
+	defer func() { s.History = ip.keeper.Size() }()
+	s, settled, err := ip.statusNow(ctx)
+	if err != nil || settled {
+		return s, err
+	}
+	asking, cancel := context.WithTimeout(ctx, fullCopyTime)
+	defer cancel()
+	_ = ip.loop.Await(asking, ip.fullCopies.Settled) // a later status shows a late answer
+	s, _, err = ip.statusNow(ctx)
+	return s, err
+}
+
+// BriefStatus is Status for a caller that polls. It leaves out the history, and waits for no peer.
+func (ip *inspector) BriefStatus(ctx context.Context) (control.Status, error) {
+	s, _, err := ip.statusNow(ctx)
+	return s, err
+}
+
+// Ping returns when the replica's loop has answered, or has ended. It does nothing else.
+func (ip *inspector) Ping(ctx context.Context) error { return ip.loop.DoFirst(ctx, func() {}) }
+
+func (ip *inspector) hasFullCopy(ctx context.Context, p *peer) (full, answered bool) {
+	v := ip.copies.Check(ctx, []*peer{p}, "")[0]
+	return v.Has == copies.Yes, v.Has != copies.Unknown
+}
+
+// statusNow returns the status, and whether it lacks no answer of a peer.
+func (ip *inspector) statusNow(ctx context.Context) (s control.Status, settled bool, err error) {
+	if ip.o.Network != nil {
+		s.Listen, s.Peers = ip.o.Network()
+	}
+	if ip.o.Store != nil {
+		s.Store = ip.o.Store()
+	}
+	s.Version, s.Started, s.Mode = ip.o.Version, ip.started, ip.o.Mode.String()
+	if ip.o.Witness {
+		s.Mode = "witness"
+	}
+	err = ip.loop.DoFirst(ctx, func() {
+		ip.status(&s)
+		ip.fullCopies.AddTo(&s)
+		settled = ip.fullCopies.Settled()
+	})
+	return s, settled, err
+}
+
+func (ip *inspector) status(s *control.Status) {
+	s.Locks, s.Paused, s.Held, s.Recovered = ip.permits.Warning(), ip.pause.Status(), ip.approvals.heldList(), ip.lineage.Notices()
+	s.Progress, s.Transfers = ip.progress()
+	s.OnDemand = ip.lazyFiles.onDemand()
+	s.NotStored = ip.copies.NotStored(s.Progress != nil || ip.catalog.DirtyCount() > muchWork)
+	s.Refused = ip.paths.count(partlyRefused)
+	s.Problems = make([]control.Problem, 0, ip.paths.count(troubled)+s.Refused)
+	for _, path := range ip.paths.sorted(troubled) {
+		s.Problems = ip.problems.Append(s.Problems, path)
+	}
+	for _, dir := range ip.paths.sorted(leftBehind) {
+		if !ip.at(dir).is(troubled) && !ip.at(dirOf(dir)).is(leftBehind) {
+			s.Notes = append(s.Notes, control.Problem{Path: dir, Cause: report.LeftBehindCause, Since: s.Started})
+		}
+	}
+	for i, p := range s.Problems {
+		s.Problems[i].NoRoom = ip.backlog.lacksRoom(p.Path)
+	}
+	files, lack := ip.backlog.missingRoom()
+	s.NoRoom, s.NoRoomInodes = control.Work{Files: files, Bytes: lack.Bytes}, lack.Inodes
+	for _, path := range ip.paths.sorted(partlyRefused) {
+		s.Problems = append(s.Problems, *ip.at(path).refusal)
+	}
+	ip.rollcall.Tend(time.Now()) // after a sleep, this may come before the first turn
+	atPeers := ip.copies.InUseAtPeers()
+	s.Problems = append(s.Problems, atPeers...)
+	watching := ip.watcher.Status()
+	ip.reporter.Complete(s, report.Work{
+		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
+		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.backlog.busy(flowing | comparing), Withheld: ip.backlog.busy(reconcile.Withheld),
+		Checking: ip.rollcall.Checking, Woke: ip.rollcall.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
+		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
+		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
+		Local:   ip.localChanges(),
+		Unsent:  ip.backlog.busy(unsent|reconcile.Settling) || watching.Delayed > 0,
+		Syncing: ip.uncertain() || ip.reread.Len(reread.Boot) > 0 || ip.backlog.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
+	})
+}
+
+// stuck reports whether work with peers is left and none of it can proceed. Then each incoming version has a reported
+// problem, and each outgoing path is ignored here, so that peers must get it from others.
+func (ip *inspector) stuck() bool {
+	if ip.backlog.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
+		return false
+	}
+	left := ip.paths.count(inbound) + ip.notes.Due.Len()
+	for _, p := range ip.peers {
+		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(ip.catalog.IgnoresKnown) {
+			return false
+		}
+	}
+	return left > 0
+}
+
+// awaitsOnly reports whether no work is left but the files that are in use at peers, and their renames.
+func (ip *inspector) awaitsOnly(inUse []control.Problem) bool {
+	var renames []string
+	for _, p := range inUse {
+		for _, n := range ip.notes.Notes.From(p.Path) {
+			renames = append(renames, n.Path, n.From, n.To)
+		}
+	}
+	inRename := folder.Below(renames...)
+	isOther := func(path string) bool {
+		return !inRename(path) && !slices.ContainsFunc(inUse, func(p control.Problem) bool {
+			return folder.Below(path)(p.Path) || slices.Contains(appfiles.Companions(p.Path), path)
+		})
+	}
+	owes := func(id merkle.NodeID) bool { return ip.sessions.HasUnsentAt(ip.peers[id], isOther) }
+	return !ip.backlog.busy(flowing|comparing) && !anyKey(ip.peers, owes)
+}
+
+// toReceive counts what is still to be received from a peer.
+func (ip *inspector) toReceive(p *peer) (receive control.Work) {
+	for _, queue := range ip.paths.queues() {
+		for _, in := range queue {
+			if slices.Contains(in.from, p) {
+				receive.Files++
+				receive.Bytes += in.theirs.Size
+			}
+			if b := in.bundle; b != nil && slices.Contains(b.from, p) {
+				receive.Files += len(b.files)
+				receive.Bytes += b.files.Bytes()
+			}
+		}
+	}
+	return receive
+}
+
+// progress describes long work, or returns nil if there is none. It also names some files on their way.
+func (ip *inspector) progress() (_ *control.Progress, names progress.Names) {
+	now := time.Now()
+	awaited := func(path string) bool { return ip.sessions.Awaits(path) || ip.at(path).is(unpublished) }
+	peers, large := ip.sessions.Progress(), ip.blocks.Underway(now, awaited)
+	sending := progress.Sending(peers, large, now)
+	if !ip.catalog.Scanned() || ip.scanner.filesUnread() >= progress.LongFiles && sending == nil {
+		return progress.Scan(ip.tree.Root(), ip.scanner.filesUnread()), nil
+	}
+	arrived := ip.arrived()
+	receiving := ip.received.Report(arrived, now)
+	if receiving != nil {
+		names = arrived.Fetching
+	}
+	names.AddSent(peers, large, now)
+	return cmp.Or(receiving, sending, ip.reread.Report(now)), names
+}
+
+// arrived counts what has been received of the files that are not in place yet.
+func (ip *inspector) arrived() (p progress.Partial) {
+	for s := range ip.backlog.pending(arriving, nil) {
+		for _, in := range s.incoming {
+			switch {
+			case in.content.Ready():
+				p.Add(in.theirs.Size, in.theirs.Size)
+			case in.underWay() && in.want.Job().IsLong():
+				p.AddJob(in.path, in.theirs.Size, in.want.Job())
+			case in.underWay() && in.bundle != nil:
+				p.AddBundle(in.path, in.bundle.files)
+			case in.underWay() && in.theirs.Kind == merkle.File:
+				p.Fetching.Add(control.Transfer{Path: in.path, Size: in.theirs.Size})
+			}
+		}
+	}
+	for _, j := range ip.backlog.fetcher.Prefetches() {
+		announced := ip.at(j.Path).is(inbound)
+		p.Offered(j.Entry, j.Since, announced)
+		if !announced {
+			p.AddJob(j.Path, j.Entry.Size, j.Job)
+		}
+	}
+	return p
+}
+
+// Why implements control.Daemon.
+func (ip *inspector) Why(ctx context.Context, path string) (control.Why, error) {
+	return ip.Explain(ctx, control.WhyQuery{Path: path, Kept: true})
+}
+
+// WhyLocal implements control.LocalExplainer.
+func (ip *inspector) WhyLocal(ctx context.Context, path string) (control.Why, error) {
+	return ip.Explain(ctx, control.WhyQuery{Path: path, Local: true, Kept: true})
+}
+
+// Explain implements control.Explainer.
+func (ip *inspector) Explain(ctx context.Context, q control.WhyQuery) (w control.Why, err error) {
+	if q.Path == "" {
+		return w, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
+	}
+	if err := catalog.CheckPath(q.Path); err != nil {
+		return w, err
+	}
+	var ask []*peer
+	if err := ip.loop.Do(ctx, func() { w, ask = ip.reporter.Why(q.Path, ip.stateAt(q.Path)) }); err != nil {
+		return w, err
+	}
+	if q.Kept {
+		err = ip.reporter.CountKept(&w)
+	}
+	if err != nil || q.Local {
+		return w, err
+	}
+	if v := ip.copies.CheckSelf(ctx, q.Path); v.Has == copies.No {
+		w.NotStored = v.Cause
+	}
+	for i, v := range ip.copies.Check(ctx, ask, q.Path) {
+		at := slices.IndexFunc(w.Peers, func(h control.PeerHas) bool { return h.ID == ask[i].ID.String() })
+		w.Peers[at].Has, w.Peers[at].Cause = v.Has, v.Cause
+	}
+	return w, nil
+}
+
+// stateAt gathers the work in progress at a path.
+func (ip *inspector) stateAt(path string) *report.PathState {
+	p := ip.at(path)
+	next, text := ip.planner.explainNext(path, time.Now())
+	s := &report.PathState{
+		Next: text, Problem: ip.problems.First(path), Scanned: ip.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
+		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
+	}
+	if ip.isUnstorable(path) {
+		s.Shelved = ip.unstorable.Explain(path)
+	}
+	if p.held != nil {
+		item := ip.describe(p.held)
+		s.Held = &item
+	}
+	add := func(in *incoming, waits string) {
+		s.Incoming = append(s.Incoming, report.Incoming{Entry: in.theirs, From: in.from, Since: in.came, Waits: waits})
+	}
+	if in := ip.paths.carrier(path); in != nil {
+		add(in.bundle.version(path), "it arrives with its directory")
+	}
+	for i, in := range p.incoming {
+		switch {
+		case i > 0:
+			add(in, "an earlier version of the same path is applied first")
+		case s.Unsent:
+			add(in, "a local change is sent first")
+		default:
+			add(in, s.Next)
+		}
+	}
+	return s
+}

@@ -1,0 +1,198 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+)
+
+// This file has the last stage of a wait (inspect_await.go): peers have the changes, and confirm that this
+// node has theirs.
+
+// deliveryInterval is how often an idle loop checks for a waiter whether they have.
+const deliveryInterval = 20 * time.Millisecond
+
+// Wait implements control.Daemon.
+func (ip *inspector) Wait(ctx context.Context, path string) error {
+	return ip.wait(ctx, &waiter{path: path, endsDelay: true})
+}
+
+// WaitSent is Wait for a caller that asks the peers about their side itself.
+func (ip *inspector) WaitSent(ctx context.Context, path string) error {
+	return ip.wait(ctx, &waiter{path: path, oneWay: true, scanned: ip.endsSoon()})
+}
+
+// WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
+func (ip *inspector) WaitConnected(ctx context.Context, path string) error {
+	return ip.wait(ctx, &waiter{path: path, alone: true, endsDelay: true})
+}
+
+// WaitMajority implements control.Daemon.
+func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	hasStore := ip.o.Store != nil && ip.o.Store() != nil // which may be the only other member
+	return ip.wait(ctx, &waiter{path: path, majority: ip.copies.Poll(asking, path), alone: hasStore, endsDelay: true})
+}
+
+// SendDelayed sends the new files that wait for a .gitignore to the connected peers, as before a stop. It returns at
+// once if there are none.
+func (ip *inspector) SendDelayed(ctx context.Context) error {
+	if !ip.ruleFiles.UsesGit() {
+		return nil
+	}
+	ip.flushEvents(ctx)
+	delayed, err := loop.Call(ctx, ip.loop, func() (bool, error) {
+		return ip.unpacking.Any(time.Now()) || ip.scanner.filesUnread() > 0, nil
+	})
+	if err != nil || !delayed {
+		return err
+	}
+	return ip.wait(ctx, &waiter{oneWay: true, alone: true, scanned: true, endsDelay: true})
+}
+
+// wait returns when the changes at and below w.path are delivered. If ctx ends first, the error says what is missing.
+func (ip *inspector) wait(ctx context.Context, w *waiter) error {
+	w.covers, w.upTo = folder.Below(w.path), stageDelivered
+	switch err := ip.awaitWith(ctx, w); {
+	case err == nil:
+		ip.mountLocks.Settle(ctx)
+		return nil
+	case errors.Is(err, ErrStopped), err == w.why:
+		return err
+	default:
+		return errors.Join(w.why, waitEnded(ctx, err))
+	}
+}
+
+func waitEnded(ctx context.Context, err error) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return control.ErrTimeout
+	}
+	return err
+}
+
+// unsettledFor returns why the folder may have changes for a waiter that are not published, or nil.
+func (ip *inspector) unsettledFor(w *waiter) error {
+	if !w.scanned && ip.scanner.scanIsDue() {
+		return errComparing
+	}
+	if w.endsDelay && ip.unpacking.EndWaits(w.path, time.Now()) { // all rule files that are there have been seen
+		ip.loop.WakeIn(0)
+	}
+	switch {
+	case w.path == "" && ip.reread.Len(reread.Boot) > 0:
+		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", ip.reread.Len(reread.Boot))
+	case ip.backlog.busyAt(unsent|reconcile.Settling, w.covers):
+		return ip.whyUnsent(w.covers)
+	case ip.uncertain():
+		return errors.New("a disk write failed: recently written files are being read again")
+	case ip.backlog.busyAt(reconcile.Holding, w.covers):
+		return errors.New("changes are held: resonate held approve, or resonate held revert")
+	}
+	return nil
+}
+
+// awaitsPublishing reports whether the changes of a waiter are not known to be published. They include the repairs of
+// git repositories that this node makes during the wait.
+func (ip *inspector) awaitsPublishing(w *waiter) bool {
+	return w.since.IsZero() || slices.ContainsFunc(ip.git.RepairedSince(w.since), w.covers)
+}
+
+// undelivered returns why the changes of a waiter have not reached stageDelivered, or nil.
+func (ip *inspector) undelivered(w *waiter) error {
+	if ip.awaitsPublishing(w) {
+		if err := ip.unsettledFor(w); err != nil {
+			return err
+		}
+		w.since = time.Now()
+		w.call.End()
+		if w.majority != nil {
+			w.call = ip.rollcall.ForAnswer(w.path)
+		} else {
+			w.call = ip.rollcall.ForChanges(w.path)
+		}
+		for _, p := range ip.peers {
+			ip.sessions.FlushHeld(p)
+			ip.sessions.Pump(p)
+		}
+	}
+	switch {
+	case w.alone:
+	case len(ip.peers) == 0 && (len(ip.members) > 0 || ip.expectsPeers()):
+		return errors.New("no peer is connected")
+	case len(ip.peers) > 0 && !ip.sessions.AnyAccepts():
+		return errors.New("no connected peer accepts changes: all are send-only")
+	}
+	if err := ip.backlog.lostAt(w.covers); err != nil {
+		return err
+	}
+	if err := ip.blockedAt(w.path); err != nil {
+		return fmt.Errorf("sync is blocked: %w", err)
+	}
+	if w.majority != nil {
+		return ip.copies.LackingCopies(w.path, w.since, w.lacks)
+	}
+	err := ip.copies.Lacking(w.path, w.since)
+	for _, p := range ip.copies.InUseAtPeers() {
+		if err != nil && w.covers(p.Path) {
+			return fmt.Errorf("%w: %s: %s", err, p.Path, p.Cause)
+		}
+	}
+	if w.oneWay {
+		return err
+	}
+	if err = cmp.Or(err, w.call.Missing()); err != nil { // Missing also asks the peers
+		return err
+	}
+	return ip.undownloaded(w.covers)
+}
+
+// undownloaded returns an error if a covered path is in the tree and belongs on this disk, but has not arrived, as
+// after a pin. No peer knows of such a download.
+func (ip *inspector) undownloaded(covers func(string) bool) error {
+	for path, p := range ip.paths.with(inbound) {
+		if in := p.first(); in.own && covers(path) && !ip.backlog.isOnlyDemanded(in) {
+			return fmt.Errorf("%s is not downloaded yet", path)
+		}
+	}
+	return nil
+}
+
+// lacks returns why a node does not count for a majority, or "". p is nil for this node.
+func (w *waiter) lacks(p *peer) string {
+	why := w.majority.Lacks(p)
+	if p == nil {
+		return why
+	}
+	if err := w.call.MissingFrom(p); err != nil {
+		return cmp.Or(why, err.Error())
+	}
+	return why
+}
+
+// whyUnsent returns why the covered changes are not sent yet. It names one, preferably one with a problem.
+func (ip *inspector) whyUnsent(covers func(string) bool) error {
+	for path, p := range ip.paths.with(troubled) {
+		if p.is(changedHere|beingRead) && covers(path) {
+			return fmt.Errorf("%s: %s", path, ip.problems.First(path).Cause)
+		}
+	}
+	for p := range ip.backlog.pending(unsent|reconcile.Settling, covers) {
+		s := ip.planner.next(p.path, time.Now())
+		if s.For == reconcile.ForCommand {
+			return fmt.Errorf("%s was changed by a command under a lock: its changes are sent when it exits", p.path)
+		}
+		return fmt.Errorf("%s: %v", p.path, s)
+	}
+	return errUnsent
+}

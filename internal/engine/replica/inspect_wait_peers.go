@@ -1,0 +1,107 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/syncproto"
+)
+
+// This file has the other side of a peer's wait.
+
+// A rollcallHost is the inspector as package rollcall needs it.
+type rollcallHost struct{ ip *inspector }
+
+func (h rollcallHost) Send(to *peer, m syncproto.Message) { h.ip.sessions.Send(to, m) }
+
+func (h rollcallHost) NewBarrierID() uint64 { return h.ip.barriers.NewID() }
+func (h rollcallHost) Arriving(path string) bool {
+	return h.ip.backlog.busyAt(arriving, folder.Below(path))
+}
+
+// writerPatience is how long a peer's wait is delayed by files that programs are writing here.
+const writerPatience = 500 * time.Millisecond
+
+// AwaitTaken leaves out the changes that wait for a command, or for the holder of a lock: that may be the peer's user.
+func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
+	ip := h.ip
+	ip.events.Watch() // the scan of a pass may be long ago
+	ip.flushEvents(ctx)
+	if ctx.Err() != nil {
+		return errScanning
+	}
+	w := &waiter{covers: folder.Below(path), upTo: stageRead, path: path, why: errUnread}
+	_ = ip.loop.AwaitEvery(ctx, deliveryInterval, func() bool {
+		if !ip.isConnected(p) { // nothing is queued for it any more, so it would seem to lack nothing
+			w.why = errors.New("the connection is lost")
+			return true
+		}
+		if w.why = h.needsUser(w); w.why != nil {
+			return true
+		}
+		w.why = cmp.Or(h.untaken(w, p), h.unappliedRules(w, p), ip.undownloaded(w.covers))
+		return w.why == nil
+	})
+	return w.why
+}
+
+// unappliedRules returns an error while a covered rule file from p is on its way: it may admit files to download.
+func (h rollcallHost) unappliedRules(w *waiter, p *peer) error {
+	for path, at := range h.ip.paths.with(inbound) {
+		if _, affects := h.ip.ruleFiles.DependOn(path); affects && slices.Contains(at.first().from, p) && w.covers(path) {
+			return fmt.Errorf("%s is not downloaded yet", path)
+		}
+	}
+	return nil
+}
+
+// needsUser returns what keeps the covered paths from being in sync until a user acts here, in words for the peer.
+func (h rollcallHost) needsUser(w *waiter) error {
+	if err := h.ip.blockedAt(w.path); err != nil {
+		return fmt.Errorf("sync is blocked there: %w", err)
+	}
+	if h.ip.backlog.busyAt(reconcile.Holding, w.covers) {
+		return errors.New("changes are held there (run there: resonate held)")
+	}
+	return nil
+}
+
+// isLocking reports whether a covered change waits for a lock that nobody is known to keep, as when the peer has slept.
+func (h rollcallHost) isLocking(w *waiter) bool {
+	locks := h.ip.permits
+	for p := range h.ip.backlog.pending(reconcile.Withheld, w.covers) {
+		if locks.Awaited(p.path) != 0 && !locks.AwaitsHolder(p.path) && !locks.IsParked(p.path) {
+			return true
+		}
+	}
+	return false
+}
+
+// untaken returns why p does not have the covered changes yet, or nil.
+func (h rollcallHost) untaken(w *waiter, p *peer) error {
+	ip := h.ip
+	if p.SendOnly {
+		return nil
+	}
+	if ip.awaitsPublishing(w) {
+		if err := ip.missingFor(w); err != nil {
+			return err
+		}
+		if ip.backlog.busyAt(reconcile.Publishing|mergingRefs, w.covers) || h.isLocking(w) {
+			return errUnsent
+		}
+		w.since = time.Now()
+		ip.sessions.FlushHeld(p)
+		ip.sessions.Pump(p)
+	}
+	if !ip.copies.Has(p, w.path, w.since) {
+		return errors.New("it is still sending its changes")
+	}
+	return nil
+}

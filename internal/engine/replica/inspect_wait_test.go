@@ -1,0 +1,45 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"resonate/internal/control"
+)
+
+func (n *node) wait(path string, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(n.t.Context(), timeout)
+	defer cancel()
+	return n.replica().Wait(ctx, path)
+}
+
+// waitsInVain has a wait time out, and name a cause: maybe not the first one, if the node was busy with something else.
+func (n *node) waitsInVain(path, cause string) {
+	n.t.Helper()
+	eventually(n.t, "a wait for "+strconv.Quote(path)+" tells its cause, "+cause, func() string {
+		if err := n.wait(path, 500*time.Millisecond); !errors.Is(err, control.ErrTimeout) || !strings.Contains(err.Error(), cause) {
+			return fmt.Sprint(err)
+		}
+		return ""
+	})
+}
+
+func TestWaitAlone(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "n", tree{"f": "f"})
+	n.start()
+	if err := n.wait("", patience); err != nil { // at once after the start, too
+		t.Errorf("wait of a lone node: %v", err)
+	}
+	if err := n.end(); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.wait("", patience); !errors.Is(err, ErrStopped) {
+		t.Errorf("wait of an ended node: got %v, want ErrStopped", err)
+	}
+}

@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"resonate/internal/engine/subset/partial"
+)
+
+// This file downloads the files that programs wait for.
+
+// ErrElsewhere is what Fetch returns if no node that has the file can be reached.
+var ErrElsewhere = errors.New("its content is only on machines that are unreachable")
+
+// peerPatience is how long a program waits for a peer with the file to connect.
+const peerPatience = 2 * time.Second
+
+// Fetch returns when the synced content of a path is on this disk, or can no longer be fetched.
+func (lz *lazyFiles) Fetch(ctx context.Context, path string) error {
+	return lz.awaitContent(ctx, path, 0)
+}
+
+// awaitContent is Fetch. ahead is 1 if the caller does not wait for the whole file, and otherwise 0.
+func (lz *lazyFiles) awaitContent(ctx context.Context, path string, ahead int) error {
+	var d *demand
+	err := lz.loop.Do(ctx, func() {
+		if !lz.isNotDownloaded(path) && lz.at(path).demand == nil {
+			return
+		}
+		d = lz.mountView.addDemand(path)
+		d.users, d.ahead = d.users+1, d.ahead+ahead
+		lz.mountView.ahead.Read(path, time.Now())
+	})
+	if err != nil || d == nil {
+		return err
+	}
+	select {
+	case <-d.over:
+		return d.err
+	case <-lz.loop.Ended():
+		return ErrStopped
+	case <-ctx.Done():
+		lz.loop.Post(func() {
+			if d.users, d.ahead = d.users-1, d.ahead-ahead; d.users == 0 && lz.at(path).demand == d {
+				lz.mountView.endDemand(path, context.Canceled)
+			}
+		})
+		return context.Cause(ctx)
+	}
+}
+
+// tendDemands starts and ends the downloads that programs wait for.
+func (lz *lazyFiles) tendDemands(now time.Time) {
+	lz.mountView.tendPrevious()
+	started := false
+	for path, p := range lz.paths.with(demanded) {
+		d, queue := p.demand, p.incoming
+		offline := len(lz.peers) == 0 && len(lz.otherMembers()) > 0
+		switch {
+		case !lz.isNotDownloaded(path):
+			lz.mountView.endDemand(path, nil)
+		case d.isGuess():
+			if len(queue) == 0 || queue[0].failed() || len(lz.peers) == 0 { // it is tried once, and silently
+				lz.mountView.endDemand(path, ErrElsewhere)
+			}
+		case d.isReadMeanwhile() && lz.isEditedMeanwhile(path, queue):
+			lz.mountView.endDemand(path, partial.ErrEdited)
+			lz.loop.WakeIn(0)
+		case len(queue) > 0 && queue[0].noRoom != nil:
+			lz.mountView.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
+		case lz.backlog.staysLost(p.first()) && queue[0].own:
+			lz.mountView.endDemand(path, lz.backlog.lostError(queue[0]))
+		case offline && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToReport:
+			has := lz.holders(path)
+			if d.users > 0 {
+				lz.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "may_have", has)
+			}
+			lz.mountView.endDemand(path, fmt.Errorf("%s: %w: %s", path, ErrElsewhere, has))
+		case offline:
+			lz.loop.WakeIn(peerPatience - now.Sub(d.since))
+		case len(queue) > 0 && !queue[0].own && lz.backlog.fromAbsent(queue[0], now):
+			lz.backlog.putAhead(lz.backlog.syncedVersion(path))
+		case len(queue) == 0:
+			lz.backlog.fetchAbsent(path)
+			started = started || lz.at(path).is(inbound)
+			fallthrough
+		default:
+			lz.backlog.hurryAt(path)
+		}
+	}
+	if started { // these are requested first
+		lz.loop.WakeIn(0)
+	} else if lz.o.Lazy {
+		lz.tendReadAhead(now)
+	}
+}
+
+// isEditedMeanwhile reports whether a peer's edit in place waits behind the download of a file. Programs that
+// are reading the file see the edit sooner if it is applied without the content.
+func (lz *lazyFiles) isEditedMeanwhile(path string, queue []*incoming) bool {
+	if len(queue) == 0 || lz.pins.Covers(path) {
+		return false
+	}
+	last := queue[len(queue)-1]
+	return !last.own && !last.underWay() && !last.content.Ready() && isLaterEdit(lz.tree.Get(path), last.theirs)
+}
+
+// holders names the members that know the synced version of a path, and have not answered that they lack its content.
+func (lz *lazyFiles) holders(path string) string {
+	e, members := lz.tree.Get(path), lz.otherMembers()
+	if in := lz.at(path).first(); in != nil && in.own {
+		members = lz.backlog.unasked(in)
+	}
+	var names []string
+	for _, id := range members {
+		if !lz.lazy[id] && lz.members[id].Covers(e.Version.Vector) {
+			names = append(names, lz.sessions.MemberName(id))
+		}
+	}
+	if len(names) == 0 {
+		return "none known"
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,55 @@
+package replica
+
+import (
+	"resonate/internal/control"
+	"resonate/internal/engine/state/auditlog"
+	"resonate/internal/folder/audit"
+	"resonate/merkle"
+)
+
+// This file adds what the parts have done to the audit log and the events.
+
+// emitHeld sends the event for a change that is held by itself, not as part of a burst.
+func (ld *ledger) emitHeld(path string) {
+	ld.audit.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: ld.describe(ld.at(path).held).Cause})
+}
+
+// auditIncoming logs that an incoming version has led to e. Call it before the tree changes.
+func (ld *ledger) auditIncoming(in *incoming, e *merkle.Entry) {
+	ld.audit.Synced(in.path, ld.tree.Get(in.path), in.theirs, e, idOf(in.announcer()))
+}
+
+// auditTreeOp records a finished move or removal of a subtree, by this node or from a peer.
+func (ld *ledger) auditTreeOp(op *treeOp, from *peer) {
+	rec := audit.Record{
+		Kind: audit.Published, Path: op.from, What: merkle.Tombstone, Count: uint64(op.entries),
+		Author: op.by.Node, Stamp: op.by.Stamp, Token: op.by.Token,
+	}
+	if op.to != "" {
+		rec.Path, rec.Other = op.to, op.from
+		if e := ld.tree.Get(op.to); e != nil {
+			rec.What = e.Kind
+		}
+	}
+	if from != nil {
+		rec.Kind, rec.Peer = audit.Applied, from.ID
+	}
+	ld.audit.Add(rec)
+}
+
+// noteConflict records that a peer's version conflicted with this node's, and that loser is kept at copyPath.
+func (ld *ledger) noteConflict(in *incoming, copyPath string, loser *merkle.Entry) {
+	ld.bases.NoteConflict(copyPath, in.path, loser)
+	rec := auditlog.RecordOf(audit.Conflict, in.path, loser)
+	rec.Other, rec.Peer = copyPath, idOf(in.announcer())
+	ld.log.Info("conflict: both versions are kept", "path", in.path, "copy", copyPath)
+	ld.audit.Add(rec)
+}
+
+// idOf returns the ID of a peer, or zero for nil.
+func idOf(p *peer) merkle.NodeID {
+	if p == nil {
+		return merkle.NodeID{}
+	}
+	return p.ID
+}

@@ -1,0 +1,116 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/merge/checkpoint"
+	"resonate/internal/engine/peers/unitorder"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// A change is a difference between a path on disk and its record.
+type change struct {
+	path       string
+	cause      reconcile.Cause
+	attrs      *merkle.Attributes // nil: deleted
+	disk       index.Disk
+	ctime      int64  // of a file, as it was found; 0: not known
+	links      uint64 // of a file: how many names it has
+	blocks     merkle.BlockList
+	keepBlocks bool // the content is as before
+	data       []byte
+	trigger    changecheck.Trigger
+	renamed    bool // its file was recorded at another path
+	recreated  bool // the path was found deleted before, and that was not published
+	withTree   bool // it has gone with its directory, and has had no event of its own
+
+	// If not nil, the change is never published: the path is scanned again when its pair has a route.
+	provisional *finding
+
+	fresh     bool // it was just found, and triageFound has not seen it
+	old       bool // it was found in an earlier turn, and may be stale
+	early     bool // it is judged with all that the first scan finds
+	judged    bool // it is not part of a burst, or the user has approved it
+	joined    bool // joinLinks has handled the other names of its file
+	ofCommand bool // a command has made it under its lock
+	unseen    bool // it replaces a version whose content no connected node has
+	asked     bool // its lock was requested
+	waived    bool // the holder of its lock is gone: it is sent without the lock
+	fromStore bool // it is the merge with a version from a store, which needs no lock
+
+	newName      string     // of a deletion: see noteRenamedTo
+	moved        bool       // that move is in the tree: see publish_editedmove.go
+	movedHere    bool       // this is the new file of such a move
+	set          *changeSet // nil: it is published by itself
+	inSetSince   time.Time  // since when it waits for the other changes of a rename
+	awaitedScans int        // see scansToAwait
+	order        unitorder.Ticket
+
+	under   *change   // of the directory that it is in, where that has changed, too
+	reading int       // of a new directory: how many files in it are being read, for which it waits
+	read    int       // how many there were in all
+	since   time.Time // since when it waits for a directory above it that waits for peers' versions
+}
+
+// changed records a change that was found. triageFound decides what becomes of it.
+func (ld *ledger) changed(c *change) {
+	if before := ld.at(c.path).change; before != nil {
+		c.continues(before)
+	} else if c.attrs != nil && ld.catalog.Scanned() {
+		var ctime int64
+		if ld.ctimesShowWrites() {
+			ctime = c.disk.CTime
+		}
+		ld.unpacking.Note(c.path, c.attrs, ctime, time.Now())
+	}
+	c.fresh = true
+	ld.paths.setChange(c.path, c)
+	ld.findings = append(ld.findings, c)
+}
+
+// continues takes over what still holds of the unpublished change that c replaces.
+func (c *change) continues(before *change) {
+	c.trigger = c.trigger.Join(before.trigger)
+	c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
+	c.judged = c.judged || before.judged && before.sameContentAs(c)
+	c.early = before.early && before.sameContentAs(c)
+	c.recreated = c.attrs != nil && (before.recreated || before.attrs == nil)
+	c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
+}
+
+// forCheckpoints describes a change, whose path has the state p, to package checkpoint.
+func (c *change) forCheckpoints(p *pathState, locked bool) checkpoint.Change {
+	out := checkpoint.Change{Blocks: c.blocks, Locked: locked}
+	for _, in := range p.incoming {
+		out.Incoming = append(out.Incoming, in.theirs)
+	}
+	return out
+}
+
+// isDestructive reports whether c is a deletion or rewrite, which counts towards a burst.
+func (ld *ledger) isDestructive(c *change) bool {
+	return reconcile.Destroys(ld.tree.Get(c.path), c.attrs)
+}
+
+// sameContentAs reports whether two changes of a path leave the same content.
+func (c *change) sameContentAs(d *change) bool {
+	a, b := c.attrs, d.attrs
+	return a == nil && b == nil || a != nil && b != nil && a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
+}
+
+// unjudged reports whether a change may still turn out to be part of a burst, or is in a directory that replaced a file
+// by such a change. A peer that received the directory's contents would remove the file.
+func (ld *ledger) unjudged(c *change) bool {
+	for ; c != nil; c = c.under {
+		if !c.judged && ld.isDestructive(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// completeChange adds to a local change the synced attributes that this disk cannot store.
+func (ld *ledger) completeChange(c *change) { c.attrs = ld.metadata.Complete(c.path, c.attrs, &c.disk) }

@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"resonate/internal/engine/safety/reread"
+	"resonate/internal/folder"
+	"resonate/pkg/appfiles"
+	"resonate/pkg/fs/pathwatch"
+)
+
+// This file answers questions about this run, the folder and its disk as a whole, and about a file on it.
+
+// markerInterval is how often the loop checks that the folder is still there. It also checks after an event on the
+// marker, and before it publishes deletions, rewrites or moves.
+const markerInterval = 4 * time.Second
+
+// markerWatches tell when the periodic checks of resonate's own files have to look at the disk.
+type markerWatches struct{ marker, tmp, generation pathwatch.Watch }
+
+// hasChanged reports whether a path in the folder may have changed since w was last asked.
+func (ld *ledger) hasChanged(w *pathwatch.Watch, path string) bool {
+	return w.Changed(filepath.Join(ld.root.Name(), path))
+}
+
+// tendMarker is checkMarker, unless nothing that it looks at has changed.
+func (ld *ledger) tendMarker() {
+	marker, tmp := ld.hasChanged(&ld.watches.marker, folder.MarkerPath), ld.hasChanged(&ld.watches.tmp, folder.TmpDir)
+	if marker || tmp {
+		ld.checkMarker()
+	}
+}
+
+// checkMarker stops the replica if the folder was unmounted or replaced, lost its marker, or now belongs to another
+// node. Files that are missing then were not deleted.
+func (ld *ledger) checkMarker() bool {
+	err := ld.root.InPlace()
+	if err == nil {
+		err = ld.folder.StillOurs()
+	}
+	switch {
+	case err == nil:
+		_ = ld.root.Pin(folder.TmpDir) // on failure it is looked up each time, or its user reports the error
+		return true
+	case ld.ctx.Err() != nil:
+	case errors.Is(err, folder.ErrOthersFolder):
+		ld.stop(&stopError{fmt.Sprintf("folder %s was reset with -fresh while this daemon was running, and now belongs to another node. Restart the daemon", ld.root.Name()), err})
+	default:
+		ld.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder "+
+			"emptied or replaced? That does not count as deleting its files. Restore the folder, and restart the daemon", ld.root.Name(), err), err})
+	}
+	return false
+}
+
+// A stopError is an ErrStopped with a text of its own.
+type stopError struct {
+	text  string
+	cause error
+}
+
+func (e *stopError) Error() string   { return e.text }
+func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
+
+// endsSoon reports whether the node runs only for a pass or a command. Its first scan has then found all that counts.
+func (ld *ledger) endsSoon() bool { return ld.o.OnePass || ld.folder.Portable }
+
+// IsDatabase reports whether the file at path is an SQLite database.
+func (ld *ledger) IsDatabase(path string) bool { return appfiles.IsDatabase(ld.root.Open)(path) }
+
+// busyWriting reports whether a program has the file open for writing.
+func (ld *ledger) busyWriting(path string) bool {
+	busy, err := ld.root.BusyWriting(path)
+	return busy && err == nil
+}
+
+// ctimesShowWrites reports whether a scan finds each write to the files of a moved directory without reading them.
+func (ld *ledger) ctimesShowWrites() bool { return ld.folder.Volume.StableIDs() && !ld.tick.IsCoarse() }
+
+// uncertain reports whether a failed sync may have lost writes that are not verified yet.
+func (ld *ledger) uncertain() bool { return ld.doubts.unsynced || ld.reread.Len(reread.FailedSync) > 0 }

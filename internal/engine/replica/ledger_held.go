@@ -1,0 +1,67 @@
+package replica
+
+import (
+	"resonate/internal/control"
+	"resonate/internal/engine/safety/hold"
+	"resonate/internal/engine/safety/triage"
+	"resonate/internal/folder/index"
+	"resonate/internal/network/members"
+	"resonate/internal/reconcile"
+)
+
+// A heldChange is a change that needs approval, or is being undone.
+type heldChange struct {
+	*change
+	hold.Hold
+	file bool // a file was deleted or rewritten: directories that went with it do not count
+}
+
+// note stores the latest change of a held path.
+func (h *heldChange) note(c *change) {
+	c.data = nil // it is not sent, and many changes may be held for long
+	h.change = c
+}
+
+// why returns the hold, or the zero Hold if h is nil. The following methods accept nil, too.
+func (h *heldChange) why() hold.Hold {
+	if h == nil {
+		return hold.Hold{}
+	}
+	return h.Hold
+}
+
+func (h *heldChange) fact() reconcile.Held { return h.why().Fact() }
+func (h *heldChange) ofBurst() bool        { return h.why().Is(hold.Burst) && !h.Reverting }
+func (h *heldChange) ofCopy() bool         { return h.why().Is(hold.OldCopy) }
+func (h *heldChange) local() bool          { return h.why().Is(hold.Yields) }
+func (h *heldChange) staysHeld() bool      { return h.fact() == reconcile.HeldLocal }
+func (h *heldChange) awaitsPeer() bool     { return h.staysHeld() && h.Reason == index.HeldOldState }
+
+// dropHold forgets the hold of a path, here and in the index.
+func (ld *ledger) dropHold(path string) {
+	if ld.at(path).is(onHold | onHoldBefore) {
+		ld.paths.setHeld(path, nil)
+		ld.paths.setHeldBefore(path, hold.Hold{})
+		ld.markChanged(path)
+	}
+}
+
+// describe returns a held change as the user sees it.
+func (ld *ledger) describe(h *heldChange) control.Held {
+	effect := hold.Changed
+	if h.attrs == nil {
+		effect = hold.Deleted
+	} else if !ld.tree.Get(h.path).Live() {
+		effect = hold.Created
+	}
+	item := h.Describe(h.path, effect, ld.o.Mode == Receive)
+	if ld.o.guest && h.local() && !h.Reverting {
+		item.Cause, item.Remedy = "changed here, and "+members.ErrGuest.Error(), "copy elsewhere what you want to keep; undo it with: resonate held revert"
+	}
+	return item
+}
+
+// holdsNew reports whether a change has replaced the synced version by another content or kind.
+func (ld *ledger) holdsNew(c *change) bool {
+	return triage.Replaces(ld.tree.Get(c.path), c.attrs)
+}

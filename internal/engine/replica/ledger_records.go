@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+)
+
+// This file changes the records: what this node last saw or left on disk at a path.
+
+// setDisk records the state of a path on disk. A scan that finds this state finds no change.
+func (ld *ledger) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
+	rec := ld.catalog.EnsureRecord(path)
+	if blocks != nil {
+		ld.rememberList(path)
+	}
+	rec.SetDisk(d)
+	rec.SetBlocks(blocks)
+	rec.ClearSuspect()
+	rec.Ignored, rec.Behind = false, false
+	ld.reportRefused(path, d)
+	ld.markChanged(path)
+}
+
+// dropDisk records that nothing is on disk at path.
+func (ld *ledger) dropDisk(path string) {
+	if rec := ld.catalog.Record(path); rec != nil {
+		*rec = catalog.Record{}
+		ld.ownWrites.Drop(path)
+		ld.reportRefused(path, rec.Disk())
+		ld.markChanged(path)
+		ld.noteVacated(path)
+	}
+}
+
+// markChanged schedules the record of path for the next commit to the index.
+func (ld *ledger) markChanged(path string) { ld.catalog.RecordChanged(path) }
+
+// noteRecord is called by the catalog for each record that has changed.
+func (ld *ledger) noteRecord(path string) {
+	ld.paths.mark(path, justRecorded)
+	ld.readOnly.RecordChanged(path)
+	ld.own.RecordChanged(path)
+	ld.checkpoints.Note(path)
+	ld.worked++
+}
+
+// clearSuspect notes that the file at a path is a user's work after all.
+func (ld *ledger) clearSuspect(path string) {
+	if rec := ld.catalog.Record(path); rec != nil && rec.Suspect {
+		rec.ClearSuspect()
+		ld.markChanged(path)
+	}
+}
+
+// doubtContent makes the next scan read a file whose times hide a change.
+func (ld *ledger) doubtContent(path string) { ld.catalog.EnsureRecord(path).Doubt(catalog.Written) }
+
+// rememberList remembers the block list of the synced file at path, which is about to be replaced.
+func (ld *ledger) rememberList(path string) {
+	e := ld.tree.Get(path)
+	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {
+		return
+	}
+	if list, err := ld.catalog.BlockList(path); err == nil && list.Size() == e.Size {
+		ld.oldLists.Add(path, e.Content, list, time.Now())
+	}
+}
+
+// knownAt returns the file at a path if its record surely describes the synced content, or nil.
+func (ld *ledger) knownAt(path string) *transfer.KnownFile {
+	rec, e := ld.catalog.Record(path), ld.tree.Get(path)
+	if rec == nil || rec.Suspect || rec.Ignored || rec.Behind || !e.Live() || e.Kind != merkle.File {
+		return nil
+	}
+	if ld.at(path).is(openForWriting) || ld.reread.Has(path, reread.Any) || ld.tick.IsCoarse() || ld.tick.ReadInTick(rec.Disk()) {
+		return nil // it may have been written to since it was read
+	}
+	return &transfer.KnownFile{Disk: rec.Disk(), Content: e.Content}
+}
+
+func (ld *ledger) isUnrecorded(path string) bool { return ld.catalog.LastDisk(path).Kind == 0 }
+
+// unknown reports whether nothing is known of a path, not even that it has changed.
+func (ld *ledger) unknown(path string) bool {
+	return path != "" && ld.catalog.Record(path) == nil && ld.at(path).change == nil
+}
+
+// recordAsFound records the file of a change as it was found.
+func (ld *ledger) recordAsFound(c *change) {
+	blocks := c.blocks
+	if rec := ld.catalog.Record(c.path); c.keepBlocks && rec != nil {
+		blocks = rec.Blocks()
+	}
+	ld.setDisk(c.path, c.disk, blocks)
+}

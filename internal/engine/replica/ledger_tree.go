@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"resonate/internal/engine/merge/conflicts"
+	"resonate/internal/engine/peers/session"
+	"resonate/merkle"
+)
+
+// This file makes an entry the synced version of its path, and updates all that follows from the tree.
+
+// setSynced makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with
+// live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
+func (ld *ledger) setSynced(path string, e *merkle.Entry, from *peer) {
+	old := ld.setSyncedSilently(path, e)
+	if e.IsDir() {
+		ld.markRevived(path, old)
+	}
+	if !e.Live() && ld.at(path).is(deletePending) && ld.hasLive(path) {
+		return
+	}
+	newContent := !old.Live() || old.Content != e.Content
+	ld.sessions.Announce(path, session.ChangeKindOf(old, e), newContent, from)
+}
+
+// setSyncedSilently is setSynced without the announcement, for a part of a larger operation. It returns the entry
+// that e has replaced, or nil.
+func (ld *ledger) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.Entry) {
+	old = ld.tree.Get(path)
+	if old != nil && old.Link != e.Link {
+		ld.links.Synced.Remove(path, old)
+	}
+	ld.restorer.Modes.Note(path, old, e)
+	if ld.enter(path, e); !old.Live() {
+		ld.onNewPath(path, e)
+	}
+	if old == nil {
+		ld.bases.CountNew(1, ld.sessions.LastChange)
+	}
+	ld.markChanged(path)
+	return old
+}
+
+// enter puts e into the tree and the indexes of entries. It keeps no reference to e. The caller must save the path.
+func (ld *ledger) enter(path string, e *merkle.Entry) {
+	ld.notes.Entering(path, e)
+	ld.splits.Entering(path, e)
+	ld.newcomer.Entering(path, e)
+	ld.catalog.PutEntry(path, e)
+	if ld.guard.NoteSynced(path, e.Live()); !e.Live() {
+		ld.bases.NoteDeleted(path)
+	}
+	ld.links.Synced.Add(path, e)
+	if ld.catalog.Expired(e) {
+		ld.catalog.PutEntry(path, nil)
+	}
+	ld.catalog.NoteStamps(e.Version.Vector)
+	ld.sessions.NoteChange(path)
+	conflicts.Note(ld.conflicts, path, e)
+	ld.git.Note(path)
+	ld.contents.Note(path, e)
+	ld.bases.KeepLater(path, e)
+}

@@ -1,0 +1,106 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/merkle"
+)
+
+// This file connects package permits to the changes. A change may also have its lock from a Hold of the mount, or wait
+// for a command that runs under a lock.
+
+func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
+
+// askLocks requests the locks of several changes with one request.
+func (pb *publisher) askLocks(need []*change, now time.Time) {
+	if len(need) == 0 {
+		return
+	}
+	if pb.permits.Waives() {
+		for _, c := range need {
+			c.waived = true
+		}
+		pb.loop.WakeIn(0)
+		return
+	}
+	paths := make([]string, len(need))
+	for i, c := range need {
+		paths[i] = c.path
+	}
+	pb.permits.Ask(paths, now)
+}
+
+// A permitsHost is the publisher as package permits needs it. See also publish_refused.go and publish_undo.go.
+type permitsHost struct{ pb *publisher }
+
+func (h permitsHost) SharesLocks() bool         { return h.pb.sharesLocks() }
+func (h permitsHost) Requested()                { h.pb.mountLocks.ExpectVersions() }
+func (h permitsHost) Resume(path string)        { h.pb.resume(path) }
+func (h permitsHost) Busy(path string) bool     { return h.pb.anyNameChanges(path) }
+func (h permitsHost) Arriving(path string) bool { return h.pb.paths.comesNow(path) }
+
+func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
+	return h.pb.mountLocks.StartBarrier(g, locking.Scope{}, false)
+}
+
+func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {
+	for _, s := range h.pb.paths.with(beingRebased) {
+		if s.change == s.rebase.c {
+			paths = append(paths, s.change.sharingLock()...)
+		}
+	}
+	slices.Sort(paths)
+	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return !covers(path) })
+}
+
+func (h permitsHost) Waive(covers func(string) bool) {
+	for path, c := range h.pb.paths.changes() {
+		if covers(path) {
+			c.waived = true
+		}
+	}
+}
+
+// Overtaken implements permits.Host.
+func (h permitsHost) Overtaken(path string) bool {
+	p := h.pb.at(path)
+	return p.change != nil && len(p.incoming) > 0
+}
+
+// rankByLocks returns the operation under which a change is published, so that the holder of an explicit lock keeps the
+// name. The holder's own change has the flag Locked, and the lock's token even while this node is cut off. Any other
+// change that has not seen such a version gets no token, though it has its lock by now: it was made during that lock.
+func (pb *publisher) rankByLocks(c *change, op operation) operation {
+	if c.attrs == nil || c.attrs.Kind == merkle.Dir || c.cause != reconcile.Edited {
+		return op
+	}
+	switch own := pb.own.Covering(c.path); {
+	case own != nil && op.by.Token == merkle.Token{}:
+		op.locked, op.by.Token = true, merkle.Token(own.Token)
+	case own != nil, pb.mountLocks.InSection(c.path):
+		op.locked = true
+	case pb.missedHoldersSave(c):
+		op.by.Token = merkle.Token{}
+	}
+	return op
+}
+
+// missedHoldersSave reports whether c would displace a version that another node has made under an explicit lock.
+func (pb *publisher) missedHoldersSave(c *change) bool {
+	p := pb.at(c.path)
+	if b := p.rebase; b != nil && b.c == c && b.outcome != reconcile.AsFound && b.outcome != reconcile.Beside {
+		return false // the two are combined
+	}
+	return slices.ContainsFunc(p.incoming, func(in *incoming) bool {
+		v := in.theirs.Version
+		if in.own || v.Locked == 0 || v.Author == pb.self {
+			return false
+		}
+		mine := pb.tree.Get(c.path)
+		return mine == nil || mine.Version.Vector.Of(v.Author) < v.Stamp
+	})
+}

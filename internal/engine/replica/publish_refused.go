@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/safety/hold"
+	"resonate/internal/engine/state/auditlog"
+	"resonate/internal/folder/audit"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/merkle"
+)
+
+// This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
+// conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
+// (publish_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends. If it has the locked
+// content, as in a copy of the folder, it changes nothing, and needs no lock.
+//
+// One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
+// back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
+// case the change is published, and is the newest version that the lock brings.
+
+// Refuse implements permits.Host.
+func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
+	pb := h.pb
+	if h.UndoRenames(paths, b) {
+		return nil, true, false
+	}
+	unconfirmed := pb.peers[merkle.NodeID(b.Session.Node)].Unconfirmed()
+	for path := range paths {
+		if !b.Scopes[0].Overlaps(onePath(path)) {
+			continue
+		}
+		if c := pb.at(path).change; c == nil {
+			touched = true
+		} else if c.cause == reconcile.LockedMerge {
+			pb.leaveMergeToHolder(c)
+			touched = true
+		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(pb.tree.Get(path)) {
+			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
+		} else if pb.tree.Get(path).Live() && pb.undoLocked(c, b) {
+			touched = true
+		} else if pb.equalsAnnounced(c) {
+			c.waived, touched = true, true
+		} else {
+			fresh = append(fresh, path)
+		}
+	}
+	return fresh, touched, undecided
+}
+
+// equalsAnnounced reports whether c has the content of the newest version that waits behind it.
+func (pb *publisher) equalsAnnounced(c *change) bool {
+	queue := pb.at(c.path).incoming
+	return len(queue) > 0 && c.attrs != nil && c.attrs.Kind == merkle.File &&
+		merkle.SameContent(queue[len(queue)-1].theirs, &merkle.Entry{Attributes: *c.attrs})
+}
+
+// destroysContent reports whether the content of the synced file is no longer at the path of c.
+func (c *change) destroysContent(synced *merkle.Entry) bool {
+	return synced.Live() && synced.Kind == merkle.File && synced.Size > 0 && !c.sameContentAs(&change{attrs: &synced.Attributes})
+}
+
+// undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
+func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
+	mine := pb.tree.Get(c.path)
+	rec := auditlog.RecordOf(audit.Conflict, c.path, mine)
+	rec.Cause = permits.LockedBy(b)
+	if pb.holdsNew(c) {
+		if pb.mountView.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
+			return false
+		}
+		copyPath, err := pb.applier.setAside(c.path, mine)
+		if err != nil {
+			pb.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.RemedyFor(b))
+			return false
+		}
+		c, rec.Other = &change{path: c.path}, copyPath
+	}
+	pb.approvals.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
+	pb.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
+	pb.audit.Add(rec)
+	pb.backlog.reinstate(c.path)
+	return true
+}

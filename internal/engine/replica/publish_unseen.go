@@ -1,0 +1,36 @@
+package replica
+
+import (
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// This file finds the saves that have not seen the synced version, and so must not simply replace it.
+
+// unseenHere reports whether a change was made without knowledge of the synced version of its path.
+func (pb *publisher) unseenHere(c *change) bool {
+	synced := pb.tree.Get(c.path)
+	_, savedUnseen := pb.savedOn(c)
+	return savedUnseen || reconcile.Unseen(synced, pb.catalog.CurrentDisk(c.path).Kind, c.attrs) ||
+		c.attrs != nil && pb.expected.Unseen(c.path) && reconcile.Destroys(synced, c.attrs)
+}
+
+// savedOn reports whether a program has saved a change without seeing the synced version. It returns the version that
+// the program had, if that is known.
+func (pb *publisher) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
+	if c.attrs == nil {
+		return pb.editors.RemovedAfterSave(c.path)
+	}
+	synced := pb.tree.Get(c.path)
+	if c.attrs.Kind != merkle.File || !reconcile.Destroys(synced, c.attrs) {
+		return nil, false
+	}
+	blocks := func() merkle.BlockList { return pb.catalog.BlocksOf(c.path, synced.Content) }
+	if opened, unseen := pb.editors.MadeOn(c.path, c.disk, blocks); unseen {
+		return opened, true
+	}
+	recorded := pb.catalog.CurrentDisk(c.path)
+	mayBeFinished := c.renamed || c.trigger == changecheck.ByScan // it had a name of its own, or no daemon has seen it
+	return nil, recorded.Kind == merkle.File && pb.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
+}

@@ -1,0 +1,155 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/progress"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/syncproto"
+)
+
+// This file queues a peer's bundle with its directory, and writes it with a group. backlog_bundle.go describes bundles.
+
+// bundleOf returns the files that an announcement has with it, nil if there are none.
+func bundleOf(p *peer, a *syncproto.Announcement) (*inBundle, error) {
+	if len(a.Files) == 0 {
+		return nil, nil
+	}
+	b := &inBundle{files: a.Files, paths: a.Files.Paths(a.Path), contents: a.Contents, from: []*peer{p}}
+	for _, path := range b.paths {
+		if err := folder.Allowed(path); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+// enqueueWithBundle is enqueue for a directory with a bundle.
+func (rc *receiver) enqueueWithBundle(in *incoming, b *inBundle) {
+	p, queue := in.from[0], rc.at(in.path).incoming
+	for _, path := range b.paths {
+		p.NoteAnswered(path)
+	}
+	same := slices.IndexFunc(queue, func(o *incoming) bool { return o.bundle.equals(b) && merkle.SameEntry(o.theirs, in.theirs) })
+	apart := rc.openBatches[p] != nil || slices.ContainsFunc(b.paths, appfiles.MayFollow) // each file may have to wait
+	switch {
+	case len(queue) == 0 && rc.tree.Get(in.path) == nil && in.below < maxStaged && !apart:
+		rc.backlog.enqueueAnnounced(in)
+		rc.backlog.attach(in, b)
+	case same >= 0:
+		queue[same].bundle.from = append(queue[same].bundle.from, p)
+		rc.backlog.enqueueAnnounced(in)
+	case !apart && rc.mayQueueFurther(in.path, b):
+		rc.enqueueFurther(in, b)
+	default:
+		paths := rc.backlog.notAdopted(b)
+		acks := shareAcks(in.acks, len(paths))
+		rc.backlog.enqueueAnnounced(in)
+		rc.backlog.enqueueEach(b, paths, acks)
+	}
+}
+
+// keepsBundle reports whether a step of a directory leaves its bundle closed.
+func (rc *receiver) keepsBundle(in *incoming, s reconcile.Step) bool {
+	switch s.Do {
+	case reconcile.DoWait:
+		return s.For == reconcile.ForPath
+	case reconcile.DoStageDir, reconcile.DoStageWithDir:
+		return rc.bundleJoins(in, groupAside)
+	}
+	return s.Do == reconcile.DoCreateParent
+}
+
+// bundleJoins reports whether a bundle can join a group as a whole. Nothing must be known of its paths. Its files then
+// differ only in their versions, so reconcile.Next is asked once for each of these.
+func (rc *receiver) bundleJoins(in *incoming, s shortcut) bool {
+	b := in.bundle
+	if b.contents == nil || !rc.allows(s, b.paths...) || !rc.isNewHere(in) {
+		return false
+	}
+	for i, path := range b.paths {
+		name := b.files[i].Name
+		_, isCopy := reconcile.ParseCopy(name)
+		if isCopy || rc.unstorable.MayRefuse(name) || rc.catalog.AffectsRules(path) || !rc.isIdle(path, 0) || rc.catalog.Skips(path, false) {
+			return false
+		}
+		if (i == 0 || b.files[i].Version != b.files[i-1].Version) && !rc.planner.wouldCreate(b.version(path)) {
+			return false
+		}
+	}
+	return true
+}
+
+// isNewHere reports whether nothing is synced, recorded or changed at the paths of a bundle.
+func (rc *receiver) isNewHere(in *incoming) bool {
+	return !slices.ContainsFunc(in.bundle.paths, func(path string) bool {
+		return rc.tree.Kind(path) != 0 || rc.at(path).is(unpublished) || rc.catalog.HasLooseRecord(path)
+	})
+}
+
+// writeBundle writes the files of a bundle into its temporary directory. It runs on a worker.
+func (rc *receiver) writeBundle(w *groupPath, dir *openDir) error {
+	b := w.bundle
+	w.written = newBundled(len(b.files))
+	for i, temp := range b.files.Paths(w.temp) {
+		e := b.files[i].Entry()
+		blocks, err := transfer.ListOfSmall(b.paths[i], &e, b.contents[i])
+		var disk index.Disk
+		if err == nil {
+			disk, err = rc.writeSmall(dir, temp, &e, b.contents[i])
+		}
+		if err == nil && w.written.add(b.paths[i], b.files[i], disk, blocks, b.contents[i]) {
+			continue
+		}
+		if namesClash(err) {
+			return err
+		}
+		rc.log.Debug("file was not applied with its directory", "path", b.paths[i], "cause", err)
+		w.unwritten = append(w.unwritten, b.paths[i])
+		if err := rc.removeStagedFile(temp); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// enqueueUnwritten detaches the bundle of a committed directory, and queues the files that could not be written.
+func (rc *receiver) enqueueUnwritten(w *groupPath) {
+	if w.bundle == nil {
+		return
+	}
+	if rc.backlog.detach(w.in); len(w.unwritten) > 0 {
+		rc.backlog.enqueueEach(w.bundle, w.unwritten, shareAcks(w.in.acks, len(w.unwritten)))
+	}
+}
+
+// commitBundle adds the written files of a bundle to the tree.
+func (rc *receiver) commitBundle(w *groupPath) {
+	in, b, done := w.in, w.bundle, w.written
+	if b == nil || len(done.Files) == 0 {
+		return
+	}
+	rc.enterBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
+		rc.applier.inheritGroup(path, e)
+		rc.mountView.noteArrived(path, e)
+		rc.audit.Synced(path, nil, e, e, idOf(b.from[0]))
+		rc.resume(path)
+	})
+	now := time.Now()
+	for n, path := range done.paths {
+		e := done.Files[n].Entry()
+		rc.reportNotInherited(path, rc.metadata.Inherit(path, &e)) // only now it has a record
+		if rc.tick.Within(now.UnixNano(), done.Files[n].MTime) {
+			rc.applier.rereadStaged(path, now)
+		}
+	}
+	rc.received.Announce(progress.OfBundle(done.Files))
+	rc.received.Finish(progress.OfBundle(done.Files))
+	rc.sessions.AnnounceBundle(in.path, done.paths, done.contents, in.further, b.from)
+}

@@ -1,0 +1,282 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/disk/inuse"
+	"resonate/internal/engine/disk/placer"
+	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/pkg/fs/safefs"
+)
+
+// The creations, replacements and deletions of files that are ready in one turn form groups, however they were
+// announced. A group saves work, and decides nothing: at its commit, reconcile.Next is asked about each version again,
+// and the placer makes all of its checks.
+
+const (
+	minForGroups = 4   // incoming paths
+	maxInPlace   = 128 // files from which a group is full: an edit may have to wait for its commit
+)
+
+// joinsGroup adds a version to a group, if its next step is a plain change of one file.
+func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts) bool {
+	writes := s.Do == reconcile.DoFetch && s.For == 0 && f.Incoming.Inline
+	if !writes && s.Do != reconcile.DoPut || !rc.suitsGroup(in, s.Plan, f) {
+		return false
+	}
+	w := &groupPath{in: in, entry: in.theirs, displaces: f.Place.LastWritten == merkle.File}
+	if w.data = in.want.Data; !writes {
+		w.data = nil
+	} else if w.data == nil {
+		w.data = []byte{}
+	}
+	in.phase = phaseStaged
+	rc.groupWithRoom().add(w)
+	return true
+}
+
+// suitsGroup reports whether a version joins a group once its content is here.
+func (rc *receiver) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
+	firstTry := in.phase == phaseQueued && !in.alone && !in.failed() && in.local == 0
+	isBulk := !in.edit && rc.paths.count(inbound) >= minForGroups
+	return firstTry && isBulk && rc.isPlainChange(in, plan, f)
+}
+
+// isPlainChange reports whether a plan only creates, replaces or deletes a small file that nothing else depends on.
+func (rc *receiver) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
+	plain := func(e *merkle.Entry) bool {
+		return !e.Live() || e.Kind == merkle.File && e.Link.IsZero() && e.Size <= maxStagedFile
+	}
+	mine, p := f.Place.Synced, &f.Place
+	switch {
+	case plan != reconcile.Plan{Entry: in.theirs}, in.own, in.inBatch != nil, in.order != nil, f.Held != reconcile.NotHeld:
+		return false
+	case !plain(mine) || !plain(in.theirs) || p.LastWritten != 0 && p.LastWritten != merkle.File || p.Unstorable:
+		return false
+	case in.theirs.Live() && p.Content, !in.theirs.Live() && p.LastWritten == 0: // no file comes or goes
+		return false
+	}
+	return !rc.affectsOthers(in.path) && !rc.at(dirOf(in.path)).is(noRenames) && rc.allows(groupInPlace, in.path)
+}
+
+// affectsOthers reports whether a change of the file at path may change what is to be done about files that exist.
+func (rc *receiver) affectsOthers(path string) bool {
+	_, inGit := reconcile.GitFile(path)
+	_, name := merkle.SplitPath(path)
+	_, isCopy := reconcile.ParseCopy(name)
+	return inGit || isCopy || rc.catalog.AffectsRules(path) || appfiles.MayFollow(path)
+}
+
+// bundleJoinsInPlace is bundleJoins for a directory that has to be in place.
+func (rc *receiver) bundleJoinsInPlace(in *incoming) bool {
+	inPlace := rc.tree.Kind(in.path) == merkle.Dir && rc.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
+		!rc.at(in.path).is(unpublished|deletePending|leftBehind|noRenames)
+	return inPlace && !slices.ContainsFunc(in.bundle.paths, rc.affectsOthers) && rc.bundleJoins(in, groupInPlace)
+}
+
+// groupWithRoom returns the group that is being formed.
+func (rc *receiver) groupWithRoom() *applyGroup {
+	if b := rc.forming; b != nil && (len(b.paths)+b.bundled >= maxInPlace || b.bytes >= maxStagedBytes) {
+		rc.closeForming()
+	}
+	if rc.forming == nil {
+		rc.forming = new(applyGroup)
+		rc.loop.WakeIn(0)
+	}
+	return rc.forming
+}
+
+func (rc *receiver) closeForming() {
+	if b := rc.forming; b != nil {
+		rc.forming = nil
+		rc.closeGroup(b)
+	}
+}
+
+// prepareHistory runs on a worker, and creates the directories in the history that the commit of b needs.
+func (rc *receiver) prepareHistory(b *applyGroup) {
+	made := ""
+	for _, w := range b.paths {
+		if dir := dirOf(w.in.path); w.displaces && dir != made {
+			rc.temps.PrepareHistory(dir)
+			made = dir
+		}
+	}
+}
+
+// takeContents gives the versions of a group the files that were written for them.
+func (rc *receiver) takeContents(b *applyGroup) {
+	for _, w := range b.paths {
+		if w.fromData && w.err == nil {
+			rc.backlog.discardContent(w.in)
+			w.in.content = placer.Written(w.temp, w.disk, w.blocks)
+			rc.bases.Adopt(w.in.path, w.entry.Content, w.data)
+		}
+		if w.in.content.Ready() || errors.Is(w.err, transfer.ErrOtherBytes) {
+			w.in.want.Data = nil
+		}
+	}
+}
+
+// intendAhead logs the intent of a version before its flush. The commit logs it again: see Prepared.NeedsFlush.
+func (rc *receiver) intendAhead(in *incoming) error {
+	if rc.flusher == nil {
+		return nil
+	}
+	put := rc.applier.newPut(in.path, in.theirs, &in.content, nil)
+	switch put.Action() {
+	case placer.Remove:
+		in.away = cmp.Or(in.away, rc.applier.tempAt(in.path))
+		put.Away = in.away
+	case placer.Create, placer.Swap:
+	default:
+		return errChangedHere
+	}
+	_, err := rc.placer.Prepare(put)
+	return err
+}
+
+// commitInPlace applies what is still to be applied of a group. The rest returns to the queue.
+func (rc *receiver) commitInPlace(b *applyGroup) {
+	dirs := rc.root.Survey()
+	defer dirs.Close()
+	var singles []*incoming
+	for _, w := range b.paths {
+		in, failed := w.in, b.err != nil || w.err != nil
+		in.phase, in.alone = phaseQueued, true
+		rc.resume(in.path)
+		switch queued := slices.Contains(rc.at(in.path).incoming, in); {
+		case w.bundle != nil:
+			if queued && !failed && in.bundle == w.bundle && rc.bundleJoinsInPlace(in) {
+				rc.putBundle(w, dirs)
+				rc.enqueueUnwritten(w)
+				rc.commitBundle(w)
+			}
+			if dirs.Close(); w.temp != "" {
+				rc.removeStagedDir(w.temp)
+			}
+		case !queued || b.damaged:
+			rc.backlog.discardContent(in)
+		case !failed:
+			singles = append(singles, in)
+		}
+	}
+	if rc.o.CacheSize > 0 { // see keepSuperseded, which needs the time at which a file enters the history
+		rc.putAll(singles, dirs)
+	} else {
+		rc.temps.ArchiveBeside(func() { rc.putAll(singles, dirs) })
+	}
+}
+
+// putAll applies versions whose contents and intents are durable.
+func (rc *receiver) putAll(versions []*incoming, dirs *safefs.Survey) {
+	now, puts := time.Now(), make([]placer.Prepared, len(versions))
+	rc.bases.CountNew(len(versions), now)
+	err := rc.placer.Together(func() error {
+		ahead := inuse.CheckAhead(rc.root, rc.filesAt(versions))
+		defer ahead.Stop()
+		for i, in := range versions {
+			puts[i] = rc.prepareInGroup(in, dirs, ahead.Closed(i, dirs), now)
+		}
+		return nil
+	})
+	for i, in := range versions {
+		p, at := &puts[i], rc.at(in.path)
+		if err != nil || p.Does == placer.Nothing || at.first() != in || at.is(unpublished) {
+			continue
+		}
+		in.away = ""
+		if err = rc.applier.commitVersion(in, p, nil); err != nil { // what it has scanned may concern the others
+			rc.applier.blocked(in, err, now)
+			continue
+		}
+		rc.applier.finish(in, in.theirs)
+		rc.endIncoming(in)
+	}
+}
+
+// filesAt returns the path of each version that has a file there, and "" for the others.
+func (rc *receiver) filesAt(versions []*incoming) []string {
+	paths := make([]string, len(versions))
+	for i, in := range versions {
+		if rc.catalog.LastDisk(in.path).Kind == merkle.File {
+			paths[i] = in.path
+		}
+	}
+	return paths
+}
+
+// prepareInGroup prepares the put of a version, if that is still its next step. Otherwise the result does nothing.
+// closed is the stat of its file, if that is known to have no writer.
+func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.Survey, closed *safefs.Info, now time.Time) (none placer.Prepared) {
+	if rc.at(in.path).first() != in {
+		return none
+	}
+	in.phase = phaseFlushed
+	f := rc.backlog.facts(in.path, rc.at(in.path), now)
+	s, o := rc.planner.step(in, &f, now)
+	in.phase = phaseQueued
+	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !rc.isPlainChange(in, s.Plan, &f) || !rc.isUntouched(in.path, dirs, closed) {
+		return none
+	}
+	put := rc.applier.newPut(in.path, in.theirs, &in.content, nil)
+	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, closed != nil; put.InPlace {
+		return none
+	}
+	if p, ready, _ := rc.applier.preparePut(put, noFlush); ready {
+		return p
+	}
+	return none
+}
+
+// isUntouched reports whether asRecorded would surely accept a path. Unlike that, it starts no scan. known is the
+// path's stat, or nil.
+func (rc *receiver) isUntouched(path string, dirs *safefs.Survey, known *safefs.Info) bool {
+	var info safefs.Info
+	var err error
+	if known != nil {
+		info = *known
+	} else {
+		info, err = dirs.Lstat(path)
+	}
+	if have := rc.catalog.LastDisk(path); have.Kind != 0 {
+		return err == nil && folder.SameDisk(have, info) && !rc.reread.Has(path, reread.Boot) && rc.scanner.attributesAsRecorded(path, info)
+	}
+	return rc.isAbsent(path, err)
+}
+
+// putBundle renames the written files of a further bundle into their directory. It never replaces a file: those that
+// cannot be renamed continue alone.
+func (rc *receiver) putBundle(w *groupPath, dirs *safefs.Survey) {
+	written, placed := w.written, newBundled(len(w.written.Files))
+	for i, temp := range written.Files.Paths(w.temp) {
+		path, disk := written.paths[i], written.Disk(i)
+		rc.applier.noteOwnWrite(path, disk)
+		before := time.Now()
+		now, err := rc.placer.AddIn(dirs, "build.add", temp, path)
+		if err != nil {
+			rc.ownWrites.Drop(path)
+			rc.log.Debug("file was not applied with its bundle", "path", path, "cause", err)
+			w.unwritten = append(w.unwritten, path)
+			continue
+		}
+		rc.ownWrites.Renamed(path, now.CTime)
+		disk.ReadAt = lookedAfter(before)
+		rc.applier.recordPlaced(&disk, now)
+		placed.add(path, written.Files[i], disk, written.Blocks(i), written.contents[i])
+	}
+	w.written = placed
+	if len(placed.Files) > 0 { // for the directory's mtime
+		last := slices.MaxFunc(placed.Files, func(f, g merkle.BundledFile) int { return cmp.Compare(f.MTime, g.MTime) })
+		in := w.bundle.version(merkle.Join(w.in.path, last.Name))
+		rc.applier.noteApplied(in, nil, in.theirs)
+	}
+}

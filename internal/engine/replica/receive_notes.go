@@ -1,0 +1,236 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"resonate/internal/engine/disk/renames"
+	"resonate/internal/engine/peers/moves"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/syncproto"
+)
+
+// This file connects package moves to the replica: it follows the peers' renames.
+
+// handleMove queues a peer's message of a move, as an exact note.
+func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
+	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
+		return err
+	}
+	op := treeOp{state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+	op.setUncertain(m.Uncertain)
+	n := reconcile.ExactNote(m.From, m.To, op.by)
+	n.State, n.TargetState, n.By.Behind = op.state, m.TargetState, m.Behind
+	rc.selection.RenamedByPeer(n.From, n.To, n.By)
+	rc.notes.HandleMove(p, m.Seq, moves.Move{Note: n, Noted: m.Noted, Horizon: m.Horizon})
+	return nil
+}
+
+// A movesHost is the receiver as package moves needs it.
+type movesHost struct{ rc *receiver }
+
+func (h movesHost) Resume(path string) { h.rc.resume(path) }
+
+func (h movesHost) PutNote(n *reconcile.Note) {
+	rc := h.rc
+	rc.catalog.PutEntry(n.Path, n.Entry)
+	rc.catalog.NoteStamps(n.Entry.Version.Vector)
+	rc.catalog.MarkChanged(n.Path)
+	rc.sessions.NoteChange(n.Path)
+	rc.splits.Noted(n)
+}
+
+func (h movesHost) KnowsFolder() bool { return h.rc.catalog.Scanned() && !h.rc.unclean }
+
+// Delays lets local changes be published first if the decision depends on them: a deletion may be a part of another
+// move. An edit in a directory can just as well be published under its new name.
+// A message only must not overtake the versions that came before it.
+func (h movesHost) Delays(n moves.Move) bool {
+	rc := h.rc
+	if n.IsMessage() {
+		return rc.paths.any(inbound, folder.Below(n.From, n.To))
+	}
+	for dir := dirOf(n.To); dir != ""; dir = dirOf(dir) {
+		if rc.at(dir).is(inbound|changedHere) && !rc.tree.Get(dir).IsDir() {
+			return true
+		}
+	}
+	source := rc.tree.Get(n.From)
+	if !source.Live() {
+		return false
+	}
+	if rc.renames.Covers(n.From) || rc.renames.Covers(n.To) {
+		return true
+	}
+	if info, _ := rc.root.Lstat(n.From); info.Kind == 0 && rc.catalog.CurrentDisk(n.From).Kind != 0 && !rc.at(n.From).is(onHold) {
+		return true
+	}
+	if !source.IsDir() {
+		return h.delaysAt(rc.at(n.From), true)
+	}
+	inSource := folder.Below(n.From)
+	if slices.ContainsFunc(rc.renames.Moves(), func(m *renames.Pair) bool { return inSource(m.From) || inSource(m.To) }) {
+		return true
+	}
+	for _, f := range [...]fact{changedHere, beingRead, inbound} {
+		for path, p := range rc.paths.with(f) {
+			if inSource(path) && h.delaysAt(p, n.Exact) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (h movesHost) delaysAt(p *pathState, editsCount bool) bool {
+	switch c, in := p.change, p.first(); {
+	case c != nil:
+		return editsCount || c.attrs == nil || c.set != nil || h.rc.backlog.awaitsReview(c)
+	case p.is(beingRead):
+		return !p.is(unsteady) && (editsCount || h.rc.review.Open())
+	default:
+		return in != nil && in.underWay() && (len(in.from) == 0 || in.phase == phasePatching)
+	}
+}
+
+func (h movesHost) Postponed(n *reconcile.Note, from *peer) {
+	h.rc.backlog.inbox.Doubt(n.To)
+	h.rc.expected.AskedToExpand(from, n.To, merkle.Component{Node: n.By.Node, Stamp: n.By.Stamp})
+}
+
+func (h movesHost) MakeParent(dir reconcile.NewPath, from *session.Peer) {
+	h.rc.backlog.enqueue(&incoming{path: dir.Path, theirs: dir.Entry, from: []*peer{from}})
+}
+
+func (h movesHost) Prepare(notes []*reconcile.Note) error {
+	for _, n := range notes {
+		if err := h.rc.placer.Intend(h.rc.intentOf(treeOpOfNote(n))); err != nil {
+			return err
+		}
+	}
+	return h.rc.flusher.Now()
+}
+
+func treeOpOfNote(n *reconcile.Note) *treeOp {
+	return &treeOp{from: n.From, to: n.To, state: n.State, stood: n.TargetState, by: n.By, noted: true, note: n}
+}
+
+func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, from *peer) ([]reconcile.NewPath, error) {
+	op := treeOpOfNote(n.Note)
+	op.noted, op.horizon = n.Noted, n.Horizon
+	if plan.Verdict == reconcile.GiveWay {
+		return nil, h.giveWay(plan.From, n.To)
+	}
+	if h.partsDatabase(n.From) {
+		return nil, errors.New("a database would be parted from its journal")
+	}
+	if prepared {
+		op.flushed = new(index.Intent)
+	}
+	err := h.rename(op, from)
+	return op.carried, err
+}
+
+// partsDatabase reports whether path belongs to a database with a journal, and one of these is not as it was moved.
+// Then none follows. Each has its own note, and a journal corrupts any version but the one that it was written for.
+func (h movesHost) partsDatabase(path string) bool {
+	rc := h.rc
+	database := cmp.Or(rc.backlog.databaseOf(path), path)
+	var hasJournal, differs bool
+	for _, file := range append(appfiles.Journals(database), database) {
+		notes := append(rc.notes.Due.From(file), rc.notes.Notes.From(file)...)
+		hasJournal = hasJournal || file != database && (rc.isLive(file) || len(notes) > 0)
+		differs = differs || rc.at(file).is(unpublished) || slices.ContainsFunc(notes, func(n *reconcile.Note) bool {
+			return n.State != rc.tree.State(file) && (rc.isLive(file) || !n.SeenBy(rc.tree.Get(file)))
+		})
+	}
+	return hasJournal && differs
+}
+
+// giveWay renames what this node has moved once more, as a move of its own.
+func (h movesHost) giveWay(from, to string) error {
+	rc := h.rc
+	o, err := rc.beginMove(from, merkle.Token{})
+	if err != nil {
+		return err
+	}
+	op := treeOpOfNote(rc.notes.NewNote(from, to, o.by, true))
+	rc.selection.RenamedByPeer(from, to, o.by)
+	if err := h.rename(op, nil); err != nil {
+		return err
+	}
+	o.entered()
+	rc.notes.Add(op.note)
+	return nil
+}
+
+func (h movesHost) rename(op *treeOp, from *peer) error {
+	rc, covers := h.rc, folder.Below(op.from, op.to)
+	switch {
+	case rc.passesLock(op):
+		return errors.New("it is locked here")
+	case op.movesInGit():
+		return errors.New("it has to wait for git objects")
+	case !rc.mayApplyWhole(op), rc.paths.anyIncoming(func(in *incoming) bool { return len(in.from) == 0 && covers(in.path) }):
+		return errors.New("a part of it is held, ignored or being restored here")
+	}
+	rc.publisher.flushRenames() // while their directories have the noted names
+	if err := rc.move(op); err != nil {
+		return err
+	}
+	rc.appliedTreeOp(op, from)
+	return nil
+}
+
+func (h movesHost) Publish(plain, stamped []string) {
+	rc := h.rc
+	if len(stamped) > 0 {
+		h.restamp(stamped)
+	}
+	for _, path := range slices.Sorted(slices.Values(append(plain, stamped...))) {
+		if e := rc.tree.Get(path); e != nil {
+			rc.audit.Published(path, e)
+			rc.sessions.Announce(path, session.Changed, true, nil)
+		}
+	}
+}
+
+func (h movesHost) restamp(paths []string) {
+	rc := h.rc
+	o, err := rc.begin(merkle.Token{})
+	if err != nil { // then Retire fails too, and peers keep what they have under the old names
+		return
+	}
+	o.entered()
+	for _, path := range paths {
+		rc.setSyncedSilently(path, reconcile.Restamp(rc.tree.Get(path), o.by))
+	}
+}
+
+func (h movesHost) Retire(versions []reconcile.NewPath) {
+	rc := h.rc
+	o, err := rc.begin(merkle.Token{})
+	if err != nil { // at worst, a peer brings the old names back
+		return
+	}
+	o.entered()
+	for _, old := range versions {
+		rc.setSynced(old.Path, o.after(old.Entry, reconcile.Keep(rc.tree.Get(old.Path), old.Entry, o.by)), nil)
+	}
+}
+
+// Heard lets the selection and the pins follow a peer's rename, however its files arrive.
+func (h movesHost) Heard(n *reconcile.Note) {
+	rc := h.rc
+	rc.selection.RenamedByPeer(n.From, n.To, n.By)
+	source := rc.tree.Get(n.From)
+	mayStay := n.Kind != reconcile.Whole || source != nil && !source.IsDir() // a file, or moved already
+	rc.pins.Move(n.From, n.To, !mayStay)
+	rc.cache.Recount()
+}

@@ -1,0 +1,146 @@
+// Package replica keeps one folder in sync with its peers: it scans, publishes and applies. It gathers the facts of a
+// path, reconcile.Next decides on a step, and the replica carries it out.
+//
+// One goroutine, the loop, owns all that is known of the folder, and it alone changes the folder's files. Hashing,
+// fetching and writing the index run beside it, and hand their results back as functions that the loop runs.
+//
+// A Replica consists of eleven parts. Each is an unexported type that points only to the parts below it, and whose
+// comment says what it owns and may change. The name of a file begins with its part. From the top down:
+//
+//	inspector   status, why, wait and export
+//	lazyFiles   what the mount does with files that are not downloaded
+//	receiver    the steps of incoming versions; groups, batches and moves
+//	publisher   the steps of local changes; their locks, moves and rebases
+//	approvals   which changes are held
+//	planner     the next step of a path, and its obstacle
+//	applier     one plan on disk
+//	scanner     events, walks, reads and ignore rules
+//	mountView   what the mount is notified of, and waits for
+//	backlog     the queues of incoming versions, and the work that is left
+//	ledger      the tree, the records, the path table and the problems
+//
+// Features that need little else have packages below internal, which never import this one. docs/architecture.md shows
+// the way of a change through the parts.
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"resonate/internal/engine/lock/fileapi"
+	"resonate/internal/engine/safety/undelete"
+	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+	"resonate/syncproto/sshconn"
+	"resonate/watcher"
+)
+
+// ErrStopped is wrapped by the error with which Run ends when the folder must not be touched any more.
+var ErrStopped = loop.ErrStopped
+
+// A Replica is one folder on one machine. Make it with Open, and Run it once.
+type Replica struct {
+	// The parts, from the top down. Each has pointers only to parts below it. Replica itself opens and closes them,
+	// runs the turn, and has the calls that concern several of them.
+	*inspector
+	*lazyFiles
+	receiver  *receiver
+	publisher *publisher
+	approvals *approvals
+	planner   *planner
+	applier   *applier
+	scanner   *scanner
+	mountView *mountView
+	backlog   *backlog
+	*ledger
+
+	*resolver
+	files     *fileapi.Server
+	undeleter *undelete.Restorer
+	intents   *index.Intents
+	shown     *lineage.SentLimit
+	watching  sync.WaitGroup
+	abandoned bool // Run ended before all state was saved
+}
+
+// Identity returns the node's key.
+func (r *Replica) Identity() *sshconn.Identity { return r.folder.Identity }
+
+// Node returns the node's ID.
+func (r *Replica) Node() merkle.NodeID { return r.self }
+
+// State returns the directory of the node's state.
+func (r *Replica) State() string { return r.folder.State }
+
+// SocketPath returns where this daemon is to listen for commands.
+func (r *Replica) SocketPath() string { return r.folder.SocketPath() }
+
+// Run keeps the folder in sync until ctx ends (nil), the folder must no longer be touched (an error that wraps
+// ErrStopped), or the disk fails. It waits for all its goroutines; sessions handed to Serve end with it.
+func (r *Replica) Run(ctx context.Context) error {
+	defer r.stop(nil)
+	defer context.AfterFunc(ctx, func() { r.stop(context.Cause(ctx)) })()
+	defer r.Close()
+	defer r.loop.End()
+	if err := r.folder.NoteSocket(); err != nil {
+		return err
+	}
+	if err := r.watch(); err != nil {
+		return err
+	}
+	r.events.Start(r.watcher)
+	r.scanner.readers.Start()
+	for range smallWriters {
+		r.loop.Go(r.backlog.transfers.WriteSmall)
+	}
+	r.scanner.startScan("", true)
+	r.loop.Go(func() { r.keeper.Run(r.ctx) })
+	r.loop.WakeIn(markerInterval)
+	r.loop.AfterEach(r.passOnFindings)
+	r.tree.Root() // for the first hello, while the peers are dialled
+	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.turn)
+	r.withdrawDeletions()
+	r.loop.End() // from now on no caller waits for the loop
+	if r.readOnly.Len() > 0 && r.checkMarker() {
+		r.readOnly.UndoAll()
+	}
+	r.applier.dropFetched()
+	r.splits.Check()
+	r.editors.Save(r.catalog.CurrentDisk)
+	err := context.Cause(r.ctx)
+	if ctx.Err() != nil {
+		err = nil
+	}
+	return errors.Join(err, r.end(err == nil))
+}
+
+// watch starts the watcher, unless that is running. It ends when the folder is released.
+func (r *Replica) watch() error {
+	if r.watcher != nil {
+		return nil
+	}
+	w, err := watcher.New(watcher.Options{
+		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.scanner.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
+		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
+		Exact: r.unstorable.ExactNames(), Rest: r.scanner.restFromScans, Moved: r.ownWrites.TakeMoved,
+		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver,
+	})
+	if err != nil {
+		return err
+	}
+	r.watcher = w
+	r.watching.Go(func() {
+		if err := w.Run(r.ctx); err != nil && r.ctx.Err() == nil {
+			r.stop(&stopError{fmt.Sprintf("watch %s: %v", r.root.Name(), err), err})
+		}
+	})
+	return nil
+}
+
+// smallWriters is the number of workers that write files whose bytes came with their announcements.
+const smallWriters = 2

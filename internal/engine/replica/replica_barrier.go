@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"context"
+
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/folder"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/pkg/timers"
+	"resonate/syncproto"
+)
+
+// This file connects package barriers to the incoming versions.
+
+// handleBarrier answers a peer's barrier, or handles the peer's answer to one.
+func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
+	if m.Passed || m.Comes {
+		r.barriers.TakeAnswer(p, m)
+		r.rollcall.TakeAnswer(p, m)
+		return
+	}
+	if m.Confirm {
+		r.rollcall.Answer(p, m)
+		return
+	}
+	r.publisher.announcePuts() // the peer relies on having heard of all versions
+	if r.mountLocks.HasLostLater(m) {
+		r.sessions.Send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
+		return
+	}
+	r.barriers.Answer(p, m)
+}
+
+// A barriersHost is a replica as package barriers needs it.
+type barriersHost struct{ r *Replica }
+
+func (h barriersHost) Send(to *peer, m syncproto.Message)        { h.r.sessions.Send(to, m) }
+func (h barriersHost) SendPassed(to *peer, m *syncproto.Barrier) { to.QueuePassed(m) }
+func (h barriersHost) StartDiff(p *peer)                         { h.r.sessions.StartDiff(p) }
+func (h barriersHost) Expect()                                   { h.r.mountLocks.ExpectVersions() }
+
+func (h barriersHost) Relays(to *peer, path string) bool {
+	return h.r.paths.announcedByOthers(to, path) && h.r.paths.comesNow(path)
+}
+
+func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
+	r := h.r
+	if in := r.paths.carrier(m.Path); in != nil && r.paths.announcedByOthers(p, in.path) {
+		paths = []string{in.path}
+	}
+	if !m.Below {
+		if r.paths.announcedByOthers(p, m.Path) {
+			paths = append(paths, m.Path)
+		}
+		return paths
+	}
+	covers := folder.Below(m.Path)
+	for path := range r.paths.with(inbound) {
+		if covers(path) && r.paths.announcedByOthers(p, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// Left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier
+// holders left. It may be called at any time, and waits for the loop.
+func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
+	var seen merkle.Vector
+	err := r.loop.Do(r.ctx, func() {
+		seen = r.catalog.SeenOrMade().Join(r.barriers.Owed())
+		if r.owesNotices() { // the next holder then asks by a barrier, and the notices precede the answer
+			seen = seen.With(r.self, r.catalog.Stamps.Last()+1)
+		}
+	})
+	if err != nil {
+		seen = nil // unknown
+	}
+	version := merkle.EncodeVector(seen)
+	if len(version) > locking.MaxVersion || len(scopes)*len(version) > locking.MaxCommand/4 {
+		version = nil
+	}
+	out := make([]locking.Left, 0, len(scopes))
+	for _, s := range scopes {
+		if s.Kind != locking.Name {
+			out = append(out, locking.Left{Scope: s, Version: string(version)})
+		}
+	}
+	return out
+}
+
+// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant for s. It
+// waits as long as they are being transferred.
+func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.Grant) error {
+	ctx, cancel := timers.WithIdleTimeout(ctx, barriers.ContentTime)
+	defer cancel()
+	var b *barriers.Barrier
+	err := r.loop.DoFirst(ctx, func() {
+		b = r.mountLocks.StartBarrier(g, s, true)
+		b.Persist()
+	})
+	if err != nil {
+		return err
+	}
+	inside := inScopes(s)
+	comes := func(path string) bool {
+		return inside(path) && !r.at(path).first().undoHasNoSource() && !r.applier.staysInUse(path)
+	}
+	flows := func(in *incoming) bool { return in.underWay() && r.at(in.path).coveredBy(inside) }
+	return r.loop.AwaitFirst(ctx, func() bool {
+		if r.backlog.hurry(inside); !b.Passed() || r.paths.anyIncoming(flows) {
+			timers.ResetIdle(ctx)
+		}
+		return b.Passed() && !r.backlog.busyAt(arriving, comes)
+	})
+}

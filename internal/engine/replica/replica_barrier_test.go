@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"testing"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/locking"
+	"resonate/syncproto"
+)
+
+// TestNewestIsAskedForOverAThird has a node get a lock after one that it is not connected with: the third, between
+// them, has heard all of that one before it says that it has told all.
+func TestNewestIsAskedForOverAThird(t *testing.T) {
+	t.Parallel()
+	hub, last, next := startNode(t, "hub", tree{"f": "f"}), startNode(t, "last", nil), startNode(t, "next", nil)
+	connect(hub, last)
+	connect(hub, next)
+	holds(t, hub.tree(), hub, last, next)
+	came := make(chan error, 1)
+	last.inLoop(func(*Replica) { // and so it answers nothing
+		go func() { came <- next.replica().AwaitNewest(t.Context(), onePath("f"), &locking.Grant{Unknown: true}) }()
+		until(t, "the hub asks who had the lock, or has answered", func() (asks bool) {
+			hub.inLoop(func(r *Replica) { asks = r.barriers.Len() > 0 })
+			return asks || len(came) > 0
+		})
+		if len(came) > 0 {
+			t.Error("all is told, though who had the lock before was not asked")
+		}
+	})
+	if err := <-came; err != nil {
+		t.Error(err)
+	}
+}
+
+// TestManyBarriersAtATime has a peer ask far more often to be told all than can be answered by then, as one does on
+// which scripts lock or look for files while much is still to be told: the session lasts.
+func TestManyBarriersAtATime(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
+	connect(a, b)
+	holds(t, a.tree(), a, b)
+	a.inLoop(func(r *Replica) {
+		p := r.peers[b.replica().Node()]
+		for i := range uint64(2 * session.MaxUnanswered) { // all of them in one turn
+			if err := r.sessions.Handle(p, &syncproto.Barrier{ID: 1000 + i}); err != nil {
+				t.Errorf("after %d: %v", i, err)
+				break
+			}
+		}
+		if p.Queued() > session.MaxUnanswered {
+			t.Errorf("%d answers wait to be sent", p.Queued())
+		}
+	})
+	b.write("g", "g")
+	holds(t, tree{"f": "f", "g": "g"}, a, b)
+	a.inLoop(func(r *Replica) {
+		if p := r.peers[b.replica().Node()]; p == nil || p.Queued() != 0 {
+			t.Errorf("afterwards: %+v", p)
+		}
+	})
+}

@@ -1,0 +1,95 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto"
+)
+
+// A blocksHost is a replica as package blockserver needs it.
+type blocksHost struct{ r *Replica }
+
+func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path) }
+
+func (h blocksHost) ReadWhileOpen(path string) bool { return h.r.at(path).is(openForWriting) }
+func (h blocksHost) Watch()                         { h.r.events.Watch() }
+
+func (h blocksHost) ReadAgain(path string) bool {
+	if h.r.at(path).is(unpublished) {
+		return false
+	}
+	h.r.scanner.markForReading(path)
+	return true
+}
+
+func (h blocksHost) MayOffer(path string, info safefs.Info) bool {
+	r := h.r
+	moved := r.renames.HasLeft(info.Inode)
+	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(path).Live() && len(r.at(path).incoming) == 0 &&
+		!r.contents.HasSize(info.Size)
+}
+
+func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at string, has, evicts bool) {
+	r := h.r
+	if file, _ := r.waiting.Content(path, content); file != "" {
+		return file, true, false
+	}
+	e := r.tree.Get(path)
+	if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
+		at, has = r.unstorable.ContentAt(path, e)
+		evicts = r.lazy[to.ID] && e.Version.Origin().Node == to.ID && r.flusher != nil &&
+			time.Since(time.Unix(0, r.catalog.CurrentDisk(path).CTime)) < writeBackTime
+	}
+	if c := r.at(path).change; has && c != nil && c.destroysContent(e) {
+		to.NoteMissed(path)
+		has = false
+	}
+	if held := r.at(path).held; has && held.staysHeld() && held.destroysContent(e) {
+		has = held.attrs != nil && held.attrs.Size > e.Size // it may only have been appended to
+	}
+	if e != nil && e.Content != content { // it may not know that, if the newer version came from itself
+		r.sessions.Reannounce(to, path, false)
+	}
+	// No tombstone is left to withdraw an announcement. The root does that, but would wait for the acknowledgement.
+	if e == nil && to.HasUnsent() && to.Root == r.tree.Root().State {
+		r.sessions.SendRoot(to)
+	}
+	if !has && e.Live() && e.Content == content {
+		r.mountView.fetchFor(to, path)
+	}
+	if file := r.search.searched[content]; !has && file != "" {
+		now := r.tree.Get(file)
+		at, has = file, folder.IsOurs(file) && !to.Guest || now.Live() && now.Content == content
+	}
+	return at, has, evicts
+}
+
+// Search implements blockserver.Host.
+func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int64) error {
+	r, file, outcome := h.r, "", syncproto.ErrGone
+	if r.search.noSearch {
+		return nil
+	}
+	err := r.loop.Do(r.ctx, func() { file, outcome = r.backlog.findContent(content, size) })
+	if err == nil && file == "" && !to.Guest {
+		file, _ = r.search.history.Find(r.ctx, r.folder, size, content)
+	}
+	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
+		r.loop.Post(func() { r.mountView.noteSeeker(to, path, content) })
+		return cmp.Or(err, outcome)
+	}
+	return r.loop.Do(r.ctx, func() {
+		if r.search.searched == nil || len(r.search.searched) >= maxSearched {
+			r.search.searched = make(map[merkle.Hash]string)
+		}
+		r.search.searched[content] = file
+	})
+}
+
+// writeBackTime is the time after which the kernel has written a change to disk without a flush.
+const writeBackTime = time.Minute

@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"cmp"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/merge/conflicts"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// A resolver gives a Replica the methods of control.Resolver.
+type resolver = conflicts.Resolver
+
+// A conflictsHost is a replica as package conflicts needs it.
+type conflictsHost struct{ r *Replica }
+
+func (h conflictsHost) Unpublished(path string) bool    { return h.r.at(path).is(unpublished) }
+func (h conflictsHost) Replace(temp, path string) error { return h.r.applier.putBack(temp, path) }
+func (h conflictsHost) CheckClosed(path string) error {
+	return h.r.mountView.probe().CheckForUser(path)
+}
+func (h conflictsHost) Splits() []reconcile.Split { return h.r.splits.All() }
+
+func (h conflictsHost) KeepBoth(s reconcile.Split) error {
+	h.r.splits.Keep(s.Old)
+	h.r.publisher.publishNotices()
+	if s.New == "" {
+		return h.r.catalog.WriteAhead()
+	}
+	return h.r.notes.KeepBoth(s)
+}
+
+func (h conflictsHost) NodeName(short string) string {
+	for _, m := range h.r.Members().List() {
+		if n := merkle.NodeID(m.ID); n.Short() == short {
+			return cmp.Or(m.Name, h.r.sessions.NameOf(n))
+		}
+	}
+	return ""
+}
+
+func (h conflictsHost) Decided(path string) {
+	r := h.r
+	r.scanner.scanPath(path, changecheck.ByEvent)
+	r.approvals.triageFound()
+	if c := r.at(path).change; c != nil {
+		c.judged = true
+	}
+	if r.at(path).hashing != nil {
+		r.paths.mark(path, approved)
+	}
+}

@@ -1,0 +1,155 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/history"
+	"resonate/internal/engine/inspect/browse"
+	"resonate/internal/folder"
+	"resonate/internal/folder/audit"
+	"resonate/internal/reconcile"
+	"resonate/internal/store/storehistory"
+	"resonate/merkle"
+)
+
+// Restore implements control.Daemon.
+func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.Kept, error) {
+	v, err := r.restorer.RestoreVersion(ctx, p, at)
+	return v.Kept, err
+}
+
+// History implements control.Daemon.
+func (r *Replica) History(ctx context.Context, p string) ([]control.Kept, error) {
+	return r.restorer.Local(ctx, p)
+}
+
+// UseStoreHistory has lists and restores include the versions in an encrypted store. Call it before Run.
+func (r *Replica) UseStoreHistory(open storehistory.Opener) { r.restorer.Store = open }
+
+// HistoryLimits returns the limits for the history in a store, whose newest version has the given time: the time before
+// which versions have expired, and the most bytes. Zero is no limit.
+func (r *Replica) HistoryLimits(newest time.Time) (expired time.Time, size int64) {
+	return r.keeper.Limits(newest)
+}
+
+// A historyHost is a replica as package history needs it.
+type historyHost struct{ r *Replica }
+
+// Settle implements history.Host.
+func (h historyHost) Settle(ctx context.Context, path string, patience time.Duration) (s history.Settled, err error) {
+	r, covers := h.r, folder.Below(path)
+	within, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	// A timeout is no error: the result lists the remaining work.
+	if r.await(within, covers, stagePublished) == nil {
+		_ = r.loop.Await(within, func() bool {
+			return !r.backlog.busyAt(reconcile.Settling, covers) &&
+				!anyKey(r.peers, func(id merkle.NodeID) bool { return h.lacks(r.peers[id], covers) })
+		})
+	}
+	err = r.loop.Do(ctx, func() { s = history.Settled{Peers: h.peers(covers), Unsent: h.unsent(covers)} })
+	return s, err
+}
+
+// lacks reports whether a peer that shares its history has yet to receive a change at a covered path.
+func (h historyHost) lacks(p *peer, covers func(string) bool) bool {
+	return p.ServesHistory && !p.SendOnly && p.Root != h.r.tree.Root().State && (!p.WasEqual || h.r.sessions.HasUnsentAt(p, covers))
+}
+
+func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
+	r := h.r
+	ids := slices.Concat(merkle.SortedNodes(r.peers), slices.DeleteFunc(merkle.SortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
+	for _, id := range ids {
+		if id == r.self || r.o.guest || r.sessions.IsWitness(id) || r.sessions.IsStore(id) { // no history is served then
+			continue
+		}
+		one := history.Peer{Name: cmp.Or(r.sessions.MemberName(id), id.Short())}
+		if p := r.peers[id]; p != nil {
+			one.Open, one.Serves, one.Behind, one.Ahead = p.Link.OpenBlocks, p.ServesHistory, h.lacks(p, covers), p.Skew.Ahead(time.Now())
+		}
+		out = append(out, one)
+	}
+	if r.restorer.Store != nil {
+		out = append(out, history.Peer{Name: "the store", Store: r.restorer.Store})
+	}
+	return out
+}
+
+func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
+	for _, path := range h.r.paths.sorted(onHold) {
+		if held := h.r.at(path).held; covers(path) && (held.ofBurst() || held.local() && held.attrs == nil) {
+			out = append(out, history.Unsent{Path: path, Deleted: held.attrs == nil, Held: true})
+		}
+	}
+	for p := range h.r.backlog.pending(unsent, covers) {
+		out = append(out, history.Unsent{Path: p.path, Deleted: p.change != nil && p.change.attrs == nil})
+	}
+	return out
+}
+
+// SearchAudit implements history.Host.
+func (h historyHost) SearchAudit() (*audit.Search, error) {
+	if err := h.r.audit.Write(); err != nil {
+		return nil, fmt.Errorf("write the audit log, which orders the versions: %w", err)
+	}
+	return h.r.audit.Search()
+}
+
+// Put implements history.Host.
+func (h historyHost) Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error {
+	return h.r.loop.Try(context.WithoutCancel(ctx), func() error {
+		err := h.r.applier.putBack(temp, path)
+		if err == nil {
+			h.noteRestored(path, attrs)
+			h.r.markForScan(path)
+		}
+		return err
+	})
+}
+
+// Mkdir implements history.Host.
+func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32, attrs *merkle.Attributes) error {
+	return h.r.loop.Try(ctx, func() error {
+		err := h.r.placer.AddDir("restore.mkdir", path, mode)
+		if err == nil {
+			h.r.applier.inheritRestored(path)
+			h.noteRestored(path, attrs)
+		}
+		return err
+	})
+}
+
+func (h historyHost) noteRestored(path string, attrs *merkle.Attributes) {
+	if attrs != nil && h.r.restorer.Modes.Needed {
+		h.r.metadata.Restored(path, *attrs, time.Now())
+	}
+}
+
+// writeModes saves the modes of the versions that have gone to the history.
+func (r *Replica) writeModes() {
+	if err := r.restorer.Modes.Write(); err != nil {
+		r.log.Warn("cannot save the modes of versions in the history: a restore will not bring those back", "cause", err)
+	}
+}
+
+// served adds the methods of the history, the search and the view of a directory to a replica.
+type served struct {
+	*Replica
+	control.HistoryAsker
+	control.VersionReader
+	control.FileRestorer
+	control.HistoryBrowser
+	control.Browser
+	control.DirectoryViewer
+}
+
+// Served returns the handler of the user's commands.
+func (r *Replica) Served() control.Daemon {
+	files := browse.Browser{Catalog: r.catalog, OnLoop: r.loop.DoFirst, Selection: r.folder.Rules.Selection}
+	return served{r, r.restorer, r.restorer, r.restorer, r.restorer, files, r.directoryViewer(r.resolver)}
+}

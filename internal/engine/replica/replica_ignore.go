@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/folder/ignore"
+)
+
+// Ignored implements control.Daemon.
+func (r *Replica) Ignored(context.Context) ([]control.Pattern, error) {
+	var out []control.Pattern
+	for _, p := range r.rules.OwnPatterns() {
+		out = append(out, control.Pattern{Pattern: p})
+	}
+	return out, nil
+}
+
+// Ignore implements control.Daemon.
+func (r *Replica) Ignore(ctx context.Context, patterns []string) (int, error) {
+	for _, p := range patterns {
+		if p == "" || p[0] == '#' || strings.ContainsAny(p, "\n\r\x00") || ignore.Parse("", []byte(p)).Len() == 0 {
+			return 0, fmt.Errorf("invalid pattern %q: it cannot match any path: %w", p, control.ErrBadArgument)
+		}
+	}
+	return r.changeOwn(ctx, func() (int, error) { return r.rules.AddOwn(patterns) })
+}
+
+// Unignore implements control.Daemon.
+func (r *Replica) Unignore(ctx context.Context, patterns []string) (int, error) {
+	return r.changeOwn(ctx, func() (int, error) { return r.rules.RemoveOwn(patterns) })
+}
+
+func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n int, err error) {
+	return loop.Call(ctx, r.loop, func() (int, error) {
+		n, err := change()
+		if n > 0 {
+			r.scanner.reportOwnRules()
+			r.scanner.rulesChanged("")
+		}
+		return n, err
+	})
+}
+
+// upgradeRules keeps a new release from changing which of the paths on the disk are ignored.
+func (r *Replica) upgradeRules() error {
+	if !r.tree.HasLive("") {
+		return r.ruleFiles.Upgrade(nil)
+	}
+	return r.ruleFiles.Upgrade(r.forRules)
+}

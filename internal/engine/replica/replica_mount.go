@@ -1,0 +1,210 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/mount/mountlock"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/folder/audit"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/watcher"
+)
+
+// This file connects package mountlock to the mount and to the paths.
+
+// A Hold is the right to change some paths, with the newest version of them in the folder.
+type Hold = mountlock.Hold
+
+// HoldOptions are the options of a request for a Hold.
+type HoldOptions = mountlock.Options
+
+// Reach says which nodes must have a write before fsync returns.
+type Reach = mountlock.Reach
+
+// The values of Reach.
+const (
+	ReachPeer  = mountlock.ReachPeer  // a peer has it, if one is connected and answers
+	ReachLocal = mountlock.ReachLocal // it is on this disk
+	ReachMost  = mountlock.ReachMost  // a majority of the voters has it
+)
+
+// The errors of Hold.
+var (
+	ErrHeld   = mountlock.ErrHeld   // another node holds the lock
+	ErrCutOff = mountlock.ErrCutOff // no majority can be reached, and the change must not be made without a lock
+
+	ErrDeadlock = mountlock.ErrDeadlock // an ErrHeld: that node shares the lock, and waits for this one
+	ErrArriving = mountlock.ErrArriving // a version is still on its way after HoldOptions.Brief
+)
+
+// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock
+// can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so if sure is set, nor
+// if the node is cut off and its Partition is ReadOnly.
+func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (*Hold, error) {
+	return r.mountLocks.Hold(ctx, scopes, HoldOptions{Sure: sure})
+}
+
+// HoldWith is Hold with more options.
+func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
+	return r.mountLocks.Hold(ctx, scopes, o)
+}
+
+// EndHolds ends the released holds, until ctx ends.
+func (r *Replica) EndHolds(ctx context.Context) { r.mountLocks.EndHolds(ctx) }
+
+// Wrote makes the loop scan a file that a mount has closed.
+func (r *Replica) Wrote(path string) { r.mountLocks.Wrote(path) }
+
+// ShowIn makes Wait call settle, which returns when the mount shows all that is in the folder.
+func (r *Replica) ShowIn(settle func(context.Context)) { r.mountLocks.ShowIn(settle) }
+
+// AwaitReach returns when the version of a path has reached the given nodes. With ReachPeer, a deadline ends the wait
+// for a slow peer without an error: the file is on this disk.
+func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
+	return r.AwaitReachAll(ctx, []string{path}, reach)
+}
+
+// AwaitReachAll is AwaitReach for several paths at once.
+func (r *Replica) AwaitReachAll(ctx context.Context, paths []string, reach Reach) error {
+	return r.mountLocks.AwaitReach(ctx, paths, reach)
+}
+
+// InTransfer returns those of paths for which AwaitReachAll waits until the content of a file has been transferred.
+func (r *Replica) InTransfer(ctx context.Context, paths []string) ([]string, error) {
+	return loop.Call(ctx, r.loop, func() ([]string, error) { return r.mountLocks.InTransfer(paths), nil })
+}
+
+// AwaitsCommand reports whether the change of a path is sent only when a command under a lock has ended.
+func (r *Replica) AwaitsCommand(ctx context.Context, path string) (awaits bool) {
+	return r.loop.Do(ctx, func() { awaits = r.rollback.Covers(path) || r.batches.Covers(path) }) == nil && awaits
+}
+
+// A mountLockHost is a replica as package mountlock needs it.
+type mountLockHost struct{ r *Replica }
+
+func (h mountLockHost) SharesLocks() bool                     { return h.r.sharesLocks() }
+func (h mountLockHost) Observe(paths ...string)               { h.r.scanner.observe(watcher.Batch{Paths: paths}) }
+func (h mountLockHost) CountIncoming() int                    { return h.r.paths.count(inbound) + h.r.expected.Notices() }
+func (h mountLockHost) Expects(covers func(string) bool) bool { return h.r.expected.Any(covers) }
+func (h mountLockHost) Hurry(covers func(string) bool)        { h.r.backlog.hurry(covers) }
+func (h mountLockHost) Adopt(covers func(string) bool)        { h.r.takeEntries(covers) }
+func (h mountLockHost) LacksOnlyContent(path string) bool     { return h.r.lacksOnlyContent(path) }
+func (h mountLockHost) Resume(path string)                    { h.r.resume(path) }
+func (h mountLockHost) DropChange(path string)                { h.r.paths.setChange(path, nil) }
+
+func (h mountLockHost) CheckOut(s locking.Scope) (locking.Token, bool) { return h.r.own.CheckOut(s) }
+
+func (h mountLockHost) Removable(path string) bool { return h.r.isRemovable(path) }
+
+func (h mountLockHost) Announced(covers func(string) bool) func() bool {
+	return h.r.expected.Announced(covers)
+}
+
+func (h mountLockHost) SkipWait(paths ...string) {
+	now := time.Now()
+	for _, path := range paths {
+		if h.r.unpacking.SkipWait(path, now) {
+			h.r.loop.WakeIn(0)
+		}
+	}
+}
+
+func (h mountLockHost) CountUnsent() int {
+	return h.r.paths.count(changedHere) + h.r.paths.count(beingRead)
+}
+
+func (h mountLockHost) Unsent() []string {
+	return append(h.r.paths.sorted(beingRead), h.r.paths.sorted(changedHere)...)
+}
+
+func (h mountLockHost) Work(path string) mountlock.Work {
+	p := h.r.at(path)
+	return mountlock.Work{
+		Changed: p.is(changedHere), Deleted: h.r.paths.foundGone(path), Reading: p.is(beingRead), Resting: p.is(unsteady),
+		Held: p.is(onHold),
+	}
+}
+
+func (h mountLockHost) Incoming(path string) (versions []*merkle.Entry) {
+	for _, in := range h.r.at(path).incoming {
+		versions = append(versions, in.theirs)
+	}
+	return versions
+}
+
+func (h mountLockHost) OtherNames(path string, linked bool) (names []string) {
+	r := h.r
+	if e := r.tree.Get(path); e.Live() && linked {
+		names = slices.Collect(maps.Keys(r.links.Synced[e.Link]))
+	}
+	if p := r.renames.PairTo(path); p != nil && r.isUnrecorded(path) && r.at(p.From).is(changedHere) {
+		names = append(names, p.From)
+	}
+	return names
+}
+
+func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool) bool {
+	r, now := h.r, time.Now()
+	return r.paths.any(inbound, func(path string) bool {
+		p := r.at(path)
+		comes := (r.paths.comesNow(path) || p.first().uploader != nil && p.is(runnable)) && !r.backlog.fromAbsent(p.first(), now)
+		if !p.coveredBy(covers) {
+			return all && comes
+		}
+		return comes || retried && !r.applier.staysInUse(path) && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path) &&
+			!r.backlog.isEmptyLogOfAbsent(path, now)
+	})
+}
+
+func (h mountLockHost) Refetch(path string, unknown bool) {
+	r := h.r
+	r.paths.setChange(path, nil)
+	r.dropDisk(path)
+	if unknown {
+		r.catalog.PutEntry(path, nil)
+		r.markChanged(path)
+	}
+	r.backlog.fetchAbsent(path)
+}
+
+func (h mountLockHost) MoveAside(path string) bool {
+	r := h.r
+	scratch := appfiles.IsSharedMemory(r.root.OpenFile, path)
+	beside, err := r.applier.setAside(path, nil)
+	if err != nil {
+		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
+		return false
+	}
+	if editor := r.mountView.editor.Load(); editor != nil {
+		(*editor).CutOff(beside)
+	}
+	r.dropDisk(path)
+	if scratch && r.placer.RemoveScratch("fence.aside", beside) == nil {
+		return true
+	}
+	const cause = "written under a lost lock, and since changed by another machine"
+	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
+	r.audit.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
+	return true
+}
+
+// EditIn registers the Editor that the node notifies.
+func (r *Replica) EditIn(e Editor) { r.mountView.editor.Store(&e) }
+
+// Opens is called by a mount before it opens a file for writing. file is a read-only descriptor.
+func (r *Replica) Opens(file int) { r.scanner.spans.Opens(file) }
+
+// Written is called by a mount after it has changed the bytes from start to end. The mount must call it before it
+// closes the descriptor that it wrote to.
+func (r *Replica) Written(file int, start, end int64) {
+	r.scanner.spans.Written(file, merkle.Span{Start: start, End: end})
+	r.events.Gather(mountlock.WritePause)
+}
+
+// CacheIn registers the Cache that the node notifies. Only a lazy one hides its downloads.
+func (r *Replica) CacheIn(c Cache) { r.mountView.mountCache.Store(&c) }

@@ -1,0 +1,45 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/state/loop"
+)
+
+// Pause implements control.Daemon.
+func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.Paused, err error) {
+	if length < 0 {
+		return out, fmt.Errorf("pause for %v: %w", length, control.ErrBadArgument)
+	}
+	if r.locks != nil {
+		defer r.locks.Suspend()()
+	}
+	return loop.Call(ctx, r.loop, func() (control.Paused, error) {
+		if err := r.pause.Begin(length, time.Now()); err != nil {
+			return out, err
+		}
+		for _, b := range r.paths.stagedDirs() {
+			b.spoiled = true
+		}
+		why := r.pause.Refusal()
+		for p := range r.sessions.Receivers() {
+			p.Close(why)
+			r.sessions.Remove(p)
+			r.audit.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.audit.NodeName(p.ID), Cause: why.Error()})
+		}
+		return *r.pause.Status(), nil
+	})
+}
+
+// Resume implements control.Daemon.
+func (r *Replica) Resume(ctx context.Context) (was bool, err error) {
+	return loop.Call(ctx, r.loop, func() (bool, error) {
+		if !r.pause.On() {
+			return false, nil
+		}
+		return true, r.pause.End()
+	})
+}

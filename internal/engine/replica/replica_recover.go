@@ -1,0 +1,87 @@
+package replica
+
+import (
+	"resonate/internal/engine/safety/recovery"
+	"resonate/internal/engine/safety/triage"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// recoverFrom processes the intents that the last run has left: see package recovery.
+func (r *Replica) recoverFrom(intents []index.Intent) error {
+	return recovery.Run(recovery.Config{
+		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, Catalog: r.catalog, Journal: r.audit,
+		Temps: r.temps, Parts: r.backlog.parts, Sessions: r.sessions, Crash: r.lineage, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
+	}, intents)
+}
+
+// A recoveryHost is a replica as package recovery needs it.
+type recoveryHost struct{ r *Replica }
+
+func (h recoveryHost) SetDisk(path string, d index.Disk, b merkle.BlockList) { h.r.setDisk(path, d, b) }
+func (h recoveryHost) DropDisk(path string)                                  { h.r.dropDisk(path) }
+func (h recoveryHost) RecordOtherNames(path string, d index.Disk) {
+	h.r.applier.recordOtherNames(path, d)
+}
+func (h recoveryHost) Removed(path string, by reconcile.Author) { h.r.receiver.removed(path, by) }
+func (h recoveryHost) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
+	return h.r.tick.KeepsMTime(d, e)
+}
+func (h recoveryHost) MatchesRecords(dir, at string) bool {
+	return h.r.receiver.matchesRecords(dir, at)
+}
+func (h recoveryHost) InWritable(path string, f func() error) error {
+	return h.r.placer.InWritable(path, f)
+}
+
+func (h recoveryHost) Moved(from, to string, by reconcile.Author, note *merkle.Entry) {
+	r, op := h.r, &treeOp{from: from, to: to, by: by}
+	if note != nil {
+		op.note = reconcile.NoteIn(note)
+	}
+	if op.note == nil {
+		op.noted = by.Node == r.self && r.publisher.leavesNote(from, to)
+		r.publisher.enterOwnMove(op)
+		return
+	}
+	r.publisher.relocate(op)
+	r.notes.Add(op.note)
+	if !r.unclean { // else a new stamp could cover later edits that were sent, and that the disk has lost
+		r.notes.Recovered(op.note, op.carried)
+	}
+}
+
+func (h recoveryHost) Load(path string, rec index.Record) {
+	r := h.r
+	r.links.Synced.Remove(path, r.tree.Get(path))
+	r.bases.Untrack(path)
+	if rec.Entry == nil {
+		r.catalog.PutEntry(path, nil)
+	}
+	r.loadPath(path, rec)
+	if n := reconcile.ParseNote(path, rec.Entry); n != nil { // a recovered move may have to withdraw it
+		r.notes.Notes.Put(n)
+	}
+}
+
+func (h recoveryHost) PutEntry(path string, e *merkle.Entry) {
+	h.r.catalog.PutEntry(path, e)
+	h.r.links.Synced.Add(path, e)
+}
+
+func (h recoveryHost) Published(path string, e *merkle.Entry) {
+	h.r.bases.NoteReplaced(path, h.r.tree.Get(path), e)
+	h.r.setSyncedSilently(path, e)
+}
+
+func (h recoveryHost) ResumeBatch(intents []index.Intent) map[string]bool {
+	h.r.receiver.resumeBatch(intents)
+	temps := make(map[string]bool)
+	for _, queue := range h.r.paths.queues() {
+		for _, in := range queue {
+			temps[in.content.Temp()] = true
+		}
+	}
+	return temps
+}

@@ -1,0 +1,97 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+
+	"resonate/internal/folder"
+	"resonate/locking"
+	"resonate/merkle"
+)
+
+// killBeforeCommit kills the node before it next writes down something that it has put in place, and returns a function
+// that tells whether that has happened.
+func (n *node) killBeforeCommit() (happened func() bool) {
+	put := n.once("apply.intent", func() {})
+	n.on("commit.sync", func() error {
+		if !put() {
+			return nil
+		}
+		n.dead.Store(true)
+		return errKilled
+	})
+	return n.dead.Load
+}
+
+// TestBygoneTombstoneStaysDropped brings back a tombstone that all have seen and dropped, as a crash between two
+// commits can: it is dropped again, or the trees would differ for ever.
+func TestBygoneTombstoneStaysDropped(t *testing.T) {
+	base := tree{"f": "content", "g": "content"}
+	a, b := startNode(t, "a", base), startNode(t, "b", nil)
+	connect(a, b)
+	holds(t, base, a, b)
+	live := a.entry("f")
+	b.remove("f")
+	holds(t, tree{"g": "content"}, a, b)
+	forgotten(t, "f", a, b)
+	dead := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: live.Version}
+	a.inLoop(func(r *Replica) { r.setSynced("f", dead, nil) })
+	if got := a.entry("f"); got != nil {
+		t.Errorf("got %v again, want nothing", got.Kind)
+	}
+	a.inLoop(func(r *Replica) { r.tree.Put("f", dead); r.markChanged("f") })
+	settled(t, a)
+	a.end()
+	a.start()
+	if got := a.entry("f"); got != nil {
+		t.Errorf("after a restart: got %v again, want nothing", got.Kind)
+	}
+}
+
+// TestKilledAfterSettingAside kills a node just after it has set a user's edit aside because of another node's lock:
+// the file is not taken for deleted.
+func TestKilledAfterSettingAside(t *testing.T) {
+	t.Parallel()
+	killAfterSettingAside(t, func(r *Replica, c *change) bool {
+		return r.publisher.undoLocked(c, &locking.Claim{Host: "b", Scopes: []locking.Scope{onePath("f")}})
+	})
+}
+
+func TestKilledAfterSettingAsideUnderALostLock(t *testing.T) {
+	t.Parallel()
+	killAfterSettingAside(t, func(r *Replica, c *change) bool { return mountLockHost{r}.MoveAside(c.path) })
+}
+
+func killAfterSettingAside(t *testing.T, setAside func(*Replica, *change) bool) {
+	base := tree{"f": "agreed", "g": "stays"}
+	a, b := startNode(t, "a", base), startNode(t, "b", nil)
+	w := connect(a, b)
+	holds(t, base, a, b)
+	w.cut()
+	a.inLoop(func(r *Replica) {
+		a.write("f", "edited")
+		info, err := r.root.Lstat("f")
+		if err != nil {
+			t.Error(err)
+		}
+		attrs := file("edited")
+		c := &change{path: "f", attrs: &attrs, disk: folder.DiskOf(info)}
+		if !setAside(r, c) {
+			t.Error("the edit was not set aside")
+		}
+		a.dead.Store(true)
+	})
+	a.kill()
+	a.start()
+	settled(t, a)
+	w.restore()
+	eventually(t, "the agreed version is back, and the edit beside it", func() string {
+		if tr := a.tree(); tr["f"] != "agreed" || !hasContent(tr, "edited") {
+			return fmt.Sprint(tr)
+		}
+		return ""
+	})
+	if tr := sameFolders(t, a, b); tr["f"] != "agreed" || !hasContent(tr, "edited") {
+		t.Errorf("got %v", tr)
+	}
+}

@@ -1,0 +1,303 @@
+package replica
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/history"
+	"resonate/internal/engine/mount/mountlock"
+	"resonate/internal/engine/peers/joining"
+	"resonate/internal/engine/peers/progress"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/peers/unitorder"
+	"resonate/internal/engine/safety/reread"
+	"resonate/internal/folder"
+	"resonate/internal/network/members"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/syncproto"
+)
+
+// This file connects package session to the replica.
+
+// A Link is an open session with another node: one control stream, and as many block streams as either side opens for
+// its own fetching. *sshconn.Session is one; tests use pipes.
+type Link = session.Link
+
+// A ByeError is the reason that a peer gave when it left.
+type ByeError = session.ByeError
+
+// A ForgottenError reports that a node is no longer a member.
+type ForgottenError = session.ForgottenError
+
+// ErrPaused is why a paused node refuses a session.
+var ErrPaused = session.ErrPaused
+
+// Serve syncs the folder with the node at the other end of link until the session or ctx ends. It returns why the peer
+// must be refused, or nil if the session simply ended.
+func (r *Replica) Serve(ctx context.Context, link Link) error {
+	var q delivery
+	return r.sessions.Serve(ctx, link, func(ctx context.Context, p *peer, m syncproto.Message) error { return q.deliver(ctx, r.receiver, p, m) })
+}
+
+// ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
+// ends the sessions with forgotten nodes.
+func (r *Replica) ChangeMembers(ctx context.Context, change func(*members.Set) error) error {
+	return r.sessions.ChangeMembers(ctx, change)
+}
+
+// Refuses returns an error if the node id, or this node, has been forgotten. Any goroutine may call it.
+func (r *Replica) Refuses(id members.ID) error { return r.sessions.Refuses(merkle.NodeID(id)) }
+
+// AwaitAlone returns when no session is open any more, or with the cause for which ctx has ended.
+func (r *Replica) AwaitAlone(ctx context.Context) error {
+	return r.loop.Await(ctx, func() bool { return len(r.peers) == 0 })
+}
+
+// A sessionHost is a replica as package session needs it.
+type sessionHost struct{ r *Replica }
+
+func (h sessionHost) Changing() bool          { return h.r.backlog.busy(changing) }
+func (h sessionHost) Unsettled() bool         { return h.r.backlog.busy(unsettled) }
+func (h sessionHost) Returned()               { h.r.expected.Reconsider() }
+func (h sessionHost) FlushRenames()           { h.r.publisher.flushRenames() }
+func (h sessionHost) RetryIncoming()          { h.r.retryAll() }
+func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
+
+func (h sessionHost) IsCopy(path string, e *merkle.Entry) bool {
+	return h.r.contents.FindSmall(path, e) != ""
+}
+
+func (h sessionHost) DropSeen(horizon merkle.Vector) {
+	h.r.bases.DropSeen(horizon)
+	h.r.splits.Expiring(horizon)
+	h.r.notes.DropSeen(horizon)
+}
+
+func (h sessionHost) MarkerWritten(err error) {
+	if err == nil {
+		h.r.problems.Clear(markerOwner, folder.MarkerPath)
+		return
+	}
+	h.r.problems.Report(markerOwner, folder.MarkerPath, "cannot be written: "+err.Error(), remedyFor(err))
+}
+
+func (h sessionHost) supplies(path string, e *merkle.Entry) bool {
+	lack := h.r.copies.Lack(path, e)
+	return lack == syncproto.LackNone || lack == syncproto.LackName // the shelf has the content
+}
+
+func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
+
+func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
+	r := h.r
+	r.noteShown(p)
+	r.newcomer.Connected(p.ID)
+	if old != nil {
+		r.receiver.dropBatchesOf(old)
+	}
+	r.received.Expect(p.ID, nil)
+	r.applier.retryDeletes(func(string) bool { return true })
+	for _, queue := range r.paths.queues() {
+		for _, in := range queue {
+			in.want.PeerJoined(p.ID)
+		}
+	}
+	r.gitJoined(p, hello)
+	r.planner.inquiries.Joined(p.ID, r.receiver.querySender(p, hello))
+}
+
+func (h sessionHost) Disconnected(p *peer) {
+	r := h.r
+	r.noteShown(p)
+	r.planner.inquiries.Parted(p.ID)
+	r.received.Expect(p.ID, nil)
+	r.bases.SetKnownToPeers()
+	r.receiver.dropBatchesOf(p)
+	for path, queue := range r.paths.queues() {
+		for _, in := range queue {
+			in.acks = dropAcks(in.acks, p)
+		}
+		r.resume(path)
+	}
+}
+
+func (h sessionHost) Closed(p *peer) {
+	delete(h.r.receiver.openBatches, p)
+	h.r.copies.Closed(p)
+	h.r.notes.Closed(p)
+	h.r.undeleter.Start()
+	h.r.expected.Closed(p)
+	for path := range h.r.paths.with(sought) {
+		h.r.paths.dropSeekers(path, func(seeker *peer) bool { return seeker == p })
+	}
+	h.r.backlog.fetcher.EndPrefetchFrom(p)
+}
+
+func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
+	r := h.r
+	switch m := m.(type) {
+	case *syncproto.Announcements:
+		return r.receiver.handleAnnouncements(p, m)
+	case *syncproto.Move:
+		return r.receiver.handleMove(p, m)
+	case *syncproto.RemoveAll:
+		return r.receiver.handleRemoveAll(p, m, nil)
+	case *syncproto.Notices:
+		return r.expected.Handle(p, m)
+	case *syncproto.Undelete:
+		return r.undeleter.Handle(p, m)
+	case *syncproto.Offer:
+		return r.receiver.handleOffer(p, m)
+	case *syncproto.Batch:
+		return r.receiver.handleBatch(p, m)
+	case *syncproto.MergeQuery:
+		return r.receiver.handleMergeQuery(p, m)
+	case *syncproto.CopyQuery, *syncproto.EntryQuery, *syncproto.CopyAnswer, *syncproto.Shortfall:
+		return r.copies.Handle(p, m)
+	case *syncproto.Barrier:
+		r.handleBarrier(p, m)
+	case *syncproto.Loan:
+		r.permits.HandleLoan(p, m)
+	case *syncproto.Total:
+		r.received.Expect(p.ID, m)
+	default:
+		return fmt.Errorf("%T out of order", m)
+	}
+	return nil
+}
+
+func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWriter) error {
+	in := bufio.NewReaderSize(stream, 16) // longer reads bypass the buffer
+	both := struct {
+		io.Reader
+		io.Writer
+		syncproto.Line
+	}{in, stream, p}
+	if history.IsStream(in) {
+		if p.Guest {
+			return errors.New("a guest gets no history")
+		}
+		return h.r.restorer.Serve(ctx, both)
+	}
+	return syncproto.Serve(both, h.r.blocks.For(p))
+}
+
+func (h sessionHost) Reading() bool {
+	r := h.r
+	return r.o.Mode != Receive && r.scanner.filesUnread()+r.paths.count(changedHere) > 0 && r.backlog.busy(reconcile.Hashing|reconcile.Publishing)
+}
+
+func (h sessionHost) Unpublished() (c progress.Count) {
+	r := h.r
+	for path, h := range r.paths.hashings() {
+		c = c.Plus(progress.OfFound(h.info, r.tree.Get(path)))
+		known := h.dir != nil && !h.dir.begun && r.tree.Get(path) != nil // else the lookups would find nothing
+		for _, f := range h.unread() {
+			var synced *merkle.Entry
+			if known {
+				synced = r.tree.Get(f.path)
+			}
+			c = c.Plus(progress.OfFound(f.info, synced))
+		}
+	}
+	for _, s := range r.paths.with(changedHere) {
+		if !s.is(beingRead | onHold) {
+			c = c.Plus(progress.OfChange(s.change.attrs))
+		}
+	}
+	return c
+}
+
+// BurstPause returns, after many changes, a longer pause than a mount gathers files for, unless a caller waits.
+func (h sessionHost) BurstPause(changes int) time.Duration {
+	if changes > mountlock.RushFiles && h.r.waiters == 0 && !h.r.endsSoon() {
+		return mountlock.RushPause * 3 / 2
+	}
+	return 0
+}
+
+func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
+	s := h.r.at(path)
+	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path) || h.r.newcomer.Withholds(path)
+}
+
+func (h sessionHost) Receiving(p *peer) bool {
+	return h.r.notes.Receiving(p) || h.r.paths.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
+}
+
+func (h sessionHost) Applying(p *peer) bool {
+	return h.r.paths.anyIncoming(func(in *incoming) bool { return in.underWay() && slices.Contains(in.from, p) })
+}
+
+func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
+	h.r.backlog.enqueue(&incoming{path: path, theirs: e, forgottenBy: p})
+}
+
+func (h sessionHost) Compared(p *peer, found syncproto.Found) {
+	h.r.newcomer.Compared(joining.Peer{ID: p.ID, Seen: p.Seen}, found, !p.SkippedMoves())
+}
+
+func (h sessionHost) RootsEqual() {
+	for id, p := range h.r.peers {
+		if p.Root == h.r.tree.Root().State && h.r.sessions.Compares(p) {
+			h.r.newcomer.Equal(joining.Peer{ID: id, Seen: p.Seen})
+		}
+		if p.Root == h.r.tree.Root().State && !h.r.sessions.IsStore(id) { // a store shows the heads of several machines
+			h.r.git.NoteEqual(id)
+			h.r.checkpoints.NoteEqual(id)
+		}
+	}
+	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())
+	if h.r.paths.count(inbound) == 0 {
+		h.r.backlog.parts.DropSettled(time.Now())
+		h.r.backlog.forgetResolved()
+		h.r.mountView.forgetPrevious()
+	}
+}
+
+func (h sessionHost) CaughtUp() {
+	r := h.r
+	r.applier.retryDeletes(r.applier.keepsOwnIn)
+	if !r.lineage.Merged() && r.sessions.HasAllOfMembers() {
+		r.lineage.Merge()
+	}
+	if r.lineage.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.backlog.busy(scanning|unsent|arriving) &&
+		r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
+		r.catalog.CommitLater()
+	}
+}
+
+// Unannounced implements session.Work.
+func (h sessionHost) Unannounced(p *peer) iter.Seq[syncproto.Notice] {
+	return func(yield func(syncproto.Notice) bool) {
+		for n := range h.r.unannounced(p) {
+			if !h.r.dirWaitsForOthers(n.Path) && !yield(n) {
+				return
+			}
+		}
+	}
+}
+
+// DatabaseDigest implements session.Work. There is none while versions are being applied: those in the tree may not
+// fit each other.
+func (h sessionHost) DatabaseDigest(path string, e *merkle.Entry) merkle.Hash {
+	u, role := appfiles.Of(path, func(database string) bool { return database != path || appfiles.IsDatabaseSize(e.Size) })
+	if u.Kind != appfiles.SQLite || role == appfiles.Other {
+		return merkle.Hash{}
+	}
+	known := func(path string) bool { return h.r.waiting.Newest(path) != nil }
+	arrives := func(path string) bool { return h.r.at(path).is(inbound) || h.r.paths.carrier(path) != nil }
+	settled := h.r.waiting.Has(path, e) || !slices.ContainsFunc(unitorder.FilesOf(u), arrives)
+	if !slices.ContainsFunc(appfiles.Journals(u.Root), known) || !settled {
+		return merkle.Hash{}
+	}
+	return unitorder.Digest(u, h.r.waiting.Newest)
+}

@@ -1,0 +1,135 @@
+package replica
+
+import (
+	"crypto/rand"
+	"slices"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/state/catalog"
+	"resonate/merkle"
+	"resonate/watcher"
+)
+
+// This file finds the other names of a changed file: see package hardlinks.
+
+// joinLinks gives the changes of a file with several names their shared ID, and adds the same change for the other
+// names. One pass over all records per turn finds the names that are not known yet.
+func (sc *scanner) joinLinks() {
+	if sc.o.Mode == Receive {
+		return // local hard links are not published
+	}
+	names := make(map[uint64][]string) // by inode
+	found := make(map[uint64]*change)
+	fresh := make(map[*change]bool) // the other changes are older, and may be stale
+	unknown := false
+	for _, c := range sc.paths.changes() {
+		if c.links < 2 || c.attrs == nil || c.joined {
+			continue
+		}
+		if c.joined = true; sc.readAsRecorded(c) {
+			continue
+		}
+		fresh[c] = true
+		inode := c.disk.Inode
+		names[inode] = append(names[inode], c.path)
+		found[inode] = c
+		siblings := sc.links.Siblings(c.path)
+		if sc.catalog.CurrentDisk(c.path).Inode != inode || len(siblings) == 0 {
+			unknown = true
+		}
+		names[inode] = append(names[inode], siblings...)
+	}
+	if unknown {
+		for path, rec := range sc.catalog.RecordsWhere(func(rec *catalog.Record) bool { return found[rec.Inode] != nil && rec.Kind == merkle.File }) {
+			names[rec.Inode] = append(names[rec.Inode], path)
+		}
+	}
+	for path, c := range sc.paths.changes() { // new names whose changes wait, and that have no record yet
+		if !fresh[c] && c.attrs != nil && found[c.disk.Inode] != nil {
+			names[c.disk.Inode] = append(names[c.disk.Inode], path)
+		}
+	}
+	for inode, paths := range names {
+		slices.Sort(paths)
+		sc.joinLink(found[inode], slices.Compact(paths), fresh)
+	}
+}
+
+// readAsRecorded reports whether a hard-linked file was read again and is unchanged. Then no user has made a link: if
+// names of different files share the inode, repairMetadata is about to separate them.
+func (sc *scanner) readAsRecorded(c *change) bool {
+	mine, disk := sc.tree.Get(c.path), sc.catalog.CurrentDisk(c.path)
+	return mine.Live() && !mine.Link.IsZero() && mine.Content == c.attrs.Content && disk.Inode == c.disk.Inode && disk.Size == c.disk.Size &&
+		disk.MTime == c.disk.MTime && disk.Mode == c.disk.Mode && disk.XattrHash == c.disk.XattrHash && disk.Owner == c.disk.Owner
+}
+
+// joinLink makes paths names of one file. c is a change of that file. The changes in fresh already agree with c.
+func (sc *scanner) joinLink(c *change, paths []string, fresh map[*change]bool) {
+	var id merkle.Hash
+	for _, path := range paths {
+		if e := sc.tree.Get(path); e.Live() && id.IsZero() && sc.catalog.CurrentDisk(path).Inode == c.disk.Inode {
+			id = e.Link
+			// A new name gets the synced mtime too, which this disk may have rounded. Peers link only equal entries.
+			c.attrs.MTime = sc.metadata.UnroundedMTime(path, c.attrs, c.disk.MTime)
+		}
+	}
+	if id.IsZero() {
+		id = sc.links.SharedID(paths)
+	}
+	if id.IsZero() {
+		rand.Read(id[:])
+	}
+	for _, path := range paths {
+		switch own := sc.at(path).change; {
+		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode && fresh[own]:
+			own.attrs.Link, own.attrs.MTime = id, c.attrs.MTime
+		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode:
+			sc.changedAlike(path, c, id)
+		case own == nil && sc.at(path).hashing == nil && sc.at(path).held == nil:
+			sc.changedAlike(path, c, id)
+		}
+	}
+}
+
+// changedAlike notes the change c for path, which is another name of the same file.
+func (sc *scanner) changedAlike(path string, c *change, id merkle.Hash) {
+	info, err := sc.root.Lstat(path)
+	if err != nil || info.Inode != c.disk.Inode || info.MTime != c.disk.MTime || info.Size != c.disk.Size {
+		sc.scanPath(path, c.trigger)
+		return
+	}
+	mine := sc.tree.Get(path)
+	alike := &change{path: path, disk: c.disk, ctime: info.CTime, links: c.links, joined: true, trigger: c.trigger, blocks: c.blocks, data: c.data}
+	switch {
+	case mine.Live() && mine.Kind == merkle.File && mine.Content == c.attrs.Content:
+		alike.blocks, alike.data, alike.keepBlocks = nil, nil, true
+	case c.keepBlocks:
+		sc.scanPath(path, c.trigger)
+		return
+	}
+	attrs := *c.attrs
+	attrs.Link = id
+	alike.attrs = &attrs
+	sc.changed(alike)
+}
+
+// scanOtherNames scans the other names of the file that was at path: a change through path raises no event for them.
+// Call it before the record of path is replaced.
+func (sc *scanner) scanOtherNames(path string) {
+	inode := sc.catalog.CurrentDisk(path).Inode
+	names := sc.links.OtherNames(path)
+	if sc.evidence.MostAt(path) < watcher.Content { // nothing was written
+		defer sc.evidence.UseOwn()()
+	}
+	for _, q := range names {
+		if info, err := sc.root.Lstat(q); err == nil && info.Inode == inode {
+			sc.found(q, info, changecheck.ByEvent)
+		}
+	}
+}
+
+// scanNamesLeft scans the other names of the file that this node has just taken from path.
+func (sc *scanner) scanNamesLeft(path string) {
+	defer sc.evidence.UseOwn()()
+	sc.scanOtherNames(path)
+}

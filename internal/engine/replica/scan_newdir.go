@@ -1,0 +1,313 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/disk/reader"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/pkg/fs/safefs"
+)
+
+// The files of a new directory have no state of their own while they are read: the directory has one for all. The
+// readers take one subtree of such directories at a time, and return it whole (publish_newdir.go). The next is read
+// when a peer has been sent the last, so that its small files are sent from memory.
+
+// A statResult is what a scan or an event has found at a path.
+type statResult struct {
+	path string
+	info safefs.Info
+}
+
+// A newDir is a directory of which nothing was known, with what was found in it.
+type newDir struct {
+	path   string
+	files  []statResult // small plain files, until the readers return them
+	bytes  int64        // of files
+	begun  bool         // a subtree has taken files of it
+	lane   *lane        // in which it waits
+	taken  bool         // another lane has its files
+	others []statResult // scanned one by one, together with the directory
+}
+
+// A subtree is a group of new directories, parents first, whose files are read together.
+type subtree struct {
+	lane     *lane
+	portions []portion
+	files    int
+	bytes    int64
+
+	*reader.Group // the files of all portions, in order
+}
+
+// A portion is the first count files of a directory, usually all of them.
+type portion struct {
+	*newDir
+	count int
+	first bool // none came before
+}
+
+// A lane has the new directories that wait to be read. Events have their own, and do not wait behind a scan.
+type lane struct {
+	trigger changecheck.Trigger
+	dirs    []*newDir
+	files   int      // in dirs, and being read
+	reading *subtree // nil: none
+}
+
+// lanes returns all lanes, the most urgent first.
+func (sc *scanner) lanes() [3]*lane { return [...]*lane{&sc.eventLane, &sc.adoptLane, &sc.scanLane} }
+
+// mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
+func (sc *scanner) mayReadWhole(dir string) bool {
+	return sc.unknown(dir) && sc.at(dir).hashing == nil && !sc.renames.MayHaveMovedDir() && sc.allows(readWhole, dir) &&
+		!sc.mayHoldIn(dir) && !sc.ignores(dir, true) &&
+		!sc.catalog.IsLeftOut(dir) && !sc.catalog.WasLeftUnsent(dir) && sc.catalog.Clash(dir) == ""
+}
+
+// add adds a path that is not a directory.
+func (d *newDir) add(sc *scanner, s statResult) {
+	plain := s.info.Kind == safefs.File && s.info.Size <= maxStagedFile && s.info.Links <= 1
+	if !plain || sc.catalog.HasRules(s.path) || appfiles.MayFollow(s.path) || sc.ignores(s.path, false) {
+		d.others = append(d.others, s)
+		return
+	}
+	sc.followLocks(s.path, s.info)
+	d.files = append(d.files, s)
+	d.bytes += s.info.Size
+}
+
+// queue queues the files of a new directory for reading.
+func (sc *scanner) queue(l *lane, d *newDir) {
+	sc.paths.setHashing(d.path, &hashState{trigger: changecheck.ByScan, dir: d})
+	l.dirs, d.lane = append(l.dirs, d), l
+	l.files += len(d.files)
+}
+
+// listedNew takes over the listing of a new directory. It returns the entries that are left to the scan.
+func (sc *scanner) listedNew(l listing) (left []safefs.Stat) {
+	if h := sc.at(l.dir).hashing; h != nil && h.dir != nil {
+		return h.dir.without(l)
+	}
+	if !sc.mayReadWhole(l.dir) {
+		return l.entries
+	}
+	d := &newDir{path: l.dir, files: make([]statResult, 0, len(l.entries))}
+	for _, e := range l.entries {
+		if path := merkle.Join(l.dir, e.Name); e.Err != nil || e.Info.Kind == safefs.Dir || folder.IsOurs(path) || folder.IsBeside(path) {
+			left = append(left, e)
+		} else {
+			d.add(sc, statResult{path, e.Info})
+		}
+	}
+	sc.queue(&sc.scanLane, d)
+	sc.resume(d.path)
+	return left
+}
+
+// without returns the entries of a later listing, but for the files that are still to be read as they were found.
+func (d *newDir) without(l listing) []safefs.Stat {
+	unread := make(map[string]safefs.Info, len(d.files))
+	for _, s := range d.files {
+		unread[s.path[len(d.path)+1:]] = s.info
+	}
+	return slices.DeleteFunc(l.entries, func(e safefs.Stat) bool { return e.Err == nil && unread[e.Name] == e.Info })
+}
+
+// reportedNew queues the new directories in a batch of events, with their files. It returns the other paths.
+func (sc *scanner) reportedNew(there []statResult) (left []statResult) {
+	var found []*newDir
+	byPath := make(map[string]*newDir)
+	for _, s := range there {
+		above := dirOf(s.path)
+		switch {
+		case s.info.Kind == safefs.Dir && sc.mayReadWhole(s.path):
+			sc.followLocks(s.path, s.info)
+			byPath[s.path] = &newDir{path: s.path}
+			found = append(found, byPath[s.path])
+		case s.info.Kind != safefs.Dir && byPath[above] != nil:
+			byPath[above].add(sc, s)
+		default:
+			left = append(left, s)
+		}
+	}
+	slices.SortFunc(found, func(a, b *newDir) int { return strings.Compare(a.path+"/", b.path+"/") })
+	for _, d := range found {
+		sc.queue(&sc.eventLane, d)
+	}
+	return left
+}
+
+// readSubtrees hands the next subtrees to the readers.
+func (sc *scanner) readSubtrees(now time.Time) {
+	for _, l := range sc.lanes() {
+		for len(l.dirs) > 0 && l.dirs[0].taken {
+			l.dirs = l.dirs[1:]
+		}
+		if l.reading != nil || len(l.dirs) == 0 || sc.outruns(now) || sc.yieldsToAdoption(l, now) {
+			continue
+		}
+		l.reading = l.begin(sc.readers, sc.reports)
+		if l.reading.Done() { // it has only directories
+			sc.loop.WakeIn(0)
+		}
+	}
+}
+
+// finishedSubtrees takes the subtrees that were read from their lanes, and yields them.
+func (sc *scanner) finishedSubtrees(yield func(*subtree) bool) {
+	for _, l := range sc.lanes() {
+		if t := l.reading; t != nil && t.Done() {
+			l.reading = nil
+			l.files -= t.files
+			if !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// outruns reports whether files that are read now would only wait in memory: for locks, or for a peer that is
+// still being sent earlier ones. It waits only for those that have answered lately.
+func (sc *scanner) outruns(now time.Time) bool {
+	if sc.paths.count(changedHere) >= maxStaged/2 &&
+		(sc.permits.LastState() == reconcile.LocksSoon || now.Sub(sc.permits.LastAsked()) < session.AckTime) {
+		sc.loop.WakeIn(session.AckTime)
+		return true
+	}
+	return sc.sessions.PeersAreBusy(now)
+}
+
+// begin hands the next subtree to the readers. seen is how often the watcher has reported something.
+func (l *lane) begin(readers *reader.Pool, seen int) *subtree {
+	t := l.next()
+	jobs := make([]reader.Job, 0, t.files)
+	for _, p := range t.portions {
+		for _, s := range p.files[:p.count] {
+			jobs = append(jobs, reader.Job{Path: s.path, Size: s.info.Size, Trigger: l.trigger, Seen: seen})
+		}
+	}
+	t.Group = readers.ReadGroup(jobs)
+	return t
+}
+
+// next takes as much as a peer can stage at once. It splits a directory tree only if it can never fit.
+func (l *lane) next() *subtree {
+	t := &subtree{lane: l}
+	for len(l.dirs) > 0 {
+		n := l.fitting(t)
+		if n == 0 && len(t.portions) > 0 {
+			break
+		}
+		if n == 0 {
+			if t.take(l.dirs[0]) {
+				l.dirs[0], l.dirs = nil, l.dirs[1:]
+			}
+			break
+		}
+		for _, d := range l.dirs[:n] {
+			t.take(d)
+		}
+		clear(l.dirs[:n]) // or their listings would stay in memory until the last is read
+		l.dirs = l.dirs[n:]
+	}
+	if len(l.dirs) == 0 {
+		l.dirs = nil
+	}
+	return t
+}
+
+// fitting returns the number of directories in the first directory's tree, or 0 if t has no room for them all.
+func (l *lane) fitting(t *subtree) (n int) {
+	entries, bytes, below := t.files+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
+	for ; n < len(l.dirs) && below(l.dirs[n].path); n++ {
+		entries += 1 + len(l.dirs[n].files)
+		if bytes += l.dirs[n].bytes; entries > maxStaged || bytes > maxStagedBytes {
+			return 0
+		}
+	}
+	return n
+}
+
+// take adds as many files of a directory as fit, and reports whether that was all of them.
+func (t *subtree) take(d *newDir) bool {
+	if d.taken {
+		return true
+	}
+	p := portion{newDir: d, first: !d.begun}
+	if d.begun = true; p.first { // so that the names of its bundles do not interleave
+		slices.SortFunc(d.files, func(a, b statResult) int { return strings.Compare(a.path, b.path) })
+	}
+	for ; p.count < len(d.files) && t.files < maxStaged && t.bytes+d.files[p.count].info.Size <= maxStagedBytes; p.count++ {
+		t.files++
+		t.bytes += d.files[p.count].info.Size
+		d.bytes -= d.files[p.count].info.Size
+	}
+	t.portions = append(t.portions, p)
+	return p.count == len(d.files)
+}
+
+// unread returns the paths in a new directory that are not read or scanned yet.
+func (h *hashState) unread() []statResult {
+	if h == nil || h.dir == nil {
+		return nil
+	}
+	if len(h.dir.others) == 0 {
+		return slices.Clip(h.dir.files)
+	}
+	return slices.Concat(h.dir.files, h.dir.others)
+}
+
+// filesUnread returns how many files are being read, or wait for that.
+func (sc *scanner) filesUnread() int {
+	return sc.paths.count(beingRead) + sc.eventLane.files + sc.scanLane.files + sc.adoptLane.files
+}
+
+// dirRead scans a new directory, and the paths in it that were not read with it.
+func (sc *scanner) dirRead(p portion, trigger changecheck.Trigger) {
+	p.files = p.files[p.count:]
+	if h := sc.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
+		sc.dropHashing(p.path)
+	}
+	sc.scanPath(p.path, trigger)
+	for _, s := range p.others {
+		sc.scanPath(s.path, trigger)
+	}
+	p.others = nil
+}
+
+// setApart rescans the files of a subtree that are not plain. It returns the jobs of the others.
+func (sc *scanner) setApart(t *subtree) (plain []int) {
+	survey := sc.root.Survey()
+	defer survey.Close()
+	plain = make([]int, 0, t.files)
+	for i := range t.Results {
+		if res := &t.Results[i]; sc.isPlain(res, survey) {
+			plain = append(plain, i)
+		} else {
+			sc.scanPath(res.Path, res.Trigger)
+		}
+	}
+	return plain
+}
+
+// isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
+func (sc *scanner) isPlain(res *reader.Result, survey *safefs.Survey) bool {
+	missing := sc.hasLeft(res.Info.Inode) || sc.metadata.Inherits(res.Path, folder.DiskOf(res.Info))
+	if !res.Stable || res.Open || len(res.Over) > 0 || res.Info.Links > 1 || missing || sc.readOnly.Has(res.Info.Inode) ||
+		sc.catalog.Record(res.Path) != nil || sc.ignores(res.Path, false) {
+		return false
+	}
+	return sc.isIdle(res.Path, inbound|runnable|retrying) && sc.stillAsRead(res, survey)
+}
+
+// mayHoldIn reports whether the files of a new directory may be held: as in the last run, or with their repository.
+func (sc *scanner) mayHoldIn(dir string) bool {
+	return sc.at(dir).is(onHold|onHoldBefore) || sc.review.MayHoldUnit(dir) || sc.heldUnits.Joins(dir, false).Reason != 0
+}

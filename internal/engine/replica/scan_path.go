@@ -1,0 +1,188 @@
+package replica
+
+import (
+	"syscall"
+	"time"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/pkg/sys/errkind"
+	"resonate/watcher"
+)
+
+// observe handles a batch of events from the watcher.
+func (sc *scanner) observe(b watcher.Batch) {
+	sc.reports++
+	sc.scanClosed()                // before events report that only the mtime has changed
+	for _, path := range b.Paths { // rules first: they count for whatever else has changed
+		if dir, affects := sc.ruleFiles.DependOn(path); affects && (dir == "" || sc.folder.DiskAt(dir).Kind == merkle.Dir) {
+			sc.refreshRules(dir)
+		}
+	}
+	for _, m := range b.Renames {
+		sc.editors.NoteRename(m.From, m.To, sc.catalog.CurrentDisk)
+		sc.renames.Reported(m.From, m.To, sc.catalog.CurrentDisk(m.From).Kind == merkle.File)
+	}
+	if b.Tree.From != "" {
+		sc.observeMovedTree(b.Tree)
+	}
+	var there []statResult
+	defer sc.evidence.Use(b.Change)()
+	lost, survey := sc.lostDirs(), sc.root.Survey()
+	defer survey.Close()
+	for _, path := range b.Paths { // missing paths first: they may have been moved
+		if path == "." {
+			sc.foundGoneIn("", changecheck.ByEvent)
+		}
+		if path == "." || lost.scanAbove(path) {
+			continue
+		}
+		info, err := survey.Lstat(path)
+		sc.noteUnknownName(path, info, folder.Absent(err))
+		if err != nil || folder.IsOurs(path) {
+			sc.scanPath(path, changecheck.ByEvent)
+		} else {
+			if sc.rules.IsBind(path, info) {
+				sc.foundBind(path, info.Inode)
+			}
+			if sc.replacesDir(path, info) {
+				sc.noteReplaced(path, info)
+			}
+			there = append(there, statResult{path, info})
+		}
+	}
+	sc.foundOtherSpellingsGone(b.Paths)
+	if !sc.catalog.Scanned() || sc.evidence.AwaitsScan(sc.scans > 0) {
+		sc.findEarlierMoves(there)
+	}
+	for _, s := range sc.reportedNew(there) {
+		if sc.folder.Volume.Positional && s.info.Kind == safefs.File && sc.replacedByProgram(s.path, b) {
+			sc.doubtContent(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
+		}
+		saved := sc.savedOver(s.path, b)
+		sc.found(s.path, s.info, changecheck.ByEvent)
+		if saved {
+			sc.renames.Explain(sc.catalog.CurrentDisk(s.path).Inode)
+		}
+		sc.readIfClosed(s.path)
+	}
+	for _, dir := range b.Rescan {
+		c := b.Change(dir)
+		if dir == "." {
+			dir = ""
+		}
+		if c != watcher.Attributes {
+			sc.evidence.MissingBelow(dir)
+		}
+		sc.startScan(dir, false)
+	}
+}
+
+// scanMarked scans the paths that other parts have marked.
+func (sc *scanner) scanMarked() {
+	for _, path := range sc.paths.sorted(mustScan) {
+		trigger := sc.at(path).trigger
+		sc.paths.unmark(path, mustScan)
+		sc.scanPath(path, trigger)
+		sc.resume(path)
+	}
+}
+
+// scanPath compares one path on disk with its record, and starts a read or notes a change if they differ.
+func (sc *scanner) scanPath(path string, trigger changecheck.Trigger) {
+	if path == "" || path == "." || folder.IsOurs(path) {
+		if folder.IsOurs(path) {
+			sc.nextMarker = time.Time{} // check the marker now
+		}
+		return
+	}
+	if dir, affects := sc.ruleFiles.DependOn(path); affects {
+		sc.refreshRules(dir)
+	}
+	info, err := sc.root.Lstat(path)
+	switch {
+	case sc.isAbsent(path, err):
+		sc.noteLocalLink(path, 0)
+		sc.foundMissing(path, trigger)
+		sc.scanOtherSpelling(path, err, trigger)
+	case err != nil:
+		sc.reportUnreadable(path, err.Error())
+	default:
+		sc.found(path, info, trigger)
+	}
+}
+
+// found is scanPath for a path that exists and has been statted.
+func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trigger) {
+	if d := sc.carrierOf(path, info); d != nil {
+		d.findings = append(d.findings, sc.findingAt(path, trigger))
+		return
+	}
+	sc.ownWrites.Drop(path)
+	sc.readOnly.Found(path, info)
+	sc.noteLocalLink(path, info.Kind)
+	if info.Kind == safefs.Dir {
+		sc.rules.NoteDir(path, info.Inode)
+		if sc.rules.NoteMount(path, info.Device) {
+			sc.mountChanged(path)
+		}
+	}
+	if sc.ignores(path, info.Kind == safefs.Dir) {
+		sc.foundIgnored(path, info, trigger)
+		return
+	}
+	if sc.hidesIgnoredDir(path, info) || sc.endIgnored(path, info) {
+		return
+	}
+	rec := sc.catalog.Record(path)
+	if info.Kind != safefs.Dir && rec != nil && rec.Disk().Kind == merkle.Dir {
+		sc.foundMissingBelow(path, trigger)
+		sc.leaveToOthers(path)
+	}
+	if rec != nil && rec.Inode != info.Inode {
+		sc.noteReplaced(path, info)
+		sc.scanOtherNames(path)
+	}
+	sc.followLocks(path, info)
+	if !sc.renames.IsEmpty() {
+		sc.noteNewName(path, folder.DiskOf(info))
+	}
+	if sc.mayBeMove(path, info) {
+		sc.changedProvisionally(path, info, trigger)
+		if info.Kind == safefs.Dir && !sc.isUnrecorded(path) {
+			sc.foundGoneIn(path, trigger)
+		}
+		return
+	}
+	if sc.at(path).is(provisional) {
+		sc.paths.setChange(path, nil)
+	}
+	switch info.Kind {
+	case safefs.Dir:
+		if trigger == changecheck.ByEvent && sc.evidence.MostAt(path) != watcher.Attributes && !sc.paths.asStaged(path, info) {
+			sc.foundGoneIn(path, changecheck.ByEvent) // it was not watched until now, or is another directory than before
+		}
+		if sc.unreadable(path) {
+			sc.startScan(path, false) // perhaps it can be listed by now
+		}
+		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, trigger)
+	case safefs.Symlink:
+		target, err := sc.root.Readlink(path)
+		// It was replaced meanwhile, and the watcher reports that.
+		if folder.Absent(err) || errkind.Is(err, syscall.EINVAL) {
+			return
+		}
+		if err != nil {
+			sc.reportUnreadable(path, err.Error())
+			return
+		}
+		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, trigger)
+	case safefs.File:
+		sc.foundFile(path, info, trigger)
+	default:
+		sc.foundMissing(path, trigger)
+		sc.problem(path, "sockets, pipes and devices are not synced", "remove it, or leave it: everything else still syncs")
+	}
+}

@@ -1,0 +1,193 @@
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/disk/dirtyranges"
+	"resonate/internal/engine/disk/reader"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto"
+)
+
+// inlineData is the largest file whose bytes travel with its announcement.
+const inlineData = syncproto.MaxInline
+
+// readBytes is the size up to which a file is read in a moment.
+const readBytes = reader.BatchBytes
+
+// longFile is the size in bytes from which on a needless read is slow.
+const longFile = reader.LongFile
+
+// hash queues the file at path for reading. One that is being read already is read again afterwards.
+func (sc *scanner) hash(path string, info safefs.Info, trigger changecheck.Trigger) {
+	sc.editors.Changed(path)
+	if h := sc.at(path).hashing; h != nil {
+		h.again, h.trigger, h.closed, h.info = true, h.trigger.Join(trigger), false, info
+		if h.resting() && !sc.busyWriting(path) {
+			sc.endRest(path)
+		}
+		return
+	}
+	if sc.restsForRewrite(path, info) {
+		return
+	}
+	sc.paths.setHashing(path, &hashState{trigger: trigger, info: info, waiting: sc.waitsForReading(path, info.Size)})
+	job := reader.Job{Path: path, Size: info.Size, Trigger: trigger, Seen: sc.reports, Recorded: sc.recordedFor(path, info)}
+	isEdit := false
+	if sc.readers.Delays(job) {
+		kind := session.NewFile
+		if sc.tree.Get(path).Live() {
+			kind = session.Changed
+		}
+		isEdit = sc.reported.Note(path, kind, time.Now())
+	}
+	if isEdit {
+		sc.readers.ReadEdit(job)
+	} else {
+		sc.readers.Read(job)
+	}
+}
+
+// collectReads continues with the files that were read since the last turn.
+func (sc *scanner) collectReads() {
+	if results := sc.readers.Results(); len(results) > 0 {
+		survey := sc.root.Survey()
+		for i := range results {
+			sc.hashed(&results[i], survey)
+		}
+		survey.Close()
+	}
+}
+
+// hashed continues with a file that was read.
+func (sc *scanner) hashed(res *reader.Result, survey *safefs.Survey) {
+	h := sc.at(res.Path).hashing
+	sc.dropHashing(res.Path)
+	if h != nil {
+		wasRead(h.waiting)
+		res.Trigger = res.Trigger.Join(h.trigger)
+	}
+	sc.noteOpen(res.Path, res.Open)
+	sc.editors.NoteRead(res.Path, res.Info.Inode, res.Open)
+	if res.Err == nil && !res.Stable {
+		sc.blocks.WithdrawOffer(res.Path, res.Info)
+	}
+	switch {
+	case h == nil, sc.at(res.Path).hashing.resting():
+	case folder.Absent(res.Err), errors.Is(res.Err, safefs.ErrNotRegular):
+		sc.scanPath(res.Path, res.Trigger)
+	case res.Err != nil:
+		if sc.ctx.Err() == nil {
+			sc.reportUnread(res.Path, res.Err)
+		}
+	case sc.restsForRewrite(res.Path, res.Info):
+	case !res.Stable && sc.letRest(res.Path, h, time.Since(time.Unix(0, res.Begun))):
+	case !res.Stable || h.again || res.Open && !sc.busyWriting(res.Path):
+		sc.hash(res.Path, h.info, res.Trigger)
+	case sc.stillAsRead(res, survey):
+		sc.foundContent(res)
+	default:
+		sc.scanPath(res.Path, res.Trigger)
+	}
+}
+
+// stillAsRead reports whether the file that was read is still at its path, unchanged.
+func (sc *scanner) stillAsRead(res *reader.Result, survey *safefs.Survey) bool {
+	if res.Trigger == changecheck.ByScan && res.Seen == sc.reports { // what happens to the name by now raises an event
+		return true
+	}
+	now, err := survey.Lstat(res.Path)
+	if err != nil || now.Inode != res.Info.Inode || now.CTime != res.Info.CTime || now.Size != res.Info.Size {
+		return false
+	}
+	res.Info = now
+	return true
+}
+
+// foundContent notes the change of a file that was read.
+func (sc *scanner) foundContent(res *reader.Result) {
+	if !sc.permits.IsParked(res.Path) {
+		sc.problem(res.Path, "", "")
+	}
+	sc.reportLargeXattrs(res.Path, res.Over)
+	attrs, disk := sc.contentRead(res)
+	c := &change{
+		path: res.Path, attrs: &attrs, disk: disk, ctime: res.Info.CTime, blocks: res.Blocks, data: res.Data, trigger: res.Trigger,
+		links: res.Info.Links,
+	}
+	if c.blocks == nil {
+		c.blocks = merkle.BlockList{}
+	}
+	attrs.MTime = sc.metadata.UnroundedMTime(c.path, c.attrs, c.disk.MTime) // else a file that was only read again would ask for a lock
+	sc.changed(c)
+}
+
+// contentRead returns the attributes and the record of a file that was read.
+func (sc *scanner) contentRead(res *reader.Result) (merkle.Attributes, index.Disk) {
+	path, info := res.Path, res.Info
+	disk := folder.DiskOf(info)
+	disk.Checked = res.Begun
+	res.On(&disk)
+	sc.readOnceMore(path, disk)
+	if res.Open && !sc.tick.IsCoarse() {
+		disk = catalog.Doubted(disk, catalog.ReadWhileOpen)
+	}
+	content := res.Blocks.Root()
+	sc.backlog.offerContent(path, content, res.Blocks)
+	return merkle.Attributes{
+		Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Content: content,
+		Xattrs: res.Xattrs, Owner: sc.folder.OwnerName(info),
+	}, disk
+}
+
+// recordedFor returns the blocks that a file had before the mount wrote to it, if the record surely has that state.
+func (sc *scanner) recordedFor(path string, info safefs.Info) *dirtyranges.Recorded {
+	from, ok := sc.spans.Wants(info)
+	if !ok {
+		return nil
+	}
+	known := sc.knownAt(path)
+	if known == nil || !known.Is(from) {
+		return nil
+	}
+	list, err := sc.catalog.BlockList(path)
+	if err != nil || list.Size() != from.Size || list.Root() != known.Content {
+		return nil
+	}
+	return &dirtyranges.Recorded{From: from, Blocks: list}
+}
+
+// A hashState is the state of a file that is being read.
+type hashState struct {
+	again   bool // it changed meanwhile
+	trigger changecheck.Trigger
+	closed  bool        // no program had it open for writing since then
+	info    safefs.Info // as it was found
+	waiting []*change   // of new directories above it
+	until   time.Time   // it is left alone until then; zero: it is being read
+	dir     *newDir     // it is a new directory, whose files are read
+	rests   int         // how often it was left alone because it changed during a read
+
+	restedSize int64 // its size when that last happened
+	forPeers   bool  // that is why it rests, and it is not read again while nobody can receive it
+}
+
+// rewriteRest is the interval at which a file is checked while a program rewrites it in the mount.
+const rewriteRest = time.Second
+
+// restsForRewrite leaves a file unread if a program is rewriting it in the mount, and reports whether it does.
+func (sc *scanner) restsForRewrite(path string, info safefs.Info) bool {
+	m, ok := editorAs[rewriter](sc.mountView)
+	if !ok || !m.Rewrites(info.Inode, func() { sc.loop.Post(func() { sc.endRest(path) }) }) {
+		return false
+	}
+	sc.rest(path, &hashState{info: info}, rewriteRest)
+	return true
+}

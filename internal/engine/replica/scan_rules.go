@@ -1,0 +1,146 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+
+	"resonate/internal/folder"
+	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/ignore/rulefiles"
+	"resonate/merkle"
+	"resonate/pkg/appfiles/gitrepo"
+	"resonate/pkg/fs/safefs"
+)
+
+// This file reads the ignore rules again when they may have changed, and follows the mounts in the folder.
+
+// refreshRules rereads the rule files of a directory. If one may be half saved, it delays its publishing and returns
+// true.
+func (sc *scanner) refreshRules(dir string) (unsettled bool) {
+	changed, err := sc.ruleFiles.Refresh(dir, ignore.Name, "", sc.forRules)
+	unsettled = sc.followRules(dir, ignore.Name, changed, err)
+	mounted := sc.mountView.editor.Load() != nil // a link may lead into the mount, which the daemon must not access
+	sc.ruleFiles.FollowLink(dir, !mounted && sc.forRules.IsMadeHere(merkle.Join(dir, gitrepo.DirName)))
+	changed, err = sc.ruleFiles.Refresh(dir, rulefiles.GitName, "", sc.forRules)
+	return sc.followRules(dir, rulefiles.GitName, changed, err) || unsettled
+}
+
+// rereadOwnRules rereads the rules that depend on a path which this node has just written or removed.
+func (sc *scanner) rereadOwnRules(path string) {
+	dir, affects := sc.ruleFiles.DependOn(path)
+	if !affects {
+		return
+	}
+	kind := rulefiles.GitName
+	if _, name := merkle.SplitPath(path); folder.HoldsRules(name) {
+		kind = ignore.Name
+	}
+	changed, err := sc.ruleFiles.Refresh(dir, kind, path, sc.forRules)
+	if sc.followRules(dir, kind, changed, err); changed {
+		sc.markUnfetched(dir)
+	}
+}
+
+// followRules acts on the result of reading one rule file.
+func (sc *scanner) followRules(dir, name string, changed bool, err error) (unsettled bool) {
+	path := merkle.Join(dir, name)
+	switch unsettled = errors.Is(err, folder.ErrUnsettled); {
+	case unsettled:
+		if sc.paths.setChange(path, nil); sc.at(path).hashing == nil { // else hashed calls this again
+			sc.rest(path, &hashState{}, ruleRest)
+		}
+	case errors.Is(err, folder.ErrBeingWritten) && !sc.ruleFiles.Unread(path): // the old rules apply until the write ends
+	case err != nil:
+		cause, remedy := folder.RulesProblem(err)
+		sc.paths.mark(path, badRules)
+		sc.problems.Report(rulesOwner, path, cause, remedy)
+	case sc.at(path).is(badRules):
+		sc.paths.unmark(path, badRules)
+		sc.problems.Clear(rulesOwner, path)
+		sc.retryAll()
+	}
+	if dir == "" {
+		sc.reportOwnRules()
+	}
+	if changed {
+		sc.rulesChanged(dir)
+	}
+	sc.ruleFiles.SaveKept()
+	sc.saveRules()
+	return unsettled
+}
+
+// saveRules stores the last known rules in the background, if they have changed.
+func (sc *scanner) saveRules() {
+	if !sc.rules.Unsaved() {
+		return
+	}
+	sc.loop.Go(func() {
+		err := sc.rules.Save()
+		sc.loop.Post(func() {
+			if err != nil {
+				sc.problems.Report(rulesOwner, folder.StateDir, err.Error(), "free space on the disk of "+sc.folder.State)
+			} else if !sc.rules.Unsaved() {
+				sc.problems.Clear(rulesOwner, folder.StateDir)
+			}
+		})
+	})
+}
+
+// mountChanged follows a change of the mounts in the folder. Files that a mount hides were not deleted, and files that
+// it shows belong to the other file system.
+func (sc *scanner) mountChanged(dir string) {
+	sc.problem(dir, "", "")
+	sc.rulesChanged(dirOf(dir))
+}
+
+// foundBind records a bind mount, before anything in it is compared with the records.
+func (sc *scanner) foundBind(dir string, inode uint64) {
+	if sc.catalog.NoteBind(dir, inode) {
+		sc.saveRules()
+		sc.mountChanged(dir)
+	}
+}
+
+// skipsWatch reports whether the watcher should skip a directory's contents. Any goroutine may call it. A
+// carried folder is scanned at each pass, and has no daemon in between.
+func (sc *scanner) skipsWatch(dir string) bool {
+	if sc.events.Deferred() || sc.rules.Ignored(dir, true) {
+		return true
+	}
+	info, err := sc.root.Lstat(dir)
+	return err == nil && !sc.rules.Holds(info.Device)
+}
+
+// rulesChanged applies the changed rules of dir: to pending changes at once, and to other paths after a scan.
+func (sc *scanner) rulesChanged(dir string) {
+	covers := folder.Below(dir)
+	for path, c := range sc.paths.changes() {
+		if covers(path) && sc.ignoresChange(c) {
+			sc.recordIgnored(path)
+		}
+	}
+	for path, h := range sc.paths.holds() {
+		if covers(path) && sc.ignoresChange(h.change) {
+			sc.recordIgnored(path)
+		}
+	}
+	sc.paths.spoilStaged(dir)
+	for path := range sc.paths.with(inbound) {
+		if covers(path) {
+			sc.resume(path)
+		}
+	}
+	sc.watcher.Recheck(cmp.Or(dir, "."))
+}
+
+// reportOwnRules warns the user if the meaning of this machine's own patterns is unclear.
+func (sc *scanner) reportOwnRules() { sc.problem(sc.rules.OwnProblem()) }
+
+// noteLocalLink notes whether path is a link on a disk where this node cannot create any, such as a junction. Its
+// target means nothing to other machines. So it is left out like a mount, and what it has replaced is not deleted.
+func (sc *scanner) noteLocalLink(path string, kind safefs.Kind) {
+	if sc.unstorable.LacksSymlinks() && sc.rules.NoteLink(path, kind == safefs.Symlink) {
+		sc.mountChanged(path)
+	}
+}

@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/folder/ignore"
+)
+
+// in16 returns ASCII in UTF-16, as PowerShell writes it.
+func in16(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+}
+
+// TestRulesAsTheyAreSaved saves a rule file in one way after the other, and restarts the node each time: what it leaves
+// out is never sent, and what is not sure is told.
+func TestRulesAsTheyAreSaved(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "a", tree{rule: in16("node_modules/\r\nB*ro\r\n"), "node_modules/x": "x", "Büro": "b", "f": "f"})
+	for _, row := range []struct{ name, text, reported string }{
+		{"UTF-16", "", ""},
+		{"an old code page", "node_modules/\r\nB\xfcro\r\n", "line 2 "},
+		{"carriage returns", "node_modules/\rBüro\r", ""},
+		{"too long", "node_modules/\nBüro\n" + strings.Repeat("# long\n", ignore.MaxSize/7), "1 MiB"},
+	} {
+		if row.text != "" {
+			a.write(rule, row.text)
+		}
+		for range 2 {
+			eventually(t, row.name, func() string {
+				if reported := a.problemAt(rule); (reported == "") != (row.reported == "") || !strings.Contains(reported, row.reported) {
+					return "told: " + reported
+				}
+				return ""
+			})
+			a.write("node_modules/x", row.name)
+			settled(t, a)
+			if got := a.agreed(); slices.Contains(got, "node_modules") || slices.Contains(got, "Büro") || !slices.Contains(got, "f") {
+				t.Fatalf("%s: got %q agreed, want f, and not what is left out", row.name, got)
+			}
+			settled(t, a)
+			if err := a.end(); err != nil {
+				t.Fatal(err)
+			}
+			a.start()
+			settled(t, a)
+		}
+	}
+	a.write(rule, "node_modules/\n")
+	until(t, "all else is sent again, and nothing is told", func() bool {
+		return a.problemAt(rule) == "" && slices.Contains(a.agreed(), "Büro") && !slices.Contains(a.agreed(), "node_modules")
+	})
+}
+
+// TestRulesWhileTheyAreSaved stops in the middle of each way to save a rule file. Neither this node nor its peer may
+// send what the earlier rules ignore, and a new pattern applies at once.
+func TestRulesWhileTheyAreSaved(t *testing.T) {
+	t.Parallel()
+	for name, part := range map[string]string{"emptied": "", "cut short": "new\n", "removed": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := startNode(t, "a", tree{rule: "x\ny\n", "x": "x", "f": "f"})
+			b := startNode(t, "b", tree{rule: "x\ny\n", "y": "y"})
+			connect(a, b)
+			settled(t, a, b)
+			began := time.Now()
+			f, err := os.OpenFile(a.path(rule), os.O_WRONLY|os.O_TRUNC, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			if _, err := f.WriteString(part); err != nil {
+				t.Fatal(err)
+			}
+			if name == "removed" {
+				f.Close()
+				a.remove(rule)
+			}
+			a.inLoop(func(r *Replica) { r.scanner.scanPath(rule, changecheck.ByEvent) })
+			if part != "" {
+				a.write("new", "new")
+			}
+			for _, content := range []string{"1", "22", "333"} { // time for a mistake to reach the peer
+				a.write("f", content)
+				until(t, "b has the edit", func() bool { return b.tree()["f"] == content })
+			}
+			got, rules := a.agreed(), b.tree()[rule]
+			if time.Since(began) < time.Second && (!slices.Equal(got, []string{rule, "f"}) || rules != "x\ny\n") {
+				t.Errorf("during the save, %q is synced and b has the rules %q; want no change", got, rules)
+			}
+			a.write(rule, "new\ny\n")
+			f.Close()
+			until(t, "the new rules apply", func() bool { return b.tree()["x"] == "x" && b.tree()[rule] == "new\ny\n" })
+		})
+	}
+}
+
+// TestOwnRulesAsTheyAreSaved has somebody edit this machine's own patterns in another editor.
+func TestOwnRulesAsTheyAreSaved(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "a", tree{"f": "f"})
+	var path string
+	a.inLoop(func(r *Replica) { path, _, _ = r.rules.OwnProblem() })
+	for text, reported := range map[string]string{in16("*.tmp\r\n"): "", "# gr\xfcn\n*.t\xfcp\n*.tmp\n": "line 2 "} {
+		if err := a.end(); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		a.write("x.tmp", text)
+		a.start()
+		settled(t, a)
+		if got := a.agreed(); !slices.Equal(got, []string{"f"}) {
+			t.Errorf("%q: got %q agreed, want f alone", text, got)
+		}
+		if got := a.problemAt(path); (got == "") != (reported == "") || !strings.Contains(got, reported) {
+			t.Errorf("%q: told %q, want %q", text, got, reported)
+		}
+	}
+}

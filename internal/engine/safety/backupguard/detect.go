@@ -1,0 +1,69 @@
+package backupguard
+
+import (
+	"os"
+	"path/filepath"
+
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+)
+
+// A Start is what is known when the daemon starts.
+type Start struct {
+	Folder  *folder.Folder
+	Meta    index.Meta // as the last run left it
+	Unclean bool       // the machine may have lost power
+}
+
+// Detect compares the folder's generation with the index. It returns how they mismatch, if they do, and the generation
+// that the folder has.
+func Detect(s Start) (index.Mismatch, uint64) {
+	g, number := read(s.Folder.Root), s.Meta.Generation
+	if g.Number == 0 || number == 0 {
+		return index.Mismatch{}, g.Number
+	}
+	lostWrite := s.Unclean && !g.touched && number-g.Number == 1 // by a disk that ignores flushes
+	leftByCrash := g.Number == number+1 && !s.Meta.Clean && !g.touched
+	switch {
+	case g.Number < number && !lostWrite:
+		return g.oldFolder(), g.Number
+	case g.Number > number && !leftByCrash:
+		return g.oldState(), g.Number
+	case s.Folder.MayLackFiles, g.replaced, g.rounded(), g.undated() && s.stateIsUndated():
+		return s.currentCopy(g), g.Number
+	}
+	return index.Mismatch{}, g.Number
+}
+
+// currentCopy describes a copy of the folder that fits the state. The mismatch is stored, because the new inodes must
+// not mislead a restart during the first scan.
+func (s Start) currentCopy(g stored) index.Mismatch {
+	m := g.oldFolder()
+	if m.Kind = index.Together; s.Folder.NewRoot || s.Folder.MayLackFiles {
+		m.Kind, m.Partial = index.NewDisk, s.Folder.MayLackFiles
+	}
+	return m
+}
+
+// stateIsUndated reports whether the state is a copy that has not kept its dates. The node's key is never rewritten.
+func (s Start) stateIsUndated() bool {
+	key, err := os.Stat(filepath.Join(s.Folder.State, "key"))
+	return err == nil && !s.Folder.Portable && key.ModTime().UnixNano() > s.Meta.Written+int64(writeLag)
+}
+
+// oldFolder describes the old folder in which g was found.
+func (g stored) oldFolder() index.Mismatch {
+	if g.undated() {
+		return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: index.Undated}
+	}
+	return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: max(g.Time, g.info.CTime), Rounded: g.rounded()}
+}
+
+// oldState describes the folder in which g was found, for a state that is older. The folder may be a copy, too.
+func (g stored) oldState() index.Mismatch {
+	m := index.Mismatch{Kind: index.OldState, AsOf: g.Synced}
+	if g.touched {
+		m.Restored, m.Rounded = g.oldFolder().Restored, g.rounded()
+	}
+	return m
+}

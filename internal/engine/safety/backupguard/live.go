@@ -1,0 +1,131 @@
+package backupguard
+
+import (
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+)
+
+// A backup may be restored while the daemon runs. That shows when the generation goes back. Events are then judged like
+// the finds of a first scan, until the tool has been quiet for a while.
+//
+// The tool may replace some of the user's files before it reaches the generation. So when a file goes back in time, all
+// changes that may come from a backup wait for a moment.
+
+const (
+	suspectTime = 500 * time.Millisecond // how long changes wait after a file has gone back in time
+	restoreTime = 5 * time.Second        // how long a restore counts as going on after its last change
+	stallTime   = time.Minute            // how long a tool may stall in the middle of a file
+)
+
+// live is the state of a Guard about a restore during this run.
+type live struct {
+	lookedAt       index.Disk // the generation file when it was last read
+	suspectUntil   time.Time  // zero: no change waits
+	restoringUntil time.Time  // zero: no restore is going on
+}
+
+// NoticeRestore reports whether the folder has got an old generation since the last call. It then sets Mismatch.
+func (g *Guard) NoticeRestore(now time.Time) bool {
+	info, err := g.Folder.Root.Lstat(folder.GenerationPath)
+	file := index.Disk{Inode: info.Inode, Size: info.Size, MTime: info.MTime, CTime: info.CTime}
+	if err != nil || file == g.lookedAt {
+		return false
+	}
+	g.lookedAt = file
+	found, old := g.readOld()
+	if !old || len(g.Sessions.SeenByMembers()) == 0 {
+		return false
+	}
+	if !g.Restoring() {
+		g.Log.Warn(oldFolderWarning)
+	}
+	g.Mismatch, g.restoringUntil = found.oldFolder(), now.Add(restoreTime)
+	return true
+}
+
+// readOld returns the folder's generation, and whether that is older than the last one that this run has left there.
+// Any goroutine may call it.
+func (g *Guard) readOld() (found stored, old bool) {
+	written := g.written.Load()
+	found = read(g.Folder.Root)
+	old = found.Number != 0 && found.Number < written
+	return found, old && read(g.Folder.Root).Generation == found.Generation // a read may overlap a write
+}
+
+// mayOverwrite reports whether the folder's generation can be replaced. An old one is the only evidence of a restore
+// until the index has the mismatch. due says that it is an old one that has served its purpose.
+func (g *Guard) mayOverwrite(meta *index.Meta) (may, due bool) {
+	found, old := g.readOld()
+	if !old {
+		return true, false
+	}
+	saved := g.Index.Meta().Mismatch
+	may = len(meta.Members) == 0 || saved.AsOf == found.Time && !saved.Scanned
+	return may, may
+}
+
+// NoteChange notes a change that an event has reported, and that is not a rename. have is nil for a deletion.
+func (g *Guard) NoteChange(path string, have *merkle.Attributes, disk index.Disk, now time.Time) {
+	if have == nil || have.Kind != merkle.File || !isBackdated(disk) {
+		return
+	}
+	d := Difference{Synced: g.Catalog.Tree.Get(path), Have: have}
+	if d.older() || d.alike() && IsRounded(have.MTime, d.Synced.MTime) {
+		g.suspectUntil = now.Add(suspectTime)
+	}
+}
+
+// isBackdated reports whether the mtime of a file is clearly earlier than its last change.
+func isBackdated(disk index.Disk) bool { return disk.CTime-disk.MTime > int64(writeLag) }
+
+// Delays reports whether a change has to wait because a restore may have begun. have is nil for a deletion.
+func (g *Guard) Delays(have *merkle.Attributes, disk index.Disk) bool {
+	return !g.suspectUntil.IsZero() && (have == nil || have.Kind == merkle.Dir || isBackdated(disk))
+}
+
+// Restores reports whether a change that an event has reported may come from a restore that is going on.
+// synced is the version that it replaces, or nil.
+func (g *Guard) Restores(synced *merkle.Entry, have *merkle.Attributes, disk index.Disk) bool {
+	if g.restoringUntil.IsZero() || have != nil && g.isHalfWritten(synced, disk) {
+		return false
+	}
+	return have == nil || have.Kind == merkle.Dir || g.Mismatch.Restored == index.Undated || disk.MTime < g.Mismatch.Restored
+}
+
+// isHalfWritten reports whether synced may be the tool's own work: a file that it had removed or emptied, and that was
+// published before the restore was noticed. What the tool has written there since must replace that.
+func (g *Guard) isHalfWritten(synced *merkle.Entry, written index.Disk) bool {
+	if synced == nil || synced.Version.Author != g.Folder.Marker.Node {
+		return false
+	}
+	empty := synced.Kind == merkle.Tombstone || synced.Kind == merkle.File && synced.Size == 0
+	return empty && time.Unix(0, written.CTime).Sub(time.UnixMicro(int64(synced.Version.Stamp))) < stallTime
+}
+
+// NoteRestored notes that a change has come from an old copy.
+func (g *Guard) NoteRestored(now time.Time) {
+	if !g.restoringUntil.IsZero() {
+		g.restoringUntil = now.Add(restoreTime)
+	}
+}
+
+// Restoring reports whether a restore is going on.
+func (g *Guard) Restoring() bool { return !g.restoringUntil.IsZero() }
+
+// Expire ends the waiting and the restore if their times have passed. If either has not ended before, it returns when
+// the loop needs its next turn.
+func (g *Guard) Expire(now time.Time) (wait time.Duration, ok bool) {
+	wait = restoreTime
+	for _, until := range [...]*time.Time{&g.suspectUntil, &g.restoringUntil} {
+		if until.IsZero() {
+			continue
+		}
+		if wait, ok = min(wait, max(0, until.Sub(now))), true; !now.Before(*until) {
+			*until = time.Time{}
+		}
+	}
+	return wait, ok
+}

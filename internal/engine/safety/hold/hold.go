@@ -1,0 +1,118 @@
+// Package hold says what it means that a local change is held: one table has the rules and the text of each reason. The
+// index stores the reason, so a restart changes neither. Units extends a hold to the rest of a repository or database.
+package hold
+
+import (
+	"time"
+
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+)
+
+// A Hold is an index.Hold with its rules.
+type Hold index.Hold
+
+// New returns a hold that begins now.
+func New(reason index.HoldReason, now time.Time) Hold {
+	return Hold{Reason: reason, Since: now.UnixNano()}
+}
+
+// Began returns when the change was first held.
+func (h Hold) Began() time.Time { return time.Unix(0, h.Since) }
+
+// A Trait is what several reasons have in common.
+type Trait uint8
+
+// The traits.
+const (
+	Burst   Trait = 1 << iota // it counts towards a burst
+	OldCopy                   // the file may come from a backup, so an edit of it has not seen the synced version
+	Yields                    // a peer's version replaces it, and nothing waits for the user
+	Damage                    // no user has made it
+	Refused                   // a lock forbids it
+)
+
+// A rule is the meaning of a reason.
+type rule struct {
+	traits        Trait
+	kind          string // as in control.Held; "": by what was done to the file
+	cause, remedy string
+}
+
+const (
+	decide    = "resonate held approve, or resonate held revert"
+	awaitPeer = "wait for a peer, or resonate held approve"
+	oldCopy   = "the folder or its state seems to be restored from a backup, moved, or added again, so this may be an old version rather than your change"
+	repaired  = "; the peers' version replaces it as soon as one is connected"
+)
+
+var rules = map[index.HoldReason]rule{
+	index.HeldBurst:      {Burst, "", "many files were deleted or rewritten at once", decide},
+	index.HeldUnselected: {Burst, "", "files were deleted in a directory that is not selected here", decide},
+	index.HeldUnsent:     {0, "", "changed in an unselected directory, where the previous release sent no changes", decide},
+	index.HeldResized: {
+		Burst, "", "files were missing when the file system had lost or gained over a tenth of its capacity: a disk may have dropped out",
+		"bring the disk back; or resonate held revert to download the files, or resonate held approve if you have deleted them",
+	},
+	index.HeldLocal: {
+		Yields, "local", "changed here, and this node is receive-only",
+		"resonate held revert, or to send such changes: resonate config set mode=both",
+	},
+	index.HeldLocalCopy: {Yields | OldCopy, "local", oldCopy, "resonate held revert"},
+	index.HeldOldCopy:   {OldCopy, "old-copy", oldCopy, decide},
+	index.HeldOldState: {
+		Yields, "local", "this node's state is older than its folder: waiting to compare the file with a peer's", awaitPeer,
+	},
+	index.HeldGoneBack: {
+		OldCopy, "old-copy", "several files have gone back to earlier versions, as if from a backup",
+		"resonate held approve if you meant that, or else resonate held revert",
+	},
+	index.HeldDamaged: {Damage, "suspect", "the file is damaged, or a change of it was being undone when the daemon exited" + repaired, awaitPeer},
+	index.HeldDebris:  {Damage, "suspect", "the crash left this file empty or all zeros" + repaired, awaitPeer},
+	index.HeldLocked:  {Refused, "locked", "being undone: ", "wait for a peer that has it"},
+}
+
+// Is reports whether the reason has one of the traits in t.
+func (h Hold) Is(t Trait) bool { return rules[h.Reason].traits&t != 0 }
+
+// NeedsUser reports whether the hold lasts until the user approves or reverts it, and peers' versions wait for that.
+func (h Hold) NeedsUser() bool { return h.Fact() == reconcile.HeldForApproval }
+
+// IsReverted reports whether the change is being undone at the user's request, or as an outdated version.
+func (h Hold) IsReverted() bool { return h.Reverting && !h.Is(Damage|Refused) }
+
+// NeedsPath reports whether an approval covers the change only if the user names a path.
+func (h Hold) NeedsPath() bool { return h.Reverting && !h.Is(Damage) }
+
+// Fact returns what reconcile has to know of the hold.
+func (h Hold) Fact() reconcile.Held {
+	switch {
+	case h.Reason == 0:
+		return reconcile.NotHeld
+	case h.Reverting:
+		return reconcile.Undoing
+	case h.Is(Yields):
+		return reconcile.HeldLocal
+	}
+	return reconcile.HeldForApproval
+}
+
+// Store puts the hold into a record, with the flag that earlier releases read.
+func (h Hold) Store(rec *index.Record) {
+	rec.Hold = index.Hold(h)
+	rec.Held = h.Is(OldCopy) || h.Is(Burst) && !h.Reverting
+}
+
+// Stored returns the hold of a record. Earlier releases stored no reason, which then follows from the mismatch.
+func Stored(rec index.Record, meta func() index.Meta) Hold {
+	if _, known := rules[rec.Hold.Reason]; known {
+		return Hold(rec.Hold)
+	}
+	if !rec.Held {
+		return Hold{}
+	}
+	if meta().Mismatch.Kind != 0 {
+		return Hold{Reason: index.HeldOldCopy, Reverting: rec.Suspect}
+	}
+	return Hold{Reason: index.HeldBurst}
+}

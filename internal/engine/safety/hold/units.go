@@ -1,0 +1,148 @@
+package hold
+
+import (
+	"resonate/internal/folder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+)
+
+// Units holds a repository or a database as a whole. While one of its files is an old copy, this node and its peers
+// have different versions of the unit, and what is written for one would corrupt the other. So no change passes in
+// either direction, except new git objects, which replace nothing.
+type Units struct {
+	Folder *folder.Folder
+	Tree   *merkle.Tree
+	// At returns the hold of a path or the zero Hold, and what is on the disk there: nil for a deletion.
+	At func(path string) (Hold, *merkle.Attributes)
+	// Any reports whether anything is held.
+	Any func() bool
+
+	repositories map[appfiles.Unit]map[string]bool // their synced files that are or were held as old copies
+}
+
+// Note is called with each path that gets a hold.
+func (x *Units) Note(path string, h Hold) {
+	u, _ := appfiles.InRepository(path)
+	if u.Kind != appfiles.Git || !h.Is(OldCopy) || !x.Tree.Get(path).Live() {
+		return
+	}
+	if x.repositories == nil {
+		x.repositories = make(map[appfiles.Unit]map[string]bool)
+	}
+	if x.repositories[u] == nil {
+		x.repositories[u] = make(map[string]bool)
+	}
+	x.repositories[u][path] = true
+}
+
+// Of is appfiles.Of for this folder. A synced file that is missing may have been a database.
+func (x *Units) Of(path string) (appfiles.Unit, appfiles.Role) {
+	return appfiles.Of(path, func(path string) bool {
+		return appfiles.IsDatabase(x.Folder.Root.OpenFile)(path) || x.Tree.Get(path).Live() && x.Folder.DiskAt(path).Kind == 0
+	})
+}
+
+// Binds returns the hold of a file if it concerns the rest of its unit: the file has another content than the peers
+// have. A journal that the peers lack concerns nothing, because it leaves before its database is replaced.
+func (x *Units) Binds(path string) (h Hold, ok bool) {
+	h, have := x.At(path)
+	if !h.Is(OldCopy | Burst) {
+		return h, false
+	}
+	u, role := x.Of(path)
+	synced := x.Tree.Get(path)
+	switch u.Kind {
+	case appfiles.Git:
+		return h, h.Is(OldCopy) && reconcile.Destroys(synced, have)
+	case appfiles.SQLite:
+		return h, reconcile.Destroys(synced, have) || role == appfiles.Data && !synced.Live()
+	}
+	return h, false
+}
+
+// partner returns a file that is read together with path, and has a hold that binds and matches.
+func (x *Units) partner(path string, match func(Hold) bool) (string, Hold) {
+	for _, other := range appfiles.ReadWith(path) {
+		if h, ok := x.Binds(other); ok && match(h) {
+			return other, h
+		}
+	}
+	return "", Hold{}
+}
+
+// member is partner for all other files of path's repository.
+func (x *Units) member(path string, match func(Hold) bool) (string, Hold) {
+	u, _ := appfiles.InRepository(path)
+	for other := range x.repositories[u] {
+		h, ok := x.Binds(other)
+		if ok && other != path && match(h) {
+			return other, h
+		}
+		if h.Reason == 0 {
+			delete(x.repositories[u], other)
+		}
+	}
+	return "", Hold{}
+}
+
+func anyHold(Hold) bool { return true }
+
+// Joins returns the hold that a local change of a content has to share, or the zero Hold. A repository that is being
+// reverted needs no user, and holds only what could lose commits: deletions, and a ref that hides a packed one.
+func (x *Units) Joins(path string, deleted bool) Hold {
+	other, h := x.partner(path, anyHold)
+	switch {
+	case other != "":
+	case deleted:
+		_, h = x.member(path, anyHold)
+	case !appfiles.IsObject(path):
+		_, h = x.member(path, Hold.NeedsUser)
+	}
+	return Hold{Reason: h.Reason}
+}
+
+// Below returns the hold that the removal of a directory has to share, or the zero Hold. The peers still have a held
+// file in it, and would create the directory again.
+func (x *Units) Below(dir string) Hold {
+	for path, e := range x.Tree.All(dir) {
+		if h, _ := x.At(path); e.Live() && h.NeedsUser() {
+			return Hold{Reason: h.Reason}
+		}
+	}
+	return Hold{}
+}
+
+// Awaited returns the held file that an incoming version of path has to wait for, or "".
+func (x *Units) Awaited(path string, deleted bool) (other string) {
+	if _, role := appfiles.Of(path, appfiles.ByName); role == appfiles.Journal { // even the synced one does not fit yet
+		other, _ = x.partner(path, anyHold)
+		return other
+	}
+	if h, _ := x.At(path); h.Reverting || appfiles.IsObject(path) && !deleted {
+		return ""
+	}
+	if other, _ = x.partner(path, Hold.NeedsUser); other == "" {
+		other, _ = x.member(path, Hold.NeedsUser)
+	}
+	return other
+}
+
+// Complete adds to the chosen paths the other held files of their units. held lists all held paths. Files of a
+// repository that are being reverted are left out: the user has not asked to delete the peers' newer objects.
+func (x *Units) Complete(chosen map[string]bool, held []string) {
+	units := make(map[appfiles.Unit]bool)
+	for path := range chosen {
+		u, _ := appfiles.Of(path, appfiles.ByName)
+		units[u] = true
+	}
+	for _, path := range held {
+		if u, _ := appfiles.Of(path, appfiles.ByName); chosen[path] || !units[u] {
+			continue
+		}
+		h, _ := x.At(path)
+		if u, _ := x.Of(path); u.Kind == appfiles.SQLite || u.Kind == appfiles.Git && !h.Reverting {
+			chosen[path] = true
+		}
+	}
+}

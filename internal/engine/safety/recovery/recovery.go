@@ -1,0 +1,139 @@
+// Package recovery finishes, at the start, what an earlier run had begun and not committed to the index.
+//
+// It compares each intent in the log with the disk, and completes or undoes it, with one function for each kind
+// (intent.go). It loads the state that was logged before a message revealed it (log.go). It undoes the uploads that
+// nobody can know of (puts.go). Last, it checks each temporary file before removing it (temporary.go). Package crash
+// has the rules that apply after a loss of power.
+package recovery
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"resonate/internal/engine/disk/placer"
+	"resonate/internal/engine/disk/tempfiles"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/auditlog"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/intent"
+	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/transfer"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+)
+
+// A Host is what recovery needs of its replica.
+type Host interface {
+	// Moved and Removed change the tree as a move or a recursive deletion has changed the disk.
+	Moved(from, to string, by reconcile.Author, note *merkle.Entry)
+	Removed(path string, by reconcile.Author)
+	// MatchesRecords reports whether the directory at holds exactly what is recorded below dir.
+	MatchesRecords(dir, at string) bool
+	// KeepsMTime reports whether d has the mtime of e, as far as this disk can store it.
+	KeepsMTime(d index.Disk, e *merkle.Entry) bool
+	// InWritable runs change while the directory of a path is writable.
+	InWritable(path string, change func() error) error
+	// ResumeBatch queues the parts of a batch that are not applied yet. It returns the temporary files that they use.
+	ResumeBatch(intents []index.Intent) map[string]bool
+}
+
+// Records changes the record and the entry of one path, with all that the replica derives from them.
+type Records interface {
+	// Load replaces the indexed state of a path by the logged one.
+	Load(path string, rec index.Record)
+	// SetDisk records what is on disk at a path, and DropDisk that nothing is.
+	SetDisk(path string, d index.Disk, blocks merkle.BlockList)
+	DropDisk(path string)
+	// RecordOtherNames copies the record of a path to its hard links. before is the record that it had.
+	RecordOtherNames(path string, before index.Disk)
+	// PutEntry puts an entry into the tree. Published does that for a change that this node has published.
+	PutEntry(path string, e *merkle.Entry)
+	Published(path string, e *merkle.Entry)
+}
+
+// Config has the dependencies of a recovery.
+type Config struct {
+	Unclean  bool        // the machine has lost power, or has crashed
+	Deletion merkle.Hash // the fingerprint of a deletion in index.Record.Unwanted
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Journal  *auditlog.Writer
+	Temps    *tempfiles.Manager
+	Parts    *transfer.Parts
+	Sessions *session.Manager
+	Crash    *lineage.Lineage
+	Host     Host
+	Records  Records
+	Log      *slog.Logger
+}
+
+// A run is one recovery.
+type run struct {
+	Config
+	self  merkle.NodeID
+	root  *safefs.Root
+	place placer.Direct
+	tree  *merkle.Tree
+}
+
+// Run recovers from the intents that the last run has left. Call it before the replica's loop runs.
+func Run(c Config, intents []index.Intent) error {
+	r := &run{Config: c, self: c.Folder.Marker.Node, root: c.Folder.Root, place: placer.NewDirect(c.Folder, c.Temps), tree: &c.Catalog.Tree}
+	return r.recover(r.undoPuts(intents))
+}
+
+// recover adds the swaps that have happened to the tree, and checks each temporary file before removing it.
+func (r *run) recover(intents []index.Intent) error {
+	intents = r.withoutVoid(intents)
+	r.returnEvicted(intents)
+	announced := r.replay(intents)
+	if r.Unclean {
+		r.recoverUndone(intents)
+	}
+	incoming := r.Host.ResumeBatch(intents)
+	held := heldFiles(r.root)
+	lastWith := make(map[string]int) // a swap that has waited for its flush has two intents with one temporary file
+	for n, i := range intents {
+		lastWith[i.Temp] = n
+	}
+	for n, i := range intents {
+		var err error
+		if last, ok := announced[i.Path]; ok && last > n && intent.KindOf(i) != intent.KindBatchPart { // its outcome is logged
+			if lastWith[i.Temp] == n {
+				err = r.recoverLeft(i)
+			}
+		} else if err = r.endSwap(i, held); err != nil {
+			err = fmt.Errorf("finish the swap of %s: %w", i.Path, err)
+		} else {
+			err = r.recoverIntent(i, intents[n+1:])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if r.Unclean {
+		r.replayProved(intents)
+		r.Crash.Recovered()
+	}
+	return r.clearTemporary(incoming)
+}
+
+// withoutVoid drops the intents of scripts' changes that were undone.
+func (r *run) withoutVoid(intents []index.Intent) []index.Intent {
+	void := make(map[merkle.Stamp]bool)
+	for _, i := range intents {
+		if intent.KindOf(i) == intent.KindVoid {
+			void[intent.VoidStamp(i)] = true
+		}
+	}
+	if len(void) == 0 {
+		return intents
+	}
+	return slices.DeleteFunc(intents, func(i index.Intent) bool {
+		return i.Entry != nil && i.Entry.Version.Author == r.self && void[i.Entry.Version.Stamp]
+	})
+}

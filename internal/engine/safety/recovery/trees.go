@@ -1,0 +1,127 @@
+package recovery
+
+import (
+	"slices"
+	"strings"
+
+	"resonate/internal/engine/state/intent"
+	"resonate/internal/engine/state/lineage"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
+	"resonate/internal/folder/samefile"
+	"resonate/internal/reconcile"
+	"resonate/pkg/fs/safefs"
+)
+
+// This file recovers the moves and the recursive deletions.
+
+// whereNow returns the current name of path, after the moves among later.
+func (r *run) whereNow(path string, later []index.Intent) string {
+	for n, i := range later {
+		if !intent.KindOf(i).IsMove() || folder.Allowed(i.Path) != nil || !folder.Below(i.From)(path) {
+			continue
+		}
+		info, err := r.root.Lstat(r.whereNow(i.Path, later[n+1:]))
+		if err == nil && r.resembles(i.Disk, info) {
+			path = i.Path + path[len(i.From):]
+		}
+	}
+	return path
+}
+
+// replacedByMove reports whether one of the intents has renamed what info describes to path, where the index still has
+// something else. A move needs a free path, so that was deleted.
+func (r *run) replacedByMove(path string, info safefs.Info, intents []index.Intent) bool {
+	return !r.resembles(r.Catalog.CurrentDisk(path), info) && slices.ContainsFunc(intents, func(i index.Intent) bool {
+		return i.Path == path && intent.KindOf(i).IsMove() && r.resembles(i.Disk, info)
+	})
+}
+
+// recoverMove applies a move to the tree if it has happened on disk.
+func (r *run) recoverMove(i index.Intent, info safefs.Info) {
+	if r.finishCaseRename(i) {
+		info, _ = r.root.Lstat(i.Path)
+	}
+	alike := folder.KindOf(info.Kind) == i.Disk.Kind && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
+	arrived := info.Kind != 0 && (r.resembles(i.Disk, info) || r.Unclean && alike) // see wasPut
+	old, err := r.root.Lstat(i.From)
+	reused := err == nil && info.Kind == safefs.Dir && r.resembles(i.Disk, info) && !r.resembles(i.Disk, old)
+	if arrived && folder.Absent(err) || reused {
+		r.enterMove(i)
+	}
+}
+
+// recoverAnnouncedMove applies a user's move to the tree. After a loss of power the disk has to confirm it.
+func (r *run) recoverAnnouncedMove(i index.Intent, info safefs.Info) {
+	if r.Unclean {
+		r.recoverMove(i, info)
+	} else {
+		r.enterMove(i)
+	}
+}
+
+// enterMove applies a move to the tree, unless the index has it already.
+func (r *run) enterMove(i index.Intent) {
+	if folder.Allowed(i.From) != nil || !r.tree.Get(i.From).Live() || r.tree.Get(i.Path).Live() {
+		return
+	}
+	from := r.Catalog.CurrentDisk(i.From)
+	unnumbered := isFileOrLink(from.Kind) && from.Inode == 0 // as recoverEntry leaves it after a power loss
+	if r.isRecorded(i, i.From) || unnumbered && samefile.Alike(from, i.Disk) {
+		r.Host.Moved(i.From, i.Path, r.moverOf(i), i.Note)
+		r.Journal.Recovered(i.Path, i.From, i.Entry)
+	}
+}
+
+// moverOf returns the author of a move. After a loss of power the tree may lack versions that this node had sent before
+// its own move, so the entries of that move need gaps.
+func (r *run) moverOf(i index.Intent) reconcile.Author {
+	by := lineage.AuthorOf(i.Entry.Version)
+	if r.Unclean && intent.KindOf(i) == intent.KindAnnouncedMove {
+		by.Uncertain = reconcile.Uncertainty{First: by.Stamp}
+	}
+	return by
+}
+
+// finishCaseRename completes an interrupted move through a temporary name. It reports whether i is such a move.
+func (r *run) finishCaseRename(i index.Intent) bool {
+	if i.Temp == "" {
+		return false
+	}
+	if info, err := r.root.Lstat(i.Temp); err == nil && r.same(i.Disk, info) != samefile.No {
+		if err := r.place.Rename("recover.respell", i.Temp, i.Path); err != nil {
+			r.Log.Warn("cannot complete a move", "from", i.From, "to", i.Path, "cause", err)
+		}
+	}
+	return true
+}
+
+// recoverRemoveTree applies a recursive deletion to the tree if it has happened on disk.
+func (r *run) recoverRemoveTree(i index.Intent, info safefs.Info) {
+	if info.Kind != 0 || !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") {
+		return
+	}
+	if away, err := r.root.Lstat(i.Temp); err != nil || r.same(i.Disk, away) == samefile.No {
+		return
+	}
+	// A kill may have come before the check that finds a user's write. After a power loss the records prove nothing.
+	written := !r.Unclean && r.tree.Get(i.Path).Live() && !r.Host.MatchesRecords(i.Path, i.Temp)
+	if !written || r.Host.InWritable(i.Path, func() error { return r.place.Rename("recover.back", i.Temp, i.Path) }) != nil {
+		r.enterRemoval(i)
+	}
+}
+
+// recoverAnnouncedRemoval applies a user's recursive deletion to the tree. After a loss of power the scan decides.
+func (r *run) recoverAnnouncedRemoval(i index.Intent) {
+	if !r.Unclean {
+		r.enterRemoval(i)
+	}
+}
+
+// enterRemoval applies a recursive deletion to the tree, unless the index has it already.
+func (r *run) enterRemoval(i index.Intent) {
+	if r.tree.Get(i.Path).Live() && r.isRecorded(i, i.Path) {
+		r.Host.Removed(i.Path, lineage.AuthorOf(i.Entry.Version))
+		r.Journal.Recovered(i.Path, "", i.Entry)
+	}
+}

@@ -1,0 +1,174 @@
+package folder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+)
+
+// A chain reads the blocks of a version in the history: from its own file, and if that is a difference, from the newer
+// versions up to the first whole one. A read may fail unless the caller holds Folder.thinning.
+type chain struct {
+	fo    *Folder
+	list  merkle.BlockList
+	where map[merkle.Hash]blockLocation
+	buf   []byte
+
+	file *os.File // the file that was read last
+	name string   // its name
+}
+
+type blockLocation struct {
+	file string
+	at   int64
+}
+
+// versions returns all files in the history that are versions of the same path as file, oldest first. If a crash has
+// left a version twice, it returns only the whole one.
+func (fo *Folder) versions(file string) (files []string, err error) {
+	dir, name := path.Split(file)
+	base, _, _ := parseKept(name)
+	entries, err := fo.Root.ReadDir(path.Clean(dir))
+	for _, e := range entries {
+		if other, _, ok := parseKept(e.Name); ok && other == base && fo.Root.KindAt(dir+e.Name, e) == safefs.File {
+			files = append(files, dir+e.Name)
+		}
+	}
+	slices.Sort(files) // names sort by time, and a difference before its whole file
+	for i := len(files) - 1; i > 0; i-- {
+		if isDifference(files[i-1]) && wholePath(files[i-1]) == files[i] {
+			files = slices.Delete(files, i-1, i)
+		}
+	}
+	return files, err
+}
+
+// indexOf returns the block index of a version in the history. For a whole version it reads the entire file.
+func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) {
+	f, err := fo.Root.OpenFile(file)
+	if err != nil {
+		return blockIndex{}, err
+	}
+	defer f.Close()
+	info, err := safefs.Fstat(f)
+	if err != nil {
+		return blockIndex{}, err
+	}
+	if isDifference(file) {
+		return readDifference(f, info.Size)
+	}
+	list, err := merkle.SplitAt(fo.Reader(ctx, f, true), info.Size, 1, nil)
+	return indexOfWhole(list), err
+}
+
+// openChain locates the needed blocks of the version files[0], whose index is x. The other files are the newer
+// versions. If needed is nil, it locates all blocks.
+func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, needed []bool) (*chain, error) {
+	c := &chain{fo: fo, list: x.list, where: make(map[merkle.Hash]blockLocation), buf: make([]byte, merkle.MaxBlock)}
+	missing := make(map[merkle.Hash]bool)
+	for i, b := range x.list {
+		if !IsHole(b) && (needed == nil || needed[i]) {
+			missing[b.Hash] = true
+		}
+	}
+	for i, file := range files {
+		if i > 0 {
+			var err error
+			if x, err = fo.indexOf(ctx, file); err != nil {
+				return nil, fmt.Errorf("%s: %w", file, err)
+			}
+		}
+		for hash, at := range x.at {
+			if missing[hash] {
+				c.where[hash] = blockLocation{file, at}
+				delete(missing, hash)
+			}
+		}
+		if len(missing) == 0 {
+			return c, nil
+		}
+	}
+	return nil, errNoBase
+}
+
+var errNoBase = errors.New("it is stored as a difference from a newer version, which was changed or removed by hand")
+
+// read returns a verified block. It is valid until the next call.
+func (c *chain) read(b merkle.Block) (data []byte, err error) {
+	data, p := c.buf[:b.Size], c.where[b.Hash]
+	if IsHole(b) {
+		clear(data)
+		return data, nil
+	}
+	if p.file != c.name {
+		c.close()
+		if c.file, err = c.fo.Root.OpenFile(p.file); err != nil {
+			return nil, err
+		}
+		c.name = p.file
+	}
+	if _, err := c.file.ReadAt(data, p.at); err != nil {
+		return nil, fmt.Errorf("read %s: %w", p.file, err)
+	}
+	if merkle.HashBlock(data) != b.Hash {
+		return nil, fmt.Errorf("%s: %w", p.file, errBadDifference)
+	}
+	return data, nil
+}
+
+func (c *chain) close() {
+	if c.file != nil {
+		c.file.Close() // it was only read
+		c.file, c.name = nil, ""
+	}
+}
+
+// openDifference locates all blocks of the version that a difference encodes. The caller holds Folder.thinning.
+func (fo *Folder) openDifference(ctx context.Context, difference string) (*chain, error) {
+	files, err := fo.versions(difference)
+	i := slices.IndexFunc(files, func(f string) bool { return f >= difference })
+	if err != nil || i < 0 || files[i] != difference && files[i] != wholePath(difference) {
+		return nil, errors.Join(err, fmt.Errorf("%s: %w", difference, os.ErrNotExist))
+	}
+	x, err := fo.indexOf(ctx, files[i])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", difference, err)
+	}
+	return fo.openChain(ctx, files[i:], x, nil)
+}
+
+// writeTo writes all blocks, and closes the chain.
+func (c *chain) writeTo(w io.Writer) error {
+	defer c.close()
+	for _, b := range c.list {
+		data, err := c.read(b)
+		if err == nil {
+			_, err = w.Write(data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expand reconstructs the version that a difference encodes in a new file.
+func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) error {
+	_ = fo.lockHistory() // on error, try anyway: the version may not need an unfinished patch's blocks
+	defer fo.thinning.Unlock()
+	c, err := fo.openDifference(ctx, difference)
+	if err == nil {
+		err = c.writeTo(SparseWriter(to))
+	}
+	if err == nil {
+		_, err = EndSparse(to, c.list.Size())
+	}
+	return err
+}

@@ -1,0 +1,134 @@
+// Package folder manages a synced folder on this disk. It knows which node the folder belongs to, which paths in it are
+// resonate's own, and which paths its rules ignore. It writes files, and moves them to the history. It knows nothing of
+// trees, peers or cluster locks.
+//
+// Claim returns a Folder. Its methods are safe for concurrent use, unless they say otherwise.
+//
+// Each of these rules has one place:
+//
+//   - Every file that resonate keeps, here and in the state directory: doc_files.go.
+//   - What the history drops, and how much space it takes: historyrule.go, historywalk.go. Which parts of it
+//     need to be read: historytotals.go.
+//   - A record says what the disk did, not what was asked of it: readback.go. Which bits of a mode the disk stores:
+//     [Folder.StoredMode].
+//   - Which patterns outlast a conflict or a peer's rename: ruleskept.go. Which directories are left out: selection.go.
+package folder
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"resonate/internal/folder/samefile"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto/sshconn"
+)
+
+// Resonate's own paths in the folder. Nothing below StateDir is ever synchronised.
+const (
+	StateDir      = ".resonate"
+	MarkerPath    = StateDir + "/marker"
+	lockPath      = StateDir + "/lock"
+	controlPath   = StateDir + "/control" // where the running daemon's socket is
+	TmpDir        = StateDir + "/tmp"
+	HistoryDir    = StateDir + "/history"
+	WatchDir      = StateDir + "/watch" // sentinels of the watcher
+	PatchDir      = StateDir + "/patch" // versions of the history that are being patched
+	UnstorableDir = StateDir + "/shelf" // synced contents whose names this disk cannot store, by hash
+
+	// GenerationPath is the file that shows whether the folder or the state is an older copy.
+	GenerationPath = StateDir + "/generation"
+
+	gitIgnorePath = StateDir + "/.gitignore"
+)
+
+// Options name the folder and resonate's base directories. Dir, StateHome and Log must be set.
+type Options struct {
+	Dir        string
+	StateHome  string // $XDG_STATE_HOME
+	ConfigHome string // $XDG_CONFIG_HOME, or ""
+	RuntimeDir string // $XDG_RUNTIME_DIR, or ""
+	Fresh      bool   // start as a new node
+	Witness    bool   // Dir holds no user files
+	KeepOwner  bool   // sync owner and group, setuid and setgid bits, and capabilities
+	Log        *slog.Logger
+	Fault      func(safefs.Label) error // for tests: fails a file operation, or exits the process at it
+}
+
+// A Folder is a claimed folder. No other daemon can claim it until it is closed.
+type Folder struct {
+	Root     *safefs.Root
+	Marker   Marker // not safe for concurrent use
+	Identity *sshconn.Identity
+	State    string // this node's state directory
+	Rules    *Rules
+	Owners   Owners
+	Shown    ShownModes
+	Turn     IOPriority
+	NewRoot  bool // the root is a different directory than at the last start
+	NewNode  bool // the identity was made at this start
+	Portable bool // State is in the folder: see IsPortable
+
+	HistoryTotals HistoryTotals
+
+	// MayLackFiles is set if a missing file need not be a deletion: the folder was removed, and its user may have
+	// cleared it out; or it is a copy at another path, which may be incomplete.
+	MayLackFiles bool
+
+	// NoHardLinks is set if the file system refuses them, or shows them as different files; a node probes that.
+	NoHardLinks bool
+	// NoLinkTimes is set if setting the time of a symbolic link sets that of its target, as on sshfs. It is probed too.
+	NoLinkTimes bool
+	// Volume says what a file's ID proves here. It follows from the file system's type, until a node probes it.
+	Volume samefile.Volume
+
+	o         Options
+	rulesIn   string      // from Peek: the state directory with the patterns that a new node would keep
+	lock      *os.File    // held
+	seen      safefs.Info // of the marker, when it was last read
+	run       [4]byte     // distinguishes this run's temporary file names from those of other runs
+	temps     atomic.Uint64
+	thinning  sync.RWMutex // held while differences in the history are read or replaced; shared by patches
+	spares    spares
+	unlike    map[string]bool // versions that share too little with the next; used only by the thinning goroutine
+	splitting sync.Mutex      // held while a large file is hashed on all CPUs
+}
+
+// open opens the directory of a folder, and calls enter, which finds its State. It then reads the rules.
+func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) {
+	dir, err := filepath.Abs(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	fo := &Folder{o: o, Turn: CurrentIOPriority(), unlike: make(map[string]bool), Portable: IsPortable(dir) && !o.Fresh}
+	fo.HistoryTotals.init(fo)
+	if fo.Root, err = safefs.Open(dir); err != nil {
+		return nil, err
+	}
+	if o.KeepOwner && fo.Root.Limits().NoOwners {
+		fo.Close()
+		return nil, fmt.Errorf("folder %s: this system cannot store owners: remove -keep-owner; other machines still keep theirs", dir)
+	}
+	fo.Volume.Renumbers = fo.Root.MayLackIDs()
+	rand.Read(fo.run[:])
+	fo.Root.SetFault(o.Fault)
+	fo.Root.Capabilities = o.KeepOwner // like setuid bits
+	fo.Root.Seen = fo.Shown.Of
+	if err = enter(fo, dir); err == nil {
+		fo.findModeless()
+		fo.Rules, err = newRules(fo.Root, cmp.Or(fo.rulesIn, fo.State), o)
+	}
+	if err == nil {
+		fo.Rules.seen.volume = &fo.Volume
+	}
+	if err != nil {
+		fo.Close()
+		return nil, err
+	}
+	return fo, nil
+}

@@ -1,0 +1,89 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+)
+
+// LastKept returns at most most of the paths at and below top whose versions came to the history last. Of a directory
+// that was archived whole it returns only that, or top. If absent is set, it leaves out the files that are in the
+// folder now. All others that it leaves out have no version after cut, which is zero if there are none.
+//
+// It reads only names, and only in the mirrors that are new enough.
+func (fo *Folder) LastKept(ctx context.Context, top string, most int, absent bool) (paths []string, cut time.Time, err error) {
+	if _, err := fo.HistoryTotals.check(ctx); err != nil {
+		return nil, cut, err
+	}
+	last := lastPaths{fo: fo, most: most, absent: absent, newest: make(map[string]time.Time)}
+	err = keptWalk{Folder: fo}.keptAtOrAbove([]string{top}, func(file, above, _ string, at time.Time) error {
+		if fo.exists(file + top[len(above):]) {
+			last.add(top, at)
+		}
+		return nil
+	})
+	below := Below(top)
+	mirrors := fo.HistoryTotals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(m.dir) })
+	slices.SortStableFunc(mirrors, func(a, b mirrorTotals) int { return cmp.Compare(b.newest, a.newest) })
+	for _, m := range mirrors {
+		if err = cmp.Or(err, ctx.Err()); err != nil || !time.UnixMicro(m.newest).After(last.cut) {
+			break
+		}
+		err = last.addMirror(m.dir)
+	}
+	last.prune()
+	return slices.Sorted(maps.Keys(last.newest)), last.cut, err
+}
+
+// lastPaths collects the paths with the newest versions.
+type lastPaths struct {
+	fo     *Folder
+	most   int
+	absent bool
+	newest map[string]time.Time
+	cut    time.Time
+}
+
+func (l *lastPaths) addMirror(dir string) error {
+	mirror, present := path.Join(HistoryDir, dir), make(map[string]bool)
+	entries, err := l.fo.Root.ReadDir(mirror)
+	for _, e := range entries {
+		base, at, isVersion := parseKept(e.Name)
+		if !isVersion || !at.After(l.cut) {
+			continue
+		}
+		file := mirror + "/" + e.Name
+		p := merkle.Join(dir, l.fo.wholeName(file, base))
+		if l.absent && l.fo.Root.KindAt(file, e) != safefs.Dir && (present[base] || l.fo.exists(p)) {
+			present[base] = true
+			continue
+		}
+		l.add(p, at)
+	}
+	return IgnoreMissing(err)
+}
+
+func (l *lastPaths) add(p string, at time.Time) {
+	if at.After(l.newest[p]) {
+		l.newest[p] = at
+	}
+	if len(l.newest)-l.most > l.most/4 {
+		l.prune()
+	}
+}
+
+// prune keeps the newest paths.
+func (l *lastPaths) prune() {
+	if len(l.newest) <= l.most {
+		return
+	}
+	times := slices.SortedFunc(maps.Values(l.newest), time.Time.Compare)
+	l.cut = times[len(times)-l.most-1]
+	maps.DeleteFunc(l.newest, func(_ string, at time.Time) bool { return !at.After(l.cut) })
+}

@@ -1,0 +1,227 @@
+package folder
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+)
+
+// A keptWalk lists versions in the history. It reads the directories themselves, and never relies on the totals.
+type keptWalk struct {
+	*Folder
+	each  func(control.Kept) error
+	stats *safefs.Survey
+	dirs  bool                   // yield all directories, not only the empty ones
+	skips func(path string) bool // if set: the paths that are left out, with all below them
+}
+
+// Kept yields the files, links and empty directories in the history for p and below. "" means the whole folder.
+func (fo *Folder) Kept(p string, each func(control.Kept) error) error {
+	stats := fo.Root.Survey()
+	defer stats.Close()
+	return keptWalk{Folder: fo, each: each, stats: stats}.keptAt(p)
+}
+
+// KeptTree is like Kept, but yields all archived directories, including those above p.
+func (fo *Folder) KeptTree(p string, each func(control.Kept) error) error {
+	return fo.KeptTrees([]string{p}, each)
+}
+
+// KeptTrees is KeptTree for several paths, of which none is below another. It reads each directory once.
+func (fo *Folder) KeptTrees(paths []string, each func(control.Kept) error) error {
+	stats := fo.Root.Survey()
+	defer stats.Close()
+	return keptWalk{Folder: fo, each: each, stats: stats, dirs: true}.keptAt(paths...)
+}
+
+// KeptNamed yields the files and links in the history for those paths directly in dir for which wanted is true. It
+// reads only the names of the others.
+func (fo *Folder) KeptNamed(dir string, wanted func(path string) bool, each func(control.Kept) error) error {
+	stats := fo.Root.Survey()
+	defer stats.Close()
+	w := keptWalk{Folder: fo, stats: stats}
+	w.skips = func(p string) bool {
+		parent, _ := merkle.SplitPath(p)
+		return len(p) > len(dir) && (parent != dir || !wanted(p))
+	}
+	w.each = func(k control.Kept) error {
+		if k.Path == dir || k.Kind == merkle.Dir.String() {
+			return nil
+		}
+		return each(k)
+	}
+	return w.keptAt(dir)
+}
+
+// KeptIn yields the archived versions of names directly in dir.
+func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
+	stats := fo.Root.Survey()
+	defer stats.Close()
+	_, err := keptWalk{Folder: fo, each: each, stats: stats}.keptAmong(dir)
+	return err
+}
+
+// keptAt yields everything that was archived from some paths or below, by itself or as part of a parent directory.
+func (w keptWalk) keptAt(paths ...string) error {
+	err := w.keptAtOrAbove(paths, w.keptWithin)
+	for i := 0; i < len(paths) && err == nil; i++ {
+		err = w.keptBelow(paths[i])
+	}
+	return err
+}
+
+// keptAtOrAbove calls each with every file in a mirror that was displaced from above, which is one of the paths, p, or
+// a parent of it.
+func (w keptWalk) keptAtOrAbove(paths []string, each func(file, above, p string, at time.Time) error) error {
+	type want struct{ above, p string }
+	wanted := make(map[string]map[string][]want) // by directory, and by name in its mirror
+	for _, p := range paths {
+		for above := p; above != ""; above, _ = merkle.SplitPath(above) {
+			dir, name := merkle.SplitPath(above)
+			if wanted[dir] == nil {
+				wanted[dir] = make(map[string][]want)
+			}
+			for _, kept := range slices.Compact(keptNames(name)) {
+				wanted[dir][kept] = append(wanted[dir][kept], want{above, p})
+			}
+		}
+	}
+	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(wanted))) {
+		entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
+		if IgnoreMissing(err) != nil {
+			return err
+		}
+		names := wanted[dir]
+		for _, e := range entries {
+			for _, one := range names[e.Name[:max(strings.LastIndex(e.Name, keptMark), 0)]] {
+				if _, at, ok := parseKept(e.Name); !ok {
+					break
+				} else if err := each(path.Join(HistoryDir, dir, e.Name), one.above, one.p, at); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// keptWithin yields the part of file that was at p. file was displaced from above, which is p or a parent of it.
+func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
+	for end := len(above); w.dirs && end < len(p); end++ {
+		if p[end] != '/' {
+			continue
+		}
+		dir := file + p[len(above):end]
+		if info, err := w.Root.Lstat(dir); err != nil || info.Kind != safefs.Dir {
+			break
+		}
+		if err := w.each(control.Kept{Path: p[:end], Time: at, Kind: merkle.Dir.String(), File: dir}); err != nil {
+			return err
+		}
+	}
+	return w.keptWhole(file+p[len(above):], p, at)
+}
+
+// keptWhole yields file and all below it. file was displaced from p at the time at.
+func (w keptWalk) keptWhole(file, p string, at time.Time) error {
+	if w.skips != nil && w.skips(p) {
+		return nil
+	}
+	info, err := w.stats.Lstat(file)
+	if err != nil {
+		return IgnoreMissing(err)
+	}
+	if info.Kind == safefs.File && isDifference(file) {
+		if _, err := w.Root.Lstat(wholePath(file)); err == nil { // a crash has left both
+			return nil
+		}
+		info.Size = w.versionSize(file)
+	}
+	if info.Kind != safefs.Dir {
+		return w.each(control.Kept{
+			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: KindOf(info.Kind).String(), File: file,
+		})
+	}
+	entries, err := w.Root.ReadDir(file)
+	if err != nil {
+		return IgnoreMissing(err)
+	}
+	if len(entries) == 0 || w.dirs {
+		if err := w.each(control.Kept{Path: p, Time: at, Kind: merkle.Dir.String(), File: file}); err != nil {
+			return err
+		}
+	}
+	for _, e := range entries {
+		if err := w.keptWhole(path.Join(file, e.Name), merkle.Join(p, e.Name), at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// versionSize returns the size of the version that a difference encodes, or 0 if it cannot be read.
+func (fo *Folder) versionSize(difference string) int64 {
+	f, err := fo.Root.OpenFile(difference)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	size, _, _ := readDifferenceHeader(f)
+	return size
+}
+
+// keptAmong yields the archived versions of names in dir. It returns the other names in dir's directory in the history.
+func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
+	mirror := path.Join(HistoryDir, dir)
+	entries, err := w.Root.ReadDir(mirror)
+	for _, e := range entries {
+		base, at, ok := parseKept(e.Name)
+		if !ok {
+			others = append(others, e.Name)
+			continue
+		}
+		file := mirror + "/" + e.Name
+		if err := w.keptWhole(file, merkle.Join(dir, w.wholeName(file, base)), at); err != nil {
+			return nil, err
+		}
+	}
+	return others, IgnoreMissing(err)
+}
+
+func (w keptWalk) keptBelow(dir string) error {
+	others, err := w.keptAmong(dir)
+	for _, name := range others {
+		sub := merkle.Join(dir, name)
+		if w.skips != nil && w.skips(sub) {
+			continue
+		}
+		if info, err := w.stats.Lstat(path.Join(HistoryDir, sub)); err != nil || info.Kind != safefs.Dir {
+			continue
+		}
+		if err := w.keptBelow(sub); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// KeptVersions returns up to most whole versions of path from the history, newest first.
+func (fo *Folder) KeptVersions(path string, most int) (kept []control.Kept) {
+	err := fo.Kept(path, func(k control.Kept) error {
+		if k.Path == path && k.Kind == merkle.File.String() && !isDifference(k.File) {
+			kept = append(kept, k)
+		}
+		return nil
+	})
+	if err != nil {
+		fo.o.Log.Debug("history cannot be read", "path", path, "cause", err)
+	}
+	slices.SortFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
+	return kept[:min(len(kept), most)]
+}

@@ -1,0 +1,120 @@
+package folder
+
+import (
+	"context"
+	"path"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+)
+
+// mirrorTotals is how much one mirror holds, without the mirrors in it. The times of versions are in microseconds since
+// 1970.
+type mirrorTotals struct {
+	dir          string // in the folder
+	mtime, ctime int64  // of the mirror, before it was read
+	own          Space  // of the mirror itself
+
+	space          Space        // of its versions, without those in linked
+	linked         []linkedFile // a line for each name of a file that has several
+	versions       int64        // files and links
+	entries        int64        // those, and empty directories
+	oldest, newest int64
+	newestRead     int64 // newest, when the whole mirror was read
+
+	large       int64 // versions of at least MinDeltaSize
+	largeWhole  int64 // those of them that could become differences
+	newestLarge int64 // of these
+	thinnedTo   int64 // newestLarge, when nothing was left to be thinned
+}
+
+// readMirror measures the mirror of dir, and returns the names of the mirrors in it, in order.
+func readMirror(ctx context.Context, fo *Folder, dir string) (m mirrorTotals, subs []string, err error) {
+	m.dir = dir
+	m.stat(fo)
+	w := spaceWalk{fo: fo, visit: m.count, mirror: func(name string) { subs = append(subs, name) }}
+	err = w.walkMirror(ctx, dir)
+	m.newestRead = m.newest
+	return m, subs, err
+}
+
+// countAdded adds some new names in the mirror to its totals. It skips a name that came while the mirror was read.
+func (m *mirrorTotals) countAdded(ctx context.Context, fo *Folder, added []string) error {
+	m.stat(fo)
+	m.linked = slices.Clip(m.linked)
+	w, dirs := spaceWalk{fo: fo, visit: m.count}, []keptDir{{file: path.Join(HistoryDir, m.dir)}}
+	slices.Sort(added)
+	for _, name := range slices.Compact(added) {
+		base, at, isVersion := parseKept(name)
+		if !isVersion || at.UnixMicro() <= m.newestRead {
+			continue
+		}
+		if err := w.walkName(ctx, m.dir, dirs, []shared{{users: 1}}, []keptName{{name: name, length: int32(len(base))}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *mirrorTotals) stat(fo *Folder) {
+	info, own := fo.spaceOf(path.Join(HistoryDir, m.dir))
+	m.mtime, m.ctime, m.own = info.MTime, info.CTime, own
+}
+
+func (m *mirrorTotals) count(versions []stored) {
+	for _, v := range versions {
+		at := v.Time.UnixMicro()
+		if m.entries++; m.entries == 1 {
+			m.oldest, m.newest = at, at
+		}
+		m.space, m.oldest, m.newest = m.space.plus(v.space), min(m.oldest, at), max(m.newest, at)
+		if v.link != nil {
+			m.space, m.linked = m.space.minus(v.link.space), append(m.linked, *v.link)
+		}
+		if v.Kind != merkle.Dir.String() {
+			m.versions++
+		}
+		if v.Size >= MinDeltaSize {
+			m.large++
+		}
+		if v.isLargeAndWhole() {
+			m.largeWhole, m.newestLarge = m.largeWhole+1, max(m.newestLarge, at)
+		}
+	}
+}
+
+// replace takes over totals that were counted later.
+func (m *mirrorTotals) replace(with mirrorTotals) {
+	m.mtime, m.ctime, m.own = with.mtime, with.ctime, with.own
+	m.space, m.linked, m.versions, m.entries = with.space, with.linked, with.versions, with.entries
+	m.oldest, m.newest, m.newestRead = with.oldest, with.newest, with.newestRead
+	m.large, m.largeWhole, m.newestLarge = with.large, with.largeWhole, with.newestLarge
+}
+
+func (m *mirrorTotals) hasOlder(than time.Time) bool {
+	return m.entries > 0 && m.oldest <= than.UnixMicro()
+}
+
+func (m *mirrorTotals) needsThinning() bool { return m.largeWhole > 1 && m.newestLarge != m.thinnedTo }
+
+// addTo adds the versions of m to use, and reports whether there are any. counted has the linked files in use.
+func (m *mirrorTotals) addTo(use *HistoryUse, counted map[uint64]bool) bool {
+	if m.entries == 0 {
+		return false
+	}
+	use.Space, use.Versions = use.plus(m.space), use.Versions+int(m.versions)
+	use.Large, use.ToThin = use.Large+int(m.large), use.ToThin || m.needsThinning()
+	for _, f := range m.linked {
+		if !counted[f.inode] {
+			counted[f.inode], use.Space = true, use.plus(f.space)
+		}
+	}
+	if oldest := time.UnixMicro(m.oldest).UTC(); use.Oldest.IsZero() || oldest.Before(use.Oldest) {
+		use.Oldest = oldest
+	}
+	if newest := time.UnixMicro(m.newest).UTC(); newest.After(use.Newest) {
+		use.Newest = newest
+	}
+	return true
+}

@@ -1,0 +1,77 @@
+package folder
+
+import (
+	"context"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/pkg/fs/safefs"
+)
+
+// A Space is an amount of a file system: bytes in whole blocks, as du counts them, and inodes.
+type Space struct{ Bytes, Inodes int64 }
+
+func (s Space) plus(t Space) Space  { return Space{s.Bytes + t.Bytes, s.Inodes + t.Inodes} }
+func (s Space) minus(t Space) Space { return Space{s.Bytes - t.Bytes, s.Inodes - t.Inodes} }
+func (s Space) part(n int64) Space  { return Space{s.Bytes / n, s.Inodes / n} }
+
+// isCovered reports whether nothing is left of a need.
+func (s Space) isCovered() bool { return s.Bytes <= 0 && s.Inodes <= 0 }
+
+// inodeBytes is the least that an inode counts. So a limit in bytes also bounds empty files and links.
+const inodeBytes = 256
+
+// A HistoryUse is how much a history holds.
+type HistoryUse struct {
+	Space              // of the versions, their directories, and the notes of long names
+	Versions int       // files and links
+	Newest   time.Time // the time of the newest version
+	Oldest   time.Time
+	Large    int  // versions that CompactHistory considers
+	ToThin   bool // it has not yet considered some of them
+}
+
+// MeasureHistory walks the history, and corrects its totals.
+func (fo *Folder) MeasureHistory() (HistoryUse, error) {
+	return fo.HistoryTotals.Measure(context.Background())
+}
+
+// StoredSize returns the bytes that the file of a version takes on the disk. It may be stored as a difference.
+func (fo *Folder) StoredSize(k control.Kept) int64 {
+	_, space := fo.spaceOf(k.File)
+	return space.Bytes
+}
+
+// spaceOf returns the space of one name in the history, with its note if it has one. What is gone takes none.
+func (fo *Folder) spaceOf(file string) (info safefs.Info, space Space) {
+	info, bytes, err := fo.Root.Allocated(file)
+	if err != nil {
+		return info, space
+	}
+	space = Space{max(bytes, inodeBytes), 1}
+	if isShortened(file) {
+		_, note := fo.spaceOf(notePath(file))
+		space = space.plus(note)
+	}
+	return info, space
+}
+
+// A shared is the space of a directory, which is divided among the names in it.
+type shared struct {
+	left  Space // not given out yet
+	users int64 // that have not got their share yet
+}
+
+// take returns the share of one user. The shares add up to the whole.
+func (s *shared) take() Space {
+	share := s.left.part(s.users)
+	s.left, s.users = s.left.minus(share), s.users-1
+	return share
+}
+
+// A linkedFile is a file with several names. Its space counts once.
+type linkedFile struct {
+	inode uint64
+	space Space
+	names int64
+}

@@ -1,0 +1,222 @@
+// Package gitignore applies .gitignore files where a .resonateignore includes them. A Layer is the fallback of an
+// ignore.Matcher, so resonate's own patterns come first. As in git, a pattern ignores nothing that is tracked, nothing
+// in a git directory, and nothing in another work tree inside its own, unless it tracks files there.
+package gitignore
+
+import (
+	"slices"
+	"strings"
+
+	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/ignore/rulefiles"
+	"resonate/internal/folder/ignore/worktree"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+	"resonate/pkg/appfiles/gitrepo"
+)
+
+// IncludedBy reports whether the rules of a .resonateignore make .gitignore files count.
+func IncludedBy(file *ignore.File) bool {
+	return strings.Contains("\n"+file.Text(), "\n"+rulefiles.IncludeGit+"\r\n")
+}
+
+// trackedRule keeps a path synced that a pattern matches.
+var trackedRule = ignore.Rule{Source: "git's index", Pattern: "tracked files", Negated: true}
+
+// A Layer has the .gitignore files of a folder. It is not safe for concurrent use.
+type Layer struct {
+	own, git func(dir string) *ignore.File
+	trees    *worktree.Set
+	top      *directory
+}
+
+// New returns a Layer. own and git return the .resonateignore and the .gitignore of a directory, or nil. They are asked
+// once, and again after Forget.
+func New(own, git func(dir string) *ignore.File, trees *worktree.Set) *Layer {
+	return &Layer{own: own, git: git, trees: trees}
+}
+
+// A directory holds what applies to the paths in it.
+type directory struct {
+	included bool
+	inGitDir bool
+	own, git patterns
+	bare     bool             // it is a bare repository
+	tree     *worktree.Tree   // the innermost; nil: none
+	others   []*worktree.Tree // those that track files here too: outer ones, and those that have lost their .git
+	excluded *ignore.Rule     // matches it or an ancestor
+	kids     map[string]*directory
+}
+
+// at returns a directory, which it loads if necessary.
+func (l *Layer) at(dir string) *directory {
+	if dir == "" {
+		if l.top == nil {
+			l.top = l.load("", new(directory))
+		}
+		return l.top
+	}
+	parent, name := merkle.SplitPath(dir)
+	above := l.at(parent)
+	if above.inGitDir {
+		return above
+	}
+	if above.kids[name] == nil {
+		above.kids[name] = l.load(dir, above)
+	}
+	return above.kids[name]
+}
+
+func (l *Layer) load(dir string, above *directory) *directory {
+	if _, name := merkle.SplitPath(dir); name == gitrepo.DirName {
+		return &directory{inGitDir: true}
+	}
+	own := l.own(dir)
+	d := &directory{
+		included: above.included || IncludedBy(own), own: above.own.with(dir, own), git: above.git,
+		tree: above.tree, others: above.others, excluded: above.excludes(dir, true), kids: make(map[string]*directory),
+	}
+	if tree := l.trees.At(dir); tree != nil {
+		if d.tree = tree; above.tracksIn(dir) {
+			d.others = append(slices.Clip(d.others), above.tree)
+		} else if above.tree != nil {
+			d.git, d.excluded = nil, nil
+		}
+	} else if former := l.trees.Former(dir); former != nil {
+		d.others = append(slices.Clip(d.others), former)
+	} else if d.bare = l.trees.IsBare(dir); d.bare {
+		d.git = nil
+	}
+	if d.included && d.tree != nil && (d.tree != above.tree || !above.included) {
+		d.tree.Load()
+	}
+	if d.included && d.excluded == nil {
+		d.git = d.git.with(dir, l.git(dir))
+	}
+	return d
+}
+
+func (d *directory) tracksIn(dir string) bool { return d.tree != nil && d.tree.TracksIn(dir) }
+
+// excludes returns the pattern that ignores a path in d unless git tracks it, or nil.
+func (d *directory) excludes(path string, isDir bool) *ignore.Rule {
+	by := d.excluded
+	if by == nil {
+		by = d.git.find(path, isDir)
+	}
+	if by == nil || by.Negated || d.own.find(path, isDir) != nil {
+		return nil
+	}
+	return by
+}
+
+// Rule returns the rule for a path that resonate's own patterns do not ignore, or nil. It may be negated.
+func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
+	dir, name := merkle.SplitPath(path)
+	d := l.at(dir)
+	by := d.excludes(path, isDir)
+	if by == nil {
+		if appfiles.OwnersOf(name) != nil && d.tracks(path, isDir) {
+			return &trackedRule // else it would share the rule of the file that it is named after
+		}
+		return nil
+	}
+	original := path
+	if c, isCopy := reconcile.ParseCopy(path); isCopy {
+		original = c.Path
+	}
+	switch _, name := merkle.SplitPath(original); {
+	case name == gitrepo.DirName, name == ignore.Name:
+		return nil
+	case d.tracks(path, isDir), original != path && d.tracks(original, isDir):
+		return &trackedRule
+	}
+	return by
+}
+
+// OtherCase returns the pattern that would ignore a path if case did not count, provided that none matches it as it is.
+func (l *Layer) OtherCase(path string, isDir bool) (by ignore.Rule, ok bool) {
+	dir, name := merkle.SplitPath(path)
+	d := l.at(dir)
+	by, ok = d.git.otherCase(path, isDir)
+	return by, ok && name != gitrepo.DirName && d.git.find(path, isDir) == nil && !d.tracks(path, isDir)
+}
+
+// Includes reports whether .gitignore files count in a directory.
+func (l *Layer) Includes(dir string) bool { return l.at(dir).included }
+
+// Tracks reports whether git tracks a path, or something in that directory.
+func (l *Layer) Tracks(path string, isDir bool) bool {
+	dir, _ := merkle.SplitPath(path)
+	return l.at(dir).tracks(path, isDir)
+}
+
+func (d *directory) tracks(path string, isDir bool) bool {
+	return d.tree != nil && d.tree.Tracks(path, isDir) || slices.ContainsFunc(d.others, func(t *worktree.Tree) bool { return t.Tracks(path, isDir) })
+}
+
+// Dropped reports whether git was seen to cease tracking a path, or something below it.
+func (l *Layer) Dropped(path string) bool {
+	dir, _ := merkle.SplitPath(path)
+	tree := l.at(dir).tree
+	return tree != nil && tree.Dropped(path)
+}
+
+// TopFor reports whether a path decides what is a repository or what git tracks, and returns the top of that work tree.
+func (l *Layer) TopFor(path string) (top string, ok bool) {
+	dir, name := merkle.SplitPath(path)
+	if name == gitrepo.DirName {
+		return dir, true
+	}
+	if tree := l.trees.WithIndex(path); tree != nil {
+		return tree.Top, true
+	}
+	if !strings.HasSuffix(dir, gitrepo.DirName) || !worktree.MayDecide(name) {
+		return "", false
+	}
+	if top, name := merkle.SplitPath(dir); name == gitrepo.DirName {
+		return top, true
+	}
+	return dir, true
+}
+
+// Refresh checks whether dir is the top of a work tree, and what that tracks. It reports whether other paths may be
+// ignored now. The caller must then Forget dir. Of the paths that have entered or left the index, it returns only those
+// that a pattern matches.
+func (l *Layer) Refresh(dir string) (changed bool, news worktree.Changes) {
+	d, tree := l.at(dir), l.trees.At(dir)
+	if tree == nil || d.inGitDir {
+		return d.tree != nil && d.tree.Top == dir || !d.inGitDir && d.bare != l.trees.IsBare(dir), news
+	}
+	if d.included && tree != d.tree {
+		tree.Load()
+	}
+	news = tree.Changes()
+	changed = tree != d.tree || len(news.Sparse) > 0
+	news.Paths = slices.DeleteFunc(news.Paths, func(path string) bool {
+		parent, name := merkle.SplitPath(path)
+		d := l.at(parent)
+		for _, original := range appfiles.OwnersOf(name) {
+			if d.excludes(merkle.Join(parent, original), false) != nil {
+				return false
+			}
+		}
+		return d.excludes(path, false) == nil && d.excludes(path, true) == nil // a submodule is a directory
+	})
+	return changed || len(news.Paths) > 0, news
+}
+
+// Forget drops what is cached of dir and of everything below it.
+func (l *Layer) Forget(dir string) {
+	if dir == "" {
+		l.top = nil
+	}
+	for d := l.top; d != nil; {
+		name, rest, deeper := strings.Cut(dir, "/")
+		if !deeper {
+			delete(d.kids, name)
+		}
+		d, dir = d.kids[name], rest
+	}
+}

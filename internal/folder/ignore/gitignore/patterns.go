@@ -1,0 +1,58 @@
+package gitignore
+
+import (
+	"slices"
+	"strings"
+
+	"resonate/internal/folder/ignore"
+)
+
+// patterns are the rule files that apply in a directory, the deepest last.
+type patterns []*ruleFile
+
+// A ruleFile matches a path by itself, whatever it says of the directories above that.
+type ruleFile struct {
+	dir     string
+	matcher *ignore.Matcher
+	asked   string
+}
+
+// passable keeps a matcher from ignoring a directory on the way to the path in question.
+var passable = ignore.Rule{Negated: true}
+
+// with returns p and the rule file of dir, which may be nil.
+func (p patterns) with(dir string, file *ignore.File) patterns {
+	if file.Len() == 0 {
+		return p
+	}
+	f := &ruleFile{dir: dir, matcher: ignore.New(file, func(string) *ignore.File { return nil })}
+	f.matcher.Reserve(func(path, _ string) *ignore.Rule {
+		if path == f.asked {
+			return nil
+		}
+		return &passable
+	})
+	return append(slices.Clip(p), f)
+}
+
+// find returns the rule with the highest priority that matches a path, or nil.
+func (p patterns) find(path string, isDir bool) *ignore.Rule {
+	for _, f := range slices.Backward(p) {
+		f.asked = strings.TrimPrefix(path[len(f.dir):], "/")
+		if by, _ := f.matcher.Match(f.asked, isDir); by != (ignore.Rule{}) {
+			return new(by)
+		}
+	}
+	return nil
+}
+
+// otherCase returns a rule that misses a path only by its letter case.
+func (p patterns) otherCase(path string, isDir bool) (by ignore.Rule, ok bool) {
+	for _, f := range slices.Backward(p) {
+		f.asked = strings.TrimPrefix(path[len(f.dir):], "/")
+		if by, ok = f.matcher.OtherCase(f.asked, isDir); by != (ignore.Rule{}) {
+			break
+		}
+	}
+	return by, ok
+}

@@ -1,0 +1,562 @@
+package folder
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"maps"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"resonate/internal/control"
+	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/ignore/gitignore"
+	"resonate/internal/folder/ignore/lastrules"
+	"resonate/internal/folder/ignore/rulefiles"
+	"resonate/internal/folder/ignore/worktree"
+	"resonate/merkle"
+	"resonate/pkg/appfiles/gitrepo"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/safefs"
+	"resonate/syncproto/sshconn"
+)
+
+// ownRules is the file in the state directory that holds the machine's own ignore patterns. They are never synced.
+const ownRules = "ignore"
+
+// errTooLong means that a rule file exceeds ignore.MaxSize.
+var errTooLong = errors.New("longer than 1 MiB")
+
+// errLinked means that a rule file is a link. Its target may be missing or different on other machines.
+var errLinked = errors.New("it is a symbolic link")
+
+// errSparse means that a sparse checkout has left out a .gitignore whose patterns are not known.
+var errSparse = errors.New("a sparse checkout has left it out")
+
+// ErrBeingWritten means that a program is saving a rule file, which may be empty for a moment.
+var ErrBeingWritten = errors.New("it is being written")
+
+// Rules are the ignore rules in effect. They read a directory's rule file when any caller first asks about a path in
+// it. So the watcher, the scans and the folder's owner all use the same rules from the start. After that only the owner
+// has the file read again, by Refresh, and acts on the changes. Rules are safe for concurrent use.
+type Rules struct {
+	root *safefs.Root
+	path string // the file of the machine's own patterns
+
+	device uint64 // of the folder
+
+	mu      sync.Mutex
+	mounts  map[string]bool // mount points of other file systems; everything in them is ignored
+	links   map[string]bool // those of mounts that are links: see NoteLink
+	matcher *ignore.Matcher
+	ours    ownPaths
+	deepest map[string]bool // directories at MaxDepth about whose contents a caller has asked
+	own     []string        // the lines of that file
+	unsure  error           // why the meaning of own is uncertain, or nil
+
+	shared, git *ruleFiles // the .resonateignore and .gitignore files
+	usesGit     bool       // one of the former was seen to include the latter
+	layer       *gitignore.Layer
+	trees       *worktree.Set
+
+	trashed   map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
+	binds     *bindMounts
+	seen      *ignoredPaths
+	kept      bool            // a path was kept since the last SaveKept: see rulesstay.go
+	otherCase map[string]bool // paths that a pattern misses only by its letter case
+
+	choice      choice // the selected directories: see selection.go
+	choicePath  string
+	savedChoice []byte // what that file holds
+}
+
+// ruleFiles are the rule files of one name. The callers of their methods hold the mutex.
+type ruleFiles struct {
+	*Rules
+	name    string
+	files   map[string]*ignore.File // by directory, where there is one
+	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
+	saves   map[string]ruleSave     // by directory: see unsettled
+	last    *lastrules.Store
+	missing map[string]bool         // directories whose rules are from last
+	edited  map[string]*ignore.File // by directory: the rules before a change that refresh has yet to follow
+	pinned  *string                 // the directory that refresh is working on: load must not read its file
+}
+
+func (s *Rules) openKind(name, lastFile string) (*ruleFiles, error) {
+	last, err := lastrules.Open(s.root, lastFile)
+	return &ruleFiles{
+		Rules: s, name: name, last: last, files: make(map[string]*ignore.File),
+		unread: make(map[string]bool), saves: make(map[string]ruleSave), missing: make(map[string]bool),
+		edited: make(map[string]*ignore.File),
+	}, err
+}
+
+func (s *Rules) kinds() []*ruleFiles { return []*ruleFiles{s.shared, s.git} }
+
+// kindOf returns the rule files that have the name of a file, or nil; and its directory.
+func (s *Rules) kindOf(file string) (_ *ruleFiles, dir string) {
+	dir, name := merkle.SplitPath(file)
+	for _, kind := range s.kinds() {
+		if name == kind.name {
+			return kind, dir
+		}
+	}
+	return nil, dir
+}
+
+// newRules reads the machine's own patterns. state is the node's state directory, and o names resonate's other
+// directories.
+func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
+	info, err := root.Info()
+	if err != nil {
+		return nil, err
+	}
+	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules)}
+	s.deepest, s.links = make(map[string]bool), make(map[string]bool)
+	s.otherCase, s.trashed = make(map[string]bool), make(map[string]uint64)
+	if s.shared, err = s.openKind(ignore.Name, filepath.Join(state, lastRulesFile)); err != nil {
+		return nil, err
+	}
+	if s.git, err = s.openKind(rulefiles.GitName, filepath.Join(state, lastGitRulesFile)); err != nil {
+		return nil, err
+	}
+	s.trees = worktree.NewSet(root, filepath.Join(state, trackedDir))
+	s.layer = gitignore.New(s.sharedIn, s.git.load, s.trees)
+	if s.binds, err = openBindMounts(root, filepath.Join(state, bindsFile)); err != nil {
+		return nil, err
+	}
+	if s.seen, err = openIgnoredPaths(root, state); err != nil {
+		return nil, err
+	}
+	text, err := durable.ReadFile(s.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
+	}
+	lines, _ := ignore.Decode(text)
+	for line := range bytes.Lines(lines) {
+		s.own = append(s.own, string(bytes.TrimSuffix(line, []byte("\n"))))
+	}
+	own, unsure := ignore.Read(s.path, text)
+	s.unsure = unsure
+	s.matcher = ignore.New(own, s.shared.load)
+	s.ours = findOurs(root.Name(), o)
+	s.matcher.Reserve(s.reserved)
+	s.matcher.SetFallback(s.fallback)
+	s.matcher.SetLastResort(s.lastResort)
+	return s, s.loadChoice(state)
+}
+
+// Ignored reports whether a path is ignored.
+func (s *Rules) Ignored(path string, isDir bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ignored(path, isDir)
+}
+
+// ignored is Ignored for a caller that holds the mutex.
+func (s *Rules) ignored(path string, isDir bool) bool {
+	top, _ := cutAtDepth(path)
+	if s.mountAbove(top) {
+		return true
+	}
+	_, ignored := s.match(path, isDir)
+	if !ignored {
+		s.noteSynced(path, isDir)
+	}
+	return ignored
+}
+
+// MayExclude reports whether any of some names in a directory may be ignored or unselected, or may hold rules. That is
+// much faster than to ask about each.
+func (s *Rules) MayExclude(dir string, names iter.Seq[string]) bool {
+	for name := range names {
+		if strings.Contains(name, programDir) || strings.HasSuffix(dir, "/expunged") || dir == "" && isDriveDir(name) {
+			return true
+		}
+	}
+	return s.mayExcludeIn(dir)
+}
+
+func (s *Rules) mayExcludeIn(dir string) bool {
+	selects := s.Selection().Names("")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	anywhere := selects || s.anyMount() || len(s.seen.staying) > 0
+	return anywhere || len(dir) >= MaxDepth || s.ours.mayDependOn(dir) || s.matcher.HasRules(dir)
+}
+
+func (s *Rules) anyMount() bool { return len(s.mounts)+len(s.binds.at) > 0 }
+
+// mountAbove reports whether Mounted is true for path, or for a directory above it. The caller holds the mutex.
+func (s *Rules) mountAbove(path string) bool {
+	for ; s.anyMount() && path != ""; path, _ = merkle.SplitPath(path) {
+		if s.mounts[path] || s.binds.displaced(path) {
+			return true
+		}
+	}
+	return false
+}
+
+// NoteMount records the device of a directory, and reports whether something was mounted or unmounted there.
+func (s *Rules) NoteMount(dir string, device uint64) (news bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.binds.forgetIfPlain(dir)
+	leftOut := device != s.device || s.binds.displaced(dir)
+	if s.mounts[dir] == leftOut {
+		return false
+	}
+	if !leftOut {
+		delete(s.mounts, dir)
+	} else {
+		s.mounts[dir] = true
+	}
+	return true
+}
+
+// NoteLink records whether path is a link that is left out like a mount, and reports whether that has changed.
+func (s *Rules) NoteLink(path string, is bool) (news bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.links[path] == is {
+		return false
+	}
+	if is {
+		s.links[path], s.mounts[path] = true, true
+	} else {
+		delete(s.links, path)
+		delete(s.mounts, path)
+	}
+	return true
+}
+
+// Mounted reports whether dir is left out because of another file system, a bind mount, or a link (see NoteLink).
+func (s *Rules) Mounted(dir string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mounts[dir] || s.binds.displaced(dir)
+}
+
+// Match is Ignored, and also returns the rule that decides. It does not consider mounts.
+func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.match(path, isDir)
+}
+
+// load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is
+// unreadable and no earlier rules are known, as after a restart, load ignores everything beside the file.
+func (s *ruleFiles) load(dir string) *ignore.File {
+	if s.pinned != nil && *s.pinned == dir {
+		return s.files[dir]
+	}
+	v, err := s.read(dir)
+	file := v.file
+	if errors.Is(err, ErrBeingWritten) || !s.unread[dir] && v.risks(s.files[dir]) {
+		file = nil // Refresh decides when it applies
+	}
+	if file != nil {
+		delete(s.unread, dir)
+		s.remember(dir, file)
+	} else if v.absent && s.files[dir] == nil {
+		file = s.recall(dir)
+	}
+	if err != nil && file == nil {
+		file = s.block(dir, err)
+	}
+	if file != nil {
+		s.set(dir, file)
+	}
+	return s.files[dir]
+}
+
+// block returns rules that ignore everything beside a rule file that was never readable, and notes that. It returns nil
+// if the file's last known rules apply. Those of a file that has gone, or that a link has replaced, do not.
+func (s *ruleFiles) block(dir string, cause error) *ignore.File {
+	if s.files[dir] != nil && !errors.Is(cause, errLinked) && (!s.isMissing(dir) || errors.Is(cause, ErrBeingWritten)) {
+		return nil
+	}
+	path := merkle.Join(dir, s.name)
+	if info, _ := s.root.Lstat(path); cause != errSparse && info.Kind != safefs.File && info.Kind != safefs.Symlink {
+		return nil
+	}
+	s.unread[dir] = true
+	delete(s.missing, dir)
+	return ignore.Parse(path, []byte("*\n!/"+s.name+"\n"))
+}
+
+func (s *ruleFiles) set(dir string, file *ignore.File) {
+	s.files[dir] = file
+	s.usesGit = s.usesGit || gitignore.IncludedBy(file)
+}
+
+// UnreadIn reports whether everything in a directory is ignored because its rule file could never be read.
+func (s *Rules) UnreadIn(dir string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.shared.unread[dir]
+}
+
+// Unread reports whether a path is ignored by a rule file that could never be read, and not by a pattern.
+func (s *Rules) Unread(path string) bool {
+	rule, ignored := s.Match(path, true)
+	return ignored && innerRules{s}.Unread(rule.Source)
+}
+
+// An unsureError explains why the meaning of a line in a rule file is uncertain. The other lines apply, and that line
+// ignores everything that it might mean.
+type unsureError struct{ error }
+
+func (e unsureError) Unwrap() error { return e.error }
+
+// RulesProblem returns the cause and the remedy that the user sees for an error of a rule file.
+func RulesProblem(err error) (cause, remedy string) {
+	if errors.Is(err, ErrBeingWritten) {
+		return "its rules cannot be used: a program has it open for writing", "close it in that program; until then, nothing in its directory is synced"
+	}
+	if errors.Is(err, rulefiles.ErrInclude) {
+		return err.Error(), "replace that line by the patterns themselves, or put a space after its #; the other lines apply"
+	}
+	if errors.Is(err, errLinked) {
+		return "its rules cannot be used: " + err.Error(), "make it a regular file; until then, nothing in its directory is synced. " +
+			"To use .gitignore files, write this line into a " + ignore.Name + ": " + rulefiles.IncludeGit
+	}
+	if errors.As(err, new(unsureError)) {
+		return "its patterns are ambiguous: " + err.Error(), "save it in UTF-8; until then, every path that they could match is ignored"
+	}
+	return "its rules cannot be used: " + err.Error(),
+		"make it a readable, regular file of at most 1 MiB; until then its last known rules apply, or else nothing in its directory is synced"
+}
+
+// read parses a directory's rule file. It returns rules even with an unsureError or ErrBeingWritten.
+// A directory that is resonate's own as a whole has no rules of its own.
+func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
+	if all := s.ours.wholeDirRule(s.root, dir); all != nil {
+		return ruleVersion{file: all}, nil
+	}
+	path := merkle.Join(dir, s.name)
+	f, err := s.root.Open(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && s.isLink(path) {
+		return v, errLinked
+	}
+	if Absent(err) && s.isSparse(dir) {
+		if _, known := s.last.Find(dir); !known {
+			return v, errSparse
+		}
+	}
+	if Absent(err) || errors.Is(err, safefs.ErrNotRegular) {
+		justGone := s.files[dir].Source() == path && !s.isMissing(dir) // editors and git remove it before they write it
+		return ruleVersion{absent: true, doubtful: justGone}, nil
+	}
+	if err != nil {
+		return v, err
+	}
+	defer f.Close()
+	if v.info, err = f.Stat(); err != nil {
+		return v, err
+	}
+	if v.info.Size > ignore.MaxSize {
+		return v, errTooLong
+	}
+	text, err := io.ReadAll(io.LimitReader(f, ignore.MaxSize+1))
+	if err != nil {
+		return v, err
+	}
+	busy, sure := s.root.Writers(f)
+	after, err := f.Stat()
+	busy = busy || err != nil || after != v.info
+	file, unsure := ignore.Read(path, text)
+	v.file, v.doubtful = s.withCopies(dir, file), busy || !sure
+	switch {
+	case busy:
+		return v, ErrBeingWritten
+	case unsure != nil:
+		return v, unsureError{unsure}
+	}
+	return v, nil
+}
+
+// isSparse reports whether a directory exists, and a sparse checkout has left out its rule file.
+func (s *ruleFiles) isSparse(dir string) bool {
+	return s == s.git && s.trees.LeavesOut(merkle.Join(dir, s.name)) && s.seen.exists(cmp.Or(dir, "."))
+}
+
+func (s *Rules) isLink(path string) bool {
+	info, err := s.root.Lstat(path)
+	return err == nil && info.Kind == safefs.Symlink
+}
+
+// RulesDependOn reports whether a file of that name affects the rules of its directory.
+func RulesDependOn(name string) bool {
+	return HoldsRules(name) || name == StateDir || name == sshconn.TrustedKeys
+}
+
+// MayDiffer reports whether the rules of a directory must be read again, given the names in it. They must if a file
+// there affects them, or did before.
+func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.usesGit && (names[rulefiles.GitName] || names[gitrepo.DirName] || s.git.files[dir] != nil) {
+		return true
+	}
+	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.shared.files[dir] != nil || names[StateDir] && dir != ""
+}
+
+// Refresh reads a directory's rule file again, and reports whether the rules have changed. If the file cannot be read,
+// the known rules stay. With ErrUnsettled they stay too, and the file's new patterns are added.
+func (s *Rules) Refresh(dir string) (changed bool, err error) {
+	return innerRules{s}.Refresh(dir, ignore.Name, "", noRecords{})
+}
+
+// Adopt is Refresh for a rule file that resonate itself has replaced or removed. It never returns ErrUnsettled.
+func (s *Rules) Adopt(dir string) (changed bool, err error) {
+	return innerRules{s}.Refresh(dir, ignore.Name, merkle.Join(dir, ignore.Name), noRecords{})
+}
+
+// A change is the occasion for reading rules again.
+type change struct {
+	stays
+	written string // the file that resonate itself has just replaced or removed, or ""
+}
+
+// isLocal reports whether a program on this machine has changed a file.
+func (c change) isLocal(file string) bool {
+	info, err := c.root.Lstat(file)
+	if err != nil {
+		return c.written == "" && c.known.WasSynced(file) // a peer's move has taken the record along
+	}
+	return c.written == "" && !c.known.IsAsSynced(file, info)
+}
+
+func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
+	if _, ignored := s.match(dir, true); dir != "" && ignored {
+		return false, nil
+	}
+	path := merkle.Join(dir, s.name)
+	s.matcher.Ignored(path, false) // loads the directory's rules
+	s.pinned = &dir
+	defer func() { s.pinned = nil }()
+	v, err := s.read(dir)
+	if _, name := merkle.SplitPath(c.written); isVersionOf(s.name, name) {
+		v.doubtful = false
+	}
+	if meanwhile := s.unsettled(dir, v); meanwhile != nil {
+		return s.use(dir, meanwhile), ErrUnsettled
+	}
+	if err != nil && v.file == nil || errors.Is(err, ErrBeingWritten) {
+		if all := s.block(dir, err); all != nil {
+			changed = s.use(dir, all)
+		}
+		if err == errSparse { // a warning reports it: the tracked files still sync
+			err = nil
+		}
+		return changed, err
+	}
+	wasUnread := s.unread[dir]
+	local := c.isLocal(path) && (!v.absent || wasUnread) // a file may vanish although nobody wants its files sent
+	if delete(s.saves, dir); wasUnread {
+		delete(s.unread, dir)
+		last := s.lastKnown(dir)
+		if changed, s.edited[dir] = s.use(dir, last), last; last != nil || !c.known.IsMadeHere(path) {
+			c.settle(dir) // nothing was recorded for that file, so these have lost other patterns meanwhile
+		}
+	}
+	if v.absent {
+		changed = s.keepOrDrop(dir) || changed
+	} else {
+		if !local && !v.file.Keeps(s.files[dir]) {
+			c.noteAll(dir)
+		}
+		s.remember(dir, v.file)
+		changed = s.use(dir, v.file) || changed
+	}
+	before, edited := s.edited[dir]
+	switch delete(s.edited, dir); {
+	case edited && local:
+		changed = s.releaseEdited(s.seen.below(dir), dir, before, s.files[dir]) || changed
+	case edited || changed:
+		changed = c.settle(dir) || changed
+	}
+	return changed, err
+}
+
+// use replaces the rules of a directory, and reports whether they have changed. The caller holds the mutex.
+func (s *ruleFiles) use(dir string, file *ignore.File) bool {
+	if s.files[dir].Equal(file) {
+		return false
+	}
+	if file == nil {
+		delete(s.files, dir)
+	} else {
+		s.set(dir, file)
+	}
+	s.reload(dir)
+	return true
+}
+
+// reload has the rules of dir and of all below it loaded again when they are next needed. The caller holds the mutex.
+func (s *Rules) reload(dir string) {
+	s.matcher.Forget(dir)
+	s.layer.Forget(dir)
+}
+
+// Forget drops what is known of a directory that is gone, and of all below.
+func (s *Rules) Forget(dir string) {
+	covers := Below(dir)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, kind := range s.kinds() {
+		maps.DeleteFunc(kind.files, func(d string, _ *ignore.File) bool { return covers(d) })
+		maps.DeleteFunc(kind.unread, func(d string, _ bool) bool { return covers(d) })
+		maps.DeleteFunc(kind.saves, func(d string, _ ruleSave) bool { return covers(d) })
+		maps.DeleteFunc(kind.missing, func(d string, _ bool) bool { return covers(d) })
+		maps.DeleteFunc(kind.edited, func(d string, _ *ignore.File) bool { return covers(d) })
+	}
+	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
+	maps.DeleteFunc(s.links, func(d string, _ bool) bool { return covers(d) })
+	maps.DeleteFunc(s.deepest, func(d string, _ bool) bool { return covers(d) })
+	s.reload(dir)
+}
+
+// NoteGone records that a path was found missing. It reports whether the mount point of a bind mount has gone with it.
+func (s *Rules) NoteGone(path string) (hadBind bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.seen.noteGone(path)
+	delete(s.trashed, path)
+	return s.binds.forgetBelow(path)
+}
+
+// Warnings returns the paths that a pattern misses by its letter case, and the files of git that cannot be read.
+func (s *Rules) Warnings() []control.Problem { return append(s.OtherCase(), s.gitWarnings()...) }
+
+// DecodeText is ignore.Decode, for other files that people write.
+func DecodeText(data []byte) (text []byte, sure bool) { return ignore.Decode(data) }
+
+// OwnProblem returns the file of this machine's own patterns. If their meaning is uncertain, it also returns a cause
+// and a remedy for the user.
+func (s *Rules) OwnProblem() (file, cause, remedy string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.unsure == nil {
+		return s.path, "", ""
+	}
+	cause, remedy = RulesProblem(unsureError{s.unsure})
+	return s.path, cause, remedy + "; it is read again when the daemon starts"
+}
+
+// Holds reports whether a device is that of the folder.
+func (s *Rules) Holds(device uint64) bool { return device == s.device }
+
+// Reserve replaces the rule that recognises resonate's own paths. It is for tests, which simulate an earlier release.
+func (s *Rules) Reserve(rule func(path, name string) *ignore.Rule) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.matcher.Reserve(rule)
+}

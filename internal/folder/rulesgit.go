@@ -1,0 +1,185 @@
+package folder
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"resonate/internal/control"
+	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/ignore/rulefiles"
+	"resonate/internal/folder/ignore/worktree"
+	"resonate/merkle"
+)
+
+// Below the line rulefiles.IncludeGit, each .gitignore is read like a .resonateignore. Package gitignore applies them.
+
+// In the state directory:
+const (
+	lastGitRulesFile = "gitignore-files" // as lastRulesFile
+	trackedDir       = "git-tracked"     // see worktree.Set
+)
+
+// innerRules implements rulefiles.Rules.
+type innerRules struct{ *Rules }
+
+func init() {
+	rulefiles.Of = func(rules any) rulefiles.Rules { return innerRules{rules.(*Rules)} }
+}
+
+// sharedIn returns the rules of a directory's .resonateignore, or nil. The caller holds the mutex.
+func (s *Rules) sharedIn(dir string) *ignore.File {
+	s.matcher.HasRules(dir) // loads them
+	return s.shared.files[dir]
+}
+
+// fallback returns the rule for a path that resonate's patterns do not ignore, or nil. The caller holds the mutex.
+func (s *Rules) fallback(path string, isDir bool) *ignore.Rule {
+	if !s.usesGit {
+		return nil
+	}
+	return s.layer.Rule(path, isDir)
+}
+
+// includesGit is IncludesGit for a caller that holds the mutex.
+func (s *Rules) includesGit(dir string) bool {
+	return s.matcher.HasRules(dir) && s.usesGit && s.layer.Includes(dir)
+}
+
+func (s innerRules) UsesGit() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.usesGit
+}
+
+func (s innerRules) IncludesGit(dir string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.usesGit && s.includesGit(dir)
+}
+
+func (s innerRules) DependOn(path string) (dir string, ok bool) {
+	dir, name := merkle.SplitPath(path)
+	if RulesDependOn(name) {
+		return dir, true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case isVersionOf(rulefiles.GitName, name):
+		return dir, s.includesGit(dir)
+	case s.usesGit:
+		return s.layer.TopFor(path)
+	}
+	return "", false
+}
+
+func (s innerRules) Refresh(dir, name, written string, known rulefiles.Records) (changed bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := change{stays{s.Rules, known}, written}
+	if name == ignore.Name {
+		return s.shared.refresh(dir, c)
+	}
+	return s.refreshGit(dir, c)
+}
+
+func (s *Rules) refreshGit(dir string, c change) (changed bool, err error) {
+	if s.includesGit(dir) {
+		changed, err = s.git.refresh(dir, c)
+	}
+	if !s.usesGit {
+		return changed, err
+	}
+	differs, news := s.layer.Refresh(dir)
+	if !differs {
+		return changed, err
+	}
+	index, _ := worktree.IndexOf(s.root, dir)
+	local := c.isLocal(cmp.Or(index, dir))
+	if index == "" { // it is not synced
+		local = c.written == ""
+	}
+	if !local {
+		c.noteAll(dir)
+	}
+	for _, file := range news.Sparse {
+		home, _ := merkle.SplitPath(file)
+		_, _ = s.git.refresh(home, change{c.stays, cmp.Or(c.written, index)}) // a scan of that directory reports an error
+	}
+	s.reload(dir)
+	c.followIndex(news, local, c.written != "" || !c.known.IsMadeHere(index))
+	c.settle(dir)
+	return true, err
+}
+
+func (s innerRules) FollowLink(dir string, may bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.usesGit {
+		s.trees.FollowLink(dir, may && s.includesGit(dir))
+	}
+}
+
+// gitWarnings returns a warning for each index and left-out .gitignore that cannot be read.
+func (s *Rules) gitWarnings() (warnings []control.Problem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, index := range s.trees.Unreadable() {
+		warnings = append(warnings, control.Problem{
+			Path:   index,
+			Cause:  "git's index cannot be read, so tracked files that match a pattern may be left out",
+			Remedy: "check it with git status; it must be readable, and at most 256 MiB",
+		})
+	}
+	for _, dir := range slices.Sorted(maps.Keys(s.git.unread)) {
+		if file := merkle.Join(dir, s.git.name); s.git.isSparse(dir) && !s.seen.exists(file) {
+			warnings = append(warnings, control.Problem{
+				Path:   file,
+				Cause:  "its rules cannot be read: " + errSparse.Error(),
+				Remedy: "add it with git sparse-checkout add; until then, only tracked files in its directory are synced",
+			})
+		}
+	}
+	return warnings
+}
+
+func (s innerRules) Unindexed(path string, isDir bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.isIgnoredByGit(path, isDir) {
+		return false
+	}
+	for dir := path; dir != ""; {
+		dir, _ = merkle.SplitPath(dir)
+		if index, isTop := worktree.IndexOf(s.root, dir); isTop {
+			return index == "" || s.matcher.Ignored(index, false)
+		}
+	}
+	return true
+}
+
+// isIgnoredByGit reports whether only the pattern of a .gitignore ignores a path. The caller holds the mutex.
+func (s *Rules) isIgnoredByGit(path string, isDir bool) bool {
+	if !s.usesGit || s.mountAbove(path) {
+		return false
+	}
+	by, ignored := s.match(path, isDir)
+	if kind, dir := s.kindOf(by.Source); !ignored || kind != s.git || kind.unread[dir] {
+		return false
+	}
+	return !s.matcher.WithFiles(func(dir string) *ignore.File { return s.shared.files[dir] }).Ignored(path, isDir)
+}
+
+func (s innerRules) Unread(file string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	kind, dir := s.kindOf(file)
+	return kind != nil && kind.unread[dir]
+}
+
+func (s innerRules) Untracked(path string, isDir bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isIgnoredByGit(path, isDir) && s.layer.Dropped(path)
+}

@@ -1,0 +1,173 @@
+package folder
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"resonate/internal/folder/ignore"
+	"resonate/pkg/fs/durable"
+)
+
+// The machine's own patterns are a list, in which the later line wins.
+
+// OwnPatterns returns the machine's own patterns, without comments and empty lines.
+func (s *Rules) OwnPatterns() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var out []string
+	for _, line := range s.own {
+		if isPattern(line) {
+			out = append(out, strings.TrimSuffix(line, "\r"))
+		}
+	}
+	return out
+}
+
+// AddOwn adds patterns to the machine's own, with the effect of appending them in order. One that is there already
+// moves to the end if that needs it. AddOwn returns how many were new, or now override a pattern that overrode them.
+func (s *Rules) AddOwn(patterns []string) (int, error) {
+	return s.changeOwn(func(lines []string) ([]string, int) { return appended(lines, patterns) })
+}
+
+// EnsureOwn adds those patterns that the machine's own lack, and returns how many. It moves none, so that it can be
+// repeated at each start without undoing what the user has added since.
+func (s *Rules) EnsureOwn(patterns []string) (int, error) {
+	return s.changeOwn(func(lines []string) ([]string, int) { return ensured(lines, patterns) })
+}
+
+// assumeOwn is EnsureOwn without changing the file.
+func (s *Rules) assumeOwn(patterns []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lines, _ := ensured(s.own, patterns)
+	s.useOwn(lines)
+}
+
+// RemoveOwn removes patterns from the machine's own, and returns how many were removed. Any other pattern that is the
+// path of a missing rule file removes the rules that were kept of that file. The path of what has stayed ignored
+// without a pattern, or of a directory above it, releases that.
+func (s *Rules) RemoveOwn(patterns []string) (int, error) {
+	kept := s.removeKept(patterns)
+	n, err := s.changeOwn(func(lines []string) ([]string, int) {
+		left := without(lines, patterns)
+		return left, len(lines) - len(left)
+	})
+	if kept > 0 && err == nil {
+		err = s.Save()
+	}
+	return kept + n, err
+}
+
+// changeOwn replaces the file of the machine's own patterns, and then puts them into effect. change returns the new
+// lines and the result, and leaves the old lines alone.
+func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (n int, err error) {
+	defer func() {
+		if n > 0 { // the paths that it has released
+			err = s.saveSeen()
+		}
+	}()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lines, n := change(s.own)
+	if slices.Equal(lines, s.own) {
+		return 0, nil
+	}
+	text := ownText(lines)
+	if len(text) > ignore.MaxSize && !hasOnlyExceptions(without(lines, s.own)) {
+		return 0, fmt.Errorf("%s would be %w", s.path, errTooLong)
+	}
+	if err := durable.ReplaceFile(s.path, text); err != nil {
+		return 0, fmt.Errorf("write this machine's ignore patterns: %w", err)
+	}
+	s.useOwn(lines)
+	return n, nil
+}
+
+// useOwn puts lines into effect. The caller holds the mutex.
+func (s *Rules) useOwn(lines []string) {
+	paths := slices.DeleteFunc(s.seen.below(""), func(p *ignoredPath) bool { return !p.stays && s.isExposed(p) }) // by another cause
+	before := ignore.Parse(s.path, ownText(s.own))
+	own, unsure := ignore.Read(s.path, ownText(lines))
+	s.own, s.unsure = lines, unsure
+	s.matcher.SetOwn(own)
+	s.releaseEdited(paths, "", before, own)
+}
+
+// hasOnlyExceptions reports whether all lines are like those of Upgrade, which must not fail for their number.
+func hasOnlyExceptions(lines []string) bool {
+	return !slices.ContainsFunc(lines, func(line string) bool { return !strings.HasPrefix(line, "!/") })
+}
+
+func ownText(lines []string) []byte {
+	return []byte(strings.Join(slices.Concat(lines, []string{""}), "\n"))
+}
+
+func isPattern(line string) bool { return line != "" && line != "\r" && line[0] != '#' }
+
+func isNegated(pattern string) bool { return strings.HasPrefix(pattern, "!") }
+
+// positions returns the last index of each pattern in lines.
+func positions(lines []string) map[string]int {
+	at := make(map[string]int, len(lines))
+	for i, line := range lines {
+		at[strings.TrimSuffix(line, "\r")] = i
+	}
+	return at
+}
+
+// without returns a copy of lines that lacks the patterns.
+func without(lines, patterns []string) []string {
+	drop := positions(patterns)
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+		_, found := drop[strings.TrimSuffix(line, "\r")]
+		return found
+	})
+}
+
+// appended returns the lines and the result of AddOwn.
+func appended(lines, patterns []string) (_ []string, changed int) {
+	old, given := positions(lines), positions(patterns)
+	var moved []string
+	last := -1 // where the latest pattern that stays is
+	for i, p := range patterns {
+		if given[p] != i {
+			continue // it is given again later
+		}
+		at, known := old[p]
+		outranks := func(line string) bool { // p has to get behind this line, which follows it now
+			j, isGiven := given[strings.TrimSuffix(line, "\r")]
+			return isPattern(line) && isNegated(line) != isNegated(p) && (!isGiven || j < i)
+		}
+		if !known || slices.ContainsFunc(lines[at+1:], outranks) {
+			changed++
+		} else if len(moved) == 0 && at > last {
+			last = at
+			continue
+		}
+		moved = append(moved, p)
+	}
+	return append(without(lines, moved), moved...), changed
+}
+
+// ensured returns the lines and the result of EnsureOwn. A missing pattern goes before the next given one that is
+// there, and otherwise to the end.
+func ensured(lines, patterns []string) (_ []string, added int) {
+	lines = slices.Clone(lines)
+	before := len(lines)
+	for _, p := range slices.Backward(patterns) {
+		if at := slices.IndexFunc(lines, func(line string) bool { return strings.TrimSuffix(line, "\r") == p }); at >= 0 {
+			before = min(before, at)
+		} else {
+			lines, added = slices.Insert(lines, before, p), added+1
+		}
+	}
+	return lines, added
+}
+
+// HasOwn reports whether this machine has patterns of its own.
+func (s *Rules) HasOwn() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.own) > 0
+}

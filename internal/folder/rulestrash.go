@@ -1,0 +1,42 @@
+package folder
+
+import (
+	"resonate/internal/folder/ignore"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+)
+
+// A file that is moved to a trash directory leaves its pattern behind. It stays ignored: see rulesstay.go.
+
+// expungedRule ignores what is being emptied from a trash. It has lost its name, and is about to be deleted.
+var expungedRule = ignore.Rule{Source: "the trash", Pattern: "files that are being deleted"}
+
+func (s innerRules) NoteTrashed(path string, hidden func(info safefs.Info, known bool) bool) {
+	info, known, undecided := s.examineTrashed(path)
+	if !undecided {
+		return
+	}
+	hide := hidden(info, known) // it may ask the rules
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.trashed[path] = info.Inode; hide {
+		s.seen.note(path, info.Kind == safefs.Dir, true)
+		s.reload(path)
+	}
+}
+
+// examineTrashed returns the arguments for NoteTrashed's question, if that is to be asked.
+func (s *Rules) examineTrashed(path string) (info safefs.Info, known, undecided bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.matcher.HasRules("") && s.shared.last.Empty() && len(s.seen.byName) == 0 {
+		return info, false, false
+	}
+	info, err := s.root.Lstat(path)
+	if inode, decided := s.trashed[path]; err != nil || decided && inode == info.Inode {
+		return info, false, false
+	}
+	_, name := merkle.SplitPath(path)
+	_, ignored := s.match(path, info.Kind == safefs.Dir)
+	return info, s.seen.byName[name] != nil, !ignored
+}

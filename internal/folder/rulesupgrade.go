@@ -1,0 +1,68 @@
+package folder
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/ignore/gitignore"
+	"resonate/internal/folder/ignore/rulefiles"
+	"resonate/pkg/fs/durable"
+)
+
+// In earlier releases the rule files won over the machine's own patterns. An upgrade changes nothing for the paths on
+// the disk: one that is synced gets an exception among the own patterns, and one that is ignored is kept.
+
+// ownFirstFile exists in the state directory once that is done.
+const ownFirstFile = "ignore-first"
+
+func (s innerRules) Upgrade(known rulefiles.Records) error {
+	done := filepath.Join(filepath.Dir(s.path), ownFirstFile)
+	if _, err := os.Lstat(done); err == nil {
+		return nil
+	}
+	if s.HasOwn() && known != nil {
+		if _, err := s.AddOwn(stays{s.Rules, known}.exceptions()); err != nil {
+			return err
+		}
+	}
+	if err := s.saveSeen(); err != nil {
+		return err
+	}
+	return durable.ReplaceFile(done, nil)
+}
+
+// exceptions returns a negated pattern for each synced path that only a rule file includes. It keeps the paths that
+// only a rule file ignores. It takes the mutex.
+func (s stays) exceptions() (patterns []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	shared := s.matcher.WithFiles(s.shared.load)
+	shared.SetOwn(nil)
+	shared.SetFallback(gitignore.New(s.shared.load, s.git.load, s.trees).Rule)
+	var asked string
+	own := s.matcher.WithFiles(func(string) *ignore.File { return nil })
+	own.Reserve(func(path, _ string) *ignore.Rule { // so that it judges each path by itself
+		if path == asked {
+			return nil
+		}
+		return &ignore.Rule{Negated: true}
+	})
+	s.walk("", func(path string, isDir bool) bool {
+		by, ignored := shared.Match(path, isDir)
+		asked = path
+		mine, ignoredHere := own.Match(path, isDir)
+		switch synced := s.known.WasSynced(path); {
+		case synced && ignoredHere && by.Negated && by.Line > 0:
+			patterns = append(patterns, "!/"+escapePattern.Replace(path))
+			return true
+		case !synced && ignored && mine.Negated:
+			s.keep(path)
+		}
+		return !ignoredHere && (!ignored || mine.Negated)
+	})
+	return patterns
+}
+
+var escapePattern = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, " ", `\ `, "\n", "?", "\r", "?")

@@ -1,0 +1,44 @@
+package folder
+
+import (
+	"path/filepath"
+	"strings"
+
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/safefs"
+)
+
+// stateNotePath is the file that names the node's state directory.
+const stateNotePath = StateDir + "/state"
+
+// NoteState writes the path of a node's state directory into its claimed folder dir, for StateElsewhere.
+func NoteState(dir, state string) error {
+	root, err := safefs.Open(dir)
+	if err != nil {
+		return err
+	}
+	fo := &Folder{Root: root}
+	defer fo.Close()
+	if noted, _ := readSmall(root, stateNotePath); noted == state+"\n" || IsPortable(dir) {
+		return nil
+	}
+	return fo.replaceSmall(stateNotePath, state+"\n")
+}
+
+// StateElsewhere returns the state directory of the folder dir if it exists on this machine, but not below stateHome.
+// Otherwise it returns "". Claim would take such a folder from its node, and make a new one without its settings.
+func StateElsewhere(dir, stateHome string) string {
+	expected, err := StateOf(dir, stateHome)
+	if err != nil || recordedPlace(expected) != "" || IsPortable(dir) {
+		return ""
+	}
+	text, _ := durable.ReadFile(filepath.Join(dir, stateNotePath)) // an earlier release has written none
+	state := strings.TrimSuffix(string(text), "\n")
+	if !filepath.IsAbs(state) || filepath.Base(state) != filepath.Base(expected) {
+		return ""
+	}
+	if place := recordedPlace(state); place == "" || resolved(place) != resolved(dir) {
+		return ""
+	}
+	return state
+}

@@ -1,0 +1,251 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/merkle"
+)
+
+// This file removes versions from the history. A dropChoice chooses them. None of these functions may run beside
+// another, or beside CompactHistory.
+
+// JustKept is how long a version stays whatever the space: the step that has displaced it may still take it back. No
+// other version goes in its place.
+const JustKept = time.Second
+
+const (
+	// A trim by size reads the whole history. So that this costs no more than what it drops, a history of over
+	// manyVersions loses 1/trimStep of its size or age at a time.
+	manyVersions = 10_000
+	trimStep     = 20
+	// mostDropped is how many versions one walk chooses. It bounds the memory.
+	mostDropped = 1 << 15
+)
+
+// Exceeds reports whether it is time to trim a history. 0 is no limit.
+func (u HistoryUse) Exceeds(now time.Time, maxAge time.Duration, maxSize int64) bool {
+	if u.Versions > manyVersions {
+		maxAge += maxAge / trimStep
+	}
+	return maxAge > 0 && !u.Oldest.IsZero() && now.Sub(u.Oldest) > maxAge || maxSize > 0 && u.Bytes > maxSize
+}
+
+// withMargin returns how much a history is to drop so that it frees need, and needs no other trim soon.
+func (u HistoryUse) withMargin(need Space) Space {
+	if u.Versions <= manyVersions {
+		return need
+	}
+	margin := u.minus(need).part(trimStep)
+	if need.Bytes > 0 {
+		need.Bytes += max(margin.Bytes, 0)
+	}
+	if need.Inodes > 0 {
+		need.Inodes += max(margin.Inodes, 0)
+	}
+	return need
+}
+
+// TrimHistory removes the versions older than maxAge, and then others until the history takes at most maxSize bytes. 0
+// is no limit. A file that cannot be removed does not stop it, and no other file goes in its place. Such a file may be
+// another user's, in a directory that was deleted whole.
+func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Duration, maxSize int64) error {
+	t := trimming{fo, now}
+	var expired time.Time
+	var failed error
+	if maxAge > 0 {
+		expired = now.Add(-maxAge)
+		failed = t.expire(ctx, expired)
+	}
+	use, err := fo.HistoryTotals.check(ctx)
+	if err != nil || maxSize == 0 || use.Bytes <= maxSize {
+		return cmp.Or(failed, err)
+	}
+	return cmp.Or(failed, t.limit(ctx, maxSize, expired))
+}
+
+// LimitHistory removes versions for which counts is true until those take at most some bytes, and returns what they
+// take then.
+func (fo *Folder) LimitHistory(ctx context.Context, now time.Time, most int64, counts func(control.Kept) bool) (bytes int64, err error) {
+	t, may := trimming{fo, now}, func(v stored) bool { return counts(v.Kept) }
+	for {
+		if bytes, err = t.bytesOf(ctx, may); err != nil {
+			return 0, err
+		}
+		freed, err := t.shrink(ctx, Space{Bytes: bytes - most}, may)
+		if err != nil || freed == (Space{}) {
+			return bytes - freed.Bytes, err
+		}
+	}
+}
+
+// FreeHistory is ShrinkHistory for bytes alone.
+func (fo *Folder) FreeHistory(ctx context.Context, now time.Time, bytes int64) (freed int64, failed error) {
+	space, err := fo.ShrinkHistory(ctx, now, Space{Bytes: bytes})
+	return space.Bytes, err
+}
+
+// ShrinkHistory removes versions until it has freed need, and returns about how much it has freed. A file that has a
+// name outside the history stays, because removing it would free nothing.
+func (fo *Folder) ShrinkHistory(ctx context.Context, now time.Time, need Space) (freed Space, failed error) {
+	use, err := fo.HistoryTotals.check(ctx)
+	if err != nil {
+		return freed, err
+	}
+	return trimming{fo, now}.shrink(ctx, use.withMargin(need), func(v stored) bool { return !v.linked })
+}
+
+// A trimming removes versions at one time.
+type trimming struct {
+	fo  *Folder
+	now time.Time
+}
+
+// expire removes the versions that were archived before a time. It reads only the mirrors that have some.
+func (t trimming) expire(ctx context.Context, before time.Time) (failed error) {
+	if _, err := t.fo.HistoryTotals.check(ctx); err != nil {
+		return err
+	}
+	w := spaceWalk{fo: t.fo, before: before, visit: func(versions []stored) {
+		slices.SortStableFunc(versions, storedByTime)
+		_, err := t.drop(ctx, versions)
+		failed = cmp.Or(failed, err)
+	}}
+	for _, m := range t.fo.HistoryTotals.mirrors(func(m *mirrorTotals) bool { return m.hasOlder(before) }) {
+		t.fo.HistoryTotals.forget(m.dir) // also if they are gone already
+		if err := w.walkMirror(ctx, m.dir); err != nil {
+			failed = cmp.Or(failed, err)
+		}
+	}
+	return failed
+}
+
+// limit removes versions until those that have not expired take at most some bytes. It relies on no total that it has
+// not measured itself. After a removal it measures again: a version frees less than its space if its directory stays,
+// or if a difference grows in its place.
+func (t trimming) limit(ctx context.Context, most int64, expired time.Time) error {
+	isCurrent := func(v stored) bool { return !v.Time.Before(expired) }
+	use, err := t.fo.HistoryTotals.Measure(ctx)
+	if err == nil && use.Oldest.Before(expired) {
+		var stuck int64
+		stuck, err = t.bytesOf(ctx, func(v stored) bool { return !isCurrent(v) })
+		most += stuck
+	}
+	for err == nil && use.Bytes > most {
+		var freed Space
+		freed, err = t.shrink(ctx, use.withMargin(Space{Bytes: use.Bytes - most}), isCurrent)
+		if err != nil || freed == (Space{}) {
+			break
+		}
+		use, err = t.fo.HistoryTotals.check(ctx)
+	}
+	return err
+}
+
+// walk visits the versions of each path. A file with several names in the history has a share of its space under each.
+func (t trimming) walk(ctx context.Context, visit func([]stored)) error {
+	if _, err := t.fo.HistoryTotals.check(ctx); err != nil {
+		return err
+	}
+	names := t.fo.HistoryTotals.linkedNames()
+	w := spaceWalk{fo: t.fo, visit: func(versions []stored) {
+		for i, v := range versions {
+			if v.link != nil {
+				here := max(names[v.link.inode], 1)
+				versions[i].space, versions[i].linked = v.space.minus(v.link.space).plus(v.link.space.part(here)), v.link.names > here
+			}
+		}
+		visit(versions)
+	}}
+	return w.walkAll(ctx)
+}
+
+// bytesOf returns how much the versions take for which counts is true.
+func (t trimming) bytesOf(ctx context.Context, counts func(stored) bool) (bytes int64, err error) {
+	err = t.walk(ctx, func(versions []stored) {
+		for _, v := range versions {
+			if counts(v) {
+				bytes += v.space.Bytes
+			}
+		}
+	})
+	return bytes, err
+}
+
+// shrink removes versions for which may is true until it has freed need.
+func (t trimming) shrink(ctx context.Context, need Space, may func(stored) bool) (freed Space, _ error) {
+	for !need.minus(freed).isCovered() {
+		c := dropChoice{now: t.now, need: need.minus(freed), may: may, most: mostDropped}
+		if err := t.walk(ctx, c.consider); err != nil {
+			return freed, err
+		}
+		wasFull := len(c.taken) == c.most
+		more, err := t.drop(ctx, c.chosen())
+		if freed = freed.plus(more); err != nil || !wasFull || more == (Space{}) {
+			return freed, err
+		}
+	}
+	return freed, nil
+}
+
+// drop removes versions in order, except those that were just kept. It goes on after a failure, and returns the first.
+func (t trimming) drop(ctx context.Context, versions []stored) (freed Space, failed error) {
+	for _, v := range versions {
+		if ctx.Err() != nil {
+			return freed, cmp.Or(failed, ctx.Err())
+		}
+		if t.now.Sub(v.Time).Abs() < JustKept {
+			continue
+		}
+		if err := t.fo.trim(ctx, v.Kept); err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		freed = freed.plus(v.space)
+	}
+	return freed, failed
+}
+
+// KeptTime returns the time in the name that KeptPath has returned.
+func KeptTime(kept string) time.Time {
+	_, at, _ := parseKept(kept)
+	return at
+}
+
+// trim removes something from the history, and the directories that it leaves empty.
+func (fo *Folder) trim(ctx context.Context, k control.Kept) error {
+	defer fo.HistoryTotals.changed(k.File)
+	if k.Size >= MinDeltaSize || isDifference(k.File) {
+		if err := fo.bridge(ctx, k.File); err != nil {
+			return fmt.Errorf("%s is kept, because an older version needs it: %w", k.File, err)
+		}
+		delete(fo.unlike, k.File)
+		err := fo.lockHistory()
+		defer fo.thinning.Unlock()
+		if err != nil {
+			return fmt.Errorf("%s is kept, because a patch may need it: %w", k.File, err)
+		}
+	}
+	remove := fo.Root.Remove
+	if k.Kind == merkle.Dir.String() {
+		remove = fo.Root.RemoveDir
+	}
+	// A file that was kept with its directory may lie in a read-only one.
+	if err := fo.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil {
+		return IgnoreMissing(err)
+	}
+	for gone := k.File; ; gone = path.Dir(gone) {
+		if err := fo.dropName(gone); err != nil {
+			return err
+		}
+		dir := path.Dir(gone)
+		if dir == HistoryDir || fo.InWritable(dir, nil, func() error { return fo.Root.RemoveDir("history.trim", dir) }) != nil {
+			return nil // not empty
+		}
+	}
+}

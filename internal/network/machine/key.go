@@ -1,0 +1,67 @@
+package machine
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"resonate/internal/network/members"
+	"resonate/pkg/fs/durable"
+	"resonate/syncproto/sshconn"
+)
+
+var thisSystem = sync.OnceValue(systemID)
+
+// Identity returns the machine's key, and creates it if there is none.
+func (s Store) Identity() (*sshconn.Identity, error) { return s.identityOn(thisSystem()) }
+
+// identityOn returns the key for the system with an ID. A home directory may be shared by several systems, or cloned to
+// another. So the file "key" belongs to the system that the file "system" names, and any other has its own.
+func (s Store) identityOn(system string) (*sshconn.Identity, error) {
+	sum := sha256.Sum256([]byte("resonate system\x00" + system)) // the ID itself is confidential: see machine-id(5)
+	tag, name := hex.EncodeToString(sum[:8]), "key"
+	owner, err := s.keyOwner(tag)
+	if err != nil {
+		return nil, fmt.Errorf("open this machine's key: %w", err)
+	}
+	if owner != tag {
+		name += "-" + tag
+	}
+	return sshconn.LoadOrCreateIdentity(filepath.Join(s.Dir(), name))
+}
+
+// keyOwner returns the tag of the first system that has used the store. If none has, that is the given one.
+func (s Store) keyOwner(tag string) (owner string, err error) {
+	path := filepath.Join(s.Dir(), "system")
+	read := func() error {
+		text, err := os.ReadFile(path)
+		owner = strings.TrimSpace(string(text))
+		return err
+	}
+	if s.StateHome != "" && read() == nil {
+		return owner, nil
+	}
+	err = locked(s.StateHome, s.Dir(), func() error {
+		if err := read(); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		owner = tag
+		return durable.ReplaceFile(path, []byte(tag+"\n"))
+	})
+	return owner, err
+}
+
+// KeyOf returns the public key of an identity. It is zero for nil.
+func KeyOf(id *sshconn.Identity) members.Key {
+	if id == nil {
+		return members.Key{}
+	}
+	return members.Key(id.Private().Public().(ed25519.PublicKey))
+}

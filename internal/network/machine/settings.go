@@ -1,0 +1,44 @@
+package machine
+
+import (
+	"path/filepath"
+	"strings"
+
+	"github.com/BurntSushi/toml"
+
+	"resonate/internal/folder"
+	"resonate/pkg/fs/pathwatch"
+)
+
+// Settings apply to the whole machine. The commands read and write them, with the parser of the folders' settings.
+type Settings struct {
+	Values  map[string]string // by key, in the syntax of the flags. The map is replaced, never changed
+	Folders []string          // the names of the configurations that the host runs
+}
+
+// SettingsPath returns the file with the machine's settings. Earlier releases would take a file beside those of the
+// folders for a folder's.
+func (s Store) SettingsPath() string {
+	return filepath.Join(s.ConfigHome, "resonate", "machine", "settings.toml")
+}
+
+// LockSettings calls do while no other caller changes that file.
+func (s Store) LockSettings(do func() error) error {
+	return locked(s.ConfigHome, filepath.Dir(s.SettingsPath()), do)
+}
+
+// chosenName returns the name in the settings, or "". A mistake in another line must not rename the machine.
+func (s Store) chosenName() string {
+	if s.ConfigHome == "" {
+		return ""
+	}
+	saved, _ := pathwatch.ReadFile(s.SettingsPath()) // resonate status reports that
+	text, _ := folder.DecodeText(saved)
+	for line := range strings.Lines(string(text)) {
+		var setting struct{ Name string }
+		if strings.Contains(line, "name") && toml.Unmarshal([]byte(line), &setting) == nil && setting.Name != "" {
+			return setting.Name
+		}
+	}
+	return ""
+}

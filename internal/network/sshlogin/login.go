@@ -1,0 +1,174 @@
+package sshlogin
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync/atomic"
+
+	"github.com/xtaci/smux"
+
+	"resonate/syncproto/sshconn"
+)
+
+// The lines by which a login says what follows.
+const (
+	streamsLine = "resonate-streams-1"
+	scriptLine  = "resonate-script"
+	// A server that forces the command "resonate serve -stdio" runs no script, and begins with this.
+	forcedStart = "resonate-stdio-1 "
+)
+
+// chooseScript returns what precedes the script of a request. An earlier release would refuse the flags, or do more
+// than is asked.
+func chooseScript(onePass bool) string {
+	choices := `*-streams*) echo; exec resonate serve -streams -dir "$1";;`
+	if onePass {
+		choices = `*-one-pass*) echo; exec resonate serve -streams -one-pass -dir "$1";; ` + choices
+	}
+	return `case $(resonate serve -h 2>&1) in ` + choices + ` esac; echo; echo ` + scriptLine + `; `
+}
+
+// maxOutput bounds what login scripts may print before one of those lines.
+const maxOutput = 64 << 10
+
+// streamConfig is part of the format. The session in the streams has its own keep-alives.
+var streamConfig = &smux.Config{
+	Version: 2, KeepAliveDisabled: true, MaxFrameSize: 1<<16 - 1, MaxStreamBuffer: 2 << 20, MaxReceiveBuffer: 8 << 20,
+}
+
+// A login is an ssh process that carries streams.
+type login struct {
+	net.Conn
+	session *smux.Session
+	ended   atomic.Bool
+}
+
+func (l *login) Read(p []byte) (int, error) {
+	n, err := l.Conn.Read(p)
+	if err != nil {
+		l.ended.Store(true)
+	}
+	return n, err
+}
+
+// close ends the login, and waits for ssh. l may be nil.
+func (l *login) close() {
+	if l != nil {
+		l.ended.Store(true)
+		l.Conn.Close()
+		l.session.Close()
+	}
+}
+
+// open opens a stream of the shared login, or else logs in.
+func (a *address) open(ctx context.Context, r Request) (net.Conn, error) {
+	if a.refusal != nil {
+		return nil, a.refusal
+	}
+	if a.shared == nil || a.shared.ended.Load() {
+		a.shared.close()
+		a.shared = nil
+		conn, streams, err := logIn(ctx, r, a.onePass)
+		if err != nil && a.keepsRefusal && Refused(err) {
+			a.refusal = err
+		}
+		if err != nil || !streams {
+			return conn, err
+		}
+		l := &login{Conn: conn}
+		if l.session, err = smux.Client(l, streamConfig); err != nil {
+			conn.Close()
+			return nil, err
+		}
+		a.shared = l
+	}
+	return a.shared.open(ctx, r.Kind)
+}
+
+func (l *login) open(ctx context.Context, kind Kind) (net.Conn, error) {
+	defer context.AfterFunc(ctx, l.close)()
+	s, err := l.session.OpenStream()
+	if err == nil {
+		_, err = s.Write([]byte{byte(kind)})
+	}
+	switch {
+	case err != nil:
+		l.close()
+		return nil, err
+	case kind == Node:
+		return nodeStream{stream{s}, l}, nil
+	}
+	return stream{s}, nil
+}
+
+// logIn starts ssh, and reports whether streams follow. Otherwise the connection has all that the script has printed,
+// or the reason why the login has failed. A refusal is returned as an error.
+func logIn(ctx context.Context, r Request, onePass bool) (_ net.Conn, streams bool, err error) {
+	conn, err := sshconn.DialCommand(ctx, r.Command(chooseScript(onePass)+r.Script))
+	if err != nil {
+		return nil, false, err
+	}
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	rest := bufio.NewReaderSize(conn, 64<<10)
+	printed, streams, err := readChoice(rest)
+	if !stop() {
+		conn.Close()
+		return nil, false, context.Cause(ctx)
+	}
+	if err != nil && Refused(err) {
+		conn.Close()
+		return nil, false, err
+	}
+	if streams {
+		return withReader{conn, rest}, true, nil
+	}
+	return withReader{conn, io.MultiReader(bytes.NewReader(printed), rest)}, false, nil
+}
+
+// readChoice reads up to the line that says what follows, and returns the other lines. err is set if the output
+// ends first.
+func readChoice(r *bufio.Reader) (printed []byte, streams bool, err error) {
+	for len(printed) < maxOutput {
+		line, err := r.ReadSlice('\n')
+		switch string(line) {
+		case streamsLine + "\n":
+			return printed, true, nil
+		case scriptLine + "\n":
+			return printed, false, nil
+		}
+		printed = append(printed, line...)
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+			return printed, false, err
+		}
+		if bytes.HasPrefix(line, []byte(forcedStart)) {
+			break
+		}
+	}
+	return printed, false, nil
+}
+
+// A stream delivers all that has arrived before it reports the end of the login.
+type stream struct{ net.Conn }
+
+func (s stream) Read(p []byte) (int, error) {
+	n, err := s.Conn.Read(p)
+	if n == 0 && err != nil { // the library may report the end first, if the last data came while it waited
+		return s.Conn.Read(p)
+	}
+	return n, err
+}
+
+// A nodeStream ends its login when it is closed. The line may be dead, and the next session must not wait for it.
+type nodeStream struct {
+	stream
+	login *login
+}
+
+func (s nodeStream) Close() error {
+	s.login.close()
+	return nil
+}

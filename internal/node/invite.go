@@ -1,0 +1,185 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/network/members"
+	"resonate/pkg/fs/durable"
+	"resonate/syncproto/sshconn"
+)
+
+// Invite implements control.Cluster. From the first invitation on, this node listens beyond its machine.
+func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error) {
+	return n.invite(ctx, ttl, false)
+}
+
+func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (control.Invitation, error) {
+	set := n.replica.Members()
+	if err := cmp.Or(n.replica.Refuses(set.Key().ID()), refuseGuest(set, "invite another machine")); err != nil {
+		return control.Invitation{}, err
+	}
+	now, create := time.Now(), n.invitation.New
+	if readOnly {
+		create = n.invitation.NewForGuest
+	}
+	code := create(set.Key(), ttl, now) // first, because it makes the node open a port of its own
+	err := n.listenPublicly("", members.Key{})
+	if err == nil {
+		err = durable.ReplaceFile(n.invitationPath(), n.invitation.Encode())
+	}
+	if err != nil {
+		n.invitation.Cancel(now)
+		return control.Invitation{}, errors.Join(err, n.eraseInvitation())
+	}
+	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
+	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), ReadOnly: readOnly}
+	made.Addresses, made.OwnPort = n.invitationAddresses()
+	if c := n.relay.client.Load(); c != nil {
+		if err := c.Await(ctx); err != nil {
+			made.RelayError = err.Error()
+		} else { // the relay comes first, since it works from anywhere
+			made.Addresses = slices.Insert(made.Addresses, 0, c.Address().Text())
+		}
+	}
+	return made, nil
+}
+
+// invitationPath returns the file by which an open invitation survives a restart.
+func (n *Node) invitationPath() string { return filepath.Join(n.replica.State(), "invitation") }
+
+func (n *Node) restoreInvitation() {
+	data, _ := durable.ReadFile(n.invitationPath()) // without it, none is open
+	n.invitation.Restore(data)
+}
+
+func (n *Node) eraseInvitation() error {
+	return folder.IgnoreMissing(durable.Remove(n.invitationPath()))
+}
+
+// redeem uses up the invitation or the offer whose secret a joiner has presented, if it is as readOnly says.
+func (n *Node) redeem(key members.Key, ticket members.Ticket, readOnly bool) error {
+	switch {
+	case n.invitation.ForGuest() == readOnly && n.invitation.Use(ticket):
+		return n.eraseInvitation()
+	case n.offers.agent.Redeem(key, readOnly):
+		return nil
+	}
+	return errors.New("the invitation was cancelled or already used")
+}
+
+// InvitedUntil implements control.Inviter.
+func (n *Node) InvitedUntil() time.Time { return n.invitation.Open(time.Now()) }
+
+// invitationAddresses returns where a joiner reaches this node. The machine's port comes first, because it stays open
+// and a firewall lets it through. The node's own port is then returned too.
+func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
+	own, shared := n.named(public(n.listensAt())), public(n.sharedAt())
+	switch {
+	case len(shared) > 0:
+		addresses = n.named(shared)
+	case n.SharesPort(): // on loopback
+		addresses = []string{n.o.Shared.Addr().String()}
+	default:
+		return own, 0
+	}
+	if ownPort = portOf(n.endpoint); ownPort != 0 {
+		addresses = append(addresses, own[0])
+	}
+	return addresses, ownPort
+}
+
+// CancelInvitation implements control.Cluster.
+func (n *Node) CancelInvitation(context.Context) (bool, error) {
+	defer n.wake() // it may no longer need its port
+	return n.invitation.Cancel(time.Now()), n.eraseInvitation()
+}
+
+// inviting reports whether an invitation or an offer is open.
+func (n *Node) inviting() bool {
+	return !n.invitation.Open(time.Now()).IsZero() || n.offers.agent.Open()
+}
+
+// invited checks the secret of a code.
+func (n *Node) invited(key sshconn.PublicKey, secret []byte, _ net.Addr) error {
+	if err := n.replica.Refuses(keyOf(key).ID()); err != nil {
+		return err
+	}
+	if n.offers.agent.Present(keyOf(key), secret) {
+		return nil
+	}
+	var s members.Secret
+	right := len(secret) == copy(s[:], secret) && len(secret) == len(s)
+	if !right {
+		s = members.Secret{} // counts as a guess, and takes as long
+	}
+	if earlier, ticket := n.tickets.of(keyOf(key)); earlier == s { // the same node again, whose connection broke
+		n.invitation.GiveBack(ticket)
+	}
+	ticket, pause := n.invitation.Take(s, time.Now())
+	if ticket == 0 || !right {
+		return &sshconn.GuessError{Err: errors.New("the code is wrong or no longer valid"), Pause: pause}
+	}
+	n.tickets.note(keyOf(key), s, ticket)
+	return nil
+}
+
+// tickets remembers the last node that presented the secret.
+type tickets struct {
+	mu     sync.Mutex
+	key    members.Key
+	secret members.Secret
+	ticket members.Ticket
+}
+
+func (t *tickets) note(key members.Key, secret members.Secret, ticket members.Ticket) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.key, t.secret, t.ticket = key, secret, ticket
+}
+
+// of returns the secret that a key's owner presented, and its ticket. Both are zero if another node has presented one
+// since.
+func (t *tickets) of(key members.Key) (secret members.Secret, ticket members.Ticket) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.key == key {
+		secret, ticket = t.secret, t.ticket
+	}
+	return secret, ticket
+}
+
+// nameTime limits the DNS lookups of this machine's own names.
+const nameTime = 300 * time.Millisecond
+
+// named returns addresses of this node, with a host name before them if one leads there.
+func (n *Node) named(own []string) []string {
+	if len(own) == 0 { // -listen is a loopback address, for nodes on this machine
+		return []string{n.Addr().String()}
+	}
+	_, port, _ := net.SplitHostPort(own[0])
+	host, err := os.Hostname()
+	if err != nil || host == "" {
+		return own
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), nameTime)
+	defer cancel()
+	for _, name := range []string{host, strings.TrimSuffix(host, ".local") + ".local"} {
+		ips, err := net.DefaultResolver.LookupHost(ctx, name)
+		leadsHere := func(ip string) bool { return slices.Contains(own, net.JoinHostPort(ip, port)) }
+		if err == nil && slices.ContainsFunc(ips, leadsHere) {
+			return append([]string{net.JoinHostPort(name, port)}, own...)
+		}
+	}
+	return own
+}

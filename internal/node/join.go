@@ -1,0 +1,372 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/network/members"
+	"resonate/internal/network/offers"
+	"resonate/internal/network/relay"
+	"resonate/pkg/sys/errkind"
+	"resonate/syncproto/sshconn"
+)
+
+// A Preview describes the merge that a join would cause. The folders become their union, and nothing is deleted.
+type Preview struct {
+	Inviter  string // name
+	Files    int    // in the inviter's folder
+	Bytes    int64
+	Here     int // files and symbolic links here
+	Held     int // further paths here, which are held and therefore not compared: in a receive-only folder, all new ones
+	Compared Comparison
+	// Yields says that the inviter's files keep their names, and those that differ here become conflict copies.
+	// Otherwise they are ordinary conflicts.
+	Yields   bool
+	ReadOnly bool // this node becomes a guest: it sends nothing, and files that differ here go to its history
+}
+
+// Join joins the cluster of the node that created the code, and returns that node's name. addr is its HOST:PORT, or a
+// relay's address. Run must be running; Join waits for the first scan. If the local folder is not empty, it calls
+// decide. If that returns false, nothing changes, and the code stays valid.
+func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide func(Preview) (bool, error)) (string, error) {
+	if relay.IsAddress(addr) {
+		return n.joinByRelay(ctx, addr, code, decide)
+	}
+	return n.join(ctx, sshconn.TCP(addr), code, decide)
+}
+
+// JoinThrough is Join over a connection that dial makes. name stands for its address in messages.
+func (n *Node) JoinThrough(ctx context.Context, name string, dial func(context.Context) (net.Conn, error), code members.Code, decide func(Preview) (bool, error)) (string, error) {
+	return n.join(ctx, sshconn.Address{Name: name, Dial: dial}, code, decide)
+}
+
+func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, decide func(Preview) (bool, error)) (string, error) {
+	if err := n.scanShown(ctx, func(p control.Progress) error { n.logScan("scanning this folder", p); return nil }); err != nil {
+		return "", err
+	}
+	addr := at.Name
+	at.To = code.Fingerprint()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var inviter members.Key
+	stream, _, err := sshconn.DialJoinAt(ctx, at, n.replica.Identity(), func(host sshconn.PublicKey) error {
+		if inviter = keyOf(host); !code.Of(inviter) {
+			return errNotInviter
+		}
+		return nil
+	}, code.Secret[:])
+	if errors.Is(err, sshconn.ErrMember) { // an earlier join succeeded, but this node stopped before it knew
+		n.mayBeMember.Store(true)
+		return addr, n.joined(ctx, at, inviter, "", nil)
+	}
+	if err != nil {
+		return "", joinFailed(err)
+	}
+	defer stream.Close()
+	defer context.AfterFunc(ctx, func() { stream.Close() })()
+	n.o.Folder.Log.Info("connected; waiting for the other machine to list its files", "addr", addr)
+	t := newJoinConn(stream)
+	welcome, err := n.previewJoin(ctx, t, decide)
+	if err != nil {
+		return "", fmt.Errorf("join at %s: %w", addr, err)
+	}
+	var admitted joinAdmission
+	n.mayBeMember.Store(true)
+	decision := joinDecision{Join: true, Replaces: n.predecessors(welcome.Absent)}
+	if welcome.ReadOnly && n.machines.key != nil {
+		decision.Proof, decision.Machine = n.replica.Members().Proof(n.machines.key.Private()), n.machines.store.Name()
+	}
+	err = t.send(decision)
+	if err == nil {
+		err = t.receive(&admitted)
+	}
+	if err == nil && admitted.Refused != "" {
+		err = errors.New(admitted.Refused)
+	}
+	if err != nil {
+		return "", fmt.Errorf("join at %s: %w", addr, err)
+	}
+	return welcome.Name, n.joined(ctx, at, inviter, welcome.Name, admitted.Members)
+}
+
+// MayHaveJoined reports whether a call of Join got far enough for the inviter to admit this node. If so, the code may
+// be used up, and a failed Join can only be repeated by this same node.
+func (n *Node) MayHaveJoined() bool { return n.mayBeMember.Load() }
+
+var errNotInviter = errors.New("the invitation code does not match the machine at that address")
+
+// A JoinError reports that the inviter is unreachable or refuses, with a remedy.
+type JoinError struct {
+	error
+	Remedy string // "" if the error includes it
+}
+
+func (e *JoinError) Unwrap() error { return e.error }
+
+// joinFailed adds a remedy to an error of DialJoin.
+func joinFailed(err error) error {
+	e := &JoinError{error: err}
+	var network net.Error
+	switch {
+	case errors.Is(err, errNotInviter):
+		e.Remedy = "check the address, each letter of the code, and that the folder is running there"
+	case errors.Is(err, sshconn.ErrUninvited):
+		e.Remedy = "compare it with the code on the inviting machine, or create a new one there: resonate invite"
+	case errors.Is(err, relay.ErrAbsent):
+		e.Remedy = "check the code, and that resonate status on the inviting machine shows this relay as connected"
+	case errkind.Is(err, syscall.ECONNREFUSED):
+		e.Remedy = "check that the daemon is running there, and the port that resonate invite printed"
+	case errors.As(err, &network):
+		e.Remedy = "check the address, and that no firewall is in the way; if both machines are behind NAT, see resonate help relay"
+	}
+	return e
+}
+
+// ErrDeclined means that the user declined the join after the preview.
+var ErrDeclined = errors.New("not joined: nothing was changed")
+
+// Errors of a Join that only a new node can repeat with success.
+var (
+	ErrOtherFolder = errors.New("both folders are already shared with other machines, and cannot be merged")
+	ErrForgotten   = sshconn.ErrForgotten
+)
+
+// previewJoin sends the hello, and computes the preview.
+func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview) (bool, error)) (w joinWelcome, err error) {
+	status, err := n.replica.Status(ctx)
+	if err != nil {
+		return w, err
+	}
+	here, held := status.Files+status.Symlinks, len(status.Held)+status.HeldMore
+	err = t.send(joinHello{
+		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here+held > 0,
+		Progress: true, Guest: true,
+	})
+	if err == nil {
+		w, err = n.readWelcome(t)
+	}
+	switch {
+	case err != nil:
+		return w, err
+	case (w.Shared || w.ReadOnly) && status.Folder.Shared && w.Folder != status.Folder.ID:
+		return w, ErrOtherFolder
+	case w.Refused != "":
+		return w, errors.New(w.Refused)
+	case isGuest(n.replica.Members()): // the members that it knows would go on treating it as one
+		return w, ErrOtherFolder
+	}
+	offers.ReportSize(ctx, status.Folder.Path, offers.Size{Files: here, Bytes: status.Bytes}, offers.Size{Files: w.Files, Bytes: w.Bytes, AtLeast: w.AtLeast})
+	if here+held == 0 {
+		return w, nil
+	}
+	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, ReadOnly: w.ReadOnly}
+	p.Yields = !p.ReadOnly && n.replica.IsNewcomer()
+	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
+	if p.Compared, err = compareTrees(n.treePages(ctx), theirs); err != nil {
+		return w, err
+	}
+	yes, err := decide(p)
+	if err == nil && !yes {
+		err = errors.Join(ErrDeclined, t.send(joinDecision{}))
+	}
+	return w, err
+}
+
+// treePages returns an iterator over the pages of the local tree.
+func (n *Node) treePages(ctx context.Context) func() (control.TreePage, error) {
+	after := ""
+	return func() (control.TreePage, error) {
+		page, err := n.replica.Tree(ctx, control.TreeQuery{After: after})
+		if len(page.Entries) > 0 {
+			after = page.Entries[len(page.Entries)-1].Path
+		}
+		return page, err
+	}
+}
+
+// joined stores the inviter and its members, and starts dialling them.
+func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.Key, name string, encoded []byte) error {
+	if err := n.replica.YieldTo(ctx, inviter.ID()); err != nil { // before a session can begin
+		return err
+	}
+	merge := func(set *members.Set) error {
+		if isGuest(set) && set.Is(inviter) { // it has only been told another address
+			return nil
+		}
+		if _, err := set.Admit(inviter, members.FitName(name), time.Now()); err != nil {
+			return err
+		}
+		list, err := members.Decode(encoded)
+		if err == nil {
+			_, err = set.Merge(list)
+		}
+		return err
+	}
+	err := n.machines.admitInviter(n.replica.Members(), inviter.ID(), func() error { return n.replica.ChangeMembers(ctx, merge) })
+	if err != nil {
+		return fmt.Errorf("import the members reported by %s: %w", at.Name, err)
+	}
+	if err := folder.Supersede(n.replica.State(), n.o.Folder.StateHome); err != nil {
+		n.o.Folder.Log.Warn("cannot unlist this folder's previous node", "cause", err)
+	}
+	if at.Dial != nil { // a relay or a session is no address to dial
+		return n.listenPublicly("", inviter)
+	}
+	n.dialMembers() // first: at a shared port, the mesh has to ask for the inviter by name
+	return n.listenPublicly(at.Name, inviter)
+}
+
+// serveJoin serves a node that has presented an invitation's secret, and admits it if it confirms. If it declines or
+// disconnects first, the code stays valid.
+func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.Addr, s sshconn.Stream) error {
+	defer context.AfterFunc(ctx, func() { s.Close() })()
+	n.ports.joiners.Add(1)
+	defer n.wake()
+	defer n.ports.joiners.Add(-1)
+	_, ticket := n.tickets.of(keyOf(key))
+	defer n.invitation.GiveBack(ticket)
+	t := newJoinConn(s)
+	readOnly := ticket != 0 && n.invitation.ForGuest() || n.offers.agent.IsReadOnly(keyOf(key))
+	hello, err := n.welcome(ctx, t, readOnly)
+	if err != nil {
+		return err
+	}
+	var decision joinDecision
+	if err := t.receive(&decision); err != nil || !decision.Join {
+		return err
+	}
+	if err := n.redeem(keyOf(key), ticket, readOnly); err != nil {
+		return t.send(joinAdmission{Refused: err.Error()})
+	}
+	name := members.FitName(hello.Name)
+	if readOnly {
+		err = n.sign(ctx, func(set *members.Set) (bool, error) {
+			return set.AdmitGuest(keyOf(key), name, decision.Proof, decision.Machine, time.Now())
+		})
+	} else {
+		if err := n.retire(ctx, decision.Replaces); err != nil {
+			n.o.Folder.Log.Warn("cannot retire the previous node of a machine that joins again", "cause", err)
+		}
+		err = n.admit(ctx, keyOf(key), name)
+	}
+	if err != nil {
+		return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))
+	}
+	n.o.Folder.Log.Info("joined", "name", name, "key", meshID(keyOf(key)).String(), "remote", remote.String())
+	if err := t.send(joinAdmission{Members: n.replica.Members().Encode()}); err != nil {
+		return err
+	}
+	_ = s.CloseWrite()
+	_, err = t.in.Discard(1) // wait until the other side has read everything, and closes
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return err
+}
+
+// welcome describes the folder to a joiner and, on request, lists its files.
+func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello joinHello, err error) {
+	if err := t.receive(&hello); err != nil {
+		return hello, err
+	}
+	scanned := n.scanFor(ctx, t, hello)
+	status, err := n.replica.Status(ctx)
+	if err != nil {
+		return hello, err
+	}
+	w := joinWelcome{
+		Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared,
+		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, ReadOnly: readOnly,
+	}
+	if !readOnly {
+		w.Absent = n.absentNodes()
+	}
+	switch {
+	case readOnly && !hello.Guest:
+		w.Refused = "the invitation is read-only, which this version of resonate cannot accept: upgrade it, and use the same code"
+	case hello.Protocol != joinProtocol:
+		w.Refused = fmt.Sprintf("%s uses version %d of the join protocol, and this node %d: install the same version of resonate on both", w.Name, joinProtocol, hello.Protocol)
+	case hello.Shared && w.Shared && hello.Folder != w.Folder:
+		w.Refused = ErrOtherFolder.Error()
+	}
+	err = t.send(w)
+	if w.Refused != "" {
+		err = errors.Join(err, errors.New(w.Refused))
+	}
+	if err != nil || !hello.List {
+		return hello, err
+	}
+	return hello, t.sendTree(n.treePages(ctx))
+}
+
+const (
+	scanInterval = 2 * time.Second // between two reports of a scan's progress
+
+	// How long an inviter lets a joiner wait for its scan. Files that are not read by then are missing from the
+	// preview.
+	scanPatience   = 10 * time.Minute
+	silentPatience = 10 * time.Second // for a joiner that cannot show progress
+)
+
+// scanShown returns when the folder has been scanned and read, except for files that are written all the time. It calls
+// show now and then until that.
+func (n *Node) scanShown(ctx context.Context, show func(control.Progress) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	done := make(chan error)
+	go func() { done <- passFolder{n.replica}.Scan(ctx) }()
+	for {
+		select {
+		case <-done:
+			return context.Cause(ctx)
+		case <-time.After(scanInterval):
+		}
+		status, err := n.replica.Status(ctx)
+		p := control.Progress{What: "scan", Files: status.Files, Bytes: status.Bytes, SecondsLeft: -1}
+		if err == nil && status.Progress != nil && status.Progress.What == "scan" {
+			p = *status.Progress
+		}
+		if err == nil {
+			err = show(p)
+		}
+		if err != nil {
+			cancel(err)
+		}
+	}
+}
+
+func (n *Node) logScan(message string, p control.Progress) {
+	n.o.Folder.Log.Info(message, "files read", p.Files, "files found", max(p.Files, p.FilesTotal))
+}
+
+// scanFor waits for the scan, sends a joiner the progress, and reports whether the scan has ended. A joiner that wants
+// no list of files waits only briefly.
+func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) bool {
+	patience, show := silentPatience, func(control.Progress) error { return nil }
+	if !hello.List {
+		patience = scanInterval / 2
+	} else if hello.Progress {
+		patience, show = scanPatience, func(p control.Progress) error { return t.send(joinWelcome{Scanning: &p}) }
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return n.scanShown(ctx, show) == nil // if the joiner has gone, the next write fails, too
+}
+
+// readWelcome reads the inviter's welcome, and logs the progress that it sends before that.
+func (n *Node) readWelcome(t *joinConn) (joinWelcome, error) {
+	for {
+		var w joinWelcome
+		if err := t.receive(&w); err != nil || w.Scanning == nil {
+			return w, err
+		}
+		n.logScan("the other machine is scanning its folder", *w.Scanning)
+	}
+}

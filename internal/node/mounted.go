@@ -1,0 +1,278 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"resonate/fusefs"
+	"resonate/internal/engine/replica"
+	"resonate/locking"
+	"resonate/pkg/timers"
+)
+
+// A MountedFolder is the folder as its mount sees it.
+type MountedFolder struct {
+	n     *Node
+	reach replica.Reach // how far fsync waits
+
+	marker fusefs.Marker // nil: the mount does not show other nodes' locks
+}
+
+var (
+	_ fusefs.Folder      = (*MountedFolder)(nil)
+	_ fusefs.RemoteFiles = (*MountedFolder)(nil)
+	_ fusefs.Setter      = (*MountedFolder)(nil)
+	_ fusefs.Shortener   = (*MountedFolder)(nil)
+	_ fusefs.Replacer    = (*MountedFolder)(nil)
+)
+
+// Mounted returns the folder for a mount.
+func (n *Node) Mounted(reach replica.Reach) *MountedFolder { return &MountedFolder{n: n, reach: reach} }
+
+// Run releases the locks that the mount no longer uses, and shows it those of other nodes, until ctx is done.
+func (f *MountedFolder) Run(ctx context.Context) {
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	if f.marker != nil {
+		parts.Go(func() { f.n.locks.WatchOthers(ctx, f.markLocked) })
+	}
+	if f.n.lockService != nil {
+		parts.Go(func() {
+			for timers.Sleep(ctx, timers.UntilTick(renewEvery)) == nil {
+				f.n.lockService.Probe()
+			}
+		})
+	}
+	f.n.replica.EndHolds(ctx)
+}
+
+// renewEvery is how often a node with a mount renews its lease. Programs wait in a silence for as long as that is
+// valid, so most of it should be left when one begins.
+const renewEvery = 5 * time.Second
+
+// Hold implements fusefs.Folder.
+func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, error) {
+	kind := locking.OnePath
+	if c.Below {
+		kind = locking.Tree
+	}
+	var scopes []locking.Scope
+	for _, p := range c.Paths {
+		scopes = append(scopes, locking.Scope{Kind: kind, Path: p})
+	}
+	slices.SortFunc(scopes, locking.Scope.Compare)
+	h, err := f.n.replica.HoldWith(ctx, slices.Compact(scopes), replica.HoldOptions{
+		Sure: c.Sure, Shared: c.Shared, Linked: c.Linked, Dir: c.Dir, Wait: c.Wait, Owner: c.Owner,
+		Entry: c.Entry, Removes: c.Removes, Shallow: c.Shallow, Brief: c.Brief,
+	})
+	if err != nil {
+		return nil, holdError(err)
+	}
+	return mountHold{h, f}, nil
+}
+
+// holdError returns the mount's error for one of the replica.
+func holdError(err error) error {
+	switch {
+	case errors.Is(err, replica.ErrDeadlock):
+		return fusefs.ErrDeadlock
+	case errors.Is(err, replica.ErrHeld):
+		return fusefs.ErrHeld
+	case errors.Is(err, replica.ErrArriving):
+		return fusefs.ErrArriving
+	case errors.Is(err, replica.ErrCutOff):
+		return fusefs.ErrCutOff
+	}
+	return err
+}
+
+// Opens implements fusefs.Folder.
+func (f *MountedFolder) Opens(file int) { f.n.replica.Opens(file) }
+
+// Written implements fusefs.Folder.
+func (f *MountedFolder) Written(file int, start, end int64) { f.n.replica.Written(file, start, end) }
+
+// Wrote implements fusefs.Folder.
+func (f *MountedFolder) Wrote(path string) { f.n.replica.Wrote(path) }
+
+// Sync implements fusefs.Folder.
+func (f *MountedFolder) Sync(ctx context.Context, path string) error {
+	return f.SyncAll(ctx, []string{path})
+}
+
+// SyncAll implements fusefs.BatchSyncer.
+func (f *MountedFolder) SyncAll(ctx context.Context, paths []string) error {
+	if paths = f.sendable(ctx, paths, f.n.replica.AwaitsCommand); len(paths) == 0 {
+		return nil
+	}
+	return f.n.replica.AwaitReachAll(ctx, paths, f.reach)
+}
+
+// sendable returns paths without those that must not be sent yet.
+func (f *MountedFolder) sendable(ctx context.Context, paths []string, waits func(context.Context, string) bool) []string {
+	if f.reach == replica.ReachLocal {
+		return paths
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return waits(ctx, path) })
+}
+
+// Shown implements fusefs.Folder.
+func (f *MountedFolder) Shown(in fusefs.View) {
+	f.n.replica.ShowIn(in.Settle)
+	if editor, ok := in.(fusefs.Editor); ok {
+		f.n.replica.EditIn(editor)
+	}
+	if view, ok := in.(fusefs.Refresher); ok {
+		f.n.replica.Expectations().Show(view.Refresh)
+	}
+	if cache, ok := in.(fusefs.Cache); ok {
+		f.n.replica.CacheIn(cache)
+	}
+	if f.n.locks != nil {
+		f.n.locks.UseMount(in)
+		f.marker, _ = in.(fusefs.Marker)
+	}
+}
+
+// A mountHold is a fusefs.Section and a fusefs.Declarer.
+type mountHold struct {
+	*replica.Hold
+	folder *MountedFolder
+}
+
+var (
+	_ fusefs.Section  = mountHold{}
+	_ fusefs.Declarer = mountHold{}
+)
+
+func (h mountHold) Release() { h.End() }
+
+func (h mountHold) KeepPrivate(created time.Time) error {
+	return holdError(h.Hold.KeepPrivate(created))
+}
+
+func (h mountHold) WithholdScratch() error { return holdError(h.Hold.WithholdScratch()) }
+
+func (h mountHold) Share(owner string, since time.Time) fusefs.Hold {
+	if shared := h.Hold.Share(owner, since); shared != nil {
+		return mountHold{shared, h.folder}
+	}
+	return nil
+}
+
+func (h mountHold) Sync(ctx context.Context, paths []string) error {
+	if paths = h.folder.sendable(ctx, paths, h.folder.n.replica.Withheld); len(paths) == 0 {
+		return nil
+	}
+	return h.Hold.Sync(ctx, paths, h.folder.reach)
+}
+
+// InodesFile returns the path for fusefs.Options.Inodes.
+func (f *MountedFolder) InodesFile() string { return filepath.Join(f.n.replica.State(), "inodes") }
+
+// LockersFile returns the path for fusefs.Options.Lockers.
+func (f *MountedFolder) LockersFile() string {
+	return filepath.Join(f.n.replica.State(), "mount-lockers")
+}
+
+// RemoteAt implements fusefs.RemoteFiles.
+func (f *MountedFolder) RemoteAt(path string) *fusefs.RemoteFile {
+	e := f.n.replica.Elsewhere(path)
+	if e == nil {
+		return nil
+	}
+	return remoteFile(e)
+}
+
+func remoteFile(e *replica.Elsewhere) *fusefs.RemoteFile {
+	remote := &fusefs.RemoteFile{Mode: e.Mode, UID: e.UID, GID: e.GID, Size: e.Size, MTime: e.MTime, Xattrs: make(map[string][]byte, len(e.Xattrs))}
+	for _, x := range e.Xattrs {
+		remote.Xattrs[x.Name] = x.Value
+	}
+	return remote
+}
+
+// RemoteIn implements fusefs.RemoteFiles.
+func (f *MountedFolder) RemoteIn(dir string) []string {
+	if dir == "." {
+		dir = ""
+	}
+	return f.n.replica.ElsewhereIn(dir)
+}
+
+// RemoteBelow implements fusefs.RemoteFiles.
+func (f *MountedFolder) RemoteBelow(dir string) bool { return f.n.replica.ElsewhereBelow(dir) }
+
+// State implements fusefs.RemoteFiles.
+func (f *MountedFolder) State(path string) string {
+	if path == "." {
+		path = ""
+	}
+	return f.n.replica.ContentLocation(path)
+}
+
+// Used implements fusefs.RemoteFiles.
+func (f *MountedFolder) Used(path string) { f.n.replica.Used(path) }
+
+// Fetch implements fusefs.RemoteFiles.
+func (f *MountedFolder) Fetch(ctx context.Context, path string) error {
+	return f.n.replica.Fetch(ctx, path)
+}
+
+// FetchAhead implements fusefs.RemoteFiles. The File of its result is nil if the file does not fit here: see
+// fusefs.Stream.
+func (f *MountedFolder) FetchAhead(ctx context.Context, path string) (fusefs.Coming, error) {
+	c, err := f.n.replica.FetchAhead(ctx, path)
+	if c == nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// EmptyRemote implements fusefs.RemoteFiles.
+func (f *MountedFolder) EmptyRemote(path string) error {
+	_, err := f.n.replica.EmptyElsewhere(path)
+	return err
+}
+
+// TruncateRemote implements fusefs.Shortener.
+func (f *MountedFolder) TruncateRemote(ctx context.Context, path string, size int64, ready func() error) error {
+	return f.n.replica.ShortenElsewhere(ctx, path, size, ready)
+}
+
+// RemoveRemote implements fusefs.RemoteFiles.
+func (f *MountedFolder) RemoveRemote(path string) error {
+	was, err := f.n.replica.RemoveElsewhere(path)
+	if err == nil && !was {
+		return syscall.ENOENT
+	}
+	return err
+}
+
+// WouldIgnore implements fusefs.Ignorer.
+func (f *MountedFolder) WouldIgnore(from, to string) bool { return f.n.replica.WouldIgnore(from, to) }
+
+// Move implements fusefs.RemoteFiles.
+func (f *MountedFolder) Move(ctx context.Context, from, to string) error {
+	return holdError(f.n.replica.RenameOver(ctx, from, to))
+}
+
+// MoveOver implements fusefs.Replacer.
+func (f *MountedFolder) MoveOver(ctx context.Context, from, to string) error {
+	return f.Move(ctx, from, to)
+}
+
+// Exchange implements fusefs.Replacer.
+func (f *MountedFolder) Exchange(ctx context.Context, a, b, via string) error {
+	return holdError(f.n.replica.Exchange(ctx, a, b, via))
+}
+
+// SetRemoteAttrs implements fusefs.Setter.
+func (f *MountedFolder) SetRemoteAttrs(path string, mode *uint32, mtime *int64) bool {
+	return f.n.replica.SetElsewhere(path, mode, mtime)
+}

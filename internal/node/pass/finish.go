@@ -1,0 +1,121 @@
+package pass
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"resonate/internal/control"
+)
+
+// At the end of a pass each side sums up what still differs, and stores the bases for merges: either may exit next. The
+// peer is asked for that on a new stream, because its reports may have ended before this node's changes reached it.
+
+const (
+	finishTime = time.Minute     // limits the end of a pass
+	lateTime   = 2 * time.Second // the same, after the deadline of the pass
+	basesTime  = 30 * time.Second
+)
+
+// A request asks a peer to finish the pass. It is sent as a line of JSON. An earlier release closes the stream.
+type request struct {
+	Millis int64 `json:"millis"` // how long ago the pass began
+}
+
+// maxRequest limits the line of a request, in bytes.
+const maxRequest = 1 << 10
+
+// finish ends the pass on all sides, and gives each peer that was reached its details.
+func (r *run) finish(pass context.Context, f Folder) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(pass), finishTime)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, p := range r.peers {
+		if p.ID == "" || p.State == "self" {
+			continue
+		}
+		p.details = new(control.PassDetails)
+		wg.Go(func() {
+			if side, err := f.AfterPass(ctx, p.ID, r.begun); err == nil {
+				p.details.Here = &side
+			}
+		})
+		if p.State == "connected" && !p.old.Load() {
+			wg.Go(func() { p.details.There = r.finishThere(ctx, p) })
+		}
+	}
+	wg.Go(func() { awaitBases(ctx, f) })
+	timer := time.AfterFunc(finishTime, cancel)
+	defer timer.Stop()
+	defer context.AfterFunc(pass, func() {
+		if !errors.Is(pass.Err(), context.DeadlineExceeded) {
+			cancel()
+		}
+		timer.Reset(lateTime)
+	})()
+	wg.Wait()
+}
+
+// finishThere returns a peer's side of the pass, or nil. It waits until the peer has stored its bases.
+func (r *run) finishThere(ctx context.Context, p *peer) (side *control.PassSide) {
+	if p.cause != "" { // it may have been given up for its silence
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, retryTime)
+		defer cancel()
+	}
+	stream, err := r.open(ctx, p.ID)
+	if err != nil {
+		return nil
+	}
+	defer stream.Close()
+	defer context.AfterFunc(ctx, func() { stream.Close() })()
+	if json.NewEncoder(stream).Encode(request{Millis: time.Since(r.begun).Milliseconds() + 1}) != nil {
+		return nil
+	}
+	readReports(stream, func(there report) {
+		if there.Side != nil {
+			side = there.Side
+			side.Shorten(control.MaxPassList)
+		}
+	})
+	return side
+}
+
+// readRequest waits for a request, and returns when the pass began. It fails if the stream ends first.
+func readRequest(stream io.Reader) (begun time.Time, err error) {
+	line, err := bufio.NewReaderSize(stream, maxRequest).ReadSlice('\n')
+	var q request
+	if err == nil {
+		err = json.Unmarshal(line, &q)
+	}
+	return time.Now().Add(-time.Duration(q.Millis) * time.Millisecond), err
+}
+
+// finishHere answers a request.
+func finishHere(ctx context.Context, f Folder, id string, begun time.Time, stream io.Writer) {
+	if side, err := f.AfterPass(ctx, id, begun); err == nil {
+		_, _ = stream.Write(sideLine(side)) // the peer reports that it is missing
+	}
+	awaitBases(ctx, f)
+}
+
+// sideLine encodes a report with as much of a side's lists as fits a line.
+func sideLine(side control.PassSide) []byte {
+	for n := control.MaxPassList / 2; ; n /= 2 {
+		line, _ := json.Marshal(report{Side: &side}) // it has only strings and numbers
+		if len(line) < maxReport-1 {
+			return append(line, '\n')
+		}
+		side.Shorten(n)
+	}
+}
+
+func awaitBases(ctx context.Context, f Folder) {
+	ctx, cancel := context.WithTimeout(ctx, basesTime)
+	defer cancel()
+	_ = f.AwaitBases(ctx) // a missing base only turns a merge into a conflict copy
+}

@@ -1,0 +1,258 @@
+// Package pass decides when one pass of "resonate sync" is over. The replica does the syncing.
+//
+// Equal trees do not show that two folders are in sync: a node that has just started may not have scanned its folder
+// yet. So the node that makes the pass opens a stream to each peer. The peer scans, and reports there when this node
+// has everything, or what prevents that. A peer is given up if it cannot be reached, or if nothing happens for too
+// long. In the end both sides sum up what still differs (finish.go).
+package pass
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/internal/control"
+)
+
+const (
+	retryTime   = 10 * time.Second // how long a peer is dialled again after a failure
+	stallTime   = time.Minute      // how long a pass waits while nothing happens
+	problemTime = 3 * time.Second  // the same, if either side reports a problem
+	lockTime    = 15 * time.Second // the same, if other changes still wait to be published, as for a lock
+	oldPeerTime = time.Second      // how long a peer that sends no reports must stay in sync
+)
+
+// An Opener opens the stream of reports from the connected peer with that ID. The error is errors.ErrUnsupported if the
+// peer is of an earlier release.
+type Opener func(ctx context.Context, id string) (io.ReadWriteCloser, error)
+
+// Run makes a pass: see control.Syncer. The caller has the addresses dialled.
+func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]control.PeerSync, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	r := &run{open: open, addresses: addresses, begun: time.Now(), side: newSide()}
+	defer r.wg.Wait()
+	defer cancel()
+	r.wg.Go(func() { r.side.follow(ctx, f) })
+	for r.side.pace(ctx, r.begun) {
+		now, err := r.side.snapshot(ctx, f)
+		switch {
+		case ctx.Err() != nil:
+		case err != nil:
+			return nil, err
+		case now.Paused != nil:
+			return nil, control.ErrPaused
+		case r.step(ctx, now):
+			return r.results(ctx, f), nil
+		}
+	}
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return nil, context.Cause(ctx)
+	}
+	if len(r.peers) == 0 {
+		return nil, control.ErrTimeout
+	}
+	return r.results(ctx, f), nil
+}
+
+// A run is one pass.
+type run struct {
+	open      Opener
+	addresses []string
+	begun     time.Time
+	side      *side
+	peers     []*peer
+	wg        sync.WaitGroup
+}
+
+// A peer is the state of the pass with one other node.
+type peer struct {
+	control.Peer
+	over    bool                 // it is in sync, or was given up
+	cause   string               // why it is not in sync yet
+	details *control.PassDetails // at the end
+
+	here      report
+	there     atomic.Pointer[report]
+	listening atomic.Bool // a goroutine reads its reports
+	old       atomic.Bool // it sends no reports
+
+	checked  time.Time     // when the last step was taken
+	away     time.Duration // how long it was not connected since the tree last changed
+	root     string
+	activity string
+	active   time.Time // when activity last changed
+	asked    time.Time // when its reports were last asked for
+	blocked  time.Time // since when there is a problem; zero: there is none
+	unsent   time.Time // when a side last had changes to publish, while there was a problem
+	settled  time.Time // since when an old peer is in sync; zero: it is not
+}
+
+// step takes in a status, and reports whether the pass is over.
+func (r *run) step(ctx context.Context, s snapshot) bool {
+	now := time.Now()
+	for _, p := range s.Peers {
+		if p.Witness || p.State == "self" && len(r.addresses) == 0 {
+			continue
+		}
+		if known := r.find(p); known != nil {
+			known.Peer = p
+		} else if len(r.addresses) == 0 || slices.Contains(r.addresses, p.Address) {
+			r.peers = append(r.peers, &peer{Peer: p, checked: now, active: now})
+		}
+	}
+	waiting, synced := 0, 0
+	for _, p := range r.peers {
+		if !p.over && p.State == "connected" && !p.old.Load() && p.needsReports(now) && !p.listening.Swap(true) {
+			id := p.ID
+			p.asked = now
+			r.wg.Go(func() { r.listen(ctx, p, id) })
+		}
+		if !p.over {
+			p.step(s, now)
+		}
+		if p.over && p.cause == "" {
+			synced++
+		} else if !p.over && !p.optional() {
+			waiting++
+		}
+	}
+	// A peer that has to dial this node is awaited only if there is no other.
+	return waiting == 0 && (synced > 0 || !slices.ContainsFunc(r.peers, func(p *peer) bool { return !p.over }))
+}
+
+// find returns the state for a peer of a status, or nil. An address has no ID until it is reached.
+func (r *run) find(p control.Peer) *peer {
+	var found *peer
+	r.peers = slices.DeleteFunc(r.peers, func(q *peer) bool {
+		if !(q.ID == p.ID && p.ID != "" || q.ID == "" && q.Address == p.Address) {
+			return false
+		}
+		found = cmp.Or(found, q)
+		return found != q // an address has turned out to be that of a member
+	})
+	return found
+}
+
+// needsReports reports whether to ask for the peer's reports. They end once its changes have arrived, which may be
+// before it gets a file that it cannot apply. So it is asked again whenever the pass has come to a halt.
+func (p *peer) needsReports(now time.Time) bool {
+	return !p.remote().Synced || now.Sub(p.active) >= problemTime && !p.asked.After(p.active)
+}
+
+// listen reads the reports of one session. Of a peer that was in sync already, it takes only the problem.
+func (r *run) listen(ctx context.Context, p *peer, id string) {
+	defer p.listening.Store(false)
+	stream, err := r.open(ctx, id)
+	if err != nil {
+		p.old.Store(errors.Is(err, errors.ErrUnsupported))
+		return
+	}
+	defer stream.Close()
+	defer context.AfterFunc(ctx, func() { stream.Close() })()
+	readReports(stream, func(there report) {
+		known := p.remote()
+		if known.Synced {
+			known.Problem = there.Problem
+		} else {
+			known = there
+		}
+		if p.there.Store(&known); there.Synced {
+			stream.Close()
+			r.side.wake()
+		}
+	})
+}
+
+// remote returns the peer's last report. Without one, the peer is not taken to be scanning, which may take any time.
+func (p *peer) remote() report { return *cmp.Or(p.there.Load(), &report{Scanned: true}) }
+
+// optional reports whether p is not connected and is not being dialled.
+func (p *peer) optional() bool { return p.State == "away" && p.NextTry == nil }
+
+// step decides whether the pass with p is over.
+func (p *peer) step(s snapshot, now time.Time) {
+	if p.root != s.Roots.State {
+		p.root, p.away = s.Roots.State, 0
+	}
+	if p.State != "connected" {
+		p.away += now.Sub(p.checked)
+	}
+	p.checked = now
+	p.here = s.reportOn(p.Peer, p.here)
+	there := p.remote()
+	if p.old.Load() {
+		there = p.guess(now)
+	}
+	if a := p.here.Activity + there.Activity; a != p.activity || !p.here.Scanned || !there.Scanned {
+		p.activity, p.active = a, now
+	}
+	switch {
+	case p.here.Synced && there.Synced:
+		p.over, p.cause = true, ""
+	case p.State != "connected":
+		p.cause = cmp.Or(p.Error, "not connected")
+		p.over = p.State == "self" || p.away >= stallTime || p.away >= retryTime && (p.Error != "" || p.optional())
+	case p.here.Problem != "" || there.Problem != "":
+		p.cause = cmp.Or(p.here.Problem, "on that machine: "+there.Problem)
+		if p.blocked.IsZero() || !p.here.Scanned || !there.Scanned {
+			p.blocked = now
+		}
+		patience := problemTime
+		if p.here.Unsent || there.Unsent {
+			patience, p.unsent = lockTime, now
+		}
+		idle := now.Sub(p.active) >= patience || now.Sub(p.blocked) >= patience && !p.here.Queued && !there.Queued
+		p.over = idle && (patience == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
+	default:
+		p.blocked, p.cause = time.Time{}, p.workLeft(there)
+		if p.over = now.Sub(p.active) >= stallTime; p.over {
+			p.cause = "no progress for a minute; " + p.cause
+		}
+	}
+}
+
+// workLeft says what the pass with a connected peer waits for, if neither side has a problem.
+func (p *peer) workLeft(there report) string {
+	switch {
+	case !p.here.Scanned || !there.Scanned:
+		return "the scan has not finished"
+	case p.here.Queued:
+		return fmt.Sprintf("files left to send: %d, to receive: %d", p.ToSend.Files, p.ToReceive.Files)
+	case p.there.Load() == nil && !p.old.Load():
+		return "it is connected, but has not reported its state"
+	case p.here.Unsent:
+		return "changes are still being read, or wait for a lock"
+	case there.Unsent:
+		return "on that machine: changes are still being read, or wait for a lock"
+	}
+	return "no files are left to send or receive, but the folders are not confirmed to be equal yet"
+}
+
+// guess makes up the report of a peer of an earlier release. Such a peer sends its root once it has scanned its folder
+// and has nothing left to send.
+func (p *peer) guess(now time.Time) report {
+	if !p.InSync || !p.RootSent {
+		p.settled = time.Time{}
+	} else if p.settled.IsZero() {
+		p.settled = now
+	}
+	return report{Scanned: true, Synced: !p.settled.IsZero() && now.Sub(p.settled) >= oldPeerTime}
+}
+
+// results finishes the pass.
+func (r *run) results(ctx context.Context, f Folder) (list []control.PeerSync) {
+	r.finish(ctx, f)
+	for _, p := range r.peers {
+		list = append(list, control.PeerSync{
+			Name: p.Name, Address: p.Address, InSync: p.cause == "", Cause: p.cause, Optional: p.cause != "" && p.optional(),
+			Details: p.details,
+		})
+	}
+	return list
+}

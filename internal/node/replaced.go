@@ -1,0 +1,92 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"strings"
+
+	"resonate/internal/network/members"
+	"resonate/internal/network/sshlogin"
+	"resonate/pkg/fs/durable"
+)
+
+// A machine that is installed again has a new node at its old address. The user's consent to that reaches the folder's
+// node through a file, whether that node runs or not.
+
+// acceptedFile, in the state directory, has "met" lines as in the reach file.
+const acceptedFile = "accepted"
+
+// Identify logs in at an ssh:// address, and returns the ID of the node there. The two do not become members.
+func Identify(ctx context.Context, addr string) (id string, err error) {
+	l, err := parseLogin(addr)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, greetingTime, errSilentLogin)
+	defer cancel()
+	var key members.Key
+	err = sshlogin.Peek(ctx, l.nodeRequest(addr), func(output io.Reader) (err error) {
+		key, _, err = readGreeting(output)
+		return err
+	})
+	if err != nil {
+		return "", l.explain(err)
+	}
+	return key.ID().String(), nil
+}
+
+// Member returns the current or forgotten member with an ID.
+func (c *Contacts) Member(id string) (members.Member, bool) {
+	for _, m := range c.members {
+		if m.ID.String() == id {
+			return m, true
+		}
+	}
+	return members.Member{}, false
+}
+
+// Accept lets the node with an ID take the place of the one that was met at an address, from the next start or pass on.
+func (c *Contacts) Accept(addr, id string) error {
+	path := filepath.Join(c.state, acceptedFile)
+	accepted, err := loadReach(path)
+	if err != nil {
+		return err
+	}
+	accepted.met[addr] = id
+	return durable.ReplaceFile(path, accepted.text())
+}
+
+// takeAccepted applies what Accept has stored.
+func (n *Node) takeAccepted() error {
+	path := filepath.Join(n.replica.State(), acceptedFile)
+	accepted, err := loadReach(path)
+	if err != nil || len(accepted.met) == 0 {
+		return err
+	}
+	if err := n.remember(func(r *reach) { maps.Copy(r.met, accepted.met) }); err != nil {
+		return err
+	}
+	if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// errReplaced refuses the node id at an address where the node before was met.
+func (n *Node) errReplaced(addr, id, before string) error {
+	return fmt.Errorf("the node at this address has changed: %s instead of %s; if that is expected, as after a new installation, "+
+		"accept it with: resonate sync %s -peer %s -yes", id, before, shellWord(n.o.Folder.Dir), shellWord(addr))
+}
+
+// shellWord quotes text for a shell, if that is needed.
+func shellWord(text string) string {
+	if !strings.ContainsAny(text, " \t\n'\"\\$`&;|<>()[]{}*?!#") {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

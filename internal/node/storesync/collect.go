@@ -1,0 +1,282 @@
+package storesync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+	"resonate/internal/store/storehistory"
+	"resonate/merkle"
+)
+
+// Garbage is collected without locks or clocks. Only its writer deletes a pack. It first writes a head that does not
+// offer the pack, and then lists the heads. Every writer also lists the heads after it has written its own, and uploads
+// what it needs and no head offers. So of a machine that drops a block and one that begins to need it, at least one
+// sees the other's head.
+
+// smallPack is the size of blocks below which packs are worth joining.
+const smallPack = 1 << 20
+
+// knowsAllHeads reports whether every writer's last head can be read. Otherwise nothing is deleted.
+func (s *Store) knowsAllHeads() bool {
+	return len(s.broken) == 0 && len(s.strangers) == 0 && len(s.older()) == 0 && !s.mustReplace()
+}
+
+// needed returns the keys of the blocks that some head's tree needs, and whether they are all offered.
+func (s *Store) needed() (keys map[merkle.Hash]bool, complete bool) {
+	keys, complete = make(map[merkle.Hash]bool), true
+	need := func(e *merkle.Entry) {
+		if !hasContent(e) || keys[e.Content] {
+			return
+		}
+		keys[e.Content], complete = true, complete && s.all(e, s.index.offers)
+		if list := s.list(e.Content); len(list) > 1 {
+			for _, b := range list {
+				keys[keyOf(b)] = true
+			}
+		}
+	}
+	for _, v := range s.views {
+		for _, e := range v.tree.All("") {
+			need(e)
+		}
+		for _, e := range v.standIns.entries {
+			need(e)
+		}
+	}
+	return keys, complete
+}
+
+// needs has the keys of the blocks that a collection keeps.
+type needs struct {
+	trees    map[merkle.Hash]bool
+	history  map[merkle.Hash]bool // without those of trees
+	complete bool                 // all of them are offered
+	choice   *storehistory.Choice
+	evicted  map[merkle.Hash]bool // of the versions that have to make room: see evict.go
+}
+
+func (n needs) has(key merkle.Hash) bool { return n.trees[key] || n.history[key] }
+
+func (s *Store) needs() (n needs) {
+	n.trees, n.complete = s.needed()
+	n.choice, n.evicted = s.chooseHistory(n.trees), s.local.evicted()
+	n.choice.Drop(func(v storehistory.Version) bool {
+		return slices.ContainsFunc(v.Blocks, func(b merkle.Block) bool { key := keyOf(b); return n.evicted[key] && !n.trees[key] })
+	})
+	n.history = keysOf(n.choice.Kept, n.trees)
+	for key := range n.history {
+		n.complete = n.complete && s.index.offers(key)
+	}
+	return n
+}
+
+// collect is the daily work. It repairs what the store has lost, deletes the objects that no head names, and withdraws
+// the packs that are not worth keeping. sweep deletes those.
+func (s *Store) collect(ctx context.Context) error {
+	defer s.begin(collecting, 0)()
+	s.local.Collected = time.Now().Add(-(collectPolls - recollectPolls) * s.o.Poll) // in case it fails
+	objects, err := s.survey(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.exchange(ctx, false); err != nil {
+		return err
+	}
+	if err := s.collectRetired(ctx); err != nil {
+		return err
+	}
+	if s.knowsAllHeads() {
+		s.index.packs = nil // a new index shows which copy of a block is kept
+		s.reindex()
+		n := s.needs()
+		if err := s.deleteOrphans(ctx, objects, n.complete); err != nil {
+			return err
+		}
+		if err := s.repack(ctx, n); err != nil {
+			return err
+		}
+		if s.trimRecords(n); len(s.withdrawn) == 0 { // else sweep still needs them
+			s.local.forgetEvicted()
+		}
+	}
+	s.local.Collected = time.Now()
+	return s.local.save()
+}
+
+// deleteOrphans deletes what this machine has written and does not use, and what is not adopted of retired machines.
+// Nobody knows the blocks in such a pack, so it stays unless the store is complete without it.
+func (s *Store) deleteOrphans(ctx context.Context, objects []backend.Object, complete bool) error {
+	adopted := s.adopted()
+	for _, o := range objects {
+		n, ok := format.ParseName(o.Name)
+		var orphan bool
+		switch leftover, isLeftover := format.ParseLeftover(o.Name); {
+		case isLeftover:
+			orphan = leftover.Node == s.self || s.isRemoved(leftover.Node)
+		case !ok:
+		case n.Node == s.self:
+			orphan = !s.own().names(n) && s.local.loose[n.ID] == nil && (complete || n.Kind != format.KindPack)
+		default:
+			orphan = complete && s.isRemoved(n.Node) && s.isSpent(n.Node) && !adopted[n.Node].names(n)
+		}
+		if orphan {
+			if err := s.o.Backend.Delete(ctx, o.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// inUse returns the positions in a pack of the needed blocks for which it is the preferred place.
+func (s *Store) inUse(p *pack, needed map[merkle.Hash]bool) (positions []int, bytes int64) {
+	for i, b := range p.blocks {
+		key := keyOf(b)
+		if at, ok := s.index.places[key]; needed[key] && (!ok || at.pack.name == p.name && int(at.at) == i) {
+			positions, bytes = append(positions, i), bytes+int64(b.Size)
+		}
+	}
+	return positions, bytes
+}
+
+// sortPacks returns this machine's packs that are unused, and those that are worth copying: they are small, less than
+// half used, or have evicted blocks.
+func (s *Store) sortPacks(n needs) (unused, sparse []*pack) {
+	var small, smallHistory []*pack
+	isEvicted := func(b merkle.Block) bool { key := keyOf(b); return n.evicted[key] && !n.has(key) }
+	for _, p := range slices.SortedFunc(maps.Values(s.offered()), func(a, b *pack) int { return compareNames(a.name, b.name) }) {
+		_, current := s.inUse(p, n.trees)
+		_, history := s.inUse(p, n.history)
+		switch used := current + history; {
+		case used == 0:
+			unused = append(unused, p)
+		case s.failed[p.name] != nil:
+		case 2*used < p.blocks.Size() || slices.ContainsFunc(p.blocks, isEvicted):
+			sparse = append(sparse, p)
+		case used < smallPack && current == 0:
+			smallHistory = append(smallHistory, p)
+		case used < smallPack:
+			small = append(small, p)
+		}
+	}
+	if len(small)+len(sparse) > 1 {
+		sparse = append(sparse, small...)
+	}
+	if len(smallHistory) > 1 {
+		sparse = append(sparse, smallHistory...)
+	}
+	return unused, sparse
+}
+
+// repack withdraws the packs that are unused, and the sparse ones once their used blocks are in new packs. The history
+// gets packs of its own, which a full store can delete, and a new machine need not download.
+func (s *Store) repack(ctx context.Context, n needs) error {
+	unused, sparse := s.sortPacks(n)
+	defer s.reindex()
+	copied, err := s.copyNeeded(ctx, sparse, n)
+	if err != nil {
+		return err
+	}
+	for _, p := range append(unused, copied...) {
+		if err := s.local.noteLoose(p); err != nil {
+			return err
+		}
+		s.local.loose[p.name.ID], s.withdrawn[p.name.ID] = p, true
+	}
+	return nil
+}
+
+// copyNeeded is copyUsed for the trees, and then for the history. In a full store it copies nothing.
+func (s *Store) copyNeeded(ctx context.Context, packs []*pack, n needs) ([]*pack, error) {
+	before := maps.Clone(s.local.loose)
+	copied, err := s.copyUsed(ctx, packs, n.trees)
+	if err == nil {
+		copied, err = s.copyUsed(ctx, copied, n.history)
+	}
+	if errors.Is(err, backend.ErrFull) { // the unused packs can still go, and the next head needs the room of the copies
+		copied, err = nil, nil
+		for _, id := range slices.SortedFunc(maps.Keys(s.local.loose), compareIDs) {
+			if before[id] == nil {
+				err = cmp.Or(err, s.deletePack(ctx, s.local.loose[id]))
+			}
+		}
+	}
+	return copied, err
+}
+
+// copyUsed copies the used blocks of some packs into new ones. It returns the packs that it could read.
+func (s *Store) copyUsed(ctx context.Context, packs []*pack, needed map[merkle.Hash]bool) (copied []*pack, err error) {
+	out := s.newPacker(ctx)
+	defer func() { err = cmp.Or(out.close(), err) }()
+	for _, p := range packs {
+		positions, _ := s.inUse(p, needed)
+		if len(positions) == 0 {
+			copied = append(copied, p)
+			continue
+		}
+		if s.overdue() { // a change goes first, and the next collection copies the rest
+			continue
+		}
+		blocks, err := s.reader().pack(ctx, p)
+		if u, ok := errors.AsType[*unreadable](err); ok {
+			s.noteDamage(u)
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		for _, i := range positions {
+			if err := out.add(p.blocks[i], blocks[i]); err != nil {
+				return nil, err
+			}
+		}
+		copied = append(copied, p)
+	}
+	return copied, nil
+}
+
+// deletePack deletes one of this machine's packs. The caller updates the index.
+func (s *Store) deletePack(ctx context.Context, p *pack) error {
+	delete(s.withdrawn, p.name.ID)
+	s.local.dropLoose(p.name.ID) // first: if the answer is lost, the pack must not be offered again
+	return s.o.Backend.Delete(ctx, p.name.String())
+}
+
+// sweep writes a head without the withdrawn packs, and lists the heads. It then deletes each pack, or offers it again
+// if a tree or the history needs a block that only this pack has.
+func (s *Store) sweep(ctx context.Context) error {
+	if err := s.giveRoom(ctx); err != nil {
+		return err
+	}
+	if len(s.withdrawn) == 0 && len(s.history.trimmed) == 0 {
+		return nil
+	}
+	defer s.begin(collecting, 0)()
+	if err := s.exchange(ctx, false); err != nil {
+		return err
+	}
+	n := s.needs()
+	s.local.forgetEvicted()
+	onlyHere := func(b merkle.Block) bool { key := keyOf(b); return n.has(key) && !s.index.offers(key) }
+	sure, kept := s.knowsAllHeads(), false
+	for _, id := range slices.SortedFunc(maps.Keys(s.withdrawn), compareIDs) {
+		p := s.local.loose[id]
+		delete(s.withdrawn, id)
+		if !sure || s.own().names(p.name) || slices.ContainsFunc(p.blocks, onlyHere) {
+			kept = true
+			continue
+		}
+		if err := s.deletePack(ctx, p); err != nil {
+			return err
+		}
+	}
+	if s.reindex(); !kept {
+		return nil
+	}
+	return s.exchange(ctx, false)
+}

@@ -1,0 +1,75 @@
+package storesync
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+)
+
+// A machine names in its head the objects that it could not read. Their writer then rewrites its head and its segments.
+// The blocks of such a pack no longer count as offered, so every machine that needs them uploads them again.
+
+// suspects returns the objects that some machine could not read.
+func (s *Store) suspects() map[format.Name]bool {
+	all := maps.Clone(s.damaged)
+	for _, h := range s.signed() {
+		for _, n := range h.Damaged {
+			all[n] = all[n] || h.Name.Node != s.self && !s.refutes(h, n)
+		}
+	}
+	return all
+}
+
+// noteDamage notes that an object cannot be read. The caller updates the index.
+func (s *Store) noteDamage(u *unreadable) {
+	if u.name.Kind == format.KindPack {
+		s.failed[u.name] = u.err
+	}
+	if !s.damaged[u.name] && u.name.Node == s.self {
+		s.local.Collected = time.Time{} // so that the head soon stops offering it
+	}
+	s.damaged[u.name] = true
+}
+
+// survey lists the whole store, and notes the packs and this machine's segments that are missing or cut.
+func (s *Store) survey(ctx context.Context) ([]backend.Object, error) {
+	objects, err := s.o.Backend.List(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	sizes := make(map[string]int64, len(objects))
+	for _, o := range objects {
+		sizes[o.Name] = o.Size
+	}
+	if _, ok := sizes[backend.KeyName]; !ok {
+		return nil, format.ErrNoStore
+	}
+	for id, p := range s.local.loose {
+		if sizes[p.name.String()] != p.size && !s.own().names(p.name) {
+			s.local.dropLoose(id)
+			delete(s.withdrawn, id)
+		}
+	}
+	missing := func(n format.Name) { s.noteDamage(&unreadable{n, fmt.Errorf("%v: %w", n, backend.ErrMissing)}) }
+	for node, v := range s.offering() {
+		isStable := node == s.self || s.isRetired(node) // another writer may just have replaced its segments
+		for _, p := range v.packs {
+			if size, ok := sizes[p.name.String()]; !ok {
+				missing(p.name)
+			} else if size != p.size {
+				s.noteDamage(&unreadable{p.name, cutError(p, size)})
+			}
+		}
+		for _, ref := range v.head.AllSegments() {
+			if n := format.SegmentName(node, ref.ID); isStable && sizes[n.String()] == 0 {
+				missing(n)
+			}
+		}
+	}
+	s.reindex()
+	return objects, nil
+}

@@ -1,0 +1,200 @@
+package storesync
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"resonate/internal/store/format"
+	"resonate/pkg/timers"
+)
+
+// maxFetched is how many packs are kept on disk. The replica fetches up to 64 large files in turns, so fewer would have
+// packs downloaded again and again.
+const maxFetched = 96
+
+// downloads are the packs that the plays have asked for. They outlast a play that is interrupted or repeated. The
+// methods are safe for concurrent use.
+type downloads struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	reader  reader
+	slots   chan struct{} // has a value for each large pack in memory
+	running sync.WaitGroup
+
+	mu       sync.Mutex
+	fetched  []*fetchedPack // the last used one last
+	good     []format.Name  // read and verified since takeGood
+	expected map[expectation]bool
+}
+
+// An expectation is the size of an announcement. A play that is repeated makes it again.
+type expectation struct {
+	path  string
+	bytes int64
+}
+
+// A fetchedPack is the blocks of a pack, in a file.
+type fetchedPack struct {
+	name    format.Name
+	ready   chan struct{} // closed when the download has ended
+	err     error
+	file    *os.File // nil: not downloaded, or dropped
+	offsets []int64
+}
+
+func newDownloads(ctx context.Context, r reader) *downloads {
+	d := &downloads{reader: r, slots: make(chan struct{}, parallelPacks), expected: make(map[expectation]bool)}
+	d.ctx, d.cancel = context.WithCancel(ctx)
+	return d
+}
+
+// beginDownloads makes sure that there is s.downloads.
+func (s *Store) beginDownloads(ctx context.Context) {
+	if s.downloads == nil {
+		s.downloads = newDownloads(ctx, s.reader())
+		s.update(func(*Status) { s.receivedBefore = s.o.Received() })
+	}
+}
+
+// endDownloads drops s.downloads. No play may be running.
+func (s *Store) endDownloads() {
+	if s.downloads != nil {
+		s.downloads.close()
+		s.downloads = nil
+		s.update(func(status *Status) { status.Fetched, status.ToFetch = 0, 0 })
+	}
+}
+
+// read reads a block into p. Its pack is downloaded once, however many streams ask for it.
+func (d *downloads) read(ctx context.Context, at place, p []byte) error {
+	for ctx.Err() == nil {
+		f := d.use(at.pack)
+		if done, err := d.readFetched(f, int(at.at), p); done {
+			return err
+		}
+		timers.ResetIdle(ctx) // the play does not time out: the backend knows better whether bytes arrive
+		select {
+		case <-f.ready:
+		case <-time.After(patience / 3):
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// use returns the fetchedPack of a pack. If it is new, its download begins.
+func (d *downloads) use(p *pack) *fetchedPack {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if i := slices.IndexFunc(d.fetched, func(f *fetchedPack) bool { return f.name == p.name }); i >= 0 {
+		f := d.fetched[i]
+		d.fetched = append(slices.Delete(d.fetched, i, i+1), f)
+		return f
+	}
+	if i := slices.IndexFunc(d.fetched, (*fetchedPack).hasEnded); i >= 0 && len(d.fetched) >= maxFetched {
+		d.fetched[i].drop()
+		d.fetched = slices.Delete(d.fetched, i, i+1)
+	}
+	f := &fetchedPack{name: p.name, ready: make(chan struct{}), offsets: offsetsOf(p.blocks)}
+	d.fetched = append(d.fetched, f)
+	d.running.Go(func() {
+		defer close(f.ready)
+		file, err := d.download(p)
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if f.file, f.err = file, err; err == nil {
+			d.good = append(d.good, p.name)
+		}
+	})
+	return f
+}
+
+// download reads a pack into a file, which it may also return with an error. A small pack waits for no other.
+func (d *downloads) download(p *pack) (*os.File, error) {
+	if p.blocks.Size() >= smallPack {
+		d.slots <- struct{}{}
+		defer func() { <-d.slots }()
+	}
+	blocks, err := d.reader.pack(d.ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	file, err := os.Create(d.reader.cache.fileOf(packsDir, format.NewID()))
+	if err == nil {
+		w := bufio.NewWriterSize(file, int(min(p.blocks.Size(), 256<<10)))
+		for _, b := range blocks {
+			w.Write(b) // Flush reports the error
+		}
+		err = w.Flush()
+	}
+	if err != nil {
+		err = &refusedPack{p.name, fmt.Errorf("keep a pack of the store on this machine: %w", err)}
+	}
+	return file, err
+}
+
+// readFetched reads block i of a pack. It returns false if the pack is not on disk, and has not failed.
+func (d *downloads) readFetched(f *fetchedPack, i int, p []byte) (done bool, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if f.err != nil || f.file == nil {
+		return f.err != nil, f.err
+	}
+	_, err = f.file.ReadAt(p, f.offsets[i])
+	return true, err
+}
+
+// busy reports whether a pack is under way.
+func (d *downloads) busy() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.fetched, func(f *fetchedPack) bool { return !f.hasEnded() })
+}
+
+// takeGood returns the packs that were read since the last call, and forgets those that have failed.
+func (d *downloads) takeGood() (good []format.Name) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.fetched = slices.DeleteFunc(d.fetched, func(f *fetchedPack) bool {
+		if f.err != nil {
+			f.drop()
+		}
+		return f.err != nil
+	})
+	good, d.good = d.good, nil
+	return good
+}
+
+// expect reports whether e is new.
+func (d *downloads) expect(e expectation) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	known := d.expected[e]
+	d.expected[e] = true
+	return !known
+}
+
+// close cancels the downloads, and drops all packs. No call of read may be left.
+func (d *downloads) close() {
+	d.cancel()
+	d.running.Wait()
+	for _, f := range d.fetched {
+		f.drop()
+	}
+}
+
+func (f *fetchedPack) hasEnded() bool { return f.file != nil || f.err != nil }
+
+// drop removes the file. If that fails, the next start does.
+func (f *fetchedPack) drop() {
+	if f.file != nil {
+		_ = errors.Join(f.file.Close(), os.Remove(f.file.Name()))
+		f.file = nil
+	}
+}

@@ -1,0 +1,86 @@
+package storesync
+
+import (
+	"context"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"resonate/internal/store/storehistory"
+	"resonate/merkle"
+	"resonate/pkg/fs/durable"
+)
+
+// A machine that finds the store full cannot always delete the history at once. A version may share its pack with
+// current files, or be in another machine's. Its blocks are then evicted: their writer's next collection frees them.
+
+// askForRoom evicts some bytes of the history. If other machines have such blocks, its head tells them how much of the
+// history may stay. That figure, unlike the need, is still right after they have acted on it.
+func (s *Store) askForRoom(ctx context.Context, kept map[merkle.Hash]bool, need int64) error {
+	choice := storehistory.NewChoice(s.earlierVersions(), time.Time{}, isAmong(kept))
+	_, size := choice.Size()
+	h := new(*s.own().head)
+	h.HistoryRoom = max(size-need, 1)
+	_, others, err := s.evict(choice, kept, h.HistoryRoom)
+	if err != nil || !others || h.HistoryRoom == s.own().head.HistoryRoom {
+		return err
+	}
+	if err := s.putHead(ctx, h); err != nil {
+		return err
+	}
+	return s.refresh(ctx)
+}
+
+// giveRoom runs a collection if a new head asks for room that this machine can make. The request covers only the
+// versions from before that head, since its writer may never return to withdraw it.
+func (s *Store) giveRoom(ctx context.Context) error {
+	for _, node := range merkle.SortedNodes(s.views) {
+		h := s.views[node].head
+		if node == s.self || h.HistoryRoom <= 0 || slices.Contains(s.history.answered, h.Name) {
+			continue
+		}
+		kept, _ := s.needed()
+		versions := slices.DeleteFunc(s.earlierVersions(), func(v storehistory.Version) bool { return v.Until.Unix() > int64(h.Name.Number) })
+		mine, _, err := s.evict(storehistory.NewChoice(versions, time.Time{}, isAmong(kept)), kept, h.HistoryRoom)
+		if s.history.answered = append(s.history.answered, h.Name); err != nil {
+			return err
+		}
+		if mine {
+			s.o.Log.Warn("the store is full: dropping earlier versions from its history", "for", s.nameOf(node))
+			return s.chore(ctx, s.collect)
+		}
+	}
+	return nil
+}
+
+// evictedFile, in Options.Dir, has the keys of the evicted blocks.
+const evictedFile = "evicted"
+
+// evict limits a history to some bytes, and saves the keys of the blocks that this frees. It reports whether any are in
+// this machine's packs, and in those of others.
+func (s *Store) evict(choice *storehistory.Choice, kept map[merkle.Hash]bool, room int64) (mine, others bool, err error) {
+	keys := keysOf(choice.Limit(room, time.Now()), kept)
+	left, own := keysOf(choice.Kept, kept), s.offered()
+	maps.DeleteFunc(keys, func(key merkle.Hash, _ bool) bool { return left[key] || !s.index.has(key) })
+	var data []byte
+	for key := range keys {
+		isMine := own[s.index.places[key].pack.name.ID] != nil
+		data, mine, others = append(data, key[:]...), mine || isMine, others || !isMine
+	}
+	if mine {
+		err = durable.ReplaceFile(s.local.path(evictedFile), data)
+	}
+	return mine, others, err
+}
+
+// evicted returns what evict has saved. Without the file, the versions only stay longer.
+func (l *local) evicted() map[merkle.Hash]bool {
+	keys := make(map[merkle.Hash]bool)
+	for data, _ := os.ReadFile(l.path(evictedFile)); len(data) >= merkle.HashSize; data = data[merkle.HashSize:] {
+		keys[merkle.Hash(data)] = true
+	}
+	return keys
+}
+
+func (l *local) forgetEvicted() { _ = os.Remove(l.path(evictedFile)) }

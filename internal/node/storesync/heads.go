@@ -1,0 +1,353 @@
+package storesync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"resonate/internal/network/members"
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+	"resonate/merkle"
+)
+
+// heads is what a Store knows of the heads in the store.
+type heads struct {
+	present  bool                          // the store's key was found, and nothing has failed since
+	keyFound bool                          // and that was since the last listing
+	started  bool                          // this machine's head from before the start was looked for
+	cloned   bool                          // another process writes under this node's ID
+	listed   []format.Name                 // all heads
+	newest   map[merkle.NodeID]format.Name // of each writer
+	departed []merkle.NodeID               // the writers that have left a notice
+
+	views     map[merkle.NodeID]*view        // of the heads that count. This machine's is there even if the store lost it
+	broken    map[merkle.NodeID]*brokenHead  // the newest heads that cannot be read
+	strangers map[merkle.NodeID]*format.Head // the newest heads whose signers are not members
+	formers   map[merkle.NodeID]*former      // the newest heads of removed writers
+
+	failed  map[format.Name]error // the packs that could not be read: see forgetFailures
+	damaged map[format.Name]bool  // the objects that this machine names in its head
+}
+
+// A brokenHead is a head that cannot be read, because of itself or of a segment.
+type brokenHead struct {
+	name  format.Name
+	head  *format.Head // nil: it is the cause
+	cause *unreadable
+}
+
+func newHeads() heads {
+	return heads{
+		views: make(map[merkle.NodeID]*view), broken: make(map[merkle.NodeID]*brokenHead),
+		strangers: make(map[merkle.NodeID]*format.Head), formers: make(map[merkle.NodeID]*former),
+		failed: make(map[format.Name]error), damaged: make(map[format.Name]bool),
+	}
+}
+
+// own returns the view of this machine's head, or nil.
+func (s *Store) own() *view { return s.views[s.self] }
+
+// allViews returns the views of the members' heads, and of the removed writers'.
+func (s *Store) allViews() []*view { return slices.AppendSeq(s.formerViews(), maps.Values(s.views)) }
+
+// signed returns the heads of members, including those whose segments cannot be read.
+func (s *Store) signed() (list []*format.Head) {
+	for _, v := range s.views {
+		list = append(list, v.head)
+	}
+	for _, b := range s.broken {
+		if b.head != nil {
+			list = append(list, b.head)
+		}
+	}
+	return list
+}
+
+// findKey checks that the store is there, and is this one, unless that was done since the last listing. Nothing is
+// written without it.
+func (s *Store) findKey(ctx context.Context) (err error) {
+	if !s.keyFound {
+		err = s.o.Keys.Present(ctx, s.o.Backend)
+	}
+	s.keyFound = err == nil
+	return err
+}
+
+// listHeads returns the names of all heads, and the newest of each writer.
+func listHeads(ctx context.Context, b backend.Backend) (all []format.Name, newest map[merkle.NodeID]format.Name, _ error) {
+	objects, err := b.List(ctx, format.HeadsDir)
+	all, newest = headsAmong(objects)
+	return all, newest, err
+}
+
+// headsAmong is listHeads for a listing that was made.
+func headsAmong(objects []backend.Object) (all []format.Name, newest map[merkle.NodeID]format.Name) {
+	newest = make(map[merkle.NodeID]format.Name)
+	for _, o := range objects {
+		if n, ok := format.ParseName(o.Name); ok && n.Kind == format.KindHead {
+			if all = append(all, n); n.Number > newest[n.Node].Number {
+				newest[n.Node] = n
+			}
+		}
+	}
+	return all, newest
+}
+
+// listTries is how often the heads are listed before an object counts as missing. Its writer may just be replacing it.
+const listTries = 3
+
+// errReplaced reports that an object is missing, perhaps because its writer has a newer head.
+var errReplaced = errors.New("a head has been replaced")
+
+// refresh lists the heads, and reads those that are new.
+func (s *Store) refresh(ctx context.Context) (err error) {
+	defer s.reindex()
+	numbers, before := maps.Clone(s.local.Numbers), s.newest
+	err = errReplaced
+	for try := 1; errors.Is(err, errReplaced); try++ {
+		err = s.readHeads(ctx, try == listTries)
+	}
+	if err == nil && s.isNewcomer() {
+		s.inheritRetired()
+	}
+	if err == nil {
+		err = s.readFormers(ctx)
+	}
+	if ctx.Err() == nil && s.settleRemovals(err == nil) {
+		err = cmp.Or(err, s.local.save())
+	}
+	if err != nil {
+		return err
+	}
+	s.update(func(status *Status) { status.Listed = time.Now() })
+	if err := s.checkOwn(ctx); err != nil {
+		return err
+	}
+	if !maps.Equal(before, s.newest) {
+		s.prune()
+	}
+	if maps.Equal(numbers, s.local.Numbers) {
+		return nil
+	}
+	return s.local.save()
+}
+
+// readHeads is one try of refresh. Unless it is the last, it returns errReplaced for a missing head or segment.
+func (s *Store) readHeads(ctx context.Context, last bool) (err error) {
+	objects, err := s.o.Backend.List(ctx, format.HeadsDir)
+	if err != nil {
+		return err
+	}
+	listed, newest := headsAmong(objects)
+	vanished := slices.ContainsFunc(merkle.SortedNodes(s.views), func(n merkle.NodeID) bool { return newest[n].Number == 0 })
+	if s.keyFound = false; !s.present || vanished {
+		if err := s.findKey(ctx); err != nil {
+			return err
+		}
+		s.present = true
+	}
+	if vanished && !last {
+		return errReplaced
+	}
+	s.listed, s.newest = listed, newest
+	s.readNotices(ctx, objects)
+	maps.DeleteFunc(s.broken, func(n merkle.NodeID, b *brokenHead) bool { return b.name != newest[n] })
+	maps.DeleteFunc(s.strangers, func(n merkle.NodeID, h *format.Head) bool { return h.Name != newest[n] })
+	maps.DeleteFunc(s.views, func(n merkle.NodeID, _ *view) bool { return n != s.self && newest[n].Number == 0 })
+	for _, node := range merkle.SortedNodes(newest) {
+		if !s.isNew(newest[node]) {
+			continue
+		}
+		h, err := s.reader().head(ctx, newest[node])
+		switch {
+		case err != nil:
+			if err := s.noteBroken(newest[node], nil, err, last); err != nil {
+				return err
+			}
+		case node == s.self && s.started:
+			s.cloned = true
+		default:
+			s.strangers[node] = h
+		}
+	}
+	return s.admitAll(ctx, last)
+}
+
+// isNew reports whether a head has to be read.
+func (s *Store) isNew(n format.Name) bool {
+	if n.Node == s.self && s.started && n.Number <= s.local.Numbers[n.Node.String()] {
+		return false // this machine has written it
+	}
+	return !s.views[n.Node].names(n) && s.broken[n.Node] == nil && s.strangers[n.Node] == nil && !s.isRemoved(n.Node)
+}
+
+// noteBroken notes why a head cannot be read. It returns an error if that may pass.
+func (s *Store) noteBroken(name format.Name, h *format.Head, err error, last bool) error {
+	u, ok := errors.AsType[*unreadable](err)
+	switch {
+	case !ok:
+		return err
+	case errors.Is(err, backend.ErrMissing) && !last:
+		return errReplaced
+	}
+	s.broken[name.Node], s.damaged[u.name] = &brokenHead{name, h, u}, true
+	if name.Node != s.self {
+		delete(s.views, name.Node)
+	}
+	return nil
+}
+
+// admitAll reads the segments of the heads whose signers are members. One head may admit the signer of another.
+func (s *Store) admitAll(ctx context.Context, last bool) error {
+	var admitted []*format.Head
+	for before := -1; before < len(admitted); {
+		before = len(admitted)
+		for _, node := range merkle.SortedNodes(s.strangers) {
+			if h := s.strangers[node]; s.admits(h) {
+				if err := s.mergeMembers(ctx, h); err != nil {
+					return err
+				}
+				admitted = append(admitted, h)
+				delete(s.strangers, node)
+			}
+		}
+	}
+	maps.DeleteFunc(s.strangers, func(n merkle.NodeID, _ *format.Head) bool { return s.isRemoved(n) })
+	maps.DeleteFunc(s.views, func(n merkle.NodeID, _ *view) bool { return s.isRemoved(n) })
+	for _, h := range admitted {
+		node := h.Name.Node
+		s.local.Numbers[node.String()] = max(s.local.Numbers[node.String()], h.Name.Number)
+		if s.isRemoved(node) {
+			continue
+		}
+		old := s.views[node]
+		delete(s.views, node)
+		if v, err := s.reader().view(ctx, h, old); err == nil {
+			s.views[node] = v
+		} else if err := s.noteBroken(h.Name, h, err, last); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// admits reports whether the signer of a head is a member. The head may show that itself, so its statements are tried
+// on a copy of the set.
+func (s *Store) admits(h *format.Head) bool {
+	set := s.o.Replica.Members()
+	if set.Is(h.Writer) || h.Name.Node == s.self {
+		return true
+	}
+	trial := members.New(s.o.Replica.Identity().Private())
+	if mergeEncoded(trial, set.Encode()) != nil || mergeEncoded(trial, h.Members) != nil {
+		return false
+	}
+	return trial.Is(h.Writer) || trial.Forgotten(h.Writer.ID()) // it may have joined and left since the last listing
+}
+
+func (s *Store) mergeMembers(ctx context.Context, h *format.Head) error {
+	return s.o.Replica.ChangeMembers(ctx, func(set *members.Set) error {
+		if err := mergeEncoded(set, h.Members); err != nil {
+			s.o.Log.Warn("cannot accept all membership changes from the store", "head", h.Name.String(), "cause", err)
+		}
+		return nil
+	})
+}
+
+func mergeEncoded(set *members.Set, encoded []byte) error {
+	statements, err := members.Decode(encoded)
+	if err == nil {
+		_, err = set.Merge(statements)
+	}
+	return err
+}
+
+// checkOwn finds out what the store has lost, if it does not have this machine's last head. At the start it also checks
+// the loose packs.
+func (s *Store) checkOwn(ctx context.Context) error {
+	if !s.started {
+		if err := s.recall(ctx); err != nil {
+			return err
+		}
+	}
+	own := s.own()
+	lost := own != nil && s.newest[s.self].Number < own.head.Name.Number && !s.cloned
+	if lost {
+		s.o.Log.Warn("the store has lost this machine's latest state, or went back to an earlier one: uploading what is missing")
+		s.update(func(status *Status) { status.Root, status.Uploaded = merkle.Hash{}, false })
+	}
+	if lost || !s.started && len(s.local.loose) > 0 {
+		if _, err := s.survey(ctx); err != nil {
+			return err
+		}
+	}
+	s.started = true
+	return nil
+}
+
+// recall takes the cached copy of this machine's head, if the store has none that is as new.
+func (s *Store) recall(ctx context.Context) error {
+	name := format.HeadName(s.self, s.local.Numbers[s.self.String()])
+	if own := s.own(); own == nil || own.head.Name.Number < name.Number {
+		sealed, _ := os.ReadFile(s.local.path(headFile))
+		if h, err := s.o.Keys.OpenHead(name, sealed); err == nil {
+			v, err := s.reader().view(ctx, h, nil)
+			if _, lost := errors.AsType[*unreadable](err); err == nil {
+				s.views[s.self] = v
+			} else if !lost {
+				return err
+			}
+		}
+	}
+	if own := s.own(); own != nil {
+		for _, n := range own.head.Damaged {
+			s.damaged[n] = true
+		}
+	}
+	return nil
+}
+
+// prune forgets the objects that no head names any more.
+func (s *Store) prune() {
+	views := s.allViews()
+	isGone := func(n format.Name) bool {
+		return s.local.loose[n.ID] == nil && !slices.ContainsFunc(views, func(v *view) bool { return v.names(n) })
+	}
+	maps.DeleteFunc(s.failed, func(n format.Name, _ error) bool { return isGone(n) })
+	maps.DeleteFunc(s.damaged, func(n format.Name, _ bool) bool {
+		b := s.broken[n.Node]
+		return isGone(n) && (b == nil || b.cause.name != n)
+	})
+	used := make(map[format.ID]bool)
+	for _, v := range views {
+		for _, ref := range v.head.AllSegments() {
+			used[ref.ID] = true
+		}
+	}
+	s.local.pruneSegments(used)
+}
+
+// older returns the writers whose heads are missing, or older than one that this machine has read.
+func (s *Store) older() (nodes []merkle.NodeID) {
+	for _, id := range slices.Sorted(maps.Keys(s.local.Numbers)) {
+		node, err := merkle.ParseNodeID(id)
+		if err == nil && node != s.self && !s.isRemoved(node) && s.newest[node].Number < s.local.Numbers[id] {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// nameOf returns a writer's name for the user.
+func (s *Store) nameOf(node merkle.NodeID) string {
+	if m, _ := s.o.Replica.Members().Member(members.ID(node)); m.Name != "" {
+		return fmt.Sprintf("%s (%s)", m.Name, node.Short())
+	}
+	return node.Short()
+}

@@ -1,0 +1,230 @@
+package storesync
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/store/format"
+	"resonate/internal/store/storehistory"
+	"resonate/merkle"
+)
+
+// The segment that replaces a version in a head's tree also records it as an earlier one. So the history costs no
+// request, and no collection sees the change without its record. Each machine applies its own limits to its own packs
+// and records. Package storehistory has the rules, and historyreader.go reads the versions for a restore.
+
+// history is this machine's state of the history in the store.
+type history struct {
+	// trimmed has the records of this machine whose block lists the next head leaves out. true: the record goes too.
+	trimmed  map[storehistory.Key]bool
+	answered []format.Name // the heads whose requests for room it has dealt with
+
+	status   control.StoreHistory
+	measured extent      // of the heads that status describes
+	outdated atomic.Bool // there are newer heads. Any goroutine may read it
+}
+
+// An extent identifies the heads whose records count, and says how large they are.
+type extent struct {
+	heads   []format.Name
+	bases   map[*format.Head]bool
+	records int
+}
+
+func extentOf(views []*view) extent {
+	x := extent{bases: basesOf(slices.Values(views))}
+	for _, v := range views {
+		x.heads, x.records = append(x.heads, v.head.Name), x.records+v.records
+	}
+	return x
+}
+
+// historyViews returns the views whose records count.
+func (s *Store) historyViews() (list []*view) {
+	for _, node := range merkle.SortedNodes(s.views) {
+		list = append(list, s.views[node])
+	}
+	for _, node := range merkle.SortedNodes(s.formers) {
+		if f := s.formers[node]; s.isFinal(f) {
+			list = append(list, f.view)
+		}
+	}
+	return list
+}
+
+// addEarlier adds to c the records that no member has: of the versions that c replaces, and of removed writers.
+func (s *Store) addEarlier(c *change) {
+	records := storehistory.Between(&s.own().tree, &s.mirror, c.paths, time.Now())
+	records = slices.DeleteFunc(records, func(r format.Earlier) bool { return s.o.Replica.Ignores(r.Path) })
+	for _, node := range merkle.SortedNodes(s.formers) {
+		if f := s.formers[node]; s.isFinal(f) {
+			records = append(records, f.recordsLackedBy(s.views)...)
+		}
+	}
+	for _, r := range unrecorded(records, s.views) {
+		c.earlier = append(c.earlier, r)
+		if list := s.list(r.Entry.Content); len(list) > 1 && s.own().lists[r.Entry.Content] == nil {
+			c.lists[r.Entry.Content] = list
+		}
+	}
+}
+
+// unrecorded returns those of some records whose versions none of the views has a record of.
+func unrecorded(records []format.Earlier, views map[merkle.NodeID]*view) (left []format.Earlier) {
+	all := slices.Collect(maps.Values(views))
+	for _, r := range records {
+		if !slices.ContainsFunc(all, func(v *view) bool { return v.recorded[storehistory.KeyOf(r)] }) {
+			left = append(left, r)
+		}
+	}
+	return left
+}
+
+// recordsLackedBy returns the records of a removed writer that the members lack.
+func (f *former) recordsLackedBy(members map[merkle.NodeID]*view) []format.Earlier {
+	if bases := basesOf(maps.Values(members)); !maps.Equal(bases, f.comparedWith) {
+		f.unrecorded, f.comparedWith = f.view.earlier, bases
+	}
+	f.unrecorded = unrecorded(f.unrecorded, members)
+	return f.unrecorded
+}
+
+// historyIsOutdated reports whether this machine has to write a head because of the history alone.
+func (s *Store) historyIsOutdated() bool {
+	return len(s.history.trimmed) > 0 || !s.own().head.KeepsHistory || s.own().head.HistoryRoom > 0
+}
+
+// earlierVersions returns the versions in all heads.
+func (s *Store) earlierVersions() []storehistory.Version {
+	var records []format.Earlier
+	for _, v := range s.historyViews() {
+		records = append(records, v.earlier...)
+	}
+	if len(records) == 0 {
+		return nil
+	}
+	isLost := func(name format.Name) bool { return s.failed[name] != nil }
+	return storehistory.Merge(records, newContents(s.allViews(), slices.Collect(maps.Values(s.local.loose)), isLost).blocksOf)
+}
+
+// chooseHistory applies this machine's limits. inTrees has the keys of the blocks that stay anyway.
+func (s *Store) chooseHistory(inTrees map[merkle.Hash]bool) *storehistory.Choice {
+	all := s.earlierVersions()
+	var newest time.Time
+	for _, v := range all {
+		if v.Until.After(newest) {
+			newest = v.Until
+		}
+	}
+	expired, size := s.o.Replica.HistoryLimits(newest)
+	choice := storehistory.NewChoice(all, expired, isAmong(inTrees))
+	if size > 0 {
+		choice.Limit(size, time.Now())
+	}
+	return choice
+}
+
+func isAmong(keys map[merkle.Hash]bool) func(merkle.Block) bool {
+	return func(b merkle.Block) bool { return keys[keyOf(b)] }
+}
+
+// keysOf returns the keys of the blocks of some versions, without those in except.
+func keysOf(versions []storehistory.Version, except map[merkle.Hash]bool) map[merkle.Hash]bool {
+	keys := make(map[merkle.Hash]bool)
+	for _, v := range versions {
+		for _, b := range v.Blocks {
+			if key := keyOf(b); !except[key] {
+				keys[key] = true
+			}
+		}
+	}
+	return keys
+}
+
+// trimRecords has the next head leave out the expired records, and the block lists of dropped versions.
+func (s *Store) trimRecords(n needs) {
+	stays := make(map[storehistory.Key]bool)
+	for _, v := range n.choice.Dropped {
+		stays[storehistory.KeyOf(v.Earlier)] = true
+	}
+	contents := make(map[merkle.Hash]bool)
+	for _, v := range n.choice.Kept {
+		stays[storehistory.KeyOf(v.Earlier)], contents[v.Entry.Content] = true, true
+	}
+	s.history.trimmed = make(map[storehistory.Key]bool)
+	for _, r := range s.own().earlier {
+		key, content := storehistory.KeyOf(r), r.Entry.Content
+		hasSpareList := s.own().lists[content] != nil && !contents[content] && !n.trees[content]
+		if !stays[key] || hasSpareList {
+			s.history.trimmed[key] = !stays[key]
+		}
+	}
+}
+
+// To measure the history takes a pass over all heads. So that is repeated only when one of them was read from its
+// start, or when they have grown by one record in measureAfter, or for MeasureHistory.
+const measureAfter = 100
+
+// measurePatience is how long MeasureHistory waits for the end of a round.
+const measurePatience = time.Second
+
+// MeasureHistory brings Status.History up to date, unless the Store is busy.
+func (s *Store) MeasureHistory(ctx context.Context) {
+	if !s.history.outdated.Load() {
+		return
+	}
+	r := request{func(context.Context) error { s.measureHistory(); return nil }, make(chan error, 1)}
+	for requests, busy := s.requests, time.After(measurePatience); ; requests, busy = nil, nil {
+		select {
+		case requests <- r:
+			continue
+		case <-r.done:
+		case <-busy:
+		case <-s.ended:
+		case <-ctx.Done():
+		}
+		return
+	}
+}
+
+func (s *Store) measureHistory() {
+	status := &s.history.status
+	s.history.measured, status.Versions, status.Bytes = extentOf(s.historyViews()), 0, 0
+	if all := s.earlierVersions(); len(all) > 0 {
+		inTrees, _ := s.needed()
+		status.Versions, status.Bytes = storehistory.NewChoice(all, time.Time{}, isAmong(inTrees)).Size()
+	}
+}
+
+// historyStatus describes the history. It logs a warning that is new.
+func (s *Store) historyStatus() control.StoreHistory {
+	views := s.historyViews()
+	now, last := extentOf(views), &s.history.measured
+	if !maps.Equal(now.bases, last.bases) || measureAfter*max(now.records-last.records, last.records-now.records) > now.records {
+		s.measureHistory()
+	}
+	s.history.outdated.Store(!slices.Equal(now.heads, last.heads))
+	var older []string
+	for _, v := range views {
+		if node := v.head.Name.Node; !v.head.KeepsHistory && node != s.self && !s.isRemoved(node) {
+			older = append(older, s.nameOf(node))
+		}
+	}
+	status := &s.history.status
+	var warning string
+	if len(older) > 0 {
+		warning = fmt.Sprintf("an older resonate on %s keeps no history in the store, and its daily collection deletes the "+
+			"earlier versions that it has uploaded: upgrade it", strings.Join(older, ", "))
+	}
+	if warning != "" && warning != status.Warning {
+		s.o.Log.Warn("the history in the store is incomplete", "cause", warning)
+	}
+	status.Warning = warning
+	return *status
+}

@@ -1,0 +1,211 @@
+package storesync
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/replica"
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+	"resonate/internal/store/storehistory"
+	"resonate/merkle"
+)
+
+// contents finds the blocks of files in some heads.
+type contents struct {
+	views []*view
+	index index
+}
+
+// newContents indexes the packs of some views, and further ones, except those that are lost.
+func newContents(views []*view, packs []*pack, isLost func(format.Name) bool) *contents {
+	for _, v := range views {
+		packs = slices.AppendSeq(packs, maps.Values(v.packs))
+	}
+	c := &contents{views: views}
+	c.index.update(slices.DeleteFunc(packs, func(p *pack) bool { return isLost(p.name) }), nil)
+	return c
+}
+
+// blocksOf returns the blocks of a content, or nil if any is in no pack.
+func (c *contents) blocksOf(content merkle.Hash) merkle.BlockList {
+	if p, ok := c.index.places[content]; ok {
+		return p.pack.blocks[p.at : p.at+1]
+	}
+	isMissing := func(b merkle.Block) bool { return !c.index.has(keyOf(b)) }
+	for _, v := range c.views {
+		if list := v.list(content); list != nil && !slices.ContainsFunc(list, isMissing) {
+			return list
+		}
+	}
+	return nil
+}
+
+const (
+	// listingTime is how long a historyReader waits for the list of heads. The other histories are of use without it.
+	listingTime = 15 * time.Second
+	// maxHeld is how many bytes of packs a historyReader keeps in memory.
+	maxHeld = 64 << 20
+)
+
+// A historyReader reads the heads by itself, and writes nothing to the store. So it never waits for a round.
+type historyReader struct {
+	reader
+	replica *replica.Replica
+
+	contents   *contents
+	own        *view // nil: this machine has no head
+	records    []format.Earlier
+	incomplete error                // why a head could not be read
+	lost       map[format.Name]bool // packs
+
+	held      map[format.Name][][]byte // the blocks of the packs that were read
+	order     []*pack                  // those packs, the last used one last
+	heldBytes int64
+}
+
+// OpenHistory reads the earlier versions in a store. A Store with the same options may be running.
+func OpenHistory(ctx context.Context, o Options) (storehistory.Reader, error) {
+	var tree merkle.Tree
+	if _, _, err := o.Replica.Export(ctx, &tree); err != nil && !errors.Is(err, replica.ErrNotExportable) {
+		return nil, err
+	}
+	h := &historyReader{
+		reader: reader{backend: o.Backend, keys: o.Keys, cache: &local{dir: o.Dir}}, replica: o.Replica,
+		lost: make(map[format.Name]bool), held: make(map[format.Name][][]byte),
+	}
+	if err := h.refresh(ctx); err != nil {
+		return nil, err
+	}
+	if own := h.own; own != nil { // a mistake can be undone before it is uploaded
+		changed := slices.DeleteFunc(slices.Collect(own.tree.Differences(&tree)), func(path string) bool {
+			was, is := own.tree.Get(path), tree.Get(path)
+			return is == nil || was != nil && is.Version.Stamp <= was.Version.Stamp
+		})
+		h.records = append(h.records, storehistory.Between(&own.tree, &tree, changed, time.Now())...)
+	}
+	return h, nil
+}
+
+// Versions implements storehistory.Reader.
+func (h *historyReader) Versions() ([]storehistory.Version, error) {
+	return storehistory.Merge(h.records, h.contents.blocksOf), h.incomplete
+}
+
+// refresh reads the newest heads. It tries again if one is being replaced.
+func (h *historyReader) refresh(ctx context.Context) error {
+	for try := 1; ; try++ {
+		listing, cancel := context.WithTimeoutCause(ctx, listingTime, backend.ErrAway)
+		_, newest, err := listHeads(listing, h.backend)
+		if err == nil && len(newest) == 0 {
+			err = h.keys.Present(listing, h.backend)
+		}
+		if cancel(); err != nil {
+			return err
+		}
+		if h.readHeads(ctx, newest); !errors.Is(h.incomplete, backend.ErrMissing) || try == listTries {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// readHeads takes the blocks of all heads, which are verified. It takes the records of members, and of final heads.
+func (h *historyReader) readHeads(ctx context.Context, newest map[merkle.NodeID]format.Name) {
+	h.own, h.records, h.incomplete = nil, nil, nil
+	var views []*view
+	var final []merkle.Hash
+	others := make(map[merkle.Hash]*view)
+	for _, node := range merkle.SortedNodes(newest) {
+		v, hash, err := h.readHead(ctx, newest[node])
+		if h.incomplete = cmp.Or(h.incomplete, err); err != nil {
+			continue
+		}
+		if views = append(views, v); node == h.replica.Node() {
+			h.own = v
+		} else if !h.replica.Members().Is(v.head.Writer) {
+			others[hash] = v
+			continue
+		}
+		h.records, final = append(h.records, v.earlier...), append(final, v.head.Final...)
+		for _, name := range v.head.Damaged { // for a third machine a pack may only have been late
+			h.lost[name] = h.lost[name] || v == h.own || v.names(name)
+		}
+	}
+	for hash, v := range others {
+		if slices.Contains(final, hash) {
+			h.records = append(h.records, v.earlier...)
+		}
+	}
+	h.contents = newContents(views, nil, func(name format.Name) bool { return h.lost[name] })
+}
+
+// readHead returns the view of a head, and the hash of its object.
+func (h *historyReader) readHead(ctx context.Context, name format.Name) (v *view, hash merkle.Hash, err error) {
+	sealed, err := h.backend.Get(ctx, name.String(), format.MaxObject)
+	if err != nil {
+		return nil, hash, err
+	}
+	head, err := h.keys.OpenHead(name, sealed)
+	if err == nil {
+		v, err = h.view(ctx, head, nil)
+	}
+	return v, sha256.Sum256(sealed), err
+}
+
+// Copy implements storehistory.Reader.
+func (h *historyReader) Copy(ctx context.Context, v *storehistory.Version, w io.Writer) error {
+	for _, b := range v.Blocks {
+		data, err := h.block(ctx, keyOf(b))
+		if err == nil {
+			_, err = w.Write(data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// block returns a block. If its pack cannot be read, a collection may just have copied it to another.
+func (h *historyReader) block(ctx context.Context, key merkle.Hash) ([]byte, error) {
+	cause := fmt.Errorf("read its pack: %w", backend.ErrMissing)
+	for h.contents.index.has(key) {
+		at := h.contents.index.places[key]
+		blocks, err := h.hold(ctx, at.pack)
+		if err == nil {
+			return blocks[at.at], nil
+		}
+		if cause = err; !errors.As(err, new(*unreadable)) {
+			break
+		}
+		h.lost[at.pack.name] = true
+		if err := h.refresh(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return nil, cause
+}
+
+// hold returns the blocks of a pack, and keeps them for the next files.
+func (h *historyReader) hold(ctx context.Context, p *pack) ([][]byte, error) {
+	if h.held[p.name] == nil {
+		blocks, err := h.pack(ctx, p)
+		if err != nil {
+			return nil, err
+		}
+		h.held[p.name], h.heldBytes = blocks, h.heldBytes+p.blocks.Size()
+	}
+	h.order = append(slices.DeleteFunc(h.order, func(q *pack) bool { return q.name == p.name }), p)
+	for ; h.heldBytes > maxHeld; h.order = h.order[1:] {
+		delete(h.held, h.order[0].name)
+		h.heldBytes -= h.order[0].blocks.Size()
+	}
+	return h.held[p.name], nil
+}

@@ -1,0 +1,219 @@
+package storesync
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"resonate/internal/store/format"
+	"resonate/merkle"
+)
+
+// keyOf returns the key of a block in the index: the hash of a content that has only this block. So most files need no
+// block list.
+func keyOf(b merkle.Block) merkle.Hash { return merkle.BlockList{b}.Root() }
+
+// A place is where a block is stored.
+type place struct {
+	pack    *pack
+	at      int32
+	suspect bool // some machine could not read the pack, or its writer was removed and is not retired
+}
+
+// An index finds the blocks that heads offer.
+type index struct {
+	places  map[merkle.Hash]place
+	packs   map[format.Name]bool    // the packs in it; true: suspect
+	adopted map[merkle.NodeID]*view // the packs of these writers come last, so no member drops its copy for theirs
+
+	grounds map[ground]bool // on which it was last built
+	loose   []*pack         // at the last reindex
+
+	gains, losses int // count the updates in which blocks may have come, and gone
+}
+
+// offers reports whether a block need not be uploaded.
+func (x *index) offers(key merkle.Hash) bool {
+	p, ok := x.places[key]
+	return ok && !p.suspect
+}
+
+// has reports whether a block can probably be read.
+func (x *index) has(key merkle.Hash) bool { return x.places[key].pack != nil }
+
+// update makes the index that of some packs. Of several places of a block it prefers one that is not suspect. In an
+// index that was empty, all machines then prefer the same one.
+func (x *index) update(packs []*pack, suspects map[format.Name]bool) {
+	kept := 0
+	for _, p := range packs {
+		if suspect, ok := x.packs[p.name]; ok && suspect == suspects[p.name] {
+			kept++
+		}
+	}
+	if kept < len(x.packs) || x.packs == nil {
+		x.places, x.packs = make(map[merkle.Hash]place, len(x.places)), make(map[format.Name]bool)
+		x.losses++
+	}
+	x.add(packs, suspects)
+}
+
+// add adds those of some packs that the index does not have.
+func (x *index) add(packs []*pack, suspects map[format.Name]bool) {
+	packs = slices.DeleteFunc(packs, func(p *pack) bool { _, ok := x.packs[p.name]; return ok })
+	slices.SortFunc(packs, func(a, b *pack) int { return cmp.Or(x.rank(a)-x.rank(b), compareNames(a.name, b.name)) })
+	for _, p := range slices.CompactFunc(packs, func(a, b *pack) bool { return a.name == b.name }) {
+		suspect := suspects[p.name]
+		x.packs[p.name] = suspect
+		x.gains++
+		for i, b := range p.blocks {
+			if key := keyOf(b); !x.has(key) || !suspect && !x.offers(key) {
+				x.places[key] = place{p, int32(i), suspect}
+			}
+		}
+	}
+}
+
+func (x *index) rank(p *pack) int {
+	if x.adopted[p.name.Node] != nil {
+		return 1
+	}
+	return 0
+}
+
+func compareNames(a, b format.Name) int {
+	return cmp.Or(bytes.Compare(a.Node[:], b.Node[:]), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Number, b.Number), compareIDs(a.ID, b.ID))
+}
+
+func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
+
+// A ground is a fact whose beginning or end may take packs out of the index, or change whether they are suspect.
+type ground struct {
+	kind groundKind
+	base *format.Head // of a view
+	name format.Name  // of another object
+}
+
+type groundKind int
+
+const (
+	memberView groundKind = iota
+	formerView
+	adoptedView
+	suspectObject
+	failedPack
+	withdrawnPack
+)
+
+// grounds returns all grounds that hold now.
+func (s *Store) grounds(suspects map[format.Name]bool) map[ground]bool {
+	all := make(map[ground]bool)
+	for _, v := range s.views {
+		all[ground{kind: memberView, base: v.base}] = true
+	}
+	for _, v := range s.formerViews() {
+		all[ground{kind: formerView, base: v.base}] = true
+	}
+	for _, v := range s.adopted() {
+		all[ground{kind: adoptedView, base: v.base}] = true
+	}
+	for name, suspect := range suspects {
+		if suspect {
+			all[ground{kind: suspectObject, name: name}] = true
+		}
+	}
+	for name := range s.failed {
+		all[ground{kind: failedPack, name: name}] = true
+	}
+	for id := range s.withdrawn {
+		all[ground{kind: withdrawnPack, name: format.PackName(s.self, id)}] = true
+	}
+	return all
+}
+
+// reindex updates the index after a change of the heads, of this machine's packs, or of what is known to be damaged.
+// While packs are only added, it does not look at the others.
+func (s *Store) reindex() {
+	x, suspects := &s.index, s.suspects()
+	grounds, loose := s.grounds(suspects), slices.Collect(maps.Values(s.local.loose))
+	added := slices.Clone(loose)
+	for _, v := range s.allViews() {
+		added, v.unindexed = append(added, v.unindexed...), nil
+	}
+	isGone := func(p *pack) bool { return s.local.loose[p.name.ID] == nil && !s.own().names(p.name) }
+	if x.packs != nil && maps.Equal(grounds, x.grounds) && !slices.ContainsFunc(x.loose, isGone) {
+		x.add(slices.DeleteFunc(added, s.isUnusable), suspects)
+	} else {
+		x.adopted = s.adopted()
+		x.update(s.usablePacks())
+	}
+	x.grounds, x.loose = grounds, loose
+}
+
+// isUnusable reports whether a pack has failed, or is withdrawn.
+func (s *Store) isUnusable(p *pack) bool {
+	return s.failed[p.name] != nil || p.name.Node == s.self && s.withdrawn[p.name.ID]
+}
+
+// usablePacks returns all packs that belong in the index, and a set with those that are suspect.
+func (s *Store) usablePacks() (packs []*pack, suspects map[format.Name]bool) {
+	packs = slices.Collect(maps.Values(s.offered()))
+	for _, v := range s.allViews() {
+		if v != s.own() {
+			packs = slices.AppendSeq(packs, maps.Values(v.packs))
+		}
+	}
+	suspects, adopted := s.suspects(), s.adopted()
+	for _, v := range s.formerViews() {
+		for _, p := range v.packs {
+			suspects[p.name] = suspects[p.name] || adopted[p.name.Node] == nil
+		}
+	}
+	return slices.DeleteFunc(packs, s.isUnusable), suspects
+}
+
+// offered returns the packs that this machine's next head offers.
+func (s *Store) offered() map[format.ID]*pack {
+	packs := maps.Clone(s.local.loose)
+	if own := s.own(); own != nil {
+		maps.Copy(packs, own.packs)
+	}
+	maps.DeleteFunc(packs, func(id format.ID, _ *pack) bool { return s.withdrawn[id] })
+	return packs
+}
+
+// offeredPack returns one pack of offered, or nil. This machine must have a head.
+func (s *Store) offeredPack(id format.ID) *pack {
+	if s.withdrawn[id] {
+		return nil
+	}
+	return cmp.Or(s.own().packs[id], s.local.loose[id])
+}
+
+// list returns the blocks of a content, or nil if the store does not know them. During a play any goroutine may call
+// it.
+func (s *Store) list(content merkle.Hash) merkle.BlockList {
+	if p, ok := s.index.places[content]; ok {
+		return p.pack.blocks[p.at : p.at+1 : p.at+1]
+	}
+	for _, v := range s.views {
+		if list := v.list(content); list != nil {
+			return list
+		}
+	}
+	for _, f := range s.formers {
+		if f.view != nil && f.view.list(content) != nil {
+			return f.view.list(content)
+		}
+	}
+	return nil
+}
+
+// all reports whether a test holds for all blocks of an entry. It is false if they are not known.
+func (s *Store) all(e *merkle.Entry, test func(key merkle.Hash) bool) bool {
+	if !hasContent(e) || test(e.Content) {
+		return true
+	}
+	list := s.list(e.Content)
+	return list != nil && !slices.ContainsFunc(list, func(b merkle.Block) bool { return !test(keyOf(b)) })
+}

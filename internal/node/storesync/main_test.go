@@ -1,0 +1,12 @@
+package storesync_test
+
+import (
+	"testing"
+
+	"resonate/internal/test/level"
+)
+
+func TestMain(m *testing.M) {
+	level.InMemory()
+	m.Run()
+}

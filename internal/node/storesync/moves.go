@@ -1,0 +1,87 @@
+package storesync
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// followMoves shows the head as its writer will have it after the moves that it has not heard of. So an edit in the
+// head reaches the new name of its file. restore undoes that. It adds the paths that it changes to differing.
+func (p *play) followMoves(differing []string) []string {
+	lacksNote := func(path string) bool {
+		return reconcile.IsNotePath(path) && p.s.mirror.Kind(path) != 0 && p.differsAt(path)
+	}
+	if p.missing == 0 && !slices.ContainsFunc(differing, lacksNote) { // only a move or a stand-in can make a new misfit
+		return differing
+	}
+	notes := p.unheardNotes()
+	if len(notes) == 0 {
+		return differing
+	}
+	p.carry(notes)
+	differing = slices.AppendSeq(differing, maps.Keys(p.unmoved))
+	if misfits := p.matching(differing, p.isMisfit); len(misfits) > 0 {
+		p.hide(misfits)
+		p.withheld = misfits[0]
+	}
+	return differing
+}
+
+// unheardNotes returns the notes of the mirror that the head's writer will follow.
+func (p *play) unheardNotes() []*reconcile.Note {
+	mirror := &p.s.mirror
+	return slices.DeleteFunc(reconcile.NotesOf(mirror).Sorted(), func(n *reconcile.Note) bool {
+		reused := n.Entry.Version.Stamp != n.By.Stamp // a user has given the old name to something else
+		split := !reused && mirror.Get(n.From).Live() && mirror.Get(n.To).Live()
+		return split || n.In(seen(p.head))
+	})
+}
+
+// carry makes the moves of some notes in the tree.
+func (p *play) carry(notes []*reconcile.Note) {
+	p.unmoved = make(map[string]*merkle.Entry)
+	writer := reconcile.Follower{Self: p.head.Name.Node, Tree: p.tree, Notes: reconcile.NotesOf(p.tree), Seen: seen(p.head)}
+	reconcile.FollowAll(notes, writer, func(path string, e *merkle.Entry) {
+		if _, noted := p.unmoved[path]; !noted {
+			p.unmoved[path] = p.tree.Get(path)
+		}
+		p.tree.Put(path, e)
+	})
+	for path := range p.unmoved { // the replica need not ask for what it has
+		if e := p.tree.Get(path); p.s.supersedes(path, e) {
+			p.tree.Put(path, p.s.mirror.Get(path))
+		} else if p.isExpired(path, e) {
+			p.tree.Remove(path)
+		}
+	}
+}
+
+// newNotes returns the notes of the tree that the replica lacks.
+func (p *play) newNotes(differing []string) (notes []*reconcile.Note) {
+	for _, path := range differing {
+		if !reconcile.IsNotePath(path) {
+			continue
+		}
+		if n := reconcile.ParseNote(path, p.tree.Get(path)); n != nil && !p.s.supersedes(path, n.Entry) {
+			notes = append(notes, n)
+		}
+	}
+	slices.SortFunc(notes, reconcile.CompareNotes)
+	return slices.CompactFunc(notes, func(a, b *reconcile.Note) bool { return a.Path == b.Path })
+}
+
+// announceNotes announces the notes that the replica lacks. They have to precede the comparison.
+func (c *conversation) announceNotes(ctx context.Context) error {
+	var list []syncproto.Announcement
+	for _, n := range c.notes {
+		a := c.announcement(n.Path, n.Entry)
+		a.Vacated = n.Vacated(c.tree)
+		list = append(list, a)
+	}
+	return sendAll(ctx, c.conn, list)
+}

@@ -1,0 +1,59 @@
+package storesync
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"resonate/internal/store/backend"
+	"resonate/internal/store/format"
+	"resonate/merkle"
+)
+
+// After a store is copied to another address, the machines at the old one would sync only with each other. So a machine
+// that changes its address leaves a notice at the old one: an empty object beside the heads, which costs no request to
+// find. It deletes its notice wherever it sees one, because both addresses may lead to the same objects. A notice is
+// not signed. It names no address, and only causes a warning.
+
+const noticePrefix = format.HeadsDir + "/moved."
+
+// Leave notes that a node no longer uses the store at an address. dir is its Options.Dir, which no Store may be using.
+func Leave(ctx context.Context, old backend.Backend, keys *format.Keys, self merkle.NodeID, dir string) error {
+	l, err := openLocal(dir, self)
+	if err != nil {
+		return err
+	}
+	l.Collected = time.Time{} // the next round then finds what the copy lacks
+	if err := cmp.Or(l.save(), keys.Present(ctx, old)); err != nil {
+		return err
+	}
+	return old.Put(ctx, noticePrefix+self.String(), nil)
+}
+
+// readNotices finds the notices in a listing of the heads.
+func (s *Store) readNotices(ctx context.Context, objects []backend.Object) {
+	s.departed = nil
+	for _, o := range objects {
+		switch node, err := merkle.ParseNodeID(strings.TrimPrefix(o.Name, noticePrefix)); {
+		case err != nil:
+		case node == s.self:
+			_ = s.o.Backend.Delete(ctx, o.Name) // else the next listing shows it again
+		default:
+			s.departed = append(s.departed, node)
+		}
+	}
+}
+
+// noticeProblems names the members that have left this address.
+func (s *Store) noticeProblems() (list []Problem) {
+	for _, node := range s.departed {
+		if s.views[node] != nil {
+			list = append(list, Problem{
+				Cause:  s.nameOf(node) + " has moved to another address of the store, so changes no longer pass between the machines",
+				Remedy: "resonate store shows the address on that machine; then run here: resonate store join ADDRESS",
+			})
+		}
+	}
+	return list
+}

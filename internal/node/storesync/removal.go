@@ -1,0 +1,129 @@
+package storesync
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/network/members"
+	"resonate/merkle"
+)
+
+// A removed machine still has the data key. So a machine that learns of the removal of a writer uploads nothing more,
+// until the user says that the removed one was only retired.
+
+// A stop is the reason why this machine no longer uses the store.
+type stop struct{ Problem }
+
+func (s *stop) Error() string { return s.Cause + ": " + s.Remedy }
+
+// isRemoved reports whether another node is no longer a member.
+func (s *Store) isRemoved(node merkle.NodeID) bool {
+	return node != s.self && s.o.Replica.Members().Forgotten(members.ID(node))
+}
+
+// removedWriters returns the removed nodes that have written to the store, except those that the user has accepted.
+func (s *Store) removedWriters() (nodes []merkle.NodeID) {
+	for _, m := range s.o.Replica.Members().List() {
+		node := merkle.NodeID(m.ID)
+		wrote := s.newest[node].Number > 0 || s.local.Numbers[node.String()] > 0
+		if wrote && s.isRemoved(node) && !s.isRetired(node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// stopped returns a *stop, or nil if this machine may use the store.
+func (s *Store) stopped() error {
+	set := s.o.Replica.Members()
+	switch removed := s.removedWriters(); {
+	case set.Forgotten(members.ID(s.self)):
+		return &stop{Problem{"this node was removed from the folder, and no longer uses the store", "run resonate store remove"}}
+	case set.Forgotten(members.ID(s.o.Keys.ID())):
+		return &stop{Problem{"the store was removed from the folder, so it is only read", "run resonate store remove"}}
+	case s.cloned:
+		return &stop{Problem{
+			"another machine writes to the store under this node's ID, so this one has stopped: a node's state was copied",
+			"start one of the two with -fresh, then run resonate store resume on the other",
+		}}
+	case len(removed) > 0:
+		return &stop{Problem{
+			s.nameOf(removed[0]) + " was removed, but can still read the store, so nothing more is uploaded",
+			"revoke its credentials, then run resonate store remove and resonate store create; " +
+				"if it was only retired, run resonate store resume on each machine",
+		}}
+	}
+	return nil
+}
+
+// owesNoHead reports whether a machine that has stopped owes the others no head.
+func (s *Store) owesNoHead() bool {
+	set := s.o.Replica.Members()
+	if self, _ := set.Member(members.ID(s.self)); s.cloned || self.Forgotten && self.ForgottenBy != self.ID {
+		return true
+	}
+	own := s.own()
+	if store, _ := set.Member(members.ID(s.o.Keys.ID())); store.Forgotten && s.isNewcomer() {
+		return store.ForgottenBy != members.ID(s.self) // it has joined only to read
+	}
+	return own != nil && own.head.Last && bytes.Equal(own.head.Members, set.Encode())
+}
+
+// isNewcomer reports whether this machine has never written a head.
+func (s *Store) isNewcomer() bool { return s.local.Numbers[s.self.String()] == 0 }
+
+// writeLast writes a head that passes on the removal. Only its members are new, so it reveals nothing of the folder.
+// It keeps the time of its snapshot, which would not count if it were dated after this machine's own removal.
+func (s *Store) writeLast(ctx context.Context) error {
+	if s.owesNoHead() {
+		return nil
+	}
+	h := s.emptyHead()
+	if own := s.own(); own != nil {
+		h = new(*own.head)
+	}
+	h.Last = true
+	return s.putHead(ctx, h)
+}
+
+// mayRead reports whether a machine that has stopped can still fetch from the store.
+func (s *Store) mayRead() bool {
+	return !s.cloned && !s.o.Replica.Members().Forgotten(members.ID(s.self))
+}
+
+// InProcess tells the replica that no other machine is behind the link. It then reads a store that was removed.
+func (*link) InProcess() {}
+
+// playLast fetches what was uploaded before this machine stopped: the store may be replaced next.
+func (s *Store) playLast(ctx context.Context, retry bool) error {
+	if !s.mayRead() {
+		return nil
+	}
+	err := s.playAll(ctx, retry)
+	s.readLast = err == nil && s.unapplied() == nil && len(s.formerProblems()) == 0
+	return err
+}
+
+// accept has the Store go on with the removals, and the heads, that there are now.
+func (s *Store) accept(ctx context.Context) error {
+	if s.cloned {
+		s.cloned, s.started = false, false
+	}
+	if err := s.refresh(ctx); err != nil {
+		return err
+	}
+	for _, node := range s.removedWriters() {
+		s.local.Retired = append(s.local.Retired, node.String())
+		s.makeFinal(node)
+	}
+	s.readLast = false
+	older := s.older()
+	maps.DeleteFunc(s.local.Numbers, func(id string, _ uint64) bool {
+		return slices.ContainsFunc(older, func(n merkle.NodeID) bool { return n.String() == id })
+	})
+	s.local.Collected = time.Time{}
+	return s.local.save()
+}

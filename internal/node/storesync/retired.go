@@ -1,0 +1,117 @@
+package storesync
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/network/members"
+	"resonate/internal/store/format"
+	"resonate/merkle"
+)
+
+// A removed writer is retired once the user has resumed. Its packs are then adopted: they count as offered, and its
+// head stays in the store as their list. When most of their blocks are no longer needed, a collection copies the rest
+// and deletes the head. An earlier release instead uploads all again, and then deletes the retired writer's objects.
+
+func (s *Store) isRetired(node merkle.NodeID) bool {
+	return slices.Contains(s.local.Retired, node.String())
+}
+
+// adopted returns the views of the retired writers, unless some machine cannot read the head or a segment.
+func (s *Store) adopted() map[merkle.NodeID]*view {
+	views := make(map[merkle.NodeID]*view)
+	for node, f := range s.formers {
+		if f.view != nil && s.isRetired(node) {
+			views[node] = f.view
+		}
+	}
+	for n, suspect := range s.suspects() {
+		if suspect && n.Kind != format.KindPack && views[n.Node].names(n) {
+			delete(views, n.Node)
+		}
+	}
+	return views
+}
+
+// offering returns the views whose packs count as offered.
+func (s *Store) offering() map[merkle.NodeID]*view {
+	views := s.adopted()
+	maps.Copy(views, s.views)
+	return views
+}
+
+// inheritRetired spares a new machine the decisions that the user has taken on another.
+func (s *Store) inheritRetired() {
+	for _, node := range s.removedWriters() {
+		if slices.ContainsFunc(s.signed(), func(h *format.Head) bool { return s.hasResumed(h, node) }) {
+			s.local.Retired = append(s.local.Retired, node.String())
+		}
+	}
+}
+
+// hasResumed reports whether the writer of a head knew that a node was removed, and has not stopped.
+func (s *Store) hasResumed(h *format.Head, node merkle.NodeID) bool {
+	theirs := members.New(s.o.Replica.Identity().Private())
+	_, err := theirs.Admit(h.Writer, "", time.Now()) // or its statements would not count
+	return !h.Last && err == nil && mergeEncoded(theirs, h.Members) == nil && theirs.Forgotten(members.ID(node))
+}
+
+// collectRetired gives up the adopted packs of each writer if they are less than half used, or have little in use.
+func (s *Store) collectRetired(ctx context.Context) error {
+	for _, node := range merkle.SortedNodes(s.adopted()) {
+		v := s.adopted()[node] // the heads may have been listed again
+		if v == nil || !s.isSpent(node) || !s.knowsAllHeads() {
+			continue
+		}
+		s.index.packs = nil // a new index prefers the copies that members have
+		s.reindex()
+		var packs []*pack
+		var used, size int64
+		n := s.needs()
+		for _, id := range slices.SortedFunc(maps.Keys(v.packs), compareIDs) {
+			if p := v.packs[id]; s.failed[p.name] == nil {
+				_, current := s.inUse(p, n.trees)
+				_, history := s.inUse(p, n.history)
+				packs, used, size = append(packs, p), used+current+history, size+p.blocks.Size()
+			}
+		}
+		if 2*used < size || used < smallPack {
+			if err := s.dissolve(ctx, node, packs); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// dissolve turns the packs of a retired writer into orphans. Deleting its head withdraws them. As in sweep, the heads
+// are listed after that: one of them may just have begun to need another block.
+func (s *Store) dissolve(ctx context.Context, node merkle.NodeID, packs []*pack) error {
+	if whole, err := s.takeOver(ctx, packs); err != nil || !whole {
+		return err
+	}
+	for _, name := range s.listed {
+		if name.Node != node {
+			continue
+		}
+		if err := s.o.Backend.Delete(ctx, name.String()); err != nil {
+			return err
+		}
+	}
+	if err := s.refresh(ctx); err != nil {
+		return err
+	}
+	_, err := s.takeOver(ctx, packs)
+	return err
+}
+
+// takeOver has this machine's head offer the blocks that are in use in some packs. It reports whether it got them all.
+func (s *Store) takeOver(ctx context.Context, packs []*pack) (whole bool, _ error) {
+	copied, err := s.copyNeeded(ctx, packs, s.needs())
+	if s.reindex(); err == nil {
+		err = s.exchange(ctx, false)
+	}
+	return len(copied) == len(packs) && s.knowsAllHeads(), err
+}

@@ -1,0 +1,77 @@
+package storesync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"resonate/merkle"
+)
+
+// Unfetched fetches what the store has, and describes what may still be lost with it.
+func (s *Store) Unfetched(ctx context.Context) ([]Problem, error) {
+	var list []Problem
+	err := s.call(ctx, func(ctx context.Context) (err error) {
+		if !s.mayRead() {
+			return nil
+		}
+		if err := s.refresh(ctx); err != nil {
+			return err
+		}
+		s.readLast = false
+		if err := s.fullRound(ctx); errors.Is(err, errInterrupted) { // after other failures, the list says what is left
+			return err
+		}
+		list, err = s.unfetchedProblems(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+// unfetchedProblems leaves out what is not selected or is ignored here, as long as its writer is a member.
+func (s *Store) unfetchedProblems(ctx context.Context) ([]Problem, error) {
+	isStored := func(e *merkle.Entry) bool { return s.all(e, s.index.has) }
+	list, views := append(s.headProblems(), s.formerProblems()...), s.offering()
+	for _, node := range merkle.SortedNodes(views) {
+		v := views[node]
+		if err := s.noteUnfetched(ctx, v); err != nil {
+			return nil, err
+		}
+		paths := slices.Clone(v.unfetched)
+		if s.isRetired(node) { // formerProblems has the others
+			paths = s.notOnDisk(v, v.tree.Paths(), isStored)
+		} else if v.missing > 0 { // its pack may only be late, or refused
+			paths = append(paths, v.example)
+		}
+		if len(paths) > 0 {
+			list = append(list, Problem{
+				Cause:  fmt.Sprintf("this machine lacks %s which %s has stored", someFiles(len(paths), paths[0]), s.nameOf(node)),
+				Remedy: "select and sync everything here, or make sure that another machine has it",
+			})
+		}
+	}
+	return list, nil
+}
+
+// notOnDisk returns those of some files of a head that count and are synced, but whose content this machine lacks. They
+// are not selected, or are ignored.
+func (s *Store) notOnDisk(v *view, candidates iter.Seq[string], counts func(*merkle.Entry) bool) (paths []string) {
+	files := s.o.Replica.Contents()
+	for path := range candidates {
+		e := v.tree.Get(path)
+		if mine := s.mirror.Get(path); !hasContent(mine) || mine.Content != e.Content || !counts(e) {
+			continue
+		}
+		if f, err := files.OpenContent(path, e.Content); err == nil {
+			f.Close()
+		} else {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}

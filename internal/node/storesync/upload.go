@@ -1,0 +1,202 @@
+package storesync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"resonate/internal/store/format"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// An upload stores the blocks of some files of the mirror that no head offers.
+type upload struct {
+	s      *Store
+	packer *packer
+	files  syncproto.Source
+	lists  map[merkle.Hash]merkle.BlockList // of the contents with several blocks that were read
+	until  time.Time                        // the end of a slice; zero: it is none
+	busy   bool                             // the packer has blocks of the files so far
+	buffer []byte
+}
+
+// These end a slice of an upload that is to be continued.
+var (
+	errOutOfTime  = errors.New("time for a head")
+	errNewerFirst = errors.New("newer changes go first")
+)
+
+// hurriedSlice is the length of a slice during a Flush, which may be given up at any time.
+const hurriedSlice = time.Second
+
+func (s *Store) newUpload(p *packer, lists map[merkle.Hash]merkle.BlockList) *upload {
+	return &upload{s: s, packer: p, files: s.o.Replica.Contents(), lists: lists}
+}
+
+// upload uploads the contents at some paths, as far as this machine has them, and adds their block lists to lists. It
+// reports whether it has tried all.
+func (s *Store) upload(ctx context.Context, paths []string, lists map[merkle.Hash]merkle.BlockList) (finished bool, err error) {
+	defer s.showUpload(paths)()
+	if s.bulk.err != nil { // beside a play
+		return false, s.bulk.err
+	}
+	brief := s.urgent || s.interrupted && !s.hurried()
+	long := s.total > longUpload*s.expressSize() && len(s.own().head.Segments) > 0
+	var express []string
+	if brief || long && !s.overtook {
+		express = s.chooseExpress(paths)
+	}
+	if s.urgent && s.hurried() && slices.ContainsFunc(paths, s.hasChanged) {
+		s.restartBulk(ctx)
+	}
+	if s.overtook = false; brief || len(express) > 0 {
+		s.overtook = len(express) < len(paths)
+		return !s.overtook, s.uploadExpress(ctx, express, lists)
+	}
+	defer s.bulk.settle()
+	if err = s.newUpload(s.bulk, lists).slice(ctx, paths); err == errOutOfTime {
+		return false, nil
+	}
+	return true, err
+}
+
+// hasChanged reports whether the mirror has another version of a path than this machine's head.
+func (s *Store) hasChanged(path string) bool { return s.mirror.State(path) != s.own().tree.State(path) }
+
+// showUpload shows that some paths are being uploaded, until the result is called.
+func (s *Store) showUpload(paths []string) (end func()) {
+	left := s.showPending(paths)
+	if s.total = max(s.total, left.Bytes); !s.unfinished {
+		s.total = left.Bytes
+	}
+	end = s.begin(uploading, s.total)
+	s.update(func(status *Status) { status.Done = s.total - left.Bytes })
+	return end
+}
+
+// slice uploads files for about half a poll. A head follows, so that other machines get what is complete. The small
+// files get one before the large ones begin. It does not update the index.
+func (u *upload) slice(ctx context.Context, paths []string) error {
+	if u.until = time.Now().Add(u.s.o.Poll / 2); u.s.hurried() {
+		u.until = time.Now().Add(hurriedSlice)
+	}
+	var small, large []string
+	for _, path := range paths {
+		if u.s.mirror.Get(path).Size > format.MaxPack {
+			large = append(large, path)
+		} else {
+			small = append(small, path)
+		}
+	}
+	for i, path := range append(small, large...) {
+		if i == len(small) && u.busy {
+			return cmp.Or(u.finish(ctx), errOutOfTime)
+		}
+		if err := cmp.Or(context.Cause(ctx), u.addFile(ctx, path, u.s.mirror.Get(path))); err != nil {
+			return err
+		}
+	}
+	return u.finish(ctx)
+}
+
+// finish sends the last pack, and waits for all.
+func (u *upload) finish(ctx context.Context) error {
+	if u.packer.filling.Size() > 0 {
+		if err := u.await(ctx, parallelPacks-1); err != nil {
+			return err
+		}
+		u.packer.send()
+	}
+	return u.await(ctx, 0)
+}
+
+// await waits until at most n packs are under way, or the slice ends. After a failure it waits for all.
+func (u *upload) await(ctx context.Context, n int) error {
+	p := u.packer
+	for p.running > n || p.running > 0 && p.err != nil {
+		if p.err == nil && len(p.stored) > 0 && time.Now().After(u.until) {
+			return errOutOfTime
+		}
+		select {
+		case r := <-p.results:
+			p.receive(r)
+		case <-u.s.interrupt:
+			if u.s.hurried() || u.s.hasNewChanges(ctx) { // else it was raised for the changes of this very upload
+				u.s.urgent = true
+				return errNewerFirst
+			}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return p.err
+}
+
+// addFile adds the blocks of a file. It skips a file that has changed, or is not on this machine.
+func (u *upload) addFile(ctx context.Context, path string, e *merkle.Entry) error {
+	f, err := u.files.OpenContent(path, e.Content)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	list, whole := u.blocksOf(path, e, f)
+	if len(list) > 1 {
+		u.lists[e.Content] = list
+	}
+	var offset int64
+	for _, b := range list {
+		at := offset
+		offset += int64(b.Size)
+		var data []byte
+		switch key := keyOf(b); {
+		case u.s.index.offers(key):
+			u.s.advance(int64(b.Size))
+			continue
+		case u.packer.added[key]:
+			u.busy = true
+			continue
+		case whole != nil:
+			data = whole[at:offset]
+		default:
+			if data = u.read(f, at, int(b.Size)); data == nil || merkle.HashBlock(data) != b.Hash {
+				return nil
+			}
+		}
+		if u.busy = true; !u.until.IsZero() && u.packer.isFull(len(data)) {
+			if err := u.await(ctx, parallelPacks-1); err != nil {
+				return err
+			}
+		}
+		if err := u.packer.add(b, data); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// blocksOf returns the blocks of a file, or nil if it does not have the content of e. It reads a small file at once,
+// and also returns its verified bytes.
+func (u *upload) blocksOf(path string, e *merkle.Entry, f syncproto.Content) (list merkle.BlockList, whole []byte) {
+	if e.Size <= merkle.MaxBlock {
+		whole = u.read(f, 0, int(e.Size))
+		list = merkle.BlocksIn(whole)
+	} else if list = u.s.list(e.Content); list == nil {
+		list, _ = u.files.List(path, e.Content)
+	}
+	if list.Root() != e.Content {
+		return nil, nil
+	}
+	return list, whole
+}
+
+// read returns some bytes of a file, or nil. They are valid until the next call.
+func (u *upload) read(f syncproto.Content, offset int64, size int) []byte {
+	u.buffer = slices.Grow(u.buffer[:0], size)[:size]
+	if n, _ := f.ReadAt(u.buffer, offset); n < size {
+		return nil
+	}
+	return u.buffer
+}

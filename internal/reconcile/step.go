@@ -1,0 +1,199 @@
+package reconcile
+
+import (
+	"fmt"
+	"time"
+)
+
+// A Step is the one thing to do for a path now.
+type Step struct {
+	Do    Action
+	For   Reason        // what DoWait waits for, or what DoFetch fetches for
+	Path  string        // for ForPath, and for ForUnit if it is known
+	Delay time.Duration // when to ask again after DoWait; zero means when something has happened
+
+	Plan     Plan    // for the actions that change the synced version
+	Outcome  Outcome // for DoPublish
+	Unlocked bool    // for DoPublish: publish without a token
+
+	Left Work // all remaining work at the path; zero exactly for DoNothing
+}
+
+// An Action is what a step does.
+type Action uint8
+
+// The actions.
+const (
+	DoNothing Action = iota
+	DoWait           // see Step.For
+	DoExamine        // fill in Facts.Place, and ask again
+
+	// For local changes.
+	DoRead       // the file is being read
+	DoCheckBurst // have a Guard judge it with all others, and ask again
+	DoHold       // hold it for the user's approval
+	DoVerify     // check that it still matches the disk, and ask again
+	DoRescan     // forget it, and scan the path again
+	DoTakeLock   // use a lock that the node has, and ask again
+	DoAskLock    // request the lock from the cluster
+	DoMerge      // merge it with the text of its rival
+	DoPublish    // make it the synced version, and announce it
+
+	// For announced versions.
+	DoFetch        // get the content of the version, or of the rival
+	DoDrop         // drop it; there is nothing to do
+	DoAskAgain     // drop it, and request the path from the peers again
+	DoRefuse       // this node does not know its kind
+	DoDelete       // delete the synced version, as a change of this node
+	DoUpdateTree   // apply the plan to the tree only
+	DoSkip         // like DoUpdateTree, but the disk then lacks the version
+	DoStoreOffDisk // like DoUpdateTree, but store the content in the shelf directory
+	DoUnlink       // remove the link that was made for it, and ask again
+	DoRelease      // stop holding the change, and publish it
+	DoRestore      // queue the synced version, ahead of all others
+	DoDefer        // move it behind the other versions in the queue
+	DoLockForMerge // record an empty change, to get a lock for the conflict
+	DoAwaitBatch   // let it wait for the rest of its batch
+	DoStageWithDir // apply it with its new directory
+	DoBypass       // let that directory proceed without it, and ask again
+	DoCreateParent // create its directory, and ask again
+	DoStageDir     // start assembling the new directory's contents
+	DoPut          // apply the plan to the disk
+	DoRepublish    // make a new version that replaces it and leaves the disk as it is
+	DoAskAuthors   // ask the authors of a conflict whether they merge it, and ask again
+)
+
+// A Reason is what a step waits or fetches for.
+type Reason uint8
+
+// The reasons.
+const (
+	ForPath           Reason = iota + 1 // something has to happen at Step.Path
+	ForWriter                           // a program has the file open for writing
+	ForApproval                         // the user's approval
+	ForParentApproval                   // the user's approval for a parent directory
+	ForDirectory                        // the other files of a new directory
+	ForCommand                          // a command runs under a lock
+	ForLock                             // another node has the lock
+	ForNewest                           // the newest versions, after the lock is granted
+	ForMajority                         // locks to become available again
+	ForBurst                            // more deletions and rewrites
+	ForDeletions                        // the deletions below the path
+	ForContent                          // it is being fetched
+	ForSource                           // a peer that has it
+	ForNearer                           // a nearer peer that has it
+	ForMerge                            // a merge, here or on another node
+	ForBatch                            // the rest of its batch
+	ForScan                             // the end of the first scan
+	ForRules                            // the deletion of the rule file's directory
+	ForRetry                            // the next try
+	ForUnstorableName                   // a name that the disk cannot store
+	ForSettling                         // all other incoming versions
+	ForFence                            // whether another node has changed it after a lock was lost
+	ForRepository                       // the refs and the index of its git repository to be read
+	ForRestore                          // whether a backup is being restored
+	ForUnit                             // other changes of its repository or database
+	ForUpload                           // a second machine to have its content
+)
+
+// Work is a set of the kinds of work that remain at a path.
+type Work uint32
+
+// The kinds of work.
+const (
+	Hashing           Work = 1 << iota // a file is being read
+	AwaitingReread                     // a file is left alone until it is read again
+	Publishing                         // a change is about to be sent
+	Withheld                           // a change waits for a lock
+	Holding                            // a change waits for approval, or for a peer's content to undo it
+	Receiving                          // a version is being received
+	Stalled                            // a version cannot be received now
+	Expected                           // Receiving or Stalled, with no problem reported to the user
+	Settling                           // a deleted directory is waiting to become empty
+	RepairingMetadata                  // the synced metadata must be set again
+
+	AnyWork = 1<<iota - 1
+)
+
+var actionTexts = [...]string{
+	DoNothing:      "no action is needed",
+	DoExamine:      "it is about to be examined",
+	DoRead:         "it is being read, and will then be sent to the peers",
+	DoCheckBurst:   "it is being checked for a burst of deletions and rewrites, and will then be sent to the peers",
+	DoHold:         "it is about to be held",
+	DoVerify:       "it is about to be sent to the peers",
+	DoRescan:       "it is about to be examined again",
+	DoTakeLock:     "it is being locked, and will then be sent to the peers",
+	DoAskLock:      "its lock is about to be requested",
+	DoMerge:        "it is about to be merged with a peer's change",
+	DoPublish:      "it is about to be sent to the peers",
+	DoFetch:        "its content is about to be fetched",
+	DoDrop:         "it contains nothing new, and is about to be dropped",
+	DoAskAgain:     "it is about to be requested from the peers again",
+	DoRefuse:       "it cannot be applied: a newer version of resonate created it",
+	DoDelete:       "no peer has it any more, and it is about to be deleted here",
+	DoUpdateTree:   "it is about to be recorded as synced; the disk needs no change",
+	DoSkip:         "it is about to be recorded as synced, without being stored on this disk",
+	DoStoreOffDisk: "it is about to be recorded as synced, but this file system does not allow its name",
+	DoUnlink:       "it is about to be applied",
+	DoRelease:      "it cannot be undone: the local version is about to be sent",
+	DoRestore:      "the synced version is about to be fetched",
+	DoDefer:        "a later version is about to be applied first",
+	DoLockForMerge: "it is about to be merged with the version here, under a lock",
+	DoAwaitBatch:   "it is about to be applied with the rest of its batch",
+	DoStageWithDir: "it is about to be applied with its new directory",
+	DoBypass:       "it is about to be applied",
+	DoCreateParent: "its directory is about to be created",
+	DoStageDir:     "its contents are about to be collected",
+	DoRepublish:    "the local file is kept, and the peers are about to be notified",
+	DoAskAuthors:   "it cannot be merged here, and the nodes that changed it are about to be asked",
+	DoPut:          "it is about to be applied",
+}
+
+var reasonTexts = [...]string{
+	ForWriter:         "a local program has the file open for writing",
+	ForApproval:       "it needs approval: resonate held",
+	ForParentApproval: "its directory was deleted here, and that deletion is held: resonate held",
+	ForDirectory:      "it is sent with its new directory, in which files are still being read",
+	ForCommand:        "a command is running there under a lock: its changes are sent when it exits",
+	ForFence:          "it was changed under a lost lock: it waits for the lock, or for a peer's later version",
+	ForLock:           "it is waiting for its lock",
+	ForNewest:         "it has its lock, and waits for the peers to report their newest version",
+	ForMajority:       "it waits for locks to become available: no majority of the voters is reachable",
+	ForBurst:          "it is waiting for a burst of deletions and rewrites to finish",
+	ForDeletions:      "the deletions below it are sent first",
+	ForContent:        "its content is being fetched",
+	ForSource:         "no peer that has it is connected",
+	ForNearer:         "it waits for a closer peer to get its content first",
+	ForMerge:          "it is waiting for a merge with another version",
+	ForBatch:          "it will be applied with the rest of its batch, which is being fetched",
+	ForScan:           "the first scan of the folder has to end first",
+	ForRestore:        "files have gone back to earlier dates: it waits briefly, in case a backup is being restored",
+	ForRules:          "its directory may be deleted too: until then its rules apply",
+	ForSettling:       "it waits until all changes from the peers are received and applied",
+	ForUnit:           "it waits for the other changes of its repository or database",
+	ForUpload:         "its writer is still sending it to a machine without -lazy",
+	ForRepository:     "its git repository is checked for local changes first",
+}
+
+// String describes the next step to a user.
+func (s Step) String() string {
+	switch {
+	case s.Do != DoWait:
+		return actionTexts[s.Do]
+	case s.For == ForPath, s.For == ForUnit && s.Path != "":
+		return "it is waiting for " + s.Path + " to change first"
+	case s.For == ForRetry:
+		return fmt.Sprintf("the next retry is in %v", s.Delay.Round(time.Millisecond))
+	}
+	return reasonTexts[s.For]
+}
+
+func do(a Action) Step { return Step{Do: a} }
+
+func wait(r Reason) Step { return Step{Do: DoWait, For: r} }
+
+// waitUpTo waits for a reason, and no longer than delay.
+func waitUpTo(r Reason, delay time.Duration) Step { return Step{Do: DoWait, For: r, Delay: delay} }
+
+func waitAt(path string) Step { return Step{Do: DoWait, For: ForPath, Path: path} }

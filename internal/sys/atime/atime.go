@@ -1,6 +1,0 @@
-// Package atime finds out from the access time of a file whether any program has read it. It works on the usual local
-// file systems of Linux, unless they are mounted with noatime. Reads through package beneath leave no trace.
-package atime
-
-// Times are those of a file, in nanoseconds since 1970.
-type Times struct{ Access, Modify int64 }

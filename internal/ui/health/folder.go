@@ -1,0 +1,180 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"resonate/internal/control"
+)
+
+// A Folder is the verdict on one folder.
+type Folder struct {
+	Path string `json:"path"`
+	Verdict
+	Running  bool      `json:"running"` // its daemon has answered
+	Peers    []Peer    `json:"peers"`
+	Guests   []Peer    `json:"guests,omitempty"`
+	Store    *Verdict  `json:"store,omitempty"` // nil if it has none
+	Problems []Problem `json:"problems"`        // only in a Report
+
+	Whereabouts string `json:"whereabouts,omitempty"` // as in Report, and only there
+}
+
+var (
+	inSync     = Verdict{Good, "in sync", "In sync", ""}
+	syncing    = Verdict{Busy, "syncing", "Syncing", ""}
+	checking   = Verdict{Busy, "checking", "Checking", ""}
+	asking     = Verdict{Busy, "loading", "Loading…", ""}
+	paused     = Verdict{Idle, "paused", "Paused", ""}
+	alone      = Verdict{Idle, "alone", "Not shared", "no other machine has this folder yet"}
+	onlyGuests = Verdict{Idle, "only guests", "Shared read-only", "only guests have this folder, and their copies do not count as a backup"}
+	stopped    = Verdict{Warn, "no daemon", "Stopped", ""}
+	held       = Verdict{Warn, "held", "Needs approval", ""}
+	waiting    = Verdict{Warn, "waiting", "Waiting", "some changes are waiting for a lock"}
+	blocked    = Verdict{Bad, "waiting", "Blocked", ""}
+	incomplete = Verdict{Warn, "incomplete", "Incomplete", ""}
+	excepted   = Verdict{Warn, "in sync, with exceptions", "In sync, with exceptions", ""}
+	differs    = Verdict{Warn, "differs", "Differs", ""}
+	missing    = Verdict{Bad, "missing", "Missing", ""}
+	moved      = Verdict{Bad, "moved", "Moved", ""}
+	failed     = Verdict{Bad, "failed", "Failed", ""}
+	forgotten  = Verdict{Bad, "forgotten", "Removed", ""}
+)
+
+// byState has the verdicts that follow from control.Status.State alone.
+var byState = map[string]Verdict{
+	"syncing":           syncing,
+	"checking":          checking.because("asking for changes that were made elsewhere"),
+	"scanning":          {Busy, "scanning", "Scanning", ""},
+	"paused":            paused,
+	"alone":             alone,
+	"no peer connected": {Idle, "no peer connected", "Not connected", "it syncs when another machine connects"},
+	"held":              held,
+	"waiting":           waiting,
+	"forgotten":         forgotten,
+}
+
+// OfStatus returns the verdict on a folder whose daemon has answered.
+func OfStatus(st control.Status) Folder { return Of(Facts{Path: st.Folder.Path, Status: &st}) }
+
+// Of returns the verdict on a folder.
+func Of(facts Facts) Folder {
+	f := Folder{Path: facts.Path, Peers: []Peer{}}
+	switch {
+	case facts.Failure != "":
+		f.Verdict = failed.because(facts.Failure)
+	case facts.MovedTo != "":
+		f.Verdict = moved.because("it is now at " + facts.MovedTo + "; continue there with: " + facts.Start)
+	case facts.Missing:
+		f.Verdict = missing.because("mount its disk, or run resonate start NEWPATH if it was moved, or join again if it is lost; to give it up: " + facts.Forget)
+	case facts.Status != nil:
+		f.Running, f.Peers = true, peersOf(*facts.Status)
+		f.Verdict = running(*facts.Status, f.Peers)
+		for _, g := range facts.Status.Guests {
+			f.Guests = append(f.Guests, OfGuest(*facts.Status, g))
+		}
+		if s := facts.Status.Store; s != nil {
+			f.Store = new(OfStore(*s, facts.Status.Paused != nil))
+		}
+	case facts.Asking:
+		f.Verdict = asking
+	default:
+		f.Verdict = stopped.because("start it with: " + facts.Start)
+	}
+	return f
+}
+
+// running judges a folder by its daemon's status. The daemon's "in sync" means that no work is left with the connected
+// peers, which is less than that the files are everywhere.
+func running(st control.Status, peers []Peer) Verdict {
+	if full := DiskFull(st); full != "" && (st.State == syncing.State || st.State == waiting.State) {
+		return Verdict{Bad, st.State, "Disk full", full}
+	}
+	trouble, troubled := storeTrouble(st)
+	if troubled && st.State == "no peer connected" {
+		return trouble
+	}
+	if v, ok := byState[st.State]; ok {
+		if v == alone && len(st.Guests) > 0 {
+			return onlyGuests
+		}
+		if v == waiting && st.Blocked != "" {
+			return blocked
+		}
+		if there, ok := firstConnected(peers, func(p Verdict) bool { return p.State == waiting.State }); ok && v == waiting {
+			return there
+		}
+		return v
+	}
+	if st.State != inSync.State {
+		return Verdict{Bad, st.State, failed.Label, ""}
+	}
+	if n := len(st.Problems) + st.ProblemsMore; n > st.Refused {
+		return incomplete.because(count(n, "path", "paths") + " cannot be synced")
+	}
+	if n := len(st.Held) + st.HeldMore; n > 0 {
+		return differs.because(count(n, "local change is", "local changes are") + " not sent")
+	}
+	if n := len(st.Untaken) + st.UntakenMore; n > 0 {
+		return differs.because(count(n, "change from peers is", "changes from peers are") + " not applied")
+	}
+	if v, ok := firstConnected(peers, func(v Verdict) bool { return v.Level != Good && v.State != excepted.State }); ok {
+		return v
+	}
+	if troubled {
+		return trouble
+	}
+	if away := slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Connected }); len(away) > 0 {
+		v := partly(away, len(peers))
+		if st.Store.Works() && v.Level == Idle {
+			return withStore.because("everything is uploaded; " + v.Detail)
+		}
+		return v
+	}
+	if st.Refused > 0 {
+		return excepted.because(count(st.Refused, "path", "paths") + " cannot be stored here in full")
+	}
+	if v, ok := firstConnected(peers, func(v Verdict) bool { return v.Level != Good }); ok {
+		return v
+	}
+	if onlyHere(st) && !st.Store.Works() {
+		label := "The only full copy"
+		if st.NotStored > 0 {
+			label = "No full copy"
+		}
+		return Verdict{Idle, inSync.State + ", without a full copy", label, "each peer ignores some of the files, or has not downloaded them"}
+	}
+	if st.Temporary {
+		return Verdict{Idle, inSync.State, "In sync, without a daemon", ""}
+	}
+	return inSync
+}
+
+// firstConnected returns the first verdict on a connected peer that matches, with the peer's name.
+func firstConnected(peers []Peer, match func(Verdict) bool) (Verdict, bool) {
+	for _, p := range peers {
+		if p.Connected && match(p.Verdict) {
+			return p.because(p.Machine + ": " + p.Detail), true
+		}
+	}
+	return Verdict{}, false
+}
+
+// onlyHere reports whether each peer with a folder lacks some of the files that this node keeps.
+func onlyHere(st control.Status) bool {
+	peers := slices.DeleteFunc(slices.Clone(st.Peers), func(p control.Peer) bool { return p.Witness || p.State == "self" })
+	return len(peers) > 0 && !slices.ContainsFunc(peers, func(p control.Peer) bool { return p.NotStored <= st.NotStored && !p.Partial })
+}
+
+// partly judges a folder that is in sync with the peers that are connected.
+func partly(away []Peer, all int) Verdict {
+	level, names := Idle, []string{}
+	for _, p := range away {
+		if names = append(names, p.Machine); p.Level.worse(level) {
+			level = Warn
+		}
+	}
+	share := fmt.Sprintf(" with %d of %d", all-len(away), all)
+	return Verdict{level, inSync.State + share + " peers", inSync.Label + share, "not connected to " + strings.Join(slices.Compact(names), ", ")}
+}

@@ -1,0 +1,75 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"resonate/internal/control"
+)
+
+// A Machine is the verdict on another machine, which is that on its worst folder.
+type Machine struct {
+	Name string `json:"name"`
+	ID   string `json:"id"` // "" if it was never reached, or the daemon here is of an earlier release
+	Verdict
+	Shares []Peer `json:"shares"`
+}
+
+// machineOf returns the name of a peer's machine.
+func machineOf(st control.Status, p control.Peer) string {
+	if st.Machine == "" { // a daemon of an earlier release knows only the node's name, which is usually HOST:FOLDER
+		p.Machine, _, _ = strings.Cut(p.Name, ":")
+	}
+	return cmp.Or(p.Machine, p.Name, p.Address, p.ID)
+}
+
+// machines groups the peers of all folders by machine.
+func machines(folders []Folder) []Machine {
+	var peers []Peer
+	for _, f := range folders {
+		peers = append(append(peers, f.Peers...), f.Guests...)
+	}
+	all := []Machine{}
+	for _, shares := range groups(peers, func(p Peer) [2]string { return [2]string{p.Peer.MachineID, p.Machine} }) {
+		m := Machine{Name: shares[0].Machine, ID: shares[0].Peer.MachineID, Verdict: inSync, Shares: shares}
+		for _, p := range shares {
+			if p.Level.worse(m.Level) {
+				m.Verdict = p.Verdict
+			}
+		}
+		// A machine that is on should be reachable for each of its folders.
+		cut := countOf(shares, Peer.unreachable)
+		if cut > 0 && slices.ContainsFunc(shares, func(p Peer) bool { return p.Connected }) && !m.Level.worse(Warn) {
+			m.Verdict = cutOff.because(fmt.Sprintf("it is on, but not connected for %d of %d folders", cut, len(shares)))
+		}
+		all = append(all, m)
+	}
+	slices.SortFunc(all, func(a, b Machine) int { return strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	return all
+}
+
+// unreachable reports whether a peer is not connected, although nobody has paused or refused it.
+func (p Peer) unreachable() bool {
+	return !p.Connected && !p.Guest && p.Level == Idle && p.State != paused.State
+}
+
+// namesShown is how many folders a title names.
+const namesShown = 10
+
+// OfStillShared returns the problem that a machine was forgotten in one folder, but has others.
+func OfStillShared(s control.StillShared) Problem {
+	var names []string
+	for _, path := range s.Folders[:min(len(s.Folders), namesShown)] {
+		names = append(names, path[strings.LastIndexByte(path, '/')+1:])
+	}
+	title := s.Machine + " still has " + strings.Join(names, ", ")
+	if more := len(s.Folders) - len(names); more > 0 {
+		title += " and " + count(more, "more folder", "more folders")
+	}
+	return Problem{
+		Kind: "machine", Level: Warn, Title: title, Cause: "it was forgotten in another folder", Folders: s.Folders, MachineID: s.MachineID,
+		Remedy: "to remove it from all folders: resonate machines remove " + s.Operand + "; if it should keep them: resonate machines keep " + s.Operand,
+	}
+}

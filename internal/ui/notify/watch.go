@@ -1,0 +1,50 @@
+package notify
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/ui/traystate"
+	"resonate/pkg/sys/sessionbus"
+	"resonate/pkg/timers"
+)
+
+const (
+	pollInterval = 10 * time.Second
+	busTime      = 30 * time.Second // for a connection and its calls
+)
+
+// Watch polls the status of one folder until ctx is done, and shows its news on the session bus at an address. The
+// polls of all folders coincide, so those that share a Notifier also share a notification.
+func (t *Notifier) Watch(ctx context.Context, address string, status func(context.Context) (control.Status, error), log *slog.Logger) {
+	for err := ctx.Err(); err == nil; err = timers.Sleep(ctx, timers.UntilTick(pollInterval)) {
+		st, err := status(ctx)
+		if err != nil || !t.Note(st.Folder.Path, *traystate.AlertsOf(st), time.Now()) || timers.Sleep(ctx, GatherTime) != nil {
+			continue
+		}
+		if err := t.tellWithoutTray(ctx, address); err != nil {
+			log.Debug("cannot show a desktop notification", "err", err)
+		}
+	}
+}
+
+// tellWithoutTray connects to the bus only for one notification.
+func (t *Notifier) tellWithoutTray(ctx context.Context, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, busTime)
+	defer cancel()
+	bus, err := sessionbus.Dial(ctx, address)
+	if err != nil {
+		t.Drop()
+		return err
+	}
+	defer bus.Close()
+	if bus.IsHeld(ctx, t.TrayName()) {
+		t.Drop()
+		return nil
+	}
+	return t.Notify(time.Now(), func(m Message) (uint32, error) {
+		return bus.Notify(ctx, sessionbus.Notification{Title: m.Title, Text: m.Text + "\nSee: resonate web -open", Replaces: m.Replaces})
+	})
+}

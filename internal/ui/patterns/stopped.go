@@ -1,0 +1,112 @@
+package patterns
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/folder/ignore"
+	"resonate/internal/ui/locate"
+)
+
+// A List is the own patterns of a folder. A control.Client is one, and so is Stopped.
+type List interface {
+	Ignored(ctx context.Context) ([]control.Pattern, error)
+	Ignore(ctx context.Context, patterns []string) (int, error)
+	Unignore(ctx context.Context, patterns []string) (int, error)
+}
+
+// Stopped is the List of a folder whose daemon is not running. It locks the folder during each call.
+type Stopped folder.Options
+
+// Check refuses a pattern that can match nothing, as the daemon does.
+func Check(pattern string) error {
+	if strings.ContainsAny(pattern, "\n\r\x00") || ignore.Parse("", []byte(pattern)).Len() == 0 {
+		return fmt.Errorf("invalid pattern %q: it cannot match any path: %w", pattern, control.ErrBadArgument)
+	}
+	return nil
+}
+
+// Ignored implements List.
+func (s Stopped) Ignored(context.Context) ([]control.Pattern, error) {
+	list := []control.Pattern{}
+	_, err := s.visit(func(rules *folder.Rules) (int, error) {
+		for _, p := range rules.OwnPatterns() {
+			list = append(list, control.Pattern{Pattern: p})
+		}
+		return 0, nil
+	})
+	return list, err
+}
+
+// Ignore implements List. The patterns are stored with the node's state, so a new folder first gets its node, as at the
+// first start. Nothing is scanned.
+func (s Stopped) Ignore(_ context.Context, patterns []string) (int, error) {
+	for _, p := range patterns {
+		if err := Check(p); err != nil {
+			return 0, err
+		}
+	}
+	add := func(rules *folder.Rules) (int, error) { return rules.AddOwn(patterns) }
+	if !locate.HasMarker(s.Dir) {
+		return s.claim(s.afterForeign(add))
+	}
+	return s.visit(add)
+}
+
+// afterForeign first adds the patterns from other sync programs. Their exceptions must not override the user's.
+func (s Stopped) afterForeign(change func(*folder.Rules) (int, error)) func(*folder.Rules) (int, error) {
+	return func(rules *folder.Rules) (int, error) {
+		foreign := WithForeign(s.Dir, nil)
+		if len(rules.OwnPatterns()) > 0 {
+			foreign = slices.DeleteFunc(foreign, func(p string) bool { return strings.HasPrefix(p, "!") })
+		}
+		if len(foreign) > 0 {
+			if _, err := rules.EnsureOwn(foreign); err != nil {
+				return 0, err
+			}
+		}
+		return change(rules)
+	}
+}
+
+// BeforeStart adds the valid patterns that are missing, for a daemon that is about to start. Unlike Ignore, it moves
+// none, and it also creates the new node of a copied folder, or of -fresh. It does not claim a folder that keeps its
+// node: that would update the marker, from which the daemon detects a restored backup.
+func (s Stopped) BeforeStart(patterns []string) error {
+	ensure := s.afterForeign(func(rules *folder.Rules) (int, error) { return rules.EnsureOwn(patterns) })
+	if locate.HasMarker(s.Dir) && !s.Fresh {
+		if _, err := s.visit(ensure); err == nil {
+			return nil
+		}
+	}
+	_, err := s.claim(ensure)
+	return err
+}
+
+// claim opens the folder as a daemon does, which may create a new node, and calls do.
+func (s Stopped) claim(do func(*folder.Rules) (int, error)) (int, error) {
+	fo, err := folder.Claim(folder.Options(s))
+	if err != nil {
+		return 0, err
+	}
+	defer fo.Close()
+	return do(fo.Rules)
+}
+
+// Unignore implements List.
+func (s Stopped) Unignore(_ context.Context, patterns []string) (int, error) {
+	return s.visit(func(rules *folder.Rules) (int, error) { return rules.RemoveOwn(patterns) })
+}
+
+func (s Stopped) visit(do func(*folder.Rules) (int, error)) (int, error) {
+	fo, err := folder.Visit(folder.Options(s))
+	if err != nil {
+		return 0, err
+	}
+	defer fo.Close()
+	return do(fo.Rules)
+}

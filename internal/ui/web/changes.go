@@ -1,0 +1,85 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"resonate/internal/control"
+)
+
+// maxChanges is how many changes of a folder are shown.
+const maxChanges = 30
+
+// A change is a change of a path, with the peers that have it.
+type change struct {
+	Event control.Event     `json:"event"`
+	Has   []control.PeerHas `json:"has"`
+	All   bool              `json:"all"` // all members store it
+	// NotHere is set if this machine ignores the path, cannot store it or has not downloaded it.
+	NotHere bool `json:"not_here,omitempty"`
+	// Replaced is set if the path has changed again since. Who has this change is then unknown.
+	Replaced bool `json:"replaced,omitempty"`
+}
+
+// changes holds the most recent changes.
+type changes struct{ list []*change } // the newest first
+
+// add records an event if it is a change. Successive edits of a path by one machine count as one.
+func (c *changes) add(e control.Event) {
+	if e.Equal || e.Kind != "published" && e.Kind != "applied" && e.Kind != "conflict" {
+		return
+	}
+	last := slices.IndexFunc(c.list, func(old *change) bool { return old.Event.Path == e.Path && old.Event.Kind != "conflict" })
+	switch {
+	case last < 0:
+	case continues(e, c.list[last].Event):
+		c.list = slices.Delete(c.list, last, last+1)
+	default:
+		c.list[last] = &change{Event: c.list[last].Event, Replaced: true}
+	}
+	c.list = slices.Insert(c.list, 0, &change{Event: e})
+	c.list = c.list[:min(len(c.list), maxChanges)]
+}
+
+// continues reports whether e does to a path what old did, so that old need not be shown too.
+func continues(e, old control.Event) bool {
+	sameAuthor := e.Author == nil || old.Author == nil || e.Author.ID == old.Author.ID
+	return e.Kind == old.Kind && e.What == old.What && old.From == "" && sameAuthor
+}
+
+// addOlder adds events, the newest last, that happened before all that were added so far, or are among them.
+func (c *changes) addOlder(past []control.Event) {
+	newer := c.list
+	c.list = nil
+	for _, e := range past {
+		c.add(e)
+	}
+	for _, n := range slices.Backward(newer) {
+		same := func(e control.Event) bool {
+			return e.Path == n.Event.Path && e.Kind == n.Event.Kind && e.Stamp == n.Event.Stamp
+		}
+		if !slices.ContainsFunc(past, same) {
+			c.add(n.Event)
+		}
+	}
+}
+
+// ask updates which peers have each change, unless all are known to have it.
+func (c *changes) ask(ctx context.Context, client *control.Client) {
+	for _, it := range c.list {
+		if it.All || it.Replaced {
+			continue
+		}
+		why, err := client.Explain(ctx, control.WhyQuery{Path: it.Event.Path})
+		if errors.Is(err, control.ErrNoDaemon) {
+			return
+		}
+		if err == nil {
+			it.Has, it.NotHere = why.Peers, why.NotStored != ""
+			missing := it.NotHere || slices.ContainsFunc(it.Has, func(p control.PeerHas) bool { return p.Has != "yes" })
+			// A deletion is forgotten once all have seen it.
+			it.All = len(it.Has) > 0 && !missing || it.Event.What == "deleted" && !why.Known
+		}
+	}
+}

@@ -1,0 +1,238 @@
+package lockservice
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/locking"
+)
+
+// maxListed limits the number of claims in one answer.
+const maxListed = 1000
+
+// Claims asks the leader for the held and queued claims in s; the name "" selects all named claims. It returns at most
+// maxListed claims, and only one scope of each delegation. The error is ErrNoLeader if no majority is reachable.
+func (d *Service) Claims(ctx context.Context, s locking.Scope) ([]locking.Claim, error) {
+	a, err := d.ask(ctx, questionOf(s))
+	return a.claims, err
+}
+
+func questionOf(s locking.Scope) []byte { return append([]byte{byte(s.Kind)}, s.Path...) }
+
+// Claim returns the claim of a request, whichever node made it. If there is none, it returns nil and, if known, how the
+// request ended. The error is ErrNoLeader if no majority is reachable.
+func (d *Service) Claim(ctx context.Context, id locking.RequestID) (*locking.Claim, locking.Reason, error) {
+	a, err := d.ask(ctx, append([]byte{askRequest}, id[:]...))
+	if err != nil || len(a.claims) == 0 {
+		return nil, a.fate, err
+	}
+	return &a.claims[0], locking.NoReason, nil
+}
+
+// An answer is the leader's reply to a query.
+type answer struct {
+	claims []locking.Claim
+	fate   locking.Reason // for a request without a claim
+}
+
+// askRequest takes the place of the scope kind in a query, and means that a request ID follows.
+const askRequest byte = 0
+
+// ask sends the leader a query, which is a scope or a request ID. If there is no leader, it waits for one for a while.
+func (d *Service) ask(ctx context.Context, question []byte) (answer, error) {
+	return d.askPatiently(ctx, func(ctx context.Context) (answer, error) { return d.askOnce(ctx, question) })
+}
+
+// askPatiently repeats a query for a while, until it reaches a leader.
+func (d *Service) askPatiently(ctx context.Context, ask func(context.Context) (answer, error)) (answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		a, err := ask(ctx)
+		if !errors.Is(err, ErrNoLeader) || !d.pause(ctx, retryPause) {
+			return a, err
+		}
+	}
+}
+
+func (d *Service) askOnce(ctx context.Context, question []byte) (answer, error) {
+	d.mu.Lock()
+	leads, l := d.keeper != nil, d.towardsLeader()
+	d.mu.Unlock()
+	switch {
+	case leads:
+		return d.ownClaims(ctx, question)
+	case l == nil:
+		return answer{}, ErrNoLeader
+	}
+	return d.claimsOf(ctx, l, question)
+}
+
+// ownClaims answers a query from the local table, after verifying that this node is the leader.
+func (d *Service) ownClaims(ctx context.Context, question []byte) (answer, error) {
+	if err := d.quorum.Verify(ctx); err != nil {
+		return answer{}, fmt.Errorf("%w: %w", ErrNoLeader, err)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if question[0] == askRequest {
+		id := locking.RequestID(question[1:])
+		if c, ok := d.table.Claim(id); ok {
+			return answer{claims: []locking.Claim{c}}, nil
+		}
+		return answer{fate: d.table.EndReason(id)}, nil
+	}
+	s := locking.Scope{Kind: locking.ScopeKind(question[0]), Path: string(question[1:])}
+	claims := d.table.Claims(s)
+	if d.keeper != nil {
+		d.keeper.MarkOverdue(d.now(), claims)
+	}
+	return answer{claims: listed(claims, s)}, nil
+}
+
+// listed selects the claims in s to put in an answer. Delegations can exceed the size limit, in number and in scopes,
+// so they get only the room that other locks leave, and one scope each.
+func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
+	room := maxListed
+	cached := func(c locking.Claim) bool { return c.Delegation && !c.OfProgram() }
+	for _, c := range claims {
+		if !cached(c) {
+			room--
+		}
+	}
+	claims = slices.DeleteFunc(claims, func(c locking.Claim) bool {
+		if cached(c) {
+			room--
+		}
+		return cached(c) && room < 0
+	})
+	for i, c := range claims {
+		if at := slices.IndexFunc(c.Scopes, s.Overlaps); c.Delegation && at >= 0 {
+			claims[i].Scopes, claims[i].Except = c.Scopes[at:at+1], nil
+		}
+	}
+	return claims[:min(len(claims), maxListed)]
+}
+
+// claimsOf sends a query over l and waits for the answer.
+func (d *Service) claimsOf(ctx context.Context, l *line, question []byte) (answer, error) {
+	return d.awaitAnswer(ctx, l, func(number uint64) {
+		l.send(frameAsk, append(binary.BigEndian.AppendUint64(nil, number), question...))
+	})
+}
+
+// awaitAnswer numbers a query, and has send repeat it until it is answered. It gives up when l, which may be nil, is no
+// longer the line towards the leader.
+func (d *Service) awaitAnswer(ctx context.Context, l *line, send func(number uint64)) (answer, error) {
+	came := make(chan answer, 1)
+	d.mu.Lock()
+	d.asked++
+	number := d.asked
+	d.queries[number] = came
+	d.mu.Unlock()
+	defer func() {
+		d.mu.Lock()
+		delete(d.queries, number)
+		d.mu.Unlock()
+	}()
+	look := time.NewTicker(lookInterval)
+	defer look.Stop()
+	for n := 0; ; n++ {
+		if n%looksToAskAgain == 0 {
+			send(number)
+		}
+		select {
+		case a := <-came:
+			return a, nil
+		case <-look.C:
+			d.mu.Lock()
+			leads := d.towardsLeader() == l
+			d.mu.Unlock()
+			if !leads {
+				return answer{}, fmt.Errorf("%w: the leader has disconnected", ErrNoLeader)
+			}
+		case <-ctx.Done():
+			return answer{}, fmt.Errorf("%w: the leader does not respond", ErrNoLeader)
+		case <-d.ctx.Done():
+			return answer{}, ErrEnded
+		}
+	}
+}
+
+// How often a pending query checks that the leader is unchanged, and after how many checks it is resent.
+const (
+	lookInterval    = 100 * time.Millisecond
+	looksToAskAgain = 20
+)
+
+// numbered splits the content of a frameAsk or frameClaims into the query number and the rest.
+func numbered(content []byte) (number uint64, rest []byte, err error) {
+	if len(content) < 8 {
+		return 0, nil, fmt.Errorf("question of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	return binary.BigEndian.Uint64(content), content[8:], nil
+}
+
+func isQuestion(b []byte) bool {
+	switch {
+	case len(b) == 0 || len(b) > 1+locking.MaxPath || b[0] > byte(locking.Name):
+		return false
+	case b[0] == askRequest:
+		return len(b) == 1+len(locking.RequestID{})
+	}
+	return true
+}
+
+// handleQuery answers a member's query. The member's stream is not read meanwhile, so it gets one answer at a time.
+func (d *Service) handleQuery(id locking.NodeID, content []byte) error {
+	number, rest, err := numbered(content)
+	if err == nil && !isQuestion(rest) {
+		err = fmt.Errorf("question of %d bytes: %w", len(rest), locking.ErrFormat)
+	}
+	if err != nil {
+		return err
+	}
+	if d.carriesQuestion(id, number, rest) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	defer cancel()
+	if a, err := d.ownClaims(ctx, rest); err == nil { // otherwise the member gives up, or asks another leader
+		d.answerTo(id, number, a)
+	}
+	return nil
+}
+
+// answerTo sends an answer.
+func (d *Service) answerTo(id locking.NodeID, number uint64, a answer) {
+	if l := d.lineTo(id); l != nil {
+		head := append(binary.BigEndian.AppendUint64(nil, number), byte(a.fate))
+		l.send(frameClaims, append(head, locking.EncodeClaims(a.claims)...))
+	}
+}
+
+// handleClaims passes an answer to the query that waits for it.
+func (d *Service) handleClaims(id locking.NodeID, content []byte) error {
+	number, rest, err := numbered(content)
+	if err == nil && len(rest) == 0 {
+		err = fmt.Errorf("answer of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	if err != nil {
+		return err
+	}
+	claims, err := locking.DecodeClaims(rest[1:])
+	if err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	sought := d.keeper == nil && d.towardsLeader() == nil && d.sharesTable(id)
+	if came := d.queries[number]; came != nil && (d.speaksFor(id) || sought) {
+		trySend(came, answer{claims, locking.Reason(rest[0])})
+	}
+	return nil
+}

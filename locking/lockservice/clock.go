@@ -1,0 +1,91 @@
+package lockservice
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// now returns the time since boot, including suspend.
+func (d *Service) now() time.Duration {
+	now, err := d.c.Clock()
+	if err != nil { // it worked in Open
+		d.log.Error("cannot read the clock: all locks are treated as lost", "cause", err)
+		d.end()
+	}
+	return now
+}
+
+// useTime is a cheaper now for uses of held claims. They are frequent, and a lease tolerates an error of a millisecond.
+func (d *Service) useTime() time.Duration {
+	now, err := d.quick.now(d.c.Clock)
+	if err != nil {
+		return d.now()
+	}
+	return now
+}
+
+// How long a clock reading stays valid, how long taking it may last for it to be cached, and how far the wall clock may
+// drift from the monotonic clock meanwhile.
+const (
+	readingValid  = 100 * time.Millisecond
+	readingTakes  = time.Millisecond
+	wallMayDiffer = time.Millisecond
+)
+
+// A quickClock returns bootTime, at most a millisecond behind, usually without a system call, which would cost more
+// than the rest of a Use. It adds Go's monotonic time to a recent reading. The monotonic clock stops during suspend,
+// but the wall clock then jumps ahead by as much as CLOCK_BOOTTIME does, which invalidates the reading.
+type quickClock struct{ last atomic.Pointer[reading] }
+
+// A reading is a value of bootTime, with the monotonic and wall-clock times at which it was read.
+type reading struct {
+	boot     time.Duration
+	at, wall time.Time
+}
+
+func (c *quickClock) now(clock func() (time.Duration, error)) (time.Duration, error) {
+	t := time.Now()
+	if r := c.last.Load(); r != nil {
+		since, wall := t.Sub(r.at), t.Round(0).Sub(r.wall)
+		if since >= 0 && since < readingValid && (wall-since).Abs() < wallMayDiffer {
+			return r.boot + since, nil
+		}
+	}
+	boot, err := clock()
+	if err != nil {
+		return 0, err
+	}
+	if at := time.Now(); at.Sub(t) < readingTakes {
+		c.last.Store(&reading{boot, at, at.Round(0)})
+	}
+	return boot, nil
+}
+
+// Where the clock stops during suspend, only the wall clock shows that the machine has slept. Its jump cannot be added
+// to the clock: somebody may have set it instead, and a leader would then expire leases that are still valid. So the
+// node only stops relying on its own lease until the leader has answered again.
+
+// minSuspend is the smallest jump of the wall clock that counts. Leases have a larger margin.
+const minSuspend = 100 * time.Millisecond
+
+// started is the origin of wallLead.
+var started = time.Now()
+
+// wallLead returns how far the wall clock has run ahead of Go's monotonic clock, or 0 if bootTime needs no such help.
+func wallLead() time.Duration {
+	if !clockMayStop {
+		return 0
+	}
+	now := time.Now()
+	return now.Round(0).Sub(started.Round(0)) - now.Sub(started)
+}
+
+// noticeSuspend drops the lease if the machine may have slept since the last call. The caller holds the mutex.
+func (d *Service) noticeSuspend(now time.Duration) {
+	lead := wallLead()
+	if lead-d.lead >= minSuspend {
+		d.holder.Resumed(now)
+		d.wake()
+	}
+	d.lead = lead
+}

@@ -1,0 +1,11 @@
+//go:build !portable
+
+package lockservice
+
+import "golang.org/x/sys/unix"
+
+// clockMayStop is true if bootTime may stop during suspend.
+const clockMayStop = false
+
+// bootClock includes suspend (clock_gettime(2)).
+const bootClock = unix.CLOCK_BOOTTIME

@@ -1,0 +1,253 @@
+package lockservice
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+)
+
+// A sole voter hands its vote to another node, the recipient, before it stops or pauses. Package quorum describes the
+// steps and why they are safe. This file has the frames and the time limits.
+
+const (
+	// handOverStep bounds each of the two waits for the recipient: until it has stored the offer, and until it votes.
+	handOverStep = time.Second
+	// catchUpTime is how much of the first wait the recipient has to receive this node's changes.
+	catchUpTime = 500 * time.Millisecond
+	// offerPause is the minimum time between two offers to the same node while this node keeps running. Each offer
+	// interrupts the lock service.
+	offerPause = time.Minute
+)
+
+var (
+	errBehind    = errors.New("it may be missing a file that a script uploaded here")
+	errNotPassed = errors.New("it is not ready for a hand-over of the vote")
+)
+
+// Suspend prepares for a pause or a sleep. This node releases its delegations, and transfers the leadership if it has
+// that. Its other locks last as long as its session. It accepts no vote until the caller calls paused, after the node's
+// connections have closed or the sleep is over.
+func (d *Service) Suspend() (paused func()) {
+	d.setLeaving(+1)
+	d.mu.Lock()
+	heard := d.keeper != nil && len(d.lines) > 0 || d.towardsLeader() != nil
+	d.mu.Unlock()
+	if heard {
+		ctx, cancel := context.WithTimeout(d.ctx, maxLettingGo)
+		defer cancel()
+		d.returnDelegations(ctx)
+		d.resign(ctx)
+	}
+	return func() { d.setLeaving(-1) }
+}
+
+// setLeaving adds n to the number of stops and pauses in progress, and announces the new state.
+func (d *Service) setLeaving(n int) {
+	d.mu.Lock()
+	d.leaving += n
+	d.mu.Unlock()
+	d.announceAll()
+}
+
+// returnDelegations releases this node's delegations as if they were recalled: each as soon as it is out of use.
+func (d *Service) returnDelegations(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxInUse)
+	defer cancel()
+	now := d.now()
+	d.mu.Lock()
+	held := slices.DeleteFunc(d.holder.Held(), func(h locking.Holding) bool {
+		return !h.Delegation || h.Why == locking.WhyProgram
+	})
+	for _, h := range held {
+		d.holder.Receive(now, &locking.Recall{Request: h.Request, Token: h.Token, Needed: h.Scopes})
+	}
+	d.mu.Unlock()
+	d.settle(ctx, func() bool {
+		return d.holder.Settled() && !slices.ContainsFunc(held, func(h locking.Holding) bool {
+			_, still := d.holder.Holding(h.Request)
+			return still
+		})
+	})
+}
+
+// resign transfers the leadership to another node, if this one leads. ctx limits a transfer among several voters.
+func (d *Service) resign(ctx context.Context) {
+	if d.votesBesideServer() {
+		_ = d.Retire(ctx, d.c.Node) // if time runs out, it remains one of the voters
+	}
+	s := d.quorum.Status()
+	if !s.Leading || len(s.Voters) != 1 {
+		if err := d.quorum.HandOver(ctx); err != nil {
+			d.log.Info("cannot notify the other nodes that this node is no longer the leader", "cause", err)
+		}
+		return
+	}
+	recipient := d.chooseRecipient()
+	if recipient == nil && s.Shared {
+		d.log.Info("this node keeps the vote on locks: no other eligible node is connected")
+	}
+	if recipient == nil || !d.handOver(recipient) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
+	defer cancel()
+	d.settle(ctx, func() bool { return recipient.announced.leads || d.lines[recipient.id] != recipient })
+}
+
+// votesBesideServer reports whether this node is a laptop, and one of several voters, while a node that is always on is
+// connected. The leader would take its vote at the next review, but cannot once the majority has left.
+func (d *Service) votesBesideServer() bool {
+	s := d.quorum.Status()
+	if !d.c.Mobile || d.c.Witness || len(s.Voters) < 2 || !slices.Contains(s.Voters, nameOf(d.c.Node)) {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, l := range d.lines {
+		if p := l.announced; p.Table == s.Table && !p.leaving && (!p.mobile || p.witness) {
+			return true
+		}
+	}
+	return false
+}
+
+// chooseRecipient returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
+func (d *Service) chooseRecipient() (recipient *line) {
+	now := d.now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, l := range d.lines {
+		switch p := l.announced; {
+		case !p.inherits || p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.goes(now, l.id):
+		case recipient == nil, recipient.announced.mobile && !p.mobile:
+			recipient = l
+		case recipient.announced.mobile == p.mobile && bytes.Compare(l.id[:], recipient.id[:]) < 0:
+			recipient = l
+		}
+	}
+	return recipient
+}
+
+// recipientLine returns the line to a node, or nil if it cannot accept a hand-over, so that Raft has to move the vote.
+func (d *Service) recipientLine(id locking.NodeID) *line {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l := d.lines[id]; l != nil && l.announced.inherits && !l.announced.witness {
+		return l
+	}
+	return nil
+}
+
+// passVote hands the only vote to a better suited node, and reports whether it has.
+func (d *Service) passVote(recipient *line) bool {
+	now := d.now()
+	d.mu.Lock()
+	due := !recipient.announced.leaving && !recipient.announced.Restored && (now >= recipient.nextOffer || d.goes(now, d.c.Node))
+	d.mu.Unlock()
+	if !due || !d.caughtUp(d.ctx, recipient.id) {
+		return false
+	}
+	d.mu.Lock()
+	recipient.nextOffer = now + offerPause
+	d.mu.Unlock()
+	if d.handOver(recipient) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
+	defer cancel()
+	d.settle(ctx, func() bool { return d.keeper != nil }) // the log restarts, and only then can another node be tried
+	return false
+}
+
+// handOver gives the vote to the node at the other end of a line, and reports whether it has.
+func (d *Service) handOver(recipient *line) bool {
+	err := d.offerVote(recipient)
+	d.statusChanged() // the announcement lets the recipient take the vote
+	if err != nil {
+		d.log.Warn("the vote on locks was not handed over: this node remains the voter", "peer", nameOf(recipient.id), "cause", err)
+		return false
+	}
+	d.log.Info("the vote on locks was handed over", "peer", nameOf(recipient.id))
+	return true
+}
+
+func (d *Service) offerVote(recipient *line) error {
+	offer, err := d.quorum.Seal()
+	if err != nil {
+		return err
+	}
+	defer d.quorum.Unseal()
+	d.takeStatus()
+	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
+	defer cancel()
+	recipient.send(frameCopy, offer.Encode())
+	caughtUp := d.caughtUp(ctx, recipient.id)
+	d.settle(ctx, func() bool { return recipient.stored == offer.Offer || d.lines[recipient.id] != recipient })
+	d.mu.Lock()
+	stored := recipient.stored == offer.Offer && d.lines[recipient.id] == recipient
+	d.mu.Unlock()
+	switch {
+	case !stored:
+		return fmt.Errorf("it has not stored the lock table within %v", handOverStep)
+	case !caughtUp:
+		return errBehind
+	}
+	return d.quorum.Give(nameOf(recipient.id), offer)
+}
+
+// caughtUp waits briefly until a node has this node's changes, and reports whether it has all that a voter needs.
+func (d *Service) caughtUp(ctx context.Context, id locking.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	return d.c.CatchUp == nil || d.c.CatchUp(ctx, id)
+}
+
+// offered stores and confirms an offer of the vote. If the vote has already been given, this node takes it.
+func (d *Service) offered(id locking.NodeID, offer quorum.Copy) {
+	if err := d.quorum.Keep(offer); err != nil {
+		d.log.Warn("this node cannot take over the vote on locks", "peer", nameOf(id), "cause", err)
+	}
+	l := d.lineTo(id)
+	if l == nil || d.quorum.Kept().Offer != offer.Offer {
+		return
+	}
+	l.send(frameStored, offer.Offer[:])
+	d.mu.Lock()
+	theirs := l.announced
+	d.mu.Unlock()
+	if theirs.Offer == offer.Offer {
+		d.queueMeeting(meeting{id, theirs})
+	}
+}
+
+// offerStored notes that a node has stored an offer.
+func (d *Service) offerStored(id locking.NodeID, content []byte) error {
+	if len(content) != len(quorum.LogID{}) {
+		return fmt.Errorf("ID of an offer of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l := d.lines[id]; l != nil {
+		l.stored = quorum.LogID(content)
+	}
+	d.wake()
+	return nil
+}
+
+// repeatOffer sends the offer again to a recipient that has not taken the vote, in case it has lost its copy.
+func (d *Service) repeatOffer() {
+	own := d.quorum.Standing()
+	recipient := d.lineTo(nodeOf(own.Recipient))
+	if own.Offer == (quorum.LogID{}) || recipient == nil {
+		return
+	}
+	if c := d.quorum.Kept(); c.Offer == own.Offer {
+		recipient.send(frameCopy, c.Encode())
+	}
+}

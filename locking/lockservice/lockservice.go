@@ -1,0 +1,468 @@
+// Package lockservice runs the cluster's lock service on one node. It connects the lock table (package locking), the
+// replicated log (package locking/quorum) and the streams to the other members.
+//
+// Every node has a locking.Holder, and the leader also has a locking.Keeper. The holder's messages go to the leader
+// over a stream, or directly if this node leads, and answers return the same way. Nodes also announce which table they
+// use, so that when two tables meet, all nodes converge on one by a fixed rule. The decisions are made in those two
+// packages; this one has the goroutines, the clock and the streams. Messages may be lost, and those that must arrive
+// are resent.
+//
+// retire.go decides how a member's vote moves before the member is removed, and whether a take-over is needed.
+package lockservice
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+	"resonate/pkg/timers"
+)
+
+// Config configures a Service. Dir, Node and Log must be set.
+type Config struct {
+	Dir     string // the node's private directory for the Raft log
+	Node    locking.NodeID
+	Host    string        // the node's display name
+	Session time.Duration // how long the node may be silent before it loses its locks; 0 means 30 s
+	Mobile  bool          // the node is often offline, like a laptop, so others should vote
+	Witness bool          // the node only votes, and has no folder
+	Lends   bool          // the node has a site, and may lend its delegations to nodes there
+	// Leave returns the versions that the next holder needs for scopes that are being released. If Leave is nil, no
+	// versions are recorded. It is called without any lock, and must return quickly.
+	Leave func(scopes []locking.Scope) []locking.Left
+	// Members returns the members of the cluster. If it is nil, only connected nodes count. It is called without any
+	// lock.
+	Members func() []locking.NodeID
+	// CatchUp waits until a member has this node's changes, or ctx ends, and reports whether the member has all that it
+	// needs to become the only voter. If CatchUp is nil, every member qualifies. It is called without any lock.
+	CatchUp func(ctx context.Context, id locking.NodeID) bool
+	// HandBack runs when a user unlocks this node's lock through another node. It publishes the changes made under the
+	// lock, then releases it. If HandBack is nil, the other node ends the lock. It is called without any lock, and must
+	// return soon after ctx ends.
+	HandBack func(ctx context.Context, id locking.RequestID)
+	// Note, if not nil, receives the events of this node's locks and delegations, in order for each of them. It is
+	// called without any lock, and must not block.
+	Note func(Note)
+	// OnEvents receives the lock events of all nodes, in order, while there is a listener (see Listen). It may be nil
+	// if Listen is never called. It is called without any lock, and must not block.
+	OnEvents func(EventBatch)
+	Log      *slog.Logger
+	// Clock returns the time since boot. The simulator sets it; nil means the kernel's clock.
+	Clock func() (time.Duration, error)
+}
+
+// usualSession is the default of Config.Session.
+const usualSession = 30 * time.Second
+
+// A Service is one node's access to the locks. It is safe for concurrent use. Create it with Open, and call Run once.
+type Service struct {
+	c        Config
+	log      *slog.Logger
+	quorum   *quorum.Quorum
+	ctx      context.Context // cancelled when Run ends
+	end      context.CancelFunc
+	wg       sync.WaitGroup
+	turns    chan struct{} // wakes the loop
+	quick    quickClock
+	meetings chan meeting
+	// cannotFollow is set when joining a member's table failed, until the next review. Only manageTables uses it.
+	cannotFollow bool
+	recovery     recovery
+	verified     chan []pendingReply
+	asking       chan struct{} // semaphore for relayed queries
+	taking       chan struct{} // held by takeStatus, which may wait for a log to shut down
+
+	mu           sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
+	table        *locking.Table
+	holder       *locking.Holder
+	lead         time.Duration   // wallLead at the last noticeSuspend
+	keeper       *locking.Keeper // nil unless this node is the leader
+	term         uint64          // the term in which it leads
+	shared       bool            // the table is marked as shared, so other nodes may get grants
+	sharing      bool
+	deferred     []request // messages deferred until the shared mark is stored
+	lines        map[locking.NodeID]*line
+	early        map[locking.NodeID]standing // states that members announced before their line existed
+	carries      map[locking.NodeID]*line    // on the leader: the carrier of each node that it has no line to
+	waiters      map[locking.RequestID]*waiter
+	status       quorum.Status
+	own          quorum.TableState // read with status; cached because quorum's mutex may be held during a shutdown
+	queries      map[uint64]chan answer
+	ends         map[locking.RequestID][]chan locking.Reason // callers of Free; capacity 1, sent to once
+	back         map[locking.RequestID]time.Time             // locks that others will release: their last confirmation
+	handing      map[locking.RequestID]bool                  // locks that this node is releasing for others
+	asked        uint64
+	unverified   []pendingReply                    // messages that wait for a leadership check
+	gone         map[locking.NodeID]bool           // removed members
+	missed       map[locking.NodeID]quorum.TableID // nodes that were voters when their line closed, with their table
+	silent       map[locking.NodeID]*silent        // nodes whose line has closed
+	processes    map[locking.NodeID]string         // the members' process identities
+	owners       map[locking.NodeID]*owner         // the processes that own the members' sessions
+	hasEnded     func(process string) bool
+	closed       bool // no more requests are accepted
+	settled      []*settling
+	leaving      int    // number of stops and pauses in progress
+	lastIndex    uint64 // the highest index of this table's log in an answer from another leader
+	copies       copies
+	retirements  retirements
+	reannounce   int // number of further reviews that resend this node's state to all members
+	past         locking.Past
+	subscription subscription
+	subscribers  map[locking.NodeID]*subscriber // on the leader: the subscribers to lock events
+}
+
+// Open loads the stored lock table and returns a Service for it.
+func Open(c Config) (*Service, error) {
+	c.Session = cmp.Or(c.Session, usualSession)
+	if c.Clock == nil {
+		c.Clock = bootTime
+	}
+	d := &Service{
+		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan meeting, 64), verified: make(chan []pendingReply, 1),
+		taking: make(chan struct{}, 1), asking: make(chan struct{}, maxRelayedAsks), queries: make(map[uint64]chan answer),
+		// by node
+		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
+		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
+		silent: make(map[locking.NodeID]*silent), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
+		subscribers: make(map[locking.NodeID]*subscriber), owners: make(map[locking.NodeID]*owner), copies: copies{arrived: make(chan struct{}, 1)},
+		// by lock
+		waiters: make(map[locking.RequestID]*waiter), ends: make(map[locking.RequestID][]chan locking.Reason),
+		back: make(map[locking.RequestID]time.Time), handing: make(map[locking.RequestID]bool),
+	}
+	d.ctx, d.end = context.WithCancel(context.Background())
+	d.table, d.retirements = locking.NewTable(d.watch), newRetirements()
+	now, err := c.Clock()
+	if err != nil {
+		return nil, err
+	}
+	d.holder = locking.NewHolder(c.Node, c.Host, c.Session, now, newRequest)
+	d.quorum, err = quorum.Open(quorum.Config{Dir: c.Dir, Node: nameOf(c.Node), Machine: (*machine)(d), Dial: d.dial, Log: c.Log})
+	if err != nil {
+		d.end()
+		return nil, fmt.Errorf("open lock table: %w", err)
+	}
+	return d, nil
+}
+
+// nameOf returns a node's name in the Raft log.
+func nameOf(id locking.NodeID) quorum.NodeID { return quorum.NodeID(hex.EncodeToString(id[:])) }
+
+// nodeOf is the inverse of nameOf. It returns the zero ID for an invalid name.
+func nodeOf(name quorum.NodeID) (id locking.NodeID) {
+	if b, err := hex.DecodeString(string(name)); err == nil && len(b) == len(id) {
+		copy(id[:], b)
+	}
+	return id
+}
+
+// newRequest returns a random request ID.
+func newRequest() (id locking.RequestID) {
+	_, _ = rand.Read(id[:]) // crypto/rand never fails
+	return id
+}
+
+// Run runs the lock service until ctx ends. A node without a table creates one, which is merged into the table of other
+// nodes when it meets them.
+func (d *Service) Run(ctx context.Context) error {
+	defer d.end()
+	defer context.AfterFunc(ctx, d.end)()
+	if d.c.Lends { // the loans of the previous run have to expire: the new session releases what the old one held
+		timers.Sleep(d.ctx, locking.LoanLength)
+	}
+	d.wg.Go(d.manageTables)
+	d.wg.Go(d.verify)
+	d.wg.Go(d.storeExtracts)
+	d.wake()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for d.ctx.Err() == nil {
+		select {
+		case <-d.ctx.Done():
+		case <-d.turns:
+		case <-timer.C:
+		case <-d.quorum.Changes():
+			d.statusChanged()
+		}
+		timer.Reset(d.turn())
+	}
+	d.refuse()
+	d.wg.Wait()
+	return d.quorum.Close()
+}
+
+// Close frees the resources of a Service on which Run is never called.
+func (d *Service) Close() error {
+	d.end()
+	return d.quorum.Close()
+}
+
+// wake wakes the loop. It does not block.
+func (d *Service) wake() { trySend(d.turns, struct{}{}) }
+
+// trySend sends v unless that would block, and reports whether it did.
+func trySend[T any](c chan<- T, v T) bool {
+	select {
+	case c <- v:
+		return true
+	default:
+		return false
+	}
+}
+
+// maxIdle limits how long the loop sleeps.
+const maxIdle = time.Minute
+
+// turn runs one iteration of the loop, and returns the time until the next.
+func (d *Service) turn() time.Duration {
+	now := d.now()
+	d.mu.Lock()
+	d.noticeSuspend(now)
+	look := min(d.expireDead(now), d.expireOwners(now))
+	heard, listen := d.hear(now) // before grants are delivered, so that a lock's event precedes changes made under it
+	extract := d.sendExtracts(now)
+	var proposals []locking.Proposal
+	var events []locking.Event
+	for again := true; again; {
+		replies := []locking.Envelope(nil)
+		if d.keeper != nil {
+			for id := range d.gone {
+				d.keeper.Removed(now, id)
+			}
+			out := d.keeper.Tick(now)
+			proposals, replies = append(proposals, out.Propose...), out.Send
+		}
+		messages, happened := d.holder.Tick(now)
+		events = append(events, happened...)
+		again = d.post(now, replies)
+		again = d.toLeader(now, messages) || again
+	}
+	d.announceSession()
+	next := min(d.holder.Next()-now, look, listen, extract)
+	keeper := d.keeper
+	if keeper != nil {
+		next = min(next, keeper.Next()-now)
+	}
+	d.settled = slices.DeleteFunc(d.settled, (*settling).over)
+	owed := keeper == nil && d.holder.AnswerOverdue(now)
+	d.mu.Unlock()
+	if owed {
+		d.quorum.Suspect() // detect a dead leader now, instead of when its next heartbeat is due
+	}
+	for _, p := range proposals {
+		d.wg.Go(func() { d.propose(keeper, p) })
+	}
+	for _, h := range heard {
+		d.c.OnEvents(h)
+	}
+	for _, e := range events {
+		d.handleEvent(e)
+	}
+	return timers.UntilLastTick(min(max(next, time.Millisecond), maxIdle), restInterval)
+}
+
+// toLeader delivers the holder's messages to the leader, and reports whether they went to this node's own keeper.
+// Without a leader they are dropped, and the holder resends them.
+func (d *Service) toLeader(now time.Duration, messages []locking.Message) bool {
+	if len(messages) == 0 {
+		return false
+	}
+	if d.keeper != nil {
+		for _, m := range messages {
+			d.keeper.Receive(now, d.c.Node, m)
+		}
+		return true
+	}
+	l, kind := d.leader(), frameMessage
+	if l == nil {
+		l, kind = d.carrier(), frameCarry
+	}
+	if l != nil {
+		for _, m := range messages {
+			l.send(kind, locking.EncodeMessage(m))
+		}
+	}
+	return false
+}
+
+// post sends the keeper's messages, and reports whether any was for this node. Messages with Verify wait for a
+// leadership check.
+func (d *Service) post(now time.Duration, messages []locking.Envelope) (own bool) {
+	for _, l := range messages {
+		d.checkOwner(now, l)
+		if l.Verify {
+			d.unverified = append(d.unverified, pendingReply{d.keeper, l})
+			continue
+		}
+		own = d.deliver(now, l) || own
+	}
+	if len(d.unverified) > 0 && trySend(d.verified, d.unverified) { // otherwise they go with the next check
+		d.unverified = nil
+	}
+	return own
+}
+
+func (d *Service) deliver(now time.Duration, l locking.Envelope) (own bool) {
+	if l.To == d.c.Node {
+		d.holder.Receive(now, l.Message)
+		return true
+	}
+	if line := d.lines[l.To]; line != nil {
+		line.send(frameMessage, locking.EncodeMessage(l.Message))
+	} else {
+		d.sendBack(l)
+	}
+	return false
+}
+
+// maxProposing limits the wait for a command to commit. After that, the requester retries.
+const maxProposing = 10 * time.Second
+
+// propose appends a command to the log and passes the result to the keeper.
+func (d *Service) propose(k *locking.Keeper, p locking.Proposal) {
+	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	defer cancel()
+	_, reply, err := d.quorum.Propose(ctx, p.Command)
+	if err != nil {
+		reply = nil
+		d.log.Debug("a lock command was not committed", "cause", err)
+	}
+	now := d.now()
+	d.mu.Lock()
+	if d.keeper == k {
+		k.Done(now, p, reply)
+	}
+	d.mu.Unlock()
+	d.wake()
+}
+
+// A pendingReply is a keeper's message that waits for a leadership check.
+type pendingReply struct {
+	keeper  *locking.Keeper
+	message locking.Envelope
+}
+
+// verify sends pending replies once a quorum confirms that this node is the leader. One round covers a whole batch.
+func (d *Service) verify() {
+	for {
+		select {
+		case <-d.ctx.Done():
+			return
+		case messages := <-d.verified:
+			ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+			err := d.quorum.Verify(ctx)
+			cancel()
+			if err != nil {
+				d.log.Debug("cannot confirm that this node leads the lock service", "cause", err)
+				d.wake()
+				continue
+			}
+			now := d.now()
+			d.mu.Lock()
+			for _, v := range messages {
+				if v.keeper == d.keeper {
+					d.deliver(now, v.message)
+				}
+			}
+			d.mu.Unlock()
+			d.wake()
+		}
+	}
+}
+
+// watch records a change of the table. It is called inside Apply, with the mutex held.
+func (d *Service) watch(c locking.Change) {
+	if d.keeper != nil {
+		d.keeper.Changed(c)
+	}
+	d.copies.outdated = d.copies.outdated || c.OutdatesExtract()
+	if !c.Claim.Delegation {
+		d.past.Changed(d.table, c, d.now())
+	}
+}
+
+// machine adapts a Service to quorum.Machine.
+type machine Service
+
+var _ quorum.Machine = (*machine)(nil)
+
+// Apply implements quorum.Machine.
+func (m *machine) Apply(index uint64, command []byte) []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	result := m.table.Apply(index, command)
+	(*Service)(m).wake()
+	return result
+}
+
+// Raise implements quorum.Machine.
+func (m *machine) Raise(generation uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.table.Raise(generation)
+	(*Service)(m).wake()
+}
+
+// Snapshot implements quorum.Machine.
+func (m *machine) Snapshot() []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.table.Snapshot()
+}
+
+// Restore implements quorum.Machine.
+func (m *machine) Restore(snapshot []byte) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if snapshot == nil {
+		m.table, m.keeper, m.past = locking.NewTable((*Service)(m).watch), nil, locking.Past{}
+		return nil
+	}
+	return m.table.Restore(snapshot)
+}
+
+// dial opens a Raft stream to another voter.
+func (d *Service) dial(ctx context.Context, peer quorum.NodeID) (io.ReadWriteCloser, error) {
+	l := d.lineTo(nodeOf(peer))
+	if l == nil || d.isGone(l.id) { // the line of a removed member is about to close
+		return nil, fmt.Errorf("node %s: %w", peer, errNotConnected)
+	}
+	return l.open(ctx, Log)
+}
+
+var errNotConnected = errors.New("not connected")
+
+// A Note reports an event of one of this node's locks or delegations, for the audit log.
+type Note struct {
+	locking.Holding
+	What  NoteKind
+	Given []locking.Scope // for NoteRecalled: the scopes being released
+	Cause locking.Cause   // for NoteEnded; Closed means that this node is shutting down
+	By    string          // for NoteEnded: who forced it, and why
+}
+
+// A NoteKind is the type of a Note.
+type NoteKind uint8
+
+// The kinds of notes.
+const (
+	NoteGranted  NoteKind = iota
+	NoteRecalled          // another node asked for part of a delegation, or this node had too many
+	NoteEnded
+)
+
+// note passes n to Config.Note, if that is set. The claims that a node makes for what it is using have no notes.
+func (d *Service) note(n Note) {
+	if d.c.Note != nil && !n.ForUse() {
+		d.c.Note(n)
+	}
+}

@@ -1,0 +1,182 @@
+package lockservice
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"resonate/locking"
+)
+
+// TestClientNamesWhoIsMissing has the one who votes go away from the other.
+func TestClientNamesWhoIsMissing(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
+		cut := connect(a, b)
+		leader, client := oneTable(t, a, b), a
+		if leader == a {
+			client = b
+		}
+		cut()
+		until(t, "the client misses the leader", func() bool {
+			return slices.Equal(client.d.Status().Keepers, []VoterState{{leader.id, false}})
+		})
+		connect(a, b)
+		until(t, "it is there again", func() bool { return slices.Equal(client.d.Status().Keepers, []VoterState{{leader.id, true}}) })
+	})
+}
+
+// TestWaitOverAnElection elects a new leader while a node waits for a lock, which restarts its wait. In the end it
+// learns the holder, and not that locks are unavailable.
+func TestWaitOverAnElection(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		a := start(t, 1, t.TempDir())
+		oneTable(t, a)
+		l := a.mustLock(name("x"), 0)
+		got := make(chan error)
+		go func() {
+			_, err := a.lock(name("x"), time.Second)
+			got <- err
+		}()
+		until(t, "it waits", func() bool {
+			claims, err := a.d.Claims(context.Background(), name("x"))
+			return err == nil && len(claims) == 2
+		})
+		a.d.mu.Lock()
+		a.d.keeper = locking.NewKeeper(a.d.table, a.d.now()+2*patience) // as if the election were over only then
+		a.d.mu.Unlock()
+		var refused *RefusedError
+		if err := <-got; !errors.As(err, &refused) || refused.Cause != locking.TimedOut || refused.Blocker == nil || refused.Blocker.Request != l.ID {
+			t.Errorf("who has waited: got %v, want that it is taken", err)
+		}
+	})
+}
+
+// TestThreeVote kills the leader of three nodes: the other two go on, and so do locks that are bound to no session.
+func TestThreeVote(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		var nodes []*node
+		for i := range 3 {
+			n := &node{t: t, id: locking.NodeID{byte(i + 1)}, dir: t.TempDir(), long: locking.MaxLength} // an election may take longer than a short session
+			n.run()
+			nodes = append(nodes, n)
+		}
+		for i := range nodes {
+			connect(nodes[i], nodes[(i+1)%3])
+		}
+		leader := allVote(t, nodes...)
+		var rest []*node
+		for _, n := range nodes {
+			if n != leader {
+				rest = append(rest, n)
+			}
+		}
+		if g := leader.d.Status().Generation; g > 2*uint64(len(nodes)) { // each table that another met raised it, and no more than that
+			t.Errorf("three tables became one of generation %d", g)
+		}
+		l := rest[0].mustLock(name("x"), 0)
+		leader.kill()
+		oneTable(t, rest...)
+		var refused *RefusedError
+		if _, err := rest[1].lock(name("x"), 0); !errors.As(err, &refused) || refused.Reason != locking.Taken {
+			t.Errorf("lock that is held: got %v, want that it is taken", err)
+		}
+		rest[0].unlock(l, name("x"))
+		if next := rest[1].mustLock(name("x"), 10*time.Second); next.Grant.Token.Compare(l.Grant.Token) <= 0 {
+			t.Errorf("token: got %v, want above %v", next.Grant.Token, l.Grant.Token)
+		}
+	})
+}
+
+// TestMessagesAreCarried connects a node to the leader only through a third. It gets locks, recalls and listings like
+// any other.
+func TestMessagesAreCarried(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		a, b, c := start(t, 1, t.TempDir()), start(t, 2, t.TempDir()), start(t, 3, t.TempDir())
+		connect(a, b)
+		leader, between := oneTable(t, a, b), a
+		if leader == a {
+			between = b
+		}
+		connect(between, c)
+		until(t, "the third has a session", func() bool {
+			s := c.d.Status()
+			return s.Sure && s.Table == leader.d.Status().Table && s.Leads == (locking.NodeID{}) && s.Through == between.id
+		})
+		l := c.mustLock(name("x"), time.Second)
+		var refused *RefusedError
+		if _, err := leader.lock(name("x"), 0); !errors.As(err, &refused) || refused.Blocker == nil || refused.Blocker.Session.Node != c.id {
+			t.Errorf("what the third holds: got %v, want that it is taken by that", err)
+		}
+		claims, err := c.d.Claims(t.Context(), name("x"))
+		if err != nil || len(claims) != 1 || claims[0].Request != l.ID {
+			t.Errorf("list: got %+v, %v", claims, err)
+		}
+		c.unlock(l, name("x"))
+		leader.mustLock(name("x"), 10*time.Second)
+		c.delegated(path("d/f"))
+		leader.delegated(path("d/f"))
+		c.delegated(path("d/f"))
+	})
+}
+
+func TestSideWithoutMajorityGrantsNothing(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
+		cut := connect(a, b)
+		leader := oneTable(t, a, b)
+		cut()
+		client := a
+		if leader == a {
+			client = b
+		}
+		if _, err := client.lock(name("x"), 0); !errors.Is(err, ErrNoLeader) {
+			t.Errorf("lock without the voter: got %v, want %v", err, ErrNoLeader)
+		}
+		if _, err := client.d.Claims(context.Background(), name("")); !errors.Is(err, ErrNoLeader) {
+			t.Errorf("list without the voter: got %v, want %v", err, ErrNoLeader)
+		}
+		leader.mustLock(name("x"), 0)
+	})
+}
+
+// TestTakeOver has the survivor of two carry on by hand; the other follows when it is back.
+func TestTakeOver(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
+		cut := connect(a, b)
+		leader := oneTable(t, a, b)
+		client := a
+		if leader == a {
+			client = b
+		}
+		l := leader.mustLock(name("x"), 0)
+		cut()
+		if err := client.d.TakeOver(); err != nil {
+			t.Fatal(err)
+		}
+		oneTable(t, client)
+		mine := client.mustLock(name("x"), 10*time.Second)
+		if mine.Grant.Token.Generation <= l.Grant.Token.Generation {
+			t.Errorf("generation: got %d, want above %d", mine.Grant.Token.Generation, l.Grant.Token.Generation)
+		}
+		connect(a, b)
+		oneTable(t, a, b)
+		if got := leader.d.Status().Leads; got != client.id {
+			t.Errorf("leader: got %x, want the one that took over", got[:1])
+		}
+		select {
+		case <-l.Ended.Done:
+		case <-time.After(20 * time.Second):
+			t.Error("the lock of the table that was given up is not lost")
+		}
+	})
+}

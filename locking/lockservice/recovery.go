@@ -1,0 +1,153 @@
+package lockservice
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+)
+
+// A node that is restored from a backup grants nothing from its old table. If another node leads, it becomes that
+// node's client. Otherwise it recovers the table in three steps:
+//
+//  1. Every member confirms that it does not vote, directly or through one other node. No timeout can replace this:
+//     a member may have been given the vote since the backup, and would keep granting locks behind a partition.
+//  2. While that stays true, the node waits for the longest lease. Then all sessions and short locks have expired.
+//  3. It starts a new generation with the long-lived locks of the latest copy that it or a member has: see copies.go.
+
+// A recovery is the progress of a restored node. Only manageTables uses it.
+type recovery struct {
+	waiting bool          // step 1 is satisfied
+	since   time.Duration // since when
+}
+
+// advanceRecovery takes the next recovery step, if this node was restored.
+func (d *Service) advanceRecovery() {
+	own, now := d.quorum.Standing(), d.now()
+	d.mu.Lock()
+	led := d.leader() != nil || d.holder.LeaseValid(now)
+	d.mu.Unlock()
+	if !own.Restored || own.Voter && !led || own.Offer != (quorum.LogID{}) {
+		d.recovery = recovery{}
+		return
+	}
+	var err error
+	switch {
+	case led:
+		d.recovery, err = recovery{}, d.quorum.Rejoin()
+	case len(d.awaited(own)) > 0:
+		d.recovery = recovery{}
+		return
+	case !d.recovery.waiting:
+		d.recovery = recovery{true, now}
+		d.log.Info("the lock service has no voter: this node becomes one when the locks that it may have forgotten have expired")
+		return
+	default:
+		err = d.recoverAfter(own, now-d.recovery.since)
+	}
+	if err != nil && d.ctx.Err() == nil {
+		d.log.Warn("locks are unavailable: the lock table cannot be recovered", "cause", err)
+	}
+	if d.quorum.Standing() != own {
+		d.statusChanged()
+	}
+}
+
+// recoverAfter recovers the table, if the wait has been long enough.
+func (d *Service) recoverAfter(own quorum.TableState, waited time.Duration) error {
+	table := locking.NewTable(nil)
+	if waited < table.LongestLease() {
+		return nil
+	}
+	c := d.quorum.Kept()
+	d.mu.Lock()
+	if r := d.copies.received; r.Table == own.Table && r.After(c) {
+		c = r
+	}
+	d.mu.Unlock()
+	if len(c.State) > 0 {
+		if err := table.Restore(c.State); err != nil {
+			return err
+		}
+	}
+	if waited < table.LongestLease() {
+		return nil
+	}
+	err := d.quorum.Recover(quorum.Copy{Table: own.Table, Generation: c.Generation, Index: c.Index, State: table.Extract()})
+	if err == nil {
+		d.log.Info("the lock table is recovered: this node grants locks again")
+	}
+	return err
+}
+
+// awaited returns the members that have not yet confirmed that the restored node, in state own, may recover the table.
+func (d *Service) awaited(own quorum.TableState) []locking.NodeID {
+	var members []locking.NodeID
+	if d.c.Members != nil {
+		members = d.c.Members()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	settled := map[locking.NodeID]bool{d.c.Node: true}
+	for _, l := range d.lines {
+		for _, id := range l.vouches {
+			settled[id] = true
+		}
+	}
+	for id, l := range d.lines {
+		if settled[id] = l.leavesTableTo(own); !slices.Contains(members, id) {
+			members = append(members, id)
+		}
+	}
+	return slices.DeleteFunc(members, func(id locking.NodeID) bool { return settled[id] || d.gone[id] })
+}
+
+// leavesTableTo reports whether a restored node need not wait for the node at the other end of the line.
+func (l *line) leavesTableTo(restored quorum.TableState) bool {
+	return l.announced.Node != "" && !quorum.Awaits(restored, l.announced.TableState)
+}
+
+// maxVouches bounds the nodes in a frameVouch.
+const maxVouches = 1024
+
+// helpRestored sends each restored node this node's copy of the table, and the other peers that it need not wait for.
+func (d *Service) helpRestored() {
+	kept := d.quorum.Kept()
+	kept.Offer = quorum.LogID{}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, to := range d.lines {
+		if !to.announced.Restored {
+			continue
+		}
+		if to.announced.Table == kept.Table && to.announced.Offer == (quorum.LogID{}) && d.own.Offer == (quorum.LogID{}) {
+			to.sendCopy(kept)
+		}
+		var ids []byte
+		for id, l := range d.lines {
+			if l != to && l.leavesTableTo(to.announced.TableState) && len(ids) < maxVouches*len(id) {
+				ids = append(ids, id[:]...)
+			}
+		}
+		to.send(frameVouch, ids)
+	}
+}
+
+// handleVouch handles a frameVouch.
+func (d *Service) handleVouch(by locking.NodeID, content []byte) error {
+	if len(content)%len(by) != 0 || len(content) > maxVouches*len(by) {
+		return fmt.Errorf("list of nodes of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	var ids []locking.NodeID
+	for id := range slices.Chunk(content, len(by)) {
+		ids = append(ids, locking.NodeID(id))
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l := d.lines[by]; l != nil {
+		l.vouches = ids
+	}
+	return nil
+}

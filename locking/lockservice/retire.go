@@ -1,0 +1,297 @@
+package lockservice
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+)
+
+// Members disconnect a node as soon as they learn that it was removed. But moving its vote may need that node: it may
+// be the only voter, or part of the only majority. So a node is retired before it is removed. The requester asks all
+// its peers, again and again, and they pass that on to the leader. The leader chooses the voters as if the node were
+// gone, and then confirms.
+
+const (
+	retireStep = 200 * time.Millisecond // interval between requests
+	// maxRetiring limits the wait for the confirmation. It allows for an election and for voters that are asleep.
+	maxRetiring = 15 * time.Second
+	// retiredFor is how long a request keeps a node from voting. By then it is removed, or the requester has given up.
+	retiredFor     = 10 * time.Second
+	maxRetirements = 1024
+)
+
+// retirements is the state of the nodes that are about to be removed. The desk's mutex guards its maps.
+type retirements struct {
+	until     map[locking.NodeID]time.Duration // when each may vote again
+	requests  map[retireRequest]bool           // those that this node, as the leader, has yet to answer
+	confirmed map[locking.NodeID]bool          // this node's own requests, and whether the leader has answered
+	due       chan struct{}                    // signals that the voters should be reviewed
+}
+
+type retireRequest struct{ by, node locking.NodeID }
+
+func newRetirements() retirements {
+	return retirements{
+		until: make(map[locking.NodeID]time.Duration), requests: make(map[retireRequest]bool),
+		confirmed: make(map[locking.NodeID]bool), due: make(chan struct{}, 1),
+	}
+}
+
+// Retire prepares the removal of a member, which may be this node. It returns when the locks no longer depend on that
+// member, or when that cannot be achieved: see Status.NeedsTakeOver. It fails only if ctx ends.
+func (d *Service) Retire(ctx context.Context, id locking.NodeID) error {
+	if !d.expectsLeader() {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, maxRetiring)
+	defer cancel()
+	if id == d.c.Node {
+		d.returnDelegations(limited) // the others would have to wait until its session expires
+	}
+	d.mu.Lock()
+	d.retirements.confirmed[id] = false
+	d.mu.Unlock()
+	for confirmed := false; !confirmed && limited.Err() == nil && d.ctx.Err() == nil && !d.staysWithOldLeader(id); {
+		d.requestRetirement(id)
+		step, done := context.WithTimeout(limited, retireStep)
+		d.settle(step, func() bool { return d.retirements.confirmed[id] })
+		done()
+		d.mu.Lock()
+		confirmed = d.retirements.confirmed[id]
+		d.mu.Unlock()
+	}
+	return context.Cause(ctx)
+}
+
+// expectsLeader reports whether this node reaches a leader, or should after an election or a hand-over.
+func (d *Service) expectsLeader() bool {
+	s := d.Status()
+	reached, all := d.Voters()
+	own := d.quorum.Standing()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	led := s.Leads != locking.NodeID{} || s.Through != locking.NodeID{}
+	sealed := s.Role == quorum.Voter && len(s.Voters) == 0 && s.Problem == nil
+	gave := own.Offer != quorum.LogID{} && d.lines[nodeOf(own.Recipient)] != nil
+	return led || 2*len(reached) > all || sealed || gave || d.receivesVote()
+}
+
+// staysWithOldLeader reports whether the leader runs an earlier release, and will not be replaced for the sake of a
+// node's retirement. No confirmation comes then.
+func (d *Service) staysWithOldLeader(id locking.NodeID) bool {
+	s := d.Status()
+	reached, _ := d.Voters()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	votes := slices.ContainsFunc(s.Keepers, func(v VoterState) bool { return v.Node == id })
+	return d.lines[s.Leads].isOld() && (!votes || d.campaigner(reached) == locking.NodeID{})
+}
+
+// isOld reports whether the node at the other end of a line, which may be nil, is known to run an earlier release.
+func (l *line) isOld() bool { return l != nil && l.announced.Node != "" && !l.announced.retires }
+
+// receivesVote reports whether a peer has given its vote to this node or another peer, which has yet to take it.
+// The caller holds the mutex.
+func (d *Service) receivesVote() bool {
+	for _, l := range d.lines {
+		recipient := nodeOf(l.announced.Recipient)
+		if l.announced.Offer != (quorum.LogID{}) && !d.gone[recipient] && (recipient == d.c.Node || d.lines[recipient] != nil) {
+			return true
+		}
+	}
+	return false
+}
+
+// requestRetirement sends one request to all peers, and to this node.
+func (d *Service) requestRetirement(id locking.NodeID) {
+	now := d.now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.noteRetirement(now, retireRequest{d.c.Node, id})
+	for _, l := range d.lines {
+		l.send(frameRetire, slices.Concat(d.c.Node[:], id[:]))
+	}
+}
+
+// handleRetire handles a frameRetire. The requester may have no line to the leader, so it is passed on, once.
+func (d *Service) handleRetire(from locking.NodeID, content []byte) error {
+	if len(content) != 2*len(from) {
+		return fmt.Errorf("request to retire a node of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	r := retireRequest{locking.NodeID(content), locking.NodeID(content[len(from):])}
+	now := d.now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.noteRetirement(now, r)
+	if l := d.leader(); l != nil && from == r.by && l.id != from {
+		l.send(frameRetire, content)
+	}
+	return nil
+}
+
+// noteRetirement records a request. The caller holds the mutex.
+func (d *Service) noteRetirement(now time.Duration, r retireRequest) {
+	all := &d.retirements
+	maps.DeleteFunc(all.until, func(_ locking.NodeID, until time.Duration) bool { return now >= until })
+	if max(len(all.until), len(all.requests)) >= maxRetirements {
+		return
+	}
+	all.until[r.node] = now + retiredFor
+	if d.keeper != nil {
+		all.requests[r] = true
+	}
+	trySend(all.due, struct{}{})
+}
+
+// confirmRetirements answers the requests for nodes that have no vote, or whose vote nobody could take.
+func (d *Service) confirmRetirements() {
+	s, now := d.quorum.Status(), d.now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	alone := !slices.ContainsFunc(slices.Collect(maps.Keys(d.lines)), func(id locking.NodeID) bool { return !d.goes(now, id) })
+	for r := range d.retirements.requests {
+		votes := slices.Contains(s.Voters, nameOf(r.node))
+		switch {
+		case !s.Leading: // the requester repeats it to the next leader
+		case votes && !(alone && len(s.Voters) == 1):
+			continue
+		case r.by == d.c.Node:
+			d.retirements.confirmed[r.node] = true
+			d.wake()
+		default:
+			d.sayTo(r.by, frameRetired, r.node[:])
+		}
+		delete(d.retirements.requests, r)
+	}
+}
+
+// handleRetired handles a frameRetired.
+func (d *Service) handleRetired(_ locking.NodeID, content []byte) error {
+	if len(content) != len(locking.NodeID{}) {
+		return fmt.Errorf("ID of a retired node of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, asked := d.retirements.confirmed[locking.NodeID(content)]; asked {
+		d.retirements.confirmed[locking.NodeID(content)] = true
+		d.wake()
+	}
+	return nil
+}
+
+// helpRetire does what a voter that is not the leader can do about a voter that goes.
+func (d *Service) helpRetire(s quorum.Status) {
+	reached, _ := d.Voters()
+	now := d.now()
+	d.mu.Lock()
+	due := slices.ContainsFunc(s.Voters, func(v quorum.NodeID) bool { return d.goes(now, nodeOf(v)) })
+	campaigns := d.lines[nodeOf(s.Leader)].isOld() && d.campaigner(reached) == d.c.Node
+	gone := maps.Clone(d.gone)
+	d.mu.Unlock()
+	switch {
+	case !due:
+	case campaigns:
+		d.quorum.Campaign()
+	case s.Leader != "":
+		d.quorum.Suspect() // it may be asleep
+	default:
+		undone, err := d.quorum.Reinstate(func(v quorum.NodeID) bool { return gone[nodeOf(v)] })
+		if err != nil {
+			d.log.Warn("cannot undo the last change of the voters", "cause", err)
+		} else if undone {
+			d.log.Info("the last change of the voters is undone, because it depended on a node that is no longer a member")
+		}
+	}
+}
+
+// campaigner returns which of the reachable voters replaces a leader of an earlier release, or the zero ID. Such a
+// leader retires nobody, and may remove a healthy voter before a forgotten one. The caller holds the mutex.
+func (d *Service) campaigner(voters []locking.NodeID) (first locking.NodeID) {
+	for _, id := range voters {
+		l := d.lines[id]
+		able := !d.gone[id] && (id == d.c.Node || l != nil && l.announced.retires)
+		if able && (first == locking.NodeID{} || bytes.Compare(id[:], first[:]) < 0) {
+			first = id
+		}
+	}
+	return first
+}
+
+// Forget records that a node, which may be this one, is no longer a member, so that it loses its vote and its locks.
+func (d *Service) Forget(id locking.NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.gone[id] {
+		d.gone[id] = true
+		d.wake()
+		trySend(d.retirements.due, struct{}{})
+	}
+}
+
+// isGone reports whether a node is no longer a member. The caller does not hold the mutex.
+func (d *Service) isGone(id locking.NodeID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.gone[id]
+}
+
+// goes reports whether a node is no longer a member, or is about to be removed. The caller holds the mutex.
+func (d *Service) goes(now time.Duration, id locking.NodeID) bool {
+	until, retires := d.retirements.until[id]
+	return d.gone[id] || retires && now < until
+}
+
+// membersIfAnyIsGone returns the members, or nil if none was ever removed. The caller does not hold the mutex.
+func (d *Service) membersIfAnyIsGone() []locking.NodeID {
+	d.mu.Lock()
+	none := len(d.gone) == 0
+	d.mu.Unlock()
+	if none || d.c.Members == nil {
+		return nil
+	}
+	return d.c.Members()
+}
+
+// needsTakeOver reports whether the remaining members can never form a majority of the voters. A take-over on a wrong
+// suspicion would grant locks twice, so every member that is not connected counts as a voter. The caller holds the
+// mutex.
+func (d *Service) needsTakeOver(s Status, members []locking.NodeID) bool {
+	members = slices.DeleteFunc(members, func(id locking.NodeID) bool { return d.gone[id] })
+	switch {
+	case len(members) == 0, s.Role == quorum.NoTable, s.Restored:
+		return false
+	case d.gone[d.c.Node]:
+		return d.leftWithVote(s)
+	case s.Leads != locking.NodeID{} && !d.gone[s.Leads], s.Through != locking.NodeID{}, d.receivesVote():
+		return false
+	}
+	voters, possible := len(s.Voters), 0
+	for _, id := range members {
+		switch l := d.lines[id]; {
+		case id == d.c.Node:
+			if s.Role == quorum.Voter {
+				possible++
+			}
+		case l == nil || l.announced.Table != s.Table || l.announced.Restored:
+			possible++
+		case l.announced.Voter:
+			possible++
+			voters = max(voters, int(min(l.announced.Voters, maxVoters)))
+		}
+	}
+	return 2*possible <= voters
+}
+
+// leftWithVote reports whether this node has left with a vote that the others need. The caller holds the mutex.
+func (d *Service) leftWithVote(s Status) bool {
+	self := nameOf(d.c.Node)
+	staying := slices.DeleteFunc(slices.Clone(s.Voters), func(v quorum.NodeID) bool { return d.gone[nodeOf(v)] })
+	outdated := d.retirements.confirmed[d.c.Node] && len(s.Voters) > 1 // its log may lack the entry that removed it
+	return slices.Contains(s.Voters, self) && !outdated && 2*len(staying) <= len(s.Voters)
+}

@@ -1,0 +1,23 @@
+package lockservice
+
+import (
+	"testing"
+	"time"
+)
+
+func TestJumpOfTheWallClockDropsTheLease(t *testing.T) {
+	t.Parallel()
+	a := start(t, 1, t.TempDir())
+	oneTable(t, a)
+	until(t, "a valid lease", a.d.Sure)
+	a.d.mu.Lock()
+	now := a.d.now()
+	a.d.lead -= time.Hour
+	a.d.noticeSuspend(now)
+	sure := a.d.holder.LeaseValid(now)
+	a.d.mu.Unlock()
+	if sure {
+		t.Error("the lease is valid after the wall clock has jumped")
+	}
+	until(t, "a valid lease again", a.d.Sure)
+}

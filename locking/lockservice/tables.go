@@ -1,0 +1,366 @@
+package lockservice
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+	"resonate/pkg/timers"
+)
+
+// A meeting is a member's announcement of its table.
+type meeting struct {
+	id     locking.NodeID
+	theirs standing
+}
+
+// statusChanged reloads the state of this node's table and announces it to the members.
+func (d *Service) statusChanged() {
+	d.takeStatus()
+	d.announceAll()
+	d.wake()
+}
+
+// takeStatus copies the quorum's status into the desk, and starts or stops the keeper.
+func (d *Service) takeStatus() {
+	d.taking <- struct{}{} // keep reads in order, or a stale status could hide that this node leads
+	defer func() { <-d.taking }()
+	s, own := d.quorum.Status(), d.quorum.Standing()
+	now := d.now()
+	d.mu.Lock()
+	before := d.status
+	d.status, d.own = s, own
+	if s.Table != before.Table || s.Restored && !before.Restored {
+		d.holder.DropLease()
+		d.lastIndex = 0
+	}
+	d.shared = d.shared && s.Table == before.Table || s.Shared
+	switch {
+	case !s.Leading:
+		if d.keeper = nil; s.Leader != before.Leader {
+			d.holder.Repeat()
+		}
+	case d.keeper == nil || d.term != s.Term:
+		d.keeper, d.term = locking.NewKeeper(d.table, now), s.Term
+		d.holder.Repeat()
+	}
+	d.reannounce = reannouncements
+	d.mu.Unlock()
+	if s.Leading != before.Leading || s.Table != before.Table {
+		d.log.Debug("lock table status", "table", s.Table.String(), "generation", s.Generation, "role", string(s.Role), "leads", s.Leading)
+	}
+}
+
+// announceAll sends this node's state to all members.
+func (d *Service) announceAll() {
+	d.mu.Lock()
+	lines := slices.Collect(maps.Values(d.lines))
+	d.mu.Unlock()
+	for _, l := range lines {
+		d.announceTo(l)
+	}
+}
+
+// ownStanding returns the state that this node announces.
+func (d *Service) ownStanding() standing {
+	s := standing{TableState: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true, retires: true}
+	leading := d.quorum.Status().Leading
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s.leads, s.leaving = leading && d.keeper != nil, d.leaving > 0
+	if l := d.leader(); !s.Voter && l != nil && l.announced.Table == s.Table {
+		s.Index, s.HasLeader = l.announced.Index, true
+	}
+	if !s.Voter && d.status.Table == s.Table {
+		s.HighestIndex = d.lastIndex // a sole voter with a shorter log must have been restored
+	}
+	return s
+}
+
+func (d *Service) announceTo(l *line) {
+	s := d.ownStanding()
+	var flags byte
+	for bit, set := range s.flags() {
+		if *set {
+			flags |= 1 << bit
+		}
+	}
+	l.send(frameStanding, append([]byte{flags}, s.Encode()...))
+}
+
+// handleStanding handles a member's announcement of its state.
+func (d *Service) handleStanding(id locking.NodeID, content []byte) error {
+	if len(content) == 0 {
+		return fmt.Errorf("standing: %w", locking.ErrFormat)
+	}
+	s, err := quorum.DecodeTableState(content[1:])
+	if err != nil {
+		return err
+	}
+	if s.Node != nameOf(id) {
+		return fmt.Errorf("invalid lock table status from another node: %w", locking.ErrFormat)
+	}
+	theirs := standing{TableState: s}
+	for bit, set := range theirs.flags() {
+		*set = content[0]&(1<<bit) != 0
+	}
+	d.mu.Lock()
+	reached := false
+	if l := d.lines[id]; l != nil {
+		reached = l.announced.leads != theirs.leads // others may want to reach the leader through this node
+		if l.announced = theirs; reached {
+			d.holder.Repeat()
+		}
+	} else {
+		d.early[id] = theirs
+	}
+	d.mu.Unlock()
+	if reached {
+		d.announceAll()
+	}
+	d.wake()
+	d.queueMeeting(meeting{id, theirs})
+	return nil
+}
+
+func (d *Service) queueMeeting(m meeting) {
+	select {
+	case d.meetings <- m:
+	case <-d.ctx.Done():
+	}
+}
+
+const (
+	// reviewInterval is how often the desk checks that it has a table, that the members have the same one, and that the
+	// right nodes vote.
+	reviewInterval = 2 * time.Second
+	// restInterval replaces reviewInterval while no change is expected. It is also the idle interval of the loop.
+	restInterval = 4 * time.Second
+	// reannouncements is the number of reviews after a change that resend this node's state, because an announcement
+	// may have been lost or have arrived too early.
+	reannouncements = 3
+)
+
+// manageTables handles meetings and periodic reviews. They run one at a time, because each may change this node's
+// table.
+func (d *Service) manageTables() {
+	timer := time.NewTimer(reviewInterval)
+	defer timer.Stop()
+	away := make(absences)
+	d.review(away)
+	for {
+		select {
+		case <-d.ctx.Done():
+			return
+		case m := <-d.meetings:
+			d.handleMeeting(m)
+			d.advanceRecovery()
+		case <-d.retirements.due:
+			d.reviewVoters(away)
+		case <-timer.C:
+			d.review(away)
+			timer.Reset(d.untilReview())
+		}
+	}
+}
+
+// untilReview returns the time until the next review.
+func (d *Service) untilReview() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.reannounce > 0 || len(d.apart()) > 0 || d.own.Restored {
+		return reviewInterval
+	}
+	return timers.UntilTick(restInterval)
+}
+
+// handleMeeting acts on one member's announcement.
+func (d *Service) handleMeeting(m meeting) {
+	mine := d.ownStanding()
+	v := quorum.Reconcile(mine.TableState, m.theirs.TableState)
+	var err error
+	before := d.quorum.Standing()
+	switch v.Do {
+	case quorum.Found:
+		err = d.quorum.Found()
+	case quorum.Follow, quorum.Take, quorum.Withdraw:
+		if d.cannotFollow {
+			return
+		}
+		err = d.changeLog(v, m.theirs.TableState)
+		// A failed attempt restarts this node's own table and announces it. The member would answer at once, and the
+		// two would loop.
+		d.cannotFollow = err != nil
+	case quorum.Stay:
+		// If this node is not the leader, the leader learns the generation and raises it.
+		if err = d.quorum.Note(m.theirs.TableState); err == nil && mine.leads {
+			err = d.raise(v.Raise)
+		}
+	}
+	if err != nil && d.ctx.Err() == nil {
+		d.log.Warn("the lock tables of two nodes cannot be merged yet", "peer", m.theirs.Node, "because", v.Why, "cause", err)
+	}
+	if d.quorum.Standing() != before { // announce only changes, or the two would answer each other forever
+		d.statusChanged()
+	}
+}
+
+// changeLog follows a member's table, takes a vote that it has handed over, or withdraws this node's outdated vote.
+func (d *Service) changeLog(v quorum.Verdict, theirs quorum.TableState) error {
+	switch v.Do {
+	case quorum.Take:
+		return d.quorum.Take(theirs)
+	case quorum.Withdraw:
+		d.log.Warn("this node's lock state is an older copy, and is discarded", "because", v.Why)
+		return d.quorum.Withdraw(theirs)
+	}
+	if err := d.quorum.Follow(theirs.Table, theirs.Generation); !errors.Is(err, quorum.ErrRaise) {
+		return err
+	}
+	return nil // its leader raises it once it learns of this node's table (see review), and announces that
+}
+
+// raise raises the table's generation, unless generation is 0.
+func (d *Service) raise(generation uint64) error {
+	if generation == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	defer cancel()
+	return d.quorum.Raise(ctx, generation)
+}
+
+// review retries meetings that have not merged two tables, and creates a table if there is none. It also reviews the
+// voters.
+func (d *Service) review(away absences) {
+	d.cannotFollow = false
+	d.mu.Lock()
+	again := d.reannounce > 0
+	d.reannounce = max(d.reannounce-1, 0)
+	ahead, others := d.ahead(), d.apart()
+	d.mu.Unlock()
+	for _, m := range append(ahead, others...) {
+		d.handleMeeting(m)
+	}
+	if again || len(others) > 0 {
+		d.announceAll()
+	}
+	d.repeatOffer()
+	d.helpRestored()
+	d.advanceRecovery()
+	s := d.quorum.Status()
+	if s.Role == quorum.NoTable && s.Problem == nil {
+		if err := d.quorum.Found(); err != nil {
+			d.log.Warn("locks are unavailable: the lock table cannot be created", "cause", err)
+		}
+		d.statusChanged()
+		return
+	}
+	d.reviewVoters(away)
+}
+
+// apart returns the connected members that have a different table. The caller holds the mutex.
+func (d *Service) apart() (others []meeting) {
+	for id, l := range d.lines {
+		if l.announced.Node != "" && l.announced.Table != d.status.Table {
+			others = append(others, meeting{id, l.announced})
+		}
+	}
+	return others
+}
+
+// ahead returns the members that know of a later hand-over of the vote than this node. The caller holds the mutex.
+func (d *Service) ahead() (others []meeting) {
+	for id, l := range d.lines {
+		if l.announced.Table == d.own.Table && l.announced.Turn > d.own.Turn {
+			others = append(others, meeting{id, l.announced})
+		}
+	}
+	return others
+}
+
+// yieldsTo reports whether this node will give up its table for a member's. The caller holds the mutex.
+func (d *Service) yieldsTo(m meeting) bool {
+	return quorum.Reconcile(d.own, m.theirs.TableState).Do == quorum.Follow
+}
+
+// TakeOver makes this node the only voter. It is a manual step for when the other voters are permanently lost.
+func (d *Service) TakeOver() error {
+	err := d.quorum.TakeOver()
+	d.statusChanged()
+	return err
+}
+
+// Status returns the state of the lock table on this node.
+func (d *Service) Status() Status {
+	s := Status{Status: d.quorum.Status()}
+	if s.Restored {
+		s.Awaited = d.awaited(d.quorum.Standing())
+	}
+	now, members := d.now(), d.membersIfAnyIsGone()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s.Sure = d.holder.LeaseValid(now)
+	switch l := d.leader(); {
+	case d.keeper != nil:
+		s.Leads = d.c.Node
+	case l != nil:
+		s.Leads = l.id
+	default:
+		if l = d.carrier(); l != nil {
+			s.Through = l.id
+		}
+	}
+	for _, v := range s.Voters {
+		id := nodeOf(v)
+		s.Keepers = append(s.Keepers, VoterState{id, id == d.c.Node || d.lines[id] != nil})
+	}
+	if len(s.Keepers) == 0 {
+		s.Keepers = d.votersMet(s.Table)
+	}
+	s.NeedsTakeOver = d.needsTakeOver(s, members)
+	return s
+}
+
+// votersMet returns the voters of a table as a client knows them, from their announcements. The caller holds the mutex.
+func (d *Service) votersMet(table quorum.TableID) (out []VoterState) {
+	for id, l := range d.lines {
+		if l.announced.Voter && l.announced.Table == table {
+			out = append(out, VoterState{id, true})
+		}
+	}
+	for id, of := range d.missed {
+		if d.lines[id] == nil && of == table && !d.gone[id] {
+			out = append(out, VoterState{id, false})
+		}
+	}
+	if recipient := nodeOf(d.own.Recipient); len(out) == 0 && d.own.Recipient != "" && !d.gone[recipient] && d.lines[recipient] == nil {
+		out = append(out, VoterState{recipient, false})
+	}
+	slices.SortFunc(out, func(a, b VoterState) int { return bytes.Compare(a.Node[:], b.Node[:]) })
+	return out
+}
+
+// A VoterState is a voter as this node sees it.
+type VoterState struct {
+	Node      locking.NodeID
+	Connected bool // also true for this node itself
+}
+
+// Status is the state of the lock table on one node.
+type Status struct {
+	Keepers []VoterState // the voters that this node knows of
+	quorum.Status
+	Leads   locking.NodeID   // the leader; zero if it is not reachable from here
+	Through locking.NodeID   // the member that relays to the leader; zero if none is needed or available
+	Awaited []locking.NodeID // the members that a restored node has yet to hear from
+	Sure    bool             // this node's lease is valid
+	// NeedsTakeOver means that too many voters were removed from the members for the others to form a majority.
+	NeedsTakeOver bool
+}

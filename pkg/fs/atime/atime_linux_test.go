@@ -1,0 +1,48 @@
+package atime
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"resonate/pkg/fs/safefs"
+)
+
+func TestOnlyAProgramsReadShows(t *testing.T) {
+	dir := t.TempDir()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(os.WriteFile(filepath.Join(dir, "f"), []byte("text"), 0o600))
+	root, err := safefs.Open(dir)
+	must(err)
+	defer root.Close()
+	f := Open(root, "f")
+	if f == nil {
+		t.Skip("this file system does not record reads")
+	}
+	defer f.Close()
+	must(Reset(root, "f"))
+	before, err := f.Times()
+	must(err)
+
+	own, err := root.Open("f")
+	must(err)
+	defer own.Close()
+	_, err = io.ReadAll(own)
+	must(err)
+	if now, err := f.Times(); err != nil || now != before {
+		t.Errorf("after the daemon's read: %v, %v; before: %v", now, err, before)
+	}
+
+	_, err = os.ReadFile(filepath.Join(dir, "f"))
+	must(err)
+	must(os.Remove(filepath.Join(dir, "f")))
+	if now, err := f.Times(); err != nil || now.Access <= before.Access || now.Modify != before.Modify {
+		t.Errorf("after a program's read: %v, %v; before: %v", now, err, before)
+	}
+}

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package diskspace
+
+import (
+	"errors"
+	"os"
+)
+
+// Allocate fails on this system.
+func Allocate(*os.File, int64) error { return errors.ErrUnsupported }

@@ -1,0 +1,53 @@
+package safefs
+
+import (
+	"errors"
+	"io/fs"
+)
+
+// ErrOtherInode means that a path names another file or directory than the expected one.
+var ErrOtherInode = errors.New("it was replaced by another file")
+
+// An Inode is the file or directory that is expected at a path. If a program has renamed another file to that path, its
+// methods change nothing and fail with ErrOtherInode.
+type Inode struct {
+	root   *Root
+	path   string
+	number uint64
+}
+
+// Expect returns the inode with a number at a path.
+func (r *Root) Expect(path string, number uint64) Inode { return Inode{r, path, number} }
+
+// Chmod is Root.Chmod. A file that cannot be opened is changed by name, without the inode check.
+func (i Inode) Chmod(l Label, perm uint32) error {
+	return pathError("chmod", i.path, i.root.onDir(l, i.path, func(p place) error {
+		err := i.onOpen(func(fd int) error { return fchmod(fd, perm) })
+		if errors.Is(err, fs.ErrPermission) {
+			return p.chmod(perm)
+		}
+		return err
+	}))
+}
+
+// SetXattrs is Root.SetXattrs.
+func (i Inode) SetXattrs(l Label, want []Xattr) (refused []RefusedXattr, err error) {
+	err = i.onOpen(func(fd int) (err error) {
+		refused, err = i.root.writeXattrs(l, fd, want)
+		return err
+	})
+	return refused, pathError("set the extended attributes of", i.path, err)
+}
+
+func (i Inode) onOpen(do func(fd int) error) error {
+	return i.root.onOpen(i.path, func(fd int) error {
+		info, err := fstat(fd)
+		if err != nil {
+			return err
+		}
+		if info.Inode != i.number {
+			return ErrOtherInode
+		}
+		return do(fd)
+	})
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package safefs
+
+const oNoATime = 0

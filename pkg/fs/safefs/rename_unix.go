@@ -1,0 +1,154 @@
+//go:build unix
+
+package safefs
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+func (r *Root) move(_ Label, from, to place) error {
+	err := renameNoReplace(from, to)
+	if unsupported(err) {
+		if err = r.moveByLink(from, to); err == nil {
+			reportComplete(to)
+		}
+	}
+	return err
+}
+
+func (r *Root) moveNoReplace(from, to place) error {
+	if err := renameNoReplace(from, to); !unsupported(err) {
+		return err
+	}
+	return r.moveByLink(from, to)
+}
+
+func (r *Root) exchange(_ Label, a, b place, _ func(Info) bool) error {
+	err := renameExchange(a, b)
+	if unsupported(err) {
+		if err = r.exchangeByMoves(a, b); err == nil {
+			reportComplete(b)
+		}
+	}
+	return err
+}
+
+// moveByLink emulates a rename that does not replace its target.
+//
+// A hard link claims the new name, and fails if that exists. The old name is then moved aside rather than removed: if a
+// program has just put another file there, that is detected and the file is put back. Directories, and files on file
+// systems without hard links that can be recognized, are moved by moveChecked.
+func (r *Root) moveByLink(from, to place) error {
+	info, err := from.lstat()
+	if err != nil {
+		return err
+	}
+	if info.Kind == Dir || r.numbersNames(from, info) {
+		return moveChecked(from, to)
+	}
+	switch err := unix.Linkat(from.fd, from.name, to.fd, to.name, 0); {
+	case lacksOperation(err), err == unix.EMLINK:
+		return moveChecked(from, to)
+	case err != nil:
+		return err
+	}
+	moved, err := to.lstat()
+	if err != nil {
+		return err
+	}
+	hold := place{fd: from.fd, name: holdPrefix + rand.Text()}
+	switch err := unix.Renameat(from.fd, from.name, hold.fd, hold.name); err {
+	case nil:
+	case unix.ENOENT: // the old name was just removed by somebody else; the move is complete
+		return nil
+	default: // as in a read-only directory; the new name would make the caller's next attempt fail
+		if now, e := to.lstat(); e == nil && now.Inode == moved.Inode && now.Links > 1 {
+			_ = unix.Unlinkat(to.fd, to.name, 0) // the first error matters more
+		}
+		return err
+	}
+	held, err := hold.lstat()
+	if err != nil {
+		return err
+	}
+	if held.Inode != moved.Inode || held.Device != moved.Device {
+		if err := unix.Linkat(hold.fd, hold.name, from.fd, from.name, 0); err != nil {
+			return fmt.Errorf("put back %q, which is now named %q: %w", from.name, hold.name, err)
+		}
+	}
+	defer to.refresh() // FUSE has cached it with two links
+	return unix.Unlinkat(hold.fd, hold.name, 0)
+}
+
+// reportComplete raises the event that a writer has closed the file at p, if that is a regular one. A new link only
+// raises that of a creation, after which programs such as MiniDLNA wait for the close. It changes nothing.
+func reportComplete(p place) {
+	if info, err := p.lstat(); err != nil || info.Kind != File {
+		return
+	}
+	if fd, err := unix.Openat(p.fd, p.name, unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0); err == nil {
+		_ = unix.Close(fd) // nothing was written
+	}
+}
+
+// numbersNames reports whether the file system shows two hard links as different files, as sshfs does. It tries that
+// once for each device, with the file at p, which info describes. If the try proves nothing, it reports false.
+func (r *Root) numbersNames(p place, info Info) bool {
+	if known, ok := r.inodePerName.Load(info.Device); ok {
+		return known.(bool)
+	}
+	link := place{fd: p.fd, name: holdPrefix + rand.Text()}
+	if unix.Linkat(p.fd, p.name, link.fd, link.name, 0) != nil {
+		return false
+	}
+	second, linkErr := link.lstat()
+	first, err := p.lstat()
+	_ = unix.Unlinkat(link.fd, link.name, 0)                       // else it is left as by a crash
+	if linkErr != nil || err != nil || first.Inode != info.Inode { // a program has just replaced the file
+		return false
+	}
+	differ := r.seen(first).Inode != r.seen(second).Inode
+	r.inodePerName.Store(info.Device, differ)
+	return differ
+}
+
+// moveChecked renames after checking that the new name is free. That is safe for a directory, since rename(2) replaces
+// at most an empty directory. A file created between the check and the rename is lost.
+func moveChecked(from, to place) error {
+	switch _, err := to.lstat(); err {
+	case nil:
+		return unix.EEXIST
+	case unix.ENOENT:
+		return unix.Renameat(from.fd, from.name, to.fd, to.name)
+	default:
+		return err
+	}
+}
+
+// exchangeByMoves swaps a and b in three moves, none of which replaces anything. For an instant b is absent, and its
+// file has a temporary name beside a. After a crash it may keep that name, and a's file may already be at b.
+func (r *Root) exchangeByMoves(a, b place) error {
+	if _, err := a.lstat(); err != nil {
+		return err
+	}
+	hold := place{fd: a.fd, name: holdPrefix + rand.Text()}
+	if err := unix.Renameat(b.fd, b.name, hold.fd, hold.name); err != nil {
+		return err
+	}
+	if err := r.moveNoReplace(a, b); err != nil {
+		return errors.Join(err, r.moveHeld(hold, b))
+	}
+	return r.moveHeld(hold, a)
+}
+
+// moveHeld moves a file from its temporary name to its final one.
+func (r *Root) moveHeld(hold, to place) error {
+	if err := r.moveNoReplace(hold, to); err != nil {
+		return fmt.Errorf("name %q, which is now named %q: %w", to.name, hold.name, err)
+	}
+	return nil
+}

@@ -1,7 +1,0 @@
-package sim
-
-import "resonate/folder"
-
-func init() {
-	views["waiting"] = func(n *node, _ string) []string { return n.entries(list(n.abs(folder.StateDir + "/waiting"))) }
-}
