@@ -49,7 +49,7 @@ func partOfType(x ast.Expr) int {
 
 func replicaSources(t *testing.T) []source {
 	return slices.DeleteFunc(slices.Clone(sources(t)), func(s source) bool {
-		return s.pkg != replica || path.Base(s.path) == "deprecated.go"
+		return s.pkg != replica
 	})
 }
 
