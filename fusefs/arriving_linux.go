@@ -10,7 +10,7 @@ import (
 )
 
 // A file that is still arriving is treated as one that is not downloaded (far_linux.go, partial_linux.go), also without
-// Options.Far. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
+// Options.Remote. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
 
 // mayLack reports whether the folder may have files that are not downloaded.
 func (m *Mount) mayLack() bool { return m.o.Remote != nil || m.remote != nil && m.expects() }

@@ -18,7 +18,7 @@ type Expecter interface {
 }
 
 // Arrivals is an Expecter that lets programs go on during transfers. After a Claim with Entry, an expected file may be
-// one that is not downloaded, also without Options.Far.
+// one that is not downloaded, also without Options.Remote.
 type Arrivals interface {
 	Expecter
 	RemoteFiles

@@ -16,7 +16,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file gives close-to-open consistency: lookup and open give the newest version that the folder has been told of.
+// This file gives close-to-open consistency: lookup and open give the newest version that the folder has been notified
+// of.
 //
 // A lookup does not wait for a file's content: it holds the kernel's lock of the directory, and would stop all who work
 // there. So it describes the expected version: a new file like one that is not downloaded (far_linux.go), and an edit
@@ -186,8 +187,8 @@ func (n *node) isRemote() bool {
 	return is.number&remoteBit != 0
 }
 
-// isExpected reports whether n, which is far, stands for a version that is still on its way. If a program has waited
-// for it, any file that has come is good: a later version may be expected by now.
+// isExpected reports whether n, which is not downloaded, stands for a version that is still on its way. If a program
+// has waited for it, any file that has come is good: a later version may be expected by now.
 func (n *node) isExpected(parent *node, name string) bool {
 	return !n.awaited.Load() && parent.expected(name).isFile()
 }

@@ -18,9 +18,9 @@ import (
 	"resonate/pkg/sys/process"
 )
 
-// A program's lock ends with the mount, and the program is not told. It can go on to write by path in the next mount,
-// while another machine has the lock. So each mount leaves a list of the processes that hold locks. The next one lets
-// them change nothing while they have a file of the former mount open.
+// A program's lock ends with the mount, and the program is not notified. It can go on to write by path in the next
+// mount, while another machine has the lock. So each mount leaves a list of the processes that hold locks. The next one
+// lets them change nothing while they have a file of the former mount open.
 
 // A formerLocker is a process that had a lock in the mount with a device number.
 type formerLocker struct {

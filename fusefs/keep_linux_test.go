@@ -95,7 +95,7 @@ func TestReaderDuringAnEdit(t *testing.T) {
 	}
 }
 
-// TestOpenRightAfterAnEdit opens a file before the kernel has been told of its new size.
+// TestOpenRightAfterAnEdit opens a file before the kernel has been notified of its new size.
 func TestOpenRightAfterAnEdit(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})

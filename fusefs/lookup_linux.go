@@ -107,7 +107,7 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 	return s.answer(in.NodeId, err)
 }
 
-// surelyLacks reports whether a name is missing, if that can be told without the directory's path, which is slow to
+// surelyLacks reports whether a name is missing, if that is known without the directory's path, which is slow to
 // find. The kernel asks so before each creation. Only a directory in which the last lookup has failed is tried.
 func (n *node) surelyLacks(name string) bool {
 	if !n.lacked.Load() || n.m.o.Remote != nil || n.m.expects() || !n.isWatched() {

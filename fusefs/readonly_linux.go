@@ -105,7 +105,7 @@ func (m *Mount) invalidateLocked(s lockedSet) {
 			case child.isDir() && (above[p] || s.covers(p)):
 				walk(child, p)
 			case !child.isDir() && s.covers(p) && !dir.attributesChanged(name):
-				dir.changes(name) // the kernel is just being told of it
+				dir.changes(name) // the kernel is just being notified of it
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func (h *handle) writesUnlocked() bool {
 	return h.writes && (h.unlocked.Load() || !h.locks.Load() && len(h.n.m.lockers.of(h.opener)) == 0)
 }
 
-// noteUnlocked marks the other handles whose locks end because their process closes h. The program is not told, and
+// noteUnlocked marks the other handles whose locks end because their process closes h. The program is not notified, and
 // goes on as if nobody could change the file. LibreOffice does so with each document that it loads.
 func (n *node) noteUnlocked(ends func(rangeLock) bool, h *handle) {
 	for _, other := range n.openHandles() {

@@ -74,7 +74,7 @@ func TestADelegationIsNarrowedForWhoAsks(t *testing.T) {
 	}
 	r = g.want(delegate(2, b, onePath("docs/y")), Granted, NoReason)
 	if r.Grant.Unknown || len(r.Grant.Left) != 1 || r.Grant.Left[0].Version != "v1" {
-		t.Errorf("b is told %+v, want what a has left", r.Grant)
+		t.Errorf("b is informed %+v, want what a has left", r.Grant)
 	}
 	// a holds the rest still; what b has is not a's any more.
 	g.want(try(3, b, onePath("x")), Denied, Taken)
@@ -172,7 +172,7 @@ func TestWhatIsLeftBehindComesWithTheGrant(t *testing.T) {
 			g.apply(lock(1, a, onePath("d/p")))
 			g.apply(release(1, leftAt(onePath("d/p"), "v1")))
 		}, onePath("d/p"), []string{"v1"}, false},
-		{"a tree is told of both", func(g *rig, a, b Session) {
+		{"a tree is notified of both", func(g *rig, a, b Session) {
 			g.apply(lock(2, b, tree("d")))
 			g.apply(release(2, leftAt(tree("d"), "s2")))
 			g.apply(lock(1, a, onePath("d/p")))
@@ -201,7 +201,7 @@ func TestWhatIsLeftBehindComesWithTheGrant(t *testing.T) {
 			g.apply(release(2, leftAt(onePath("d/p"), "v2")))
 			g.apply(release(1, leftAt(tree(""), "s3")))
 		}, onePath("d/p"), []string{"v2"}, false},
-		{"and is told with it", func(g *rig, a, b Session) {
+		{"and is reported with it", func(g *rig, a, b Session) {
 			g.apply(delegate(1, a, onePath("x")))
 			g.apply(&Narrow{Request: id(1), Session: a, Except: []Scope{tree("d")}, Left: []Left{leftAt(tree("d"), "s1")}, Seen: 1 << 40})
 			g.apply(lock(2, b, onePath("d/p")))
@@ -285,10 +285,10 @@ func TestWhoIsNamed(t *testing.T) {
 	g.want(lock(2, a, onePath("d/f")), Granted, NoReason)
 	for n, s := range []Scope{onePath("d/f"), tree("d")} {
 		if r := g.want(lock(3+n, b, onePath("a"), s), Queued, NoReason); r.Blocker == nil || r.Blocker.Request != id(2) {
-			t.Errorf("%v: told that %+v stands in the way, want what was locked", s, r.Blocker)
+			t.Errorf("%v: reported that %+v stands in the way, want what was locked", s, r.Blocker)
 		}
 	}
 	if r := g.want(lock(5, b, onePath("z")), Queued, NoReason); r.Blocker == nil || r.Blocker.Request != id(1) {
-		t.Errorf("told that %+v stands in the way, want the delegation", r.Blocker)
+		t.Errorf("reported that %+v stands in the way, want the delegation", r.Blocker)
 	}
 }

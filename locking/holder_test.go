@@ -310,7 +310,7 @@ func TestAHolderThatIsNotHeardHoldsNothing(t *testing.T) {
 		t.Fatal("nobody else got it")
 	}
 	if !q.need(2, Got).Result.Grant.Unknown {
-		t.Error("the next one is not told that nobody knows what was left")
+		t.Error("the next one is not notified that nobody knows what was left")
 	}
 	q.nodes[1].cut = 0
 	q.run(5 * time.Second)
@@ -380,7 +380,7 @@ func TestATTLEndsALockAndARenewalDoesNot(t *testing.T) {
 		t.Error("the next one does not hold it, though its time has just begun")
 	}
 	if e := q.take(1, Lost); e == nil || e.Cause != Expired {
-		t.Errorf("the first one was told %+v", e)
+		t.Errorf("the first one was informed %+v", e)
 	}
 }
 
@@ -389,7 +389,7 @@ func TestAWaitEnds(t *testing.T) {
 	q.lock(1, &Acquire{Scopes: []Scope{named("n")}})
 	q.lock(2, &Acquire{Scopes: []Scope{named("n")}, Wait: 5 * time.Second})
 	if e := q.need(2, Waiting); e.Result.Blocker == nil || e.Result.Blocker.Host != "host1" {
-		t.Errorf("told %+v, want who is in the way", e.Result)
+		t.Errorf("reported %+v, want who is in the way", e.Result)
 	}
 	q.run(4 * time.Second)
 	if q.take(2, Refusal) != nil {
@@ -397,7 +397,7 @@ func TestAWaitEnds(t *testing.T) {
 	}
 	q.run(3 * time.Second)
 	if e := q.need(2, Refusal); e.Cause != TimedOut {
-		t.Errorf("told %+v, want that it has waited long enough", e)
+		t.Errorf("reported %+v, want that it has waited long enough", e)
 	}
 }
 
@@ -412,7 +412,7 @@ func TestForceTellsTheHolder(t *testing.T) {
 	s.flush()
 	q.run(100 * time.Millisecond)
 	if e := q.need(1, Lost); e.Cause != Forced || q.valid(1, id) {
-		t.Errorf("told %+v, want that it was forced", e)
+		t.Errorf("reported %+v, want that it was forced", e)
 	}
 }
 
@@ -459,7 +459,7 @@ func TestALateGrantIsNotTrusted(t *testing.T) {
 		s.holder.Receive(s.clock(), &ClaimUpdate{Request: id, Index: 99, Number: number, Remaining: time.Hour, Result: r.encode()})
 		want := number != 0
 		if got := q.valid(1, id); got != want {
-			t.Errorf("told after message %d: valid %v, want %v", number, got, want)
+			t.Errorf("reported after message %d: valid %v, want %v", number, got, want)
 		}
 		if want && k.deadline > s.clock()+3*time.Second {
 			t.Errorf("valid for %v, want at most its TTL", k.deadline-s.clock())

@@ -167,7 +167,7 @@ func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
 	}
 	next := q.lock(2, &Acquire{Scopes: []Scope{onePath("a")}, Wait: time.Second})
 	if e := q.need(2, Waiting); e.Result.Blocker.Why != "trip" || !q.valid(2, other) || q.valid(2, next) {
-		t.Errorf("another one is told %+v", e.Result.Blocker)
+		t.Errorf("another one is informed %+v", e.Result.Blocker)
 	}
 	q.nodes[1].cut = 0
 	q.run(10 * time.Second)
@@ -178,7 +178,7 @@ func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
 	q.hook(q.nodes[1])
 	q.run(20 * time.Second)
 	if e := q.need(1, Got); e.Request != id || !q.valid(1, id) {
-		t.Errorf("after a restart the node is told %+v", e)
+		t.Errorf("after a restart the node is informed %+v", e)
 	}
 	if err := q.nodes[1].holder.Unlock(q.nodes[1].clock(), id, nil, 0); err != nil {
 		t.Fatal(err)
@@ -250,7 +250,7 @@ func TestANewLeaderKnowsWhoIsThere(t *testing.T) {
 	s.flush()
 	q.run(100 * time.Millisecond)
 	if e := q.need(2, Got); e.Request != other || len(e.Result.Grant.Left) != 1 {
-		t.Errorf("the next one is told %+v", e.Result)
+		t.Errorf("the next one is informed %+v", e.Result)
 	}
 }
 

@@ -101,7 +101,7 @@ func TestCrashEndsDelegationsAlone(t *testing.T) {
 	}
 	q.run(time.Second)
 	if !q.need(1, Got).Result.Grant.Unknown {
-		t.Error("the next holder is not told to ask all for the newest version")
+		t.Error("the next holder is not asked to ask all for the newest version")
 	}
 	if _, held := s.holder.Valid(s.clock(), explicit); !held {
 		t.Error("an explicit lock has ended before its session")

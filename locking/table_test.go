@@ -34,7 +34,7 @@ func TestOneHolderOfWhatOverlaps(t *testing.T) {
 			}
 			r := g.want(try(2, b, row.asks), Denied, Taken)
 			if r.Blocker == nil || r.Blocker.Session != a || r.Blocker.Host != "b" || r.Blocker.Scopes[0] != row.held {
-				t.Errorf("told that %+v stands in the way", r.Blocker)
+				t.Errorf("reported that %+v stands in the way", r.Blocker)
 			}
 			g.want(lock(3, b, row.asks), Queued, NoReason)
 			g.want(release(1), Done, NoReason)
@@ -338,7 +338,7 @@ func TestForceFencesTheHolder(t *testing.T) {
 		t.Error("the next holder has no greater token")
 	}
 	if len(g.changes) != 2 || g.changes[0].Cause != Forced || g.changes[0].By != "carol" || g.changes[1].What != ClaimGranted {
-		t.Errorf("told %+v", g.changes)
+		t.Errorf("reported %+v", g.changes)
 	}
 	// The holder's own release comes too late, and takes nothing from the next one.
 	g.want(&End{Endings: []Ending{{Request: id(1), Token: old, Left: []Left{leftAt(onePath("p"), "v")}}}}, Done, Over)

@@ -36,7 +36,7 @@ func TestSplitAtEqualsSplit(t *testing.T) {
 			var announced BlockList
 			got, err := SplitAt(bytes.NewReader(row.data), int64(len(row.data)), workers, func(l BlockList) { announced = append(announced, l...) })
 			if err != nil || !slices.Equal(got, want) || !slices.Equal(announced, want) {
-				t.Errorf("%s, %d workers: SplitAt = %v, %v, and told %v; want %v", row.name, workers, sizes(got), err, sizes(announced), sizes(want))
+				t.Errorf("%s, %d workers: SplitAt = %v, %v, and reported %v; want %v", row.name, workers, sizes(got), err, sizes(announced), sizes(want))
 			}
 		}
 	}

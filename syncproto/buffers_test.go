@@ -36,8 +36,8 @@ func TestSharedBuffersKeepMessagesApart(t *testing.T) {
 	var conns sync.WaitGroup
 	for conn := range 4 {
 		conns.Go(func() {
-			near, remote := net.Pipe()
-			from, to := NewConn(near), NewConn(remote)
+			local, remote := net.Pipe()
+			from, to := NewConn(local), NewConn(remote)
 			defer from.Close()
 			defer to.Close()
 			for i := range messages {

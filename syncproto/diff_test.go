@@ -261,7 +261,7 @@ func TestDiffLongPaths(t *testing.T) {
 	}
 }
 
-// However much differs, what is asked for at one time and told in one frame is bounded.
+// However much differs, what is asked for at one time and reported in one frame is bounded.
 func TestDiffIsBounded(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds in one goroutine")

@@ -341,7 +341,8 @@ func TestSplitAnnouncements(t *testing.T) {
 	}
 }
 
-// TestSetDifference has a list told as a difference, and made again of it; one of which much is new is not told.
+// TestSetDifference has a list reported as a difference, and made again of it; one of which much is new is not
+// reported.
 func TestSetDifference(t *testing.T) {
 	from := manyBlocks(500)
 	list := slices.Clone(from)

@@ -13,6 +13,6 @@ const (
 	// SupplyCached says that it can, although it is lazy.
 	SupplyCached Supply = 2
 	// SupplyUploading says that it has the only copy, and is sending it to a node that keeps it. Only lazy nodes are
-	// told. It holds until Announcements.UploadsEnded.
+	// reported. It holds until Announcements.UploadsEnded.
 	SupplyUploading Supply = 3
 )

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Two machines that are members by their keys, and know no address of each other, find each other with -discover, and again when both
-# have other addresses. A third one, a stranger, asks who is there, and is told a random tag and an address. Run it as root on Linux,
+# have other addresses. A third one, a stranger, asks who is there, and gets a random tag and an address. Run it as root on Linux,
 # with Go for the stranger:   RESONATE=$(which resonate) testdata/discover.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 (cd "$(dirname "${BASH_SOURCE[0]}")" && CGO_ENABLED=0 go build -o "$hosts/bin/mdns-ask" ./mdns-ask)

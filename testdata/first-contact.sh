@@ -19,7 +19,7 @@ typed() { exits "$1" "echo $2 | SHELL=/bin/bash script -qfec '$3' /dev/null"; }
 says() { grep -q -- "$1" "$out" || { echo "the output lacks: $1" >&2; exit 1; }; }
 state() { find "$here" "$there" -printf '%p %s %T@ %C@\n' | sort; }
 unchanged() { diff <(echo "$before") <(state); }
-# The far end exits a moment after the connection has ended.
+# The remote end exits a moment after the connection has ended.
 at_rest() { [ "$(ip netns pids "$tag-desktop" | wc -l)" = 1 ]; }
 
 # Login scripts may print something. bash reads this file when sshd starts it.
@@ -42,7 +42,7 @@ same desktop laptop
 cmp "$there/.local/bin/resonate" "$RESONATE"
 echo "ok: one command copies the program, creates the folder and syncs it"
 
-until_true 60 "the far end has exited" at_rest
+until_true 60 "the remote end has exited" at_rest
 rm "$there/shared/dir/one"
 head -c 20000000 /dev/urandom >"$there/shared/large"
 before=$(state)
@@ -53,14 +53,14 @@ unchanged
 exits 0 'resonate sync shared'
 same desktop laptop
 [ -e "$here/shared/large" ]
-echo "ok: the address is remembered, the program is found again, and the far scan is awaited"
+echo "ok: the address is remembered, the program is found again, and the remote scan is awaited"
 
 for name in once daemon script; do
 	mkdir "$here/$name" "$there/$name"
 	echo here >"$here/$name/mine"
 	echo there >"$there/$name/theirs"
 done
-until_true 60 "the far end has exited" at_rest
+until_true 60 "the remote end has exited" at_rest
 before=$(state)
 for command in 'sync once' '-dir once'; do
 	typed 1 n "resonate $command -peer $far/once"
@@ -74,7 +74,7 @@ exits 0 'resonate sync script -peer $far/script'
 [ -e "$there/script/mine" ]
 echo "ok: a person is asked before a merge, and a script is not"
 
-until_true 60 "the far end has exited" at_rest
+until_true 60 "the remote end has exited" at_rest
 rm "$there/.local/bin/resonate"
 in_background laptop laptop.log resonate -dir daemon -peer "$far/daemon" -yes
 until_true 60 "the daemon copies the program and merges, with -yes" test -e "$there/daemon/mine"

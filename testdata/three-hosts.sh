@@ -50,12 +50,12 @@ echo "ok: both sides' changes are there"
 
 on desktop resonate peers forget phone:shared -dir shared
 alone() { on phone resonate status -dir shared | grep -q '^state *forgotten' || on phone resonate peers -dir shared | grep -q 'was forgotten by'; }
-until_true 60 "phone is told that it was forgotten" alone
+until_true 60 "phone is notified that it was forgotten" alone
 echo "after" >"$hosts/phone/shared/after.txt"
 echo "after" >"$hosts/desktop/shared/after-desktop.txt"
 until_true 60 "the others go on" test -e "$hosts/laptop/shared/after-desktop.txt"
 
-# What phone was told it may ignore: it takes all that it heard of members out of its state, and knocks with its old key.
+# What phone has heard it may ignore: it takes all that it heard of members out of its state, and knocks with its old key.
 down phone TERM
 rm "$hosts"/phone/.local/state/resonate/*/members
 in_background phone phone.log resonate -dir shared -peer desktop.local:7373

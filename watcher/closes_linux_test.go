@@ -24,7 +24,7 @@ func TestClosed(t *testing.T) {
 		}
 		r.flush()
 		if got := r.Closed(); !slices.Equal(got, names) {
-			t.Errorf("told as closed: %q, want %q", got, names)
+			t.Errorf("reported as closed: %q, want %q", got, names)
 		}
 	}
 	closeAll("d/s/f", "g")
@@ -43,7 +43,7 @@ func TestClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Close()
-	r.until("told by itself", func() bool { return slices.Equal(r.Closed(), []string{"g"}) })
+	r.until("reported by itself", func() bool { return slices.Equal(r.Closed(), []string{"g"}) })
 
 	// Other watches come first.
 	if !r.feed.closes.yield() || r.feed.closes.yield() {
@@ -62,7 +62,7 @@ func TestOrdinaryWriteIsReportedOnce(t *testing.T) {
 	w.pending.add("touched", Attributes)
 	w.publishClosed()
 	if got := slices.Sorted(maps.Keys(w.closedOut)); !slices.Equal(got, []string{"mapped", "touched"}) {
-		t.Errorf("told as closed: %q, want all but what was written", got)
+		t.Errorf("reported as closed: %q, want all but what was written", got)
 	}
 }
 

@@ -110,12 +110,12 @@ func (c *replica) compare(t *testing.T) {
 	want := describe(scan(t, c.root))
 	for rel, d := range want {
 		if c.seen[rel] != d {
-			t.Errorf("%q is %q, was told as %q", rel, d, c.seen[rel])
+			t.Errorf("%q is %q, was reported as %q", rel, d, c.seen[rel])
 		}
 	}
 	for rel, d := range c.seen {
 		if _, ok := want[rel]; !ok {
-			t.Errorf("%q is gone, was told as %q", rel, d)
+			t.Errorf("%q is gone, was reported as %q", rel, d)
 		}
 	}
 }

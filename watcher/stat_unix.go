@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// stat describes a file. It follows a link at the end of the name only if told to.
+// stat describes a file. It follows a link at the end of the name only if asked to.
 func stat(name string, follow bool) (fs.FileInfo, error) {
 	if follow {
 		return os.Stat(name)

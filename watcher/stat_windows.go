@@ -18,7 +18,7 @@ type dirInfo struct {
 	id identity
 }
 
-// stat describes a file. It follows a link or a junction at the end of the name only if told to.
+// stat describes a file. It follows a link or a junction at the end of the name only if asked to.
 func stat(name string, follow bool) (fs.FileInfo, error) {
 	describe := os.Lstat
 	if follow {

@@ -67,7 +67,7 @@ func TestNoWatchLeft(t *testing.T) {
 			r.until("watched", func() bool { return r.Status().Watched == 3 })
 			r.reset()
 			r.write("d/s/f", "y")
-			r.wait("a change is told by its event", func() bool { return r.paths["d/s/f"] })
+			r.wait("a change is reported by its event", func() bool { return r.paths["d/s/f"] })
 
 			full.Store(true)
 			do(t, r.root, "rm .resonate/watch\nmkdir .resonate/watch")
@@ -136,7 +136,7 @@ func TestLimit(t *testing.T) {
 	r.mu.Unlock()
 
 	do(t, r.root, "mkdir new/a\nwrite new/a/f")
-	r.wait("new directory beyond the limit is told", func() bool { return r.paths["new"] && r.wasReported("new/a/f") })
+	r.wait("new directory beyond the limit is reported", func() bool { return r.paths["new"] && r.wasReported("new/a/f") })
 
 	limit.Store(1000)
 	deadline := time.Now().Add(patience)
@@ -244,7 +244,7 @@ func TestUnreadableDirectory(t *testing.T) {
 	r.flush()
 	r.mu.Lock()
 	if !r.paths["secret"] || !r.wasReported("secret/f") {
-		t.Errorf("after chmod: reported %q, rescan %q, want secret/f told", keys(r.paths), keys(r.rescan))
+		t.Errorf("after chmod: reported %q, rescan %q, want secret/f reported", keys(r.paths), keys(r.rescan))
 	}
 	r.mu.Unlock()
 	if s := r.Status(); len(s.Uncovered) != 0 {
@@ -322,9 +322,9 @@ func TestOverflowAfterFlushWasSeen(t *testing.T) {
 
 func TestReported(t *testing.T) {
 	if got := withRemedy(syscall.ENOSPC); !errors.Is(got, syscall.ENOSPC) || !strings.Contains(got.Error(), "sysctl fs.inotify.max_user_watches=") {
-		t.Errorf("told(ENOSPC) = %v", got)
+		t.Errorf("reported(ENOSPC) = %v", got)
 	}
 	if got := withRemedy(syscall.EACCES); got != syscall.EACCES {
-		t.Errorf("told(EACCES) = %v", got)
+		t.Errorf("reported(EACCES) = %v", got)
 	}
 }

@@ -18,10 +18,10 @@ import (
 )
 
 // A line joins this program's network namespace to a second one. The tool runs for folder a at the near end, and for
-// folder b at the far end. A nil line is the loopback interface.
+// folder b at the remote end. A nil line is the loopback interface.
 type line struct {
 	shape
-	keeper *exec.Cmd // keeps the far namespace alive until its input is closed
+	keeper *exec.Cmd // keeps the remote namespace alive until its input is closed
 	hangUp func() error
 	unplug func() error // removes the devices; nil if there are none
 }
@@ -65,9 +65,9 @@ func newLine(ctx context.Context, s shape) (*line, error) {
 	return l, nil
 }
 
-// connect makes both devices here, moves one to the far end, and sets them up.
+// connect makes both devices here, moves one to the remote end, and sets them up.
 func (l *line) connect(ctx context.Context) (err error) {
-	const other = lineDevice + "-far"
+	const other = lineDevice + "-rem"
 	if l.delay > 0 {
 		l.unplug, err = delayedDevices(lineDevice, other, l.delay)
 	} else {
@@ -124,7 +124,7 @@ func (l *line) near() string {
 	return nearAddress
 }
 
-// remote returns the address of the far end.
+// remote returns the address of the remote end.
 func (l *line) remote() string {
 	if l == nil {
 		return "127.0.0.1"
@@ -132,7 +132,7 @@ func (l *line) remote() string {
 	return remoteAddress
 }
 
-// atRemoteEnd returns a command line that runs command at the far end.
+// atRemoteEnd returns a command line that runs command at the remote end.
 func (l *line) atRemoteEnd(command ...string) []string {
 	if l == nil {
 		return command

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 )
 
-// prepareMutagen has Mutagen install its agent on the far side, which it does once for each machine.
+// prepareMutagen has Mutagen install its agent on the remote side, which it does once for each machine.
 func prepareMutagen(ctx context.Context, p *pair) error {
 	if err := errors.Join(prepareSSHD(ctx, p), wrapSSH(p)); err != nil {
 		return err
@@ -26,7 +26,7 @@ func prepareMutagen(ctx context.Context, p *pair) error {
 }
 
 // wrapSSH writes an ssh and an scp that use the pair's settings: Mutagen passes them no options. Both begin in the
-// pair's home on the far side, so that the agent is not left in the user's.
+// pair's home on the remote side, so that the agent is not left in the user's.
 func wrapSSH(p *pair) error {
 	if err := os.Mkdir(p.state("bin"), 0o700); err != nil {
 		return err

@@ -29,7 +29,7 @@ type processGroup struct {
 type process struct {
 	cmd   *exec.Cmd
 	ended chan struct{} // closed when it has exited
-	side  string        // near or far, if it can be stopped alone
+	side  string        // near or distant, if it can be stopped alone
 }
 
 // spawn starts a long-running process.

@@ -32,7 +32,7 @@ func prepareSSHD(ctx context.Context, p *pair) error {
 		fmt.Sprintf("Port %d", p.ports[0]), "ListenAddress " + p.line.remote(), "HostKey " + p.state("host-key"),
 		"AuthorizedKeysFile " + p.state("user-key.pub"), "StrictModes no", "UsePAM no", "PasswordAuthentication no",
 		"PidFile none", "UseDNS no",
-		fmt.Sprintf("SetEnv HOME=%s PATH=%s UNISON=%s", p.state("home"), p.searchPath(), p.state("unison-far")),
+		fmt.Sprintf("SetEnv HOME=%s PATH=%s UNISON=%s", p.state("home"), p.searchPath(), p.state("unison-remote")),
 	}
 	client := []string{
 		fmt.Sprintf("Port %d", p.ports[0]), "IdentityFile " + p.state("user-key"), "IdentitiesOnly yes",

@@ -81,8 +81,8 @@ func configured(text, dir, ids, devices, address string) (string, error) {
 	return text, nil
 }
 
-// startSyncthing starts the far side first and waits for it to listen: a near side that finds nobody tries again only
-// after seconds.
+// startSyncthing starts the remote side first and waits for it to listen: a local side that finds nobody tries again
+// only after seconds.
 func startSyncthing(ctx context.Context, p *pair) error {
 	if err := serveSyncthing(p, distant); err != nil {
 		return err

@@ -35,7 +35,7 @@ type tool struct {
 	// For the workloads of catching up. Each may be nil.
 	daemon func(p *pair, side string) error                              // starts one side
 	pass   pass                                                          // syncs once, and exits
-	wait   func(ctx context.Context, p *pair, limit time.Duration) error // until the far daemon has compared all
+	wait   func(ctx context.Context, p *pair, limit time.Duration) error // until the remote daemon has compared all
 }
 
 func (t tool) title() string { return t.name }
@@ -90,7 +90,7 @@ type pair struct {
 	a, b     string // the folders
 	ports    []int  // two, free when the pair was made
 	line     *line  // between the two sides
-	disks    []disk // of the near and the far side, or none
+	disks    []disk // of the local and the remote side, or none
 	procs    processGroup
 	undo     func() // undoes changes outside of root; may be nil
 }

@@ -32,7 +32,7 @@ func main() {
 	case errors.Is(err, flag.ErrHelp):
 		os.Exit(0)
 	case err != nil:
-		fmt.Fprintln(os.Stderr, "far:", err)
+		fmt.Fprintln(os.Stderr, "longlink:", err)
 		os.Exit(1)
 	}
 }
@@ -55,7 +55,7 @@ const allCases = "bulk,tree,edits"
 
 func parse(args []string, errors io.Writer) (options, error) {
 	var o options
-	flags := flag.NewFlagSet("far", flag.ContinueOnError)
+	flags := flag.NewFlagSet("longlink", flag.ContinueOnError)
 	flags.SetOutput(errors)
 	flags.StringVar(&o.work, "work", os.TempDir(), "make all folders below `DIR`; a tmpfs leaves the disk out")
 	flags.StringVar(&o.resonate, "resonate", "", "measure this `BINARY`; default: built from the sources")
@@ -89,7 +89,7 @@ func run(ctx context.Context, args []string, out, notes io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if o.work, err = os.MkdirTemp(o.work, "resonate-far-"); err != nil {
+	if o.work, err = os.MkdirTemp(o.work, "resonate-longlink-"); err != nil {
 		return fmt.Errorf("make a folder to work in: %w", err)
 	}
 	defer os.RemoveAll(o.work)
@@ -126,7 +126,7 @@ func makeLink(o *options) (hosts [2]*host, stop func(), err error) {
 	cut := l.Join(hosts[0].device, hosts[1].device)
 	return hosts, func() {
 		if err := cut(); err != nil {
-			fmt.Fprintln(os.Stderr, "far:", err)
+			fmt.Fprintln(os.Stderr, "longlink:", err)
 		}
 	}, nil
 }

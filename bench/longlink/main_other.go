@@ -8,6 +8,6 @@ import (
 )
 
 func main() {
-	fmt.Fprintln(os.Stderr, "far: only Linux has networks of a process's own: run this there, as root")
+	fmt.Fprintln(os.Stderr, "longlink: only Linux has networks of a process's own: run this there, as root")
 	os.Exit(1)
 }

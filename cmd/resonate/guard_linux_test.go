@@ -50,8 +50,8 @@ func TestCommandEndsAsAWhole(t *testing.T) {
 			t.Error("what the command had started runs on")
 		}
 	})
-	t.Run("when it is told to end", func(t *testing.T) {
-		h, started, _ := begin("told", `while kill -0 $1; do sleep 0.02; done; sleep 0.5; : >$0.end; exit`)
+	t.Run("when it is asked to end", func(t *testing.T) {
+		h, started, _ := begin("reported", `while kill -0 $1; do sleep 0.02; done; sleep 0.5; : >$0.end; exit`)
 		_ = h.Process.Signal(syscall.SIGTERM)
 		if code := h.wait(t, time.Minute); code != child.ExitSignalBase+int(syscall.SIGTERM) {
 			t.Errorf("got exit code %d: %s", code, &h.out)

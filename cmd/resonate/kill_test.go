@@ -258,7 +258,7 @@ func strikeAt(t *testing.T, receiver bool, strike string) {
 	p.must(err)
 	isOptional := label == "lease" || label == "fetch.reopen" // the same work is done without it
 	if !isOptional && !strings.Contains(string(log), "fault asked for") {
-		t.Errorf("the error at %s was told to nobody:\n%s", strike, p.struck.lastLines(30))
+		t.Errorf("the error at %s was reported to nobody:\n%s", strike, p.struck.lastLines(30))
 	}
 	if starts := strings.Count(string(log), "Listening on"); starts != 1 && !strings.HasPrefix(strike, "place.") {
 		t.Errorf("the daemon was up %d times, want it to survive the error:\n%s", starts, p.struck.lastLines(30))

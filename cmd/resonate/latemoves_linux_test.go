@@ -153,7 +153,7 @@ func TestKillInLateMoves(t *testing.T) {
 	}
 	for label := range strings.FieldsSeq(string(labels)) {
 		subject, _, _ := strings.Cut(label, ".")
-		atStart := slices.Contains([]string{"place", "tick", "lease", "shelf"}, subject) // TestKillAtEveryLabel has these
+		atStart := slices.Contains([]string{"place", "tick", "lease", "unstorable"}, subject) // TestKillAtEveryLabel has these
 		for _, strike := range strikes(label) {
 			if strings.HasSuffix(strike, ":kill") && !atStart {
 				t.Run(strike, func(t *testing.T) {

@@ -57,16 +57,16 @@ func TestLazyRenamesOntoTakenNames(t *testing.T) {
 		from, to string
 		flags    uint
 	}{
-		{"far", "here", 0}, {"far", "far2", 0}, {"here", "far", 0}, {"far", "fresh", 0}, {"fresh", "far", 0}, {"far", "link", 0},
-		{"dir", "empty", 0}, {"dir", "dir2", 0}, {"dir", "heredir", 0}, {"far", "far2", unix.RENAME_NOREPLACE},
-		{"far", "far2", unix.RENAME_EXCHANGE}, {"far", "here", unix.RENAME_EXCHANGE}, {"fresh", "far", unix.RENAME_EXCHANGE},
-		{"dir", "dir2", unix.RENAME_EXCHANGE}, {"heredir", "dir", unix.RENAME_EXCHANGE}, {"far", "dir", unix.RENAME_EXCHANGE},
+		{"remote", "here", 0}, {"remote", "remote2", 0}, {"here", "remote", 0}, {"remote", "fresh", 0}, {"fresh", "remote", 0}, {"remote", "link", 0},
+		{"dir", "empty", 0}, {"dir", "dir2", 0}, {"dir", "heredir", 0}, {"remote", "remote2", unix.RENAME_NOREPLACE},
+		{"remote", "remote2", unix.RENAME_EXCHANGE}, {"remote", "here", unix.RENAME_EXCHANGE}, {"fresh", "remote", unix.RENAME_EXCHANGE},
+		{"dir", "dir2", unix.RENAME_EXCHANGE}, {"heredir", "dir", unix.RENAME_EXCHANGE}, {"remote", "dir", unix.RENAME_EXCHANGE},
 		{"dir", "here", unix.RENAME_EXCHANGE},
 	}
 	fill := func(root string) { // all files of a row have the same size and mtime
 		for i := range rows {
 			dir, files := filepath.Join(root, fmt.Sprint(i)), map[string]string{}
-			for _, name := range []string{"far", "far2", "here", "dir/far", "dir/sub/far", "dir2/far", "heredir/here"} {
+			for _, name := range []string{"remote", "remote2", "here", "dir/remote", "dir/sub/remote", "dir2/remote", "heredir/here"} {
 				files[name] = fmt.Sprintf("%2d %20s", i, name)
 			}
 			putFiles(t, dir, files)
@@ -163,7 +163,7 @@ func TestLazyFailedRenameKeepsTarget(t *testing.T) {
 		fault, from, to string
 		flags           uint
 	}{
-		{"ondemand.over:1", "here", "far", 0},
+		{"ondemand.over:1", "here", "remote", 0},
 		{"ondemand.move:1", "dir", "empty", 0},
 		{"ondemand.move:2", "dir", "other", unix.RENAME_EXCHANGE},
 		{"ondemand.move:3", "dir", "other", unix.RENAME_EXCHANGE},
@@ -171,7 +171,7 @@ func TestLazyFailedRenameKeepsTarget(t *testing.T) {
 		t.Run(row.fault, func(t *testing.T) {
 			t.Parallel()
 			c, full, lazy := besideFull(t, func(dir string) {
-				putFiles(t, dir, map[string]string{"here": "one", "far": "two", "dir/a": "three", "other/b": "four"})
+				putFiles(t, dir, map[string]string{"here": "one", "remote": "two", "dir/a": "three", "other/b": "four"})
 			})
 			lazy.mustPrint("one", "mkdir -m 750 empty; cat here")
 			c.settled()
@@ -204,13 +204,13 @@ func TestLazyFailedRenameKeepsTarget(t *testing.T) {
 func TestLazyOpenFileFollowsPeersRename(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	c, full, lazy := besideFull(t, func(dir string) { putFiles(t, dir, map[string]string{"open": "one", "far": "other"}) })
+	c, full, lazy := besideFull(t, func(dir string) { putFiles(t, dir, map[string]string{"open": "one", "remote": "other"}) })
 	f, err := os.OpenFile(filepath.Join(lazy.mount(), "open"), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if err := os.Rename(filepath.Join(full.dir, "open"), filepath.Join(full.dir, "far")); err != nil {
+	if err := os.Rename(filepath.Join(full.dir, "open"), filepath.Join(full.dir, "remote")); err != nil {
 		t.Fatal(err)
 	}
 	c.settled()
@@ -219,5 +219,5 @@ func TestLazyOpenFileFollowsPeersRename(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.settled()
-	lazy.mustPrint("far one more", "cd '"+full.dir+"'; echo * $(cat far)")
+	lazy.mustPrint("remote one more", "cd '"+full.dir+"'; echo * $(cat remote)")
 }

@@ -119,7 +119,7 @@ func (s *supervisor) until(condition func() error) {
 		return condition()
 	})
 	if err != nil {
-		s.d.c.t.Fatalf("not after a minute: %v; told: %q\n%s", err, s.all, s.d.lastLines(20))
+		s.d.c.t.Fatalf("not after a minute: %v; reported: %q\n%s", err, s.all, s.d.lastLines(20))
 	}
 }
 
@@ -174,7 +174,7 @@ func TestReadyWhenItAnswers(t *testing.T) {
 	s := supervise(a, patience)
 	s.tells("READY=1\nSTATUS=")
 	if err := c.answersNow(10 * time.Second); err != nil {
-		t.Errorf("it has told that it is ready, and does not answer: %v", err)
+		t.Errorf("it has reported that it is ready, and does not answer: %v", err)
 	}
 	s.tells("STATUS=alone, 1 file, 1 B")
 	a.write("g", "g")
@@ -243,7 +243,7 @@ func TestWatchdog(t *testing.T) {
 				t.Fatal(err)
 			}
 			if row.env != "" && (!stuck || !strings.Contains(string(log), "SIGABRT") || !strings.Contains(string(log), "resonate/internal/engine/replica.")) {
-				t.Errorf("told that it does not answer: %v; want that, and its goroutines in the log:\n%s", stuck, b.lastLines(20))
+				t.Errorf("reported that it does not answer: %v; want that, and its goroutines in the log:\n%s", stuck, b.lastLines(20))
 			}
 		})
 	}

@@ -74,6 +74,6 @@ func TestOnChange(t *testing.T) {
 		t.Error(err)
 	}
 	if want := "resonate: sh exited with code 3\n"; !strings.HasPrefix(reported.String(), want) {
-		t.Errorf("told %q, want %q", reported.String(), want)
+		t.Errorf("reported %q, want %q", reported.String(), want)
 	}
 }

@@ -41,7 +41,7 @@ func TestPutOfAKilledDaemon(t *testing.T) {
 		{name: "half received", half: true},
 		{name: "before it is in place", fault: "apply.new:1:kill"},
 		{name: "when it is in place", fault: "history.move:1:kill", over: "what was there", stands: true},
-		{name: "half told", seenBy: 1, stands: true, args: []string{"-max-send", "2M"}},
+		{name: "half reported", seenBy: 1, stands: true, args: []string{"-max-send", "2M"}},
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()

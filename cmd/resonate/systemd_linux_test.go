@@ -252,7 +252,7 @@ func (u *userSession) takesOver() {
 	u.t.Helper()
 	u.want(0, "resonate service install -dir other", "^stopped the daemon with pid [0-9]+: the service takes over$", "^resonate@other.service is enabled and active: ")
 	if got := u.get(".config/resonate/other.toml"); !regexp.MustCompile(`(?m)^port = 0$`).MatchString(got) || !regexp.MustCompile(`(?m)^peer = \["127\.`).MatchString(got) {
-		u.t.Errorf("the service was not told what the daemon was:\n%s", got)
+		u.t.Errorf("the service was not informed what the daemon was:\n%s", got)
 	}
 	u.want(0, "resonate service uninstall -dir other")
 }

@@ -86,7 +86,7 @@ func TestLockOfNobody(t *testing.T) {
 		q := control.LockRequest{Resource: control.Resource{Name: "x"}, TTL: time.Hour}
 		full := errors.New("standard output is full")
 		if _, err := c.LockFor(t.Context(), q, func(control.Lock) error { return full }); !errors.Is(err, full) {
-			t.Errorf("a lock that could not be told: got %v", err)
+			t.Errorf("a lock that could not be reported: got %v", err)
 		}
 		wantHeld(t, table, false)
 		for n := range 400 { // answers of any length

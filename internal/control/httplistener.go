@@ -98,7 +98,8 @@ func (d *HTTPListener) Accept() (net.Conn, error) {
 	return &client{Conn: conn}, nil
 }
 
-// ServeREST serves the HTTP API at a door until ctx is done. Serve does the same on the socket, without authentication.
+// ServeREST serves the HTTP API at a listener until ctx is done. Serve does the same on the socket, without
+// authentication.
 func ServeREST(ctx context.Context, listener *HTTPListener, d Daemon, l Locker, f Files, log *slog.Logger) error {
 	if l == nil {
 		l = noLocks{}

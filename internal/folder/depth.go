@@ -21,7 +21,7 @@ const MaxDepth = 512
 // depthRule ignores the paths that have more than MaxDepth names.
 var depthRule = ignore.Rule{Source: "resonate's limits", Pattern: fmt.Sprintf("at most %d levels", MaxDepth)}
 
-// What the user is told of a directory at MaxDepth that is not empty.
+// The messages about a directory at MaxDepth that is not empty.
 var (
 	TooDeepCause  = fmt.Sprintf("paths more than %d levels deep are not synced", MaxDepth)
 	TooDeepRemedy = "move the directory higher up, or ignore a directory above it"

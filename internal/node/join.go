@@ -197,7 +197,7 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 		return err
 	}
 	merge := func(set *members.Set) error {
-		if isGuest(set) && set.Is(inviter) { // it has only been told another address
+		if isGuest(set) && set.Is(inviter) { // it has only been given another address
 			return nil
 		}
 		if _, err := set.Admit(inviter, members.FitName(name), time.Now()); err != nil {

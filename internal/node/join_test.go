@@ -198,7 +198,7 @@ func TestForget(t *testing.T) {
 	b.write("f", "b's, after it was forgotten")
 	a.write("g", "a's")
 	settled(t, a, c)
-	eventually(t, "b is told", func() string { // in the last message of the session, or when it dials again
+	eventually(t, "b is notified", func() string { // in the last message of the session, or when it dials again
 		list, err := b.Members(t.Context())
 		if err != nil {
 			return err.Error()
@@ -250,7 +250,7 @@ func TestForgottenWhileAway(t *testing.T) {
 	helps := func(err string) bool {
 		return strings.Contains(err, "forgotten") && strings.Contains(err, "resonate invite")
 	}
-	eventually(t, "b is told", func() string {
+	eventually(t, "b is notified", func() string {
 		s, err := b.Replica().Status(t.Context())
 		if err != nil {
 			return err.Error()

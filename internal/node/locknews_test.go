@@ -112,7 +112,7 @@ func TestChangeIsAnnouncedBeforeItsLockIsFree(t *testing.T) {
 		defer heard.mu.Unlock()
 		list = slices.Clone(heard.list)
 		if got := strings.Count(strings.Join(list, "\n"), "lock-released"); got < files {
-			return fmt.Sprint("told of ", got)
+			return fmt.Sprint("reported of ", got)
 		}
 		return ""
 	})

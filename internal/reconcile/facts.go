@@ -201,7 +201,7 @@ type Place struct {
 	MayLack            bool          // the content need not be here until somebody reads it
 	Unstorable         bool          // the synced version cannot be stored on this disk
 	Refused            bool          // the disk cannot store this name now
-	ContentSetAside    bool          // the content is already in the shelf directory
+	ContentSetAside    bool          // the content is already in folder.UnstorableDir
 	StaleLink          bool          // the link made by an earlier attempt is no longer usable
 	CopyKnown          bool          // the conflict copy's path has a synced version
 	Replaced           bool          // a later version in the queue replaces the synced one

@@ -75,14 +75,14 @@ var factWords = map[string]func(*Facts){
 	"pause": func(f *Facts) {
 		f.Incoming.Pause, f.Incoming.PauseReason, f.Rival.Pause = time.Second, ForRetry, time.Second
 	},
-	"no-lock":  func(f *Facts) { f.Incoming.PauseReason = ForMajority },
-	"failed":   func(f *Facts) { f.Incoming.Failed, f.Rival.Tries = true, rebaseTries-1 },
-	"in-vain":  func(f *Facts) { f.Incoming.Failed, f.Rival.Tries = true, rebaseTries },
-	"lost":     func(f *Facts) { f.Incoming.Lost = true },
-	"untold":   func(f *Facts) { f.Incoming.Unannounced = true },
-	"complete": func(f *Facts) { f.Node.Complete = true },
-	"due":      func(f *Facts) { f.Incoming.Due = true },
-	"problem":  func(f *Facts) { f.Incoming.Reported = true },
+	"no-lock":     func(f *Facts) { f.Incoming.PauseReason = ForMajority },
+	"failed":      func(f *Facts) { f.Incoming.Failed, f.Rival.Tries = true, rebaseTries-1 },
+	"in-vain":     func(f *Facts) { f.Incoming.Failed, f.Rival.Tries = true, rebaseTries },
+	"lost":        func(f *Facts) { f.Incoming.Lost = true },
+	"unannounced": func(f *Facts) { f.Incoming.Unannounced = true },
+	"complete":    func(f *Facts) { f.Node.Complete = true },
+	"due":         func(f *Facts) { f.Incoming.Due = true },
+	"problem":     func(f *Facts) { f.Incoming.Reported = true },
 
 	"absent":     func(f *Facts) { f.Place.OnDisk, f.Place.LastWritten = 0, 0 },
 	"bygone":     func(f *Facts) { f.Place.DeletedEverywhere = true },
@@ -95,7 +95,7 @@ var factWords = map[string]func(*Facts){
 	"lazy":       func(f *Facts) { f.Place.MayLack = true },
 	"uploading":  func(f *Facts) { f.Incoming.Uploading = true },
 	"refused":    func(f *Facts) { f.Place.Refused = true },
-	"on-shelf":   func(f *Facts) { f.Place.ContentSetAside = true },
+	"set-aside":  func(f *Facts) { f.Place.ContentSetAside = true },
 	"stale-link": func(f *Facts) { f.Place.StaleLink = true },
 	"copy-known": func(f *Facts) { f.Place.CopyKnown = true },
 	"replaced":   func(f *Facts) { f.Place.Replaced = true },
@@ -153,7 +153,7 @@ func TestNext(t *testing.T) {
 	for _, row := range nextTable {
 		got := Next(factsOf(t, row.agreed, row.found, row.incoming, row.facts))
 		if want := row.want; got.Do != want.Do || got.For != want.For || got.Outcome != want.Outcome || got.Unlocked != want.Unlocked {
-			t.Errorf("agreed %q, found %q, told %q, %s:\ngot  %q (outcome %d, unlocked %t)\nwant %q (outcome %d, unlocked %t)",
+			t.Errorf("agreed %q, found %q, reported %q, %s:\ngot  %q (outcome %d, unlocked %t)\nwant %q (outcome %d, unlocked %t)",
 				row.agreed, row.found, row.incoming, row.facts, got, got.Outcome, got.Unlocked, want, want.Outcome, want.Unlocked)
 		}
 	}
@@ -188,7 +188,7 @@ func TestWorkThatIsLeft(t *testing.T) {
 		{"-", "-", "unsteady lingers misfit", AwaitingReread | Settling | RepairingMetadata},
 	} {
 		if got := Next(factsOf(t, "a O1", row.found, row.incoming, row.facts)).Left; got != row.want {
-			t.Errorf("found %q, told %q, %s: got %010b, want %010b", row.found, row.incoming, row.facts, got, row.want)
+			t.Errorf("found %q, reported %q, %s: got %010b, want %010b", row.found, row.incoming, row.facts, got, row.want)
 		}
 	}
 }
@@ -209,7 +209,7 @@ func TestNextKeepsItsInvariants(t *testing.T) {
 		}
 		f := factsOf(t, agreed, found, incoming, strings.Join(some, " "))
 		if broken := brokenInvariant(f, Next(f)); broken != "" {
-			t.Fatalf("agreed %q, found %q, told %q, %s: %q: %s", agreed, found, incoming, some, Next(f), broken)
+			t.Fatalf("agreed %q, found %q, reported %q, %s: %q: %s", agreed, found, incoming, some, Next(f), broken)
 		}
 	}
 }
@@ -222,7 +222,7 @@ func brokenInvariant(f Facts, s Step) string {
 	case (s.Do == DoNothing) != (s.Left == 0):
 		return "a path rests when nothing is left to do, and only then"
 	case s.String() == "":
-		return "each step can be told to a user"
+		return "each step can be reported to a user"
 	case s.Do == DoExamine && f.Examined, s.Do == DoTakeLock && f.Change.Lock != LockUntried:
 		return "no step asks for what is known"
 	case takesIn && (f.Change.Found || f.Reading != NotRead || f.Held == HeldForApproval):

@@ -108,14 +108,14 @@ var nextTable = []struct {
 	{"a O1", "-", "c B2 O1", "orphaned", do(DoAskAgain)},
 	{"a O1", "-", "c B2 O1", "paused fetched", do(DoAskAgain)},
 	{"a O1", "-", "a O1", "own absent paused", do(DoFetch)},
-	{"b A2", "-", "a O1", "untold lost pause", do(DoAskAgain)},
+	{"b A2", "-", "a O1", "unannounced lost pause", do(DoAskAgain)},
 	{"b A2", "-", "a O1", "lost pause", wait(ForRetry)}, // a peer says that it has it
 	{"b A2", "-", "a O1", "followed lost pause", do(DoAskAgain)},
-	{"a O1", "-", "a O1", "own untold lost pause undoing complete", do(DoRelease)},
-	{"a O1", "-", "a O1", "own untold lost pause undoing", wait(ForRetry)},
-	{"a O1", "-", "a O1", "own untold absent followed lost complete", do(DoDelete)},
-	{"a O1", "-", "a O1", "own untold absent followed lost", do(DoFetch)}, // a node that is away may have it
-	{"a O1", "-", "a O1", "own untold absent lost complete", do(DoFetch)},
+	{"a O1", "-", "a O1", "own unannounced lost pause undoing complete", do(DoRelease)},
+	{"a O1", "-", "a O1", "own unannounced lost pause undoing", wait(ForRetry)},
+	{"a O1", "-", "a O1", "own unannounced absent followed lost complete", do(DoDelete)},
+	{"a O1", "-", "a O1", "own unannounced absent followed lost", do(DoFetch)}, // a node that is away may have it
+	{"a O1", "-", "a O1", "own unannounced absent lost complete", do(DoFetch)},
 	{"-", "-", "a O1", "bygone", do(DoDrop)},
 	{"b A2", "-", "a O1", "bygone", do(DoDrop)}, // b was made when the tombstone of a was dropped
 	{"b A2 O1", "-", "a O1", "", do(DoUpdateTree)},
@@ -153,7 +153,7 @@ var nextTable = []struct {
 	{"a O1", "-", "c B2 O1", "lazy", do(DoFetch)}, // it was read here
 	{"-", "-", "c B1", "refused", fetchFor(ForUnstorableName)},
 	{"-", "-", "c B1", "refused fetched", do(DoStoreOffDisk)},
-	{"-", "-", "c B1", "refused on-shelf", do(DoStoreOffDisk)},
+	{"-", "-", "c B1", "refused set-aside", do(DoStoreOffDisk)},
 	{"-", "-", "dir B1", "refused", do(DoStoreOffDisk)},
 	{"a O1", "-", "a O1", "own absent refused", do(DoStoreOffDisk)},
 	{"a O1", "-", "a O1", "own absent refused connected", fetchFor(ForUnstorableName)},

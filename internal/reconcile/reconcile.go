@@ -1,6 +1,6 @@
 // Package reconcile decides what to do when the local file, the synced version and a peer's version of a path differ.
 // It is pure: its functions turn values into a plan, and the caller acts on it. In the names of this package, "agreed"
-// means synced, and "told" means announced by a peer.
+// means synced, and "incoming" means announced by a peer.
 //
 // Next is the entry point: from the Facts of a path it returns the one Step to take there now. A replica calls it
 // before it publishes, fetches or applies anything, and to show the user what a path is waiting for.

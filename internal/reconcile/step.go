@@ -47,7 +47,7 @@ const (
 	DoDelete       // delete the synced version, as a change of this node
 	DoUpdateTree   // apply the plan to the tree only
 	DoSkip         // like DoUpdateTree, but the disk then lacks the version
-	DoStoreOffDisk // like DoUpdateTree, but store the content in the shelf directory
+	DoStoreOffDisk // like DoUpdateTree, but store the content in folder.UnstorableDir
 	DoUnlink       // remove the link that was made for it, and ask again
 	DoRelease      // stop holding the change, and publish it
 	DoRestore      // queue the synced version, ahead of all others

@@ -14,8 +14,8 @@ import (
 	"resonate/locking"
 )
 
-// benchServices are three desks with one table, whose logs are on disk; each pair is joined by pipes. The first one
-// leads.
+// benchServices are three lock services with one table, whose logs are on disk; each pair is joined by pipes. The first
+// one leads.
 func benchServices(b *testing.B) []*Service {
 	b.Helper()
 	dir := b.TempDir() // first: it is removed last
@@ -41,14 +41,14 @@ func benchServices(b *testing.B) []*Service {
 				continue
 			}
 			open := func(_ context.Context, kind Kind) (io.ReadWriteCloser, error) {
-				near, remote := net.Pipe()
+				local, remote := net.Pipe()
 				wg.Go(func() {
 					if to.Accept(ctx, from.c.Node, kind, remote) != nil {
 						remote.Close()
 					}
 				})
-				context.AfterFunc(ctx, func() { near.Close(); remote.Close() })
-				return near, nil
+				context.AfterFunc(ctx, func() { local.Close(); remote.Close() })
+				return local, nil
 			}
 			wg.Go(func() { from.ServePeer(ctx, to.c.Node, open) })
 		}

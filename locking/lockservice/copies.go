@@ -18,7 +18,7 @@ const (
 	storePause = 250 * time.Millisecond
 )
 
-// copies is the state of the extracts that a node sends and receives. The desk's mutex guards it.
+// copies is the state of the extracts that a node sends and receives. The lock service's mutex guards it.
 type copies struct {
 	sent     quorum.Copy   // the latest extract of this node's table
 	outdated bool          // the table has changed since
@@ -52,7 +52,7 @@ func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
 	return maxIdle
 }
 
-// sendCopy sends a copy, unless the same or a later one was sent. The caller holds the desk's mutex.
+// sendCopy sends a copy, unless the same or a later one was sent. The caller holds the lock service's mutex.
 func (l *line) sendCopy(c quorum.Copy) {
 	if len(c.State) > 0 && c.After(l.copied) && l.send(frameCopy, c.Encode()) {
 		c.State = nil
@@ -82,7 +82,8 @@ func (d *Service) handleCopy(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// storeExtracts stores received extracts until the desk stops. Of several in quick succession, it stores the last.
+// storeExtracts stores received extracts until the lock service stops. Of several in quick succession, it stores the
+// last.
 func (d *Service) storeExtracts() {
 	for d.ctx.Err() == nil {
 		select {

@@ -22,8 +22,8 @@ type EventBatch struct {
 	Last time.Time // after a gap: the time up to which events were complete
 }
 
-// A subscription is the state of the lock events that this node receives while it has listeners. The desk's mutex
-// guards it.
+// A subscription is the state of the lock events that this node receives while it has listeners. The lock service's
+// mutex guards it.
 type subscription struct {
 	listeners int
 	ready     chan struct{}  // closed when begun is set

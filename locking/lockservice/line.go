@@ -32,10 +32,10 @@ type line struct {
 	id        locking.NodeID
 	open      Opener
 	out       chan []byte // frames
-	announced standing    // the state that the member last announced; guarded by the desk's mutex
-	epoch     uint64      // this node's session epoch as last sent; guarded by the desk's mutex
+	announced standing    // the state that the member last announced; guarded by the lock service's mutex
+	epoch     uint64      // this node's session epoch as last sent; guarded by the lock service's mutex
 
-	// These are also guarded by the desk's mutex.
+	// These are also guarded by the lock service's mutex.
 	copied    quorum.Copy      // the latest that was sent, without its state
 	stored    quorum.LogID     // the latest offer of the vote that the other has stored
 	vouches   []locking.NodeID // the nodes in its last frameVouch

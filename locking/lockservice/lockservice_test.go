@@ -67,7 +67,7 @@ func TestForcedUnlockFencesTheHolder(t *testing.T) {
 		select {
 		case <-l.Ended.Done:
 		case <-time.After(20 * time.Second):
-			t.Fatal("the holder is not told")
+			t.Fatal("the holder is not notified")
 		}
 		if next := b.mustLock(name("x"), 10*time.Second); next.Grant.Token.Compare(l.Grant.Token) <= 0 {
 			t.Errorf("token: got %v, want above %v", next.Grant.Token, l.Grant.Token)

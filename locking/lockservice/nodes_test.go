@@ -34,7 +34,7 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 	})
 }
 
-// A node is a desk of a test, and what runs it.
+// A node is a lock service of a test, and what runs it.
 type node struct {
 	t      *testing.T
 	id     locking.NodeID
@@ -57,7 +57,7 @@ type node struct {
 // testClock replaces the kernel's time since boot, which synctest does not simulate.
 func testClock() (time.Duration, error) { return time.Duration(time.Now().UnixNano()), nil }
 
-// start runs the desk of the node with that number, on the state in dir.
+// start runs the lock service of the node with that number, on the state in dir.
 func start(t *testing.T, number byte, dir string) *node {
 	t.Helper()
 	n := &node{t: t, id: locking.NodeID{number}, dir: dir}
@@ -109,14 +109,14 @@ func connect(a, b *node) (cut func()) {
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			near, remote := net.Pipe()
+			local, remote := net.Pipe()
 			wg.Go(func() {
 				if to.d.Accept(ctx, from.id, kind, wire{remote, from, to}) != nil {
 					remote.Close()
 				}
 			})
-			context.AfterFunc(ctx, func() { near.Close(); remote.Close() })
-			return wire{near, from, to}, nil
+			context.AfterFunc(ctx, func() { local.Close(); remote.Close() })
+			return wire{local, from, to}, nil
 		}
 	}
 	wg.Go(func() { a.d.ServePeer(ctx, b.id, to(a, b)) })

@@ -26,7 +26,7 @@ const (
 	maxRetirements = 1024
 )
 
-// retirements is the state of the nodes that are about to be removed. The desk's mutex guards its maps.
+// retirements is the state of the nodes that are about to be removed. The lock service's mutex guards its maps.
 type retirements struct {
 	until     map[locking.NodeID]time.Duration // when each may vote again
 	requests  map[retireRequest]bool           // those that this node, as the leader, has yet to answer

@@ -46,10 +46,10 @@ func (d *Service) Ends() bool {
 	return d.closed
 }
 
-// Done returns a channel that is closed when the desk has stopped.
+// Done returns a channel that is closed when the lock service has stopped.
 func (d *Service) Done() <-chan struct{} { return d.ctx.Done() }
 
-// refuse rejects new requests, and notifies everyone who waits for or holds a lock that the desk is closing.
+// refuse rejects new requests, and notifies everyone who waits for or holds a lock that the lock service is closing.
 func (d *Service) refuse() {
 	now := d.now()
 	d.mu.Lock()
@@ -102,7 +102,7 @@ func (d *Service) close() {
 
 // A settling is a condition that a goroutine waits for.
 type settling struct {
-	is   func() bool // called with the desk's mutex held
+	is   func() bool // called with the lock service's mutex held
 	done chan struct{}
 }
 

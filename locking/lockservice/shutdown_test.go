@@ -56,7 +56,7 @@ func TestWhatIsLetGoIsFreeAtOnce(t *testing.T) {
 		select {
 		case <-held.Ended.Done:
 		default:
-			t.Error("who holds a lock is not told that it has ended")
+			t.Error("who holds a lock is not notified that it has ended")
 		}
 		leader.mustLock(name("x"), 0)
 		if g := leader.ask(path("docs/z")); len(g.Left) == 0 || g.Left[0].Version != "version 7" {
@@ -152,7 +152,7 @@ func TestHolderIsNotifiedAfterARepeatedRequest(t *testing.T) {
 		select {
 		case <-held.Ended.Done:
 		default:
-			t.Error("the holder is not told that the lock has ended")
+			t.Error("the holder is not notified that the lock has ended")
 		}
 	})
 }

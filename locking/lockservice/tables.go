@@ -27,7 +27,7 @@ func (d *Service) statusChanged() {
 	d.wake()
 }
 
-// takeStatus copies the quorum's status into the desk, and starts or stops the keeper.
+// takeStatus copies the quorum's status into the lock service, and starts or stops the keeper.
 func (d *Service) takeStatus() {
 	d.taking <- struct{}{} // keep reads in order, or a stale status could hide that this node leads
 	defer func() { <-d.taking }()
@@ -137,8 +137,8 @@ func (d *Service) queueMeeting(m meeting) {
 }
 
 const (
-	// reviewInterval is how often the desk checks that it has a table, that the members have the same one, and that the
-	// right nodes vote.
+	// reviewInterval is how often the lock service checks that it has a table, that the members have the same one, and
+	// that the right nodes vote.
 	reviewInterval = 2 * time.Second
 	// restInterval replaces reviewInterval while no change is expected. It is also the idle interval of the loop.
 	restInterval = 4 * time.Second

@@ -72,8 +72,8 @@ type Asked struct {
 // Over reports whether this is the final update.
 func (a Asked) Over() bool { return a.Grant != nil || a.Err != nil }
 
-// Ask requests the widest possible delegation around the sorted scopes. It calls told with each update, until one is
-// Over. told is called without any lock, and must not block.
+// Ask requests the widest possible delegation around the sorted scopes. It calls onAnswer with each update, until one
+// is Over. onAnswer is called without any lock, and must not block.
 func (d *Service) Ask(scopes []locking.Scope, wait time.Duration, onAnswer func(Asked)) (locking.RequestID, error) {
 	return d.request(onAnswer, func(now time.Duration) (locking.RequestID, error) {
 		if d.leaving > 0 { // it could not be recalled during the sleep or pause
@@ -119,7 +119,7 @@ func (d *Service) Declare(s locking.Scope, owner string) {
 	}
 }
 
-// request calls send with the mutex held, and passes the updates of its request to told.
+// request calls send with the mutex held, and passes the updates of its request to onAnswer.
 func (d *Service) request(onAnswer func(Asked), send func(now time.Duration) (locking.RequestID, error)) (locking.RequestID, error) {
 	now := d.now()
 	d.mu.Lock()
@@ -261,7 +261,7 @@ func (d *Service) timeoutError(w *waiter) error {
 	return &RefusedError{Reason: locking.Over, Cause: locking.TimedOut, Blocker: w.blocker}
 }
 
-// pause sleeps for a time. It returns false if ctx or the desk has ended.
+// pause sleeps for a time. It returns false if ctx or the lock service has ended.
 func (d *Service) pause(ctx context.Context, length time.Duration) bool {
 	select {
 	case <-time.After(length):

@@ -26,7 +26,7 @@ func TestAHeartbeatsPromiseIsKept(t *testing.T) {
 		beat.next = 3600_000
 		p.heard(beat, time.Now())
 		if got := p.onCredit(beat, time.Second); got <= 0 || got > time.Second {
-			t.Errorf("what is in use is told of in a second, and %v are taken", got)
+			t.Errorf("what is in use is reported of in a second, and %v are taken", got)
 		}
 	})
 }

@@ -48,7 +48,7 @@ func TestAnOnlyVoterWhoseDiskIsFullSaysSoAndRecovers(t *testing.T) {
 			return nil
 		})
 		if text := a.Status().Problem.Error(); !strings.Contains(text, a.dir) || !strings.Contains(text, "no space left") || !strings.Contains(text, "cannot vote") {
-			t.Errorf("the problem is told as %q", text)
+			t.Errorf("the problem is reported as %q", text)
 		}
 		if _, _, err := a.Propose(ctx, []byte("two")); !errors.As(err, &disk) {
 			t.Errorf("proposing later: got %v, want what the disk says", err)
@@ -56,7 +56,7 @@ func TestAnOnlyVoterWhoseDiskIsFullSaysSoAndRecovers(t *testing.T) {
 		n.setFault("a", nil)
 		n.leader("a")
 		if s := a.Status(); s.Problem != nil {
-			t.Errorf("the problem is still told: %v", s.Problem)
+			t.Errorf("the problem is still reported: %v", s.Problem)
 		}
 		propose(t, a, "three")
 		wait(t, func() error {
@@ -103,7 +103,7 @@ func TestAVoterWhoseDiskIsFullHasNoVote(t *testing.T) {
 			}
 			n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
 			if s := ill.Status(); s.Problem != nil {
-				t.Errorf("%s failed: the problem is still told: %v", op, s.Problem)
+				t.Errorf("%s failed: the problem is still reported: %v", op, s.Problem)
 			}
 		}
 	})
@@ -208,7 +208,7 @@ func TestAFullFileSystem(t *testing.T) {
 	wait(t, func() error {
 		all := a.machine.all()
 		if len(all) < len(applied)+1 || all[len(all)-1] != "1:two" || len(all) > len(applied)+2 {
-			return fmt.Errorf("%d commands were told to be taken in, and %d are applied", len(applied)+1, len(all))
+			return fmt.Errorf("%d commands were reported as accepted, and %d are applied", len(applied)+1, len(all))
 		}
 		return nil
 	})

@@ -298,18 +298,18 @@ func (n *testNet) dialler(from NodeID) func(context.Context, NodeID) (io.ReadWri
 		}
 		q := there.Quorum
 		a, b := net.Pipe()
-		near, remote := &pipe{a, n, ends}, &pipe{b, n, ends}
-		n.pipes[near], n.pipes[remote] = struct{}{}, struct{}{}
+		local, remote := &pipe{a, n, ends}, &pipe{b, n, ends}
+		n.pipes[local], n.pipes[remote] = struct{}{}, struct{}{}
 		n.mu.Unlock()
 		if err := q.Accept(from, remote); err != nil {
 			n.mu.Lock()
 			n.sent[ends]++
 			n.mu.Unlock()
-			near.Close()
+			local.Close()
 			remote.Close()
 			return nil, fmt.Errorf("%s refuses: %w", to, err)
 		}
-		return near, nil
+		return local, nil
 	}
 }
 

@@ -18,15 +18,15 @@ import (
 // visit opens a stream to a node as peer, and greets it.
 func visit(t *testing.T, to *testNode, peer NodeID, g greeting) (net.Conn, *bufio.Reader, greeting) {
 	t.Helper()
-	near, remote := net.Pipe()
-	t.Cleanup(func() { near.Close() })
+	local, remote := net.Pipe()
+	t.Cleanup(func() { local.Close() })
 	if err := to.Accept(peer, remote); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeFrame(near, g.encode()); err != nil {
+	if err := writeFrame(local, g.encode()); err != nil {
 		t.Fatal(err)
 	}
-	r := bufio.NewReader(near)
+	r := bufio.NewReader(local)
 	b, err := readFrame(r, maxGreeting)
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func visit(t *testing.T, to *testNode, peer NodeID, g greeting) (net.Conn, *bufi
 	if err != nil {
 		t.Fatal(err)
 	}
-	return near, r, got
+	return local, r, got
 }
 
 // ask sends a request on a stream, and returns the answer.
@@ -118,14 +118,14 @@ func TestStreamsOfOnePeerAreBounded(t *testing.T) {
 		a := n.cluster("a")
 		var open []net.Conn
 		for range maxCallers {
-			near, remote := net.Pipe()
-			open = append(open, near)
+			local, remote := net.Pipe()
+			open = append(open, local)
 			if err := a.Accept("x", remote); err != nil {
 				t.Fatal(err)
 			}
 		}
-		near, remote := net.Pipe()
-		defer near.Close()
+		local, remote := net.Pipe()
+		defer local.Close()
 		if err := a.Accept("x", remote); err == nil || !strings.Contains(err.Error(), "open already") {
 			t.Errorf("one too many: got %v", err)
 		}
@@ -134,8 +134,8 @@ func TestStreamsOfOnePeerAreBounded(t *testing.T) {
 		}
 		open[0].Close()
 		wait(t, func() error {
-			near, remote := net.Pipe()
-			open = append(open, near)
+			local, remote := net.Pipe()
+			open = append(open, local)
 			return a.Accept("x", remote)
 		})
 		for _, c := range open {

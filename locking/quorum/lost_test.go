@@ -479,14 +479,14 @@ func TestALogThatNobodyFillsIsGivenUp(t *testing.T) {
 		if err := b.Follow(a.Status().Table, 1); err != nil {
 			t.Fatal(err)
 		}
-		near, remote := net.Pipe()
+		local, remote := net.Pipe()
 		if err := b.Accept("c", remote); err != nil {
 			t.Fatal(err)
 		}
 		if got := b.Status().Role; got != Voter {
 			t.Errorf("b is %s, want %s", got, Voter)
 		}
-		near.Close()
+		local.Close()
 		n.role("b", Client)
 		n.vote(a, "a", "b")
 		n.settled(a, "a", "b")

@@ -204,7 +204,7 @@ func TestWhatWasTakenInStays(t *testing.T) {
 				}
 				mu.Lock()
 				if was, ok := applied[index]; ok {
-					t.Errorf("index %d was told of %s and of %s", index, was, command)
+					t.Errorf("index %d was notified of %s and of %s", index, was, command)
 				}
 				applied[index] = command
 				mu.Unlock()
@@ -252,7 +252,7 @@ func TestWhatWasTakenInStays(t *testing.T) {
 	for _, command := range order {
 		found := slices.Index(all[at:], command)
 		if found < 0 {
-			t.Fatalf("%s was told to be taken in, and is not there, or not in its place", command)
+			t.Fatalf("%s was reported as accepted, and is not there, or not in its place", command)
 		}
 		at += found + 1
 	}
@@ -260,5 +260,5 @@ func TestWhatWasTakenInStays(t *testing.T) {
 	if len(slices.Compact(sorted)) != len(all) {
 		t.Error("a command was applied twice")
 	}
-	t.Logf("%d commands were told to be taken in, %d were", len(order), len(all))
+	t.Logf("%d commands were reported as accepted, %d were", len(order), len(all))
 }

@@ -38,7 +38,7 @@ func TestWhoComesWhileARoundRunsSharesTheNext(t *testing.T) {
 	var c rounds
 	first, run := c.join(3)
 	if !run {
-		t.Error("the first has nobody else to see to the round, and is not told to")
+		t.Error("the first has nobody else to see to the round, and is not asked to")
 	}
 	if got := c.take(); got != first || got.term != 3 {
 		t.Errorf("began %+v, want %+v of term 3", got, first)
@@ -55,6 +55,6 @@ func TestWhoComesWhileARoundRunsSharesTheNext(t *testing.T) {
 		t.Errorf("began %+v, for nobody", got)
 	}
 	if _, run := c.join(5); !run {
-		t.Error("after the last round nobody is told to see to the next")
+		t.Error("after the last round nobody is asked to see to the next")
 	}
 }

@@ -118,10 +118,10 @@ func TestAcceptWaitsForRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		near, remote := net.Pipe()
+		local, remote := net.Pipe()
 		defer remote.Close()
 		accepted := make(chan error, 1)
-		go func() { accepted <- mesh.Accept(near) }()
+		go func() { accepted <- mesh.Accept(local) }()
 		synctest.Wait()
 		go mesh.Run(t.Context())
 		if err := <-accepted; err != nil {
@@ -131,8 +131,8 @@ func TestAcceptWaitsForRun(t *testing.T) {
 }
 
 // relayedPipe is a net.Pipe on which both ends can write before either reads, as SSH does.
-func relayedPipe() (near, remote net.Conn) {
-	near, a := net.Pipe()
+func relayedPipe() (local, remote net.Conn) {
+	local, a := net.Pipe()
 	b, remote := net.Pipe()
 	relay := func(to, from net.Conn) {
 		io.Copy(to, from)
@@ -140,7 +140,7 @@ func relayedPipe() (near, remote net.Conn) {
 	}
 	go relay(a, b)
 	go relay(b, a)
-	return near, remote
+	return local, remote
 }
 
 func TestAcceptIsBounded(t *testing.T) {
@@ -152,8 +152,8 @@ func TestAcceptIsBounded(t *testing.T) {
 		t.Errorf("closed after %v, before the deadline", took)
 	}
 	a.stop()
-	near, remote := net.Pipe()
-	if err := a.mesh.Accept(near); err == nil {
+	local, remote := net.Pipe()
+	if err := a.mesh.Accept(local); err == nil {
 		t.Error("a mesh that has ended took a connection")
 	}
 	if _, err := remote.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {

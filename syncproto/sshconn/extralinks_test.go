@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// remote gives a session whose dialling side takes its peer for a far one; that side's is the second.
+// distantNodes gives a session whose dialling side takes its peer for distant; that side's is the second.
 func remote(t *testing.T) (sa, sb *Session) {
 	t.Helper()
 	_, _, sa, sb = distantNodes(t)

@@ -248,20 +248,20 @@ func (p *proxy) close() {
 
 func (p *proxy) accept(target string) {
 	for {
-		near, err := p.listener.Accept()
+		local, err := p.listener.Accept()
 		if err != nil {
 			return
 		}
 		remote, err := net.Dial("tcp", target)
 		if err != nil {
-			near.Close()
+			local.Close()
 			continue
 		}
 		p.mu.Lock()
-		p.conns = append(p.conns, near, remote)
+		p.conns = append(p.conns, local, remote)
 		p.mu.Unlock()
-		p.wg.Go(func() { p.forward(near, remote) })
-		p.wg.Go(func() { p.forward(remote, near) })
+		p.wg.Go(func() { p.forward(local, remote) })
+		p.wg.Go(func() { p.forward(remote, local) })
 	}
 }
 

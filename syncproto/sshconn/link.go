@@ -191,7 +191,7 @@ func (l *link) roundTrip() (time.Duration, error) {
 	return time.Since(began), err
 }
 
-// isRemote reports whether a peer that answered late has a round trip of at least far, and is not merely busy.
+// isDistant reports whether a peer that answered late has a round trip of at least distantRTT, and is not merely busy.
 func (l *link) isDistant(ctx context.Context, distantRTT time.Duration) bool {
 	if minRTT(l.wire.Conn) >= distantRTT {
 		return true

@@ -126,7 +126,7 @@ func TestListenOnSeveralAddresses(t *testing.T) {
 	}
 }
 
-// TestIPv6: brackets, wherever an address is told.
+// TestIPv6: brackets, wherever an address is reported.
 func TestIPv6(t *testing.T) {
 	requireIPv6(t)
 	a := listenTest(t, newTestIdentity(t), "[::1]:0", trustAll).run(t)

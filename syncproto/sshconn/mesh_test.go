@@ -96,7 +96,7 @@ func TestRestartReconnects(t *testing.T) {
 }
 
 // TestRestartBehindDeadConnection: the peer's process was replaced, and nothing
-// told this side that the old connections are dead.
+// notified this side that the old connections are dead.
 func TestRestartBehindDeadConnection(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
@@ -122,7 +122,7 @@ func TestRestartBehindDeadConnection(t *testing.T) {
 }
 
 // TestCopyOfANode: two processes with one key dial a third node. Who came first
-// stays, whichever ID is smaller, and the other is told what to do.
+// stays, whichever ID is smaller, and the other is informed what to do.
 func TestCopyOfANode(t *testing.T) {
 	t.Parallel()
 	small, big := orderedIdentities(t)

@@ -208,7 +208,7 @@ func TestProbeBehindAnUnansweredRequest(t *testing.T) {
 }
 
 // TestReturnBehindDeadConnection: the same process dials again, while the old
-// connection is dead and nobody has told this side.
+// connection is dead and nobody has notified this side.
 func TestReturnBehindDeadConnection(t *testing.T) {
 	t.Parallel()
 	small, big := orderedIdentities(t)

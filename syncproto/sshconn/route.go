@@ -123,9 +123,9 @@ func (s *Session) Forward(stream Stream, route Router) {
 	case to.Conn != nil:
 		splice(s.ctx, stream, first, to.Conn)
 	case to.Mesh != nil:
-		near, remote := net.Pipe()
+		local, remote := net.Pipe()
 		to.Mesh.AcceptForwarded(remote, c)
-		splice(s.ctx, stream, first, near)
+		splice(s.ctx, stream, first, local)
 	default:
 		stream.Close()
 	}

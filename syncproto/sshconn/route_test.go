@@ -71,9 +71,9 @@ func behindAPort(t *testing.T, forwarded bool) (inner, port *node) {
 		case !forwarded:
 			return Destination{Mesh: inner.mesh}
 		}
-		near, remote := net.Pipe()
+		local, remote := net.Pipe()
 		inner.mesh.AcceptForwarded(remote, c)
-		return Destination{Conn: near}
+		return Destination{Conn: local}
 	}
 	return inner, listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustNobody, func(n *node) { n.route = route }).run(t)
 }
@@ -137,10 +137,10 @@ func TestUnknownNameGetsThePortsOwnNode(t *testing.T) {
 func TestUnknownNamesAreLimitedSeparately(t *testing.T) {
 	n := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
 	greets := func(to Tag) bool {
-		near, remote := net.Pipe()
-		defer near.Close()
+		local, remote := net.Pipe()
+		defer local.Close()
 		n.mesh.take(t.Context(), &forwardedConn{remote, Caller{Remote: netip.MustParseAddrPort("192.0.2.1:1")}}, []byte(clientVersion(to)+"\r\n"))
-		_, err := near.Read(make([]byte, 1))
+		_, err := local.Read(make([]byte, 1))
 		return err == nil
 	}
 	eventually(t, "the limit", func() bool { return !greets(Tag{1}) })
@@ -155,8 +155,8 @@ func TestLobbyClosesTheLongestSilent(t *testing.T) {
 	l := lobby{places: make(chan struct{}, 2)}
 	closed := make(chan int, 3)
 	for i := range 3 {
-		near, remote := net.Pipe()
-		defer near.Close()
+		local, remote := net.Pipe()
+		defer local.Close()
 		l.enter(t.Context(), remote)
 		go func() {
 			defer l.leave()

@@ -55,10 +55,10 @@ func TestSlowSecondLogin(t *testing.T) {
 		var sessions, logins atomic.Int32
 		there := startMesh(t, &sessions)
 		startMesh(t, &sessions, Address{Name: "ssh://there", Dial: func(context.Context) (net.Conn, error) {
-			near, remote := relayedPipe()
+			local, remote := relayedPipe()
 			if logins.Add(1) > 1 {
 				time.Sleep(commandTimeout - time.Second)
-				return near, there.Accept(remote)
+				return local, there.Accept(remote)
 			}
 			there.awaitRun(t.Context())
 			go func() {
@@ -68,7 +68,7 @@ func TestSlowSecondLogin(t *testing.T) {
 					l.start(there)
 				}
 			}()
-			return near, nil
+			return local, nil
 		}})
 		time.Sleep(commandTimeout)
 		if sessions.Load() != 2 || logins.Load() != 2 {

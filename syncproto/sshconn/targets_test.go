@@ -56,7 +56,7 @@ func TestMemberIsFoundAtOneOfItsAddresses(t *testing.T) {
 	}
 	b.mesh.SetMembers(targets)
 	if got := b.mesh.Peers()[0].Addresses; !slices.Equal(got, want) {
-		t.Errorf("addresses, told once more: got %q, want %q as before", got, want)
+		t.Errorf("addresses, reported once more: got %q, want %q as before", got, want)
 	}
 	a.stop()
 	eventually(t, "the member to be away, with a reason for each address", func() bool {
@@ -227,7 +227,7 @@ func TestDropEndsASessionForGood(t *testing.T) {
 				p := b.mesh.Peers()[0]
 				return p.State == Refused && strings.Contains(p.Err.Error(), forgotten.Error()) && strings.Contains(b.logs.String(), trustRefusal)
 			})
-			eventually(t, "nothing to be told of it", func() bool { return len(a.mesh.Peers()) == 0 })
+			eventually(t, "nothing to be notified of it", func() bool { return len(a.mesh.Peers()) == 0 })
 		}
 		if got := a.served.Load(); got != 1 {
 			t.Errorf("sessions: got %d, want 1", got)
@@ -236,7 +236,7 @@ func TestDropEndsASessionForGood(t *testing.T) {
 }
 
 // TestMemberThatHasToDialSaysWhyItIsNotThere has a member without addresses dial, and end the session with a reason:
-// that is what is told of it, rather than that it cannot be dialled.
+// that is what is reported of it, rather than that it cannot be dialled.
 func TestMemberThatHasToDialSaysWhyItIsNotThere(t *testing.T) {
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll)

@@ -148,7 +148,7 @@ func TestRatesOfSessions(t *testing.T) {
 
 func blockStream(t *testing.T, from, to *Session) (Stream, Stream) {
 	t.Helper()
-	near, err := from.OpenBlocks(t.Context())
+	local, err := from.OpenBlocks(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func blockStream(t *testing.T, from, to *Session) (Stream, Stream) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return near, remote
+	return local, remote
 }
 
 // TestLimitedSessionEndsAtOnce: stop fails where Run does not return in a second.

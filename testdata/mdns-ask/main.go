@@ -27,7 +27,7 @@ func ask() error {
 	if err != nil {
 		return err
 	}
-	group4, err := net.ListenMulticastUDP("udp4", eth0, group) // what others ask and are told
+	group4, err := net.ListenMulticastUDP("udp4", eth0, group) // what others ask and get
 	if err != nil {
 		return err
 	}

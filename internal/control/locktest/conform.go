@@ -21,7 +21,7 @@ func Test(t *testing.T, open func(t *testing.T) control.Locker) {
 		name string
 		run  func(*check)
 	}{
-		{"who holds it is told", (*check).holder},
+		{"who holds it is reported", (*check).holder},
 		{"modes", (*check).modes},
 		{"paths overlap", (*check).paths},
 		{"first come, first served", (*check).order},

@@ -44,7 +44,7 @@ func (m *Manager) startHosted(ctx context.Context, top string, file config.File,
 	if err := m.startHost(ctx, steps); err != nil {
 		return err
 	}
-	for { // a folder that was told to stop a moment ago still counts as running
+	for { // a folder that was asked to stop a moment ago still counts as running
 		if err := m.host().Start(ctx, file.Name); err != nil || locate.HasDaemon(ctx, top) {
 			return err
 		}

@@ -37,7 +37,7 @@ hold = "5/1%"
 		delete(want, one.Key)
 	}
 	if len(want) > 0 {
-		t.Errorf("not told of: %v", want)
+		t.Errorf("not notified of: %v", want)
 	}
 }
 

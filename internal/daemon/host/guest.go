@@ -89,7 +89,7 @@ func (g *guest) keep(ctx context.Context, attempt func() error, wanted func() bo
 	}
 }
 
-// attempt runs the folder once. It returns nil if the folder was told to stop.
+// attempt runs the folder once. It returns nil if the folder was asked to stop.
 func (h *host) attempt(ctx context.Context, g *guest, with runner.Hosting) error {
 	f, err := runner.OpenHosted(g.name, with, h.Console.Env)
 	if err != nil {

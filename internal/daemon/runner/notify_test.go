@@ -31,7 +31,7 @@ func TestReloadRightAfterReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n, err := conn.Read(buffer); err != nil || !strings.HasPrefix(string(buffer[:n]), text) {
-			t.Fatalf("the manager is told %q, %v; want %s", buffer[:n], err, text)
+			t.Fatalf("the manager is informed %q, %v; want %s", buffer[:n], err, text)
 		}
 	}
 	for range 200 {

@@ -27,7 +27,7 @@ type LaunchAgent struct {
 const agentLabel = "local.resonate.host"
 
 // agentText is the property list of launchd.plist(5), with places for the label, the program and the log. A host that
-// was told to stop exits with 0, and stays stopped.
+// was asked to stop exits with 0, and stays stopped.
 const agentText = `<?xml version="1.0" encoding="UTF-8"?>
 <!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">
 <!-- resonate start overwrites this file. -->

@@ -28,7 +28,7 @@ func listen(t *testing.T, socket string) func() string {
 		buffer := make([]byte, 4096)
 		n, err := conn.Read(buffer)
 		if err != nil {
-			t.Fatalf("nothing is told: %v", err)
+			t.Fatalf("nothing is reported: %v", err)
 		}
 		return string(buffer[:n])
 	}

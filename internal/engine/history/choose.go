@@ -181,7 +181,7 @@ func (w *wish) want(s state) { w.kind, w.content, w.since = s.kind, s.content, s
 
 // followRenames adds the candidates that are stored under other names to the wish for the state at. If that file is
 // still in the folder under another name, it is copied only where a new one has replaced it, as an editor's backup is.
-// Otherwise the user is told where it is.
+// Otherwise the message says where it is.
 func (c *chooser) followRenames(w *wish, at ref) {
 	same := c.past.follow(at)
 	var likely, others []version

@@ -42,7 +42,7 @@ func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (do
 func (ap *applier) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Put, error) {
 	put := ap.newPut(in.path, e, &in.content, over)
 	put.DirMTime, put.Away = in.dirMTime, in.away
-	put.Shelved = ap.unstorable.RefusesKind(e)
+	put.Unstorable = ap.unstorable.RefusesKind(e)
 	if !put.InPlace {
 		return put, nil
 	}
@@ -69,7 +69,7 @@ func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, f
 	if err := ap.commitVersion(in, &p, loser); err != nil {
 		return false, err
 	}
-	if put.Shelved {
+	if put.Unstorable {
 		err := ap.storeOffDisk(in, put.Entry)
 		return err == nil, err
 	}

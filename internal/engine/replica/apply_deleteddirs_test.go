@@ -43,6 +43,6 @@ func goneLast(t *testing.T, n *node, dir string) {
 		}
 	}
 	if !slices.Contains(gone, f) {
-		t.Errorf("deletions were told of %q, want that of %s first", gone, f)
+		t.Errorf("deletions were reported of %q, want that of %s first", gone, f)
 	}
 }

@@ -127,7 +127,7 @@ func TestPathsBeyondTheKernels(t *testing.T) {
 		}
 		return ""
 	})
-	eventually(t, "nothing is left to be told", func() string {
+	eventually(t, "nothing is left to be reported", func() string {
 		if x, y := a.status(), b.status(); x.Roots != y.Roots || len(x.Problems)+len(y.Problems) > 0 {
 			return fmt.Sprint(x.Roots, y.Roots, x.Problems, y.Problems)
 		}
@@ -135,7 +135,7 @@ func TestPathsBeyondTheKernels(t *testing.T) {
 	})
 }
 
-// TestRefusedNames has a receiver whose file system refuses a name: the version waits, is told, and hinders nothing
+// TestRefusedNames has a receiver whose file system refuses a name: the version waits, is reported, and hinders nothing
 // else.
 func TestRefusedNames(t *testing.T) {
 	level.Slow(t)
@@ -151,7 +151,7 @@ func TestRefusedNames(t *testing.T) {
 			connect(a, b)
 			connect(a, c)
 			holds(t, tree{"refused?": "content"}, a, c)
-			eventually(t, "it is told", func() string {
+			eventually(t, "it is reported", func() string {
 				for _, problem := range b.status().Problems {
 					if problem.Path == "refused?" && strings.Contains(problem.Remedy, "rename it on the machine that created it") {
 						return ""

@@ -103,7 +103,7 @@ func TestOwnersTravel(t *testing.T) {
 }
 
 // TestOwnersThatCannotBeSet has a receiver that does not keep owners, or does not know the user: the owner stays
-// agreed, whatever is done there, and is told where it is kept at all.
+// agreed, whatever is done there, and is reported where it is kept at all.
 func TestOwnersThatCannotBeSet(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
@@ -128,7 +128,7 @@ func TestOwnersThatCannotBeSet(t *testing.T) {
 			}
 			reported := strings.Contains(fmt.Sprint(b.status().Problems), "its owner")
 			if reported != keep {
-				t.Errorf("problems of b: %+v, want its owner told: %v", b.status().Problems, keep)
+				t.Errorf("problems of b: %+v, want its owner reported: %v", b.status().Problems, keep)
 			}
 			if has := strings.Contains(b.meta("file"), safefs.XattrCapability); has != keep {
 				t.Errorf("b has %s, want capabilities: %v", b.meta("file"), keep)

@@ -142,7 +142,7 @@ func (ap *applier) commitSteps(p *placer.Prepared, keep func(placer.Displaced)) 
 	case placer.RemoveDir:
 		err = ap.commitDirRemoval(p)
 	}
-	if cleared := p.Does == placer.Remove || p.Does == placer.RemoveDir; err != nil || !cleared || !p.Entry.Live() || p.Shelved {
+	if cleared := p.Does == placer.Remove || p.Does == placer.RemoveDir; err != nil || !cleared || !p.Entry.Live() || p.Unstorable {
 		return err
 	}
 	p.Expect = index.Disk{}

@@ -13,7 +13,7 @@ import (
 	"resonate/merkle"
 )
 
-// This file handles what this disk cannot store. It puts entries on the shelf and takes them off: see package
+// This file handles what this disk cannot store. It sets such contents aside and brings them back: see package
 // unstorable.
 
 // isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be
@@ -27,7 +27,7 @@ func (ap *applier) isRefused(path string, e *merkle.Entry) bool {
 	return e.Live() && ap.isOffDisk(path) && ap.unstorable.Obstacle(path, e) != nil
 }
 
-// storeOffDisk shelves e: it adds it to the tree, although this disk cannot store its name.
+// storeOffDisk adds e to the tree, although this disk cannot store its name.
 func (ap *applier) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	o := ap.unstorable.Obstacle(in.path, e)
 	if o == nil { // it has just gone
@@ -68,7 +68,7 @@ func (ap *applier) reportUnstorable(at string, o *unstorable.NameConflict) {
 	ap.reportPartial(o.Path, "not stored here: "+o.Cause(), o.Remedy())
 }
 
-// retryUnstorable queues the shelved entries whose obstacle may be gone.
+// retryUnstorable queues the unstorable entries whose obstacle may be gone.
 func (ap *applier) retryUnstorable() {
 	if ap.paths.count(vacated) > 0 {
 		for path, p := range ap.paths.with(unstorableName) {
@@ -88,12 +88,12 @@ func (ap *applier) retryUnstorable() {
 
 var errNameReserved = errors.New("another spelling of its name has only just been freed, and a program may be saving that file")
 
-// takesReservedName reports whether a shelved entry would take a name that a user has only just freed.
+// takesReservedName reports whether an unstorable entry would take a name that a user has only just freed.
 func (ap *applier) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	return f.Place.Unstorable && !f.Place.Refused && in.theirs.Live() && ap.unstorable.IsReserved(ap.at(in.path).clashesWith, now)
 }
 
-// retryClashing queues the shelved entries for which in has made room. in is acknowledged when they are in place.
+// retryClashing queues the unstorable entries for which in has made room. in is acknowledged when they are in place.
 func (ap *applier) retryClashing(in *incoming) {
 	if !ap.at(in.path).is(vacated) {
 		return

@@ -36,7 +36,7 @@ func startFolding(t testing.TB, name string, tr tree) *node {
 	return n
 }
 
-// tells waits until a node's status has told of a path, or not any more.
+// tells waits until a node's status has announced a path, or not any more.
 func (n *node) tells(path string, want bool) {
 	n.t.Helper()
 	eventually(n.t, fmt.Sprintf("%s tells of %q: %v", n.name, path, want), func() string {
@@ -121,7 +121,7 @@ func TestTwinsOnAFoldingDisk(t *testing.T) {
 				}
 				return ""
 			})
-			eventually(t, "one of them is told", func() string {
+			eventually(t, "one of them is reported", func() string {
 				problems := b.status().Problems
 				if len(problems) == 1 && slices.Contains(row.reported, problems[0].Path) {
 					return ""
@@ -186,7 +186,7 @@ func TestRespelled(t *testing.T) {
 			want["Dir/sub/b"] = "written under another spelling"
 			holds(t, want, a, b, c)
 			if n := len(b.status().Problems) + len(c.status().Problems); n > 0 {
-				t.Errorf("%d problems are told, want none", n)
+				t.Errorf("%d problems are reported, want none", n)
 			}
 			b.sound()
 		})

@@ -48,7 +48,7 @@ type incoming struct {
 	away    string // the temporary name for a file that it removes
 
 	// If its content cannot be had.
-	reported  bool      // the user was told
+	reported  bool      // the user was notified
 	givenUp   bool      // the user has accepted that
 	dependent bool      // it is given up with another version of its repository or database
 	earlier   *incoming // the last version before it that a peer can supply, or nil

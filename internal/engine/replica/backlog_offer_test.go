@@ -49,7 +49,7 @@ func (n *node) temporary() []os.DirEntry {
 	return left
 }
 
-// TestPrefetch has all of a file fetched before it is announced; then only that is told.
+// TestPrefetch has all of a file fetched before it is announced; then only that is reported.
 func TestPrefetch(t *testing.T) {
 	t.Parallel()
 	content := noise(11, 10<<20)

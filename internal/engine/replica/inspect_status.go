@@ -252,7 +252,7 @@ func (ip *inspector) stateAt(path string) *report.PathState {
 		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
 	}
 	if ip.isUnstorable(path) {
-		s.Shelved = ip.unstorable.Explain(path)
+		s.Unstorable = ip.unstorable.Explain(path)
 	}
 	if p.held != nil {
 		item := ip.describe(p.held)

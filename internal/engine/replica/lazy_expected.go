@@ -9,7 +9,7 @@ import (
 
 // This file connects package expected to the mount and to the paths.
 
-// Expectations are the versions that this node has been told of, and that are not in the folder yet.
+// Expectations are the versions that this node has been notified of, and that are not in the folder yet.
 type Expectations struct{ lz *lazyFiles }
 
 // Expectations returns them for a mount.

@@ -151,15 +151,15 @@ func TestBackupOfBeforeTheFirstPeer(t *testing.T) {
 	holds(t, want, a, b)
 }
 
-// What a peer is known to have seen may be newer than the root that it last told: only what it told with that root says
-// what its tree holds.
+// What a peer is known to have seen may be newer than the root that it last reported: only what it reported with that
+// root says what its tree holds.
 func TestSeenGoesWithTheRootItWasSentWith(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tree{"f": "f"}, a, b)
 	newer := merkle.NodeID{7}
-	until(t, "b has told the root that a has, too", func() (reported bool) {
+	until(t, "b has reported the root that a has, too", func() (reported bool) {
 		a.inLoop(func(r *Replica) {
 			p := r.peers[b.replica().Node()]
 			if reported = r.tree.Root().State == p.Root; !reported {

@@ -56,7 +56,7 @@ func (ld *ledger) retryAll() {
 	}
 }
 
-// noteVacated notes that a path is free, or is now a synced directory. Shelved entries that it blocked are retried.
+// noteVacated notes that a path is free, or is now a synced directory. Unstorable entries that it blocked are retried.
 func (ld *ledger) noteVacated(path string) {
 	if ld.paths.count(unstorableName) > 0 {
 		ld.paths.mark(path, vacated)

@@ -92,7 +92,7 @@ const (
 
 	// Names that this disk cannot store.
 	unstorableName   // it is in the tree, but not on disk
-	vacated          // a name is gone that may have clashed with a shelved one
+	vacated          // a name is gone that may have clashed with an unstorable one
 	becomingStorable // its obstacle may be gone
 
 	// Contents that are wanted.

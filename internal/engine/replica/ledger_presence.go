@@ -18,7 +18,7 @@ func (ld *ledger) isUnstorable(path string) bool {
 	return ld.catalog.Record(path).IsUnstorable()
 }
 
-// isStranded reports whether a path is shelved, and a user has just renamed or deleted its directory.
+// isStranded reports whether a path is unstorable, and a user has just renamed or deleted its directory.
 func (ld *ledger) isStranded(path string) bool {
 	dir := path
 	for dir != "" && ld.isUnstorable(dir) {

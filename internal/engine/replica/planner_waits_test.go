@@ -119,7 +119,7 @@ func TestDirectoryStaysDeleted(t *testing.T) {
 	}
 }
 
-// TestDirectoryAwaitsItsDeleter has who deleted a directory go away before it has told what became of the files in
+// TestDirectoryAwaitsItsDeleter has who deleted a directory go away before it has reported what became of the files in
 // that: nobody else makes the directory known again, or it would be back where it was deleted.
 func TestDirectoryAwaitsItsDeleter(t *testing.T) {
 	t.Parallel()
@@ -134,7 +134,7 @@ func TestDirectoryAwaitsItsDeleter(t *testing.T) {
 		b.inLoop(func(r *Replica) {
 			file := r.at("d/f").first()
 			if heard = file != nil && takeDeletion(r, "d"); heard {
-				r.receiver.endIncoming(file) // as if the file's deletion had not been told
+				r.receiver.endIncoming(file) // as if the file's deletion had not been reported
 			}
 		})
 		return heard

@@ -167,7 +167,7 @@ func TestBytesStayUntilAnnounced(t *testing.T) {
 			p.Announce("f", true)
 		}
 		if r.applier.finishDirs(time.Now()); r.sessions.Inline.Get("f") == nil {
-			t.Error("the bytes are gone before they were told")
+			t.Error("the bytes are gone before they were notified")
 		}
 	})
 	until(t, "the bytes are let go of", func() (gone bool) {

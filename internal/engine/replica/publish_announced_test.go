@@ -11,9 +11,9 @@ import (
 	"resonate/merkle"
 )
 
-// TestAnnouncedVersionIsKnown kills a node that has told a peer of a change, or acknowledged one of the peer's, and has
-// written no group since. What its user does then, while it does not run, is a change of what was told: that the folder
-// looks as in the last group is no sign of nothing having changed.
+// TestAnnouncedVersionIsKnown kills a node that has notified a peer of a change, or acknowledged one of the peer's, and
+// has written no group since. What its user does then, while it does not run, is a change of what was reported: that
+// the folder looks as in the last group is no sign of nothing having changed.
 func TestAnnouncedVersionIsKnown(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
@@ -179,7 +179,7 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 }
 
 // TestDirectoryGoesAfterItsContent has the deletion of a file wait for another's lock: the directory in which it was is
-// not told to be gone before.
+// not announced as deleted before.
 func TestDirectoryGoesAfterItsContent(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"d/e/x": "x", "d/y": "y"})

@@ -43,7 +43,7 @@ func TestAnnouncedMetadataAreKnown(t *testing.T) {
 }
 
 // TestImpliedDirectoryThatIsAnnounced has a node wait for the lock under which it makes a directory known that nobody
-// has told, and then be told of it: it has the attributes that were told.
+// has reported, and then be notified of it: it has the attributes that were reported.
 func TestImpliedDirectoryThatIsAnnounced(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", tree{"d/x": "x"})

@@ -137,13 +137,13 @@ func TestAgreedSinceTheHello(t *testing.T) {
 	n.inLoop(func(r *Replica) { r.catalog.SetScanned(false) })
 	l.send(&syncproto.Accept{Folder: h.Folder})
 	if root := next[*syncproto.Root](l); root.State == h.Root {
-		t.Error("the root that was told is that of the hello")
+		t.Error("the root that was reported is that of the hello")
 	}
 	n.inLoop(func(r *Replica) { r.catalog.SetScanned(true) })
 }
 
-// TestAskedThoughItAcknowledgesNothing has a peer that cannot take what it is told tell another root: it is asked what
-// it has, since that may be of before the session.
+// TestAskedThoughItAcknowledgesNothing has a peer that cannot take what it is reported tell another root: it is asked
+// what it has, since that may be of before the session.
 func TestAskedThoughItAcknowledgesNothing(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
@@ -152,7 +152,7 @@ func TestAskedThoughItAcknowledgesNothing(t *testing.T) {
 	defer timer.Stop()
 	l.meet()
 	l.isMet()
-	n.write("g", "told")
+	n.write("g", "reported")
 	next[*syncproto.Announcements](l)
 	n.inLoop(func(r *Replica) { r.peers[l.id].Compared = false })
 	l.send(&syncproto.Root{State: merkle.Hash{1}})

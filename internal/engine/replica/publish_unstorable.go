@@ -7,11 +7,11 @@ import (
 	"resonate/merkle"
 )
 
-// What this disk cannot store follows a user's rename. If a directory's rename is published as one move, its shelved
-// entries are part of that. This file covers the other cases. The deletion of a directory never deletes shelved
+// What this disk cannot store follows a user's rename. If a directory's rename is published as one move, its unstorable
+// entries are part of that. This file covers the other cases. The deletion of a directory never deletes unstorable
 // entries: the user has not seen them. They keep the directory alive, and it comes back without the other files.
 
-// unstorableIn returns the names of the shelved entries directly in a directory.
+// unstorableIn returns the names of the unstorable entries directly in a directory.
 func (pb *publisher) unstorableIn(dir string) (names []string) {
 	for name, e := range pb.tree.Children(dir) {
 		if e.Live() && pb.isUnstorable(merkle.Join(dir, name)) {
@@ -32,8 +32,8 @@ func (pb *publisher) noteRenamedDir(from, to string) {
 	pb.renamedDirs[from] = to
 }
 
-// moveUnstorable moves the shelved entries of renamed directories whose new names were published as new directories. It
-// takes no locks: the rename had them, and a peer's concurrent change of such an entry keeps its old name.
+// moveUnstorable moves the unstorable entries of renamed directories whose new names were published as new directories.
+// It takes no locks: the rename had them, and a peer's concurrent change of such an entry keeps its old name.
 func (pb *publisher) moveUnstorable() {
 	if len(pb.renamedDirs) == 0 {
 		return

@@ -10,8 +10,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestKilledAfterLettingOut kills a node when a peer has made something of a change that the node has told and not yet
-// written to its index: the change is not taken for one that was made without knowing that.
+// TestKilledAfterLettingOut kills a node when a peer has made something of a change that the node has reported and not
+// yet written to its index: the change is not taken for one that was made without knowing that.
 func TestKilledAfterLettingOut(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "base", "d/in": "inside", "rest": "rest"}
@@ -50,8 +50,8 @@ func TestKilledAfterLettingOut(t *testing.T) {
 	}
 }
 
-// TestPutThatNobodyKnowsOfIsUndone kills a node that has a script's content in place and has told nobody of it. What
-// another node puts there meanwhile meets no conflict.
+// TestPutThatNobodyKnowsOfIsUndone kills a node that has a script's content in place and has notified nobody of it.
+// What another node puts there meanwhile meets no conflict.
 func TestPutThatNobodyKnowsOfIsUndone(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {

@@ -29,5 +29,5 @@ type publisher struct {
 	// The renames that are not published yet.
 	syncing     bool // the watcher is being asked for the events that explain them
 	unflushed   unflushedRenames
-	renamedDirs map[string]string // by old name, those that have shelved entries: see moveUnstorable
+	renamedDirs map[string]string // by old name, those that have unstorable entries: see moveUnstorable
 }

@@ -24,7 +24,7 @@ func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 		}
 	}
 	refuses := func(b *node) { // a disk that has no such names
-		b.on("shelf.probe", func() error { return syscall.EINVAL })
+		b.on("unstorable.probe", func() error { return syscall.EINVAL })
 		b.start()
 	}
 	for _, row := range []struct {
@@ -33,7 +33,7 @@ func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 		first, last string
 	}{
 		{"ignored, the winner last", ignores, "a", "c"}, {"ignored, the winner first", ignores, "c", "a"},
-		{"shelved, the winner last", refuses, "a", "c"}, {"shelved, the winner first", refuses, "c", "a"},
+		{"unstorable, the winner last", refuses, "a", "c"}, {"unstorable, the winner first", refuses, "c", "a"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -52,7 +52,7 @@ func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 			connect(nodes[row.first], b)
 			until(t, "b has heard of one", func() bool { return b.entry(name).Live() })
 			connect(nodes[row.last], b)
-			until(t, "b has told what it made of the two", func() (reported bool) {
+			until(t, "b has reported what it made of the two", func() (reported bool) {
 				b.inLoop(func(r *Replica) {
 					p := r.peers[c.replica().Node()]
 					reported = len(r.peers) == 2 && r.paths.count(inbound) == 0 && r.tree.Get(name).Content == file("of c").Content &&

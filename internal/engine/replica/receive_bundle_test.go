@@ -76,7 +76,7 @@ func TestBundledFilesHaveNoState(t *testing.T) {
 	}
 }
 
-// TestPeerWithoutBundles plays a release before: it must be told each file, with its bytes.
+// TestPeerWithoutBundles plays a release before: it must be sent each file, with its bytes.
 func TestPeerWithoutBundles(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
@@ -183,7 +183,7 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 	n.inLoop(func(r *Replica) {
 		asker := &peer{}
 		dir := r.at("d").first()
-		dir.from = append(dir.from, asker) // which has told of the directory alone
+		dir.from = append(dir.from, asker) // which has announced the directory alone
 		defer func() { dir.from = dir.from[:1] }()
 		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.sessions.LastChange}
 		receive := r.toReceive(r.peers[l.id])

@@ -14,7 +14,7 @@ import (
 	"resonate/syncproto"
 )
 
-// longDistance connects two nodes between which an answer takes long, as they are told.
+// longDistance connects two nodes between which an answer takes long, as they are led to believe.
 func longDistance(a, b *node) *wire {
 	w := newWire(a, b)
 	w.rtt = 100 * time.Millisecond
@@ -22,8 +22,8 @@ func longDistance(a, b *node) *wire {
 	return w
 }
 
-// TestSmallEditNeedsNoAnswer has new and changed small files, and a small new directory, come in at a far peer without
-// it asking for anything: half a round trip is all that they take.
+// TestSmallEditNeedsNoAnswer has new and changed small files, and a small new directory, come in at a distant peer
+// without it asking for anything: half a round trip is all that they take.
 func TestSmallEditNeedsNoAnswer(t *testing.T) {
 	t.Parallel()
 	tr := tree{"f": "before", "d/g": "g"}
@@ -44,8 +44,8 @@ func TestSmallEditNeedsNoAnswer(t *testing.T) {
 	}
 }
 
-// TestDistantPeersAreAskedOverMoreStreams has all streams to a far peer opened before there is work for them, and much
-// fetched over them.
+// TestDistantPeersAreAskedOverMoreStreams has all streams to a distant peer opened before there is work for them, and
+// much fetched over them.
 func TestDistantPeersAreAskedOverMoreStreams(t *testing.T) {
 	t.Parallel()
 	tr := tree{"long": noise(1, 4<<20)}
@@ -93,8 +93,8 @@ func (v *versions) List(_ string, content merkle.Hash) (merkle.BlockList, error)
 	return list, err
 }
 
-// TestEditOfLongFileComesWithItsDifference has a long file changed. The block list, told as the difference to that of
-// the version that the node has, is not asked for; told as the difference to another one, or wrongly, it is.
+// TestEditOfLongFileComesWithItsDifference has a long file changed. The block list, reported as the difference to that
+// of the version that the node has, is not asked for; reported as the difference to another one, or wrongly, it is.
 func TestEditOfLongFileComesWithItsDifference(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -116,7 +116,7 @@ func TestEditOfLongFileComesWithItsDifference(t *testing.T) {
 		if base != "" {
 			a.SetDifference(file(base).Content, from, to)
 			if a.Difference == nil {
-				t.Fatal("the difference is too long to be told")
+				t.Fatal("the difference is too long to be reported")
 			}
 		}
 		l.tells(a)
@@ -124,7 +124,7 @@ func TestEditOfLongFileComesWithItsDifference(t *testing.T) {
 	}
 	for _, step := range []struct {
 		what, text, base string
-		to               string // of which the difference is told
+		to               string // of which the difference is reported
 		lists            int32  // asked for by then; two at a time, the base's for the difference being one
 	}{
 		{"a new file", first, "", "", 1},
@@ -153,7 +153,7 @@ func TestDifferenceIsReported(t *testing.T) {
 	l.meet()
 	next[*syncproto.Root](l)
 	after := changed(before)
-	beside := filepath.Join(t.TempDir(), "f") // a file of this length that is written in place may be told of half written
+	beside := filepath.Join(t.TempDir(), "f") // a file of this length that is written in place may be reported of half written
 	writeFile(t, beside, after)
 	if err := os.Rename(beside, n.path("f")); err != nil {
 		t.Fatal(err)

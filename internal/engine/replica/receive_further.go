@@ -12,7 +12,8 @@ import "slices"
 // maxFurther is how many bundles of one directory are staged at a time. The loop may put them in place in one turn.
 const maxFurther = 4
 
-// mayQueueFurther reports whether b can wait in the queue of a directory. A mount must be told of each file on its way.
+// mayQueueFurther reports whether b can wait in the queue of a directory. A mount must be notified of each file on its
+// way.
 func (rc *receiver) mayQueueFurther(dir string, b *inBundle) bool {
 	return b.contents != nil && !rc.sessions.UsesNotices() &&
 		!slices.ContainsFunc(rc.at(dir).incoming, func(in *incoming) bool { return in.bundle.overlaps(b) })

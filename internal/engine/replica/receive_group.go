@@ -165,7 +165,7 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 }
 
 // namesClash reports whether a staged path could not be written because this disk takes its name for that of another.
-// Then nothing of the directory is staged: applied one by one, the second name is shelved.
+// Then nothing of the directory is staged: applied one by one, the second name is unstorable.
 func namesClash(err error) bool { return errors.Is(err, fs.ErrExist) }
 
 func (rc *receiver) writeGroupPath(w *groupPath, top bool, dir *openDir) (err error) {

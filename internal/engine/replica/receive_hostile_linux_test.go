@@ -289,7 +289,7 @@ func (h *hostile) hear(b []byte) {
 	h.sent = append(h.sent, b...)
 }
 
-// truth is a source of what the member has told of; and, for all else, of zeros.
+// truth is a source of what the member has announced; and, for all else, of zeros.
 type truth struct{}
 
 func (truth) OpenContent(_ string, content merkle.Hash) (syncproto.Content, error) {

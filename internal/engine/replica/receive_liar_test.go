@@ -94,7 +94,7 @@ func (l *liar) meet() {
 	next[*syncproto.Accept](l)
 }
 
-// isMet waits until the liar is told of what changes.
+// isMet waits until the liar is notified of what changes.
 func (l *liar) isMet() {
 	l.t.Helper()
 	until(l.t, "the session has begun", func() (begun bool) {
@@ -227,8 +227,8 @@ func TestAsksForOneSubtreeManyTimes(t *testing.T) {
 	}
 }
 
-// TestTellsOfNodesThatAreNone has a member tell what nodes have seen that nobody ever met: nobody else is told of them,
-// and tombstones do not wait for them.
+// TestTellsOfNodesThatAreNone has a member tell what nodes have seen that nobody ever met: nobody else is notified of
+// them, and tombstones do not wait for them.
 func TestTellsOfNodesThatAreNone(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "g": "g"}), startNode(t, "b", nil)
@@ -313,7 +313,7 @@ func TestHandshakeRefusals(t *testing.T) {
 			row.say(l)
 			l.wantEnd(row.want...)
 			if bye := next[*syncproto.Bye](l); bye.Reason == "" {
-				t.Error("the peer is not told why")
+				t.Error("the peer is not informed why")
 			}
 			n.wantServesOthers()
 		})
@@ -442,7 +442,7 @@ func TestLiesAboutContent(t *testing.T) {
 					}
 				}
 				if !announced["new"] || !announced["victim"] {
-					return "no problem is told"
+					return "no problem is reported"
 				}
 				return ""
 			})
@@ -479,6 +479,6 @@ func TestUnknownMessagesAreSkipped(t *testing.T) {
 		t.Errorf("f: got %q, want x", got)
 	}
 	if !strings.Contains(n.log.String(), "of an unknown kind") {
-		t.Error("the unknown message is not told in the log")
+		t.Error("the unknown message is not reported in the log")
 	}
 }

@@ -208,7 +208,7 @@ func holdsPath(t *testing.T, n *node, last string, names ...string) {
 	})
 }
 
-// TestAuditAfterAKill kills a node: what its index has is in its audit, and that its end is missing is told.
+// TestAuditAfterAKill kills a node: what its index has is in its audit, and that its end is missing is reported.
 func TestAuditAfterAKill(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
@@ -241,7 +241,7 @@ func TestAuditAfterAKill(t *testing.T) {
 	}
 }
 
-// TestAuditAfterStateWasRestored gives a node an old state: what its peer says of its lost past is told as that.
+// TestAuditAfterStateWasRestored gives a node an old state: what its peer says of its lost past is reported as that.
 func TestAuditAfterStateWasRestored(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
@@ -272,7 +272,7 @@ func TestAuditAfterStateWasRestored(t *testing.T) {
 	settled(t, a)
 	w.restore()
 	sameFolders(t, a, b)
-	until(t, "told", func() bool {
+	until(t, "reported", func() bool {
 		return slices.Contains(lines(a.audited(""), nodes), "behind < b by a")
 	})
 	got := lines(a.audited("f"), nodes)
@@ -295,7 +295,7 @@ func TestFullDiskStopsNoSync(t *testing.T) {
 	b.start()
 	connect(a, b)
 	holds(t, tree{"f": "1"}, a, b)
-	until(t, "the user is told", func() bool {
+	until(t, "the user is notified", func() bool {
 		return slices.ContainsFunc(b.status().Problems, func(p control.Problem) bool {
 			return p.Path == auditlog.ProblemPath && strings.Contains(p.Cause, "no space left") && p.Remedy != ""
 		})
@@ -380,7 +380,7 @@ func TestHeldIsAnEvent(t *testing.T) {
 	<-done
 }
 
-// TestLockNotes has what became of locks in the audit, and told as events; what is delegated is only told.
+// TestLockNotes has what became of locks in the audit, and reported as events; what is delegated is only reported.
 func TestLockNotes(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)

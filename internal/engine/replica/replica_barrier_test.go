@@ -9,7 +9,7 @@ import (
 )
 
 // TestNewestIsAskedForOverAThird has a node get a lock after one that it is not connected with: the third, between
-// them, has heard all of that one before it says that it has told all.
+// them, has heard all of that one before it says that it has reported all.
 func TestNewestIsAskedForOverAThird(t *testing.T) {
 	t.Parallel()
 	hub, last, next := startNode(t, "hub", tree{"f": "f"}), startNode(t, "last", nil), startNode(t, "next", nil)
@@ -24,7 +24,7 @@ func TestNewestIsAskedForOverAThird(t *testing.T) {
 			return asks || len(came) > 0
 		})
 		if len(came) > 0 {
-			t.Error("all is told, though who had the lock before was not asked")
+			t.Error("all is reported, though who had the lock before was not asked")
 		}
 	})
 	if err := <-came; err != nil {
@@ -32,8 +32,8 @@ func TestNewestIsAskedForOverAThird(t *testing.T) {
 	}
 }
 
-// TestManyBarriersAtATime has a peer ask far more often to be told all than can be answered by then, as one does on
-// which scripts lock or look for files while much is still to be told: the session lasts.
+// TestManyBarriersAtATime has a peer ask far more often to hear everything than can be answered by then, as one does on
+// which scripts lock or look for files while much is still to be reported: the session lasts.
 func TestManyBarriersAtATime(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)

@@ -42,7 +42,7 @@ func (n *node) check(o control.CheckOptions) (found []string, sum control.CheckS
 			n.t.Logf("check of %s: %+v", n.name, *d)
 			found = append(found, d.Path+": "+d.What)
 			if d.Repaired && d.Repair == "" {
-				n.t.Errorf("%s: mended, and not told how", d.Path)
+				n.t.Errorf("%s: mended, and not reported how", d.Path)
 			}
 		}
 		if r.Summary != nil {
@@ -60,7 +60,7 @@ func (n *node) check(o control.CheckOptions) (found []string, sum control.CheckS
 		n.t.Fatalf("check of %s: %v", n.name, err)
 	}
 	if sum.Differences != len(found) {
-		n.t.Errorf("check of %s: %d differences in the summary, %d told", n.name, sum.Differences, len(found))
+		n.t.Errorf("check of %s: %d differences in the summary, %d reported", n.name, sum.Differences, len(found))
 	}
 	slices.Sort(found)
 	return found, sum
@@ -220,7 +220,7 @@ var damages = []struct {
 	read   bool     // needs -read
 	want   []string // of a check without a daemon
 	heals  bool     // a daemon that starts sees by itself
-	gone   string   // deleted by the repair: the damage cannot be told from a deletion
+	gone   string   // deleted by the repair: the damage cannot be distinguished from a deletion
 }{
 	{name: "changed bytes, same size and mtime", damage: func(n *node) { n.rot("d/a") }, read: true, want: []string{"d/a: content"}},
 	{name: "changed bytes of a long file", damage: func(n *node) { n.rot("long") }, read: true, want: []string{"long: content"}},

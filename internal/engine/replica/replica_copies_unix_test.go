@@ -17,7 +17,7 @@ func TestLinksAreUnstorableOnADiskWithoutThem(t *testing.T) {
 	t.Parallel()
 	files := tree{"d/f": "1", "d/link": "-> f"}
 	a, b, c := startNode(t, "a", files), newNode(t, "b", nil), startNode(t, "c", nil)
-	for _, label := range []safefs.Label{"shelf.probe", "apply.symlink"} {
+	for _, label := range []safefs.Label{"unstorable.probe", "apply.symlink"} {
 		b.on(label, func() error { return syscall.EPERM })
 	}
 	b.start()

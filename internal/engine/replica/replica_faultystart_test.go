@@ -70,7 +70,7 @@ type unlikely struct{ at safefs.Label }
 func (e *unlikely) Error() string { return "failed at " + string(e.at) }
 func (e *unlikely) Unwrap() error { return syscall.EIO }
 
-// TestFolderThatCannotBeLocked has a disk without locks told from another daemon that has the folder.
+// TestFolderThatCannotBeLocked has a disk without locks distinguished from another daemon that has the folder.
 func TestFolderThatCannotBeLocked(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a", tree{"f": "content"})

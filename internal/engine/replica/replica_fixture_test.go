@@ -324,7 +324,7 @@ func writeFile(t testing.TB, full, content string) {
 	}
 }
 
-// readTree reads a folder; a directory is told only where nothing lies in it. What vanishes meanwhile is left out.
+// readTree reads a folder; a directory is reported only where nothing lies in it. What vanishes meanwhile is left out.
 func readTree(t testing.TB, dir string) tree {
 	t.Helper()
 	tr := tree{}

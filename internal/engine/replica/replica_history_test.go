@@ -297,7 +297,7 @@ func TestClockOfAPeerIsReported(t *testing.T) {
 	a.inLoop(func(r *Replica) {
 		p, now := r.peers[b.replica().self], time.Now()
 		if got := p.Skew.Ahead(now); got != 0 || p.Skew == (peer{}).Skew {
-			t.Errorf("skew: got %v, want that the peer has told a time like ours", got)
+			t.Errorf("skew: got %v, want that the peer has reported a time like ours", got)
 		}
 		p.Skew.Heard(now.Add(-time.Hour).UnixMicro(), now)
 		r.sessions.Tend(now)

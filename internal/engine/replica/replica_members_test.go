@@ -42,8 +42,8 @@ func TestForgottenBeforeAKill(t *testing.T) {
 	forgotten(t, "f", a)
 }
 
-// TestForgottenOnAFullDisk has a node forget another while its state cannot be written: that is told, and made good as
-// soon as it can be.
+// TestForgottenOnAFullDisk has a node forget another while its state cannot be written: that is reported, and made good
+// as soon as it can be.
 func TestForgottenOnAFullDisk(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
@@ -63,7 +63,7 @@ func TestForgottenOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if reported := a.problemAt(folder.StateDir); !strings.Contains(reported, "cannot save the member list") {
-		t.Errorf("the user is told %q", reported)
+		t.Errorf("the user is informed %q", reported)
 	}
 	a.inLoop(func(r *Replica) { r.sessions.File.Path = path })
 	until(t, "it is no problem any more", func() bool { return a.problemAt(folder.StateDir) == "" })

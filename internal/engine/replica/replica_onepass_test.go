@@ -48,11 +48,11 @@ func TestPassWatchesOnlyForOtherUsers(t *testing.T) {
 
 func TestWaitFindsLateChangesOfAPeerInAPass(t *testing.T) {
 	t.Parallel()
-	remote, near := startPass(t, tree{"dir/old": "1"}), startNode(t, "near", nil)
-	connect(near, remote)
-	until(t, "the first file", func() bool { return near.has("dir/old", "1") })
+	remote, local := startPass(t, tree{"dir/old": "1"}), startNode(t, "near", nil)
+	connect(local, remote)
+	until(t, "the first file", func() bool { return local.has("dir/old", "1") })
 	remote.write("dir/late", "2")
-	if err := near.r.Load().Wait(t.Context(), ""); err != nil || !near.has("dir/late", "2") {
+	if err := local.r.Load().Wait(t.Context(), ""); err != nil || !local.has("dir/late", "2") {
 		t.Errorf("the wait has ended with %v, and without the peer's change", err)
 	}
 }

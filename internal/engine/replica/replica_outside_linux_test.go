@@ -139,9 +139,9 @@ func (o *outside) checkInside(t testing.TB) {
 	})
 }
 
-// checkSent fails the test where a peer was told the secret.
+// checkSent fails the test where a peer was sent the secret.
 func (o *outside) checkSent(t testing.TB, sent []byte) {
 	if bytes.Contains(sent, o.secret) {
-		t.Error("a peer was told what lies outside")
+		t.Error("a peer was sent what lies outside")
 	}
 }

@@ -87,7 +87,7 @@ func TestResumedIsReported(t *testing.T) {
 	n.pause(0)
 	n.resume()
 	if got := reported.Load(); got != 1 {
-		t.Errorf("after resume: told %d times, want once", got)
+		t.Errorf("after resume: reported %d times, want once", got)
 	}
 	n.pause(time.Millisecond)
 	until(t, "the pause has ended", func() bool { return reported.Load() == 2 })

@@ -110,7 +110,7 @@ type pipe struct {
 	jammed  atomic.Bool   // see ControlBacklog
 	limited atomic.Bool   // see RecvLimited
 	taken   atomic.Int64  // of the room that there is for what this end sends
-	rtt     time.Duration // as it is told to the node; 0: a millisecond
+	rtt     time.Duration // as it is reported to the node; 0: a millisecond
 
 	mu      sync.Mutex
 	streams []*stream // of this end
@@ -118,8 +118,8 @@ type pipe struct {
 
 var _ Link = (*pipe)(nil)
 
-// newPipes returns both ends of a session between the nodes a and b. count, which may be nil, is told the bytes read
-// from block streams.
+// newPipes returns both ends of a session between the nodes a and b. count, which may be nil, is reported the bytes
+// read from block streams.
 func newPipes(a, b members.Key, count func(int) bool) (atA, atB *pipe) {
 	done, once := make(chan struct{}), &sync.Once{}
 	x, y := streamPair(nil)
@@ -189,7 +189,7 @@ type wire struct {
 	blocks atomic.Int64      // bytes that went over block streams
 	onRead func(total int64) // called while blocks are read; may be nil
 	limit  atomic.Int64      // of blocks: beyond it the wire is cut; 0: none
-	rtt    time.Duration     // as it is told to both; 0: a millisecond
+	rtt    time.Duration     // as it is reported to both; 0: a millisecond
 	addr   string            // the same; at a loopback address nothing is compressed
 }
 

@@ -91,7 +91,7 @@ func (h sessionHost) MarkerWritten(err error) {
 
 func (h sessionHost) supplies(path string, e *merkle.Entry) bool {
 	lack := h.r.copies.Lack(path, e)
-	return lack == syncproto.LackNone || lack == syncproto.LackName // the shelf has the content
+	return lack == syncproto.LackNone || lack == syncproto.LackName // the store of unstorable files has the content
 }
 
 func (h sessionHost) Paused() error { return h.r.pause.Refusal() }

@@ -161,7 +161,7 @@ func (n *node) diskHash(p string) (h merkle.Hash) {
 }
 
 // TestRefusedAttributes has a receiver that cannot set attributes: they stay agreed, whatever is done there, and are
-// told.
+// reported.
 func TestRefusedAttributes(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
@@ -188,7 +188,7 @@ func TestRefusedAttributes(t *testing.T) {
 					}
 					return fmt.Sprintf("problems of b: %+v", b.status().Problems)
 				}
-				eventually(t, "the user is told", reported)
+				eventually(t, "the user is notified", reported)
 				b.stays(p)
 				if err := os.Chmod(b.path(p), 0o700); err != nil { // a later edit there
 					t.Fatal(err)
@@ -205,7 +205,7 @@ func TestRefusedAttributes(t *testing.T) {
 				b.end()
 				b.start()
 				w.restore()
-				eventually(t, "the user is told after a restart", reported)
+				eventually(t, "the user is notified after a restart", reported)
 				b.stays(p)
 				b.on("apply.xattrs", nil)
 				a.setXattr(p, "user.tag", "again") // tried again whenever there is a reason

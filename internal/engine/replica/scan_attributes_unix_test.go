@@ -42,13 +42,13 @@ func TestDiskWithOneModeForAll(t *testing.T) {
 	}
 }
 
-// TestDiskWithoutSymlinks has a peer's symbolic link come to a disk that has none: the user is told so.
+// TestDiskWithoutSymlinks has a peer's symbolic link come to a disk that has none: the user is informed so.
 func TestDiskWithoutSymlinks(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1", "link": "-> f"}), startNode(t, "b", nil)
 	b.on("apply.symlink", func() error { return syscall.EPERM })
 	connect(a, b)
-	until(t, "the user is told", func() (reported bool) {
+	until(t, "the user is notified", func() (reported bool) {
 		b.inLoop(func(r *Replica) {
 			p := r.problems.First("link")
 			reported = p != nil && strings.Contains(p.Cause, "does not support symbolic links") && strings.Contains(p.Remedy, "a copy")

@@ -93,14 +93,14 @@ func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at
 				t.Errorf("while a scan reads: got at most %d idle threads, want %d", most, row.threads)
 			}
 			until(t, "the scan is over", func() bool { return n.status().State == "alone" && idleThreads(t) == 0 })
-			aside := newNode(t, "aside", nil) // so that it is not told by its end of writing alone, as what a scan may read
+			aside := newNode(t, "aside", nil) // so that it is not reported by its end of writing alone, as what a scan may read
 			aside.long("edited", min(row.size, 2*longFile))
 			if err := os.Rename(aside.path("edited"), n.path("edited")); err != nil {
 				t.Fatal(err)
 			}
 			until(t, "the edited file is read", func() bool {
 				if got := idleThreads(t); got > 0 {
-					t.Errorf("while a file is read that an event told of: got %d idle threads, want none", got)
+					t.Errorf("while a file is read that an event announced: got %d idle threads, want none", got)
 				}
 				return n.entry("edited").Live()
 			})

@@ -94,7 +94,7 @@ func TestRulesGoLast(t *testing.T) {
 			r.paths.setIncoming(in.path, []*incoming{in})
 			defer r.paths.setIncoming(in.path, nil)
 			if got := r.planner.next(in.path, now).For == reconcile.ForRules; got != row.waits {
-				t.Errorf("told %v ago, last change %v ago: waits %t, want %t", row.reported, row.changed, got, row.waits)
+				t.Errorf("reported %v ago, last change %v ago: waits %t, want %t", row.reported, row.changed, got, row.waits)
 			}
 		})
 	}

@@ -58,7 +58,7 @@ func (sc *scanner) matchRenamed(from, to string, was index.Disk) samefile.Match 
 
 // hasChildOf reports whether the directory at to holds something that was recorded in from. A new directory may reuse
 // the inode of a removed one. For other kinds, size and mtime have already ruled that out. An empty one loses nothing
-// by it, nor does one whose entries are all shelved.
+// by it, nor does one whose entries are all unstorable.
 func (sc *scanner) hasChildOf(from, to string, kind merkle.Kind) bool {
 	if kind != merkle.Dir || !sc.tree.HasLive(from) {
 		return true

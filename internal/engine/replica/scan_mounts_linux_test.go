@@ -33,18 +33,18 @@ func TestOtherFileSystems(t *testing.T) {
 	a.start()
 	connect(a, b)
 	holds(t, tree{"d/f": "f"}, b)
-	until(t, "the user is told", func() bool { return a.problemAt("usb") != "" })
+	until(t, "the user is notified", func() bool { return a.problemAt("usb") != "" })
 	a.write("usb/h", "h")
 
 	mount("d")
 	a.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
-	until(t, "the user is told of the other, too", func() bool { return a.problemAt("d") != "" })
+	until(t, "the user is notified of the other, too", func() bool { return a.problemAt("d") != "" })
 	a.write("e", "e")
 	if err := unix.Unmount(a.path("usb"), 0); err != nil {
 		t.Fatal(err)
 	}
 	a.inLoop(func(r *Replica) { r.scanner.startScan("", false) })
-	until(t, "nobody is told of what is unmounted", func() bool { return a.problemAt("usb") == "" })
+	until(t, "nobody is notified of what is unmounted", func() bool { return a.problemAt("usb") == "" })
 	a.write("usb/i", "i")
 	holds(t, tree{"d/f": "f", "e": "e", "usb/i": "i"}, b)
 	b.write("d/f", "b's")
@@ -134,7 +134,7 @@ func TestSubvolume(t *testing.T) {
 	a.start()
 	connect(a, b)
 	holds(t, tree{"g": "g"}, b)
-	eventually(t, "the user is told", func() string {
+	eventually(t, "the user is notified", func() string {
 		if cause := a.problemAt("sub"); !strings.Contains(cause, "subvolume") {
 			return cause
 		}

@@ -62,7 +62,7 @@ func TestOursStaysHere(t *testing.T) {
 	}
 	for _, path := range a.agreed() {
 		if strings.Contains(path, "my/state/") || own[path] != "" {
-			t.Errorf("%s was told", path)
+			t.Errorf("%s was reported", path)
 		}
 	}
 	want := []string{

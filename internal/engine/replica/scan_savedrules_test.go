@@ -17,7 +17,7 @@ func in16(text string) string {
 }
 
 // TestRulesAsTheyAreSaved saves a rule file in one way after the other, and restarts the node each time: what it leaves
-// out is never sent, and what is not sure is told.
+// out is never sent, and what is not sure is reported.
 func TestRulesAsTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{rule: in16("node_modules/\r\nB*ro\r\n"), "node_modules/x": "x", "Büro": "b", "f": "f"})
@@ -33,7 +33,7 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 		for range 2 {
 			eventually(t, row.name, func() string {
 				if reported := a.problemAt(rule); (reported == "") != (row.reported == "") || !strings.Contains(reported, row.reported) {
-					return "told: " + reported
+					return "reported: " + reported
 				}
 				return ""
 			})
@@ -51,7 +51,7 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 		}
 	}
 	a.write(rule, "node_modules/\n")
-	until(t, "all else is sent again, and nothing is told", func() bool {
+	until(t, "all else is sent again, and nothing is reported", func() bool {
 		return a.problemAt(rule) == "" && slices.Contains(a.agreed(), "Büro") && !slices.Contains(a.agreed(), "node_modules")
 	})
 }
@@ -119,7 +119,7 @@ func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 			t.Errorf("%q: got %q agreed, want f alone", text, got)
 		}
 		if got := a.problemAt(path); (got == "") != (reported == "") || !strings.Contains(got, reported) {
-			t.Errorf("%q: told %q, want %q", text, got, reported)
+			t.Errorf("%q: reported %q, want %q", text, got, reported)
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestSpecialFiles has what cannot be synchronised in the folder: it is told, stays where it is, and hinders nothing
-// else.
+// TestSpecialFiles has what cannot be synchronised in the folder: it is reported, stays where it is, and hinders
+// nothing else.
 func TestSpecialFiles(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -69,7 +69,7 @@ func TestSpecialFiles(t *testing.T) {
 					return false
 				}
 			}
-			until(t, "it is told", reported("d/x"))
+			until(t, "it is reported", reported("d/x"))
 			until(t, "the rest is there", func() bool { return hasContent(b.tree(), "content") && hasContent(b.tree(), "to be replaced") })
 			special := func(p string) {
 				t.Helper()
@@ -82,7 +82,7 @@ func TestSpecialFiles(t *testing.T) {
 			}
 			special("d/x")
 			a.rename("d/x", "d/y") // over a file: that is deleted
-			until(t, "it is told where it is now", reported("d/y"))
+			until(t, "it is reported where it is now", reported("d/y"))
 			until(t, "the file is deleted", func() bool { return !hasContent(b.tree(), "to be replaced") })
 			special("d/y")
 			b.write("d/y", "the peer's") // what comes in does not replace it
@@ -91,13 +91,13 @@ func TestSpecialFiles(t *testing.T) {
 				a.inLoop(func(r *Replica) { waits = len(r.at("d/y").incoming) > 0 && r.at("d/y").incoming[0].local > 2 })
 				return waits
 			})
-			until(t, "it is told", reported("d/y"))
+			until(t, "it is reported", reported("d/y"))
 			if info, err := os.Lstat(a.path("d/y")); err != nil || info.Mode().IsRegular() {
 				t.Errorf("d/y is %v, %v, want it as it was", info, err)
 			}
 			a.remove("d/y")
 			holds(t, tree{"d/file": "content", "d/y": "the peer's"}, a, b)
-			until(t, "nothing is left to be told", func() bool { return len(a.status().Problems) == 0 })
+			until(t, "nothing is left to be reported", func() bool { return len(a.status().Problems) == 0 })
 		})
 	}
 }

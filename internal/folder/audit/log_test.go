@@ -143,11 +143,11 @@ func TestEveryByteIsProven(t *testing.T) {
 			w.proveDropped()
 			// A length that leads beyond the end looks like a record that was cut off there.
 			if torn := i == len(names)-1 && w.torn > 0 && len(got) < len(want); w.broken == nil && !torn {
-				t.Fatalf("%s, byte %d: no break is told", filepath.Base(name), at)
+				t.Fatalf("%s, byte %d: no break is reported", filepath.Base(name), at)
 			}
 			for _, it := range got {
 				if w.broken != nil && it.Number < w.broken.Record && it.Path != want[it.Number-1].Path {
-					t.Fatalf("%s, byte %d: record %d is %q, and the break is told only at %v", filepath.Base(name), at, it.Number, it.Path, w.broken)
+					t.Fatalf("%s, byte %d: record %d is %q, and the break is reported only at %v", filepath.Base(name), at, it.Number, it.Path, w.broken)
 				}
 			}
 			contents[name][at] ^= 0x55
@@ -229,7 +229,7 @@ func TestTornTail(t *testing.T) {
 			}
 			v := wantSound(t, dir, paths("x", left)...)
 			if at := headSize + left*frame; (cut != at || zeros > 0) && cut+zeros > 0 && v.Torn == 0 {
-				t.Errorf("cut at %d, with %d zeros: nothing is told of a torn tail", cut, zeros)
+				t.Errorf("cut at %d, with %d zeros: nothing is notified of a torn tail", cut, zeros)
 			}
 			again, _ := newLog(t, dir)
 			add(t, again, "y", 2)
@@ -310,7 +310,7 @@ func TestOldRecordsAreDropped(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, v := read(t, dir); len(names) > 1 && v.Broken == nil {
-				t.Error("another segment was taken out, and that is not told")
+				t.Error("another segment was taken out, and that is not reported")
 			}
 		})
 	}

@@ -113,7 +113,7 @@ func FuzzReadSegment(f *testing.F) {
 			t.Fatalf("%d of %d bytes are good, with %d records", good, len(b), n)
 		}
 		if w.broken == nil && w.torn == 0 && good != int64(len(b)) {
-			t.Fatalf("%d of %d bytes are good, and nothing is told of the rest", good, len(b))
+			t.Fatalf("%d of %d bytes are good, and nothing is notified of the rest", good, len(b))
 		}
 	})
 }

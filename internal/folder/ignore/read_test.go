@@ -38,7 +38,7 @@ func TestRead(t *testing.T) {
 	} {
 		f, unsure := Read("x", []byte(row.text))
 		if unsure == nil && row.unsure != "" || unsure != nil && (row.unsure == "" || !strings.Contains(unsure.Error(), row.unsure)) {
-			t.Errorf("%s: told %v, want %q", row.name, unsure, row.unsure)
+			t.Errorf("%s: reported %v, want %q", row.name, unsure, row.unsure)
 		}
 		m := New(f, func(string) *File { return nil })
 		for _, path := range []string{"node_modules/", "a/node_modules/", "Büro/a.txt", "a/ソース"} {

@@ -135,7 +135,7 @@ func (k *Known) claim(n *Node, member Member, via string) {
 }
 
 // restore ends the removal of a machine that has been paired again. Its earlier nodes stay removed. Unless that was
-// done here, the user is told that it still has a folder.
+// done here, the user is notified that it still has a folder.
 func (k *Known) restore(m *Machine, here bool) {
 	m.Name, m.Removed = k.freeName(m.Name, m), time.Time{}
 	if here {

@@ -161,7 +161,7 @@ func (r *randomRun) settle() {
 				r.meet(a, b)
 				changed = true
 				if r.sets[a].Digest() != r.sets[b].Digest() && r.mutual(a, b) {
-					r.t.Fatalf("%c and %c told each other everything, and differ", a, b)
+					r.t.Fatalf("%c and %c sent each other everything, and differ", a, b)
 				}
 			}
 		}

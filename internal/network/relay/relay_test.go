@@ -89,19 +89,19 @@ func startNode(t *testing.T, a Address) *testNode {
 }
 
 // connectedNodes returns two nodes, and the two ends of a call from the first to the second.
-func connectedNodes(t *testing.T, address Address) (a, b *testNode, near, remote sshconn.RoutedConn) {
+func connectedNodes(t *testing.T, address Address) (a, b *testNode, local, remote sshconn.RoutedConn) {
 	t.Helper()
 	a, b = startNode(t, address), startNode(t, address)
 	if err := b.Await(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	near, err := a.Call(t.Context(), b.id)
+	local, err := a.Call(t.Context(), b.id)
 	if err != nil {
 		t.Fatal(err)
 	}
 	remote = <-b.accepted
-	t.Cleanup(func() { near.Close(); remote.Close() })
-	return a, b, near, remote
+	t.Cleanup(func() { local.Close(); remote.Close() })
+	return a, b, local, remote
 }
 
 // send checks that size random bytes arrive.
@@ -119,12 +119,12 @@ func send(t *testing.T, from, to net.Conn, size int) {
 
 func TestCall(t *testing.T) {
 	s, address := startRelay(t, DefaultLimits)
-	a, b, near, remote := connectedNodes(t, address)
-	if got := near.RemoteAddr().String(); near.Route() != sshconn.Relayed || got != "relay/"+address.HostPort {
-		t.Errorf("got route %s from %s, want the relay", near.Route(), got)
+	a, b, local, remote := connectedNodes(t, address)
+	if got := local.RemoteAddr().String(); local.Route() != sshconn.Relayed || got != "relay/"+address.HostPort {
+		t.Errorf("got route %s from %s, want the relay", local.Route(), got)
 	}
-	send(t, near, remote, 4<<20)
-	send(t, remote, near, 1)
+	send(t, local, remote, 4<<20)
+	send(t, remote, local, 1)
 	if a.MayPunch(b.id) {
 		t.Error("the caller would punch again at once")
 	}
@@ -134,7 +134,7 @@ func TestCall(t *testing.T) {
 	if _, err := a.Call(t.Context(), sshconn.NodeID{1}); !errors.Is(err, ErrAbsent) {
 		t.Errorf("call of an unknown node: got %v, want ErrAbsent", err)
 	}
-	near.Close()
+	local.Close()
 	if _, err := remote.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("after the other end has closed: got %v, want EOF", err)
 	}
@@ -159,12 +159,12 @@ func TestWrongAddress(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	s, address := startRelay(t, Limits{Nodes: 2, Pairs: 1, Rate: 1 << 20})
-	a, b, near, remote := connectedNodes(t, address)
+	a, b, local, remote := connectedNodes(t, address)
 	wantError(t, startNode(t, address).Await(t.Context()), errTooManyNodes.Error())
 	_, err := a.Call(t.Context(), b.id)
 	wantError(t, err, errTooManyPairs.Error())
 	began := time.Now()
-	send(t, near, remote, 256<<10)
+	send(t, local, remote, 256<<10)
 	if took := time.Since(began); took < 150*time.Millisecond {
 		t.Errorf("256 KiB took %v at 1 MiB/s", took)
 	}
@@ -200,12 +200,12 @@ func (c fromHost) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IP{192, 0,
 
 // dial connects from 192.0.2.host and sends text. The returned channel is closed when the relay hangs up.
 func (p pipes) dial(host byte, text string) <-chan struct{} {
-	near, remote := net.Pipe()
+	local, remote := net.Pipe()
 	p.conns <- fromHost{remote, host}
 	closed := make(chan struct{})
-	go io.WriteString(near, text)
+	go io.WriteString(local, text)
 	go func() {
-		io.Copy(io.Discard, near)
+		io.Copy(io.Discard, local)
 		close(closed)
 	}()
 	synctest.Wait()

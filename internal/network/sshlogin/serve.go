@@ -17,7 +17,7 @@ const maxStreams = 8
 // errSessionEnded stops the other streams when one of the kind Node has ended.
 var errSessionEnded = errors.New("the session has ended")
 
-// Serve is the far side of a login. It calls answer for each stream, in a goroutine of its own. It returns when the
+// Serve is the remote side of a login. It calls answer for each stream, in a goroutine of its own. It returns when the
 // input or a stream of the kind Node has ended, or with the first error of answer. The process must then exit, which
 // tells the other side the reason, and ends a goroutine that still reads from in.
 func Serve(ctx context.Context, in io.Reader, out io.Writer, answer func(context.Context, Kind, net.Conn) error) error {

@@ -39,7 +39,7 @@ type Pool struct {
 	// KeepRefusals says that a login that the server has refused is not tried again. Many servers ban a client that
 	// fails a few times in a row.
 	KeepRefusals bool
-	// OnePass says that the logins end after one pass. The other machines are told so.
+	// OnePass says that the logins end after one pass. The other machines are informed of that.
 	OnePass bool
 
 	mu        sync.Mutex
@@ -120,8 +120,8 @@ func (p *Pool) use(ctx context.Context, name string, afterHold bool) (*address, 
 
 func (a *address) done() { <-a.turn }
 
-// Open returns the input and output of a request. When the far side fails, a read returns the reason. ctx applies only
-// to the call.
+// Open returns the input and output of a request. When the remote side fails, a read returns the reason. ctx applies
+// only to the call.
 func Open(ctx context.Context, r Request) (net.Conn, error) {
 	p := FromContext(ctx)
 	if p == nil {

@@ -154,9 +154,9 @@ func TestRun(t *testing.T) {
 					if row.old {
 						return nil, errors.ErrUnsupported
 					}
-					near, remote := net.Pipe()
+					local, remote := net.Pipe()
 					go Serve(t.Context(), fake{begun, row.scan, row.publish, row.there}, "id", remote)
-					return near, nil
+					return local, nil
 				}
 				list, err := Run(t.Context(), fake{begun, 0, 0, row.here}, open, nil)
 				if err != nil {
@@ -207,9 +207,9 @@ func TestPassWaitsForTheBasesOfBothSides(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := fake{begun: time.Now()}
 			open := func(context.Context, string) (io.ReadWriteCloser, error) {
-				near, remote := net.Pipe()
+				local, remote := net.Pipe()
 				go Serve(t.Context(), slowBases{f, row.there}, "id", remote)
-				return near, nil
+				return local, nil
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), row.timeout)
 			defer cancel()

@@ -41,7 +41,7 @@ func (c *Client) authors() string {
 	return "another machine"
 }
 
-// warnOnce fails with the removalWarning, unless the user was told so before.
+// warnOnce fails with the removalWarning, unless the user has seen it before.
 func (c *Client) warnOnce(ctx context.Context) error {
 	warning := c.removalWarning(ctx)
 	path := filepath.Join(c.dir, roundsDir, warnedFile)

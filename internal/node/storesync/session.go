@@ -29,9 +29,9 @@ func (p *play) run(outer context.Context) (applied bool, _ error) {
 	defer end(nil)
 	ctx, stop := timers.WithIdleTimeout(ctx, patience)
 	defer stop()
-	near, remote := net.Pipe()
+	local, remote := net.Pipe()
 	l := &link{ctx: ctx, key: p.s.o.Keys.Member, control: remote, source: &source{ctx, p.s, end}}
-	c := &conversation{play: p, conn: syncproto.NewConn(near), joined: make(chan struct{}), feed: newFeed()}
+	c := &conversation{play: p, conn: syncproto.NewConn(local), joined: make(chan struct{}), feed: newFeed()}
 	c.conn.Plain = func() bool { return true }
 	var refusal error
 	var running sync.WaitGroup
@@ -93,13 +93,13 @@ func (l *link) OpenBlocks(context.Context) (io.ReadWriteCloser, error) {
 	if l.ctx.Err() != nil {
 		return nil, syncproto.ErrClosed
 	}
-	near, remote := net.Pipe()
+	local, remote := net.Pipe()
 	l.streams.Go(func() {
 		defer remote.Close()
 		defer context.AfterFunc(l.ctx, func() { remote.Close() })()
 		_ = syncproto.Serve(remote, l.source) // the replica opens another stream
 	})
-	return near, nil
+	return local, nil
 }
 
 func (l *link) AcceptBlocks(ctx context.Context) (io.ReadWriteCloser, error) {

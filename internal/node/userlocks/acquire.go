@@ -203,7 +203,7 @@ func (l *Locker) keep(q control.LockRequest, held *lockservice.Lock, begun, gran
 	return o.lock
 }
 
-// explain converts an error of the desk into one of the API.
+// explain converts an error of the lock service into one of the API.
 func (l *Locker) explain(ctx context.Context, q control.LockRequest, err error) error {
 	var refused *lockservice.RefusedError
 	switch {

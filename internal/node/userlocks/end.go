@@ -11,7 +11,7 @@ import (
 	"resonate/locking/lockservice"
 )
 
-// follow waits for a lock to end, and records how. It also returns when the desk stops, which ends all locks.
+// follow waits for a lock to end, and records how. It also returns when the lock service stops, which ends all locks.
 func (l *Locker) follow(id locking.RequestID, o *ownLock) {
 	select {
 	case <-o.ended.Done:

@@ -41,7 +41,7 @@ func (n *Notes) Run(ctx context.Context) error {
 // Flush forwards the notes that are still queued at shutdown.
 func (n *Notes) Flush() { n.replica.NoteLocks(n.own.take()) }
 
-// A noteQueue buffers notes, so that the desk does not wait for the replica.
+// A noteQueue buffers notes, so that the lock service does not wait for the replica.
 type noteQueue struct {
 	mu   sync.Mutex
 	list []lockNote

@@ -100,7 +100,7 @@ func (ds *documents) load() {
 	}
 }
 
-// checkInterval is how often the locks of an earlier run are checked. The desk does not report their end.
+// checkInterval is how often the locks of an earlier run are checked. The lock service does not report their end.
 const checkInterval = 5 * time.Second
 
 // resume takes over the locks of an earlier run. It returns when they have all ended, or ctx has.

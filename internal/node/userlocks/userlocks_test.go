@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// newTestLocker runs a desk, and returns its locks.
+// newTestLocker runs a lock service, and returns its locks.
 func newTestLocker(t *testing.T, number byte) *Locker {
 	t.Helper()
 	id := locking.NodeID{number}
@@ -133,7 +133,7 @@ func TestLockOfManyDays(t *testing.T) {
 		}
 		claims, err := leader.lockService.Claims(t.Context(), scopeOf(lock.Resource))
 		if err != nil || len(claims) != 1 || claims[0].Remaining != ttl || time.Until(*lock.Expires) < ttl-time.Minute {
-			t.Errorf("%s: told that it is held until %v; the table has %+v, %v", name, lock.Expires, claims, err)
+			t.Errorf("%s: reported that it is held until %v; the table has %+v, %v", name, lock.Expires, claims, err)
 		}
 	}
 }
@@ -240,14 +240,14 @@ func leaderAndClient(t *testing.T) (leader, client *Locker) {
 	t.Cleanup(func() { cancel(); wg.Wait() })
 	to := func(from, to *Locker) lockservice.Opener {
 		return func(_ context.Context, kind lockservice.Kind) (io.ReadWriteCloser, error) {
-			near, remote := net.Pipe()
+			local, remote := net.Pipe()
 			wg.Go(func() {
 				if to.lockService.Accept(ctx, from.self, kind, remote) != nil {
 					remote.Close()
 				}
 			})
-			context.AfterFunc(ctx, func() { near.Close(); remote.Close() })
-			return near, nil
+			context.AfterFunc(ctx, func() { local.Close(); remote.Close() })
+			return local, nil
 		}
 	}
 	wg.Go(func() { a.lockService.ServePeer(ctx, b.self, to(a, b)) })

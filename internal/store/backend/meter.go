@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// piece is the most bytes that a Meter is told about at once.
+// piece is the most bytes that a Meter counts at once.
 const piece = 32 << 10
 
 // A Meter lets the user of a backend count its traffic, and limit it. Each function may be nil, and is called

@@ -62,9 +62,9 @@ func inBubble(t *testing.T, m backend.Meter, s script) *bucket {
 		if addr != "mock.invalid:80" {
 			t.Errorf("dialed %s", addr)
 		}
-		near, remote := net.Pipe()
+		local, remote := net.Pipe()
 		l <- remote
-		return near, nil
+		return local, nil
 	}
 	return b
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // placeholder is the host and the bucket that minio-go is given. It would replace Amazon's hosts by others, so it is
-// told neither the real address nor the keys. The transport addresses and signs each request.
+// given neither the real address nor the keys. The transport addresses and signs each request.
 const placeholder = "store.invalid"
 
 const (

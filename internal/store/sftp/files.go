@@ -60,7 +60,7 @@ func (f files) SyncDir(name string) error {
 	} else if err != nil {
 		return err
 	}
-	dir.Sync() // its error cannot be told from that of a file system without this call
+	dir.Sync() // its error cannot be distinguished from that of a file system without this call
 	return dir.Close()
 }
 

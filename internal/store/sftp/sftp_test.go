@@ -71,13 +71,13 @@ func openMock(t *testing.T, meter backend.Meter) (*mock, backend.Backend) {
 	m := &mock{files: sftp.InMemHandler()}
 	m.files.FileGet = readers{m.files.FileGet}
 	m.server = newServer(sshlogin.Target{Host: "mock"}, func(context.Context) (io.ReadWriteCloser, error) {
-		near, remote := net.Pipe()
+		local, remote := net.Pipe()
 		server := sftp.NewRequestServer(mockConn{remote, m, m.dials.Add(1)}, m.files)
 		go func() {
 			server.Serve()
 			m.ended.Add(1)
 		}()
-		return clientConn{near, m}, nil
+		return clientConn{local, m}, nil
 	})
 	b := m.server.backend("/store", meter)
 	t.Cleanup(func() { b.Close() })

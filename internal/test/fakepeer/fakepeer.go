@@ -48,12 +48,12 @@ type Files map[string]string
 // Source returns a source whose block streams serve the files.
 func (f Files) Source() *transfer.Source {
 	open := func() (io.ReadWriteCloser, error) {
-		near, remote := net.Pipe()
+		local, remote := net.Pipe()
 		go func() {
 			defer remote.Close()
 			_ = syncproto.Serve(remote, f) // it ends when the stream is closed
 		}()
-		return near, nil
+		return local, nil
 	}
 	return transfer.NewSource(transfer.Link{Open: open, RTT: link{}.RTT, Plain: func() bool { return true }, Cancel: func(error) {}})
 }

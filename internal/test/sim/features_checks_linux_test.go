@@ -18,12 +18,12 @@ import (
 
 // views are what a feature script can check at a node. Each is a list of words.
 var views = map[string]func(n *node, path string) []string{
-	"files":   func(n *node, _ string) []string { return n.entries(list(n.dir)) },
-	"temps":   func(n *node, _ string) []string { return n.entries(list(n.abs(folder.TmpDir))) },
-	"far":     func(n *node, _ string) []string { return slices.Collect(maps.Keys(n.notDownloaded(""))) },
-	"synced":  func(n *node, _ string) []string { return n.treePaths(false) },
-	"deleted": func(n *node, _ string) []string { return n.treePaths(true) },
-	"status":  func(n *node, _ string) []string { return fields(n.status()) },
+	"files":          func(n *node, _ string) []string { return n.entries(list(n.dir)) },
+	"temps":          func(n *node, _ string) []string { return n.entries(list(n.abs(folder.TmpDir))) },
+	"not-downloaded": func(n *node, _ string) []string { return slices.Collect(maps.Keys(n.notDownloaded(""))) },
+	"synced":         func(n *node, _ string) []string { return n.treePaths(false) },
+	"deleted":        func(n *node, _ string) []string { return n.treePaths(true) },
+	"status":         func(n *node, _ string) []string { return fields(n.status()) },
 	"held": func(n *node, _ string) []string {
 		return wordsOf(n.status().Held, func(h control.Held) string { return h.Path + "=" + h.Kind })
 	},

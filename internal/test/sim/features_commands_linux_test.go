@@ -202,16 +202,16 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 			_, err := set.Forget(id, time.Now())
 			return err
 		})
-	case "far-rm":
+	case "remote-rm":
 		return r.RemoveElsewhere(path)
-	case "far-truncate":
+	case "remote-truncate":
 		return r.EmptyElsewhere(path)
-	case "far-chmod":
+	case "remote-chmod":
 		mode, err := strconv.ParseUint(s.arg(1), 8, 32)
 		return r.SetElsewhere(path, new(uint32(mode)), nil), err
-	case "far-move-over":
+	case "remote-move-over":
 		return nil, r.RenameOver(ctx, path, s.arg(1))
-	case "far-move":
+	case "remote-move":
 		return nil, r.Rename(ctx, path, s.arg(1))
 	case "base": // of the first conflict copy
 		copies, _ := filepath.Glob(n.abs(path) + ".conflict-*") // without one the daemon answers

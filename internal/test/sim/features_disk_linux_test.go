@@ -21,7 +21,7 @@ import (
 
 func init() {
 	views["links"] = func(n *node, _ string) []string { return n.hardLinks() }
-	views["shelf"] = func(n *node, _ string) []string { return n.entries(list(n.abs(folder.UnstorableDir))) }
+	views["unstorable"] = func(n *node, _ string) []string { return n.entries(list(n.abs(folder.UnstorableDir))) }
 	views["modes"] = func(n *node, _ string) (all []string) {
 		for path, f := range list(n.dir) {
 			all = append(all, fmt.Sprintf("%s=%o", path, f.mode.Perm()))

@@ -23,7 +23,7 @@ func TestRandomGuests(t *testing.T) { searchSeeds(t, drawGuests, runsOr(5)) }
 // A guest is a machine that the first node admits read-only.
 type guest struct {
 	*node
-	// A rogue runs as a full member would. It is never told that it is a guest, and it sends every kind of message.
+	// A rogue runs as a full member would. It is never notified that it is a guest, and it sends every kind of message.
 	rogue   bool
 	lines   []*cable
 	written map[string]bool // the lines that its user has written, and has not done away with
@@ -197,7 +197,7 @@ func (g *guest) differs(files listing) error {
 // tamper returns the control stream for a rogue's end of a session. It hides from the rogue what it is, acknowledges
 // its changes, and adds messages of its own.
 func (g *guest) tamper(l *link) io.ReadWriteCloser {
-	near, remote := net.Pipe()
+	local, remote := net.Pipe()
 	rogue, member := syncproto.NewConn(remote), syncproto.NewConn(l.control)
 	var root syncproto.Root
 	relay := func(from, to *syncproto.Conn, keep func(syncproto.Message) bool) {
@@ -242,7 +242,7 @@ func (g *guest) tamper(l *link) io.ReadWriteCloser {
 			return true
 		})
 	})
-	return near
+	return local
 }
 
 // forgeries returns a message of each kind, such that it would do harm if a member sent it.

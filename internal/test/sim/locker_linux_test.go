@@ -25,7 +25,7 @@ func (c *cluster) atOnce(times int, f func(i int, d *daemon)) {
 	c.clients.Wait()
 }
 
-// Of twenty uploads of a new path one succeeds, and the others are told its version.
+// Of twenty uploads of a new path one succeeds, and the others get its version.
 func TestOneUploadCreates(t *testing.T) {
 	scenario(t, threeLockers, func(c *cluster) {
 		versions, errs := make([]control.FileVersion, 20), make([]error, 20)

@@ -16,7 +16,7 @@ func TestManyNodesAgreeOnMembers(t *testing.T) {
 		}
 		c.play("agree")
 		first := c.nodes[0].daemon.replica
-		for _, name := range []string{"told at once", "told after a rest"} {
+		for _, name := range []string{"reported at once", "reported after a rest"} {
 			c.must(first.ChangeMembers(c.ctx, func(s *members.Set) error {
 				_, err := s.Profile(name, nil, false, time.Now())
 				return err

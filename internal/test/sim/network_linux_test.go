@@ -38,7 +38,7 @@ func (w *cable) cut(length time.Duration) {
 	}
 }
 
-// stall lets nothing arrive for a time. The session lasts, and neither node is told.
+// stall lets nothing arrive for a time. The session lasts, and neither node is notified.
 func (w *cable) stall(length time.Duration) { w.stalledUntil = time.Now().Add(length) }
 
 // carry waits until what was sent at some time arrives. It returns false if done is closed first.
@@ -143,10 +143,10 @@ func (l *link) Room() int                           { return math.MaxInt }
 func (l *link) Keepalives() (sent, received uint64) { return 0, 0 }
 
 func (l *link) OpenBlocks(ctx context.Context) (io.ReadWriteCloser, error) {
-	near, remote := l.streams()
+	local, remote := l.streams()
 	select {
 	case l.other.blocks <- remote:
-		return near, nil
+		return local, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -169,11 +169,11 @@ func (l *link) openLocks(_ context.Context, kind lockservice.Kind) (io.ReadWrite
 	if l.cable.guest != nil && !l.other.met { // package node sets the handlers then
 		return nil, errors.ErrUnsupported
 	}
-	near, remote := l.streams()
+	local, remote := l.streams()
 	l.other.own.on(func() {
 		go l.other.own.lockService.Accept(l.other.ctx, locking.NodeID(l.other.Peer()), kind, remote) // synctest waits for it
 	})
-	return near, nil
+	return local, nil
 }
 
 // A stream is one end of a pipe with a delay. The other end learns of a close after all that was sent before it.
@@ -194,10 +194,10 @@ type packet struct {
 // window is how many packets may be on their way in a stream.
 const window = 64
 
-func (l *link) streams() (near, remote *stream) {
-	near, remote = l.newStream(), l.other.newStream()
-	near.other, remote.other = remote, near
-	return near, remote
+func (l *link) streams() (local, remote *stream) {
+	local, remote = l.newStream(), l.other.newStream()
+	local.other, remote.other = remote, local
+	return local, remote
 }
 
 func (l *link) newStream() *stream {

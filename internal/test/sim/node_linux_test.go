@@ -71,10 +71,10 @@ type daemon struct {
 	store       *storesync.Store     // nil: the cluster has none
 	process     *kernel.Process
 	kernel      lockstep.Kernel
-	ctx         context.Context // ends when it is told to stop, or is killed
+	ctx         context.Context // ends when it is asked to stop, or is killed
 	stop        context.CancelFunc
 	serving     bool
-	ending      bool // it has been told to stop, and may still be serving
+	ending      bool // it has been asked to stop, and may still be serving
 	killed      bool
 
 	storeHistory storehistory.Opener

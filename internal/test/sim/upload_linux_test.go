@@ -66,7 +66,7 @@ func isChanged(err error, current string) bool {
 	return errors.As(err, &changed) && changed.Current.Size == int64(len(current))
 }
 
-// A script is told that a file exists only when a majority has that file. Otherwise it could be lost with its node.
+// A script is notified that a file exists only when a majority has that file. Otherwise it could be lost with its node.
 func TestUploadIsTooLateOnlyForWhatStays(t *testing.T) {
 	level.E2E(t)
 	scenario(t, threeVoters, func(c *cluster) {

@@ -105,7 +105,7 @@ func (w *worker) start() error {
 	if err != nil {
 		return err
 	}
-	near, remote, err := os.Pipe()
+	local, remote, err := os.Pipe()
 	if err != nil {
 		return err
 	}
@@ -113,9 +113,9 @@ func (w *worker) start() error {
 	w.output.Reset()
 	cmd.Stderr, cmd.ExtraFiles = &w.output, []*os.File{remote}
 	if err := cmd.Start(); err != nil {
-		return errors.Join(err, near.Close())
+		return errors.Join(err, local.Close())
 	}
-	w.process, w.pipe, w.orders, w.outcomes = cmd, near, gob.NewEncoder(stdin), gob.NewDecoder(near)
+	w.process, w.pipe, w.orders, w.outcomes = cmd, local, gob.NewEncoder(stdin), gob.NewDecoder(local)
 	return nil
 }
 

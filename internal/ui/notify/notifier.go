@@ -62,7 +62,7 @@ func (t *Notifier) TrayName() string { return "local.resonate.Tray.x" + digest(t
 func digest(text string) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(text))) }
 
 // Note takes the news of a folder, and reports whether there is something to tell. What a folder has at its first call
-// counts as told, except unique notices: an offer arrives when a machine starts, and maybe before its tray.
+// counts as shown, except unique notices: an offer arrives when a machine starts, and maybe before its tray.
 func (t *Notifier) Note(folder string, news traystate.Alerts, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,7 +107,7 @@ func merge(list []traystate.Notice, n traystate.Notice) []traystate.Notice {
 	return append(list, n)
 }
 
-// Drop forgets what is to be told, because another process tells it.
+// Drop forgets what is to be shown, because another process shows it.
 func (t *Notifier) Drop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

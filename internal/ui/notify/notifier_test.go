@@ -66,7 +66,7 @@ func TestTeller(t *testing.T) {
 		{"old news", "a: held 3; tell", nil},
 		{"once", "a:; a: held; tell; a: held; tell; later; a: held; tell", []string{"held /a"}},
 		{"a second occasion", "a:; a: held; tell; a:; later; a: held; tell", []string{"held /a", "held /a"}},
-		{"over before it is told", "a:; a: held; a:; tell", nil},
+		{"over before it is reported", "a:; a: held; a:; tell", nil},
 		{"more conflicts", "a: 2; a: 3; a: 5; tell", []string{"a: 3" + many}},
 		{"fewer conflicts", "a: 3; a: 2; tell; a: 3; tell", []string{one}},
 		{"conflicts trickle in", "a:; a: 1; tell; a: 2; tell; later; a: 3; tell", []string{one, "instead of 1: a: 2" + many, one}},

@@ -173,7 +173,7 @@ func TestNothingIsAskedWhileNobodyLooks(t *testing.T) {
 	line, err := bufio.NewReader(resp.Body).ReadString('\n')
 	// Of a daemon that has no answer to all there is less to see. The page takes lists for lists.
 	if err != nil || !strings.HasPrefix(line, `data: {"key":"node","status":{`) || strings.Contains(line, ":null") {
-		t.Errorf("told %q, %v", line, err)
+		t.Errorf("reported %q, %v", line, err)
 	}
 	<-d.came
 	resp.Body.Close()

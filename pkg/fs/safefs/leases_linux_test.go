@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestTryLeases has a file system that never grants a lease told from one on which somebody writes.
+// TestTryLeases has a file system that never grants a lease distinguished from one on which somebody writes.
 func TestTryLeases(t *testing.T) {
 	for _, row := range []struct {
 		name  string

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestLock has a lock refused because of another holder, and told from one that cannot be had for another reason.
+// TestLock has a lock refused because of another holder, and distinguished from one that cannot be had for another
+// reason.
 func TestLock(t *testing.T) {
 	eachOpener(t, func(t *testing.T, r *Root, dir string) {
 		write(t, dir+"/d/lock", "")

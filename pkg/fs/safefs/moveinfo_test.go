@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What stands at a path after a move is told as Lstat tells it.
+// What stands at a path after a move is reported as Lstat tells it.
 func TestMovesTell(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "a"), "a")
@@ -61,6 +61,6 @@ func TestBorn(t *testing.T) {
 		t.Errorf("made at %d by now, %v; want %d", now, err, first)
 	}
 	if _, err := r.BirthTime("a"); err == nil {
-		t.Error("of what is not there the same is told")
+		t.Error("of what is not there the same is reported")
 	}
 }

@@ -15,5 +15,5 @@ func (p place) born() (int64, error) {
 	return 0, err
 }
 
-// refresh does nothing: this system cannot be told to drop a cached stat.
+// refresh does nothing: this system cannot be asked to drop a cached stat.
 func (p place) refresh() {}

@@ -22,7 +22,7 @@ func TestWriteFile(t *testing.T) {
 		info, err := r.WriteFile("test", name, []byte(name), mode, mtime)
 		must(t, err)
 		if there, err := r.Lstat(name); err != nil || there != info || info.Mode != mode || info.MTime != mtime || info.Size != int64(len(name)) {
-			t.Errorf("%s: made %+v, told %+v, %v, want mode %o and mtime %d", name, there, info, err, mode, mtime)
+			t.Errorf("%s: made %+v, reported %+v, %v, want mode %o and mtime %d", name, there, info, err, mode, mtime)
 		}
 		must(t, os.Chmod(dir+"/"+name, 0o600))
 		if got, err := os.ReadFile(dir + "/" + name); string(got) != name || err != nil {

@@ -117,8 +117,8 @@ func (s *searcher) middle(in box, exact bool) splitPoint {
 	}
 }
 
-// stepForward advances each forward path by one step. If meet is set, it returns where one meets a backward path. far
-// reports whether one had a long slide.
+// stepForward advances each forward path by one step. If meet is set, it returns where one meets a backward path.
+// longMatch reports whether one had a long slide.
 func (s *searcher) stepForward(in box, meet bool) (met *splitPoint, longMatch bool) {
 	f, other := &s.forward, &s.backward
 	f.widen(in, -1)

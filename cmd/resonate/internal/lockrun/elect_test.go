@@ -39,7 +39,7 @@ func TestTurnOutlivesDaemon(t *testing.T) {
 		g := &Guard{Console: terminal.Console{Err: &reported}, locker: r}
 		held, err := awaitTurn(t.Context(), g, control.LockRequest{Resource: control.Resource{Name: "x"}, TTL: time.Minute})
 		if err != nil || held.ID != "granted" {
-			t.Errorf("got %q, %v; want the lock in the end; told:\n%s", held.ID, err, &reported)
+			t.Errorf("got %q, %v; want the lock in the end; reported:\n%s", held.ID, err, &reported)
 		}
 	})
 }

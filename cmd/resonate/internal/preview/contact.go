@@ -81,7 +81,7 @@ func (c Contact) BeforeSync(ctx context.Context, named []string, checks *Checks)
 			return err
 		}
 	}
-	for _, addr := range known { // after all questions: the far side does not wait long
+	for _, addr := range known { // after all questions: the remote side does not wait long
 		checks.start(ctx, l, addr, c.attended() || c.mayReplace(l, addr))
 	}
 	return nil

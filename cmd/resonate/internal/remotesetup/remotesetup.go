@@ -129,7 +129,7 @@ func MakeFolder(ctx context.Context, addr string) error {
 
 const mkdirScript = `mkdir -- "$1"`
 
-// Answer is the far side of Probe and MakeFolder, for the folder dir.
+// Answer is the remote side of Probe and MakeFolder, for the folder dir.
 func Answer(ctx context.Context, kind sshlogin.Kind, dir string, out io.Writer) error {
 	script, known := map[sshlogin.Kind]string{sshlogin.Probe: probeScript, sshlogin.MakeFolder: mkdirScript}[kind]
 	if !known {

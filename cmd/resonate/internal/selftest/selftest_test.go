@@ -362,7 +362,7 @@ func TestContest(t *testing.T) {
 			t.Errorf("flags: got %v, want %v", s.flags, TwoHolders)
 		}
 		if len(s.findings) > 2*mostAlike {
-			t.Errorf("%d findings are told, want a few", len(s.findings))
+			t.Errorf("%d findings are reported, want a few", len(s.findings))
 		}
 	})
 }

@@ -13,11 +13,11 @@ type Put struct {
 	intent.Change
 	Content *Content // for a file; for a symlink, Prepare fills it. nil: there is none
 
-	Expect  index.Disk // what is at the path; zero: nothing
-	HasOld  bool       // a file that matches Expect must have the content Old
-	InPlace bool       // that file or symlink stays, and only gets the entry's metadata
-	Shelved bool       // the disk cannot store the entry, so the path is only cleared
-	Away    string     // the temporary name for a file that is removed
+	Expect     index.Disk // what is at the path; zero: nothing
+	HasOld     bool       // a file that matches Expect must have the content Old
+	InPlace    bool       // that file or symlink stays, and only gets the entry's metadata
+	Unstorable bool       // the disk cannot store the entry, so the path is only cleared
+	Away       string     // the temporary name for a file that is removed
 
 	Dirs     *safefs.Survey // the open directories of its group, or nil
 	NoWriter bool           // the group has just found that no program has the file at the path open for writing
@@ -41,7 +41,7 @@ const (
 // Action returns what has to be done.
 func (p *Put) Action() Action {
 	want, have := p.Entry.Kind, p.Expect.Kind
-	if p.Shelved {
+	if p.Unstorable {
 		want = merkle.Tombstone
 	}
 	switch {
@@ -110,7 +110,7 @@ func (p *Prepared) prepare() error {
 		}
 		return pl.Intend(intent.Delete(p.Change, p.Away))
 	case RemoveDir:
-		if p.Entry.Live() && !p.Shelved { // so that the flush covers the file
+		if p.Entry.Live() && !p.Unstorable { // so that the flush covers the file
 			return p.intendPut()
 		}
 		return pl.Intend(intent.Delete(p.Change, ""))

@@ -37,7 +37,7 @@ func Run(f *folder.Folder, t *tempfiles.Manager, log *slog.Logger) (l Limits) {
 		log.Debug("cannot determine whether this file system supports leases", "dir", dir, "cause", err)
 	}
 	l.HidesOpenFiles = hidesOpenFiles(f, t)
-	if l.FoldsNames, err = f.Root.FoldsNames("shelf.probe", folder.TmpDir); err != nil {
+	if l.FoldsNames, err = f.Root.FoldsNames("unstorable.probe", folder.TmpDir); err != nil {
 		log.Warn("cannot determine how this file system compares names", "dir", dir, "cause", err)
 	}
 	if l.FoldsNames {
@@ -72,7 +72,7 @@ func MayBeName(err error) bool {
 // Name tries to create a file with a name, and returns an error if the name is refused. folds is Limits.FoldsNames.
 func Name(f *folder.Folder, t *tempfiles.Manager, name string, folds bool) error {
 	at := folder.TmpDir + "/" + name
-	file, err := f.Root.Create("shelf.probe", at, 0o600)
+	file, err := f.Root.Create("unstorable.probe", at, 0o600)
 	if MayBeName(err) {
 		return err
 	}
@@ -91,7 +91,7 @@ func Name(f *folder.Folder, t *tempfiles.Manager, name string, folds bool) error
 			err = ErrRespelled
 		}
 	}
-	t.RemoveOrRetry("shelf.probe", at)
+	t.RemoveOrRetry("unstorable.probe", at)
 	return err
 }
 
@@ -114,31 +114,31 @@ func hidesOpenFiles(f *folder.Folder, t *tempfiles.Manager) bool {
 // symlinks creates a link that leads upward, to nothing, and tries to read it and to set its time.
 func symlinks(f *folder.Folder, t *tempfiles.Manager, l *Limits) {
 	link := f.TempName() + folder.Partial
-	if err := f.Root.Symlink("shelf.probe", "../probe", link); err != nil {
+	if err := f.Root.Symlink("unstorable.probe", "../probe", link); err != nil {
 		l.NoSymlinks = folder.LacksSymlinks(err)
 		return
 	}
-	defer t.RemoveOrRetry("shelf.probe", link)
+	defer t.RemoveOrRetry("unstorable.probe", link)
 	_, err := f.Root.Readlink(link)
 	l.NoOutwardLinks = errors.Is(err, fs.ErrPermission)
-	f.NoLinkTimes = folder.Absent(f.Root.SetMTime("shelf.probe", link, 0))
+	f.NoLinkTimes = folder.Absent(f.Root.SetMTime("unstorable.probe", link, 0))
 }
 
 // hardLinks tries to give a new file a second name. A file system that can do that has inodes, whatever its type,
 // unless it shows the two names as different files, as sshfs does. Such links are of no use.
 func hardLinks(f *folder.Folder, t *tempfiles.Manager) {
 	name, link := f.TempName()+folder.Partial, f.TempName()+folder.Partial
-	file, err := f.Root.Create("shelf.probe", name, 0o600)
+	file, err := f.Root.Create("unstorable.probe", name, 0o600)
 	if err != nil {
 		return
 	}
 	_ = file.Close() // nothing was written
-	defer t.RemoveOrRetry("shelf.probe", name)
-	if err = f.Root.Link("shelf.probe", name, link); err != nil {
+	defer t.RemoveOrRetry("unstorable.probe", name)
+	if err = f.Root.Link("unstorable.probe", name, link); err != nil {
 		f.NoHardLinks = folder.LacksSymlinks(err) // the same errors mean that for hard links
 		return
 	}
-	defer t.RemoveOrRetry("shelf.probe", link)
+	defer t.RemoveOrRetry("unstorable.probe", link)
 	first, err := f.Root.Lstat(name)
 	second, linkErr := f.Root.Lstat(link)
 	f.NoHardLinks = err == nil && linkErr == nil && first.Inode != second.Inode

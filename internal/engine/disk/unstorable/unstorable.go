@@ -1,14 +1,14 @@
 // Package unstorable finds the names that a disk cannot store, and keeps the contents of such files.
 //
 // This disk may be unable to store a synced name. The file system either refuses the name, or treats it as another that
-// exists (FOO and foo, or the two forms of an accented letter). The node shelves such an entry. It adds it to the tree
-// like any other, so that all trees become equal, but does not create the file. It notes that in the record, and
-// reports a problem. A symbolic link on a disk without such links is shelved too. The content is stored on the shelf, a
+// exists (FOO and foo, or the two forms of an accented letter). The node calls such an entry unstorable. It adds it to
+// the tree like any other, so that all trees become equal, but does not create the file. It notes that in the record,
+// and reports a problem. A symbolic link on a disk without such links is unstorable too. The content is set aside in a
 // directory from which the node serves it to peers, and puts it in place once the name is free. Each node decides for
-// itself which of two clashing names is on its disk. It never publishes a change of a shelved path, because a file that
-// is not on disk cannot change.
+// itself which of two clashing names is on its disk. It never publishes a change of an unstorable path, because a file
+// that is not on disk cannot change.
 //
-// IsReserved decides when a shelved name may take the place of its twin.
+// IsReserved decides when an unstorable name may take the place of its twin.
 package unstorable
 
 import (
@@ -47,7 +47,7 @@ type Store struct {
 	noOutwardLinks bool                 // see probe.Limits
 	doubted        map[string]bool      // names that it may refuse although they look plain
 	reserved       map[string]time.Time // until when: see IsReserved
-	contents       map[merkle.Hash]bool // what is on the shelf
+	contents       map[merkle.Hash]bool // what is set aside
 	cluttered      bool                 // some of that may not be needed any more
 }
 
@@ -78,7 +78,7 @@ func (s *Store) MayLackModes() bool {
 // IsLimited reports whether the file system is known not to store all names, or all symbolic links.
 func (s *Store) IsLimited() bool { return s.folds || s.refuses || s.noLinks || s.noOutwardLinks }
 
-// Has reports whether a content is on the shelf.
+// Has reports whether a content is set aside.
 func (s *Store) Has(content merkle.Hash) bool { return s.contents[content] }
 
 // Reserve keeps a name free until a time. A user has renamed or deleted its file, perhaps as one step of a save.
@@ -97,10 +97,10 @@ func (s *Store) ForgetFreed(now time.Time) {
 	maps.DeleteFunc(s.reserved, func(path string, _ time.Time) bool { return !s.IsReserved(path, now) })
 }
 
-// Changed notes that the set of shelved paths has changed, so that the next Clear looks for unneeded contents.
+// Changed notes that the set of unstorable paths has changed, so that the next Clear looks for unneeded contents.
 func (s *Store) Changed() { s.cluttered = true }
 
-// Explain returns why a shelved path cannot be on this disk.
+// Explain returns why an unstorable path cannot be on this disk.
 func (s *Store) Explain(path string) *NameConflict {
 	return cmp.Or(s.Obstacle(path, s.catalog.Tree.Get(path)), &NameConflict{Path: path, Err: probe.ErrRefused})
 }
@@ -131,7 +131,7 @@ func (s *Store) Obstacle(path string, e *merkle.Entry) *NameConflict {
 	return o
 }
 
-// SetLimits gives the shelf the results of the probes.
+// SetLimits gives the store the results of the probes.
 func (s *Store) SetLimits(l probe.Limits) {
 	s.folds, s.refuses, s.noLinks, s.noOutwardLinks = l.FoldsNames, l.RefusesNames, l.NoSymlinks, l.NoOutwardLinks
 }
@@ -148,7 +148,7 @@ func (s *Store) ExactNames() func(path string) bool {
 	}
 }
 
-// Open lists the contents on the shelf. After an unclean boot it checks each against the hash in its name.
+// Open lists the contents that are set aside. After an unclean boot it checks each against the hash in its name.
 func (s *Store) Open(unclean bool) {
 	entries, _ := s.root.ReadDir(folder.UnstorableDir) // what is missing is fetched again
 	var buf []byte
@@ -162,7 +162,7 @@ func (s *Store) Open(unclean bool) {
 			var found merkle.Hash
 			var err error
 			if found, buf, err = s.folder.ContentOf(Path(hash), buf); err != nil || found != hash {
-				s.temps.RemoveOrRetry("shelf.remove", Path(hash))
+				s.temps.RemoveOrRetry("unstorable.remove", Path(hash))
 				continue
 			}
 		}
@@ -256,11 +256,11 @@ func (s *Store) NameConflict(path string) *NameConflict {
 	return nil
 }
 
-// Put moves a fetched temporary file with the given content to the shelf.
+// Put moves a fetched temporary file with the given content to the store of unstorable files.
 func (s *Store) Put(temp string, content merkle.Hash) error {
-	err := s.root.MkdirAll("shelf.mkdir", folder.UnstorableDir, 0o700)
+	err := s.root.MkdirAll("unstorable.mkdir", folder.UnstorableDir, 0o700)
 	if err == nil {
-		err = s.root.Move("shelf.put", temp, Path(content))
+		err = s.root.Move("unstorable.put", temp, Path(content))
 	}
 	if errors.Is(err, fs.ErrExist) {
 		s.temps.RemoveOrRetry("apply.unneeded", temp)
@@ -271,11 +271,11 @@ func (s *Store) Put(temp string, content merkle.Hash) error {
 	return nil
 }
 
-// Path returns where a content is stored on the shelf.
+// Path returns where a content is stored.
 func Path(content merkle.Hash) string { return path.Join(folder.UnstorableDir, content.String()) }
 
-// Clear removes the contents that this node no longer needs from the shelf. The node that wrote such a content has
-// it, or the version that displaced it. Call it when no version is on its way in.
+// Clear removes the contents that this node no longer needs from the store of unstorable files. The node that wrote
+// such a content has it, or the version that displaced it. Call it when no version is on its way in.
 func (s *Store) Clear() {
 	if !s.cluttered {
 		return
@@ -293,7 +293,7 @@ func (s *Store) Clear() {
 	for content := range s.contents {
 		if !needed[content] {
 			delete(s.contents, content)
-			s.temps.RemoveOrRetry("shelf.remove", Path(content))
+			s.temps.RemoveOrRetry("unstorable.remove", Path(content))
 		}
 	}
 }

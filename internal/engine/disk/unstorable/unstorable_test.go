@@ -14,7 +14,7 @@ func newStore(f *fixture.Fixture) *Store {
 	return New(f.Folder, f.Catalog, tempfiles.New(f.Folder, f.Loop, nil), func(string) bool { return true })
 }
 
-// storeOffDisk puts the content of a synced path on the shelf.
+// storeOffDisk puts the content of a synced path on the store of unstorable files.
 func storeOffDisk(t *testing.T, f *fixture.Fixture, s *Store, path, content string) *merkle.Entry {
 	t.Helper()
 	e, temp := fixture.File(content, merkle.NodeID{1}, 1), f.Folder.TempName()
@@ -34,10 +34,10 @@ func TestContentStaysUntilItsFileIsOnDisk(t *testing.T) {
 	s.Changed()
 	s.Clear()
 	if at, ok := s.ContentAt("stays", stays); !ok || f.Read(at) != "1" {
-		t.Errorf("the shelved content is at %q, %v, which has %q", at, ok, f.Read(at))
+		t.Errorf("the unstorable content is at %q, %v, which has %q", at, ok, f.Read(at))
 	}
 	if s.Has(placed.Content) || f.Read(Path(placed.Content)) != "" {
-		t.Error("the content of a file in the folder is still on the shelf")
+		t.Error("the content of a file in the folder is still set aside")
 	}
 }
 
@@ -55,7 +55,7 @@ func TestTornContentIsDroppedAfterAPowerLoss(t *testing.T) {
 func TestObstacleIsTheRefusedDirectory(t *testing.T) {
 	f := fixture.New(t)
 	s := newStore(f)
-	f.FailAt("shelf.probe", syscall.EINVAL) // of the names below, only one is ever probed
+	f.FailAt("unstorable.probe", syscall.EINVAL) // of the names below, only one is ever probed
 	if !s.Doubt("CON") || s.Doubt("CON") {
 		t.Error("Doubt does not report a path exactly once")
 	}
@@ -70,7 +70,7 @@ func TestObstacleIsTheRefusedDirectory(t *testing.T) {
 func TestNameRefusedAsIfItDidNotExist(t *testing.T) {
 	f := fixture.New(t)
 	s := newStore(f)
-	f.FailAt("shelf.probe", syscall.ENOENT)
+	f.FailAt("unstorable.probe", syscall.ENOENT)
 	s.Doubt("why?.md")
 	if o := s.NameConflict("why?.md"); o == nil || o.Cause() != probe.ErrRefused.Error()+`: it contains "?"` {
 		t.Errorf("got %+v, want a refused name", o)

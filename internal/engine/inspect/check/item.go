@@ -19,7 +19,7 @@ func Recorded(cat *catalog.Catalog, path string) Item {
 	if rec := cat.Record(path); rec != nil {
 		it.Disk, it.Suspect = rec.Disk(), rec.Suspect
 	}
-	it.Ignored = cat.IgnoresKnown(path) || cat.Presence(path) == catalog.Shelved
+	it.Ignored = cat.IgnoresKnown(path) || cat.Presence(path) == catalog.Unstorable
 	it.HasBelow = it.Entry.IsDir() || it.Disk.Kind == merkle.Dir || cat.Tree.HasLive(path)
 	return it
 }
@@ -30,7 +30,7 @@ type Item struct {
 	Entry    *merkle.Entry
 	Disk     index.Disk // as recorded
 	Suspect  bool
-	Ignored  bool             // or left out, or shelved
+	Ignored  bool             // or left out, or unstorable
 	Left     bool             // a directory that stays although it was deleted elsewhere
 	HasBelow bool             // something may be recorded below it
 	Info     safefs.Info      // on disk; zero: nothing is there

@@ -145,7 +145,7 @@ func (s *Scan) missing(at place) *dryrun.Item {
 	case presence == catalog.NoVersion, presence == catalog.Evicted:
 	case presence == catalog.Ignored, presence == catalog.Unselected:
 		it.Found, it.Ignored, it.Lacking = nil, true, s.catalog.CurrentDisk(at.path).Kind == 0
-	case presence == catalog.Shelved:
+	case presence == catalog.Unstorable:
 		_, err := s.Folder.Root.Lstat(at.path) // it is found if it only clashes with a name, which may go
 		it.Found, it.Refused, it.Lacking = nil, err != nil, err == nil
 	case presence == catalog.Missing, rec.Ignored:

@@ -22,11 +22,11 @@ import (
 
 // A PathState is the work in progress at a path.
 type PathState struct {
-	Next     string // what the node does next for the path, or waits for
-	Problem  *control.Problem
-	Held     *control.Held
-	Incoming []Incoming
-	Shelved  *unstorable.NameConflict // why this disk cannot store it; nil: it can
+	Next       string // what the node does next for the path, or waits for
+	Problem    *control.Problem
+	Held       *control.Held
+	Incoming   []Incoming
+	Unstorable *unstorable.NameConflict // why this disk cannot store it; nil: it can
 
 	Scanned       bool // the first scan has ended
 	Unpublished   bool // it has a local change that no peer knows
@@ -137,8 +137,8 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *
 		say("not synced", catalog.ClashCause, catalog.ClashRemedy)
 	case w.Held != nil:
 		say("held", w.Held.Cause, w.Held.Remedy)
-	case s.Shelved != nil:
-		say("not here", s.Shelved.Cause(), s.Shelved.Remedy())
+	case s.Unstorable != nil:
+		say("not here", s.Unstorable.Cause(), s.Unstorable.Remedy())
 	case w.Problem != nil:
 		say("not synced", w.Problem.Cause, w.Problem.Remedy)
 	case s.Unsent:

@@ -160,7 +160,7 @@ func (pm *Manager) Warning() string {
 	return text + "changes still sync, without locks"
 }
 
-// EndUses tells the desk that the changes under these scopes are published. Any goroutine may call it.
+// EndUses tells the lock service that the changes under these scopes are published. Any goroutine may call it.
 func (pm *Manager) EndUses(uses []locking.Scope) {
 	if len(uses) > 0 {
 		pm.Locks.EndUse(uses...)

@@ -103,7 +103,7 @@ func (pm *Manager) send(p *permit, now time.Time) (err error) {
 	pm.o.Host.Requested()
 	onAnswer := func(a lockservice.Asked) {
 		f := func() { pm.answered(p, a) }
-		if !pm.o.Loop.TryPost(f) { // the loop is busy, and the desk does not wait for it
+		if !pm.o.Loop.TryPost(f) { // the loop is busy, and the lock service does not wait for it
 			go pm.o.Loop.Post(f)
 		}
 	}
@@ -119,7 +119,7 @@ func (pm *Manager) send(p *permit, now time.Time) (err error) {
 	return err
 }
 
-// answered handles the desk's news about a request.
+// answered handles the lock service's news about a request.
 func (pm *Manager) answered(p *permit, a lockservice.Asked) {
 	p.queued = true
 	if p.caller == nil {

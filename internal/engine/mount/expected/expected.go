@@ -1,9 +1,9 @@
-// Package expected knows the versions that this node has been told of, and that are not in the folder yet. A mount
+// Package expected knows the versions that this node has been notified of, and that are not in the folder yet. A mount
 // shows them at once, and makes a program that opens one wait for it. That gives close-to-open consistency, as in NFS.
 //
-// A node is told by an announcement, or earlier by a notice (notices.go). A version is expected only while it arrives
-// by itself: not if its peers are absent, if fetching it has failed, or if the path was changed here. A program then
-// reads the old version, and a save that follows counts as concurrent with the new one (missed.go).
+// A node is notified by an announcement, or earlier by a notice (notices.go). A version is expected only while it
+// arrives by itself: not if its peers are absent, if fetching it has failed, or if the path was changed here. A program
+// then reads the old version, and a save that follows counts as concurrent with the new one (missed.go).
 package expected
 
 import (
@@ -116,7 +116,8 @@ func (t *Table) Update() {
 // has reports whether v, or a later version, has arrived.
 func (t *Table) has(v *Version) bool { return v.In(t.Tree.Get(v.Path)) && !t.Host.Lacks(v.Path) }
 
-// examine returns the version that is expected at a path, or else one that this node was told of and cannot get now.
+// examine returns the version that is expected at a path, or else one that this node was notified of and cannot get
+// now.
 func (t *Table) examine(path string, now time.Time) (v, missed *Version) {
 	synced := t.Tree.Get(path)
 	incoming, arrives := t.Host.Incoming(path)

@@ -9,7 +9,7 @@ import (
 // the program saves, the save would replace a version that its user has never seen, and without a trace. So this file
 // remembers such reads, until the file is read again or saved.
 
-// A miss is a version that this node was told of, and could not get.
+// A miss is a version that this node was notified of, and could not get.
 type miss struct {
 	*Version
 	arrived bool // since then

@@ -220,7 +220,7 @@ func (h *Hold) needs(path string) bool {
 }
 
 // skipsRelays reports whether the peers may answer the hold's barrier before their own downloads of its path have
-// ended. This node has been told of the version, and needs no content.
+// ended. This node has been notified of the version, and needs no content.
 func (h *Hold) skipsRelays() bool {
 	return h.o.Entry && (h.m.Host.Expects(h.covers) || h.m.Host.LacksOnlyContent(h.path))
 }

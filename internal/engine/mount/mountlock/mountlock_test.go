@@ -72,6 +72,6 @@ func TestLockIsUsedWhenItsNewestIsHere(t *testing.T) {
 	}
 	pass()
 	if got := m.pendingBarrier([]locking.Scope{onePath("d/b")}); got != nil {
-		t.Errorf("when all is told: got %v, want not to wait", got)
+		t.Errorf("when all is reported: got %v, want not to wait", got)
 	}
 }

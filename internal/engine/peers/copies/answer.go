@@ -79,7 +79,7 @@ func (t *Tracker) mayPromise() bool {
 	return refused+held == 0 && t.catalog.Scanned() && !t.host.Selective() && !t.host.Verifying()
 }
 
-// promise reports whether this node stores its whole tree. If so, p is told when that ends.
+// promise reports whether this node stores its whole tree. If so, p is informed when that ends.
 func (t *Tracker) promise(p *session.Peer, now time.Time) bool {
 	if !t.mayPromise() || now.Sub(t.lastLacks) < promiseRest {
 		return false

@@ -32,7 +32,7 @@ func (t *Tracker) Census(ctx context.Context) (sum Census, err error) {
 		case why == syncproto.LackNotDownloaded:
 			sum.NotDownloaded++
 		case refused(why):
-			if dir, _ := merkle.SplitPath(path); dir == "" || t.catalog.Presence(dir) != catalog.Shelved {
+			if dir, _ := merkle.SplitPath(path); dir == "" || t.catalog.Presence(dir) != catalog.Unstorable {
 				sum.Refused = append(sum.Refused, path)
 			}
 		}

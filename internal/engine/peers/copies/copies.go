@@ -93,9 +93,9 @@ func (t *Tracker) Lack(path string, e *merkle.Entry) syncproto.Lack {
 		return syncproto.LackNone
 	case presence == catalog.Unselected:
 		return syncproto.LackUnselected
-	case presence == catalog.Shelved && e.Kind == merkle.Symlink:
+	case presence == catalog.Unstorable && e.Kind == merkle.Symlink:
 		return syncproto.LackLink
-	case presence == catalog.Shelved:
+	case presence == catalog.Unstorable:
 		return syncproto.LackName
 	case presence == catalog.Ignored, t.isOrphan(path):
 		return syncproto.LackIgnored

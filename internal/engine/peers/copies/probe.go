@@ -11,7 +11,8 @@ import (
 )
 
 // A peer of an earlier release answers no query. But it refuses to serve a file that it does not have, which disproves
-// a copy. That it serves one proves none: it also serves from its shelf, and files that it has begun to ignore.
+// a copy. That it serves one proves none: it also serves from its store of unstorable files, and files that it has
+// begun to ignore.
 
 // maxProbes is how many files below a directory such a peer is asked for.
 const maxProbes = 1024

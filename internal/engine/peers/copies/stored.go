@@ -121,7 +121,7 @@ func (t *Tracker) declines(p *session.Peer, n Need) bool {
 	return r != nil && r.declined && r.isFor(n) && t.needsCopy(n) && r.version == t.tree.Get(n.Path).Hash()
 }
 
-// Delay says why the peers that are waited for do not have a version yet, as far as they have told.
+// Delay says why the peers that are waited for do not have a version yet, as far as they have reported.
 func (t *Tracker) Delay(n Need) string {
 	var causes []string
 	for _, p := range t.Takers(n, time.Now()) {

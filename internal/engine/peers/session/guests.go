@@ -62,7 +62,7 @@ func (g *guests) hello(h *syncproto.Hello) {
 	h.Highest, h.Site, h.Unread = 0, "", nil
 }
 
-// known returns what a guest is told that this node has seen, and up to where it has dropped tombstones. A
+// known returns, for a guest, what this node has seen, and up to where it has dropped tombstones. A
 // guest has nothing to give back, so this node's own changes always count as seen.
 func (g *guests) known() ([]syncproto.Known, merkle.Vector) {
 	s := g.s

@@ -61,7 +61,7 @@ type Peer struct {
 	Skew          Skew
 	Silence       Silence
 	worked        moment    // when it last fetched content, or reported work
-	reportAt      time.Time // when it is next told of work on its versions; zero: there is none
+	reportAt      time.Time // when it is next notified of work on its versions; zero: there is none
 
 	outbox
 	DrainedAt  time.Time              // when it had last acknowledged everything, with nothing queued
@@ -400,8 +400,8 @@ const (
 	distantRTT     = 20 * time.Millisecond
 )
 
-// addStreamsIfDistant adds streams for a peer that turns out to be far. It opens them all at once: opening one on first
-// use would cost a round trip.
+// addStreamsIfDistant adds streams for a peer that turns out to be distant. It opens them all at once: opening one on
+// first use would cost a round trip.
 func (s *Manager) addStreamsIfDistant(p *Peer) {
 	if p.distant || p.onDisk.Load() || p.Link.RTT() < distantRTT {
 		return

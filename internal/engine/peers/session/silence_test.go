@@ -10,8 +10,8 @@ import (
 func TestAPeerWhoseBytesArriveIsNotAbsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Silence
-		near, remote := net.Pipe()
-		defer near.Close()
+		local, remote := net.Pipe()
+		defer local.Close()
 		s.Asked(time.Now())
 		for range 5 {
 			time.Sleep(SilentTime - time.Millisecond)
@@ -19,7 +19,7 @@ func TestAPeerWhoseBytesArriveIsNotAbsent(t *testing.T) {
 				t.Fatal("a peer counts as absent in the middle of a long message")
 			}
 			go remote.Write([]byte{0})
-			if _, err := (heardStream{near, &s.heard}).Read(make([]byte, 1)); err != nil {
+			if _, err := (heardStream{local, &s.heard}).Read(make([]byte, 1)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -18,7 +18,7 @@ func TestSkew(t *testing.T) {
 	} {
 		s.Heard(now.Add(row.reported).UnixMicro(), now)
 		if _, news := s.News(now); s.Ahead(now).Round(time.Second) != row.ahead || news != row.news {
-			t.Errorf("told %v: got %v and %t, want %v and %t", row.reported, s.Ahead(now), news, row.ahead, row.news)
+			t.Errorf("reported %v: got %v and %t, want %v and %t", row.reported, s.Ahead(now), news, row.ahead, row.news)
 		}
 	}
 }

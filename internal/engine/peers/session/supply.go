@@ -8,8 +8,8 @@ import (
 	"resonate/syncproto"
 )
 
-// An announcement says whether this node can supply the content. A lazy peer is also told if that is still on its way
-// to a second machine. It then keeps the previous version, which it can still read if this node leaves.
+// An announcement says whether this node can supply the content. A lazy peer is also informed if that is still on its
+// way to a second machine. It then keeps the previous version, which it can still read if this node leaves.
 
 // uploadPatience is how long a peer may take to show that it is fetching what it was announced.
 const uploadPatience = 2 * workingEvery

@@ -24,7 +24,7 @@ func (v *version) Resume()             { v.resumed = true }
 func (v *version) AwaitsContent() bool { return true }
 func (v *version) Obstacle() *Item     { return v.obstacle }
 
-// A receiver is an Inbox with a peer that answers when it is told to.
+// A receiver is an Inbox with a peer that answers when it is asked to.
 type receiver struct {
 	*Inbox
 	unit    appfiles.Unit

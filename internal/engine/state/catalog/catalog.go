@@ -4,7 +4,7 @@
 // on this disk. It also issues this node's stamps, and tracks which changes of other nodes the tree includes.
 //
 // A changed path is marked dirty. Dirty paths are committed to the index in groups, by a worker (commit.go). Until
-// then a write-ahead log keeps what peers were told from being lost in a kill (writeahead.go).
+// then a write-ahead log keeps what was sent to peers through a kill (writeahead.go).
 //
 // A Catalog belongs to the replica's loop, and is not safe for concurrent use.
 //

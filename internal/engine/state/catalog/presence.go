@@ -17,13 +17,13 @@ const (
 	Behind                     // the path was ignored: what is on the disk is older, or has not been scanned since
 	Ignored                    // a rule ignores the path, whatever is on the disk
 	Unselected                 // it is not downloaded, because its directory is not selected
-	Shelved                    // this disk cannot store the name, or the link; a file's content is on the shelf
+	Unstorable                 // this disk cannot store the name, or the link; a file's content is set aside
 	Evicted                    // a lazy node has evicted the file, or has never downloaded it
 	Missing                    // it belongs on the disk, and has not arrived
 )
 
 func (p Presence) String() string {
-	return [...]string{"no version", "here", "behind", "ignored", "unselected", "shelved", "evicted", "missing"}[p]
+	return [...]string{"no version", "here", "behind", "ignored", "unselected", "unstorable", "evicted", "missing"}[p]
 }
 
 // Presence returns the presence of a path.
@@ -42,7 +42,7 @@ func (cat *Catalog) Presence(path string) Presence {
 	case onDisk && rec.Kind == e.Kind:
 		return Here
 	case rec.IsUnstorable():
-		return Shelved
+		return Unstorable
 	case !onDisk && cat.o.Lazy && e.Kind == merkle.File:
 		return Evicted
 	}
@@ -62,5 +62,5 @@ func RefusesName(d index.Disk) bool {
 	return false
 }
 
-// IsUnstorable reports whether the path is on the shelf, even if a rule ignores it by now. rec may be nil.
+// IsUnstorable reports whether the path is set aside, even if a rule ignores it by now. rec may be nil.
 func (rec *Record) IsUnstorable() bool { return rec != nil && rec.Kind == 0 && RefusesName(rec.Disk()) }

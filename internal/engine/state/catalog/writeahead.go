@@ -11,10 +11,10 @@ import (
 	"resonate/merkle"
 )
 
-// After a kill, a node must still know all that it has told its peers. A peer may act on a message at once, and a file
-// that this node has deleted or moved would otherwise come back from there. So the node writes its new state to the log
-// of intents before it sends any message. It uses write(2) without a sync, which survives a kill. The next group commit
-// puts the state into the index, and cuts the log.
+// After a kill, a node must still know all that it has sent to its peers. A peer may act on a message at once, and a
+// file that this node has deleted or moved would otherwise come back from there. So the node writes its new state to
+// the log of intents before it sends any message. It uses write(2) without a sync, which survives a kill. The next
+// group commit puts the state into the index, and cuts the log.
 
 // writeAheadLog is the state of that log. A node that meets no peer writes nothing to it.
 type writeAheadLog struct {

@@ -1,6 +1,6 @@
 // Package readahead decides which files a lazy node downloads before a program opens them.
 //
-// A program that walks through a directory would wait a round trip for each file. A Walker is told which directories
+// A program that walks through a directory would wait a round trip for each file. A Walker learns which directories
 // are listed and which missing files are read. From that it finds the directories that programs walk through, and picks
 // small files there, those nearest to the program first. It picks files only after a read, so it stops when the program
 // does. rule.go has the rules for where and how much. The package does no I/O, and reads no clock.
