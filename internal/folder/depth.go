@@ -7,8 +7,8 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // MaxDepth is the most names that a synced path has. Each operation resolves its path from the folder's root, so a
@@ -56,7 +56,7 @@ func (s *Rules) reserved(path, name string) *ignore.Rule {
 	if isDriveDir(path) {
 		return &driveRule
 	}
-	if rulefiles.IsBeingExpunged(path) {
+	if appfiles.IsBeingExpunged(path) {
 		return &expungedRule
 	}
 	if _, tooDeep := cutAtDepth(path); !tooDeep {

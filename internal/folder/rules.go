@@ -17,7 +17,6 @@ import (
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/gitignore"
 	"resonate/internal/folder/ignore/lastrules"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/ignore/worktree"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
@@ -123,7 +122,7 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	if s.shared, err = s.openKind(ignore.Name, filepath.Join(state, lastRulesFile)); err != nil {
 		return nil, err
 	}
-	if s.git, err = s.openKind(rulefiles.GitName, filepath.Join(state, lastGitRulesFile)); err != nil {
+	if s.git, err = s.openKind(ignore.GitName, filepath.Join(state, lastGitRulesFile)); err != nil {
 		return nil, err
 	}
 	s.trees = worktree.NewSet(root, filepath.Join(state, trackedDir))
@@ -296,17 +295,10 @@ func (s *ruleFiles) set(dir string, file *ignore.File) {
 	s.usesGit = s.usesGit || gitignore.IncludedBy(file)
 }
 
-// UnreadIn reports whether everything in a directory is ignored because its rule file could never be read.
-func (s *Rules) UnreadIn(dir string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.shared.unread[dir]
-}
-
 // Unread reports whether a path is ignored by a rule file that could never be read, and not by a pattern.
 func (s *Rules) Unread(path string) bool {
 	rule, ignored := s.Match(path, true)
-	return ignored && innerRules{s}.Unread(rule.Source)
+	return ignored && s.IsUnreadFile(rule.Source)
 }
 
 // An unsureError explains why the meaning of a line in a rule file is uncertain. The other lines apply, and that line
@@ -320,12 +312,12 @@ func RulesProblem(err error) (cause, remedy string) {
 	if errors.Is(err, ErrBeingWritten) {
 		return "its rules cannot be used: a program has it open for writing", "close it in that program; until then, nothing in its directory is synced"
 	}
-	if errors.Is(err, rulefiles.ErrInclude) {
+	if errors.Is(err, ignore.ErrInclude) {
 		return err.Error(), "replace that line by the patterns themselves, or put a space after its #; the other lines apply"
 	}
 	if errors.Is(err, errLinked) {
 		return "its rules cannot be used: " + err.Error(), "make it a regular file; until then, nothing in its directory is synced. " +
-			"To use .gitignore files, write this line into a " + ignore.Name + ": " + rulefiles.IncludeGit
+			"To use .gitignore files, write this line into a " + ignore.Name + ": " + ignore.IncludeGit
 	}
 	if errors.As(err, new(unsureError)) {
 		return "its patterns are ambiguous: " + err.Error(), "save it in UTF-8; until then, every path that they could match is ignored"
@@ -402,21 +394,10 @@ func RulesDependOn(name string) bool {
 func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.usesGit && (names[rulefiles.GitName] || names[gitrepo.DirName] || s.git.files[dir] != nil) {
+	if s.usesGit && (names[ignore.GitName] || names[gitrepo.DirName] || s.git.files[dir] != nil) {
 		return true
 	}
 	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.shared.files[dir] != nil || names[StateDir] && dir != ""
-}
-
-// Refresh reads a directory's rule file again, and reports whether the rules have changed. If the file cannot be read,
-// the known rules stay. With ErrUnsettled they stay too, and the file's new patterns are added.
-func (s *Rules) Refresh(dir string) (changed bool, err error) {
-	return innerRules{s}.Refresh(dir, ignore.Name, "", noRecords{})
-}
-
-// Adopt is Refresh for a rule file that resonate itself has replaced or removed. It never returns ErrUnsettled.
-func (s *Rules) Adopt(dir string) (changed bool, err error) {
-	return innerRules{s}.Refresh(dir, ignore.Name, merkle.Join(dir, ignore.Name), noRecords{})
 }
 
 // A change is the occasion for reading rules again.

@@ -7,25 +7,17 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/ignore/worktree"
 	"resonate/merkle"
 )
 
-// Below the line rulefiles.IncludeGit, each .gitignore is read like a .resonateignore. Package gitignore applies them.
+// Below the line ignore.IncludeGit, each .gitignore is read like a .resonateignore. Package gitignore applies them.
 
 // In the state directory:
 const (
 	lastGitRulesFile = "gitignore-files" // as lastRulesFile
 	trackedDir       = "git-tracked"     // see worktree.Set
 )
-
-// innerRules implements rulefiles.Rules.
-type innerRules struct{ *Rules }
-
-func init() {
-	rulefiles.Of = func(rules any) rulefiles.Rules { return innerRules{rules.(*Rules)} }
-}
 
 // sharedIn returns the rules of a directory's .resonateignore, or nil. The caller holds the mutex.
 func (s *Rules) sharedIn(dir string) *ignore.File {
@@ -46,19 +38,22 @@ func (s *Rules) includesGit(dir string) bool {
 	return s.matcher.HasRules(dir) && s.usesGit && s.layer.Includes(dir)
 }
 
-func (s innerRules) UsesGit() bool {
+// UsesGit reports whether .gitignore files were seen to count anywhere.
+func (s *Rules) UsesGit() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.usesGit
 }
 
-func (s innerRules) IncludesGit(dir string) bool {
+// IncludesGit reports whether .gitignore files count in a directory.
+func (s *Rules) IncludesGit(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.usesGit && s.includesGit(dir)
 }
 
-func (s innerRules) DependOn(path string) (dir string, ok bool) {
+// DependOn reports whether a path affects the rules, and returns the directory to refresh when it has changed.
+func (s *Rules) DependOn(path string) (dir string, ok bool) {
 	dir, name := merkle.SplitPath(path)
 	if RulesDependOn(name) {
 		return dir, true
@@ -66,7 +61,7 @@ func (s innerRules) DependOn(path string) (dir string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case isVersionOf(rulefiles.GitName, name):
+	case isVersionOf(ignore.GitName, name):
 		return dir, s.includesGit(dir)
 	case s.usesGit:
 		return s.layer.TopFor(path)
@@ -74,10 +69,13 @@ func (s innerRules) DependOn(path string) (dir string, ok bool) {
 	return "", false
 }
 
-func (s innerRules) Refresh(dir, name, written string, known rulefiles.Records) (changed bool, err error) {
+// Refresh reads the rule file of that name in dir again, and with ignore.GitName also what git tracks there. It reports
+// whether the rules have changed. If the file cannot be read, the known rules stay. With ErrUnsettled they stay too,
+// and the file's new patterns are added. written is the file that resonate itself has just replaced or removed, or "".
+func (s *Rules) Refresh(dir, name, written string, known RuleRecords) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := change{stays{s.Rules, known}, written}
+	c := change{stays{s, known}, written}
 	if name == ignore.Name {
 		return s.shared.refresh(dir, c)
 	}
@@ -113,7 +111,8 @@ func (s *Rules) refreshGit(dir string, c change) (changed bool, err error) {
 	return true, err
 }
 
-func (s innerRules) FollowLink(dir string, may bool) {
+// FollowLink says whether the .git of dir may lead out of the folder, if it is a link. Call Refresh afterwards.
+func (s *Rules) FollowLink(dir string, may bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.usesGit {
@@ -144,7 +143,8 @@ func (s *Rules) gitWarnings() (warnings []control.Problem) {
 	return warnings
 }
 
-func (s innerRules) Unindexed(path string, isDir bool) bool {
+// Unindexed reports whether only a .gitignore ignores a path, and no synced index says whether git tracks it.
+func (s *Rules) Unindexed(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.isIgnoredByGit(path, isDir) {
@@ -171,14 +171,16 @@ func (s *Rules) isIgnoredByGit(path string, isDir bool) bool {
 	return !s.matcher.WithFiles(func(dir string) *ignore.File { return s.shared.files[dir] }).Ignored(path, isDir)
 }
 
-func (s innerRules) Unread(file string) bool {
+// IsUnreadFile reports whether a rule file could never be read, so that everything beside it is ignored.
+func (s *Rules) IsUnreadFile(file string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kind, dir := s.kindOf(file)
 	return kind != nil && kind.unread[dir]
 }
 
-func (s innerRules) Untracked(path string, isDir bool) bool {
+// Untracked reports whether a path is ignored only because git has ceased to track it.
+func (s *Rules) Untracked(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.isIgnoredByGit(path, isDir) && s.layer.Dropped(path)

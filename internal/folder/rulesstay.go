@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"resonate/internal/folder/ignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/ignore/worktree"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -25,10 +25,26 @@ import (
 
 var stayRule = ignore.Rule{Source: "resonate's state", Pattern: "ignored before"}
 
+// RuleRecords are what a node knows of the files on its disk. The methods must not ask the rules.
+type RuleRecords interface {
+	// IsAsSynced reports whether the file or directory at a path is the one that was last synced there.
+	IsAsSynced(path string, info safefs.Info) bool
+	// IsMadeHere reports whether a path has no synced version that another machine has made.
+	IsMadeHere(path string) bool
+	// WasSynced reports whether a path was synced, and not ignored, when it was last seen.
+	WasSynced(path string) bool
+}
+
+// A RuleNote explains a path that stays ignored.
+type RuleNote struct {
+	Path, Cause string
+	Remedy      string // not "" if other machines sync the path, so that the user should be warned
+}
+
 // stays holds the functions of that rule. Their callers hold the mutex.
 type stays struct {
 	*Rules
-	known rulefiles.Records
+	known RuleRecords
 }
 
 // noRecords are those of a caller that has none.
@@ -47,15 +63,11 @@ func (s *Rules) lastResort(path string, isDir bool) *ignore.Rule {
 }
 
 // NoteIgnored records an ignored path that is on the disk, so that it stays ignored if it loses its pattern.
-func (s *Rules) NoteIgnored(path string, isDir bool) {
-	innerRules{s}.NoteIgnored(path, isDir, noRecords{})
-}
-
-func (s innerRules) NoteIgnored(path string, isDir bool, known rulefiles.Records) {
+func (s *Rules) NoteIgnored(path string, isDir bool, known RuleRecords) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if dir, _ := merkle.SplitPath(path); dir == "" || !s.ignored(dir, true) {
-		stays{s.Rules, known}.note(path, isDir)
+		stays{s, known}.note(path, isDir)
 	}
 }
 
@@ -117,10 +129,11 @@ func (s stays) settle(dir string) (released bool) {
 	return released
 }
 
-func (s innerRules) Settle(known rulefiles.Records) bool {
+// Settle decides on the paths that have lost their patterns unnoticed. It reports whether any is released.
+func (s *Rules) Settle(known RuleRecords) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return stays{s.Rules, known}.settle("")
+	return stays{s, known}.settle("")
 }
 
 // keep keeps a path ignored that was until now. In a directory that is synced or has tracked files, it decides for each
@@ -149,7 +162,9 @@ func (s stays) keep(path string) (released bool) {
 	return true
 }
 
-func (s innerRules) SaveKept() {
+// SaveKept is Save if a peer's change has exposed a path. After a crash, that change could otherwise
+// pass for a part of the user's next edit.
+func (s *Rules) SaveKept() {
 	s.mu.Lock()
 	kept := s.kept
 	s.kept = false
@@ -231,34 +246,36 @@ const (
 	stayHelp     = "see: resonate help ignore"
 )
 
-func (s innerRules) Notes(tree *merkle.Tree) (notes []rulefiles.Note) {
+// Notes explains what stays ignored without a pattern in the folder.
+func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, kind := range s.kinds() {
 		for _, dir := range slices.Sorted(maps.Keys(kind.missing)) {
-			notes = append(notes, rulefiles.Note{Path: merkle.Join(dir, kind.name), Cause: missingCause})
+			notes = append(notes, RuleNote{Path: merkle.Join(dir, kind.name), Cause: missingCause})
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(s.seen.staying)) {
 		p := s.seen.staying[path]
-		switch bin, _ := rulefiles.TrashOf(path); {
+		switch bin, _ := appfiles.TrashOf(path); {
 		case bin.Certain || p == nil || !s.isExposed(p): // nobody misses what is in a trash
 		case tree.Get(path).Live():
-			notes = append(notes, rulefiles.Note{
+			notes = append(notes, RuleNote{
 				Path: path, Cause: "other machines sync this path, but it stays ignored here, because it was ignored before", Remedy: stayHelp,
 			})
 		case s.seen.exists(path):
-			notes = append(notes, rulefiles.Note{Path: path, Cause: stayCause})
+			notes = append(notes, RuleNote{Path: path, Cause: stayCause})
 		}
 	}
 	return notes
 }
 
-func (s innerRules) WhyStays(path string, isDir bool) string {
+// WhyStays explains why a path is ignored without a pattern in the folder, or returns "".
+func (s *Rules) WhyStays(path string, isDir bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	by, ignored := s.match(path, isDir)
-	_, inTrash := rulefiles.TrashOf(path)
+	_, inTrash := appfiles.TrashOf(path)
 	switch kind, dir := s.kindOf(by.Source); {
 	case by == stayRule && inTrash:
 		return trashedCause

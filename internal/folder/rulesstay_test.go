@@ -17,7 +17,7 @@ func (s syncedPaths) WasSynced(path string) bool                 { return slices
 func (syncedPaths) IsMadeHere(string) bool                       { return true }
 
 // rulesOver writes files below "folder" and "state", and returns a function that opens their rules.
-func rulesOver(t *testing.T, files map[string]string) func() innerRules {
+func rulesOver(t *testing.T, files map[string]string) func() *Rules {
 	t.Helper()
 	top := t.TempDir()
 	for name, text := range files {
@@ -34,12 +34,12 @@ func rulesOver(t *testing.T, files map[string]string) func() innerRules {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { root.Close() })
-	return func() innerRules {
+	return func() *Rules {
 		s, err := newRules(root, filepath.Join(top, "state"), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return innerRules{s}
+		return s
 	}
 }
 

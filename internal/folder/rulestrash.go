@@ -11,7 +11,9 @@ import (
 // expungedRule ignores what is being emptied from a trash. It has lost its name, and is about to be deleted.
 var expungedRule = ignore.Rule{Source: "the trash", Pattern: "files that are being deleted"}
 
-func (s innerRules) NoteTrashed(path string, hidden func(info safefs.Info, known bool) bool) {
+// NoteTrashed keeps a path in a trash directory ignored if hidden says that it was ignored before. hidden is asked
+// once for a file, and only if the folder has patterns. known tells it that an ignored path had that name.
+func (s *Rules) NoteTrashed(path string, hidden func(info safefs.Info, known bool) bool) {
 	info, known, undecided := s.examineTrashed(path)
 	if !undecided {
 		return

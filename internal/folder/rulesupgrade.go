@@ -7,7 +7,6 @@ import (
 
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/gitignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/pkg/fs/durable"
 )
 
@@ -17,13 +16,15 @@ import (
 // ownFirstFile exists in the state directory once that is done.
 const ownFirstFile = "ignore-first"
 
-func (s innerRules) Upgrade(known rulefiles.Records) error {
+// Upgrade must be called before the first scan. It does its work once for a folder of an earlier release.
+// known is nil for a folder that was never scanned.
+func (s *Rules) Upgrade(known RuleRecords) error {
 	done := filepath.Join(filepath.Dir(s.path), ownFirstFile)
 	if _, err := os.Lstat(done); err == nil {
 		return nil
 	}
 	if s.HasOwn() && known != nil {
-		if _, err := s.AddOwn(stays{s.Rules, known}.exceptions()); err != nil {
+		if _, err := s.AddOwn(stays{s, known}.exceptions()); err != nil {
 			return err
 		}
 	}

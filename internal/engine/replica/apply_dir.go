@@ -170,7 +170,7 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 		}
 		return ap.implyDir(dir)
 	}
-	if disk := ap.folder.DiskAt(dir); parent.IsDir() && disk.Kind == merkle.Dir && ap.ruleFiles.Unindexed(dir, true) {
+	if disk := ap.folder.DiskAt(dir); parent.IsDir() && disk.Kind == merkle.Dir && ap.rules.Unindexed(dir, true) {
 		ap.setDisk(dir, disk, nil) // see mayBeTracked
 		return nil
 	}

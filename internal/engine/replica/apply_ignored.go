@@ -29,7 +29,7 @@ func (ap *applier) ignoresIncoming(in *incoming) bool {
 // it, and no index here can say that git does not track it. It replaces nothing but the synced version.
 func (ap *applier) mayBeTracked(in *incoming) bool {
 	mine := ap.tree.Get(in.path)
-	if in.own || mine != nil && reconcile.Concurrent(mine, in.theirs) || !ap.ruleFiles.Unindexed(in.path, in.theirs.IsDir()) {
+	if in.own || mine != nil && reconcile.Concurrent(mine, in.theirs) || !ap.rules.Unindexed(in.path, in.theirs.IsDir()) {
 		return false
 	}
 	info, err := ap.root.Lstat(in.path)
@@ -45,7 +45,7 @@ func (ap *applier) mayBeTracked(in *incoming) bool {
 func (ap *applier) ignoredByItsDeletion(path string) bool {
 	have := ap.catalog.CurrentDisk(path)
 	isDir := have.Kind == merkle.Dir
-	if have.Kind == 0 || !ap.ruleFiles.Untracked(path, isDir) && !ap.ruleFiles.Unindexed(path, isDir) {
+	if have.Kind == 0 || !ap.rules.Untracked(path, isDir) && !ap.rules.Unindexed(path, isDir) {
 		return false
 	}
 	if isDir { // it stays, without a report, for the ignored files in it

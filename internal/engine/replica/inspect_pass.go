@@ -44,7 +44,7 @@ func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) 
 		for _, w := range ip.rules.Warnings() {
 			ip.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
 		}
-		for _, n := range ip.ruleFiles.Notes(ip.tree) {
+		for _, n := range ip.rules.Notes(ip.tree) {
 			if n.Remedy != "" {
 				ip.log.Warn(n.Cause, "path", n.Path, "remedy", n.Remedy)
 			}

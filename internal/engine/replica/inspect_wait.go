@@ -47,7 +47,7 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 // SendDelayed sends the new files that wait for a .gitignore to the connected peers, as before a stop. It returns at
 // once if there are none.
 func (ip *inspector) SendDelayed(ctx context.Context) error {
-	if !ip.ruleFiles.UsesGit() {
+	if !ip.rules.UsesGit() {
 		return nil
 	}
 	ip.flushEvents(ctx)

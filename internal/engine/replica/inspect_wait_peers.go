@@ -54,7 +54,7 @@ func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) erro
 // unappliedRules returns an error while a covered rule file from p is on its way: it may admit files to download.
 func (h rollcallHost) unappliedRules(w *waiter, p *peer) error {
 	for path, at := range h.ip.paths.with(inbound) {
-		if _, affects := h.ip.ruleFiles.DependOn(path); affects && slices.Contains(at.first().from, p) && w.covers(path) {
+		if _, affects := h.ip.rules.DependOn(path); affects && slices.Contains(at.first().from, p) && w.covers(path) {
 			return fmt.Errorf("%s is not downloaded yet", path)
 		}
 	}

@@ -55,7 +55,6 @@ import (
 	"resonate/internal/engine/subset/selection"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/index"
 	"resonate/locking/lockservice"
 	"resonate/merkle"
@@ -119,7 +118,6 @@ type ledger struct {
 
 	// What belongs on this disk.
 	rules     *folder.Rules
-	ruleFiles rulefiles.Rules
 	forRules  catalog.ForRules
 	trash     leakguard.Guard
 	unpacking leakguard.UnpackWaits

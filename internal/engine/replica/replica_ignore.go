@@ -48,7 +48,7 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 // upgradeRules keeps a new release from changing which of the paths on the disk are ignored.
 func (r *Replica) upgradeRules() error {
 	if !r.tree.HasLive("") {
-		return r.ruleFiles.Upgrade(nil)
+		return r.rules.Upgrade(nil)
 	}
-	return r.ruleFiles.Upgrade(r.forRules)
+	return r.rules.Upgrade(r.forRules)
 }

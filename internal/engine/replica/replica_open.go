@@ -61,7 +61,6 @@ import (
 	"resonate/internal/engine/subset/readahead"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -203,10 +202,10 @@ func (r *Replica) initState() {
 		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
 	})
 	r.tree = &r.catalog.Tree
-	r.ruleFiles, r.forRules = rulefiles.Of(r.rules), catalog.ForRules{Catalog: r.catalog}
+	r.forRules = catalog.ForRules{Catalog: r.catalog}
 	r.newcomer = joining.New(joining.Config{Self: r.self, State: r.folder.State, Tree: r.tree, Host: newcomerHost{r}, Log: r.log})
 	r.trash = leakguard.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
-	r.unpacking = leakguard.UnpackWaits{Tree: r.tree, Applies: r.ruleFiles.IncludesGit}
+	r.unpacking = leakguard.UnpackWaits{Tree: r.tree, Applies: r.rules.IncludesGit}
 	r.waiting = postponed.New(r.folder, r.tree, r.log)
 	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
 	r.readOnly = readonly.New(r.folder, r.catalog, r.loop, readOnlyHost{r}, r.log)

@@ -186,7 +186,7 @@ func (sc *scanner) expand(d *goneDir) {
 		sc.markForScan(d.path)
 	case moved:
 		for dir := range sc.tree.Parents(d.path) {
-			if sc.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 || sc.ruleFiles.IncludesGit(dir) {
+			if sc.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 || sc.rules.IncludesGit(dir) {
 				sc.refreshRules(dir)
 			}
 		}

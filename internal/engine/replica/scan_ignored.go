@@ -21,7 +21,7 @@ var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never
 
 // foundIgnored handles an ignored path that exists on disk.
 func (sc *scanner) foundIgnored(path string, info safefs.Info, trigger changecheck.Trigger) {
-	sc.ruleFiles.NoteIgnored(path, info.Kind == safefs.Dir, sc.forRules)
+	sc.rules.NoteIgnored(path, info.Kind == safefs.Dir, sc.forRules)
 	if sc.rules.Mounted(path) {
 		sc.reportLeftOut(path, info)
 	} else if len(sc.at(path).incoming) == 0 {

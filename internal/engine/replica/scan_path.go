@@ -17,7 +17,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 	sc.reports++
 	sc.scanClosed()                // before events report that only the mtime has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
-		if dir, affects := sc.ruleFiles.DependOn(path); affects && (dir == "" || sc.folder.DiskAt(dir).Kind == merkle.Dir) {
+		if dir, affects := sc.rules.DependOn(path); affects && (dir == "" || sc.folder.DiskAt(dir).Kind == merkle.Dir) {
 			sc.refreshRules(dir)
 		}
 	}
@@ -98,7 +98,7 @@ func (sc *scanner) scanPath(path string, trigger changecheck.Trigger) {
 		}
 		return
 	}
-	if dir, affects := sc.ruleFiles.DependOn(path); affects {
+	if dir, affects := sc.rules.DependOn(path); affects {
 		sc.refreshRules(dir)
 	}
 	info, err := sc.root.Lstat(path)

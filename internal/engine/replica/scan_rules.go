@@ -6,7 +6,6 @@ import (
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/ignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
 	"resonate/pkg/fs/safefs"
@@ -17,25 +16,25 @@ import (
 // refreshRules rereads the rule files of a directory. If one may be half saved, it delays its publishing and returns
 // true.
 func (sc *scanner) refreshRules(dir string) (unsettled bool) {
-	changed, err := sc.ruleFiles.Refresh(dir, ignore.Name, "", sc.forRules)
+	changed, err := sc.rules.Refresh(dir, ignore.Name, "", sc.forRules)
 	unsettled = sc.followRules(dir, ignore.Name, changed, err)
 	mounted := sc.mountView.editor.Load() != nil // a link may lead into the mount, which the daemon must not access
-	sc.ruleFiles.FollowLink(dir, !mounted && sc.forRules.IsMadeHere(merkle.Join(dir, gitrepo.DirName)))
-	changed, err = sc.ruleFiles.Refresh(dir, rulefiles.GitName, "", sc.forRules)
-	return sc.followRules(dir, rulefiles.GitName, changed, err) || unsettled
+	sc.rules.FollowLink(dir, !mounted && sc.forRules.IsMadeHere(merkle.Join(dir, gitrepo.DirName)))
+	changed, err = sc.rules.Refresh(dir, ignore.GitName, "", sc.forRules)
+	return sc.followRules(dir, ignore.GitName, changed, err) || unsettled
 }
 
 // rereadOwnRules rereads the rules that depend on a path which this node has just written or removed.
 func (sc *scanner) rereadOwnRules(path string) {
-	dir, affects := sc.ruleFiles.DependOn(path)
+	dir, affects := sc.rules.DependOn(path)
 	if !affects {
 		return
 	}
-	kind := rulefiles.GitName
+	kind := ignore.GitName
 	if _, name := merkle.SplitPath(path); folder.HoldsRules(name) {
 		kind = ignore.Name
 	}
-	changed, err := sc.ruleFiles.Refresh(dir, kind, path, sc.forRules)
+	changed, err := sc.rules.Refresh(dir, kind, path, sc.forRules)
 	if sc.followRules(dir, kind, changed, err); changed {
 		sc.markUnfetched(dir)
 	}
@@ -49,7 +48,7 @@ func (sc *scanner) followRules(dir, name string, changed bool, err error) (unset
 		if sc.paths.setChange(path, nil); sc.at(path).hashing == nil { // else hashed calls this again
 			sc.rest(path, &hashState{}, ruleRest)
 		}
-	case errors.Is(err, folder.ErrBeingWritten) && !sc.ruleFiles.Unread(path): // the old rules apply until the write ends
+	case errors.Is(err, folder.ErrBeingWritten) && !sc.rules.IsUnreadFile(path): // the old rules apply until the write ends
 	case err != nil:
 		cause, remedy := folder.RulesProblem(err)
 		sc.paths.mark(path, badRules)
@@ -65,7 +64,7 @@ func (sc *scanner) followRules(dir, name string, changed bool, err error) (unset
 	if changed {
 		sc.rulesChanged(dir)
 	}
-	sc.ruleFiles.SaveKept()
+	sc.rules.SaveKept()
 	sc.saveRules()
 	return unsettled
 }

@@ -122,7 +122,7 @@ func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
 		sc.evidence.FullScanEnded()
 		sc.retryLeftBehind()
 		if sc.ctx.Err() == nil { // else the scan is incomplete
-			if sc.rules.Prune(); sc.ruleFiles.Settle(sc.forRules) {
+			if sc.rules.Prune(); sc.rules.Settle(sc.forRules) {
 				sc.rulesChanged("")
 			}
 		}

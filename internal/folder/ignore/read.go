@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"resonate/internal/folder/ignore/rulefiles"
 )
 
 // errMixed means that the lines of a file have different encodings.
@@ -26,7 +24,7 @@ func Read(source string, data []byte) (f *File, unsure error) {
 		unsure = errMixed
 	}
 	_, name := split(source)
-	if !strings.HasPrefix(name, rulefiles.GitName) || !bytes.Contains(text, []byte("\n")) { // for git, a CR ends no line
+	if !strings.HasPrefix(name, GitName) || !bytes.Contains(text, []byte("\n")) { // for git, a CR ends no line
 		text = newlines(text)
 	}
 	f = Parse(source, text)
@@ -44,11 +42,11 @@ func Read(source string, data []byte) (f *File, unsure error) {
 // addIncludes adds a rule that matches nothing for the line that includes .gitignore files. So that line is compared,
 // stored and kept like a pattern. The error names the first line that includes anything else.
 func (f *File) addIncludes(source string, text []byte) (unsure error) {
-	for number, line := range rulefiles.Includes(string(text)) {
-		if line == rulefiles.IncludeGit {
+	for number, line := range includes(string(text)) {
+		if line == IncludeGit {
 			f.rules = append(f.rules, rule{Rule: Rule{Source: source, Line: number, Pattern: line}, base: true, exact: true, prefix: "/"})
 		} else if unsure == nil {
-			unsure = fmt.Errorf("line %d includes nothing: %w", number, rulefiles.ErrInclude)
+			unsure = fmt.Errorf("line %d includes nothing: %w", number, ErrInclude)
 		}
 	}
 	return unsure

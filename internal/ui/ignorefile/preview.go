@@ -9,7 +9,6 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/gitignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/ignore/worktree"
 	"resonate/pkg/fs/safefs"
 )
@@ -105,7 +104,7 @@ func (s Set) matcher(root *safefs.Root) *ignore.Matcher {
 		}
 		return onDisk(path.Join(dir, ignore.Name))
 	}
-	git := func(dir string) *ignore.File { return onDisk(path.Join(dir, rulefiles.GitName)) }
+	git := func(dir string) *ignore.File { return onDisk(path.Join(dir, ignore.GitName)) }
 	m := ignore.New(parse("", strings.Join(s.Own, "\n")), shared)
 	m.SetFallback(gitignore.New(shared, git, worktree.NewSet(root, "")).Rule)
 	return m

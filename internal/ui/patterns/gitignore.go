@@ -7,7 +7,6 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/gitignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/ui/display"
 	"resonate/pkg/appfiles/gitrepo"
 )
@@ -25,9 +24,9 @@ func UnusedGitignore(top string) string {
 		entries, _ := os.ReadDir(dirs[i]) // the scan reports one that cannot be read
 		for _, e := range entries {
 			switch name := e.Name(); {
-			case name == rulefiles.GitName:
+			case name == ignore.GitName:
 				return "the files that " + display.Name(filepath.Join(dirs[i], name)) + ` lists are synced too; to leave them out, add the line "` +
-					rulefiles.IncludeGit + `" to ` + display.Name(filepath.Join(top, ignore.Name))
+					ignore.IncludeGit + `" to ` + display.Name(filepath.Join(top, ignore.Name))
 			case e.IsDir() && name != folder.StateDir && name != gitrepo.DirName:
 				dirs = append(dirs, filepath.Join(dirs[i], name))
 			}

@@ -5,7 +5,7 @@ import (
 
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
-	"resonate/internal/folder/ignore/rulefiles"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -31,10 +31,10 @@ type Guard struct {
 // Examine has a path ignored if it, or a directory above it, was ignored before it came to a trash directory. Call it
 // before the rules are asked about a path on the disk.
 func (g *Guard) Examine(path string) {
-	bin, ok := rulefiles.TrashOf(path)
+	bin, ok := appfiles.TrashOf(path)
 	for end := bin.Start + 1; ok && end <= len(path); end++ {
 		if item := path[:end]; (end == len(path) || path[end] == '/') && g.isNew(item) {
-			rulefiles.Of(g.Rules).NoteTrashed(item, func(info safefs.Info, known bool) bool {
+			g.Rules.NoteTrashed(item, func(info safefs.Info, known bool) bool {
 				moved := bin.Certain && info.CTime > info.MTime         // a rename sets only the ctime
 				moved = moved || bin.Desktop && info.Kind == safefs.Dir // while it is emptied, its times are equal
 				return (moved || known || g.Rules.Ignored(bin.Parent+item[bin.Start:], info.Kind == safefs.Dir)) && !g.wasSynced(info)

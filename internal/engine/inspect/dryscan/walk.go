@@ -16,7 +16,6 @@ import (
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
 	"resonate/internal/folder/ignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/samefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
@@ -37,10 +36,10 @@ func (s *Scan) directory(ctx context.Context, at place, list []safefs.Stat) erro
 		positions[name] = -1
 	}
 	if slices.ContainsFunc(list, func(e safefs.Stat) bool {
-		return e.Name == ignore.Name || e.Name == rulefiles.GitName || e.Name == gitrepo.DirName
+		return e.Name == ignore.Name || e.Name == ignore.GitName || e.Name == gitrepo.DirName
 	}) {
-		for _, name := range []string{ignore.Name, rulefiles.GitName} { // a user's edit may have released files
-			_, _ = rulefiles.Of(s.Folder.Rules).Refresh(dir, name, "", catalog.ForRules{Catalog: s.catalog}) // the pass reports an unusable file
+		for _, name := range []string{ignore.Name, ignore.GitName} { // a user's edit may have released files
+			_, _ = s.Folder.Rules.Refresh(dir, name, "", catalog.ForRules{Catalog: s.catalog}) // the pass reports an unusable file
 		}
 	}
 	keptRules := s.Folder.Rules.Kept(dir)

@@ -14,7 +14,6 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/network/members"
 	"resonate/merkle"
 	"resonate/pkg/sys/kernel"
@@ -98,7 +97,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 		w.Since = s.Started
 		s.Warnings = append(s.Warnings, w)
 	}
-	for _, n := range rulefiles.Of(r.folder.Rules).Notes(&r.catalog.Tree) {
+	for _, n := range r.folder.Rules.Notes(&r.catalog.Tree) {
 		list := &s.Notes
 		if n.Remedy != "" {
 			list = &s.Warnings

@@ -13,7 +13,6 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -108,7 +107,7 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
 	presence := r.catalog.Presence(w.Path)
 	mayBeDir := found.Kind == safefs.Dir || found.Kind == 0
-	stays := rulefiles.Of(r.folder.Rules).WhyStays(w.Path, mayBeDir)
+	stays := r.folder.Rules.WhyStays(w.Path, mayBeDir)
 	dir, _ := merkle.SplitPath(w.Path)
 	switch {
 	case folder.IsOurs(w.Path) && strings.HasPrefix(w.Path, folder.TmpDir+"/"):

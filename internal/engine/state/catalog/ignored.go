@@ -5,7 +5,6 @@ import (
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/ignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -13,7 +12,7 @@ import (
 // Ignores reports whether a path is ignored here. Either a rule matches it, or it is a rule file that stayed behind,
 // with the files it ignores, in a directory that was deleted elsewhere. One that was never readable does not stay.
 func (cat *Catalog) Ignores(path string, isDir bool) bool {
-	return cat.o.Rules.Ignored(path, isDir) || (IsRuleFile(path) && cat.staysBehind(path) && !rulefiles.Of(cat.o.Rules).Unread(path))
+	return cat.o.Rules.Ignored(path, isDir) || (IsRuleFile(path) && cat.staysBehind(path) && !cat.o.Rules.IsUnreadFile(path))
 }
 
 // IsRuleFile reports whether a path is a file of ignore rules.
@@ -24,12 +23,12 @@ func IsRuleFile(path string) bool {
 // HasRules is IsRuleFile, and is also true for an included rule file.
 func (cat *Catalog) HasRules(path string) bool {
 	_, name := merkle.SplitPath(path)
-	return name == ignore.Name || name == rulefiles.GitName && cat.AffectsRules(path)
+	return name == ignore.Name || name == ignore.GitName && cat.AffectsRules(path)
 }
 
 // AffectsRules reports whether what is ignored depends on a path.
 func (cat *Catalog) AffectsRules(path string) bool {
-	_, affects := rulefiles.Of(cat.o.Rules).DependOn(path)
+	_, affects := cat.o.Rules.DependOn(path)
 	return affects
 }
 
@@ -69,21 +68,21 @@ func (cat *Catalog) NoteBind(dir string, inode uint64) bool {
 // ForRules is a catalog as the ignore rules need it.
 type ForRules struct{ *Catalog }
 
-var _ rulefiles.Records = ForRules{}
+var _ folder.RuleRecords = ForRules{}
 
-// IsAsSynced implements rulefiles.Records.
+// IsAsSynced implements folder.RuleRecords.
 func (cat ForRules) IsAsSynced(path string, info safefs.Info) bool {
 	have := cat.LastDisk(path)
 	return have.Kind == merkle.Dir && info.Kind == safefs.Dir || have.Kind != 0 && folder.SameDisk(have, info)
 }
 
-// IsMadeHere implements rulefiles.Records.
+// IsMadeHere implements folder.RuleRecords.
 func (cat ForRules) IsMadeHere(path string) bool {
 	e := cat.Tree.Get(path)
 	return !e.Live() || e.Version.Origin().Node == cat.o.Self
 }
 
-// WasSynced implements rulefiles.Records.
+// WasSynced implements folder.RuleRecords.
 func (cat ForRules) WasSynced(path string) bool {
 	rec := cat.Record(path)
 	return rec != nil && rec.Kind != 0 && !rec.Ignored && cat.Tree.Get(path).Live()

@@ -9,8 +9,8 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/durable"
 )
 
@@ -42,7 +42,7 @@ func (k *Keeper) saveMoves() {
 
 // RenamedHere is called when the user has renamed a directory, before that is published.
 func (k *Keeper) RenamedHere(from, to string) {
-	if bin, ok := rulefiles.TrashOf(to); ok && bin.Certain {
+	if bin, ok := appfiles.TrashOf(to); ok && bin.Certain {
 		return // like any deletion, it concerns only what was on this disk
 	}
 	m := rename{from, to}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"resonate/internal/folder/ignore"
-	"resonate/internal/folder/ignore/rulefiles"
 	"resonate/internal/folder/ignore/worktree"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -18,7 +17,7 @@ import (
 
 // IncludedBy reports whether the rules of a .resonateignore make .gitignore files count.
 func IncludedBy(file *ignore.File) bool {
-	return strings.Contains("\n"+file.Text(), "\n"+rulefiles.IncludeGit+"\r\n")
+	return strings.Contains("\n"+file.Text(), "\n"+ignore.IncludeGit+"\r\n")
 }
 
 // trackedRule keeps a path synced that a pattern matches.

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"resonate/internal/folder/ignore/rulefiles"
+	"resonate/internal/folder/ignore"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
 	"resonate/pkg/fs/durable"
@@ -222,7 +222,7 @@ func (t *Tree) Load() {
 			continue
 		}
 		name := norm.NFC.String(path.Join(t.Top, f.Name))
-		if names = append(names, name); f.LeftOut && path.Base(name) == rulefiles.GitName {
+		if names = append(names, name); f.LeftOut && path.Base(name) == ignore.GitName {
 			sparse = append(sparse, name)
 		}
 	}

@@ -1,4 +1,4 @@
-package rulefiles
+package appfiles
 
 import "strings"
 
