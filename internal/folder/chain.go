@@ -14,9 +14,9 @@ import (
 )
 
 // A chain reads the blocks of a version in the history: from its own file, and if that is a difference, from the newer
-// versions up to the first whole one. A read may fail unless the caller holds Folder.thinning.
+// versions up to the first whole one. A read may fail unless the caller holds History.thinning.
 type chain struct {
-	fo    *Folder
+	h     *History
 	list  merkle.BlockList
 	where map[merkle.Hash]blockLocation
 	buf   []byte
@@ -32,12 +32,12 @@ type blockLocation struct {
 
 // versions returns all files in the history that are versions of the same path as file, oldest first. If a crash has
 // left a version twice, it returns only the whole one.
-func (fo *Folder) versions(file string) (files []string, err error) {
+func (h *History) versions(file string) (files []string, err error) {
 	dir, name := path.Split(file)
 	base, _, _ := parseKept(name)
-	entries, err := fo.Root.ReadDir(path.Clean(dir))
+	entries, err := h.root.ReadDir(path.Clean(dir))
 	for _, e := range entries {
-		if other, _, ok := parseKept(e.Name); ok && other == base && fo.Root.KindAt(dir+e.Name, e) == safefs.File {
+		if other, _, ok := parseKept(e.Name); ok && other == base && h.root.KindAt(dir+e.Name, e) == safefs.File {
 			files = append(files, dir+e.Name)
 		}
 	}
@@ -51,8 +51,8 @@ func (fo *Folder) versions(file string) (files []string, err error) {
 }
 
 // indexOf returns the block index of a version in the history. For a whole version it reads the entire file.
-func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) {
-	f, err := fo.Root.OpenFile(file)
+func (h *History) indexOf(ctx context.Context, file string) (blockIndex, error) {
+	f, err := h.root.OpenFile(file)
 	if err != nil {
 		return blockIndex{}, err
 	}
@@ -64,14 +64,14 @@ func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) 
 	if isDifference(file) {
 		return readDifference(f, info.Size)
 	}
-	list, err := merkle.SplitAt(fo.Reader(ctx, f, true), info.Size, 1, nil)
+	list, err := merkle.SplitAt(h.folder.Reader(ctx, f, true), info.Size, 1, nil)
 	return indexOfWhole(list), err
 }
 
 // openChain locates the needed blocks of the version files[0], whose index is x. The other files are the newer
 // versions. If needed is nil, it locates all blocks.
-func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, needed []bool) (*chain, error) {
-	c := &chain{fo: fo, list: x.list, where: make(map[merkle.Hash]blockLocation), buf: make([]byte, merkle.MaxBlock)}
+func (h *History) openChain(ctx context.Context, files []string, x blockIndex, needed []bool) (*chain, error) {
+	c := &chain{h: h, list: x.list, where: make(map[merkle.Hash]blockLocation), buf: make([]byte, merkle.MaxBlock)}
 	missing := make(map[merkle.Hash]bool)
 	for i, b := range x.list {
 		if !IsHole(b) && (needed == nil || needed[i]) {
@@ -81,7 +81,7 @@ func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, n
 	for i, file := range files {
 		if i > 0 {
 			var err error
-			if x, err = fo.indexOf(ctx, file); err != nil {
+			if x, err = h.indexOf(ctx, file); err != nil {
 				return nil, fmt.Errorf("%s: %w", file, err)
 			}
 		}
@@ -109,7 +109,7 @@ func (c *chain) read(b merkle.Block) (data []byte, err error) {
 	}
 	if p.file != c.name {
 		c.close()
-		if c.file, err = c.fo.Root.OpenFile(p.file); err != nil {
+		if c.file, err = c.h.root.OpenFile(p.file); err != nil {
 			return nil, err
 		}
 		c.name = p.file
@@ -130,18 +130,18 @@ func (c *chain) close() {
 	}
 }
 
-// openDifference locates all blocks of the version that a difference encodes. The caller holds Folder.thinning.
-func (fo *Folder) openDifference(ctx context.Context, difference string) (*chain, error) {
-	files, err := fo.versions(difference)
+// openDifference locates all blocks of the version that a difference encodes. The caller holds History.thinning.
+func (h *History) openDifference(ctx context.Context, difference string) (*chain, error) {
+	files, err := h.versions(difference)
 	i := slices.IndexFunc(files, func(f string) bool { return f >= difference })
 	if err != nil || i < 0 || files[i] != difference && files[i] != wholePath(difference) {
 		return nil, errors.Join(err, fmt.Errorf("%s: %w", difference, os.ErrNotExist))
 	}
-	x, err := fo.indexOf(ctx, files[i])
+	x, err := h.indexOf(ctx, files[i])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", difference, err)
 	}
-	return fo.openChain(ctx, files[i:], x, nil)
+	return h.openChain(ctx, files[i:], x, nil)
 }
 
 // writeTo writes all blocks, and closes the chain.
@@ -160,10 +160,10 @@ func (c *chain) writeTo(w io.Writer) error {
 }
 
 // expand reconstructs the version that a difference encodes in a new file.
-func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) error {
-	_ = fo.lockHistory() // on error, try anyway: the version may not need an unfinished patch's blocks
-	defer fo.thinning.Unlock()
-	c, err := fo.openDifference(ctx, difference)
+func (h *History) expand(ctx context.Context, to *os.File, difference string) error {
+	_ = h.lock() // on error, try anyway: the version may not need an unfinished patch's blocks
+	defer h.thinning.Unlock()
+	c, err := h.openDifference(ctx, difference)
 	if err == nil {
 		err = c.writeTo(SparseWriter(to))
 	}

@@ -43,9 +43,6 @@ func (fo *Folder) claim(dir string) error {
 	if err := errors.Join(fo.recordPlace(), fo.noteCarried()); err != nil {
 		return err
 	}
-	if err := fo.recoverPatches(); err != nil {
-		return err
-	}
 	fo.notifyOuter()
 	return nil
 }
@@ -325,7 +322,6 @@ func (fo *Folder) replaceSmall(path, text string) error {
 
 // Close unlocks and closes the folder.
 func (fo *Folder) Close() {
-	fo.HistoryTotals.save()
 	if fo.lock != nil {
 		fo.lock.Close()
 	}

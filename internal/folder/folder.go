@@ -74,8 +74,6 @@ type Folder struct {
 	NewNode  bool // the identity was made at this start
 	Portable bool // State is in the folder: see IsPortable
 
-	HistoryTotals HistoryTotals
-
 	// MayLackFiles is set if a missing file need not be a deletion: the folder was removed, and its user may have
 	// cleared it out; or it is a copy at another path, which may be incomplete.
 	MayLackFiles bool
@@ -93,10 +91,7 @@ type Folder struct {
 	seen      safefs.Info // of the marker, when it was last read
 	run       [4]byte     // distinguishes this run's temporary file names from those of other runs
 	temps     atomic.Uint64
-	thinning  sync.RWMutex // held while differences in the history are read or replaced; shared by patches
-	spares    spares
-	unlike    map[string]bool // versions that share too little with the next; used only by the thinning goroutine
-	splitting sync.Mutex      // held while a large file is hashed on all CPUs
+	splitting sync.Mutex // held while a large file is hashed on all CPUs
 }
 
 // open opens the directory of a folder, and calls enter, which finds its State. It then reads the rules.
@@ -105,8 +100,7 @@ func open(o Options, enter func(fo *Folder, dir string) error) (*Folder, error) 
 	if err != nil {
 		return nil, err
 	}
-	fo := &Folder{o: o, Turn: CurrentIOPriority(), unlike: make(map[string]bool), Portable: IsPortable(dir) && !o.Fresh}
-	fo.HistoryTotals.init(fo)
+	fo := &Folder{o: o, Turn: CurrentIOPriority(), Portable: IsPortable(dir) && !o.Fresh}
 	if fo.Root, err = safefs.Open(dir); err != nil {
 		return nil, err
 	}

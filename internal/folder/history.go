@@ -4,14 +4,51 @@ import (
 	"encoding/hex"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"path"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/errkind"
 )
+
+// A History is the history of one folder. Its methods are safe for concurrent use, unless they say otherwise.
+type History struct {
+	Totals HistoryTotals
+
+	folder *Folder
+	root   *safefs.Root
+	log    *slog.Logger
+
+	thinning sync.RWMutex // held while differences are read or replaced; shared by patches
+	spares   spares
+	unlike   map[string]bool // versions that share too little with the next; used only by the thinning goroutine
+	search   contentSearch
+}
+
+// NewHistory returns the history of a folder, and does not access the disk. It is enough for listing versions.
+func NewHistory(fo *Folder, log *slog.Logger) *History {
+	h := &History{folder: fo, root: fo.Root, log: log, unlike: make(map[string]bool)}
+	h.Totals.init(h)
+	return h
+}
+
+// OpenHistory returns the history of a claimed folder, after it has finished the patches of an earlier run. Call it
+// before any temporary file of that run is removed: the history may need one.
+func OpenHistory(fo *Folder, log *slog.Logger) (*History, error) {
+	h := NewHistory(fo, log)
+	if err := h.recoverPatches(); err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+// Close saves the totals of a history from OpenHistory. Call it before the folder is closed.
+func (h *History) Close() { h.Totals.save() }
 
 // The history holds displaced and deleted files as plain files, named .resonate/history/PATH~TIME. TIME is when the
 // file was displaced, in UTC to the microsecond. A directory that was deleted with all its contents is archived whole
@@ -65,15 +102,15 @@ func parseKept(name string) (base string, at time.Time, ok bool) {
 }
 
 // Keep moves the file from to the history, as a former version of the path p.
-func (fo *Folder) Keep(from, p string) error {
-	_, err := fo.archive(from, p)
+func (h *History) Keep(from, p string) error {
+	_, err := h.archive(from, p)
 	return err
 }
 
 // archive is Keep, and returns the name in the history.
-func (fo *Folder) archive(from, p string) (string, error) {
-	fo.spares.forget(p)
-	return withKeptLimit(func(most int) (string, error) { return fo.archiveAs(from, p, most) })
+func (h *History) archive(from, p string) (string, error) {
+	h.spares.forget(p)
+	return withKeptLimit(func(most int) (string, error) { return h.archiveAs(from, p, most) })
 }
 
 // withKeptLimit calls keep with the usual limit for names, and again with the short one if the disk refuses the name.
@@ -85,47 +122,47 @@ func withKeptLimit(keep func(most int) (string, error)) (string, error) {
 	return kept, err
 }
 
-func (fo *Folder) archiveAs(from, p string, most int) (string, error) {
+func (h *History) archiveAs(from, p string, most int) (string, error) {
 	for at := time.Now(); ; at = at.Add(time.Microsecond) {
 		to := keptPath(p, at, most)
 		err := fs.ErrNotExist
 		if !isShortened(to) { // its directory is usually there
-			err = fo.Root.Move("history.move", from, to)
+			err = h.root.Move("history.move", from, to)
 		}
 		if Absent(err) {
-			if err := fo.PrepareKept(to, p); err != nil {
+			if err := h.PrepareKept(to, p); err != nil {
 				return "", err
 			}
-			err = fo.Root.Move("history.move", from, to)
+			err = h.root.Move("history.move", from, to)
 		}
 		if errors.Is(err, fs.ErrExist) {
 			continue
 		}
 		if err != nil {
-			_ = fo.dropName(to) // a note without its version does no harm
+			_ = h.dropName(to) // a note without its version does no harm
 		}
-		fo.HistoryTotals.Added(to)
+		h.Totals.Added(to)
 		return to, err
 	}
 }
 
 // PrepareKept prepares the history for moving a file from p to kept, its KeptPath.
-func (fo *Folder) PrepareKept(kept, p string) error {
-	if err := fo.Root.MkdirAll("history.mkdir", path.Dir(kept), 0o700); err != nil {
+func (h *History) PrepareKept(kept, p string) error {
+	if err := h.root.MkdirAll("history.mkdir", path.Dir(kept), 0o700); err != nil {
 		return err
 	}
-	return fo.NoteName(kept, path.Base(p))
+	return h.NoteName(kept, path.Base(p))
 }
 
 // KeepMode records the mode of a directory that was removed from p, as an empty directory in the history.
-func (fo *Folder) KeepMode(p string, mode uint32) error {
+func (h *History) KeepMode(p string, mode uint32) error {
 	_, err := withKeptLimit(func(most int) (string, error) {
 		kept := keptPath(p, time.Now(), most)
-		if err := fo.PrepareKept(kept, p); err != nil {
+		if err := h.PrepareKept(kept, p); err != nil {
 			return "", err
 		}
-		defer fo.HistoryTotals.Added(kept)
-		return kept, fo.Root.Mkdir("history.mode", kept, mode&0o1777|0o500) // the history must stay readable
+		defer h.Totals.Added(kept)
+		return kept, h.root.Mkdir("history.mode", kept, mode&0o1777|0o500) // the history must stay readable
 	})
 	return err
 }

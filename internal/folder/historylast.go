@@ -17,19 +17,19 @@ import (
 // folder now. All others that it leaves out have no version after cut, which is zero if there are none.
 //
 // It reads only names, and only in the mirrors that are new enough.
-func (fo *Folder) LastKept(ctx context.Context, top string, most int, absent bool) (paths []string, cut time.Time, err error) {
-	if _, err := fo.HistoryTotals.check(ctx); err != nil {
+func (h *History) LastKept(ctx context.Context, top string, most int, absent bool) (paths []string, cut time.Time, err error) {
+	if _, err := h.Totals.check(ctx); err != nil {
 		return nil, cut, err
 	}
-	last := lastPaths{fo: fo, most: most, absent: absent, newest: make(map[string]time.Time)}
-	err = keptWalk{Folder: fo}.keptAtOrAbove([]string{top}, func(file, above, _ string, at time.Time) error {
-		if fo.exists(file + top[len(above):]) {
+	last := lastPaths{h: h, most: most, absent: absent, newest: make(map[string]time.Time)}
+	err = keptWalk{History: h}.keptAtOrAbove([]string{top}, func(file, above, _ string, at time.Time) error {
+		if h.exists(file + top[len(above):]) {
 			last.add(top, at)
 		}
 		return nil
 	})
 	below := Below(top)
-	mirrors := fo.HistoryTotals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(m.dir) })
+	mirrors := h.Totals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(m.dir) })
 	slices.SortStableFunc(mirrors, func(a, b mirrorTotals) int { return cmp.Compare(b.newest, a.newest) })
 	for _, m := range mirrors {
 		if err = cmp.Or(err, ctx.Err()); err != nil || !time.UnixMicro(m.newest).After(last.cut) {
@@ -43,7 +43,7 @@ func (fo *Folder) LastKept(ctx context.Context, top string, most int, absent boo
 
 // lastPaths collects the paths with the newest versions.
 type lastPaths struct {
-	fo     *Folder
+	h      *History
 	most   int
 	absent bool
 	newest map[string]time.Time
@@ -52,15 +52,15 @@ type lastPaths struct {
 
 func (l *lastPaths) addMirror(dir string) error {
 	mirror, present := path.Join(HistoryDir, dir), make(map[string]bool)
-	entries, err := l.fo.Root.ReadDir(mirror)
+	entries, err := l.h.root.ReadDir(mirror)
 	for _, e := range entries {
 		base, at, isVersion := parseKept(e.Name)
 		if !isVersion || !at.After(l.cut) {
 			continue
 		}
 		file := mirror + "/" + e.Name
-		p := merkle.Join(dir, l.fo.wholeName(file, base))
-		if l.absent && l.fo.Root.KindAt(file, e) != safefs.Dir && (present[base] || l.fo.exists(p)) {
+		p := merkle.Join(dir, l.h.wholeName(file, base))
+		if l.absent && l.h.root.KindAt(file, e) != safefs.Dir && (present[base] || l.h.exists(p)) {
 			present[base] = true
 			continue
 		}

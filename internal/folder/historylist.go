@@ -14,7 +14,7 @@ import (
 
 // A keptWalk lists versions in the history. It reads the directories themselves, and never relies on the totals.
 type keptWalk struct {
-	*Folder
+	*History
 	each  func(control.Kept) error
 	stats *safefs.Survey
 	dirs  bool                   // yield all directories, not only the empty ones
@@ -22,30 +22,26 @@ type keptWalk struct {
 }
 
 // Kept yields the files, links and empty directories in the history for p and below. "" means the whole folder.
-func (fo *Folder) Kept(p string, each func(control.Kept) error) error {
-	stats := fo.Root.Survey()
+func (h *History) Kept(p string, each func(control.Kept) error) error {
+	stats := h.root.Survey()
 	defer stats.Close()
-	return keptWalk{Folder: fo, each: each, stats: stats}.keptAt(p)
+	return keptWalk{History: h, each: each, stats: stats}.keptAt(p)
 }
 
-// KeptTree is like Kept, but yields all archived directories, including those above p.
-func (fo *Folder) KeptTree(p string, each func(control.Kept) error) error {
-	return fo.KeptTrees([]string{p}, each)
-}
-
-// KeptTrees is KeptTree for several paths, of which none is below another. It reads each directory once.
-func (fo *Folder) KeptTrees(paths []string, each func(control.Kept) error) error {
-	stats := fo.Root.Survey()
+// KeptTrees is like Kept for several paths, of which none is below another. It yields all archived directories,
+// including those above the paths, and reads each directory once.
+func (h *History) KeptTrees(paths []string, each func(control.Kept) error) error {
+	stats := h.root.Survey()
 	defer stats.Close()
-	return keptWalk{Folder: fo, each: each, stats: stats, dirs: true}.keptAt(paths...)
+	return keptWalk{History: h, each: each, stats: stats, dirs: true}.keptAt(paths...)
 }
 
 // KeptNamed yields the files and links in the history for those paths directly in dir for which wanted is true. It
 // reads only the names of the others.
-func (fo *Folder) KeptNamed(dir string, wanted func(path string) bool, each func(control.Kept) error) error {
-	stats := fo.Root.Survey()
+func (h *History) KeptNamed(dir string, wanted func(path string) bool, each func(control.Kept) error) error {
+	stats := h.root.Survey()
 	defer stats.Close()
-	w := keptWalk{Folder: fo, stats: stats}
+	w := keptWalk{History: h, stats: stats}
 	w.skips = func(p string) bool {
 		parent, _ := merkle.SplitPath(p)
 		return len(p) > len(dir) && (parent != dir || !wanted(p))
@@ -57,14 +53,6 @@ func (fo *Folder) KeptNamed(dir string, wanted func(path string) bool, each func
 		return each(k)
 	}
 	return w.keptAt(dir)
-}
-
-// KeptIn yields the archived versions of names directly in dir.
-func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
-	stats := fo.Root.Survey()
-	defer stats.Close()
-	_, err := keptWalk{Folder: fo, each: each, stats: stats}.keptAmong(dir)
-	return err
 }
 
 // keptAt yields everything that was archived from some paths or below, by itself or as part of a parent directory.
@@ -93,7 +81,7 @@ func (w keptWalk) keptAtOrAbove(paths []string, each func(file, above, p string,
 		}
 	}
 	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(wanted))) {
-		entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
+		entries, err := w.root.ReadDir(path.Join(HistoryDir, dir))
 		if IgnoreMissing(err) != nil {
 			return err
 		}
@@ -118,7 +106,7 @@ func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
 			continue
 		}
 		dir := file + p[len(above):end]
-		if info, err := w.Root.Lstat(dir); err != nil || info.Kind != safefs.Dir {
+		if info, err := w.root.Lstat(dir); err != nil || info.Kind != safefs.Dir {
 			break
 		}
 		if err := w.each(control.Kept{Path: p[:end], Time: at, Kind: merkle.Dir.String(), File: dir}); err != nil {
@@ -138,7 +126,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 		return IgnoreMissing(err)
 	}
 	if info.Kind == safefs.File && isDifference(file) {
-		if _, err := w.Root.Lstat(wholePath(file)); err == nil { // a crash has left both
+		if _, err := w.root.Lstat(wholePath(file)); err == nil { // a crash has left both
 			return nil
 		}
 		info.Size = w.versionSize(file)
@@ -148,7 +136,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: KindOf(info.Kind).String(), File: file,
 		})
 	}
-	entries, err := w.Root.ReadDir(file)
+	entries, err := w.root.ReadDir(file)
 	if err != nil {
 		return IgnoreMissing(err)
 	}
@@ -166,8 +154,8 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 }
 
 // versionSize returns the size of the version that a difference encodes, or 0 if it cannot be read.
-func (fo *Folder) versionSize(difference string) int64 {
-	f, err := fo.Root.OpenFile(difference)
+func (h *History) versionSize(difference string) int64 {
+	f, err := h.root.OpenFile(difference)
 	if err != nil {
 		return 0
 	}
@@ -179,7 +167,7 @@ func (fo *Folder) versionSize(difference string) int64 {
 // keptAmong yields the archived versions of names in dir. It returns the other names in dir's directory in the history.
 func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
 	mirror := path.Join(HistoryDir, dir)
-	entries, err := w.Root.ReadDir(mirror)
+	entries, err := w.root.ReadDir(mirror)
 	for _, e := range entries {
 		base, at, ok := parseKept(e.Name)
 		if !ok {
@@ -212,15 +200,15 @@ func (w keptWalk) keptBelow(dir string) error {
 }
 
 // KeptVersions returns up to most whole versions of path from the history, newest first.
-func (fo *Folder) KeptVersions(path string, most int) (kept []control.Kept) {
-	err := fo.Kept(path, func(k control.Kept) error {
+func (h *History) KeptVersions(path string, most int) (kept []control.Kept) {
+	err := h.Kept(path, func(k control.Kept) error {
 		if k.Path == path && k.Kind == merkle.File.String() && !isDifference(k.File) {
 			kept = append(kept, k)
 		}
 		return nil
 	})
 	if err != nil {
-		fo.o.Log.Debug("history cannot be read", "path", path, "cause", err)
+		h.log.Debug("history cannot be read", "path", path, "cause", err)
 	}
 	slices.SortFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
 	return kept[:min(len(kept), most)]

@@ -30,20 +30,20 @@ type mirrorTotals struct {
 }
 
 // readMirror measures the mirror of dir, and returns the names of the mirrors in it, in order.
-func readMirror(ctx context.Context, fo *Folder, dir string) (m mirrorTotals, subs []string, err error) {
+func readMirror(ctx context.Context, h *History, dir string) (m mirrorTotals, subs []string, err error) {
 	m.dir = dir
-	m.stat(fo)
-	w := spaceWalk{fo: fo, visit: m.count, mirror: func(name string) { subs = append(subs, name) }}
+	m.stat(h)
+	w := spaceWalk{h: h, visit: m.count, mirror: func(name string) { subs = append(subs, name) }}
 	err = w.walkMirror(ctx, dir)
 	m.newestRead = m.newest
 	return m, subs, err
 }
 
 // countAdded adds some new names in the mirror to its totals. It skips a name that came while the mirror was read.
-func (m *mirrorTotals) countAdded(ctx context.Context, fo *Folder, added []string) error {
-	m.stat(fo)
+func (m *mirrorTotals) countAdded(ctx context.Context, h *History, added []string) error {
+	m.stat(h)
 	m.linked = slices.Clip(m.linked)
-	w, dirs := spaceWalk{fo: fo, visit: m.count}, []keptDir{{file: path.Join(HistoryDir, m.dir)}}
+	w, dirs := spaceWalk{h: h, visit: m.count}, []keptDir{{file: path.Join(HistoryDir, m.dir)}}
 	slices.Sort(added)
 	for _, name := range slices.Compact(added) {
 		base, at, isVersion := parseKept(name)
@@ -57,8 +57,8 @@ func (m *mirrorTotals) countAdded(ctx context.Context, fo *Folder, added []strin
 	return nil
 }
 
-func (m *mirrorTotals) stat(fo *Folder) {
-	info, own := fo.spaceOf(path.Join(HistoryDir, m.dir))
+func (m *mirrorTotals) stat(h *History) {
+	info, own := h.spaceOf(path.Join(HistoryDir, m.dir))
 	m.mtime, m.ctime, m.own = info.MTime, info.CTime, own
 }
 

@@ -1,10 +1,8 @@
 package folder
 
 import (
-	"context"
 	"time"
 
-	"resonate/internal/control"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -27,30 +25,19 @@ type HistoryUse struct {
 	Versions int       // files and links
 	Newest   time.Time // the time of the newest version
 	Oldest   time.Time
-	Large    int  // versions that CompactHistory considers
+	Large    int  // versions that Compact considers
 	ToThin   bool // it has not yet considered some of them
 }
 
-// MeasureHistory walks the history, and corrects its totals.
-func (fo *Folder) MeasureHistory() (HistoryUse, error) {
-	return fo.HistoryTotals.Measure(context.Background())
-}
-
-// StoredSize returns the bytes that the file of a version takes on the disk. It may be stored as a difference.
-func (fo *Folder) StoredSize(k control.Kept) int64 {
-	_, space := fo.spaceOf(k.File)
-	return space.Bytes
-}
-
 // spaceOf returns the space of one name in the history, with its note if it has one. What is gone takes none.
-func (fo *Folder) spaceOf(file string) (info safefs.Info, space Space) {
-	info, bytes, err := fo.Root.Allocated(file)
+func (h *History) spaceOf(file string) (info safefs.Info, space Space) {
+	info, bytes, err := h.root.Allocated(file)
 	if err != nil {
 		return info, space
 	}
 	space = Space{max(bytes, inodeBytes), 1}
 	if isShortened(file) {
-		_, note := fo.spaceOf(notePath(file))
+		_, note := h.spaceOf(notePath(file))
 		space = space.plus(note)
 	}
 	return info, space

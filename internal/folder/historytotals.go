@@ -21,7 +21,7 @@ import (
 //
 // It is safe for concurrent use.
 type HistoryTotals struct {
-	fo      *Folder
+	h       *History
 	reading chan struct{} // has an element while the disk is read; guards loaded and unchecked
 	signal  chan struct{}
 
@@ -54,8 +54,8 @@ const (
 	checkedPerUse = 32
 )
 
-func (t *HistoryTotals) init(fo *Folder) {
-	t.fo, t.reading, t.signal = fo, make(chan struct{}, 1), make(chan struct{}, 1)
+func (t *HistoryTotals) init(h *History) {
+	t.h, t.reading, t.signal = h, make(chan struct{}, 1), make(chan struct{}, 1)
 	t.top, t.due = new(mirror), make(map[*mirror]bool)
 }
 
@@ -196,7 +196,7 @@ func byDir(a, b *mirror) int { return strings.Compare(a.dir, b.dir) }
 
 // compare finds those of some mirrors that have changed without a report.
 func (t *HistoryTotals) compare(mirrors []*mirror) {
-	stats := t.fo.Root.Survey()
+	stats := t.h.root.Survey()
 	defer stats.Close()
 	for _, m := range mirrors {
 		info, _ := stats.Lstat(path.Join(HistoryDir, m.dir))
@@ -254,9 +254,9 @@ func (t *HistoryTotals) count(ctx context.Context, m *mirror) (more []*mirror, e
 	var subs []string
 	begun := time.Now()
 	if stale {
-		totals, subs, err = readMirror(ctx, t.fo, m.dir)
+		totals, subs, err = readMirror(ctx, t.h, m.dir)
 	} else {
-		err = totals.countAdded(ctx, t.fo, added)
+		err = totals.countAdded(ctx, t.h, added)
 	}
 
 	t.mu.Lock()

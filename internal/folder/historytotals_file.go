@@ -75,7 +75,7 @@ func decodeTotals(b []byte) (list []mirrorTotals) {
 
 // load takes the saved totals of the mirrors. Those with a change since the start are read again anyway.
 func (t *HistoryTotals) load() {
-	b, _ := os.ReadFile(filepath.Join(t.fo.State, totalsFile))
+	b, _ := os.ReadFile(filepath.Join(t.h.folder.State, totalsFile))
 	list := decodeTotals(b)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,12 +100,9 @@ func (t *HistoryTotals) load() {
 
 // save writes the totals, if they have changed. It reads no mirror: one that is stale is saved without its times.
 func (t *HistoryTotals) save() {
-	if t.fo == nil {
-		return
-	}
 	t.reading <- struct{}{}
 	defer func() { <-t.reading }()
-	if !t.loaded || t.fo.lock == nil {
+	if !t.loaded {
 		return
 	}
 	var list []mirrorTotals
@@ -116,11 +113,11 @@ func (t *HistoryTotals) save() {
 		return
 	}
 	t.unsaved = false
-	file := filepath.Join(t.fo.State, totalsFile)
+	file := filepath.Join(t.h.folder.State, totalsFile)
 	if !slices.ContainsFunc(list, func(m mirrorTotals) bool { return m.entries > 0 }) {
 		_ = os.Remove(file) // there is usually none
 	} else if err := os.WriteFile(file, encodeTotals(list), 0o600); err != nil {
-		t.fo.o.Log.Debug("cannot save the totals of the history: the next start reads it again", "cause", err)
+		t.h.log.Debug("cannot save the totals of the history: the next start reads it again", "cause", err)
 	}
 }
 

@@ -14,13 +14,9 @@ import (
 func (h testHistory) restarted(meanwhile func()) testHistory {
 	h.t.Helper()
 	h.Close()
+	h.folder.Close()
 	meanwhile()
-	fo, err := Claim(h.o)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	h.t.Cleanup(fo.Close)
-	return testHistory{fo, h.t}
+	return testHistory{openForTest(h.t, h.options), h.options, h.t}
 }
 
 func (h testHistory) must(err error) {
@@ -33,15 +29,15 @@ func (h testHistory) must(err error) {
 // displace moves a new file to the history.
 func (h testHistory) displace(p string) {
 	h.t.Helper()
-	temp := h.TempName()
-	h.must(errors.Join(os.WriteFile(filepath.Join(h.Root.Name(), temp), []byte("x"), 0o600), h.Keep(temp, p)))
+	temp := h.folder.TempName()
+	h.must(errors.Join(os.WriteFile(filepath.Join(h.root.Name(), temp), []byte("x"), 0o600), h.Keep(temp, p)))
 }
 
 // wantRightTotals compares what Use knows with a walk.
 func (h testHistory) wantRightTotals(when string, versions int) {
 	h.t.Helper()
-	got, err := h.HistoryTotals.Use(h.t.Context())
-	want, walkErr := h.MeasureHistory()
+	got, err := h.Totals.Use(h.t.Context())
+	want, walkErr := h.Totals.Measure(h.t.Context())
 	if err := errors.Join(err, walkErr); err != nil || got != want || got.Versions != versions {
 		h.t.Errorf("%s: got %+v, %v, want %d versions: %+v", when, got, err, versions, want)
 	}
@@ -65,11 +61,11 @@ func TestTotalsFollowTheHistory(t *testing.T) {
 	h.wantRightTotals("after a stop", many+5)
 	h = h.restarted(func() { h.must(os.Remove(letter)) })
 	h.wantRightTotals("after a removal during a stop", many+4)
-	h = h.restarted(func() { h.must(os.Truncate(filepath.Join(h.State, totalsFile), 50)) })
+	h = h.restarted(func() { h.must(os.Truncate(filepath.Join(h.folder.State, totalsFile), 50)) })
 	h.wantRightTotals("with a damaged file", many+4)
-	h.must(h.TrimHistory(t.Context(), now, 100*time.Hour+time.Minute, 0))
+	h.must(h.Trim(t.Context(), now, 100*time.Hour+time.Minute, 0))
 	h.wantRightTotals("after a trim", 104)
-	h.must(os.RemoveAll(filepath.Join(h.Root.Name(), HistoryDir, "mail")))
+	h.must(os.RemoveAll(filepath.Join(h.root.Name(), HistoryDir, "mail")))
 	h.wantRightTotals("after a removal by hand", 1)
 }
 
@@ -79,12 +75,12 @@ func TestWrongTotalDropsNothing(t *testing.T) {
 		h.put(fmt.Sprint(i), now.Add(-time.Hour), 0)
 	}
 	film := h.put("film", now.Add(-time.Minute), 4<<20)
-	before, err := h.MeasureHistory()
+	before, err := h.Totals.Measure(h.t.Context())
 	h.must(errors.Join(err, os.Truncate(film, 0))) // which leaves the times of the directory as they are
-	if use, err := h.HistoryTotals.check(t.Context()); err != nil || use != before {
+	if use, err := h.Totals.check(t.Context()); err != nil || use != before {
 		t.Fatalf("got %+v, %v, want the wrong total %+v", use, err, before)
 	}
-	h.must(h.TrimHistory(t.Context(), now, 0, before.Bytes-1<<20))
+	h.must(h.Trim(t.Context(), now, 0, before.Bytes-1<<20))
 	h.wantRightTotals("after a trim", fewInodes+1)
 }
 
@@ -126,7 +122,7 @@ func TestLastKept(t *testing.T) {
 	for i, p := range []string{"a/present", "b/1", "a/2", "b/1", "3", "a/4"} {
 		h.put(p, now.Add(-time.Duration(i)*time.Hour), 0)
 	}
-	h.must(os.MkdirAll(filepath.Join(h.Root.Name(), "a/present"), 0o700))
+	h.must(os.MkdirAll(filepath.Join(h.root.Name(), "a/present"), 0o700))
 	for _, row := range []struct {
 		top    string
 		absent bool

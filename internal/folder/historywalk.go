@@ -36,7 +36,7 @@ func (n keptName) base() string { return n.name[:n.length] }
 // A spaceWalk visits the versions in the history with the space that they take, one path at a time. Its memory is that
 // of the names in one directory, and in those above it.
 type spaceWalk struct {
-	fo *Folder
+	h *History
 	// visit gets all versions of a path. The space of a directory is divided among all that is in it, so the sum is
 	// what du shows. A file with several names has its whole space under each.
 	visit func([]stored)
@@ -65,7 +65,7 @@ func (w *spaceWalk) walk(ctx context.Context, dir string, dirs []keptDir) error 
 // list returns the names in dirs, with those of one path next to each other, and the space to be divided among them.
 func (w *spaceWalk) list(dirs []keptDir) (names []keptName, shares []shared, _ error) {
 	for i, d := range dirs {
-		entries, err := w.fo.Root.ReadDir(d.file)
+		entries, err := w.h.root.ReadDir(d.file)
 		if IgnoreMissing(err) != nil {
 			return nil, nil, err
 		}
@@ -77,7 +77,7 @@ func (w *spaceWalk) list(dirs []keptDir) (names []keptName, shares []shared, _ e
 				base, at, isVersion = parseKept(e.Name)
 			}
 			switch {
-			case !isVersion && w.fo.Root.KindAt(d.file+"/"+e.Name, e) == safefs.Dir:
+			case !isVersion && w.h.root.KindAt(d.file+"/"+e.Name, e) == safefs.Dir:
 				names = append(names, keptName{e.Name, int32(len(e.Name)), int32(i)})
 			case isVersion && (w.before.IsZero() || at.Before(w.before)):
 				names = append(names, keptName{e.Name, int32(len(base)), int32(i)})
@@ -102,7 +102,7 @@ func (w *spaceWalk) walkName(ctx context.Context, dir string, dirs []keptDir, sh
 	for _, n := range names {
 		file, at, share := dirs[n.dir].file+"/"+n.name, dirs[n.dir].at, shares[n.dir].take()
 		if p = merkle.Join(dir, n.name); n.base() != n.name {
-			p, at = merkle.Join(dir, w.fo.wholeName(file, n.base())), KeptTime(n.name)
+			p, at = merkle.Join(dir, w.h.wholeName(file, n.base())), KeptTime(n.name)
 		}
 		if at.IsZero() && w.mirror != nil {
 			w.mirror(n.name)
@@ -127,13 +127,13 @@ func (w *spaceWalk) walkName(ctx context.Context, dir string, dirs []keptDir, sh
 }
 
 func (w *spaceWalk) isEmpty(dir string) bool {
-	entries, err := w.fo.Root.ReadDir(dir)
+	entries, err := w.h.root.ReadDir(dir)
 	return err == nil && len(entries) == 0
 }
 
 // describe returns a file in the history, which was displaced from p at a time, with its own space.
 func (w *spaceWalk) describe(file, p string, at time.Time) (v stored, exists bool) {
-	info, space := w.fo.spaceOf(file)
+	info, space := w.h.spaceOf(file)
 	v = stored{Kept: control.Kept{Path: p, Time: at, Kind: KindOf(info.Kind).String(), File: file}, space: space}
 	if info.Kind == 0 || info.Kind == safefs.Dir {
 		return v, info.Kind != 0
@@ -143,15 +143,15 @@ func (w *spaceWalk) describe(file, p string, at time.Time) (v stored, exists boo
 		v.link = &linkedFile{inode: info.Inode, space: space, names: int64(info.Links)}
 	}
 	if info.Kind == safefs.File && isDifference(file) {
-		v.Size = w.fo.versionSize(file)
-		return v, !w.fo.exists(wholePath(file)) // a crash may have left both
+		v.Size = w.h.versionSize(file)
+		return v, !w.h.exists(wholePath(file)) // a crash may have left both
 	}
 	return v, true
 }
 
 // walkAll visits the whole history.
 func (w *spaceWalk) walkAll(ctx context.Context) error {
-	_, space := w.fo.spaceOf(HistoryDir)
+	_, space := w.h.spaceOf(HistoryDir)
 	return w.walk(ctx, "", []keptDir{{file: HistoryDir, space: space}})
 }
 

@@ -33,33 +33,33 @@ func isShortened(kept string) bool {
 }
 
 // NoteName stores the full name of a file in the history, if its name there is shortened.
-func (fo *Folder) NoteName(kept, name string) error {
+func (h *History) NoteName(kept, name string) error {
 	if !isShortened(kept) {
 		return nil
 	}
 	write := func() error {
-		_, err := fo.Root.WriteFile("history.name", notePath(kept), []byte(name), 0o600, time.Now().UnixNano())
+		_, err := h.root.WriteFile("history.name", notePath(kept), []byte(name), 0o600, time.Now().UnixNano())
 		return err
 	}
 	err := write()
 	if errors.Is(err, fs.ErrExist) { // a loss of power may have left it empty
-		err = errors.Join(fo.dropName(kept), write())
+		err = errors.Join(h.dropName(kept), write())
 	}
 	return err
 }
 
 // dropName removes the note of a kept file.
-func (fo *Folder) dropName(kept string) error {
+func (h *History) dropName(kept string) error {
 	if !isShortened(kept) {
 		return nil
 	}
-	return IgnoreMissing(fo.Root.Remove("history.name", notePath(kept)))
+	return IgnoreMissing(h.root.Remove("history.name", notePath(kept)))
 }
 
 // notedName returns the name in the note of a kept file, or "" if it has no valid one. base is its name without the
 // time.
-func (fo *Folder) notedName(kept, base string) string {
-	name, err := readSmall(fo.Root, notePath(kept))
+func (h *History) notedName(kept, base string) string {
+	name, err := readSmall(h.root, notePath(kept))
 	if err != nil || !slices.Contains(keptNames(name), base) || safefs.Valid(name) != nil || strings.Contains(name, "/") {
 		return ""
 	}
@@ -67,19 +67,19 @@ func (fo *Folder) notedName(kept, base string) string {
 }
 
 // wholeName returns the name that a kept file had in the folder, or base if that is not known.
-func (fo *Folder) wholeName(kept, base string) string {
+func (h *History) wholeName(kept, base string) string {
 	if strings.Contains(base, keptMark) && shortened.MatchString(base) {
-		return cmp.Or(fo.notedName(kept, base), base)
+		return cmp.Or(h.notedName(kept, base), base)
 	}
 	return base
 }
 
 // Unnamed reports whether a version's path contains a shortened name without a note, as earlier releases left it. It
 // returns the path up to that name, and the corresponding file or directory in the history.
-func (fo *Folder) Unnamed(k control.Kept) (p, kept string, is bool) {
+func (h *History) Unnamed(k control.Kept) (p, kept string, is bool) {
 	for p, kept = k.Path, k.File; p != "." && kept != "."; p, kept = path.Dir(p), path.Dir(kept) {
 		if base, _, ok := parseKept(path.Base(kept)); ok {
-			return p, kept, base == path.Base(p) && shortened.MatchString(base) && fo.notedName(kept, base) == ""
+			return p, kept, base == path.Base(p) && shortened.MatchString(base) && h.notedName(kept, base) == ""
 		}
 	}
 	return "", "", false

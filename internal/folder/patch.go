@@ -45,15 +45,15 @@ func (p *Patch) Has(block int) bool { return p.inSpare[block] || p.inOld[block] 
 
 // PlanPatch returns a patch that gives the file at p the blocks of list, or nil if it has to be written whole. old and
 // base describe the current file.
-func (fo *Folder) PlanPatch(ctx context.Context, p string, old index.Disk, base, list merkle.BlockList) *Patch {
+func (h *History) PlanPatch(ctx context.Context, p string, old index.Disk, base, list merkle.BlockList) *Patch {
 	size := list.Size()
 	inOld, moved := inPlace(list, base)
 	if min(size, old.Size) < MinDeltaSize || moved > size/patchedPart {
 		return nil
 	}
-	s, err := fo.findSpare(ctx, p, size)
+	s, err := h.findSpare(ctx, p, size)
 	if err != nil {
-		fo.o.Log.Debug("no patch", "path", p, "cause", err)
+		h.log.Debug("no patch", "path", p, "cause", err)
 		return nil
 	}
 	inSpare, written := inPlace(list, s.list)
@@ -101,41 +101,41 @@ func (p *Patch) Follows(info safefs.Info) bool {
 // move the displaced file to the history. Otherwise it must leave the file alone, and MakePatch undoes the patch.
 //
 // MakePatch waits for the disk, and for goroutines that read or replace differences.
-func (fo *Folder) MakePatch(ctx context.Context, p *Patch, fetched string, e *merkle.Entry, swap func(temp string, disk index.Disk) error) error {
-	fo.thinning.RLock()
-	defer fo.thinning.RUnlock()
-	n := fo.newNote(p, e)
-	disk, err := fo.patchSpare(ctx, p, n, fetched, e)
+func (h *History) MakePatch(ctx context.Context, p *Patch, fetched string, e *merkle.Entry, swap func(temp string, disk index.Disk) error) error {
+	h.thinning.RLock()
+	defer h.thinning.RUnlock()
+	n := h.newNote(p, e)
+	disk, err := h.patchSpare(ctx, p, n, fetched, e)
 	if err == nil {
 		err = swap(n.patched(), disk)
 	}
-	return errors.Join(err, fo.endPatch(n))
+	return errors.Join(err, h.endPatch(n))
 }
 
 // patchSpare takes the spare out of the history, and turns it into a temporary file with the new version, synced to
 // disk.
-func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n patchNote, fetched string, e *merkle.Entry) (disk index.Disk, err error) {
-	if err := fo.writeNote(n); err != nil {
+func (h *History) patchSpare(ctx context.Context, p *Patch, n patchNote, fetched string, e *merkle.Entry) (disk index.Disk, err error) {
+	if err := h.writeNote(n); err != nil {
 		return disk, err
 	}
-	if err := fo.putDifference(ctx, "patch.difference", []string{n.kept}, indexOfWhole(p.spare.list), p.held); err != nil {
+	if err := h.putDifference(ctx, "patch.difference", []string{n.kept}, indexOfWhole(p.spare.list), p.held); err != nil {
 		return disk, err
 	}
-	f, err := fo.takeSpare(p.spare, n)
+	f, err := h.takeSpare(p.spare, n)
 	if err != nil {
 		return disk, err
 	}
-	if err = fo.syncBefore(n); err == nil {
-		err = fo.writeBlocks(ctx, f.File, p, fetched)
+	if err = h.syncBefore(n); err == nil {
+		err = h.writeBlocks(ctx, f.File, p, fetched)
 	}
 	if err == nil {
-		disk, err = fo.finishFile(f.File, e)
+		disk, err = h.folder.finishFile(f.File, e)
 	}
 	if err == nil && disk.MTime != e.MTime { // the note could not distinguish it from a modified file
 		err = fmt.Errorf("the disk rounds the time of %s", n.open())
 	}
 	if err == nil {
-		err = fo.Root.At("patch.sync")
+		err = h.root.At("patch.sync")
 	}
 	if err == nil {
 		err = f.Sync()
@@ -143,13 +143,13 @@ func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n patchNote, fetched
 	if err = errors.Join(err, f.Close()); err != nil {
 		return disk, err
 	}
-	return disk, fo.Root.Move("patch.whole", n.open(), n.patched())
+	return disk, h.root.Move("patch.whole", n.open(), n.patched())
 }
 
 // takeSpare moves a spare out of the history, where nobody can open it any more, and returns it under a lease.
-func (fo *Folder) takeSpare(s *spare, n patchNote) (safefs.Leased, error) {
-	defer fo.Root.PauseSyncs()()
-	f, err := fo.Root.Lease("patch.lease", s.file)
+func (h *History) takeSpare(s *spare, n patchNote) (safefs.Leased, error) {
+	defer h.root.PauseSyncs()()
+	f, err := h.root.Lease("patch.lease", s.file)
 	if err != nil {
 		return f, err
 	}
@@ -158,10 +158,10 @@ func (fo *Folder) takeSpare(s *spare, n patchNote) (safefs.Leased, error) {
 		err = errSpareChanged
 	}
 	if err == nil {
-		err = fo.Root.Move("patch.take", s.file, n.open())
+		err = h.root.Move("patch.take", s.file, n.open())
 	}
 	if err == nil && f.Awaited() { // somebody is opening the archived version
-		err = errors.Join(safefs.ErrInUse, fo.Root.Move("patch.back", n.open(), s.file))
+		err = errors.Join(safefs.ErrInUse, h.root.Move("patch.back", n.open(), s.file))
 	}
 	if err != nil {
 		return f, errors.Join(err, f.Close())
@@ -171,34 +171,34 @@ func (fo *Folder) takeSpare(s *spare, n patchNote) (safefs.Leased, error) {
 
 // syncBefore flushes what must be durable before the spare is modified: the file in the folder, which will be the base
 // of the difference, and the renames that took the spare out of the folder and the history.
-func (fo *Folder) syncBefore(n patchNote) error {
-	if err := fo.Root.At("patch.begin"); err != nil {
+func (h *History) syncBefore(n patchNote) error {
+	if err := h.root.At("patch.begin"); err != nil {
 		return err
 	}
-	base, err := fo.Root.OpenFile(n.path)
+	base, err := h.root.OpenFile(n.path)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(base.Sync(), base.Close()); err != nil {
-		fo.spares.failed.Store(true) // a later fsync of that file would not report the error
+		h.spares.failed.Store(true) // a later fsync of that file would not report the error
 		return err
 	}
-	return errors.Join(fo.Root.SyncDir(path.Dir(n.path)), fo.Root.SyncDir(path.Dir(n.kept)), fo.Root.SyncDir(PatchDir))
+	return errors.Join(h.root.SyncDir(path.Dir(n.path)), h.root.SyncDir(path.Dir(n.kept)), h.root.SyncDir(PatchDir))
 }
 
 // writeBlocks writes the new version's content into the spare, and sets the owner that a new file would have.
-func (fo *Folder) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetched string) error {
-	from, err := fo.Root.OpenFile(fetched)
+func (h *History) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetched string) error {
+	from, err := h.root.OpenFile(fetched)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	old, err := fo.Root.OpenFile(p.spare.path)
+	old, err := h.root.OpenFile(p.spare.path)
 	if err != nil {
 		return err
 	}
 	defer old.Close()
-	err = fo.overwrite("patch.write", to, p.list, func(i int, offset int64, data []byte) (bool, error) {
+	err = h.overwrite("patch.write", to, p.list, func(i int, offset int64, data []byte) (bool, error) {
 		source := from
 		switch {
 		case p.inSpare[i]:
@@ -227,7 +227,7 @@ func (fo *Folder) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetche
 
 // overwrite writes those blocks of a list to a file for which read fills data and returns true. It writes only the
 // pages that differ, so holes stay.
-func (fo *Folder) overwrite(l safefs.Label, f *os.File, list merkle.BlockList, read func(i int, offset int64, data []byte) (bool, error)) error {
+func (h *History) overwrite(l safefs.Label, f *os.File, list merkle.BlockList, read func(i int, offset int64, data []byte) (bool, error)) error {
 	want, have := make([]byte, merkle.MaxBlock), make([]byte, merkle.MaxBlock)
 	offset, holes := int64(0), HolesOf(f, list)
 	for i, b := range list {
@@ -237,7 +237,7 @@ func (fo *Folder) overwrite(l safefs.Label, f *os.File, list merkle.BlockList, r
 		}
 		writes, err := read(i, offset, want[:b.Size])
 		if writes && err == nil {
-			err = cmp.Or(fo.Root.At(l), readPadded(f, have[:b.Size], offset))
+			err = cmp.Or(h.root.At(l), readPadded(f, have[:b.Size], offset))
 		}
 		if writes && err == nil {
 			err = writeChanged(f, want[:b.Size], have[:b.Size], offset)

@@ -54,14 +54,14 @@ var errNoPatch = errors.New("no patch is planned")
 
 // patch makes a patch to next, and hands the patched file to swap.
 func (h *patchedImage) patch(next []byte, swap func(temp string) error) error {
-	info, err := h.Root.Lstat("d/image")
+	info, err := h.root.Lstat("d/image")
 	h.must(err)
 	list := h.blocks(next)
 	p := h.PlanPatch(h.t.Context(), "d/image", DiskOf(info), h.blocks(h.now), list)
 	if p == nil {
 		return errNoPatch
 	}
-	fetched := h.TempName() + Partial
+	fetched := h.folder.TempName() + Partial
 	f, err := os.Create(h.full(fetched))
 	h.must(err)
 	at := 0
@@ -80,7 +80,7 @@ func (h *patchedImage) patch(next []byte, swap func(temp string) error) error {
 // swapIn returns what puts next in place as the replica does.
 func (h *patchedImage) swapIn(next []byte) func(temp string) error {
 	return func(temp string) error {
-		if err := h.Root.Exchange("apply.swap", temp, "d/image"); err != nil {
+		if err := h.root.Exchange("apply.swap", temp, "d/image"); err != nil {
 			return err
 		}
 		h.previous, h.now = append(h.previous, h.now), next
@@ -91,11 +91,9 @@ func (h *patchedImage) swapIn(next []byte) func(temp string) error {
 // restart ends the run without a word, and begins another.
 func (h *patchedImage) restart() {
 	h.Close()
+	h.folder.Close()
 	h.fault = func(safefs.Label) error { return nil }
-	fo, err := Claim(h.o)
-	h.must(err)
-	h.Folder = fo
-	h.t.Cleanup(fo.Close)
+	h.History = openForTest(h.t, h.options)
 }
 
 func (h *patchedImage) wantAtPath() {
@@ -113,7 +111,7 @@ func (h *patchedImage) wantVersions() {
 		h.t.Fatalf("%d versions are listed, want %d", len(all), len(h.previous))
 	}
 	for i, k := range all {
-		temp := h.TempName()
+		temp := h.folder.TempName()
 		h.must(h.CopyKept(h.t.Context(), k, temp))
 		got, err := os.ReadFile(h.full(temp))
 		h.must(errors.Join(err, os.Remove(h.full(temp))))
@@ -121,7 +119,7 @@ func (h *patchedImage) wantVersions() {
 			h.t.Errorf("version %d is restored with other bytes", i)
 		}
 	}
-	if left, _ := h.Root.ReadDir(PatchDir); len(left) > 0 {
+	if left, _ := h.root.ReadDir(PatchDir); len(left) > 0 {
 		h.t.Errorf("%s still has %v", PatchDir, left)
 	}
 }
@@ -150,7 +148,7 @@ func TestPatches(t *testing.T) {
 	h.must(os.Remove(h.full("d/image"))) // the history rests on nothing in the folder
 	h.wantVersions()
 	for _, i := range []int{3, 5, 0} { // in the middle, the whole one, the oldest
-		h.must(h.trim(t.Context(), h.list()[i]))
+		h.must(h.remove(t.Context(), h.list()[i]))
 		h.previous = slices.Delete(h.previous, i, i+1)
 	}
 	h.wantVersions()
@@ -186,7 +184,7 @@ func TestSpareThatIsChanged(t *testing.T) {
 	k, next := h.list()[0], flipped(h.now, 5<<20)
 	change := func(at int) {
 		h.previous[0] = flipped(h.previous[0], at)
-		for before, _ := h.Root.Lstat(k.File); h.spareUnchanged(&spare{file: k.File, info: before}); {
+		for before, _ := h.root.Lstat(k.File); h.spareUnchanged(&spare{file: k.File, info: before}); {
 			h.must(errors.Join(os.WriteFile(h.full(k.File), h.previous[0], 0), os.Chtimes(h.full(k.File), k.MTime, k.MTime)))
 		}
 	}
@@ -285,11 +283,11 @@ func TestPatchOnAFullDisk(t *testing.T) {
 		t.Fatalf("got %v, want %v", err, syscall.ENOSPC)
 	}
 	h.wantAtPath()
-	if err := h.TrimHistory(t.Context(), time.Now(), time.Second, 0); err == nil {
+	if err := h.Trim(t.Context(), time.Now(), time.Second, 0); err == nil {
 		t.Error("the difference that undoes the patch was trimmed")
 	}
 	writes = 0
-	h.must(h.CompactHistory(t.Context(), time.Now()))
+	h.must(h.Compact(t.Context(), time.Now()))
 	if k := h.list()[0]; isDifference(k.File) {
 		t.Errorf("%s is not whole again", k.File)
 	}
@@ -302,7 +300,7 @@ func TestKillAfterAWriteInTheInstantOfTheSwap(t *testing.T) {
 	h := newPatchedImage(t)
 	next, users := flipped(h.now, 5<<20), ""
 	_ = h.patch(next, func(temp string) error {
-		h.must(errors.Join(os.WriteFile(h.full("d/image"), []byte("mine"), 0), h.Root.Exchange("apply.swap", temp, "d/image")))
+		h.must(errors.Join(os.WriteFile(h.full("d/image"), []byte("mine"), 0), h.root.Exchange("apply.swap", temp, "d/image")))
 		h.fault, users = func(safefs.Label) error { return errors.New("killed") }, temp
 		return nil
 	})
@@ -323,7 +321,7 @@ func TestPatchBesideACommit(t *testing.T) {
 		patched := make(chan error, 1)
 		go func() { patched <- h.patch(next, h.swapIn(next)) }()
 		for len(patched) == 0 && h.exists(spare) {
-			h.must(h.Root.SyncPaths(slices.Values([]string{spare})))
+			h.must(h.root.SyncPaths(slices.Values([]string{spare})))
 		}
 		h.must(<-patched)
 	}

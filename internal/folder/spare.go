@@ -64,16 +64,16 @@ func (s *spares) of(path string) *spare {
 }
 
 // KeepSpare is Keep for a large file, and also caches it as a spare with the blocks of list, if it still matches disk.
-func (fo *Folder) KeepSpare(from, p string, disk index.Disk, list merkle.BlockList) error {
-	file, err := fo.archive(from, p)
+func (h *History) KeepSpare(from, p string, disk index.Disk, list merkle.BlockList) error {
+	file, err := h.archive(from, p)
 	if err != nil {
-		fo.o.Log.Debug("a displaced file is not in the history yet", "path", p, "cause", err)
+		h.log.Debug("a displaced file is not in the history yet", "path", p, "cause", err)
 		return err
 	}
-	busy, err := fo.Root.BusyWriting(file)
-	info, statErr := fo.Root.Lstat(file)
-	if errors.Join(err, statErr) == nil && !busy && SameDisk(disk, info) && !fo.spares.failed.Load() {
-		fo.spares.add(&spare{p, file, info, list})
+	busy, err := h.root.BusyWriting(file)
+	info, statErr := h.root.Lstat(file)
+	if errors.Join(err, statErr) == nil && !busy && SameDisk(disk, info) && !h.spares.failed.Load() {
+		h.spares.add(&spare{p, file, info, list})
 	}
 	return nil
 }
@@ -83,18 +83,18 @@ var errNoSpare = errors.New("the history has no full version of a similar size")
 
 // findSpare returns the spare of a path, if it is usable for a version of size bytes. It reads the file unless its
 // blocks are cached.
-func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, error) {
-	s := fo.spares.of(p)
-	if s == nil || !fo.spareUnchanged(s) {
-		files, err := fo.versions(KeptPath(p, time.Now()))
+func (h *History) findSpare(ctx context.Context, p string, size int64) (*spare, error) {
+	s := h.spares.of(p)
+	if s == nil || !h.spareUnchanged(s) {
+		files, err := h.versions(KeptPath(p, time.Now()))
 		if len(files) == 0 && len(path.Base(p)) > shortKept {
-			files, err = fo.versions(keptPath(p, time.Now(), shortKept))
+			files, err = h.versions(keptPath(p, time.Now(), shortKept))
 		}
 		if len(files) == 0 {
 			return nil, errors.Join(errNoSpare, IgnoreMissing(err))
 		}
 		s = &spare{path: p, file: files[len(files)-1]}
-		if s.info, err = fo.Root.Lstat(s.file); err != nil {
+		if s.info, err = h.root.Lstat(s.file); err != nil {
 			return nil, err
 		}
 	}
@@ -104,23 +104,23 @@ func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, 
 		s.info.Size < MinDeltaSize || max(s.info.Size-size, size-s.info.Size) > size/patchedPart {
 		return nil, errNoSpare
 	}
-	if err := fo.tryLease(s); err != nil || s.list != nil {
+	if err := h.tryLease(s); err != nil || s.list != nil {
 		return s, err
 	}
-	return s, fo.readSpare(ctx, s)
+	return s, h.readSpare(ctx, s)
 }
 
-func (fo *Folder) spareUnchanged(s *spare) bool {
-	info, err := fo.Root.Lstat(s.file)
+func (h *History) spareUnchanged(s *spare) bool {
+	info, err := h.root.Lstat(s.file)
 	return err == nil && info == s.info
 }
 
 // tryLease finds out whether a patch would get its lease.
-func (fo *Folder) tryLease(s *spare) error {
-	fo.thinning.RLock()
-	defer fo.thinning.RUnlock()
-	defer fo.Root.PauseSyncs()()
-	f, err := fo.Root.Lease("patch.try", s.file)
+func (h *History) tryLease(s *spare) error {
+	h.thinning.RLock()
+	defer h.thinning.RUnlock()
+	defer h.root.PauseSyncs()()
+	f, err := h.root.Lease("patch.try", s.file)
 	if err != nil {
 		return err
 	}
@@ -129,19 +129,19 @@ func (fo *Folder) tryLease(s *spare) error {
 
 // readSpare splits a spare into blocks, and caches them. It bypasses the page cache, because the disk may have lost a
 // write that memory still has. A patch checks that the file still matches s.info.
-func (fo *Folder) readSpare(ctx context.Context, s *spare) error {
-	f, err := fo.Root.OpenFile(s.file)
+func (h *History) readSpare(ctx context.Context, s *spare) error {
+	f, err := h.root.OpenFile(s.file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if s.list, _, err = merkle.SplitFile(fo.Reader(ctx, pastCache(f), false), nil); err != nil {
+	if s.list, _, err = merkle.SplitFile(h.folder.Reader(ctx, pastCache(f), false), nil); err != nil {
 		return err
 	}
 	if s.list.Size() != s.info.Size {
 		return errSpareChanged
 	}
-	fo.spares.add(s)
+	h.spares.add(s)
 	return nil
 }
 

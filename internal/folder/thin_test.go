@@ -19,7 +19,8 @@ import (
 
 // A keptImage is a folder whose history has some versions of the large file "d/image", one an hour.
 type keptImage struct {
-	*Folder
+	*History
+	options  Options
 	t        *testing.T
 	versions map[time.Time][]byte
 	times    []time.Time
@@ -31,12 +32,10 @@ var thinNow = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 // keepImage keeps n versions, each of which has one byte changed and ten inserted.
 func keepImage(t *testing.T, n int) *keptImage {
 	h := &keptImage{t: t, versions: make(map[time.Time][]byte), fault: func(safefs.Label) error { return nil }}
-	var err error
-	h.Folder, err = Claim(Options{
+	h.options = Options{
 		Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler), Fault: func(l safefs.Label) error { return h.fault(l) },
-	})
-	h.must(err)
-	t.Cleanup(h.Close)
+	}
+	h.History = openForTest(t, h.options)
 	data := make([]byte, MinDeltaSize+1<<20)
 	rand.NewChaCha8([32]byte{}).Read(data[:MinDeltaSize]) // it ends with a hole
 	for i := range n {
@@ -54,7 +53,7 @@ func (h *keptImage) must(err error) {
 	}
 }
 
-func (h *keptImage) full(file string) string { return filepath.Join(h.Root.Name(), file) }
+func (h *keptImage) full(file string) string { return filepath.Join(h.root.Name(), file) }
 
 func (h *keptImage) keep(at time.Time, data []byte) {
 	name := h.full(KeptPath("d/image", at))
@@ -71,7 +70,7 @@ func (h *keptImage) list() (all []control.Kept) {
 // room returns how many bytes the versions take.
 func (h *keptImage) room() (sum int64) {
 	for _, k := range h.list() {
-		info, err := h.Root.Lstat(k.File)
+		info, err := h.root.Lstat(k.File)
 		h.must(err)
 		sum += info.Size
 	}
@@ -86,12 +85,12 @@ func (h *keptImage) wantAll() {
 		h.t.Fatalf("%d versions are listed, want %d", len(all), len(h.versions))
 	}
 	for _, k := range all {
-		temp, want := h.TempName(), h.versions[k.Time.UTC()]
+		temp, want := h.folder.TempName(), h.versions[k.Time.UTC()]
 		h.must(h.CopyKept(h.t.Context(), k, temp))
 		got, err := os.ReadFile(h.full(temp))
 		info, statErr := os.Stat(h.full(temp))
 		h.must(errors.Join(err, statErr, os.Remove(h.full(temp))))
-		if !bytes.Equal(got, want) || k.Size != int64(len(want)) || info.Mode() != 0o640 && !h.Root.Limits().NoModes || !info.ModTime().Equal(k.Time.Add(-time.Hour)) {
+		if !bytes.Equal(got, want) || k.Size != int64(len(want)) || info.Mode() != 0o640 && !h.root.Limits().NoModes || !info.ModTime().Equal(k.Time.Add(-time.Hour)) {
 			h.t.Errorf("%s: listed with %d bytes; restored with %d, %v, %v; want the %d that were kept", k.File, k.Size, len(got), info.Mode(), info.ModTime(), len(want))
 		}
 	}
@@ -101,12 +100,12 @@ func TestEarlierVersionsBecomeDifferences(t *testing.T) {
 	t.Parallel()
 	h := keepImage(t, 5)
 	stale := h.list()[0]
-	h.must(h.CompactHistory(t.Context(), thinNow))
+	h.must(h.Compact(t.Context(), thinNow))
 	if got, most := h.room(), int64(len(h.versions[h.times[4]]))+4*(1<<20); got > most {
 		t.Errorf("five versions take %d bytes, want at most %d", got, most)
 	}
 	h.wantAll()
-	h.must(h.CopyKept(t.Context(), stale, h.TempName()))
+	h.must(h.CopyKept(t.Context(), stale, h.folder.TempName()))
 }
 
 func TestWhatMayStillChangeStaysWhole(t *testing.T) {
@@ -123,7 +122,7 @@ func TestWhatMayStillChangeStaysWhole(t *testing.T) {
 		},
 	} {
 		h := keepImage(t, 2)
-		h.must(h.CompactHistory(t.Context(), hinder(h, h.full(h.list()[1].File))))
+		h.must(h.Compact(t.Context(), hinder(h, h.full(h.list()[1].File))))
 		if k := h.list()[0]; isDifference(k.File) {
 			t.Errorf("%s: the older version is a difference", name)
 		}
@@ -137,10 +136,10 @@ func TestTrimKeepsWhatOlderVersionsNeed(t *testing.T) {
 		t.Skip("it writes many large files")
 	}
 	h := keepImage(t, 5)
-	h.must(h.CompactHistory(t.Context(), thinNow))
+	h.must(h.Compact(t.Context(), thinNow))
 	for _, i := range []int{2, 1, 2} {
 		k := h.list()[i]
-		h.must(h.trim(t.Context(), k))
+		h.must(h.remove(t.Context(), k))
 		delete(h.versions, k.Time.UTC())
 		h.wantAll()
 	}
@@ -153,14 +152,14 @@ func TestDifferencesCountWithTheirRoom(t *testing.T) {
 		t.Skip("it writes many large files")
 	}
 	h := keepImage(t, 4)
-	h.must(h.CompactHistory(t.Context(), thinNow))
-	use, err := h.MeasureHistory()
+	h.must(h.Compact(t.Context(), thinNow))
+	use, err := h.Totals.Measure(h.t.Context())
 	if h.must(err); use.Bytes > h.room()+1<<20 {
 		t.Errorf("the history counts %d bytes, want about %d", use.Bytes, h.room())
 	}
-	h.must(h.TrimHistory(t.Context(), thinNow, 0, use.Bytes))
+	h.must(h.Trim(t.Context(), thinNow, 0, use.Bytes))
 	h.wantAll()
-	h.must(h.TrimHistory(t.Context(), thinNow, 0, use.Bytes-1))
+	h.must(h.Trim(t.Context(), thinNow, 0, use.Bytes-1))
 	delete(h.versions, h.times[0])
 	h.wantAll()
 }
@@ -179,10 +178,10 @@ func TestThinningThatIsCutShort(t *testing.T) {
 			}
 			return nil
 		}
-		_ = h.CompactHistory(t.Context(), thinNow)
+		_ = h.Compact(t.Context(), thinNow)
 		h.fault = func(safefs.Label) error { return nil }
 		h.wantAll()
-		h.must(h.CompactHistory(t.Context(), thinNow))
+		h.must(h.Compact(t.Context(), thinNow))
 		if h.wantAll(); !isDifference(h.list()[0].File) {
 			t.Errorf("cut short at operation %d: the next run leaves the older version whole", n)
 		}
@@ -195,10 +194,10 @@ func TestThinningThatIsCutShort(t *testing.T) {
 func TestDifferenceWithoutItsBase(t *testing.T) {
 	t.Parallel()
 	h := keepImage(t, 2)
-	h.must(h.CompactHistory(t.Context(), thinNow))
+	h.must(h.Compact(t.Context(), thinNow))
 	all := h.list()
 	h.must(os.Truncate(h.full(all[1].File), 1<<20))
-	if err := h.CopyKept(t.Context(), all[0], h.TempName()); !errors.Is(err, errNoBase) {
+	if err := h.CopyKept(t.Context(), all[0], h.folder.TempName()); !errors.Is(err, errNoBase) {
 		t.Errorf("got %v, want %v", err, errNoBase)
 	}
 }

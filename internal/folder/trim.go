@@ -13,7 +13,7 @@ import (
 )
 
 // This file removes versions from the history. A dropChoice chooses them. None of these functions may run beside
-// another, or beside CompactHistory.
+// another, or beside Compact.
 
 // JustKept is how long a version stays whatever the space: the step that has displaced it may still take it back. No
 // other version goes in its place.
@@ -51,28 +51,28 @@ func (u HistoryUse) withMargin(need Space) Space {
 	return need
 }
 
-// TrimHistory removes the versions older than maxAge, and then others until the history takes at most maxSize bytes. 0
+// Trim removes the versions older than maxAge, and then others until the history takes at most maxSize bytes. 0
 // is no limit. A file that cannot be removed does not stop it, and no other file goes in its place. Such a file may be
 // another user's, in a directory that was deleted whole.
-func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Duration, maxSize int64) error {
-	t := trimming{fo, now}
+func (h *History) Trim(ctx context.Context, now time.Time, maxAge time.Duration, maxSize int64) error {
+	t := trimming{h, now}
 	var expired time.Time
 	var failed error
 	if maxAge > 0 {
 		expired = now.Add(-maxAge)
 		failed = t.expire(ctx, expired)
 	}
-	use, err := fo.HistoryTotals.check(ctx)
+	use, err := h.Totals.check(ctx)
 	if err != nil || maxSize == 0 || use.Bytes <= maxSize {
 		return cmp.Or(failed, err)
 	}
 	return cmp.Or(failed, t.limit(ctx, maxSize, expired))
 }
 
-// LimitHistory removes versions for which counts is true until those take at most some bytes, and returns what they
+// Limit removes versions for which counts is true until those take at most some bytes, and returns what they
 // take then.
-func (fo *Folder) LimitHistory(ctx context.Context, now time.Time, most int64, counts func(control.Kept) bool) (bytes int64, err error) {
-	t, may := trimming{fo, now}, func(v stored) bool { return counts(v.Kept) }
+func (h *History) Limit(ctx context.Context, now time.Time, most int64, counts func(control.Kept) bool) (bytes int64, err error) {
+	t, may := trimming{h, now}, func(v stored) bool { return counts(v.Kept) }
 	for {
 		if bytes, err = t.bytesOf(ctx, may); err != nil {
 			return 0, err
@@ -84,40 +84,34 @@ func (fo *Folder) LimitHistory(ctx context.Context, now time.Time, most int64, c
 	}
 }
 
-// FreeHistory is ShrinkHistory for bytes alone.
-func (fo *Folder) FreeHistory(ctx context.Context, now time.Time, bytes int64) (freed int64, failed error) {
-	space, err := fo.ShrinkHistory(ctx, now, Space{Bytes: bytes})
-	return space.Bytes, err
-}
-
-// ShrinkHistory removes versions until it has freed need, and returns about how much it has freed. A file that has a
+// Shrink removes versions until it has freed need, and returns about how much it has freed. A file that has a
 // name outside the history stays, because removing it would free nothing.
-func (fo *Folder) ShrinkHistory(ctx context.Context, now time.Time, need Space) (freed Space, failed error) {
-	use, err := fo.HistoryTotals.check(ctx)
+func (h *History) Shrink(ctx context.Context, now time.Time, need Space) (freed Space, failed error) {
+	use, err := h.Totals.check(ctx)
 	if err != nil {
 		return freed, err
 	}
-	return trimming{fo, now}.shrink(ctx, use.withMargin(need), func(v stored) bool { return !v.linked })
+	return trimming{h, now}.shrink(ctx, use.withMargin(need), func(v stored) bool { return !v.linked })
 }
 
 // A trimming removes versions at one time.
 type trimming struct {
-	fo  *Folder
+	h   *History
 	now time.Time
 }
 
 // expire removes the versions that were archived before a time. It reads only the mirrors that have some.
 func (t trimming) expire(ctx context.Context, before time.Time) (failed error) {
-	if _, err := t.fo.HistoryTotals.check(ctx); err != nil {
+	if _, err := t.h.Totals.check(ctx); err != nil {
 		return err
 	}
-	w := spaceWalk{fo: t.fo, before: before, visit: func(versions []stored) {
+	w := spaceWalk{h: t.h, before: before, visit: func(versions []stored) {
 		slices.SortStableFunc(versions, storedByTime)
 		_, err := t.drop(ctx, versions)
 		failed = cmp.Or(failed, err)
 	}}
-	for _, m := range t.fo.HistoryTotals.mirrors(func(m *mirrorTotals) bool { return m.hasOlder(before) }) {
-		t.fo.HistoryTotals.forget(m.dir) // also if they are gone already
+	for _, m := range t.h.Totals.mirrors(func(m *mirrorTotals) bool { return m.hasOlder(before) }) {
+		t.h.Totals.forget(m.dir) // also if they are gone already
 		if err := w.walkMirror(ctx, m.dir); err != nil {
 			failed = cmp.Or(failed, err)
 		}
@@ -130,7 +124,7 @@ func (t trimming) expire(ctx context.Context, before time.Time) (failed error) {
 // or if a difference grows in its place.
 func (t trimming) limit(ctx context.Context, most int64, expired time.Time) error {
 	isCurrent := func(v stored) bool { return !v.Time.Before(expired) }
-	use, err := t.fo.HistoryTotals.Measure(ctx)
+	use, err := t.h.Totals.Measure(ctx)
 	if err == nil && use.Oldest.Before(expired) {
 		var stuck int64
 		stuck, err = t.bytesOf(ctx, func(v stored) bool { return !isCurrent(v) })
@@ -142,18 +136,18 @@ func (t trimming) limit(ctx context.Context, most int64, expired time.Time) erro
 		if err != nil || freed == (Space{}) {
 			break
 		}
-		use, err = t.fo.HistoryTotals.check(ctx)
+		use, err = t.h.Totals.check(ctx)
 	}
 	return err
 }
 
 // walk visits the versions of each path. A file with several names in the history has a share of its space under each.
 func (t trimming) walk(ctx context.Context, visit func([]stored)) error {
-	if _, err := t.fo.HistoryTotals.check(ctx); err != nil {
+	if _, err := t.h.Totals.check(ctx); err != nil {
 		return err
 	}
-	names := t.fo.HistoryTotals.linkedNames()
-	w := spaceWalk{fo: t.fo, visit: func(versions []stored) {
+	names := t.h.Totals.linkedNames()
+	w := spaceWalk{h: t.h, visit: func(versions []stored) {
 		for i, v := range versions {
 			if v.link != nil {
 				here := max(names[v.link.inode], 1)
@@ -202,7 +196,7 @@ func (t trimming) drop(ctx context.Context, versions []stored) (freed Space, fai
 		if t.now.Sub(v.Time).Abs() < JustKept {
 			continue
 		}
-		if err := t.fo.trim(ctx, v.Kept); err != nil {
+		if err := t.h.remove(ctx, v.Kept); err != nil {
 			failed = cmp.Or(failed, err)
 			continue
 		}
@@ -217,34 +211,34 @@ func KeptTime(kept string) time.Time {
 	return at
 }
 
-// trim removes something from the history, and the directories that it leaves empty.
-func (fo *Folder) trim(ctx context.Context, k control.Kept) error {
-	defer fo.HistoryTotals.changed(k.File)
+// remove deletes a version from the history, and the directories that it leaves empty.
+func (h *History) remove(ctx context.Context, k control.Kept) error {
+	defer h.Totals.changed(k.File)
 	if k.Size >= MinDeltaSize || isDifference(k.File) {
-		if err := fo.bridge(ctx, k.File); err != nil {
+		if err := h.bridge(ctx, k.File); err != nil {
 			return fmt.Errorf("%s is kept, because an older version needs it: %w", k.File, err)
 		}
-		delete(fo.unlike, k.File)
-		err := fo.lockHistory()
-		defer fo.thinning.Unlock()
+		delete(h.unlike, k.File)
+		err := h.lock()
+		defer h.thinning.Unlock()
 		if err != nil {
 			return fmt.Errorf("%s is kept, because a patch may need it: %w", k.File, err)
 		}
 	}
-	remove := fo.Root.Remove
+	remove := h.root.Remove
 	if k.Kind == merkle.Dir.String() {
-		remove = fo.Root.RemoveDir
+		remove = h.root.RemoveDir
 	}
 	// A file that was kept with its directory may lie in a read-only one.
-	if err := fo.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil {
+	if err := h.folder.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil {
 		return IgnoreMissing(err)
 	}
 	for gone := k.File; ; gone = path.Dir(gone) {
-		if err := fo.dropName(gone); err != nil {
+		if err := h.dropName(gone); err != nil {
 			return err
 		}
 		dir := path.Dir(gone)
-		if dir == HistoryDir || fo.InWritable(dir, nil, func() error { return fo.Root.RemoveDir("history.trim", dir) }) != nil {
+		if dir == HistoryDir || h.folder.InWritable(dir, nil, func() error { return h.root.RemoveDir("history.trim", dir) }) != nil {
 			return nil // not empty
 		}
 	}

@@ -15,24 +15,36 @@ import (
 
 // A testHistory is a folder whose history a test fills.
 type testHistory struct {
-	*Folder
-	t *testing.T
+	*History
+	options Options
+	t       *testing.T
 }
 
 func newTestHistory(t *testing.T) testHistory {
-	fo, err := Claim(Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	o := Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
+	return testHistory{openForTest(t, o), o, t}
+}
+
+// openForTest claims a folder, and opens its history.
+func openForTest(t *testing.T, o Options) *History {
+	t.Helper()
+	fo, err := Claim(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(fo.Close)
-	return testHistory{fo, t}
+	h, err := OpenHistory(fo, o.Log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
 }
 
 // put adds a version of some size, and returns its absolute name.
 func (h testHistory) put(p string, at time.Time, size int) string {
 	h.t.Helper()
 	kept := KeptPath(p, at)
-	file := filepath.Join(h.Root.Name(), kept)
+	file := filepath.Join(h.root.Name(), kept)
 	err := errors.Join(h.PrepareKept(kept, p), os.WriteFile(file, []byte(strings.Repeat("x", size)), 0o600))
 	if err != nil {
 		h.t.Fatal(err)
@@ -51,13 +63,13 @@ func (h testHistory) paths() (paths []string) {
 func TestEachLimitKeepsTheLetter(t *testing.T) {
 	const film = 256 << 10
 	for name, shrink := range map[string]func(h testHistory, now time.Time) error{
-		"size": func(h testHistory, now time.Time) error { return h.TrimHistory(h.t.Context(), now, 0, film*3/2) },
+		"size": func(h testHistory, now time.Time) error { return h.Trim(h.t.Context(), now, 0, film*3/2) },
 		"free space": func(h testHistory, now time.Time) error {
-			_, err := h.FreeHistory(h.t.Context(), now, film*3/2)
+			_, err := h.Shrink(h.t.Context(), now, Space{Bytes: film * 3 / 2})
 			return err
 		},
 		"cache": func(h testHistory, now time.Time) error {
-			_, err := h.LimitHistory(h.t.Context(), now, film*3/2, func(control.Kept) bool { return true })
+			_, err := h.Limit(h.t.Context(), now, film*3/2, func(control.Kept) bool { return true })
 			return err
 		},
 	} {

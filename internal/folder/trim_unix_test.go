@@ -16,7 +16,7 @@ import (
 // du counts the history as du does, but at least inodeBytes for each inode.
 func (h testHistory) du() (sum Space) {
 	seen := make(map[uint64]bool)
-	err := filepath.Walk(filepath.Join(h.Root.Name(), HistoryDir), func(_ string, info fs.FileInfo, err error) error {
+	err := filepath.Walk(filepath.Join(h.root.Name(), HistoryDir), func(_ string, info fs.FileInfo, err error) error {
 		if err != nil {
 			return err
 		}
@@ -41,12 +41,12 @@ func TestHistoryCountsAsDuDoes(t *testing.T) {
 	if err := errors.Join(os.Link(linked, strings.Replace(linked, "linked~", "again~", 1)), os.Truncate(sparse, 1<<20)); err != nil {
 		t.Fatal(err)
 	}
-	use, err := h.MeasureHistory()
+	use, err := h.Totals.Measure(h.t.Context())
 	if err != nil || use.Space != h.du() || use.Versions != 8 {
 		t.Errorf("got %+v, %v, want 8 versions in %+v", use, err, h.du())
 	}
 	for limit := use.Bytes - 1; len(h.paths()) > 1; limit = h.du().Bytes - 1 {
-		if err := h.TrimHistory(t.Context(), now, 0, limit); err != nil || len(h.paths()) > 0 && h.du().Bytes > limit {
+		if err := h.Trim(t.Context(), now, 0, limit); err != nil || len(h.paths()) > 0 && h.du().Bytes > limit {
 			t.Fatalf("got %+v, %v, want at most %d bytes", h.du(), err, limit)
 		}
 	}

@@ -95,7 +95,7 @@ func (k *Keeper) trimCached(ctx context.Context) (again bool) {
 
 	spans := slices.SortedFunc(slices.Values(c.spans), func(a, b span) int { return cmp.Compare(a.to, b.to) })
 	used := make(map[span]bool)
-	bytes, err := k.folder.LimitHistory(ctx, time.Now(), c.limit, func(v control.Kept) bool {
+	bytes, err := k.history.Limit(ctx, time.Now(), c.limit, func(v control.Kept) bool {
 		at := v.Time.UnixMicro()
 		i := sort.Search(len(spans), func(i int) bool { return spans[i].to >= at })
 		if i == len(spans) || spans[i].from > at {

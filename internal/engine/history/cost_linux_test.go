@@ -68,8 +68,13 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer fo.Close()
+			h, err := folder.OpenHistory(fo, log)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer h.Close()
 			ctx, stop := context.WithCancel(t.Context())
-			k := NewKeeper(fo, Bounds{Age: 30 * day, Size: 1 << 30, Reserve: 1 << 30}, log)
+			k := NewKeeper(fo, h, Bounds{Age: 30 * day, Size: 1 << 30, Reserve: 1 << 30}, log)
 			k.space = func() (free, capacity folder.Space, err error) { // other files have taken the reserve
 				return folder.Space{Bytes: 1 << 20}, folder.Space{Bytes: 1 << 40}, nil
 			}
@@ -79,10 +84,10 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 			stop()
 			synctest.Wait()
 		}
-		run(func(fo *folder.Folder, _ *Keeper) {
+		run(func(_ *folder.Folder, k *Keeper) {
 			for i := range 20 {
 				kept := folder.KeptPath(fmt.Sprintf("d%d/f", i), time.Now().Add(-time.Duration(i)*day))
-				if err := errors.Join(fo.PrepareKept(kept, "f"), os.WriteFile(filepath.Join(o.Dir, kept), nil, 0o600)); err != nil {
+				if err := errors.Join(k.history.PrepareKept(kept, "f"), os.WriteFile(filepath.Join(o.Dir, kept), nil, 0o600)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -104,7 +109,7 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 			}
 			want("at rest", 20)
 			temp := fo.TempName()
-			if err := errors.Join(os.WriteFile(filepath.Join(o.Dir, temp), nil, 0o600), fo.Keep(temp, "d3/g")); err != nil {
+			if err := errors.Join(os.WriteFile(filepath.Join(o.Dir, temp), nil, 0o600), k.history.Keep(temp, "d3/g")); err != nil {
 				t.Fatal(err)
 			}
 			want("a new version", 21, "d3")

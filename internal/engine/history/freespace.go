@@ -39,7 +39,7 @@ const (
 // giveWay removes versions if the disk is about to be full, or a write has failed. It returns how long the reserve will
 // stay free at least.
 func (k *Keeper) giveWay(ctx context.Context, n need) (pause time.Duration) {
-	if use, known := k.folder.HistoryTotals.Last(); known && use.Inodes == 0 && n.bytes == 0 {
+	if use, known := k.history.Totals.Last(); known && use.Inodes == 0 && n.bytes == 0 {
 		return never
 	}
 	free, capacity, err := k.space()
@@ -76,10 +76,10 @@ func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Spa
 		}
 		return lack
 	}
-	size, _ := k.folder.HistoryTotals.Use(ctx) // after an error it is empty, and nothing goes
+	size, _ := k.history.Totals.Use(ctx) // after an error it is empty, and nothing goes
 	lack := lackOf(size)
 	if lack.Bytes > 0 || lack.Inodes > 0 { // the totals may be too high
-		size, _ = k.folder.HistoryTotals.Measure(ctx)
+		size, _ = k.history.Totals.Measure(ctx)
 		lack = lackOf(size)
 	}
 	if lack.Bytes <= 0 && lack.Inodes <= 0 {
@@ -88,7 +88,7 @@ func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Spa
 		}
 		return
 	}
-	freed, err := k.folder.ShrinkHistory(ctx, time.Now(), lack)
+	freed, err := k.history.Shrink(ctx, time.Now(), lack)
 	if err != nil && ctx.Err() == nil {
 		k.log.Warn("cannot trim the history", "cause", err)
 	}

@@ -65,10 +65,11 @@ type Unsent struct {
 
 // A Restorer lists, restores and serves versions. It is safe for concurrent use.
 type Restorer struct {
-	Folder *folder.Folder
-	Host   Host
-	Modes  *Modes
-	Log    *slog.Logger
+	Folder  *folder.Folder
+	History *folder.History
+	Host    Host
+	Modes   *Modes
+	Log     *slog.Logger
 	// ReceiveOnly says that the history may hold local changes, which must not leave this machine.
 	ReceiveOnly bool
 	// Store, if set, is what the Host lists as the store among its peers.

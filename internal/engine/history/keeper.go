@@ -39,6 +39,7 @@ type Bounds struct {
 // reads and writes no file. Its methods are safe for concurrent use.
 type Keeper struct {
 	folder  *folder.Folder
+	history *folder.History
 	bounds  Bounds
 	log     *slog.Logger
 	space   func() (free, capacity folder.Space, err error)
@@ -65,8 +66,8 @@ type need struct {
 }
 
 // NewKeeper returns the keeper of a folder's history. It does nothing until it is Run.
-func NewKeeper(fo *folder.Folder, b Bounds, log *slog.Logger) *Keeper {
-	k := &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1), trimmed: make(chan struct{})}
+func NewKeeper(fo *folder.Folder, h *folder.History, b Bounds, log *slog.Logger) *Keeper {
+	k := &Keeper{folder: fo, history: h, bounds: b, log: log, wake: make(chan struct{}, 1), trimmed: make(chan struct{})}
 	k.space = k.diskSpace
 	k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
 	k.loadCached()
@@ -105,8 +106,8 @@ func (k *Keeper) signal(change func()) {
 // Run does the work until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	defer k.saveCalendar()
-	totals := &k.folder.HistoryTotals
-	if err := k.folder.FinishPatches(); err != nil {
+	totals := &k.history.Totals
+	if err := k.history.FinishPatches(); err != nil {
 		k.log.Warn("cannot finish an interrupted update of a large file in the history", "cause", err)
 	}
 	noteTrimmed := sync.OnceFunc(func() { close(k.trimmed) })
@@ -176,7 +177,7 @@ func earliest(first time.Time, others ...time.Time) time.Time {
 
 // count brings the totals up to date.
 func (k *Keeper) count(ctx context.Context) {
-	if _, err := k.folder.HistoryTotals.Use(ctx); err != nil && ctx.Err() == nil {
+	if _, err := k.history.Totals.Use(ctx); err != nil && ctx.Err() == nil {
 		k.log.Warn("cannot read the history: its limits may not be kept", "cause", err)
 	}
 	k.saveCalendar()
@@ -184,13 +185,13 @@ func (k *Keeper) count(ctx context.Context) {
 
 // trim thins the history, and brings it within its bounds of age and size, if its totals show work.
 func (k *Keeper) trim(ctx context.Context, now time.Time) {
-	use, known := k.folder.HistoryTotals.Last()
+	use, known := k.history.Totals.Last()
 	if !known {
 		k.count(ctx)
-		use, _ = k.folder.HistoryTotals.Last()
+		use, _ = k.history.Totals.Last()
 	}
 	if use.ToThin {
-		if err := k.folder.CompactHistory(ctx, now); err != nil && ctx.Err() == nil {
+		if err := k.history.Compact(ctx, now); err != nil && ctx.Err() == nil {
 			k.log.Warn("cannot store versions of a large file as differences: they are kept in full", "cause", err)
 		}
 	}
@@ -198,7 +199,7 @@ func (k *Keeper) trim(ctx context.Context, now time.Time) {
 	if !use.Exceeds(now, age, k.bounds.Size) {
 		return
 	}
-	if err := k.folder.TrimHistory(ctx, now, age, k.bounds.Size); err != nil && ctx.Err() == nil {
+	if err := k.history.Trim(ctx, now, age, k.bounds.Size); err != nil && ctx.Err() == nil {
 		k.log.Warn("cannot trim the history", "cause", err)
 	}
 	k.saveCalendar()
@@ -253,8 +254,8 @@ func (k *Keeper) saveCalendar() {
 func (k *Keeper) Size() *control.HistorySize {
 	ctx, cancel := context.WithTimeout(context.Background(), sizePatience)
 	defer cancel()
-	_, _ = k.folder.HistoryTotals.Use(ctx) // Run does the rest, and reports an error
-	use, known := k.folder.HistoryTotals.Last()
+	_, _ = k.history.Totals.Use(ctx) // Run does the rest, and reports an error
+	use, known := k.history.Totals.Last()
 	if !known {
 		return nil
 	}

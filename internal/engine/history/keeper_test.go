@@ -18,14 +18,14 @@ const (
 	sizeUnit = 256 << 10 // bytes; beside it, a directory hardly counts
 )
 
-func claim(t testing.TB) *folder.Folder {
+func claim(t testing.TB) (*folder.Folder, *folder.History) {
 	t.Helper()
 	fo, err := folder.Claim(folder.Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(fo.Close)
-	return fo
+	return fo, folder.NewHistory(fo, slog.New(slog.DiscardHandler))
 }
 
 // keep puts a version of one unit into the history, and returns its file.
@@ -38,10 +38,10 @@ func keep(t *testing.T, fo *folder.Folder, p string, at time.Time) string {
 	return file
 }
 
-func wantKept(t *testing.T, fo *folder.Folder, when string, want ...string) {
+func wantKept(t *testing.T, h *folder.History, when string, want ...string) {
 	t.Helper()
 	var got []string
-	err := fo.Kept("", func(k control.Kept) error { got = append(got, k.Path); return nil })
+	err := h.Kept("", func(k control.Kept) error { got = append(got, k.Path); return nil })
 	if slices.Sort(got); err != nil || !slices.Equal(got, want) {
 		t.Errorf("%s: got %q, %v, want %q", when, got, err, want)
 	}
@@ -50,11 +50,12 @@ func wantKept(t *testing.T, fo *folder.Folder, when string, want ...string) {
 func TestClockThatJumpsExpiresNothing(t *testing.T) {
 	for name, ranBefore := range map[string]bool{"after a run": true, "at the first start": false} {
 		t.Run(name, func(t *testing.T) {
-			fo, now := claim(t), time.Now()
+			fo, h := claim(t)
+			now := time.Now()
 			keep(t, fo, "a", now.Add(-25*day))
 			keep(t, fo, "b", now.Add(-time.Hour))
 			run := func(from time.Time, days int) { // a daemon that starts, and runs for some days
-				k := NewKeeper(fo, Bounds{Age: 30 * day}, slog.New(slog.DiscardHandler))
+				k := NewKeeper(fo, h, Bounds{Age: 30 * day}, slog.New(slog.DiscardHandler))
 				k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
 				for i := range days + 1 {
 					k.trim(t.Context(), from.Add(time.Duration(i)*day))
@@ -65,13 +66,13 @@ func TestClockThatJumpsExpiresNothing(t *testing.T) {
 				run(now, 0)
 			}
 			run(now.Add(365*day), 2)
-			wantKept(t, fo, "a year ahead", "a", "b")
+			wantKept(t, h, "a year ahead", "a", "b")
 			run(now.Add(368*day), 4)
-			wantKept(t, fo, "a week later", "b")
+			wantKept(t, h, "a week later", "b")
 			run(now.Add(8*day), 20)
-			wantKept(t, fo, "with the right time", "b")
+			wantKept(t, h, "with the right time", "b")
 			run(now.Add(29*day), 10)
-			wantKept(t, fo, "31 days after the clock was corrected")
+			wantKept(t, h, "31 days after the clock was corrected")
 		})
 	}
 }
@@ -93,48 +94,50 @@ func TestShortfall(t *testing.T) {
 }
 
 func TestGivingWayTakesTheOldest(t *testing.T) {
-	fo, now := claim(t), time.Now()
+	fo, h := claim(t)
+	now := time.Now()
 	for i, p := range []string{"e", "a", "d", "b", "c"} {
 		keep(t, fo, p, now.Add(time.Duration(i-10)*time.Hour))
 	}
 	if err := os.Link(keep(t, fo, "linked", now.Add(-day)), filepath.Join(fo.Root.Name(), "other")); err != nil {
 		t.Fatal(err)
 	}
-	k := NewKeeper(fo, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
+	k := NewKeeper(fo, h, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
 	others := int64(0)
 	k.space = func() (free, capacity folder.Space, err error) {
 		return folder.Space{Bytes: 10*sizeUnit - others - k.Size().Bytes}, folder.Space{Bytes: 10 * sizeUnit}, nil
 	}
 	k.giveWay(t.Context(), need{})
-	wantKept(t, fo, "with 4 units free", "a", "b", "c", "d", "e", "linked")
+	wantKept(t, h, "with 4 units free", "a", "b", "c", "d", "e", "linked")
 	others = 3 * sizeUnit
 	part := filepath.Join(fo.Root.Name(), fo.TempName()+folder.Partial)
 	if err := os.WriteFile(part, make([]byte, others), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	k.giveWay(t.Context(), need{})
-	wantKept(t, fo, "while a download takes the space", "a", "b", "c", "d", "e", "linked")
+	wantKept(t, h, "while a download takes the space", "a", "b", "c", "d", "e", "linked")
 	if err := os.Remove(part); err != nil {
 		t.Fatal(err)
 	}
 	k.giveWay(t.Context(), need{})
-	wantKept(t, fo, "with 1 unit free", "b", "c", "d", "linked")
+	wantKept(t, h, "with 1 unit free", "b", "c", "d", "linked")
 	k.giveWay(t.Context(), need{bytes: 50 * sizeUnit})
-	wantKept(t, fo, "for a file that cannot fit", "b", "c", "d", "linked")
+	wantKept(t, h, "for a file that cannot fit", "b", "c", "d", "linked")
 	k.giveWay(t.Context(), need{bytes: 3*sizeUnit - sizeUnit/10})
-	wantKept(t, fo, "for a file that can", "c", "linked")
+	wantKept(t, h, "for a file that can", "c", "linked")
 }
 
 func TestGivingWayForInodes(t *testing.T) {
-	fo, now := claim(t), time.Now()
+	fo, h := claim(t)
+	now := time.Now()
 	for i, p := range []string{"a", "b", "c", "d", "e"} {
 		keep(t, fo, p, now.Add(time.Duration(i-10)*time.Hour))
 	}
-	k := NewKeeper(fo, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
+	k := NewKeeper(fo, h, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
 	disk := folder.Space{Bytes: 1 << 30, Inodes: 8}
 	k.space = func() (free, capacity folder.Space, err error) { return folder.Space{Bytes: disk.Bytes}, disk, nil }
 	k.giveWay(t.Context(), need{})
-	wantKept(t, fo, "while no write fails", "a", "b", "c", "d", "e")
+	wantKept(t, h, "while no write fails", "a", "b", "c", "d", "e")
 	k.giveWay(t.Context(), need{bytes: 1})
-	wantKept(t, fo, "for a file and a reserve of 2", "d", "e")
+	wantKept(t, h, "for a file and a reserve of 2", "d", "e")
 }

@@ -30,7 +30,7 @@ type window struct {
 
 // windowOf asks each history for its last paths.
 func (r *Restorer) windowOf(ctx context.Context, s *survey, l listing) (w window, err error) {
-	own, cut, err := r.Folder.LastKept(ctx, s.top, l.last, l.absent)
+	own, cut, err := r.History.LastKept(ctx, s.top, l.last, l.absent)
 	if err != nil {
 		return w, err
 	}

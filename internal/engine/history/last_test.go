@@ -47,8 +47,10 @@ func (h deleterHost) Settle(context.Context, string, time.Duration) (Settled, er
 func newDeleter(t *testing.T) *deleter {
 	d := &deleter{t: t, log: &audit.Log{Dir: t.TempDir()}, now: time.Now().Add(-20 * day).Truncate(time.Second)}
 	log := slog.New(slog.DiscardHandler)
-	d.Restorer = &Restorer{Folder: claim(t), Host: deleterHost{auditHost(d.log.Dir), d}, Modes: new(Modes), Log: log}
-	d.peer = &Restorer{Folder: claim(t), Host: auditHost(d.log.Dir), Modes: new(Modes), Log: log}
+	d.Restorer = &Restorer{Host: deleterHost{auditHost(d.log.Dir), d}, Modes: new(Modes), Log: log}
+	d.peer = &Restorer{Host: auditHost(d.log.Dir), Modes: new(Modes), Log: log}
+	d.Folder, d.History = claim(t)
+	d.peer.Folder, d.peer.History = claim(t)
 	t.Cleanup(func() { d.served.Wait(); d.log.Close() })
 	return d
 }

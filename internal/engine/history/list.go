@@ -39,7 +39,7 @@ func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control
 		name, ok := reconcile.ParseCopy(path)
 		return ok && name.Of(file)
 	}
-	err = r.Folder.KeptNamed(dir, isCopy, func(k control.Kept) error {
+	err = r.History.KeptNamed(dir, isCopy, func(k control.Kept) error {
 		out = append(out, k)
 		return nil
 	})
@@ -103,8 +103,8 @@ func (r *Restorer) local(paths pathSet) (out []version, err error) {
 	unnamed := make(map[string]string) // by file in the history: the path, with its name shortened
 	walk := func() error {
 		out = nil
-		return r.Folder.KeptTrees(paths.roots(), func(k control.Kept) error {
-			if short, kept, is := r.Folder.Unnamed(k); is {
+		return r.History.KeptTrees(paths.roots(), func(k control.Kept) error {
+			if short, kept, is := r.History.Unnamed(k); is {
 				unnamed[kept] = short
 			}
 			if kind := kinds[k.Kind]; kind != 0 {
@@ -140,7 +140,7 @@ func (r *Restorer) noteName(kept, short string, past *past) {
 		if folder.KeptName(name) != base {
 			continue
 		}
-		if err := r.Folder.NoteName(kept, name); err != nil {
+		if err := r.History.NoteName(kept, name); err != nil {
 			r.Log.Warn("cannot write a long name to the history", "path", merkle.Join(dir, name), "cause", err)
 		}
 	}
@@ -174,5 +174,5 @@ func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.W
 		_, err = v.from.get(v, w)
 		return err
 	}
-	return r.Folder.ReadKept(ctx, v.Kept, func(merkle.Attributes) error { return nil }, w)
+	return r.History.ReadKept(ctx, v.Kept, func(merkle.Attributes) error { return nil }, w)
 }

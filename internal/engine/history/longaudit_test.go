@@ -98,11 +98,11 @@ func withLongAudit(b testing.TB, steps []string, records int) *Restorer {
 	log.Add(deleted)
 	must(errors.Join(log.Flush(), log.Close()))
 
-	fo := claim(b)
+	fo, h := claim(b)
 	kept := filepath.Join(fo.Root.Name(), folder.KeptPath(deleted.Path, deleted.Time))
 	must(errors.Join(os.MkdirAll(filepath.Dir(kept), 0o700), os.WriteFile(kept, nil, 0o600)))
 	must(os.Mkdir(filepath.Join(fo.Root.Name(), "d"), 0o700))
-	return &Restorer{Folder: fo, Host: auditHost(log.Dir), Modes: new(Modes), Log: slog.New(slog.DiscardHandler)}
+	return &Restorer{Folder: fo, History: h, Host: auditHost(log.Dir), Modes: new(Modes), Log: slog.New(slog.DiscardHandler)}
 }
 
 func recordOf(step string, at time.Time) audit.Record {

@@ -255,7 +255,7 @@ func (e unnamedError) Error() string {
 // restoreFile puts the first candidate in place that proves to be the wanted version.
 func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
 	for _, v := range w.candidates {
-		if _, _, is := j.Folder.Unnamed(v.Kept); is && v.Path != j.top {
+		if _, _, is := j.History.Unnamed(v.Kept); is && v.Path != j.top {
 			return unnamedError(v.File)
 		}
 		temp := j.Folder.TempName()
@@ -285,7 +285,7 @@ func (j *restoring) put(ctx context.Context, v version, temp string, attrs *merk
 // fetch copies a candidate to temp, and reports whether it is the wanted version. attrs is as for Host.Put.
 func (j *restoring) fetch(ctx context.Context, w *wish, v version, temp string) (attrs *merkle.Attributes, accepted bool, err error) {
 	if v.from == nil {
-		attrs, err = j.modes.of(v), j.Folder.CopyKept(ctx, v.Kept, temp)
+		attrs, err = j.modes.of(v), j.History.CopyKept(ctx, v.Kept, temp)
 	} else if attrs, err = v.download(j.Folder, temp); err != nil {
 		err = fmt.Errorf("fetch it from %s: %w", v.Peer, err)
 	}
@@ -359,7 +359,7 @@ func (j *restoring) dirAttributes(path string) *merkle.Attributes {
 	case best.from != nil:
 		return best.dir
 	}
-	attrs, err := j.Folder.KeptAttributes(best.Kept)
+	attrs, err := j.History.KeptAttributes(best.Kept)
 	if err != nil { // it was trimmed meanwhile
 		return nil
 	}

@@ -58,7 +58,7 @@ func (s *serving) list(ctx context.Context, request message) (cut int64, _ error
 	}
 	switch {
 	case request.last > 0:
-		last, before, err := s.Folder.LastKept(ctx, request.path, int(request.last), request.absent)
+		last, before, err := s.History.LastKept(ctx, request.path, int(request.last), request.absent)
 		if err != nil {
 			return 0, err
 		}
@@ -92,7 +92,7 @@ func (s *serving) listPaths(paths pathSet) error {
 		}
 		m := message{path: v.Path, time: v.Time.UnixMicro(), attrs: merkle.Attributes{Kind: v.kind, Size: v.Size, MTime: v.MTime.UnixNano()}}
 		if v.kind == merkle.Dir {
-			if m.attrs, err = s.Folder.KeptAttributes(v.Kept); err != nil {
+			if m.attrs, err = s.History.KeptAttributes(v.Kept); err != nil {
 				continue // it was trimmed meanwhile
 			}
 			m.attrs = s.modes.complete(v, m.attrs)
@@ -108,7 +108,7 @@ func (s *serving) listPaths(paths pathSet) error {
 // shares reports whether a peer may know of a version. It may not if the path is private or ignored here, or was never
 // synced. Before the audit begins, only what recovery has found counts as never synced.
 func (s *serving) shares(v version) bool {
-	if _, _, unnamed := s.Folder.Unnamed(v.Kept); unnamed || folder.IsOurs(v.Path) {
+	if _, _, unnamed := s.History.Unnamed(v.Kept); unnamed || folder.IsOurs(v.Path) {
 		return false // no rule could match its name
 	}
 	if s.Folder.Rules.Ignored(v.Path, v.kind == merkle.Dir) {
@@ -136,7 +136,7 @@ func (s *serving) get(ctx context.Context, number uint64) error {
 		}
 	}
 	begin := func(a merkle.Attributes) error { return s.conn.send(message{attrs: s.modes.complete(v, a)}) }
-	return s.Folder.ReadKept(ctx, v.Kept, begin, s)
+	return s.History.ReadKept(ctx, v.Kept, begin, s)
 }
 
 // wasSynced fails unless the audit shows that a path once had the content of a version.
@@ -145,7 +145,7 @@ func (s *serving) wasSynced(ctx context.Context, v version) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.CloseWithError(s.Folder.ReadKept(ctx, v.Kept, func(merkle.Attributes) error { return nil }, w))
+		w.CloseWithError(s.History.ReadKept(ctx, v.Kept, func(merkle.Attributes) error { return nil }, w))
 	}()
 	list, _, err := merkle.Split(r, nil)
 	r.Close()

@@ -8,7 +8,7 @@ import (
 // Undelete brings back the last version of each covered path that is deleted, and returns the number of files. It puts
 // them in place through host.
 func (r *Restorer) Undelete(ctx context.Context, host Host, covers func(path string) bool) (files int, err error) {
-	r = &Restorer{Folder: r.Folder, Host: host, Modes: r.Modes, Log: r.Log}
+	r = &Restorer{Folder: r.Folder, History: r.History, Host: host, Modes: r.Modes, Log: r.Log}
 	choose := func(c *chooser) (wishes []wish) {
 		for _, path := range c.paths() {
 			if covers(path) && c.onDisk(path) == 0 && c.isDeleted(path) {

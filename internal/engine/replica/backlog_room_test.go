@@ -92,8 +92,8 @@ func TestHistoryOnADiskWithShortNames(t *testing.T) {
 	holds(t, a.tree(), a, b)
 	var byName, inDir []control.Kept
 	b.inLoop(func(r *Replica) {
-		byName = r.folder.KeptVersions(name, 2)
-		_ = r.folder.KeptIn("", func(k control.Kept) error { inDir = append(inDir, k); return nil }) // inDir shows it
+		byName = r.history.KeptVersions(name, 2)
+		_ = r.history.Kept("", func(k control.Kept) error { inDir = append(inDir, k); return nil }) // inDir shows it
 	})
 	if len(byName) != 1 || len(byName[0].File) > len(folder.HistoryDir+"/")+143 || len(inDir) != 1 || inDir[0].Path != name {
 		t.Errorf("got %v by its name and %v in its directory, want one version in at most 143 bytes", byName, inDir)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"resonate/internal/engine/peers/copies"
-	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -19,7 +18,6 @@ import (
 // searchState is the loop's state of these searches.
 type searchState struct {
 	searched map[merkle.Hash]string // the files that this node has found for its peers
-	history  folder.HistorySearch
 	lost     *copies.LostList
 	previous previousVersions
 	noSearch bool // for tests: behave like a release that does not search

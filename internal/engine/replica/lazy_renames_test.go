@@ -73,7 +73,7 @@ func TestRenamedElsewhereComesFromTheHistory(t *testing.T) {
 		if err := b.replica().Rename(t.Context(), name, name+"2"); err != nil {
 			t.Fatal(err)
 		}
-		if err := a.replica().folder.Keep(name, name); err != nil {
+		if err := a.replica().history.Keep(name, name); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -100,6 +100,7 @@ type ledger struct {
 
 	// The disk.
 	folder     *folder.Folder
+	history    *folder.History
 	root       *safefs.Root
 	nextMarker time.Time // when the marker is checked next
 	watches    markerWatches

@@ -87,7 +87,7 @@ func (rc *receiver) wantsOffer(m *syncproto.Offer) bool {
 		return false
 	}
 	// The file may be a copy of a version in the history.
-	if _, err := rc.root.Lstat(m.Path); !folder.Absent(err) || len(rc.folder.KeptVersions(m.Path, 1)) > 0 {
+	if _, err := rc.root.Lstat(m.Path); !folder.Absent(err) || len(rc.history.KeptVersions(m.Path, 1)) > 0 {
 		return false
 	}
 	free, err := rc.root.Free()

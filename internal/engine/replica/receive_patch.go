@@ -19,7 +19,7 @@ import (
 func (rc *receiver) patch(in *incoming, j *transfer.Job) {
 	in.phase = phasePatching
 	rc.loop.Go(func() {
-		err := rc.folder.MakePatch(rc.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
+		err := rc.history.MakePatch(rc.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
 			i := intent.Put(intent.Change{Path: j.Path, Entry: j.Entry}, temp, disk)
 			return rc.applier.afterIntent(i, func() error { return rc.putPatched(in, j, temp, disk) })
 		})

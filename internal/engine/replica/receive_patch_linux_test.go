@@ -122,7 +122,7 @@ func (p *patchPair) wantKept(want []string) {
 	slices.Reverse(kept)
 	for i, k := range kept {
 		temp := r.folder.TempName()
-		p.must(r.folder.CopyKept(p.t.Context(), k, temp))
+		p.must(r.history.CopyKept(p.t.Context(), k, temp))
 		got, err := os.ReadFile(p.b.path(temp))
 		if p.must(errors.Join(err, os.Remove(p.b.path(temp)))); string(got) != want[i] {
 			safety.Errorf(p.t, "version %d is restored with other bytes", i)

@@ -35,7 +35,7 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 	intent, err := rc.intendTreeOp(op)
 	away := intent.Temp
 	if err == nil {
-		err = rc.folder.PrepareKept(away, dir)
+		err = rc.history.PrepareKept(away, dir)
 	}
 	if err != nil {
 		return rc.notDoneAsOne(op, err)
@@ -46,7 +46,7 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 		}
 		return nil
 	})
-	rc.folder.HistoryTotals.Added(away)
+	rc.history.Totals.Added(away)
 	if err != nil {
 		return rc.notDoneAsOne(op, rc.applier.putFailed(dir, res, err))
 	}

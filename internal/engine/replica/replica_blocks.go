@@ -77,7 +77,7 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 	}
 	err := r.loop.Do(r.ctx, func() { file, outcome = r.backlog.findContent(content, size) })
 	if err == nil && file == "" && !to.Guest {
-		file, _ = r.search.history.Find(r.ctx, r.folder, size, content)
+		file, _ = r.history.Find(r.ctx, size, content)
 	}
 	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
 		r.loop.Post(func() { r.mountView.noteSeeker(to, path, content) })

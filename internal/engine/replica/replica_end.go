@@ -69,5 +69,6 @@ func (r *Replica) releaseFolder() {
 	r.scanner.spans.Close()
 	r.editors.Close()
 	r.mountLocks.Close()
+	r.history.Close()
 	r.folder.Close()
 }

@@ -142,7 +142,7 @@ func TestRestoreLongNamesWithoutNotes(t *testing.T) {
 	b.cannotRestore("d", "long name is unknown", "d/"+folder.KeptName(lost[2:]))
 	holds(t, base, a, b)
 	b.restores(lost, time.Time{})
-	if err := b.replica().folder.TrimHistory(t.Context(), time.Now().Add(time.Hour), time.Minute, 0); err != nil {
+	if err := b.replica().history.Trim(t.Context(), time.Now().Add(time.Hour), time.Minute, 0); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(b.path(folder.HistoryDir)); err != nil || len(left) > 0 {

@@ -46,7 +46,7 @@ func TestTrimHistory(t *testing.T) {
 				writeFile(t, n.path(folder.KeptPath(p, at)), oneUnit)
 			}
 			r.o.HistoryAge, r.o.HistorySize = row.age, row.size
-			if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
+			if err := r.history.Trim(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 				t.Fatal(err)
 			}
 			var got []string
@@ -88,7 +88,7 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 		put("log", 3*time.Hour-i*time.Minute, 3*time.Hour-i*time.Minute-time.Second)
 	}
 	r.o.HistorySize = 9 * sizeUnit / 2
-	if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
+	if err := r.history.Trim(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 		t.Fatal(err)
 	}
 	var got []string
@@ -120,7 +120,7 @@ func TestTrimEmptyDirectories(t *testing.T) {
 		t.Errorf("history: got %+v, %v, want the file alone", list, err)
 	}
 	r.o.HistoryAge = time.Hour
-	if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
+	if err := r.history.Trim(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 		t.Fatal(err)
 	}
 	left, err := os.ReadDir(n.path(folder.HistoryDir))
@@ -153,7 +153,7 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 		return nil
 	})
 	r.o.HistorySize = 5 * sizeUnit / 2
-	if err := r.folder.TrimHistory(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); !errors.Is(err, fs.ErrPermission) {
+	if err := r.history.Trim(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("trim: got %v, want that something cannot be removed", err)
 	}
 	var got []string

@@ -80,16 +80,21 @@ func Open(o Options) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
+	h, err := folder.OpenHistory(p, o.Log)
+	if err != nil {
+		p.Close()
+		return nil, err
+	}
 	if o.guest = isGuest(p); o.guest {
 		o.Mode = Receive
 	}
-	r := assemble(&ledger{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now()})
+	r := assemble(&ledger{o: o, log: o.Log, folder: p, history: h, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now()})
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
 	r.initState()
 	r.room = diskspace.New(p.Root)
 	r.backlog.transfers = transfer.NewReceiver(diskspace.NewContext(r.ctx, r.room), transfer.Options{
-		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
+		Folder: p, History: h, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.initSessions()
@@ -126,8 +131,8 @@ func Open(o Options) (*Replica, error) {
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
 	r.scanner.readers = reader.New(p, r.loop, &r.scanner.spans, r.blocks)
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
-	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
-	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
+	r.keeper = history.NewKeeper(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
+	r.restorer = &history.Restorer{Folder: p, History: h, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
 	r.initFetcher()
 	limits := probe.Run(p, r.temps, r.log)
 	r.unstorable.SetLimits(limits)
@@ -209,13 +214,13 @@ func (r *Replica) initState() {
 	r.waiting = postponed.New(r.folder, r.tree, r.log)
 	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
 	r.readOnly = readonly.New(r.folder, r.catalog, r.loop, readOnlyHost{r}, r.log)
-	r.temps = tempfiles.New(r.folder, r.loop, tempsHost{r.applier})
+	r.temps = tempfiles.New(r.folder, r.history, r.loop, tempsHost{r.applier})
 	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)
 	r.guard.Burst = r.o.Burst
 	r.capacity = capacity.Load(r.folder.State, r.root)
 	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.paths.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
-	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
+	r.bases = mergebase.New(merges, r.folder, r.history, r.catalog, r.loop, basesHost{r}, r.log)
 	r.bases.Hurried = r.endsSoon()
 	r.git = gitsync.New(gitsync.Config{
 		TwoWay: r.o.Mode == Both, Folder: r.folder, Catalog: r.catalog, Temps: r.temps, Bases: r.bases,
@@ -247,7 +252,7 @@ func (r *Replica) initSessions() {
 	r.audit.Moved = r.notes.Concerns
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.copies = copies.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
-	r.reporter = report.New(r.folder, r.catalog, r.sessions)
+	r.reporter = report.New(r.folder, r.history, r.catalog, r.sessions)
 	r.planner.inquiries = mergequery.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,
@@ -259,7 +264,7 @@ func (r *Replica) initFetcher() {
 	r.backlog.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.backlog.fetcher = fetcher.New(fetcher.Config{
 		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.backlog.transfers, Contents: r.contents,
-		Unstorable: r.unstorable, Waiting: r.waiting, Parts: r.backlog.parts, History: &r.search.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
+		Unstorable: r.unstorable, Waiting: r.waiting, Parts: r.backlog.parts, History: r.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
 	})
 }
 
@@ -300,8 +305,8 @@ func (r *Replica) newFlusher() *flush.Flusher {
 
 func (r *Replica) newPlacer() *placer.Placer {
 	return placer.New(placer.Config{
-		Folder: r.folder, Catalog: r.catalog, Intents: r.intents, Temps: r.temps, Metadata: &r.metadata, Tick: &r.tick,
-		Log: r.log,
+		Folder: r.folder, History: r.history, Catalog: r.catalog, Intents: r.intents, Temps: r.temps, Metadata: &r.metadata,
+		Tick: &r.tick, Log: r.log,
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 // recoverFrom processes the intents that the last run has left: see package recovery.
 func (r *Replica) recoverFrom(intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
-		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, Catalog: r.catalog, Journal: r.audit,
+		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, History: r.history, Catalog: r.catalog, Journal: r.audit,
 		Temps: r.temps, Parts: r.backlog.parts, Sessions: r.sessions, Crash: r.lineage, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
 	}, intents)
 }

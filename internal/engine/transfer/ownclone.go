@@ -64,5 +64,5 @@ func (r *Receiver) planPatch(j *Job, have []bool) *folder.Patch {
 	if !own.Patches || j.isBeside() || own.Old == nil || j.missing(nil, have) < j.Entry.Size/2 || own.Base.Root() != own.Old.Content {
 		return nil
 	}
-	return r.o.Folder.PlanPatch(r.ctx, j.Path, own.Old.Disk, own.Base, j.Blocks)
+	return r.o.History.PlanPatch(r.ctx, j.Path, own.Old.Disk, own.Base, j.Blocks)
 }

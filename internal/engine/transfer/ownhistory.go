@@ -16,7 +16,7 @@ func (r *Receiver) addKept(j *Job, path string, places map[merkle.Hash]blockCopy
 	if path == "" || j.missing(places, have) < minFromKept {
 		return
 	}
-	for _, k := range r.o.Folder.KeptVersions(path, keptTried) {
+	for _, k := range r.o.History.KeptVersions(path, keptTried) {
 		if missing := j.missing(places, have); missing < minFromKept || k.Size > maxFromKept*missing {
 			continue
 		}

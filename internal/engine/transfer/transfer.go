@@ -42,10 +42,11 @@ var ErrNotBegun = errors.New("no peer has started to send it")
 
 // Options configure where a Receiver writes, and how it calls its owner.
 type Options struct {
-	Folder *folder.Folder
-	Blocks func(path string) (merkle.BlockList, error) // the stored block list of a path's synced version
-	Post   func(func())                                // runs a function on the owner's goroutine
-	Leave  func(temp string, cause error)              // reports a temporary file that could not be removed
+	Folder  *folder.Folder
+	History *folder.History
+	Blocks  func(path string) (merkle.BlockList, error) // the stored block list of a path's synced version
+	Post    func(func())                                // runs a function on the owner's goroutine
+	Leave   func(temp string, cause error)              // reports a temporary file that could not be removed
 }
 
 // A Receiver works on jobs until its context ends. It is safe for concurrent use.

@@ -23,7 +23,7 @@ func Sessions(t testing.TB, f *fixture.Fixture) *session.Manager {
 	m := session.New(session.Options{
 		Context: t.Context(), Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Log: f.Log,
 		Waiting:  postponed.New(f.Folder, &f.Catalog.Tree, f.Log),
-		Problems: f.Problems, Receiver: transfer.NewReceiver(t.Context(), transfer.Options{Folder: f.Folder}),
+		Problems: f.Problems, Receiver: transfer.NewReceiver(t.Context(), transfer.Options{Folder: f.Folder, History: f.History}),
 	})
 	if err := m.LoadMembers(); err != nil {
 		t.Fatal(err)

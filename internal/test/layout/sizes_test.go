@@ -18,7 +18,6 @@ var largeTypes = map[string]int{
 	"internal/node.Node":                    177,
 	"internal/engine/peers/session.Manager": 181,
 	"internal/engine/replica.scanner":       162,
-	"internal/folder.Folder":                140,
 	"internal/engine/replica.applier":       153,
 	"internal/engine/replica.publisher":     130,
 	"internal/daemon/admin.Manager":         132,

@@ -66,7 +66,7 @@ func (p *Prepared) displaced(temp string) Displaced {
 // goes to the history.
 func (pl *Placer) Keep(d Displaced) (info safefs.Info, copied bool) {
 	if d.CopyPath == "" {
-		if d.Spare == nil || pl.Folder.KeepSpare(d.Temp, d.Path, d.Disk, d.Spare) != nil {
+		if d.Spare == nil || pl.History.KeepSpare(d.Temp, d.Path, d.Disk, d.Spare) != nil {
 			pl.Temps.ArchiveOrRetry(d.Temp, d.Path)
 		}
 		return info, false

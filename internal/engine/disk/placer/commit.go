@@ -233,7 +233,7 @@ const DefaultDirMode = 0o755
 func (pl *Placer) RemoveDir(path string) error {
 	err := pl.InWritable(path, func() error { return pl.root.RemoveDir("apply.rmdir", path) })
 	if was := pl.Catalog.CurrentDisk(path); err == nil && was.Kind == merkle.Dir && was.Mode&0o1777 != DefaultDirMode {
-		if err := pl.Folder.KeepMode(path, was.Mode); err != nil {
+		if err := pl.History.KeepMode(path, was.Mode); err != nil {
 			pl.Log.Warn("the mode of a deleted directory is not in the history", "path", path, "cause", err)
 		}
 	}

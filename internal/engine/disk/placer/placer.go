@@ -33,6 +33,7 @@ var ErrOccupied = errors.New("something else is there")
 // Config has the dependencies of a Placer.
 type Config struct {
 	Folder   *folder.Folder
+	History  *folder.History
 	Catalog  *catalog.Catalog
 	Intents  *index.Intents
 	Temps    *tempfiles.Manager

@@ -31,7 +31,7 @@ func newPlacer(t *testing.T) (*Placer, *fixture.Fixture) {
 	}
 	t.Cleanup(func() { log.Close() })
 	return New(Config{
-		Folder: f.Folder, Catalog: f.Catalog, Intents: log, Temps: tempfiles.New(f.Folder, f.Loop, tempsHost{}), Tick: new(fsclock.Tick), Log: f.Log,
+		Folder: f.Folder, History: f.History, Catalog: f.Catalog, Intents: log, Temps: tempfiles.New(f.Folder, f.History, f.Loop, tempsHost{}), Tick: new(fsclock.Tick), Log: f.Log,
 	}), f
 }
 

@@ -14,7 +14,7 @@ import (
 
 func TestRunLeavesNoFile(t *testing.T) {
 	f := fixture.New(t)
-	Run(f.Folder, tempfiles.New(f.Folder, f.Loop, nil), f.Log)
+	Run(f.Folder, tempfiles.New(f.Folder, f.History, f.Loop, nil), f.Log)
 	if got := f.Folder.Volume.Tick; got <= 0 {
 		t.Errorf("the tick is %v", got)
 	}
@@ -33,7 +33,7 @@ func TestFindsWhetherOpenFilesAreHidden(t *testing.T) {
 	defer file.Close()
 	for _, refusal := range []error{nil, syscall.EAGAIN} { // as from NFS without a delegation
 		f.FailAt("lease", refusal)
-		got := Run(f.Folder, tempfiles.New(f.Folder, f.Loop, nil), f.Log).HidesOpenFiles
+		got := Run(f.Folder, tempfiles.New(f.Folder, f.History, f.Loop, nil), f.Log).HidesOpenFiles
 		if busy, _ := f.Folder.Root.BusyWriting("open"); got == busy {
 			t.Errorf("with the refusal %v: hidden is %t, and an open file is found: %t", refusal, got, busy)
 		}
@@ -43,7 +43,7 @@ func TestFindsWhetherOpenFilesAreHidden(t *testing.T) {
 func TestClockOfAFullDiskIsCoarse(t *testing.T) {
 	f := fixture.New(t)
 	f.FailAt("tick.probe", syscall.ENOSPC)
-	if got := clockTick(f.Folder, tempfiles.New(f.Folder, f.Loop, nil), f.Log); got != fsclock.Longest {
+	if got := clockTick(f.Folder, tempfiles.New(f.Folder, f.History, f.Loop, nil), f.Log); got != fsclock.Longest {
 		t.Errorf("got %v, want %v", got, fsclock.Longest)
 	}
 }
@@ -60,7 +60,7 @@ func TestLinksThatLookLikeOtherFiles(t *testing.T) {
 			return info
 		}
 		f.Folder.Volume.Renumbers = true
-		hardLinks(f.Folder, tempfiles.New(f.Folder, f.Loop, nil))
+		hardLinks(f.Folder, tempfiles.New(f.Folder, f.History, f.Loop, nil))
 		if f.Folder.NoHardLinks != perName || f.Folder.Volume.Renumbers != perName {
 			t.Errorf("got NoHardLinks %v and Renumbers %v, want %v", f.Folder.NoHardLinks, f.Folder.Volume.Renumbers, perName)
 		}

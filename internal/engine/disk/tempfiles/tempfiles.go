@@ -39,18 +39,19 @@ type Manager struct {
 	// larger ones. Tests lower it.
 	CopyLimit int64
 
-	folder *folder.Folder
-	root   *safefs.Root
-	loop   *loop.Loop
-	host   Host
+	folder  *folder.Folder
+	history *folder.History
+	root    *safefs.Root
+	loop    *loop.Loop
+	host    Host
 
 	strays map[string]stray // by temporary file
 	beside *archiving       // during ArchiveBeside
 }
 
 // New returns the Manager of a folder.
-func New(f *folder.Folder, l *loop.Loop, host Host) *Manager {
-	return &Manager{CopyLimit: copyLimit, folder: f, root: f.Root, loop: l, host: host, strays: make(map[string]stray)}
+func New(f *folder.Folder, h *folder.History, l *loop.Loop, host Host) *Manager {
+	return &Manager{CopyLimit: copyLimit, folder: f, history: h, root: f.Root, loop: l, host: host, strays: make(map[string]stray)}
 }
 
 // IsPending reports whether a temporary file awaits another try.
@@ -155,7 +156,7 @@ func (m *Manager) PrepareHistory(dir string) {
 
 // Archive moves the file at from to the history of the path p. Any goroutine may call it.
 func (m *Manager) Archive(from, p string) error {
-	err := m.folder.Keep(from, p)
+	err := m.history.Keep(from, p)
 	if !errkind.Is(err, syscall.EXDEV) || strings.HasPrefix(from, folder.TmpDir+"/") {
 		return err
 	}

@@ -21,7 +21,7 @@ func (h *fakeHost) Failed(cause error) { h.cause = cause }
 
 func TestStrayIsArchivedWhenItIsDue(t *testing.T) {
 	f, host, full := fixture.New(t), new(fakeHost), errors.New("disk full")
-	m, temp := New(f.Folder, f.Loop, host), f.Folder.TempName()
+	m, temp := New(f.Folder, f.History, f.Loop, host), f.Folder.TempName()
 	f.Write(temp, "displaced")
 	f.Do(func() {
 		begun := time.Now()
@@ -33,7 +33,7 @@ func TestStrayIsArchivedWhenItIsDue(t *testing.T) {
 			t.Errorf("when it is due: pending = %v, cause = %v, want false, nil", m.IsPending(temp), host.cause)
 		}
 	})
-	if kept := f.Folder.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "displaced" {
+	if kept := f.History.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "displaced" {
 		t.Errorf("the history has %v, want the displaced file", kept)
 	}
 }
@@ -42,7 +42,7 @@ func TestStrayIsArchivedWhenItIsDue(t *testing.T) {
 func TestCopyToHistoryAfterOutdatedStat(t *testing.T) {
 	for _, content := range []string{"old", "new"} {
 		f := fixture.New(t)
-		m, stats := New(f.Folder, f.Loop, new(fakeHost)), 0
+		m, stats := New(f.Folder, f.History, f.Loop, new(fakeHost)), 0
 		f.Write("from", "old")
 		f.Folder.Root.Seen = func(info safefs.Info) safefs.Info {
 			if stats++; stats == 1 {
@@ -55,7 +55,7 @@ func TestCopyToHistoryAfterOutdatedStat(t *testing.T) {
 		}
 		err := m.copyToHistory("from", "f")
 		left, _ := os.ReadDir(f.Path(folder.TmpDir))
-		if kept := f.Folder.KeptVersions("f", 2); (err == nil) != (content == "old") || (len(kept) == 1) != (err == nil) || len(left) > 0 {
+		if kept := f.History.KeptVersions("f", 2); (err == nil) != (content == "old") || (len(kept) == 1) != (err == nil) || len(left) > 0 {
 			t.Errorf("with the %s content: got %v, the history %v, and the temporary files %v", content, err, kept, left)
 		}
 	}
@@ -64,7 +64,7 @@ func TestCopyToHistoryAfterOutdatedStat(t *testing.T) {
 func TestArchiveBesideEndsWithAllInTheHistory(t *testing.T) {
 	for _, cause := range []error{nil, syscall.EIO} {
 		f, host := fixture.New(t), new(fakeHost)
-		m, temps := New(f.Folder, f.Loop, host), make([]string, 2*handOverSize+1)
+		m, temps := New(f.Folder, f.History, f.Loop, host), make([]string, 2*handOverSize+1)
 		for i := range temps {
 			temps[i] = f.Folder.TempName()
 			f.Write(temps[i], fmt.Sprint(i))
@@ -77,7 +77,7 @@ func TestArchiveBesideEndsWithAllInTheHistory(t *testing.T) {
 				}
 			})
 			for i, temp := range temps {
-				kept := f.Folder.KeptVersions(fmt.Sprint("d/f", i), 2)
+				kept := f.History.KeptVersions(fmt.Sprint("d/f", i), 2)
 				if archived := len(kept) == 1; archived != (cause == nil) || m.IsPending(temp) == archived || !errors.Is(host.cause, cause) {
 					t.Errorf("with the error %v, file %d: history %v, pending %v, reported %v", cause, i, kept, m.IsPending(temp), host.cause)
 				}

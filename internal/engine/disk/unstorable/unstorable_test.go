@@ -11,7 +11,7 @@ import (
 )
 
 func newStore(f *fixture.Fixture) *Store {
-	return New(f.Folder, f.Catalog, tempfiles.New(f.Folder, f.Loop, nil), func(string) bool { return true })
+	return New(f.Folder, f.Catalog, tempfiles.New(f.Folder, f.History, f.Loop, nil), func(string) bool { return true })
 }
 
 // storeOffDisk puts the content of a synced path on the store of unstorable files.

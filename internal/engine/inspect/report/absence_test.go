@@ -35,7 +35,7 @@ func TestAbsentMemberIsNamed(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			f := fixture.New(t)
-			r := New(f.Folder, f.Catalog, fakepeer.Sessions(t, f))
+			r := New(f.Folder, f.History, f.Catalog, fakepeer.Sessions(t, f))
 			member, author, first := merkle.NodeID{1}, merkle.NodeID{2}, merkle.Stamp(now.Add(-row.age).UnixMicro())
 			r.sessions.SeenByMembers()[member] = merkle.Vector{{Node: author, Stamp: first}}
 			for i := range merkle.Stamp(row.unseen + 1) { // it has seen the first
@@ -57,7 +57,7 @@ func TestAbsentMemberIsNamed(t *testing.T) {
 
 func TestRenamesCountForAnAbsentMember(t *testing.T) {
 	f := fixture.New(t)
-	r := New(f.Folder, f.Catalog, fakepeer.Sessions(t, f))
+	r := New(f.Folder, f.History, f.Catalog, fakepeer.Sessions(t, f))
 	left := time.Now().Add(-90 * 24 * time.Hour)
 	member, by := merkle.NodeID{1}, reconcile.Author{Node: merkle.NodeID{2}, Stamp: merkle.Stamp(left.UnixMicro())}
 	r.sessions.SeenByMembers()[member] = nil

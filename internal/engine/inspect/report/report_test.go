@@ -13,7 +13,7 @@ import (
 
 func TestStateOfTheFolder(t *testing.T) {
 	f := fixture.New(t)
-	r := New(f.Folder, f.Catalog, fakepeer.Sessions(t, f))
+	r := New(f.Folder, f.History, f.Catalog, fakepeer.Sessions(t, f))
 	equal, behind, away := control.Peer{State: "connected", InSync: true}, control.Peer{State: "connected"}, control.Peer{State: "unreachable"}
 	for _, row := range []struct {
 		want  string
@@ -43,7 +43,7 @@ func TestStateOfTheFolder(t *testing.T) {
 
 func TestStateOfAPath(t *testing.T) {
 	f := fixture.New(t)
-	r := New(f.Folder, f.Catalog, fakepeer.Sessions(t, f))
+	r := New(f.Folder, f.History, f.Catalog, fakepeer.Sessions(t, f))
 	f.Sync("synced", "1")
 	f.Sync("edited", "1")
 	f.Write("edited", "longer")

@@ -28,14 +28,15 @@ type Reporter struct {
 	OpenFilesHidden bool // see control.Watch
 
 	folder   *folder.Folder
+	history  *folder.History
 	catalog  *catalog.Catalog
 	sessions *session.Manager
 	unseen   map[merkle.NodeID]unseen // by absent member
 }
 
 // New returns the Reporter of a replica.
-func New(f *folder.Folder, cat *catalog.Catalog, sessions *session.Manager) *Reporter {
-	return &Reporter{folder: f, catalog: cat, sessions: sessions, unseen: make(map[merkle.NodeID]unseen)}
+func New(f *folder.Folder, h *folder.History, cat *catalog.Catalog, sessions *session.Manager) *Reporter {
+	return &Reporter{folder: f, history: h, catalog: cat, sessions: sessions, unseen: make(map[merkle.NodeID]unseen)}
 }
 
 // Work is the work in progress in the whole folder.

@@ -71,7 +71,7 @@ func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session
 func (r *Reporter) CountKept(w *control.Why) error {
 	dir, name := merkle.SplitPath(w.Path)
 	short := merkle.Join(dir, folder.KeptName(name))
-	return r.folder.KeptNamed(dir, func(path string) bool { return path == w.Path || path == short }, func(control.Kept) error {
+	return r.history.KeptNamed(dir, func(path string) bool { return path == w.Path || path == short }, func(control.Kept) error {
 		w.Kept++
 		return nil
 	})

@@ -55,7 +55,7 @@ func (h *fakeHost) Fetch(path string, _ *merkle.Entry, done func(string, error))
 }
 
 func newServer(f *fixture.Fixture) *Server {
-	return New(Config{Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Temps: tempfiles.New(f.Folder, f.Loop, nil), Host: &fakeHost{f: f}, Log: f.Log})
+	return New(Config{Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Temps: tempfiles.New(f.Folder, f.History, f.Loop, nil), Host: &fakeHost{f: f}, Log: f.Log})
 }
 
 func wantNoTemps(t *testing.T, f *fixture.Fixture) {

@@ -11,7 +11,7 @@ import (
 )
 
 // A fakeHost is a replica in which nothing else happens.
-type fakeHost struct{ *folder.Folder }
+type fakeHost struct{ *fixture.Fixture }
 
 func (fakeHost) Fetching(locking.Scope) bool                { return false }
 func (fakeHost) Ignores(string) bool                        { return false }
@@ -21,11 +21,11 @@ func (fakeHost) DropBatch(locking.RequestID)                {}
 func (fakeHost) InWritable(_ string, do func() error) error { return do() }
 
 func (h fakeHost) Swap(temp, path string) error {
-	return errors.Join(folder.IgnoreMissing(h.Keep(path, path)), h.Root.Move("undo.move", temp, path))
+	return errors.Join(folder.IgnoreMissing(h.History.Keep(path, path)), h.Folder.Root.Move("undo.move", temp, path))
 }
 
 func newUndoer(f *fixture.Fixture) *Undoer {
-	return New(f.Folder, f.Catalog, 0, f.Loop, tempfiles.New(f.Folder, f.Loop, nil), fakeHost{f.Folder}, f.Log)
+	return New(f.Folder, f.Catalog, 0, f.Loop, tempfiles.New(f.Folder, f.History, f.Loop, nil), fakeHost{f}, f.Log)
 }
 
 // rollBack runs a command in a scope, and undoes it.

@@ -30,7 +30,7 @@ func (h *fakeHost) CheckClosed(path string) error { return h.open[path] }
 func TestKeepTheirs(t *testing.T) {
 	f := fixture.New(t)
 	host := new(fakeHost)
-	r := New(Config{Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Temps: tempfiles.New(f.Folder, f.Loop, nil), Host: host, Log: f.Log})
+	r := New(Config{Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Temps: tempfiles.New(f.Folder, f.History, f.Loop, nil), Host: host, Log: f.Log})
 	copyPath := reconcile.ConflictPath("f", f.Sync("f", "mine"))
 	f.Sync(copyPath, "theirs")
 	if n, err := r.CountConflicts(t.Context()); n != 1 || err != nil {
@@ -49,7 +49,7 @@ func TestKeepTheirs(t *testing.T) {
 	if want := []string{copyPath, "f"}; f.Read("f") != "theirs" || !slices.Equal(host.decided, want) {
 		t.Errorf("f has %q, and %q are scanned, want theirs and %q", f.Read("f"), host.decided, want)
 	}
-	if kept := f.Folder.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "mine" {
+	if kept := f.History.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "mine" {
 		t.Errorf("the history has %v, want the replaced file", kept)
 	}
 }

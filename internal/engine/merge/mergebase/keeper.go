@@ -52,6 +52,7 @@ type Keeper struct {
 	enabled bool // the node's policy and mode allow merges
 	self    merkle.NodeID
 	folder  *folder.Folder
+	history *folder.History
 	catalog *catalog.Catalog
 	tree    *merkle.Tree
 	loop    *loop.Loop
@@ -78,11 +79,11 @@ type Keeper struct {
 }
 
 // New returns the Keeper of a folder. Unless enabled is true, it keeps no contents.
-func New(enabled bool, f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Keeper {
+func New(enabled bool, f *folder.Folder, h *folder.History, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Keeper {
 	store := &basestore.Store{Dir: filepath.Join(f.State, "bases")}
 	return &Keeper{
 		Store: store, openOnce: sync.OnceValue(store.Open), enabled: enabled,
-		self: f.Marker.Node, folder: f, catalog: cat, tree: &cat.Tree, loop: l, host: host, log: log,
+		self: f.Marker.Node, folder: f, history: h, catalog: cat, tree: &cat.Tree, loop: l, host: host, log: log,
 		noTexts: make(map[[8]byte]bool), branched: make(map[string]bool),
 	}
 }

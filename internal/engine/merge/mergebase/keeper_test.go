@@ -22,7 +22,7 @@ func (fakeHost) Changed(string) bool    { return false }
 func TestTextsOfTheFolderAreKept(t *testing.T) {
 	f := fixture.New(t)
 	text, binary := f.Sync("text", "first\n"), f.Sync("binary", "first\x00")
-	k := New(true, f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	k := New(true, f.Folder, f.History, f.Catalog, f.Loop, fakeHost{}, f.Log)
 	defer k.Close()
 	f.EachTurn(k.Tend)
 	f.Until(func() bool { return k.Done() && k.IsBinary(binary.Content) })
@@ -57,7 +57,7 @@ func wantStored(t *testing.T, k *Keeper, texts map[string]*merkle.Entry) {
 func TestFinishStoresFreshQueuedAndUnlistedTexts(t *testing.T) {
 	f := fixture.New(t)
 	texts := manyTexts(f)
-	k := New(true, f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	k := New(true, f.Folder, f.History, f.Catalog, f.Loop, fakeHost{}, f.Log)
 	defer k.Close()
 	k.Keep("text0", texts["text0"].Content, []byte("text0\n"))
 	f.Write("text0", "only the memory has its base\n")
@@ -74,7 +74,7 @@ func (servingHost) Serving(time.Time) bool { return true }
 func TestAwaitPostponesNothing(t *testing.T) {
 	f := fixture.New(t)
 	texts := manyTexts(f)
-	k := New(true, f.Folder, f.Catalog, f.Loop, servingHost{}, f.Log)
+	k := New(true, f.Folder, f.History, f.Catalog, f.Loop, servingHost{}, f.Log)
 	defer k.Close()
 	f.EachTurn(func(now time.Time) {
 		k.CountNew(1000, now)
@@ -113,7 +113,7 @@ func TestPassWithoutAChangeLeavesTheStoreClosed(t *testing.T) {
 	texts := manyTexts(f)
 	var k *Keeper
 	pass := func() (opened bool) {
-		k = New(true, f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
+		k = New(true, f.Folder, f.History, f.Catalog, f.Loop, fakeHost{}, f.Log)
 		defer k.Close()
 		k.Hurried = true
 		if err := k.OpenBeside(func() error { return nil }); err != nil {

@@ -29,7 +29,7 @@ func (k *Keeper) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte,
 	if text, err := k.Store.Get(base.Content); err == nil {
 		return text, nil
 	}
-	for _, kept := range k.folder.KeptVersions(path, keptBases) {
+	for _, kept := range k.history.KeptVersions(path, keptBases) {
 		if text, err := k.ReadText(kept.File, base.Content, base.Size); err == nil {
 			return text, nil
 		}

@@ -48,7 +48,7 @@ type Config struct {
 	Unstorable *unstorable.Store
 	Waiting    *postponed.Store
 	Parts      *transfer.Parts
-	History    *folder.HistorySearch
+	History    *folder.History
 
 	// Package session keeps these up to date.
 	Peers map[merkle.NodeID]*session.Peer

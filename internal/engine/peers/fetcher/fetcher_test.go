@@ -14,7 +14,6 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/contents"
 	"resonate/internal/engine/transfer"
-	"resonate/internal/folder"
 	"resonate/internal/test/fixture"
 	"resonate/merkle"
 )
@@ -27,15 +26,15 @@ type rig struct {
 
 func newRig(t *testing.T) rig {
 	f := fixture.New(t)
-	tmp := tempfiles.New(f.Folder, f.Loop, nil)
+	tmp := tempfiles.New(f.Folder, f.History, f.Loop, nil)
 	noList := func(string) (merkle.BlockList, error) { return nil, os.ErrNotExist }
-	receiver := transfer.NewReceiver(t.Context(), transfer.Options{Folder: f.Folder, Post: f.Loop.Post, Blocks: noList})
+	receiver := transfer.NewReceiver(t.Context(), transfer.Options{Folder: f.Folder, History: f.History, Post: f.Loop.Post, Blocks: noList})
 	f.Loop.Go(receiver.WriteSmall)
 	t.Cleanup(receiver.Close)
 	return rig{f, New(Config{
 		Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Temps: tmp, Receiver: receiver, Contents: contents.New(f.Catalog, 1<<20),
 		Unstorable: unstorable.New(f.Folder, f.Catalog, tmp, nil), Waiting: postponed.New(f.Folder, &f.Catalog.Tree, f.Log),
-		Parts: transfer.NewParts(f.Folder.Root, tmp.RemoveOrRetry), History: new(folder.HistorySearch),
+		Parts: transfer.NewParts(f.Folder.Root, tmp.RemoveOrRetry), History: f.History,
 		Peers: make(map[merkle.NodeID]*session.Peer),
 	})}
 }

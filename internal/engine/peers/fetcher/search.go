@@ -93,7 +93,7 @@ func (t *Table) search(w *Want, ask []*session.Peer, finish func(finding) Outcom
 	}
 	w.state = Searching
 	t.c.Loop.Go(func() {
-		f.file, f.blocks = t.c.History.Find(ctx, t.c.Folder, e.Size, e.Content)
+		f.file, f.blocks = t.c.History.Find(ctx, e.Size, e.Content)
 		for i := 0; i < len(ask) && f.blocks == nil; i++ {
 			var err error
 			f.blocks, err = t.c.Receiver.Search(ask[i].Source, path, e.Attributes)

@@ -98,7 +98,7 @@ func (r *run) undoPut(i index.Intent) error {
 // lastKept finds the file in the history that was last displaced from path.
 func (r *run) lastKept(path string) (string, error) {
 	var last control.Kept
-	err := r.Folder.Kept(path, func(k control.Kept) error {
+	err := r.History.Kept(path, func(k control.Kept) error {
 		if k.Path == path && k.Time.After(last.Time) {
 			last = k
 		}

@@ -60,6 +60,7 @@ type Config struct {
 	Unclean  bool        // the machine has lost power, or has crashed
 	Deletion merkle.Hash // the fingerprint of a deletion in index.Record.Unwanted
 	Folder   *folder.Folder
+	History  *folder.History
 	Catalog  *catalog.Catalog
 	Journal  *auditlog.Writer
 	Temps    *tempfiles.Manager

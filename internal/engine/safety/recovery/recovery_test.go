@@ -42,11 +42,11 @@ func restart(t *testing.T, f *fixture.Fixture, intents ...index.Intent) (kept []
 	defer j.Close()
 	j.Open("test")
 	err := Run(Config{
-		Folder: f.Folder, Catalog: f.Catalog, Journal: j, Temps: tempfiles.New(f.Folder, f.Loop, tempsHost{}),
+		Folder: f.Folder, History: f.History, Catalog: f.Catalog, Journal: j, Temps: tempfiles.New(f.Folder, f.History, f.Loop, tempsHost{}),
 		Parts: transfer.NewParts(f.Folder.Root, nil), Host: fakeHost{f: f}, Records: fakeHost{f: f}, Log: f.Log,
 	}, intents)
 	if err == nil {
-		err = f.Folder.Kept("", func(k control.Kept) error { kept = append(kept, f.Read(k.File)); return nil })
+		err = f.History.Kept("", func(k control.Kept) error { kept = append(kept, f.Read(k.File)); return nil })
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -107,13 +107,13 @@ func TestOnlyCopyAmongTemporaryFilesIsKept(t *testing.T) {
 func TestDisplacedFileThatIsBackGetsItsOwnVersion(t *testing.T) {
 	f := fixture.New(t)
 	old, temp := f.Sync("f", "old"), f.Folder.TempName()
-	history := tempfiles.New(f.Folder, f.Loop, tempsHost{})
+	history := tempfiles.New(f.Folder, f.History, f.Loop, tempsHost{})
 	f.Write(temp, "earlier")
 	if err := errors.Join(history.Archive(temp, "f"), os.Link(f.Path("f"), f.Path(temp)), history.Archive(temp, "f")); err != nil {
 		t.Fatal(err)
 	}
 	f.Catalog.PutEntry("f", fixture.File("newer", f.Folder.Marker.Node, 2))
-	c := Config{Unclean: true, Folder: f.Folder, Catalog: f.Catalog, Records: fakeHost{f: f}, Log: f.Log}
+	c := Config{Unclean: true, Folder: f.Folder, History: f.History, Catalog: f.Catalog, Records: fakeHost{f: f}, Log: f.Log}
 	r := &run{Config: c, root: f.Folder.Root, tree: &f.Catalog.Tree}
 	r.recoverUndone([]index.Intent{{Path: "f", Entry: old, Temp: temp, Disk: f.Folder.DiskAt("f")}})
 	if got := f.Catalog.Tree.Get("f"); !merkle.SameEntry(got, old) {

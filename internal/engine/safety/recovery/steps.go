@@ -93,7 +93,7 @@ func (r *run) makeDir(i index.Intent) (info safefs.Info) {
 // removed it, it would be in neither.
 func (r *run) wasKept(i index.Intent, before index.Disk) bool {
 	found := false
-	err := r.Folder.Kept(i.Path, func(k control.Kept) error {
+	err := r.History.Kept(i.Path, func(k control.Kept) error {
 		found = found || k.Path == i.Path && r.isDisplaced(i, before, k.File)
 		return nil
 	})

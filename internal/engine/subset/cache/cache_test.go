@@ -97,6 +97,6 @@ func newCache(t *testing.T, h *fakeHost, size int64) *Cache {
 	h.Catalog.UseIntents(intents)
 	return New(Config{
 		Lazy: true, Size: size, Root: h.Folder.Root, Catalog: h.Catalog, Loop: h.Loop, Pins: pinned,
-		Parts: transfer.NewParts(h.Folder.Root, nil), History: history.NewKeeper(h.Folder, history.Bounds{}, h.Log), Host: h, Log: h.Log,
+		Parts: transfer.NewParts(h.Folder.Root, nil), History: history.NewKeeper(h.Folder, h.History, history.Bounds{}, h.Log), Host: h, Log: h.Log,
 	})
 }

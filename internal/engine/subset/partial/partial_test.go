@@ -50,7 +50,7 @@ func TestOpenStreamsWhatTheDiskCannotHold(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			f := fixture.New(t)
-			r := Reader{Loop: f.Loop, Receiver: transfer.NewReceiver(t.Context(), transfer.Options{Folder: f.Folder}), Host: row.host, Log: f.Log}
+			r := Reader{Loop: f.Loop, Receiver: transfer.NewReceiver(t.Context(), transfer.Options{Folder: f.Folder, History: f.History}), Host: row.host, Log: f.Log}
 			c, err := r.Open(t.Context(), "f")
 			if (c != nil) != row.streamed || !errors.Is(err, row.err) {
 				t.Fatalf("streamed: %v, error: %v; want %v, %v", c != nil, err, row.streamed, row.err)
@@ -70,7 +70,7 @@ func TestOpenStreamsWhatTheDiskCannotHold(t *testing.T) {
 func TestReaderThatHasGivenUpLetsTheDownloadEnd(t *testing.T) {
 	f := fixture.New(t)
 	r := &Reader{Loop: f.Loop, Sessions: new(session.Manager), Receiver: transfer.NewReceiver(t.Context(), transfer.Options{
-		Folder: f.Folder, Post: f.Loop.Post, Blocks: func(string) (merkle.BlockList, error) { return nil, nil },
+		Folder: f.Folder, History: f.History, Post: f.Loop.Post, Blocks: func(string) (merkle.BlockList, error) { return nil, nil },
 	})}
 	const content = "content"
 	ended := false
