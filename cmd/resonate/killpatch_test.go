@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/test/safety"
 )
 
@@ -22,14 +22,14 @@ import (
 func playPatch(t *testing.T, env ...string) string {
 	p := newPair(t, true)
 	a, b := p.publisher, p.receiver
-	first := make([]byte, folder.MinDeltaSize)
+	first := make([]byte, historydir.MinDeltaSize)
 	rand.NewChaCha8([32]byte{}).Read(first)
 	second, third := slices.Clone(first), slices.Clone(first)
 	second[1<<20]++
 	third[1<<20]++
 	third[5<<20]++
 	kept := time.Now().Add(-time.Hour)
-	spare := filepath.Join(b.dir, folder.KeptPath("image", kept))
+	spare := filepath.Join(b.dir, historydir.KeptPath("image", kept))
 	p.must(errors.Join(os.WriteFile(a.dir+"/image", second, 0o644), os.MkdirAll(filepath.Dir(spare), 0o700), os.WriteFile(spare, first, 0o644)))
 	p.must(os.Chtimes(spare, kept, kept.Add(-time.Hour))) // a version is not restored for a time before it was written
 	a.start()

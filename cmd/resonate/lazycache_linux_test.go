@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 )
@@ -116,7 +116,7 @@ func TestLazyCacheBoundsTheHistory(t *testing.T) {
 	const size, cache = 512 << 10, 2<<20 + 64<<10 // four versions, and the directories that they are in
 	c, full, lazy := besideFull(t, func(dir string) { putNoise(t, filepath.Join(dir, "poster"), 0, size) },
 		"-cache-size", fmt.Sprint(cache))
-	own := filepath.Join(lazy.dir, folder.KeptPath("own", time.Now().Add(-time.Hour)))
+	own := filepath.Join(lazy.dir, historydir.KeptPath("own", time.Now().Add(-time.Hour)))
 	if err := os.MkdirAll(filepath.Dir(own), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -59,9 +59,9 @@ func (fo *Folder) AttributesOf(info safefs.Info, xattrs func() ([]safefs.Xattr, 
 	return a, err
 }
 
-// finishFile sets an entry's metadata on a complete temporary file, and returns its record. f must be open for writing.
+// FinishFile sets an entry's metadata on a complete temporary file, and returns its record. f must be open for writing.
 // Any goroutine may call it.
-func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
+func (fo *Folder) FinishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	info, err := EndSparse(f, e.Size)
 	if err != nil {
 		return index.Disk{}, err

@@ -88,7 +88,8 @@ func enclosing(dir string) string {
 	}
 }
 
-func readSmall(root *safefs.Root, path string) (string, error) {
+// ReadSmall returns the first 64 KiB of one of resonate's own files.
+func ReadSmall(root *safefs.Root, path string) (string, error) {
 	f, err := root.OpenFile(path)
 	if err != nil {
 		return "", err

@@ -15,7 +15,7 @@ import (
 const (
 	expelledPath = StateDir + "/expelled"
 	expelledLine = "%s %s %d\n" // this node, the removed one, and seconds since 1970
-	maxExpelled  = 500          // the latest ones, which fit readSmall
+	maxExpelled  = 500          // the latest ones, which fit ReadSmall
 )
 
 // RemovedNodes returns when each node was removed, by its ID, as recorded in the folder dir for its node own.
@@ -25,7 +25,7 @@ func RemovedNodes(dir, own string) (map[string]time.Time, error) {
 		return nil, err
 	}
 	defer root.Close()
-	text, err := readSmall(root, expelledPath)
+	text, err := ReadSmall(root, expelledPath)
 	nodes := map[string]time.Time{}
 	for line := range strings.Lines(text) {
 		var by, node string

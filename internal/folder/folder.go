@@ -1,14 +1,12 @@
 // Package folder manages a synced folder on this disk. It knows which node the folder belongs to, which paths in it are
-// resonate's own, and which paths its rules ignore. It writes files, and moves them to the history. It knows nothing of
-// trees, peers or cluster locks.
+// resonate's own, and which paths its rules ignore. It reads, writes and copies files. It knows nothing of trees,
+// peers or cluster locks. Package historydir keeps the folder's replaced and deleted files.
 //
 // Claim returns a Folder. Its methods are safe for concurrent use, unless they say otherwise.
 //
 // Each of these rules has one place:
 //
 //   - Every file that resonate keeps, here and in the state directory: doc_files.go.
-//   - What the history drops, and how much space it takes: historyrule.go, historywalk.go. Which parts of it
-//     need to be read: historytotals.go.
 //   - A record says what the disk did, not what was asked of it: readback.go. Which bits of a mode the disk stores:
 //     [Folder.StoredMode].
 //   - Which patterns outlast a conflict or a peer's rename: ruleskept.go. Which directories are left out: selection.go.

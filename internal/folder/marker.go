@@ -88,7 +88,7 @@ func (m *Marker) parseLine(key string, values []string) bool {
 }
 
 func (fo *Folder) readMarker() (known bool, err error) {
-	text, err := readSmall(fo.Root, MarkerPath)
+	text, err := ReadSmall(fo.Root, MarkerPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -112,7 +112,7 @@ func (fo *Folder) StillOurs() error {
 	if err != nil || info == fo.seen {
 		return err
 	}
-	text, err := readSmall(fo.Root, MarkerPath)
+	text, err := ReadSmall(fo.Root, MarkerPath)
 	if err != nil {
 		return err
 	}

@@ -148,7 +148,7 @@ func (s *ownPaths) wholeDirRule(root *safefs.Root, dir string) *ignore.File {
 
 // synced reports whether the marker in a directory was made for it. A copy of a synced folder does not count.
 func (s *ownPaths) synced(root *safefs.Root, dir string) bool {
-	text, readErr := readSmall(root, dir+"/"+MarkerPath)
+	text, readErr := ReadSmall(root, dir+"/"+MarkerPath)
 	m, err := ParseMarker(text)
 	if readErr != nil || err != nil {
 		return false

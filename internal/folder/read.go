@@ -99,5 +99,5 @@ func (c countingReader) ReadAt(p []byte, at int64) (int, error) {
 }
 
 // PastCache returns a reader of f that bypasses the page cache, on Linux. If the file system has no direct I/O,
-// PastCache drops the file's clean pages from the cache instead.
-func PastCache(f *os.File) io.Reader { return pastCache(f) }
+// PastCache drops the file's clean pages from the cache instead. The reader is not safe for concurrent use.
+func PastCache(f *os.File) File { return pastCache(f) }

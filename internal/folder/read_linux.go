@@ -54,7 +54,7 @@ func (d IOPriority) Last() (end func()) {
 	}
 }
 
-// pastCache is PastCache with ReadAt, which is not safe for concurrent use.
+// pastCache is PastCache on this system.
 func pastCache(f *os.File) File {
 	const size = 1 << 20
 	buf := make([]byte, size+page)

@@ -23,7 +23,7 @@ func Renew(o Options) (undo func() error, err error) {
 	before := map[string]string{}
 	fo, err := open(o, func(fo *Folder, dir string) error {
 		for _, path := range []string{MarkerPath, GenerationPath} {
-			if text, err := readSmall(fo.Root, path); err == nil {
+			if text, err := ReadSmall(fo.Root, path); err == nil {
 				before[path] = text
 			}
 		}
@@ -64,7 +64,7 @@ func unrenew(o Options, state string, before map[string]string) error {
 // noteFormer records for a new node which ones the directory has had. previous is the state directory of the last one,
 // which may be lost, or "". The marker of a copy from another user names no former node.
 func (fo *Folder) noteFormer(previous string, info safefs.Info, birth int64) error {
-	noted, _ := readSmall(fo.Root, stateNotePath) // an earlier release has written none
+	noted, _ := ReadSmall(fo.Root, stateNotePath) // an earlier release has written none
 	if previous == "" || !fo.Marker.madeFor(info, birth) && noted != previous+"\n" {
 		return nil
 	}

@@ -104,3 +104,17 @@ func (s *sparseWriter) Write(p []byte) (int, error) {
 	s.at += int64(len(p))
 	return len(p), nil
 }
+
+// BlocksWithin returns which blocks of list are entirely within one of spans, which must be sorted.
+func BlocksWithin(list merkle.BlockList, spans []merkle.Span) []bool {
+	within, at := make([]bool, len(list)), int64(0)
+	for i, b := range list {
+		end := at + int64(b.Size)
+		for len(spans) > 0 && spans[0].End < end {
+			spans = spans[1:]
+		}
+		within[i] = len(spans) > 0 && spans[0].Start <= at
+		at = end
+	}
+	return within
+}

@@ -19,7 +19,7 @@ func NoteState(dir, state string) error {
 	}
 	fo := &Folder{Root: root}
 	defer fo.Close()
-	if noted, _ := readSmall(root, stateNotePath); noted == state+"\n" || IsPortable(dir) {
+	if noted, _ := ReadSmall(root, stateNotePath); noted == state+"\n" || IsPortable(dir) {
 		return nil
 	}
 	return fo.replaceSmall(stateNotePath, state+"\n")

@@ -72,7 +72,7 @@ func (fo *Folder) SetMetadata(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	if err := fo.Root.At("fetch.complete"); err != nil {
 		return index.Disk{}, err
 	}
-	return fo.finishFile(f, e)
+	return fo.FinishFile(f, e)
 }
 
 // ErrNoSymlinks means that the file system has no symbolic links, like FAT.

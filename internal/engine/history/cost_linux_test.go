@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 )
 
 // watchAccess returns a function that returns the directories at and below some in which something was read or written
@@ -68,15 +69,15 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer fo.Close()
-			h, err := folder.OpenHistory(fo, log)
+			h, err := historydir.Open(fo, log)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer h.Close()
 			ctx, stop := context.WithCancel(t.Context())
 			k := NewKeeper(fo, h, Bounds{Age: 30 * day, Size: 1 << 30, Reserve: 1 << 30}, log)
-			k.space = func() (free, capacity folder.Space, err error) { // other files have taken the reserve
-				return folder.Space{Bytes: 1 << 20}, folder.Space{Bytes: 1 << 40}, nil
+			k.space = func() (free, capacity historydir.Space, err error) { // other files have taken the reserve
+				return historydir.Space{Bytes: 1 << 20}, historydir.Space{Bytes: 1 << 40}, nil
 			}
 			go k.Run(ctx)
 			synctest.Wait()
@@ -86,7 +87,7 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 		}
 		run(func(_ *folder.Folder, k *Keeper) {
 			for i := range 20 {
-				kept := folder.KeptPath(fmt.Sprintf("d%d/f", i), time.Now().Add(-time.Duration(i)*day))
+				kept := historydir.KeptPath(fmt.Sprintf("d%d/f", i), time.Now().Add(-time.Duration(i)*day))
 				if err := errors.Join(k.history.PrepareKept(kept, "f"), os.WriteFile(filepath.Join(o.Dir, kept), nil, 0o600)); err != nil {
 					t.Fatal(err)
 				}

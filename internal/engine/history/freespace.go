@@ -7,24 +7,25 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/pkg/fs/diskspace"
 	"resonate/pkg/timers"
 )
 
 // This file decides how much a history gives up when its disk runs out of blocks or inodes.
 
-func (k *Keeper) diskSpace() (free, capacity folder.Space, err error) {
+func (k *Keeper) diskSpace() (free, capacity historydir.Space, err error) {
 	freeBytes, freeErr := k.folder.Root.Free()
 	allBytes, allErr := k.folder.Root.Capacity()
 	freeInodes, allInodes, inodesErr := k.folder.Root.Inodes()
-	free = folder.Space{Bytes: int64(freeBytes), Inodes: int64(freeInodes)}
-	return free, folder.Space{Bytes: int64(allBytes), Inodes: int64(allInodes)}, errors.Join(freeErr, allErr, inodesErr)
+	free = historydir.Space{Bytes: int64(freeBytes), Inodes: int64(freeInodes)}
+	return free, historydir.Space{Bytes: int64(allBytes), Inodes: int64(allInodes)}, errors.Join(freeErr, allErr, inodesErr)
 }
 
 // reserve returns how much the history leaves free of a disk, whose size in bytes is known.
-func (k *Keeper) reserve(capacity folder.Space) folder.Space {
+func (k *Keeper) reserve(capacity historydir.Space) historydir.Space {
 	bytes := min(k.bounds.Reserve, capacity.Bytes/4)
-	return folder.Space{Bytes: bytes, Inodes: int64(float64(capacity.Inodes) * float64(bytes) / float64(capacity.Bytes))}
+	return historydir.Space{Bytes: bytes, Inodes: int64(float64(capacity.Inodes) * float64(bytes) / float64(capacity.Bytes))}
 }
 
 const (
@@ -55,7 +56,7 @@ func (k *Keeper) giveWay(ctx context.Context, n need) (pause time.Duration) {
 	return diskspace.TimeToFill(spare).Truncate(spaceInterval) + timers.UntilTick(spaceInterval)
 }
 
-func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Space) {
+func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity historydir.Space) {
 	reserve, failed := k.reserve(capacity), n.bytes > 0
 	switch {
 	case n.quota:
@@ -69,8 +70,8 @@ func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Spa
 	if !failed && !fewInodes && !isLow(free.Bytes, reserve.Bytes, k.enough.Bytes) {
 		return
 	}
-	lackOf := func(size folder.HistoryUse) folder.Space {
-		lack := folder.Space{Bytes: shortfall(free.Bytes, size.Bytes, n.bytes, reserve.Bytes)}
+	lackOf := func(size historydir.Usage) historydir.Space {
+		lack := historydir.Space{Bytes: shortfall(free.Bytes, size.Bytes, n.bytes, reserve.Bytes)}
 		if hasInodes {
 			lack.Inodes = shortfall(free.Inodes, size.Inodes, min(n.bytes, 1), reserve.Inodes)
 		}
@@ -84,7 +85,7 @@ func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity folder.Spa
 	}
 	if lack.Bytes <= 0 && lack.Inodes <= 0 {
 		if !failed {
-			k.enough = folder.Space{Bytes: max(min(free.Bytes, reserve.Bytes), 1), Inodes: max(min(free.Inodes, reserve.Inodes), 1)}
+			k.enough = historydir.Space{Bytes: max(min(free.Bytes, reserve.Bytes), 1), Inodes: max(min(free.Inodes, reserve.Inodes), 1)}
 		}
 		return
 	}

@@ -2,7 +2,7 @@
 // history and from its peers', and serves them to peers. A [Keeper] holds the history within its bounds of age, size
 // and free space.
 //
-// Package folder stores the versions. Which version a user means is read from the audit: what a user deletes or
+// Package historydir stores the versions. Which version a user means is read from the audit: what a user deletes or
 // overwrites is kept only by the peers, so the newest version at hand need not be the right one. The audit also
 // shows under which other names a file's versions are kept (renames.go). An encrypted store has a history too,
 // and knows what happened while this machine was off (store.go, choose_store.go).
@@ -23,6 +23,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/store/storehistory"
 	"resonate/merkle"
 )
@@ -66,7 +67,7 @@ type Unsent struct {
 // A Restorer lists, restores and serves versions. It is safe for concurrent use.
 type Restorer struct {
 	Folder  *folder.Folder
-	History *folder.History
+	History *historydir.History
 	Host    Host
 	Modes   *Modes
 	Log     *slog.Logger

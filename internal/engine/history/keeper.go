@@ -10,6 +10,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/pkg/sys/errkind"
 )
 
@@ -39,10 +40,10 @@ type Bounds struct {
 // reads and writes no file. Its methods are safe for concurrent use.
 type Keeper struct {
 	folder  *folder.Folder
-	history *folder.History
+	history *historydir.History
 	bounds  Bounds
 	log     *slog.Logger
-	space   func() (free, capacity folder.Space, err error)
+	space   func() (free, capacity historydir.Space, err error)
 	wake    chan struct{}
 	trimmed chan struct{} // closed after the first trim
 
@@ -56,7 +57,7 @@ type Keeper struct {
 	unsaved    bool // the calendar has seen time pass since it was saved
 
 	// Of Run.
-	enough folder.Space // with this much free, the history had nothing more to remove
+	enough historydir.Space // with this much free, the history had nothing more to remove
 }
 
 // A need is what a write that has failed needs.
@@ -66,7 +67,7 @@ type need struct {
 }
 
 // NewKeeper returns the keeper of a folder's history. It does nothing until it is Run.
-func NewKeeper(fo *folder.Folder, h *folder.History, b Bounds, log *slog.Logger) *Keeper {
+func NewKeeper(fo *folder.Folder, h *historydir.History, b Bounds, log *slog.Logger) *Keeper {
 	k := &Keeper{folder: fo, history: h, bounds: b, log: log, wake: make(chan struct{}, 1), trimmed: make(chan struct{})}
 	k.space = k.diskSpace
 	k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
@@ -76,12 +77,12 @@ func NewKeeper(fo *folder.Folder, h *folder.History, b Bounds, log *slog.Logger)
 
 // Displaced notes that a file of the given size has gone to the history.
 func (k *Keeper) Displaced(size int64) {
-	if size < folder.MinDeltaSize {
+	if size < historydir.MinDeltaSize {
 		return
 	}
 	k.signal(func() {
 		if k.thinAt.IsZero() {
-			k.thinAt = time.Now().Add(folder.CompactAfter)
+			k.thinAt = time.Now().Add(historydir.CompactAfter)
 		}
 	})
 }
@@ -123,7 +124,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		k.mu.Unlock()
 		if !countAt.IsZero() && (due || !now.Before(countAt)) {
 			k.count(ctx)
-			countAt, spaceAt, k.enough = time.Time{}, now, folder.Space{}
+			countAt, spaceAt, k.enough = time.Time{}, now, historydir.Space{}
 		}
 		if due {
 			k.trim(ctx, now)
@@ -138,7 +139,7 @@ func (k *Keeper) Run(ctx context.Context) {
 			next = earliest(next, spaceAt)
 		}
 		if k.trimCached(ctx) {
-			next = earliest(next, time.Now().Add(folder.JustKept))
+			next = earliest(next, time.Now().Add(historydir.JustKept))
 		}
 		changes := totals.Changes()
 		if !countAt.IsZero() {

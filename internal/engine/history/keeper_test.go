@@ -11,6 +11,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 )
 
 const (
@@ -18,27 +19,27 @@ const (
 	sizeUnit = 256 << 10 // bytes; beside it, a directory hardly counts
 )
 
-func claim(t testing.TB) (*folder.Folder, *folder.History) {
+func claim(t testing.TB) (*folder.Folder, *historydir.History) {
 	t.Helper()
 	fo, err := folder.Claim(folder.Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(fo.Close)
-	return fo, folder.NewHistory(fo, slog.New(slog.DiscardHandler))
+	return fo, historydir.New(fo, slog.New(slog.DiscardHandler))
 }
 
 // keep puts a version of one unit into the history, and returns its file.
 func keep(t *testing.T, fo *folder.Folder, p string, at time.Time) string {
 	t.Helper()
-	file := filepath.Join(fo.Root.Name(), folder.KeptPath(p, at))
+	file := filepath.Join(fo.Root.Name(), historydir.KeptPath(p, at))
 	if err := os.WriteFile(file, bytes.Repeat([]byte{1}, sizeUnit), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return file
 }
 
-func wantKept(t *testing.T, h *folder.History, when string, want ...string) {
+func wantKept(t *testing.T, h *historydir.History, when string, want ...string) {
 	t.Helper()
 	var got []string
 	err := h.Kept("", func(k control.Kept) error { got = append(got, k.Path); return nil })
@@ -104,8 +105,8 @@ func TestGivingWayTakesTheOldest(t *testing.T) {
 	}
 	k := NewKeeper(fo, h, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
 	others := int64(0)
-	k.space = func() (free, capacity folder.Space, err error) {
-		return folder.Space{Bytes: 10*sizeUnit - others - k.Size().Bytes}, folder.Space{Bytes: 10 * sizeUnit}, nil
+	k.space = func() (free, capacity historydir.Space, err error) {
+		return historydir.Space{Bytes: 10*sizeUnit - others - k.Size().Bytes}, historydir.Space{Bytes: 10 * sizeUnit}, nil
 	}
 	k.giveWay(t.Context(), need{})
 	wantKept(t, h, "with 4 units free", "a", "b", "c", "d", "e", "linked")
@@ -134,8 +135,10 @@ func TestGivingWayForInodes(t *testing.T) {
 		keep(t, fo, p, now.Add(time.Duration(i-10)*time.Hour))
 	}
 	k := NewKeeper(fo, h, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
-	disk := folder.Space{Bytes: 1 << 30, Inodes: 8}
-	k.space = func() (free, capacity folder.Space, err error) { return folder.Space{Bytes: disk.Bytes}, disk, nil }
+	disk := historydir.Space{Bytes: 1 << 30, Inodes: 8}
+	k.space = func() (free, capacity historydir.Space, err error) {
+		return historydir.Space{Bytes: disk.Bytes}, disk, nil
+	}
 	k.giveWay(t.Context(), need{})
 	wantKept(t, h, "while no write fails", "a", "b", "c", "d", "e")
 	k.giveWay(t.Context(), need{bytes: 1})

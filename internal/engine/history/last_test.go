@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
+	"resonate/internal/folder/historydir"
 )
 
 // A deleter is a node that has deleted files, and its peer, which keeps them.
@@ -69,7 +69,7 @@ func (d *deleter) remove(path string, pause time.Duration) {
 	d.now = d.now.Add(pause)
 	d.log.Add(recordOf(path+"=", d.now.Add(-time.Microsecond)))
 	d.log.Add(recordOf(path+"-", d.now))
-	kept := filepath.Join(d.peer.Folder.Root.Name(), folder.KeptPath(path, d.now))
+	kept := filepath.Join(d.peer.Folder.Root.Name(), historydir.KeptPath(path, d.now))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(kept), 0o700), os.WriteFile(kept, nil, 0o600)); err != nil {
 		d.t.Fatal(err)
 	}

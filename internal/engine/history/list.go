@@ -11,7 +11,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -137,7 +137,7 @@ func (r *Restorer) noteName(kept, short string, past *past) {
 	dir, base := merkle.SplitPath(short)
 	parent, _ := past.find(dir)
 	for name := range parent.children {
-		if folder.KeptName(name) != base {
+		if historydir.KeptName(name) != base {
 			continue
 		}
 		if err := r.History.NoteName(kept, name); err != nil {

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
+	"resonate/internal/folder/historydir"
 	"resonate/merkle"
 )
 
@@ -99,7 +99,7 @@ func withLongAudit(b testing.TB, steps []string, records int) *Restorer {
 	must(errors.Join(log.Flush(), log.Close()))
 
 	fo, h := claim(b)
-	kept := filepath.Join(fo.Root.Name(), folder.KeptPath(deleted.Path, deleted.Time))
+	kept := filepath.Join(fo.Root.Name(), historydir.KeptPath(deleted.Path, deleted.Time))
 	must(errors.Join(os.MkdirAll(filepath.Dir(kept), 0o700), os.WriteFile(kept, nil, 0o600)))
 	must(os.Mkdir(filepath.Join(fo.Root.Name(), "d"), 0o700))
 	return &Restorer{Folder: fo, History: h, Host: auditHost(log.Dir), Modes: new(Modes), Log: slog.New(slog.DiscardHandler)}

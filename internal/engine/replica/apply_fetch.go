@@ -6,6 +6,7 @@ import (
 
 	"resonate/internal/engine/peers/fetcher"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -54,7 +55,7 @@ func (ap *applier) completePlan(plan *fetcher.Plan, path string, e *merkle.Entry
 // triesPatch reports whether the fetch of a version may use a patch. It may not after a failed one.
 func (ap *applier) triesPatch(in *incoming) bool {
 	last := in.want.Job()
-	return in.theirs.Size >= folder.MinDeltaSize && (last == nil || last.Patch == nil) && ap.mayPatch(in)
+	return in.theirs.Size >= historydir.MinDeltaSize && (last == nil || last.Patch == nil) && ap.mayPatch(in)
 }
 
 // mayPatch reports whether a version simply replaces the synced file, which then goes to the history.

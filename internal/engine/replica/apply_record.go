@@ -8,6 +8,7 @@ import (
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -88,7 +89,7 @@ func (ap *applier) noteNewID(path string) {
 // spareBlocks returns the blocks of a large file that is about to go to the history, if its record vouches for them.
 func (ap *applier) spareBlocks(p *placer.Put) merkle.BlockList {
 	path := p.Path
-	if p.Expect.Size < folder.MinDeltaSize || p.CopyPath != "" || ap.at(path).is(unpublished) || ap.uncertain() {
+	if p.Expect.Size < historydir.MinDeltaSize || p.CopyPath != "" || ap.at(path).is(unpublished) || ap.uncertain() {
 		return nil
 	}
 	known := ap.knownAt(path)

@@ -55,6 +55,7 @@ import (
 	"resonate/internal/engine/subset/selection"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/locking/lockservice"
 	"resonate/merkle"
@@ -100,7 +101,7 @@ type ledger struct {
 
 	// The disk.
 	folder     *folder.Folder
-	history    *folder.History
+	history    *historydir.History
 	root       *safefs.Root
 	nextMarker time.Time // when the marker is checked next
 	watches    markerWatches

@@ -9,6 +9,7 @@ import (
 	"resonate/internal/engine/state/intent"
 	"resonate/internal/engine/state/lineage"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/locking"
@@ -163,7 +164,7 @@ func (rc *receiver) appliedTreeOp(op *treeOp, from *peer) {
 func (rc *receiver) intentOf(o *treeOp) index.Intent {
 	from := rc.tree.Get(o.from)
 	if o.to == "" {
-		away := folder.KeptPath(o.from, time.Now())
+		away := historydir.KeptPath(o.from, time.Now())
 		tombstone := lineage.InIntent(reconcile.Publish(from, nil, o.by), o.by)
 		return intent.RemoveTree(o.from, tombstone, rc.catalog.CurrentDisk(o.from), away)
 	}

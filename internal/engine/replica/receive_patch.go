@@ -12,7 +12,7 @@ import (
 )
 
 // On a disk without clones, a small edit of a large file is applied as a patch to the spare version in the history
-// (internal/folder/patch.go). The displaced file must then replace that spare. So a patched file never waits or goes
+// (folder/historydir/patch.go). The displaced file must then replace that spare. So a patched file never waits or goes
 // elsewhere: the loop swaps it in at once, or the patch is undone and the version is fetched whole.
 
 // patch starts a worker that applies the blocks which j has fetched as a patch.

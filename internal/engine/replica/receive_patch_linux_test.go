@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 	"resonate/pkg/fs/safefs"
@@ -30,7 +31,7 @@ type patchPair struct {
 func newPatchPair(t *testing.T) *patchPair {
 	p := startPatchPair(t)
 	made := t.TempDir() + "/f"
-	writeFile(t, made, noise(1, folder.MinDeltaSize+1<<20))
+	writeFile(t, made, noise(1, historydir.MinDeltaSize+1<<20))
 	p.must(os.Rename(made, p.a.path("f")))
 	p.arrives()
 	p.edit(1 << 20)
@@ -139,7 +140,7 @@ func TestPatchedImage(t *testing.T) {
 	p.wantPatches(0)
 	p.edit(3 << 20)
 	grown := t.TempDir() + "/f"
-	p.must(errors.Join(os.WriteFile(grown, []byte(p.read(p.a)), 0o600), os.Truncate(grown, folder.MinDeltaSize+2<<20), os.Rename(grown, p.a.path("f"))))
+	p.must(errors.Join(os.WriteFile(grown, []byte(p.read(p.a)), 0o600), os.Truncate(grown, historydir.MinDeltaSize+2<<20), os.Rename(grown, p.a.path("f"))))
 	p.arrives()
 	p.edit(0)
 	sameFolders(t, p.a, p.b)

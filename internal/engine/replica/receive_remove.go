@@ -3,6 +3,7 @@ package replica
 import (
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -50,7 +51,7 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 	if err != nil {
 		return rc.notDoneAsOne(op, rc.applier.putFailed(dir, res, err))
 	}
-	if at := folder.KeptTime(away); rc.o.CacheSize > 0 {
+	if at := historydir.KeptTime(away); rc.o.CacheSize > 0 {
 		rc.keeper.Replaced(at, at)
 	}
 	op.entries = rc.removed(dir, op.by)

@@ -14,6 +14,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/ignore"
 )
 
@@ -138,8 +139,8 @@ func TestRestoreLongNamesWithoutNotes(t *testing.T) {
 	if len(notes) != 1 || os.Remove(notes[0]) != nil {
 		t.Fatalf("notes: got %q, want one", notes)
 	}
-	b.write(folder.KeptPath(lost, time.Now()), "lost")
-	b.cannotRestore("d", "long name is unknown", "d/"+folder.KeptName(lost[2:]))
+	b.write(historydir.KeptPath(lost, time.Now()), "lost")
+	b.cannotRestore("d", "long name is unknown", "d/"+historydir.KeptName(lost[2:]))
 	holds(t, base, a, b)
 	b.restores(lost, time.Time{})
 	if err := b.replica().history.Trim(t.Context(), time.Now().Add(time.Hour), time.Minute, 0); err != nil {
@@ -215,11 +216,11 @@ func TestHistoryIsNotSharedWhereItIsPrivate(t *testing.T) {
 		}
 	}
 	longAgo := time.Now().Add(-time.Hour)
-	b.write(folder.KeptPath("never-synced", time.Now()), "x")
-	b.write(folder.KeptPath("lost+found/1", longAgo), "x")
-	b.write(folder.KeptPath(".config/resonate/trusted_keys", longAgo), "x")
-	b.write(folder.KeptPath("sub/"+folder.MarkerPath, longAgo), "x")
-	b.write(folder.KeptPath("before-the-audit", longAgo), "x")
+	b.write(historydir.KeptPath("never-synced", time.Now()), "x")
+	b.write(historydir.KeptPath("lost+found/1", longAgo), "x")
+	b.write(historydir.KeptPath(".config/resonate/trusted_keys", longAgo), "x")
+	b.write(historydir.KeptPath("sub/"+folder.MarkerPath, longAgo), "x")
+	b.write(historydir.KeptPath("before-the-audit", longAgo), "x")
 	var got []string
 	for _, k := range a.allHistory("").Versions {
 		got = append(got, k.Path)
@@ -240,7 +241,7 @@ func TestReceiveOnlyNodeSharesOnlyWhatWasSynced(t *testing.T) {
 	a.remove("f")
 	holds(t, tree{ignore.Name: ""}, a, b)
 	local := time.Now().Add(time.Second)
-	b.write(folder.KeptPath("f", local), "local")
+	b.write(historydir.KeptPath("f", local), "local")
 	if _, err := a.replica().Restore(t.Context(), "f", local.Truncate(time.Millisecond)); err == nil || !strings.Contains(err.Error(), "not shared") {
 		t.Errorf("restore of a local change: got %v, want a refusal", err)
 	}
@@ -268,7 +269,7 @@ func TestHistoryGivesWayToAVersion(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), newNode(t, "b", nil)
 	b.o.DiskReserve = 1
-	old := folder.KeptPath("old", time.Now().Add(-time.Hour))
+	old := historydir.KeptPath("old", time.Now().Add(-time.Hour))
 	b.write(old, "ten bytes.")
 	var failed atomic.Bool
 	b.on("fetch.create", func() error {

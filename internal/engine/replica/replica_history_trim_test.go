@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 )
 
 // sizeUnit is the size of a version in these tests. It is large enough that directories hardly count, and small enough
@@ -43,7 +44,7 @@ func TestTrimHistory(t *testing.T) {
 			}
 			defer r.Close()
 			for p, at := range map[string]time.Time{"d/old": hour(3), "mid": hour(2), "d/new": hour(1)} {
-				writeFile(t, n.path(folder.KeptPath(p, at)), oneUnit)
+				writeFile(t, n.path(historydir.KeptPath(p, at)), oneUnit)
 			}
 			r.o.HistoryAge, r.o.HistorySize = row.age, row.size
 			if err := r.history.Trim(t.Context(), now, r.o.HistoryAge, r.o.HistorySize); err != nil {
@@ -76,7 +77,7 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 	}
 	defer r.Close()
 	put := func(p string, written, displaced time.Duration) {
-		name := n.path(folder.KeptPath(p, now.Add(-displaced)))
+		name := n.path(historydir.KeptPath(p, now.Add(-displaced)))
 		writeFile(t, name, oneUnit)
 		if err := os.Chtimes(name, now, now.Add(-written)); err != nil {
 			t.Fatal(err)
@@ -113,9 +114,9 @@ func TestTrimEmptyDirectories(t *testing.T) {
 	}
 	defer r.Close()
 	for p, at := range map[string]time.Time{"repo": now.Add(-3 * time.Hour), "none": now.Add(-2 * time.Hour), "new": now} {
-		tree{"refs/tags/": "", "refs/heads/": ""}.write(t, n.path(folder.KeptPath(p, at)))
+		tree{"refs/tags/": "", "refs/heads/": ""}.write(t, n.path(historydir.KeptPath(p, at)))
 	}
-	writeFile(t, n.path(folder.KeptPath("repo", now.Add(-3*time.Hour))+"/config"), "config")
+	writeFile(t, n.path(historydir.KeptPath("repo", now.Add(-3*time.Hour))+"/config"), "config")
 	if list, err := r.History(t.Context(), ""); err != nil || len(list) != 1 || list[0].Path != "repo/config" {
 		t.Errorf("history: got %+v, %v, want the file alone", list, err)
 	}
@@ -142,7 +143,7 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 	}
 	defer r.Close()
 	for p, hours := range map[string]time.Duration{"stays": 4, "old": 3, "mid": 2, "new": 1} {
-		writeFile(t, n.path(folder.KeptPath(p, now.Add(-hours*time.Hour))), oneUnit)
+		writeFile(t, n.path(historydir.KeptPath(p, now.Add(-hours*time.Hour))), oneUnit)
 	}
 	first := true
 	n.on("history.trim", func() error {

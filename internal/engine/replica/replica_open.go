@@ -61,6 +61,7 @@ import (
 	"resonate/internal/engine/subset/readahead"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -80,7 +81,7 @@ func Open(o Options) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, err := folder.OpenHistory(p, o.Log)
+	h, err := historydir.Open(p, o.Log)
 	if err != nil {
 		p.Close()
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/merkle"
 )
 
@@ -15,8 +16,8 @@ import (
 // file that holds it may be changing. For cloned blocks, see ownclone.go.
 type ownPlaces struct {
 	Own
-	files []*os.File    // open
-	patch *folder.Patch // nil: the temporary file gets all blocks
+	files []*os.File        // open
+	patch *historydir.Patch // nil: the temporary file gets all blocks
 	old   oldFile
 }
 

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -59,7 +60,7 @@ func (k *KnownFile) Is(info safefs.Info) bool {
 
 // planPatch returns a patch that builds the job's version from the spare in the history, or nil. have marks the blocks
 // that the job has already: most of them, if they were cloned.
-func (r *Receiver) planPatch(j *Job, have []bool) *folder.Patch {
+func (r *Receiver) planPatch(j *Job, have []bool) *historydir.Patch {
 	own := &j.long.own
 	if !own.Patches || j.isBeside() || own.Old == nil || j.missing(nil, have) < j.Entry.Size/2 || own.Base.Root() != own.Old.Content {
 		return nil

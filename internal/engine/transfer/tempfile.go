@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/diskspace"
@@ -85,7 +86,7 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	if j.file == nil {
 		return disk, err
 	}
-	var patch *folder.Patch
+	var patch *historydir.Patch
 	if j.IsLong() {
 		patch = j.long.own.patch
 	}

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/diskspace"
@@ -43,7 +44,7 @@ var ErrNotBegun = errors.New("no peer has started to send it")
 // Options configure where a Receiver writes, and how it calls its owner.
 type Options struct {
 	Folder  *folder.Folder
-	History *folder.History
+	History *historydir.History
 	Blocks  func(path string) (merkle.BlockList, error) // the stored block list of a path's synced version
 	Post    func(func())                                // runs a function on the owner's goroutine
 	Leave   func(temp string, cause error)              // reports a temporary file that could not be removed
@@ -92,7 +93,7 @@ type Job struct {
 
 	// Patch is set when a job has succeeded with only the blocks that a patch needs. Temp then has these at their
 	// offsets, and the owner applies the patch.
-	Patch *folder.Patch
+	Patch *historydir.Patch
 
 	// Ended is called once, on the owner's goroutine. If err and Patch are nil, Temp is complete and verified, and disk
 	// is its record.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/merkle"
 )
 
@@ -49,10 +49,10 @@ func NewChoice(all []Version, expired time.Time, inTree func(merkle.Block) bool)
 func newestFirst(a, b Version) int { return b.Until.Compare(a.Until) }
 
 // measure returns the space of each kept version, and the sum. A block counts for the newest version that has it.
-func (c *Choice) measure() (each []folder.SizedVersion, bytes int64) {
+func (c *Choice) measure() (each []historydir.SizedVersion, bytes int64) {
 	counted := make(map[merkle.Hash]int)
 	for i, v := range c.Kept {
-		sized := folder.SizedVersion{Kept: v.Kept(), Bytes: recordBytes + listedBytes*int64(len(v.Blocks))}
+		sized := historydir.SizedVersion{Kept: v.Kept(), Bytes: recordBytes + listedBytes*int64(len(v.Blocks))}
 		for _, b := range v.Blocks {
 			if user, ok := counted[b.Hash]; ok {
 				sized.Difference = sized.Difference || user != i
@@ -85,7 +85,7 @@ func (c *Choice) Limit(most int64, now time.Time) (dropped []Version) {
 			return dropped
 		}
 		chosen := make(map[Key]bool)
-		for _, i := range folder.VersionsToDrop(each, now, bytes-most) {
+		for _, i := range historydir.VersionsToDrop(each, now, bytes-most) {
 			chosen[KeyOf(c.Kept[i].Earlier)], dropped = true, append(dropped, c.Kept[i])
 		}
 		c.Drop(func(v Version) bool { return chosen[KeyOf(v.Earlier)] })

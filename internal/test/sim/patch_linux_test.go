@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/test/level"
 )
 
@@ -28,7 +29,7 @@ var undoPoints = []string{"patch.undo", "patch.restore", "patch.restore +3", "pa
 
 // patchedText returns three versions of a large file. The last differs at both ends.
 var patchedText = sync.OnceValue(func() [3]string {
-	body := countUpTo(folder.MinDeltaSize)
+	body := countUpTo(historydir.MinDeltaSize)
 	return [3]string{"1" + body, "2" + body, "3" + body + "end"}
 })
 

@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"resonate/internal/control"
-	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/test/level"
 )
 
@@ -159,7 +159,7 @@ func (j *journey) longHistory() {
 	p, top := j.here, j.desktop.home+"/Documents/"
 	var kept []string
 	for i := range 1100 {
-		kept = append(kept, top+folder.KeptPath(fmt.Sprintf("mail %d.eml", i), time.Now().Add(-time.Duration(i+1)*time.Minute)))
+		kept = append(kept, top+historydir.KeptPath(fmt.Sprintf("mail %d.eml", i), time.Now().Add(-time.Duration(i+1)*time.Minute)))
 		must(j.t, os.WriteFile(kept[i], nil, 0o600))
 	}
 	p.press("Documents", "History", "All versions")

@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -69,7 +70,7 @@ func (c *Content) ToFlush() []string {
 // history of path instead. A patched file belongs to the history, which takes it back.
 func (pl *Placer) Discard(c *Content, path string) {
 	taken := c.Take()
-	if !taken.Ready() || folder.IsPatched(taken.temp) {
+	if !taken.Ready() || historydir.IsPatched(taken.temp) {
 		return
 	}
 	if taken.linked {

@@ -20,6 +20,7 @@ import (
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/intent"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/internal/folder/samefile"
 	"resonate/merkle"
@@ -33,7 +34,7 @@ var ErrOccupied = errors.New("something else is there")
 // Config has the dependencies of a Placer.
 type Config struct {
 	Folder   *folder.Folder
-	History  *folder.History
+	History  *historydir.History
 	Catalog  *catalog.Catalog
 	Intents  *index.Intents
 	Temps    *tempfiles.Manager

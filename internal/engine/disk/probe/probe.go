@@ -1,5 +1,5 @@
 // Package probe finds out what a disk cannot do, by trying it in the folder's temporary directory. A node does that
-// once, at its start. Only chmod is tried earlier, by folder.Claim, which needs the answer to recover from a crash.
+// once, at its start. Only chmod is tried earlier, by folder.Claim: the recovery from a crash needs the answer.
 package probe
 
 import (

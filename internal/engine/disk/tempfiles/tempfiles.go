@@ -16,6 +16,7 @@ import (
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/errkind"
@@ -40,7 +41,7 @@ type Manager struct {
 	CopyLimit int64
 
 	folder  *folder.Folder
-	history *folder.History
+	history *historydir.History
 	root    *safefs.Root
 	loop    *loop.Loop
 	host    Host
@@ -50,7 +51,7 @@ type Manager struct {
 }
 
 // New returns the Manager of a folder.
-func New(f *folder.Folder, h *folder.History, l *loop.Loop, host Host) *Manager {
+func New(f *folder.Folder, h *historydir.History, l *loop.Loop, host Host) *Manager {
 	return &Manager{CopyLimit: copyLimit, folder: f, history: h, root: f.Root, loop: l, host: host, strays: make(map[string]stray)}
 }
 

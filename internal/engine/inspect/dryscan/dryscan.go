@@ -31,6 +31,7 @@ import (
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/lineage"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/internal/folder/samefile"
 	"resonate/internal/reconcile"
@@ -90,7 +91,7 @@ func New(c Config) *Scan {
 	})
 	s.trash = leakguard.Guard{Rules: s.Folder.Rules, Catalog: s.catalog, Arriving: func(string) bool { return false }}
 	s.tree, s.indexes.Folder = &s.catalog.Tree, c.Folder
-	s.bases = mergebase.New(false, c.Folder, folder.NewHistory(c.Folder, discard), s.catalog, nil, nil, discard)
+	s.bases = mergebase.New(false, c.Folder, historydir.New(c.Folder, discard), s.catalog, nil, nil, discard)
 	if info, err := c.Folder.Root.Info(); err == nil {
 		s.tick = fsclock.Guess(info.CTime)
 	}

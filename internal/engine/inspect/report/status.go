@@ -14,6 +14,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/network/members"
 	"resonate/merkle"
 	"resonate/pkg/sys/kernel"
@@ -28,14 +29,14 @@ type Reporter struct {
 	OpenFilesHidden bool // see control.Watch
 
 	folder   *folder.Folder
-	history  *folder.History
+	history  *historydir.History
 	catalog  *catalog.Catalog
 	sessions *session.Manager
 	unseen   map[merkle.NodeID]unseen // by absent member
 }
 
 // New returns the Reporter of a replica.
-func New(f *folder.Folder, h *folder.History, cat *catalog.Catalog, sessions *session.Manager) *Reporter {
+func New(f *folder.Folder, h *historydir.History, cat *catalog.Catalog, sessions *session.Manager) *Reporter {
 	return &Reporter{folder: f, history: h, catalog: cat, sessions: sessions, unseen: make(map[merkle.NodeID]unseen)}
 }
 

@@ -13,6 +13,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -70,7 +71,7 @@ func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session
 // CountKept counts the versions of the path of w in the history. Any goroutine may call it.
 func (r *Reporter) CountKept(w *control.Why) error {
 	dir, name := merkle.SplitPath(w.Path)
-	short := merkle.Join(dir, folder.KeptName(name))
+	short := merkle.Join(dir, historydir.KeptName(name))
 	return r.history.KeptNamed(dir, func(path string) bool { return path == w.Path || path == short }, func(control.Kept) error {
 		w.Kept++
 		return nil

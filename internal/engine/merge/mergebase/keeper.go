@@ -25,6 +25,7 @@ import (
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/engine/state/pathset"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/text/textmerge"
@@ -52,7 +53,7 @@ type Keeper struct {
 	enabled bool // the node's policy and mode allow merges
 	self    merkle.NodeID
 	folder  *folder.Folder
-	history *folder.History
+	history *historydir.History
 	catalog *catalog.Catalog
 	tree    *merkle.Tree
 	loop    *loop.Loop
@@ -79,7 +80,7 @@ type Keeper struct {
 }
 
 // New returns the Keeper of a folder. Unless enabled is true, it keeps no contents.
-func New(enabled bool, f *folder.Folder, h *folder.History, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Keeper {
+func New(enabled bool, f *folder.Folder, h *historydir.History, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Keeper {
 	store := &basestore.Store{Dir: filepath.Join(f.State, "bases")}
 	return &Keeper{
 		Store: store, openOnce: sync.OnceValue(store.Open), enabled: enabled,

@@ -29,6 +29,7 @@ import (
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/merkle"
 	"resonate/pkg/fs/diskspace"
 	"resonate/syncproto"
@@ -48,7 +49,7 @@ type Config struct {
 	Unstorable *unstorable.Store
 	Waiting    *postponed.Store
 	Parts      *transfer.Parts
-	History    *folder.History
+	History    *historydir.History
 
 	// Package session keeps these up to date.
 	Peers map[merkle.NodeID]*session.Peer

@@ -20,6 +20,7 @@ import (
 	"resonate/internal/engine/state/lineage"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -60,7 +61,7 @@ type Config struct {
 	Unclean  bool        // the machine has lost power, or has crashed
 	Deletion merkle.Hash // the fingerprint of a deletion in index.Record.Unwanted
 	Folder   *folder.Folder
-	History  *folder.History
+	History  *historydir.History
 	Catalog  *catalog.Catalog
 	Journal  *auditlog.Writer
 	Temps    *tempfiles.Manager

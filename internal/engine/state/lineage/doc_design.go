@@ -21,7 +21,8 @@ package lineage
 //
 // The file system is intact, and the index is slightly out of date. The next start takes these steps:
 //
-//  1. It finishes each patch that has a note, so that the history has a complete version (internal/folder/patchend.go).
+//  1. It finishes each patch that has a note, so that the history has a complete version
+//     (folder/historydir/patchend.go).
 //  2. It completes or undoes an interrupted swap, where a swap takes three moves (package recovery).
 //  3. It compares each intent with the disk. A swap that happened becomes the synced version, and one that
 //     did not is undone. A script's put is undone too, if neither the script nor a peer can know of it.

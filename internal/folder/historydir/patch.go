@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 
+	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -68,7 +69,7 @@ func (h *History) PlanPatch(ctx context.Context, p string, old index.Disk, base,
 
 // inPlace returns which blocks of list other has at the same offsets, and the total size of the rest.
 func inPlace(list, other merkle.BlockList) (same []bool, rest int64) {
-	same = BlocksWithin(list, list.Unmoved(other))
+	same = folder.BlocksWithin(list, list.Unmoved(other))
 	for i, b := range list {
 		if !same[i] {
 			rest += int64(b.Size)
@@ -77,23 +78,9 @@ func inPlace(list, other merkle.BlockList) (same []bool, rest int64) {
 	return same, rest
 }
 
-// BlocksWithin returns which blocks of list are entirely within one of spans, which must be sorted.
-func BlocksWithin(list merkle.BlockList, spans []merkle.Span) []bool {
-	within, at := make([]bool, len(list)), int64(0)
-	for i, b := range list {
-		end := at + int64(b.Size)
-		for len(spans) > 0 && spans[0].End < end {
-			spans = spans[1:]
-		}
-		within[i] = len(spans) > 0 && spans[0].Start <= at
-		at = end
-	}
-	return within
-}
-
 // Follows reports whether info describes the file that the patch was planned for, unchanged and without hard links.
 func (p *Patch) Follows(info safefs.Info) bool {
-	return SameDisk(p.old, info) && p.old.CTime == info.CTime && info.Links == 1
+	return folder.SameDisk(p.old, info) && p.old.CTime == info.CTime && info.Links == 1
 }
 
 // MakePatch carries out a patch. The file fetched has the missing blocks at their offsets, and e has the metadata. swap
@@ -129,7 +116,7 @@ func (h *History) patchSpare(ctx context.Context, p *Patch, n patchNote, fetched
 		err = h.writeBlocks(ctx, f.File, p, fetched)
 	}
 	if err == nil {
-		disk, err = h.folder.finishFile(f.File, e)
+		disk, err = h.folder.FinishFile(f.File, e)
 	}
 	if err == nil && disk.MTime != e.MTime { // the note could not distinguish it from a modified file
 		err = fmt.Errorf("the disk rounds the time of %s", n.open())
@@ -183,7 +170,7 @@ func (h *History) syncBefore(n patchNote) error {
 		h.spares.failed.Store(true) // a later fsync of that file would not report the error
 		return err
 	}
-	return errors.Join(h.root.SyncDir(path.Dir(n.path)), h.root.SyncDir(path.Dir(n.kept)), h.root.SyncDir(PatchDir))
+	return errors.Join(h.root.SyncDir(path.Dir(n.path)), h.root.SyncDir(path.Dir(n.kept)), h.root.SyncDir(folder.PatchDir))
 }
 
 // writeBlocks writes the new version's content into the spare, and sets the owner that a new file would have.
@@ -229,7 +216,7 @@ func (h *History) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetche
 // pages that differ, so holes stay.
 func (h *History) overwrite(l safefs.Label, f *os.File, list merkle.BlockList, read func(i int, offset int64, data []byte) (bool, error)) error {
 	want, have := make([]byte, merkle.MaxBlock), make([]byte, merkle.MaxBlock)
-	offset, holes := int64(0), HolesOf(f, list)
+	offset, holes := int64(0), folder.HolesOf(f, list)
 	for i, b := range list {
 		if holes[i] {
 			offset += int64(b.Size)
@@ -258,6 +245,9 @@ func readPadded(f *os.File, data []byte, offset int64) error {
 	}
 	return err
 }
+
+// page is the unit in which a patch compares and writes, in bytes. Nearly all file systems allocate in this unit.
+const page = 4 << 10
 
 // writeChanged writes the pages in which want differs from have, the file's current content at offset.
 func writeChanged(f *os.File, want, have []byte, offset int64) error {

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -28,7 +29,7 @@ func (h *History) LastKept(ctx context.Context, top string, most int, absent boo
 		}
 		return nil
 	})
-	below := Below(top)
+	below := folder.Below(top)
 	mirrors := h.Totals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(m.dir) })
 	slices.SortStableFunc(mirrors, func(a, b mirrorTotals) int { return cmp.Compare(b.newest, a.newest) })
 	for _, m := range mirrors {
@@ -51,7 +52,7 @@ type lastPaths struct {
 }
 
 func (l *lastPaths) addMirror(dir string) error {
-	mirror, present := path.Join(HistoryDir, dir), make(map[string]bool)
+	mirror, present := path.Join(folder.HistoryDir, dir), make(map[string]bool)
 	entries, err := l.h.root.ReadDir(mirror)
 	for _, e := range entries {
 		base, at, isVersion := parseKept(e.Name)
@@ -66,7 +67,7 @@ func (l *lastPaths) addMirror(dir string) error {
 		}
 		l.add(p, at)
 	}
-	return IgnoreMissing(err)
+	return folder.IgnoreMissing(err)
 }
 
 func (l *lastPaths) add(p string, at time.Time) {

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"bufio"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 )
 
@@ -31,7 +32,7 @@ func wholePath(kept string) string { return kept[:len(kept)-1] + "Z" }
 // isDifference reports by its name whether a file in the history is a difference. Inside a directory that was archived
 // whole, every name is a user's.
 func isDifference(file string) bool {
-	if !strings.HasSuffix(file, "D") || !strings.HasPrefix(file, HistoryDir+"/") {
+	if !strings.HasSuffix(file, "D") || !strings.HasPrefix(file, folder.HistoryDir+"/") {
 		return false
 	}
 	names := strings.Split(file, "/")
@@ -102,7 +103,7 @@ func missingBlocks(list, newer merkle.BlockList, stays []bool) (held []bool, byt
 	held = make([]bool, len(list))
 	for i, b := range list {
 		lost := !there[b.Hash] || stays != nil && !stays[i]
-		if held[i] = lost && !holds[b.Hash] && !IsHole(b); held[i] {
+		if held[i] = lost && !holds[b.Hash] && !folder.IsHole(b); held[i] {
 			holds[b.Hash] = true
 			bytes += int64(b.Size)
 		}
@@ -134,7 +135,7 @@ func writeDifference(to io.Writer, list merkle.BlockList, held []bool, read func
 
 // readHeld fills data with a verified block, if that is a hole or the file contains it.
 func (x blockIndex) readHeld(f io.ReaderAt, b merkle.Block, data []byte) (held bool, err error) {
-	if IsHole(b) {
+	if folder.IsHole(b) {
 		clear(data)
 		return true, nil
 	}

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -9,10 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 )
 
-// HistoryTotals knows how much each mirror of the history holds, and how old that is. So a question about the history
+// Totals knows how much each mirror of the history holds, and how old that is. So a question about the history
 // reads only the mirrors that it concerns, and those that have changed.
 //
 // Resonate reports its own changes. Those by hand, by another release or before a crash show in the times of the
@@ -20,7 +21,7 @@ import (
 // So the totals only say where to look: no version is removed because of one that was not just measured.
 //
 // It is safe for concurrent use.
-type HistoryTotals struct {
+type Totals struct {
 	h       *History
 	reading chan struct{} // has an element while the disk is read; guards loaded and unchecked
 	signal  chan struct{}
@@ -31,7 +32,7 @@ type HistoryTotals struct {
 	mu      sync.Mutex
 	top     *mirror
 	due     map[*mirror]bool // those with changes that are not counted yet
-	sum     *HistoryUse      // nil: it has to be added up
+	sum     *Usage           // nil: it has to be added up
 	known   bool             // all mirrors have been read
 	unsaved bool
 }
@@ -54,16 +55,16 @@ const (
 	checkedPerUse = 32
 )
 
-func (t *HistoryTotals) init(h *History) {
+func (t *Totals) init(h *History) {
 	t.h, t.reading, t.signal = h, make(chan struct{}, 1), make(chan struct{}, 1)
 	t.top, t.due = new(mirror), make(map[*mirror]bool)
 }
 
 // Changes returns a channel that receives a value when Use has something new to count.
-func (t *HistoryTotals) Changes() <-chan struct{} { return t.signal }
+func (t *Totals) Changes() <-chan struct{} { return t.signal }
 
 // Last returns the totals as they were last counted, without any access to the disk. known is false if they never were.
-func (t *HistoryTotals) Last() (use HistoryUse, known bool) {
+func (t *Totals) Last() (use Usage, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sum == nil {
@@ -73,7 +74,7 @@ func (t *HistoryTotals) Last() (use HistoryUse, known bool) {
 }
 
 // Use returns the totals with all changes that resonate has made. Each call also looks for others in a few mirrors.
-func (t *HistoryTotals) Use(ctx context.Context) (HistoryUse, error) {
+func (t *Totals) Use(ctx context.Context) (Usage, error) {
 	return t.update(ctx, func() {
 		if len(t.unchecked) == 0 {
 			t.unchecked = t.all()[1:]
@@ -85,12 +86,12 @@ func (t *HistoryTotals) Use(ctx context.Context) (HistoryUse, error) {
 }
 
 // check is Use, and looks for changes in all mirrors. That takes one stat of each.
-func (t *HistoryTotals) check(ctx context.Context) (HistoryUse, error) {
+func (t *Totals) check(ctx context.Context) (Usage, error) {
 	return t.update(ctx, func() { t.compare(t.all()) })
 }
 
 // Measure is Use, and reads the whole history.
-func (t *HistoryTotals) Measure(ctx context.Context) (HistoryUse, error) {
+func (t *Totals) Measure(ctx context.Context) (Usage, error) {
 	return t.update(ctx, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -99,7 +100,7 @@ func (t *HistoryTotals) Measure(ctx context.Context) (HistoryUse, error) {
 }
 
 // Added notes that a file may have come to the history. It does not access the disk.
-func (t *HistoryTotals) Added(file string) {
+func (t *Totals) Added(file string) {
 	dir, name := mirrorOf(file)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,13 +109,13 @@ func (t *HistoryTotals) Added(file string) {
 }
 
 // changed notes any other change of a file in the history.
-func (t *HistoryTotals) changed(file string) {
+func (t *Totals) changed(file string) {
 	dir, _ := mirrorOf(file)
 	t.forget(dir)
 }
 
 // forget has the mirror of dir read again.
-func (t *HistoryTotals) forget(dir string) {
+func (t *Totals) forget(dir string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.markStale(t.mirrorAt(dir))
@@ -122,14 +123,14 @@ func (t *HistoryTotals) forget(dir string) {
 }
 
 // thinned notes that the large versions in the mirror of dir, up to the one of a time, need no more thinning.
-func (t *HistoryTotals) thinned(dir string, newest int64) {
+func (t *Totals) thinned(dir string, newest int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mirrorAt(dir).thinnedTo, t.sum, t.unsaved = newest, nil, true
 }
 
 // mirrors returns the totals for which wanted is true, by directory.
-func (t *HistoryTotals) mirrors(wanted func(*mirrorTotals) bool) (found []mirrorTotals) {
+func (t *Totals) mirrors(wanted func(*mirrorTotals) bool) (found []mirrorTotals) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.top.each(func(m *mirror) {
@@ -142,7 +143,7 @@ func (t *HistoryTotals) mirrors(wanted func(*mirrorTotals) bool) (found []mirror
 }
 
 // linkedNames returns how many names each file with several has in the history, by its inode.
-func (t *HistoryTotals) linkedNames() map[uint64]int64 {
+func (t *Totals) linkedNames() map[uint64]int64 {
 	names := make(map[uint64]int64)
 	for _, m := range t.mirrors(func(m *mirrorTotals) bool { return len(m.linked) > 0 }) {
 		for _, f := range m.linked {
@@ -152,7 +153,7 @@ func (t *HistoryTotals) linkedNames() map[uint64]int64 {
 	return names
 }
 
-func (t *HistoryTotals) notify() {
+func (t *Totals) notify() {
 	select {
 	case t.signal <- struct{}{}:
 	default:
@@ -160,7 +161,7 @@ func (t *HistoryTotals) notify() {
 }
 
 // mirrorAt returns the mirror of dir, and adds it if need be. The caller holds the mutex, as for add and markStale.
-func (t *HistoryTotals) mirrorAt(dir string) *mirror {
+func (t *Totals) mirrorAt(dir string) *mirror {
 	if dir == "" {
 		return t.top
 	}
@@ -173,7 +174,7 @@ func (t *HistoryTotals) mirrorAt(dir string) *mirror {
 	return parent.subs[name]
 }
 
-func (t *HistoryTotals) add(m *mirror, name string) {
+func (t *Totals) add(m *mirror, name string) {
 	if m.sinceStale++; m.stale || m.size() <= fewInodes || m.sinceStale*trimStep > m.size() {
 		t.markStale(m)
 		return
@@ -181,10 +182,10 @@ func (t *HistoryTotals) add(m *mirror, name string) {
 	m.added, t.due[m] = append(m.added, name), true
 }
 
-func (t *HistoryTotals) markStale(m *mirror) { m.stale, m.added, t.due[m] = true, nil, true }
+func (t *Totals) markStale(m *mirror) { m.stale, m.added, t.due[m] = true, nil, true }
 
 // all returns the mirrors by directory, and so the top first.
-func (t *HistoryTotals) all() (all []*mirror) {
+func (t *Totals) all() (all []*mirror) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.top.each(func(m *mirror) { all = append(all, m) })
@@ -195,11 +196,11 @@ func (t *HistoryTotals) all() (all []*mirror) {
 func byDir(a, b *mirror) int { return strings.Compare(a.dir, b.dir) }
 
 // compare finds those of some mirrors that have changed without a report.
-func (t *HistoryTotals) compare(mirrors []*mirror) {
+func (t *Totals) compare(mirrors []*mirror) {
 	stats := t.h.root.Survey()
 	defer stats.Close()
 	for _, m := range mirrors {
-		info, _ := stats.Lstat(path.Join(HistoryDir, m.dir))
+		info, _ := stats.Lstat(path.Join(folder.HistoryDir, m.dir))
 		t.mu.Lock()
 		if !t.due[m] && (info.Kind == 0 || m.mtime != info.MTime || m.ctime != info.CTime) {
 			t.markStale(m)
@@ -209,12 +210,12 @@ func (t *HistoryTotals) compare(mirrors []*mirror) {
 }
 
 // update calls findChanges, and counts all changes. If ctx ends, the next call goes on where it has stopped.
-func (t *HistoryTotals) update(ctx context.Context, findChanges func()) (HistoryUse, error) {
+func (t *Totals) update(ctx context.Context, findChanges func()) (Usage, error) {
 	select {
 	case t.reading <- struct{}{}:
 		defer func() { <-t.reading }()
 	case <-ctx.Done():
-		return HistoryUse{}, ctx.Err()
+		return Usage{}, ctx.Err()
 	}
 	if !t.loaded {
 		t.loaded = true
@@ -228,7 +229,7 @@ func (t *HistoryTotals) update(ctx context.Context, findChanges func()) (History
 	for i := 0; i < len(due); i++ {
 		more, err := t.count(ctx, due[i])
 		if err != nil {
-			return HistoryUse{}, err
+			return Usage{}, err
 		}
 		due = append(due, more...)
 	}
@@ -240,7 +241,7 @@ func (t *HistoryTotals) update(ctx context.Context, findChanges func()) (History
 }
 
 // count brings the totals of a mirror up to date, and returns the further mirrors that this has shown to be stale.
-func (t *HistoryTotals) count(ctx context.Context, m *mirror) (more []*mirror, err error) {
+func (t *Totals) count(ctx context.Context, m *mirror) (more []*mirror, err error) {
 	t.mu.Lock()
 	isDue, stale, added, totals := t.due[m], m.stale, m.added, m.mirrorTotals
 	if m.stale, m.added = false, nil; stale {
@@ -289,7 +290,7 @@ func isWithinTick(mtime int64, at time.Time) bool {
 }
 
 // setSubs notes the mirrors that were found in m, and returns those that are new.
-func (t *HistoryTotals) setSubs(m *mirror, names []string) (added []*mirror) {
+func (t *Totals) setSubs(m *mirror, names []string) (added []*mirror) {
 	maps.DeleteFunc(m.subs, func(name string, sub *mirror) bool {
 		_, exists := slices.BinarySearch(names, name)
 		if exists || t.due[m] && t.due[sub] { // it may have come since
@@ -330,8 +331,8 @@ func (m *mirror) each(visit func(*mirror)) {
 
 // addUp returns the totals of m and all below it. A mirror counts only if there are versions below it: no trim would
 // remove any other.
-func (m *mirror) addUp() *HistoryUse {
-	use, counted := new(HistoryUse), make(map[uint64]bool)
+func (m *mirror) addUp() *Usage {
+	use, counted := new(Usage), make(map[uint64]bool)
 	var add func(*mirror) (hasVersions bool)
 	add = func(m *mirror) bool {
 		hasVersions := m.addTo(use, counted)

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -74,7 +75,7 @@ func (h *History) openChain(ctx context.Context, files []string, x blockIndex, n
 	c := &chain{h: h, list: x.list, where: make(map[merkle.Hash]blockLocation), buf: make([]byte, merkle.MaxBlock)}
 	missing := make(map[merkle.Hash]bool)
 	for i, b := range x.list {
-		if !IsHole(b) && (needed == nil || needed[i]) {
+		if !folder.IsHole(b) && (needed == nil || needed[i]) {
 			missing[b.Hash] = true
 		}
 	}
@@ -103,7 +104,7 @@ var errNoBase = errors.New("it is stored as a difference from a newer version, w
 // read returns a verified block. It is valid until the next call.
 func (c *chain) read(b merkle.Block) (data []byte, err error) {
 	data, p := c.buf[:b.Size], c.where[b.Hash]
-	if IsHole(b) {
+	if folder.IsHole(b) {
 		clear(data)
 		return data, nil
 	}
@@ -165,10 +166,10 @@ func (h *History) expand(ctx context.Context, to *os.File, difference string) er
 	defer h.thinning.Unlock()
 	c, err := h.openDifference(ctx, difference)
 	if err == nil {
-		err = c.writeTo(SparseWriter(to))
+		err = c.writeTo(folder.SparseWriter(to))
 	}
 	if err == nil {
-		_, err = EndSparse(to, c.list.Size())
+		_, err = folder.EndSparse(to, c.list.Size())
 	}
 	return err
 }

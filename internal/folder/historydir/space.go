@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"time"
@@ -19,8 +19,8 @@ func (s Space) isCovered() bool { return s.Bytes <= 0 && s.Inodes <= 0 }
 // inodeBytes is the least that an inode counts. So a limit in bytes also bounds empty files and links.
 const inodeBytes = 256
 
-// A HistoryUse is how much a history holds.
-type HistoryUse struct {
+// A Usage is how much a history holds.
+type Usage struct {
 	Space              // of the versions, their directories, and the notes of long names
 	Versions int       // files and links
 	Newest   time.Time // the time of the newest version

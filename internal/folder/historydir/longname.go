@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -53,13 +54,13 @@ func (h *History) dropName(kept string) error {
 	if !isShortened(kept) {
 		return nil
 	}
-	return IgnoreMissing(h.root.Remove("history.name", notePath(kept)))
+	return folder.IgnoreMissing(h.root.Remove("history.name", notePath(kept)))
 }
 
 // notedName returns the name in the note of a kept file, or "" if it has no valid one. base is its name without the
 // time.
 func (h *History) notedName(kept, base string) string {
-	name, err := readSmall(h.root, notePath(kept))
+	name, err := folder.ReadSmall(h.root, notePath(kept))
 	if err != nil || !slices.Contains(keptNames(name), base) || safefs.Valid(name) != nil || strings.Contains(name, "/") {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -66,7 +67,7 @@ func (w *spaceWalk) walk(ctx context.Context, dir string, dirs []keptDir) error 
 func (w *spaceWalk) list(dirs []keptDir) (names []keptName, shares []shared, _ error) {
 	for i, d := range dirs {
 		entries, err := w.h.root.ReadDir(d.file)
-		if IgnoreMissing(err) != nil {
+		if folder.IgnoreMissing(err) != nil {
 			return nil, nil, err
 		}
 		before := len(names)
@@ -134,7 +135,7 @@ func (w *spaceWalk) isEmpty(dir string) bool {
 // describe returns a file in the history, which was displaced from p at a time, with its own space.
 func (w *spaceWalk) describe(file, p string, at time.Time) (v stored, exists bool) {
 	info, space := w.h.spaceOf(file)
-	v = stored{Kept: control.Kept{Path: p, Time: at, Kind: KindOf(info.Kind).String(), File: file}, space: space}
+	v = stored{Kept: control.Kept{Path: p, Time: at, Kind: folder.KindOf(info.Kind).String(), File: file}, space: space}
 	if info.Kind == 0 || info.Kind == safefs.Dir {
 		return v, info.Kind != 0
 	}
@@ -151,8 +152,8 @@ func (w *spaceWalk) describe(file, p string, at time.Time) (v stored, exists boo
 
 // walkAll visits the whole history.
 func (w *spaceWalk) walkAll(ctx context.Context) error {
-	_, space := w.h.spaceOf(HistoryDir)
-	return w.walk(ctx, "", []keptDir{{file: HistoryDir, space: space}})
+	_, space := w.h.spaceOf(folder.HistoryDir)
+	return w.walk(ctx, "", []keptDir{{file: folder.HistoryDir, space: space}})
 }
 
 // walkMirror visits the versions in the mirror of dir, without the mirrors in it and without its own space.
@@ -160,12 +161,12 @@ func (w *spaceWalk) walkMirror(ctx context.Context, dir string) error {
 	if w.mirror == nil {
 		w.mirror = func(string) {}
 	}
-	return w.walk(ctx, dir, []keptDir{{file: path.Join(HistoryDir, dir)}})
+	return w.walk(ctx, dir, []keptDir{{file: path.Join(folder.HistoryDir, dir)}})
 }
 
 // mirrorOf returns the directory whose mirror has a file of the history, and the name in it that is or has that file.
 func mirrorOf(file string) (dir, name string) {
-	for name = range strings.SplitSeq(strings.TrimPrefix(file, HistoryDir+"/"), "/") {
+	for name = range strings.SplitSeq(strings.TrimPrefix(file, folder.HistoryDir+"/"), "/") {
 		if _, _, isVersion := parseKept(name); isVersion {
 			break
 		}

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -74,7 +74,7 @@ func decodeTotals(b []byte) (list []mirrorTotals) {
 }
 
 // load takes the saved totals of the mirrors. Those with a change since the start are read again anyway.
-func (t *HistoryTotals) load() {
+func (t *Totals) load() {
 	b, _ := os.ReadFile(filepath.Join(t.h.folder.State, totalsFile))
 	list := decodeTotals(b)
 	t.mu.Lock()
@@ -99,7 +99,7 @@ func (t *HistoryTotals) load() {
 }
 
 // save writes the totals, if they have changed. It reads no mirror: one that is stale is saved without its times.
-func (t *HistoryTotals) save() {
+func (t *Totals) save() {
 	t.reading <- struct{}{}
 	defer func() { <-t.reading }()
 	if !t.loaded {
@@ -122,7 +122,7 @@ func (t *HistoryTotals) save() {
 }
 
 // toSave returns the totals of m with what was added to it.
-func (t *HistoryTotals) toSave(m *mirror) mirrorTotals {
+func (t *Totals) toSave(m *mirror) mirrorTotals {
 	t.mu.Lock()
 	hasAdded := len(m.added) > 0
 	t.mu.Unlock()

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 	"resonate/merkle"
 )
 
@@ -29,7 +30,7 @@ const (
 )
 
 // Exceeds reports whether it is time to trim a history. 0 is no limit.
-func (u HistoryUse) Exceeds(now time.Time, maxAge time.Duration, maxSize int64) bool {
+func (u Usage) Exceeds(now time.Time, maxAge time.Duration, maxSize int64) bool {
 	if u.Versions > manyVersions {
 		maxAge += maxAge / trimStep
 	}
@@ -37,7 +38,7 @@ func (u HistoryUse) Exceeds(now time.Time, maxAge time.Duration, maxSize int64) 
 }
 
 // withMargin returns how much a history is to drop so that it frees need, and needs no other trim soon.
-func (u HistoryUse) withMargin(need Space) Space {
+func (u Usage) withMargin(need Space) Space {
 	if u.Versions <= manyVersions {
 		return need
 	}
@@ -231,14 +232,14 @@ func (h *History) remove(ctx context.Context, k control.Kept) error {
 	}
 	// A file that was kept with its directory may lie in a read-only one.
 	if err := h.folder.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil {
-		return IgnoreMissing(err)
+		return folder.IgnoreMissing(err)
 	}
 	for gone := k.File; ; gone = path.Dir(gone) {
 		if err := h.dropName(gone); err != nil {
 			return err
 		}
 		dir := path.Dir(gone)
-		if dir == HistoryDir || h.folder.InWritable(dir, nil, func() error { return h.root.RemoveDir("history.trim", dir) }) != nil {
+		if dir == folder.HistoryDir || h.folder.InWritable(dir, nil, func() error { return h.root.RemoveDir("history.trim", dir) }) != nil {
 			return nil // not empty
 		}
 	}

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"maps"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -81,8 +82,8 @@ func (w keptWalk) keptAtOrAbove(paths []string, each func(file, above, p string,
 		}
 	}
 	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(wanted))) {
-		entries, err := w.root.ReadDir(path.Join(HistoryDir, dir))
-		if IgnoreMissing(err) != nil {
+		entries, err := w.root.ReadDir(path.Join(folder.HistoryDir, dir))
+		if folder.IgnoreMissing(err) != nil {
 			return err
 		}
 		names := wanted[dir]
@@ -90,7 +91,7 @@ func (w keptWalk) keptAtOrAbove(paths []string, each func(file, above, p string,
 			for _, one := range names[e.Name[:max(strings.LastIndex(e.Name, keptMark), 0)]] {
 				if _, at, ok := parseKept(e.Name); !ok {
 					break
-				} else if err := each(path.Join(HistoryDir, dir, e.Name), one.above, one.p, at); err != nil {
+				} else if err := each(path.Join(folder.HistoryDir, dir, e.Name), one.above, one.p, at); err != nil {
 					return err
 				}
 			}
@@ -123,7 +124,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 	}
 	info, err := w.stats.Lstat(file)
 	if err != nil {
-		return IgnoreMissing(err)
+		return folder.IgnoreMissing(err)
 	}
 	if info.Kind == safefs.File && isDifference(file) {
 		if _, err := w.root.Lstat(wholePath(file)); err == nil { // a crash has left both
@@ -133,12 +134,12 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 	}
 	if info.Kind != safefs.Dir {
 		return w.each(control.Kept{
-			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: KindOf(info.Kind).String(), File: file,
+			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: folder.KindOf(info.Kind).String(), File: file,
 		})
 	}
 	entries, err := w.root.ReadDir(file)
 	if err != nil {
-		return IgnoreMissing(err)
+		return folder.IgnoreMissing(err)
 	}
 	if len(entries) == 0 || w.dirs {
 		if err := w.each(control.Kept{Path: p, Time: at, Kind: merkle.Dir.String(), File: file}); err != nil {
@@ -166,7 +167,7 @@ func (h *History) versionSize(difference string) int64 {
 
 // keptAmong yields the archived versions of names in dir. It returns the other names in dir's directory in the history.
 func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
-	mirror := path.Join(HistoryDir, dir)
+	mirror := path.Join(folder.HistoryDir, dir)
 	entries, err := w.root.ReadDir(mirror)
 	for _, e := range entries {
 		base, at, ok := parseKept(e.Name)
@@ -179,7 +180,7 @@ func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
 			return nil, err
 		}
 	}
-	return others, IgnoreMissing(err)
+	return others, folder.IgnoreMissing(err)
 }
 
 func (w keptWalk) keptBelow(dir string) error {
@@ -189,7 +190,7 @@ func (w keptWalk) keptBelow(dir string) error {
 		if w.skips != nil && w.skips(sub) {
 			continue
 		}
-		if info, err := w.stats.Lstat(path.Join(HistoryDir, sub)); err != nil || info.Kind != safefs.Dir {
+		if info, err := w.stats.Lstat(path.Join(folder.HistoryDir, sub)); err != nil || info.Kind != safefs.Dir {
 			continue
 		}
 		if err := w.keptBelow(sub); err != nil {

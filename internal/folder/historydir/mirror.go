@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 )
 
@@ -43,7 +44,7 @@ func readMirror(ctx context.Context, h *History, dir string) (m mirrorTotals, su
 func (m *mirrorTotals) countAdded(ctx context.Context, h *History, added []string) error {
 	m.stat(h)
 	m.linked = slices.Clip(m.linked)
-	w, dirs := spaceWalk{h: h, visit: m.count}, []keptDir{{file: path.Join(HistoryDir, m.dir)}}
+	w, dirs := spaceWalk{h: h, visit: m.count}, []keptDir{{file: path.Join(folder.HistoryDir, m.dir)}}
 	slices.Sort(added)
 	for _, name := range slices.Compact(added) {
 		base, at, isVersion := parseKept(name)
@@ -58,7 +59,7 @@ func (m *mirrorTotals) countAdded(ctx context.Context, h *History, added []strin
 }
 
 func (m *mirrorTotals) stat(h *History) {
-	info, own := h.spaceOf(path.Join(HistoryDir, m.dir))
+	info, own := h.spaceOf(path.Join(folder.HistoryDir, m.dir))
 	m.mtime, m.ctime, m.own = info.MTime, info.CTime, own
 }
 
@@ -99,7 +100,7 @@ func (m *mirrorTotals) hasOlder(than time.Time) bool {
 func (m *mirrorTotals) needsThinning() bool { return m.largeWhole > 1 && m.newestLarge != m.thinnedTo }
 
 // addTo adds the versions of m to use, and reports whether there are any. counted has the linked files in use.
-func (m *mirrorTotals) addTo(use *HistoryUse, counted map[uint64]bool) bool {
+func (m *mirrorTotals) addTo(use *Usage, counted map[uint64]bool) bool {
 	if m.entries == 0 {
 		return false
 	}

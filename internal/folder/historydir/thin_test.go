@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 	"resonate/internal/test/level"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -20,7 +21,7 @@ import (
 // A keptImage is a folder whose history has some versions of the large file "d/image", one an hour.
 type keptImage struct {
 	*History
-	options  Options
+	options  folder.Options
 	t        *testing.T
 	versions map[time.Time][]byte
 	times    []time.Time
@@ -32,7 +33,7 @@ var thinNow = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 // keepImage keeps n versions, each of which has one byte changed and ten inserted.
 func keepImage(t *testing.T, n int) *keptImage {
 	h := &keptImage{t: t, versions: make(map[time.Time][]byte), fault: func(safefs.Label) error { return nil }}
-	h.options = Options{
+	h.options = folder.Options{
 		Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler), Fault: func(l safefs.Label) error { return h.fault(l) },
 	}
 	h.History = openForTest(t, h.options)

@@ -1,6 +1,6 @@
 //go:build !portable
 
-package folder
+package historydir
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/test/level"
 	"resonate/merkle"
@@ -57,17 +58,17 @@ func (h *patchedImage) patch(next []byte, swap func(temp string) error) error {
 	info, err := h.root.Lstat("d/image")
 	h.must(err)
 	list := h.blocks(next)
-	p := h.PlanPatch(h.t.Context(), "d/image", DiskOf(info), h.blocks(h.now), list)
+	p := h.PlanPatch(h.t.Context(), "d/image", folder.DiskOf(info), h.blocks(h.now), list)
 	if p == nil {
 		return errNoPatch
 	}
-	fetched := h.folder.TempName() + Partial
+	fetched := h.folder.TempName() + folder.Partial
 	f, err := os.Create(h.full(fetched))
 	h.must(err)
 	at := 0
 	for i, b := range list {
 		if !p.Has(i) {
-			h.must(WriteSparse(f, next[at:at+int(b.Size)], int64(at)))
+			h.must(folder.WriteSparse(f, next[at:at+int(b.Size)], int64(at)))
 		}
 		at += int(b.Size)
 	}
@@ -119,8 +120,8 @@ func (h *patchedImage) wantVersions() {
 			h.t.Errorf("version %d is restored with other bytes", i)
 		}
 	}
-	if left, _ := h.root.ReadDir(PatchDir); len(left) > 0 {
-		h.t.Errorf("%s still has %v", PatchDir, left)
+	if left, _ := h.root.ReadDir(folder.PatchDir); len(left) > 0 {
+		h.t.Errorf("%s still has %v", folder.PatchDir, left)
 	}
 }
 

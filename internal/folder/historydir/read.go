@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 	"resonate/merkle"
 )
 
@@ -23,7 +24,7 @@ func (h *History) CopyKept(ctx context.Context, k control.Kept, temp string) err
 		if isDifference(k.File) {
 			return h.expand(ctx, to, k.File)
 		}
-		return CopySparse(to, from)
+		return folder.CopySparse(to, from)
 	})
 }
 
@@ -44,7 +45,7 @@ func (h *History) KeptAttributes(k control.Kept) (a merkle.Attributes, err error
 		return a, err
 	}
 	more, err := h.folder.AttributesAt(k.File)
-	a = merkle.Attributes{Kind: KindOf(info.Kind), Mode: info.Mode, MTime: info.MTime, Xattrs: more.Xattrs, Owner: more.Name}
+	a = merkle.Attributes{Kind: folder.KindOf(info.Kind), Mode: info.Mode, MTime: info.MTime, Xattrs: more.Xattrs, Owner: more.Name}
 	switch {
 	case err == nil && a.Kind == merkle.Symlink:
 		a.Target, err = h.root.Readlink(k.File)
@@ -90,7 +91,7 @@ func (h *History) openVersion(kept string) (f *os.File, file string, err error) 
 	_ = h.lock() // on error, its difference still exists
 	defer h.thinning.Unlock()
 	file = wholePath(kept)
-	if f, err = h.root.OpenFile(file); Absent(err) {
+	if f, err = h.root.OpenFile(file); folder.Absent(err) {
 		file = differencePath(kept)
 		f, err = h.root.OpenFile(file)
 	}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package folder
+package historydir
 
 import (
 	"errors"
@@ -11,12 +11,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"resonate/internal/folder"
 )
 
 // du counts the history as du does, but at least inodeBytes for each inode.
 func (h testHistory) du() (sum Space) {
 	seen := make(map[uint64]bool)
-	err := filepath.Walk(filepath.Join(h.root.Name(), HistoryDir), func(_ string, info fs.FileInfo, err error) error {
+	err := filepath.Walk(filepath.Join(h.root.Name(), folder.HistoryDir), func(_ string, info fs.FileInfo, err error) error {
 		if err != nil {
 			return err
 		}

@@ -1,16 +1,18 @@
-package folder
+package historydir
 
 import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/folder"
 )
 
 func TestKeptNames(t *testing.T) {
 	at := time.Date(2026, 3, 4, 5, 6, 7, 89000, time.UTC)
 	for _, row := range []struct{ path, want string }{
-		{"f", HistoryDir + "/f~20260304T050607.000089Z"},
-		{"d/e~x", HistoryDir + "/d/e~x~20260304T050607.000089Z"},
+		{"f", folder.HistoryDir + "/f~20260304T050607.000089Z"},
+		{"d/e~x", folder.HistoryDir + "/d/e~x~20260304T050607.000089Z"},
 	} {
 		if got := KeptPath(row.path, at); got != row.want {
 			t.Errorf("%s: got %s, want %s", row.path, got, row.want)
@@ -18,7 +20,7 @@ func TestKeptNames(t *testing.T) {
 	}
 	names := make(map[string]bool)
 	for _, tail := range []string{"a", "b"} {
-		name := strings.TrimPrefix(KeptPath(strings.Repeat("é", 127)+tail, at), HistoryDir+"/")
+		name := strings.TrimPrefix(KeptPath(strings.Repeat("é", 127)+tail, at), folder.HistoryDir+"/")
 		if len(name) > 255 {
 			t.Errorf("kept name: got %d bytes, want at most 255", len(name))
 		}

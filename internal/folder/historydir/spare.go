@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -72,7 +73,7 @@ func (h *History) KeepSpare(from, p string, disk index.Disk, list merkle.BlockLi
 	}
 	busy, err := h.root.BusyWriting(file)
 	info, statErr := h.root.Lstat(file)
-	if errors.Join(err, statErr) == nil && !busy && SameDisk(disk, info) && !h.spares.failed.Load() {
+	if errors.Join(err, statErr) == nil && !busy && folder.SameDisk(disk, info) && !h.spares.failed.Load() {
 		h.spares.add(&spare{p, file, info, list})
 	}
 	return nil
@@ -91,7 +92,7 @@ func (h *History) findSpare(ctx context.Context, p string, size int64) (*spare, 
 			files, err = h.versions(keptPath(p, time.Now(), shortKept))
 		}
 		if len(files) == 0 {
-			return nil, errors.Join(errNoSpare, IgnoreMissing(err))
+			return nil, errors.Join(errNoSpare, folder.IgnoreMissing(err))
 		}
 		s = &spare{path: p, file: files[len(files)-1]}
 		if s.info, err = h.root.Lstat(s.file); err != nil {
@@ -100,7 +101,7 @@ func (h *History) findSpare(ctx context.Context, p string, size int64) (*spare, 
 	}
 	// If the clock was set back, a file displaced now would not sort as the newer version.
 	_, at, _ := parseKept(path.Base(s.file))
-	if isDifference(s.file) || !at.Before(time.Now()) || s.info.Links != 1 || s.info.Mode&Unlocked != Unlocked ||
+	if isDifference(s.file) || !at.Before(time.Now()) || s.info.Links != 1 || s.info.Mode&folder.Unlocked != folder.Unlocked ||
 		s.info.Size < MinDeltaSize || max(s.info.Size-size, size-s.info.Size) > size/patchedPart {
 		return nil, errNoSpare
 	}
@@ -135,7 +136,7 @@ func (h *History) readSpare(ctx context.Context, s *spare) error {
 		return err
 	}
 	defer f.Close()
-	if s.list, _, err = merkle.SplitFile(h.folder.Reader(ctx, pastCache(f), false), nil); err != nil {
+	if s.list, _, err = merkle.SplitFile(h.folder.Reader(ctx, folder.PastCache(f), false), nil); err != nil {
 		return err
 	}
 	if s.list.Size() != s.info.Size {

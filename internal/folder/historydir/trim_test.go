@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"errors"
@@ -11,29 +11,30 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder"
 )
 
 // A testHistory is a folder whose history a test fills.
 type testHistory struct {
 	*History
-	options Options
+	options folder.Options
 	t       *testing.T
 }
 
 func newTestHistory(t *testing.T) testHistory {
-	o := Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
+	o := folder.Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 	return testHistory{openForTest(t, o), o, t}
 }
 
 // openForTest claims a folder, and opens its history.
-func openForTest(t *testing.T, o Options) *History {
+func openForTest(t *testing.T, o folder.Options) *History {
 	t.Helper()
-	fo, err := Claim(o)
+	fo, err := folder.Claim(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(fo.Close)
-	h, err := OpenHistory(fo, o.Log)
+	h, err := Open(fo, o.Log)
 	if err != nil {
 		t.Fatal(err)
 	}

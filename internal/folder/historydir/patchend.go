@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -38,9 +39,9 @@ const (
 	patchedEnding = ".patched" // of the temporary file that it then becomes
 )
 
-func (n patchNote) file() string    { return PatchDir + "/" + n.name }
+func (n patchNote) file() string    { return folder.PatchDir + "/" + n.name }
 func (n patchNote) open() string    { return n.file() + openEnding }
-func (n patchNote) patched() string { return TmpDir + "/" + n.name + patchedEnding }
+func (n patchNote) patched() string { return folder.TmpDir + "/" + n.name + patchedEnding }
 
 // IsPatched reports by its name whether a temporary file belongs to a patch. Only MakePatch may remove it.
 func IsPatched(temp string) bool { return strings.HasSuffix(temp, patchedEnding) }
@@ -53,7 +54,7 @@ func (h *History) newNote(p *Patch, e *merkle.Entry) patchNote {
 }
 
 func (h *History) writeNote(n patchNote) error {
-	if err := h.root.MkdirAll("patch.note", PatchDir, 0o700); err != nil {
+	if err := h.root.MkdirAll("patch.note", folder.PatchDir, 0o700); err != nil {
 		return err
 	}
 	f, err := h.root.Create("patch.note", n.file(), 0o600)
@@ -67,21 +68,21 @@ func (h *History) writeNote(n patchNote) error {
 // readNotes returns the notes of all unfinished patches. It removes a note that a crash has truncated: that patch had
 // not begun.
 func (h *History) readNotes() (notes []patchNote, _ error) {
-	entries, err := h.root.ReadDir(PatchDir)
+	entries, err := h.root.ReadDir(folder.PatchDir)
 	if err != nil {
-		return nil, IgnoreMissing(err)
+		return nil, folder.IgnoreMissing(err)
 	}
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name, openEnding) {
 			continue
 		}
 		n := patchNote{name: e.Name}
-		text, err := readSmall(h.root, n.file())
+		text, err := folder.ReadSmall(h.root, n.file())
 		if err != nil {
 			return nil, err
 		}
 		_, err = fmt.Sscanf(text, noteLayout, &n.path, &n.kept, &n.old.inode, &n.old.size, &n.old.mtime, &n.new.inode, &n.new.size, &n.new.mtime)
-		if err == nil && Allowed(n.path) == nil && n.kept != "" && isDifference(differencePath(n.kept)) {
+		if err == nil && folder.Allowed(n.path) == nil && n.kept != "" && isDifference(differencePath(n.kept)) {
 			notes = append(notes, n)
 		} else if err := h.root.Remove("patch.end", n.file()); err != nil {
 			return nil, err
@@ -130,18 +131,18 @@ func (h *History) settleSpare(n patchNote) (err error) {
 		err = h.restoreSpare(n)
 	}
 	if err == nil && h.exists(n.kept) {
-		err = IgnoreMissing(h.root.Remove("patch.undone", differencePath(n.kept)))
+		err = folder.IgnoreMissing(h.root.Remove("patch.undone", differencePath(n.kept)))
 	}
 	if err != nil {
 		return err
 	}
-	return IgnoreMissing(h.root.Remove("patch.end", n.file()))
+	return folder.IgnoreMissing(h.root.Remove("patch.end", n.file()))
 }
 
 // exists reports whether file exists, or may exist.
 func (h *History) exists(file string) bool {
 	_, err := h.root.Lstat(file)
-	return !Absent(err)
+	return !folder.Absent(err)
 }
 
 // settlePatched handles the temporary file of a patch, if that still exists: the patched spare, or the file that the
@@ -150,7 +151,7 @@ func (h *History) settlePatched(n patchNote) error {
 	info, err := h.root.Lstat(n.patched())
 	switch {
 	case err != nil:
-		return IgnoreMissing(err)
+		return folder.IgnoreMissing(err)
 	case info.Inode == n.new.inode:
 		return h.reclaimPatched(n)
 	case stateOf(info) == n.old:
@@ -166,7 +167,7 @@ func (h *History) settlePatched(n patchNote) error {
 
 // keepCopy puts a copy of the file at p into the history.
 func (h *History) keepCopy(p string) error {
-	temp := h.folder.TempName() + Partial
+	temp := h.folder.TempName() + folder.Partial
 	if _, err := h.folder.CopyFile(p, temp); err != nil {
 		return err
 	}
@@ -197,12 +198,12 @@ func (h *History) restoreSpare(n patchNote) error {
 	difference, err := h.root.OpenFile(differencePath(n.kept))
 	if err == nil {
 		defer difference.Close()
-		err = errors.Join(h.root.SyncDir(path.Dir(n.kept)), h.root.SyncDir(TmpDir), h.root.SyncDir(PatchDir))
+		err = errors.Join(h.root.SyncDir(path.Dir(n.kept)), h.root.SyncDir(folder.TmpDir), h.root.SyncDir(folder.PatchDir))
 	}
 	if err == nil {
 		err = h.undo(n.open(), difference)
 	}
-	if Absent(err) || errors.Is(err, errBadDifference) { // the history was modified by hand
+	if folder.Absent(err) || errors.Is(err, errBadDifference) { // the history was modified by hand
 		return h.Keep(n.open(), "lost+found/"+n.name)
 	}
 	if err == nil {

@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -51,7 +52,7 @@ func (h *History) thinMirror(ctx context.Context, dir string, now time.Time) (do
 			return
 		}
 		done = done && !slices.ContainsFunc(whole, func(v stored) bool { return v.link == nil && !h.canThin(v.File, now) })
-		failed = errors.Join(failed, IgnoreMissing(h.thinPath(ctx, whole[0].File, now))) // a patch may take one
+		failed = errors.Join(failed, folder.IgnoreMissing(h.thinPath(ctx, whole[0].File, now))) // a patch may take one
 	}}
 	err := w.walkMirror(ctx, dir)
 	return done, errors.Join(err, failed)
@@ -140,7 +141,7 @@ func (h *History) putDifference(ctx context.Context, l safefs.Label, files []str
 		return err
 	}
 	defer c.close()
-	temp, to := h.folder.TempName()+Partial, differencePath(files[0])
+	temp, to := h.folder.TempName()+folder.Partial, differencePath(files[0])
 	if err = h.writeLike(l, temp, files[0], c, held); err == nil {
 		if err = h.root.Move(l, temp, to); err == nil {
 			return nil
@@ -177,7 +178,7 @@ func (h *History) bridge(ctx context.Context, file string) error {
 	files, err := h.versions(file)
 	i := slices.Index(files, file)
 	if err != nil || i < 1 || !isDifference(files[i-1]) {
-		return IgnoreMissing(err)
+		return folder.IgnoreMissing(err)
 	}
 	x, err := h.indexOf(ctx, files[i-1])
 	if err != nil {

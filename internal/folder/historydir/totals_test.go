@@ -1,4 +1,4 @@
-package folder
+package historydir
 
 import (
 	"errors"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"resonate/internal/folder"
 )
 
 // restarted closes the folder, calls meanwhile, and claims it again.
@@ -65,7 +67,7 @@ func TestTotalsFollowTheHistory(t *testing.T) {
 	h.wantRightTotals("with a damaged file", many+4)
 	h.must(h.Trim(t.Context(), now, 100*time.Hour+time.Minute, 0))
 	h.wantRightTotals("after a trim", 104)
-	h.must(os.RemoveAll(filepath.Join(h.root.Name(), HistoryDir, "mail")))
+	h.must(os.RemoveAll(filepath.Join(h.root.Name(), folder.HistoryDir, "mail")))
 	h.wantRightTotals("after a removal by hand", 1)
 }
 
@@ -86,7 +88,7 @@ func TestWrongTotalDropsNothing(t *testing.T) {
 
 func TestLargeHistoryIsTrimmedInSteps(t *testing.T) {
 	now := time.Now()
-	large := HistoryUse{Space: Space{Bytes: 2100, Inodes: 10}, Versions: manyVersions + 1, Oldest: now.Add(-101 * time.Hour)}
+	large := Usage{Space: Space{Bytes: 2100, Inodes: 10}, Versions: manyVersions + 1, Oldest: now.Add(-101 * time.Hour)}
 	small := large
 	small.Versions--
 	if !small.Exceeds(now, 100*time.Hour, 0) || large.Exceeds(now, 100*time.Hour, 0) || !large.Exceeds(now, 96*time.Hour, 0) {

@@ -1,54 +1,18 @@
-package folder
+package historydir
 
 import (
 	"encoding/hex"
 	"errors"
 	"io/fs"
-	"log/slog"
 	"path"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
-	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/errkind"
 )
-
-// A History is the history of one folder. Its methods are safe for concurrent use, unless they say otherwise.
-type History struct {
-	Totals HistoryTotals
-
-	folder *Folder
-	root   *safefs.Root
-	log    *slog.Logger
-
-	thinning sync.RWMutex // held while differences are read or replaced; shared by patches
-	spares   spares
-	unlike   map[string]bool // versions that share too little with the next; used only by the thinning goroutine
-	search   contentSearch
-}
-
-// NewHistory returns the history of a folder, and does not access the disk. It is enough for listing versions.
-func NewHistory(fo *Folder, log *slog.Logger) *History {
-	h := &History{folder: fo, root: fo.Root, log: log, unlike: make(map[string]bool)}
-	h.Totals.init(h)
-	return h
-}
-
-// OpenHistory returns the history of a claimed folder, after it has finished the patches of an earlier run. Call it
-// before any temporary file of that run is removed: the history may need one.
-func OpenHistory(fo *Folder, log *slog.Logger) (*History, error) {
-	h := NewHistory(fo, log)
-	if err := h.recoverPatches(); err != nil {
-		return nil, err
-	}
-	return h, nil
-}
-
-// Close saves the totals of a history from OpenHistory. Call it before the folder is closed.
-func (h *History) Close() { h.Totals.save() }
 
 // The history holds displaced and deleted files as plain files, named .resonate/history/PATH~TIME. TIME is when the
 // file was displaced, in UTC to the microsecond. A directory that was deleted with all its contents is archived whole
@@ -70,7 +34,7 @@ const (
 
 func keptPath(p string, at time.Time, most int) string {
 	dir, name := merkle.SplitPath(p)
-	return path.Join(HistoryDir, dir, shorten(name, most)+keptMark+at.UTC().Format(keptLayout))
+	return path.Join(folder.HistoryDir, dir, shorten(name, most)+keptMark+at.UTC().Format(keptLayout))
 }
 
 // KeptName returns a name as it is stored in the history, without the time. It shortens a long one: see KeptPath.
@@ -129,7 +93,7 @@ func (h *History) archiveAs(from, p string, most int) (string, error) {
 		if !isShortened(to) { // its directory is usually there
 			err = h.root.Move("history.move", from, to)
 		}
-		if Absent(err) {
+		if folder.Absent(err) {
 			if err := h.PrepareKept(to, p); err != nil {
 				return "", err
 			}
