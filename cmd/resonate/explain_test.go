@@ -47,7 +47,9 @@ func (c *cluster) explain(paths ...string) {
 
 // why is resonate why -json.
 func (d *daemon) why(path string) string {
-	return d.reported(func(ctx context.Context, client *control.Client) (any, error) { return client.Why(ctx, path) })
+	return d.reported(func(ctx context.Context, client *control.Client) (any, error) {
+		return client.Why(ctx, control.WhyQuery{Path: path})
+	})
 }
 
 // lockTable is resonate locks -json: what nodes keep after use is in it, too.

@@ -94,7 +94,7 @@ func isSyncedIn(ctx context.Context, top, abs string) (synced bool) {
 		return false
 	}
 	err = locate.WithDaemon(ctx, top, func(client *control.Client) error {
-		w, err := client.Explain(ctx, control.WhyQuery{Path: path})
+		w, err := client.Why(ctx, control.WhyQuery{Path: path, NoCount: true})
 		synced = w.State != "ignored"
 		return err
 	})

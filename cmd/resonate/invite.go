@@ -98,7 +98,7 @@ type inviting struct {
 // inviter is a node, or a client of its daemon.
 type inviter interface {
 	Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error)
-	control.GuestInviter
+	InviteGuest(ctx context.Context, ttl time.Duration) (control.Invitation, error)
 	UseRelay(ctx context.Context, address string) error
 }
 
@@ -178,7 +178,7 @@ func fromHome(folder, home string) string {
 	return display.ShellWord(folder)
 }
 
-func (i inviting) cancel(ctx context.Context, cluster control.Cluster) error {
+func (i inviting) cancel(ctx context.Context, cluster *control.Client) error {
 	there, err := cluster.CancelInvitation(ctx)
 	if err != nil {
 		return err

@@ -128,7 +128,7 @@ func (d *daemon) restsAlone() error {
 		return errors.New("a peer is still connected")
 	}
 	for _, path := range []string{"r/db", "r/db-wal"} {
-		if why, err := d.client.Why(d.c.t.Context(), path); err != nil || len(why.Incoming) > 0 {
+		if why, err := d.client.Why(d.c.t.Context(), control.WhyQuery{Path: path}); err != nil || len(why.Incoming) > 0 {
 			return fmt.Errorf("%s is still arriving: %v", path, err)
 		}
 	}

@@ -100,7 +100,7 @@ func (p *parted) gets(d *daemon, name, text string) {
 // explained asks a daemon about a path.
 func (p *parted) explained(d *daemon, path string) control.Why {
 	p.t.Helper()
-	why, err := d.client.Why(p.t.Context(), path)
+	why, err := d.client.Why(p.t.Context(), control.WhyQuery{Path: path})
 	if err != nil || why.Synced == nil {
 		p.t.Fatalf("why %s of %s: %+v, %v", path, d.name, why, err)
 	}

@@ -142,7 +142,7 @@ func printChanged(c *call, done string, m changedMember, err error) error {
 	return c.print(m, text)
 }
 
-func trustKeys(ctx context.Context, c *call, cluster control.Cluster, file string) error {
+func trustKeys(ctx context.Context, c *call, cluster *control.Client, file string) error {
 	var text []byte
 	var err error
 	if file == "-" {

@@ -74,7 +74,7 @@ func restoreAll(ctx context.Context, c *call, client *control.Client, paths []st
 }
 
 func restoreOne(ctx context.Context, c *call, client *control.Client, path string, when time.Time) error {
-	kept, err := client.RestoreVersion(ctx, path, when)
+	kept, err := client.Restore(ctx, path, when)
 	if failed, ok := errors.AsType[*control.RestoreError](err); ok {
 		return explainRestore(failed)
 	}

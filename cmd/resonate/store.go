@@ -105,7 +105,7 @@ func (s *storing) openSynced() (err error) {
 // shows the progress.
 func (s *storing) withNode(ctx context.Context, hasLine bool, do func(*control.Client) error) error {
 	shown := func(client *control.Client) error {
-		defer terminal.ShowProgress(ctx, s.Err, client)()
+		defer terminal.ShowProgress(ctx, s.Err, client.Status)()
 		return do(client)
 	}
 	return s.folder.Use(ctx, s.console, shown, func(_ context.Context, n *node.Node) error {

@@ -329,10 +329,7 @@ func TestStoreAsOnlyPeer(t *testing.T) {
 	w.awaitStatus(a, "in sync, without peers", func(s control.Status) bool { return s.State == "in sync" && len(s.Peers) == 0 })
 	w.expect(a, 0, "", "wait", "-majority")
 
-	limit := func(rate string) {
-		_, err := a.client.Configure(t.Context(), map[string]string{"max-send": rate})
-		w.must(err)
-	}
+	limit := func(rate string) { w.expect(a, 0, "", "config", "set", "max-send="+rate) }
 	limit("16KiB")
 	w.put(a, map[string]string{"large": randomText(7 << 20)}) // that takes seven minutes
 	w.expect(a, exitTimeout, "timed out", "wait", "-timeout", "1s")

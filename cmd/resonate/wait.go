@@ -51,7 +51,7 @@ PATH is unknown or not synced, it exits with 1.`,
 					if *majority {
 						wait = client.WaitMajority
 					}
-					hide := terminal.ShowProgress(within, c.Err, client)
+					hide := terminal.ShowProgress(within, c.Err, client.Status)
 					err := wait(within, path)
 					hide()
 					switch {
@@ -71,7 +71,7 @@ PATH is unknown or not synced, it exits with 1.`,
 
 // checkSynced returns an error if path is not synced, or never existed, as after a typo. A deleted path is no error.
 func checkSynced(ctx context.Context, client *control.Client, path string) error {
-	w, err := client.Explain(ctx, control.WhyQuery{Path: path, Local: true})
+	w, err := client.Why(ctx, control.WhyQuery{Path: path, Local: true, NoCount: true})
 	if err != nil {
 		return err
 	}

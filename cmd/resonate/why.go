@@ -40,7 +40,7 @@ not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 					if path == "" {
 						return failure.Usage{Command: "why", Cause: "want a path in the folder", Remedy: "for the whole folder, use: resonate status"}
 					}
-					w, err := client.Why(ctx, path)
+					w, err := client.Why(ctx, control.WhyQuery{Path: path})
 					if err != nil {
 						return err
 					}
@@ -100,9 +100,7 @@ func renderWhy(w control.Why, zone *time.Location) string {
 	if w.Remedy != "" {
 		line("", "%s", w.Remedy)
 	}
-	if w.Next != "" { // an older daemon omits it
-		line("next", "%s", w.Next)
-	}
+	line("next", "%s", w.Next)
 	for _, l := range w.Locks {
 		line("locked", "by %s", display.Holder(l, time.Now(), zone))
 	}

@@ -69,7 +69,9 @@ func lockFolder(t *testing.T) string {
 	served := make(chan error, 1)
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
 	go func() {
-		served <- control.Serve(ctx, ln, struct{ control.Daemon }{}, nil, locktest.New("here"), nil, log)
+		served <- control.Serve(ctx, ln, control.Services{
+			Daemon: struct{ control.Daemon }{}, Cluster: struct{ control.Cluster }{}, Locker: locktest.New("here"),
+		}, log)
 	}()
 	t.Cleanup(func() {
 		cancel()

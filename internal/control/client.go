@@ -25,7 +25,7 @@ const waitGrace = time.Second
 // maxIdle is how many idle connections are kept. With fewer, a client with many concurrent calls would keep dialling.
 const maxIdle = 64
 
-// errNoCall means that the daemon is too old to know the call.
+// errNoCall means that the daemon does not know the call, usually because it has not been restarted since an upgrade.
 var errNoCall = errors.New("the daemon does not support this request: restart it")
 
 // Client calls a daemon through its socket. It is safe for concurrent use.
@@ -33,8 +33,6 @@ type Client struct {
 	socket string
 	http   http.Client
 }
-
-var _ Daemon = (*Client)(nil)
 
 // Dial returns a client of the daemon that answers at the socket, or ErrNoDaemon. Close it after use.
 func Dial(ctx context.Context, socket string) (*Client, error) {
@@ -59,17 +57,17 @@ func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.http.Transport.RoundTrip(r)
 }
 
-// Status implements [Daemon].
+// Status calls [Daemon.Status].
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	return get[Status](ctx, c, routeStatus, nil)
 }
 
-// Wait implements [Daemon].
+// Wait calls [Daemon.Wait].
 func (c *Client) Wait(ctx context.Context, path string) error {
 	return c.wait(ctx, url.Values{"path": {path}})
 }
 
-// WaitMajority implements [Daemon].
+// WaitMajority calls [Daemon.WaitMajority].
 func (c *Client) WaitMajority(ctx context.Context, path string) error {
 	return c.wait(ctx, url.Values{"path": {path}, "majority": {"true"}})
 }
@@ -100,61 +98,48 @@ func passDeadline(ctx context.Context, form url.Values, grace time.Duration) (co
 	}
 }
 
-// History implements [Daemon].
+// History calls [Daemon.History].
 func (c *Client) History(ctx context.Context, path string) ([]Kept, error) {
 	return get[[]Kept](ctx, c, routeHistory, url.Values{"path": {path}})
 }
 
-// Restore implements [Daemon].
-func (c *Client) Restore(ctx context.Context, path string, at time.Time) (Kept, error) {
-	return post[Kept](ctx, c, routeRestore, restoreForm(path, at))
-}
-
-func restoreForm(path string, at time.Time) url.Values {
-	form := url.Values{"path": {path}}
-	if !at.IsZero() {
-		form.Set("at", at.Format(time.RFC3339Nano))
-	}
-	return form
-}
-
-// Held implements [Daemon].
+// Held calls [Daemon.Held].
 func (c *Client) Held(ctx context.Context) ([]Held, error) {
 	return get[[]Held](ctx, c, routeHeld, nil)
 }
 
-// Approve implements [Daemon].
+// Approve calls [Daemon.Approve].
 func (c *Client) Approve(ctx context.Context, paths []string) (int, error) {
 	return c.count(ctx, routeApprove, url.Values{"path": paths})
 }
 
-// Revert implements [Daemon].
+// Revert calls [Daemon.Revert].
 func (c *Client) Revert(ctx context.Context, paths []string) (int, error) {
 	return c.count(ctx, routeRevert, url.Values{"path": paths})
 }
 
-// Pause implements [Daemon].
+// Pause calls [Daemon.Pause].
 func (c *Client) Pause(ctx context.Context, length time.Duration) (Paused, error) {
 	return post[Paused](ctx, c, routePause, url.Values{"for": {length.String()}})
 }
 
-// Resume implements [Daemon].
+// Resume calls [Daemon.Resume].
 func (c *Client) Resume(ctx context.Context) (bool, error) {
 	was, err := post[resumed](ctx, c, routeResume, nil)
 	return was.Paused, err
 }
 
-// Ignored implements [Daemon].
+// Ignored calls [Daemon.Ignored].
 func (c *Client) Ignored(ctx context.Context) ([]Pattern, error) {
 	return get[[]Pattern](ctx, c, routeIgnored, nil)
 }
 
-// Ignore implements [Daemon].
+// Ignore calls [Daemon.Ignore].
 func (c *Client) Ignore(ctx context.Context, patterns []string) (int, error) {
 	return c.count(ctx, routeIgnore, url.Values{"pattern": patterns})
 }
 
-// Unignore implements [Daemon].
+// Unignore calls [Daemon.Unignore].
 func (c *Client) Unignore(ctx context.Context, patterns []string) (int, error) {
 	return c.count(ctx, routeUnignore, url.Values{"pattern": patterns})
 }

@@ -26,21 +26,9 @@ type Connection struct {
 	Remote netip.AddrPort // zero if unknown
 }
 
-// A Connector is a Cluster whose node takes connections through the control socket. Each method returns the function
-// that gets the caller's connection, and must close it.
-type Connector interface {
-	// TakeConnection prepares to serve c. The error is ErrNotFound if this is another node, or one that does not listen
-	// on that address.
-	TakeConnection(c Connection) (func(net.Conn), error)
-	// CarryConnection prepares to pass a connection to the machine of a peer that has offered a folder. The error is
-	// ErrNotFound if the peer is not connected, or its release cannot do that.
-	CarryConnection(ctx context.Context, peer string) (func(net.Conn), error)
-	// SharesPort reports whether the node has no port of its own.
-	SharesPort() bool
-}
-
-// connectRoutes adds the calls of a Connector. connect takes "node", "local" and "remote"; the other one "peer".
-func (s *server) connectRoutes(c Connector) {
+// connectRoutes adds the calls that pass on a connection. connect takes "node", "local" and "remote"; the other one
+// "peer".
+func (s *server) connectRoutes(c Cluster) {
 	s.upgrade(routeConnect, func(r *http.Request) (func(net.Conn), error) {
 		q, conn := r.URL.Query(), Connection{}
 		conn.Node = q.Get("node")
@@ -72,8 +60,7 @@ func (s *server) upgrade(route string, prepare func(*http.Request) (func(net.Con
 	})
 }
 
-// Connect returns a connection to the node of the daemon at socket, which takes it for c. ctx limits only the call. The
-// error is errors.ErrUnsupported if the daemon is of an earlier release.
+// Connect returns a connection to the node of the daemon at socket, which takes it for c. ctx limits only the call.
 func Connect(ctx context.Context, socket string, c Connection) (net.Conn, error) {
 	local, _ := c.Local.MarshalText() // never fails
 	remote, _ := c.Remote.MarshalText()
@@ -86,8 +73,7 @@ func (c *Client) Connect(ctx context.Context, conn Connection) (net.Conn, error)
 }
 
 // ConnectOffered returns a connection that leads, inside the daemon's session with peer, to the folders that this peer
-// has offered. See [Connector.CarryConnection]. The error is errors.ErrUnsupported if the daemon is of an earlier
-// release.
+// has offered. See [Cluster.CarryConnection].
 func (c *Client) ConnectOffered(ctx context.Context, peer string) (net.Conn, error) {
 	return upgraded(ctx, c.socket, routeOfferStream, url.Values{"peer": {peer}})
 }
@@ -122,7 +108,7 @@ func readUpgrade(r *bufio.Reader) error {
 	defer resp.Body.Close()
 	var f failure
 	if json.NewDecoder(resp.Body).Decode(&f) != nil {
-		return errors.ErrUnsupported
+		return errNoCall
 	}
 	return decodeError(f)
 }

@@ -1,6 +1,6 @@
 // Package control is the local API of a running daemon: HTTP with JSON, over a unix socket that only the daemon's user
-// can open. The daemon implements [Daemon] and serves it with [Serve]. A command calls [Dial], and gets a [Client] that
-// implements the same interface. The package's errors keep their identity across the socket.
+// can open. The daemon passes its [Services] to [Serve]. A command calls [Dial], and gets a [Client] that has
+// methods of the same names. The package's errors keep their identity across the socket.
 //
 // The API is versioned in its paths (/v1/...). Parameters are form values, because file names are bytes and JSON
 // strings are not. Responses are JSON with snake_case names. A path that JSON cannot represent is also in
@@ -12,6 +12,7 @@ package control
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"time"
 )
@@ -39,8 +40,8 @@ func ErrorText(err error) string {
 	return strings.TrimSuffix(err.Error(), ": "+ErrBadArgument.Error())
 }
 
-// Daemon is the API of one running node. Paths are relative to the folder, with slashes; "" is the whole folder. All
-// methods are safe for concurrent use, and honour ctx.
+// Daemon is a running node's API for its folder. Paths are relative to the folder, with slashes; "" is the whole
+// folder. All methods are safe for concurrent use, and honour ctx.
 type Daemon interface {
 	// Status describes the node at this moment. It does not wait for work in progress.
 	Status(ctx context.Context) (Status, error)
@@ -50,12 +51,8 @@ type Daemon interface {
 	// WaitMajority is like Wait, but waits until any majority of the folder's nodes, including this one, stores the
 	// files. A node that ignores one, cannot store it or has not downloaded it does not count.
 	WaitMajority(ctx context.Context, path string) error
-	// History lists the earlier versions at and below path, sorted by path and then newest first.
+	// History lists this node's earlier versions at and below path, sorted by path and then newest first.
 	History(ctx context.Context, path string) ([]Kept, error)
-	// Restore restores the version of path from the given time, from this node's history or a peer's, and returns it.
-	// The zero time selects the newest earlier version, or for a directory its latest deletion. Replaced files go to
-	// the history. The error is a *RestoreError if any file is not restored, and ErrNotFound if there is no version.
-	Restore(ctx context.Context, path string, at time.Time) (Kept, error)
 	// Held lists the changes that need approval.
 	Held(ctx context.Context) ([]Held, error)
 	// Approve sends the held changes of the given paths, or all if none is given, and returns their number.
@@ -73,8 +70,8 @@ type Daemon interface {
 	Unignore(ctx context.Context, patterns []string) (int, error)
 	// Tree lists one page of the synced paths at and below a path. It returns ErrNotFound if there are none.
 	Tree(ctx context.Context, q TreeQuery) (TreePage, error)
-	// Why returns everything that the node knows about a path, whether it is synced or not.
-	Why(ctx context.Context, path string) (Why, error)
+	// Why returns what the node knows about a path, whether it is synced or not.
+	Why(ctx context.Context, q WhyQuery) (Why, error)
 	// Check verifies the index against the folder. It calls report with each difference, periodically with its
 	// progress, and last with a summary. It stops at the first error of report.
 	Check(ctx context.Context, o CheckOptions, report func(CheckReport) error) error
@@ -83,6 +80,27 @@ type Daemon interface {
 	Events(ctx context.Context, report func(Event) error) error
 	// Audit flushes the audit log as far as possible, and returns its location.
 	Audit(ctx context.Context) (AuditPlace, error)
+	// Browse lists or searches the files for people. It returns a page of names in natural order, the directories
+	// first.
+	Browse(ctx context.Context, q BrowseQuery) (BrowsePage, error)
+	// Directory reports the states of the names in a directory, for a file manager. It reads no file, and does not wait
+	// for work in progress. It leaves out names that are ignored, not selected, or not found yet. The server adds the
+	// locks.
+	Directory(ctx context.Context, path string) (DirectoryView, error)
+	// WriteListing writes, for a dry run, what the node would publish and hold if it also ignored the patterns in
+	// exclude. The format is that of docs/dev/protocol.md. It changes nothing, and returns an error only if w fails.
+	WriteListing(ctx context.Context, w io.Writer, exclude []string) error
+	// Lost lists the versions whose content the node cannot get, sorted by path.
+	Lost(ctx context.Context) ([]LostFile, error)
+	// AcceptLost replaces the lost versions at and below the paths, or all, by the last good ones, and returns their
+	// number. With force it includes those that are only unavailable.
+	AcceptLost(ctx context.Context, paths []string, force bool) (int, error)
+	// Pinned lists the paths that a node with files on demand always has. A pin covers everything below its path.
+	Pinned(ctx context.Context) ([]string, error)
+	// Pin adds pins, and Unpin removes them. Both return the number that changed.
+	Pin(ctx context.Context, paths []string) (int, error)
+	Unpin(ctx context.Context, paths []string) (int, error)
 	Resolver
-	Pinner
+	Restorer
+	Selector
 }

@@ -29,6 +29,9 @@ func TestMain(m *testing.M) {
 
 // fake is a daemon that answers with what it holds and notes what it was asked.
 type fake struct {
+	Daemon
+	Cluster
+
 	status   Status
 	kept     []Kept
 	held     []Held
@@ -50,7 +53,7 @@ type fake struct {
 	asked []string
 }
 
-var _ Daemon = (*fake)(nil)
+func (f *fake) services() Services { return Services{Daemon: f, Cluster: f} }
 
 func (f *fake) note(format string, args ...any) {
 	f.mu.Lock()
@@ -62,7 +65,9 @@ func (f *fake) Status(context.Context) (Status, error) { return f.status, f.err 
 
 func (f *fake) CountConflicts(context.Context) (int, error) { return f.status.Conflicts, f.err }
 
-func (f *fake) Wait(ctx context.Context, path string) error {
+func (f *fake) AddStatus(*Status) {}
+
+func (f *fake) WaitStored(ctx context.Context, path string) error {
 	f.note("wait %q", path)
 	if f.block {
 		<-ctx.Done()
@@ -81,12 +86,12 @@ func (f *fake) History(_ context.Context, path string) ([]Kept, error) {
 	return f.kept, f.err
 }
 
-func (f *fake) Restore(_ context.Context, path string, at time.Time) (Kept, error) {
+func (f *fake) Restore(_ context.Context, path string, at time.Time) (Version, error) {
 	f.note("restore %q %s", path, at.UTC().Format(time.RFC3339Nano))
 	if f.err != nil {
-		return Kept{}, f.err
+		return Version{}, f.err
 	}
-	return f.kept[0], nil
+	return Version{Kept: f.kept[0]}, nil
 }
 
 func (f *fake) Held(context.Context) ([]Held, error) { return f.held, f.err }
@@ -106,8 +111,8 @@ func (f *fake) Tree(_ context.Context, q TreeQuery) (TreePage, error) {
 	return f.page, f.err
 }
 
-func (f *fake) Why(_ context.Context, path string) (Why, error) {
-	f.note("why %q", path)
+func (f *fake) Why(_ context.Context, q WhyQuery) (Why, error) {
+	f.note("why %q", q.Path)
 	return f.why, f.err
 }
 
@@ -165,7 +170,7 @@ func start(t *testing.T, socket string, f *fake) *Client {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
-	go func() { served <- Serve(ctx, ln, f, nil, nil, nil, quiet()) }()
+	go func() { served <- Serve(ctx, ln, f.services(), quiet()) }()
 	c, err := Dial(ctx, socket)
 	if err != nil {
 		t.Fatal(err)
@@ -227,7 +232,7 @@ func TestRoundTrip(t *testing.T) {
 	if got, err := c.History(ctx, "n\xc3.txt"); err != nil || !reflect.DeepEqual(got, f.kept) {
 		t.Errorf("History: got %+v, %v, want %+v", got, err, f.kept)
 	}
-	if got, err := c.Restore(ctx, "n\xc3.txt", at); err != nil || got != f.kept[0] {
+	if got, err := c.Restore(ctx, "n\xc3.txt", at); err != nil || got.Kept != f.kept[0] {
 		t.Errorf("Restore: got %+v, %v, want %+v", got, err, f.kept[0])
 	}
 	if _, err := c.Restore(ctx, "a b/&=?", time.Time{}); err != nil {
@@ -331,7 +336,7 @@ func TestServeEndsCallsInProgress(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	f := &fake{block: true}
 	served, waited := make(chan error, 1), make(chan error, 1)
-	go func() { served <- Serve(ctx, ln, f, nil, nil, nil, quiet()) }()
+	go func() { served <- Serve(ctx, ln, f.services(), quiet()) }()
 	c, err := Dial(t.Context(), socket)
 	if err != nil {
 		t.Fatal(err)
@@ -429,5 +434,15 @@ func TestLiveSocketIsRefused(t *testing.T) {
 func TestDialNobody(t *testing.T) {
 	if _, err := Dial(t.Context(), socketName(t)); !errors.Is(err, ErrNoDaemon) {
 		t.Errorf("got %v, want ErrNoDaemon", err)
+	}
+}
+
+func TestUnknownCall(t *testing.T) {
+	c := start(t, socketName(t), &fake{})
+	if _, err := c.Reload(t.Context(), nil); err == nil || !strings.HasSuffix(err.Error(), "restart it") {
+		t.Errorf("Reload without a Reloader: got %v, want the advice to restart", err)
+	}
+	if err := c.Yield(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("Yield of a node that is not temporary: got %v, want errors.ErrUnsupported", err)
 	}
 }

@@ -14,19 +14,7 @@ const (
 	routePreviewRestore        = "/v1/history/restore/preview"
 )
 
-// A FileRestorer is a [Daemon] that lists and restores deleted files, and previews restores.
-type FileRestorer interface {
-	// Deleted lists the deleted files and links below dir that some history keeps, or may keep.
-	Deleted(ctx context.Context, dir string) (DeletedFiles, error)
-	// RestoreDeleted restores those of them whose Path or Directory is in paths. It skips a file that exists again.
-	RestoreDeleted(ctx context.Context, dir string, paths []string) (Version, error)
-	// PreviewRestoreDeleted returns what RestoreDeleted would do.
-	PreviewRestoreDeleted(ctx context.Context, dir string, paths []string) (RestorePreview, error)
-	// PreviewRestore returns what Restore would do.
-	PreviewRestore(ctx context.Context, path string, at time.Time) (RestorePreview, error)
-}
-
-// DeletedFiles is the answer to [FileRestorer.Deleted].
+// DeletedFiles is the answer to [Restorer.Deleted].
 type DeletedFiles struct {
 	Files   []DeletedFile `json:"files"`             // by path
 	Unasked []string      `json:"unasked,omitempty"` // as in AllHistory
@@ -72,13 +60,12 @@ type SomePaths struct {
 	First []string `json:"first,omitempty"`
 }
 
-// Deleted calls [FileRestorer.Deleted] of the daemon.
+// Deleted calls [Restorer.Deleted] of the daemon.
 func (c *Client) Deleted(ctx context.Context, dir string) (DeletedFiles, error) {
-	all, err := get[DeletedFiles](ctx, c, routeDeleted, url.Values{"path": {dir}})
-	return all, tooOldTo("list deleted files", err)
+	return get[DeletedFiles](ctx, c, routeDeleted, url.Values{"path": {dir}})
 }
 
-func (s *server) deletedRoutes(d FileRestorer) {
+func (s *server) deletedRoutes(d Restorer) {
 	s.get(routeDeleted, with("path", d.Deleted))
 	s.post(routeRestoreDeleted, restoringDeleted(d.RestoreDeleted))
 	s.post(routePreviewRestoreDeleted, restoringDeleted(d.PreviewRestoreDeleted))

@@ -10,13 +10,6 @@ import (
 
 const routeDirectory = "/v1/directory"
 
-// A DirectoryViewer is a [Daemon] that reports the states of all names in a directory, for a file manager.
-type DirectoryViewer interface {
-	// Directory reads no file, and does not wait for work in progress. It leaves out the names that are ignored, not
-	// selected, or not found yet. The server adds the locks.
-	Directory(ctx context.Context, path string) (DirectoryView, error)
-}
-
 // A DirectoryView has the states of a directory and of the names in it.
 type DirectoryView struct {
 	Rows []DirectoryRow `json:"rows"` // in no order
@@ -54,7 +47,7 @@ type wireView struct {
 	Exact map[int][]byte `json:"names_base64,omitempty"` // the names that are not UTF-8, by the index of their row
 }
 
-// Directory implements [DirectoryViewer].
+// Directory calls [Daemon.Directory].
 func (c *Client) Directory(ctx context.Context, path string) (DirectoryView, error) {
 	v, err := get[wireView](ctx, c, routeDirectory, url.Values{"path": {path}})
 	for i := range v.Rows {
@@ -62,16 +55,16 @@ func (c *Client) Directory(ctx context.Context, path string) (DirectoryView, err
 			v.Rows[i].Name = string(name)
 		}
 	}
-	return v.DirectoryView, tooOldTo("show a directory", err)
+	return v.DirectoryView, err
 }
 
 // locksTime is how long the view of a directory waits for the list of locks.
 const locksTime = 2 * time.Second
 
-func (s *server) directoryRoute(d DirectoryViewer, l Locker) {
+func (s *server) directoryRoute(l Locker) {
 	s.get(routeDirectory, func(r *http.Request) (any, error) {
 		dir := r.Form.Get("path")
-		v, err := d.Directory(r.Context(), dir)
+		v, err := s.d.Directory(r.Context(), dir)
 		if err == nil && !v.NoLocks {
 			ctx, cancel := context.WithTimeout(r.Context(), locksTime)
 			defer cancel()

@@ -76,7 +76,7 @@ type AuditPlace struct {
 	Cause     string `json:"cause,omitempty"` // why not
 }
 
-// Audit implements [Daemon].
+// Audit calls [Daemon.Audit].
 func (c *Client) Audit(ctx context.Context) (AuditPlace, error) {
 	return post[AuditPlace](ctx, c, routeAudit, nil)
 }

@@ -196,9 +196,5 @@ func (c *Client) LockFor(ctx context.Context, q LockRequest, take func(Lock) err
 	if q.RequestID != "" { // the lock stays, for a retry
 		return l, nil
 	}
-	err = one.call(context.WithoutCancel(ctx), http.MethodPost, routeTaken, nil, nil)
-	if errors.Is(err, errNoCall) { // an older daemon revokes nothing
-		err = nil
-	}
-	return l, err
+	return l, one.call(context.WithoutCancel(ctx), http.MethodPost, routeTaken, nil, nil)
 }

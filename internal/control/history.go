@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,18 +11,45 @@ import (
 )
 
 const (
-	routeAllHistory     = "/v1/history/all"
-	routeRestoreVersion = "/v1/history/restore"
+	routeAllHistory = "/v1/history/all"
+	routeRestore    = "/v1/history/restore"
 )
 
-// tooOld is the note of a client whose daemon lacks these routes.
-const tooOld = "the running daemon is too old to ask its peers, which may keep newer versions: restart it"
+// A Restorer lists and restores earlier versions. LastVersions, LastDeleted and ConflictCopies read no more of the
+// history than they list.
+type Restorer interface {
+	// AllHistory is Daemon.History with the versions that connected peers keep.
+	AllHistory(ctx context.Context, path string) (AllHistory, error)
+	// LastVersions is AllHistory for about so many paths below dir: those whose versions came last. If it leaves
+	// out others, it lists each version under the name that it is stored by, and without Ended.
+	LastVersions(ctx context.Context, dir string, paths int) (AllHistory, error)
+	// LastDeleted is Deleted for the last deletions: at least so many, if there are. The files of a directory that were
+	// deleted together count as one, and the swap files of editors as none.
+	LastDeleted(ctx context.Context, dir string, deletions int) (DeletedFiles, error)
+	// ConflictCopies lists this node's versions of the conflict copies of a file, as History does.
+	ConflictCopies(ctx context.Context, file string) ([]Kept, error)
+	// ReadVersion writes the content of a file that AllHistory has listed to w. The version is identified by its Path,
+	// Time and Peer. The error wraps ErrNotFound if it is no longer kept.
+	ReadVersion(ctx context.Context, v Version, w io.Writer) error
+	// Restore restores the version of path from the given time, from this node's history or a peer's, and returns it.
+	// The zero time selects the newest earlier version, or for a directory its latest deletion. Replaced files go to
+	// the history. The error is a *RestoreError if any file is not restored, and ErrNotFound if there is no version.
+	Restore(ctx context.Context, path string, at time.Time) (Version, error)
+	// Deleted lists the deleted files and links below dir that some history keeps, or may keep.
+	Deleted(ctx context.Context, dir string) (DeletedFiles, error)
+	// RestoreDeleted restores those of them whose Path or Directory is in paths. It skips a file that exists again.
+	RestoreDeleted(ctx context.Context, dir string, paths []string) (Version, error)
+	// PreviewRestoreDeleted returns what RestoreDeleted would do.
+	PreviewRestoreDeleted(ctx context.Context, dir string, paths []string) (RestorePreview, error)
+	// PreviewRestore returns what Restore would do.
+	PreviewRestore(ctx context.Context, path string, at time.Time) (RestorePreview, error)
+}
 
 // HistorySize is how much the history of a node holds.
 type HistorySize struct {
 	Versions int   `json:"versions"`
-	Bytes    int64 `json:"bytes"`  // on the disk, with the history's directories, as du counts them
-	Inodes   int64 `json:"inodes"` // 0 from an earlier release
+	Bytes    int64 `json:"bytes"` // on the disk, with the history's directories, as du counts them
+	Inodes   int64 `json:"inodes"`
 }
 
 // StoreHistory is how much the history in an encrypted store holds.
@@ -79,14 +105,6 @@ type AllHistory struct {
 	More     bool      `json:"more,omitempty"`    // from LastVersions: other paths have older versions
 }
 
-// A HistoryAsker is a [Daemon] that says which versions are its peers'.
-type HistoryAsker interface {
-	// AllHistory is History with the versions that connected peers keep.
-	AllHistory(ctx context.Context, path string) (AllHistory, error)
-	// RestoreVersion is Restore, and also says where the version came from.
-	RestoreVersion(ctx context.Context, path string, at time.Time) (Version, error)
-}
-
 // A RestoreError lists what a restore could not bring back. It survives the socket.
 type RestoreError struct {
 	Restored int       `json:"restored"` // how many files and links did come back
@@ -108,14 +126,9 @@ func (e *RestoreError) Error() string {
 // Is implements errors.Is.
 func (e *RestoreError) Is(target error) bool { return e.NotKept && target == ErrNotFound }
 
-// AllHistory implements [HistoryAsker]. A daemon of an earlier release lists only its own versions.
-func (c *Client) AllHistory(ctx context.Context, path string) (all AllHistory, err error) {
-	err = c.call(ctx, http.MethodGet, routeAllHistory, url.Values{"path": {path}}, &all)
-	if errors.Is(err, errNoCall) {
-		all, err = c.OwnHistory(ctx, path)
-		all.Unasked = []string{tooOld}
-	}
-	return all, err
+// AllHistory calls [Restorer.AllHistory].
+func (c *Client) AllHistory(ctx context.Context, path string) (AllHistory, error) {
+	return get[AllHistory](ctx, c, routeAllHistory, url.Values{"path": {path}})
 }
 
 // OwnHistory is History in the form of AllHistory.
@@ -124,18 +137,17 @@ func (c *Client) OwnHistory(ctx context.Context, path string) (own AllHistory, e
 	return own, err
 }
 
-// RestoreVersion implements [HistoryAsker].
-func (c *Client) RestoreVersion(ctx context.Context, path string, at time.Time) (v Version, err error) {
-	v, err = post[Version](ctx, c, routeRestoreVersion, restoreForm(path, at))
-	if errors.Is(err, errNoCall) {
-		v.Note = tooOld
-		v.Kept, err = c.Restore(ctx, path, at)
+// Restore calls [Restorer.Restore].
+func (c *Client) Restore(ctx context.Context, path string, at time.Time) (Version, error) {
+	form := url.Values{"path": {path}}
+	if !at.IsZero() {
+		form.Set("at", at.Format(time.RFC3339Nano))
 	}
-	return v, err
+	return post[Version](ctx, c, routeRestore, form)
 }
 
-func (s *server) historyRoutes(d HistoryAsker) {
-	s.post(routeRestoreVersion, restoring(d.RestoreVersion))
+func (s *server) historyRoutes(d Restorer) {
+	s.post(routeRestore, restoring(d.Restore))
 	s.get(routeAllHistory, func(r *http.Request) (any, error) {
 		all, err := d.AllHistory(r.Context(), r.Form.Get("path"))
 		all.Versions = notNil(all.Versions)
@@ -145,28 +157,17 @@ func (s *server) historyRoutes(d HistoryAsker) {
 
 const routeVersionContent = "/v1/history/content"
 
-// MaxVersionRead is the size in bytes of the largest version that the web page holds in memory. A
-// [VersionReader] streams versions of any size, except in earlier releases.
+// MaxVersionRead is the size in bytes of the largest version that the web page holds in memory.
+// [Restorer.ReadVersion] streams versions of any size.
 const MaxVersionRead = 32 << 20
 
-// A VersionReader is a [Daemon] that can show an earlier version without restoring it.
-type VersionReader interface {
-	// ReadVersion writes the content of a file that AllHistory has listed to w. The version is identified by its Path,
-	// Time and Peer. The error wraps ErrNotFound if it is no longer kept.
-	ReadVersion(ctx context.Context, v Version, w io.Writer) error
-}
-
-// ReadVersion implements [VersionReader].
+// ReadVersion calls [Restorer.ReadVersion].
 func (c *Client) ReadVersion(ctx context.Context, v Version, w io.Writer) error {
 	form := url.Values{"path": {v.Path}, "at": {v.Time.Format(time.RFC3339Nano)}, "peer": {v.Peer}}
-	err := c.copyFrom(ctx, http.MethodGet, routeVersionContent, form, w)
-	if errors.Is(err, errNoCall) {
-		return errors.New("the running daemon is too old to show earlier versions: restart it")
-	}
-	return err
+	return c.copyFrom(ctx, http.MethodGet, routeVersionContent, form, w)
 }
 
-func (s *server) versionRoute(d VersionReader) {
+func (s *server) versionRoute(d Restorer) {
 	s.mux.HandleFunc("GET "+routeVersionContent, func(w http.ResponseWriter, r *http.Request) {
 		s.bytes(func(ctx context.Context, path string, w io.Writer) error {
 			q := r.URL.Query()

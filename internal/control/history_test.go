@@ -23,7 +23,4 @@ func TestRestoreErrorSurvives(t *testing.T) {
 	if _, err := c.Restore(t.Context(), "d", time.Time{}); !reflect.DeepEqual(err, error(sent)) || !errors.Is(err, ErrNotFound) {
 		t.Errorf("got %#v, want %#v, which is ErrNotFound", err, sent)
 	}
-	if all, err := c.AllHistory(t.Context(), ""); len(all.Unasked) != 1 || err == nil {
-		t.Errorf("history of a daemon that asks no peers: got %+v, %v, want a note, and its own answer", all, err)
-	}
 }

@@ -21,8 +21,6 @@ type TreeQuery struct {
 	Depth   int    // levels below Path; 0: all
 	Deleted bool   // list tombstones too
 	Limit   int    // entries; 0 or more than MaxTreePage: MaxTreePage
-
-	Versions bool // fill in TreeEntry.Version
 }
 
 // A TreePage is a page of a tree. Between two pages the tree may change.
@@ -41,8 +39,13 @@ type TreeEntry struct {
 	Hash   string     `json:"hash,omitempty"`   // of a file's content
 	Target string     `json:"target,omitempty"` // of a symlink
 	Below  *Roots     `json:"below,omitempty"`  // for a directory, the hashes of its contents
+}
 
-	Version string `json:"version,omitempty"` // its encoded version vector in base64, if the query asks for that
+// A WhyQuery asks about a path. Its options leave out the parts of the answer that take time.
+type WhyQuery struct {
+	Path    string
+	Local   bool // do not ask the peers whether they store the path; PeerHas.Knows is still set
+	NoCount bool // do not count the versions in the history, which lists a directory of it
 }
 
 // Why is everything that a node knows about a path.
@@ -169,52 +172,16 @@ type CheckSummary struct {
 	Repaired    int   `json:"mended"`
 }
 
-// Tree implements [Daemon].
+// Tree calls [Daemon.Tree].
 func (c *Client) Tree(ctx context.Context, q TreeQuery) (TreePage, error) {
 	form := url.Values{"path": {q.Path}, "after": {q.After}, "depth": {strconv.Itoa(q.Depth)}, "limit": {strconv.Itoa(q.Limit)},
-		"deleted": {strconv.FormatBool(q.Deleted)}, "versions": {strconv.FormatBool(q.Versions)}}
+		"deleted": {strconv.FormatBool(q.Deleted)}}
 	return get[TreePage](ctx, c, routeTree, form)
 }
 
-// Why implements [Daemon].
-func (c *Client) Why(ctx context.Context, path string) (Why, error) {
-	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}})
-}
-
-// A LocalExplainer is a Daemon that can explain a path without asking its peers.
-type LocalExplainer interface {
-	// WhyLocal is like Why, but does not find out which nodes store the path. PeerHas.Knows is still set.
-	WhyLocal(ctx context.Context, path string) (Why, error)
-}
-
-// WhyLocal calls [LocalExplainer.WhyLocal] if d has it, and otherwise Why.
-func WhyLocal(ctx context.Context, d Daemon, path string) (Why, error) {
-	if local, ok := d.(LocalExplainer); ok {
-		return local.WhyLocal(ctx, path)
-	}
-	return d.Why(ctx, path)
-}
-
-// WhyLocal implements [LocalExplainer].
-func (c *Client) WhyLocal(ctx context.Context, path string) (Why, error) {
-	return get[Why](ctx, c, routeWhy, url.Values{"path": {path}, "local": {"true"}})
-}
-
-// A WhyQuery asks for a part of what Why returns.
-type WhyQuery struct {
-	Path  string
-	Local bool // as for WhyLocal
-	Kept  bool // count the versions in the history, which lists a directory of it
-}
-
-// An Explainer is a Daemon that can leave out the parts of Why that a caller does not need.
-type Explainer interface {
-	Explain(ctx context.Context, q WhyQuery) (Why, error)
-}
-
-// Explain implements [Explainer]. A daemon of an earlier release always counts the versions.
-func (c *Client) Explain(ctx context.Context, q WhyQuery) (Why, error) {
-	form := url.Values{"path": {q.Path}, "local": {strconv.FormatBool(q.Local)}, "kept": {strconv.FormatBool(q.Kept)}}
+// Why calls [Daemon.Why].
+func (c *Client) Why(ctx context.Context, q WhyQuery) (Why, error) {
+	form := url.Values{"path": {q.Path}, "local": {strconv.FormatBool(q.Local)}, "kept": {strconv.FormatBool(!q.NoCount)}}
 	return get[Why](ctx, c, routeWhy, form)
 }
 
@@ -224,7 +191,7 @@ type checkLine struct {
 	Failure *failure `json:"failure,omitempty"`
 }
 
-// Check implements [Daemon].
+// Check calls [Daemon.Check].
 func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckReport) error) error {
 	form := url.Values{"read": {strconv.FormatBool(o.Read)}, "repair": {strconv.FormatBool(o.Repair)}}
 	resp, err := c.send(ctx, http.MethodPost, routeCheck, form)
@@ -255,7 +222,6 @@ func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckRep
 // tree takes "path", "after", "depth", "limit" and "deleted".
 func (s *server) tree(r *http.Request) (any, error) {
 	q := TreeQuery{Path: r.Form.Get("path"), After: r.Form.Get("after"), Deleted: r.Form.Get("deleted") == "true"}
-	q.Versions = r.Form.Get("versions") == "true"
 	var err error
 	if q.Depth, err = formNumber(r.Form, "depth", 0); err != nil {
 		return nil, err
@@ -269,17 +235,9 @@ func (s *server) tree(r *http.Request) (any, error) {
 }
 
 // why takes "path", "local" and "kept".
-func (s *server) why(r *http.Request) (_ any, err error) {
-	q := WhyQuery{Path: r.Form.Get("path"), Local: r.Form.Get("local") == "true", Kept: r.Form.Get("kept") != "false"}
-	var w Why
-	switch d, ok := s.d.(Explainer); {
-	case ok:
-		w, err = d.Explain(r.Context(), q)
-	case q.Local:
-		w, err = WhyLocal(r.Context(), s.d, q.Path)
-	default:
-		w, err = s.d.Why(r.Context(), q.Path)
-	}
+func (s *server) why(r *http.Request) (any, error) {
+	q := WhyQuery{Path: r.Form.Get("path"), Local: r.Form.Get("local") == "true", NoCount: r.Form.Get("kept") == "false"}
+	w, err := s.d.Why(r.Context(), q)
 	w.Incoming, w.Peers = notNil(w.Incoming), notNil(w.Peers)
 	return w, err
 }

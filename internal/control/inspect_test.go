@@ -36,7 +36,7 @@ func TestInspectRoundTrip(t *testing.T) {
 	if got, err := c.Tree(t.Context(), q); err != nil || !reflect.DeepEqual(got, f.page) {
 		t.Errorf("Tree: got %+v, %v\nwant %+v", got, err, f.page)
 	}
-	if got, err := c.Why(t.Context(), "b\xfe"); err != nil || !reflect.DeepEqual(got, f.why) {
+	if got, err := c.Why(t.Context(), WhyQuery{Path: "b\xfe"}); err != nil || !reflect.DeepEqual(got, f.why) {
 		t.Errorf("Why: got %+v, %v\nwant %+v", got, err, f.why)
 	}
 	var got []CheckReport

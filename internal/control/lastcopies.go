@@ -26,15 +26,9 @@ type Place struct {
 	Files int    `json:"files"`
 }
 
-// A CopyFinder is a Cluster that can tell what the removal of a member would cost.
-type CopyFinder interface {
-	// LastCopies asks the connected members. node is as for Forget, or "" for this node.
-	LastCopies(ctx context.Context, node string) (LastCopies, error)
-}
-
 const routeLastCopies = "/v1/members/last-copies"
 
-// LastCopies implements [CopyFinder].
+// LastCopies calls [Cluster.LastCopies].
 func (c *Client) LastCopies(ctx context.Context, node string) (LastCopies, error) {
 	return get[LastCopies](ctx, c, routeLastCopies, url.Values{"node": {node}})
 }

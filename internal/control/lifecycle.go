@@ -3,28 +3,42 @@ package control
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 )
 
 // The calls by which one process changes what another does with a folder.
 const (
+	routeStop   = "/v1/stop"
 	routeYield  = "/v1/yield"
 	routeReload = "/v1/reload"
 )
 
-// A Yielder is a Cluster whose node is temporary: it runs only for a pass, a login or a command.
-type Yielder interface {
+// A Process is what runs a node. A daemon has a Reloader and Mount. A temporary node, which runs only for a pass, a
+// login or a command, has Yield instead.
+type Process struct {
+	// Stop begins a clean shutdown. The channel is closed when the folder is released.
+	Stop func() (stopped <-chan struct{})
 	// Yield stops the node, so that a daemon can claim the folder.
-	Yield()
+	Yield    func()
+	Reloader Reloader
+	// Mount returns where the folder is mounted, or "", and the errors that programs got there.
+	Mount   func() (at string, errs []Problem)
+	Hosted  bool   // the node shares its process with other folders
+	LogFile string // "" unless the log goes to a file of its own
 }
 
-// Yield calls [Yielder.Yield]. It returns errors.ErrUnsupported if the node is not temporary.
+// Yield calls [Process.Yield]. It returns errors.ErrUnsupported if the node is not temporary.
 func (c *Client) Yield(ctx context.Context) error {
-	return unsupportedIfUnknown(c.call(ctx, http.MethodPost, routeYield, nil, nil))
+	err := c.call(ctx, http.MethodPost, routeYield, nil, nil)
+	if errors.Is(err, errNoCall) {
+		return errors.ErrUnsupported
+	}
+	return err
 }
 
-// A Reloader is a Cluster whose daemon follows the folder's configuration.
+// A Reloader has a daemon follow the folder's configuration.
 type Reloader interface {
 	// Reload applies the configuration. The given keys apply even if the daemon was started with a flag for them. If
 	// it has to reopen its node for that, it begins to do so, and returns true.
@@ -33,71 +47,66 @@ type Reloader interface {
 	Pending() (keys []string, err error)
 }
 
-// A Guest is a Cluster whose node may share its process with other folders.
-type Guest interface {
-	// Hosted reports whether it does.
-	Hosted() bool
-}
-
-// A FileLogger is a Cluster whose daemon may log to a file.
-type FileLogger interface {
-	// LogFile returns the file's path, or "".
-	LogFile() string
-}
-
-// A mounter is a Cluster whose daemon may have a mount.
-type mounter interface {
-	MountStatus() (at string, errs []Problem)
-}
-
 // reloaded is the answer to Reload.
 type reloaded struct {
 	Reopens bool `json:"reopens"`
 }
 
-// Reload calls [Reloader.Reload]. It returns errors.ErrUnsupported if the node is temporary, or of an earlier release.
+// Reload calls [Reloader.Reload].
 func (c *Client) Reload(ctx context.Context, keys []string) (reopens bool, err error) {
 	a, err := post[reloaded](ctx, c, routeReload, url.Values{"key": keys})
-	return a.Reopens, unsupportedIfUnknown(err)
+	return a.Reopens, err
 }
 
-func unsupportedIfUnknown(err error) error {
-	if errors.Is(err, errNoCall) {
-		return errors.ErrUnsupported
-	}
-	return err
+// Stop stops the daemon as SIGTERM does, and waits until it has released the folder.
+func (c *Client) Stop(ctx context.Context) error {
+	return c.copyFrom(ctx, http.MethodPost, routeStop, nil, io.Discard)
 }
 
-func (s *server) lifecycleRoutes() {
-	if y, ok := s.c.(Yielder); ok {
+func (s *server) processRoutes(p Process) {
+	s.stopRoute(p.Stop)
+	if p.Yield != nil {
 		s.post(routeYield, func(*http.Request) (any, error) {
-			y.Yield()
+			p.Yield()
 			return struct{}{}, nil
 		})
 	}
-	if l, ok := s.c.(Reloader); ok {
+	if p.Reloader != nil {
 		s.post(routeReload, func(r *http.Request) (any, error) {
-			reopens, err := l.Reload(r.Context(), r.Form["key"])
+			reopens, err := p.Reloader.Reload(r.Context(), r.Form["key"])
 			return reloaded{reopens}, err
 		})
 	}
 }
 
-// addLifecycle adds to a status whether the node is temporary or hosted, and which settings wait.
-func (s *server) addLifecycle(st *Status) {
-	_, st.Temporary = s.c.(Yielder)
-	if g, ok := s.c.(Guest); ok {
-		st.Hosted = g.Hosted()
+// stopRoute adds the call that stops the daemon. Its answer has no body, and ends when the daemon has stopped. The
+// handler takes over the connection, because the server itself closes earlier.
+func (s *server) stopRoute(stop func() <-chan struct{}) {
+	s.mux.HandleFunc("POST "+routeStop, func(w http.ResponseWriter, r *http.Request) {
+		conn, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		defer conn.Close()
+		if c := clientOf(r.Context()); c != nil {
+			c.served.Done() // the server must not wait for this connection, which outlasts it
+			c.served = nil
+		}
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n") // stop even if the client has gone
+		<-stop()
+	})
+}
+
+// addStatus adds to a status how the node runs, and which settings wait.
+func (p Process) addStatus(st *Status) {
+	st.Temporary, st.Hosted, st.LogFile = p.Yield != nil, p.Hosted, p.LogFile
+	if p.Mount != nil {
+		st.Mount, st.MountErrors = p.Mount()
 	}
-	if l, ok := s.c.(FileLogger); ok {
-		st.LogFile = l.LogFile()
-	}
-	if m, ok := s.c.(mounter); ok {
-		st.Mount, st.MountErrors = m.MountStatus()
-	}
-	if l, ok := s.c.(Reloader); ok {
+	if p.Reloader != nil {
 		var err error
-		if st.Restart, err = l.Pending(); err != nil {
+		if st.Restart, err = p.Reloader.Pending(); err != nil {
 			st.ConfigError = err.Error()
 		}
 	}

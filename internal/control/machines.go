@@ -7,9 +7,3 @@ type StillShared struct {
 	Operand   string   `json:"operand"` // names it in a command line
 	Folders   []string `json:"folders"` // their paths here
 }
-
-// A MachineNamer is a Cluster that knows the machines of its peers.
-type MachineNamer interface {
-	// NameMachines sets the fields of a status and its peers that are about machines.
-	NameMachines(*Status)
-}

@@ -3,18 +3,21 @@ package control
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"time"
 )
 
-// Cluster is a node's API for the folder's members. A node is named by its ID, the start of its ID, or its name. The
-// error is ErrNotFound if none matches, and ErrBadArgument if several do.
+// Cluster is a node's API for the folder's members, and the ways to reach them. A node is named by its ID, the start of
+// its ID, or its name. The error is ErrNotFound if none matches, and ErrBadArgument if several do.
 type Cluster interface {
 	// Members lists the members, this node first, and the forgotten ones last.
 	Members(ctx context.Context) ([]Member, error)
 	// Invite creates a code with which one machine can join within ttl. It invalidates any earlier code.
 	Invite(ctx context.Context, ttl time.Duration) (Invitation, error)
+	// InviteGuest is Invite for a code that admits a guest, which may only read the folder.
+	InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error)
 	// CancelInvitation cancels the open invitation, and reports whether there was one.
 	CancelInvitation(ctx context.Context) (bool, error)
 	// Forget removes a member permanently, and returns it.
@@ -25,6 +28,23 @@ type Cluster interface {
 	Trust(ctx context.Context, keys string) ([]Member, error)
 	// Leave removes this node from the members, and notifies the others.
 	Leave(ctx context.Context) error
+	// LastCopies asks the connected members what they would lack without a node, or with "" without this one.
+	LastCopies(ctx context.Context, node string) (LastCopies, error)
+	// UseRelay connects to the relay at an address, and remembers it. If that fails, nothing changes. The address
+	// "off" stops the use of a relay.
+	UseRelay(ctx context.Context, address string) error
+	// RefreshOffers has the node act on the user's stored offers now, rather than within a few seconds.
+	RefreshOffers() error
+	// TakeConnection prepares to serve c. It returns the function that gets the caller's connection, and must close it.
+	// The error is ErrNotFound if this is another node, or one that does not listen on that address.
+	TakeConnection(c Connection) (func(net.Conn), error)
+	// CarryConnection likewise prepares to pass a connection to the machine of a peer that has offered a folder. The
+	// error is ErrNotFound if the peer is not connected.
+	CarryConnection(ctx context.Context, peer string) (func(net.Conn), error)
+	// AddStatus adds the relay, the offers, the open invitation, the port and the machines' names to a status.
+	AddStatus(*Status)
+	Syncer
+	StoreUser
 }
 
 // Member is a current or forgotten member of the cluster, or a guest.
@@ -67,18 +87,6 @@ type Invitation struct {
 	RelayError string `json:"relay_error,omitempty"`
 }
 
-// An Inviter is a Cluster that reports its open invitation.
-type Inviter interface {
-	// InvitedUntil returns when the code expires, or the zero time if none is valid.
-	InvitedUntil() time.Time
-}
-
-// A GuestInviter is a Cluster that can admit guests, which may only read the folder.
-type GuestInviter interface {
-	// InviteGuest is Invite for a code that admits a guest.
-	InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error)
-}
-
 const (
 	routeMembers     = "/v1/members"
 	routeForget      = "/v1/members/forget"
@@ -86,7 +94,7 @@ const (
 	routeTrust       = "/v1/members/trust"
 	routeLeave       = "/v1/leave"
 	routeInvite      = "/v1/invite"
-	routeInviteGuest = "/v1/invite/read-only" // a daemon of an earlier release would ignore a parameter
+	routeInviteGuest = "/v1/invite/read-only" // a daemon without guests would ignore a parameter, and admit a member
 	routeCancel      = "/v1/invite/cancel"
 )
 
@@ -110,16 +118,12 @@ func withTTL(invite func(context.Context, time.Duration) (Invitation, error)) fu
 func (s *server) clusterRoutes(c Cluster) {
 	s.get(routeMembers, without(c.Members))
 	s.post(routeInvite, withTTL(c.Invite))
-	if g, ok := c.(GuestInviter); ok {
-		s.post(routeInviteGuest, withTTL(g.InviteGuest))
-	}
+	s.post(routeInviteGuest, withTTL(c.InviteGuest))
 	s.post(routeCancel, func(r *http.Request) (any, error) {
 		there, err := c.CancelInvitation(r.Context())
 		return cancelled{there}, err
 	})
-	if f, ok := c.(CopyFinder); ok {
-		s.get(routeLastCopies, with("node", f.LastCopies))
-	}
+	s.get(routeLastCopies, with("node", c.LastCopies))
 	s.post(routeForget, with("node", c.Forget))
 	s.post(routeRename, func(r *http.Request) (any, error) {
 		return c.Rename(r.Context(), r.Form.Get("node"), r.Form.Get("name"))
@@ -128,47 +132,50 @@ func (s *server) clusterRoutes(c Cluster) {
 	s.post(routeLeave, func(r *http.Request) (any, error) {
 		return struct{}{}, c.Leave(r.Context())
 	})
+	s.post(routeRelay, acting("address", c.UseRelay))
+	s.post(routeRefreshOffers, func(*http.Request) (any, error) { return struct{}{}, c.RefreshOffers() })
+	s.syncRoute(c)
+	s.connectRoutes(c)
+	s.storeRoutes(c)
 }
 
-var _ Cluster = (*Client)(nil)
-
-// Members implements [Cluster].
+// Members calls [Cluster.Members].
 func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	return get[[]Member](ctx, c, routeMembers, nil)
 }
 
-// Invite implements [Cluster].
+// Invite calls [Cluster.Invite].
 func (c *Client) Invite(ctx context.Context, ttl time.Duration) (Invitation, error) {
 	return post[Invitation](ctx, c, routeInvite, url.Values{"ttl": {ttl.String()}})
 }
 
-// InviteGuest implements [GuestInviter].
+// InviteGuest calls [Cluster.InviteGuest].
 func (c *Client) InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error) {
 	return post[Invitation](ctx, c, routeInviteGuest, url.Values{"ttl": {ttl.String()}})
 }
 
-// CancelInvitation implements [Cluster].
+// CancelInvitation calls [Cluster.CancelInvitation].
 func (c *Client) CancelInvitation(ctx context.Context) (bool, error) {
 	a, err := post[cancelled](ctx, c, routeCancel, nil)
 	return a.Cancelled, err
 }
 
-// Forget implements [Cluster].
+// Forget calls [Cluster.Forget].
 func (c *Client) Forget(ctx context.Context, node string) (Member, error) {
 	return post[Member](ctx, c, routeForget, url.Values{"node": {node}})
 }
 
-// Rename implements [Cluster].
+// Rename calls [Cluster.Rename].
 func (c *Client) Rename(ctx context.Context, node, name string) (Member, error) {
 	return post[Member](ctx, c, routeRename, url.Values{"node": {node}, "name": {name}})
 }
 
-// Trust implements [Cluster].
+// Trust calls [Cluster.Trust].
 func (c *Client) Trust(ctx context.Context, keys string) ([]Member, error) {
 	return post[[]Member](ctx, c, routeTrust, url.Values{"keys": {keys}})
 }
 
-// Leave implements [Cluster].
+// Leave calls [Cluster.Leave].
 func (c *Client) Leave(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, routeLeave, nil, nil)
 }

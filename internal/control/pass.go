@@ -1,5 +1,34 @@
 package control
 
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+const routeSync = "/v1/sync"
+
+// A Syncer can make one pass: sync with its peers once, in both directions.
+type Syncer interface {
+	// Sync returns when each peer is in sync or was given up. With addresses, it connects to these and waits only for
+	// them. At the deadline of ctx it gives up the rest, and returns the result without an error.
+	Sync(ctx context.Context, addresses []string) ([]PeerSync, error)
+}
+
+// A PeerSync is the result of a pass for one peer.
+type PeerSync struct {
+	Name    string `json:"name"` // "" if it was never reached
+	Address string `json:"address"`
+	InSync  bool   `json:"in_sync"`
+	Cause   string `json:"cause,omitempty"` // why it is not in sync
+	// Optional is set for a peer that is not connected and that this node cannot dial.
+	Optional bool `json:"optional,omitempty"`
+	// Details is nil if the peer was never reached. Files can differ although InSync is set: what the modes, the rules
+	// and the disks leave out is no failure.
+	Details *PassDetails `json:"details,omitempty"`
+}
+
 // PassDetails say what a pass has left different on its two sides, and what it has merged.
 type PassDetails struct {
 	Here  *PassSide `json:"here"`
@@ -64,4 +93,28 @@ func (s *PassSide) Shorten(n int) {
 	s.MergedMore += max(0, len(s.Merged)-n)
 	s.Differences = notNil(s.Differences[:min(n, len(s.Differences))])
 	s.Merged = notNil(s.Merged[:min(n, len(s.Merged))])
+}
+
+// syncRoute adds the call of a Syncer. It takes "peer", any number of times, and "timeout" (a Go duration).
+func (s *server) syncRoute(y Syncer) {
+	s.post(routeSync, func(r *http.Request) (any, error) {
+		ctx := r.Context()
+		if d, err := time.ParseDuration(r.Form.Get("timeout")); err == nil {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, d)
+			defer cancel()
+		}
+		return y.Sync(ctx, r.Form["peer"])
+	})
+}
+
+// syncGrace is how long after the deadline a client waits for the result of a pass.
+const syncGrace = 5 * time.Second
+
+// Sync implements [Syncer].
+func (c *Client) Sync(ctx context.Context, addresses []string) ([]PeerSync, error) {
+	form := url.Values{"peer": addresses}
+	ctx, cancel := passDeadline(ctx, form, syncGrace)
+	defer cancel()
+	return post[[]PeerSync](ctx, c, routeSync, form)
 }

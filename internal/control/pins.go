@@ -5,15 +5,6 @@ import (
 	"net/url"
 )
 
-// A Pinner is a daemon that downloads files on demand. Pinned paths are always on its disk.
-type Pinner interface {
-	// Pinned lists the pinned paths. A pin covers everything below its path.
-	Pinned(ctx context.Context) ([]string, error)
-	// Pin adds pins, and Unpin removes them. Both return the number that changed.
-	Pin(ctx context.Context, paths []string) (int, error)
-	Unpin(ctx context.Context, paths []string) (int, error)
-}
-
 const (
 	routePinned = "/v1/pins"
 	routePin    = "/v1/pins/add"
@@ -31,23 +22,23 @@ type OnDemand struct {
 	HistoryBytes int64 `json:"history_bytes"` // of the versions in the history that count as cache
 }
 
-func (s *server) pinRoutes(p Pinner) {
+func (s *server) pinRoutes(p Daemon) {
 	s.get(routePinned, without(p.Pinned))
 	s.post(routePin, counting("path", p.Pin))
 	s.post(routeUnpin, counting("path", p.Unpin))
 }
 
-// Pinned implements [Pinner].
+// Pinned calls [Daemon.Pinned].
 func (c *Client) Pinned(ctx context.Context) ([]string, error) {
 	return get[[]string](ctx, c, routePinned, nil)
 }
 
-// Pin implements [Pinner].
+// Pin calls [Daemon.Pin].
 func (c *Client) Pin(ctx context.Context, paths []string) (int, error) {
 	return c.count(ctx, routePin, url.Values{"path": paths})
 }
 
-// Unpin implements [Pinner].
+// Unpin calls [Daemon.Unpin].
 func (c *Client) Unpin(ctx context.Context, paths []string) (int, error) {
 	return c.count(ctx, routeUnpin, url.Values{"path": paths})
 }

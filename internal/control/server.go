@@ -22,21 +22,28 @@ const (
 	endTimeout = 300 * time.Millisecond
 )
 
-// Serve serves the control API and the HTTP API on ln until ctx is done, and closes ln. c, l and f may be nil. Calls in
-// progress are cancelled with ctx. It returns nil after ctx is done, or else the error that stopped it.
-func Serve(ctx context.Context, ln net.Listener, d Daemon, c Cluster, l Locker, f Files, log *slog.Logger) error {
-	if l == nil {
-		l = noLocks{}
+// Services are what a control socket serves.
+type Services struct {
+	Daemon  Daemon
+	Cluster Cluster
+	Locker  Locker // nil if the node has no locks
+	Files   Files
+	Process Process
+}
+
+// Serve serves the control API and the HTTP API on ln until ctx is done, and closes ln. Calls in progress are cancelled
+// with ctx. It returns nil after ctx is done, or else the error that stopped it.
+func Serve(ctx context.Context, ln net.Listener, of Services, log *slog.Logger) error {
+	if of.Locker == nil {
+		of.Locker = noLocks{}
 	}
-	s := &server{d: d, c: c, log: log, mux: http.NewServeMux()}
+	s := &server{d: of.Daemon, c: of.Cluster, p: of.Process, log: log, mux: http.NewServeMux()}
 	s.routes()
-	s.lockRoutes(l)
-	if d, ok := d.(DirectoryViewer); ok {
-		s.directoryRoute(d, l)
-	}
+	s.lockRoutes(of.Locker)
+	s.directoryRoute(of.Locker)
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", s.mux)
-	scripts := &rest{d: d, l: l, f: f, log: log}
+	scripts := &rest{d: of.Daemon, l: of.Locker, f: of.Files, log: log}
 	if err := serve(ctx, ln, scripts.handler(mux), log); err != nil {
 		return fmt.Errorf("serve the control socket: %w", err)
 	}
@@ -78,7 +85,8 @@ func RunServer(ctx context.Context, ln net.Listener, hs *http.Server) error {
 
 type server struct {
 	d   Daemon
-	c   Cluster // nil: none
+	c   Cluster
+	p   Process
 	log *slog.Logger
 	mux *http.ServeMux
 }
@@ -93,7 +101,6 @@ func (s *server) routes() {
 	s.get(routeStatus, s.status)
 	s.post(routeWait, s.wait)
 	s.get(routeHistory, with("path", s.d.History))
-	s.post(routeRestore, restoring(s.d.Restore))
 	s.get(routeHeld, without(s.d.Held))
 	s.post(routeApprove, counting("path", s.d.Approve))
 	s.post(routeRevert, counting("path", s.d.Revert))
@@ -109,53 +116,16 @@ func (s *server) routes() {
 	s.post(routeUnignore, counting("pattern", s.d.Unignore))
 	s.resolverRoutes(s.d)
 	s.pinRoutes(s.d)
-	if d, ok := s.d.(LossKeeper); ok {
-		s.lostRoutes(d)
-	}
-	if d, ok := s.d.(Selector); ok {
-		s.selectionRoutes(d)
-	}
-	if d, ok := s.d.(HistoryAsker); ok {
-		s.historyRoutes(d)
-	}
-	if d, ok := s.d.(FileRestorer); ok {
-		s.deletedRoutes(d)
-	}
-	if d, ok := s.d.(HistoryBrowser); ok {
-		s.historyBrowserRoutes(d)
-	}
-	if d, ok := s.d.(Browser); ok {
-		s.browseRoute(d)
-	}
-	if d, ok := s.d.(VersionReader); ok {
-		s.versionRoute(d)
-	}
-	if s.c != nil {
-		s.clusterRoutes(s.c)
-	}
-	if u, ok := s.c.(RelayUser); ok {
-		s.post(routeRelay, acting("address", u.UseRelay))
-	}
-	if stopper, ok := s.c.(Stopper); ok {
-		s.stopRoute(stopper)
-	}
-	if configurer, ok := s.c.(Configurer); ok {
-		s.settingsRoute(configurer)
-	}
-	if offerer, ok := s.c.(Offerer); ok {
-		s.post(routeRefreshOffers, func(*http.Request) (any, error) { return struct{}{}, offerer.RefreshOffers() })
-	}
-	if syncer, ok := s.c.(Syncer); ok {
-		s.syncRoute(syncer)
-	}
-	if connector, ok := s.c.(Connector); ok {
-		s.connectRoutes(connector)
-	}
-	if u, ok := s.c.(StoreUser); ok {
-		s.storeRoutes(u)
-	}
-	s.lifecycleRoutes()
-	s.listingRoute()
+	s.lostRoutes(s.d)
+	s.selectionRoutes(s.d)
+	s.historyRoutes(s.d)
+	s.deletedRoutes(s.d)
+	s.historyBrowserRoutes(s.d)
+	s.versionRoute(s.d)
+	s.browseRoute(s.d)
+	s.listingRoute(s.d)
+	s.clusterRoutes(s.c)
+	s.processRoutes(s.p)
 }
 
 // answer returns the handler of a call. It limits and parses the request, and writes the result or the error.
@@ -192,27 +162,11 @@ func (s *server) status(r *http.Request) (any, error) {
 	if err == nil {
 		st.Conflicts, err = s.d.CountConflicts(r.Context())
 	}
-	if u, ok := s.c.(RelayUser); ok {
-		st.Relay = u.Relay()
-	}
-	if offerer, ok := s.c.(Offerer); ok {
-		st.Offers = offerer.Offers()
-	}
-	if inviter, ok := s.c.(Inviter); ok {
-		if until := inviter.InvitedUntil(); !until.IsZero() {
-			st.InvitedUntil = &until
-		}
-	}
-	if namer, ok := s.c.(MachineNamer); ok {
-		namer.NameMachines(&st)
-	}
-	if connector, ok := s.c.(Connector); ok {
-		st.SharedPort = connector.SharesPort()
-	}
+	s.c.AddStatus(&st)
 	if st.State == "forgotten" {
 		st.Locks = "" // nothing syncs, with or without them
 	}
-	s.addLifecycle(&st)
+	s.p.addStatus(&st)
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)
 	return st, err
@@ -231,10 +185,7 @@ func (s *server) wait(r *http.Request) (any, error) {
 		ctx, cancel = context.WithTimeout(ctx, d)
 		defer cancel()
 	}
-	wait := s.d.Wait
-	if u, ok := s.c.(StoreUser); ok {
-		wait = u.WaitStored
-	}
+	wait := s.c.WaitStored
 	if r.Form.Get("majority") == "true" {
 		wait = s.d.WaitMajority
 	}

@@ -122,7 +122,7 @@ type StoreCheck struct {
 	Problems []StoreProblem `json:"problems"`
 }
 
-// A StoreUser is a Cluster whose folder can have an encrypted store. A method that needs one returns ErrNotFound if
+// A StoreUser is a node's API for its folder's encrypted store. A method that needs one returns ErrNotFound if
 // there is none.
 type StoreUser interface {
 	// Store describes the store. A node that is not syncing with it reads the heads first.
@@ -136,6 +136,8 @@ type StoreUser interface {
 	JoinStore(ctx context.Context, a StoreAccess, merge bool) (StoreJoin, error)
 	// SyncStore returns when the changes in the store are applied here, and this folder's are stored.
 	SyncStore(ctx context.Context) error
+	// FlushStore prepares for a stop: it uploads for a few seconds, small changes first, and then describes the store.
+	FlushStore(ctx context.Context) (Store, error)
 	// CheckStore reads and verifies every object.
 	CheckStore(ctx context.Context) (StoreCheck, error)
 	// ResumeStore keeps a store that has stopped because one of its writers was removed.
@@ -144,12 +146,6 @@ type StoreUser interface {
 	RemoveStore(ctx context.Context) error
 	// WaitStored is Daemon.Wait, followed by SyncStore if the node uses a store. Then no peer needs to be connected.
 	WaitStored(ctx context.Context, path string) error
-}
-
-// A StoreFlusher is a StoreUser that can prepare for a stop.
-type StoreFlusher interface {
-	// FlushStore uploads the last changes for a few seconds, small ones first, and then describes the store.
-	FlushStore(ctx context.Context) (Store, error)
 }
 
 // The calls of a StoreUser. Keys and phrases are only in the bodies of POST requests.
@@ -182,9 +178,7 @@ func (s *server) storeRoutes(u StoreUser) {
 	s.post(routeStoreJoin, func(r *http.Request) (any, error) {
 		return u.JoinStore(r.Context(), StoreAccessOf(r.PostForm), r.Form.Get("merge") == "true")
 	})
-	if f, ok := u.(StoreFlusher); ok {
-		s.post(routeStoreFlush, without(f.FlushStore))
-	}
+	s.post(routeStoreFlush, without(u.FlushStore))
 	s.post(routeStoreCheck, without(u.CheckStore))
 	for route, do := range map[string]func(context.Context) error{
 		routeStoreSync: u.SyncStore, routeStoreResume: u.ResumeStore, routeStoreRemove: u.RemoveStore,
@@ -193,55 +187,50 @@ func (s *server) storeRoutes(u StoreUser) {
 	}
 }
 
-var _ StoreUser = (*Client)(nil)
-
-// Store implements [StoreUser].
+// Store calls [StoreUser.Store].
 func (c *Client) Store(ctx context.Context) (Store, error) {
 	return get[Store](ctx, c, routeStore, nil)
 }
 
-// PrepareStore implements [StoreUser].
+// PrepareStore calls [StoreUser.PrepareStore].
 func (c *Client) PrepareStore(ctx context.Context, a StoreAccess) (string, error) {
 	answer, err := post[prepared](ctx, c, routeStorePrepare, a.form())
 	return answer.Phrase, err
 }
 
-// CreateStore implements [StoreUser].
+// CreateStore calls [StoreUser.CreateStore].
 func (c *Client) CreateStore(ctx context.Context, a StoreAccess) error {
 	return c.call(ctx, http.MethodPost, routeStoreCreate, a.form(), nil)
 }
 
-// JoinStore implements [StoreUser].
+// JoinStore calls [StoreUser.JoinStore].
 func (c *Client) JoinStore(ctx context.Context, a StoreAccess, merge bool) (StoreJoin, error) {
 	form := a.form()
 	form.Set("merge", strconv.FormatBool(merge))
 	return post[StoreJoin](ctx, c, routeStoreJoin, form)
 }
 
-// SyncStore implements [StoreUser].
+// SyncStore calls [StoreUser.SyncStore].
 func (c *Client) SyncStore(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, routeStoreSync, nil, nil)
 }
 
-// FlushStore implements [StoreFlusher].
+// FlushStore calls [StoreUser.FlushStore].
 func (c *Client) FlushStore(ctx context.Context) (Store, error) {
 	return post[Store](ctx, c, routeStoreFlush, nil)
 }
 
-// CheckStore implements [StoreUser].
+// CheckStore calls [StoreUser.CheckStore].
 func (c *Client) CheckStore(ctx context.Context) (StoreCheck, error) {
 	return post[StoreCheck](ctx, c, routeStoreCheck, nil)
 }
 
-// ResumeStore implements [StoreUser].
+// ResumeStore calls [StoreUser.ResumeStore].
 func (c *Client) ResumeStore(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, routeStoreResume, nil, nil)
 }
 
-// RemoveStore implements [StoreUser].
+// RemoveStore calls [StoreUser.RemoveStore].
 func (c *Client) RemoveStore(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, routeStoreRemove, nil, nil)
 }
-
-// WaitStored implements [StoreUser]. It is the same request as Wait.
-func (c *Client) WaitStored(ctx context.Context, path string) error { return c.Wait(ctx, path) }

@@ -223,7 +223,7 @@ type Held struct {
 	Remedy string    `json:"remedy"`
 	Since  time.Time `json:"since"`
 
-	// What approving and reverting would each do. Daemons of earlier releases do not say.
+	// What approving and reverting would each do.
 	Approve string `json:"approve,omitempty"`
 	Revert  string `json:"revert,omitempty"`
 }

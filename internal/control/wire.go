@@ -11,7 +11,6 @@ const (
 	routeStatus  = "/v1/status"
 	routeWait    = "/v1/wait"
 	routeHistory = "/v1/history"
-	routeRestore = "/v1/restore"
 	routeHeld    = "/v1/held"
 	routeApprove = "/v1/held/approve"
 	routeRevert  = "/v1/held/revert"

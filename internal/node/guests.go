@@ -17,9 +17,7 @@ import (
 // messages, of which package replica allows a few, and its answers to offers. It has no streams for locks or passes,
 // because the replica does not call met for it.
 
-var _ control.GuestInviter = (*Node)(nil)
-
-// InviteGuest implements control.GuestInviter.
+// InviteGuest implements control.Cluster.
 func (n *Node) InviteGuest(ctx context.Context, ttl time.Duration) (control.Invitation, error) {
 	return n.invite(ctx, ttl, true)
 }

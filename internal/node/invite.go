@@ -78,7 +78,7 @@ func (n *Node) redeem(key members.Key, ticket members.Ticket, readOnly bool) err
 	return errors.New("the invitation was cancelled or already used")
 }
 
-// InvitedUntil implements control.Inviter.
+// InvitedUntil returns when the open invitation expires, or the zero time if there is none.
 func (n *Node) InvitedUntil() time.Time { return n.invitation.Open(time.Now()) }
 
 // invitationAddresses returns where a joiner reaches this node. The machine's port comes first, because it stays open

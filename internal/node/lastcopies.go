@@ -8,7 +8,7 @@ import (
 	"resonate/merkle"
 )
 
-// LastCopies implements control.CopyFinder.
+// LastCopies implements control.Cluster.
 func (n *Node) LastCopies(ctx context.Context, node string) (control.LastCopies, error) {
 	m, err := n.find(cmp.Or(node, n.replica.Members().Key().ID().String()))
 	if err != nil || m.Guest && m.ID != n.replica.Members().Key().ID() { // its copies never count

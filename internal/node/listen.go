@@ -147,7 +147,7 @@ func (n *Node) Addr() net.Addr {
 	return n.o.Shared.Addr()
 }
 
-// SharesPort implements control.Connector.
+// SharesPort reports whether the node has no port of its own.
 func (n *Node) SharesPort() bool { return n.ports.use != ownPort }
 
 // listenPublicly makes this node listen on all addresses from now on, unless -listen is set. After a join it also

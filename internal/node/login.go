@@ -274,9 +274,9 @@ func (n *Node) ServeLogin(ctx context.Context, stream net.Conn) error {
 }
 
 // ProxyStdio is ServeStdio for a folder with a running daemon. It passes the key and the connection to that daemon.
-// listen is the daemon's own port, or "" to use the control socket of cluster, which is then a *control.Client.
-func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in io.Reader, out io.Writer) error {
-	list, err := cluster.Members(ctx)
+// listen is the daemon's own port, or "" to use its control socket.
+func ProxyStdio(ctx context.Context, daemon *control.Client, listen string, in io.Reader, out io.Writer) error {
+	list, err := daemon.Members(ctx)
 	if err != nil {
 		return err
 	}
@@ -290,10 +290,10 @@ func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in 
 	if err != nil {
 		return err
 	}
-	if _, err := cluster.Trust(ctx, sshconn.AuthorizedKey(key)); err != nil {
+	if _, err := daemon.Trust(ctx, sshconn.AuthorizedKey(key)); err != nil {
 		return err
 	}
-	conn, err := dialDaemon(ctx, cluster, listen)
+	conn, err := dialDaemon(ctx, daemon, listen)
 	if err != nil {
 		return fmt.Errorf("reach the daemon: %w", err)
 	}
@@ -314,9 +314,9 @@ func passOn(to io.Writer, from io.Reader) error {
 	return err
 }
 
-func dialDaemon(ctx context.Context, cluster control.Cluster, listen string) (net.Conn, error) {
-	if client, ok := cluster.(*control.Client); ok && listen == "" {
-		return client.Connect(ctx, control.Connection{Remote: netip.MustParseAddrPort(loopbackHost + ":0")})
+func dialDaemon(ctx context.Context, daemon *control.Client, listen string) (net.Conn, error) {
+	if listen == "" {
+		return daemon.Connect(ctx, control.Connection{Remote: netip.MustParseAddrPort(loopbackHost + ":0")})
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", listen)
 }

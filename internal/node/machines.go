@@ -36,8 +36,6 @@ type machines struct {
 	failed bool // the last update has
 }
 
-var _ control.MachineNamer = (*Node)(nil)
-
 // openMachines loads the machine's key. After an upgrade, it first learns from all folders.
 func (n *Node) openMachines() {
 	m := &n.machines
@@ -197,7 +195,7 @@ func (n *Node) signProfile(set *members.Set, machineName string, addresses []str
 	return set.ClaimedProfile(n.machines.key.Private(), machineName, name, addresses, n.o.Folder.Witness, time.Now())
 }
 
-// NameMachines implements control.MachineNamer.
+// NameMachines sets the fields of a status and its peers that are about machines.
 func (n *Node) NameMachines(st *control.Status) {
 	m, set := &n.machines, n.replica.Members()
 	k, _ := m.store.Load() // without it, the peers have only their own names

@@ -28,8 +28,6 @@ type offering struct {
 	own, named []string // the last result of ownAddresses, and of named, which may ask DNS
 }
 
-var _ control.Offerer = (*Node)(nil)
-
 func (n *Node) openOffers() {
 	n.offers.agent = offers.Agent{
 		Store: offers.Store{Dir: filepath.Dir(n.replica.State())}, Key: n.replica.Members().Key(), Log: n.o.Folder.Log,
@@ -47,10 +45,10 @@ func (n *Node) offeredSize() (offers.Size, bool) {
 	return offers.Size{Files: s.Files, Bytes: s.Bytes}, err == nil && (s.Progress == nil || s.Progress.What != "scan")
 }
 
-// Offers implements control.Offerer.
+// Offers returns the offers of the node's folder, and those that the node has received.
 func (n *Node) Offers() []control.Offer { return n.offers.agent.List() }
 
-// RefreshOffers implements control.Offerer.
+// RefreshOffers implements control.Cluster.
 func (n *Node) RefreshOffers() error { return n.offers.agent.Refresh() }
 
 // memberName returns the name of a node, and false if it or this node is forgotten.
@@ -127,7 +125,7 @@ func (n *Node) AdoptRelay(address string) error {
 	return errors.Join(n.switchRelay(address), n.rememberRelay())
 }
 
-// CarryConnection implements control.Connector.
+// CarryConnection implements control.Cluster.
 func (n *Node) CarryConnection(ctx context.Context, peer string) (func(net.Conn), error) {
 	stream, err := n.openStream(ctx, peer, sshconn.AcceptStream)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // agreed returns what m has agreed of a path.
 func (m *testNode) agreed(path string) *control.SyncedEntry {
 	m.t.Helper()
-	w, err := m.Replica().Why(m.t.Context(), path)
+	w, err := m.Replica().Why(m.t.Context(), control.WhyQuery{Path: path})
 	if err != nil {
 		m.t.Fatal(err)
 	}

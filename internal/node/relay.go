@@ -26,8 +26,6 @@ type relaying struct {
 	closed bool
 }
 
-var _ control.RelayUser = (*Node)(nil)
-
 // openRelay starts to use the relay of the options, or else the remembered one.
 func (n *Node) openRelay() error {
 	if n.o.Relay == "" {
@@ -48,7 +46,7 @@ func (n *Node) ConfigureRelay(address string) error {
 	return n.remember(func(r *reach) { r.relay = "" })
 }
 
-// UseRelay implements control.RelayUser.
+// UseRelay implements control.Cluster.
 func (n *Node) UseRelay(ctx context.Context, address string) error {
 	if _, err := n.tryRelay(ctx, address); err != nil {
 		return err
@@ -154,7 +152,7 @@ func (n *Node) isMember(id sshconn.NodeID) bool {
 	return slices.ContainsFunc(withGuests(n.replica.Members()), func(m members.Member) bool { return !m.Forgotten && meshID(m.Key) == id })
 }
 
-// Relay implements control.RelayUser.
+// Relay returns the state of the connection to the relay, or nil if the node has none.
 func (n *Node) Relay() *control.Relay {
 	c := n.relay.client.Load()
 	if c == nil {

@@ -63,9 +63,7 @@ func (n *Node) destination(local netip.AddrPort) sshconn.Destination {
 	return sshconn.Destination{Mesh: n.mesh.Load()}
 }
 
-var _ control.Connector = (*Node)(nil)
-
-// TakeConnection implements control.Connector.
+// TakeConnection implements control.Cluster.
 func (n *Node) TakeConnection(c control.Connection) (func(net.Conn), error) {
 	to := n.destination(c.Local)
 	if to.Mesh == nil || c.Node != "" && c.Node != n.replica.Node().String() {

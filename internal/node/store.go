@@ -14,8 +14,6 @@ import (
 	"resonate/merkle"
 )
 
-var _ control.StoreUser = (*Node)(nil)
-
 // openStore reads the keys of the folder's store, if it has one.
 func (n *Node) openStore() (err error) {
 	c := storeclient.Config{
@@ -49,7 +47,7 @@ func (n *Node) Store(ctx context.Context) (control.Store, error) {
 	return n.store.Describe(ctx)
 }
 
-// FlushStore implements control.StoreFlusher.
+// FlushStore implements control.StoreUser.
 func (n *Node) FlushStore(ctx context.Context) (control.Store, error) {
 	n.publishForStore(ctx)
 	n.store.Flush(ctx)

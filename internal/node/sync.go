@@ -15,8 +15,6 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-var _ control.Syncer = (*Node)(nil)
-
 // Sync implements control.Syncer. Run must be running.
 func (n *Node) Sync(ctx context.Context, addresses []string) ([]control.PeerSync, error) {
 	if err := cmp.Or(RefusePortable(n.o.Folder.Dir, false), n.takeAccepted()); err != nil {

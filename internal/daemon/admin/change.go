@@ -59,9 +59,7 @@ func (m *Manager) change(ctx context.Context, top string, draft *config.Draft, k
 		return yield(ctx, top, keys)
 	}
 	if !slices.ContainsFunc(slices.Concat(keys, before.Restart), func(key string) bool { return slices.Contains(mountKeys, key) }) {
-		if err := m.reload(ctx, top, keys, before); !errors.Is(err, errors.ErrUnsupported) {
-			return err
-		}
+		return m.reload(ctx, top, keys, before)
 	}
 	if err := Stop(ctx, top); err != nil {
 		return err

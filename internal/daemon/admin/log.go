@@ -81,11 +81,7 @@ func LogPattern(name string) string {
 // logsElsewhere reports whether the folder's daemon is known to write to another file than log.
 func logsElsewhere(ctx context.Context, top, log string) bool {
 	st, err := locate.Status(ctx, top)
-	if err != nil || st.LogFile == log {
-		return false
-	}
-	target, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/2", st.PID)) // an earlier release does not report its log
-	return target != locate.RealPath(log)
+	return err == nil && (st.LogFile == "" || locate.RealPath(st.LogFile) != locate.RealPath(log))
 }
 
 // journal returns the last lines that a unit has logged.

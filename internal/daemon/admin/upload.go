@@ -20,7 +20,7 @@ func UploadLast(ctx context.Context, client *control.Client, begin func()) (lack
 		begin()
 	}
 	store, err := client.FlushStore(ctx)
-	if err != nil || store.Uploaded { // an earlier release uploads while it stops
+	if err != nil || store.Uploaded { // the daemon also uploads while it stops
 		return ""
 	}
 	return health.NotInStore(store)

@@ -57,7 +57,7 @@ func (c Client) WatchTrayState(ctx context.Context, show func(traystate.View)) e
 	defer resp.Body.Close()
 	for lines := json.NewDecoder(resp.Body); ; {
 		var v traystate.View
-		if err := lines.Decode(&v); err != nil { // also the refusal of an earlier release
+		if err := lines.Decode(&v); err != nil {
 			return fmt.Errorf("read the host's answer: %w", err)
 		}
 		show(v)

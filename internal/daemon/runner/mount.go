@@ -65,12 +65,12 @@ func (m *mount) serve(ctx context.Context) error {
 	return mounted.Run(ctx)
 }
 
-// MountStatus returns the fields of control.Status about the mount.
-func (d daemonNode) MountStatus() (at string, errs []control.Problem) {
-	if p := d.mount.at.Load(); p != nil {
+// status returns the fields of control.Status about the mount.
+func (m *mount) status() (at string, errs []control.Problem) {
+	if p := m.at.Load(); p != nil {
 		at = *p
 	}
-	for _, i := range d.mount.incidents.Latest() {
+	for _, i := range m.incidents.Latest() {
 		errs = append(errs, control.Problem{
 			Path: i.Path, Cause: i.Result + ": " + i.Cause, Since: i.At,
 			Remedy: "at " + i.At.Format(time.DateTime) + "; check that the program has saved its work",

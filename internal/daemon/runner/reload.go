@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"os/signal"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
@@ -83,7 +81,7 @@ func (r *reloader) reload() error {
 		r.log.Error("invalid configuration; keeping the previous settings", "file", path, "err", err)
 		return err
 	}
-	applied, later, err := r.apply(next, everyKey)
+	applied, later, err := r.apply(next)
 	if err != nil {
 		r.log.Error("some settings could not be applied", "file", path, "err", err)
 	}
@@ -127,7 +125,7 @@ func (r *reloader) Reload(_ context.Context, keys []string) (reopens bool, err e
 		r.reopen()
 		return true, nil
 	}
-	applied, _, err := r.apply(next, everyKey)
+	applied, _, err := r.apply(next)
 	if len(applied) > 0 {
 		r.log.Info("settings changed", "changed", strings.Join(applied, " "))
 	}
@@ -155,46 +153,22 @@ func (r *reloader) differing(next *config.Settings) []string {
 	return slices.DeleteFunc(config.Keys(), func(key string) bool { return next.Value(key) == r.current[key] })
 }
 
-func everyKey(string) bool { return true }
-
-// Configure implements control.Configurer.
-func (r *reloader) Configure(_ context.Context, changes map[string]string) (restart []string, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	// The setter of either limit applies both.
-	values := map[string]string{"max-send": r.current["max-send"], "max-recv": r.current["max-recv"]}
-	maps.Copy(values, changes)
-	next := config.New()
-	for key, value := range values {
-		if err := next.Set(key, value); err != nil {
-			return nil, fmt.Errorf("%w: %w", err, control.ErrBadArgument)
-		}
-	}
-	applied, restart, err := r.apply(next, func(key string) bool { _, ok := changes[key]; return ok })
-	if len(applied) > 0 {
-		r.log.Info("settings changed", "changed", strings.Join(applied, " "))
-	}
-	return restart, err
-}
-
-// apply applies the wanted settings that have changed and have a setter. It returns their names, and those that need a
+// apply applies the settings that have changed and have a setter. It returns their names, and those that need a
 // restart. The caller holds the mutex.
-func (r *reloader) apply(next *config.Settings, wanted func(key string) bool) (applied, later []string, err error) {
+func (r *reloader) apply(next *config.Settings) (applied, later []string, err error) {
 	var problems []error
 	for _, key := range r.differing(next) {
 		set := r.setters[key]
-		switch {
-		case !wanted(key):
-		case set == nil:
+		if set == nil {
 			later = append(later, key)
-		default:
-			if err := set(next); err != nil {
-				problems = append(problems, fmt.Errorf("set %s to %s: %w", key, display.Name(next.Value(key)), err))
-				continue
-			}
-			r.current[key] = next.Value(key)
-			applied = append(applied, key)
+			continue
 		}
+		if err := set(next); err != nil {
+			problems = append(problems, fmt.Errorf("set %s to %s: %w", key, display.Name(next.Value(key)), err))
+			continue
+		}
+		r.current[key] = next.Value(key)
+		applied = append(applied, key)
 	}
 	return applied, later, errors.Join(problems...)
 }

@@ -184,11 +184,12 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	defer close(stopped)
 	stop := &stopper{cancel: cancel, stopped: stopped}
 	mount := newMount(s, n, p.log)
-	var cluster control.Cluster = daemonNode{n, stop, reload, p.hosting != nil, p.logFile(), mount}
+	services := control.Services{Daemon: r, Cluster: n, Locker: p.lockerFor(n), Files: n.Files(), Process: control.Process{
+		Stop: stop.Stop, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile(),
+	}}
 	if p.role.temporary() {
-		cluster = temporaryNode{n, stop}
+		services.Process = control.Process{Stop: stop.Stop, Yield: func() { cancel(ErrYielded) }}
 	}
-	locker := p.lockerFor(n)
 	nodeCtx := ctx
 	if s.Mount.Path != "" { // the node outlasts the mount, which needs locks to write memory maps back
 		var stopNode context.CancelCauseFunc
@@ -199,11 +200,9 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 		})
 	}
 	part(func() error { return n.Run(nodeCtx) })
-	part(func() error {
-		return control.Serve(ctx, sharing{o.control, r}, r.Served(), cluster, locker, n.Files(), p.log)
-	})
+	part(func() error { return control.Serve(ctx, sharing{o.control, r}, services, p.log) })
 	if o.scripts != nil {
-		part(func() error { return control.ServeREST(ctx, o.scripts, r.Served(), locker, n.Files(), p.log) })
+		part(func() error { return control.ServeREST(ctx, o.scripts, r, services.Locker, services.Files, p.log) })
 	}
 	part(func() error {
 		err := p.attend(ctx, n, begin)
@@ -269,7 +268,7 @@ func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.C
 		}
 	})
 	if p.screen != nil && !p.role.passive() && p.hosting == nil {
-		terminal.ShowStatus(ctx, p.screen, n.Replica())
+		terminal.ShowStatus(ctx, p.screen, n.Replica().Status)
 	}
 	<-ctx.Done()
 	return nil
@@ -299,37 +298,7 @@ func (p polled) status(ctx context.Context) (control.Status, error) {
 	return st, err
 }
 
-// daemonNode is the control.Cluster of a daemon.
-type daemonNode struct {
-	*node.Node
-	control.Stopper
-	*reloader
-	hosted  bool
-	logFile string
-	mount   *mount
-}
-
-func (d daemonNode) LogFile() string { return d.logFile }
-
-func (d daemonNode) Hosted() bool { return d.hosted }
-
-// temporaryNode is the control.Cluster of a pass, a login or a command.
-type temporaryNode struct {
-	*node.Node
-	*stopper
-}
-
-var (
-	_ control.Configurer = daemonNode{}
-	_ control.FileLogger = daemonNode{}
-	_ control.Guest      = daemonNode{}
-	_ control.Reloader   = daemonNode{}
-	_ control.Yielder    = temporaryNode{}
-)
-
-func (t temporaryNode) Yield() { t.cancel(ErrYielded) }
-
-// A stopper is the control.Stopper of one node.
+// A stopper stops one node for a command.
 type stopper struct {
 	cancel  context.CancelCauseFunc
 	stopped <-chan struct{}

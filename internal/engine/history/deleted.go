@@ -70,7 +70,7 @@ func (c *chooser) topmostAbsent(dir string, known map[string]string) string {
 	return found
 }
 
-// Deleted implements control.FileRestorer.
+// Deleted implements control.Restorer.
 func (r *Restorer) Deleted(ctx context.Context, dir string) (out control.DeletedFiles, err error) {
 	s, err := r.beginList(ctx, dir)
 	if err != nil {
@@ -104,7 +104,7 @@ func (r *Restorer) deletedFiles(s *survey) []control.DeletedFile {
 	return files
 }
 
-// RestoreDeleted implements control.FileRestorer.
+// RestoreDeleted implements control.Restorer.
 func (r *Restorer) RestoreDeleted(ctx context.Context, dir string, paths []string) (v control.Version, err error) {
 	err = r.plan(ctx, restorationOfDeleted(dir, paths), func(j *restoring, wishes []wish) error {
 		if len(wishes) == 0 {

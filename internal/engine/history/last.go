@@ -53,7 +53,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// LastVersions implements control.HistoryBrowser.
+// LastVersions implements control.Restorer.
 func (r *Restorer) LastVersions(ctx context.Context, dir string, paths int) (all control.AllHistory, err error) {
 	s, err := r.beginList(ctx, dir)
 	if err != nil {
@@ -88,7 +88,7 @@ func (r *Restorer) beginList(ctx context.Context, p string) (*survey, error) {
 	return r.newSurvey(ctx, p, settled.Peers), nil
 }
 
-// LastDeleted implements control.HistoryBrowser.
+// LastDeleted implements control.Restorer.
 func (r *Restorer) LastDeleted(ctx context.Context, dir string, rows int) (out control.DeletedFiles, err error) {
 	s, err := r.beginList(ctx, dir)
 	if err != nil {

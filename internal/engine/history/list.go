@@ -29,7 +29,7 @@ func (r *Restorer) Local(ctx context.Context, p string) (out []control.Kept, err
 	return out, err
 }
 
-// ConflictCopies implements control.HistoryBrowser.
+// ConflictCopies implements control.Restorer.
 func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control.Kept, err error) {
 	if err := catalog.CheckPath(file); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control
 	return out, err
 }
 
-// AllHistory is Local with the versions that the peers keep.
+// AllHistory is History with the versions that the peers keep.
 func (r *Restorer) AllHistory(ctx context.Context, p string) (all control.AllHistory, err error) {
 	s, err := r.beginList(ctx, p)
 	if err != nil {
@@ -146,7 +146,7 @@ func (r *Restorer) noteName(kept, short string, past *past) {
 	}
 }
 
-// ReadVersion implements control.VersionReader.
+// ReadVersion implements control.Restorer.
 func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.Writer) error {
 	if err := catalog.CheckPath(want.Path); err != nil {
 		return err

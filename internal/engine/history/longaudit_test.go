@@ -62,7 +62,7 @@ func BenchmarkLongAudit(b *testing.B) {
 				b.Run("restore", func(b *testing.B) {
 					b.ReportAllocs()
 					for b.Loop() {
-						if _, err := r.RestoreVersion(b.Context(), "d", time.Time{}); err != nil {
+						if _, err := r.Restore(b.Context(), "d", time.Time{}); err != nil {
 							b.Fatal(err)
 						}
 					}

@@ -11,12 +11,12 @@ import (
 // maxPreviewed is how many paths of each kind a preview names.
 const maxPreviewed = 200
 
-// PreviewRestore implements control.FileRestorer.
+// PreviewRestore implements control.Restorer.
 func (r *Restorer) PreviewRestore(ctx context.Context, p string, at time.Time) (control.RestorePreview, error) {
 	return r.preview(ctx, restoration(p, at))
 }
 
-// PreviewRestoreDeleted implements control.FileRestorer.
+// PreviewRestoreDeleted implements control.Restorer.
 func (r *Restorer) PreviewRestoreDeleted(ctx context.Context, dir string, paths []string) (control.RestorePreview, error) {
 	return r.preview(ctx, restorationOfDeleted(dir, paths))
 }

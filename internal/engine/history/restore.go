@@ -45,9 +45,9 @@ type madeDir struct {
 	attrs merkle.Attributes
 }
 
-// RestoreVersion implements control.HistoryAsker. It copies versions, so the histories keep them, too. What it puts in
+// Restore implements control.Restorer. It copies versions, so the histories keep them, too. What it puts in
 // place is published like any edit.
-func (r *Restorer) RestoreVersion(ctx context.Context, p string, at time.Time) (v control.Version, err error) {
+func (r *Restorer) Restore(ctx context.Context, p string, at time.Time) (v control.Version, err error) {
 	err = r.plan(ctx, restoration(p, at), func(j *restoring, wishes []wish) error {
 		v, err = j.run(ctx, wishes)
 		return err

@@ -137,7 +137,7 @@ func TestTwinsOnAFoldingDisk(t *testing.T) {
 			b.sound()
 			silent(t, a, b, c)
 			reported := b.status().Problems[0].Path
-			if w, err := b.replica().Why(t.Context(), reported); err != nil || w.State != "not here" || w.Remedy == "" {
+			if w, err := b.replica().Why(t.Context(), control.WhyQuery{Path: reported}); err != nil || w.State != "not here" || w.Remedy == "" {
 				t.Errorf("why %q: %+v, %v", reported, w, err)
 			}
 		})

@@ -4,22 +4,13 @@ import (
 	"context"
 
 	"resonate/internal/control"
-	"resonate/internal/engine/inspect/dirview"
+	"resonate/internal/engine/inspect/browse"
 	"resonate/internal/engine/merge/conflicts"
 )
 
-// directoryViewer returns what answers a file manager.
-func (ip *inspector) directoryViewer(res *resolver) dirview.Viewer {
-	status := func(ctx context.Context) (control.Status, error) {
-		if _, err := res.CountConflicts(ctx); err != nil { // the first call finds the conflict copies
-			return control.Status{}, err
-		}
-		return ip.BriefStatus(ctx)
-	}
-	return dirview.Viewer{
-		Catalog: ip.catalog, Pins: ip.pins, OnLoop: ip.loop.DoFirst, Selection: ip.folder.Rules.Selection, Status: status,
-		Unsettled: func(report func(string, control.PathState)) { ip.unsettled(res, report) },
-	}
+// Browse implements control.Daemon.
+func (ip *inspector) Browse(ctx context.Context, q control.BrowseQuery) (control.BrowsePage, error) {
+	return browse.Browser{Catalog: ip.catalog, OnLoop: ip.loop.DoFirst, Selection: ip.folder.Rules.Selection}.Browse(ctx, q)
 }
 
 // unsettled reports the paths with a conflict, a problem or work in progress. The lists of a status may be truncated.

@@ -16,7 +16,7 @@ type states map[string]string
 
 func (n *node) states(dir string) states {
 	n.t.Helper()
-	view, err := n.replica().Served().(control.DirectoryViewer).Directory(n.t.Context(), dir)
+	view, err := n.replica().Directory(n.t.Context(), dir)
 	if err != nil {
 		n.t.Fatalf("directory %q: %v", dir, err)
 	}
@@ -71,7 +71,7 @@ func TestDirectoryShowsWhatIsOnlyHere(t *testing.T) {
 
 	w.restore()
 	a.showsStates("", synced)
-	if _, err := a.replica().Served().(control.DirectoryViewer).Directory(t.Context(), "../x"); !errors.Is(err, control.ErrBadArgument) {
+	if _, err := a.replica().Directory(t.Context(), "../x"); !errors.Is(err, control.ErrBadArgument) {
 		t.Errorf("a path outside the folder: got %v, want a bad argument", err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 
-	"resonate/internal/control"
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/engine/inspect/dryscan"
 	"resonate/internal/engine/safety/recovery"
@@ -21,9 +20,6 @@ type ListOptions struct {
 	Folder  *folder.Folder // from folder.Peek; it must stay open while the listing is used
 	Exclude []string       // as passed to folder.Peek
 	Name    string         // of the node
-
-	// OldDaemon is the folder's daemon if one runs that is not a control.Lister.
-	OldDaemon control.Daemon
 }
 
 func (o ListOptions) scan() *dryscan.Scan {
@@ -34,20 +30,15 @@ func (o ListOptions) scan() *dryscan.Scan {
 }
 
 // List returns what a replica would publish and hold if it were opened now. It changes nothing.
-func List(ctx context.Context, o ListOptions) (_ dryrun.Listing, err error) {
+func List(ctx context.Context, o ListOptions) (dryrun.Listing, error) {
 	s := o.scan()
-	if o.OldDaemon != nil {
-		err = s.FromOldDaemon(ctx, o.OldDaemon)
-	} else {
-		err = s.FromIndex(ctx, recovery.BootID())
-	}
-	if err != nil {
+	if err := s.FromIndex(ctx, recovery.BootID()); err != nil {
 		return dryrun.Listing{}, err
 	}
 	return s.List(ctx)
 }
 
-// WriteListing implements control.Lister.
+// WriteListing implements control.Daemon.
 func (ip *inspector) WriteListing(ctx context.Context, w io.Writer, exclude []string) error {
 	o := ip.o.folder()
 	o.Fresh, o.Log = false, slog.New(slog.DiscardHandler)

@@ -206,17 +206,7 @@ func (ip *inspector) arrived() (p progress.Partial) {
 }
 
 // Why implements control.Daemon.
-func (ip *inspector) Why(ctx context.Context, path string) (control.Why, error) {
-	return ip.Explain(ctx, control.WhyQuery{Path: path, Kept: true})
-}
-
-// WhyLocal implements control.LocalExplainer.
-func (ip *inspector) WhyLocal(ctx context.Context, path string) (control.Why, error) {
-	return ip.Explain(ctx, control.WhyQuery{Path: path, Local: true, Kept: true})
-}
-
-// Explain implements control.Explainer.
-func (ip *inspector) Explain(ctx context.Context, q control.WhyQuery) (w control.Why, err error) {
+func (ip *inspector) Why(ctx context.Context, q control.WhyQuery) (w control.Why, err error) {
 	if q.Path == "" {
 		return w, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
 	}
@@ -227,7 +217,7 @@ func (ip *inspector) Explain(ctx context.Context, q control.WhyQuery) (w control
 	if err := ip.loop.Do(ctx, func() { w, ask = ip.reporter.Why(q.Path, ip.stateAt(q.Path)) }); err != nil {
 		return w, err
 	}
-	if q.Kept {
+	if !q.NoCount {
 		err = ip.reporter.CountKept(&w)
 	}
 	if err != nil || q.Local {

@@ -39,7 +39,7 @@ func (ip *inspector) treePage(q control.TreeQuery) (page control.TreePage, err e
 			page.More = true
 			break
 		}
-		page.Entries = append(page.Entries, ip.catalog.DescribeFor(q, path, e))
+		page.Entries = append(page.Entries, ip.catalog.Describe(path, e))
 	}
 	return page, nil
 }

@@ -46,7 +46,7 @@ func TestTreePagesAreBounded(t *testing.T) {
 
 func (n *node) why(p string) control.Why {
 	n.t.Helper()
-	w, err := n.replica().Why(n.t.Context(), p)
+	w, err := n.replica().Why(n.t.Context(), control.WhyQuery{Path: p})
 	if err != nil {
 		n.t.Fatalf("why %s: %v", p, err)
 	}

@@ -76,7 +76,7 @@ func TestWhyOfWhatIsNotSynced(t *testing.T) {
 	a.wantWhy(folder.TmpDir+"/x", "own", "temporary", false)
 	a.wantWhy("d/g", "deleted", "deleted by "+a.replica().Node().Short(), true)
 	for _, p := range []string{"", "../x", "/etc"} {
-		if _, err := a.replica().Why(t.Context(), p); !errors.Is(err, control.ErrBadArgument) {
+		if _, err := a.replica().Why(t.Context(), control.WhyQuery{Path: p}); !errors.Is(err, control.ErrBadArgument) {
 			t.Errorf("why %q: got %v, want %v", p, err, control.ErrBadArgument)
 		}
 	}

@@ -8,13 +8,13 @@ import (
 	"resonate/internal/engine/state/loop"
 )
 
-// Pinned implements control.Pinner.
+// Pinned implements control.Daemon.
 func (lz *lazyFiles) Pinned(ctx context.Context) (paths []string, err error) {
 	err = lz.loop.Do(ctx, func() { paths = lz.pins.List() })
 	return paths, err
 }
 
-// Pin implements control.Pinner.
+// Pin implements control.Daemon.
 func (lz *lazyFiles) Pin(ctx context.Context, paths []string) (int, error) {
 	return lz.changePins(ctx, paths, true, func(path string) error {
 		if path != "" && !lz.tree.Get(path).Live() && !lz.tree.HasLive(path) && !lz.at(path).is(unpublished) {
@@ -24,7 +24,7 @@ func (lz *lazyFiles) Pin(ctx context.Context, paths []string) (int, error) {
 	})
 }
 
-// Unpin implements control.Pinner.
+// Unpin implements control.Daemon.
 func (lz *lazyFiles) Unpin(ctx context.Context, paths []string) (int, error) {
 	return lz.changePins(ctx, paths, false, func(path string) error {
 		if !lz.pins.Has(path) && lz.pins.Covers(path) {

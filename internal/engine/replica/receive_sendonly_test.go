@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/control"
 	"resonate/internal/test/safety"
 )
 
@@ -112,7 +113,7 @@ func TestSenderTakesNothing(t *testing.T) {
 	if d := a.tree().diff(base); d != "" {
 		t.Errorf("at the sender: %s", d)
 	}
-	w, err := a.replica().Why(t.Context(), "edited")
+	w, err := a.replica().Why(t.Context(), control.WhyQuery{Path: "edited"})
 	if err != nil || w.State != "agreed" || len(w.Peers) != 1 || w.Peers[0].Has != "no" || !strings.Contains(w.Peers[0].Cause, "send-only") {
 		t.Errorf("why: got %+v, %v, want agreed here, and the peer's to be another", w, err)
 	}

@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"sync"
 
+	"resonate/internal/control"
 	"resonate/internal/engine/lock/fileapi"
 	"resonate/internal/engine/safety/undelete"
 	"resonate/internal/engine/state/lineage"
@@ -59,6 +60,7 @@ type Replica struct {
 	backlog   *backlog
 	*ledger
 
+	control.Restorer // the restorer, without its methods for the replica
 	*resolver
 	files     *fileapi.Server
 	undeleter *undelete.Restorer

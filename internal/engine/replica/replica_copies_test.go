@@ -44,7 +44,7 @@ func TestPeerOfAnEarlierReleaseAsACopy(t *testing.T) {
 		l.isMet()
 		l.serve(files)
 		go l.passBarriers()
-		if w, err := n.replica().Why(t.Context(), "d/f"); err != nil || w.Peers[0].Has != has || !w.Peers[0].Knows {
+		if w, err := n.replica().Why(t.Context(), control.WhyQuery{Path: "d/f"}); err != nil || w.Peers[0].Has != has || !w.Peers[0].Knows {
 			t.Errorf("why: got %+v, %v, want %q", w.Peers, err, has)
 		}
 		limit, want := patience, error(nil)
@@ -81,7 +81,7 @@ func TestLastFileOfALargeDirectoryIsIgnored(t *testing.T) {
 	connect(a, b)
 	settled(t, a, b)
 	eventually(t, "why names the file", func() string {
-		if w, err := a.replica().Why(t.Context(), "d"); err != nil || w.Peers[0].Cause != "it ignores d/z" {
+		if w, err := a.replica().Why(t.Context(), control.WhyQuery{Path: "d"}); err != nil || w.Peers[0].Cause != "it ignores d/z" {
 			return fmt.Sprint(w.Peers, err)
 		}
 		return ""

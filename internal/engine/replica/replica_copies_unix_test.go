@@ -32,7 +32,7 @@ func TestLinksAreUnstorableOnADiskWithoutThem(t *testing.T) {
 	if err != nil || !slices.Equal(side.Differences, want) {
 		t.Errorf("got %+v, %v, want %+v", side.Differences, err, want)
 	}
-	if w, err := a.replica().Why(t.Context(), "d/link"); err != nil || w.Peers[0].Has != "no" {
+	if w, err := a.replica().Why(t.Context(), control.WhyQuery{Path: "d/link"}); err != nil || w.Peers[0].Has != "no" {
 		t.Errorf("why: got %+v, %v, want no copy", w.Peers, err)
 	}
 }

@@ -9,19 +9,12 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/history"
-	"resonate/internal/engine/inspect/browse"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
 	"resonate/internal/reconcile"
 	"resonate/internal/store/storehistory"
 	"resonate/merkle"
 )
-
-// Restore implements control.Daemon.
-func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.Kept, error) {
-	v, err := r.restorer.RestoreVersion(ctx, p, at)
-	return v.Kept, err
-}
 
 // History implements control.Daemon.
 func (r *Replica) History(ctx context.Context, p string) ([]control.Kept, error) {
@@ -135,21 +128,4 @@ func (r *Replica) writeModes() {
 	if err := r.restorer.Modes.Write(); err != nil {
 		r.log.Warn("cannot save the modes of versions in the history: a restore will not bring those back", "cause", err)
 	}
-}
-
-// served adds the methods of the history, the search and the view of a directory to a replica.
-type served struct {
-	*Replica
-	control.HistoryAsker
-	control.VersionReader
-	control.FileRestorer
-	control.HistoryBrowser
-	control.Browser
-	control.DirectoryViewer
-}
-
-// Served returns the handler of the user's commands.
-func (r *Replica) Served() control.Daemon {
-	files := browse.Browser{Catalog: r.catalog, OnLoop: r.loop.DoFirst, Selection: r.folder.Rules.Selection}
-	return served{r, r.restorer, r.restorer, r.restorer, r.restorer, files, r.directoryViewer(r.resolver)}
 }

@@ -29,7 +29,7 @@ func sharing(t *testing.T, base tree) (a, b *node, w *wire) {
 
 func (n *node) restores(p string, at time.Time) control.Version {
 	n.t.Helper()
-	k, err := n.replica().restorer.RestoreVersion(n.t.Context(), p, at)
+	k, err := n.replica().restorer.Restore(n.t.Context(), p, at)
 	if err != nil {
 		n.t.Fatalf("restore %.30q at %s: %v", p, n.name, err)
 	}
@@ -281,7 +281,7 @@ func TestHistoryGivesWayToAVersion(t *testing.T) {
 	})
 	b.start()
 	until(t, "the history is measured", func() bool { return b.replica().keeper.Size() != nil })
-	if s, err := b.replica().Served().Status(t.Context()); err != nil || s.History.Versions != 1 || s.History.Inodes != 2 || s.History.Bytes < 512 {
+	if s, err := b.replica().Status(t.Context()); err != nil || s.History.Versions != 1 || s.History.Inodes != 2 || s.History.Bytes < 512 {
 		t.Errorf("size of the history: got %+v, %v, want the blocks of 1 version and its directory", s.History, err)
 	}
 	connect(a, b)

@@ -30,7 +30,7 @@ func (r *Replica) withLost(ctx context.Context, f func() error) error {
 	})
 }
 
-// Lost implements control.LossKeeper.
+// Lost implements control.Daemon.
 func (r *Replica) Lost(ctx context.Context) (list []control.LostFile, err error) {
 	list = []control.LostFile{}
 	err = r.withLost(ctx, func() error {
@@ -51,7 +51,7 @@ func (r *Replica) Lost(ctx context.Context) (list []control.LostFile, err error)
 var errCannotAccept = errors.New("this node is receive-only, and cannot replace a version: run the command on " +
 	"another machine, or change that with resonate config set mode=both")
 
-// AcceptLost implements control.LossKeeper.
+// AcceptLost implements control.Daemon.
 func (r *Replica) AcceptLost(ctx context.Context, paths []string, force bool) (n int, err error) {
 	if r.o.Mode == Receive {
 		return 0, errCannotAccept

@@ -134,6 +134,7 @@ func Open(o Options) (*Replica, error) {
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
 	r.keeper = history.NewKeeper(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, History: h, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
+	r.Restorer = r.restorer
 	r.initFetcher()
 	limits := probe.Run(p, r.temps, r.log)
 	r.unstorable.SetLimits(limits)

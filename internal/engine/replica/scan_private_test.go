@@ -22,7 +22,7 @@ func (n *node) sendsAll() {
 // ours returns what a status tells of what is not synchronised for being resonate's own.
 func (n *node) ours() control.Status {
 	n.t.Helper()
-	s, err := n.replica().Served().Status(n.t.Context())
+	s, err := n.replica().Status(n.t.Context())
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"resonate/internal/control"
 	"resonate/internal/test/level"
 )
 
@@ -117,7 +118,7 @@ func TestPipeWhereADirectoryWas(t *testing.T) {
 	until(t, "a has heard of it, and answers", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		why, err := a.replica().Why(ctx, "d/f")
+		why, err := a.replica().Why(ctx, control.WhyQuery{Path: "d/f"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/control"
 	"resonate/internal/node/storesync"
 	"resonate/internal/store/storehistory"
 	"resonate/internal/test/level"
@@ -56,13 +55,13 @@ func (m *machine) restore(path string, at time.Time) {
 // keeps checks that the store lists exactly some versions at and below a path, each PATH=CONTENT.
 func (m *machine) keeps(path string, want ...string) {
 	m.t.Helper()
-	all, err := m.replica.Served().(control.HistoryAsker).AllHistory(m.t.Context(), path)
+	all, err := m.replica.AllHistory(m.t.Context(), path)
 	m.must(err)
 	var got []string
 	for _, v := range all.Versions {
 		if v.Peer != "" {
 			var text strings.Builder
-			m.must(m.replica.Served().(control.VersionReader).ReadVersion(m.t.Context(), v, &text))
+			m.must(m.replica.ReadVersion(m.t.Context(), v, &text))
 			got = append(got, v.Path+"="+text.String())
 		}
 	}
@@ -102,7 +101,7 @@ func TestUndoFromTheStore(t *testing.T) {
 		return func(m *machine) {
 			m.keeps("f", "f=1", "f=0")
 			m.keeps("final/draft", "final/draft=first")
-			deleted, err := m.replica.Served().(control.FileRestorer).Deleted(m.t.Context(), "")
+			deleted, err := m.replica.Deleted(m.t.Context(), "")
 			if f := deleted.Files; len(f) != 2 || f[0].Directory != "d" || f[1].Directory != "d" || f[0].Version == nil {
 				m.t.Errorf("the deleted files are %+v, want the two in d: %v", f, err)
 			}

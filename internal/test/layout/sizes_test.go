@@ -15,7 +15,7 @@ var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         198,
 	"locking/lockservice.Service":           183,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    177,
+	"internal/node.Node":                    178,
 	"internal/engine/peers/session.Manager": 181,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       153,

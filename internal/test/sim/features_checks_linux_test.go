@@ -148,7 +148,9 @@ func (n *node) treePaths(deleted bool) (paths []string) {
 }
 
 func (n *node) why(path string) control.Why {
-	return query(n, func(r *replica.Replica, ctx context.Context) (control.Why, error) { return r.Why(ctx, path) })
+	return query(n, func(r *replica.Replica, ctx context.Context) (control.Why, error) {
+		return r.Why(ctx, control.WhyQuery{Path: path})
+	})
 }
 
 // query asks the node's daemon a question that must not fail.

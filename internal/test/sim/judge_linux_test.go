@@ -229,7 +229,7 @@ func (c *cluster) failAt(kind, path, format string, args ...any) {
 	for _, n := range c.nodes {
 		if d := n.daemon; c.log != nil && d.serving {
 			d.on(func() {
-				why, err := d.replica.Why(d.ctx, path)
+				why, err := d.replica.Why(d.ctx, control.WhyQuery{Path: path})
 				text, _ := json.Marshal(why)
 				c.note("%s says: %s %v", n.name, text, err)
 			})

@@ -57,5 +57,7 @@ func (n *node) checkUnsent(atRest bool) {
 
 // syncedVersion returns the entry of a path, or nil. It asks no peer.
 func (n *node) syncedVersion(path string) *control.SyncedEntry {
-	return query(n, func(r *replica.Replica, ctx context.Context) (control.Why, error) { return r.WhyLocal(ctx, path) }).Synced
+	return query(n, func(r *replica.Replica, ctx context.Context) (control.Why, error) {
+		return r.Why(ctx, control.WhyQuery{Path: path, Local: true})
+	}).Synced
 }

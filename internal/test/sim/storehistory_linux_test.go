@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"resonate/internal/control"
 	"resonate/internal/node/storesync"
 	"resonate/internal/store/storehistory"
 	"resonate/merkle"
@@ -38,7 +37,7 @@ func (b *bucket) restoreAll() {
 func (n *node) restoreListed(d *daemon) error {
 	n.c.bucket.frozen = true // no collection drops a version between the list and its restore
 	defer func() { n.c.bucket.frozen = false }()
-	listed, err := d.replica.Served().(control.HistoryAsker).AllHistory(d.ctx, "")
+	listed, err := d.replica.AllHistory(d.ctx, "")
 	if err != nil {
 		return err
 	}

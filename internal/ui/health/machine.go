@@ -12,14 +12,14 @@ import (
 // A Machine is the verdict on another machine, which is that on its worst folder.
 type Machine struct {
 	Name string `json:"name"`
-	ID   string `json:"id"` // "" if it was never reached, or the daemon here is of an earlier release
+	ID   string `json:"id"` // "" if it was never reached
 	Verdict
 	Shares []Peer `json:"shares"`
 }
 
 // machineOf returns the name of a peer's machine.
 func machineOf(st control.Status, p control.Peer) string {
-	if st.Machine == "" { // a daemon of an earlier release knows only the node's name, which is usually HOST:FOLDER
+	if st.Machine == "" { // the status names no machines, but a node's name is usually HOST:FOLDER
 		p.Machine, _, _ = strings.Cut(p.Name, ":")
 	}
 	return cmp.Or(p.Machine, p.Name, p.Address, p.ID)

@@ -66,9 +66,6 @@ func Absence(p control.Peer) string {
 		return ""
 	}
 	kept := count(p.Tombstones, "deleted path", "deleted paths")
-	if p.KeptBytes == 0 { // a daemon of an earlier release
-		return "its absence keeps " + kept + " in memory (tombstones); " + p.Remedy
-	}
 	if p.Renames > 0 {
 		kept += " and " + count(p.Renames, "rename", "renames")
 	}

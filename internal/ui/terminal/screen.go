@@ -78,21 +78,21 @@ func LogOutput(stderr io.Writer) (io.Writer, *Screen) {
 }
 
 // ShowStatus updates the status line until ctx is done, and then erases it.
-func ShowStatus(ctx context.Context, s *Screen, d control.Daemon) {
+func ShowStatus(ctx context.Context, s *Screen, status func(context.Context) (control.Status, error)) {
 	defer s.Draw("")
 	for timers.Sleep(ctx, redraw) == nil {
-		if st, err := d.Status(ctx); err == nil {
+		if st, err := status(ctx); err == nil {
 			s.Draw(display.StatusLine(st, s.Width()))
 		}
 	}
 }
 
 // ShowProgress runs ShowStatus in the background if stderr is a terminal. hide returns when the line is erased.
-func ShowProgress(ctx context.Context, stderr io.Writer, d control.Daemon) (hide func()) {
+func ShowProgress(ctx context.Context, stderr io.Writer, status func(context.Context) (control.Status, error)) (hide func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var line sync.WaitGroup
 	if _, screen := LogOutput(stderr); screen != nil {
-		line.Go(func() { ShowStatus(ctx, screen, d) })
+		line.Go(func() { ShowStatus(ctx, screen, status) })
 	}
 	return func() {
 		cancel()

@@ -15,7 +15,7 @@ import (
 // passed lists the daemon's calls that the page may make directly.
 var passed = []string{
 	"POST /v1/conflicts/resolve", "POST /v1/conflicts/merged", "GET /v1/held", "POST /v1/held/approve", "POST /v1/held/revert",
-	"POST /v1/ignore/add", "POST /v1/pause", "POST /v1/resume", "POST /v1/restore", "POST /v1/locks/force",
+	"POST /v1/ignore/add", "POST /v1/pause", "POST /v1/resume", "POST /v1/locks/force",
 	"POST /v1/invite", "POST /v1/invite/read-only",
 	"POST /v1/invite/cancel", "POST /v1/members/forget", "POST /v1/history/restore",
 	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove", "GET /v1/quorum",

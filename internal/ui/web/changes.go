@@ -71,7 +71,7 @@ func (c *changes) ask(ctx context.Context, client *control.Client) {
 		if it.All || it.Replaced {
 			continue
 		}
-		why, err := client.Explain(ctx, control.WhyQuery{Path: it.Event.Path})
+		why, err := client.Why(ctx, control.WhyQuery{Path: it.Event.Path, NoCount: true})
 		if errors.Is(err, control.ErrNoDaemon) {
 			return
 		}

@@ -151,8 +151,6 @@ func (ch choice) resolveSplit(ctx context.Context, d control.Resolver, c control
 	case ch.keep == "both":
 	case c.Split.To == "":
 		return errors.New("it was removed on one machine, and changed on another: delete it, or keep it")
-	case c.Split.Old == nil: // its daemon is of an earlier release
-		return errors.New("a rename has left it under two names: delete one of them, or keep both")
 	case ch.keep != "newer":
 		winner, err := ch.winner(c)
 		if err != nil {

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -98,13 +97,6 @@ func saveRules(r *http.Request, e ruleEditor) (any, error) {
 	}
 	if _, err := e.client.Unignore(ctx, removed); err != nil {
 		return nil, err
-	}
-	saved, err := ownPatterns(ctx, e.client)
-	if err != nil {
-		return nil, err
-	}
-	if len(saved) == len(next.Own) && !slices.Equal(saved, next.Own) {
-		return nil, errors.New("the folder's daemon is too old to change the order of patterns: restart it, and save again")
 	}
 	return map[string][]string{"overridden": e.overridden(ctx, next)}, nil
 }

@@ -40,6 +40,8 @@ func (d *fakeDaemon) Events(ctx context.Context, _ func(control.Event) error) er
 
 type fakeCluster struct{ control.Cluster }
 
+func (fakeCluster) AddStatus(*control.Status) {}
+
 func (fakeCluster) Members(context.Context) ([]control.Member, error) { return nil, control.ErrTimeout }
 
 // open serves the page for one daemon, and signs in a browser.
@@ -58,7 +60,9 @@ func open(t *testing.T) (s *Server, d *fakeDaemon, token string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	d = &fakeDaemon{came: make(chan struct{}), left: make(chan struct{})}
-	go func() { ended <- control.Serve(ctx, ln, d, fakeCluster{}, nil, nil, slog.New(slog.DiscardHandler)) }()
+	go func() {
+		ended <- control.Serve(ctx, ln, control.Services{Daemon: d, Cluster: fakeCluster{}}, slog.New(slog.DiscardHandler))
+	}()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-ended; err != nil {

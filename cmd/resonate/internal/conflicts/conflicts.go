@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/reconcile"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 )
@@ -103,15 +102,10 @@ func resolveSplit(ctx context.Context, d Resolver, c control.Conflict, keep cont
 	return done, err
 }
 
-// SplitError is the error for a choice or a merge in a split without versions. Its new name is not known, or its daemon
-// is of an earlier release.
+// SplitError is the error for a choice or a merge in a split without versions, whose new name is not known.
 func SplitError(c control.Conflict) error {
-	if c.Split.To == "" {
-		return failure.New(display.Name(c.Path), errors.New("it was removed on one machine, and changed on another"),
-			"delete it yourself, or keep it with -keep both")
-	}
-	return failure.New(display.Name(c.Path), errors.New("a rename has left both it and "+display.Name(c.Split.To)),
-		"delete one of the two yourself, or resolve it with -keep both")
+	return failure.New(display.Name(c.Path), errors.New("it was removed on one machine, and changed on another"),
+		"delete it yourself, or keep it with -keep both")
 }
 
 // resolveRepository resolves each file of a git repository. c may still list copies that git has just deleted.
@@ -142,9 +136,7 @@ func Archived(ctx context.Context, client *control.Client, file string) ([]contr
 	kept, err := client.ConflictCopies(ctx, file)
 	var copies []control.Version
 	for _, k := range kept {
-		if name, ok := reconcile.ParseCopy(k.Path); ok && name.Of(file) { // an earlier release lists the whole directory
-			copies = append(copies, control.Version{Kept: k})
-		}
+		copies = append(copies, control.Version{Kept: k})
 	}
 	return copies, err
 }

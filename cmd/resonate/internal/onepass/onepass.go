@@ -125,12 +125,8 @@ func (p Pass) inOther(ctx context.Context, client *control.Client, status *contr
 	if err := p.adjust(ctx, client, status); err != nil {
 		return r, err
 	}
-	defer terminal.ShowProgress(ctx, p.Console.Err, client)()
-	r, err = p.sync(ctx, client, client)
-	if errors.Is(err, errors.ErrUnsupported) {
-		err = failure.New("", errors.New("the folder's daemon is of an earlier release"), "restart it, or use: resonate wait")
-	}
-	return r, err
+	defer terminal.ShowProgress(ctx, p.Console.Err, client.Status)()
+	return p.sync(ctx, client, client)
 }
 
 // errUnsuitable means that the folder has a temporary node that would not do what this pass is to do.
@@ -163,13 +159,19 @@ func (p Pass) inOwn(ctx, up context.Context, n *node.Node) (r Result, err error)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(up, cancel)()
-	if r, err = p.sync(ctx, n, n.Replica().Served()); err != nil && up.Err() != nil {
+	if r, err = p.sync(ctx, n, n.Replica()); err != nil && up.Err() != nil {
 		err = errStopped
 	}
 	return r, err
 }
 
-func (p Pass) sync(ctx context.Context, y control.Syncer, d control.Daemon) (r Result, err error) {
+// A reporter is a replica, or a client of its daemon.
+type reporter interface {
+	Status(ctx context.Context) (control.Status, error)
+	CountConflicts(ctx context.Context) (int, error)
+}
+
+func (p Pass) sync(ctx context.Context, y control.Syncer, d reporter) (r Result, err error) {
 	if p.Ready != nil {
 		if err := p.Ready(); err != nil {
 			return r, err

@@ -106,14 +106,7 @@ func (l *local) list(ctx context.Context) (list dryrun.Listing, err error) {
 		list.Mode, list.Node.Patterns = s.Mode.String(), []byte(strings.Join(o.Exclude, "\n"))
 		return list, nil
 	case l.daemon != nil:
-		if list, err = l.listByDaemon(ctx); !errors.Is(err, errors.ErrUnsupported) {
-			return list, err
-		}
-		status, err := l.daemon.Status(ctx)
-		if err = cmp.Or(err, o.Mode.UnmarshalText([]byte(status.Mode))); err != nil {
-			return list, err
-		}
-		o.OldDaemon, o.Lazy = l.daemon, status.OnDemand != nil
+		return l.listByDaemon(ctx)
 	}
 	if list, err = replica.List(ctx, o); err == nil {
 		l.listing = &list

@@ -58,7 +58,7 @@ func (t *Tester) makeFiles(ctx context.Context) error {
 			return fmt.Errorf("create a test file: %w", err)
 		}
 	}
-	if w, err := t.c.Daemon.Why(ctx, t.name); err != nil {
+	if w, err := t.c.Daemon.Why(ctx, control.WhyQuery{Path: t.name}); err != nil {
 		return err
 	} else if w.State == "ignored" {
 		return fmt.Errorf("the test directory %s is ignored by the rule %s: add the rule !%s*/", t.name, w.Ignored, DirPrefix)
@@ -125,7 +125,7 @@ func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 	tick := time.NewTicker(editPoll)
 	defer tick.Stop()
 	for {
-		w, err := control.WhyLocal(ctx, t.c.Daemon, t.path(name))
+		w, err := t.c.Daemon.Why(ctx, control.WhyQuery{Path: t.path(name), Local: true})
 		if err != nil {
 			return false, err
 		}

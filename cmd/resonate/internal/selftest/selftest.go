@@ -34,10 +34,18 @@ const (
 // ErrNoPeer means that no peer that accepts changes is connected, so there is nothing to test.
 var ErrNoPeer = errors.New("no connected peer accepts changes")
 
+// Daemon is the part of control.Daemon that a test uses.
+type Daemon interface {
+	Status(ctx context.Context) (control.Status, error)
+	Wait(ctx context.Context, path string) error
+	Tree(ctx context.Context, q control.TreeQuery) (control.TreePage, error)
+	Why(ctx context.Context, q control.WhyQuery) (control.Why, error)
+}
+
 // A Config says what is tested, and for how long. All must be set.
 type Config struct {
 	Folder string // its path
-	Daemon control.Daemon
+	Daemon Daemon
 	Locker control.Locker
 	Owner  string // the owner that is shown for the test's locks
 	Length time.Duration

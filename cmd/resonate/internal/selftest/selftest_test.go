@@ -27,7 +27,7 @@ type fakeDaemon struct {
 }
 
 func (d *fakeDaemon) Status(context.Context) (control.Status, error) { return d.status(), nil }
-func (d *fakeDaemon) Why(context.Context, string) (control.Why, error) {
+func (d *fakeDaemon) Why(context.Context, control.WhyQuery) (control.Why, error) {
 	return d.why, nil
 }
 func (d *fakeDaemon) Tree(context.Context, control.TreeQuery) (control.TreePage, error) {

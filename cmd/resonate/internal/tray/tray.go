@@ -115,8 +115,8 @@ func send[T any](ctx context.Context, to chan<- T, v T) {
 	}
 }
 
-// follow reports each view until ctx is done. Folders can also run without a host, or with one of an earlier release.
-// The tray then asks their daemons itself, as resonate web does.
+// follow reports each view until ctx is done. Folders can also run without a host. The tray then asks their daemons
+// itself, as resonate web does.
 func (t *tray) follow(ctx context.Context, show func(traystate.View)) {
 	var stopAsking func()
 	endAsking := func() {

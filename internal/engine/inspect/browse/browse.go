@@ -22,7 +22,7 @@ import (
 // namesPerTurn is after how many names the next directory waits for another turn of the loop.
 const namesPerTurn = 8192
 
-// A Browser implements control.Browser. It is safe for concurrent use.
+// A Browser lists and searches the files of a folder. It is safe for concurrent use.
 type Browser struct {
 	Catalog   *catalog.Catalog
 	OnLoop    func(context.Context, func()) error // runs a function on the goroutine that owns Catalog
@@ -74,7 +74,7 @@ func (r *ranking) trim() {
 	}
 }
 
-// Browse implements control.Browser.
+// Browse implements control.Daemon.
 func (b Browser) Browse(ctx context.Context, q control.BrowseQuery) (page control.BrowsePage, err error) {
 	if err := catalog.CheckPath(q.Path); err != nil {
 		return page, err

@@ -20,7 +20,7 @@ import (
 // pathsPerTurn is how many paths of the tree are examined in one turn of the loop.
 const pathsPerTurn = 4096
 
-// A Viewer implements control.DirectoryViewer. It is safe for concurrent use.
+// A Viewer reports the states of the names in a directory. It is safe for concurrent use.
 type Viewer struct {
 	Catalog   *catalog.Catalog
 	Pins      *pins.Set
@@ -54,7 +54,7 @@ type query struct {
 	todo   []merkle.Listing             // what is left to examine: the directory, then subdirectories in full
 }
 
-// Directory implements control.DirectoryViewer.
+// Directory implements control.Daemon.
 func (v Viewer) Directory(ctx context.Context, dir string) (view control.DirectoryView, err error) {
 	if err := catalog.CheckPath(dir); err != nil {
 		return view, err

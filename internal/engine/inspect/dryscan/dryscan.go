@@ -67,7 +67,6 @@ type Scan struct {
 	held           map[string]hold.Hold   // as stored
 	holds          map[string]*change     // the changes that this scan holds
 	first, unclean bool                   // it is the first scan of a run; after a loss of power
-	inexact        bool                   // the records have only size and mtime
 	notes          []string
 
 	by      reconcile.Author
@@ -220,7 +219,7 @@ func (s *Scan) header(root []safefs.Stat) dryrun.Header {
 	h := dryrun.Header{Name: s.Name, Mode: s.Mode, Notes: s.notes, Node: &dryrun.Node{
 		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.Lineage.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
 		Seen: dryrun.Vector(s.meta.Seen), Horizon: dryrun.Vector(s.meta.Horizon), Members: make(map[string]dryrun.Vector),
-		GitSeen: make(map[string]dryrun.Vector), Moves: !s.inexact,
+		GitSeen: make(map[string]dryrun.Vector), Moves: true,
 		Patterns:  []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
 		Selection: dryrun.MarksOf(s.Folder.Rules.Selection()),
 	}}

@@ -165,7 +165,7 @@ func (s *Scan) leaveToOthers(path string) {
 // present adds a path that is on disk, and is not ignored.
 func (s *Scan) present(ctx context.Context, at place, info safefs.Info) *dryrun.Item {
 	it, rec := s.add(s.synced(at.path)), s.catalog.Record(at.path)
-	if rec != nil && rec.Kind == merkle.Dir && rec.Inode != info.Inode && !s.inexact && s.Folder.Volume.StableIDs() {
+	if rec != nil && rec.Kind == merkle.Dir && rec.Inode != info.Inode && s.Folder.Volume.StableIDs() {
 		s.reused = append(s.reused, at.path)
 	}
 	switch {
@@ -196,13 +196,8 @@ func (s *Scan) present(ctx context.Context, at place, info safefs.Info) *dryrun.
 
 // isAsRecorded reports whether the stat of a path proves that it has not changed.
 func (s *Scan) isAsRecorded(rec *catalog.Record, info safefs.Info) bool {
-	d := rec.Disk()
-	if s.inexact {
-		d.Inode = info.Inode
-		return folder.SameDisk(d, info)
-	}
 	e := changecheck.Evidence{Unwatched: true, Tick: s.tick, Now: time.Now().UnixNano(), KeepOwner: s.KeepOwner}
-	return changecheck.Compare(d, info, e) == changecheck.Same
+	return changecheck.Compare(rec.Disk(), info, e) == changecheck.Same
 }
 
 // isSameDir reports whether c is a directory with the metadata of a record.

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/base64"
 	"fmt"
 	"time"
 
@@ -38,15 +37,6 @@ func (cat *Catalog) Describe(path string, e *merkle.Entry) control.TreeEntry {
 		}
 		below := cat.Tree.Below(path)
 		out.Size, out.Below = below.Bytes, &control.Roots{State: below.State.String(), Content: below.Content.String()}
-	}
-	return out
-}
-
-// DescribeFor is Describe with the version, if q asks for it.
-func (cat *Catalog) DescribeFor(q control.TreeQuery, path string, e *merkle.Entry) control.TreeEntry {
-	out := cat.Describe(path, e)
-	if q.Versions && e != nil {
-		out.Version = base64.StdEncoding.EncodeToString(merkle.EncodeVector(e.Version.Vector))
 	}
 	return out
 }

@@ -39,7 +39,7 @@ function Paired({ live, folder, readOnly, close }) {
 }
 
 // useOutcome tells what became of an invitation: whether its code is still valid, and who has joined. The status may
-// not know of a new one yet, and that of an earlier release never does.
+// not know of a new one yet.
 function useOutcome(folder, made) {
   const seen = useRef()
   if (!made) return {}

@@ -1,0 +1,34 @@
+package control
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+const routeRefreshOffers = "/v1/offers/refresh"
+
+// An Offer is a folder that this machine has offered to a paired one, or that one has offered to it.
+type Offer struct {
+	ID        string `json:"id"`
+	Received  bool   `json:"received"`          // the peer has made it
+	Folder    string `json:"folder"`            // its name on the offering machine
+	In        string `json:"in,omitempty"`      // the end of its parent's path there, if that offers another of this name
+	Path      string `json:"path,omitempty"`    // of the folder, if this machine has made the offer
+	Peer      string `json:"peer"`              // its name
+	Machine   string `json:"machine,omitempty"` // the name of the peer's machine, if that is known
+	MachineID string `json:"machine_id,omitempty"`
+	ReadOnly  bool   `json:"read_only,omitempty"` // it admits a guest
+	// State is "pending" (it awaits an answer), "queued" (not delivered yet), "unsupported" (the peer's resonate is too
+	// old) or "declined". A received offer is always pending. An accepted offer is not listed.
+	State string    `json:"state"`
+	Until time.Time `json:"until"`
+	// Files and Bytes are the size of the folder. They are 0 during a long scan, and from an earlier release.
+	Files int   `json:"files,omitempty"`
+	Bytes int64 `json:"bytes,omitempty"`
+}
+
+// RefreshOffers calls [Cluster.RefreshOffers] of the daemon.
+func (c *Client) RefreshOffers(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, routeRefreshOffers, nil, nil)
+}
