@@ -10,12 +10,12 @@ import (
 )
 
 // A file that is still arriving is treated as one that is not downloaded (far_linux.go, partial_linux.go), also without
-// Options.Remote. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
+// Options.Lazy. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
 
 // mayLack reports whether the folder may have files that are not downloaded.
-func (m *Mount) mayLack() bool { return m.o.Remote != nil || m.remote != nil && m.expects() }
+func (m *Mount) mayLack() bool { return m.o.Lazy || m.expects() }
 
-// IsOpen reports whether a program has the store's file at a path open. It does not call the folder.
+// IsOpen implements View. It does not call the folder.
 func (m *Mount) IsOpen(path string) bool {
 	ref, is, ok := m.identify(path, unix.S_IFREG)
 	if !ok {
@@ -65,7 +65,7 @@ func needsNoContent(flags uint32) bool {
 // read while it arrives.
 func (n *node) awaitArriving(request *fuse.Context, p string, v *Expected, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	switch {
-	case n.m.arrivals == nil, !v.isLarge(), n.isOpen() && !n.isRemote(), n.rewrite.pending.Load() != nil:
+	case !v.isLarge(), n.isOpen() && !n.isRemote(), n.rewrite.pending.Load() != nil:
 	case needsNoContent(flags):
 		ctx, cancel, claim := waiting(request, n.m.o.WriteWait)
 		defer cancel()
@@ -111,7 +111,7 @@ func (n *node) openArriving(request *fuse.Context, p string, flags uint32, out *
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
 	d := &download{arrivesAt: p}
-	coming, remote, err := n.m.arrivals.ReadArriving(ctx, p, func(at string) { n.arrived(d, at) })
+	coming, remote, err := n.m.o.Folder.ReadArriving(ctx, p, func(at string) { n.arrived(d, at) })
 	if coming == nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
 	defer n.showTruncation(out, st)
-	if n.m.o.Remote != nil {
+	if n.m.o.Lazy {
 		st = new(n.steadied(*st))
 	}
 	*out = fuse.Attr{
@@ -172,7 +172,7 @@ func timesOf(in *fuse.SetAttrIn) *[2]unix.Timespec {
 // GetXAttr implements fuse.RawFileSystem.
 func (s *server) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	n := s.node(in.NodeId)
-	if s.o.Remote != nil && name == stateXattr {
+	if s.o.Lazy && name == stateXattr {
 		return sized(n.remoteState(dest))
 	}
 	size, err := n.readXattrs(
@@ -195,7 +195,7 @@ func sized(size int, err error) (uint32, fuse.Status) { return uint32(max(size, 
 
 // SetXAttr implements fuse.RawFileSystem.
 func (s *server) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
-	if s.o.Remote != nil && name == stateXattr {
+	if s.o.Lazy && name == stateXattr {
 		return fuse.EPERM
 	}
 	n := s.node(in.NodeId)

@@ -13,12 +13,6 @@ import (
 // Without a majority, two kinds of exclusive locks are granted on this machine alone: those on a file that it has
 // created with O_EXCL and sent to nobody, and those that SQLite needs to read a database in WAL mode.
 
-// A localHold is a Hold that can keep the file of such a lock from the peers. The error is ErrCutOff if it may not.
-type localHold interface {
-	KeepPrivate(created time.Time) error
-	WithholdScratch() error
-}
-
 func lacksMajority(err error) bool { return errors.Is(err, ErrCutOff) || err == errLapsed }
 
 // beginLocalLock is beginLock for an exclusive lock that the cluster cannot grant.
@@ -33,7 +27,7 @@ func (n *node) beginLocalLock(ctx context.Context, l rangeLock, c Claim) (*writi
 		return nil, err
 	}
 	hold, _ := w.held()
-	switch local, ok := hold.(localHold); {
+	switch local, ok := hold.(Section); {
 	case !ok, isShared(hold):
 		err = ErrCutOff
 	case hold.Sure() && hold.Valid(): // the majority is back
@@ -51,7 +45,7 @@ func (n *node) beginLocalLock(ctx context.Context, l rangeLock, c Claim) (*writi
 
 // keepPrivate keeps a new file from the peers until the cluster has granted its lock, or hold has ended.
 func (w *writing) keepPrivate(hold Hold) error {
-	local, ok := hold.(localHold)
+	local, ok := hold.(Section)
 	if !ok || hold.Sure() { // it has lapsed
 		return ErrCutOff
 	}

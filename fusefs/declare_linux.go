@@ -44,7 +44,7 @@ func (w *writing) noteLocks(held rangeLocks) {
 	}
 	d.exclusive = d.exclusive || slices.ContainsFunc(held, func(l rangeLock) bool { return l.exclusive })
 	named := d.known && slices.ContainsFunc(held, func(l rangeLock) bool { return l.pid == d.pid })
-	if _, ok := w.hold.(Declarer); !ok || named || d.pending {
+	if _, ok := w.hold.(Section); !ok || named || d.pending {
 		return
 	}
 	d.pending = true
@@ -86,7 +86,7 @@ func (w *writing) declare() {
 		w.n.m.saveLockers()
 	}
 	hold, _ := w.held()
-	if d, can := hold.(Declarer); ok && can {
+	if d, can := hold.(Section); ok && can {
 		hold, ok = w.declareAs(d, l)
 	}
 	w.mu.Lock()
@@ -97,7 +97,7 @@ func (w *writing) declare() {
 }
 
 // declareAs declares l under hold, and returns the hold that it has afterwards. done is false if it is to be repeated.
-func (w *writing) declareAs(hold Declarer, l rangeLock) (now Hold, done bool) {
+func (w *writing) declareAs(hold Section, l rangeLock) (now Hold, done bool) {
 	owner := l.String()
 	if !w.isExclusive() && !w.n.isWALDatabase() {
 		if shared := hold.Share(owner, l.since); shared != nil {
@@ -153,7 +153,7 @@ func (w *writing) share(old, shared Hold) bool {
 
 // isShared reports whether other machines may hold the lock, too.
 func isShared(hold Hold) bool {
-	d, ok := hold.(Declarer)
+	d, ok := hold.(Section)
 	return ok && d.Shared()
 }
 
@@ -186,7 +186,7 @@ func (n *node) isWALDatabase() bool {
 	return err == nil && header.UsesLog()
 }
 
-// String returns the owner of l, as a Declarer wants it.
+// String returns the owner of l, as Section.Declare wants it.
 func (l rangeLock) String() string { return l.user() + OwnerSeparator + l.program() }
 
 func (l rangeLock) program() string {

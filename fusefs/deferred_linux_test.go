@@ -12,20 +12,17 @@ import (
 	"resonate/internal/test/level"
 )
 
-// A distant folder needs longer for each lock than a request may block its directory.
-type distant struct{ fakeFolder }
-
-func (distant) Hold(_ context.Context, c Claim) (Hold, error) {
-	if c.Brief > 0 {
-		return nil, ErrArriving
-	}
-	return unshared{}, nil
-}
-
-// An ignoringCloud ignores all new names.
+// An ignoringCloud ignores all new names, and needs longer for each lock than a request may block its directory.
 type ignoringCloud struct {
 	cloud
 	fetch func() error
+}
+
+func (c *ignoringCloud) Hold(_ context.Context, claim Claim) (Hold, error) {
+	if claim.Brief > 0 {
+		return nil, ErrArriving
+	}
+	return unshared{}, nil
 }
 
 func (c *ignoringCloud) WouldIgnore(string, string) bool     { return true }
@@ -50,6 +47,6 @@ func TestRenameWaitsForLockAndContentWithoutBlocking(t *testing.T) {
 		defer remote.size.Store(0)
 		return os.WriteFile(filepath.Join(store, "f"), []byte("x"), 0o644)
 	}
-	mountedWith(t, Options{Dir: dir, Store: store, Folder: distant{}, Remote: remote, WriteWait: time.Hour, NameWait: time.Hour})
+	mountedWith(t, Options{Dir: dir, Store: store, Folder: remote, Lazy: true, WriteWait: time.Hour, NameWait: time.Hour})
 	must(t, os.Rename(filepath.Join(dir, "f"), filepath.Join(dir, "ignored")))
 }

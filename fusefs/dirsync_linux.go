@@ -177,9 +177,6 @@ func (d directory) sendWithoutContents(request *fuse.Context, sections []*writin
 	for _, p := range left {
 		d.sendOutputOf(path.Base(p))
 	}
-	if d.m.arrivals == nil {
-		return d.m.send(ctx, sections, left...)
-	}
 	for len(left) > 0 {
 		round, end := context.WithCancel(ctx)
 		shorter := make(chan []string, 1)
@@ -203,7 +200,7 @@ func (d directory) sendWithoutContents(request *fuse.Context, sections []*writin
 func (d directory) awaitTransfer(ctx context.Context, all, left []string) []string {
 	rest, bulk := slices.Clone(left), len(left) > fewNames
 	for len(rest) == len(left) && timers.Sleep(ctx, lockedWait) == nil {
-		slow, _ := d.m.arrivals.InTransfer(ctx, all) // if the folder has stopped, send says so
+		slow, _ := d.m.o.Folder.InTransfer(ctx, all) // if the folder has stopped, send says so
 		rest = slices.DeleteFunc(rest, func(p string) bool { return slices.Contains(slow, p) || bulk && d.dirtySize(path.Base(p)) > 0 })
 	}
 	return rest

@@ -15,7 +15,7 @@ import (
 
 // A landing has one file, f, which is downloaded just when the mount asks for the names that are not downloaded.
 type landing struct {
-	RemoteFiles
+	fakeFolder
 	store string
 	done  atomic.Bool
 }
@@ -33,7 +33,7 @@ func TestListingHasAFileThatIsDownloadedMeanwhile(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	mountedWith(t, Options{Dir: dir, Store: store, Folder: fakeFolder{}, Remote: &landing{store: store}})
+	mountedWith(t, Options{Dir: dir, Store: store, Folder: &landing{store: store}, Lazy: true})
 	if names, err := os.ReadDir(dir); err != nil || len(names) != 1 {
 		t.Errorf("got %v, %v, want the file f", names, err)
 	}

@@ -16,14 +16,12 @@ import (
 // switches to the new inode. Programs that have opened the file after the peer was done read on in the old one: see
 // keep_linux.go.
 
-var _ Follower = (*Mount)(nil)
-
-// Edit implements Editor.
+// Edit implements View.
 func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
 	return m.EditMade(path, temp, time.Time{}, time.Time{})
 }
 
-// EditMade implements Follower.
+// EditMade implements View.
 func (m *Mount) EditMade(path, temp string, from, until time.Time) (done func(swapped bool)) {
 	var st unix.Statx_t
 	old, ok := m.openKind(path, unix.S_IFREG, &st)
@@ -75,7 +73,7 @@ func (n *node) showEdit(open bool) {
 	})
 }
 
-// EditRemote implements Follower.
+// EditRemote implements View.
 func (m *Mount) EditRemote(path string, mode uint32, size, mtime int64, from, until time.Time) {
 	var st unix.Statx_t
 	n := m.remoteNode(path, &RemoteFile{Mode: mode, Size: size, MTime: mtime}, &st)
@@ -102,7 +100,7 @@ func (m *Mount) EditRemote(path string, mode uint32, size, mtime int64, from, un
 	n.showEdit(open)
 }
 
-// ReplaceRemote implements Follower.
+// ReplaceRemote implements View.
 func (m *Mount) ReplaceRemote(path string) {
 	n := m.remoteNode(path, new(RemoteFile), new(unix.Statx_t))
 	if n == nil {
@@ -125,7 +123,7 @@ func (m *Mount) remoteNode(p string, f *RemoteFile, st *unix.Statx_t) *node {
 	return m.nodes.nodeOf(identityOf(st))
 }
 
-// CutOff implements Editor.
+// CutOff implements View.
 func (m *Mount) CutOff(path string) {
 	ref, is, ok := m.identify(path, unix.S_IFREG)
 	if !ok {

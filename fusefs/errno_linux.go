@@ -48,7 +48,7 @@ func (m *Mount) answer(inode uint64, err error) fuse.Status {
 	} else if n := m.node(inode); n != nil {
 		path = n.reportedPath()
 	}
-	m.incidents.Add(path, unix.ErrnoName(syscall.Errno(status)), err.Error())
+	m.o.Incidents.Add(path, unix.ErrnoName(syscall.Errno(status)), err.Error())
 	return status
 }
 

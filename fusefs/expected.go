@@ -2,9 +2,10 @@ package fusefs
 
 import "context"
 
-// An Expecter is a Folder that knows of peers' versions before they are in the store. The mount shows them at once, and
-// a program that opens one waits for it. Any goroutine may call its methods, and only AwaitExpected blocks.
-type Expecter interface {
+// Arrivals is the part of a Folder that knows of peers' versions before they are in the store. The mount shows them at
+// once, and a program that opens one waits for it. After a Claim with Entry, an expected file may be one that is not
+// downloaded, also without Options.Lazy. The methods without a context do not block.
+type Arrivals interface {
 	// ExpectsNothing reports that the other methods need not be called.
 	ExpectsNothing() bool
 	// ExpectedAt describes the version that is on its way to a path. It returns nil if there is none.
@@ -15,25 +16,11 @@ type Expecter interface {
 	AwaitExpected(ctx context.Context, path string) error
 	// Reads is called when a program opens a file for reading.
 	Reads(path string)
-}
-
-// Arrivals is an Expecter that lets programs go on during transfers. After a Claim with Entry, an expected file may be
-// one that is not downloaded, also without Options.Remote.
-type Arrivals interface {
-	Expecter
-	RemoteFiles
 	// ReadArriving is AwaitExpected for a program that only reads. It may return the version before it is complete. It
 	// then calls placed when that, or an edit of it, is in the store. placed does not call the folder.
 	ReadArriving(ctx context.Context, path string, placed func(path string)) (Coming, *RemoteFile, error)
 	// InTransfer returns those of paths for which Folder.Sync waits until a content has been sent.
 	InTransfer(ctx context.Context, paths []string) ([]string, error)
-}
-
-// A Refresher is a View that caches what an Expecter has said.
-type Refresher interface {
-	// Refresh is called with the paths for which that has changed, other than by the version's arrival. It does not
-	// block.
-	Refresh(paths []string)
 }
 
 // An Expected is a version that is not in the store yet.

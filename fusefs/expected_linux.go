@@ -23,17 +23,15 @@ import (
 // there. So it describes the expected version: a new file like one that is not downloaded (far_linux.go), and an edit
 // by the old file's node with the new size and time.
 
-var _ Refresher = (*Mount)(nil)
-
 // expects reports whether the folder may expect a version anywhere.
-func (m *Mount) expects() bool { return m.expecter != nil && !m.expecter.ExpectsNothing() }
+func (m *Mount) expects() bool { return !m.o.Folder.ExpectsNothing() }
 
 // expectedAt returns the version that is expected at a path, or nil.
 func (m *Mount) expectedAt(path string) *Expected {
 	if !m.expects() {
 		return nil
 	}
-	return m.expecter.ExpectedAt(path)
+	return m.o.Folder.ExpectedAt(path)
 }
 
 // expected returns the version that is expected for a name in the directory n, which may be nil.
@@ -45,12 +43,12 @@ func (n *node) expected(name string) *Expected {
 	if err != nil {
 		return nil
 	}
-	return n.m.expecter.ExpectedAt(p)
+	return n.m.o.Folder.ExpectedAt(p)
 }
 
 // expectsFileIn reports whether a file is expected in a directory.
 func (m *Mount) expectsFileIn(dir string) bool {
-	return m.expects() && slices.Contains(slices.Collect(maps.Values(m.expecter.ExpectedIn(dir))), ExpectedFile)
+	return m.expects() && slices.Contains(slices.Collect(maps.Values(m.o.Folder.ExpectedIn(dir))), ExpectedFile)
 }
 
 // isFile reports whether v is a file. It may be nil, as for the other methods.
@@ -97,7 +95,7 @@ func (m *Mount) awaitExpected(request context.Context, path string) error {
 	}
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
-	return m.expecter.AwaitExpected(ctx, path)
+	return m.o.Folder.AwaitExpected(ctx, path)
 }
 
 // awaitBriefly makes the lookup of a name wait for a directory or link that is expected there. After an ESTALE it also
@@ -123,12 +121,12 @@ func (d directory) expectedFiles() (names []string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), listWait)
 	defer cancel()
-	for name, kind := range d.m.expecter.ExpectedIn(d.at) {
+	for name, kind := range d.m.o.Folder.ExpectedIn(d.at) {
 		if kind == ExpectedOther && ctx.Err() == nil {
-			_ = d.m.expecter.AwaitExpected(ctx, d.pathOf(name)) // else it is listed when it is there
+			_ = d.m.o.Folder.AwaitExpected(ctx, d.pathOf(name)) // else it is listed when it is there
 		}
 	}
-	for name, kind := range d.m.expecter.ExpectedIn(d.at) {
+	for name, kind := range d.m.o.Folder.ExpectedIn(d.at) {
 		if kind == ExpectedFile {
 			names = append(names, name)
 		}
@@ -163,7 +161,7 @@ func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool, o
 		}
 	}
 	if flags&unix.O_ACCMODE != unix.O_WRONLY {
-		n.m.expecter.Reads(p)
+		n.m.o.Folder.Reads(p)
 	}
 	return nil, nil
 }
@@ -193,7 +191,7 @@ func (n *node) isExpected(parent *node, name string) bool {
 	return !n.awaited.Load() && parent.expected(name).isFile()
 }
 
-// Refresh implements Refresher.
+// Refresh implements View.
 func (m *Mount) Refresh(paths []string) {
 	m.invalidator.hurry()
 	dirs := make(map[*node]bool) // whether its listing has changed

@@ -24,7 +24,7 @@ type fenced struct {
 	broken  bool           // the lock was lost
 }
 
-// section returns the hold as a Section; nil if the folder has none.
+// section returns the hold as a Section; nil if it is none.
 func (w *writing) section() Section {
 	hold, _ := w.held()
 	s, _ := hold.(Section)
@@ -229,7 +229,7 @@ func (w *writing) state() lockState {
 	case hold.Valid():
 		return lockHeld
 	}
-	if r, ok := hold.(Regainer); ok && !r.Lost() {
+	if r, ok := hold.(Section); ok && !r.Lost() {
 		return lockLapsed
 	}
 	if now, _ := w.held(); now != hold { // it was released after a rename
@@ -254,7 +254,7 @@ func (w *writing) lose() {
 	if before {
 		return
 	}
-	if r, ok := hold.(Regainer); ok && !r.Valid() && !r.Lost() {
+	if r, ok := hold.(Section); ok && !r.Valid() && !r.Lost() {
 		r.Release() // so that it is not regained
 	}
 	w.n.m.o.Log.Warn("a program has lost its lock, and gets I/O errors until it opens the file again", "path", path)

@@ -30,6 +30,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"resonate/fusefs/incidents"
 )
 
 // A Folder is what the mount needs of the folder. Any goroutine may call its methods, which return when ctx ends.
@@ -44,56 +46,14 @@ type Folder interface {
 	Written(file int, start, end int64)
 	// Wrote is called when a written file is closed. It must not block. It only lets the folder find the change sooner.
 	Wrote(path string)
-	// Sync returns when the writes to a path have reached the nodes that fsync has to wait for.
-	Sync(ctx context.Context, path string) error
+	// Sync returns when the writes to some paths have reached the nodes that fsync has to wait for.
+	Sync(ctx context.Context, paths []string) error
+	// Renamed is called after a program has renamed something, and before it gets the answer. Locks follow it.
+	Renamed(from, to string)
 	// Shown is called once, with the mount.
 	Shown(in View)
-}
-
-// A View is a mount as the folder sees it.
-type View interface {
-	// Settle returns when the mount shows all that has changed in the folder by then.
-	Settle(ctx context.Context)
-	// Locks lists what programs of this machine have locked by flock and fcntl.
-	Locks() []Locked
-}
-
-// An Editor is a View in which open files follow edits in place.
-type Editor interface {
-	// Edit is called before the file at temp replaces the one at path. It holds the next content, or the same content
-	// under a new name. done must be called at once, with whether the swap has happened.
-	Edit(path, temp string) (done func(swapped bool))
-	// CutOff is called when the file at path has become the conflict copy of a lost lock. Programs that have it open
-	// would take it for the file that has its old name, so they get errors from now on.
-	CutOff(path string)
-}
-
-// A Follower is an Editor that tells the programs which had a file open before an edit from those which opened it while
-// the edit was on its way. The edit was finished between from and until. Its methods never call the folder.
-type Follower interface {
-	Editor
-	// EditMade is Edit for a peer's next content.
-	EditMade(path, temp string, from, until time.Time) (done func(swapped bool))
-	// EditRemote is called before a file that is not downloaded gets a peer's edit in place, with the new attributes.
-	EditRemote(path string, mode uint32, size, mtime int64, from, until time.Time)
-	// ReplaceRemote is called before another file gets the name of such a file.
-	ReplaceRemote(path string)
-}
-
-// A Rewriter is a View that knows which files programs are writing from the start, as by "command >file".
-type Rewriter interface {
-	// Rewrites reports whether the file with an inode number of the store is unfinished, and must not be sent yet. The
-	// mount then calls the done of the latest call when that is over.
-	Rewrites(inode uint64, done func()) bool
-}
-
-// Locked is a file that a program has locked, or a part of it.
-type Locked struct {
-	Path      string
-	Program   string // and its process
-	User      string
-	Exclusive bool
-	Since     time.Time
+	Arrivals
+	RemoteFiles
 }
 
 // A Claim says what is to be changed, and for whom.
@@ -104,7 +64,7 @@ type Claim struct {
 	PID   uint32 // of the program
 
 	Shared bool          // with Sure: where no majority can be reached, a Hold that is not sure will do
-	Owner  fmt.Stringer  // with Shared: as for Declarer, if a Hold that is shared with other machines will do
+	Owner  fmt.Stringer  // with Shared: as for Section.Declare, if a Hold that is shared with other machines will do
 	Dir    bool          // the paths are directories
 	Linked bool          // the file has other hard links, which are claimed with it
 	Wait   time.Duration // how long to wait while another node uses the lock; 0: until ctx ends
@@ -125,18 +85,6 @@ type Hold interface {
 	Release()
 }
 
-// A Section is a Hold that fences the changes of a program which has locked a file. If the lock is lost and another
-// node changes the files, the changes that no peer has received become conflict copies.
-type Section interface {
-	Hold
-	// Locked is called when a program has locked the file under the hold.
-	Locked()
-	// Add is called before each change that the program makes.
-	Add(paths []string) error
-	// Sync is Folder.Sync for such changes. It fails if they may still become conflict copies because of a lost lock.
-	Sync(ctx context.Context, paths []string) error
-}
-
 // The errors of Folder.Hold.
 var (
 	ErrHeld   = errors.New("another node holds the lock")
@@ -145,23 +93,18 @@ var (
 	ErrArriving = errors.New("the newest version is still being transferred")
 )
 
-// Options configure a mount. Dir, Store, Folder and Log must be set.
+// Options configure a mount. Dir, Store, Folder, Log and Incidents must be set.
 type Options struct {
 	Dir        string // the mountpoint
 	Store      string // the plain folder
 	Folder     Folder
-	Remote     RemoteFiles // nil: all files are in Store
-	Inodes     string      // with RemoteFiles: the file that keeps inode numbers and ctimes between mounts; "": none
-	Lockers    string      // the file that tells the next mount which processes have held locks; "": none
+	Lazy       bool   // files are downloaded on demand, so Store may lack any
+	Inodes     string // with Lazy: the file that keeps inode numbers and ctimes between mounts; "": none
+	Lockers    string // the file that tells the next mount which processes have held locks; "": none
 	ReadOnly   bool
 	AllowOther bool
 	WriteWait  time.Duration // how long a write waits for another node's lock
 	NameWait   time.Duration // the same for a change of a name, which blocks its directory meanwhile
 	Log        *slog.Logger
-}
-
-// A BatchSyncer is a Folder that can wait for several paths in one round trip.
-type BatchSyncer interface {
-	// SyncAll is Sync for each of paths.
-	SyncAll(ctx context.Context, paths []string) error
+	Incidents  *incidents.Log // gets the errors that programs may have missed
 }

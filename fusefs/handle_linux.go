@@ -436,7 +436,7 @@ func (n *node) sync(request *fuse.Context) error {
 
 // send waits for Folder.Sync of paths, or for Section.Sync under a program's lock.
 func (m *Mount) send(ctx context.Context, sections []*writing, paths ...string) error {
-	ctx = incidents.With(ctx, m.incidents)
+	ctx = incidents.With(ctx, m.o.Incidents)
 	for some := range slices.Chunk(paths, sentAtOnce) {
 		if err := m.sendTogether(ctx, sections, some); errors.Is(err, context.DeadlineExceeded) {
 			return causedError{unix.EIO, err.Error()}
@@ -463,15 +463,7 @@ func (m *Mount) sendTogether(ctx context.Context, sections []*writing, paths []s
 	if sent {
 		return nil
 	}
-	if folder, ok := m.o.Folder.(BatchSyncer); ok {
-		return folder.SyncAll(ctx, paths)
-	}
-	for _, path := range paths {
-		if err := m.o.Folder.Sync(ctx, path); err != nil {
-			return err
-		}
-	}
-	return nil
+	return m.o.Folder.Sync(ctx, paths)
 }
 
 const (

@@ -194,7 +194,7 @@ func (n *node) invalidate(content bool) bool {
 func (n *node) absent(name string) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Remote != nil { // a file that is not downloaded appears without an event
+	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Lazy { // a file that is not downloaded appears without an event
 		return false
 	}
 	if time.Since(n.kept.shared) < sharedTime {
@@ -442,7 +442,7 @@ func (n *node) nameChanged(name string) {
 	}
 	n.settled(name)
 	// A file keeps its node if it has only a new inode in the kernel, or may have been evicted or have arrived.
-	if !stays && n.m.o.Remote == nil && !child.isRemote() {
+	if !stays && !n.m.o.Lazy && !child.isRemote() {
 		n.dropChild(name, child)
 	}
 	n.m.dirLocks.await(n)

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A program's lock that has lapsed, as in a sleep, may be regained (see Regainer). Until that is decided, nothing is
+// A program's lock that has lapsed, as in a sleep, may be regained (see Section). Until that is decided, nothing is
 // cut off. The calls that depend on the lock wait for the decision, and fail if it does not come.
 
 // errLapsed is the error of such a call.
@@ -22,7 +22,7 @@ func (w *writing) confirm(ctx context.Context) error {
 	state := w.state()
 	if state == lockLapsed {
 		hold, _ := w.held()
-		if r, ok := hold.(Regainer); ok {
+		if r, ok := hold.(Section); ok {
 			ctx, cancel := patient(ctx, absentWait)
 			defer cancel()
 			r.AwaitRegain(ctx)
@@ -59,7 +59,7 @@ func (m *Mount) outlastsSilence(request *fuse.Context, err error) bool {
 	defer cancel()
 	for _, w := range m.lockers.of(request.Pid) {
 		hold, _ := w.held()
-		if h, ok := hold.(interface{ OutlastSilence(context.Context) bool }); ok && hold.Sure() {
+		if h, ok := hold.(Section); ok && hold.Sure() {
 			return h.OutlastSilence(ctx)
 		}
 	}
@@ -93,7 +93,7 @@ func (n *node) writeBack(request *fuse.Context, flags uint32, do edit) error {
 // takesPagesInLapse reports whether w or another lock of a program has lapsed, and the file of w may still be changed.
 func (w *writing) takesPagesInLapse(thread uint32) bool {
 	hold, path := w.held()
-	r, ok := hold.(Regainer)
+	r, ok := hold.(Section)
 	if !ok || isShared(hold) {
 		return false
 	}

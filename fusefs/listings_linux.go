@@ -29,7 +29,7 @@ var modeOf = map[safefs.Kind]uint32{safefs.File: unix.S_IFREG, safefs.Dir: unix.
 // OpenDir implements fuse.RawFileSystem. If it is refused, the kernel opens directories by itself, and caches their
 // listings. That is right only where all changes raise events.
 func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
-	if s.invalidator.fd >= 0 && s.o.Remote == nil {
+	if s.invalidator.fd >= 0 && !s.o.Lazy {
 		return fuse.ENOSYS
 	}
 	return fuse.OK
@@ -114,10 +114,10 @@ func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 
 // remoteNames returns the names of the files that are not downloaded.
 func (d directory) remoteNames() []string {
-	if d.m.o.Remote == nil || ours(d.at) {
+	if !d.m.o.Lazy || ours(d.at) {
 		return nil
 	}
-	return d.m.o.Remote.RemoteIn(d.at)
+	return d.m.o.Folder.RemoteIn(d.at)
 }
 
 // numberAbove returns the inode number of "..".

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -56,12 +57,18 @@ func TestLocksOfProcessEndAtClose(t *testing.T) {
 
 // A countingSection is a hold that counts the waits for peers.
 type countingSection struct {
-	unshared
+	Section
 	syncs atomic.Int32
 }
 
-func (*countingSection) Locked()            {}
-func (*countingSection) Add([]string) error { return nil }
+func (*countingSection) Valid() bool                  { return true }
+func (*countingSection) Sure() bool                   { return true }
+func (*countingSection) Release()                     {}
+func (*countingSection) Declare(string, time.Time)    {}
+func (*countingSection) Share(string, time.Time) Hold { return nil }
+func (*countingSection) Shared() bool                 { return false }
+func (*countingSection) Locked()                      {}
+func (*countingSection) Add([]string) error           { return nil }
 
 func (s *countingSection) Sync(context.Context, []string) error {
 	s.syncs.Add(1)

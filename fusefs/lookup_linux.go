@@ -62,7 +62,7 @@ func (d directory) expected(name string) *Expected {
 	if !d.m.expects() {
 		return nil
 	}
-	return d.m.expecter.ExpectedAt(d.pathOf(name))
+	return d.m.o.Folder.ExpectedAt(d.pathOf(name))
 }
 
 // statName describes a name, which may be that of a file that is not downloaded, or is expected.
@@ -71,7 +71,7 @@ func (d directory) statName(name string, st *unix.Statx_t) error {
 		return d.statExpected(name, v, st)
 	}
 	err := d.ref.StatName(name, st)
-	if err != unix.ENOENT || d.m.o.Remote == nil {
+	if err != unix.ENOENT || !d.m.o.Lazy {
 		return err
 	}
 	if f := d.m.remoteAt(d.pathOf(name)); f != nil {
@@ -110,7 +110,7 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 // surelyLacks reports whether a name is missing, if that is known without the directory's path, which is slow to
 // find. The kernel asks so before each creation. Only a directory in which the last lookup has failed is tried.
 func (n *node) surelyLacks(name string) bool {
-	if !n.lacked.Load() || n.m.o.Remote != nil || n.m.expects() || !n.isWatched() {
+	if !n.lacked.Load() || n.m.o.Lazy || n.m.expects() || !n.isWatched() {
 		return false
 	}
 	var st unix.Statx_t
@@ -153,7 +153,7 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 
 // enter is lookup for a name that st describes. kept says that the directory was watched before.
 func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.EntryOut) *node {
-	if before := d.child(name); before != nil && (d.m.o.Remote != nil || before.isRemote()) {
+	if before := d.child(name); before != nil && (d.m.o.Lazy || before.isRemote()) {
 		before.mu.Lock()
 		is, _, _ := before.lastSeen()
 		if f := before.file; !before.adopt(is, st) && f != nil && f.download != nil && is == identityOf(st) {

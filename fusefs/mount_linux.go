@@ -19,7 +19,6 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"resonate/fusefs/incidents"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/kernel"
 	"resonate/pkg/sys/process"
@@ -27,20 +26,16 @@ import (
 
 // A Mount is a folder that is mounted.
 type Mount struct {
-	o        Options
-	expecter Expecter    // o.Folder, if it is one
-	arrivals Arrivals    // likewise
-	remote   RemoteFiles // o.Far, or else arrivals
-	owner    fuse.Owner  // of this process
-	umask    uint32      // likewise
-	root     *safefs.Root
-	prefix   string // the kernel's path of the store, with a slash behind it
-	server   *fuse.Server
-	closed   chan struct{} // closed when no more requests are served
+	o      Options
+	owner  fuse.Owner // of this process
+	umask  uint32     // likewise
+	root   *safefs.Root
+	prefix string // the kernel's path of the store, with a slash behind it
+	server *fuse.Server
+	closed chan struct{} // closed when no more requests are served
 
 	closing sync.RWMutex // guards root against the folder's calls, which may come after the end
 
-	incidents   *incidents.Log
 	nodes       table
 	handles     handles
 	listings    listings
@@ -96,19 +91,10 @@ func New(o Options) (_ *Mount, err error) {
 		o: o, owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, closed: make(chan struct{}),
 		umask: ownUmask(), mostPinned: mostPinned(), waiting: make(waits),
 	}
-	m.incidents = incidents.New(o.Log)
-	if f, ok := o.Folder.(interface{ Incidents() *incidents.Log }); ok { // the daemon shows them in its status
-		m.incidents = f.Incidents()
-	}
-	m.expecter, _ = o.Folder.(Expecter)
-	m.arrivals, _ = o.Folder.(Arrivals)
-	if m.remote = o.Remote; m.remote == nil {
-		m.remote = m.arrivals
-	}
 	if err := m.openStore(); err != nil {
 		return nil, err
 	}
-	if o.Remote != nil && o.Inodes != "" {
+	if o.Lazy && o.Inodes != "" {
 		m.steady.table.Load(o.Inodes)
 	}
 	m.loadFormerLockers()

@@ -22,19 +22,24 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"resonate/fusefs/incidents"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 )
 
 // A fakeFolder is a folder that nobody else has.
-type fakeFolder struct{}
+type fakeFolder struct{ Folder }
 
-func (fakeFolder) Hold(context.Context, Claim) (Hold, error) { return unshared{}, nil }
-func (fakeFolder) Opens(int)                                 {}
-func (fakeFolder) Written(int, int64, int64)                 {}
-func (fakeFolder) Wrote(string)                              {}
-func (fakeFolder) Sync(context.Context, string) error        { return nil }
-func (fakeFolder) Shown(View)                                {}
+func (fakeFolder) Hold(context.Context, Claim) (Hold, error)              { return unshared{}, nil }
+func (fakeFolder) Opens(int)                                              {}
+func (fakeFolder) Written(int, int64, int64)                              {}
+func (fakeFolder) Wrote(string)                                           {}
+func (fakeFolder) Sync(context.Context, []string) error                   { return nil }
+func (fakeFolder) Renamed(string, string)                                 {}
+func (fakeFolder) ExpectsNothing() bool                                   { return true }
+func (fakeFolder) WouldIgnore(string, string) bool                        { return false }
+func (fakeFolder) InTransfer(context.Context, []string) ([]string, error) { return nil, nil }
+func (fakeFolder) Shown(View)                                             {}
 
 // mounted mounts a new folder, and returns both.
 func mounted(t *testing.T, folder Folder, expected ...string) (m *Mount, store, dir string) {
@@ -55,6 +60,7 @@ func mounted(t *testing.T, folder Folder, expected ...string) (m *Mount, store, 
 func mountedWith(t *testing.T, o Options, expected ...string) *Mount {
 	t.Helper()
 	o.Log = slog.New(slog.DiscardHandler)
+	o.Incidents = incidents.New(o.Log)
 	m, err := New(o)
 	must(t, err)
 	must(t, m.server.WaitMount()) // turns off poll requests, which Go's runtime would wait for in os.Open
@@ -64,7 +70,7 @@ func mountedWith(t *testing.T, o Options, expected ...string) *Mount {
 			t.Error(err)
 		}
 		stop()
-		for _, i := range m.incidents.Latest() {
+		for _, i := range m.o.Incidents.Latest() {
 			if !slices.Contains(expected, i.Result) {
 				t.Errorf("unexpected incident: %s: %s: %s", i.Path, i.Result, i.Cause)
 			}
@@ -79,7 +85,7 @@ func TestMountingMakesNoRequestToTheMount(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	m, err := New(Options{Dir: dir, Store: store, Folder: fakeFolder{}, Log: slog.New(slog.DiscardHandler)})
+	m, err := New(Options{Dir: dir, Store: store, Folder: fakeFolder{}, Log: m.o.Log, Incidents: m.o.Incidents})
 	must(t, err)
 	defer m.Close()
 	var st unix.Statx_t
@@ -324,7 +330,7 @@ func TestIncidentNamesDeletedFile(t *testing.T) {
 	n := m.node(top).child("f")
 	must(t, os.Remove(filepath.Join(store, "f")))
 	m.answer(n.inode(), errLockLost)
-	if got := m.incidents.Latest(); len(got) == 0 || got[0].Path != "f" {
+	if got := m.o.Incidents.Latest(); len(got) == 0 || got[0].Path != "f" {
 		t.Errorf("got the incidents %v, want the latest to name f", got)
 	}
 }

@@ -277,7 +277,7 @@ func (d directory) unlink(name string, flags int) error {
 // Rmdir implements fuse.RawFileSystem.
 func (s *server) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	return s.node(in.NodeId).remove(request(cancel, in), name, true, func(d directory) error {
-		if p := d.pathOf(name); s.expectsFileIn(p) || s.mayLack() && len(s.remote.RemoteIn(p)) > 0 {
+		if p := d.pathOf(name); s.expectsFileIn(p) || s.mayLack() && len(s.o.Folder.RemoteIn(p)) > 0 {
 			return unix.ENOTEMPTY
 		}
 		err := d.unlink(name, unix.AT_REMOVEDIR)
@@ -327,8 +327,8 @@ func (s *server) rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 	err = from.in(func(a directory) error {
 		return to.in(func(b directory) error { return a.rename(r, name, b, newName, uint(in.Flags)) })
 	})
-	if f, ok := s.o.Folder.(Renamer); ok && err == nil && in.Flags&unix.RENAME_EXCHANGE == 0 {
-		f.Renamed(r.from, r.to)
+	if err == nil && in.Flags&unix.RENAME_EXCHANGE == 0 {
+		s.o.Folder.Renamed(r.from, r.to)
 	}
 	return err
 }

@@ -60,11 +60,12 @@ func (d *download) became(st *unix.Statx_t) bool {
 // postponed is the Coming of a version that is fetched when it is first read. Its value is the size.
 type postponed int64
 
-func (postponed) File() *os.File                            { return nil }
-func (p postponed) Size() int64                             { return int64(p) }
-func (postponed) Await(context.Context, int64, int64) error { return errNotDownloaded }
-func (postponed) Over() bool                                { return false }
-func (postponed) Close()                                    {}
+func (postponed) File() *os.File                                     { return nil }
+func (p postponed) Size() int64                                      { return int64(p) }
+func (postponed) Await(context.Context, int64, int64) error          { return errNotDownloaded }
+func (postponed) ReadAt(context.Context, []byte, int64) (int, error) { return 0, errNotDownloaded }
+func (postponed) Over() bool                                         { return false }
+func (postponed) Close()                                             {}
 
 // postpone returns the download of a version that is not fetched yet.
 func postpone(st unix.Statx_t) *download { return &download{Coming: postponed(st.Size), stat: st} }
@@ -101,7 +102,7 @@ func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 	}
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
-	if d.Coming, err = n.m.remote.FetchAhead(ctx, p); err != nil {
+	if d.Coming, err = n.m.o.Folder.FetchAhead(ctx, p); err != nil {
 		return nil, notSupplied(err)
 	}
 	if d.Coming == nil {
@@ -229,7 +230,7 @@ func (n *node) emptyPostponed(path string) error {
 	if was, err := n.giveUpDownload(); !was || err != nil {
 		return err
 	}
-	return n.m.remote.EmptyRemote(path)
+	return n.m.o.Folder.EmptyRemote(path)
 }
 
 // giveUpDownload prepares the programs that have a download open for its truncation, and reports whether there are any.
@@ -305,8 +306,8 @@ func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (
 		}
 		return addHole(d, dest, off, done), nil
 	}
-	if stream, ok := d.Coming.(Stream); ok && ctx.Err() == nil {
-		done, err = stream.ReadAt(ctx, dest, off)
+	if ctx.Err() == nil {
+		done, err = d.ReadAt(ctx, dest, off)
 	}
 	switch {
 	case err == nil:

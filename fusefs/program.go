@@ -6,28 +6,41 @@ import (
 	"time"
 )
 
-// A Declarer is a Hold that can show a program's lock to the other machines, and share it with them. owner is the
-// user, OwnerSeparator, and the program.
-type Declarer interface {
+// A Section is a Hold that can carry the lock of a program. The Hold of a file that no other machine knows of is none.
+//
+// It fences the program's changes: if the lock is lost and another node changes the files, the changes that no peer has
+// received become conflict copies. While it is neither valid nor lost, it has lapsed, and may become valid again if no
+// other machine uses the lock meanwhile. It may be released more than once.
+type Section interface {
 	Hold
-	// Declare is called when a lock has lasted a moment. It does not wait.
+	// Locked is called when a program has locked the file under the hold.
+	Locked()
+	// Add is called before each change that the program makes.
+	Add(paths []string) error
+	// Sync is Folder.Sync for such changes. It fails if they may still become conflict copies because of a lost lock.
+	Sync(ctx context.Context, paths []string) error
+
+	// Declare shows the lock to the other machines when it has lasted a moment. It does not wait. owner is the user,
+	// OwnerSeparator, and the program.
 	Declare(owner string, since time.Time)
 	// Share is Declare for a shared lock. It returns a Hold to replace this one, or nil if this one is to stay.
 	Share(owner string, since time.Time) Hold
 	// Shared reports whether programs on other machines may hold the lock, too. Then the hold allows no change.
 	Shared() bool
-}
 
-// A Regainer is a Hold of a program's lock that may become valid again, if no other machine uses the lock meanwhile.
-// While it is neither valid nor lost, it has lapsed. It may be released more than once.
-type Regainer interface {
-	Hold
 	// Lost reports whether the hold has ended for good.
 	Lost() bool
 	// AwaitRegain returns when the hold is valid or lost, or when neither is to be expected soon.
 	AwaitRegain(ctx context.Context)
 	// Withhold is called before the locked file is changed during a lapse. The change is not sent until that is over.
 	Withhold() error
+	// OutlastSilence waits while the leader is silent, and reports whether it was, and the hold is still valid.
+	OutlastSilence(ctx context.Context) bool
+
+	// KeepPrivate and WithholdScratch keep a file from the peers that is locked without a majority: a new one, and the
+	// shared memory of a database. The error is ErrCutOff if they may not.
+	KeepPrivate(created time.Time) error
+	WithholdScratch() error
 }
 
 // OwnerSeparator is between the user and the program in the owner of a lock.

@@ -62,7 +62,7 @@ func (n *node) openByName(flags int, st *unix.Statx_t) (ref safefs.Ref, err erro
 		return err
 	})
 	switch {
-	case err == unix.ENOENT && n.m.o.Remote != nil && n.kind == unix.S_IFREG:
+	case err == unix.ENOENT && n.m.o.Lazy && n.kind == unix.S_IFREG:
 		return safefs.NoRef, errNotDownloaded // or deleted: the caller finds out
 	case err == unix.ENOENT, err == unix.ELOOP, err == unix.ENXIO:
 		return safefs.NoRef, n.m.stale.note(name)

@@ -46,8 +46,6 @@ const (
 	maxShown  = 4096
 )
 
-var _ Marker = (*Mount)(nil)
-
 // covers reports whether a path is locked. The root is ".".
 func (s lockedSet) covers(p string) bool {
 	if _, ok := s[p]; ok {
@@ -61,7 +59,7 @@ func (s lockedSet) covers(p string) bool {
 	return false
 }
 
-// MarkLocked implements Marker.
+// MarkLocked implements View.
 func (m *Mount) MarkLocked(paths, trees []string) {
 	now := make(lockedSet, len(paths)+len(trees))
 	for _, p := range paths {

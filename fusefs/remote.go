@@ -5,8 +5,7 @@ import (
 	"os"
 )
 
-// A RemoteFiles is a Folder with files that are not downloaded until a program reads them. Any goroutine may call its
-// methods.
+// RemoteFiles is the part of a Folder for files that are not downloaded until a program reads them.
 type RemoteFiles interface {
 	// RemoteAt describes a file that is not downloaded. It returns nil for any other path.
 	RemoteAt(path string) *RemoteFile
@@ -27,47 +26,18 @@ type RemoteFiles interface {
 	RemoveRemote(path string) error
 	// RemoteBelow reports whether any such file is in a directory, or below.
 	RemoteBelow(dir string) bool
-	// Move renames such a file, or a directory with such files in it. The target must not exist.
+	// Move renames such a file, or a directory with such files in it, or replaces such a file. A failure leaves both
+	// names as they were. The error errors.ErrUnsupported asks the caller to download the source first.
 	Move(ctx context.Context, from, to string) error
-}
-
-// An Ignorer is a RemoteFiles that has ignore rules.
-type Ignorer interface {
-	// WouldIgnore reports whether a synced path at or below from would be ignored after a rename.
-	WouldIgnore(from, to string) bool
-}
-
-// A Replacer is a RemoteFiles that can rename onto a name that is taken. A failure leaves both names as they were. The
-// error errors.ErrUnsupported asks the caller to download the source first.
-type Replacer interface {
-	// MoveOver is Move for a target that exists. It may also be the target alone that is not downloaded.
-	MoveOver(ctx context.Context, from, to string) error
-	// Exchange swaps two paths. via is a free name that it may use meanwhile.
+	// Exchange is Move that swaps two paths. via is a free name that it may use meanwhile.
 	Exchange(ctx context.Context, a, b, via string) error
-}
-
-// A Setter is a RemoteFiles that can change the metadata of a file without downloading it.
-type Setter interface {
 	// SetRemoteAttrs sets the permission bits and the mtime, where they are not nil. It reports whether it could.
 	SetRemoteAttrs(path string, mode *uint32, mtime *int64) bool
-}
-
-// A Shortener is a RemoteFiles that can truncate a file without downloading the part that is cut off.
-type Shortener interface {
 	// TruncateRemote is EmptyRemote for a file that keeps its first size bytes. It calls ready before it changes the
 	// store.
 	TruncateRemote(ctx context.Context, path string, size int64, ready func() error) error
-}
-
-// A Cache is a View that hides downloads and evictions from programs. Its methods never call the folder.
-type Cache interface {
-	// Download is called before a file that is not downloaded is put into the store. done has to follow at once.
-	Download(path string) (done func(placed bool))
-	// Evict calls evict, which takes the file out of the store, unless a program needs the file. Both report whether it
-	// is gone.
-	Evict(path string, evict func() bool) bool
-	// RemoteMoved is called when a file that is not downloaded has been renamed, here or by a peer.
-	RemoteMoved(from, to string, mode uint32, size, mtime int64)
+	// WouldIgnore reports whether a synced path at or below from would be ignored after a rename.
+	WouldIgnore(from, to string) bool
 }
 
 // A RemoteFile is what is known of a file that is not in the store.
@@ -81,20 +51,16 @@ type RemoteFile struct {
 // A Coming is a file that is read while it is being fetched.
 type Coming interface {
 	// File returns the partial file, open for reading until Close. Once complete, it is the file in the store. It
-	// is nil for a Stream of which nothing is stored.
+	// is nil if nothing is stored, as when the file is larger than the cache.
 	File() *os.File
 	// Size returns the size of the complete file.
 	Size() int64
 	// Await returns when size bytes at offset have arrived. It fails if ctx ends, or if they can no longer arrive.
 	Await(ctx context.Context, offset, size int64) error
+	// ReadAt reads from peers a part that Await reports as not coming. It returns fewer bytes than p has only at the
+	// end of the file, or with an error.
+	ReadAt(ctx context.Context, p []byte, off int64) (int, error)
 	// Over reports whether the download has ended.
 	Over() bool
 	Close()
-}
-
-// A Stream is a Coming that can read from peers the parts that Await reports as not coming. Its File is nil if none of
-// it is stored, as when it is larger than the cache.
-type Stream interface {
-	// ReadAt returns fewer bytes than p has only at the end of the file, or with an error.
-	ReadAt(ctx context.Context, p []byte, off int64) (int, error)
 }

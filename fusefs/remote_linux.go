@@ -16,7 +16,7 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// With a RemoteFiles, the mount shows files that are not downloaded. A request that needs the content downloads it
+// With Options.Lazy, the mount shows files that are not downloaded. A request that needs the content downloads it
 // first. The node of such a file stays the same when the file is downloaded or evicted.
 
 const (
@@ -26,16 +26,16 @@ const (
 
 // remoteAt returns what is known of a file that is not downloaded; nil: there is none, or the store has it.
 func (m *Mount) remoteAt(path string) *RemoteFile {
-	if !m.mayLack() || m.o.Remote == nil && m.expectedAt(path) == nil || path == "." || ours(path) {
+	if !m.mayLack() || !m.o.Lazy && m.expectedAt(path) == nil || path == "." || ours(path) {
 		return nil
 	}
-	return m.remote.RemoteAt(path)
+	return m.o.Folder.RemoteAt(path)
 }
 
 // used notes that a program has opened a file.
 func (m *Mount) used(path string) {
-	if m.o.Remote != nil {
-		m.remote.Used(path)
+	if m.o.Lazy {
+		m.o.Folder.Used(path)
 	}
 }
 
@@ -52,7 +52,7 @@ func (m *Mount) statRemote(p string, st *unix.Statx_t) bool {
 
 // statRemote is stat for a node that the store does not have under its name.
 func (n *node) statRemote(parent *node, name string, st *unix.Statx_t) bool {
-	if n.m.o.Remote == nil || parent.in(func(d directory) error { return d.statName(name, st) }) != nil {
+	if !n.m.o.Lazy || parent.in(func(d directory) error { return d.statName(name, st) }) != nil {
 		return false
 	}
 	n.mu.Lock()
@@ -80,7 +80,7 @@ func (m *Mount) bring(request context.Context, path string) error {
 	}
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
-	return downloadError(m.remote.Fetch(ctx, path))
+	return downloadError(m.o.Folder.Fetch(ctx, path))
 }
 
 // downloadError returns what a program gets for the result of a download.
@@ -138,7 +138,7 @@ func (n *node) onDownloaded(ctx context.Context, do func(*file) error) error {
 
 // openWhereItIs opens a file. A program that only reads it does not wait for the whole download.
 func (n *node) openWhereItIs(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (h *handle, err error) {
-	if n.m.o.Remote != nil {
+	if n.m.o.Lazy {
 		if p, err := n.path(); err == nil {
 			n.m.used(p)
 		}
@@ -177,12 +177,11 @@ func (n *node) truncateRemote(request *fuse.Context, flags uint32, size int64) e
 	case n.isOpen():
 		return n.emptyPostponed(p)
 	}
-	return n.m.remote.EmptyRemote(p)
+	return n.m.o.Folder.EmptyRemote(p)
 }
 
 func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error {
-	shortener, ok := n.m.remote.(Shortener)
-	if !ok || !n.isRemote() {
+	if !n.isRemote() {
 		return nil
 	}
 	if err := n.m.addToSections(request.Pid, n, p); err != nil {
@@ -190,7 +189,7 @@ func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error 
 	}
 	ctx, cancel := patient(request, openTime)
 	defer cancel()
-	return downloadError(shortener.TruncateRemote(ctx, p, size, func() error {
+	return downloadError(n.m.o.Folder.TruncateRemote(ctx, p, size, func() error {
 		_, err := n.giveUpDownload()
 		return err
 	}))
@@ -200,8 +199,7 @@ func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error 
 // was to do.
 func (n *node) setRemoteAttrs(p string, in *fuse.SetAttrIn) bool {
 	var st unix.Statx_t
-	setter, ok := n.m.remote.(Setter)
-	if !ok || p == "" || !n.m.mayLack() || n.stat(&st) != nil || !isRemote(&st) {
+	if p == "" || !n.m.mayLack() || n.stat(&st) != nil || !isRemote(&st) {
 		return false
 	}
 	uid, setsUID := in.GetUID()
@@ -219,7 +217,7 @@ func (n *node) setRemoteAttrs(p string, in *fuse.SetAttrIn) bool {
 			return false
 		}
 	}
-	if !setter.SetRemoteAttrs(p, mode, mtime) {
+	if !n.m.o.Folder.SetRemoteAttrs(p, mode, mtime) {
 		return false
 	}
 	n.showMetadata(p)
@@ -229,11 +227,11 @@ func (n *node) setRemoteAttrs(p string, in *fuse.SetAttrIn) bool {
 
 // unlinkFile deletes a file, downloaded or not. The store may have an older version of one that is expected.
 func (d directory) unlinkFile(name string) error {
-	if d.m.remote != nil && d.expected(name).isFile() {
+	if d.expected(name).isFile() {
 		return d.unlinkRemote(name)
 	}
 	err := d.unlink(name, 0)
-	if err == unix.ENOENT && d.m.o.Remote != nil {
+	if err == unix.ENOENT && d.m.o.Lazy {
 		return d.unlinkRemote(name)
 	}
 	return err
@@ -242,7 +240,7 @@ func (d directory) unlinkFile(name string) error {
 // unlinkRemote deletes a file that the store did not have a moment ago.
 func (d directory) unlinkRemote(name string) error {
 	defer d.m.keepHere(d.pathOf(name))()
-	err := d.m.remote.RemoveRemote(d.pathOf(name))
+	err := d.m.o.Folder.RemoveRemote(d.pathOf(name))
 	switch err {
 	case nil:
 		d.touch()
@@ -260,7 +258,7 @@ func (n *node) remoteState(value []byte) (int, error) {
 	if err != nil || ours(p) {
 		return 0, unix.ENODATA
 	}
-	return fill(value, []byte(n.m.remote.State(p)))
+	return fill(value, []byte(n.m.o.Folder.State(p)))
 }
 
 // readXattrs reads extended attributes from the store, or from what is known of a file that is not downloaded.

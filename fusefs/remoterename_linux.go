@@ -89,19 +89,10 @@ func (r renaming) move(taken bool) (done bool, err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.request), moveTime)
 	defer cancel()
-	replacer, ok := r.m.remote.(Replacer)
-	switch {
-	case !taken:
-		return true, r.m.remote.Move(ctx, r.from, r.to)
-	case ok && r.via != "":
-		return true, replacer.Exchange(ctx, r.from, r.to, r.via)
-	case ok:
-		return true, replacer.MoveOver(ctx, r.from, r.to)
-	case r.via != "" || r.m.hasRemote(r.from):
-		return true, errors.ErrUnsupported
+	if taken && r.via != "" {
+		return true, r.m.o.Folder.Exchange(ctx, r.from, r.to, r.via)
 	}
-	err = r.m.remote.RemoveRemote(r.to)
-	return err != nil, err
+	return true, r.m.o.Folder.Move(ctx, r.from, r.to)
 }
 
 // hasRemote reports whether a file at or below a path is not downloaded.
@@ -110,12 +101,12 @@ func (m *Mount) hasRemote(p string) bool {
 		return true
 	}
 	info, err := m.root.Lstat(p) // the save of a file need not wait for the folder
-	return err == nil && modeOf[info.Kind] == unix.S_IFDIR && m.remote.RemoteBelow(p)
+	return err == nil && modeOf[info.Kind] == unix.S_IFDIR && m.o.Folder.RemoteBelow(p)
 }
 
 // isEmpty reports whether a directory is empty. It leaves a failure to the rename.
 func (m *Mount) isEmpty(dir string) bool {
-	absent := m.remote.RemoteBelow(dir) // first: a file may be downloaded meanwhile
+	absent := m.o.Folder.RemoteBelow(dir) // first: a file may be downloaded meanwhile
 	entries, _ := m.root.ReadDir(dir)
 	return len(entries) == 0 && !absent
 }
@@ -123,8 +114,7 @@ func (m *Mount) isEmpty(dir string) bool {
 // leavesSync reports whether a rename takes files that are not downloaded to ignored names. The other machines delete
 // those.
 func (m *Mount) leavesSync(from, to string) bool {
-	rules, ok := m.remote.(Ignorer)
-	return ok && m.hasRemote(from) && rules.WouldIgnore(from, to)
+	return m.hasRemote(from) && m.o.Folder.WouldIgnore(from, to)
 }
 
 // bringAtOnce is how many files bringAll downloads at the same time.
@@ -154,7 +144,7 @@ func (m *Mount) bringAll(request context.Context, top string) error {
 
 // remoteFiles adds the files below a directory that are not downloaded to a list.
 func (m *Mount) remoteFiles(dir string, list []string) []string {
-	for _, name := range m.remote.RemoteIn(dir) {
+	for _, name := range m.o.Folder.RemoteIn(dir) {
 		list = append(list, path.Join(dir, name))
 	}
 	entries, _ := m.root.ReadDir(dir) // the caller checks that all has come

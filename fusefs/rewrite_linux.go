@@ -78,9 +78,7 @@ func (o *output) left() time.Duration {
 	return min(time.Duration(o.last.Load())+rewritePause, rewriteTime+earned, rewriteMost) - time.Since(o.since)
 }
 
-var _ Rewriter = (*Mount)(nil)
-
-// Rewrites implements Rewriter.
+// Rewrites implements View.
 func (m *Mount) Rewrites(inode uint64, done func()) bool {
 	for _, n := range m.rewriting.all() {
 		is, _, _ := n.lastSeen()

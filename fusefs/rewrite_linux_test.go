@@ -176,10 +176,10 @@ type recording struct {
 	synced []string
 }
 
-func (r *recording) Sync(_ context.Context, path string) error {
+func (r *recording) Sync(_ context.Context, paths []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.synced = append(r.synced, path)
+	r.synced = append(r.synced, paths...)
 	return nil
 }
 

@@ -30,8 +30,6 @@ type steady struct {
 	needed []string // paths at and below which requests need the files to stay
 }
 
-var _ Cache = (*Mount)(nil)
-
 // remoteBit is in the st_ino of a file that is not downloaded. The rest is the file's key, and is not shown.
 const remoteBit = 1 << 63
 
@@ -96,7 +94,7 @@ func (s *steady) put(st *unix.Statx_t, a shownAttrs) {
 
 // saveInodes saves the table for the next mount.
 func (m *Mount) saveInodes() {
-	if m.o.Remote == nil || m.o.Inodes == "" {
+	if !m.o.Lazy || m.o.Inodes == "" {
 		return
 	}
 	if err := m.steady.table.Save(m.o.Inodes); err != nil {
@@ -106,7 +104,7 @@ func (m *Mount) saveInodes() {
 
 // numberOf returns the inode number for a new node.
 func (m *Mount) numberOf(st *unix.Statx_t) uint64 {
-	if m.o.Remote == nil && !isRemote(st) {
+	if !m.o.Lazy && !isRemote(st) {
 		return st.Ino
 	}
 	m.steady.mu.RLock()
@@ -144,7 +142,7 @@ func setStamp(stamp *unix.StatxTimestamp, ns int64) {
 
 // visibly runs a system call that changes a directory, so that the change is not hidden along with a download.
 func (m *Mount) visibly(call func() error) error {
-	if m.o.Remote != nil {
+	if m.o.Lazy {
 		m.steady.mu.RLock()
 		defer m.steady.mu.RUnlock()
 	}
@@ -160,7 +158,7 @@ func (d directory) touch() {
 
 // keepHere prevents evictions at and below some paths, until end is called.
 func (m *Mount) keepHere(paths ...string) (end func()) {
-	if m.o.Remote == nil {
+	if !m.o.Lazy {
 		return func() {}
 	}
 	s := &m.steady
@@ -219,7 +217,7 @@ func (m *Mount) carry(from, to *unix.Statx_t, renamed bool) *node {
 	return n
 }
 
-// Download implements Cache.
+// Download implements View.
 func (m *Mount) Download(p string) (done func(placed bool)) {
 	dir, above, ok := m.identify(path.Dir(p), unix.S_IFDIR)
 	if !ok {
@@ -243,7 +241,7 @@ func (m *Mount) Download(p string) (done func(placed bool)) {
 	}
 }
 
-// Evict implements Cache.
+// Evict implements View.
 func (m *Mount) Evict(p string, evict func() bool) bool {
 	dir, above, ok := m.identify(path.Dir(p), unix.S_IFDIR)
 	if !ok {
@@ -279,7 +277,7 @@ func (m *Mount) Evict(p string, evict func() bool) bool {
 	return true
 }
 
-// RemoteMoved implements Cache.
+// RemoteMoved implements View.
 func (m *Mount) RemoteMoved(from, to string, mode uint32, size, mtime int64) {
 	oldDir, oldOK := m.identityAbove(from)
 	newDir, newOK := m.identityAbove(to)

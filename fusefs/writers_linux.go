@@ -11,14 +11,13 @@ import (
 // The folder does not replace or delete a file that is open for writing. It sees only the mount's own descriptor, which
 // is closed when the writes pause, and may stay open under a lock. So it asks the mount about the programs.
 
-// OpenUnlocked reports whether a program that uses no lock has the file at path open for writing.
+// OpenUnlocked implements View.
 func (m *Mount) OpenUnlocked(path string) bool {
 	n := m.fileNode(path)
 	return n != nil && !n.isLost() && slices.ContainsFunc(n.openHandles(), (*handle).writesUnlocked)
 }
 
-// CloseLocked closes the mount's descriptor for writes to path, if that is idle and serves only programs that lock.
-// It reports whether it did. The next write opens another.
+// CloseLocked implements View.
 func (m *Mount) CloseLocked(path string) bool {
 	n := m.fileNode(path)
 	if n == nil || m.OpenUnlocked(path) {

@@ -7,12 +7,10 @@ import (
 	"resonate/merkle"
 )
 
-var _ fusefs.Arrivals = (*MountedFolder)(nil)
-
-// ExpectsNothing implements fusefs.Expecter.
+// ExpectsNothing implements fusefs.Arrivals.
 func (f *MountedFolder) ExpectsNothing() bool { return f.n.replica.Expectations().Idle() }
 
-// ExpectedAt implements fusefs.Expecter.
+// ExpectedAt implements fusefs.Arrivals.
 func (f *MountedFolder) ExpectedAt(path string) *fusefs.Expected {
 	e := f.n.replica.Expectations().At(path)
 	if e == nil {
@@ -21,7 +19,7 @@ func (f *MountedFolder) ExpectedAt(path string) *fusefs.Expected {
 	return &fusefs.Expected{Kind: expectedKind(e.Kind), Replaces: e.Replaces, RemoteFile: *remoteFile(&e.Elsewhere)}
 }
 
-// ExpectedIn implements fusefs.Expecter.
+// ExpectedIn implements fusefs.Arrivals.
 func (f *MountedFolder) ExpectedIn(dir string) map[string]fusefs.ExpectedKind {
 	if dir == "." {
 		dir = ""
@@ -33,7 +31,7 @@ func (f *MountedFolder) ExpectedIn(dir string) map[string]fusefs.ExpectedKind {
 	return kinds
 }
 
-// AwaitExpected implements fusefs.Expecter.
+// AwaitExpected implements fusefs.Arrivals.
 func (f *MountedFolder) AwaitExpected(ctx context.Context, path string) error {
 	return f.n.replica.Expectations().Await(ctx, path)
 }
@@ -52,7 +50,7 @@ func (f *MountedFolder) InTransfer(ctx context.Context, paths []string) ([]strin
 	return f.n.replica.InTransfer(ctx, paths)
 }
 
-// Reads implements fusefs.Expecter.
+// Reads implements fusefs.Arrivals.
 func (f *MountedFolder) Reads(path string) { f.n.replica.Expectations().Reads(path) }
 
 func expectedKind(k merkle.Kind) fusefs.ExpectedKind {

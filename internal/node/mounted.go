@@ -20,16 +20,10 @@ type MountedFolder struct {
 	n     *Node
 	reach replica.Reach // how far fsync waits
 
-	marker fusefs.Marker // nil: the mount does not show other nodes' locks
+	marker fusefs.View // nil: the mount does not show other nodes' locks
 }
 
-var (
-	_ fusefs.Folder      = (*MountedFolder)(nil)
-	_ fusefs.RemoteFiles = (*MountedFolder)(nil)
-	_ fusefs.Setter      = (*MountedFolder)(nil)
-	_ fusefs.Shortener   = (*MountedFolder)(nil)
-	_ fusefs.Replacer    = (*MountedFolder)(nil)
-)
+var _ fusefs.Folder = (*MountedFolder)(nil)
 
 // Mounted returns the folder for a mount.
 func (n *Node) Mounted(reach replica.Reach) *MountedFolder { return &MountedFolder{n: n, reach: reach} }
@@ -66,7 +60,7 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 		scopes = append(scopes, locking.Scope{Kind: kind, Path: p})
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
-	h, err := f.n.replica.HoldWith(ctx, slices.Compact(scopes), replica.HoldOptions{
+	h, err := f.n.replica.Hold(ctx, slices.Compact(scopes), replica.HoldOptions{
 		Sure: c.Sure, Shared: c.Shared, Linked: c.Linked, Dir: c.Dir, Wait: c.Wait, Owner: c.Owner,
 		Entry: c.Entry, Removes: c.Removes, Shallow: c.Shallow, Brief: c.Brief,
 	})
@@ -101,16 +95,11 @@ func (f *MountedFolder) Written(file int, start, end int64) { f.n.replica.Writte
 func (f *MountedFolder) Wrote(path string) { f.n.replica.Wrote(path) }
 
 // Sync implements fusefs.Folder.
-func (f *MountedFolder) Sync(ctx context.Context, path string) error {
-	return f.SyncAll(ctx, []string{path})
-}
-
-// SyncAll implements fusefs.BatchSyncer.
-func (f *MountedFolder) SyncAll(ctx context.Context, paths []string) error {
+func (f *MountedFolder) Sync(ctx context.Context, paths []string) error {
 	if paths = f.sendable(ctx, paths, f.n.replica.AwaitsCommand); len(paths) == 0 {
 		return nil
 	}
-	return f.n.replica.AwaitReachAll(ctx, paths, f.reach)
+	return f.n.replica.AwaitReach(ctx, paths, f.reach)
 }
 
 // sendable returns paths without those that must not be sent yet.
@@ -123,32 +112,20 @@ func (f *MountedFolder) sendable(ctx context.Context, paths []string, waits func
 
 // Shown implements fusefs.Folder.
 func (f *MountedFolder) Shown(in fusefs.View) {
-	f.n.replica.ShowIn(in.Settle)
-	if editor, ok := in.(fusefs.Editor); ok {
-		f.n.replica.EditIn(editor)
-	}
-	if view, ok := in.(fusefs.Refresher); ok {
-		f.n.replica.Expectations().Show(view.Refresh)
-	}
-	if cache, ok := in.(fusefs.Cache); ok {
-		f.n.replica.CacheIn(cache)
-	}
+	f.n.replica.ShowIn(in)
 	if f.n.locks != nil {
 		f.n.locks.UseMount(in)
-		f.marker, _ = in.(fusefs.Marker)
+		f.marker = in
 	}
 }
 
-// A mountHold is a fusefs.Section and a fusefs.Declarer.
+// A mountHold is a fusefs.Section.
 type mountHold struct {
 	*replica.Hold
 	folder *MountedFolder
 }
 
-var (
-	_ fusefs.Section  = mountHold{}
-	_ fusefs.Declarer = mountHold{}
-)
+var _ fusefs.Section = mountHold{}
 
 func (h mountHold) Release() { h.End() }
 
@@ -224,8 +201,7 @@ func (f *MountedFolder) Fetch(ctx context.Context, path string) error {
 	return f.n.replica.Fetch(ctx, path)
 }
 
-// FetchAhead implements fusefs.RemoteFiles. The File of its result is nil if the file does not fit here: see
-// fusefs.Stream.
+// FetchAhead implements fusefs.RemoteFiles. The File of its result is nil if the file does not fit here.
 func (f *MountedFolder) FetchAhead(ctx context.Context, path string) (fusefs.Coming, error) {
 	c, err := f.n.replica.FetchAhead(ctx, path)
 	if c == nil {
@@ -240,7 +216,7 @@ func (f *MountedFolder) EmptyRemote(path string) error {
 	return err
 }
 
-// TruncateRemote implements fusefs.Shortener.
+// TruncateRemote implements fusefs.RemoteFiles.
 func (f *MountedFolder) TruncateRemote(ctx context.Context, path string, size int64, ready func() error) error {
 	return f.n.replica.ShortenElsewhere(ctx, path, size, ready)
 }
@@ -254,7 +230,7 @@ func (f *MountedFolder) RemoveRemote(path string) error {
 	return err
 }
 
-// WouldIgnore implements fusefs.Ignorer.
+// WouldIgnore implements fusefs.RemoteFiles.
 func (f *MountedFolder) WouldIgnore(from, to string) bool { return f.n.replica.WouldIgnore(from, to) }
 
 // Move implements fusefs.RemoteFiles.
@@ -262,17 +238,12 @@ func (f *MountedFolder) Move(ctx context.Context, from, to string) error {
 	return holdError(f.n.replica.RenameOver(ctx, from, to))
 }
 
-// MoveOver implements fusefs.Replacer.
-func (f *MountedFolder) MoveOver(ctx context.Context, from, to string) error {
-	return f.Move(ctx, from, to)
-}
-
-// Exchange implements fusefs.Replacer.
+// Exchange implements fusefs.RemoteFiles.
 func (f *MountedFolder) Exchange(ctx context.Context, a, b, via string) error {
 	return holdError(f.n.replica.Exchange(ctx, a, b, via))
 }
 
-// SetRemoteAttrs implements fusefs.Setter.
+// SetRemoteAttrs implements fusefs.RemoteFiles.
 func (f *MountedFolder) SetRemoteAttrs(path string, mode *uint32, mtime *int64) bool {
 	return f.n.replica.SetElsewhere(path, mode, mtime)
 }

@@ -3,18 +3,12 @@ package node
 import (
 	"context"
 
-	"resonate/fusefs"
 	"resonate/locking"
 )
 
 // This file connects the mount to the explicit locks.
 
-var (
-	_ fusefs.Renamer  = (*MountedFolder)(nil)
-	_ fusefs.Regainer = mountHold{}
-)
-
-// Renamed implements fusefs.Renamer.
+// Renamed implements fusefs.Folder.
 func (f *MountedFolder) Renamed(from, to string) {
 	if f.n.locks != nil {
 		f.n.locks.Renamed(context.Background(), from, to) // it has a time limit

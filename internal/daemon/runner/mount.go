@@ -33,9 +33,6 @@ func newMount(s *config.Settings, n *node.Node, log *slog.Logger) *mount {
 	}
 }
 
-// Incidents tells package fusefs where to record them.
-func (m *mount) Incidents() *incidents.Log { return m.incidents }
-
 // serve mounts the folder, and unmounts it when ctx is done. The node has to run until it returns.
 func (m *mount) serve(ctx context.Context) error {
 	s := m.settings
@@ -43,13 +40,9 @@ func (m *mount) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var remote fusefs.RemoteFiles
-	if s.Mount.Lazy {
-		remote = m
-	}
 	mounted, err := fusefs.New(fusefs.Options{
-		Dir: at, Store: s.Dir, Folder: m, Remote: remote, Inodes: m.InodesFile(), Lockers: m.LockersFile(),
-		ReadOnly: s.Mount.ReadOnly || m.guest, AllowOther: s.Mount.AllowOther,
+		Dir: at, Store: s.Dir, Folder: m.MountedFolder, Lazy: s.Mount.Lazy, Inodes: m.InodesFile(), Lockers: m.LockersFile(),
+		ReadOnly: s.Mount.ReadOnly || m.guest, AllowOther: s.Mount.AllowOther, Incidents: m.incidents,
 		WriteWait: time.Duration(s.Mount.Wait), NameWait: cmp.Or(min(NameWait, time.Duration(s.Mount.Wait)), NameWait), Log: m.log,
 	})
 	if err != nil {

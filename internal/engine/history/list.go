@@ -47,7 +47,7 @@ func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control
 	return out, err
 }
 
-// AllHistory is History with the versions that the peers keep.
+// AllHistory is Local with the versions that the peers keep.
 func (r *Restorer) AllHistory(ctx context.Context, p string) (all control.AllHistory, err error) {
 	s, err := r.beginList(ctx, p)
 	if err != nil {

@@ -56,7 +56,7 @@ func TestOnlyFsyncIgnoresTheFirstScan(t *testing.T) {
 	}
 	long, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := errors.Join(r.AwaitReach(long, "f", ReachPeer), long.Err()); err != nil {
+	if err := errors.Join(r.AwaitReach(long, []string{"f"}, ReachPeer), long.Err()); err != nil {
 		t.Errorf("AwaitReach: got %v, want no wait", err)
 	}
 }

@@ -125,7 +125,7 @@ func (lz *lazyFiles) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Tim
 		return false
 	}
 	// Programs that have the older file open must see an edit of it.
-	if m, ok := editorAs[interface{ IsOpen(string) bool }](lz.mountView); ok && reconcile.EditsInPlace(p.Synced, in.theirs) && m.IsOpen(in.path) {
+	if m := lz.mountView.mount(); m != nil && reconcile.EditsInPlace(p.Synced, in.theirs) && m.IsOpen(in.path) {
 		return false
 	}
 	return lz.applier.checkUnused(in.path, in.theirs, lz.mountView.probe()) == nil && lz.applier.asRecorded(in.path, in.theirs) == nil

@@ -45,12 +45,12 @@ func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 
 func (h cacheHost) Evict(path, temp string) error {
 	lz := h.lz
-	c := lz.mountView.mountCache.Load()
-	if c == nil {
+	m := lz.mountView.mount()
+	if m == nil {
 		return lz.evict(path, temp)
 	}
 	err := errInUse
-	(*c).Evict(path, func() bool {
+	m.Evict(path, func() bool {
 		err = lz.evict(path, temp)
 		return err == nil
 	})
@@ -99,7 +99,7 @@ func (lz *lazyFiles) evict(path, temp string) error {
 		return lz.applier.putFailed(path, res, err)
 	}
 	lz.temps.RemoveOrRetry("evict.remove", temp)
-	if lz.mountView.mountCache.Load() == nil {
+	if !lz.mountView.isMounted() {
 		lz.applier.restoreDirMTime(dirOf(path))
 	}
 	return nil

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"context"
 	"sync/atomic"
+	"time"
 
+	"resonate/internal/engine/disk/inuse"
 	"resonate/internal/engine/subset/partial"
 )
 
@@ -14,9 +17,38 @@ type mountView struct {
 	*ledger
 	backlog *backlog
 
-	editor       atomic.Pointer[Editor] // see EditIn
-	mountCache   atomic.Pointer[Cache]  // see CacheIn
-	arrivals     map[arrival]string     // the files that were last put in place
-	earlyReaders partial.Joined         // the programs that read a version before it is in place
+	registered   atomic.Pointer[Mount] // see ShowIn
+	arrivals     map[arrival]string    // the files that were last put in place
+	earlyReaders partial.Joined        // the programs that read a version before it is in place
 	ahead        readAhead
 }
+
+// A Mount is what a replica needs of the folder's mount. fusefs.View describes the methods.
+type Mount interface {
+	Settle(ctx context.Context)
+	Refresh(paths []string)
+
+	Edit(path, temp string) (done func(swapped bool))
+	EditMade(path, temp string, from, until time.Time) (done func(swapped bool))
+	EditRemote(path string, mode uint32, size, mtime int64, from, until time.Time)
+	ReplaceRemote(path string)
+	CutOff(path string)
+
+	Download(path string) (done func(placed bool))
+	Evict(path string, evict func() bool) bool
+	RemoteMoved(from, to string, mode uint32, size, mtime int64)
+
+	IsOpen(path string) bool
+	Rewrites(inode uint64, done func()) bool
+	inuse.Mount
+}
+
+// mount returns the folder's mount, or nil.
+func (mv *mountView) mount() Mount {
+	if m := mv.registered.Load(); m != nil {
+		return *m
+	}
+	return nil
+}
+
+func (mv *mountView) isMounted() bool { return mv.mount() != nil }

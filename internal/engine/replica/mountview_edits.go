@@ -12,36 +12,6 @@ import (
 // that replacement treats the version as an edit in place, which programs with the file open in its mount see.
 // Otherwise they keep the old file. Versions from earlier releases do not record that, and count as edits.
 
-// An Editor is a mount that is notified of changes to files which programs may have open: see fusefs.Editor.
-type Editor interface {
-	Edit(path, temp string) (done func(swapped bool))
-	CutOff(path string)
-}
-
-// A follower is an Editor that needs to know when an edit was made, and of files that are not downloaded: see
-// fusefs.Follower.
-type follower interface {
-	EditMade(path, temp string, from, until time.Time) (done func(swapped bool))
-	EditRemote(path string, mode uint32, size, mtime int64, from, until time.Time)
-	ReplaceRemote(path string)
-}
-
-// A rewriter is an Editor that knows which files are unfinished: see fusefs.Rewriter.
-type rewriter interface {
-	Rewrites(inode uint64, done func()) bool
-}
-
-// editorAs returns the Editor as a T, if there is one that has its methods.
-func editorAs[T any](mv *mountView) (t T, ok bool) {
-	if editor := mv.editor.Load(); editor != nil {
-		t, ok = (*editor).(T)
-	}
-	return t, ok
-}
-
-// isMounted reports whether a mount has registered its Editor.
-func (mv *mountView) isMounted() bool { return mv.editor.Load() != nil }
-
 // An arrival identifies a received file across a rename, which keeps both values.
 type arrival struct {
 	content merkle.Hash
@@ -67,8 +37,8 @@ func (mv *mountView) noteArrived(path string, e *merkle.Entry) {
 
 // beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
 func (mv *mountView) beginRemoval(path string, deletion *merkle.Entry) (done func(removed bool)) {
-	if edit, to := mv.editor.Load(), mv.arrivedAs(path, deletion); edit != nil && to != "" {
-		return (*edit).Edit(path, to)
+	if m, to := mv.mount(), mv.arrivedAs(path, deletion); m != nil && to != "" {
+		return m.Edit(path, to)
 	}
 	return func(bool) {}
 }
@@ -89,18 +59,15 @@ func (mv *mountView) arrivedAs(path string, deletion *merkle.Entry) string {
 
 // beginSwap notifies the mount if the temporary file of a put is about to replace the synced one, as an edit.
 func (mv *mountView) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
-	edit := mv.editor.Load()
-	if edit == nil || p.Does != placer.Swap {
+	m := mv.mount()
+	if m == nil || p.Does != placer.Swap {
 		return func(bool) {}
 	}
 	if p.CopyPath != "" || mv.lacksFile(p.Path) || !reconcile.EditsInPlace(mv.tree.Get(p.Path), p.Entry) {
 		return func(bool) {}
 	}
-	if f, ok := (*edit).(follower); ok {
-		from, until := editTime(mv.tree.Get(p.Path), p.Entry, time.Now())
-		return f.EditMade(p.Path, p.Content.Temp(), from, until)
-	}
-	return (*edit).Edit(p.Path, p.Content.Temp())
+	from, until := editTime(mv.tree.Get(p.Path), p.Entry, time.Now())
+	return m.EditMade(p.Path, p.Content.Temp(), from, until)
 }
 
 const (
@@ -122,8 +89,8 @@ func editTime(before, e *merkle.Entry, now time.Time) (from, until time.Time) {
 // showNotDownloaded notifies the mount before e follows a version that is not downloaded, which programs may be
 // reading. It reports whether e is an edit in place.
 func (mv *mountView) showNotDownloaded(path string, e *merkle.Entry) (edit bool) {
-	f, ok := editorAs[follower](mv)
-	if !ok || !mv.o.Lazy || !e.Live() {
+	m := mv.mount()
+	if m == nil || !mv.o.Lazy || !e.Live() {
 		return false
 	}
 	synced := mv.tree.Get(path)
@@ -131,14 +98,14 @@ func (mv *mountView) showNotDownloaded(path string, e *merkle.Entry) (edit bool)
 	case synced == nil, synced.Live() && !mv.isNotDownloaded(path):
 		return false
 	case !reconcile.EditsInPlace(synced, e) || !e.Version.Vector.Covers(synced.Version.Vector):
-		f.ReplaceRemote(path)
+		m.ReplaceRemote(path)
 		return false
 	}
 	var from, until time.Time
 	if e.Content != synced.Content {
 		from, until = editTime(synced, e, time.Now())
 	}
-	f.EditRemote(path, e.Mode&mv.folder.AppliedMode(), e.Size, e.MTime, from, until)
+	m.EditRemote(path, e.Mode&mv.folder.AppliedMode(), e.Size, e.MTime, from, until)
 	return true
 }
 

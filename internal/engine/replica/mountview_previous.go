@@ -50,8 +50,8 @@ func (mv *mountView) readsPrevious(path string) bool {
 func (mv *mountView) tendPrevious() {
 	maps.DeleteFunc(mv.search.previous.read, func(path string, _ bool) bool {
 		ended := mv.standIn(path) == nil
-		if f, ok := editorAs[follower](mv); ok && ended {
-			f.ReplaceRemote(path)
+		if m := mv.mount(); m != nil && ended {
+			m.ReplaceRemote(path)
 		}
 		return ended
 	})

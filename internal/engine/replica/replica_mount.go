@@ -43,14 +43,9 @@ var (
 )
 
 // Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock
-// can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so if sure is set, nor
+// can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so with o.Sure, nor
 // if the node is cut off and its Partition is ReadOnly.
-func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (*Hold, error) {
-	return r.mountLocks.Hold(ctx, scopes, HoldOptions{Sure: sure})
-}
-
-// HoldWith is Hold with more options.
-func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
+func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
 	return r.mountLocks.Hold(ctx, scopes, o)
 }
 
@@ -60,21 +55,20 @@ func (r *Replica) EndHolds(ctx context.Context) { r.mountLocks.EndHolds(ctx) }
 // Wrote makes the loop scan a file that a mount has closed.
 func (r *Replica) Wrote(path string) { r.mountLocks.Wrote(path) }
 
-// ShowIn makes Wait call settle, which returns when the mount shows all that is in the folder.
-func (r *Replica) ShowIn(settle func(context.Context)) { r.mountLocks.ShowIn(settle) }
-
-// AwaitReach returns when the version of a path has reached the given nodes. With ReachPeer, a deadline ends the wait
-// for a slow peer without an error: the file is on this disk.
-func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
-	return r.AwaitReachAll(ctx, []string{path}, reach)
+// ShowIn registers the folder's mount.
+func (r *Replica) ShowIn(m Mount) {
+	r.mountLocks.ShowIn(m.Settle)
+	r.mountView.registered.Store(&m)
+	r.Expectations().Show(m.Refresh)
 }
 
-// AwaitReachAll is AwaitReach for several paths at once.
-func (r *Replica) AwaitReachAll(ctx context.Context, paths []string, reach Reach) error {
+// AwaitReach returns when the versions of some paths have reached the given nodes. With ReachPeer, a deadline ends the
+// wait for a slow peer without an error: the files are on this disk.
+func (r *Replica) AwaitReach(ctx context.Context, paths []string, reach Reach) error {
 	return r.mountLocks.AwaitReach(ctx, paths, reach)
 }
 
-// InTransfer returns those of paths for which AwaitReachAll waits until the content of a file has been transferred.
+// InTransfer returns those of paths for which AwaitReach waits until the content of a file has been transferred.
 func (r *Replica) InTransfer(ctx context.Context, paths []string) ([]string, error) {
 	return loop.Call(ctx, r.loop, func() ([]string, error) { return r.mountLocks.InTransfer(paths), nil })
 }
@@ -180,8 +174,8 @@ func (h mountLockHost) MoveAside(path string) bool {
 		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
 		return false
 	}
-	if editor := r.mountView.editor.Load(); editor != nil {
-		(*editor).CutOff(beside)
+	if m := r.mountView.mount(); m != nil {
+		m.CutOff(beside)
 	}
 	r.dropDisk(path)
 	if scratch && r.placer.RemoveScratch("fence.aside", beside) == nil {
@@ -193,9 +187,6 @@ func (h mountLockHost) MoveAside(path string) bool {
 	return true
 }
 
-// EditIn registers the Editor that the node notifies.
-func (r *Replica) EditIn(e Editor) { r.mountView.editor.Store(&e) }
-
 // Opens is called by a mount before it opens a file for writing. file is a read-only descriptor.
 func (r *Replica) Opens(file int) { r.scanner.spans.Opens(file) }
 
@@ -205,6 +196,3 @@ func (r *Replica) Written(file int, start, end int64) {
 	r.scanner.spans.Written(file, merkle.Span{Start: start, End: end})
 	r.events.Gather(mountlock.WritePause)
 }
-
-// CacheIn registers the Cache that the node notifies. Only a lazy one hides its downloads.
-func (r *Replica) CacheIn(c Cache) { r.mountView.mountCache.Store(&c) }

@@ -82,7 +82,7 @@ func (h selectionHost) LockMove(ctx context.Context, from, to string) (release f
 	r := h.r
 	ctx, cancel := context.WithTimeout(ctx, moveLockTime)
 	defer cancel()
-	hold, err := r.Hold(ctx, []locking.Scope{{Kind: locking.Tree, Path: min(from, to)}, {Kind: locking.Tree, Path: max(from, to)}}, false)
+	hold, err := r.Hold(ctx, []locking.Scope{{Kind: locking.Tree, Path: min(from, to)}, {Kind: locking.Tree, Path: max(from, to)}}, HoldOptions{})
 	return func() { r.loop.Post(func() { r.mountLocks.Drop(hold) }) }, err
 }
 

@@ -184,8 +184,8 @@ const rewriteRest = time.Second
 
 // restsForRewrite leaves a file unread if a program is rewriting it in the mount, and reports whether it does.
 func (sc *scanner) restsForRewrite(path string, info safefs.Info) bool {
-	m, ok := editorAs[rewriter](sc.mountView)
-	if !ok || !m.Rewrites(info.Inode, func() { sc.loop.Post(func() { sc.endRest(path) }) }) {
+	m := sc.mountView.mount()
+	if m == nil || !m.Rewrites(info.Inode, func() { sc.loop.Post(func() { sc.endRest(path) }) }) {
 		return false
 	}
 	sc.rest(path, &hashState{info: info}, rewriteRest)

@@ -18,7 +18,7 @@ import (
 func (sc *scanner) refreshRules(dir string) (unsettled bool) {
 	changed, err := sc.rules.Refresh(dir, ignore.Name, "", sc.forRules)
 	unsettled = sc.followRules(dir, ignore.Name, changed, err)
-	mounted := sc.mountView.editor.Load() != nil // a link may lead into the mount, which the daemon must not access
+	mounted := sc.mountView.isMounted() // a link may lead into the mount, which the daemon must not access
 	sc.rules.FollowLink(dir, !mounted && sc.forRules.IsMadeHere(merkle.Join(dir, gitrepo.DirName)))
 	changed, err = sc.rules.Refresh(dir, ignore.GitName, "", sc.forRules)
 	return sc.followRules(dir, ignore.GitName, changed, err) || unsettled

@@ -18,7 +18,7 @@ func (n *node) fsync(t *testing.T, reach replica.Reach, paths ...string) time.Du
 	defer cancel()
 	begun := time.Now()
 	n.daemon.on(func() {
-		if err := n.daemon.replica.AwaitReachAll(ctx, paths, reach); err != nil {
+		if err := n.daemon.replica.AwaitReach(ctx, paths, reach); err != nil {
 			t.Errorf("fsync of %s: %v", paths[0], err)
 		}
 	})
@@ -72,7 +72,7 @@ func TestFsyncUnderALockOutlastsASlowPeer(t *testing.T) {
 		var hold *replica.Hold
 		var err error
 		a.daemon.on(func() {
-			if hold, err = a.daemon.replica.Hold(c.ctx, []locking.Scope{{Kind: locking.OnePath, Path: "f"}}, true); err == nil {
+			if hold, err = a.daemon.replica.Hold(c.ctx, []locking.Scope{{Kind: locking.OnePath, Path: "f"}}, replica.HoldOptions{Sure: true}); err == nil {
 				err = hold.Add(paths)
 			}
 		})

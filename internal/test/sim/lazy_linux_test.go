@@ -165,7 +165,7 @@ func (n *node) changeRemote(v verb, s step, possible func() bool, change func(co
 	var hold *replica.Hold
 	l, d := n.c.ledger, n.daemon
 	held := n.call(func(ctx context.Context, r *replica.Replica) (err error) {
-		hold, err = r.Hold(ctx, scopes, false)
+		hold, err = r.Hold(ctx, scopes, replica.HoldOptions{})
 		return err
 	})
 	if !held {

@@ -125,7 +125,7 @@ func (p *committer) work(ctx context.Context) {
 func (p *committer) commit(row string) error {
 	ctx, cancel := context.WithTimeout(p.c.ctx, 10*time.Minute)
 	defer cancel()
-	h, err := p.n.daemon.replica.Hold(ctx, []locking.Scope{{Kind: locking.OnePath, Path: committedFile}}, true)
+	h, err := p.n.daemon.replica.Hold(ctx, []locking.Scope{{Kind: locking.OnePath, Path: committedFile}}, replica.HoldOptions{Sure: true})
 	if err != nil {
 		return fmt.Errorf("flock: %w", err)
 	}
