@@ -8,11 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/BurntSushi/toml"
 
 	"resonate/internal/folder"
 	"resonate/internal/ui/display"
@@ -231,32 +228,6 @@ func withKey(text string, f *flag.Flag, isSet bool) (string, error) {
 	}
 	from, to := placeOf(text, f.Name)
 	return text[:from] + line + text[to:], err
-}
-
-// tomlToken matches the strings and comments of TOML, and outside of them, brackets and the ends of lines.
-var tomlToken = regexp.MustCompile(`(?s)"""(?:\\.|[^\\])*?"{3,5}|'''.*?'{3,5}|"(?:\\.|[^"\\])*"|'[^']*'|#[^\n]*|[][{}\n]`)
-
-// placeOf returns the range of bytes of the lines that define a key, or the empty range at the end.
-func placeOf(text, key string) (from, to int) {
-	depth := 0
-	for _, at := range tomlToken.FindAllStringIndex(text, -1) {
-		switch text[at[0]] {
-		case '[', '{':
-			depth++
-		case ']', '}':
-			depth--
-		case '\n':
-			if depth > 0 {
-				continue // the value has more lines
-			}
-			var values map[string]any
-			if _, err := toml.Decode(text[from:at[1]], &values); err == nil && values[key] != nil {
-				return from, at[1]
-			}
-			from = at[1]
-		}
-	}
-	return len(text), len(text)
 }
 
 // Save writes the draft. The returned function restores the previous file.

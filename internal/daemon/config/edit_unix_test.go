@@ -20,6 +20,7 @@ func TestDraftKeepsTheUsersLines(t *testing.T) {
 		{"several lines", head + "peer = [\n  'a:1',\n]\n# end\n", "peer", "b:2", head + "peer = [\"b:2\"]\n# end\n"},
 		{"brackets in strings and comments", head + "exclude = [ # ]'\n  'a]', \"b\\\"]\",\n]\nsite = 'x'\n", "site", "", head + "exclude = [ # ]'\n  'a]', \"b\\\"]\",\n]\n"},
 		{"strings of several lines", head + "site = \"\"\"\nx\\\n\"\"\"\"\nconflict = '''\ncopy'''\n", "conflict", "latest", head + "site = \"\"\"\nx\\\n\"\"\"\"\nconflict = \"latest\"\n"},
+		{"indented, with CRLF", head + "  \"site\" = 'x' # y\r\nport = 7\r\n", "site", "z", head + "site = \"z\"\nport = 7\r\n"},
 		{"remove", head + "site = 'x'\n", "site", "", head},
 	} {
 		h := Homes{Config: t.TempDir()}

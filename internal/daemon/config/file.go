@@ -13,8 +13,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/BurntSushi/toml"
-
 	"resonate/internal/folder"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -34,8 +32,7 @@ type File struct {
 const (
 	configExt     = ".toml"
 	maxConfigSize = 1 << 20
-	// maxProblems bounds the work for a file of another kind: the TOML library goes through all lines to find a key's.
-	maxProblems = 100
+	maxProblems   = 100 // a file of another kind has one in each line
 )
 
 // flagOnly lists the flags that a file may not set, with the reason.
@@ -173,72 +170,34 @@ type schema struct {
 
 // parse passes each valid key to take, and returns the problems, up to maxProblems.
 func (s schema) parse(path, text string, take func(k *configKey, line int) error) []Problem {
-	var values map[string]toml.Primitive
-	meta, err := toml.Decode(text, &values)
-	if err != nil {
-		return []Problem{s.syntaxProblem(path, err)}
+	all, wrong := definitions(text)
+	if wrong != nil {
+		wrong.file = path
+		wrong.Cause += "; fix the line: valid lines look like port = 7373 or " + s.example
+		return []Problem{*wrong}
 	}
 	var problems []Problem
-	seen := map[string]bool{}
-	for _, key := range meta.Keys() {
-		if seen[key[0]] {
-			continue // in a table, which is refused as a whole
-		}
+	for _, d := range all {
 		if len(problems) == maxProblems {
 			break
 		}
-		seen[key[0]] = true
-		k := &configKey{schema: s, name: key[0]}
-		line := lineOf(&meta, values, key, k)
-		err := k.problem
+		k := &configKey{schema: s, name: d.key}
+		err := k.take(d.value)
 		if err == nil {
-			err = take(k, line)
+			err = take(k, d.line)
 		}
 		if err != nil {
-			problems = append(problems, Problem{path, line, k.name, err.Error()})
+			problems = append(problems, Problem{path, d.line, k.name, err.Error()})
 		}
 	}
-	slices.SortStableFunc(problems, func(a, b Problem) int { return a.line - b.line })
 	return problems
 }
 
-// lineOf passes the value of key[0] to k, and returns the key's line, or 0 if it is unknown.
-func lineOf(meta *toml.MetaData, table map[string]toml.Primitive, key toml.Key, k *configKey) int {
-	var at toml.ParseError
-	if errors.As(meta.PrimitiveDecode(table[key[0]], k), &at) && at.Position.Line > 0 || len(key) == 1 {
-		return at.Position.Line
-	}
-	var below map[string]toml.Primitive // key[0] has no line of its own, as in a.b = 1
-	if err := meta.PrimitiveDecode(table[key[0]], &below); err != nil {
-		return 0
-	}
-	return lineOf(meta, below, key[1:], &configKey{schema: k.schema})
-}
-
-// syntaxProblem describes a TOML syntax error.
-func (s schema) syntaxProblem(path string, err error) Problem {
-	if at, ok := errors.AsType[toml.ParseError](err); ok {
-		cause := strings.TrimSuffix(display.Text(at.Message), ".")
-		return Problem{path, at.Position.Line, at.LastKey, cause + "; fix the line: valid lines look like port = 7373 or " + s.example}
-	}
-	return Problem{file: path, Cause: display.Text(err.Error())}
-}
-
-// configKey receives the value of one key. It always returns an error to the TOML library, which reports the line of a
-// key only with an error.
+// configKey receives the value of one key.
 type configKey struct {
 	schema
-	name    string
-	texts   []string // arguments for the flag's Set method
-	problem error
-}
-
-var errLine = errors.New("only for its line")
-
-// UnmarshalTOML implements toml.Unmarshaler.
-func (k *configKey) UnmarshalTOML(v any) error {
-	k.problem = k.take(v)
-	return errLine
+	name  string
+	texts []string // arguments for the flag's Set method
 }
 
 func (k *configKey) take(v any) error {

@@ -62,8 +62,14 @@ func TestProblems(t *testing.T) {
 		{"config", "config = \"other\"", "/x.toml:1: config: unknown key"},
 		{"section", "port = 1\n[peer]\na = 1", "/x.toml:2: peer: want a list of quoted strings"},
 		{"dotted key", "port = 1\nlog.level = \"debug\"", "/x.toml:2: log: unknown key"},
-		{"twice", "port = 1\n\nport = 1", "/x.toml:3: port: Key 'port' has already been defined; fix the line"},
-		{"not closed", "dir = \"/d\nport = 1", "/x.toml:1: dir: strings cannot contain newlines; fix the line"},
+		{"twice", "port = 1\n\nport = 1", "/x.toml:3: port: it is set twice; fix the line"},
+		{"not closed", "dir = \"/d\nport = 1", "/x.toml:1: basic strings cannot have new lines; fix the line"},
+		{"a list that is not closed", "port = 1\npeer = [\n", "/x.toml:2: array is incomplete; fix the line"},
+		{"a number that is too large", "\nport = 99999999999999999999", "/x.toml:2: port: "},
+		{"a key in a section is no setting", "[x]\nport = 1\n[x.y]", "/x.toml:1: x: unknown key"},
+		{"a section for a key that is set", "port = 1\n[port]", "/x.toml:2: port: it is set twice"},
+		{"deep lists", "\npeer = " + strings.Repeat("[", 1<<19), "/x.toml:2: arrays and inline tables are nested more than"},
+		{"many dots", strings.Repeat("a.", 1<<16) + "a = 1", "/x.toml:1: a: unknown key"},
 		{"date", "dir = 2026-01-01", "/x.toml:1: dir: want a quoted string"},
 		{"a flag wins, and it is wrong anyway", "keep-owner = 1", "/x.toml:1: keep-owner: want true or false"},
 		{"empty", "", ""},
@@ -98,7 +104,7 @@ func TestAllProblemsAreReported(t *testing.T) {
 // Every flag value can be written to a file and read back.
 func TestSettingsAreReadBackAsWritten(t *testing.T) {
 	given := map[string]string{
-		"dir": "/a \"b\"\\c\n\tü\x7f", "port": "0", "listen": "fe80::1", "peer": "a:1,[::1]:2", "hold": "off", "history-age": "1h30m",
+		"dir": "/a \"b\"\\c\n\tü\x7f\a\v\\a\\x\u009b\u202e\U000e0001", "port": "0", "listen": "fe80::1", "peer": "a:1,[::1]:2", "hold": "off", "history-age": "1h30m",
 		"history-size": "1234567891", "session": "1m30s", "conflict": "latest", "keep-owner": "true", "log-level": "WARN", "log-json": "true",
 	}
 	s := New()
@@ -119,7 +125,8 @@ func TestSettingsAreReadBackAsWritten(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", f.Key, f.Value, want)
 		}
 	}
-	if _, err := quotedText("\xff"); err == nil {
+	s.Dir = "/\xff"
+	if _, err := literal(s.Flags.Lookup("dir")); err == nil {
 		t.Error("a name that is not UTF-8 was written")
 	}
 }

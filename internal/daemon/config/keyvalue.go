@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"resonate/internal/ui/display"
@@ -77,46 +76,28 @@ func textsOf(list []any) ([]string, error) {
 	return texts, nil
 }
 
-// literal formats the flag's value as TOML.
+// literal formats the flag's value as TOML. Strings are in double quotes, as in the manual; the TOML library cannot be
+// made to write those.
 func literal(f *flag.Flag) (string, error) {
-	switch kindOf(f) {
+	kind, value := kindOf(f), f.Value.String()
+	if !utf8.ValidString(value) {
+		return "", fmt.Errorf("%s is not valid UTF-8, which a configuration file requires", display.Name(value))
+	}
+	switch kind {
 	case kindSwitch, kindNumber:
-		return f.Value.String(), nil
+		return value, nil
 	case kindList:
 		var quoted []string
-		for list, i := reflect.Indirect(reflect.ValueOf(f.Value)), 0; i < list.Len(); i++ {
-			q, err := quotedText(fmt.Sprint(list.Index(i).Interface()))
-			if err != nil {
-				return "", err
-			}
-			quoted = append(quoted, q)
+		for _, item := range reflect.Indirect(reflect.ValueOf(f.Value)).Seq2() {
+			quoted = append(quoted, strconv.QuoteToGraphic(fmt.Sprint(item.Interface())))
 		}
-		return "[" + strings.Join(quoted, ", ") + "]", nil
+		return tomlEscapes.Replace("[" + strings.Join(quoted, ", ") + "]"), nil
 	}
-	return quotedText(f.Value.String())
+	return tomlEscapes.Replace(strconv.QuoteToGraphic(value)), nil
 }
 
-// quotedText formats s as a basic string of TOML 1.0. It fails unless s is UTF-8.
-func quotedText(s string) (string, error) {
-	if !utf8.ValidString(s) {
-		return "", fmt.Errorf("%s is not valid UTF-8, which a configuration file requires", display.Name(s))
-	}
-	var b strings.Builder
-	b.WriteByte('"')
-	for _, r := range s {
-		switch {
-		case r == '"' || r == '\\':
-			b.WriteByte('\\')
-			b.WriteRune(r)
-		case unicode.IsControl(r):
-			fmt.Fprintf(&b, `\u%04X`, r)
-		default:
-			b.WriteRune(r)
-		}
-	}
-	b.WriteByte('"')
-	return b.String(), nil
-}
+// tomlEscapes replaces the escapes of Go that TOML 1.0 lacks.
+var tomlEscapes = strings.NewReplacer(`\\`, `\\`, `\a`, `\u0007`, `\v`, `\u000b`, `\x`, `\u00`)
 
 // IsSwitch reports whether a flag takes no value.
 func IsSwitch(f *flag.Flag) bool {

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/BurntSushi/toml"
+	"github.com/pelletier/go-toml/v2"
 
 	"resonate/internal/folder"
 	"resonate/pkg/fs/pathwatch"
@@ -27,6 +27,9 @@ func (s Store) LockSettings(do func() error) error {
 	return locked(s.ConfigHome, filepath.Dir(s.SettingsPath()), do)
 }
 
+// maxNameLine bounds the time for a line with a large table, which grows with the square of its keys.
+const maxNameLine = 4096
+
 // chosenName returns the name in the settings, or "". A mistake in another line must not rename the machine.
 func (s Store) chosenName() string {
 	if s.ConfigHome == "" {
@@ -36,7 +39,7 @@ func (s Store) chosenName() string {
 	text, _ := folder.DecodeText(saved)
 	for line := range strings.Lines(string(text)) {
 		var setting struct{ Name string }
-		if strings.Contains(line, "name") && toml.Unmarshal([]byte(line), &setting) == nil && setting.Name != "" {
+		if len(line) <= maxNameLine && strings.Contains(line, "name") && toml.Unmarshal([]byte(line), &setting) == nil && setting.Name != "" {
 			return setting.Name
 		}
 	}

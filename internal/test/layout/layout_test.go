@@ -34,7 +34,6 @@ const simulator = "internal/test/sim"
 var libraries = map[string][]string{
 	"filippo.io/age":                                {"internal/store/format"},
 	"fyne.io/systray":                               {"cmd/resonate/internal/tray"},
-	"github.com/BurntSushi/toml":                    {"internal/daemon/config", "internal/network/machine"},
 	"github.com/VictoriaMetrics/metrics":            {"internal/control"},
 	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/dirchanges", "watcher/internal/kqueue"},
 	"github.com/godbus/dbus/v5":                     {"pkg/sys/logind", "pkg/sys/sessionbus"},
@@ -44,7 +43,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/raft-wal":                 {"locking/quorum"},
 	"github.com/klauspost/compress/zstd":            {"internal/engine/merge/basestore", "internal/store/format", "syncproto"},
 	"github.com/minio/minio-go/v7":                  {"internal/store/s3"},
-	"github.com/pelletier/go-toml/v2":               {"pkg/text/structured"},
+	"github.com/pelletier/go-toml/v2":               {"internal/daemon/config", "internal/network/machine", "pkg/text/structured"},
 	"github.com/pkg/sftp":                           {"internal/store/sftp"},
 	"github.com/pion/logging":                       {"internal/network/discover"},
 	"github.com/pion/mdns/v2":                       {"internal/network/discover"},
