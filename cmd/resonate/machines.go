@@ -58,27 +58,27 @@ warning.`,
 					return err
 				}
 				if verb == "remove" {
-					return removeMachine(ctx, c, admin.New(h, c.Env), rest[0], *yes)
+					return removeMachine(ctx, c, admin.NewMachines(h, c.Env), rest[0], *yes)
 				}
-				return runMachines(ctx, c, admin.New(h, c.Env), verb, rest)
+				return runMachines(ctx, c, admin.NewMachines(h, c.Env), verb, rest)
 			}
 		},
 	}
 }
 
 // runMachines runs a verb other than remove, with the right number of operands.
-func runMachines(ctx context.Context, c *call, m *admin.Manager, verb string, operands []string) (err error) {
+func runMachines(ctx context.Context, c *call, m *admin.Machines, verb string, operands []string) (err error) {
 	var changed machine.Summary
 	switch verb {
 	case "rename":
-		changed, err = m.RenameMachine(ctx, operands[0], operands[1])
+		changed, err = m.Rename(ctx, operands[0], operands[1])
 	case "address":
 		if operands[1] == "none" {
 			operands[1] = ""
 		}
-		changed, err = m.SetMachineAddress(ctx, operands[0], operands[1])
+		changed, err = m.SetAddress(ctx, operands[0], operands[1])
 	case "keep":
-		changed, err = m.KeepMachine(ctx, operands[0])
+		changed, err = m.Keep(ctx, operands[0])
 	default:
 		return listMachines(ctx, c, m)
 	}
@@ -88,12 +88,12 @@ func runMachines(ctx context.Context, c *call, m *admin.Manager, verb string, op
 	return c.print(changed, renderMachine(changed)+"\n")
 }
 
-func listMachines(ctx context.Context, c *call, m *admin.Manager) error {
-	list, err := m.ListMachines(ctx)
+func listMachines(ctx context.Context, c *call, m *admin.Machines) error {
+	list, err := m.List(ctx)
 	if err != nil {
 		return err
 	}
-	text := machineLine(m.MachineName(), m.MachineID(), "this machine") + "\n"
+	text := machineLine(m.OwnName(), m.OwnID(), "this machine") + "\n"
 	for _, other := range list {
 		text += renderMachine(other) + "\n"
 	}
@@ -147,7 +147,7 @@ var shareWords = map[string]string{
 }
 
 // removeMachine asks, unless yes is set, and removes a machine.
-func removeMachine(ctx context.Context, c *call, m *admin.Manager, wanted string, yes bool) error {
+func removeMachine(ctx context.Context, c *call, m *admin.Machines, wanted string, yes bool) error {
 	if !yes {
 		plan, err := m.PlanRemoval(ctx, wanted)
 		if err == nil {
@@ -158,7 +158,7 @@ func removeMachine(ctx context.Context, c *call, m *admin.Manager, wanted string
 		}
 		wanted = plan.ID // its name may change meanwhile
 	}
-	done, err := m.RemoveMachine(ctx, wanted)
+	done, err := m.Remove(ctx, wanted)
 	if err != nil {
 		return err
 	}

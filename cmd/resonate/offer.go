@@ -48,28 +48,28 @@ The machine becomes a full member, or with -read-only a guest: see resonate help
 					return err
 				}
 				if *all {
-					return offerAll(ctx, c, admin.New(h, c.Env), operands[0], *readOnly)
+					return offerAll(ctx, c, h, operands[0], *readOnly)
 				}
-				return offerOne(ctx, c, admin.New(h, c.Env), operands[0], *readOnly)
+				return offerOne(ctx, c, h, operands[0], *readOnly)
 			}
 		},
 	}
 }
 
-func offerOne(ctx context.Context, c *call, m *admin.Manager, machine string, readOnly bool) error {
+func offerOne(ctx context.Context, c *call, h config.Homes, machine string, readOnly bool) error {
 	top, err := locate.Folder(c.dir)
 	if err != nil {
 		return err
 	}
 	if terminal.IsInteractive(c.console) && !locate.HasDaemon(ctx, top) {
-		if _, err := m.FindMachine(ctx, machine); err != nil {
+		if _, err := admin.NewMachines(h, c.Env).Find(ctx, machine); err != nil {
 			return err
 		}
 		if err := handToHost(ctx, c, top, config.New()); err != nil {
 			return err
 		}
 	}
-	made, err := m.OfferAs(ctx, top, machine, readOnly)
+	made, err := admin.New(h, c.Env).OfferAs(ctx, top, machine, readOnly)
 	if err != nil {
 		return err
 	}
@@ -80,15 +80,15 @@ func offeredLine(o control.Offer) string {
 	return fmt.Sprintf("offered %s to %s: %s\n", display.Name(o.Path), display.Name(cmp.Or(o.Machine, o.Peer)), display.OfferState(o))
 }
 
-func offerAll(ctx context.Context, c *call, m *admin.Manager, machine string, readOnly bool) error {
+func offerAll(ctx context.Context, c *call, h config.Homes, machine string, readOnly bool) error {
 	if c.dir != "" {
 		return c.usage("-all and -dir exclude each other")
 	}
-	all, err := m.OfferAll(ctx, machine, readOnly)
+	all, err := admin.New(h, c.Env).OfferAll(ctx, machine, readOnly)
 	if err != nil {
 		return err
 	}
-	if to, err := m.FindMachine(ctx, machine); err == nil {
+	if to, err := admin.NewMachines(h, c.Env).Find(ctx, machine); err == nil {
 		defer c.warn(to.Advice)
 	}
 	made, text := []control.Offer{}, ""

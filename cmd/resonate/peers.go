@@ -98,7 +98,7 @@ func forgetPeer(ctx context.Context, c *call, cluster *control.Client, node stri
 	}
 	if h, homesErr := config.FindHomes(c.Env); err == nil && homesErr == nil {
 		var unknown error
-		if result.StillShared, unknown = admin.New(h, c.Env).StillShared(result.ID); unknown != nil {
+		if result.StillShared, unknown = admin.NewMachines(h, c.Env).StillShared(result.ID); unknown != nil {
 			c.warn("its machine may still have other folders: " + unknown.Error())
 		}
 	}

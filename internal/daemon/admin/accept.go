@@ -112,7 +112,7 @@ func (m *Manager) acceptor(offer string) joiner {
 		}
 		for _, member := range n.Replica().Members().List() {
 			if code.Of(member.Key) {
-				_ = m.machineStore().Link(member.ID.String(), o.Peer) // only a node without a claim needs it, and then only for its name
+				_ = m.machines.store.Link(member.ID.String(), o.Peer) // only a node without a claim needs it, and then only for its name
 			}
 		}
 		_ = m.settle(ctx, o, offers.Accepted) // otherwise the offer disappears when the peer next sends its list

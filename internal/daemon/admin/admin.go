@@ -1,6 +1,7 @@
 // Package admin adds, joins, starts, stops, configures and removes the user's folders, and their offers. It runs
 // folders in the host, which is a service if the system has them, and otherwise a detached process. A started folder
-// has its settings in a configuration file. An action that fails is undone.
+// has its settings in a configuration file. An action that fails is undone. That is the work of a [Manager].
+// [Machines] lists, renames and removes the machines that the folders are shared with.
 //
 // Each of these rules has one place:
 //
@@ -22,6 +23,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/folder"
+	"resonate/internal/network/offers"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
@@ -31,15 +33,19 @@ import (
 
 // A Manager manages the folders of one user.
 type Manager struct {
-	homes config.Homes
-	env   func(string) string
-	busy  sync.Map // the real paths of the folders with an action in progress
+	homes    config.Homes
+	env      func(string) string
+	offers   offers.Store
+	machines *Machines
+	busy     sync.Map // the real paths of the folders with an action in progress
 }
 
 var _ web.Manager = (*Manager)(nil)
 
 // New returns the Manager for the user with these base directories and this environment.
-func New(h config.Homes, env func(string) string) *Manager { return &Manager{homes: h, env: env} }
+func New(h config.Homes, env func(string) string) *Manager {
+	return &Manager{homes: h, env: env, offers: offerStore(h), machines: NewMachines(h, env)}
+}
 
 // A rollback collects the functions that undo the steps of an action.
 type rollback []func() error

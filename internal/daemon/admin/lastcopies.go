@@ -20,6 +20,6 @@ func (a *folderAnswer) lastCopies(ctx context.Context, node string) *control.Las
 
 // lastCopiesForPage answers the dialogs that remove a folder, or one of its members.
 func (m *Manager) lastCopiesForPage(ctx context.Context, form url.Values) (any, error) {
-	last := m.askFolders(ctx)[form.Get("path")].lastCopies(ctx, form.Get("node"))
+	last := m.machines.askFolders(ctx)[form.Get("path")].lastCopies(ctx, form.Get("node"))
 	return map[string]any{"last_copies": last}, nil
 }

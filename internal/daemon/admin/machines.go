@@ -12,20 +12,30 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/network/machine"
+	"resonate/internal/network/offers"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 )
 
-func (m *Manager) machineStore() machine.Store {
-	return machine.Store{StateHome: m.homes.State, ConfigHome: m.homes.Config}
+// Machines lists, changes and removes the other machines of one user, for all the user's folders at once.
+type Machines struct {
+	homes  config.Homes
+	env    func(string) string
+	store  machine.Store
+	offers offers.Store
 }
 
-// MachineName returns the name of this machine.
-func (m *Manager) MachineName() string { return m.machineStore().Name() }
+// NewMachines returns the Machines of the user with these base directories and this environment.
+func NewMachines(h config.Homes, env func(string) string) *Machines {
+	return &Machines{homes: h, env: env, store: machine.Store{StateHome: h.State, ConfigHome: h.Config}, offers: offerStore(h)}
+}
 
-// MachineID returns the ID of this machine, or "" if its key cannot be read.
-func (m *Manager) MachineID() string {
-	own, err := m.machineStore().Identity()
+// OwnName returns the name of this machine.
+func (m *Machines) OwnName() string { return m.store.Name() }
+
+// OwnID returns the ID of this machine, or "" if its key cannot be read.
+func (m *Machines) OwnID() string {
+	own, err := m.store.Identity()
 	if err != nil {
 		return ""
 	}
@@ -39,19 +49,19 @@ type roster struct {
 	unread []error // see machine.Store.Survey
 }
 
-func (m *Manager) roster() (r roster, err error) {
-	r.known, r.unread, err = m.machineStore().Survey()
+func (m *Machines) roster() (r roster, err error) {
+	r.known, r.unread, err = m.store.Survey()
 	r.others = m.othersIn(r.known)
 	return r, err
 }
 
-func (m *Manager) othersIn(k *machine.Known) []*machine.Machine {
-	own, _ := m.machineStore().Identity() // without a key, no node claims it
+func (m *Machines) othersIn(k *machine.Known) []*machine.Machine {
+	own, _ := m.store.Identity() // without a key, no node claims it
 	return k.Others(machine.KeyOf(own))
 }
 
-// ListMachines returns the machines that the user's folders are shared with, by name.
-func (m *Manager) ListMachines(ctx context.Context) ([]machine.Summary, error) {
+// List returns the machines that the user's folders are shared with, by name.
+func (m *Machines) List(ctx context.Context) ([]machine.Summary, error) {
 	r, err := m.roster()
 	if err != nil {
 		return nil, err
@@ -67,14 +77,14 @@ func (m *Manager) ListMachines(ctx context.Context) ([]machine.Summary, error) {
 	return list, ctx.Err()
 }
 
-// FindMachine returns the machine that is to get a folder. It refuses a name that a node without a claim gives too,
+// Find returns the machine that is to get a folder. It refuses a name that a node without a claim gives too,
 // because that node may be the one that the user has always known by the name.
-func (m *Manager) FindMachine(ctx context.Context, wanted string) (machine.Summary, error) {
+func (m *Machines) Find(ctx context.Context, wanted string) (machine.Summary, error) {
 	r, err := m.roster()
 	if err != nil {
 		return machine.Summary{}, err
 	}
-	found, err := m.chooseMachine(r.others, wanted)
+	found, err := m.choose(r.others, wanted)
 	if err != nil {
 		return machine.Summary{}, err
 	}
@@ -85,10 +95,10 @@ func (m *Manager) FindMachine(ctx context.Context, wanted string) (machine.Summa
 	return r.known.Summarize(found, m.askFolders(ctx).stateOf), nil
 }
 
-// chooseMachine returns the one machine that the user means.
-func (m *Manager) chooseMachine(others []*machine.Machine, wanted string) (*machine.Machine, error) {
+// choose returns the one machine that the user means.
+func (m *Machines) choose(others []*machine.Machine, wanted string) (*machine.Machine, error) {
 	what := "machine " + display.Name(wanted)
-	switch found := machine.Match(others, wanted, m.MachineName()); {
+	switch found := machine.Match(others, wanted, m.OwnName()); {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
@@ -112,14 +122,14 @@ func machineChoices(machines []*machine.Machine) string {
 	return strings.Join(names, ", ")
 }
 
-// changeMachine changes the record of a machine, and returns the machine.
-func (m *Manager) changeMachine(ctx context.Context, wanted string, change func(*machine.Known, *machine.Machine) error) (machine.Summary, error) {
+// change changes the record of a machine, and returns the machine.
+func (m *Machines) change(ctx context.Context, wanted string, change func(*machine.Known, *machine.Machine) error) (machine.Summary, error) {
 	if _, err := m.roster(); err != nil {
 		return machine.Summary{}, err
 	}
 	var found *machine.Machine
-	k, err := m.machineStore().Update(func(k *machine.Known) (err error) {
-		if found, err = m.chooseMachine(m.othersIn(k), wanted); err != nil {
+	k, err := m.store.Update(func(k *machine.Known) (err error) {
+		if found, err = m.choose(m.othersIn(k), wanted); err != nil {
 			return err
 		}
 		return change(k, found)
@@ -130,9 +140,9 @@ func (m *Manager) changeMachine(ctx context.Context, wanted string, change func(
 	return k.Summarize(found, m.askFolders(ctx).stateOf), nil
 }
 
-// RenameMachine gives another machine a name on this one.
-func (m *Manager) RenameMachine(ctx context.Context, wanted, name string) (machine.Summary, error) {
-	return m.changeMachine(ctx, wanted, func(k *machine.Known, found *machine.Machine) error {
+// Rename gives another machine a name on this one.
+func (m *Machines) Rename(ctx context.Context, wanted, name string) (machine.Summary, error) {
+	return m.change(ctx, wanted, func(k *machine.Known, found *machine.Machine) error {
 		if err := k.Rename(found, name); err != nil {
 			return failure.New("rename "+display.Text(found.Label())+" to "+display.Name(name), err, "choose another name")
 		}
@@ -140,21 +150,21 @@ func (m *Manager) RenameMachine(ctx context.Context, wanted, name string) (machi
 	})
 }
 
-// SetMachineAddress sets the HOST:PORT at which all folders dial a machine first. "" removes it.
-func (m *Manager) SetMachineAddress(ctx context.Context, wanted, address string) (machine.Summary, error) {
+// SetAddress sets the HOST:PORT at which all folders dial a machine first. "" removes it.
+func (m *Machines) SetAddress(ctx context.Context, wanted, address string) (machine.Summary, error) {
 	address = config.WithPort(address)
 	if err := config.CheckAddress(address); err != nil && address != "" {
 		return machine.Summary{}, fmt.Errorf("address %s: %w", display.Name(address), err)
 	}
-	return m.changeMachine(ctx, wanted, func(_ *machine.Known, found *machine.Machine) error {
+	return m.change(ctx, wanted, func(_ *machine.Known, found *machine.Machine) error {
 		found.Address = address
 		return nil
 	})
 }
 
-// KeepMachine ends the warning that a machine still has folders, although it was forgotten in others.
-func (m *Manager) KeepMachine(ctx context.Context, wanted string) (machine.Summary, error) {
-	return m.changeMachine(ctx, wanted, func(_ *machine.Known, found *machine.Machine) error {
+// Keep ends the warning that a machine still has folders, although it was forgotten in others.
+func (m *Machines) Keep(ctx context.Context, wanted string) (machine.Summary, error) {
+	return m.change(ctx, wanted, func(_ *machine.Known, found *machine.Machine) error {
 		found.Keep()
 		return nil
 	})
@@ -162,9 +172,9 @@ func (m *Manager) KeepMachine(ctx context.Context, wanted string) (machine.Summa
 
 // StillShared returns the machines that were forgotten in one folder, but still have others. If node is not "", only
 // its machine counts.
-func (m *Manager) StillShared(node string) ([]control.StillShared, error) {
+func (m *Machines) StillShared(node string) ([]control.StillShared, error) {
 	r, err := m.roster()
-	return slices.DeleteFunc(m.machineStore().StillShared(r.known, ""), func(s control.StillShared) bool {
+	return slices.DeleteFunc(m.store.StillShared(r.known, ""), func(s control.StillShared) bool {
 		of := r.known.Of(node)
 		return node != "" && (of == nil || of.ID() != s.MachineID)
 	}), err
@@ -185,7 +195,7 @@ type folderAnswer struct {
 type folderAnswers map[string]*folderAnswer
 
 // askFolders asks the daemons of all folders, at the same time.
-func (m *Manager) askFolders(ctx context.Context) folderAnswers {
+func (m *Machines) askFolders(ctx context.Context) folderAnswers {
 	all := folderAnswers{}
 	var asking sync.WaitGroup
 	for _, f := range m.homes.Lister(m.env("HOME")).List(ctx) {

@@ -21,13 +21,13 @@ import (
 // forgetTimeout is how long a daemon may take to forget a node. It first moves that node's vote on locks.
 const forgetTimeout = time.Minute
 
-// PlanRemoval returns what RemoveMachine would do.
-func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Removal, error) {
+// PlanRemoval returns what Remove would do.
+func (m *Machines) PlanRemoval(ctx context.Context, wanted string) (machine.Removal, error) {
 	r, err := m.roster()
 	if err != nil {
 		return machine.Removal{}, err
 	}
-	found, err := m.chooseMachine(r.others, wanted)
+	found, err := m.choose(r.others, wanted)
 	if err != nil {
 		return machine.Removal{}, err
 	}
@@ -48,7 +48,7 @@ func (m *Manager) PlanRemoval(ctx context.Context, wanted string) (machine.Remov
 		asking.Go(func() { plan.Folders[i].LastCopies = folders[f.Folder].lastCopies(ctx, f.Node) })
 	}
 	asking.Wait()
-	all, _ := m.store().Load() // a damaged store admits nobody
+	all, _ := m.offers.Load() // a damaged store admits nobody
 	for _, o := range all {
 		if slices.ContainsFunc(s.Folders, func(f machine.Share) bool { return f.Node == o.Peer }) && !o.Answered() {
 			plan.Offers = append(plan.Offers, o.Describe())
@@ -68,9 +68,9 @@ func (r roster) othersWith(via string, except *machine.Machine) (names []string)
 	return names
 }
 
-// RemoveMachine has all the user's folders forget a machine's nodes, and cancels the offers to and from it. A daemon
+// Remove has all the user's folders forget a machine's nodes, and cancels the offers to and from it. A daemon
 // that fails to do so is no error: see machine.RemovedFrom.
-func (m *Manager) RemoveMachine(ctx context.Context, wanted string) (machine.Removal, error) {
+func (m *Machines) Remove(ctx context.Context, wanted string) (machine.Removal, error) {
 	plan, err := m.PlanRemoval(ctx, wanted)
 	if err != nil {
 		return plan, err
@@ -82,8 +82,8 @@ func (m *Manager) RemoveMachine(ctx context.Context, wanted string) (machine.Rem
 	folders := m.askFolders(ctx)
 	m.noteInFolders(folders, &plan)
 	// The record comes first. From then on each folder forgets the nodes by itself, whatever happens to this process.
-	k, err := m.machineStore().Update(func(k *machine.Known) error {
-		found, err := m.chooseMachine(m.othersIn(k), plan.ID)
+	k, err := m.store.Update(func(k *machine.Known) error {
+		found, err := m.choose(m.othersIn(k), plan.ID)
 		if err == nil {
 			k.Remove(found, time.Now())
 		}
@@ -93,7 +93,7 @@ func (m *Manager) RemoveMachine(ctx context.Context, wanted string) (machine.Rem
 		return plan, err
 	}
 	if len(plan.Offers) > 0 {
-		err = m.store().Edit(func(o *offers.Offer) bool { return !k.IsRemoved(o.Peer) })
+		err = m.offers.Edit(func(o *offers.Offer) bool { return !k.IsRemoved(o.Peer) })
 	}
 	var forgetting sync.WaitGroup
 	for i, f := range plan.Folders {
@@ -105,7 +105,7 @@ func (m *Manager) RemoveMachine(ctx context.Context, wanted string) (machine.Rem
 
 // noteInFolders records the removal in each folder, where it outlasts a restore of the state. A folder that the machine
 // does not have may be on offer to it.
-func (m *Manager) noteInFolders(folders folderAnswers, plan *machine.Removal) {
+func (m *Machines) noteInFolders(folders folderAnswers, plan *machine.Removal) {
 	nodes := map[string]time.Time{}
 	for _, f := range plan.Folders {
 		nodes[f.Node] = time.Now()
@@ -114,7 +114,7 @@ func (m *Manager) noteInFolders(folders folderAnswers, plan *machine.Removal) {
 		if f.Missing || f.Err != nil || !locate.HasMarker(top) {
 			continue
 		}
-		if err := folder.NoteRemovedNodes(top, m.nodeOf(top), nodes); err != nil {
+		if err := folder.NoteRemovedNodes(top, nodeOf(m.homes, top), nodes); err != nil {
 			plan.Uncovered = append(plan.Uncovered, fmt.Sprintf("The removal is not recorded in %s (%v): repeat it if you restore a backup.", display.Name(top), err))
 		}
 	}
@@ -136,7 +136,7 @@ func (a *folderAnswer) forget(ctx context.Context, f *machine.RemovedFrom) {
 }
 
 // uncovered lists the access that a machine may keep after its removal.
-func (m *Manager) uncovered(r roster, removed *machine.Machine) (list []string) {
+func (m *Machines) uncovered(r roster, removed *machine.Machine) (list []string) {
 	var unclaimed, admitted []string
 	for _, other := range r.others {
 		switch shares := r.known.Shares(other); {
@@ -173,7 +173,7 @@ func (m *Manager) uncovered(r roster, removed *machine.Machine) (list []string) 
 }
 
 // withStore returns those of the folders that have an encrypted store.
-func (m *Manager) withStore(shares []machine.Share) (tops []string) {
+func (m *Machines) withStore(shares []machine.Share) (tops []string) {
 	for top, state := range folder.States(m.homes.State) {
 		if !slices.ContainsFunc(shares, func(s machine.Share) bool { return s.Folder == top }) {
 			continue
@@ -187,7 +187,7 @@ func (m *Manager) withStore(shares []machine.Share) (tops []string) {
 }
 
 // hasRelay reports whether one of these folders uses a relay.
-func (m *Manager) hasRelay(shares []machine.Share) bool {
+func (m *Machines) hasRelay(shares []machine.Share) bool {
 	settings, _ := m.homes.Store().Settings() // a file that cannot be read has given no folder a relay
 	states := folder.States(m.homes.State)
 	return settings.Values["relay"] != "" && settings.Values["relay"] != node.RelayOff ||

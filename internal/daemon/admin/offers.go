@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/daemon/config"
 	"resonate/internal/folder"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/offers"
@@ -25,13 +26,13 @@ import (
 // deliveryWait is how long Offer waits for a connected peer to confirm.
 const deliveryWait = 10 * time.Second
 
-func (m *Manager) store() offers.Store {
-	return offers.Store{Dir: filepath.Join(m.homes.State, "resonate")}
+func offerStore(h config.Homes) offers.Store {
+	return offers.Store{Dir: filepath.Join(h.State, "resonate")}
 }
 
 // nodeOf returns the node ID of the folder top, or "" if it has none.
-func (m *Manager) nodeOf(top string) string {
-	state, err := folder.StateOf(top, m.homes.State)
+func nodeOf(h config.Homes, top string) string {
+	state, err := folder.StateOf(top, h.State)
 	if err != nil {
 		return ""
 	}
@@ -44,7 +45,7 @@ func (m *Manager) Machines(ctx context.Context, path string) ([]web.Machine, err
 	if err != nil {
 		return nil, err
 	}
-	all, err := m.ListMachines(ctx)
+	all, err := m.machines.List(ctx)
 	lacking := []web.Machine{}
 	for _, other := range all {
 		if carriers := other.Carriers(); len(carriers) > 0 && !m.isSharedWith(top, other) {
@@ -57,7 +58,7 @@ func (m *Manager) Machines(ctx context.Context, path string) ([]web.Machine, err
 
 // isSharedWith reports whether a machine has the folder top.
 func (m *Manager) isSharedWith(top string, other machine.Summary) bool {
-	node := m.nodeOf(top)
+	node := nodeOf(m.homes, top)
 	return slices.ContainsFunc(other.Folders, func(s machine.Share) bool { return s.Via == node && !s.Witness })
 }
 
@@ -91,11 +92,11 @@ func (m *Manager) OfferAs(ctx context.Context, path, wanted string, readOnly boo
 	if !locate.Running(ctx, top) {
 		return made, locate.StoppedError{Folder: top}
 	}
-	to, err := m.FindMachine(ctx, wanted)
+	to, err := m.machines.Find(ctx, wanted)
 	if err != nil {
 		return made, err
 	}
-	carrier, err := carrierTo(to, wanted, m.nodeOf(top))
+	carrier, err := carrierTo(to, wanted, nodeOf(m.homes, top))
 	if err != nil {
 		return made, err
 	}
@@ -111,7 +112,7 @@ type Offered struct {
 
 // OfferAll offers a machine each folder that it lacks.
 func (m *Manager) OfferAll(ctx context.Context, wanted string, readOnly bool) (all []Offered, err error) {
-	to, err := m.FindMachine(ctx, wanted)
+	to, err := m.machines.Find(ctx, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +146,7 @@ func (m *Manager) OfferAll(ctx context.Context, wanted string, readOnly bool) (a
 // offer offers the running folder top to a machine.
 func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share, readOnly bool) (control.Offer, error) {
 	o := offers.Offer{
-		State: offers.Queued, Node: m.nodeOf(top), Path: top,
+		State: offers.Queued, Node: nodeOf(m.homes, top), Path: top,
 		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
 	}
 	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")
@@ -180,7 +181,7 @@ func (m *Manager) record(o *offers.Offer, to machine.Summary, steps *rollback) e
 		nodes = append(nodes, s.Node)
 	}
 	var full error
-	err := m.store().Update(func(all []offers.Offer) []offers.Offer {
+	err := m.offers.Update(func(all []offers.Offer) []offers.Offer {
 		same := func(p offers.Offer) bool { return p.Node == o.Node && slices.Contains(nodes, p.Peer) }
 		open := 0
 		for _, p := range all {
@@ -197,7 +198,7 @@ func (m *Manager) record(o *offers.Offer, to machine.Summary, steps *rollback) e
 			full = failure.New("offer to "+display.Name(o.PeerName), fmt.Errorf("it has not answered %d earlier offers", open), "withdraw some of them first")
 			return all
 		}
-		steps.add(func() error { return m.store().Edit(func(p *offers.Offer) bool { return p.ID != o.ID }) })
+		steps.add(func() error { return m.offers.Edit(func(p *offers.Offer) bool { return p.ID != o.ID }) })
 		return append(slices.DeleteFunc(all, same), *o)
 	})
 	return cmp.Or(err, full)
@@ -224,7 +225,7 @@ func refresh(ctx context.Context, top string) error {
 
 // Offers implements web.Manager.
 func (m *Manager) Offers(context.Context) ([]control.Offer, error) {
-	all, err := m.store().Load()
+	all, err := m.offers.Load()
 	list := []control.Offer{}
 	for _, o := range all {
 		if o.Shown() {
@@ -236,7 +237,7 @@ func (m *Manager) Offers(context.Context) ([]control.Offer, error) {
 
 // find returns the one received, or made, offer that has this ID or folder name.
 func (m *Manager) find(name string, received bool) (offers.Offer, error) {
-	all, err := m.store().Load()
+	all, err := m.offers.Load()
 	if err != nil {
 		return offers.Offer{}, err
 	}
@@ -254,7 +255,7 @@ func (m *Manager) find(name string, received bool) (offers.Offer, error) {
 
 // settle gives an offer a state, or removes it if state is "", and has the peer notified.
 func (m *Manager) settle(ctx context.Context, o offers.Offer, state string) error {
-	err := m.store().Edit(func(p *offers.Offer) bool {
+	err := m.offers.Edit(func(p *offers.Offer) bool {
 		if p.ID == o.ID && p.Peer == o.Peer && p.Node == o.Node {
 			p.State = state
 		}
@@ -268,7 +269,7 @@ func (m *Manager) settle(ctx context.Context, o offers.Offer, state string) erro
 // withNode calls do with the daemon of the user's node that has this ID.
 func (m *Manager) withNode(ctx context.Context, id string, do func(*control.Client) error) error {
 	for _, top := range locate.Folders(m.homes.State) {
-		if m.nodeOf(top) == id {
+		if nodeOf(m.homes, top) == id {
 			return locate.WithDaemon(ctx, top, do)
 		}
 	}

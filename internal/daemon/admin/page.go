@@ -30,19 +30,19 @@ func (m *Manager) Calls() map[string]web.Call {
 		"GET /manage/this-machine":    func(context.Context, url.Values) (any, error) { return m.MachineSettings() },
 		"POST /manage/join-store":     m.joinStore,
 		"POST /manage/accept-below":   m.acceptBelow,
-		"GET /manage/machine/removal": onMachine(m.PlanRemoval),
-		"POST /manage/machine/remove": onMachine(m.RemoveMachine),
+		"GET /manage/machine/removal": onMachine(m.machines.PlanRemoval),
+		"POST /manage/machine/remove": onMachine(m.machines.Remove),
 		"POST /manage/machine/offer":  onMachine(m.offerAllForPage),
-		"POST /manage/machine/keep":   onMachine(m.KeepMachine),
+		"POST /manage/machine/keep":   onMachine(m.machines.Keep),
 		"POST /manage/this-machine":   func(ctx context.Context, form url.Values) (any, error) { return m.SetMachine(ctx, form) },
 		"POST /manage/offer/read-only": func(ctx context.Context, form url.Values) (any, error) {
 			return m.OfferAs(ctx, form.Get("path"), form.Get("machine"), true)
 		},
 		"POST /manage/machine/rename": func(ctx context.Context, form url.Values) (any, error) {
-			return m.RenameMachine(ctx, form.Get("machine"), form.Get("name"))
+			return m.machines.Rename(ctx, form.Get("machine"), form.Get("name"))
 		},
 		"POST /manage/machine/address": func(ctx context.Context, form url.Values) (any, error) {
-			return m.SetMachineAddress(ctx, form.Get("machine"), form.Get("address"))
+			return m.machines.SetAddress(ctx, form.Get("machine"), form.Get("address"))
 		},
 	}
 }
@@ -83,8 +83,8 @@ func (m *Manager) acceptBelow(ctx context.Context, form url.Values) (any, error)
 // about describes this machine, and lists the others. The page shows a failure to list them beside the rest.
 func (m *Manager) about(ctx context.Context, _ url.Values) (any, error) {
 	info, _ := debug.ReadBuildInfo()
-	about := map[string]any{"name": m.MachineName(), "version": buildinfo.Describe(info).Version, "home": m.env("HOME")}
-	if list, err := m.ListMachines(ctx); err != nil {
+	about := map[string]any{"name": m.machines.OwnName(), "version": buildinfo.Describe(info).Version, "home": m.env("HOME")}
+	if list, err := m.machines.List(ctx); err != nil {
 		about["failure"] = err.Error()
 	} else {
 		about["machines"] = list

@@ -20,7 +20,6 @@ var largeTypes = map[string]int{
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       153,
 	"internal/engine/replica.publisher":     130,
-	"internal/daemon/admin.Manager":         132,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    125,
 }
