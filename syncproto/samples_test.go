@@ -187,6 +187,7 @@ func treeSamples() []sample {
 		{"levels", &Levels{[]merkle.Level{{}, list, {Branches: &branches}}}},
 		{"levels-short", &Levels{[]merkle.Level{{Items: []merkle.Item{{Name: "a", Entry: shorten(hash(1)), Below: shorten(hash(2))}}}}}},
 		{"hello-differences", &Hello{Node: node(1), Differences: true}},
+		{"hello-release", &Hello{Node: node(1), Release: 8}},
 		{"askentries-least", &AskEntries{}},
 		{"askentries", &AskEntries{[]string{"a", "b/c", longest}}},
 		{"asksubtrees-least", &AskSubtrees{}},

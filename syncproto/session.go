@@ -14,6 +14,7 @@ type FolderID [16]byte
 // A Hello is the first message of either side.
 type Hello struct {
 	Protocol uint32
+	Release  uint32 // the sender's; 0 up to release 7
 	Node     merkle.NodeID
 	Instance [16]byte // random per start; tells apart two running processes with the same key
 	Name     string   // for display, at most MaxText bytes
@@ -46,6 +47,10 @@ type Hello struct {
 
 	Guest bool // as far as the sender knows, one side of this session is a guest
 }
+
+// TooOld reports whether the sender's release is one that this one refuses. Releases 6 and 7 are supported. They send
+// no number, but they are the first to set Differences.
+func (m *Hello) TooOld() bool { return m.Release == 0 && !m.Differences }
 
 // MaxUnread is the most directories that a hello names.
 const MaxUnread = 256
@@ -147,6 +152,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.List(c, 24, &m.Unread, MaxUnread, func(t *DirTag, c *wire.Codec) { wire.Uint(c, 1, t) })
 	wire.Bool(c, 25, &m.Differences)
 	wire.Bool(c, 26, &m.Guest)
+	wire.Uint(c, 27, &m.Release)
 }
 
 func (m *Hello) check() error {

@@ -21,6 +21,9 @@ import (
 // Protocol is the protocol version that this package implements. It is sent in Hello.
 const Protocol = 1
 
+// Release is the number of this release of resonate. It is sent in Hello, so that later ones can refuse it.
+const Release = 8
+
 // Limits of the protocol, in bytes unless noted otherwise.
 const (
 	MaxFrame    = 4 << 20         // a frame of a control stream

@@ -107,7 +107,7 @@ func (c *call) withDaemon(ctx context.Context, do func(*control.Client) error) e
 	if err := c.findFolder(); err != nil {
 		return err
 	}
-	explained := func(client *control.Client) error { return lockrun.ExplainPause(ctx, client, do(client)) }
+	explained := func(client *control.Client) error { return lockrun.ExplainNoMajority(ctx, client, do(client)) }
 	err := locate.WithDaemon(ctx, c.dir, explained)
 	if !locate.IsStopped(err) || !c.cmd.alone || !c.usedByPasses() {
 		return err

@@ -74,6 +74,9 @@ func takeOver(ctx context.Context, c console, locker control.Locker, q control.Q
 	if q.Majority {
 		return q, failure.New("take over", errors.New("a majority of the voters is connected, and locks are available"), "no take-over is needed; see: resonate cluster")
 	}
+	if err := q.CheckTakeOver(); err != nil {
+		return q, failure.New("take over", err, "nothing was changed; see: resonate status")
+	}
 	if !yes {
 		if _, err := io.WriteString(c.Out, renderQuorum(q)); err != nil {
 			return q, err
@@ -103,6 +106,8 @@ func renderQuorum(q control.Quorum) string {
 			state = "this machine"
 		case v.Connected:
 			state = "connected"
+		case v.Outdated:
+			state = "needs an upgrade"
 		}
 		if v.Leader {
 			state += ", leads"

@@ -140,6 +140,9 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		return err
 	}
 	fmt.Fprintf(j.Out, "joined %s\n", display.Text(name))
+	for _, refusal := range n.Replica().Outdated().Refusals() {
+		j.warn("nothing syncs with it yet: " + display.Text(refusal))
+	}
 	if set := n.Replica().Members(); set.IsGuest(set.Key().ID()) {
 		fmt.Fprintln(j.Out, "This machine is a guest: the folder is read-only, and changes made here are not sent.")
 	}

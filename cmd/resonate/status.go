@@ -258,6 +258,8 @@ func renderPeers(b *strings.Builder, s control.Status, now time.Time) {
 		parts := []string{stateSince(p.State, p.Since, now)}
 		if v := health.OfPeer(s, p); v.Connected {
 			parts = append(parts, peerWork(v))
+		} else if p.Outdated {
+			parts = []string{"needs an upgrade"}
 		}
 		switch {
 		case p.Witness:

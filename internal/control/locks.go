@@ -71,7 +71,8 @@ type Locker interface {
 	Cached(ctx context.Context, path string, times int) ([]time.Duration, error)
 	// Quorum returns the state of the voters. A missing majority is not an error.
 	Quorum(ctx context.Context) (Quorum, error)
-	// TakeOver makes this node the only voter of a new generation. The lost voters are fenced if they return.
+	// TakeOver makes this node the only voter of a new generation. The lost voters are fenced if they return. It
+	// fails if [Quorum.CheckTakeOver] does.
 	TakeOver(ctx context.Context) (Quorum, error)
 }
 
@@ -151,6 +152,18 @@ type Quorum struct {
 	// NeedsTakeOver means that too many voters were removed from the members: the remaining ones have no locks until
 	// one of them takes over.
 	NeedsTakeOver bool `json:"needs_take_over,omitempty"`
+	// Outdated names the members that are refused because their resonate is too old. Any of them may vote.
+	Outdated []string `json:"outdated,omitempty"`
+}
+
+// CheckTakeOver returns an error while members are refused for their age. They may still have a majority among
+// themselves, so locks would be granted twice.
+func (q Quorum) CheckTakeOver() error {
+	if len(q.Outdated) == 0 {
+		return nil
+	}
+	return fmt.Errorf("resonate is too old on %s, which may still grant locks: upgrade resonate there and restart it",
+		strings.Join(q.Outdated, ", "))
 }
 
 // Voter is a node that runs the lock service.
@@ -159,8 +172,9 @@ type Voter struct {
 	Name      string `json:"name"`
 	Self      bool   `json:"self"`
 	Leader    bool   `json:"leader"`
-	Connected bool   `json:"connected"` // true for this node
-	Witness   bool   `json:"witness"`   // it has no folder
+	Connected bool   `json:"connected"`          // true for this node
+	Witness   bool   `json:"witness"`            // it has no folder
+	Outdated  bool   `json:"outdated,omitempty"` // as in Peer
 }
 
 // Check validates a request. Its errors wrap ErrBadArgument.

@@ -189,6 +189,8 @@ type Peer struct {
 	Remedy     string `json:"remedy,omitempty"`
 	// Paused is set if the peer refuses this node because the peer is paused.
 	Paused bool `json:"paused,omitempty"`
+	// Outdated is set if the peer was refused at the last contact, because its resonate is too old. Error says so.
+	Outdated bool `json:"outdated,omitempty"`
 	// RootSent is set once the peer has sent its root after the hello. It is known only inside the daemon.
 	RootSent bool `json:"-"`
 

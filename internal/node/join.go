@@ -6,15 +6,20 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
 	"resonate/internal/network/relay"
+	"resonate/merkle"
 	"resonate/pkg/sys/errkind"
+	"resonate/pkg/timers"
+	"resonate/syncproto"
 	"resonate/syncproto/sshconn"
 )
 
@@ -93,7 +98,23 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	if err != nil {
 		return "", fmt.Errorf("join at %s: %w", addr, err)
 	}
-	return welcome.Name, n.joined(ctx, at, inviter, welcome.Name, admitted.Members)
+	if err = n.joined(ctx, at, inviter, welcome.Name, admitted.Members); err == nil && welcome.Release == 0 {
+		awaitGreeting(ctx, n.replica, merkle.NodeID(inviter.ID()))
+	}
+	return welcome.Name, err
+}
+
+// awaitGreeting waits until an inviter without a release number is connected, or is refused for its age. Only the hello
+// of a session shows which.
+func awaitGreeting(ctx context.Context, r *replica.Replica, inviter merkle.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, greetingPatience)
+	defer cancel()
+	greeted := func(p control.Peer) bool { return p.ID == inviter.String() && (p.State == "connected" || p.Outdated) }
+	for timers.Sleep(ctx, dialInterval) == nil {
+		if status, err := r.BriefStatus(ctx); err != nil || slices.ContainsFunc(status.Peers, greeted) {
+			return
+		}
+	}
 }
 
 // MayHaveJoined reports whether a call of Join got far enough for the inviter to admit this node. If so, the code may
@@ -147,7 +168,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	here, held := status.Files+status.Symlinks, len(status.Held)+status.HeldMore
 	err = t.send(joinHello{
 		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here+held > 0,
-		Progress: true, Guest: true,
+		Release: syncproto.Release, Progress: true, Guest: true,
 	})
 	if err == nil {
 		w, err = n.readWelcome(t)
@@ -276,6 +297,10 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 	if err := t.receive(&hello); err != nil {
 		return hello, err
 	}
+	if hello.tooOld() {
+		refusal := members.FitName(hello.Name) + " runs a resonate that is too old to join: upgrade resonate on that machine, and use the same code"
+		return hello, errors.Join(errors.New(refusal), t.send(joinWelcome{Refused: refusal}))
+	}
 	scanned := n.scanFor(ctx, t, hello)
 	status, err := n.replica.Status(ctx)
 	if err != nil {
@@ -283,14 +308,12 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 	}
 	w := joinWelcome{
 		Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared,
-		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, ReadOnly: readOnly,
+		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, ReadOnly: readOnly, Release: syncproto.Release,
 	}
 	if !readOnly {
 		w.Absent = n.absentNodes()
 	}
 	switch {
-	case readOnly && !hello.Guest:
-		w.Refused = "the invitation is read-only, which this version of resonate cannot accept: upgrade it, and use the same code"
 	case hello.Protocol != joinProtocol:
 		w.Refused = fmt.Sprintf("%s uses version %d of the join protocol, and this node %d: install the same version of resonate on both", w.Name, joinProtocol, hello.Protocol)
 	case hello.Shared && w.Shared && hello.Folder != w.Folder:
@@ -311,8 +334,10 @@ const (
 
 	// How long an inviter lets a joiner wait for its scan. Files that are not read by then are missing from the
 	// preview.
-	scanPatience   = 10 * time.Minute
-	silentPatience = 10 * time.Second // for a joiner that cannot show progress
+	scanPatience = 10 * time.Minute
+
+	// greetingPatience is how long a joiner waits to learn whether the inviter is too old to sync with.
+	greetingPatience = 10 * time.Second
 )
 
 // scanShown returns when the folder has been scanned and read, except for files that are written all the time. It calls
@@ -349,10 +374,8 @@ func (n *Node) logScan(message string, p control.Progress) {
 // scanFor waits for the scan, sends a joiner the progress, and reports whether the scan has ended. A joiner that wants
 // no list of files waits only briefly.
 func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) bool {
-	patience, show := silentPatience, func(control.Progress) error { return nil }
-	if !hello.List {
-		patience = scanInterval / 2
-	} else if hello.Progress {
+	patience, show := scanInterval/2, func(control.Progress) error { return nil }
+	if hello.List {
 		patience, show = scanPatience, func(p control.Progress) error { return t.send(joinWelcome{Scanning: &p}) }
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

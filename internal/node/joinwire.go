@@ -22,6 +22,7 @@ const maxJoinLine = 8 << 20
 // A joinHello is the joiner's first message.
 type joinHello struct {
 	Protocol int    `json:"protocol"`
+	Release  int    `json:"release,omitempty"` // as in syncproto.Hello
 	Software string `json:"software"`
 	Name     string `json:"name"`
 	Folder   string `json:"folder"`             // ID
@@ -31,8 +32,12 @@ type joinHello struct {
 	Guest    bool   `json:"guest,omitempty"`    // the joiner understands joinWelcome.ReadOnly
 }
 
+// tooOld reports whether the joiner is refused for its age. Release 7 sends no number, but is the first to set Guest.
+func (h joinHello) tooOld() bool { return h.Release == 0 && !h.Guest }
+
 // A joinWelcome answers it.
 type joinWelcome struct {
+	Release  int    `json:"release,omitempty"`
 	Software string `json:"software"`
 	Name     string `json:"name"`
 	Folder   string `json:"folder"`

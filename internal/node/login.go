@@ -86,11 +86,14 @@ const (
 	// begun.
 	remoteServe = `command -v resonate >/dev/null || { echo "resonate is not found there: install it, or link to it in ~/.local/bin" >&2; exit 127; }; ` +
 		`echo; exec resonate serve `
+	// remoteProgram prints which program that is, so that a refusal can name the one to upgrade.
+	remoteProgram = `p=$(command -v resonate) && echo && echo "` + programWord + `$p"; `
+	programWord   = "resonate-program "
 )
 
 // nodeRequest returns the request for a connection to the node there. addr is the address of l.
 func (l login) nodeRequest(addr string) sshlogin.Request {
-	return sshlogin.Request{Address: addr, Kind: sshlogin.Node, Script: remoteServe + `-stdio -dir "$1"`, Command: l.script}
+	return sshlogin.Request{Address: addr, Kind: sshlogin.Node, Script: remoteProgram + remoteServe + `-stdio -dir "$1"`, Command: l.script}
 }
 
 func (l login) target() sshlogin.Target {
@@ -138,27 +141,45 @@ func (n *Node) dialLocal(ctx context.Context, addr string) (net.Conn, error) {
 
 // introduce exchanges keys with "resonate serve", and meets its node. On error it closes conn.
 func (n *Node) introduce(ctx context.Context, conn net.Conn, addr namedAddr) (net.Conn, error) {
-	key, rest, err := n.greet(ctx, conn)
+	g, err := n.greet(ctx, conn)
 	if err == nil {
-		err = n.meet(ctx, addr.name, key)
+		n.programs.Store(addr.name, g.program)
+		err = n.meet(ctx, addr.name, g.key)
 	}
 	if err != nil {
 		conn.Close()
 		return nil, err
 	}
-	return &greetedConn{conn, rest, addr}, nil
+	return &greetedConn{conn, g.rest, addr}, nil
+}
+
+// loginPrograms has the path of the program that the last login at each address has run.
+type loginPrograms struct{ sync.Map }
+
+// at returns the path for an address, or "".
+func (p *loginPrograms) at(addr string) string {
+	stored, _ := p.Load(addr)
+	program, _ := stored.(string)
+	return program
 }
 
 // explain adds a remedy if ssh has failed for lack of an answer from the user, whom it cannot ask.
 func (l login) explain(err error) error { return l.target().Explain(err) }
 
-// greet exchanges node keys. The returned reader has any data that was read beyond the greeting.
-func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser) (members.Key, *bufio.Reader, error) {
+// A peerGreeting is what the other side of a login sends first.
+type peerGreeting struct {
+	key     members.Key
+	program string        // the path of resonate there; "" if the login did not print it
+	rest    *bufio.Reader // has any data that was read beyond the greeting
+}
+
+// greet exchanges node keys.
+func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser) (peerGreeting, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if _, err := io.WriteString(conn, greeting(n.replica.Identity().AuthorizedKey())); err != nil {
-		return members.Key{}, nil, err
+		return peerGreeting{}, err
 	}
 	return readGreeting(conn)
 }
@@ -173,38 +194,43 @@ const (
 	maxLoginOutput = 64 << 10 // bounds what login scripts may print before it
 )
 
-// findGreeting skips the output of login scripts, and returns the rest of the greeting's line.
-func findGreeting(r *bufio.Reader) (string, error) {
+// findGreeting skips the output of login scripts, and returns the rest of the greeting's line, and the path
+// that remoteProgram has printed.
+func findGreeting(r *bufio.Reader) (text, program string, _ error) {
 	var first string // the first line that is not blank
 	for skipped := 0; skipped < maxLoginOutput; {
 		line, err := r.ReadSlice('\n')
 		if text, ok := strings.CutPrefix(string(line), greetingWord); ok && err == nil {
-			return text, nil
+			return text, program, nil
 		}
-		first = cmp.Or(first, strings.TrimSpace(string(line)))
+		if path, ok := strings.CutPrefix(string(line), programWord); ok {
+			program = strings.TrimSpace(path)
+		} else {
+			first = cmp.Or(first, strings.TrimSpace(string(line)))
+		}
 		switch {
 		case err == nil || errors.Is(err, bufio.ErrBufferFull):
 			skipped += len(line)
 		case first == "":
-			return "", fmt.Errorf("no answer from the other side: %w", err)
+			return "", "", fmt.Errorf("no answer from the other side: %w", err)
 		default:
-			return "", fmt.Errorf("no answer from the other side, whose login printed %.60q: %w", first, err)
+			return "", "", fmt.Errorf("no answer from the other side, whose login printed %.60q: %w", first, err)
 		}
 	}
-	return "", fmt.Errorf("the remote command is not resonate serve -stdio: its output starts with %.60q", first)
+	return "", "", fmt.Errorf("the remote command is not resonate serve -stdio: its output starts with %.60q", first)
 }
 
-func readGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) {
-	rest = bufio.NewReaderSize(r, maxGreeting)
-	text, err := findGreeting(rest)
+func readGreeting(r io.Reader) (peerGreeting, error) {
+	rest := bufio.NewReaderSize(r, maxGreeting)
+	text, program, err := findGreeting(rest)
 	if err != nil {
-		return key, nil, err
+		return peerGreeting{}, err
 	}
 	list, err := sshconn.ParseAuthorizedKeys([]byte(text))
 	if err != nil {
-		return key, nil, err
+		return peerGreeting{}, err
 	}
-	return keyOf(list[0].Key), rest, nil
+	return peerGreeting{keyOf(list[0].Key), program, rest}, nil
 }
 
 // meet admits the first node that answers at an address, and from then on refuses any other that is not a member. It
@@ -256,14 +282,14 @@ func (n *Node) ServeStdio(ctx context.Context, in, out *os.File) error {
 // ServeLogin is ServeStdio for one of the connections that share a login.
 func (n *Node) ServeLogin(ctx context.Context, stream net.Conn) error {
 	conn := &watchedConn{Conn: stream, closed: make(chan struct{})}
-	key, rest, err := n.greet(ctx, conn)
+	g, err := n.greet(ctx, conn)
 	if err != nil {
 		return err
 	}
-	if err := n.admit(ctx, key, ""); err != nil {
+	if err := n.admit(ctx, g.key, ""); err != nil {
 		return err
 	}
-	if err := n.mesh.Load().Accept(&greetedConn{conn, rest, stdioAddr}); err != nil {
+	if err := n.mesh.Load().Accept(&greetedConn{conn, g.rest, stdioAddr}); err != nil {
 		return err
 	}
 	select {
@@ -286,11 +312,11 @@ func ProxyStdio(ctx context.Context, daemon *control.Client, listen string, in i
 	if _, err := io.WriteString(out, greeting(list[0].Key)); err != nil {
 		return err
 	}
-	key, rest, err := readGreeting(in)
+	g, err := readGreeting(in)
 	if err != nil {
 		return err
 	}
-	if _, err := daemon.Trust(ctx, sshconn.AuthorizedKey(key)); err != nil {
+	if _, err := daemon.Trust(ctx, sshconn.AuthorizedKey(g.key)); err != nil {
 		return err
 	}
 	conn, err := dialDaemon(ctx, daemon, listen)
@@ -300,7 +326,7 @@ func ProxyStdio(ctx context.Context, daemon *control.Client, listen string, in i
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	go func() { // ends with the process: standard input cannot be closed during a read
-		_ = passOn(conn, rest)
+		_ = passOn(conn, g.rest)
 		if half, ok := conn.(interface{ CloseWrite() error }); ok {
 			_ = half.CloseWrite()
 		}

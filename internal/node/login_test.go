@@ -76,9 +76,9 @@ func FuzzGreeting(f *testing.F) {
 	f.Add("Welcome to host\n" + greeting(sshconn.AuthorizedKey(key)))
 	f.Add(greetingWord + strings.Repeat("x", 2*maxGreeting) + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		key, rest, err := readGreeting(strings.NewReader(text))
-		if err == nil && (rest == nil || key.ID().IsZero()) {
-			t.Errorf("%q: got %v without an error", text, key)
+		g, err := readGreeting(strings.NewReader(text))
+		if err == nil && (g.rest == nil || g.key.ID().IsZero()) {
+			t.Errorf("%q: got %v without an error", text, g.key)
 		}
 	})
 }
@@ -127,22 +127,22 @@ func TestLoginIsRemembered(t *testing.T) {
 func TestGreetingFollowsLoginOutput(t *testing.T) {
 	key := members.Key{1, 2, 3}
 	hello := greeting(sshconn.AuthorizedKey(key))
-	got, rest, err := readGreeting(strings.NewReader("Welcome\n" + strings.Repeat("=", 3*maxGreeting) + "\n" + hello + "data"))
-	if err != nil || got != key {
-		t.Fatalf("got %v, %v; want %v", got, err, key)
+	got, err := readGreeting(strings.NewReader("Welcome\n" + strings.Repeat("=", 3*maxGreeting) + "\n" + hello + "data"))
+	if err != nil || got.key != key {
+		t.Fatalf("got %v, %v; want %v", got.key, err, key)
 	}
-	if data, _ := io.ReadAll(rest); string(data) != "data" {
+	if data, _ := io.ReadAll(got.rest); string(data) != "data" {
 		t.Errorf("got %q after the greeting, want %q", data, "data")
 	}
 	for _, output := range []string{"\nno shell\n", strings.Repeat("no shell\n", maxLoginOutput) + hello} {
-		if _, _, err := readGreeting(strings.NewReader(output)); err == nil || !strings.Contains(err.Error(), `"no shell"`) {
+		if _, err := readGreeting(strings.NewReader(output)); err == nil || !strings.Contains(err.Error(), `"no shell"`) {
 			t.Errorf("%.20q: got %v, want an error that quotes the output", output, err)
 		}
 	}
 }
 
 func TestLoginFailureHasARemedy(t *testing.T) {
-	_, _, err := readGreeting(iotest.ErrReader(errors.New("command ssh ended: Host key verification failed.")))
+	_, err := readGreeting(iotest.ErrReader(errors.New("command ssh ended: Host key verification failed.")))
 	want := `command ssh ended: Host key verification failed. Run "ssh -p 22 me@host" once: it must log in without a prompt`
 	if got := (login{user: "me", host: "host", port: "22"}).explain(err).Error(); got != want {
 		t.Errorf("got %q, want %q", got, want)

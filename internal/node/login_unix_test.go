@@ -49,7 +49,7 @@ func TestLoginFindsProgram(t *testing.T) {
 			if err := os.WriteFile(file, []byte("#!/bin/sh\nprintf %s \"$*\"\n"), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if got, want := run(), `serve -stdio -dir /it's here!x\\`; got != want {
+			if got, want := run(), programWord+file+"\n\n"+`serve -stdio -dir /it's here!x\\`; got != want {
 				t.Errorf("%s: in %s: got %q, want %q", shell, dir, got, want)
 			}
 			if err := os.Remove(file); err != nil {

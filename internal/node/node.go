@@ -99,6 +99,7 @@ type Node struct {
 	store       *storeclient.Client
 	machines    machines
 	local       localPeers
+	programs    loginPrograms
 	carried     bool // see folder.IsPortable
 	lockService *lockservice.Service
 	locks       *userlocks.Locker

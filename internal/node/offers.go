@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/replica"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
 	"resonate/merkle"
@@ -143,8 +144,8 @@ func (n *Node) serve(ctx context.Context, s *sshconn.Session) error {
 	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String(), n.ports.router.route) })
 	n.noteRemote(s)
 	defer n.noteRemote(s) // its profile is known by then
-	err := n.replica.Serve(ctx, link{s})
-	if !isPaused(err) { // such a session is tried again and again
+	err := n.replica.Serve(ctx, link{s, n.programs.at(s.Addr())})
+	if !isPaused(err) && !errors.As(err, new(*replica.OutdatedError)) { // such a session is tried again and again
 		n.noteSeen(false) // a pass is over before the next periodic note
 	}
 	return err

@@ -29,15 +29,15 @@ func Identify(ctx context.Context, addr string) (id string, err error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, greetingTime, errSilentLogin)
 	defer cancel()
-	var key members.Key
+	var g peerGreeting
 	err = sshlogin.Peek(ctx, l.nodeRequest(addr), func(output io.Reader) (err error) {
-		key, _, err = readGreeting(output)
+		g, err = readGreeting(output)
 		return err
 	})
 	if err != nil {
 		return "", l.explain(err)
 	}
-	return key.ID().String(), nil
+	return g.key.ID().String(), nil
 }
 
 // Member returns the current or forgotten member with an ID.

@@ -22,18 +22,19 @@ type absentNode struct {
 	Machine     string `json:"machine,omitempty"` // the ID in its claim
 	MachineName string `json:"machine_name,omitempty"`
 	Forgotten   bool   `json:"forgotten,omitempty"`
+	Outdated    bool   `json:"outdated,omitempty"` // it was refused for its age, so it may well be running
 
 	member members.Member // only at the inviter
 }
 
 func (n *Node) absentNodes() (absent []absentNode) {
-	set, peers := n.replica.Members(), n.mesh.Load().Peers()
+	set, peers, refusals := n.replica.Members(), n.mesh.Load().Peers(), n.replica.Outdated().Refusals()
 	for _, m := range set.List() {
 		connected := slices.ContainsFunc(peers, func(p sshconn.PeerState) bool { return p.ID == meshID(m.Key) && p.Session != nil })
 		if connected || m.Key == set.Key() || m.Store || m.Portable || m.Witness {
 			continue
 		}
-		a := absentNode{ID: m.ID.String(), Forgotten: m.Forgotten, member: m}
+		a := absentNode{ID: m.ID.String(), Forgotten: m.Forgotten, Outdated: refusals[merkle.NodeID(m.ID)] != "", member: m}
 		if claim, ok := set.Claim(m.ID); ok {
 			a.Machine, a.MachineName = claim.Machine.ID().String(), claim.Name
 		}
@@ -76,7 +77,7 @@ func (n *Node) predecessors(absent []absentNode) (ids []string) {
 		case n.o.Folder.Witness:
 		case self.succeeds(a):
 			ids = append(ids, a.ID)
-		case self.isNamesake(a):
+		case self.isNamesake(a) && !a.Outdated:
 			if id, err := merkle.ParseNodeID(a.Machine); err == nil {
 				n.o.Folder.Log.Info("another machine with this name is a member, and is not connected", "name", self.machineName,
 					"remedy", "if this one replaces it, run on the inviting machine: resonate machines remove "+id.Short())
@@ -100,7 +101,7 @@ func (n *Node) retire(ctx context.Context, ids []string) error {
 		n.o.Folder.Log.Info("forgot the previous node of a machine that joins again", "name", nameOf(a.member))
 		n.store.TellRemoval(ctx)
 	}
-	if len(dead) == 0 || !n.lockService.Status().NeedsTakeOver {
+	if len(dead) == 0 || !n.lockService.Status().NeedsTakeOver || len(n.replica.Outdated().Members()) > 0 {
 		return nil
 	}
 	n.o.Folder.Log.Info("taking the locks over from the previous node of a machine that joins again")

@@ -55,7 +55,12 @@ func keyOf(key sshconn.PublicKey) members.Key {
 func meshID(key members.Key) sshconn.NodeID { return sha256.Sum256(key.Wire()) }
 
 // link adapts an SSH session for the replica.
-type link struct{ *sshconn.Session }
+type link struct {
+	*sshconn.Session
+	program string // see loginPrograms
+}
+
+func (l link) Program() string { return l.program }
 
 func (l link) Peer() merkle.NodeID { return shortID(l.Session.Peer()) }
 

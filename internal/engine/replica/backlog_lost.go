@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/internal/control"
@@ -19,11 +20,19 @@ const (
 	remedyLost = "put the file back from a backup, or keep the last good version with: resonate lost accept"
 	remedyGone = "put the file back from a backup, or delete it on all machines with: resonate lost accept"
 
-	causeUnavailable  = "no connected peer has its content"
-	remedyUnavailable = "connect a peer that has it and does not ignore it, or remove a member that is gone for good: " +
-		"resonate peers forget; to give this version up, see: resonate lost"
-	remedyNoUndo = "connect a peer that has it, or keep what is on this disk with: resonate held approve PATH"
+	causeUnavailable = "no connected peer has its content"
+	remedyNoUndo     = "connect a peer that has it, or keep what is on this disk with: resonate held approve PATH"
 )
+
+// remedyForUnavailable says how to get a content that no connected peer has. outdated names the members that need an
+// upgrade. They may have it, and are not gone.
+func remedyForUnavailable(outdated []string) string {
+	other := "remove a member that is gone for good: resonate peers forget"
+	if len(outdated) > 0 {
+		other = "upgrade resonate on " + strings.Join(outdated, ", ")
+	}
+	return "connect a peer that has it and does not ignore it, or " + other + "; to give this version up, see: resonate lost"
+}
 
 // unasked returns the members that have not answered that they lack the content of a version.
 func (bl *backlog) unasked(in *incoming) []merkle.NodeID {
@@ -57,7 +66,7 @@ func (bl *backlog) reportMissing(in *incoming) {
 		bl.problem(in.path, causeLost, bl.remedyForLost(in.path))
 	default:
 		bl.search.lost.Note(in.path, in.theirs, copies.Unavailable)
-		bl.problem(in.path, causeUnavailable, remedyUnavailable)
+		bl.problem(in.path, causeUnavailable, remedyForUnavailable(bl.sessions.Outdated.Members()))
 	}
 }
 

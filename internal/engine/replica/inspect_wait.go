@@ -13,6 +13,7 @@ import (
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
+	"resonate/merkle"
 )
 
 // This file has the last stage of a wait (inspect_await.go): peers have the changes, and confirm that this
@@ -129,7 +130,12 @@ func (ip *inspector) undelivered(w *waiter) error {
 	switch {
 	case w.alone:
 	case len(ip.peers) == 0 && (len(ip.members) > 0 || ip.expectsPeers()):
-		return errors.New("no peer is connected")
+		text := "no peer is connected"
+		refusals := ip.sessions.Outdated.Refusals()
+		for _, id := range merkle.SortedNodes(refusals) {
+			text += "; " + refusals[id]
+		}
+		return errors.New(text)
 	case len(ip.peers) > 0 && !ip.sessions.AnyAccepts():
 		return errors.New("no connected peer accepts changes: all are send-only")
 	}

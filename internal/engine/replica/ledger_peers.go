@@ -16,6 +16,9 @@ type peer = session.Peer
 // Members returns the set of members. Only ChangeMembers may change it.
 func (ld *ledger) Members() *members.Set { return ld.sessions.Members() }
 
+// Outdated returns the peers that need an upgrade. Any goroutine may call it.
+func (ld *ledger) Outdated() *session.OutdatedPeers { return &ld.sessions.Outdated }
+
 // Name returns this node's name. Any goroutine may call it.
 func (ld *ledger) Name() string { return session.Name(ld.folder) }
 

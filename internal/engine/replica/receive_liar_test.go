@@ -80,7 +80,7 @@ func (l *liar) hello() *syncproto.Hello {
 	l.t.Helper()
 	theirs := next[*syncproto.Hello](l)
 	return &syncproto.Hello{
-		Protocol: syncproto.Protocol, Node: l.id, Name: "liar", Folder: theirs.Folder, Shared: theirs.Shared,
+		Protocol: syncproto.Protocol, Release: syncproto.Release, Node: l.id, Name: "liar", Folder: theirs.Folder, Shared: theirs.Shared,
 		SharedAt: theirs.SharedAt, Root: theirs.Root,
 	}
 }

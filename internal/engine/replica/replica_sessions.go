@@ -37,6 +37,9 @@ type ByeError = session.ByeError
 // A ForgottenError reports that a node is no longer a member.
 type ForgottenError = session.ForgottenError
 
+// An OutdatedError refuses a peer whose release is too old.
+type OutdatedError = session.OutdatedError
+
 // ErrPaused is why a paused node refuses a session.
 var ErrPaused = session.ErrPaused
 

@@ -21,8 +21,10 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		return cmp.Or(known[merkle.NodeID(id)].Name, merkle.NodeID(id).Short())
 	}
 	led := s.Leads != (locking.NodeID{}) || s.Through != (locking.NodeID{}) // a valid lease is useless without it
+	refusals, outdated := l.outdated()
 	q := control.Quorum{
-		Majority: s.Sure && led && !s.NeedsTakeOver, NeedsTakeOver: s.NeedsTakeOver, Generation: s.Generation, Voters: []control.Voter{},
+		Majority: s.Sure && led && !s.NeedsTakeOver, NeedsTakeOver: s.NeedsTakeOver && len(outdated) == 0,
+		Generation: s.Generation, Voters: []control.Voter{}, Outdated: outdated,
 	}
 	if s.Leads != (locking.NodeID{}) {
 		q.Leader = called(s.Leads)
@@ -30,7 +32,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	for _, v := range s.Keepers {
 		q.Voters = append(q.Voters, control.Voter{
 			ID: merkle.NodeID(v.Node).String(), Name: called(v.Node), Self: v.Node == l.self, Leader: v.Node == s.Leads, Connected: v.Connected,
-			Witness: known[merkle.NodeID(v.Node)].Witness,
+			Witness: known[merkle.NodeID(v.Node)].Witness, Outdated: refusals[merkle.NodeID(v.Node)] != "",
 		})
 	}
 	if q.Majority { // otherwise Locks would wait for a leader
@@ -49,6 +51,9 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		q.Line = "locks are available; the leader is reached through " + called(s.Through)
 	case q.Majority:
 		q.Line = "locks are available; " + q.Leader + " leads"
+	case len(outdated) > 0:
+		q.Line = "locks are unavailable: no majority of the voters is reachable; " + l.meanwhile() +
+			". Upgrade resonate on " + strings.Join(outdated, ", ") + ", where it is too old to connect"
 	case q.NeedsTakeOver:
 		q.Line = "locks are unavailable: they depend on a machine that was removed; " + l.meanwhile() +
 			". Run resonate cluster take-over on one of the remaining machines, unless that one will join again"
@@ -69,6 +74,14 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		q.Line += "; this node cannot run the lock service: " + s.Problem.Error()
 	}
 	return q, nil
+}
+
+// outdated returns the refusals of the peers that need an upgrade, and the names of the members among them.
+func (l *Locker) outdated() (refusals map[merkle.NodeID]string, names []string) {
+	if l.files == nil {
+		return nil, nil
+	}
+	return l.files.Outdated().Refusals(), l.files.Outdated().Members()
 }
 
 // recoveryWords says what a restored node waits for.
@@ -95,6 +108,10 @@ func (l *Locker) meanwhile() string {
 
 // TakeOver implements control.Locker. It makes this node the only voter.
 func (l *Locker) TakeOver(ctx context.Context) (control.Quorum, error) {
+	_, outdated := l.outdated()
+	if err := (control.Quorum{Outdated: outdated}).CheckTakeOver(); err != nil {
+		return control.Quorum{}, err
+	}
 	if err := l.lockService.TakeOver(); err != nil {
 		return control.Quorum{}, err
 	}

@@ -91,6 +91,9 @@ func running(st control.Status, peers []Peer) Verdict {
 	if full := DiskFull(st); full != "" && (st.State == syncing.State || st.State == waiting.State) {
 		return Verdict{Bad, st.State, "Disk full", full}
 	}
+	if v, ok := awaitsUpgrade(peers); ok && (st.State == "no peer connected" || st.State == inSync.State) {
+		return v
+	}
 	trouble, troubled := storeTrouble(st)
 	if troubled && st.State == "no peer connected" {
 		return trouble
@@ -149,6 +152,19 @@ func running(st control.Status, peers []Peer) Verdict {
 		return Verdict{Idle, inSync.State, "In sync, without a daemon", ""}
 	}
 	return inSync
+}
+
+// awaitsUpgrade returns the verdict on a folder some of whose peers are too old to sync with.
+func awaitsUpgrade(peers []Peer) (_ Verdict, ok bool) {
+	var names []string
+	for _, p := range peers {
+		if p.State == outdated.State && !slices.Contains(names, p.Machine) {
+			names = append(names, p.Machine)
+		}
+	}
+	slices.Sort(names)
+	list := strings.Join(names, ", ")
+	return Verdict{Bad, "upgrade " + list, "Upgrade " + list, "resonate is too old there to sync with this machine"}, len(names) > 0
 }
 
 // firstConnected returns the first verdict on a connected peer that matches, with the peer's name.

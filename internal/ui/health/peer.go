@@ -20,6 +20,7 @@ type Peer struct {
 var (
 	offline  = Verdict{Idle, "away", "Offline", ""}
 	refused  = Verdict{Bad, "refused", "Refused", ""}
+	outdated = Verdict{Bad, "needs an upgrade", "Needs an upgrade", ""}
 	unshared = Verdict{Warn, "no longer shared", "No longer shared", ""}
 	cutOff   = Verdict{Warn, "partly connected", "Partly connected", ""}
 )
@@ -48,6 +49,8 @@ func OfPeer(st control.Status, p control.Peer) Peer {
 		v.Verdict = unshared.because("this machine was removed from the folder; to join again, run there: resonate invite")
 	case p.Paused:
 		v.Verdict = paused.because("the folder is paused on that machine")
+	case p.Outdated:
+		v.Verdict = outdated.because(p.Error)
 	case p.State == "refused":
 		v.Verdict = refused.because(p.Error)
 	case p.State == "connecting":

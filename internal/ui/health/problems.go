@@ -203,8 +203,12 @@ func ofNetwork(st control.Status, peers []Peer, now time.Time) (list []Problem) 
 	}
 	settled := len(peers) > 0 // while a machine is offline, that is why locks are unavailable
 	for _, p := range peers {
-		if p.State == refused.State {
+		switch p.State {
+		case refused.State:
 			list = append(list, other(Bad, "Cannot connect to "+p.Machine, p.Detail, ""))
+		case outdated.State:
+			list = append(list, other(Bad, "Upgrade resonate on "+p.Machine, "at the last contact it was too old to sync with this machine",
+				"install the new version there, and restart it; syncing then continues by itself"))
 		}
 		settled = settled && p.Connected && now.Sub(p.Peer.Since) > electionTime
 	}

@@ -43,11 +43,12 @@ func (u unsent) String() string {
 // OnlyHere says how many changes have not left this machine, or returns "".
 func OnlyHere(st control.Status) string { return unsentOf(st).String() }
 
-// LastSeen says when a machine was last connected for any folder. It returns "" if it is now, or that is unknown.
+// LastSeen says when a machine was last connected for any folder. It returns "" if it is now, if it needs an
+// upgrade, or if that is unknown.
 func (m Machine) LastSeen(now time.Time) string {
 	var last time.Time
 	for _, p := range m.Shares {
-		if p.Connected {
+		if p.Connected || p.Peer.Outdated {
 			return ""
 		}
 		if p.Peer.ID != "" && p.Peer.Since.After(last) { // an address that has never answered was not seen
@@ -70,7 +71,7 @@ func whereabouts(u unsent, all []Machine, now time.Time) string {
 		switch seen := m.LastSeen(now); {
 		case seen != "":
 			parts = append(parts, m.Name+" was "+seen)
-		case slices.ContainsFunc(m.Shares, func(p Peer) bool { return p.Connected }):
+		case slices.ContainsFunc(m.Shares, func(p Peer) bool { return p.Connected || p.Peer.Outdated }):
 		case m.Shares[0].Peer.ID == "":
 			addresses = append(addresses, m.Name+" is not connected")
 		default:

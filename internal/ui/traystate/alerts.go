@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/ui/health"
 	"resonate/pkg/sys/errkind"
 )
 
@@ -67,6 +68,13 @@ func AlertsOf(st control.Status) *Alerts {
 	for _, file := range openFiles(st.Problems) {
 		short := plain(path.Base(file))
 		add("open "+file, short+" has a newer version", "Close "+short+" to get "+whoseVersion(st)+".")
+	}
+	for _, p := range st.Peers {
+		if machine := health.OfPeer(st, p).Machine; p.Outdated {
+			news.Notices = append(news.Notices, Notice{
+				Key: "upgrade " + machine, Title: "Upgrade resonate on " + plain(machine), Text: "It is too old to sync with this machine.", Place: Overview,
+			})
+		}
 	}
 	for _, o := range st.Offers {
 		if o.Received {

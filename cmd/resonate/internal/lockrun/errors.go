@@ -3,6 +3,7 @@ package lockrun
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"resonate/internal/control"
@@ -41,16 +42,19 @@ func Explain(on control.Resource, err error) error {
 	return err
 }
 
-// ExplainPause replaces the remedy of a missing majority if the cause is that the node is paused: a take-over would
-// then split the cluster. It returns any other error unchanged.
-func ExplainPause(ctx context.Context, client *control.Client, err error) error {
+// ExplainNoMajority replaces the remedy of a missing majority if the node is paused, or if members need an upgrade: a
+// take-over would then split the cluster. It returns any other error unchanged.
+func ExplainNoMajority(ctx context.Context, client *control.Client, err error) error {
 	if !errors.Is(err, control.ErrNoMajority) {
 		return err
 	}
-	if status, statusErr := client.Status(ctx); statusErr != nil || status.Paused == nil {
-		return err
+	if status, statusErr := client.Status(ctx); statusErr == nil && status.Paused != nil {
+		// The result does not wrap control.ErrPaused, which has another exit code.
+		return failure.New("", failure.Reworded{Text: err.Error() + ": this node is paused", Err: err},
+			"resume syncing with: resonate resume")
 	}
-	// The result does not wrap control.ErrPaused, which has another exit code.
-	return failure.New("", failure.Reworded{Text: err.Error() + ": this node is paused", Err: err},
-		"resume syncing with: resonate resume")
+	if q, _ := client.Quorum(ctx); len(q.Outdated) > 0 {
+		return failure.New("", err, "upgrade resonate on "+display.Text(strings.Join(q.Outdated, ", "))+", where it is too old to connect")
+	}
+	return err
 }

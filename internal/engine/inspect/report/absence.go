@@ -65,6 +65,14 @@ func (r *Reporter) addAbsence(p *control.Peer, now time.Time) {
 	p.Tombstones, p.Renames = u.count-u.notes, u.notes
 	p.KeptBytes = int64(p.Tombstones)*tombstoneBytes + int64(p.Renames)*noteBytes
 	if u.worthTelling(p.Since, now) {
-		p.Remedy = fmt.Sprintf("connect it, or if it is gone for good: resonate peers forget %s", id.Short())
+		p.Remedy = remedyForAbsence(id, p.Outdated)
 	}
+}
+
+// remedyForAbsence says how to release the tombstones. A member that is refused for its age still needs them.
+func remedyForAbsence(id merkle.NodeID, outdated bool) string {
+	if outdated {
+		return "upgrade resonate on that machine"
+	}
+	return fmt.Sprintf("connect it, or if it is gone for good: resonate peers forget %s", id.Short())
 }

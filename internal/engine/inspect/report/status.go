@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/internal/control"
@@ -75,6 +76,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers, s.Guests = r.splitGuests(s.Peers)
 	s.Peers = r.peerList(s.Peers, w)
+	markOutdated(s.Peers, r.sessions.Outdated.Refusals())
 	s.ReadOnly = r.sessions.Members().IsGuest(members.ID(self))
 	r.addStore(s, w)
 	r.addOnlyHere(s, w)
@@ -206,6 +208,24 @@ func (r *Reporter) peerList(network []control.Peer, w Work) []control.Peer {
 		c.Differs = c.InSync && p.SendOnly && r.sessions.Compares(p) && !r.sessions.SameFiles(p)
 	}
 	return out
+}
+
+// markOutdated marks the peers that need an upgrade. One that is not being refused right now may have been upgraded
+// since, so its error says both.
+func markOutdated(peers []control.Peer, refusals map[merkle.NodeID]string) {
+	for i := range peers {
+		p := &peers[i]
+		id, _ := merkle.ParseNodeID(p.ID)
+		refusal := refusals[id]
+		if refusal == "" || p.State == "connected" {
+			continue
+		}
+		if p.Outdated = true; p.Error == "" || strings.Contains(p.Error, refusal) {
+			p.Error = refusal
+		} else {
+			p.Error = "at the last contact: " + refusal + "; now: " + p.Error
+		}
+	}
 }
 
 func watchStatus(w watcher.Status) control.Watch {

@@ -261,10 +261,10 @@ func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) (ou
 		if r.sessions.Peers()[n] != nil || n == r.folder.Marker.Node {
 			continue
 		}
-		h := control.PeerHas{ID: n.String(), Name: r.sessions.MemberName(n), Has: "not known", Cause: "not connected; at last contact it had not seen this version"}
+		h := control.PeerHas{ID: n.String(), Name: r.sessions.MemberName(n), Has: "not known", Cause: r.sessions.Outdated.WhyAbsent(n) + "; at last contact it had not seen this version"}
 		if r.sessions.SeenByMembers()[n].Covers(e.Version.Vector) {
 			h.Seen = !e.Live() || !r.catalog.IsOwnChange(path, e) || !r.catalog.IsUndelivered(path, e)
-			h.Cause = "not connected; at last contact it had seen this version, or a later one"
+			h.Cause = r.sessions.Outdated.WhyAbsent(n) + "; at last contact it had seen this version, or a later one"
 		}
 		out = append(out, h)
 	}

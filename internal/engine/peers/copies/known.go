@@ -142,7 +142,7 @@ func (t *Tracker) LackingCopies(path string, since time.Time, lacks func(*sessio
 	}
 	for _, id := range merkle.SortedNodes(t.sessions.SeenByMembers()) {
 		if t.peers[id] == nil && id != t.self && !t.sessions.IsWitness(id) && !t.sessions.IsStore(id) {
-			count(fmt.Sprintf("%s (%s)", t.sessions.MemberName(id), id.Short()), "not connected")
+			count(fmt.Sprintf("%s (%s)", t.sessions.MemberName(id), id.Short()), t.sessions.Outdated.WhyAbsent(id))
 		}
 	}
 	if all := have + len(others); !IsMajority(have, all) {

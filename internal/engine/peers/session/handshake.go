@@ -73,7 +73,8 @@ func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 	name := Name(s.folder)
 	m := s.folder.Marker.Folder
 	h := &syncproto.Hello{
-		Protocol: syncproto.Protocol, Node: s.self, Instance: s.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
+		Protocol: syncproto.Protocol, Release: syncproto.Release, Node: s.self, Instance: s.boot,
+		Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
 		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
 		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true, Differences: true,
@@ -102,7 +103,7 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	}
 	p.Name, p.AnswersCopyQueries, p.differences = h.Name, h.CopyQueries, h.Differences
 	p.Skew.Heard(h.Time, time.Now())
-	return cmp.Or(s.refusesPeer(p), s.checkRoles(p, h))
+	return cmp.Or(s.refusesPeer(p), s.Outdated.check(p, h), s.checkRoles(p, h))
 }
 
 // negotiateFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said

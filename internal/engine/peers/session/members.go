@@ -59,13 +59,14 @@ func (e *ForgottenError) Error() string {
 // Is matches sshconn.ErrForgotten if the other node is the forgotten one.
 func (e *ForgottenError) Is(target error) bool { return target == sshconn.ErrForgotten && !e.Self }
 
-// LoadMembers reads the stored set of members.
+// LoadMembers reads the stored set of members, and which of them need an upgrade.
 func (s *Manager) LoadMembers() (err error) {
 	s.File.Path = folder.MembersPath(s.folder.State)
 	if s.cluster, err = s.File.Load(s.folder.Identity.Private()); err == nil {
 		s.settled = s.cluster.Digest()
 		s.spread = s.settled
 		s.noteReceivers()
+		err = s.Outdated.load()
 	}
 	return err
 }
@@ -185,7 +186,7 @@ func (s *Manager) Refuses(id merkle.NodeID) error {
 // refusesPeer is Refuses for a session. A store that was removed is still read: this process shows it, and only the
 // heads that members have signed. Whoever connects with the store's key is refused.
 func (s *Manager) refusesPeer(p *Peer) error {
-	if isInProcess(p) {
+	if p.IsStore {
 		return s.Refuses(s.self)
 	}
 	if s.RoleChanged() || p.Guest != s.isGuest(p.ID) {
@@ -194,8 +195,8 @@ func (s *Manager) refusesPeer(p *Peer) error {
 	return s.Refuses(p.ID)
 }
 
-func isInProcess(p *Peer) bool {
-	_, ok := p.Link.(interface{ InProcess() })
+func isInProcess(l Link) bool {
+	_, ok := l.(interface{ InProcess() })
 	return ok
 }
 
@@ -238,7 +239,7 @@ func (s *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
 // admit makes a peer a member, once it has opened a session and shares the folder.
 func (s *Manager) admit(p *Peer) {
 	key := p.Link.Key()
-	if s.cluster.Is(key) || isInProcess(p) {
+	if s.cluster.Is(key) || p.IsStore {
 		return
 	}
 	if _, err := s.cluster.Admit(key, members.FitName(p.Name), time.Now()); err != nil {

@@ -54,6 +54,7 @@ type Peer struct {
 
 	// These never change, so any goroutine may read them.
 	Guest              bool // it may only read: see guests.go
+	IsStore            bool // this process shows the encrypted store: see store.go
 	AnswersCopyQueries bool
 	differences        bool // see syncproto.Hello
 
@@ -134,7 +135,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
 	defer stop()
 	p := &Peer{
-		ID: link.Peer(), Guest: s.isGuest(link.Peer()), Link: link, Close: cancel,
+		ID: link.Peer(), Guest: s.isGuest(link.Peer()), IsStore: isInProcess(link), Link: link, Close: cancel,
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
 		oneWay: oneWay{caughtUp: noRoot},
 	}

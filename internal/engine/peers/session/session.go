@@ -22,6 +22,7 @@
 //
 // Each of these rules has one place:
 //
+//   - Which releases are refused, and how long that is remembered: outdated.go.
 //   - When a peer has a file during a first sync: confirm.go. Which peers supply a version: supply.go.
 //   - Which contents are not sent unasked: overlap.go. How a large new directory is sent: outfurther.go.
 //   - Whether a peer is near: distance.go. When it is absent, or makes progress: silence.go. Its clock: skew.go.
@@ -155,6 +156,7 @@ type Manager struct {
 	recent     RecentChanges
 	Inline     InlineCache // the contents of small files that are about to be announced
 	LastChange time.Time   // when the tree last changed, or a peer last asked for a part of it
+	Outdated   OutdatedPeers
 
 	o       Options
 	folder  *folder.Folder
@@ -202,6 +204,7 @@ func New(o Options) *Manager {
 		met: make(map[merkle.NodeID]bool), lastEqual: make(map[merkle.NodeID]merkle.Hash),
 	}
 	s.guests = guests{s, make(map[merkle.NodeID]*Peer)}
+	s.Outdated.s, s.Outdated.refusals = s, make(map[merkle.NodeID]string)
 	rand.Read(s.boot[:])
 	return s
 }

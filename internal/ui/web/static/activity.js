@@ -74,7 +74,8 @@ export function Activity({ folder }) {
   if (!activity.data) return html`<${Pending} of=${activity} />`
   const { locks, changes, reading } = activity.data
   const unlisted = status.locks && !status.paused && !folder.problems.some(p => p.kind === 'locks')
-  return html`${unlisted && html`<div class="note"><${Icon} name="lock" /><span class="text">Locks are ${status.locks}.</span><${TakeOver} folders=${[folder]} /></div>`}
+  return html`${unlisted && html`<div class="note"><${Icon} name="lock" /><span class="text">Locks are ${status.locks}.</span>
+    ${!status.peers.some(p => p.outdated) && html`<${TakeOver} folders=${[folder]} />`}</div>`}
     ${locks.length > 0 && html`<h2>Locks</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id || [l.resource, l.owner, l.since].join()} folder=${folder} lock=${l} />`)}
       ${locks.length > 100 && html`<li class="quiet">and ${(locks.length - 100).toLocaleString()} more</li>`}</ul>`}
     <div class="bar"><h2>Latest changes</h2><${Graph} rates=${folder.rates} /></div>

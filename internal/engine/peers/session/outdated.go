@@ -1,0 +1,126 @@
+package session
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+
+	"resonate/internal/network/members"
+	"resonate/merkle"
+	"resonate/pkg/fs/durable"
+	"resonate/syncproto"
+)
+
+// A peer whose release is too old gets no session. It looks absent then, but it is not lost: with other such peers it
+// goes on granting locks, and it needs the deletions that it has missed. So a node remembers whom it has refused, also
+// across restarts and while that peer is off, until a supported release greets it under the same key.
+
+// outdatedFile is in the state directory. Each line has a node's ID, and the quoted text of its refusal.
+const outdatedFile = "outdated"
+
+// OutdatedPeers has the refusals of the peers that were too old at their last hello. It is safe for concurrent use.
+type OutdatedPeers struct {
+	s *Manager
+
+	mu       sync.Mutex
+	refusals map[merkle.NodeID]string
+}
+
+// An OutdatedError refuses a peer whose release is too old. Both sides show its text, so that names the machine.
+type OutdatedError struct {
+	Name    string // what the peer calls itself
+	Program string // the path of its program, or ""
+}
+
+func (e *OutdatedError) Error() string {
+	program := ""
+	if e.Program != "" {
+		program = " (" + e.Program + ")"
+	}
+	return e.Name + " runs a resonate that is too old" + program +
+		": upgrade resonate on that machine and restart it; until then, do not take over the locks"
+}
+
+// check refuses a peer that is too old, and records the outcome.
+func (o *OutdatedPeers) check(p *Peer, h *syncproto.Hello) error {
+	if p.IsStore || !h.TooOld() {
+		o.note(p.ID, "")
+		return nil
+	}
+	err := &OutdatedError{Name: cmp.Or(members.FitName(h.Name), p.ID.Short())}
+	if login, ok := p.Link.(interface{ Program() string }); ok {
+		err.Program = login.Program()
+	}
+	o.note(p.ID, err.Error())
+	return err
+}
+
+// note stores the refusal of a node. "" removes it.
+func (o *OutdatedPeers) note(id merkle.NodeID, refusal string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.refusals[id] == refusal {
+		return
+	}
+	if o.refusals[id] = refusal; refusal == "" {
+		delete(o.refusals, id)
+	}
+	var text bytes.Buffer
+	for _, id := range merkle.SortedNodes(o.refusals) {
+		fmt.Fprintf(&text, "%s %q\n", id, o.refusals[id])
+	}
+	if err := durable.ReplaceFile(filepath.Join(o.s.folder.State, outdatedFile), text.Bytes()); err != nil {
+		o.s.log.Warn("cannot save which peers need an upgrade", "cause", err)
+	}
+}
+
+// load reads the refusals of earlier runs. It ignores unknown lines.
+func (o *OutdatedPeers) load() error {
+	text, err := durable.ReadFile(filepath.Join(o.s.folder.State, outdatedFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read which peers need an upgrade: %w", err)
+	}
+	for line := range strings.Lines(string(text)) {
+		node, quoted, _ := strings.Cut(strings.TrimSpace(line), " ")
+		id, err := merkle.ParseNodeID(node)
+		if refusal, _ := strconv.Unquote(quoted); err == nil && refusal != "" {
+			o.refusals[id] = refusal
+		}
+	}
+	return nil
+}
+
+// Refusals returns the refusal of each peer that was too old at its last hello, unless it or this node was removed
+// since.
+func (o *OutdatedPeers) Refusals() map[merkle.NodeID]string {
+	o.mu.Lock()
+	refusals := maps.Clone(o.refusals)
+	o.mu.Unlock()
+	maps.DeleteFunc(refusals, func(id merkle.NodeID, _ string) bool { return o.s.Refuses(id) != nil })
+	return refusals
+}
+
+// Members returns the names of the members among Refusals, in the order of their IDs.
+func (o *OutdatedPeers) Members() (names []string) {
+	for _, id := range merkle.SortedNodes(o.Refusals()) {
+		if m, ok := o.s.cluster.Member(members.ID(id)); ok && o.s.cluster.Is(m.Key) {
+			names = append(names, cmp.Or(m.Name, id.Short()))
+		}
+	}
+	return names
+}
+
+// WhyAbsent says in a few words why a member has no session.
+func (o *OutdatedPeers) WhyAbsent(id merkle.NodeID) string {
+	if o.Refusals()[id] != "" {
+		return "not connected until resonate is upgraded there"
+	}
+	return "not connected"
+}

@@ -1,0 +1,43 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"resonate/syncproto"
+)
+
+func TestReleasesThatAreRefused(t *testing.T) {
+	for _, row := range []struct {
+		name                 string
+		release              uint32
+		differences, refused bool
+	}{
+		{"release 5", 0, false, true},
+		{"releases 6 and 7", 0, true, false},
+		{"a later release", syncproto.Release + 1, false, false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			n := startNode(t, "n", nil)
+			l := newLiar(n, 1)
+			h := l.hello()
+			h.Release, h.Differences = row.release, row.differences
+			l.send(h)
+			if !row.refused {
+				l.send(&syncproto.Accept{Folder: h.Folder})
+				l.isMet()
+				return
+			}
+			want := "liar runs a resonate that is too old"
+			if got := next[*syncproto.Bye](l).Reason; !strings.HasPrefix(got, want) {
+				t.Errorf("got the reason %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestOutdatedMemberIsNotCalledGone(t *testing.T) {
+	if got := remedyForUnavailable([]string{"laptop:docs"}); strings.Contains(got, "forget") || !strings.Contains(got, "upgrade resonate on laptop:docs") {
+		t.Errorf("got %q, want the advice to upgrade, and none to remove", got)
+	}
+}
