@@ -4,13 +4,12 @@
 package service
 
 import (
-	"errors"
 	"fmt"
-	"net"
 	"os"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 )
 
 // A Manager is the service manager that started this process and expects notifications, as in sd_notify(3). A nil
@@ -22,26 +21,22 @@ type Manager struct {
 }
 
 const (
-	notifyTimeout = 2 * time.Second // for a manager that does not read
-	maxStatusSize = 1000            // bytes; systemd reads 4096 of a message
-	maxWatchdog   = 24 * time.Hour
+	socketVariable = "NOTIFY_SOCKET"
+	notifyTimeout  = 2 * time.Second // for a manager that does not read
+	maxStatusSize  = 1000            // bytes; systemd reads 4096 of a message
+	maxWatchdog    = 24 * time.Hour
 )
 
 // FromEnvironment returns the manager that the environment names, or nil. It unsets the variables, so that child
 // processes send no notifications. It ignores a watchdog that is meant for another process, or has an invalid time.
 func FromEnvironment() *Manager {
-	socket := os.Getenv("NOTIFY_SOCKET")
-	usec, pid := os.Getenv("WATCHDOG_USEC"), os.Getenv("WATCHDOG_PID")
-	for _, name := range []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"} {
-		os.Unsetenv(name)
+	m := &Manager{socket: os.Getenv(socketVariable)}
+	os.Unsetenv(socketVariable)
+	if d, _ := daemon.SdWatchdogEnabled(true); d > 0 && d <= maxWatchdog {
+		m.watchdog = d
 	}
-	if socket == "" {
+	if m.socket == "" {
 		return nil
-	}
-	m := &Manager{socket: socket}
-	n, err := strconv.ParseInt(usec, 10, 64)
-	if mine := pid == "" || pid == strconv.Itoa(os.Getpid()); mine && err == nil && n > 0 && n <= maxWatchdog.Microseconds() {
-		m.watchdog = time.Duration(n) * time.Microsecond
 	}
 	return m
 }
@@ -57,27 +52,23 @@ func (m *Manager) Watchdog() time.Duration {
 // Ready reports that the daemon has started or reloaded, with an optional status.
 func (m *Manager) Ready(status string) error {
 	if status == "" {
-		return m.notify("READY=1")
+		return m.notify(daemon.SdNotifyReady)
 	}
-	return m.notify("READY=1", statusField(status))
+	return m.notify(daemon.SdNotifyReady, statusField(status))
 }
 
 // Status reports the daemon's state, as a line for users.
 func (m *Manager) Status(status string) error { return m.notify(statusField(status)) }
 
 // Alive pings the watchdog.
-func (m *Manager) Alive() error { return m.notify("WATCHDOG=1") }
+func (m *Manager) Alive() error { return m.notify(daemon.SdNotifyWatchdog) }
 
 // Stopping reports that the daemon is about to exit.
-func (m *Manager) Stopping() error { return m.notify("STOPPING=1") }
+func (m *Manager) Stopping() error { return m.notify(daemon.SdNotifyStopping) }
 
 // Reloading reports that the daemon is reloading its configuration. Ready must follow, even after an error.
 func (m *Manager) Reloading() error {
-	now, err := monotonic()
-	if err != nil { // this system has no systemd
-		return m.notify("RELOADING=1")
-	}
-	return m.notify("RELOADING=1", "MONOTONIC_USEC="+strconv.FormatInt(now.Microseconds(), 10))
+	return m.notify(daemon.SdNotifyReloading, strings.TrimSpace(daemon.SdNotifyMonotonicUsec()))
 }
 
 // statusField makes one line of a status.
@@ -89,24 +80,33 @@ func statusField(text string) string {
 	return "STATUS=" + text
 }
 
-// notify sends one message. Like sd_notify it dials each time, because the manager may have been restarted.
+// sending holds a value while a message is being sent.
+var sending = make(chan struct{}, 1)
+
+// notify sends one message. The library has no time limit, so a manager that does not read blocks one goroutine.
 func (m *Manager) notify(fields ...string) error {
 	if m == nil {
 		return nil
 	}
-	if m.socket[0] != '/' && m.socket[0] != '@' {
-		return fmt.Errorf("notify the service manager at NOTIFY_SOCKET=%q: want an absolute path, or an abstract name after @", m.socket)
+	result, late := make(chan error, 1), time.After(notifyTimeout)
+	err := os.ErrDeadlineExceeded
+	select {
+	case sending <- struct{}{}:
+		go func() {
+			message := strings.Join(fields, "\n")
+			os.Setenv(socketVariable, m.socket) // the library reads it, and unsets it before it dials
+			_, err := daemon.SdNotify(true, message)
+			<-sending
+			result <- err
+		}()
+		select {
+		case err = <-result:
+		case <-late:
+		}
+	case <-late:
 	}
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: m.socket, Net: "unixgram"})
 	if err != nil {
-		return fmt.Errorf("notify the service manager: %w", err)
-	}
-	err = conn.SetWriteDeadline(time.Now().Add(notifyTimeout))
-	if err == nil {
-		_, err = conn.Write([]byte(strings.Join(fields, "\n")))
-	}
-	if err = errors.Join(err, conn.Close()); err != nil {
-		return fmt.Errorf("notify the service manager: %w", err)
+		return fmt.Errorf("notify the service manager at %s: %w", m.socket, err)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@
 package service
 
 import (
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/test/level"
 )
 
 // listen starts a fake service manager, and names it in the environment. The returned function yields its next message.
@@ -66,6 +69,9 @@ func TestManagerIsNotified(t *testing.T) {
 				if got := notified(); row.err != nil || got != row.want {
 					t.Errorf("got %q, %v, want %q", got, row.err, row.want)
 				}
+			}
+			if v, ok := os.LookupEnv("NOTIFY_SOCKET"); ok {
+				t.Errorf("children have NOTIFY_SOCKET=%s", v)
 			}
 		})
 	}
@@ -134,5 +140,29 @@ func TestManagerThatCannotBeNotified(t *testing.T) {
 		if err := m.Ready("x"); err == nil {
 			t.Errorf("%s: got no error", socket)
 		}
+	}
+}
+
+func TestManagerThatDoesNotRead(t *testing.T) {
+	level.Slow(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("other systems drop a message that does not fit")
+	}
+	notified := listen(t, inFolder(t))
+	m, queued := FromEnvironment(), 0
+	for m.Alive() == nil {
+		queued++
+	}
+	if err := m.Alive(); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("got %v, want a timeout", err)
+	}
+	if v, ok := os.LookupEnv("NOTIFY_SOCKET"); ok {
+		t.Errorf("children have NOTIFY_SOCKET=%s", v)
+	}
+	for range queued + 1 {
+		notified()
+	}
+	if err := m.Stopping(); err != nil || notified() != "STOPPING=1" {
+		t.Errorf("got %v, want the next message once the manager reads again", err)
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+
+	"github.com/aymanbagabas/go-udiff"
 )
 
-// contextLines is the number of context lines before and after a change.
-const contextLines = 3
+// maxEdits bounds the time of the library, which reads the text from its start for each edit.
+const maxEdits = 2000
 
 // Unified returns the difference between from and to, as "diff -u" writes it and patch(1) reads it, with the names in
 // its header. It returns nothing if they are equal. It fails with ErrBinary or ErrTooLarge.
@@ -23,59 +25,25 @@ func Unified(fromName string, from []byte, toName string, to []byte) ([]byte, er
 			return nil, fmt.Errorf("compare %s: %w", side.name, err)
 		}
 	}
+	diff, err := udiff.ToUnified(headName(fromName), headName(toName), string(from), byteEdits(from, to), udiff.DefaultContextLines)
+	return []byte(diff), err
+}
+
+// byteEdits returns the edits that a merge would find. The library's own search gives up after a hundred changed lines,
+// and then replaces all the rest. Here only what follows maxEdits is replaced as a whole.
+func byteEdits(from, to []byte) (out []udiff.Edit) {
 	n := make(numbering)
 	a, b := n.split(from), n.split(to)
-	var out bytes.Buffer
-	fmt.Fprintf(&out, "--- %s\n+++ %s\n", headName(fromName), headName(toName))
-	for edits := n.diff(a, b); len(edits) > 0; {
-		near := 1
-		for near < len(edits) && edits[near].base.start-edits[near-1].base.end <= 2*contextLines {
-			near++
-		}
-		writeHunk(&out, a, b, edits[:near])
-		edits = edits[near:]
+	edits := n.diff(a, b)
+	if len(edits) > maxEdits {
+		last := edits[len(edits)-1]
+		edits = edits[:maxEdits]
+		edits[maxEdits-1].base.end, edits[maxEdits-1].text.end = last.base.end, last.text.end
 	}
-	return out.Bytes(), nil
-}
-
-// writeHunk writes edits with the lines between them, and the context around them.
-func writeHunk(out *bytes.Buffer, a, b text, edits []edit) {
-	first, last := edits[0], edits[len(edits)-1]
-	before := min(contextLines, first.base.start)
-	behind := min(contextLines, len(a.lines)-last.base.end)
-	fmt.Fprintf(out, "@@ -%s +%s @@\n", hunkRange(span{first.base.start - before, last.base.end + behind}),
-		hunkRange(span{first.text.start - before, last.text.end + behind}))
-	at := first.base.start - before
 	for _, e := range edits {
-		writeLines(out, ' ', a, span{at, e.base.start})
-		writeLines(out, '-', a, e.base)
-		writeLines(out, '+', b, e.text)
-		at = e.base.end
+		out = append(out, udiff.Edit{Start: a.offset(e.base.start), End: a.offset(e.base.end), New: string(b.bytes(e.text.start, e.text.end))})
 	}
-	writeLines(out, ' ', a, span{at, at + behind})
-}
-
-// hunkRange formats a hunk's range: its first line, counted from 1, and its length. An empty range names the line
-// before.
-func hunkRange(lines span) string {
-	switch lines.size() {
-	case 0:
-		return fmt.Sprintf("%d,0", lines.start)
-	case 1:
-		return fmt.Sprint(lines.start + 1)
-	}
-	return fmt.Sprintf("%d,%d", lines.start+1, lines.size())
-}
-
-func writeLines(out *bytes.Buffer, mark byte, t text, lines span) {
-	for at := lines.start; at < lines.end; at++ {
-		l := t.bytes(at, at+1)
-		out.WriteByte(mark)
-		out.Write(l)
-		if !bytes.HasSuffix(l, []byte{'\n'}) {
-			out.WriteString("\n\\ No newline at end of file\n")
-		}
-	}
+	return out
 }
 
 // headName formats a name for a diff header: quoted as in C if necessary, or followed by a tab if it contains a space.

@@ -3,6 +3,7 @@ package textmerge
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -45,6 +46,27 @@ func TestUnified(t *testing.T) {
 	}
 }
 
+// scattered returns two texts that differ in every tenth line.
+func scattered(changes int) (from, to []byte) {
+	for i := range 10 * changes {
+		from, to = fmt.Appendf(from, "line %d\n", i), fmt.Appendf(to, "line %d\n", i)
+		if i%10 == 5 {
+			to = append(to[:len(to)-1], "!\n"...)
+		}
+	}
+	return from, to
+}
+
+func TestUnifiedOfManyChanges(t *testing.T) {
+	for changes, want := range map[int]int{500: 500, 3 * maxEdits: maxEdits} {
+		from, to := scattered(changes)
+		diff, err := Unified("a", from, "b", to)
+		if got := bytes.Count(diff, []byte("\n@@ ")); err != nil || got != want {
+			t.Errorf("%d changes: got %d hunks, %v, want %d", changes, got, err, want)
+		}
+	}
+}
+
 func TestHeadName(t *testing.T) {
 	for name, want := range map[string]string{
 		"a/b.txt": "a/b.txt", "with space": "with space\t", "t\tab": `"t\011ab"`, `q"u\o`: `"q\"u\\o"`, "line\nend": `"line\012end"`,
@@ -77,9 +99,12 @@ func TestPatchApplies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 20 {
+	for i := range 21 {
 		c := randomThree(r)
 		from, to := c[1], c[2]
+		if i == 20 {
+			from, to = scattered(maxEdits + 10)
+		}
 		diff, err := Unified(odd, from, odd, to)
 		if err != nil {
 			t.Fatal(err)
