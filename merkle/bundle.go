@@ -108,7 +108,7 @@ func (b Bundle) Append(to []byte) []byte {
 func DecodeBundle(encoded []byte) (Bundle, error) {
 	b := make(Bundle, 0, min(len(encoded)/(bundledHead+8), MaxBundle))
 	var version *Version
-	err := Fields(encoded, func(f Field) error {
+	err := Fields(encoded, func(f wire.Field) error {
 		switch f.Number {
 		case bundleVersion:
 			v, err := decodeVersion(f.Bytes)

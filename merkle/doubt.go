@@ -64,7 +64,7 @@ func (d *Doubt) append(b []byte) []byte {
 
 func decodeDoubt(b []byte) (*Doubt, error) {
 	d := new(Doubt)
-	return d, Fields(b, func(f Field) error {
+	return d, Fields(b, func(f wire.Field) error {
 		switch f.Number {
 		case doubtGap:
 			if len(d.Gaps) == MaxGaps {
@@ -81,7 +81,7 @@ func decodeDoubt(b []byte) (*Doubt, error) {
 }
 
 func decodeGap(b []byte) (g Gap, err error) {
-	err = Fields(b, func(f Field) error {
+	err = Fields(b, func(f wire.Field) error {
 		switch f.Number {
 		case gapNode:
 			return setArray(g.Node[:], f.Bytes, "node ID")

@@ -170,7 +170,7 @@ func (e *Entry) decodeFields(b []byte, version func([]byte) (Version, error)) er
 		return fmt.Errorf("entry of %d bytes: %w", len(b), ErrFormat)
 	}
 	var attributes, versions int
-	err := Fields(b, func(f Field) (err error) {
+	err := Fields(b, func(f wire.Field) (err error) {
 		switch f.Number {
 		case entryAttributes:
 			attributes++
@@ -191,7 +191,7 @@ func (e *Entry) decodeFields(b []byte, version func([]byte) (Version, error)) er
 }
 
 func decodeAttributes(b []byte) (a Attributes, err error) {
-	err = Fields(b, func(f Field) error {
+	err = Fields(b, func(f wire.Field) error {
 		switch f.Number {
 		case attrKind:
 			if f.Uint == 0 || f.Uint > 255 {
@@ -242,7 +242,7 @@ func (a *Attributes) check() error {
 // addXattr appends the attribute encoded in b to list, which must stay sorted.
 func addXattr(list []Xattr, b []byte) ([]Xattr, error) {
 	var x Xattr
-	err := Fields(b, func(f Field) error {
+	err := Fields(b, func(f wire.Field) error {
 		switch f.Number {
 		case 1:
 			x.Name = string(f.Bytes)
@@ -285,7 +285,7 @@ func (e *Entry) ContentHash() Hash {
 		return contentDomain.sum(appendAttributes(scratch[:0], e.Attributes))
 	}
 	var attributes []byte
-	_ = Fields(e.raw, func(f Field) error {
+	_ = Fields(e.raw, func(f wire.Field) error {
 		if f.Number == entryAttributes {
 			attributes = f.Bytes
 		}
@@ -328,7 +328,7 @@ func (e *Entry) WithVersion(v Version) *Entry {
 	if e.raw == nil {
 		return out
 	}
-	_ = Fields(e.raw, func(f Field) error { // raw was decoded once already
+	_ = Fields(e.raw, func(f wire.Field) error { // raw was decoded once already
 		if f.Number == entryVersion {
 			out.raw = wire.AppendBytes(out.raw, entryVersion, appendVersion(nil, v))
 		} else {

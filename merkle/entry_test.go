@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"resonate/internal/test/level"
+	"resonate/pkg/encoding/wire"
 )
 
 func testVersion(stamps ...Stamp) Version {
@@ -49,14 +50,14 @@ func samples() []sample {
 // newerEntry is a full file as a newer resonate might write it: unknown fields everywhere, attributes last.
 func newerEntry() []byte {
 	e := samples()[1].entry
-	attributes := AppendBytes(AppendUint(nil, 100, 7), 101, "inside")
+	attributes := wire.AppendBytes(wire.AppendUint(nil, 100, 7), 101, "inside")
 	attributes = appendAttributes(attributes, e.Attributes)
-	version := AppendBytes(appendVersion(nil, e.Version), 50, "in the version")
-	b := AppendBytes(nil, 30, "before")
-	b = AppendBytes(b, entryVersion, version)
+	version := wire.AppendBytes(appendVersion(nil, e.Version), 50, "in the version")
+	b := wire.AppendBytes(nil, 30, "before")
+	b = wire.AppendBytes(b, entryVersion, version)
 	b = protowire.AppendFixed32(protowire.AppendTag(b, 31, protowire.Fixed32Type), 42)
-	b = AppendBytes(b, entryAttributes, attributes)
-	return AppendUint(b, 1000, 1)
+	b = wire.AppendBytes(b, entryAttributes, attributes)
+	return wire.AppendUint(b, 1000, 1)
 }
 
 func TestEntryRoundTrip(t *testing.T) {
@@ -193,11 +194,11 @@ func TestEntriesGolden(t *testing.T) {
 
 // malformed are entries that must be refused.
 func malformed() map[string][]byte {
-	version := AppendBytes(nil, entryVersion, appendVersion(nil, testVersion(1)))
-	attributes := func(b []byte) []byte { return append(AppendBytes(nil, entryAttributes, b), version...) }
+	version := wire.AppendBytes(nil, entryVersion, appendVersion(nil, testVersion(1)))
+	attributes := func(b []byte) []byte { return append(wire.AppendBytes(nil, entryAttributes, b), version...) }
 	entry := func(a Attributes) []byte { return attributes(appendAttributes(nil, a)) }
 	versioned := func(v Version) []byte {
-		return AppendBytes(AppendBytes(nil, entryAttributes, []byte{8, 2}), entryVersion, appendVersion(nil, v))
+		return wire.AppendBytes(wire.AppendBytes(nil, entryAttributes, []byte{8, 2}), entryVersion, appendVersion(nil, v))
 	}
 	good := samples()[1].entry.Append(nil)
 	author := testNode(1)
@@ -205,25 +206,25 @@ func malformed() map[string][]byte {
 		"empty":                nil,
 		"truncated":            good[:len(good)-1],
 		"bytes after the end":  append(slices.Clone(good), 0x80),
-		"no version":           AppendBytes(nil, entryAttributes, []byte{8, 2}),
+		"no version":           wire.AppendBytes(nil, entryAttributes, []byte{8, 2}),
 		"no attributes":        version,
-		"two attributes":       append(attributes([]byte{8, 2}), AppendBytes(nil, entryAttributes, []byte{8, 2})...),
+		"two attributes":       append(attributes([]byte{8, 2}), wire.AppendBytes(nil, entryAttributes, []byte{8, 2})...),
 		"two versions":         append(attributes([]byte{8, 2}), version...),
-		"too large":            append(attributes([]byte{8, 2}), AppendBytes(nil, 9, make([]byte, MaxEntry))...),
+		"too large":            append(attributes([]byte{8, 2}), wire.AppendBytes(nil, 9, make([]byte, MaxEntry))...),
 		"no kind":              entry(Attributes{Mode: 0o644}),
 		"kind 0":               attributes([]byte{8, 0}),
 		"kind 256":             attributes([]byte{8, 0x80, 2}),
 		"negative size":        entry(Attributes{Kind: File, Size: -1, Content: Hash{1}}),
 		"file without content": entry(Attributes{Kind: File}),
-		"file of zero content": attributes(AppendBytes([]byte{8, 1}, attrContent, make([]byte, HashSize))),
-		"short content":        attributes(AppendBytes([]byte{8, 1}, attrContent, make([]byte, HashSize-1))),
-		"long link":            attributes(AppendBytes([]byte{8, 2}, attrLink, make([]byte, HashSize+1))),
+		"file of zero content": attributes(wire.AppendBytes([]byte{8, 1}, attrContent, make([]byte, HashSize))),
+		"short content":        attributes(wire.AppendBytes([]byte{8, 1}, attrContent, make([]byte, HashSize-1))),
+		"long link":            attributes(wire.AppendBytes([]byte{8, 2}, attrLink, make([]byte, HashSize+1))),
 		"no target":            entry(Attributes{Kind: Symlink}),
 		"long target":          entry(Attributes{Kind: Symlink, Target: strings.Repeat("a", MaxTarget+1)}),
 		"target with NUL":      entry(Attributes{Kind: Symlink, Target: "a\x00b"}),
 		"xattrs unsorted":      entry(Attributes{Kind: Dir, Xattrs: []Xattr{{Name: "b"}, {Name: "a"}}}),
 		"xattrs twice":         entry(Attributes{Kind: Dir, Xattrs: []Xattr{{Name: "a"}, {Name: "a"}}}),
-		"xattr without name":   attributes(AppendBytes([]byte{8, 2}, attrXattr, AppendBytes(nil, 2, "value"))),
+		"xattr without name":   attributes(wire.AppendBytes([]byte{8, 2}, attrXattr, wire.AppendBytes(nil, 2, "value"))),
 		"no author":            versioned(Version{Vector: vec(1), Stamp: 1}),
 		"no stamp":             versioned(Version{Vector: vec(1), Author: author}),
 		"stamp unseen":         versioned(Version{Vector: vec(1), Author: author, Stamp: 2}),

@@ -220,7 +220,7 @@ func EncodeVector(v Vector) []byte { return AppendVector(nil, vectorField, v) }
 
 // DecodeVector reads what EncodeVector returned.
 func DecodeVector(b []byte) (v Vector, err error) {
-	err = Fields(b, func(f Field) (err error) {
+	err = Fields(b, func(f wire.Field) (err error) {
 		if f.Number == vectorField {
 			v, err = AddComponent(v, f.Bytes)
 		}
@@ -235,7 +235,7 @@ func DecodeVector(b []byte) (v Vector, err error) {
 // AddComponent appends the component encoded in b to v, which must stay sorted: the decoding half of AppendVector.
 func AddComponent(v Vector, b []byte) (Vector, error) {
 	var c Component
-	err := Fields(b, func(f Field) error {
+	err := Fields(b, func(f wire.Field) error {
 		switch f.Number {
 		case componentNode:
 			return setArray(c.Node[:], f.Bytes, "node ID")
@@ -290,7 +290,7 @@ func decodeComponent(b []byte) (Component, error) {
 }
 
 func decodeVersion(b []byte) (v Version, err error) {
-	err = Fields(b, func(f Field) (err error) {
+	err = Fields(b, func(f wire.Field) (err error) {
 		switch f.Number {
 		case versionVector:
 			v.Vector, err = AddComponent(v.Vector, f.Bytes)

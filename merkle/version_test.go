@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"resonate/pkg/encoding/wire"
 )
 
 func testNode(i byte) NodeID { return NodeID{i} }
@@ -130,7 +132,7 @@ func sorted(v Vector) bool {
 }
 
 func component(node []byte, s Stamp) []byte {
-	return AppendUint(AppendBytes(nil, componentNode, node), componentStamp, uint64(s))
+	return wire.AppendUint(wire.AppendBytes(nil, componentNode, node), componentStamp, uint64(s))
 }
 
 func TestAddComponentRefuses(t *testing.T) {
@@ -155,7 +157,7 @@ func TestAddComponentRefuses(t *testing.T) {
 			t.Errorf("%s: AddComponent = %v, %v; want ErrFormat", row.name, v, err)
 		}
 	}
-	unknown := AppendUint(component(third[:], 1), 9, 9)
+	unknown := wire.AppendUint(component(third[:], 1), 9, 9)
 	if v, err := AddComponent(have, unknown); err != nil || len(v) != 2 {
 		t.Errorf("AddComponent with an unknown field = %v, %v; want two components", v, err)
 	}
@@ -205,7 +207,7 @@ func TestFieldsRefuses(t *testing.T) {
 		"end of a group":    {0x0c},
 		"type 6":            {0x0e},
 	} {
-		if err := Fields(b, func(Field) error { return nil }); !errors.Is(err, ErrFormat) {
+		if err := Fields(b, func(wire.Field) error { return nil }); !errors.Is(err, ErrFormat) {
 			t.Errorf("%s: Fields = %v, want ErrFormat", name, err)
 		}
 	}

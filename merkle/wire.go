@@ -8,19 +8,8 @@ import "resonate/pkg/encoding/wire"
 
 var format = wire.Format{Err: ErrFormat}
 
-// A Field is one field of a protobuf message.
-type Field = wire.Field
-
 // Fields calls each with every field of the protobuf message b, in order. Its own errors wrap ErrFormat.
-func Fields(b []byte, each func(Field) error) error { return format.Fields(b, each) }
-
-// AppendUint is wire.AppendUint.
-func AppendUint(b []byte, n wire.Number, u uint64) []byte { return wire.AppendUint(b, n, u) }
-
-// AppendBytes is wire.AppendBytes.
-func AppendBytes[T ~string | ~[]byte](b []byte, n wire.Number, v T) []byte {
-	return wire.AppendBytes(b, n, v)
-}
+func Fields(b []byte, each func(wire.Field) error) error { return format.Fields(b, each) }
 
 // EntryField encodes or decodes the canonical bytes of an entry as field n of another message. A nil entry is omitted.
 func EntryField(c *wire.Codec, n wire.Number, e **Entry) {

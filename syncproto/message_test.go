@@ -123,7 +123,7 @@ func TestTruncatedIsMalformed(t *testing.T) {
 // Every known field refuses what is of another wire type. No message has a field of the type fixed32.
 func TestWireTypes(t *testing.T) {
 	for _, s := range samples() {
-		err := merkle.Fields(wire.Append(nil, s.m.fields), func(f merkle.Field) error {
+		err := merkle.Fields(wire.Append(nil, s.m.fields), func(f wire.Field) error {
 			bad := protowire.AppendTag(nil, f.Number, protowire.Fixed32Type)
 			bad = protowire.AppendFixed32(bad, 1)
 			m := fresh(s.m)(s.m.kind())

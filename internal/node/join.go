@@ -61,7 +61,7 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var inviter members.Key
-	stream, _, err := sshconn.DialJoinAt(ctx, at, n.replica.Identity(), func(host sshconn.PublicKey) error {
+	stream, _, err := sshconn.DialJoin(ctx, at, n.replica.Identity(), func(host sshconn.PublicKey) error {
 		if inviter = keyOf(host); !code.Of(inviter) {
 			return errNotInviter
 		}

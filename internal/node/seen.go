@@ -97,9 +97,9 @@ func (s *seen) note(peers []sshconn.PeerState, now time.Time, end bool) error {
 
 // refresh has note write the file once in seenLatest, but only after a change of the folder: at rest, the disk may
 // sleep. It returns when ctx is done.
-func (s *seen) refresh(ctx context.Context, awaitChange func(ctx context.Context, since time.Time, quiet time.Duration) error) error {
+func (s *seen) refresh(ctx context.Context, awaitChange func(ctx context.Context, since time.Time) error) error {
 	for since := time.Now(); timers.Sleep(ctx, seenLatest) == nil; since = time.Now() {
-		if awaitChange(ctx, since, 0) == nil {
+		if awaitChange(ctx, since) == nil {
 			s.mu.Lock()
 			s.old = true
 			s.mu.Unlock()

@@ -78,7 +78,7 @@ func TestSeenIsNotWrittenAtRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &seen{path: filepath.Join(t.TempDir(), "seen"), last: map[string]time.Time{}}
 		changing := make(chan struct{})
-		go s.refresh(t.Context(), func(context.Context, time.Time, time.Duration) error {
+		go s.refresh(t.Context(), func(context.Context, time.Time) error {
 			<-changing
 			return nil
 		})

@@ -10,7 +10,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/replica"
 	"resonate/internal/node/pass"
-	"resonate/internal/node/storeclient"
+	"resonate/internal/node/storesync"
 	"resonate/pkg/timers"
 )
 
@@ -39,7 +39,7 @@ func (n *Node) SyncStore(ctx context.Context) error {
 	}
 	status, err := n.replica.Status(ctx)
 	switch {
-	case failure != nil && !errors.Is(failure, storeclient.ErrNotApplied), err != nil:
+	case failure != nil && !errors.Is(failure, storesync.ErrNotApplied), err != nil:
 		return cmp.Or(failure, err)
 	case status.Store != nil && status.Store.Blocked != "":
 		return errors.New(status.Store.Blocked)

@@ -218,8 +218,3 @@ func (g *Guard) NoteSynced(path string, there bool) {
 
 // Decided records that the user has approved or undone the held changes. Later changes are not part of that burst.
 func (g *Guard) Decided() { g.published, g.counted, g.gone = nil, nil, 0 }
-
-// Approved records that the user has approved what was held.
-//
-// Deprecated: Use [Guard.Decided].
-func (g *Guard) Approved() { g.Decided() }

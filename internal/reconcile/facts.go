@@ -14,12 +14,10 @@ type Facts struct {
 	Path string
 	Node Node
 
-	Reading  Reading
-	Change   Change
-	Held     Held
-	Incoming Incoming
-	// Deprecated: Next does not use it.
-	LockedOut          bool
+	Reading            Reading
+	Change             Change
+	Held               Held
+	Incoming           Incoming
 	Undoable           bool // a command runs here, and all its changes may yet be undone
 	Fenced             bool // it was changed under a lock that was lost
 	DeletedButNotEmpty bool // a peer has deleted this directory, but it is not empty
@@ -70,10 +68,8 @@ type Held uint8
 const (
 	NotHeld         Held = iota
 	HeldForApproval      // it is part of a burst, and needs the user's approval
-	// Deprecated: a damaged file is Undoing from the start.
-	HeldSuspect
-	HeldLocal // the node only receives
-	Undoing   // the synced version is being restored
+	HeldLocal            // the node only receives
+	Undoing              // the synced version is being restored
 )
 
 // A Change is a local difference between a path and its record.
@@ -225,12 +221,10 @@ type Place struct {
 
 // Conflict has what a node needs to know before it asks for a lock to merge two texts.
 type Conflict struct {
-	Base   *merkle.Entry // their common base; nil if it is unknown or missing, or this node made neither
-	Binary bool          // one of them is not text
-	// Deprecated: Next does not use it. A merge finds out whether the content of Base is at hand.
-	BaseKept  bool
-	StoreOpen bool    // the store of merge bases is open
-	Authors   Inquiry // whether their authors will merge them, if this node cannot
+	Base      *merkle.Entry // their common base; nil if it is unknown or missing, or this node made neither
+	Binary    bool          // one of them is not text
+	StoreOpen bool          // the store of merge bases is open
+	Authors   Inquiry       // whether their authors will merge them, if this node cannot
 }
 
 // An Inquiry is the state of the question whether another node merges two versions. The zero value says that none does.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"resonate/merkle"
+	"resonate/pkg/encoding/wire"
 )
 
 func TestMergeByVersion(t *testing.T) {
@@ -91,7 +92,7 @@ func TestOneStampTwoOutcomes(t *testing.T) {
 // A newer resonate may put into an entry what this one does not know. It decides nothing, but must not stay different.
 func TestUnknownFieldsAlone(t *testing.T) {
 	plain := entry(t, "b A1")
-	bytes := merkle.AppendUint(plain.Append(nil), 99, 1)
+	bytes := wire.AppendUint(plain.Append(nil), 99, 1)
 	richer, err := merkle.DecodeEntry(bytes)
 	if err != nil {
 		t.Fatal(err)

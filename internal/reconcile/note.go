@@ -175,7 +175,7 @@ func ParseNote(path string, e *merkle.Entry) *Note {
 // NoteIn is ParseNote for an entry whose path is not known.
 func NoteIn(e *merkle.Entry) *Note {
 	n := &Note{Entry: e}
-	err := merkle.Fields(e.Append(nil), func(f merkle.Field) error {
+	err := merkle.Fields(e.Append(nil), func(f wire.Field) error {
 		if f.Number == noteField {
 			return noteFormat.Decode(f.Bytes, n.fields)
 		}
@@ -193,7 +193,7 @@ func sourceIn(entry []byte) string {
 }
 
 func lastField(message []byte, number wire.Number) (value []byte) {
-	_ = merkle.Fields(message, func(f merkle.Field) error {
+	_ = merkle.Fields(message, func(f wire.Field) error {
 		if f.Number == number {
 			value = f.Bytes
 		}

@@ -186,7 +186,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	e.SetRates(c.MaxSend, c.MaxRecv)
 	e.rates.share(c.Limit)
 	if c.Limit != nil {
-		e.dials = c.Limit.dials
+		e.dials = &c.Limit.dials
 	}
 	rand.Read(e.instance[:]) // documented never to fail
 	return e, nil

@@ -64,7 +64,7 @@ func listenInviter(t *testing.T, options ...option) *inviter {
 
 func joinAt(t *testing.T, i *inviter, id *Identity, secret string) (Stream, error) {
 	t.Helper()
-	s, host, err := DialJoin(t.Context(), i.addr(), id, i.isHost, []byte(secret))
+	s, host, err := DialJoin(t.Context(), TCP(i.addr()), id, i.isHost, []byte(secret))
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func TestJoinChecksTheHostFirst(t *testing.T) {
 	i := listenInviter(t)
 	i.run(t)
 	wrong := errors.New("not whom the code names")
-	_, _, err := DialJoin(t.Context(), i.addr(), newTestIdentity(t), func(ssh.PublicKey) error { return wrong }, []byte(sesame))
+	_, _, err := DialJoin(t.Context(), TCP(i.addr()), newTestIdentity(t), func(ssh.PublicKey) error { return wrong }, []byte(sesame))
 	if !errors.Is(err, wrong) || !strings.Contains(err.Error(), i.addr()) {
 		t.Errorf("got %v, want %v and the address", err, wrong)
 	}
@@ -195,7 +195,7 @@ func TestJoinPauseEndsWithTheMesh(t *testing.T) {
 	i.run(t)
 	failed := make(chan error, 1)
 	go func() {
-		_, _, err := DialJoin(context.Background(), i.addr(), newTestIdentity(t), i.isHost, []byte("guess"))
+		_, _, err := DialJoin(context.Background(), TCP(i.addr()), newTestIdentity(t), i.isHost, []byte("guess"))
 		failed <- err
 	}()
 	eventually(t, "the guess", func() bool { return i.checked.Load() == 1 })

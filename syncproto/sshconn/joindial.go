@@ -10,19 +10,14 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// DialJoin connects to the node at addr (HOST:PORT) with the secret of an invitation, and returns the join stream and
+// DialJoin connects to the node at an address with the secret of an invitation, and returns the join stream and
 // the node's key. It first calls check with that key. Unless check returns nil, only the SSH key exchange is sent,
 // which reveals nothing about this node. Dialling stops when ctx is done, or after about 15 seconds. Closing the stream
 // closes the connection at once, so call CloseWrite and read to EOF first.
 //
 // The error wraps ErrMember if this node is already a member there, and ErrRefused if it is not admitted. It also wraps
 // ErrUninvited if the secret is invalid or no invitation is open.
-func DialJoin(ctx context.Context, addr string, id *Identity, check func(host ssh.PublicKey) error, secret []byte) (Stream, ssh.PublicKey, error) {
-	return DialJoinAt(ctx, TCP(addr), id, check, secret)
-}
-
-// DialJoinAt is DialJoin for any kind of address.
-func DialJoinAt(ctx context.Context, at Address, id *Identity, check func(host ssh.PublicKey) error, secret []byte) (Stream, ssh.PublicKey, error) {
+func DialJoin(ctx context.Context, at Address, id *Identity, check func(host ssh.PublicKey) error, secret []byte) (Stream, ssh.PublicKey, error) {
 	return dialJoin(ctx, at, id, check, secret, defaultKeepalive)
 }
 

@@ -19,7 +19,7 @@ type Address struct {
 	// Met is the node that answered at this address when it was configured, or zero if unknown. The address is not
 	// dialled while there is any session with that node. The next node to answer there replaces it.
 	Met NodeID
-	// To names the node that DialJoinAt or DialList wants, in case several share the port. A Mesh sets it by itself.
+	// To names the node that DialJoin or DialList wants, in case several share the port. A Mesh sets it by itself.
 	To Tag
 
 	relay bool // Dial calls through the mesh's relay

@@ -168,12 +168,12 @@ func (r *rates) write(ctx context.Context, to io.Writer, p []byte, bulk bool) (s
 // Endpoints that share a Limit also dial as one machine: see sharedDials.
 type Limit struct {
 	rates rates
-	dials *sharedDials // a pointer, so that a Limit is comparable
+	dials sharedDials
 }
 
 // NewLimit returns a Limit that does not limit yet.
 func NewLimit() *Limit {
-	l := &Limit{dials: new(sharedDials)}
+	l := new(Limit)
 	l.Set(0, 0)
 	return l
 }

@@ -15,13 +15,7 @@ import (
 	"resonate/internal/ui/web"
 )
 
-var (
-	_ web.Warner    = (*Manager)(nil)
-	_ web.Restarter = (*Manager)(nil)
-	_ web.Extender  = (*Manager)(nil)
-)
-
-// Calls implements web.Extender. The field "machine" is another machine's ID.
+// Calls implements web.Manager. The field "machine" is another machine's ID.
 func (m *Manager) Calls() map[string]web.Call {
 	return map[string]web.Call{
 		"GET /manage/about":           m.about,
@@ -92,7 +86,7 @@ func (m *Manager) about(ctx context.Context, _ url.Values) (any, error) {
 	return about, nil
 }
 
-// Warning implements web.Warner.
+// Warning implements web.Manager.
 func (m *Manager) Warning(path string) (string, error) {
 	top, err := m.absolute(path)
 	if err != nil {
@@ -101,7 +95,7 @@ func (m *Manager) Warning(path string) (string, error) {
 	return runner.FirstWarning(top), nil
 }
 
-// Restart implements web.Restarter.
+// Restart implements web.Manager.
 func (m *Manager) Restart(ctx context.Context, path string) error {
 	top, err := m.known(path)
 	if err == nil {

@@ -49,17 +49,9 @@ func (ip *inspector) Contents() syncproto.Source {
 // Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
 func (ip *inspector) Ignores(path string) bool { return ip.rules.Ignored(path, false) }
 
-// AwaitChange returns when the tree may have changed since a time, and has then been unchanged for quiet.
-//
-// Deprecated: Use AwaitQuiet, which a download does not delay.
-func (ip *inspector) AwaitChange(ctx context.Context, since time.Time, quiet time.Duration) error {
-	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool {
-		changed, left := !ip.sessions.LastChange.Before(since), quiet-time.Since(ip.sessions.LastChange)
-		if changed && left > 0 {
-			ip.loop.WakeIn(left)
-		}
-		return changed && left <= 0
-	})
+// AwaitChange returns when the tree may have changed since a time, here or by a peer.
+func (ip *inspector) AwaitChange(ctx context.Context, since time.Time) error {
+	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool { return !ip.sessions.LastChange.Before(since) })
 }
 
 // AwaitCaughtUp returns true when this node has all that a connected send-only peer has. It returns false when the

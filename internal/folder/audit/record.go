@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/pkg/encoding/wire"
 )
 
 // ErrFormat is wrapped by every error about a malformed record.
@@ -42,32 +43,32 @@ const (
 
 // appendRecord appends the message of r.
 func appendRecord(b []byte, r *Record) []byte {
-	b = merkle.AppendUint(b, fieldKind, uint64(r.Kind))
-	b = merkle.AppendUint(b, fieldTime, uint64(max(0, r.Time.UnixMicro())))
-	b = merkle.AppendBytes(b, fieldPath, cut(r.Path, maxPath))
-	b = merkle.AppendUint(b, fieldWhat, uint64(r.What))
+	b = wire.AppendUint(b, fieldKind, uint64(r.Kind))
+	b = wire.AppendUint(b, fieldTime, uint64(max(0, r.Time.UnixMicro())))
+	b = wire.AppendBytes(b, fieldPath, cut(r.Path, maxPath))
+	b = wire.AppendUint(b, fieldWhat, uint64(r.What))
 	if !r.Author.IsZero() && r.Author != r.Peer {
-		b = merkle.AppendBytes(b, fieldAuthor, r.Author[:])
+		b = wire.AppendBytes(b, fieldAuthor, r.Author[:])
 	}
-	b = merkle.AppendUint(b, fieldStamp, uint64(r.Stamp))
+	b = wire.AppendUint(b, fieldStamp, uint64(r.Stamp))
 	if !r.Peer.IsZero() {
-		b = merkle.AppendBytes(b, fieldPeer, r.Peer[:])
+		b = wire.AppendBytes(b, fieldPeer, r.Peer[:])
 	}
 	if r.Content != (ContentHash{}) {
-		b = merkle.AppendBytes(b, fieldContent, r.Content[:])
+		b = wire.AppendBytes(b, fieldContent, r.Content[:])
 	}
-	b = merkle.AppendBytes(b, fieldOther, cut(r.Other, maxPath))
-	b = merkle.AppendUint(b, fieldCount, r.Count)
-	b = merkle.AppendUint(b, fieldClaim, uint64(r.Claim))
-	b = merkle.AppendUint(b, fieldGeneration, r.Token.Generation)
-	b = merkle.AppendUint(b, fieldIndex, r.Token.Index)
-	b = merkle.AppendBytes(b, fieldName, cut(r.Name, maxPath))
-	b = merkle.AppendUint(b, fieldMode, uint64(r.Mode))
-	b = merkle.AppendBytes(b, fieldCause, cut(r.Cause, maxCause))
+	b = wire.AppendBytes(b, fieldOther, cut(r.Other, maxPath))
+	b = wire.AppendUint(b, fieldCount, r.Count)
+	b = wire.AppendUint(b, fieldClaim, uint64(r.Claim))
+	b = wire.AppendUint(b, fieldGeneration, r.Token.Generation)
+	b = wire.AppendUint(b, fieldIndex, r.Token.Index)
+	b = wire.AppendBytes(b, fieldName, cut(r.Name, maxPath))
+	b = wire.AppendUint(b, fieldMode, uint64(r.Mode))
+	b = wire.AppendBytes(b, fieldCause, cut(r.Cause, maxCause))
 	if r.Anchor != (Hash{}) {
-		b = merkle.AppendBytes(b, fieldAnchor, r.Anchor[:])
+		b = wire.AppendBytes(b, fieldAnchor, r.Anchor[:])
 	}
-	return merkle.AppendUint(b, fieldMTime, uint64(r.MTime))
+	return wire.AppendUint(b, fieldMTime, uint64(r.MTime))
 }
 
 // cut truncates a text, because an oversized record could not be read at all.
@@ -76,7 +77,7 @@ func cut(s string, most int) string { return s[:min(len(s), most)] }
 // decodeRecord reads what appendRecord wrote. It keeps no reference to b. Unknown fields and kinds are not an error.
 func decodeRecord(b []byte) (r Record, err error) {
 	r.Time = time.UnixMicro(0) // the value if the field is omitted
-	err = merkle.Fields(b, func(f merkle.Field) error { return r.set(f) })
+	err = merkle.Fields(b, func(f wire.Field) error { return r.set(f) })
 	switch {
 	case err != nil:
 		return Record{}, fmt.Errorf("%w: %w", ErrFormat, err)
@@ -86,7 +87,7 @@ func decodeRecord(b []byte) (r Record, err error) {
 	return r, nil
 }
 
-func (r *Record) set(f merkle.Field) error {
+func (r *Record) set(f wire.Field) error {
 	switch f.Number {
 	case fieldKind:
 		return setSmall(&r.Kind, f.Uint)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"resonate/merkle"
+	"resonate/pkg/encoding/wire"
 )
 
 // fullRecord has something in every field.
@@ -50,17 +51,17 @@ func TestMalformedRecords(t *testing.T) {
 		b    []byte
 	}{
 		{"empty", nil},
-		{"without kind", merkle.AppendBytes(nil, fieldPath, "p")},
-		{"a kind too large", merkle.AppendUint(nil, fieldKind, 256)},
-		{"a short author", merkle.AppendBytes(merkle.AppendUint(nil, fieldKind, 1), fieldAuthor, "short")},
-		{"a long path", merkle.AppendBytes(merkle.AppendUint(nil, fieldKind, 1), fieldPath, strings.Repeat("p", maxPath+1))},
+		{"without kind", wire.AppendBytes(nil, fieldPath, "p")},
+		{"a kind too large", wire.AppendUint(nil, fieldKind, 256)},
+		{"a short author", wire.AppendBytes(wire.AppendUint(nil, fieldKind, 1), fieldAuthor, "short")},
+		{"a long path", wire.AppendBytes(wire.AppendUint(nil, fieldKind, 1), fieldPath, strings.Repeat("p", maxPath+1))},
 		{"cut off", []byte{8}},
 	} {
 		if _, err := decodeRecord(row.b); !errors.Is(err, ErrFormat) {
 			t.Errorf("%s: got %v, want %v", row.name, err, ErrFormat)
 		}
 	}
-	newer := protowire.AppendBytes(protowire.AppendTag(merkle.AppendUint(nil, fieldKind, 200), 99, protowire.BytesType), []byte("new"))
+	newer := protowire.AppendBytes(protowire.AppendTag(wire.AppendUint(nil, fieldKind, 200), 99, protowire.BytesType), []byte("new"))
 	if r, err := decodeRecord(newer); err != nil || r.Kind != 200 || r.Kind.String() != "kind 200" {
 		t.Errorf("a record of a newer version: got %v, %v, want kind 200", r.Kind, err)
 	}

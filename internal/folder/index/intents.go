@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,18 +24,16 @@ type Intents struct {
 	mu         sync.Mutex
 	file       *os.File
 	generation uint64
-	kept       *keptFile // the newest of the earlier generations whose intents are still to be synced
-	size       int64     // of file, bytes
-	dirSynced  bool      // the directory entry of file is on stable storage
-	torn       error     // set if file ends in a torn record that could not be truncated
+	kept       []keptFile // the earlier generations whose intents are still to be synced, oldest first
+	size       int64      // of file, bytes
+	dirSynced  bool       // the directory entry of file is on stable storage
+	torn       error      // set if file ends in a torn record that could not be truncated
 }
 
-// A keptFile is an open generation of the log, in a list from the newest to the oldest. With a slice instead,
-// Intents would not be comparable, as it is in the releases.
+// A keptFile is an open generation of the log.
 type keptFile struct {
 	*os.File
 	generation uint64
-	older      *keptFile
 }
 
 // intentsName is the file name prefix of a generation.
@@ -148,22 +145,18 @@ func (l *Intents) Append(intents ...Intent) error {
 	return nil
 }
 
-// Rotate starts a new generation. Call it only when no swap is logged but not yet recorded for the index, or that swap
-// would be forgotten. done removes all older generations, including those of earlier runs. Call it after the index
-// transaction that covers them; it may be retried after an error. If Rotate itself fails, the log remains usable, and a
-// later Rotate removes the old generations.
-func (l *Intents) Rotate() (done func() error, err error) { return l.RotateKeeping(math.MaxUint64) }
-
-// RotateKeeping is Rotate for when some swaps are still pending. It keeps the generations from oldest on, which hold
-// their intents.
-func (l *Intents) RotateKeeping(oldest uint64) (done func() error, err error) {
+// Rotate starts a new generation. It keeps the generations from oldest on, which must hold all swaps that are logged
+// but not yet recorded for the index, or those would be forgotten. done removes all older generations, including those
+// of earlier runs. Call it after the index transaction that covers them; it may be retried after an error. If Rotate
+// itself fails, the log remains usable, and a later Rotate removes the old generations.
+func (l *Intents) Rotate(oldest uint64) (done func() error, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	old := &keptFile{l.file, l.generation, l.kept}
+	old := keptFile{l.file, l.generation}
 	if err := l.begin(); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
 	}
-	l.kept = old
+	l.kept = append(l.kept, old)
 	oldest = min(oldest, l.generation)
 	if err := l.closeBefore(oldest); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
@@ -185,12 +178,9 @@ func (l *Intents) Generation() uint64 {
 
 // closeBefore closes the kept generations before oldest. The caller holds the mutex.
 func (l *Intents) closeBefore(oldest uint64) (err error) {
-	link := &l.kept
-	for *link != nil && (*link).generation >= oldest {
-		link = &(*link).older
-	}
-	for ; *link != nil; *link = (*link).older {
-		err = errors.Join(err, (*link).Close())
+	for len(l.kept) > 0 && l.kept[0].generation < oldest {
+		err = errors.Join(err, l.kept[0].Close())
+		l.kept = l.kept[1:]
 	}
 	return err
 }
@@ -215,11 +205,7 @@ func (l *Intents) removeBefore(current uint64) error {
 // Sync puts what was appended to the current and the kept generations on stable storage. It does not block Append.
 func (l *Intents) Sync() error {
 	l.mu.Lock()
-	var files []keptFile
-	for f := (&keptFile{l.file, l.generation, l.kept}); f != nil; f = f.older {
-		files = append(files, *f)
-	}
-	slices.Reverse(files)
+	files := append(slices.Clone(l.kept), keptFile{l.file, l.generation})
 	l.mu.Unlock()
 	for _, f := range files {
 		// A generation that was closed meanwhile has no intent that is still needed.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -58,7 +59,7 @@ func logFiles(t *testing.T, dir string) (names []string) {
 
 func rotate(t *testing.T, l *Intents) (done func() error) {
 	t.Helper()
-	done, err := l.Rotate()
+	done, err := l.Rotate(math.MaxUint64)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,9 +71,6 @@ const roundsDir = "rounds"
 // errNone is the error of a call that needs a store.
 var errNone = kindError{"this machine uses no store for the folder: see resonate help store", control.ErrNotFound}
 
-// ErrNotApplied is the kind of error from Sync whose cause is in the folder.
-var ErrNotApplied = storesync.ErrNotApplied
-
 // A kindError is an error of package control with another text.
 type kindError struct {
 	text string

@@ -168,7 +168,7 @@ func (c *Client) unlock(ctx context.Context, t *target) (*format.Keys, error) {
 		return c.recognize(ctx, t)
 	}
 	keys, err := format.Unlock(ctx, t, t.phrase)
-	lost := errors.Is(err, format.ErrNoStore) || errors.Is(err, format.ErrWrongPhrase) || format.Damaged(err)
+	lost := errors.Is(err, backend.ErrNoStore) || errors.Is(err, format.ErrWrongPhrase) || format.Damaged(err)
 	if u := c.current.Load(); lost && u != nil && u.access != nil {
 		if keys, err := u.keys.Restore(ctx, t, t.phrase); keys != nil || err != nil {
 			return keys, err
@@ -185,7 +185,7 @@ func (c *Client) recognize(ctx context.Context, t *target) (*format.Keys, error)
 		return nil, kindError{"the recovery phrase is needed: this folder does not have the store's key", control.ErrBadArgument}
 	}
 	err := u.keys.Present(ctx, t)
-	if errors.Is(err, format.ErrNoStore) || errors.Is(err, format.ErrOtherStore) {
+	if errors.Is(err, backend.ErrNoStore) || errors.Is(err, format.ErrOtherStore) {
 		return nil, kindError{"this folder's store was not found there: check the address; " +
 			"if the store has lost its key, the recovery phrase repairs that", control.ErrBadArgument}
 	}

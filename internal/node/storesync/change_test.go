@@ -9,7 +9,7 @@ import (
 
 	"resonate/internal/network/members"
 	"resonate/internal/node/storesync"
-	"resonate/internal/store/memory"
+	"resonate/internal/store/backend"
 )
 
 func TestARemovedStoreIsStillRead(t *testing.T) {
@@ -28,7 +28,7 @@ func TestARemovedStoreIsStillRead(t *testing.T) {
 		m.reports("only read")
 		m.has("thesis=two", "chapter=new")
 	}
-	if calls := fresh.takeCalls(); count(calls, memory.Put, "") > 0 {
+	if calls := fresh.takeCalls(); count(calls, backend.Put, "") > 0 {
 		t.Errorf("the new machine has written: %v", calls)
 	}
 }

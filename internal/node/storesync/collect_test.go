@@ -80,7 +80,7 @@ func TestNothingIsDeletedWithoutAllHeads(t *testing.T) {
 func (m *machine) beforeHead(f func()) {
 	var once sync.Once
 	m.setHook(func(_ context.Context, c memory.Call, do func() error) error {
-		if c.Op == memory.Put && strings.HasPrefix(c.Name, "heads/") {
+		if c.Op == backend.Put && strings.HasPrefix(c.Name, "heads/") {
 			once.Do(f)
 		}
 		return do()
@@ -119,7 +119,7 @@ func TestOrphansAreDeleted(t *testing.T) {
 	w := newWorld(t).withoutHistory()
 	a := w.join("a", "f=one")
 	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
-		if err := do(); c.Op != memory.Put {
+		if err := do(); c.Op != backend.Put {
 			return err
 		}
 		return backend.ErrAway // the answer is lost

@@ -46,7 +46,7 @@ func (s *Store) survey(ctx context.Context) ([]backend.Object, error) {
 		sizes[o.Name] = o.Size
 	}
 	if _, ok := sizes[backend.KeyName]; !ok {
-		return nil, format.ErrNoStore
+		return nil, backend.ErrNoStore
 	}
 	for id, p := range s.local.loose {
 		if sizes[p.name.String()] != p.size && !s.own().names(p.name) {

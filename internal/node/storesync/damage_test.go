@@ -166,7 +166,7 @@ func TestFullStoreIsStillRead(t *testing.T) {
 	a.sync()
 	b.write("g=two")
 	full := func(_ context.Context, c memory.Call, do func() error) error {
-		if c.Op == memory.Put {
+		if c.Op == backend.Put {
 			return backend.ErrFull
 		}
 		return do()

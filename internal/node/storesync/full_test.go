@@ -20,7 +20,7 @@ func (m *machine) limit(room int64) {
 	m.setHook(func(_ context.Context, c memory.Call, do func() error) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if err := do(); c.Op != memory.Put || m.objects.Size() <= quota {
+		if err := do(); c.Op != backend.Put || m.objects.Size() <= quota {
 			return err
 		}
 		m.objects.Lose(c.Name)
@@ -41,7 +41,7 @@ func TestFullStoreRecoversWithoutTheFileThatDidNotFit(t *testing.T) {
 			w := newWorld(t)
 			a := w.join("a", "f=one")
 			a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
-				if c.Op == memory.Put && !strings.HasPrefix(c.Name, "packs") {
+				if c.Op == backend.Put && !strings.HasPrefix(c.Name, "packs") {
 					return backend.ErrFull
 				}
 				return do()
@@ -50,7 +50,7 @@ func TestFullStoreRecoversWithoutTheFileThatDidNotFit(t *testing.T) {
 			a.findsFull()
 			a.limit(0)
 			a.findsFull()
-			if n := count(a.takeCalls(), memory.Delete, "packs"); n > 0 {
+			if n := count(a.takeCalls(), backend.Delete, "packs"); n > 0 {
 				t.Errorf("%d packs of a waiting file were deleted, want none", n)
 			}
 			if remedy == "ignore" {
@@ -106,7 +106,7 @@ func TestMakingRoomRacesWithAWriter(t *testing.T) {
 	write := sync.OnceValue(func() error { return b.Sync(t.Context()) })
 	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
 		switch {
-		case c.Op != memory.Put:
+		case c.Op != backend.Put:
 			return do()
 		case strings.HasPrefix(c.Name, "heads"):
 			return errors.Join(write(), do())

@@ -18,6 +18,7 @@ import (
 	"resonate/internal/engine/replica"
 	"resonate/internal/network/members"
 	"resonate/internal/node/storesync"
+	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
 	"resonate/internal/test/safety"
@@ -170,7 +171,7 @@ func (m *machine) takeCalls() (calls []memory.Call) {
 	return calls
 }
 
-func count(calls []memory.Call, op memory.Op, prefix string) (n int) {
+func count(calls []memory.Call, op backend.Op, prefix string) (n int) {
 	for _, c := range calls {
 		if c.Op == op && strings.HasPrefix(c.Name, prefix) {
 			n++

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/network/members"
+	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
 )
@@ -28,7 +29,7 @@ func TestRemovalStopsUploadsUntilResume(t *testing.T) {
 		m.write(m.name + "=secret")
 		m.takeCalls()
 		err := m.try()
-		if calls := m.takeCalls(); err == nil || !m.Status().Stopped || count(calls, memory.Put, "") != 1 || count(calls, memory.Put, "heads") != 1 {
+		if calls := m.takeCalls(); err == nil || !m.Status().Stopped || count(calls, backend.Put, "") != 1 || count(calls, backend.Put, "heads") != 1 {
 			t.Fatalf("%s: %v, after the requests %v", m.name, err, calls)
 		}
 		m.reports("revoke its credentials")
@@ -83,7 +84,7 @@ func TestCloneStopsAMachine(t *testing.T) {
 	w.objects.Set(h.Name.String(), sealed)
 	w.must(os.Remove(a.path("f")))
 	a.takeCalls()
-	if a.try() == nil || count(a.takeCalls(), memory.Put, "") > 0 {
+	if a.try() == nil || count(a.takeCalls(), backend.Put, "") > 0 {
 		t.Error("the machine goes on")
 	}
 	a.reports("a node's state was copied")

@@ -3,7 +3,7 @@ package storesync_test
 import (
 	"testing"
 
-	"resonate/internal/store/memory"
+	"resonate/internal/store/backend"
 )
 
 // retire has m remove another machine and resume. It returns the directory of that one's packs.
@@ -23,7 +23,7 @@ func TestThePacksOfARetiredMachineAreAdopted(t *testing.T) {
 	b.collect()
 	c := w.join("c") // it need not resume
 	c.has(film)
-	if calls := append(b.takeCalls(), c.takeCalls()...); count(calls, memory.Put, "packs") > 0 || b.Status().Size < 2<<20 {
+	if calls := append(b.takeCalls(), c.takeCalls()...); count(calls, backend.Put, "packs") > 0 || b.Status().Size < 2<<20 {
 		t.Errorf("the store has %d bytes, after the requests %v", b.Status().Size, calls)
 	}
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/internal/store/memory"
 	"resonate/internal/test/level"
@@ -20,10 +21,10 @@ func (m *machine) breakOff() {
 	m.t.Helper()
 	var wroteHead atomic.Bool
 	m.setHook(func(_ context.Context, c memory.Call, do func() error) error {
-		if c.Op == memory.Put && wroteHead.Load() {
+		if c.Op == backend.Put && wroteHead.Load() {
 			return errors.New("the lid is closed")
 		}
-		if c.Op == memory.Put && strings.HasPrefix(c.Name, "heads") {
+		if c.Op == backend.Put && strings.HasPrefix(c.Name, "heads") {
 			wroteHead.Store(true)
 		}
 		return do()
@@ -83,7 +84,7 @@ func TestUploadGoesOnIfAnOldHeadCannotBeDeleted(t *testing.T) {
 	a, files := w.join("a"), []string{"note=one", noise("film", 1, format.MaxPack+1)}
 	a.write(files...)
 	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
-		if c.Op == memory.Delete && strings.HasPrefix(c.Name, "heads") {
+		if c.Op == backend.Delete && strings.HasPrefix(c.Name, "heads") {
 			return errors.New("the line is down")
 		}
 		return do()

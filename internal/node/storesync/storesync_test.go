@@ -56,7 +56,7 @@ func TestIdleMachinesOnlyList(t *testing.T) {
 		m.takeCalls()
 		m.sync()
 		w.must(m.Flush(t.Context()))
-		if calls := m.takeCalls(); len(calls) != 1 || calls[0].Op != memory.List {
+		if calls := m.takeCalls(); len(calls) != 1 || calls[0].Op != backend.List {
 			t.Errorf("%s has made the requests %v, want one listing", m.name, calls)
 		}
 	}
@@ -69,7 +69,7 @@ func TestInterruptedUploadContinues(t *testing.T) {
 	a.write(large)
 	var puts atomic.Int32
 	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
-		if c.Op == memory.Put && puts.Add(1) > 2 {
+		if c.Op == backend.Put && puts.Add(1) > 2 {
 			return backend.ErrAway
 		}
 		return do()
@@ -85,12 +85,12 @@ func TestInterruptedUploadContinues(t *testing.T) {
 	a.takeCalls()
 	a.start()
 	a.sync()
-	if calls := a.takeCalls(); count(calls, memory.Put, "packs") != 1 {
+	if calls := a.takeCalls(); count(calls, backend.Put, "packs") != 1 {
 		t.Errorf("the requests were %v, want one more pack", calls)
 	}
 	b := w.join("b")
 	b.has(large)
-	if calls := b.takeCalls(); count(calls, memory.Get, "packs") != 3 {
+	if calls := b.takeCalls(); count(calls, backend.Get, "packs") != 3 {
 		t.Errorf("the requests were %v, want each pack once", calls)
 	}
 }
@@ -129,7 +129,7 @@ func TestSendOnlyNodeOnlyWrites(t *testing.T) {
 	a.sync()
 	sender.has("s=three")
 	a.has("f=one", "g=two", "s=three")
-	if calls := sender.takeCalls(); count(calls, memory.Get, "packs") > 0 {
+	if calls := sender.takeCalls(); count(calls, backend.Get, "packs") > 0 {
 		t.Errorf("the sender has made the requests %v", calls)
 	}
 }
@@ -164,7 +164,7 @@ func TestSlowDownloadToAHeldPath(t *testing.T) {
 			b.write("f=local")
 			b.sync()
 			b.setHook(func(ctx context.Context, c memory.Call, do func() error) error {
-				if c.Op == memory.Get && strings.HasPrefix(c.Name, "packs") && timers.Sleep(ctx, 1500*time.Millisecond) != nil {
+				if c.Op == backend.Get && strings.HasPrefix(c.Name, "packs") && timers.Sleep(ctx, 1500*time.Millisecond) != nil {
 					return ctx.Err()
 				}
 				return do()
@@ -233,7 +233,7 @@ func TestLongUploadIsDividedAmongHeads(t *testing.T) {
 	a.sync()
 	a.stop()
 	calls := a.takeCalls()
-	t.Logf("%d heads", count(calls, memory.Put, "heads"))
+	t.Logf("%d heads", count(calls, backend.Put, "heads"))
 	if s := a.Status(); !s.Uploaded || s.Waiting.Files > 0 || w.objects.Size() > 4<<20 {
 		t.Errorf("the store has %d bytes, and the status is %+v", w.objects.Size(), s)
 	}
@@ -273,7 +273,7 @@ func TestSmallChangeOvertakesALongUpload(t *testing.T) {
 	arrived, proceed := make(chan bool), make(chan bool)
 	pause := sync.OnceFunc(func() { close(arrived); <-proceed })
 	a.setHook(func(ctx context.Context, c memory.Call, do func() error) error {
-		if c.Op == memory.Put && strings.HasPrefix(c.Name, "packs") {
+		if c.Op == backend.Put && strings.HasPrefix(c.Name, "packs") {
 			if pause(); w.objects.Size() > 5<<20 {
 				return errors.New("the lid is closed")
 			}
@@ -296,7 +296,7 @@ func TestSmallFilesAreStoredBeforeALargeOneBegins(t *testing.T) {
 	a.write(noise("large", 1, format.MaxPack+1), "note=one")
 	var packs atomic.Int32
 	a.setHook(func(_ context.Context, c memory.Call, do func() error) error {
-		if c.Op == memory.Put && strings.HasPrefix(c.Name, "packs") && packs.Add(1) > 1 {
+		if c.Op == backend.Put && strings.HasPrefix(c.Name, "packs") && packs.Add(1) > 1 {
 			return backend.ErrAway
 		}
 		return do()

@@ -29,7 +29,7 @@ func (w *world) await(what string, done func() bool) {
 }
 
 // stall has the machine's next n calls for packs hang until they are released. begun reports whether all of them do.
-func (m *machine) stall(op memory.Op, n int32) (begun func() bool, release func()) {
+func (m *machine) stall(op backend.Op, n int32) (begun func() bool, release func()) {
 	var calls atomic.Int32
 	released := make(chan struct{})
 	m.setHook(func(ctx context.Context, c memory.Call, do func() error) error {
@@ -73,14 +73,14 @@ func TestFlushDoesNotWaitForReading(t *testing.T) {
 			film := noise("film", 1, 1<<20)
 			b, a := w.join("b"), w.join("a", film)
 			b.setHook(func(ctx context.Context, c memory.Call, do func() error) error {
-				if c.Op == memory.Get && strings.HasPrefix(c.Name, "packs") {
+				if c.Op == backend.Get && strings.HasPrefix(c.Name, "packs") {
 					<-ctx.Done()
 					return ctx.Err()
 				}
 				return do()
 			})
 			b.inBackground(func(ctx context.Context) error { return read(b.Store, ctx) })
-			w.await("the download", func() bool { return count(b.takeCalls(), memory.Get, "packs") > 0 })
+			w.await("the download", func() bool { return count(b.takeCalls(), backend.Get, "packs") > 0 })
 			b.write("note=one")
 			w.must(b.flush())
 			a.sync()
@@ -95,7 +95,7 @@ func TestUploadGoesOnBesideADownload(t *testing.T) {
 	down, up := noise("down", 1, 1<<20), noise("up", 2, 3<<20)
 	a, b := w.join("a", down), w.machine("b")
 	b.poll = time.Second
-	begun, release := b.stall(memory.Get, 1)
+	begun, release := b.stall(backend.Get, 1)
 	b.start()
 	w.await("the download", begun)
 	if s := b.Status(); s.ToFetch != 1<<20 || s.Size < 1<<20 {
@@ -111,7 +111,7 @@ func TestEditOvertakesThePacksUnderWay(t *testing.T) {
 	w := newWorld(t)
 	film := noise("film", 1, format.MaxPack+1)
 	a, b := w.join("a", "note=one"), w.join("b")
-	begun, release := a.stall(memory.Put, 2)
+	begun, release := a.stall(backend.Put, 2)
 	a.write(film)
 	a.publish()
 	a.Wake()
@@ -169,7 +169,7 @@ func TestLatePackIsNotUploadedAgain(t *testing.T) {
 			}
 			b.sync()
 			b.has("d/f=one")
-			if reads := count(a.takeCalls(), memory.Get, "packs"); reads != 1 || len(w.names("packs")) != 1 {
+			if reads := count(a.takeCalls(), backend.Get, "packs"); reads != 1 || len(w.names("packs")) != 1 {
 				t.Errorf("the writer has read %d packs, and the store has %q; want one", reads, w.names("packs"))
 			}
 		})
@@ -212,7 +212,7 @@ func TestIgnoredNamesDoNotReachTheStore(t *testing.T) {
 func TestUploadIsNotOvertakenByItsOwnChanges(t *testing.T) {
 	w := newWorld(t)
 	a := w.join("a")
-	begun, release := a.stall(memory.Put, 1)
+	begun, release := a.stall(backend.Put, 1)
 	a.write("note=one")
 	a.publish()
 	a.Wake()
@@ -222,7 +222,7 @@ func TestUploadIsNotOvertakenByItsOwnChanges(t *testing.T) {
 	}
 	release()
 	a.sync()
-	if puts := count(a.takeCalls(), memory.Put, "packs"); puts != 1 {
+	if puts := count(a.takeCalls(), backend.Put, "packs"); puts != 1 {
 		t.Errorf("the note was uploaded %d times, want once", puts)
 	}
 }

@@ -31,7 +31,6 @@ var (
 
 // Errors about the store as a whole.
 var (
-	ErrNoStore     = backend.ErrNoStore
 	ErrExists      = errors.New("there is a store at this address already: join it, or choose another address")
 	ErrWrongPhrase = errors.New("the recovery phrase does not open this store: check the phrase and the address")
 	ErrOtherStore  = errors.New("the store at this address is not the one that this folder uses, or its key is " +

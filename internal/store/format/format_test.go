@@ -92,7 +92,7 @@ func TestPhrase(t *testing.T) {
 func TestKeys(t *testing.T) {
 	ctx, store, p := t.Context(), memory.New(), NewPhrase()
 	_, err := Unlock(ctx, store, p)
-	want(t, err, ErrNoStore)
+	want(t, err, backend.ErrNoStore)
 	made, err := Create(ctx, store, p, [16]byte{7})
 	want(t, err, nil)
 	_, err = Create(ctx, store, p, [16]byte{7})

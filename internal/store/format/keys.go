@@ -93,7 +93,7 @@ func Vacant(ctx context.Context, b backend.Backend) error {
 	switch _, err := getKey(ctx, b); {
 	case err == nil || errors.Is(err, backend.ErrTooLarge):
 		return ErrExists
-	case !errors.Is(err, ErrNoStore):
+	case !errors.Is(err, backend.ErrNoStore):
 		return err
 	}
 	return nil
@@ -187,7 +187,7 @@ func (p Phrase) openKey(sealed []byte) (*Keys, error) {
 	return k, nil
 }
 
-// Present checks, with one request, that the backend has the store of these keys. It fails with ErrNoStore or
+// Present checks, with one request, that the backend has the store of these keys. It fails with backend.ErrNoStore or
 // ErrOtherStore.
 func (k *Keys) Present(ctx context.Context, b backend.Backend) error {
 	sealed, err := getKey(ctx, b)
@@ -199,8 +199,8 @@ func (k *Keys) Present(ctx context.Context, b backend.Backend) error {
 
 func getKey(ctx context.Context, b backend.Backend) ([]byte, error) {
 	sealed, err := b.Get(ctx, backend.KeyName, maxKey)
-	if errors.Is(err, backend.ErrMissing) || errors.Is(err, ErrNoStore) {
-		return nil, ErrNoStore
+	if errors.Is(err, backend.ErrMissing) || errors.Is(err, backend.ErrNoStore) {
+		return nil, backend.ErrNoStore
 	}
 	return sealed, err
 }

@@ -12,20 +12,9 @@ import (
 	"resonate/internal/store/backend"
 )
 
-// An Op is one of the four calls of a backend.
-type Op = backend.Op
-
-// The calls.
-const (
-	Put    = backend.Put
-	Get    = backend.Get
-	List   = backend.List
-	Delete = backend.Delete
-)
-
 // A Call is a call of a backend, with the object or directory that it names.
 type Call struct {
-	Op   Op
+	Op   backend.Op
 	Name string
 }
 
@@ -128,8 +117,8 @@ type view struct {
 	hook  Hook
 }
 
-func (v view) call(ctx context.Context, op Op, name string, do func() error) error {
-	if err := backend.CheckName(name); err != nil && op != List {
+func (v view) call(ctx context.Context, op backend.Op, name string, do func() error) error {
+	if err := backend.CheckName(name); err != nil && op != backend.List {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
@@ -139,12 +128,12 @@ func (v view) call(ctx context.Context, op Op, name string, do func() error) err
 }
 
 func (v view) Put(ctx context.Context, name string, data []byte) error {
-	return v.call(ctx, Put, name, func() error { v.store.Set(name, data); return nil })
+	return v.call(ctx, backend.Put, name, func() error { v.store.Set(name, data); return nil })
 }
 
 func (v view) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
 	var data []byte
-	err := v.call(ctx, Get, name, func() error {
+	err := v.call(ctx, backend.Get, name, func() error {
 		switch data = v.store.Bytes(name); {
 		case data == nil:
 			return backend.ErrMissing
@@ -161,7 +150,7 @@ func (v view) Get(ctx context.Context, name string, limit int64) ([]byte, error)
 
 func (v view) List(ctx context.Context, dir string) ([]backend.Object, error) {
 	var objects []backend.Object
-	err := v.call(ctx, List, dir, func() error {
+	err := v.call(ctx, backend.List, dir, func() error {
 		prefix, err := backend.Prefix(dir)
 		for name, data := range v.store.Snapshot().objects {
 			if strings.HasPrefix(name, prefix) && backend.ValidName(name) {
@@ -178,7 +167,7 @@ func (v view) List(ctx context.Context, dir string) ([]backend.Object, error) {
 }
 
 func (v view) Delete(ctx context.Context, name string) error {
-	return v.call(ctx, Delete, name, func() error { v.store.Lose(name); return nil })
+	return v.call(ctx, backend.Delete, name, func() error { v.store.Lose(name); return nil })
 }
 
 func (view) Close() error { return nil }

@@ -21,7 +21,7 @@ var largeTypes = map[string]int{
 	"internal/engine/replica.applier":       153,
 	"internal/engine/replica.publisher":     130,
 	"internal/engine/replica.receiver":      131,
-	"pkg/fs/safefs.Root":                    125,
+	"pkg/fs/safefs.Root":                    123,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

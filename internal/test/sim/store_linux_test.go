@@ -96,7 +96,7 @@ func (b *bucket) admit(set *members.Set, name string) error {
 	return errors.Join(admitted, described, trusted, decoded, merged)
 }
 
-var requestNames = map[memory.Op]string{memory.Put: "put", memory.Get: "get", memory.List: "list", memory.Delete: "delete"}
+var requestNames = map[backend.Op]string{backend.Put: "put", backend.Get: "get", backend.List: "list", backend.Delete: "delete"}
 
 // request carries out a daemon's request. Traps may lie before it, as at "store.put.packs", and after it, as at
 // "stored.put.packs". A request that was sent takes effect even if the daemon is killed.
@@ -114,14 +114,14 @@ func (b *bucket) request(ctx context.Context, n *node, d *daemon, call memory.Ca
 		return backend.ErrAway
 	}
 	time.Sleep(upTo(storeDelay))
-	if b.frozen && (call.Op == memory.Put || call.Op == memory.Delete) {
+	if b.frozen && (call.Op == backend.Put || call.Op == backend.Delete) {
 		return backend.ErrReadOnly
 	}
 	err := do()
-	if call.Op == memory.Put || call.Op == memory.Delete {
+	if call.Op == backend.Put || call.Op == backend.Delete {
 		b.writes++
 	}
-	if call.Op == memory.List {
+	if call.Op == backend.List {
 		b.lists++
 	} else {
 		b.c.note("    %s %s %s %v", n.name, requestNames[call.Op], call.Name, err)

@@ -75,23 +75,11 @@ type Manager interface {
 	Decline(ctx context.Context, offer string) error
 	// Withdraw cancels an offer that the user has made, or removes a declined one from the list.
 	Withdraw(ctx context.Context, offer string) error
-}
-
-// A Warner is a Manager that examines a directory before it is added or joined.
-type Warner interface {
-	// Warning returns what the user should know before the files in the directory are sent, or "".
-	Warning(path string) (string, error)
-}
-
-// A Restarter is a Manager that can apply the settings that wait for a restart.
-type Restarter interface {
 	// Restart has the daemon of a folder run with its stored settings.
 	Restart(ctx context.Context, path string) error
-}
-
-// An Extender is a Manager with further routes below /manage/, such as those for machines.
-type Extender interface {
-	// Calls returns them by method and path.
+	// Warning returns what the user should know before the files in the directory are sent, or "".
+	Warning(path string) (string, error)
+	// Calls returns further routes below /manage/, such as those for machines, by method and path.
 	Calls() map[string]Call
 }
 
@@ -173,11 +161,8 @@ const (
 
 func manageCalls(m Manager) map[string]Call {
 	return map[string]Call{
-		"GET /manage/warning": func(_ context.Context, form url.Values) (_ any, err error) {
-			var warning string
-			if w, ok := m.(Warner); ok {
-				warning, err = w.Warning(form.Get("path"))
-			}
+		"GET /manage/warning": func(_ context.Context, form url.Values) (any, error) {
+			warning, err := m.Warning(form.Get("path"))
 			return map[string]string{"warning": warning}, err
 		},
 		"POST /manage/add": func(ctx context.Context, form url.Values) (any, error) {
@@ -193,10 +178,7 @@ func manageCalls(m Manager) map[string]Call {
 			return struct{}{}, m.Start(ctx, form.Get("path"))
 		},
 		"POST /manage/restart": func(ctx context.Context, form url.Values) (any, error) {
-			if r, ok := m.(Restarter); ok {
-				return struct{}{}, r.Restart(ctx, form.Get("path"))
-			}
-			return nil, errors.ErrUnsupported
+			return struct{}{}, m.Restart(ctx, form.Get("path"))
 		},
 		"POST /manage/stop": func(ctx context.Context, form url.Values) (any, error) {
 			return struct{}{}, m.Stop(ctx, form.Get("path"))

@@ -17,6 +17,8 @@ type advisedError struct{ error }
 
 func (advisedError) Advice() string { return "try again" }
 
+func (failingManager) Calls() map[string]Call { return nil }
+
 func (failingManager) Start(_ context.Context, path string) error {
 	return advisedError{errors.New("cannot start " + path)}
 }

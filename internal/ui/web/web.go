@@ -119,9 +119,7 @@ func (s *Server) handler() http.Handler {
 	s.folderRoutes(mux)
 	if s.o.Manager != nil {
 		calls := manageCalls(s.o.Manager)
-		if more, ok := s.o.Manager.(Extender); ok {
-			maps.Copy(calls, more.Calls())
-		}
+		maps.Copy(calls, s.o.Manager.Calls())
 		for route, call := range calls {
 			if slices.Contains(typedPaths, route) {
 				call = call.withTypedPath()

@@ -27,18 +27,18 @@ func operations(r *Root) map[string]func() error {
 			}
 			return err
 		},
-		"Mkdir":        func() error { return r.Mkdir("Mkdir", "d/newdir", 0o755) },
-		"MkdirAll":     func() error { return r.MkdirAll("MkdirAll", "d/x/y", 0o755) },
-		"Symlink":      func() error { return r.Symlink("Symlink", "target", "d/newlink") },
-		"Move":         func() error { return r.Move("Move", "d/a", "moved") },
-		"MoveTold":     func() error { _, err := r.MoveAndStat("MoveTold", "d/a", "moved"); return err },
-		"Exchange":     func() error { return r.Exchange("Exchange", "d/b", "c") },
-		"ExchangeTold": func() error { _, _, err := r.ExchangeAndStat("ExchangeTold", "d/b", "c"); return err },
-		"Remove":       func() error { return r.Remove("Remove", "d/gone") },
-		"RemoveDir":    func() error { return r.RemoveDir("RemoveDir", "empty") },
-		"Chmod":        func() error { return r.Chmod("Chmod", "c", 0o444) },
-		"SetMTime":     func() error { return r.SetMTime("SetMTime", "d/b", 1) },
-		"Link":         func() error { return r.Link("Link", "d/b", "d/second") },
+		"Mkdir":       func() error { return r.Mkdir("Mkdir", "d/newdir", 0o755) },
+		"MkdirAll":    func() error { return r.MkdirAll("MkdirAll", "d/x/y", 0o755) },
+		"Symlink":     func() error { return r.Symlink("Symlink", "target", "d/newlink") },
+		"Move":        func() error { return r.Move("Move", "d/a", "moved") },
+		"MoveAndStat": func() error { _, err := r.MoveAndStat("MoveAndStat", "d/a", "moved"); return err },
+		"Exchange":    func() error { return r.Exchange("Exchange", "d/b", "c") },
+		"ExchangeIf":  func() error { _, _, err := r.ExchangeIf("ExchangeIf", "d/b", "c", nil); return err },
+		"Remove":      func() error { return r.Remove("Remove", "d/gone") },
+		"RemoveDir":   func() error { return r.RemoveDir("RemoveDir", "empty") },
+		"Chmod":       func() error { return r.Chmod("Chmod", "c", 0o444) },
+		"SetMTime":    func() error { return r.SetMTime("SetMTime", "d/b", 1) },
+		"Link":        func() error { return r.Link("Link", "d/b", "d/second") },
 	}
 }
 

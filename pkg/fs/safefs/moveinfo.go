@@ -25,14 +25,10 @@ func (r *Root) moveAndStat(find finder, l Label, from, to string) (info Info, er
 	return info, err
 }
 
-// ExchangeAndStat is like Exchange, and also returns the Info of both paths afterwards, as MoveAndStat does.
-func (r *Root) ExchangeAndStat(l Label, a, b string) (atA, atB Info, err error) {
-	return r.ExchangeIf(l, a, b, nil)
-}
-
-// ExchangeIf is ExchangeAndStat for a caller that would swap back unless b is the expected file. Windows can keep
-// programs from changing b, so there it asks expected first, unless that is nil, and fails with ErrOtherInode if that
-// refuses. Other systems cannot, and do not ask: the caller must still check what it has displaced.
+// ExchangeIf is like Exchange, and also returns the Info of both paths afterwards, as MoveAndStat does. expected is for
+// a caller that would swap back unless b is the expected file. Windows can keep programs from changing b, so there it
+// asks expected first, unless that is nil, and fails with ErrOtherInode if that refuses. Other systems cannot, and do
+// not ask: the caller must still check what it has displaced.
 func (r *Root) ExchangeIf(l Label, a, b string, expected func(Info) bool) (atA, atB Info, err error) {
 	return r.exchangeIf(r.place, l, a, b, expected)
 }

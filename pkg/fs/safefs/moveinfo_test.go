@@ -23,26 +23,26 @@ func TestMovesTell(t *testing.T) {
 	}
 	info, err := r.MoveAndStat("move", "a", "d/a")
 	must(t, err)
-	same("MoveTold", "d/a", info)
-	a, b, err := r.ExchangeAndStat("exchange", "d/a", "d/b")
+	same("MoveAndStat", "d/a", info)
+	a, b, err := r.ExchangeIf("exchange", "d/a", "d/b", nil)
 	must(t, err)
-	same("ExchangeTold", "d/a", a)
-	same("ExchangeTold", "d/b", b)
+	same("ExchangeIf", "d/a", a)
+	same("ExchangeIf", "d/b", b)
 	if _, err := r.MoveAndStat("move", "d/a", "d/b"); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("MoveTold over something that is there: %v", err)
+		t.Errorf("MoveAndStat over something that is there: %v", err)
 	}
 	s := r.Survey()
 	defer s.Close()
 	for _, name := range []string{"a", "b"} {
 		info, err := s.MoveAndStat("move", "d/"+name, name)
 		must(t, err)
-		same("Survey.MoveTold", name, info)
+		same("Survey.MoveAndStat", name, info)
 	}
 	if _, err := s.MoveAndStat("move", "a", "b"); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("Survey.MoveTold over something that is there: %v", err)
+		t.Errorf("Survey.MoveAndStat over something that is there: %v", err)
 	}
 	if _, err := s.MoveAndStat("move", "a", "d/../../a"); err == nil {
-		t.Error("Survey.MoveTold has left the root")
+		t.Error("Survey.MoveAndStat has left the root")
 	}
 }
 

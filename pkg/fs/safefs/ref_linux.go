@@ -1,6 +1,8 @@
 package safefs
 
 import (
+	"errors"
+	"io/fs"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,6 +88,9 @@ func (f Ref) Open(name string, flags int, perm uint32) (Ref, error) {
 func (f Ref) OpenUnnamed(perm uint32) (Ref, error) {
 	return openPastLease(int(f), ".", unix.O_TMPFILE|unix.O_RDWR, perm)
 }
+
+// leaseWait is how long to wait for another process's lease on a file. BusyWriting also holds one for an instant.
+const leaseWait = 5 * time.Second
 
 // openPastLease opens a name, waiting up to leaseWait for another process's lease. It never blocks on a pipe.
 func openPastLease(dir int, name string, flags int, perm uint32) (Ref, error) {
@@ -206,3 +211,19 @@ func (f Ref) SetXattr(name string, value []byte, flags int) error {
 
 // RemoveXattr removes an extended attribute.
 func (f Ref) RemoveXattr(name string) error { return unix.Removexattr(f.ProcPath(), name) }
+
+// errnoOf turns this package's own errors into those of system calls.
+func errnoOf(err error) error {
+	var errno unix.Errno
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &errno):
+		return errno
+	case errors.Is(err, ErrOutside):
+		return unix.ELOOP
+	case errors.Is(err, fs.ErrClosed):
+		return unix.ESTALE
+	}
+	return unix.EIO
+}

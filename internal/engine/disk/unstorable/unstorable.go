@@ -75,9 +75,6 @@ func (s *Store) MayLackModes() bool {
 	return s.noLinks || s.folder.Modeless() || s.root.Limits().NoModes || s.root.RefusesChmod()
 }
 
-// IsLimited reports whether the file system is known not to store all names, or all symbolic links.
-func (s *Store) IsLimited() bool { return s.folds || s.refuses || s.noLinks || s.noOutwardLinks }
-
 // Has reports whether a content is set aside.
 func (s *Store) Has(content merkle.Hash) bool { return s.contents[content] }
 

@@ -25,7 +25,6 @@ func (pm *Manager) LeaderAbsent() bool { return pm.Locks.Unheard() >= session.Si
 func (pm *Manager) Waives() bool { return pm.LeaderAbsent() && !pm.o.ReadOnly }
 
 const (
-	ProbeAgain   = barriers.ProbeAgain
 	absentStep   = 100 * time.Millisecond // between checks of whether they have answered
 	awayPatience = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
 )
@@ -46,7 +45,7 @@ func (pm *Manager) awaitsAbsentNode(p *permit, now time.Time) bool {
 	}
 	if early := barriers.ProbeAfter - now.Sub(p.since); early > 0 {
 		pm.o.Loop.WakeIn(early)
-	} else if pm.o.Loop.WakeIn(absentStep); now.Sub(p.probed) >= ProbeAgain {
+	} else if pm.o.Loop.WakeIn(absentStep); now.Sub(p.probed) >= barriers.ProbeAgain {
 		p.probed = now
 		pm.Locks.Refresh(p.id) // a user may have locked the path meanwhile
 		for _, id := range []locking.NodeID{pm.Locks.Probe(), holder} {

@@ -40,7 +40,7 @@ func (n *notice) entry(by reconcile.Author) (*merkle.Entry, error) {
 
 // noticeIn returns the notice in an entry of reconcile.NotesDir, if that is a valid one.
 func noticeIn(e *merkle.Entry) (n notice, ok bool) {
-	err := merkle.Fields(e.Append(nil), func(f merkle.Field) error {
+	err := merkle.Fields(e.Append(nil), func(f wire.Field) error {
 		if f.Number == noticeField {
 			return noticeFormat.Decode(f.Bytes, n.fields)
 		}

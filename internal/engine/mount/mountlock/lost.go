@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/engine/lock/permits"
 	"resonate/internal/engine/mount/fence"
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/engine/peers/session"
@@ -337,7 +336,7 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 		return may
 	}
 	useless := waited > deliverMost || waited > session.SilentTime && !slices.ContainsFunc(lacking, mayStore)
-	return useless && m.Locks.Unheard() < permits.ProbeAgain
+	return useless && m.Locks.Unheard() < barriers.ProbeAgain
 }
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only

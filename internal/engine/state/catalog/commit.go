@@ -209,7 +209,7 @@ func (cat *Catalog) rotate() (done func() error, err error) {
 		err = cat.WriteAhead()
 	}
 	if err == nil {
-		done, err = cat.intents.RotateKeeping(cat.o.Host.OldestIntent())
+		done, err = cat.intents.Rotate(cat.o.Host.OldestIntent())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
