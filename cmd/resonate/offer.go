@@ -69,7 +69,7 @@ func offerOne(ctx context.Context, c *call, h config.Homes, machine string, read
 			return err
 		}
 	}
-	made, err := admin.New(h, c.Env).OfferAs(ctx, top, machine, readOnly)
+	made, err := admin.New(h, c.Env).Offer(ctx, top, machine, readOnly)
 	if err != nil {
 		return err
 	}

@@ -79,12 +79,7 @@ func carrierTo(to machine.Summary, wanted, own string) (machine.Share, error) {
 }
 
 // Offer implements web.Manager.
-func (m *Manager) Offer(ctx context.Context, path, wanted string) (control.Offer, error) {
-	return m.OfferAs(ctx, path, wanted, false)
-}
-
-// OfferAs is Offer for a machine that becomes a guest if readOnly is set.
-func (m *Manager) OfferAs(ctx context.Context, path, wanted string, readOnly bool) (made control.Offer, err error) {
+func (m *Manager) Offer(ctx context.Context, path, wanted string, readOnly bool) (made control.Offer, err error) {
 	top, err := m.absolute(path)
 	if err != nil {
 		return made, err

@@ -29,9 +29,6 @@ func (m *Manager) Calls() map[string]web.Call {
 		"POST /manage/machine/offer":  onMachine(m.offerAllForPage),
 		"POST /manage/machine/keep":   onMachine(m.machines.Keep),
 		"POST /manage/this-machine":   func(ctx context.Context, form url.Values) (any, error) { return m.SetMachine(ctx, form) },
-		"POST /manage/offer/read-only": func(ctx context.Context, form url.Values) (any, error) {
-			return m.OfferAs(ctx, form.Get("path"), form.Get("machine"), true)
-		},
 		"POST /manage/machine/rename": func(ctx context.Context, form url.Values) (any, error) {
 			return m.machines.Rename(ctx, form.Get("machine"), form.Get("name"))
 		},

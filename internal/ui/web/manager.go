@@ -29,6 +29,7 @@ import (
 //	GET  /manage/log       path, lines (default 200, at most 2000)   Log
 //	GET  /manage/machines  path                                      [Machine]
 //	POST /manage/offer     path, machine (a Machine's id)            control.Offer
+//	POST /manage/offer/read-only: the same, for a guest
 //	GET  /manage/offers                                              [control.Offer]
 //	POST /manage/accept    offer (its id), path, exclude, merge=true Joined
 //	POST /manage/decline   offer                                     {}
@@ -66,7 +67,8 @@ type Manager interface {
 	// Machines returns the peers of the user's other running folders, to which a folder can be offered.
 	Machines(ctx context.Context, path string) ([]Machine, error)
 	// Offer offers a running folder to one of them, named by its ID or name. Nothing is shared until it accepts.
-	Offer(ctx context.Context, path, machine string) (control.Offer, error)
+	// With readOnly, the machine becomes a guest.
+	Offer(ctx context.Context, path, machine string, readOnly bool) (control.Offer, error)
 	// Offers returns the offers that the user has made and received.
 	Offers(ctx context.Context) ([]control.Offer, error)
 	// Accept is Join for a received offer. The user must choose the path: the offer's name is the peer's text.
@@ -208,7 +210,10 @@ func manageCalls(m Manager) map[string]Call {
 			return m.Machines(ctx, form.Get("path"))
 		},
 		"POST /manage/offer": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Offer(ctx, form.Get("path"), form.Get("machine"))
+			return m.Offer(ctx, form.Get("path"), form.Get("machine"), false)
+		},
+		"POST /manage/offer/read-only": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Offer(ctx, form.Get("path"), form.Get("machine"), true)
 		},
 		"GET /manage/offers": func(ctx context.Context, _ url.Values) (any, error) { return m.Offers(ctx) },
 		"POST /manage/accept": func(ctx context.Context, form url.Values) (any, error) {
