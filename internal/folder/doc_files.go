@@ -65,7 +65,6 @@ package folder
 //	history-clock   jumps of the clock, which do not age the history
 //	settings.toml   the settings of the last daemon, which apply unless the folder has a configuration file
 //	passes.toml     exists while passes and logins use the folder instead of a daemon; has the last pass's rule flags
-//	flags.toml      settings.toml of release f2447ab, which passes also wrote; used until a daemon runs
 //	withdrawn       the paths whose deletions were a part of the folder's removal, quoted; until the next scan
 //	paused          the start and end of a pause; exists only during one
 //	batches         the locks of running commands whose changes are published together: one line "ID KIND PATH" each;
@@ -74,7 +73,6 @@ package folder
 //	splits          what renames have left under two names, a line each: whether that is still to be seen; then, quoted,
 //	                the name before the rename, the two names, and the paths of their notes
 //	returned        the removed names that changes have brought back: a message whose field 1 is repeated, a notice each
-//	renamed, renamed-unlocked  logs of renames from earlier releases; turned into notes and removed at the start
 //	puts/           a file for each unanswered request of a script: one line "HASH PATH" for each content, PATH quoted
 //	fences          the paths that programs have changed under flock or fcntl in the mount
 //
@@ -125,6 +123,5 @@ package folder
 //	STATE/resonate/machine/reach           the port that the host keeps; "listening" has its addresses while it runs
 //	STATE/resonate/machine/browsers/ID     a browser that is signed in to the page: its key and its expiry, as JSON
 //	STATE/resonate/offers.json             folders offered to and by paired machines; exists only while there are some
-//	STATE/resonate/NODE/origins            from release f2447ab: which peers an offer paired, and through whom
 //	STATE/resonate/logs/NAME.log           the log of a daemon that the web page started without systemd
 //	STATE/resonate/NODE/control.sock       the control socket if there is no runtime directory

@@ -18,6 +18,7 @@ import (
 	"resonate/internal/folder/ignore/gitignore"
 	"resonate/internal/folder/ignore/lastrules"
 	"resonate/internal/folder/ignore/worktree"
+	"resonate/internal/folder/migrate"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
 	"resonate/pkg/fs/durable"
@@ -44,6 +45,8 @@ var ErrBeingWritten = errors.New("it is being written")
 // it. So the watcher, the scans and the folder's owner all use the same rules from the start. After that only the owner
 // has the file read again, by Refresh, and acts on the changes. Rules are safe for concurrent use.
 type Rules struct {
+	migration *migrate.Plan // of the state directory; the rules are read through it
+
 	root *safefs.Root
 	path string // the file of the machine's own patterns
 
@@ -130,7 +133,10 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	if s.binds, err = openBindMounts(root, filepath.Join(state, bindsFile)); err != nil {
 		return nil, err
 	}
-	if s.seen, err = openIgnoredPaths(root, state); err != nil {
+	if s.migration, err = migrate.New(migrate.Node{State: state, Root: root, Allowed: Allowed}); err != nil {
+		return nil, err
+	}
+	if s.seen, err = openIgnoredPaths(root, s.migration); err != nil {
 		return nil, err
 	}
 	text, err := durable.ReadFile(s.path)

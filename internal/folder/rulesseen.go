@@ -2,13 +2,12 @@ package folder
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 
+	"resonate/internal/folder/migrate"
 	"resonate/internal/folder/samefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -19,7 +18,6 @@ import (
 
 const (
 	ignoredFile = "ignored-paths" // in the state directory
-	exposedFile = "git-exposed"   // in which an earlier release has stored some of those lines
 	ignoredLine = "%q %t %d %d %t\n"
 )
 
@@ -42,37 +40,23 @@ type ignoredPaths struct {
 	byName  map[string]map[uint64]*ignoredPath // by the last name, and the inode of the parent
 	byPath  map[string]*ignoredPath
 	staying map[string]*ignoredPath // by path
-	old     string                  // the path of exposedFile, until that is removed
 }
 
-func openIgnoredPaths(root *safefs.Root, state string) (*ignoredPaths, error) {
+func openIgnoredPaths(root *safefs.Root, state *migrate.Plan) (*ignoredPaths, error) {
 	l := &ignoredPaths{
-		stateList: stateList{file: filepath.Join(state, ignoredFile)}, root: root, volume: new(samefile.Volume),
+		stateList: stateList{file: filepath.Join(state.State, ignoredFile)}, root: root, volume: new(samefile.Volume),
 		byName: make(map[string]map[uint64]*ignoredPath), byPath: make(map[string]*ignoredPath), staying: make(map[string]*ignoredPath),
 	}
-	err := l.load(l.parse)
-	l.unsaved = false
-	old := stateList{file: filepath.Join(state, exposedFile)}
-	if err = errors.Join(err, old.load(l.parse)); l.unsaved {
-		l.old = old.file
+	text, err := state.ReadFile(ignoredFile)
+	if err == nil {
+		err = l.parseLines(text, l.parse)
 	}
-	return l, err
+	l.unsaved = false
+	return l, IgnoreMissing(err)
 }
 
 // saveSeen writes the recorded paths, if they have changed.
-func (s *Rules) saveSeen() error {
-	if err := s.saveList(&s.seen.stateList, s.seen.lines); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	old := s.seen.old
-	if old == "" || s.seen.saving {
-		return nil
-	}
-	s.seen.old = ""
-	return IgnoreMissing(os.Remove(old))
-}
+func (s *Rules) saveSeen() error { return s.saveList(&s.seen.stateList, s.seen.lines) }
 
 func (l *ignoredPaths) parse(line string) error {
 	p := ignoredPath{unseen: maxUnseen} // a pass scans only once

@@ -67,14 +67,8 @@ func TestUpgradeChangesNothingOnTheDisk(t *testing.T) {
 }
 
 func TestPathsOfAnEarlierReleaseStayIgnored(t *testing.T) {
-	open := rulesOver(t, map[string]string{"state/git-exposed": "\".env\" false 1 0 true\n", "folder/.env": ""})
-	for range 2 {
-		s := open()
-		if err := s.Save(); err != nil || !s.Ignored(".env", false) {
-			t.Errorf("got %v, and ignored %v; want no error, and true", err, s.Ignored(".env", false))
-		}
-	}
-	if n, err := open().RemoveOwn([]string{"/.env"}); n != 1 || err != nil || open().Ignored(".env", false) {
-		t.Errorf("got %d, %v, want the path released for good", n, err)
+	s := rulesOver(t, map[string]string{"state/git-exposed": "\".env\" false 1 0 true\n", "folder/.env": ""})()
+	if !s.Ignored(".env", false) {
+		t.Error("the path is not ignored before the migration is applied")
 	}
 }

@@ -29,27 +29,22 @@ type choice struct {
 	unsent  []string         // those that an earlier release ignored, until they have been scanned; sorted
 }
 
-// The words that begin the lines of selectionFile. Earlier releases ignore what the marks of syncedWords leave out.
-var (
-	wantedWords = map[bool]string{true: "select", false: "unselect"}
-	syncedWords = map[bool]string{true: "sync", false: "skip"}
-)
+// The words that begin the lines of selectionFile.
+var wantedWords = map[bool]string{true: "select", false: "unselect"}
 
 const freeWord = "free"
 
-// formatLine means nothing to earlier releases, which never write it. The directories to free that come before it are
-// those that such a release ignored.
-const formatLine = "sync \"\"\n"
+// unsentEnd is a line of each selectionFile. The directories to free that come before it are those in choice.unsent.
+const unsentEnd = "sync \"\"\n"
 
 func (c choice) text() (text []byte) {
 	line := func(word, dir string) { text = fmt.Appendf(text, "%s %q\n", word, dir) }
 	for _, dir := range c.unsent {
 		line(freeWord, dir)
 	}
-	text = append(text, formatLine...)
+	text = append(text, unsentEnd...)
 	for _, dir := range c.wanted.Marks() {
 		line(wantedWords[c.wanted.On(dir)], dir)
-		line(syncedWords[c.wanted.On(dir)], dir)
 	}
 	for _, dir := range c.freeing {
 		line(freeWord, dir)
@@ -57,60 +52,38 @@ func (c choice) text() (text []byte) {
 	return text
 }
 
-// parseChoice reads selectionFile. If an earlier release wrote it, synced is what that release did not ignore.
-func parseChoice(text []byte) (c choice, synced *ignore.Selection, _ error) {
-	wantedMarks, syncedMarks, current := make(map[string]bool), make(map[string]bool), false
+// parseChoice reads selectionFile.
+func parseChoice(text []byte) (c choice, _ error) {
+	marks, free := make(map[string]bool), &c.unsent
 	for line := range strings.Lines(string(text)) {
 		word, quoted, _ := strings.Cut(strings.TrimSpace(line), " ")
 		dir, err := strconv.Unquote(quoted)
 		switch valid := err == nil && (dir == "" || Allowed(dir) == nil); {
-		case line == formatLine:
-			current = true
+		case line == unsentEnd:
+			free = &c.freeing
 		case valid && (word == wantedWords[true] || word == wantedWords[false]):
-			wantedMarks[dir] = word == wantedWords[true]
-		case valid && (word == syncedWords[true] || word == syncedWords[false]):
-			syncedMarks[dir] = word == syncedWords[true]
-		case valid && word == freeWord && dir != "" && current:
-			c.freeing = append(c.freeing, dir)
+			marks[dir] = word == wantedWords[true]
 		case valid && word == freeWord && dir != "":
-			c.unsent = append(c.unsent, dir)
+			*free = append(*free, dir)
 		default:
-			return c, nil, fmt.Errorf("invalid line %.200q", line)
+			return choice{}, fmt.Errorf("invalid line %.200q", line)
 		}
 	}
-	if !current {
-		synced = new(ignore.NewSelection(syncedMarks))
-	}
-	return choice{ignore.NewSelection(wantedMarks), Outermost(c.freeing), Outermost(c.unsent)}, synced, nil
+	return choice{ignore.NewSelection(marks), Outermost(c.freeing), Outermost(c.unsent)}, nil
 }
 
 // loadChoice reads the choice from a state directory.
 func (s *Rules) loadChoice(state string) error {
 	s.choicePath = filepath.Join(state, selectionFile)
-	var synced *ignore.Selection
-	text, err := durable.ReadFile(s.choicePath)
+	text, err := s.migration.ReadFile(selectionFile)
 	if err == nil {
-		s.choice, synced, err = parseChoice(text)
+		s.choice, err = parseChoice(text)
 	}
 	if IgnoreMissing(err) != nil {
 		return fmt.Errorf("read the selected directories from %s: %w; remove that file to keep all directories", s.choicePath, err)
 	}
 	s.savedChoice = text
-	if synced != nil {
-		s.upgradeChoice(*synced)
-	}
 	return nil
-}
-
-// upgradeChoice goes on freeing what an earlier release had begun to free. It still synced some of that.
-func (s *Rules) upgradeChoice(synced ignore.Selection) {
-	c := &s.choice
-	for _, dir := range slices.Concat(s.onDisk(c.wanted, ""), c.wanted.Marks(), synced.Marks()) {
-		if c.wanted.LeavesOut(dir, true) && !synced.LeavesOut(dir, true) {
-			c.freeing = append(c.freeing, dir)
-		}
-	}
-	c.freeing = Outermost(append(c.freeing, c.unsent...))
 }
 
 // onDisk returns the outermost directories on the disk that sel leaves out, and that no rule ignores. The caller

@@ -21,6 +21,11 @@ func (l *stateList) load(parse func(line string) error) error {
 	if err != nil {
 		return IgnoreMissing(err)
 	}
+	return l.parseLines(text, parse)
+}
+
+// parseLines passes each line of the file's text to parse.
+func (l *stateList) parseLines(text []byte, parse func(line string) error) error {
 	for line := range strings.Lines(string(text)) {
 		if parse(line) != nil {
 			return fmt.Errorf("%s has the invalid line %.200q: remove that line", l.file, line)

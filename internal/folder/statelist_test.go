@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"resonate/internal/folder/migrate"
 )
 
 // FuzzStateLists checks that a line which can be read is written in a form that reads the same.
@@ -16,7 +18,7 @@ func FuzzStateLists(f *testing.F) {
 		lines() []string
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		paths, _ := openIgnoredPaths(nil, absent)
+		paths, _ := openIgnoredPaths(nil, &migrate.Plan{Node: migrate.Node{State: absent}})
 		binds, _ := openBindMounts(nil, absent)
 		for _, l := range []list{paths, binds} {
 			if l.parse(line) != nil {

@@ -25,6 +25,8 @@ type File struct {
 	Name string // the name for -config; "" if the file is in another directory
 	Path string
 
+	pending string // the text that the migration of the node will write to Path
+
 	inState bool // resonate has written it to a node's state directory
 	anyMode bool // other users may be able to write it
 }
@@ -77,6 +79,9 @@ func (f File) problemsError(problems []Problem) error {
 // read returns the text of the file. It refuses a file that another user can write, because the file controls what
 // happens to a folder.
 func (f File) read() (string, []Problem) {
+	if f.pending != "" {
+		return f.pending, nil
+	}
 	wrong := func(format string, args ...any) []Problem {
 		return []Problem{{file: f.Path, Cause: fmt.Sprintf(format, args...)}}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"resonate/internal/daemon/service"
 	"resonate/internal/folder"
+	"resonate/internal/folder/migrate"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/pkg/fs/durable"
@@ -22,7 +23,6 @@ import (
 const (
 	daemonFlags = "settings.toml" // the settings of the last daemon
 	passFlags   = "passes.toml"   // exists while passes and logins use the folder; has the rules of the last pass
-	oldFlags    = "flags.toml"    // from release f2447ab, in which a pass overwrote the daemon's flags
 )
 
 // rules are the keys that say what is done to a folder's files.
@@ -62,16 +62,16 @@ func (f File) settings(home string) *Settings {
 
 // lastDaemon returns the file with the settings of the last daemon of the folder top, and whether there is one.
 func (h Homes) lastDaemon(top string) (File, bool) {
-	for _, name := range []string{daemonFlags, oldFlags} {
-		if f, ok := h.stateFile(top, name); ok {
-			return f, true
-		}
+	f, ok := h.stateFile(top, daemonFlags)
+	if !ok && f.Path != "" {
+		text, _ := migrate.Settings(filepath.Dir(f.Path)) // opening the folder reports the error
+		f.pending, ok = string(text), len(text) > 0
 	}
-	return File{}, false
+	if !ok {
+		return File{}, false
+	}
+	return f, true
 }
-
-// MayBeOfAPass reports whether a record is from a release in which passes stored their flags, too.
-func (f File) MayBeOfAPass() bool { return f.inState && filepath.Base(f.Path) == oldFlags }
 
 // stateFile returns a file in the state of the folder top, and whether it exists.
 func (h Homes) stateFile(top, name string) (File, bool) {
@@ -173,12 +173,10 @@ func (s *Settings) RecordDaemon(state string) error {
 	err := s.store(filepath.Join(state, daemonFlags), func(key string) bool {
 		return key != "exclude" && (key != "relay" || s.RelayInFile()) // the node remembers these, and the user may remove them
 	})
-	for _, name := range []string{passFlags, oldFlags} {
-		if err == nil {
-			err = folder.IgnoreMissing(os.Remove(filepath.Join(state, name)))
-		}
+	if err != nil {
+		return err
 	}
-	return err
+	return folder.IgnoreMissing(os.Remove(filepath.Join(state, passFlags)))
 }
 
 // RecordPass notes that a pass has used the folder, and with which flags. Later passes do not read that. It is for
@@ -205,6 +203,9 @@ func (f File) CarryOver(state string) error {
 		return nil
 	}
 	text, err := os.ReadFile(f.Path)
+	if f.pending != "" {
+		text, err = []byte(f.pending), nil
+	}
 	if err != nil {
 		return err
 	}

@@ -122,7 +122,7 @@ func (f *Folder) resolve(from source) (s *config.Settings, record config.File, e
 		record = config.File{}
 	}
 	if record.Path != "" {
-		takes := func(key string) bool { return f.takes(record, key) || slices.Contains(from.follow, key) }
+		takes := func(key string) bool { return f.takes(key) || slices.Contains(from.follow, key) }
 		if err := s.Inherit(record, home, takes); err != nil {
 			return nil, record, err
 		}
@@ -146,11 +146,9 @@ func (f *Folder) resolve(from source) (s *config.Settings, record config.File, e
 }
 
 // takes reports whether the role takes a key from a record.
-func (f *Folder) takes(record config.File, key string) bool {
+func (f *Folder) takes(key string) bool {
 	switch {
-	case record.MayBeOfAPass() && key == "mode" && (f.role == Pass || f.role == Command):
-		return false // the -mode of one pass must not apply to the next
-	case record.MayBeOfAPass(), f.role == Daemon:
+	case f.role == Daemon:
 		return config.IsRule(key)
 	case f.role.temporary():
 		return key != "log-level" && key != "log-json" // it logs to a person or to cron

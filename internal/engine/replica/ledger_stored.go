@@ -23,7 +23,7 @@ func (ld *ledger) loadPath(path string, from index.Record) {
 			ld.bases.NoteDeleted(path)
 		}
 	}
-	ld.paths.setHeldBefore(path, hold.Stored(from, ld.index.Meta))
+	ld.paths.setHeldBefore(path, hold.Stored(from))
 	if from.Suspect && from.Unwanted.IsZero() && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {
 		ld.reread.AfterSync(path)
 	}

@@ -94,7 +94,7 @@ func (r *Replica) load() error {
 // openIndex opens the index and loads the records. It repairs a damaged index: the scan and the peers supply what is
 // lost. If nothing of it can be read, it sets the index aside.
 func (r *Replica) openIndex() (err error) {
-	path := filepath.Join(r.folder.State, "index.db")
+	path := r.folder.IndexPath()
 	for range 2 {
 		if r.index, err = index.Open(path); err == nil {
 			err = r.loadRecords()
@@ -135,8 +135,11 @@ func (r *Replica) loadRecords() error {
 	return r.readIndex()
 }
 
-// readIndex loads the records, and marks those that differ from their entries.
+// readIndex migrates the state, loads the records, and marks those that differ from their entries.
 func (r *Replica) readIndex() error {
+	if err := r.folder.Migrate(r.index); err != nil {
+		return err
+	}
 	return r.index.Load(func(path string, rec index.Record) error {
 		r.loadPath(path, rec)
 		r.git.Note(path)

@@ -151,7 +151,7 @@ func Open(o Options) (*Replica, error) {
 	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
 		r.selection.Load(), r.newcomer.Load(o.yieldsOnJoin()))
 	if err == nil { // these need the tree
-		err = errors.Join(r.splits.Load(), r.notes.ImportLogs(p.State, r.index), r.upgradeRules())
+		err = errors.Join(r.splits.Load(), r.upgradeRules())
 	}
 	if err != nil {
 		r.Close()

@@ -64,7 +64,14 @@ func (x *Index) Commit(changes []Change, meta *Meta) error {
 	}
 	x.writing.Lock()
 	defer x.writing.Unlock()
-	return x.commit(changes, meta)
+	return x.commit(changes, meta, format)
+}
+
+// CommitAsCurrent is Commit, and also raises the format to the one that earlier releases refuse.
+func (x *Index) CommitAsCurrent(changes []Change, meta Meta) error {
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	return x.commit(changes, &meta, currentFormat)
 }
 
 // Reserve raises Meta.Reserved, the upper limit for issued stamps. It also sets Node and clears Clean, but changes
@@ -74,18 +81,18 @@ func (x *Index) Reserve(node merkle.NodeID, mark merkle.Stamp) error {
 	defer x.writing.Unlock()
 	m := x.Meta() // the committed meta: a newer Seen must be committed together with its records
 	m.Node, m.Clean, m.Reserved = node, false, mark
-	return x.commit(nil, &m)
+	return x.commit(nil, &m, format)
 }
 
-// commit is Commit, with writing held.
-func (x *Index) commit(changes []Change, meta *Meta) error {
+// commit is Commit, with writing held. With meta, it raises the format to leastFormat.
+func (x *Index) commit(changes []Change, meta *Meta, leastFormat uint32) error {
 	kept := x.Meta()
 	if meta != nil {
 		kept = *meta
 		if !kept.Clean {
 			kept.Reserved = max(kept.Reserved, x.Meta().Reserved)
 		}
-		kept.Format = max(format, x.Meta().Format)
+		kept.Format = max(leastFormat, x.Meta().Format)
 		kept.Members = slices.Clone(kept.Members)
 		if _, err := decodeMeta(appendMeta(nil, kept)); err != nil {
 			return fmt.Errorf("commit meta to index %s: %w", x.path, err)

@@ -228,7 +228,7 @@ func TestNoIndex(t *testing.T) {
 func TestNewerFormat(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "index")
 	x := open(t, path)
-	newer := seal(metaKey, appendMeta(unsealed(0), Meta{Format: furtherFormat + 1}))
+	newer := seal(metaKey, appendMeta(unsealed(0), Meta{Format: currentFormat + 1}))
 	err := x.db.Update(func(tx *bbolt.Tx) error { return attach(tx).state.Put(metaKey, newer) })
 	if err := errors.Join(err, x.Close()); err != nil {
 		t.Fatal(err)

@@ -59,9 +59,10 @@ var (
 
 // Versions of the layout. An index with a higher version is refused.
 const (
-	format        = 1 // until the first bundle is stored, so that earlier releases can open the index
+	format        = 1 // of a new index, until the first bundle is stored
 	bundleFormat  = 2
-	furtherFormat = 3 // since a directory has had a second bundle
+	furtherFormat = 3 // since a directory has had a second bundle; a portable disk stays at or below it
+	currentFormat = 4 // the layout of 3, and the node's state has no old forms: see package migrate
 )
 
 // lockWait is how long Open waits for a process that may be about to exit.

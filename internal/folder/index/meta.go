@@ -39,6 +39,9 @@ type Meta struct {
 	Crash   *Crash // nil if no peer can have a version that this node made and lost
 }
 
+// IsCurrent reports whether the index has the format that earlier releases refuse.
+func (m Meta) IsCurrent() bool { return m.Format == currentFormat }
+
 // A Crash describes the last time that the machine went down without warning.
 type Crash struct {
 	Committed int64        // the time of the last commit before it, in nanoseconds since 1970
@@ -114,8 +117,8 @@ func checkFormat(b []byte) error {
 		return err
 	case found == 0 || found > math.MaxUint32:
 		return fmt.Errorf("format %d: %w", found, merkle.ErrFormat)
-	case found > furtherFormat:
-		return fmt.Errorf("%w (format %d, this version supports %d)", ErrNewer, found, furtherFormat)
+	case found > currentFormat:
+		return fmt.Errorf("%w (format %d, this version supports %d)", ErrNewer, found, currentFormat)
 	}
 	return nil
 }
@@ -134,15 +137,12 @@ type Mismatch struct {
 // A MismatchKind says what was restored. The values are part of the format.
 type MismatchKind uint8
 
-// The kinds of mismatches. Zero is none.
+// The kinds of mismatches. Zero is none. Package migrate drops 2, 6 and 7, which must not be used again.
 const (
-	OldFolder   MismatchKind = iota + 1 // the folder, with resonate's own files in it
-	OldFiles                            // a guess of earlier releases, which is dropped: only the user's files
-	OldState                            // the index
-	NewDisk                             // apparently nothing: the folder is an up-to-date copy
-	Together                            // the folder and the index, from one backup
-	Overwritten                         // likewise a guess: the user's files, by writing into them
-	Recreated                           // likewise a guess: the user's files, by a tool that makes new ones
+	OldFolder MismatchKind = 1 // the folder, with resonate's own files in it
+	OldState  MismatchKind = 3 // the index
+	NewDisk   MismatchKind = 4 // apparently nothing: the folder is an up-to-date copy
+	Together  MismatchKind = 5 // the folder and the index, from one backup
 )
 
 // Undated is Mismatch.Restored for a copy that has not kept the mtimes of its files.

@@ -43,7 +43,7 @@ type Record struct {
 	Before []*merkle.Entry
 	// Unwanted identifies, in a suspect record, what Entry is to replace. Zero: a file of the size and mtime in Disk.
 	Unwanted    merkle.Hash
-	Hold        Hold // why the local change is held. Earlier releases store only Held and Suspect
+	Hold        Hold // why the local change is held
 	Placeholder bool // a user made this directory while the synced one was not downloaded
 }
 

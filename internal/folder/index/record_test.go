@@ -195,8 +195,8 @@ func TestMalformed(t *testing.T) {
 		{"record with too many earlier versions", record, bytes.Repeat(wire.AppendBytes(nil, recordBefore, entry(merkle.File, 1).Append(nil)), MaxBefore+1), merkle.ErrFormat},
 		{"record with an unknown field", record, bytesField(99, "x"), nil},
 		{"meta without format", meta, nil, merkle.ErrFormat},
-		{"meta of a newer format", meta, uintField(metaFormat, furtherFormat+1), ErrNewer},
-		{"meta of a newer format, other fields", meta, append(uintField(metaFormat, furtherFormat+1), bytesField(metaClean, "x")...), ErrNewer},
+		{"meta of a newer format", meta, uintField(metaFormat, currentFormat+1), ErrNewer},
+		{"meta of a newer format, other fields", meta, append(uintField(metaFormat, currentFormat+1), bytesField(metaClean, "x")...), ErrNewer},
 		{"meta with a short node ID", meta, append(uintField(metaFormat, 1), bytesField(metaNode, "x")...), merkle.ErrFormat},
 		{"meta with an empty member", meta, append(uintField(metaFormat, 1), 0x42, 0), merkle.ErrFormat},
 		{"meta with an unknown field", meta, append(uintField(metaFormat, 1), bytesField(60, "x")...), nil},
@@ -271,7 +271,7 @@ func FuzzDecodeRecord(f *testing.F) {
 func FuzzDecodeMeta(f *testing.F) {
 	f.Add(appendMeta(nil, fullMeta()))
 	f.Add(appendMeta(nil, Meta{Format: format}))
-	f.Add(appendMeta(nil, Meta{Format: furtherFormat + 1}))
+	f.Add(appendMeta(nil, Meta{Format: currentFormat + 1}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := decodeMeta(b)
 		if err != nil {

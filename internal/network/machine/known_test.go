@@ -180,25 +180,6 @@ func TestOfferLinksUntilThereIsAClaim(t *testing.T) {
 	}
 }
 
-func TestOriginsAreImported(t *testing.T) {
-	h := named(t, "here")
-	for _, folder := range []string{"a", "b", "c"} {
-		h.learn(folder, plain("l:"+folder), plain("s:"+folder))
-	}
-	state := t.TempDir()
-	text := ""
-	for _, pair := range [][2]string{{"l:c", "gone"}, {"gone", "l:b"}, {"l:b", "l:a"}, {"s:a", "s:b"}, {"s:b", "s:a"}} {
-		text += tag(node(pair[0])) + " " + tag(node(pair[1])) + "\n"
-	}
-	if err := os.WriteFile(filepath.Join(state, "origins"), []byte(text+"damaged\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	k := h.update(func(k *Known) { k.importOrigins(readOrigins(map[string]string{"/a": state})) })
-	if got := k.Shares(k.Of(node("l:a"))); len(got) != 3 || k.Of(node("s:c")) == k.Of(node("s:a")) {
-		t.Errorf("got %s", k.encode())
-	}
-}
-
 func TestMatch(t *testing.T) {
 	k := named(t, "here").learn("a", on("laptop", "l:a"), on("laptop 2", "laptop"), on("server", "host:a"), plain("old:a"), plain("old:b"))
 	for wanted, want := range map[string]string{

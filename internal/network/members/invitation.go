@@ -131,8 +131,7 @@ func (i *Invitation) Open(now time.Time) (until time.Time) {
 	return until
 }
 
-// Encode returns the hash of the last code's secret and its expiry, for Restore. A guest's code has one more byte, so
-// that an earlier release ignores it, instead of admitting a member.
+// Encode returns the hash of the last code's secret and its expiry, for Restore. A guest's code has one more byte.
 func (i *Invitation) Encode() []byte {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -1,31 +1,23 @@
 package offers
 
 import (
-	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
+	"time"
 )
 
-// FuzzStoredOffer checks that an offer keeps its kind in the file, and that an earlier release finds another node in a
-// read-only one.
-func FuzzStoredOffer(f *testing.F) {
-	f.Add([]byte(`{"node":"abc","read_only":true}`))
-	f.Add([]byte(`{"node":"abc/read-only"}`))
-	f.Add([]byte(`{"read_only":true}`))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		var o, again Offer
-		var earlier struct{ Node string }
-		if json.Unmarshal(data, &o) != nil {
-			return
-		}
-		data, err := json.Marshal(o)
-		if err != nil {
-			return // a time that has no form
-		}
-		if err := json.Unmarshal(data, &again); err != nil || again.Node != o.Node && !o.Received() || again.ReadOnly != o.ReadOnly {
-			t.Errorf("got %+v, %v; want %+v", again, err, o)
-		}
-		if err := json.Unmarshal(data, &earlier); err != nil || o.ReadOnly && !o.Received() && earlier.Node == o.Node {
-			t.Errorf("an earlier release reads the node %q, %v", earlier.Node, err)
-		}
-	})
+func TestReadOnlyOfferOfR7IsRead(t *testing.T) {
+	s := Store{Dir: t.TempDir()}
+	text := fmt.Sprintf(`[{"carrier":"abc","node":"abc/read-only","read_only":true,"until":%q}]`, time.Now().Add(time.Hour).Format(time.RFC3339))
+	if err := os.Mkdir(filepath.Join(s.Dir, "abc"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(s.path(), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := s.Load(); err != nil || len(got) != 1 || got[0].Node != "abc" || !got[0].ReadOnly {
+		t.Errorf("got %+v, %v; want a read-only offer of the node abc", got, err)
+	}
 }

@@ -69,30 +69,6 @@ type Offer struct {
 	Members []string `json:"members,omitempty"` // of the offered folder, when the offer was made
 }
 
-// readOnlyMark follows the Node of a read-only offer in the file. An earlier release ignores ReadOnly, and would admit
-// a member. It does not take such an offer for its own.
-const readOnlyMark = "/read-only"
-
-// storedOffer is an Offer without its methods.
-type storedOffer Offer
-
-// MarshalJSON implements json.Marshaler.
-func (o Offer) MarshalJSON() ([]byte, error) {
-	if o.ReadOnly && !o.Received() {
-		o.Node += readOnlyMark
-	}
-	return json.Marshal(storedOffer(o))
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (o *Offer) UnmarshalJSON(data []byte) error {
-	err := json.Unmarshal(data, (*storedOffer)(o))
-	if node, marked := strings.CutSuffix(o.Node, readOnlyMark); marked {
-		o.Node, o.ReadOnly = node, true
-	}
-	return err
-}
-
 // Received reports whether the offer was made by the peer.
 func (o Offer) Received() bool { return o.Node == "" }
 
@@ -135,6 +111,11 @@ func (s Store) Load() ([]Offer, error) {
 	}
 	if err := json.Unmarshal(data, &all); err != nil {
 		return nil, fmt.Errorf("read the offers: %s is damaged; remove it: %w", s.path(), err)
+	}
+	// R7 appends this to the node of a read-only offer. The file belongs to no single node, so no migration converts
+	// it.
+	for i := range all {
+		all[i].Node = strings.TrimSuffix(all[i].Node, "/read-only")
 	}
 	return slices.DeleteFunc(all, func(o Offer) bool {
 		return time.Now().After(o.Until) || !s.Has(o.Carrier) || !o.Received() && !s.Has(o.Node)

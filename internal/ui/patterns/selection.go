@@ -13,7 +13,7 @@ import (
 
 // Selection implements control.Selector. It lists no directories: only a daemon knows them.
 func (s Stopped) Selection(context.Context, string) (sel control.Selection, err error) {
-	_, err = s.visit(func(rules *folder.Rules) (int, error) {
+	_, err = s.read(func(rules *folder.Rules) (int, error) {
 		sel = rules.DescribeSelection()
 		for _, dir := range rules.Remaining() {
 			sel.Remaining = append(sel.Remaining, control.RemainingDir{Path: dir, Cause: "the folder's daemon is not running"})

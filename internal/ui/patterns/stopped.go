@@ -33,7 +33,7 @@ func Check(pattern string) error {
 // Ignored implements List.
 func (s Stopped) Ignored(context.Context) ([]control.Pattern, error) {
 	list := []control.Pattern{}
-	_, err := s.visit(func(rules *folder.Rules) (int, error) {
+	_, err := s.read(func(rules *folder.Rules) (int, error) {
 		for _, p := range rules.OwnPatterns() {
 			list = append(list, control.Pattern{Pattern: p})
 		}
@@ -93,8 +93,7 @@ func (s Stopped) claim(do func(*folder.Rules) (int, error)) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer fo.Close()
-	return do(fo.Rules)
+	return changeRules(fo, do)
 }
 
 // Unignore implements List.
@@ -102,7 +101,26 @@ func (s Stopped) Unignore(_ context.Context, patterns []string) (int, error) {
 	return s.visit(func(rules *folder.Rules) (int, error) { return rules.RemoveOwn(patterns) })
 }
 
+// visit opens a folder that has a node, and calls do.
 func (s Stopped) visit(do func(*folder.Rules) (int, error)) (int, error) {
+	fo, err := folder.Visit(folder.Options(s))
+	if err != nil {
+		return 0, err
+	}
+	return changeRules(fo, do)
+}
+
+// changeRules calls do, which may change the rules, and closes the folder.
+func changeRules(fo *folder.Folder, do func(*folder.Rules) (int, error)) (int, error) {
+	defer fo.Close()
+	if err := fo.MigrateRules(); err != nil {
+		return 0, err
+	}
+	return do(fo.Rules)
+}
+
+// read is visit for a function that changes nothing.
+func (s Stopped) read(do func(*folder.Rules) (int, error)) (int, error) {
 	fo, err := folder.Visit(folder.Options(s))
 	if err != nil {
 		return 0, err

@@ -47,7 +47,7 @@ func RunAlone(ctx context.Context, q Request) (err error) {
 // openAlone reads the index and the log of swaps. readable reports whether there is anything to compare the folder
 // with.
 func (c *checker) openAlone() (readable bool, err error) {
-	name := filepath.Join(c.Folder.State, "index.db")
+	name := c.Folder.IndexPath()
 	open := index.OpenReadOnly
 	if _, err := os.Stat(name); err == nil && c.Options.Repair {
 		open = index.Open

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +32,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
+	"resonate/internal/folder/migrate"
 	"resonate/internal/folder/samefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -120,7 +120,7 @@ func (s *Scan) use(meta index.Meta) {
 
 // Load adds the stored form of a path.
 func (s *Scan) Load(path string, rec index.Record) {
-	if h := hold.Stored(rec, func() index.Meta { return s.meta }); h.Reason != 0 {
+	if h := hold.Stored(rec); h.Reason != 0 {
 		s.held[path] = h
 	}
 	s.catalog.Load(path, rec)
@@ -148,7 +148,7 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 	if s.Folder.NewNode {
 		return nil
 	}
-	x, err := index.OpenReadOnly(filepath.Join(s.Folder.State, "index.db"))
+	x, err := index.OpenReadOnly(s.Folder.IndexPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -156,11 +156,10 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 		return err
 	}
 	defer x.Close()
-	s.meta = x.Meta()
-	if err := x.Load(func(path string, rec index.Record) error { s.Load(path, rec); return ctx.Err() }); err != nil {
+	meta, err := migrate.Load(x, func(path string, rec index.Record) error { s.Load(path, rec); return ctx.Err() })
+	if err != nil {
 		return err
 	}
-	meta := x.Meta()
 	s.use(meta)
 	unclean := lineage.Unclean(meta, boot)
 	if unclean && s.Folder.Marker.Folder.Shared {

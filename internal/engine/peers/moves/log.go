@@ -1,15 +1,9 @@
 package moves
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -94,43 +88,4 @@ func (k *Keeper) FormerNames(path string) []string {
 		}
 	}
 	return names
-}
-
-// ImportLogs turns the logs of renames that earlier releases have left in a state directory into notes. Call it before
-// the loop runs. A log is removed when its notes are in the index.
-func (k *Keeper) ImportLogs(state string, x *index.Index) error {
-	var stamp merkle.Stamp
-	var from, to string
-	for _, log := range []struct {
-		name, format string
-		fields       []any
-		kind         reconcile.NoteKind
-	}{
-		{"renamed-unlocked", "%d %q %q\n", []any{&stamp, &from, &to}, reconcile.InParts},
-		{"renamed", "%q %q\n", []any{&from, &to}, reconcile.FormerName},
-	} {
-		file := filepath.Join(state, log.name)
-		if _, err := os.Lstat(file); folder.Absent(err) {
-			continue
-		}
-		var failed error
-		err := folder.ReadPathList(file, log.format, func() { failed = cmp.Or(failed, k.Record(log.kind, from, to)) }, log.fields...)
-		if err = errors.Join(err, failed, k.commitOwn(x)); err == nil {
-			err = os.Remove(file)
-		}
-		if err != nil {
-			return fmt.Errorf("import the renames in %s: %w", file, err)
-		}
-	}
-	return nil
-}
-
-func (k *Keeper) commitOwn(x *index.Index) error {
-	var changes []index.Change
-	for _, n := range k.Own() {
-		if n.Kind != reconcile.Whole { // a recovered move is committed with its entries
-			changes = append(changes, index.Change{Path: n.Path, Record: &index.Record{Entry: n.Entry}})
-		}
-	}
-	return x.Commit(changes, nil)
 }

@@ -49,12 +49,7 @@ const oldFolderWarning = "the folder is older than its state: was it restored fr
 
 // New returns a Guard that continues what the last run, which saved meta, had not finished.
 func New(c Config, meta index.Meta) *Guard {
-	g := &Guard{Config: c, Mismatch: meta.Mismatch, synced: meta.Synced}
-	switch g.Mismatch.Kind {
-	case index.OldFiles, index.Overwritten, index.Recreated: // an earlier release has guessed; what it held stays held
-		g.End()
-	}
-	return g
+	return &Guard{Config: c, Mismatch: meta.Mismatch, synced: meta.Synced}
 }
 
 // Detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.

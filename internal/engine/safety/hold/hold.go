@@ -97,22 +97,19 @@ func (h Hold) Fact() reconcile.Held {
 	return reconcile.HeldForApproval
 }
 
-// Store puts the hold into a record, with the flag that earlier releases read.
+// Store puts the hold into a record. It also sets Held, for readers that do not know the reasons.
 func (h Hold) Store(rec *index.Record) {
 	rec.Hold = index.Hold(h)
 	rec.Held = h.Is(OldCopy) || h.Is(Burst) && !h.Reverting
 }
 
-// Stored returns the hold of a record. Earlier releases stored no reason, which then follows from the mismatch.
-func Stored(rec index.Record, meta func() index.Meta) Hold {
+// Stored returns the hold of a record. One whose reason is unknown needs approval, like a burst.
+func Stored(rec index.Record) Hold {
 	if _, known := rules[rec.Hold.Reason]; known {
 		return Hold(rec.Hold)
 	}
-	if !rec.Held {
-		return Hold{}
+	if rec.Held {
+		return Hold{Reason: index.HeldBurst}
 	}
-	if meta().Mismatch.Kind != 0 {
-		return Hold{Reason: index.HeldOldCopy, Reverting: rec.Suspect}
-	}
-	return Hold{Reason: index.HeldBurst}
+	return Hold{}
 }
