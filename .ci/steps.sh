@@ -170,17 +170,16 @@ fixed_seeds() {
 	return "$code"
 }
 
-# build_release RELEASE: builds a release's program and its tests of cmd/resonate in $work/RELEASE, unless they are there.
+# build_release builds the newest release's program and its tests of cmd/resonate in $work/release, unless they are there.
 build_release() {
-	local old=$work/$1
+	local old=$work/release
 	[ ! -x "$old/resonate.test" ] || return 0
-	mkdir -p "$old" && git archive "$1" | tar -x -C "$old" &&
+	mkdir -p "$old" && git archive "$(cat .ci/release)" | tar -x -C "$old" &&
 		go build -C "$old" -ldflags=-w -o resonate ./cmd/resonate &&
 		go test -C "$old" -vet=off -ldflags=-w -c -o resonate.test ./cmd/resonate
 }
 
-# with_release RELEASE PATTERN [FLAG...]: runs tests of cmd/resonate in which some nodes are a release.
+# with_release PATTERN: runs tests of cmd/resonate in which some nodes are the newest release.
 with_release() {
-	build_release "$1" &&
-		at e2e measure go test -vet=off ./cmd/resonate -run "^($2)\$" -parallel 4 -old-release "$work/$1/resonate" "${@:3}"
+	build_release && at e2e measure go test -vet=off ./cmd/resonate -run "^($1)\$" -parallel 4 -old-release "$work/release/resonate"
 }

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Machines behind symmetric NAT pair through a relay, and stay on it until they have a direct way. Run it as root on Linux:
 #   RESONATE=$(which resonate) testdata/relay-symmetric.sh
-# With RESONATE_OLD, the third member is that release, which may know no relay.
 source "$(dirname "${BASH_SOURCE[0]}")/nat.sh"
 
 hosts_up server router1 router2 router3 desktop laptop third
@@ -22,20 +21,8 @@ down laptop TERM
 in_background laptop laptop.log resonate -dir shared # it remembers the relay
 syncs desktop laptop
 
-if [ -n "${RESONATE_OLD:-}" ]; then # at a public address, where the others dial it
-	mkdir "$hosts/third/shared"
-	in_background third third.log "$RESONATE_OLD" -dir shared -listen ::
-	until_true 60 "third runs" on third "$RESONATE_OLD" status -dir shared
-	on third "$RESONATE_OLD" peers id -dir shared | tee "$hosts/third.pub"
-	on desktop resonate peers id -dir shared >"$hosts/desktop.pub"
-	on third "$RESONATE_OLD" peers trust -dir shared "$hosts/desktop.pub"
-	on desktop resonate peers trust -dir shared "$hosts/third.pub"
-	down desktop TERM
-	in_background desktop desktop.log resonate -dir shared -peer third:7373
-else
-	behind router3 third --random-fully
-	in_background third third.log bash -c "$(on laptop resonate invite -dir shared | sed -n 's/^ *resonate join/exec &/p')"
-fi
+behind router3 third --random-fully
+in_background third third.log bash -c "$(on laptop resonate invite -dir shared | sed -n 's/^ *resonate join/exec &/p')"
 has_two() { [ "$(shows "$1" "connected for" | wc -l)" = 2 ]; }
 for name in third desktop laptop; do until_true 60 "$name is connected to both others" has_two "$name"; done
 syncs third desktop

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # A release sets up ten folders on two machines, with units of their own, and leaves an offer open. The machines are
-# upgraded one at a time, and their units move into the host. No folder may have to be paired again. TestUpgrade runs it.
-# It needs root, and systemd:
+# upgraded one at a time, and their units move into the host. No folder may have to be paired again.
+# TestUpgradeInFull runs it. It needs root, and systemd:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-host.sh
-"${OLD:?name the released program}" help offers >/dev/null 2>&1 || exit 0 # it is for releases that have offers
+: "${OLD:?name the released program}"
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 source "$here/hosts.sh"
 hosts_up desktop laptop
@@ -65,7 +65,7 @@ for upgraded in laptop desktop; do
 	install "$RESONATE" "$hosts/$upgraded/bin/new"
 	mv "$hosts/$upgraded"/bin/{new,resonate}
 	if [ "$upgraded" = laptop ]; then # the desktop moves its units while these still run the release
-		processes=$(field "$upgraded" pid | sort -u | wc -l) # fewer than ten if the release has a host
+		processes=$(field "$upgraded" pid | sort -u | wc -l)
 		as "$upgraded" systemctl --user restart 'resonate*.service'
 		[ "$(field "$upgraded" pid | sort -u | wc -l)" = "$processes" ] # an upgrade moves nothing
 		exchange "units-$upgraded"

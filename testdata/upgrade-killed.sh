@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Kills a release while it applies a peer's changes, and has this program recover the folder from the release's log of
-# intents. TestUpgrade runs it for each release. It needs root, for a network namespace:
+# intents. TestUpgradeInFull runs it. It needs root, for a network namespace:
 #   OLD_TEST=/tmp/released.test RESONATE=$(which resonate) testdata/upgrade-killed.sh
 # OLD_TEST is the release's `go test -c ./cmd/resonate`, which dies at a label on request. With LOGS=DIR, the script also
 # saves the logs of its last round, as in internal/engine/state/intent/testdata.

@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Upgrades two machines from a release that has offers, one at a time. Offers that it left open must still be accepted,
-# and old and new nodes must offer to each other. TestUpgrade runs it for each release. It needs root:
+# Upgrades two machines from the newest release, one at a time. Offers that it left open must still be accepted, and old
+# and new nodes must offer to each other. TestUpgradeInFull runs it. It needs root:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-offers.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up desktop laptop
 ln -s "${OLD:?name the released program}" "$hosts/bin/released"
-on desktop released help offer >/dev/null 2>&1 || exit 0
 
 create() { mkdir "$hosts/$1/$2" && echo "$2" >"$hosts/$1/$2/file"; }
 run_old() {

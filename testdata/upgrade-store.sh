@@ -1,27 +1,30 @@
 #!/usr/bin/env bash
-# A node of a release syncs, through a current one, with a machine that is only in the store. TestUpgrade runs it for each
-# release. It needs root:
+# A machine with the release and one with the current program sync only through a store, which either of them has made.
+# TestUpgrade runs it. It needs root:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade-store.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
-hosts_up desktop laptop office
+hosts_up desktop laptop
 ln -s "${OLD:?name the released program}" "$hosts/bin/released"
+declare -A program=([desktop]=resonate [laptop]=released)
+cut_off laptop
 
-mkdir "$hosts/desktop/shared"
-echo desktop >"$hosts/desktop/shared/from-desktop"
-in_background desktop desktop.log resonate invite -dir shared
-until_true 60 "the current node invites" grep 'resonate join' "$hosts/desktop.log"
-in_background laptop laptop.log released $(grep -om1 'join [^ ]* [^ ]*' "$hosts/desktop.log") -dir shared
-until_true 60 "the release has joined" same desktop laptop
+run() { on "$1" "${program[$1]}" "${@:2}"; }
 
-on desktop resonate store create "$hosts/store" -dir shared -yes >"$hosts/phrase"
-on office sh -c 'resonate store join "$0" -dir shared <"$1"' "$hosts/store" "$hosts/phrase"
-echo office >"$hosts/office/shared/from-office"
-echo laptop >"$hosts/laptop/shared/from-laptop"
-rm "$hosts/laptop/shared/from-desktop"
-
-exchange() {
-	on desktop resonate wait -dir shared # it refuses the office until it has read the store
-	on office resonate sync shared && on desktop resonate wait -dir shared && same desktop laptop && same desktop office &&
-		[ "$(ls "$hosts/office/shared" | xargs)" = "from-laptop from-office" ]
+# share FIRST SECOND: the first machine makes a store, and the second joins it. Both then change the folder.
+share() {
+	local name=from-$1 store=$hosts/store-of-$1 host
+	mkdir "$hosts/$1/$name"
+	echo first | tee "$hosts/$1/$name"/{edited,deleted} >/dev/null
+	run "$1" store create "$store" -dir "$name" -yes >"$hosts/phrase"
+	run "$1" sync "$name"
+	run "$2" store join "$store" -dir "$name" <"$hosts/phrase"
+	run "$2" sync "$name"
+	rm "$hosts/$2/$name/deleted"
+	echo new >"$hosts/$2/$name/new"
+	echo second >"$hosts/$1/$name/edited"
+	for host in "$2" "$1" "$2"; do run "$host" sync "$name"; done
+	diff -r -x .resonate "$hosts"/{desktop,laptop}/"$name"
+	[ "$(cd "$hosts/$1/$name" && grep . -- * | xargs)" = "edited:second new:new" ]
 }
-until_true 60 "the release and the office have each other's changes" exchange
+share desktop laptop
+share laptop desktop

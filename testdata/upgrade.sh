@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Upgrades two machines from a release, one at a time. What the release stored must open whole, and old and new nodes
-# must share files and locks. TestUpgrade runs it for each release. It needs root, for network namespaces:
+# Upgrades two machines from the newest release, one at a time. Old and new nodes must share files and locks, and the
+# release must refuse a migrated node. TestUpgrade runs it. It needs root, for network namespaces:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up desktop laptop
@@ -38,32 +38,33 @@ done
 on laptop resonate history -dir shared -local letter | grep ' letter$'
 on laptop resonate conflicts -dir shared | grep -x 'no conflicts'
 
-# The rest is for a release that has passes, and records the flags of its daemons.
-on laptop released help sync >/dev/null 2>&1 || exit 0
 down laptop TERM
 down desktop TERM
-mkdir "$hosts"/{desktop,laptop}/passed
-echo one >"$hosts/laptop/passed/one"
+
+# The release refuses the migrated state, and changes neither that nor the files.
+stored() { (cd "$hosts/laptop" && find shared .local/state/resonate/"$(sed -n 's/^node //p' shared/.resonate/marker)" -type f -exec sha256sum {} + | sort); }
+before=$(stored)
+for command in '-dir shared' 'sync shared' 'sync shared -dry-run -peer ./elsewhere' 'check -dir shared -repair'; do
+	if on laptop timeout 30 released $command >"$hosts/refusal" 2>&1; then echo "the release has run: $command" >&2 && exit 1; fi
+	grep 'written by a newer resonate' "$hosts/refusal" || { cat "$hosts/refusal" >&2 && exit 1; }
+done
+diff <(echo "$before") <(stored)
+on laptop resonate check -dir shared -read
+
 sshd_up "$hosts/bin:$PATH"
 
-# pass NEAR FAR NAME makes a dry run and a pass between two programs, for a new file.
+# pass FOLDER LOCAL REMOTE NAME makes a dry run and a pass between two programs, for a new file.
 pass() {
-	local sync=(on laptop ./resonate sync passed -peer "root@desktop.local:$hosts/desktop/passed")
-	ln -sf "$1" "$hosts/laptop/resonate"
-	ln -sf "$2" "$hosts/bin/resonate"
-	echo new >"$hosts/desktop/passed/$3"
-	"${sync[@]}" -dry-run | grep "^receive  *$3\$"
+	local sync=(on laptop ./resonate sync "$1" -peer "root@desktop.local:$hosts/desktop/$1")
+	mkdir -p "$hosts"/{desktop,laptop}/"$1"
+	ln -sf "$2" "$hosts/laptop/resonate"
+	ln -sf "$3" "$hosts/bin/resonate"
+	echo new | tee "$hosts/desktop/$1/$4" >"$hosts/laptop/$1/$4-from-laptop"
+	"${sync[@]}" -dry-run | grep "^receive  *$4\$"
 	"${sync[@]}"
-	diff -r -x .resonate "$hosts"/{desktop,laptop}/passed
+	diff -r -x .resonate "$hosts"/{desktop,laptop}/"$1"
 }
-pass "$OLD" "$OLD" first
-pass "$RESONATE" "$OLD" second
-pass "$OLD" "$RESONATE" third
-
-mkdir "$hosts/laptop/backup"
-in_background laptop laptop.log released -dir backup -mode receive
-until_true 60 "the release records its flags" grep -r receive "$hosts/laptop/.local/state" --include flags.toml --include settings.toml
-down laptop TERM
-on laptop resonate serve -list -dir backup | grep '"mode":"receive"'
-on laptop resonate start backup | grep 'mode = "receive"'
-on laptop resonate status backup | grep receive-only
+for folder in local-first remote-first; do pass $folder "$OLD" "$OLD" first; done
+pass local-first "$RESONATE" "$OLD" second
+pass remote-first "$OLD" "$RESONATE" second
+for folder in local-first remote-first; do pass $folder "$RESONATE" "$RESONATE" third; done

@@ -3,13 +3,23 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
-// TestUpgrade runs the scripts testdata/upgrade*.sh, from the program that -old-release names to this one. Beside that
-// program, with the suffix .test, must be the release's tests of this package.
+// TestUpgrade upgrades from the program that -old-release names to this one, and shares a folder, a store and a USB
+// disk with it.
 func TestUpgrade(t *testing.T) {
+	runUpgrades(t, "upgrade", "upgrade-select", "upgrade-store", "upgrade-usb")
+}
+
+// TestUpgradeInFull has the upgrades that take longer. Beside the released program, with the suffix .test, must be the
+// release's tests of this package.
+func TestUpgradeInFull(t *testing.T) {
+	runUpgrades(t, "upgrade-host", "upgrade-killed", "upgrade-moves", "upgrade-offers")
+}
+
+// runUpgrades runs scripts of the repository's testdata.
+func runUpgrades(t *testing.T, scripts ...string) {
 	if *oldRelease == "" {
 		t.Skip("it needs -old-release: run it with .ci/run upgrade, or .ci/full upgrade")
 	}
@@ -17,15 +27,10 @@ func TestUpgrade(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build the program: %v\n%s", err, out)
 	}
-	scripts, err := filepath.Glob("../../testdata/upgrade*.sh")
-	if len(scripts) == 0 {
-		t.Fatalf("found no scripts (%v)", err)
-	}
 	for _, script := range scripts {
-		script = filepath.Base(script)
-		t.Run(strings.TrimSuffix(script, ".sh"), func(t *testing.T) {
+		t.Run(script, func(t *testing.T) {
 			t.Parallel() // each has a network of its own
-			runScript(t, script, "RESONATE="+program, "OLD="+*oldRelease, "OLD_TEST="+*oldRelease+".test")
+			runScript(t, script+".sh", "RESONATE="+program, "OLD="+*oldRelease, "OLD_TEST="+*oldRelease+".test")
 		})
 	}
 }
