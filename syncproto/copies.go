@@ -1,6 +1,7 @@
 package syncproto
 
 import (
+	"slices"
 	"strings"
 
 	"resonate/merkle"
@@ -8,7 +9,7 @@ import (
 )
 
 // A tree also has the paths that its node ignores, cannot store or has not downloaded. So equal trees do not show that
-// a peer has a file. These messages ask it. They are sent only to a peer whose Hello has CopyQueries set.
+// a peer has a file. These messages ask it. The store is not asked.
 
 // A CopyQuery asks which synced paths a peer does not store. The peer examines a limited number of paths, and sends a
 // CopyAnswer.
@@ -37,7 +38,7 @@ type CopyAnswer struct {
 	Next     string    // the last path that was examined; "": none is left
 	Entries  []Queried // for each path of an EntryQuery
 
-	// Exact says that the sender had seen the version in Await, or has set Why in Entries. Earlier releases do neither.
+	// Exact says that the sender had seen the version in Await, or has set Why in Entries.
 	Exact bool
 	// Complete, in the answer to a query with Await, says that the sender stores all files of its tree, and each one
 	// that it acknowledges from now on. An answer with the ID 0 withdraws that.
@@ -55,25 +56,19 @@ type Shortfall struct {
 	Blocked  string // the first problem that blocks its sync, at most MaxReason bytes
 	Scanning bool   // its first scan has not ended
 
-	inUse string // paths, separated by zero bytes, so that a Shortfall is comparable
+	// InUse has the files that programs have open on its machine, while versions wait for them; at most MaxInUse.
+	InUse []string
 
 	NearlyFull bool // contents that it has not asked for may not fit on its disk, or within its rate limit
 }
 
-// maxInUse is how many open files a Shortfall names.
-const maxInUse = 16
+// MaxInUse is how many open files a Shortfall names.
+const MaxInUse = 16
 
-// InUse returns the files that programs have open on the sender's machine, while versions wait for them.
-func (m *Shortfall) InUse() []string {
-	if m.inUse == "" {
-		return nil
-	}
-	return strings.SplitN(m.inUse, "\x00", maxInUse)
-}
-
-// SetInUse sets the result of InUse, or its start if there are many files.
-func (m *Shortfall) SetInUse(files []string) {
-	m.inUse = strings.Join(files[:min(len(files), maxInUse)], "\x00")
+// Equal reports whether two shortfalls say the same.
+func (m Shortfall) Equal(o Shortfall) bool {
+	return m.Refused == o.Refused && m.Held == o.Held && m.NotStored == o.NotStored && m.Blocked == o.Blocked &&
+		m.Scanning == o.Scanning && m.NearlyFull == o.NearlyFull && slices.Equal(m.InUse, o.InUse)
 }
 
 // A Lacking is a synced path that a node does not store.
@@ -172,7 +167,10 @@ func (m *Shortfall) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Refused)
 	wire.Uint(c, 2, &m.Held)
 	wire.Uint(c, 3, &m.NotStored)
-	wire.String(c, 4, &m.inUse)
+	inUse := strings.Join(m.InUse, "\x00")
+	if wire.String(c, 4, &inUse); inUse != "" && !c.Writing() {
+		m.InUse = strings.SplitN(inUse, "\x00", MaxInUse) // check refuses the zero bytes of any further ones
+	}
 	wire.String(c, 5, &m.Blocked)
 	wire.Bool(c, 6, &m.Scanning)
 	wire.Bool(c, 7, &m.NearlyFull)
@@ -182,7 +180,10 @@ func (m *Shortfall) check() error {
 	if len(m.Blocked) > MaxReason {
 		return malformed("problem of %d bytes", len(m.Blocked))
 	}
-	return checkPaths(m.InUse())
+	if len(m.InUse) > MaxInUse {
+		return malformed("more than %d open files", MaxInUse)
+	}
+	return checkPaths(m.InUse)
 }
 
 // checkOptionalPaths checks the paths that are not empty.

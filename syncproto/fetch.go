@@ -20,9 +20,8 @@ const (
 type Fetcher struct {
 	Plain bool // request uncompressed blocks; do not change it during a call
 
-	stream io.ReadWriteCloser
-	reader *frameReader
-	unpacker
+	stream  io.ReadWriteCloser
+	reader  *frameReader
 	patched []byte // scratch
 
 	mu    sync.Mutex
@@ -95,7 +94,7 @@ func (f *Fetcher) List(path string, content merkle.Hash, size int64, base merkle
 }
 
 // Search is List for a content that the peer may have under another name or in its history. If the peer finds it, it
-// serves the blocks under path. A peer of an earlier release only looks at path.
+// serves the blocks under path.
 func (f *Fetcher) Search(path string, content merkle.Hash, size int64) (merkle.BlockList, error) {
 	return f.checkedList(&ListRequest{Path: path, Content: content, SearchSize: size}, size, nil)
 }
@@ -281,11 +280,7 @@ func (f *Fetcher) receiveBlocks(wants []Want, old *oldData, w *window, got gotBl
 // verify returns the data of r if it matches w. The data is valid until the next call.
 func (f *Fetcher) verify(r *BlockReply, w *Want) ([]byte, error) {
 	data, err := r.Data, r.Status.err()
-	switch {
-	case err != nil || r.Codec == codecNone:
-	case r.Codec == codecZstd:
-		data, err = f.unpack(r.Data, int(w.Block.Size))
-	default:
+	if err == nil && r.Codec != codecNone {
 		err = fmt.Errorf("compressed with codec %d: %w", r.Codec, errors.ErrUnsupported)
 	}
 	if err == nil && !w.matches(data) {

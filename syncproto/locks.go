@@ -33,7 +33,7 @@ type Barrier struct {
 	Later bool
 
 	// Confirm asks the peer to reply only when the requester has all the peer's changes at and below Path, including
-	// those that it has yet to read. The reply has Confirm set, except from earlier releases, which ignore it.
+	// those that it has yet to read. The reply has Confirm set.
 	Confirm bool
 	// Obstacle, in such a reply, is why the peer cannot confirm that now. It has at most MaxReason bytes.
 	Obstacle string

@@ -68,7 +68,7 @@ func takeEncoder(l level) *encoder {
 	if !ok {
 		window := maxWindow
 		if l == levelFastest {
-			window = merkle.MaxBlock // the limit for a single block
+			window = merkle.MaxBlock // enough for one block
 		}
 		speed := map[level]zstd.EncoderLevel{
 			levelFastest: zstd.SpeedFastest, levelDefault: zstd.SpeedDefault, levelBetter: zstd.SpeedBetterCompression,
@@ -184,21 +184,4 @@ func (p *packer) restart() {
 func (p *packer) rest() {
 	p.restart()
 	p.open, p.frame = false, nil
-}
-
-// packBlock compresses one block by itself, for a peer that does not understand packed messages. It returns data if
-// that does not pay off. The result is valid until the next call.
-func (p *packer) packBlock(data []byte) (_ []byte, codec uint32) {
-	p.effort.level = min(p.effort.level, levelFastest)
-	l, out := p.level(len(data)), data
-	if l != levelOff {
-		e := takeEncoder(l)
-		defer e.release()
-		if _, err := e.Write(data); err == nil && e.Close() == nil && e.out.Len() < len(data) {
-			p.frame = append(p.frame[:0], e.out.Bytes()...)
-			out, codec = p.frame, codecZstd
-		}
-		p.effort.packed(len(data), len(out))
-	}
-	return out, codec
 }

@@ -27,17 +27,6 @@ func (c *slowConn) Write(b []byte) (int, error) {
 // similarFile returns the i-th of some small files. None is compressible by itself, but they hardly differ.
 func similarFile(i int) []byte { return fmt.Append(randomData(1, 2000), i) }
 
-// An earlierConn removes from block requests what an earlier release does not know.
-type earlierConn struct{ net.Conn }
-
-func (c earlierConn) Write(b []byte) (int, error) {
-	frame, _ := newFrameReader(bytes.NewReader(b)).next(maxBlockFrame)
-	m, _ := decode(frame, newBlock)
-	request := m.(*BlockRequest)
-	_, err := c.Conn.Write(frames(&BlockRequest{Wants: request.Wants, Codec: request.Codec}))
-	return len(b), err
-}
-
 func TestBlocksAreCompressed(t *testing.T) {
 	var text []byte
 	for i := 0; len(text) < 600<<10; i++ {
@@ -48,17 +37,15 @@ func TestBlocksAreCompressed(t *testing.T) {
 		similar = append(similar, similarFile(i))
 	}
 	for _, row := range []struct {
-		name           string
-		files          [][]byte
-		plain, earlier bool
-		least, most    int // bytes sent, in percent
+		name        string
+		files       [][]byte
+		plain       bool
+		least, most int // bytes sent, in percent
 	}{
 		{name: "text", files: [][]byte{text}, least: 1, most: 25},
-		{name: "text for an earlier release", files: [][]byte{text}, earlier: true, least: 1, most: 25},
 		{name: "text for a peer on this machine", files: [][]byte{text}, plain: true, least: 100, most: 101},
 		{name: "noise", files: [][]byte{randomData(1, 2<<20)}, least: 100, most: 101},
 		{name: "similar files", files: similar, least: 1, most: 10},
-		{name: "similar files for an earlier release", files: similar, earlier: true, least: 100, most: 101},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -68,9 +55,6 @@ func TestBlocksAreCompressed(t *testing.T) {
 					wants = append(wants, src.add(t, fmt.Sprint(i), data)...)
 				}
 				a, b := net.Pipe()
-				if row.earlier {
-					a = earlierConn{a}
-				}
 				conn := &slowConn{Conn: b, perByte: 10 * time.Microsecond}
 				served := make(chan error, 1)
 				go func() { served <- Serve(conn, src) }()
@@ -112,7 +96,7 @@ func TestAnnouncementsAreCompressed(t *testing.T) {
 	}{
 		{name: "many files", files: 500, packed: true, least: 1, most: 15},
 		{name: "a few", files: 10, packed: true, least: 100, most: 110},
-		{name: "for an earlier release", files: 500, least: 100, most: 110},
+		{name: "for the store", files: 500, least: 100, most: 110},
 		{name: "for a peer on this machine", files: 500, packed: true, plain: true, least: 100, most: 110},
 	} {
 		t.Run(row.name, func(t *testing.T) {

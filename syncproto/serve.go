@@ -182,8 +182,6 @@ func (s *server) blocks(m *BlockRequest) error {
 		reply := &BlockReply{Status: statusOf(err), Data: data}
 		if difference := s.differenceFrom(m.Wants[i].signature, data); difference != nil {
 			reply.Data, reply.Codec = difference, codecDifference
-		} else if m.Codec == codecZstd && !m.Packed && err == nil {
-			reply.Data, reply.Codec = s.packer.packBlock(data)
 		}
 		if err := s.reply(reply); err != nil {
 			return err

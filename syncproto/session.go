@@ -29,9 +29,10 @@ type Hello struct {
 
 	SendsOnly bool // the sender accepts no changes, so none need be announced to it
 	Lazy      bool // the sender fetches contents on demand, and may evict them again
-	Bundles   bool // the sender understands Announcement.Files
-	History   bool // the sender serves history streams
 
+	// Every supported release has these features, and the store has none. Releases 6 and 7 use one only if it is set.
+	Bundles      bool // the sender understands Announcement.Files
+	History      bool // the sender serves history streams
 	MergeQueries bool // the sender answers a MergeQuery
 	Packed       bool // the sender understands packed messages
 	CopyQueries  bool // the sender answers a CopyQuery and an EntryQuery

@@ -1,20 +1,43 @@
 package syncproto
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"resonate/pkg/encoding/wire"
 )
 
-func TestShortfallLimitsItsFiles(t *testing.T) {
-	var m Shortfall
-	m.SetInUse(slices.Repeat([]string{"d/f"}, maxInUse+1))
-	if got, err := m.InUse(), m.check(); len(got) != maxInUse || err != nil {
-		t.Errorf("got %d files and %v, want %d and no error", len(got), err, maxInUse)
+func TestShortfallJoinsItsFiles(t *testing.T) {
+	most := slices.Repeat([]string{"d/f"}, MaxInUse)
+	for field, want := range map[string][]string{
+		"a\x00b/c": {"a", "b/c"}, strings.Join(most, "\x00"): most,
+		"f\x00": nil, strings.Join(most, "\x00") + "\x00f": nil,
+	} {
+		frame := wire.AppendBytes(nil, wire.Number(KindShortfall), wire.AppendBytes(nil, 4, []byte(field)))
+		got, err := decode(frame, newControl)
+		if want == nil {
+			if err == nil {
+				t.Errorf("%q was accepted", field)
+			}
+			continue
+		}
+		m := &Shortfall{InUse: want}
+		if err != nil || !reflect.DeepEqual(got, m) || !strings.HasSuffix(string(mustFrame(m)), string(frame)) {
+			t.Errorf("%q: got %v, %v, and the frame %q; want %q", field, got, err, mustFrame(m), want)
+		}
 	}
-	for _, bad := range []string{"f\x00", strings.Repeat("f\x00", maxInUse) + "f"} {
-		if (&Shortfall{inUse: bad}).check() == nil {
-			t.Errorf("%q was accepted", bad)
+}
+
+func TestShortfallsDifferInEachField(t *testing.T) {
+	others := []Shortfall{{Refused: 1}, {Held: 1}, {NotStored: 1}, {Blocked: "x"}, {Scanning: true}, {InUse: []string{"f"}}, {NearlyFull: true}}
+	if n := reflect.TypeFor[Shortfall]().NumField(); n != len(others) {
+		t.Errorf("got %d fields, and rows for %d", n, len(others))
+	}
+	for _, m := range others {
+		if m.Equal(Shortfall{}) || !m.Equal(m) {
+			t.Errorf("%+v equals the empty one, or not itself", m)
 		}
 	}
 }

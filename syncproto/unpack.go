@@ -6,14 +6,13 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"resonate/merkle"
 	"resonate/pkg/encoding/wire"
 )
 
 // The codecs of blocks. Part of the format.
 const (
 	codecNone       = 0
-	codecZstd       = 1
+	codecZstd       = 1 // only in requests: the replies are then in packed messages
 	codecDifference = 2
 )
 
@@ -24,10 +23,10 @@ type inflater struct {
 	buf    []byte        // its frames
 }
 
-// newDecoder returns a decoder that takes window bytes and some 500 KB, whatever it reads.
-func newDecoder(window uint64, capLimit bool) *zstd.Decoder {
+// newDecoder returns a decoder that takes maxWindow bytes and some 500 KB, whatever it reads.
+func newDecoder() *zstd.Decoder {
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxMemory(window), zstd.WithDecoderMaxWindow(window), zstd.WithDecodeAllCapLimit(capLimit))
+		zstd.WithDecoderMaxMemory(maxWindow), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
 		panic(err) // impossible: the options are constant
 	}
@@ -93,31 +92,9 @@ func (r *frameReader) unpack(frame []byte, limit int) error {
 	case r.inflater == nil && !m.first:
 		return malformed("packed message without a context")
 	case r.inflater == nil:
-		r.inflater = &inflater{dec: newDecoder(maxWindow, false)}
+		r.inflater = &inflater{dec: newDecoder()}
 	}
 	var err error
 	r.unpacked, err = r.inflater.inflate(m, limit)
 	return err
-}
-
-// An unpacker decompresses single blocks, which peers of earlier releases send. Its zero value is ready.
-type unpacker struct {
-	dec *zstd.Decoder // starts no goroutine, because it decodes whole blocks
-	buf []byte
-}
-
-// unpack decompresses a block of exactly size bytes, or returns ErrWrongHash. The result is valid until the next call.
-// Memory use is limited to one block plus a window of the same size.
-func (u *unpacker) unpack(packed []byte, size int) ([]byte, error) {
-	if u.dec == nil {
-		u.dec = newDecoder(merkle.MaxBlock, true)
-	}
-	if cap(u.buf) < size {
-		u.buf = make([]byte, size)
-	}
-	data, err := u.dec.DecodeAll(packed, u.buf[:0:size])
-	if err != nil || len(data) != size {
-		return nil, ErrWrongHash
-	}
-	return data, nil
 }

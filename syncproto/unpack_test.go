@@ -24,54 +24,6 @@ func zstdOf(t testing.TB, data []byte) []byte {
 	return enc.EncodeAll(data, nil)
 }
 
-func TestUnpackRefuses(t *testing.T) {
-	if testlevel.RanAlone(t) {
-		return
-	}
-	const size = 146_000
-	good := make([]byte, size)
-	bomb := zstdOf(t, make([]byte, 64<<20))
-	for name, packed := range map[string][]byte{
-		"bomb":         bomb,
-		"one too many": zstdOf(t, make([]byte, size+1)),
-		"too few":      zstdOf(t, make([]byte, size-1)),
-		"two frames":   append(zstdOf(t, good), zstdOf(t, good)...),
-		"cut off":      zstdOf(t, good)[:10],
-		"garbage":      []byte("garbage"),
-		"nothing":      nil,
-	} {
-		var u unpacker
-		var err error
-		if n := allocatedBy(func() { _, err = u.unpack(packed, size) }); n > 2*merkle.MaxBlock {
-			t.Errorf("%s: %d bytes allocated", name, n)
-		}
-		if !errors.Is(err, ErrWrongHash) {
-			t.Errorf("%s: got %v, want ErrWrongHash", name, err)
-		}
-	}
-	if data, err := new(unpacker).unpack(zstdOf(t, good), size); err != nil || !bytes.Equal(data, good) {
-		t.Errorf("got %d bytes, %v", len(data), err)
-	}
-}
-
-// FuzzUnpack has a peer send anything for a block.
-func FuzzUnpack(f *testing.F) {
-	f.Add(zstdOf(f, []byte("some text, some text, some text")), uint32(31))
-	f.Add(zstdOf(f, make([]byte, 1<<20)), uint32(1<<19))
-	f.Add([]byte{0x28, 0xb5, 0x2f, 0xfd, 0xff}, uint32(5))
-	var u unpacker
-	f.Fuzz(func(t *testing.T, packed []byte, n uint32) {
-		size := int(n%merkle.MaxBlock) + 1
-		data, err := u.unpack(packed, size)
-		if err == nil && len(data) != size || err != nil && !errors.Is(err, ErrWrongHash) {
-			t.Errorf("got %d bytes of %d, %v", len(data), size, err)
-		}
-		if n := cap(u.buf); n > merkle.MaxBlock {
-			t.Errorf("buffer of %d bytes for %d", n, size)
-		}
-	})
-}
-
 // packedOf returns a packed message that begins a context, and holds data.
 func packedOf(t testing.TB, data []byte) *packed {
 	t.Helper()

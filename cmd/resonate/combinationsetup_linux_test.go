@@ -258,9 +258,6 @@ func (m *station) meet(first *station) {
 		var invitation control.Invitation
 		m.w.must(json.Unmarshal([]byte(first.command("invite", "-json")), &invitation))
 		address := first.address
-		if m.old && invitation.OwnPort != 0 {
-			address = fmt.Sprint(first.ip(), ":", invitation.OwnPort)
-		}
 		address = m.through(address)
 		if m.transport == byRelay {
 			address = m.w.relayFor(m)

@@ -92,7 +92,7 @@ var copyPeers = []struct {
 const refusalTime = 2 * time.Second
 
 // TestWhoCountsAsACopy tries each of copyUsers against each of copyPeers. The third voter is a witness, so each
-// majority needs the peer. With -old-release, the peer is that program.
+// majority needs the peer.
 func TestWhoCountsAsACopy(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -120,7 +120,7 @@ func TestWhoCountsAsACopy(t *testing.T) {
 			node.write("other/empty", "")
 			node.args = []string{"-mount", "auto", "-publish", "majority"}
 			node.startMounted()
-			peer.program, peer.args = *oldRelease, state.args
+			peer.args = state.args
 			peer.start(envLocks + "=" + clusterLocks)
 			c.addWitness("witness")
 			node.awaitThreeVoters()

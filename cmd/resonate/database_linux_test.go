@@ -129,11 +129,11 @@ func (d *daemon) awaitInUse(path string) {
 }
 
 // newNotes returns three daemons with an empty database in WAL mode. programs are those of other releases, or "".
-func newNotes(t *testing.T, programs [3]string) (*cluster, []*daemon) {
+func newNotes(t *testing.T) (*cluster, []*daemon) {
 	needsPrograms(t, "sqlite3")
 	c := newCluster(t)
-	for i, name := range []string{"a", "b", "c"} {
-		c.add(name, c.daemons...).program = programs[i]
+	for _, name := range []string{"a", "b", "c"} {
+		c.add(name, c.daemons...)
 	}
 	c.daemons[0].createNotes(t)
 	for _, d := range c.daemons {
@@ -177,7 +177,7 @@ func TestIdleDatabaseYields(t *testing.T) {
 		for first := range 2 {
 			t.Run(fmt.Sprint(name, ", ", first), func(t *testing.T) {
 				t.Parallel()
-				c, nodes := newNotes(t, [3]string{})
+				c, nodes := newNotes(t)
 				program := nodes[first].openNotes(t, "morning")
 				c.settled()
 				play(t, program, nodes[first], nodes[1-first])
@@ -225,7 +225,7 @@ func TestCommitsOnBothSidesAreKept(t *testing.T) {
 	for _, apart := range []bool{false, true} {
 		t.Run(fmt.Sprint("apart=", apart), func(t *testing.T) {
 			t.Parallel()
-			c, nodes := newNotes(t, [3]string{})
+			c, nodes := newNotes(t)
 			desktop, laptop := nodes[0], nodes[1]
 			program := desktop.openNotes(t, "morning")
 			if c.settled(); apart {
@@ -247,7 +247,7 @@ func TestCommitsOnBothSidesAreKept(t *testing.T) {
 func TestOpenDatabaseIsPassedOn(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	c, nodes := newNotes(t, [3]string{})
+	c, nodes := newNotes(t)
 	server, desktop, laptop := nodes[0], nodes[1], nodes[2]
 	laptop.stop()
 	reader := server.openNotes(t)
@@ -264,29 +264,4 @@ func TestOpenDatabaseIsPassedOn(t *testing.T) {
 	reader.end()
 	desktop.start()
 	c.mustHaveNotes(t, "book")
-}
-
-// TestIdleDatabaseWithAnOldRelease runs one node with a release that knows no checkpoints. That may cost a conflict
-// copy, unless the node only looks on.
-func TestIdleDatabaseWithAnOldRelease(t *testing.T) {
-	if *oldRelease == "" {
-		t.Skip("it needs -old-release: run it with .ci/full upgrade")
-	}
-	for old, role := range []string{"idle", "working", "third"} {
-		t.Run(role, func(t *testing.T) {
-			t.Parallel()
-			var programs [3]string
-			programs[old] = *oldRelease
-			c, nodes := newNotes(t, programs)
-			program := nodes[0].openNotes(t, "morning")
-			c.settled()
-			nodes[1].openNotes(t, "noon").end()
-			nodes[0].awaitInUse(notesDB)
-			if program.end(); role == "third" {
-				c.mustHaveNotes(t, "morning+noon")
-			} else {
-				c.mustHaveNotes(t, "morning", "morning+noon")
-			}
-		})
-	}
 }

@@ -135,7 +135,7 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 		fmt.Fprintf(i.Err, "resonate: inviting without the %s\n", display.Text(made.RelayError))
 	}
 	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", display.Duration(i.ttl))
-	if made.OwnPort != 0 && i.brief() { // the last address is for earlier releases
+	if made.OwnPort != 0 && i.brief() { // the last address is that of the folder's own port
 		made.Addresses = made.Addresses[:len(made.Addresses)-1]
 	}
 	for at, addr := range made.Addresses {
@@ -151,9 +151,6 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 		} else {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
 		}
-	}
-	if made.OwnPort != 0 && !i.brief() && !made.ReadOnly {
-		fmt.Fprintf(i.Out, "An earlier release of resonate can join only at port %d.\n", made.OwnPort)
 	}
 	fmt.Fprint(i.Out, rightsLine(made.ReadOnly))
 	return nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -55,46 +54,4 @@ func TestAWeekIsRestoredOnServers(t *testing.T) {
 	w.expect(c, 0, "(on the store)", "history")
 	w.expect(c, 0, "from the store", "restore", c.dir, "-at", before)
 	w.holds(c, files)
-}
-
-func TestStoreIsSharedWithAnOldRelease(t *testing.T) {
-	if *oldRelease == "" {
-		t.Skip("it needs -old-release, with a release that keeps no history in the store: run it with .ci/full upgrade")
-	}
-	w := newStoreWorld(t, "")
-	a, b := w.machine("a"), w.machine("b")
-	old := func(args ...string) string {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), *oldRelease, append(args, "-dir", a.dir)...)
-		cmd.Env, cmd.Stderr = append(a.environment(), "RESONATE_PORT=0"), t.Output()
-		out, err := cmd.Output()
-		w.must(err)
-		return strings.TrimSpace(string(out))
-	}
-	files := map[string]string{"f": "one", "d/large": strings.Repeat(rand.Text(), 50_000)}
-	w.put(a, files)
-	w.phrase = old("store", "create", w.address, "-yes")
-	w.join(b)
-	w.holds(b, files)
-	const warning = "keeps no history in the store"
-	w.expect(b, 0, warning, "store")
-
-	for _, text := range []string{"two", "three"} {
-		w.put(b, map[string]string{"f": text})
-		w.sync(b)
-	}
-	w.put(a, map[string]string{"d/large": "cut"})
-	old("sync")
-	w.sync(b)
-	old("store", "check")
-	w.expect(b, 0, "", "store", "check")
-	w.expect(b, 0, "from the store", "restore", filepath.Join(b.dir, "f"))
-	w.sync(b)
-	old("sync")
-	w.holds(a, map[string]string{"f": "two", "d/large": "cut"})
-
-	w.sync(a)
-	if out := w.expect(b, 0, "history", "store"); strings.Contains(out, warning) {
-		t.Errorf("the warning stays after the upgrade:\n%s", out)
-	}
 }

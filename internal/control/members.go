@@ -81,7 +81,7 @@ type Invitation struct {
 	Until     time.Time `json:"until"`
 	Addresses []string  `json:"addresses"`           // HOST:PORT of this node, the likeliest first; before them, the address of its relay
 	ReadOnly  bool      `json:"read_only,omitempty"` // it admits a guest
-	// OwnPort is set if Addresses begin with the machine's port. An earlier release can join only at this one.
+	// OwnPort is the folder's own port, if it has one and Addresses begin with the machine's port.
 	OwnPort int `json:"own_port,omitempty"`
 	// RelayError is why the node's relay is missing from Addresses.
 	RelayError string `json:"relay_error,omitempty"`

@@ -19,8 +19,8 @@ type Offer struct {
 	Machine   string `json:"machine,omitempty"` // the name of the peer's machine, if that is known
 	MachineID string `json:"machine_id,omitempty"`
 	ReadOnly  bool   `json:"read_only,omitempty"` // it admits a guest
-	// State is "pending" (it awaits an answer), "queued" (not delivered yet), "unsupported" (the peer's resonate is too
-	// old) or "declined". A received offer is always pending. An accepted offer is not listed.
+	// State is "pending" (it awaits an answer), "queued" (not delivered yet) or "declined". A received offer is always
+	// pending. An accepted offer is not listed.
 	State string    `json:"state"`
 	Until time.Time `json:"until"`
 	// Files and Bytes are the size of the folder. They are 0 during a long scan, and from an earlier release.

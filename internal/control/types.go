@@ -12,8 +12,7 @@ type Status struct {
 	Folder  Folder    `json:"folder"`
 	Listen  string    `json:"listen"`            // HOST:PORT, with the actual port
 	Machine string    `json:"machine,omitempty"` // this machine's name
-	// SharedPort is set if the node is reached at the host's port. Listen is that port, unless the node has opened one
-	// for an earlier release.
+	// SharedPort is set if the node is reached at the host's port. Listen is then that port.
 	SharedPort bool `json:"shared_port,omitempty"`
 	// State is one of "in sync", "syncing", "scanning", "no peer connected", "alone" (no member and no -peer), "held",
 	// "paused", "waiting" (for a lock, for a command under one, or for the Problems), "forgotten" (no longer a member),
@@ -166,7 +165,7 @@ type Peer struct {
 	// Scanning its folder after a start.
 	Checking bool `json:"checking,omitempty"`
 	Scanning bool `json:"scanning,omitempty"`
-	// Blocked is the peer's Status.Blocked. Earlier releases do not report it.
+	// Blocked is the peer's Status.Blocked.
 	Blocked string `json:"blocked,omitempty"`
 	// Partial is set if all nodes leave files out, and the peer lacks some that this node keeps although its NotStored
 	// is no higher.
@@ -174,7 +173,7 @@ type Peer struct {
 	// Differs is set if the peer is InSync, but lacks changes of this node because it is send-only.
 	Differs bool `json:"differs,omitempty"`
 	// Refused counts the paths that the peer's disk cannot store in full, and Held those with changes that it does not
-	// send. NotStored counts the files that it ignores or has not downloaded. Earlier releases report none of these.
+	// send. NotStored counts the files that it ignores or has not downloaded.
 	NotStored int `json:"not_stored,omitempty"`
 	Refused   int `json:"refused,omitempty"`
 	Held      int `json:"held,omitempty"`

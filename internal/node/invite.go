@@ -33,7 +33,7 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 	if readOnly {
 		create = n.invitation.NewForGuest
 	}
-	code := create(set.Key(), ttl, now) // first, because it makes the node open a port of its own
+	code := create(set.Key(), ttl, now)
 	err := n.listenPublicly("", members.Key{})
 	if err == nil {
 		err = durable.ReplaceFile(n.invitationPath(), n.invitation.Encode())
@@ -101,7 +101,6 @@ func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
 
 // CancelInvitation implements control.Cluster.
 func (n *Node) CancelInvitation(context.Context) (bool, error) {
-	defer n.wake() // it may no longer need its port
 	return n.invitation.Cancel(time.Now()), n.eraseInvitation()
 }
 

@@ -248,9 +248,7 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 // disconnects first, the code stays valid.
 func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.Addr, s sshconn.Stream) error {
 	defer context.AfterFunc(ctx, func() { s.Close() })()
-	n.ports.joiners.Add(1)
 	defer n.wake()
-	defer n.ports.joiners.Add(-1)
 	_, ticket := n.tickets.of(keyOf(key))
 	defer n.invitation.GiveBack(ticket)
 	t := newJoinConn(s)

@@ -21,12 +21,10 @@ type ports struct {
 	use     portUse
 	router  *router
 	allowed atomic.Pointer[netip.Addr] // what host stands for; zero: all addresses
-	joiners atomic.Int32               // the nodes that are joining
 	interim atomic.Bool                // the port is only for this pass, and is not announced
 
-	mu     sync.Mutex // held while the node's port is opened, moved or closed
-	host   string     // the last result of listenHost
-	failed bool       // the last call of keepPorts has
+	mu   sync.Mutex // held while the node's port is opened or moved
+	host string     // the last result of listenHost
 }
 
 // openPorts creates the endpoint, and listens.
@@ -39,7 +37,7 @@ func (n *Node) openPorts(c sshconn.Config) (err error) {
 	if n.endpoint, err = sshconn.Listen(nil, c); err != nil {
 		return err
 	}
-	n.restoreInvitation() // it may need a port
+	n.restoreInvitation()
 	n.ports.use = n.choosePortUse()
 	return n.adjustPorts()
 }
@@ -83,7 +81,7 @@ func (n *Node) allows(local netip.Addr) bool {
 	return !at.IsValid() || at.IsUnspecified() || *at == local
 }
 
-// adjustPorts opens, moves or closes the node's port, as its state requires.
+// adjustPorts opens or moves the node's port, as its state requires.
 func (n *Node) adjustPorts() error {
 	p := &n.ports
 	p.mu.Lock()
@@ -93,22 +91,10 @@ func (n *Node) adjustPorts() error {
 			return err
 		}
 	}
-	switch wanted, open := p.use == ownPort || p.use == sparePort && n.needsPort(), portOf(n.endpoint) != 0; {
-	case wanted && !open:
+	if p.use == ownPort && portOf(n.endpoint) == 0 {
 		return n.openOwnPort()
-	case open && !wanted:
-		return cmp.Or(n.endpoint.ListenOn(nil), n.remember(func(r *reach) { r.spare = 0 }))
 	}
 	return nil
-}
-
-// keepPorts is adjustPorts for a periodic call. It logs the first of a series of errors.
-func (n *Node) keepPorts() {
-	err := n.adjustPorts()
-	if err != nil && !n.ports.failed {
-		n.o.Folder.Log.Warn("cannot open this folder's own port, which an earlier release needs", "cause", err)
-	}
-	n.ports.failed = err != nil
 }
 
 // moveTo makes the node reachable on another address. The caller holds ports.mu.
@@ -179,7 +165,7 @@ const (
 )
 
 // ownAddresses returns the HOST:PORT addresses at which other machines may reach this node; none while it listens on
-// loopback. Those of its own port come first, since an earlier release can use no other.
+// loopback. Those of its own port come first.
 func (n *Node) ownAddresses() []string {
 	all := slices.Concat(public(n.listensAt()), public(n.sharedAt()))
 	return all[:min(len(all), maxOwnAddresses)]

@@ -353,7 +353,6 @@ func (n *Node) maintain(ctx context.Context) error {
 	first, announcedName := true, ""
 	for {
 		n.noteRole()
-		n.keepPorts()
 		n.routed.Store(len(routeSources()) > 0)
 		if own := n.loopbacks(); !slices.Equal(own, announcedLocal) {
 			if err := n.publishLoopbacks(own); err != nil {

@@ -14,7 +14,6 @@ import (
 	"resonate/internal/engine/replica"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
-	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
 
@@ -79,14 +78,12 @@ func (n *Node) memberIDs() (ids []string) {
 }
 
 // machineOf returns the name and ID of a node's machine, or "", and whether the node has a claim.
-func (n *Node) machineOf(node string) (name, machineID string, claimed bool) {
+func (n *Node) machineOf(node string) (name, machineID string) {
 	known, _ := n.machines.store.Load() // followMachines reports the error
 	if m := known.Of(node); m != nil {
 		name, machineID = m.Label(), m.ID()
 	}
-	id, _ := merkle.ParseNodeID(node)
-	_, claimed = n.replica.Members().Claim(members.ID(id))
-	return name, machineID, claimed
+	return name, machineID
 }
 
 // listenForOffers does for an offer what Invite does for a code, and returns the addresses for it. A node without

@@ -11,7 +11,6 @@ import (
 
 	"resonate/internal/folder"
 	"resonate/internal/network/machine"
-	"resonate/internal/network/members"
 	"resonate/pkg/sys/errkind"
 )
 
@@ -23,14 +22,13 @@ const (
 	portsNear = 32
 )
 
-// A portUse says whether a node has a port of its own. An earlier release names no node when it dials, so it reaches a
-// node only there.
+// A portUse says whether a node has a port of its own.
 type portUse int
 
 const (
-	ownPort    portUse = iota // always
+	ownPort    portUse = iota // it has
 	sharedPort                // Options.Shared has the number of its port, and acts as that
-	sparePort                 // only while needsPort
+	noPort                    // callers name it at Options.Shared
 )
 
 // choosePortUse applies the rule: a folder that has had a port, or whose user has chosen an address, keeps it.
@@ -49,22 +47,9 @@ func (n *Node) choosePortUse() portUse {
 			return sharedPort
 		}
 	case n.o.AnyPort && port == 0 && n.o.Listen == "":
-		return sparePort
+		return noPort
 	}
 	return ownPort
-}
-
-// needsPort reports whether an earlier release may have to dial this node.
-func (n *Node) needsPort() bool {
-	// In this order, because a joiner is counted before its invitation closes, and until it is a member.
-	if !n.invitation.Open(time.Now()).IsZero() || n.offers.agent.OpenToOld() || n.ports.joiners.Load() > 0 && portOf(n.endpoint) != 0 {
-		return true
-	}
-	set := n.replica.Members()
-	return slices.ContainsFunc(set.List(), func(m members.Member) bool {
-		_, claimed := set.Claim(m.ID)
-		return !claimed && !m.Forgotten && !m.Portable && !m.Store && m.ID != set.Key().ID()
-	})
 }
 
 // openOwnPort opens the configured port. With AnyPort it opens the folder's previous port, or else the next free one.
@@ -77,7 +62,7 @@ func (n *Node) openOwnPort() error {
 	r := n.reach
 	n.mu.Unlock()
 	home := n.o.Folder.StateHome
-	choice := portChoice{states: filepath.Dir(n.replica.State()), wanted: n.o.Port, last: cmp.Or(r.port, r.spare)}
+	choice := portChoice{states: filepath.Dir(n.replica.State()), wanted: n.o.Port, last: r.port}
 	choice.reserved = choice.last == 0 && (isDialledAt(home, n.o.Port) || hostHas(home, n.o.Port))
 	if n.o.Folder.OnePass {
 		return n.openForPass(choice)
@@ -85,16 +70,14 @@ func (n *Node) openOwnPort() error {
 	if err := choice.open(n.listenOn); err != nil {
 		return err
 	}
-	port, spare := portOf(n.endpoint), 0
-	if n.ports.use == sparePort {
-		port, spare = 0, port
-	} else if taken := cmp.Or(choice.last, n.o.Port); port != taken {
+	port := portOf(n.endpoint)
+	if taken := cmp.Or(choice.last, n.o.Port); port != taken {
 		n.o.Folder.Log.Warn(fmt.Sprintf("port %d is in use: this folder uses port %d from now on, unless -port is set", taken, port))
 	}
-	if port == r.port && spare == r.spare {
+	if port == r.port {
 		return nil
 	}
-	return n.remember(func(r *reach) { r.port, r.spare = port, spare })
+	return n.remember(func(r *reach) { r.port = port })
 }
 
 // openForPass opens the folder's port if that is free, and otherwise any. It stores neither, because a pass dials its
@@ -166,7 +149,7 @@ func hostHas(stateHome string, port int) bool {
 func keptPorts(states string) map[int]bool {
 	kept := map[int]bool{}
 	for _, r := range reaches(states) {
-		kept[r.port], kept[r.spare] = true, true
+		kept[r.port] = true
 	}
 	return kept
 }

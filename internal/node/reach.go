@@ -23,7 +23,6 @@ import (
 type reach struct {
 	open   bool
 	port   int               // the port that was picked for it; 0: none yet
-	spare  int               // the port that it opens in the host, only while an earlier release may need it
 	joined []string          // HOST:PORT
 	logins []string          // ssh:// and file:// addresses that are dialled even without -peer; one for each node
 	relay  string            // the address of its relay, with the secret; "": none
@@ -48,7 +47,7 @@ func loadReach(path string) (reach, error) {
 	return parseReach(text)
 }
 
-// parseReach ignores unknown lines, which a newer version may have written.
+// parseReach ignores unknown lines, which another version may have written.
 func parseReach(text []byte) (r reach, err error) {
 	r.met = map[string]string{}
 	lines := bufio.NewScanner(bytes.NewReader(text))
@@ -58,8 +57,6 @@ func parseReach(text []byte) (r reach, err error) {
 			r.open = r.open || !hasRest
 		case "port":
 			r.port = parsePort(rest, r.port)
-		case "spare":
-			r.spare = parsePort(rest, r.spare)
 		case "relay":
 			if _, err := relay.ParseAddress(rest); err == nil {
 				r.relay = rest
@@ -101,9 +98,6 @@ func (r reach) text() []byte {
 	}
 	if r.port != 0 {
 		fmt.Fprintln(&b, "port", r.port)
-	}
-	if r.spare != 0 {
-		fmt.Fprintln(&b, "spare", r.spare)
 	}
 	if r.relay != "" {
 		fmt.Fprintln(&b, "relay", r.relay)

@@ -43,7 +43,7 @@ type Port struct {
 	host string     // where it listens
 }
 
-var errNoFolder = errors.New("it names no running folder, as an earlier release does not")
+var errNoFolder = errors.New("it names no running folder; if it runs an old resonate, upgrade that")
 
 // OpenPort listens. The error may be a *ListenError. Call Run or Close afterwards.
 func OpenPort(o PortOptions) (*Port, error) {

@@ -80,13 +80,6 @@ func (m *testNode) joinsAt(addr string, inviter *testNode) {
 	}
 }
 
-func (m *testNode) wantOwnPort(when string, want bool) {
-	m.t.Helper()
-	eventually(m.t, fmt.Sprintf("%s, having a port is %v", when, want), func() string {
-		return unless(portOf(m.endpoint) != 0 == want, "it is not")
-	})
-}
-
 // answerAt returns the key of whoever answers a caller that names to, and is not trusted by anybody.
 func answerAt(t *testing.T, at sshconn.Address, to sshconn.Tag) (got members.Key, err error) {
 	t.Helper()
@@ -128,39 +121,17 @@ func TestAnyPortLeadsToEachFolder(t *testing.T) {
 	}
 }
 
-func TestHostedFolderHasAPortOnlyForEarlierReleases(t *testing.T) {
+func TestHostedFolderHasNoPortOfItsOwn(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, t.TempDir(), PortOptions{})
 	m := newMachine(t, "new", nil, h.hosted)
-	m.wantOwnPort("at first", false)
 	made, err := m.Invite(t.Context(), time.Hour)
-	if err != nil || made.Addresses[0] != h.Addr().String() || made.OwnPort == 0 || made.OwnPort != portOf(m.endpoint) {
-		t.Fatalf("got %+v, %v, want the shared port first, and an own one", made, err)
+	if err != nil || !slices.Equal(made.Addresses, []string{h.Addr().String()}) || made.OwnPort != 0 || portOf(m.endpoint) != 0 {
+		t.Fatalf("got %+v, %v, want only the shared port", made, err)
 	}
-	newMachine(t, "guest", nil).joinsAt(h.Addr().String(), m)
-	m.wantOwnPort("with a member that has a claim", false)
-
-	carrier := newMachine(t, "carrier", nil, h.hosted)
-	offer(t, m, carrier, "unclaimed")
-	if err := errors.Join(carrier.RefreshOffers(), m.RefreshOffers()); err != nil {
-		t.Fatal(err)
-	}
-	m.wantOwnPort("with an offer to an earlier release", true)
-	if err := m.offers.agent.Store.Edit(func(*offers.Offer) bool { return false }); err != nil {
-		t.Fatal(err)
-	}
-	m.wake()
-	m.wantOwnPort("once that is withdrawn", false)
-
-	if _, err := m.Trust(t.Context(), sshconn.AuthorizedKey(members.Key{1})); err != nil {
-		t.Fatal(err)
-	}
-	m.wantOwnPort("with a member that has no claim", true)
-	port := portOf(m.endpoint)
-	m.end()
-	if m.start(); portOf(m.endpoint) != port {
-		t.Errorf("after a restart: got port %d, want %d", portOf(m.endpoint), port)
-	}
+	guest := newMachine(t, "guest", nil)
+	guest.joinsAt(h.Addr().String(), m)
+	settled(t, m, guest)
 }
 
 func TestFolderKeepsItsPortInTheHost(t *testing.T) {
@@ -190,7 +161,7 @@ func TestFolderKeepsItsPortInTheHost(t *testing.T) {
 	for m, addr := range had {
 		h.hosted(m)
 		m.start()
-		eventually(t, "an earlier release reaches "+m.name, func() string {
+		eventually(t, "a caller that names no node reaches "+m.name, func() string {
 			got, err := answerAt(t, sshconn.TCP(addr), sshconn.Tag{})
 			return unless(got == m.replica.Members().Key(), fmt.Sprint(err))
 		})
@@ -367,7 +338,4 @@ func TestHundredFoldersConnectThroughOnePort(t *testing.T) {
 		})
 	}
 	t.Logf("connected after %v", time.Since(began))
-	for _, m := range there {
-		m.wantOwnPort("once its peer has a claim", false)
-	}
 }

@@ -37,7 +37,7 @@ func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
 	}
 	c := &d.copies
 	for _, l := range d.lines {
-		if !l.announced.inherits || l.announced.Table != d.status.Table {
+		if l.announced.Table != d.status.Table {
 			continue
 		}
 		if c.outdated || c.sent.Table != d.status.Table {

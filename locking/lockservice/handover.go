@@ -124,7 +124,7 @@ func (d *Service) chooseRecipient() (recipient *line) {
 	defer d.mu.Unlock()
 	for _, l := range d.lines {
 		switch p := l.announced; {
-		case !p.inherits || p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.goes(now, l.id):
+		case p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.goes(now, l.id):
 		case recipient == nil, recipient.announced.mobile && !p.mobile:
 			recipient = l
 		case recipient.announced.mobile == p.mobile && bytes.Compare(l.id[:], recipient.id[:]) < 0:
@@ -138,7 +138,7 @@ func (d *Service) chooseRecipient() (recipient *line) {
 func (d *Service) recipientLine(id locking.NodeID) *line {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l := d.lines[id]; l != nil && l.announced.inherits && !l.announced.witness {
+	if l := d.lines[id]; l != nil && l.announced.Node != "" && !l.announced.witness {
 		return l
 	}
 	return nil

@@ -45,11 +45,13 @@ type line struct {
 // standing is the state that a node announces about itself.
 type standing struct {
 	quorum.TableState
-	leads    bool // it is the table's leader
-	mobile   bool // it is often offline
-	witness  bool // it only votes
+	leads   bool // it is the table's leader
+	mobile  bool // it is often offline
+	witness bool // it only votes
+	leaving bool // it is about to stop or pause
+
+	// These are always sent, because releases 6 and 7 read them.
 	inherits bool // it stores copies of the table, and can accept a hand-over of the vote
-	leaving  bool // it is about to stop or pause
 	retires  bool // as the leader, it answers frameRetire
 }
 

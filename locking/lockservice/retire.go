@@ -1,7 +1,6 @@
 package lockservice
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -57,7 +56,7 @@ func (d *Service) Retire(ctx context.Context, id locking.NodeID) error {
 	d.mu.Lock()
 	d.retirements.confirmed[id] = false
 	d.mu.Unlock()
-	for confirmed := false; !confirmed && limited.Err() == nil && d.ctx.Err() == nil && !d.staysWithOldLeader(id); {
+	for confirmed := false; !confirmed && limited.Err() == nil && d.ctx.Err() == nil; {
 		d.requestRetirement(id)
 		step, done := context.WithTimeout(limited, retireStep)
 		d.settle(step, func() bool { return d.retirements.confirmed[id] })
@@ -81,20 +80,6 @@ func (d *Service) expectsLeader() bool {
 	gave := own.Offer != quorum.LogID{} && d.lines[nodeOf(own.Recipient)] != nil
 	return led || 2*len(reached) > all || sealed || gave || d.receivesVote()
 }
-
-// staysWithOldLeader reports whether the leader runs an earlier release, and will not be replaced for the sake of a
-// node's retirement. No confirmation comes then.
-func (d *Service) staysWithOldLeader(id locking.NodeID) bool {
-	s := d.Status()
-	reached, _ := d.Voters()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	votes := slices.ContainsFunc(s.Keepers, func(v VoterState) bool { return v.Node == id })
-	return d.lines[s.Leads].isOld() && (!votes || d.campaigner(reached) == locking.NodeID{})
-}
-
-// isOld reports whether the node at the other end of a line, which may be nil, is known to run an earlier release.
-func (l *line) isOld() bool { return l != nil && l.announced.Node != "" && !l.announced.retires }
 
 // receivesVote reports whether a peer has given its vote to this node or another peer, which has yet to take it.
 // The caller holds the mutex.
@@ -187,17 +172,13 @@ func (d *Service) handleRetired(_ locking.NodeID, content []byte) error {
 
 // helpRetire does what a voter that is not the leader can do about a voter that goes.
 func (d *Service) helpRetire(s quorum.Status) {
-	reached, _ := d.Voters()
 	now := d.now()
 	d.mu.Lock()
 	due := slices.ContainsFunc(s.Voters, func(v quorum.NodeID) bool { return d.goes(now, nodeOf(v)) })
-	campaigns := d.lines[nodeOf(s.Leader)].isOld() && d.campaigner(reached) == d.c.Node
 	gone := maps.Clone(d.gone)
 	d.mu.Unlock()
 	switch {
 	case !due:
-	case campaigns:
-		d.quorum.Campaign()
 	case s.Leader != "":
 		d.quorum.Suspect() // it may be asleep
 	default:
@@ -208,19 +189,6 @@ func (d *Service) helpRetire(s quorum.Status) {
 			d.log.Info("the last change of the voters is undone, because it depended on a node that is no longer a member")
 		}
 	}
-}
-
-// campaigner returns which of the reachable voters replaces a leader of an earlier release, or the zero ID. Such a
-// leader retires nobody, and may remove a healthy voter before a forgotten one. The caller holds the mutex.
-func (d *Service) campaigner(voters []locking.NodeID) (first locking.NodeID) {
-	for _, id := range voters {
-		l := d.lines[id]
-		able := !d.gone[id] && (id == d.c.Node || l != nil && l.announced.retires)
-		if able && (first == locking.NodeID{} || bytes.Compare(id[:], first[:]) < 0) {
-			first = id
-		}
-	}
-	return first
 }
 
 // Forget records that a node, which may be this one, is no longer a member, so that it loses its vote and its locks.

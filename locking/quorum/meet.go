@@ -10,17 +10,15 @@ import (
 
 // A TableState is the state of a node's table, as it announces it to other nodes.
 type TableState struct {
-	Node       NodeID
-	Table      TableID // zero if it has none
-	Generation uint64  // of the table
-	Seen       uint64  // the highest generation seen of any other table
-	Index      uint64  // the last index of the table's log that the node knows to be committed
-	Shared     bool    // other nodes have used the table
-	Voter      bool
-	Alone      bool // it is the only voter
-	HasLeader  bool // the node can reach the table's leader
-	// Deprecated: Lapsed is zero. An only voter that has lost its log is Restored.
-	Lapsed       TableID
+	Node         NodeID
+	Table        TableID // zero if it has none
+	Generation   uint64  // of the table
+	Seen         uint64  // the highest generation seen of any other table
+	Index        uint64  // the last index of the table's log that the node knows to be committed
+	Shared       bool    // other nodes have used the table
+	Voter        bool
+	Alone        bool   // it is the only voter
+	HasLeader    bool   // the node can reach the table's leader
 	Voters       uint64 // from a voter: the number of voters that it knows of
 	Turn         uint64 // how often the table's only vote has been handed over
 	Recipient    NodeID // the recipient, if this node made the last hand-over

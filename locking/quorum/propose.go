@@ -162,13 +162,6 @@ func (q *Quorum) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// Campaign makes this voter start an election although there is a leader. It wins if its log is up to date.
-func (q *Quorum) Campaign() {
-	if i := q.current.Load(); i != nil && i.votes(q.config.Node, i.transport.LocalAddr()) {
-		_ = i.transport.campaign(q.config.Node, i.log) // fails only if the log is stopping
-	}
-}
-
 // votes reports whether a node is a voter with the log at address. An empty address matches any log.
 func (i *instance) votes(id NodeID, address raft.ServerAddress) bool {
 	return slices.ContainsFunc(i.configuration().Servers, func(s raft.Server) bool {

@@ -10,7 +10,8 @@ import (
 // process, and its data would still wait in that stream. So the control connection then carries the block channels
 // too. The rate limits apply to its channels, because a throttled connection would delay the messages.
 
-// errNeedsPair means that the peer is of a release that wants a second connection.
+// errNeedsPair means that the peer wants a second connection. Release 6 does, and older ones need it to exchange the
+// hellos after which both sides report that they are too old.
 var errNeedsPair = errors.New("peer refused to use one connection")
 
 // useSingle completes a session on its control connection.

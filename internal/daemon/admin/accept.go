@@ -120,8 +120,8 @@ func (m *Manager) acceptor(offer string) joiner {
 	}
 }
 
-// joinOffered joins inside the session that has brought the offer. If that fails, as it does with an earlier release,
-// it tries the addresses of the offer until the offering node answers at one.
+// joinOffered joins inside the session that has brought the offer. If that fails, it tries
+// the addresses of the offer until the offering node answers at one.
 func (m *Manager) joinOffered(ctx context.Context, n *node.Node, o offers.Offer, code members.Code, decide decider) (string, error) {
 	peer, carried, err := m.joinCarried(ctx, n, o, code, decide)
 	var first error

@@ -159,10 +159,6 @@ func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, car
 		if carrier.State == machine.Connected {
 			o.State = m.awaitDelivery(ctx, o.ID)
 		}
-		if o.State == offers.Unsupported {
-			return failure.New("offer to "+display.Name(to.Name), errors.New("its version of resonate is too old for offers"),
-				"upgrade resonate there, or pair this folder with a code: resonate invite")
-		}
 		return nil
 	})
 	return o.Describe(), err

@@ -52,7 +52,6 @@ type Peer struct {
 	Name   string
 	Store  storehistory.Opener                               // if set, the fields below are unused
 	Open   func(context.Context) (io.ReadWriteCloser, error) // opens a stream to it; nil: it is not connected
-	Serves bool                                              // it knows history streams
 	Behind bool                                              // it still lacks changes made here
 	Ahead  time.Duration                                     // how far its clock is ahead of this machine's
 }

@@ -37,7 +37,7 @@ type deleterHost struct {
 }
 
 func (h deleterHost) Settle(context.Context, string, time.Duration) (Settled, error) {
-	peer := Peer{Name: "peer", Serves: true, Open: h.d.open}
+	peer := Peer{Name: "peer", Open: h.d.open}
 	if h.d.isAway {
 		peer.Open = nil
 	}

@@ -208,11 +208,8 @@ type answer struct {
 }
 
 func askPeer(ctx context.Context, peer Peer, l listing) (a answer) {
-	switch {
-	case peer.Open == nil:
+	if peer.Open == nil {
 		return answer{incomplete: peer.Name + " is not connected"}
-	case !peer.Serves:
-		return answer{incomplete: peer.Name + " runs an older resonate, which does not share its history: upgrade it, or run the command there"}
 	}
 	var err error
 	if a.client, err = dial(ctx, peer); err == nil {

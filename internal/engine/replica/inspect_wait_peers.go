@@ -21,9 +21,6 @@ type rollcallHost struct{ ip *inspector }
 func (h rollcallHost) Send(to *peer, m syncproto.Message) { h.ip.sessions.Send(to, m) }
 
 func (h rollcallHost) NewBarrierID() uint64 { return h.ip.barriers.NewID() }
-func (h rollcallHost) Arriving(path string) bool {
-	return h.ip.backlog.busyAt(arriving, folder.Below(path))
-}
 
 // writerPatience is how long a peer's wait is delayed by files that programs are writing here.
 const writerPatience = 500 * time.Millisecond

@@ -65,7 +65,10 @@ func TestSmallFilesKeepALimit(t *testing.T) {
 			n := startNode(t, "n", tree{"old": strings.Repeat("o", size)})
 			l := newLiar(n, 0x11)
 			l.end.other.taken.Store(math.MaxInt - row.room)
-			l.meet()
+			h := l.hello()
+			h.Local = true // another peer would get a file that is announced again as a difference
+			l.send(h)
+			l.send(&syncproto.Accept{Folder: h.Folder})
 			l.send(&syncproto.AskSubtrees{Paths: []string{"old"}})
 			wants := func(path string, along bool) {
 				if got := bytesAlong(l, path); (got == size) != along {

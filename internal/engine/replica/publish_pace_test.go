@@ -120,7 +120,6 @@ func TestABarrierWaitsForNoContents(t *testing.T) {
 func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
 	t.Parallel()
 	n, l := jammedNode(t)
-	l.serve(oneByte{}) // it answers no query, so it is asked for a byte
 	stored := func() (stored bool) {
 		n.inLoop(func(r *Replica) {
 			p := r.peers[l.id]
@@ -132,10 +131,28 @@ func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
 	if stored() {
 		t.Fatal("the file counts as delivered before it was announced")
 	}
-	list := announcedUpTo(l, "bulk/7")
+	announced := make(chan uint64, 1)
+	go l.confirmCopies("bulk/7", announced)
+	seq := <-announced
 	if stored() {
 		t.Fatal("the file counts as delivered before it was acknowledged")
 	}
-	l.send(&syncproto.Ack{Seqs: []uint64{list[len(list)-1].Seq}})
+	l.send(&syncproto.Ack{Seqs: []uint64{seq}})
 	until(t, "the file counts as delivered", stored)
+}
+
+// confirmCopies answers each copy query with a yes, until the session ends. It reports the first announcement of path.
+func (l *liar) confirmCopies(path string, seq chan<- uint64) {
+	defer close(seq)
+	for m, err := l.conn.Receive(); err == nil; m, err = l.conn.Receive() {
+		switch m := m.(type) {
+		case *syncproto.CopyQuery:
+			_ = l.conn.Send(&syncproto.CopyAnswer{ID: m.ID, Exact: true}) // on failure the next Receive fails too
+		case *syncproto.Announcements:
+			if i := slices.IndexFunc(m.List, func(a syncproto.Announcement) bool { return a.Path == path }); i >= 0 {
+				seq <- m.List[i].Seq
+				path = ""
+			}
+		}
+	}
 }

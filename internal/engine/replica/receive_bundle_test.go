@@ -76,30 +76,6 @@ func TestBundledFilesHaveNoState(t *testing.T) {
 	}
 }
 
-// TestPeerWithoutBundles plays a release before: it must be sent each file, with its bytes.
-func TestPeerWithoutBundles(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, "n", nil)
-	l := newLiar(n, 0x11)
-	l.meet()
-	l.isMet()
-	want := tree{"d/a": "one", "d/b": "two"}
-	n.moveIn(want)
-	for got := (tree{}); len(got) < len(want); {
-		for _, a := range next[*syncproto.Announcements](l).List {
-			if len(a.Files) > 0 {
-				t.Fatalf("%s comes with a bundle", a.Path)
-			}
-			if a.Entry.Kind != merkle.File {
-				continue
-			}
-			if got[a.Path] = string(a.Data); got[a.Path] != want[a.Path] || a.Blocks.Root() != a.Entry.Content {
-				t.Errorf("%s comes with %q and the blocks %v", a.Path, a.Data, a.Blocks)
-			}
-		}
-	}
-}
-
 // TestBundleIsOpened has something happen to one file, while its bundle waits for the rest of the directory.
 func TestBundleIsOpened(t *testing.T) {
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 // asker would give up before they arrive.
 const maxBeforeQuery = 1 << 16
 
-// querySender returns the function that queues merge queries and answers for a peer; nil if it does not know them.
+// querySender returns the function that queues merge queries and answers for a peer; nil for one that answers none.
 func (rc *receiver) querySender(p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
 	if !h.MergeQueries {
 		return nil

@@ -49,9 +49,9 @@ func (h historyHost) Settle(ctx context.Context, path string, patience time.Dura
 	return s, err
 }
 
-// lacks reports whether a peer that shares its history has yet to receive a change at a covered path.
+// lacks reports whether a peer has yet to receive a change at a covered path.
 func (h historyHost) lacks(p *peer, covers func(string) bool) bool {
-	return p.ServesHistory && !p.SendOnly && p.Root != h.r.tree.Root().State && (!p.WasEqual || h.r.sessions.HasUnsentAt(p, covers))
+	return !p.SendOnly && p.Root != h.r.tree.Root().State && (!p.WasEqual || h.r.sessions.HasUnsentAt(p, covers))
 }
 
 func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
@@ -63,7 +63,7 @@ func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
 		}
 		one := history.Peer{Name: cmp.Or(r.sessions.MemberName(id), id.Short())}
 		if p := r.peers[id]; p != nil {
-			one.Open, one.Serves, one.Behind, one.Ahead = p.Link.OpenBlocks, p.ServesHistory, h.lacks(p, covers), p.Skew.Ahead(time.Now())
+			one.Open, one.Behind, one.Ahead = p.Link.OpenBlocks, h.lacks(p, covers), p.Skew.Ahead(time.Now())
 		}
 		out = append(out, one)
 	}

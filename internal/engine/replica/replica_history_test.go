@@ -181,7 +181,7 @@ func TestRestoreAsOfATimeFromPeers(t *testing.T) {
 	holds(t, base, a, b)
 }
 
-// Of three nodes, one was away and keeps an older version under a later time. Another runs an earlier release.
+// Of three nodes, one was away and keeps an older version under a later time.
 func TestRestoreAmongThreeNodes(t *testing.T) {
 	t.Parallel()
 	a, b, _ := sharing(t, tree{"f": "v1"})
@@ -195,10 +195,6 @@ func TestRestoreAmongThreeNodes(t *testing.T) {
 	holds(t, tree{}, a, b)
 	w.restore()
 	holds(t, tree{}, a, b, c)
-	serves := func(is bool) { a.inLoop(func(r *Replica) { r.peers[b.replica().self].ServesHistory = is }) }
-	serves(false)
-	a.cannotRestore("f", "older resonate", "f")
-	serves(true)
 	a.restores("f", time.Time{})
 	holds(t, tree{"f": "v2"}, a, b, c)
 }

@@ -38,8 +38,8 @@ type Agent struct {
 	Log   *slog.Logger
 	// Member returns the name of a node, and false if it is forgotten.
 	Member func(node string) (name string, ok bool)
-	// Machine returns the name and ID of a node's machine, or "", and whether the node has a claim.
-	Machine func(node string) (name, id string, claimed bool)
+	// Machine returns the name and ID of a node's machine, or "".
+	Machine func(node string) (name, id string)
 	// Paired records that an offer to peer has admitted node, which is therefore on the same machine.
 	Paired func(node, peer string) error
 	// Listen makes the node reachable for an invited machine, and returns its addresses. relay is Offer.Relay.
@@ -79,7 +79,7 @@ func (a *Agent) hasArrived(o *Offer) bool {
 		if slices.Contains(o.Members, node) { // the offer may be meant to replace it
 			return false
 		}
-		_, machine, _ := a.Machine(node)
+		_, machine := a.Machine(node)
 		return machine == o.MachineID
 	})
 }
@@ -147,8 +147,7 @@ func (a *Agent) Refresh() error {
 // describePeer fills in what the carrier knows of the peer of an offer. It returns false if that is forgotten.
 func (a *Agent) describePeer(o *Offer) (ok bool) {
 	if o.PeerName, ok = a.Member(o.Peer); ok {
-		name, id, claimed := a.Machine(o.Peer)
-		o.Machine, o.MachineID, o.Old = name, id, !claimed
+		o.Machine, o.MachineID = a.Machine(o.Peer)
 	}
 	return ok
 }
@@ -176,12 +175,6 @@ func (a *Agent) nextChange() <-chan struct{} {
 func (a *Agent) Open() bool {
 	all, _ := a.Store.Load() // a damaged store admits nobody
 	return slices.ContainsFunc(all, a.admits)
-}
-
-// OpenToOld reports whether such an offer is for an earlier release, which needs a port of the node's own to accept it.
-func (a *Agent) OpenToOld() bool {
-	all, _ := a.Store.Load() // a damaged store admits nobody
-	return slices.ContainsFunc(all, func(o Offer) bool { return a.admits(o) && o.Old })
 }
 
 // OpenToGuest reports whether such an offer is read-only.
@@ -315,17 +308,14 @@ func (a *Agent) send(ctx context.Context, s *sshconn.Session, p pair, sent *[]by
 	if err != nil || bytes.Equal(data, *sent) {
 		return err
 	}
-	state := Pending
 	stream, err := s.Open(ctx, sshconn.OffersStream)
-	if errors.Is(err, errors.ErrUnsupported) {
-		state, err = Unsupported, nil
-	} else if err == nil {
+	if err == nil {
 		err = within(ctx, stream, func() error { return deliver(stream, data) })
 	}
 	if err == nil && len(m.Offers) > 0 {
 		err = a.Store.Edit(func(o *Offer) bool {
 			if p.has(*o) && !o.Received() && !o.Answered() && slices.ContainsFunc(m.Offers, func(i Invitation) bool { return i.ID == o.ID }) {
-				o.State = state
+				o.State = Pending
 			}
 			return true
 		})

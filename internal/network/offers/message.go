@@ -14,8 +14,7 @@ import (
 	"resonate/internal/network/members"
 )
 
-// MaxOpen is how many unanswered offers one node may have made to another. An earlier release takes the first 32,
-// and further ones as those are answered.
+// MaxOpen is how many unanswered offers one node may have made to another.
 const MaxOpen = 200
 
 const (

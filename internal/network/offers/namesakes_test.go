@@ -23,7 +23,7 @@ func TestOfferEndsWhenTheMachineHasTheFolder(t *testing.T) {
 	a, _ := newAgent(t)
 	var nodes []string
 	a.Members = func() []string { return nodes }
-	a.Machine = func(node string) (string, string, bool) { return "", node[:1], true }
+	a.Machine = func(node string) (string, string) { return "", node[:1] }
 	if err := a.Store.Edit(func(o *Offer) bool { o.MachineID = "l"; return true }); err != nil {
 		t.Fatal(err)
 	}

@@ -32,11 +32,10 @@ const Lifetime = 30 * 24 * time.Hour
 
 // The states of an offer.
 const (
-	Queued      = "queued"      // not delivered yet
-	Pending     = "pending"     // delivered, and not answered yet
-	Unsupported = "unsupported" // not delivered, because the peer's version of resonate has no offers
-	Declined    = "declined"
-	Accepted    = "accepted"
+	Queued   = "queued"  // not delivered yet
+	Pending  = "pending" // delivered, and not answered yet
+	Declined = "declined"
+	Accepted = "accepted"
 )
 
 // An Invitation is the part of an offer that is sent to the peer.
@@ -64,7 +63,6 @@ type Offer struct {
 	Host      string `json:"host,omitempty"`    // where a received offer came from, if that is an IP address
 	Machine   string `json:"machine,omitempty"` // the name of Peer's machine
 	MachineID string `json:"machine_id,omitempty"`
-	Old       bool   `json:"old,omitempty"` // Peer has no claim, so it runs an earlier release
 
 	Members []string `json:"members,omitempty"` // of the offered folder, when the offer was made
 }

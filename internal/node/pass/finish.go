@@ -21,7 +21,7 @@ const (
 	basesTime  = 30 * time.Second
 )
 
-// A request asks a peer to finish the pass. It is sent as a line of JSON. An earlier release closes the stream.
+// A request asks a peer to finish the pass. It is sent as a line of JSON.
 type request struct {
 	Millis int64 `json:"millis"` // how long ago the pass began
 }
@@ -44,7 +44,7 @@ func (r *run) finish(pass context.Context, f Folder) {
 				p.details.Here = &side
 			}
 		})
-		if p.State == "connected" && !p.old.Load() {
+		if p.State == "connected" && !p.silent.Load() {
 			wg.Go(func() { p.details.There = r.finishThere(ctx, p) })
 		}
 	}

@@ -25,11 +25,11 @@ const (
 	stallTime   = time.Minute      // how long a pass waits while nothing happens
 	problemTime = 3 * time.Second  // the same, if either side reports a problem
 	lockTime    = 15 * time.Second // the same, if other changes still wait to be published, as for a lock
-	oldPeerTime = time.Second      // how long a peer that sends no reports must stay in sync
+	guessTime   = time.Second      // how long a peer that sends no reports must stay in sync
 )
 
-// An Opener opens the stream of reports from the connected peer with that ID. The error is errors.ErrUnsupported if the
-// peer is of an earlier release.
+// An Opener opens the stream of reports from the connected peer with that ID. The error is errors.ErrUnsupported if
+// this node gets none, because it is a guest.
 type Opener func(ctx context.Context, id string) (io.ReadWriteCloser, error)
 
 // Run makes a pass: see control.Syncer. The caller has the addresses dialled.
@@ -80,7 +80,7 @@ type peer struct {
 	here      report
 	there     atomic.Pointer[report]
 	listening atomic.Bool // a goroutine reads its reports
-	old       atomic.Bool // it sends no reports
+	silent    atomic.Bool // it sends no reports
 
 	checked  time.Time     // when the last step was taken
 	away     time.Duration // how long it was not connected since the tree last changed
@@ -90,7 +90,7 @@ type peer struct {
 	asked    time.Time // when its reports were last asked for
 	blocked  time.Time // since when there is a problem; zero: there is none
 	unsent   time.Time // when a side last had changes to publish, while there was a problem
-	settled  time.Time // since when an old peer is in sync; zero: it is not
+	settled  time.Time // since when a silent peer is in sync; zero: it is not
 }
 
 // step takes in a status, and reports whether the pass is over.
@@ -108,7 +108,7 @@ func (r *run) step(ctx context.Context, s snapshot) bool {
 	}
 	waiting, synced := 0, 0
 	for _, p := range r.peers {
-		if !p.over && p.State == "connected" && !p.old.Load() && p.needsReports(now) && !p.listening.Swap(true) {
+		if !p.over && p.State == "connected" && !p.silent.Load() && p.needsReports(now) && !p.listening.Swap(true) {
 			id := p.ID
 			p.asked = now
 			r.wg.Go(func() { r.listen(ctx, p, id) })
@@ -150,7 +150,7 @@ func (r *run) listen(ctx context.Context, p *peer, id string) {
 	defer p.listening.Store(false)
 	stream, err := r.open(ctx, id)
 	if err != nil {
-		p.old.Store(errors.Is(err, errors.ErrUnsupported))
+		p.silent.Store(errors.Is(err, errors.ErrUnsupported))
 		return
 	}
 	defer stream.Close()
@@ -186,7 +186,7 @@ func (p *peer) step(s snapshot, now time.Time) {
 	p.checked = now
 	p.here = s.reportOn(p.Peer, p.here)
 	there := p.remote()
-	if p.old.Load() {
+	if p.silent.Load() {
 		there = p.guess(now)
 	}
 	if a := p.here.Activity + there.Activity; a != p.activity || !p.here.Scanned || !there.Scanned {
@@ -224,7 +224,7 @@ func (p *peer) workLeft(there report) string {
 		return "the scan has not finished"
 	case p.here.Queued:
 		return fmt.Sprintf("files left to send: %d, to receive: %d", p.ToSend.Files, p.ToReceive.Files)
-	case p.there.Load() == nil && !p.old.Load():
+	case p.there.Load() == nil && !p.silent.Load():
 		return "it is connected, but has not reported its state"
 	case p.here.Unsent:
 		return "changes are still being read, or wait for a lock"
@@ -234,15 +234,15 @@ func (p *peer) workLeft(there report) string {
 	return "no files are left to send or receive, but the folders are not confirmed to be equal yet"
 }
 
-// guess makes up the report of a peer of an earlier release. Such a peer sends its root once it has scanned its folder
-// and has nothing left to send.
+// guess makes up the report that a member does not send to a guest. A peer sends its root once it has scanned its
+// folder and has nothing left to send.
 func (p *peer) guess(now time.Time) report {
 	if !p.InSync || !p.RootSent {
 		p.settled = time.Time{}
 	} else if p.settled.IsZero() {
 		p.settled = now
 	}
-	return report{Scanned: true, Synced: !p.settled.IsZero() && now.Sub(p.settled) >= oldPeerTime}
+	return report{Scanned: true, Synced: !p.settled.IsZero() && now.Sub(p.settled) >= guessTime}
 }
 
 // results finishes the pass.

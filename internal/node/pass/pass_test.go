@@ -67,7 +67,7 @@ func TestRun(t *testing.T) {
 		here, there status
 		scan        time.Duration // of the peer
 		publish     time.Duration // of the peer
-		old         bool
+		silent      bool
 		took        time.Duration
 		cause       string
 	}{
@@ -142,16 +142,16 @@ func TestRun(t *testing.T) {
 				s.Peers = []control.Peer{{ID: "other", State: "away"}}
 			},
 		},
-		"an old peer's scan": {
-			here: func(d time.Duration, _ *control.Status, p *control.Peer) { p.RootSent = d > 20*time.Second },
-			old:  true, took: 20*time.Second + oldPeerTime,
+		"the scan of a peer that sends no reports": {
+			here:   func(d time.Duration, _ *control.Status, p *control.Peer) { p.RootSent = d > 20*time.Second },
+			silent: true, took: 20*time.Second + guessTime,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begun := time.Now()
 				open := func(context.Context, string) (io.ReadWriteCloser, error) {
-					if row.old {
+					if row.silent {
 						return nil, errors.ErrUnsupported
 					}
 					local, remote := net.Pipe()
@@ -166,7 +166,7 @@ func TestRun(t *testing.T) {
 				if got.InSync != (row.cause == "") || !strings.Contains(got.Cause, row.cause) {
 					t.Errorf("got %+v, want the cause %q", got, row.cause)
 				}
-				if d := got.Details; got.InSync && (d.Here == nil || (d.There == nil) != row.old) {
+				if d := got.Details; got.InSync && (d.Here == nil || (d.There == nil) != row.silent) {
 					t.Errorf("got the details %+v, want those of each side that can report", d)
 				}
 				if took < row.took-time.Second || took > row.took+2*time.Second {

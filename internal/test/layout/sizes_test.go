@@ -13,9 +13,9 @@ const manyMethods = 110
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         198,
-	"locking/lockservice.Service":           183,
+	"locking/lockservice.Service":           181,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    178,
+	"internal/node.Node":                    176,
 	"internal/engine/peers/session.Manager": 181,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       153,

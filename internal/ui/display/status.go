@@ -188,8 +188,6 @@ func OfferState(o control.Offer) string {
 		return "will be delivered when the machine is connected"
 	case "pending":
 		return "delivered, waiting for an answer"
-	case "unsupported":
-		return "not delivered: resonate is too old there; upgrade it, or use resonate invite"
 	}
 	return Text(o.State)
 }

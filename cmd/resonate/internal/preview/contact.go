@@ -140,8 +140,8 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 		}
 	}
 	if facts.Syncthing {
-		fmt.Fprintf(c.Console.Err, "resonate: %s was a Syncthing folder: that machine ignores what .stignore lists, "+
-			"unless it runs an earlier release; review the patterns there with: resonate ignore\n", display.Name(addr))
+		fmt.Fprintf(c.Console.Err, "resonate: %s was a Syncthing folder: that machine ignores what .stignore lists; "+
+			"review the patterns there with: resonate ignore\n", display.Name(addr))
 	}
 	switch {
 	case facts.Folder == remotesetup.Missing:

@@ -67,15 +67,9 @@ func DryRun(ctx context.Context, f *runner.Folder, env func(string) string, name
 
 var errStore = errors.New("a dry run does not read the store")
 
-// oldPeer is the note on a listing of an earlier release.
-const oldPeer = "resonate is of an earlier release; its list does not show what it holds, ignores or can merge, nor whether it was restored from a backup"
-
 // compare fills in the outcome from two listings.
 func (o *Outcome) compare(here, there dryrun.Listing) error {
 	o.Peer = there.Name
-	if there.Node == nil {
-		there.Notes = []string{oldPeer}
-	}
 	for _, note := range here.Notes {
 		o.Notes = append(o.Notes, "here: "+note)
 	}

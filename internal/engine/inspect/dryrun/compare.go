@@ -1,7 +1,6 @@
 package dryrun
 
 import (
-	"cmp"
 	"errors"
 	"iter"
 
@@ -83,8 +82,7 @@ type pass struct {
 // A side is one of the two folders.
 type side struct {
 	Header
-	index int  // in pass.sides and row.at
-	old   bool // an earlier release has listed it
+	index int // in pass.sides and row.at
 	peer  *side
 	views reconcile.Views
 	rules *ignore.Matcher   // as they change in the pass
@@ -122,8 +120,8 @@ type place struct {
 func newPass(here, there Header) *pass {
 	p := &pass{byPath: make(map[string]*row)}
 	for i, h := range []Header{here, there} {
-		s := &side{Header: h, index: i, old: h.Node == nil, names: make(map[string]string)}
-		s.Node = new(*cmp.Or(h.Node, &Node{ID: unknownNode, Stamp: 1}))
+		s := &side{Header: h, index: i, names: make(map[string]string)}
+		s.Node = new(*h.Node)
 		own, _ := ignore.Read("", s.Node.Patterns) // an uncertain line ignores all that it may mean
 		s.rules = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, false) })
 		s.first = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, true) })
@@ -152,10 +150,6 @@ func (p *pass) add(a, b Item) bool {
 	if isFile(a.Found) && b.Entry.Live() || isFile(b.Found) && a.Entry.Live() || isFile(a.Found) && isFile(b.Found) {
 		a.complete()
 		b.complete()
-	}
-	if p.sides[1].old && isDir(a.Found) && isDir(b.Found) && b.Held == "" { // it does not list the modes of directories
-		b.Found = a.Found
-		b.Entry = EntryOf(a.Found, b.Synced)
 	}
 	dir, name := merkle.SplitPath(a.Path)
 	decidesOthers := name == ignore.Name || p.sides[0].isUnselected(a.Path) || p.sides[1].isUnselected(a.Path)

@@ -98,7 +98,7 @@ func (p *pass) holdsBelow(dir *row, s *side) bool {
 func (p *pass) finishDirs(s *side) {
 	for _, r := range slices.Backward(p.rows) {
 		me := &r.at[s.index]
-		if !isDir(me.Found) || me.Entry.IsDir() || me.Held != "" || me.Ignored || s.old && me.Entry == nil {
+		if !isDir(me.Found) || me.Entry.IsDir() || me.Held != "" || me.Ignored {
 			continue
 		}
 		live, occupied := p.contents(r, s)

@@ -20,7 +20,7 @@ type Header struct {
 	Folder string `json:"folder"`         // its ID; "" if it was never shared
 	Mode   string `json:"mode,omitempty"` // as control.Status.Mode; "" if that is not known
 
-	Node  *Node    `json:"node,omitempty"`  // nil in the listing of an earlier release
+	Node  *Node    `json:"node,omitempty"`
 	Notes []string `json:"notes,omitempty"` // why the pass may differ from the listing
 }
 

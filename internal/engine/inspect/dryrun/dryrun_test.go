@@ -3,10 +3,8 @@ package dryrun
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -164,29 +162,10 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// An oldLine has the fields of a listing that earlier releases send and read.
-type oldLine struct {
-	Header *struct{ Name, Folder, Mode string } `json:"listing,omitempty"`
-
-	Path, Content, Version []byte `json:",omitempty"`
-	Kind, Mode             string `json:",omitempty"`
-	Size                   int64  `json:",omitempty"`
-	Edited, End            bool   `json:",omitempty"`
-}
-
-func TestListingOfAnEarlierRelease(t *testing.T) {
-	there := listingOf(Header{Name: "b"}, 2, edited("both", 2, "b"), deleted("gone", 2), unchanged("mine"), created("new", 2, file("n")), unchanged("same"))
-	var old bytes.Buffer
-	for text := range strings.Lines(sent(t, there)) {
-		var l oldLine
-		if err := errors.Join(json.Unmarshal([]byte(text), &l), json.NewEncoder(&old).Encode(&l)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	here := listingOf(Header{}, 1, edited("both", 1, "a"), unchanged("gone"), edited("mine", 1, "a"), unchanged("same"))
-	want := []string{"same same", "conflict both", "unknown both", "delete here gone", "send mine", "receive new"}
-	if got, err := changes(here, received(t, old.String())); err != nil || !slices.Equal(got, want) {
-		t.Errorf("got %q, %v, want %q", got, err, want)
+func TestListingOfAnOldReleaseIsRefused(t *testing.T) {
+	old := `{"listing":{"name":"b"}}` + "\n" + `{"end":true}` + "\n"
+	if _, err := Read(io.NopCloser(strings.NewReader(old))); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("got %v, want errors.ErrUnsupported", err)
 	}
 }
 

@@ -146,9 +146,6 @@ func (p *pass) advance(r *row, s *side, f reconcile.Facts) {
 			p.advance(r, s, f)
 		}
 	case reconcile.DoPut:
-		if f.MayMerge(step.Plan) && s.peer.old {
-			r.unknown = notListedText
-		}
 		p.apply(r, s, theirs, step.Plan)
 	}
 }
@@ -301,7 +298,7 @@ func (p *pass) rebase(r *row, s *side, f reconcile.Facts, plan reconcile.Plan) (
 }
 
 // isRestored reports whether the state of a node is older than what its peer knows of it.
-func (s *side) isRestored() bool { return !s.old && !s.views.Seen.Covers(s.views.Reported) }
+func (s *side) isRestored() bool { return !s.views.Seen.Covers(s.views.Reported) }
 
 // mergeTexts merges the two versions of a path, if s has their base.
 func (s *side) mergeTexts(r *row, base *merkle.Entry) ([]byte, reconcile.Text) {
@@ -314,7 +311,7 @@ func (s *side) mergeTexts(r *row, base *merkle.Entry) ([]byte, reconcile.Text) {
 		if texts[i] = of.at.text(of.e); texts[i] != nil || of.e.Size == 0 {
 			continue
 		}
-		if of.at.Unlisted || s.peer.old {
+		if of.at.Unlisted {
 			r.unknown = notListedText
 		}
 		return nil, reconcile.TextFailed

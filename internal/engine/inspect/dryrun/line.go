@@ -21,7 +21,7 @@ import (
 type line struct {
 	Header *Header `json:"listing,omitempty"`
 
-	// All releases know these. They describe the file on disk, or else the synced version.
+	// These describe the file on disk, or else the synced version.
 	Path    []byte `json:"path,omitempty"`
 	Kind    string `json:"kind,omitempty"`
 	Mode    string `json:"mode,omitempty"`
@@ -186,7 +186,7 @@ func Describe(kind, octalMode string, size int64, content string) *merkle.Attrib
 	switch kind {
 	case merkle.File.String():
 		a := &merkle.Attributes{Kind: merkle.File, Mode: uint32(mode), Size: size}
-		hash, _ := hex.DecodeString(content) // an earlier release sends none for a file that it cannot read
+		hash, _ := hex.DecodeString(content) // without one, the hash is zero
 		copy(a.Content[:], hash)
 		return a
 	case merkle.Dir.String():
@@ -210,19 +210,5 @@ func EntryOf(a *merkle.Attributes, v merkle.Vector) *merkle.Entry {
 	}
 }
 
-// unknownNode stands for a node whose listing has no ID.
+// unknownNode stands for a node that does not exist yet.
 var unknownNode = merkle.NodeID{0: 0xff, 15: 0xff}
-
-// completeOld derives the entry of an item of an earlier release. That sends only the vector of the synced version, and
-// whether the file has changed since.
-func (it *Item) completeOld(mode string) {
-	it.Entry = EntryOf(it.Found, it.Synced)
-	switch {
-	case !it.Edited:
-	case mode == modeReceive:
-		it.Held, it.Entry = HeldLocal, EntryOf(&merkle.Attributes{Kind: merkle.File}, it.Synced)
-	default:
-		unknown := EntryOf(&merkle.Attributes{Kind: merkle.File}, it.Synced)
-		it.Entry = reconcile.Publish(unknown, it.Found, reconcile.Author{Node: unknownNode, Stamp: 1})
-	}
-}

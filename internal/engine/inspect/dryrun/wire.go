@@ -66,13 +66,15 @@ func Write(w io.Writer, list func() (Listing, error)) error {
 }
 
 // Read reads the header of a listing. Its items are read as they are used, once. Read closes r only to give up on a
-// silent sender.
+// silent sender. The error wraps errors.ErrUnsupported if the sender is too old.
 func Read(r io.ReadCloser) (Listing, error) {
 	in := &reader{from: r, lines: bufio.NewScanner(r), skippable: maxSkipped}
 	in.lines.Buffer(nil, maxLine)
 	first, err := in.next()
 	if err == nil && first.Header == nil {
 		err = errors.New("the list of files has no header")
+	} else if err == nil && first.Header.Node == nil {
+		err = fmt.Errorf("the list of files is of an old release: %w", errors.ErrUnsupported)
 	}
 	if err != nil {
 		return Listing{}, err
@@ -93,8 +95,6 @@ func Read(r io.ReadCloser) (Listing, error) {
 				err = fmt.Errorf("the list of files has an invalid line: %w", err)
 			case ComparePaths(last, it.Path) >= 0:
 				err = errors.New("the list of files is not sorted")
-			case first.Header.Node == nil:
-				it.completeOld(first.Header.Mode)
 			}
 			if last = it.Path; !yield(it, err) || err != nil {
 				return

@@ -20,8 +20,8 @@ const (
 	// Patience is the wait for an author whose session was lost. When a network is back, some peers are heard up to 4
 	// seconds before others.
 	Patience = 5 * time.Second
-	// Grace is the wait for an author of an earlier release, and for one that this node has no direct session with. If
-	// such a node can merge, it does so at once.
+	// Grace is the wait for an author that answers no queries, and for one that this node has no direct session with.
+	// If such a node can merge, it does so at once.
 	Grace = 400 * time.Millisecond
 
 	// maxOwed is how many queries of one peer may wait for their answers. Further ones are answered at once.

@@ -26,7 +26,7 @@ func TestWaitForAnAuthor(t *testing.T) {
 		want reconcile.Inquiry
 	}{
 		{"it was never connected", func() {}, reconcile.Inquiry{Wait: Grace}},
-		{"it has an earlier release", func() { s.Joined(other, nil) }, reconcile.Inquiry{Wait: Grace}},
+		{"it answers no queries", func() { s.Joined(other, nil) }, reconcile.Inquiry{Wait: Grace}},
 		{"it can be asked", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: AnswerTime}},
 		{"it was asked", func() { s.Ask(q) }, reconcile.Inquiry{Wait: AnswerTime}},
 		{"its session was lost", func() { s.Parted(other) }, reconcile.Inquiry{Wait: Patience}},

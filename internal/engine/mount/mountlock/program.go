@@ -36,7 +36,7 @@ const (
 	// shareWait is how long Share waits for the requests that are queued before it.
 	shareWait = 2 * time.Second
 	// makeWayAfter is how long a request waits for a delegation until it goes to the end of the queue, once. The holder
-	// may be queued behind it for a claim of its own, and a leader of an earlier release does not make way for that.
+	// may be queued behind it for a claim of its own.
 	makeWayAfter = time.Second
 )
 
@@ -154,11 +154,7 @@ func answers(p *session.Peer) bool {
 // judgeRequest returns an error if a request that has waited behind b is to be replaced. c is nil for a delegation.
 func (h *Hold) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Duration) error {
 	switch {
-	case b == nil:
-	case c != nil:
-		if c.Delegation && waited >= 2*makeWayAfter && h.stuckBehind(b) {
-			return ErrDeadlock
-		}
+	case b == nil, c != nil:
 	case h.joins(b):
 		return errJoin
 	case b.Held && !b.Firm() && waited >= makeWayAfter && !h.madeWay:
@@ -170,12 +166,6 @@ func (h *Hold) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Du
 // joins reports whether h may share the lock b.
 func (h *Hold) joins(b *locking.Claim) bool {
 	return b != nil && b.Held && b.Mode == locking.Shared && h.o.Shared && h.o.Owner != nil
-}
-
-// stuckBehind reports whether b, which blocks an upgrade, is queued for a shared lock of this node. Only a leader of an
-// earlier release leaves it there.
-func (h *Hold) stuckBehind(b *locking.Claim) bool {
-	return !b.Held && b.Mode != locking.Shared && h.m.Locks.Unheard() == 0 && h.m.sharesAny(b.Scopes)
 }
 
 // sharesAny reports whether a program of this node has a shared claim in scopes.

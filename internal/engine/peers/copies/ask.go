@@ -17,8 +17,6 @@ import (
 type Verdict struct {
 	Has   string // Yes, No or Unknown
 	Cause string
-	// Presumed is set, with Unknown, for a peer of an earlier release of which nothing to the contrary was found.
-	Presumed bool
 
 	premature bool // the peer has answered an early inquiry before it knew the version
 	held      bool // and it does not apply the version until its user has acted: see Host.CannotApply
@@ -39,6 +37,7 @@ const (
 
 var (
 	errSilent       = errors.New("it does not answer")
+	errStore        = errors.New("the store cannot confirm single files")
 	errDisconnected = errors.New("it has disconnected")
 )
 
@@ -73,8 +72,8 @@ type inquiry struct {
 
 // judge makes an inquiry. The loop must not call it.
 func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
-	if in.peer != nil && !in.peer.AnswersCopyQueries {
-		return t.probe(ctx, in)
+	if in.peer != nil && in.peer.IsStore {
+		return Verdict{Has: Unknown, Cause: errStore.Error()}
 	}
 	for after := ""; ; {
 		a, err := t.page(ctx, in, syncproto.CopyQuery{Path: in.path, After: after, Await: in.await, Fetch: in.fetch})
@@ -90,9 +89,6 @@ func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
 		case a.Scanning:
 			return Verdict{Has: Unknown, Cause: "it is still scanning its folder"}
 		case lacking != nil:
-			if in.fetch && !a.Exact { // an earlier release downloads what it is asked for repeatedly
-				t.probe(ctx, in)
-			}
 			why := lacking.Why
 			declined := isExcluded(why) || why == syncproto.LackName || why == syncproto.LackLink
 			return Verdict{Has: No, Cause: explain(*lacking), declined: declined}

@@ -83,9 +83,9 @@ func (t *Tracker) Untaken(ctx context.Context, p *session.Peer) (list []Untaken,
 // queriedAtOnce paths fit one message, however long they are.
 const queriedAtOnce = syncproto.MaxFrame/syncproto.MaxPath - 1
 
-// entries asks a peer what it has at some paths. It returns nil for a peer of an earlier release.
+// entries asks a peer what it has at some paths. It returns nil for the store.
 func (t *Tracker) entries(ctx context.Context, p *session.Peer, paths []string) ([]syncproto.Queried, error) {
-	if !p.AnswersCopyQueries {
+	if p.IsStore {
 		return nil, nil
 	}
 	a, err := t.ask(ctx, p, func(id uint64) syncproto.Message { return &syncproto.EntryQuery{ID: id, Paths: paths} })

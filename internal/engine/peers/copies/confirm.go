@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"resonate/internal/engine/peers/session"
@@ -75,10 +74,7 @@ const (
 	proofBytes = 64          // of each file
 )
 
-var (
-	errOldRelease = errors.New("it runs an earlier release, which cannot confirm that files are on its disk")
-	errScanning   = errors.New("it is still scanning its folder")
-)
+var errScanning = errors.New("it is still scanning its folder")
 
 // Prove asks a keeper whether it stores files, and compares some bytes of each with those in root. That finds a file
 // which the peer has lost without noticing. The loop must not call it.
@@ -113,8 +109,8 @@ func perQuery(files []File) (groups [][]File) {
 
 // confirm asks a peer about files that fit one query.
 func (t *Tracker) confirm(ctx context.Context, p *session.Peer, files []File) ([]Answer, error) {
-	if !p.AnswersCopyQueries {
-		return nil, errOldRelease
+	if p.IsStore {
+		return nil, errStore
 	}
 	paths := make([]string, len(files))
 	for i, f := range files {
@@ -131,17 +127,7 @@ func (t *Tracker) confirm(ctx context.Context, p *session.Peer, files []File) ([
 	for i := range min(len(files), len(a.Entries)) {
 		answers[i] = Answer{Knows: a.Entries[i].Attributes == files[i].Entry.ContentHash(), why: a.Entries[i].Why}
 	}
-	if a.Exact {
-		return answers, nil
-	}
-	// An earlier release has only described its tree.
-	errs := make([]error, len(files))
-	var wg sync.WaitGroup
-	for i, path := range paths {
-		wg.Go(func() { answers[i].why, errs[i] = t.firstLack(ctx, p, path) })
-	}
-	wg.Wait()
-	return answers, cmp.Or(errs...)
+	return answers, nil
 }
 
 // firstLack returns why a peer does not store everything at and below a path.
@@ -167,7 +153,7 @@ func (t *Tracker) firstLack(ctx context.Context, p *session.Peer, path string) (
 // StoresAll reports whether a peer stores all that its tree has in a directory, including what this node ignores. If it
 // has no such directory, StoresAll reports whether it would store one. The loop must not call it.
 func (t *Tracker) StoresAll(ctx context.Context, p *session.Peer, dir string) bool {
-	if !p.AnswersCopyQueries {
+	if p.IsStore {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, proofTime)

@@ -38,9 +38,7 @@ func TestPeerWithAnOpenFileTakesNoDirectoryAboveIt(t *testing.T) {
 	f := fixture.New(t)
 	sessions := fakepeer.Sessions(t, f)
 	tr, p := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), fakepeer.Add(sessions, "peer", nil)
-	var short syncproto.Shortfall
-	short.SetInUse([]string{"d/e/f"})
-	tr.shortfalls.received[p] = short
+	tr.shortfalls.received[p] = syncproto.Shortfall{InUse: []string{"d/e/f"}}
 	for _, path := range []string{"d/e/f", "d/e", "d"} {
 		deleted := &merkle.Entry{Version: fixture.File("", f.Folder.Marker.Node, 1).Version}
 		f.Do(func() { f.Catalog.PutEntry(path, deleted) })
@@ -89,7 +87,7 @@ func TestNoSearchWithoutAnAnswer(t *testing.T) {
 	tr, p := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil), fakepeer.Add(sessions, "peer", nil)
 	f.Do(func() {
 		sessions.LazyMembers()[p.ID], sessions.SeenByMembers()[p.ID] = true, e.Version.Vector
-		p.Seen = e.Version.Vector
+		p.Seen, p.IsStore = e.Version.Vector, true // so it answers no query
 		f.Catalog.SetScanned(true)
 		f.Catalog.NoteKnown(p.Seen)
 		tr.delivery.arriving = true // a search would reset it

@@ -40,10 +40,14 @@ type peerState struct {
 	own       syncproto.Shortfall // this node frees a file when a peer has proved its copy
 }
 
-// StoresTree reports whether a peer stores all that it acknowledges. One that cannot be asked counts unless it is lazy.
+func (s peerState) equal(o peerState) bool {
+	return s.knows == o.knows && s.root == o.root && s.shortfall.Equal(o.shortfall) && s.own.Equal(o.own)
+}
+
+// StoresTree reports whether a peer stores all that it acknowledges. The store cannot be asked, and counts.
 func (t *Tracker) StoresTree(p *session.Peer) bool {
 	r := t.receipts[p]
-	return t.isKeeper(p) && (!p.AnswersCopyQueries || r != nil && r.complete)
+	return t.isKeeper(p) && (p.IsStore || r != nil && r.complete)
 }
 
 func (t *Tracker) stateOf(p *session.Peer) peerState {
@@ -66,7 +70,7 @@ func (t *Tracker) TendDelivery(ctx context.Context, now time.Time) {
 		case t.StoresTree(p):
 			whole = max(whole, t.stateOf(p).knows)
 		case t.catalog.Undelivered() > 0 || t.LeavesOut(p) || t.UnsentAt(p) > 0:
-			if d.asked[p] != t.stateOf(p) {
+			if !d.asked[p].equal(t.stateOf(p)) {
 				due, d.news, d.again = true, now, now
 			}
 			due = due || d.arriving && t.shortfalls.received[p].Blocked == "" // a peer does not report each download

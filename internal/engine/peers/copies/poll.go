@@ -53,9 +53,9 @@ func (o *Poll) Lacks(p *session.Peer) string {
 	return n.lacks
 }
 
-// take notes a verdict. A peer that cannot answer counts, as it did in its own release: else the wait would never end.
+// take notes a verdict.
 func (n *polled) take(v Verdict) {
-	if n.lacks = v.Cause; v.Has == Yes || v.Presumed {
+	if n.lacks = v.Cause; v.Has == Yes {
 		n.lacks = ""
 	}
 	n.rest = min(max(2*n.rest, firstRest), lastRest)

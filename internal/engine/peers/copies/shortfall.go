@@ -33,18 +33,19 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: t.leftOut(now)}
 	own.Blocked, own.Scanning = t.blockage(blockedAt), !t.catalog.Scanned()
 	own.NearlyFull = t.host.NearlyFull() || t.recvLimited() // either way, it asks for contents
-	own.SetInUse(t.host.InUse())
-	if own == (syncproto.Shortfall{}) && len(s.sent) == 0 {
+	open := t.host.InUse()
+	own.InUse = slices.Clone(open[:min(len(open), syncproto.MaxInUse)])
+	if own.Equal(syncproto.Shortfall{}) && len(s.sent) == 0 {
 		return
 	}
 	wait, peers := s.next.Sub(now), t.sessions.Peers()
 	for _, id := range merkle.SortedNodes(peers) {
 		switch p := peers[id]; {
-		case !p.AnswersCopyQueries || s.sent[p] == own:
+		case p.IsStore || s.sent[p].Equal(own):
 		case wait > 0 && !isUrgent(s.sent[p], own):
 			t.loop.WakeIn(wait)
 		default:
-			if s.sent[p] = own; own == (syncproto.Shortfall{}) {
+			if s.sent[p] = own; own.Equal(syncproto.Shortfall{}) {
 				delete(s.sent, p)
 			}
 			s.next = now.Add(shortfallInterval)
@@ -66,7 +67,7 @@ func (t *Tracker) recvLimited() bool {
 // isUrgent reports whether a change of the shortfall must not wait for shortfallInterval. A peer that does not know of
 // an open database would put this node's journal beside a newer version of it.
 func isUrgent(sent, own syncproto.Shortfall) bool {
-	return sent.Scanning != own.Scanning || !slices.Equal(sent.InUse(), own.InUse()) ||
+	return sent.Scanning != own.Scanning || !slices.Equal(sent.InUse, own.InUse) ||
 		own.NearlyFull && !sent.NearlyFull
 }
 
@@ -102,7 +103,7 @@ func (t *Tracker) AddShortfalls(list []control.Peer) {
 		for i := range list {
 			if list[i].ID == p.ID.String() && t.connected(p) {
 				list[i].Refused, list[i].Held, list[i].NotStored = int(short.Refused), int(short.Held), int(short.NotStored)
-				list[i].InUse = len(short.InUse())
+				list[i].InUse = len(short.InUse)
 				list[i].Blocked, list[i].Scanning = short.Blocked, short.Scanning
 			}
 		}
@@ -118,7 +119,7 @@ func (t *Tracker) UnsentAt(p *session.Peer) int { return int(t.shortfalls.receiv
 // HasOpen reports whether a version waits at p, which may be nil, because a program has the file open.
 func (t *Tracker) HasOpen(p *session.Peer, file string) bool {
 	short := t.shortfalls.received[p]
-	return slices.Contains(short.InUse(), file) && t.connected(p)
+	return slices.Contains(short.InUse, file) && t.connected(p)
 }
 
 // InUseAtPeers returns a problem for each file that keeps a connected peer from applying a version.
@@ -127,7 +128,7 @@ func (t *Tracker) InUseAtPeers() (list []control.Problem) {
 	for _, id := range merkle.SortedNodes(peers) {
 		p := peers[id]
 		short := t.shortfalls.received[p]
-		for _, file := range short.InUse() {
+		for _, file := range short.InUse {
 			list = append(list, control.Problem{
 				Path: file, Cause: "in use by a program on " + p.Name + ": a newer version waits there", Since: p.Since,
 				Remedy: "close it in that program; resonate retries automatically",

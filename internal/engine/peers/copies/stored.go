@@ -102,7 +102,7 @@ func (t *Tracker) MajorityRefuses(n Need) bool {
 // it. It asks only a peer that has reported some obstacle.
 func (t *Tracker) refuses(p *session.Peer, n Need) bool {
 	short := t.shortfalls.received[p]
-	open := short.InUse()
+	open := short.InUse
 	if short.Held == 0 && short.Blocked == "" && len(open) == 0 || t.tree.Get(n.Path) == nil || t.hasAcknowledged(p, n) {
 		return false
 	}
@@ -238,7 +238,7 @@ func (t *Tracker) byReceipt(p *session.Peer, n Need, knows bool) standing {
 	all, e, now := t.receiptsOf(p), t.tree.Get(n.Path), time.Now()
 	r := all.byPath[n.Path]
 	if r == nil || r.version != e.Hash() {
-		r = &receipt{version: e.Hash(), premature: !p.AnswersCopyQueries}
+		r = &receipt{version: e.Hash()}
 		all.byPath[n.Path] = r
 	}
 	r.used = now

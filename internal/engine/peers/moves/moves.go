@@ -70,15 +70,11 @@ type Keeper struct {
 	carried  []reconcile.NewPath // this node's own changes that have followed, at their old names
 
 	unseen unseenRenames
-	knew   map[merkle.NodeID]merkle.Vector // see noteKnowledge
 }
 
 // New returns a Keeper without notes.
 func New(c Config) *Keeper {
-	return &Keeper{
-		Config: c, queue: make(map[string]*queued), refilled: make(map[string]bool),
-		knew: make(map[merkle.NodeID]merkle.Vector),
-	}
+	return &Keeper{Config: c, queue: make(map[string]*queued), refilled: make(map[string]bool)}
 }
 
 // Load reads the notes in the tree.
@@ -224,7 +220,6 @@ func (k *Keeper) keepRivals(source string) {
 // Entering is called before the version e of path enters the tree. If this node's user has used the old name of a move
 // again, or has deleted the new one, it updates the note.
 func (k *Keeper) Entering(path string, e *merkle.Entry) {
-	k.withdrawForRelease(path, e)
 	if k.Notes.Len() == 0 || !k.isBeingMade(e.Version) {
 		return
 	}

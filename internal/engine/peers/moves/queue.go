@@ -152,7 +152,6 @@ func (k *Keeper) finish(q *queued) {
 
 // Tend carries out the queued notes in their order. One that waits delays the later ones of the same names.
 func (k *Keeper) Tend(now time.Time) {
-	k.noteKnowledge()
 	k.withdrawCopiedBack()
 	if len(k.queue) > 0 && k.Host.KnowsFolder() {
 		due, blocked := k.Due.Sorted(), make(names)

@@ -22,7 +22,6 @@ type outbox struct {
 	out          []outgoing      // to be sent, oldest first
 	queued       map[string]bool // the paths in out; true: the bytes of a small file may be sent inline
 	withFiles    map[string]bool // the directories in out whose small files are announced with them
-	bundles      bool            // the peer understands these as bundles
 	seq          uint64
 	unacked      map[uint64]unacked
 	inlineBytes  int       // bytes in unacked

@@ -41,7 +41,7 @@ func (p *Peer) isLocal() bool {
 }
 
 // usesDifferences reports whether the two nodes send each other only what has changed within a block.
-func (p *Peer) usesDifferences() bool { return p.differences && !p.isLocal() }
+func (p *Peer) usesDifferences() bool { return !p.IsStore && !p.isLocal() }
 
 // fetchesDifference reports whether the peer gets a file cheaper by asking for it, if it has an older version.
 func (p *Peer) fetchesDifference(e *merkle.Entry) bool {

@@ -44,8 +44,8 @@ func (s *Manager) updateAudience() {
 	}
 }
 
-// sendAudience is called before announcements are sent. A peer without a hub has few peers, or is of an older release,
-// and has no use for the list.
+// sendAudience is called before announcements are sent. A peer without a hub has few peers, and has no use for the
+// list.
 func (s *Manager) sendAudience(p *Peer) {
 	if p.sentAudience != s.audience && (!p.hub.IsZero() || p.sentAudience != nil) {
 		p.sentAudience = s.audience

@@ -83,7 +83,7 @@ func (g *guests) join(p *Peer, h *syncproto.Hello) {
 	}
 	g.open[p.ID] = p
 	s.log.Info("a guest has connected", "peer", p.ID.Short(), "name", p.Name, "address", p.Link.Addr())
-	p.bundles, p.FollowsNotes, p.Compared = h.Bundles, h.MoveNotes, true
+	p.Compared = true
 	p.setRoot(h.Root, h.Members)
 	s.noteReceivers()
 	s.Send(p, &syncproto.Members{Set: s.cluster.Encode()})

@@ -101,7 +101,7 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	case h.Node == s.self:
 		return errors.New("another running instance has this node's key: a node's state was copied; start one of them with -fresh")
 	}
-	p.Name, p.AnswersCopyQueries, p.differences = h.Name, h.CopyQueries, h.Differences
+	p.Name = h.Name
 	p.Skew.Heard(h.Time, time.Now())
 	return cmp.Or(s.refusesPeer(p), s.Outdated.check(p, h), s.checkRoles(p, h))
 }

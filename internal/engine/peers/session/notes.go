@@ -16,8 +16,6 @@ import (
 
 // noting is the state of the notes between this node and a peer.
 type noting struct {
-	FollowsNotes bool
-
 	openNotes map[string]bool // the paths of those that the peer has yet to acknowledge
 	lastNote  string          // the path of the last one that was queued
 
@@ -30,7 +28,7 @@ const postponeTime = time.Second
 
 // announceNotes queues the notes that a new peer may lack.
 func (s *Manager) announceNotes(p *Peer) {
-	if !p.FollowsNotes || p.Root == s.tree.Root().State {
+	if p.IsStore || p.Root == s.tree.Root().State {
 		return
 	}
 	for _, n := range s.o.Notes.Unseen(s.tree, p.Seen) {
@@ -52,7 +50,7 @@ func (s *Manager) AnnounceNote(n *reconcile.Note, from []*Peer) {
 }
 
 func (p *Peer) announceNote(n *reconcile.Note) {
-	if p.Announce(n.Path, false); !p.FollowsNotes || p.SendOnly || n.In(p.Seen) {
+	if p.Announce(n.Path, false); p.IsStore || p.SendOnly || n.In(p.Seen) {
 		return
 	}
 	if p.openNotes == nil {
@@ -77,7 +75,7 @@ func (a *outbox) sendsNotes() bool {
 // sendLevels answers a peer's comparison, behind the notes.
 func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
 	for _, answer := range syncproto.Answer(s.tree, m) {
-		if p.differences {
+		if !p.IsStore {
 			answer.Shorten()
 		}
 		if p.sendsNotes() && p.urgent < MaxUnanswered {
@@ -187,7 +185,7 @@ func (s *Manager) comparePostponed(p *Peer, now time.Time) {
 // the move. A peer that lacks their versions asks for the parts of the move.
 func (s *Manager) UnqueueMoved(paths iter.Seq[string]) {
 	for p := range s.Receivers() {
-		if p.FollowsNotes && len(p.queued) > 0 {
+		if !p.IsStore && len(p.queued) > 0 {
 			for _, path := range p.Unqueue(paths) {
 				delete(p.withFiles, path)
 			}

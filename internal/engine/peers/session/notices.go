@@ -37,7 +37,7 @@ func (s *Manager) WantNotices() {
 	s.askForNotices()
 }
 
-// WantsNotices reports whether the peer has asked for notices. One with a mount has, unless it runs an earlier release.
+// WantsNotices reports whether the peer has asked for notices. One with a mount has.
 func (p *Peer) WantsNotices() bool { return p.wantsNotices }
 
 // SendsNotices reports whether a peer has asked for notices.

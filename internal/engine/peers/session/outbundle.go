@@ -166,7 +166,7 @@ func (o *round) countBundle(a *syncproto.Announcement, counted string) {
 // bundleRoom returns how many bytes of files may go with a directory.
 func (o *round) bundleRoom(dir string) int {
 	p := o.p
-	if !p.bundles || p.inBatch || o.s.lazy[p.ID] || !p.takesInline() || len(dir) > syncproto.MaxBundlePath {
+	if p.IsStore || p.inBatch || o.s.lazy[p.ID] || !p.takesInline() || len(dir) > syncproto.MaxBundlePath {
 		return 0
 	}
 	// This may be more than is left of the budget and of maxInline: a whole bundle is cheaper than its parts.

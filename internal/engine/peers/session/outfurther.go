@@ -6,7 +6,7 @@ import (
 
 // The files of a new directory that do not fit its first bundle are queued one by one, so that they keep their place
 // among later changes. When a run of them is at the head of the queue, the directory is announced again, with the run
-// as a further bundle. Every release that understands bundles accepts that.
+// as a further bundle.
 
 // minFurther is the fewest files for which a directory is announced again.
 const minFurther = 8
@@ -22,7 +22,7 @@ func (a *outbox) announceFurther(paths []string) {
 }
 
 // takesFurther reports whether further bundles are of use to a peer. One with a mount needs a state for each file.
-func (p *Peer) takesFurther() bool { return p.bundles && !p.wantsNotices }
+func (p *Peer) takesFurther() bool { return !p.IsStore && !p.wantsNotices }
 
 // addFurther adds the run of files at the head of the queue to a round, and returns how many they are. It returns 0 if
 // the head is to be announced by itself.

@@ -53,16 +53,13 @@ type Peer struct {
 	distance
 
 	// These never change, so any goroutine may read them.
-	Guest              bool // it may only read: see guests.go
-	IsStore            bool // this process shows the encrypted store: see store.go
-	AnswersCopyQueries bool
-	differences        bool // see syncproto.Hello
+	Guest   bool // it may only read: see guests.go
+	IsStore bool // it is the encrypted store, which only announces entries and serves blocks: see store.go
 
-	ServesHistory bool // it serves history streams
-	Skew          Skew
-	Silence       Silence
-	worked        moment    // when it last fetched content, or reported work
-	reportAt      time.Time // when it is next notified of work on its versions; zero: there is none
+	Skew     Skew
+	Silence  Silence
+	worked   moment    // when it last fetched content, or reported work
+	reportAt time.Time // when it is next notified of work on its versions; zero: there is none
 
 	outbox
 	DrainedAt  time.Time              // when it had last acknowledged everything, with nothing queued
@@ -289,8 +286,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		old.Close(errReplaced)
 	}
 	s.peers[p.ID], s.met[p.ID] = p, true
-	p.SendOnly, p.bundles = h.SendsOnly, h.Bundles
-	p.ServesHistory, p.FollowsNotes = h.History, h.MoveNotes
+	p.SendOnly = h.SendsOnly
 	s.lazy[p.ID] = h.Lazy
 	s.noteReceivers()
 	s.host.Joined(p, old, h)

@@ -174,7 +174,7 @@ func (s *Manager) describe(p *Peer, a *syncproto.Announcement) {
 		if info, err := s.folder.Root.Lstat(a.Path); err == nil {
 			a.Hint = info.MTime
 		}
-	case e.Kind == merkle.File && e.Size <= merkle.MinBlock && p.differences: // one block, which the file's hash verifies
+	case e.Kind == merkle.File && e.Size <= merkle.MinBlock && !p.IsStore: // one block, which the file's hash verifies
 	case e.Kind == merkle.File:
 		list := s.catalog.UnsavedBlocks(a.Path, s.catalog.Record(a.Path), e)
 		if list == nil && a.Data == nil { // the peer hashes inline bytes anyway

@@ -109,7 +109,7 @@ func (h heardStream) Read(b []byte) (int, error) {
 
 // A node that waits for a peer to take its changes cannot see the transfer: buffers on the way hold megabytes, the peer
 // may fetch from a third node, and then it flushes. So the peer sends an empty acknowledgement at intervals while it is
-// at work. Earlier releases do not, and the bytes that they are served stand for it.
+// at work. The bytes that it is served count as such a report too.
 
 // workingEvery is that interval.
 const workingEvery = 2 * time.Second

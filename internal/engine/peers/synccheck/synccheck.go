@@ -30,8 +30,6 @@ type Host interface {
 	Send(to *session.Peer, m syncproto.Message)
 	// NewBarrierID returns a number that no other barrier of this node has.
 	NewBarrierID() uint64
-	// Arriving reports whether announced versions at or below a path are not applied yet.
-	Arriving(path string) bool
 	// AwaitTaken returns nil when p has the changes that were made here so far, at and below a path. If they need a
 	// user, or ctx ends, it returns what is missing.
 	AwaitTaken(ctx context.Context, p *session.Peer, path string) error
@@ -66,12 +64,11 @@ type Call struct {
 }
 
 type question struct {
-	peer     *session.Peer
-	id       uint64
-	next     time.Time // when it is sent again
-	compared bool      // when it was first sent, this node had asked for all that the peer had before the session
-	answer   *syncproto.Barrier
-	missing  error // nil: it is confirmed
+	peer    *session.Peer
+	id      uint64
+	next    time.Time // when it is sent again
+	answer  *syncproto.Barrier
+	missing error // nil: it is confirmed
 }
 
 var (
@@ -129,7 +126,9 @@ func (call *Call) MissingFrom(p *session.Peer) error {
 		call.questions[p] = q
 	}
 	if q.missing != nil && q.answer != nil {
-		q.missing = call.judge(q)
+		if q.missing = nil; q.answer.Obstacle != "" {
+			q.missing = errors.New(q.answer.Obstacle)
+		}
 	}
 	if q.missing != nil && !now.Before(q.next) {
 		call.send(q, now)
@@ -137,23 +136,10 @@ func (call *Call) MissingFrom(p *session.Peer) error {
 	return q.missing
 }
 
-// judge returns what is still missing after an answer.
-func (call *Call) judge(q *question) error {
-	switch {
-	case q.answer.Obstacle != "":
-		return errors.New(q.answer.Obstacle)
-	case q.answer.Confirm || !call.ask.Confirm:
-		return nil
-	case !q.compared || q.peer.Comparing() || call.caller.host.Arriving(call.ask.Path): // an earlier release only announces
-		return errArriving
-	}
-	return nil
-}
-
 func (call *Call) send(q *question, now time.Time) {
 	c, p := call.caller, q.peer
 	if c.open[q.id] == nil { // otherwise a late answer is as good as a new one
-		q.id, q.answer, q.compared = c.host.NewBarrierID(), nil, p.Compared || c.sessions.InSync(p)
+		q.id, q.answer = c.host.NewBarrierID(), nil
 		c.open[q.id] = q
 	}
 	ask := call.ask

@@ -12,14 +12,12 @@ import (
 
 type fakeHost struct {
 	Host
-	lastID   uint64
-	sent     int
-	arriving bool
+	lastID uint64
+	sent   int
 }
 
 func (h *fakeHost) Send(*session.Peer, syncproto.Message) { h.sent++ }
 func (h *fakeHost) NewBarrierID() uint64                  { h.lastID++; return h.lastID }
-func (h *fakeHost) Arriving(string) bool                  { return h.arriving }
 
 func newCaller(t *testing.T) (*Caller, *fakeHost, *session.Peer) {
 	f, h := fixture.New(t), new(fakeHost)
@@ -29,19 +27,16 @@ func newCaller(t *testing.T) (*Caller, *fakeHost, *session.Peer) {
 
 func TestWhichAnswersConfirm(t *testing.T) {
 	for _, row := range []struct {
-		name           string
-		answer         syncproto.Barrier
-		arriving, want bool
+		name   string
+		answer syncproto.Barrier
+		want   bool
 	}{
-		{"confirmed", syncproto.Barrier{ID: 2, Passed: true, Confirm: true}, true, true},
-		{"to an earlier wait", syncproto.Barrier{ID: 1, Passed: true, Confirm: true}, false, false},
-		{"interim", syncproto.Barrier{ID: 2, Comes: true}, false, false},
-		{"obstacle", syncproto.Barrier{ID: 2, Passed: true, Confirm: true, Obstacle: "held"}, false, false},
-		{"earlier release", syncproto.Barrier{ID: 2, Passed: true}, false, true},
-		{"earlier release with changes", syncproto.Barrier{ID: 2, Passed: true}, true, false},
+		{"confirmed", syncproto.Barrier{ID: 2, Passed: true, Confirm: true}, true},
+		{"to an earlier wait", syncproto.Barrier{ID: 1, Passed: true, Confirm: true}, false},
+		{"interim", syncproto.Barrier{ID: 2, Comes: true}, false},
+		{"obstacle", syncproto.Barrier{ID: 2, Passed: true, Confirm: true, Obstacle: "held"}, false},
 	} {
-		c, h, p := newCaller(t)
-		h.arriving = row.arriving
+		c, _, p := newCaller(t)
 		earlier, call := c.ForChanges(""), c.ForChanges("")
 		if earlier.Missing() == nil || call.Missing() == nil {
 			t.Fatal("confirmed without an answer")
