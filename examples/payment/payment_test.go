@@ -70,7 +70,8 @@ func lockFolder(t *testing.T) string {
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
 	go func() {
 		served <- control.Serve(ctx, ln, control.Services{
-			Daemon: struct{ control.Daemon }{}, Cluster: struct{ control.Cluster }{}, Locker: locktest.New("here"),
+			Daemon: struct{ control.Daemon }{}, Cluster: struct{ control.Cluster }{}, Store: struct{ control.StoreUser }{},
+			Locker: locktest.New("here"),
 		}, log)
 	}()
 	t.Cleanup(func() {

@@ -31,6 +31,7 @@ func TestMain(m *testing.M) {
 type fake struct {
 	Daemon
 	Cluster
+	StoreUser
 
 	status   Status
 	kept     []Kept
@@ -53,7 +54,7 @@ type fake struct {
 	asked []string
 }
 
-func (f *fake) services() Services { return Services{Daemon: f, Cluster: f} }
+func (f *fake) services() Services { return Services{Daemon: f, Cluster: f, Store: f} }
 
 func (f *fake) note(format string, args ...any) {
 	f.mu.Lock()

@@ -42,7 +42,9 @@ func socketClient(t *testing.T, l control.Locker) (*control.Client, string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() {
-		served <- control.Serve(ctx, ln, control.Services{Daemon: folder{}, Cluster: struct{ control.Cluster }{}, Locker: l}, quiet())
+		served <- control.Serve(ctx, ln, control.Services{
+			Daemon: folder{}, Cluster: struct{ control.Cluster }{}, Store: struct{ control.StoreUser }{}, Locker: l,
+		}, quiet())
 	}()
 	c, err := control.Dial(ctx, socket)
 	if err != nil {

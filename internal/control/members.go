@@ -44,7 +44,6 @@ type Cluster interface {
 	// AddStatus adds the relay, the offers, the open invitation, the port and the machines' names to a status.
 	AddStatus(*Status)
 	Syncer
-	StoreUser
 }
 
 // Member is a current or forgotten member of the cluster, or a guest.
@@ -136,7 +135,6 @@ func (s *server) clusterRoutes(c Cluster) {
 	s.post(routeRefreshOffers, func(*http.Request) (any, error) { return struct{}{}, c.RefreshOffers() })
 	s.syncRoute(c)
 	s.connectRoutes(c)
-	s.storeRoutes(c)
 }
 
 // Members calls [Cluster.Members].

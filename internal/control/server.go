@@ -26,6 +26,7 @@ const (
 type Services struct {
 	Daemon  Daemon
 	Cluster Cluster
+	Store   StoreUser
 	Locker  Locker // nil if the node has no locks
 	Files   Files
 	Process Process
@@ -37,7 +38,7 @@ func Serve(ctx context.Context, ln net.Listener, of Services, log *slog.Logger) 
 	if of.Locker == nil {
 		of.Locker = noLocks{}
 	}
-	s := &server{d: of.Daemon, c: of.Cluster, p: of.Process, log: log, mux: http.NewServeMux()}
+	s := &server{d: of.Daemon, c: of.Cluster, u: of.Store, p: of.Process, log: log, mux: http.NewServeMux()}
 	s.routes()
 	s.lockRoutes(of.Locker)
 	s.directoryRoute(of.Locker)
@@ -86,6 +87,7 @@ func RunServer(ctx context.Context, ln net.Listener, hs *http.Server) error {
 type server struct {
 	d   Daemon
 	c   Cluster
+	u   StoreUser
 	p   Process
 	log *slog.Logger
 	mux *http.ServeMux
@@ -125,6 +127,7 @@ func (s *server) routes() {
 	s.browseRoute(s.d)
 	s.listingRoute(s.d)
 	s.clusterRoutes(s.c)
+	s.storeRoutes(s.u)
 	s.processRoutes(s.p)
 }
 
@@ -185,7 +188,7 @@ func (s *server) wait(r *http.Request) (any, error) {
 		ctx, cancel = context.WithTimeout(ctx, d)
 		defer cancel()
 	}
-	wait := s.c.WaitStored
+	wait := s.u.WaitStored
 	if r.Form.Get("majority") == "true" {
 		wait = s.d.WaitMajority
 	}

@@ -53,7 +53,7 @@ func (n *Node) JoinThrough(ctx context.Context, name string, dial func(context.C
 }
 
 func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, decide func(Preview) (bool, error)) (string, error) {
-	if err := n.scanShown(ctx, func(p control.Progress) error { n.logScan("scanning this folder", p); return nil }); err != nil {
+	if err := scanShown(ctx, n.replica, func(p control.Progress) error { logScan(n.o.Folder.Log, "scanning this folder", p); return nil }); err != nil {
 		return "", err
 	}
 	addr := at.Name
@@ -190,7 +190,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, ReadOnly: w.ReadOnly}
 	p.Yields = !p.ReadOnly && n.replica.IsNewcomer()
 	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
-	if p.Compared, err = compareTrees(n.treePages(ctx), theirs); err != nil {
+	if p.Compared, err = compareTrees(treePages(ctx, n.replica), theirs); err != nil {
 		return w, err
 	}
 	yes, err := decide(p)
@@ -198,18 +198,6 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 		err = errors.Join(ErrDeclined, t.send(joinDecision{}))
 	}
 	return w, err
-}
-
-// treePages returns an iterator over the pages of the local tree.
-func (n *Node) treePages(ctx context.Context) func() (control.TreePage, error) {
-	after := ""
-	return func() (control.TreePage, error) {
-		page, err := n.replica.Tree(ctx, control.TreeQuery{After: after})
-		if len(page.Entries) > 0 {
-			after = page.Entries[len(page.Entries)-1].Path
-		}
-		return page, err
-	}
 }
 
 // joined stores the inviter and its members, and starts dialling them.
@@ -324,7 +312,7 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 	if err != nil || !hello.List {
 		return hello, err
 	}
-	return hello, t.sendTree(n.treePages(ctx))
+	return hello, t.sendTree(treePages(ctx, n.replica))
 }
 
 const (
@@ -338,37 +326,6 @@ const (
 	greetingPatience = 10 * time.Second
 )
 
-// scanShown returns when the folder has been scanned and read, except for files that are written all the time. It calls
-// show now and then until that.
-func (n *Node) scanShown(ctx context.Context, show func(control.Progress) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	done := make(chan error)
-	go func() { done <- passFolder{n.replica}.Scan(ctx) }()
-	for {
-		select {
-		case <-done:
-			return context.Cause(ctx)
-		case <-time.After(scanInterval):
-		}
-		status, err := n.replica.Status(ctx)
-		p := control.Progress{What: "scan", Files: status.Files, Bytes: status.Bytes, SecondsLeft: -1}
-		if err == nil && status.Progress != nil && status.Progress.What == "scan" {
-			p = *status.Progress
-		}
-		if err == nil {
-			err = show(p)
-		}
-		if err != nil {
-			cancel(err)
-		}
-	}
-}
-
-func (n *Node) logScan(message string, p control.Progress) {
-	n.o.Folder.Log.Info(message, "files read", p.Files, "files found", max(p.Files, p.FilesTotal))
-}
-
 // scanFor waits for the scan, sends a joiner the progress, and reports whether the scan has ended. A joiner that wants
 // no list of files waits only briefly.
 func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) bool {
@@ -378,7 +335,7 @@ func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return n.scanShown(ctx, show) == nil // if the joiner has gone, the next write fails, too
+	return scanShown(ctx, n.replica, show) == nil // if the joiner has gone, the next write fails, too
 }
 
 // readWelcome reads the inviter's welcome, and logs the progress that it sends before that.
@@ -388,6 +345,6 @@ func (n *Node) readWelcome(t *joinConn) (joinWelcome, error) {
 		if err := t.receive(&w); err != nil || w.Scanning == nil {
 			return w, err
 		}
-		n.logScan("the other machine is scanning its folder", *w.Scanning)
+		logScan(n.o.Folder.Log, "the other machine is scanning its folder", *w.Scanning)
 	}
 }

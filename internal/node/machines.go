@@ -161,7 +161,7 @@ func (n *Node) runMesh(ctx context.Context) error {
 			return fmt.Errorf("forget %s, whose machine was removed: %w", nameOf(m), err)
 		}
 	}
-	n.store.Ready()
+	n.store.client.Ready()
 	if sshlogin.FromContext(ctx) == nil { // a pass has logged in already
 		pool := new(sshlogin.Pool)
 		defer pool.Close()

@@ -32,7 +32,6 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/network/discover"
 	"resonate/internal/network/members"
-	"resonate/internal/node/storeclient"
 	"resonate/internal/node/userlocks"
 	"resonate/locking"
 	"resonate/locking/lockservice"
@@ -96,7 +95,7 @@ type Node struct {
 	remote      remoteNodes
 	tickets     tickets
 	offers      offering
-	store       *storeclient.Client
+	store       folderStore
 	machines    machines
 	local       localPeers
 	programs    loginPrograms
@@ -136,8 +135,8 @@ func Open(o Options) (_ *Node, err error) {
 	}
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
-	n.o.Folder.Restoring, n.o.Folder.Store = n.openDisks, n.storeStatus
-	n.o.Folder.Reverted = func() { n.store.Wake() }
+	n.o.Folder.Restoring, n.o.Folder.Store = n.openDisks, n.store.status
+	n.o.Folder.Reverted = func() { n.store.client.Wake() }
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
 		return nil, err
 	}
@@ -225,7 +224,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runLockService, n.store.Run}
+	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runLockService, n.store.client.Run}
 	runs = append(runs, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
 	if n.o.MarkLocked && !n.o.Folder.Witness && !n.replica.IsGuest() {
 		runs = append(runs, n.locks.MarkLocked)
@@ -343,7 +342,7 @@ func (n *Node) wake() {
 func (n *Node) resumed() {
 	if mesh := n.mesh.Load(); mesh != nil { // nil: the pause was over before the start
 		mesh.DialNow()
-		n.store.Wake()
+		n.store.client.Wake()
 	}
 }
 
@@ -363,7 +362,7 @@ func (n *Node) maintain(ctx context.Context) error {
 		if own, name := n.announcedAddresses(), n.machines.store.Name(); first || !slices.Equal(own, announced) || name != announcedName {
 			if err := n.announceProfile(ctx, name, own); err == nil {
 				if !first {
-					n.store.Wake() // the network may be back
+					n.store.client.Wake() // the network may be back
 				}
 				announced, announcedName, first = own, name, false
 			}

@@ -28,11 +28,11 @@ func (n *Node) PrepareForSleep(ctx context.Context) (woken func()) {
 	defer upload.Wait()
 	upload.Go(func() {
 		reachable := online
-		if n.store.IsOnDisk() {
+		if n.store.client.IsOnDisk() {
 			reachable = ctx
 		}
-		n.publishForStore(reachable)
-		n.store.Flush(reachable)
+		n.store.publish(reachable)
+		n.store.client.Flush(reachable)
 	})
 	if !n.lockService.Alone() {
 		sending, cancel := context.WithTimeout(online, lastSendTime)
@@ -54,7 +54,7 @@ func (n *Node) PrepareForSleep(ctx context.Context) (woken func()) {
 	return func() {
 		<-stepped
 		stepBack()
-		n.store.Wake()
+		n.store.client.Wake()
 	}
 }
 

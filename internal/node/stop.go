@@ -17,10 +17,10 @@ func (n *Node) prepareForStop(ctx context.Context) {
 	sending, sent := context.WithTimeout(ctx, stopTime/2)
 	defer sent()
 	_ = n.replica.SendDelayed(sending) // the next start sends the rest
-	n.publishForStore(ctx)
+	n.store.publish(ctx)
 	var upload sync.WaitGroup
 	defer upload.Wait()
-	upload.Go(func() { n.store.FlushAtStop(ctx) })
+	upload.Go(func() { n.store.client.FlushAtStop(ctx) })
 	n.lockService.ReleaseAll()
 	n.notes.Flush()
 }

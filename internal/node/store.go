@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"resonate/internal/control"
@@ -13,6 +16,20 @@ import (
 	"resonate/internal/node/storeclient"
 	"resonate/merkle"
 )
+
+// A folderStore is a node's use of its folder's encrypted store, whether or not the folder has one yet. It adds the
+// steps in the folder to those of the client: the scan before a join, publishing before an upload, and passes.
+type folderStore struct {
+	client      *storeclient.Client
+	replica     *replica.Replica
+	sendOnly    bool
+	log         *slog.Logger
+	openPass    func(ctx context.Context, peer string) (io.ReadWriteCloser, error)
+	mayBeMember *atomic.Bool // see Node.MayHaveJoined
+}
+
+// Store returns the calls for the folder's encrypted store.
+func (n *Node) Store() control.StoreUser { return &n.store }
 
 // openStore reads the keys of the folder's store, if it has one.
 func (n *Node) openStore() (err error) {
@@ -32,67 +49,70 @@ func (n *Node) openStore() (err error) {
 	case n.carried:
 		c.Refusal = errors.New("a carried folder cannot use a store, because the keys would be on its disk")
 	}
-	if n.store, err = storeclient.Open(c); err == nil {
-		n.replica.UseStoreHistory(n.store.OpenHistory)
+	n.store = folderStore{replica: n.replica, sendOnly: c.SendOnly, log: c.Log, openPass: n.openPass, mayBeMember: &n.mayBeMember}
+	if n.store.client, err = storeclient.Open(c); err == nil {
+		n.replica.UseStoreHistory(n.store.client.OpenHistory)
 	}
 	return err
 }
 
-// storeStatus describes the store for the replica's status.
-func (n *Node) storeStatus() *control.Store { return n.store.Status() }
+// status describes the store for the replica's status.
+func (s *folderStore) status() *control.Store { return s.client.Status() }
 
 // Store implements control.StoreUser.
-func (n *Node) Store(ctx context.Context) (control.Store, error) {
-	n.store.MeasureHistory(ctx)
-	return n.store.Describe(ctx)
+func (s *folderStore) Store(ctx context.Context) (control.Store, error) {
+	s.client.MeasureHistory(ctx)
+	return s.client.Describe(ctx)
 }
 
 // FlushStore implements control.StoreUser.
-func (n *Node) FlushStore(ctx context.Context) (control.Store, error) {
-	n.publishForStore(ctx)
-	n.store.Flush(ctx)
-	return n.store.Describe(ctx)
+func (s *folderStore) FlushStore(ctx context.Context) (control.Store, error) {
+	s.publish(ctx)
+	s.client.Flush(ctx)
+	return s.client.Describe(ctx)
 }
 
 // PrepareStore implements control.StoreUser.
-func (n *Node) PrepareStore(ctx context.Context, a control.StoreAccess) (string, error) {
-	return n.store.Prepare(ctx, a)
+func (s *folderStore) PrepareStore(ctx context.Context, a control.StoreAccess) (string, error) {
+	return s.client.Prepare(ctx, a)
 }
 
 // CreateStore implements control.StoreUser.
-func (n *Node) CreateStore(ctx context.Context, a control.StoreAccess) error {
-	return n.store.Create(ctx, a)
+func (s *folderStore) CreateStore(ctx context.Context, a control.StoreAccess) error {
+	return s.client.Create(ctx, a)
 }
 
 // CheckStore implements control.StoreUser.
-func (n *Node) CheckStore(ctx context.Context) (control.StoreCheck, error) { return n.store.Check(ctx) }
+func (s *folderStore) CheckStore(ctx context.Context) (control.StoreCheck, error) {
+	return s.client.Check(ctx)
+}
 
 // ResumeStore implements control.StoreUser.
-func (n *Node) ResumeStore(ctx context.Context) error { return n.store.Resume(ctx) }
+func (s *folderStore) ResumeStore(ctx context.Context) error { return s.client.Resume(ctx) }
 
 // RemoveStore implements control.StoreUser.
-func (n *Node) RemoveStore(ctx context.Context) error { return n.store.Remove(ctx) }
+func (s *folderStore) RemoveStore(ctx context.Context) error { return s.client.Remove(ctx) }
 
 // JoinStore implements control.StoreUser.
-func (n *Node) JoinStore(ctx context.Context, a control.StoreAccess, merge bool) (j control.StoreJoin, err error) {
-	err = n.store.Join(ctx, a, func(peek func() (*merkle.Tree, error)) (_ bool, err error) {
+func (s *folderStore) JoinStore(ctx context.Context, a control.StoreAccess, merge bool) (j control.StoreJoin, err error) {
+	err = s.client.Join(ctx, a, func(peek func() (*merkle.Tree, error)) (_ bool, err error) {
 		if !merge {
-			j.Preview, err = n.previewStore(ctx, peek)
+			j.Preview, err = s.preview(ctx, peek)
 		}
 		return j.Preview == nil, err
 	})
 	if err == nil && j.Preview == nil {
-		n.mayBeMember.Store(true)
+		s.mayBeMember.Store(true)
 	}
 	return j, err
 }
 
-// previewStore compares the folder with the tree in a store. It returns nil if the folder is empty.
-func (n *Node) previewStore(ctx context.Context, peek func() (*merkle.Tree, error)) (*control.StorePreview, error) {
-	if err := n.scanShown(ctx, func(p control.Progress) error { n.logScan("scanning this folder", p); return nil }); err != nil {
+// preview compares the folder with the tree in a store. It returns nil if the folder is empty.
+func (s *folderStore) preview(ctx context.Context, peek func() (*merkle.Tree, error)) (*control.StorePreview, error) {
+	if err := scanShown(ctx, s.replica, func(p control.Progress) error { logScan(s.log, "scanning this folder", p); return nil }); err != nil {
 		return nil, err
 	}
-	status, err := n.replica.Status(ctx)
+	status, err := s.replica.Status(ctx)
 	held := len(status.Held) + status.HeldMore
 	if err != nil || status.Files+status.Symlinks+held == 0 {
 		return nil, err
@@ -101,7 +121,7 @@ func (n *Node) previewStore(ctx context.Context, peek func() (*merkle.Tree, erro
 	if err != nil {
 		return nil, err
 	}
-	c, err := compareTrees(n.treePages(ctx), func() (control.TreePage, error) { return pageOf(tree), nil })
+	c, err := compareTrees(treePages(ctx, s.replica), func() (control.TreePage, error) { return pageOf(tree), nil })
 	root := tree.Root()
 	return &control.StorePreview{
 		Files: root.Files + root.Symlinks, Bytes: root.Bytes, Held: held, Same: c.Same,
@@ -137,14 +157,14 @@ func PreviewOf(p control.StorePreview) Preview {
 const StoreName = "the store"
 
 // WaitStored implements control.StoreUser.
-func (n *Node) WaitStored(ctx context.Context, path string) error {
-	if !n.store.InUse() {
-		return n.replica.Wait(ctx, path)
+func (s *folderStore) WaitStored(ctx context.Context, path string) error {
+	if !s.client.InUse() {
+		return s.replica.Wait(ctx, path)
 	}
-	if err := n.replica.WaitConnected(ctx, path); err != nil {
+	if err := s.replica.WaitConnected(ctx, path); err != nil {
 		return err
 	}
-	err := n.store.Sync(ctx)
+	err := s.client.Sync(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return errors.Join(errStoreBehind, control.ErrTimeout)
 	}
@@ -159,11 +179,11 @@ var errStoreBehind = errors.New("the store is not up to date yet")
 // lastChangesTime is how long a node that stops waits for its last changes to be published, so that they are uploaded.
 const lastChangesTime = time.Second
 
-// publishForStore waits for that.
-func (n *Node) publishForStore(ctx context.Context) {
-	if n.store.InUse() {
+// publish waits that long for the last changes to be published, if the folder uses a store.
+func (s *folderStore) publish(ctx context.Context) {
+	if s.client.InUse() {
 		ctx, cancel := context.WithTimeout(ctx, lastChangesTime)
 		defer cancel()
-		_ = passFolder{n.replica}.Publish(ctx) // the next start finds the rest
+		_ = passFolder{s.replica}.Publish(ctx) // the next start finds the rest
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/engine/replica"
 	"resonate/internal/node/pass"
 	"resonate/internal/node/storesync"
 	"resonate/pkg/timers"
@@ -25,19 +24,19 @@ const (
 )
 
 // SyncStore implements control.StoreUser.
-func (n *Node) SyncStore(ctx context.Context) error {
-	f := passFolder{n.replica}
+func (s *folderStore) SyncStore(ctx context.Context) error {
+	f := passFolder{s.replica}
 	if err := f.Scan(ctx); err != nil {
 		return err
 	}
 	publishing, cancel := context.WithTimeout(ctx, publishTime)
 	defer cancel()
 	unpublished := f.Publish(publishing)
-	failure := n.store.Sync(ctx)
+	failure := s.client.Sync(ctx)
 	if failure == nil {
-		_ = n.replica.AwaitBases(ctx) // the node may exit next; a missing base only turns a merge into a conflict copy
+		_ = s.replica.AwaitBases(ctx) // the node may exit next; a missing base only turns a merge into a conflict copy
 	}
-	status, err := n.replica.Status(ctx)
+	status, err := s.replica.Status(ctx)
 	switch {
 	case failure != nil && !errors.Is(failure, storesync.ErrNotApplied), err != nil:
 		return cmp.Or(failure, err)
@@ -53,38 +52,38 @@ func (n *Node) SyncStore(ctx context.Context) error {
 	return nil
 }
 
-// passWithStore is the pass of a folder that has a store. Its peers are expected to be off, so each is dialled only
+// runPass is the pass of a folder that has a store. Its peers are expected to be off, so each is dialled only
 // once, and one that is away is no failure.
-func (n *Node) passWithStore(ctx context.Context) ([]control.PeerSync, error) {
+func (s *folderStore) runPass(ctx context.Context) ([]control.PeerSync, error) {
 	begun := time.Now()
-	failure := n.SyncStore(ctx)
+	failure := s.SyncStore(ctx)
 	if errors.Is(failure, control.ErrPaused) || errors.Is(ctx.Err(), context.Canceled) {
 		return nil, cmp.Or(failure, ctx.Err())
 	}
-	present, results := n.sortPeers(ctx, begun.Add(firstDialTime))
+	present, results := s.sortPeers(ctx, begun.Add(firstDialTime))
 	if failure != nil { // their absence is not the cause
 		results = slices.DeleteFunc(results, func(p control.PeerSync) bool { return p.Optional })
 	}
 	if len(present) > 0 && ctx.Err() == nil {
-		direct, err := pass.Run(ctx, presentPeers{passFolder{n.replica}, present}, n.openPass, nil)
+		direct, err := pass.Run(ctx, presentPeers{passFolder{s.replica}, present}, s.openPass, nil)
 		if err != nil {
 			return nil, err
 		}
 		results = append(direct, results...)
 		if failure == nil {
-			failure = n.SyncStore(ctx) // for what the peers have sent
+			failure = s.SyncStore(ctx) // for what the peers have sent
 		}
 	}
-	return append(results, n.storeResult(ctx, begun, failure)), nil
+	return append(results, s.passResult(ctx, begun, failure)), nil
 }
 
 // sortPeers waits until each peer has been dialled, or until a time. It returns the IDs of those that are connected,
 // and the results for the others.
-func (n *Node) sortPeers(ctx context.Context, until time.Time) (present []string, absent []control.PeerSync) {
+func (s *folderStore) sortPeers(ctx context.Context, until time.Time) (present []string, absent []control.PeerSync) {
 	dialling := func(p control.Peer) bool { return p.State == "connecting" }
-	status, _ := n.replica.Status(ctx) // at the deadline, only the store is reported
+	status, _ := s.replica.Status(ctx) // at the deadline, only the store is reported
 	for slices.ContainsFunc(status.Peers, dialling) && time.Now().Before(until) && timers.Sleep(ctx, dialInterval) == nil {
-		status, _ = n.replica.Status(ctx)
+		status, _ = s.replica.Status(ctx)
 	}
 	for _, p := range status.Peers {
 		switch {
@@ -112,11 +111,11 @@ func (f presentPeers) Status(ctx context.Context) (control.Status, error) {
 	return status, err
 }
 
-// storeResult returns the store's part in the result of a pass.
-func (n *Node) storeResult(ctx context.Context, begun time.Time, failure error) control.PeerSync {
-	s := cmp.Or(n.store.Status(), new(control.Store))
-	result := control.PeerSync{Name: StoreName, Address: s.Address, InSync: failure == nil}
-	if n.o.Folder.Mode == replica.Send {
+// passResult returns the store's part in the result of a pass.
+func (s *folderStore) passResult(ctx context.Context, begun time.Time, failure error) control.PeerSync {
+	store := cmp.Or(s.client.Status(), new(control.Store))
+	result := control.PeerSync{Name: StoreName, Address: store.Address, InSync: failure == nil}
+	if s.sendOnly {
 		result.Name += " (upload only)"
 	}
 	if failure != nil && ctx.Err() != nil {
@@ -129,7 +128,7 @@ func (n *Node) storeResult(ctx context.Context, begun time.Time, failure error) 
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), summaryTime)
 		defer cancel()
 	}
-	if here, err := n.replica.AfterPass(ctx, s.ID, begun); err == nil {
+	if here, err := s.replica.AfterPass(ctx, store.ID, begun); err == nil {
 		result.Details = &control.PassDetails{Here: &here, There: new(control.PassSide)}
 		result.Details.There.Shorten(0) // the store leaves nothing out, and an empty list is not null
 	}

@@ -99,7 +99,7 @@ func (n *Node) retire(ctx context.Context, ids []string) error {
 			return err
 		}
 		n.o.Folder.Log.Info("forgot the previous node of a machine that joins again", "name", nameOf(a.member))
-		n.store.TellRemoval(ctx)
+		n.store.client.TellRemoval(ctx)
 	}
 	if len(dead) == 0 || !n.lockService.Status().NeedsTakeOver || len(n.replica.Outdated().Members()) > 0 {
 		return nil

@@ -34,8 +34,8 @@ func (n *Node) Sync(ctx context.Context, addresses []string) ([]control.PeerSync
 	}
 	n.dialMembers() // a node that has just started may not list them yet
 	n.mesh.Load().DialNow()
-	if len(addresses) == 0 && n.store.InUse() {
-		return n.passWithStore(ctx)
+	if len(addresses) == 0 && n.store.client.InUse() {
+		return n.store.runPass(ctx)
 	}
 	return pass.Run(ctx, passFolder{n.replica}, n.openPass, addresses)
 }

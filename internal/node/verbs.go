@@ -147,7 +147,7 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 	if err := n.forget(ctx, m.ID); err != nil {
 		return control.Member{}, fmt.Errorf("forget %s: %w", nameOf(m), err)
 	}
-	n.store.TellRemoval(ctx)
+	n.store.client.TellRemoval(ctx)
 	out, err := n.now(ctx, m.ID)
 	if err != nil || n.carried || m.Guest || n.replica.IsGuest() {
 		return out, err
@@ -234,7 +234,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err := n.forget(ctx, n.replica.Members().Key().ID()); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
-	n.store.TellRemoval(ctx)
+	n.store.client.TellRemoval(ctx)
 	ctx, cancel := context.WithTimeout(ctx, leaveTime)
 	defer cancel()
 	return n.replica.AwaitAlone(ctx)

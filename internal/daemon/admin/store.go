@@ -13,7 +13,7 @@ import (
 func (m *Manager) joinStore(ctx context.Context, form url.Values) (any, error) {
 	f := web.NewFolderOf(form)
 	return m.joinForPage(ctx, f, func(ctx context.Context, n *node.Node, decide decider) (string, error) {
-		j, err := n.JoinStore(ctx, control.StoreAccessOf(form), f.Merge)
+		j, err := n.Store().JoinStore(ctx, control.StoreAccessOf(form), f.Merge)
 		if err != nil || j.Preview == nil {
 			return node.StoreName, err
 		}

@@ -15,7 +15,7 @@ var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         198,
 	"locking/lockservice.Service":           181,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    176,
+	"internal/node.Node":                    158,
 	"internal/engine/peers/session.Manager": 181,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       153,

@@ -61,7 +61,9 @@ func open(t *testing.T) (s *Server, d *fakeDaemon, token string) {
 	ended := make(chan error)
 	d = &fakeDaemon{came: make(chan struct{}), left: make(chan struct{})}
 	go func() {
-		ended <- control.Serve(ctx, ln, control.Services{Daemon: d, Cluster: fakeCluster{}}, slog.New(slog.DiscardHandler))
+		ended <- control.Serve(ctx, ln, control.Services{
+			Daemon: d, Cluster: fakeCluster{}, Store: struct{ control.StoreUser }{},
+		}, slog.New(slog.DiscardHandler))
 	}()
 	t.Cleanup(func() {
 		cancel()
