@@ -138,7 +138,22 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 	if err != nil {
 		return err
 	}
+	unusable, err := warnOfUnusable(ctx, c, list)
+	if err != nil {
+		return err
+	}
+	overrides = slices.DeleteFunc(overrides, func(o ignorefile.Override) bool { return slices.Contains(unusable, o.File) })
 	return printChange(c, verb, n, converted, overrides)
+}
+
+// warnOfUnusable warns of the rule files that cannot be used, and returns their paths.
+func warnOfUnusable(ctx context.Context, c *call, list patterns.List) (files []string, _ error) {
+	problems, err := patterns.Unusable(ctx, list)
+	for _, p := range problems {
+		c.warn(display.Name(p.Path) + ": " + display.Text(p.Cause) + "\n  " + display.Text(p.Remedy))
+		files = append(files, p.Path)
+	}
+	return files, err
 }
 
 // printChange prints how many patterns have changed. It fails if they are overridden, unless the user has only removed
@@ -177,6 +192,9 @@ func readdedWarnings(c *call, removed []string) (warnings []string) {
 func listPatterns(ctx context.Context, c *call, list patterns.List) error {
 	all, err := list.Ignored(ctx)
 	if err != nil {
+		return err
+	}
+	if _, err := warnOfUnusable(ctx, c, list); err != nil {
 		return err
 	}
 	const none = "this machine has no ignore patterns of its own\n"

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
@@ -23,6 +24,7 @@ import (
 	"resonate/pkg/appfiles/gitrepo"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/text/textfile"
 	"resonate/syncproto/sshconn"
 )
 
@@ -59,7 +61,7 @@ type Rules struct {
 	ours    ownPaths
 	deepest map[string]bool // directories at MaxDepth about whose contents a caller has asked
 	own     []string        // the lines of that file
-	unsure  error           // why the meaning of own is uncertain, or nil
+	ownErr  error           // why that file is invalid, or nil; own then ignores everything. It never changes
 
 	shared, git *ruleFiles // the .resonateignore and .gitignore files
 	usesGit     bool       // one of the former was seen to include the latter
@@ -82,7 +84,8 @@ type ruleFiles struct {
 	*Rules
 	name    string
 	files   map[string]*ignore.File // by directory, where there is one
-	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
+	unread  map[string]bool         // directories that are fully ignored because their rule file is invalid, or was never readable
+	invalid map[string]invalidFile  // by directory: see rulesinvalid.go
 	saves   map[string]ruleSave     // by directory: see unsettled
 	last    *lastrules.Store
 	missing map[string]bool         // directories whose rules are from last
@@ -95,7 +98,7 @@ func (s *Rules) openKind(name, lastFile string) (*ruleFiles, error) {
 	return &ruleFiles{
 		Rules: s, name: name, last: last, files: make(map[string]*ignore.File),
 		unread: make(map[string]bool), saves: make(map[string]ruleSave), missing: make(map[string]bool),
-		edited: make(map[string]*ignore.File),
+		edited: make(map[string]*ignore.File), invalid: make(map[string]invalidFile),
 	}, err
 }
 
@@ -143,12 +146,13 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
 	}
-	lines, _ := ignore.Decode(text)
-	for line := range bytes.Lines(lines) {
+	if text, s.ownErr = textfile.Decode(text); s.ownErr != nil {
+		text = []byte("*")
+	}
+	for line := range bytes.Lines(textfile.Newlines(text)) {
 		s.own = append(s.own, string(bytes.TrimSuffix(line, []byte("\n"))))
 	}
-	own, unsure := ignore.Read(s.path, text)
-	s.unsure = unsure
+	own, _ := ignore.ParseText(s.path, text) // they include nothing
 	s.matcher = ignore.New(own, s.shared.load)
 	s.ours = findOurs(root.Name(), o)
 	s.matcher.Reserve(s.reserved)
@@ -263,13 +267,13 @@ func (s *ruleFiles) load(dir string) *ignore.File {
 	}
 	v, err := s.read(dir)
 	file := v.file
-	if errors.Is(err, ErrBeingWritten) || !s.unread[dir] && v.risks(s.files[dir]) {
+	if errors.Is(err, ErrBeingWritten) || !s.isUnreadable(dir) && v.risks(s.files[dir]) {
 		file = nil // Refresh decides when it applies
 	}
 	if file != nil {
 		delete(s.unread, dir)
 		s.remember(dir, file)
-	} else if v.absent && s.files[dir] == nil {
+	} else if v.absent && err == nil && s.files[dir] == nil {
 		file = s.recall(dir)
 	}
 	if err != nil && file == nil {
@@ -281,17 +285,23 @@ func (s *ruleFiles) load(dir string) *ignore.File {
 	return s.files[dir]
 }
 
-// block returns rules that ignore everything beside a rule file that was never readable, and notes that. It returns nil
-// if the file's last known rules apply. Those of a file that has gone, or that a link has replaced, do not.
+// block returns rules that ignore everything beside a rule file that is invalid or was never readable, and notes that.
+// It returns nil if the file's last known rules apply. Those of a file that has gone, or that a link has replaced, do
+// not.
 func (s *ruleFiles) block(dir string, cause error) *ignore.File {
+	path := merkle.Join(dir, s.name)
+	if isInvalid(cause) {
+		s.unread[dir], s.invalid[dir] = true, invalidFile{cause, s.invalid[dir].madeHere}
+		delete(s.missing, dir)
+		return ignore.Everything(path)
+	}
 	if s.files[dir] != nil && !errors.Is(cause, errLinked) && (!s.isMissing(dir) || errors.Is(cause, ErrBeingWritten)) {
 		return nil
 	}
-	path := merkle.Join(dir, s.name)
 	if info, _ := s.root.Lstat(path); cause != errSparse && info.Kind != safefs.File && info.Kind != safefs.Symlink {
 		return nil
 	}
-	s.unread[dir] = true
+	s.unread[dir], s.invalid[dir] = true, invalidFile{madeHere: s.invalid[dir].madeHere}
 	delete(s.missing, dir)
 	return ignore.Parse(path, []byte("*\n!/"+s.name+"\n"))
 }
@@ -301,38 +311,32 @@ func (s *ruleFiles) set(dir string, file *ignore.File) {
 	s.usesGit = s.usesGit || gitignore.IncludedBy(file)
 }
 
-// Unread reports whether a path is ignored by a rule file that could never be read, and not by a pattern.
+// Unread reports whether a path is ignored by a rule file that is invalid or was never readable, and not by a pattern.
 func (s *Rules) Unread(path string) bool {
 	rule, ignored := s.Match(path, true)
-	return ignored && s.IsUnreadFile(rule.Source)
+	return ignored && (s.isOwnInvalid(rule) || s.IsUnreadFile(rule.Source))
 }
-
-// An unsureError explains why the meaning of a line in a rule file is uncertain. The other lines apply, and that line
-// ignores everything that it might mean.
-type unsureError struct{ error }
-
-func (e unsureError) Unwrap() error { return e.error }
 
 // RulesProblem returns the cause and the remedy that the user sees for an error of a rule file.
 func RulesProblem(err error) (cause, remedy string) {
 	if errors.Is(err, ErrBeingWritten) {
-		return "its rules cannot be used: a program has it open for writing", "close it in that program; until then, nothing in its directory is synced"
+		return UnusableRules + "a program has it open for writing", "close it in that program; until then, nothing in its directory is synced"
 	}
 	if errors.Is(err, ignore.ErrInclude) {
 		return err.Error(), "replace that line by the patterns themselves, or put a space after its #; the other lines apply"
 	}
 	if errors.Is(err, errLinked) {
-		return "its rules cannot be used: " + err.Error(), "make it a regular file; until then, nothing in its directory is synced. " +
+		return UnusableRules + err.Error(), "make it a regular file; until then, nothing in its directory is synced. " +
 			"To use .gitignore files, write this line into a " + ignore.Name + ": " + ignore.IncludeGit
 	}
-	if errors.As(err, new(unsureError)) {
-		return "its patterns are ambiguous: " + err.Error(), "save it in UTF-8; until then, every path that they could match is ignored"
+	if isInvalid(err) {
+		return UnusableRules + err.Error(), invalidRemedy(err)
 	}
-	return "its rules cannot be used: " + err.Error(),
+	return UnusableRules + err.Error(),
 		"make it a readable, regular file of at most 1 MiB; until then its last known rules apply, or else nothing in its directory is synced"
 }
 
-// read parses a directory's rule file. It returns rules even with an unsureError or ErrBeingWritten.
+// read parses a directory's rule file. It returns rules even with ignore.ErrInclude or ErrBeingWritten.
 // A directory that is resonate's own as a whole has no rules of its own.
 func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 	if all := s.ours.wholeDirRule(s.root, dir); all != nil {
@@ -349,6 +353,9 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 		}
 	}
 	if Absent(err) || errors.Is(err, safefs.ErrNotRegular) {
+		if last, _ := s.last.Find(dir); !utf8.ValidString(last.Text) {
+			return ruleVersion{absent: true}, errKeptInvalid
+		}
 		justGone := s.files[dir].Source() == path && !s.isMissing(dir) // editors and git remove it before they write it
 		return ruleVersion{absent: true, doubtful: justGone}, nil
 	}
@@ -369,15 +376,17 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 	busy, sure := s.root.Writers(f)
 	after, err := f.Stat()
 	busy = busy || err != nil || after != v.info
-	file, unsure := ignore.Read(path, text)
-	v.file, v.doubtful = s.withCopies(dir, file), busy || !sure
-	switch {
-	case busy:
-		return v, ErrBeingWritten
-	case unsure != nil:
-		return v, unsureError{unsure}
+	file, badLine := ignore.Read(path, text)
+	if v.invalid = isInvalid(badLine); v.invalid {
+		return v, badLine
 	}
-	return v, nil
+	if v.file, err = s.withCopies(dir, file); err != nil {
+		return v, err
+	}
+	if v.doubtful = busy || !sure; busy {
+		return v, ErrBeingWritten
+	}
+	return v, badLine
 }
 
 // isSparse reports whether a directory exists, and a sparse checkout has left out its rule file.
@@ -403,7 +412,7 @@ func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 	if s.usesGit && (names[ignore.GitName] || names[gitrepo.DirName] || s.git.files[dir] != nil) {
 		return true
 	}
-	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.shared.files[dir] != nil || names[StateDir] && dir != ""
+	return dir == "" && s.ownErr != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.shared.files[dir] != nil || names[StateDir] && dir != ""
 }
 
 // A change is the occasion for reading rules again.
@@ -440,6 +449,9 @@ func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 		if all := s.block(dir, err); all != nil {
 			changed = s.use(dir, all)
 		}
+		if v.invalid {
+			s.noteAuthor(dir, c)
+		}
 		if err == errSparse { // a warning reports it: the tracked files still sync
 			err = nil
 		}
@@ -470,6 +482,7 @@ func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 	case edited || changed:
 		changed = c.settle(dir) || changed
 	}
+	s.endInvalid(dir, c)
 	return changed, err
 }
 
@@ -501,6 +514,7 @@ func (s *Rules) Forget(dir string) {
 	for _, kind := range s.kinds() {
 		maps.DeleteFunc(kind.files, func(d string, _ *ignore.File) bool { return covers(d) })
 		maps.DeleteFunc(kind.unread, func(d string, _ bool) bool { return covers(d) })
+		maps.DeleteFunc(kind.invalid, func(d string, _ invalidFile) bool { return covers(d) })
 		maps.DeleteFunc(kind.saves, func(d string, _ ruleSave) bool { return covers(d) })
 		maps.DeleteFunc(kind.missing, func(d string, _ bool) bool { return covers(d) })
 		maps.DeleteFunc(kind.edited, func(d string, _ *ignore.File) bool { return covers(d) })
@@ -522,21 +536,6 @@ func (s *Rules) NoteGone(path string) (hadBind bool) {
 
 // Warnings returns the paths that a pattern misses by its letter case, and the files of git that cannot be read.
 func (s *Rules) Warnings() []control.Problem { return append(s.OtherCase(), s.gitWarnings()...) }
-
-// DecodeText is ignore.Decode, for other files that people write.
-func DecodeText(data []byte) (text []byte, sure bool) { return ignore.Decode(data) }
-
-// OwnProblem returns the file of this machine's own patterns. If their meaning is uncertain, it also returns a cause
-// and a remedy for the user.
-func (s *Rules) OwnProblem() (file, cause, remedy string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.unsure == nil {
-		return s.path, "", ""
-	}
-	cause, remedy = RulesProblem(unsureError{s.unsure})
-	return s.path, cause, remedy + "; it is read again when the daemon starts"
-}
 
 // Holds reports whether a device is that of the folder.
 func (s *Rules) Holds(device uint64) bool { return device == s.device }

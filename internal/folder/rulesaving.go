@@ -26,6 +26,7 @@ type ruleVersion struct {
 	file     *ignore.File // nil: there is none, or it is unusable
 	info     safefs.Info  // zero: there is none
 	absent   bool         // the directory has no rule file
+	invalid  bool         // the file itself is no valid text
 	doubtful bool         // a program may not have finished saving it
 }
 
@@ -48,7 +49,7 @@ func (s *ruleFiles) unsettled(dir string, v ruleVersion) *ignore.File {
 	if !begun {
 		save.before = s.files[dir]
 	}
-	if s.unread[dir] || !v.risks(save.before) {
+	if s.isUnreadable(dir) || !v.risks(save.before) {
 		return nil
 	}
 	if v.info.Kind != safefs.File && dir != "" {

@@ -75,6 +75,9 @@ func (s *Rules) DependOn(path string) (dir string, ok bool) {
 func (s *Rules) Refresh(dir, name, written string, known RuleRecords) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.ownErr != nil { // nothing shows what a rule file protects
+		return false, nil
+	}
 	c := change{stays{s, known}, written}
 	if name == ignore.Name {
 		return s.shared.refresh(dir, c)

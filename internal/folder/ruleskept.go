@@ -2,6 +2,7 @@ package folder
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"strings"
 
@@ -26,8 +27,9 @@ func isVersionOf(original, name string) bool {
 	return name == original || isCopy && c.Path == original
 }
 
-// withCopies returns the rules of a directory's rule file, and the patterns that only its conflict copies have.
-func (s *ruleFiles) withCopies(dir string, file *ignore.File) *ignore.File {
+// withCopies returns the rules of a directory's rule file, and the patterns that only its conflict copies have. It
+// fails if one of those is invalid.
+func (s *ruleFiles) withCopies(dir string, file *ignore.File) (*ignore.File, error) {
 	entries, _ := s.root.ReadDir(cmp.Or(dir, ".")) // a scan reports one that cannot be read
 	for _, e := range entries {
 		if e.Name == s.name || !isVersionOf(s.name, e.Name) {
@@ -37,11 +39,14 @@ func (s *ruleFiles) withCopies(dir string, file *ignore.File) *ignore.File {
 		if f, err := s.root.Open(path); err == nil {
 			text, _ := io.ReadAll(io.LimitReader(f, ignore.MaxSize))
 			f.Close()
-			lost, _ := ignore.Read(path, text)
+			lost, err := ignore.Read(path, text)
+			if isInvalid(err) {
+				return nil, fmt.Errorf("in its conflict copy %s, %w", e.Name, err)
+			}
 			file = file.Plus(lost)
 		}
 	}
-	return file
+	return file, nil
 }
 
 // Exposes reports whether renaming a directory would put something that is ignored now under a name that is not.

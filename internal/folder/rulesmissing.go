@@ -23,7 +23,7 @@ func (s *ruleFiles) lastKnown(dir string) *ignore.File {
 	if !ok {
 		return nil
 	}
-	file, _ := ignore.Read(merkle.Join(dir, s.name), []byte(last.Text))
+	file, _ := ignore.ParseText(merkle.Join(dir, s.name), []byte(last.Text))
 	return file
 }
 
@@ -155,6 +155,8 @@ func (s *Rules) removeKept(patterns []string) (n int) {
 				n += kind.recall(dir).Len()
 				kind.remember(dir, nil)
 				kind.use(dir, nil)
+				delete(kind.unread, dir)
+				delete(kind.invalid, dir)
 				delete(kind.saves, dir)
 				delete(kind.edited, dir)
 				s.releaseEdited(s.seen.below(dir), dir, nil, nil)

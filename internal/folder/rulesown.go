@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
+	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
 	"resonate/pkg/fs/durable"
 )
@@ -40,14 +42,19 @@ func (s *Rules) EnsureOwn(patterns []string) (int, error) {
 func (s *Rules) assumeOwn(patterns []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lines, _ := ensured(s.own, patterns)
-	s.useOwn(lines)
+	if s.ownErr == nil {
+		lines, _ := ensured(s.own, patterns)
+		s.useOwn(lines)
+	}
 }
 
 // RemoveOwn removes patterns from the machine's own, and returns how many were removed. Any other pattern that is the
 // path of a missing rule file removes the rules that were kept of that file. The path of what has stayed ignored
 // without a pattern, or of a directory above it, releases that.
 func (s *Rules) RemoveOwn(patterns []string) (int, error) {
+	if err := s.OwnError(); err != nil {
+		return 0, err
+	}
 	kept := s.removeKept(patterns)
 	n, err := s.changeOwn(func(lines []string) ([]string, int) {
 		left := without(lines, patterns)
@@ -73,6 +80,12 @@ func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (n int, e
 	if slices.Equal(lines, s.own) {
 		return 0, nil
 	}
+	if err := s.OwnError(); err != nil {
+		return 0, err
+	}
+	if i := slices.IndexFunc(lines, func(line string) bool { return !utf8.ValidString(line) }); i >= 0 {
+		return 0, fmt.Errorf("invalid pattern %q: it is not valid UTF-8; write ? for each such byte: %w", lines[i], control.ErrBadArgument)
+	}
 	text := ownText(lines)
 	if len(text) > ignore.MaxSize && !hasOnlyExceptions(without(lines, s.own)) {
 		return 0, fmt.Errorf("%s would be %w", s.path, errTooLong)
@@ -88,8 +101,8 @@ func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (n int, e
 func (s *Rules) useOwn(lines []string) {
 	paths := slices.DeleteFunc(s.seen.below(""), func(p *ignoredPath) bool { return !p.stays && s.isExposed(p) }) // by another cause
 	before := ignore.Parse(s.path, ownText(s.own))
-	own, unsure := ignore.Read(s.path, ownText(lines))
-	s.own, s.unsure = lines, unsure
+	own, _ := ignore.ParseText(s.path, ownText(lines)) // they include nothing
+	s.own = lines
 	s.matcher.SetOwn(own)
 	s.releaseEdited(paths, "", before, own)
 }

@@ -75,7 +75,7 @@ func (s *Rules) NoteIgnored(path string, isDir bool, known RuleRecords) {
 func (s stays) note(path string, isDir bool) (ignored bool) {
 	by, ignored := s.match(path, isDir)
 	switch kind, dir := s.kindOf(by.Source); {
-	case !ignored:
+	case !ignored, s.isOwnInvalid(by):
 	case by == stayRule:
 		if p := s.seen.byPath[path]; p != nil {
 			s.seen.note(path, isDir, p.stays)

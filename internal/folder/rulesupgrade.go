@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/gitignore"
@@ -20,7 +21,7 @@ const ownFirstFile = "ignore-first"
 // known is nil for a folder that was never scanned.
 func (s *Rules) Upgrade(known RuleRecords) error {
 	done := filepath.Join(filepath.Dir(s.path), ownFirstFile)
-	if _, err := os.Lstat(done); err == nil {
+	if _, err := os.Lstat(done); err == nil || s.ownErr != nil { // nothing is synced before a later start
 		return nil
 	}
 	if s.HasOwn() && known != nil {
@@ -56,7 +57,7 @@ func (s stays) exceptions() (patterns []string) {
 		mine, ignoredHere := own.Match(path, isDir)
 		switch synced := s.known.WasSynced(path); {
 		case synced && ignoredHere && by.Negated && by.Line > 0:
-			patterns = append(patterns, "!/"+escapePattern.Replace(path))
+			patterns = append(patterns, "!/"+patternFor(path))
 			return true
 		case !synced && ignored && mine.Negated:
 			s.keep(path)
@@ -64,6 +65,20 @@ func (s stays) exceptions() (patterns []string) {
 		return !ignoredHere && (!ignored || mine.Negated)
 	})
 	return patterns
+}
+
+// patternFor returns a pattern for a path, with ? for each byte that a line of UTF-8 cannot have.
+func patternFor(path string) string {
+	var b strings.Builder
+	for rest := escapePattern.Replace(path); rest != ""; {
+		r, size := utf8.DecodeRuneInString(rest)
+		if r == utf8.RuneError && size == 1 {
+			r = '?'
+		}
+		b.WriteRune(r)
+		rest = rest[size:]
+	}
+	return b.String()
 }
 
 var escapePattern = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, " ", `\ `, "\n", "?", "\r", "?")

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -11,13 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
-	"resonate/internal/folder"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
 	"resonate/pkg/fs/private"
+	"resonate/pkg/text/textfile"
 )
 
 // File is the TOML configuration file of one daemon. Its keys are the daemon's flags.
@@ -115,19 +113,17 @@ func (f File) read() (string, []Problem) {
 	return f.decode(text)
 }
 
-// decode converts the file to UTF-8, unless its encoding is ambiguous.
+// decode converts the file to UTF-8, unless it is no valid text.
 func (f File) decode(saved []byte) (string, []Problem) {
-	text, sure := folder.DecodeText(saved)
-	if !sure {
-		return "", []Problem{{file: f.Path, Cause: "it is partly in UTF-16: save it again in UTF-8"}}
-	}
-	number := 0
-	for line := range bytes.Lines(text) {
-		if number++; !utf8.Valid(line) {
-			return "", []Problem{{file: f.Path, line: number, Cause: "it has characters in a legacy encoding: save the file in UTF-8"}}
+	text, err := textfile.Decode(saved)
+	if err != nil {
+		p := Problem{file: f.Path, Cause: err.Error()}
+		if at, ok := errors.AsType[*textfile.Error](err); ok {
+			p.line, p.Cause = at.Line, "the line "+at.Cause+": save the file in UTF-8"
 		}
+		return "", []Problem{p}
 	}
-	return string(text), nil
+	return string(textfile.Newlines(text)), nil
 }
 
 // Load reads the settings that no flag or variable has set from the file that -config names, if any.
@@ -303,8 +299,8 @@ func (f File) Folder(home string) string {
 		return ""
 	}
 	saved, _ := os.ReadFile(f.Path) // an unreadable file names none
-	text, _ := folder.DecodeText(saved)
-	for line := range strings.Lines(string(text)) {
+	text, _ := textfile.Decode(saved)
+	for line := range strings.Lines(string(textfile.Newlines(text))) {
 		if s = New(); strings.Contains(line, "dir") && s.Parse(f.Path, line, home) == nil && s.Dir != "" {
 			return s.Dir
 		}

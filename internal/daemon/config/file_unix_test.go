@@ -169,8 +169,9 @@ func TestConfigurationAsItIsSaved(t *testing.T) {
 		{"UTF-8 with a mark", "\xef\xbb\xbfdir = \"/Bü\"\r\n", ""},
 		{"UTF-16", "\xff\xfed\x00i\x00r\x00=\x00\"\x00/\x00B\x00\xfc\x00\"\x00\n\x00", ""},
 		{"carriage returns", "# mine\rdir = \"/Bü\"\r", ""},
-		{"an old code page", "port = 1\ndir = \"/B\xfc\"\n", "/x.toml:2: it has characters in a legacy encoding: save the file in UTF-8"},
-		{"two encodings", "port = 1\nd\x00i\x00r\x00", "/x.toml: it is partly in UTF-16"},
+		{"an old code page", "port = 1\ndir = \"/B\xfc\"\n", "/x.toml:2: the line is not valid UTF-8: save the file in UTF-8"},
+		{"two encodings", "port = 1\nd\x00i\x00r\x00", "/x.toml:2: the line has a NUL character"},
+		{"UTF-16 without a mark", "d\x00i\x00r\x00", "/x.toml:1: the line has a NUL character"},
 	} {
 		text, problems := File{Path: "/x.toml"}.decode([]byte(row.text))
 		s := New()

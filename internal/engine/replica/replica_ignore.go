@@ -12,6 +12,9 @@ import (
 
 // Ignored implements control.Daemon.
 func (r *Replica) Ignored(context.Context) ([]control.Pattern, error) {
+	if err := r.rules.OwnError(); err != nil {
+		return nil, err
+	}
 	var out []control.Pattern
 	for _, p := range r.rules.OwnPatterns() {
 		out = append(out, control.Pattern{Pattern: p})

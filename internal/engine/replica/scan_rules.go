@@ -133,7 +133,7 @@ func (sc *scanner) rulesChanged(dir string) {
 	sc.watcher.Recheck(cmp.Or(dir, "."))
 }
 
-// reportOwnRules warns the user if the meaning of this machine's own patterns is unclear.
+// reportOwnRules warns the user if this machine's own patterns cannot be used.
 func (sc *scanner) reportOwnRules() { sc.problem(sc.rules.OwnProblem()) }
 
 // noteLocalLink notes whether path is a link on a disk where this node cannot create any, such as a junction. Its

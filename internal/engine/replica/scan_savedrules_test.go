@@ -17,13 +17,14 @@ func in16(text string) string {
 }
 
 // TestRulesAsTheyAreSaved saves a rule file in one way after the other, and restarts the node each time: what it leaves
-// out is never sent, and what is not sure is reported.
+// out is never sent, and an unusable file is reported.
 func TestRulesAsTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{rule: in16("node_modules/\r\nB*ro\r\n"), "node_modules/x": "x", "Büro": "b", "f": "f"})
 	for _, row := range []struct{ name, text, reported string }{
 		{"UTF-16", "", ""},
 		{"an old code page", "node_modules/\r\nB\xfcro\r\n", "line 2 "},
+		{"8-bit text behind UTF-16", in16("node_modules/\r\n") + "B*ro\r\n", "UTF-16"},
 		{"carriage returns", "node_modules/\rBüro\r", ""},
 		{"too long", "node_modules/\nBüro\n" + strings.Repeat("# long\n", ignore.MaxSize/7), "1 MiB"},
 	} {
@@ -103,9 +104,10 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f"})
+	settled(t, a)
 	var path string
 	a.inLoop(func(r *Replica) { path, _, _ = r.rules.OwnProblem() })
-	for text, reported := range map[string]string{in16("*.tmp\r\n"): "", "# gr\xfcn\n*.t\xfcp\n*.tmp\n": "line 2 "} {
+	for text, reported := range map[string]string{in16("*.tmp\r\n"): "", "# mine\n*.t\xfcp\n": "line 2 "} {
 		if err := a.end(); err != nil {
 			t.Fatal(err)
 		}
@@ -121,5 +123,37 @@ func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 		if got := a.problemAt(path); (got == "") != (reported == "") || !strings.Contains(got, reported) {
 			t.Errorf("%q: reported %q, want %q", text, got, reported)
 		}
+	}
+}
+
+// TestInvalidRulesSendNothing spoils a rule file with the very line that ignores a new file. Both machines stop, and a
+// repair on the other one, which drops that line, does not send the file either.
+func TestInvalidRulesSendNothing(t *testing.T) {
+	t.Parallel()
+	for name, file := range map[string]string{"own file": "d/" + rule, "included file": "d/" + ignore.GitName} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := startNode(t, "a", tree{rule: ignore.IncludeGit + "\n", file: "old\n", "d/f": "f"})
+			b := startNode(t, "b", tree{})
+			connect(a, b)
+			settled(t, a, b)
+			a.write(file, "old\n"+in16("secret\r\n")[2:])
+			until(t, "both report it", func() bool { return a.problemAt(file) != "" && b.problemAt(file) != "" })
+			a.write("d/secret", "a's")
+			a.write("d/f", "edited")
+			b.write("d/new", "b's")
+			a.write("outside", "a's")
+			b.write("beside", "b's")
+			until(t, "the rest syncs", func() bool { return b.tree()["outside"] != "" && a.tree()["beside"] != "" })
+			if b.tree()["d/secret"] != "" || b.tree()["d/f"] != "f" || a.tree()["d/new"] != "" {
+				t.Fatalf("got %q and %q, want nothing sent from d", a.tree(), b.tree())
+			}
+			b.write(file, "old\n")
+			until(t, "d syncs again", func() bool { return a.tree()["d/new"] != "" && b.tree()["d/f"] == "edited" })
+			settled(t, a, b)
+			if b.tree()["d/secret"] != "" || a.problemAt(file) != "" {
+				t.Errorf("got %q and the problem %q, want neither d/secret nor a problem", b.tree(), a.problemAt(file))
+			}
+		})
 	}
 }

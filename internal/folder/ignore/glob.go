@@ -4,9 +4,8 @@ import "strings"
 
 // A glob is a pattern compiled to a list of steps. It matches either names or whole paths. Only "**" matches a slash.
 type glob struct {
-	steps  []step
-	least  int  // the shortest text that can match, in bytes
-	folded bool // it matches the result of folded
+	steps []step
+	least int // the shortest text that can match, in bytes
 }
 
 // A step is one part of a pattern.
@@ -98,9 +97,6 @@ func (g *glob) stars(text string, i int, paths bool) int {
 // could match by growing, the later one can too, except across a slash, which the earlier "*" could not cross either.
 // So the work is bounded by the product of the two lengths.
 func (g *glob) match(s string) bool {
-	if g.folded {
-		s = folded(s)
-	}
 	if len(s) < g.least {
 		return false
 	}

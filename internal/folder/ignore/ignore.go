@@ -2,7 +2,7 @@
 // patterns come from rule files in any directory, and from a machine-local list with the highest priority.
 //
 // It matches as git does, quirks included, except that patterns and names are compared in Unicode's composed form
-// (NFC), and except for journals and swap files (see Matcher.Match) and for Windows paths (see Read). The tests
+// (NFC), and except for journals and swap files (see Matcher.Match) and for Windows paths (see ParseText). The tests
 // compare both the verdict and the deciding line with git check-ignore. Each pattern is compiled once into a list of
 // steps, and matching takes at most time proportional to the pattern's length times the path's. A file with many rules
 // is indexed, so that only a few are tried for a path. The package is pure: the caller reads the files.
@@ -86,7 +86,7 @@ func patternLines(data []byte) iter.Seq2[int, string] {
 	}
 }
 
-// Text returns a rule file from which Read gets the same rules, at the same lines if they are from one file.
+// Text returns a rule file from which ParseText gets the same rules, at the same lines if they are from one file.
 func (f *File) Text() string {
 	var lines []string
 	for i, r := range f.all() {

@@ -4,7 +4,6 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
-	"unicode/utf8"
 )
 
 // minIndexed is the number of rules from which an index is faster than trying each rule.
@@ -156,11 +155,6 @@ func (r *rule) outline() []byte {
 			out = append(out, s.class.letter())
 		default:
 			out = append(out, wildcard)
-		}
-	}
-	for i, b := range out {
-		if r.glob.folded && b >= utf8.RuneSelf {
-			out[i] = wildcard
 		}
 	}
 	return append(out, '/')

@@ -38,7 +38,7 @@ func TestIndexAgreesWithTryingEachRule(t *testing.T) {
 			paths[i] = strings.Join(names, "/")
 			rules.WriteString(pick(rnd, bent(rnd, paths[i], ""), bent(rnd, paths[i], ""), randomRules(rnd), "*.[Jj][Pp][Gg]\n", "*\xfc\n"))
 		}
-		read, _ := Read("f", []byte(rules.String()))
+		read, _ := ParseText("f", []byte(rules.String()))
 		for _, f := range []*File{Parse("f", []byte(rules.String())), read} {
 			for _, path := range paths {
 				if asked++; agree(t, f, path) {
@@ -57,7 +57,7 @@ func FuzzIndex(f *testing.F) {
 	f.Add([]byte("a**/b\n*.[Jj]pg\n\xe4*\n[\x0f/]\n!**/long-name?x\n"), "ä/long-name.x")
 	f.Fuzz(func(t *testing.T, rules []byte, path string) {
 		if len(rules) <= 1<<12 && len(path) <= 1<<10 {
-			file, _ := Read("f", rules)
+			file, _ := ParseText("f", rules)
 			agree(t, file, path)
 		}
 	})

@@ -19,38 +19,38 @@ func wide(text string) string {
 	return b.String()
 }
 
-// TestRead has rules as editors and shells of Windows and old Macs save them. What is left out is left out in any case;
-// what is not may be, as long as it is not sure.
+// TestRead has rules as editors and shells of Windows and old Macs save them. An invalid file ignores everything.
 func TestRead(t *testing.T) {
 	const rules = "node_modules/\r\nBüro/*.txt\r\nソース\r\n# größer\r\n!/a/keep\r\n"
-	for _, row := range []struct {
-		name, text string
-		unsure     string
-	}{
+	for _, row := range []struct{ name, text, invalid string }{
 		{"UTF-8", rules, ""},
 		{"UTF-8 with a mark", "\xef\xbb\xbf" + rules, ""},
 		{"UTF-16", "\xff\xfe" + wide(rules), ""},
 		{"carriage returns", strings.ReplaceAll(rules, "\r\n", "\r"), ""},
-		{"code page 1252, which has no Japanese", "node_modules/\r\nB\xfcro/*.txt\r\n\x83\x5c\x81\x5b\x83\x58\r\n# gr\xf6\xdfer\r\n!/a/keep\r\n", "line 2 "},
-		{"a comment in an old code page", "# gr\xf6\xdfer\r\n" + rules, ""},
+		{"UTF-16 without a mark", wide(rules), "line 1 "},
+		{"code page 1252", "node_modules/\r\nB\xfcro/*.txt\r\n!/a/keep\r\n", "line 2 "},
+		{"a comment in an old code page", "# gr\xf6\xdfer\r\n" + rules, "line 1 "},
 		{"a line by PowerShell behind others", rules + wide("dist\r\n"), "UTF-16"},
 		{"a line by another shell behind those of PowerShell", "\xff\xfe" + wide("node_modules/\r\n") + rules, "UTF-16"},
 	} {
-		f, unsure := Read("x", []byte(row.text))
-		if unsure == nil && row.unsure != "" || unsure != nil && (row.unsure == "" || !strings.Contains(unsure.Error(), row.unsure)) {
-			t.Errorf("%s: reported %v, want %q", row.name, unsure, row.unsure)
+		f, err := Read(Name, []byte(row.text))
+		if (err == nil) != (row.invalid == "") || err != nil && !strings.Contains(err.Error(), row.invalid) {
+			t.Errorf("%s: got %v, want %q", row.name, err, row.invalid)
 		}
 		m := New(f, func(string) *File { return nil })
 		for _, path := range []string{"node_modules/", "a/node_modules/", "Büro/a.txt", "a/ソース"} {
 			name, isDir := strings.CutSuffix(path, "/")
 			if !m.Ignored(name, isDir) {
-				t.Errorf("%s: %s is not left out", row.name, path)
+				t.Errorf("%s: %s is not ignored", row.name, path)
 			}
 		}
 		for _, path := range []string{"Buero/a.txt", "Büro/a.doc", "Bistro/a.txt", "a/keep", "notes", "größer"} {
-			if by, ignored := m.Match(path, false); ignored && !(unsure != nil && path == "größer") {
-				t.Errorf("%s: %s is left out by %q", row.name, path, by.Pattern)
+			if got := m.Ignored(path, false); got != (err != nil) {
+				t.Errorf("%s: %s is ignored: got %v, want %v", row.name, path, got, !got)
 			}
+		}
+		if m.Ignored(Name, false) {
+			t.Errorf("%s: the file itself is ignored, so no peer can repair it", row.name)
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"resonate/internal/folder"
 	"resonate/pkg/fs/pathwatch"
+	"resonate/pkg/text/textfile"
 )
 
 // Settings apply to the whole machine. The commands read and write them, with the parser of the folders' settings.
@@ -36,8 +36,8 @@ func (s Store) chosenName() string {
 		return ""
 	}
 	saved, _ := pathwatch.ReadFile(s.SettingsPath()) // resonate status reports that
-	text, _ := folder.DecodeText(saved)
-	for line := range strings.Lines(string(text)) {
+	text, _ := textfile.Decode(saved)
+	for line := range strings.Lines(string(textfile.Newlines(text))) {
 		var setting struct{ Name string }
 		if len(line) <= maxNameLine && strings.Contains(line, "name") && toml.Unmarshal([]byte(line), &setting) == nil && setting.Name != "" {
 			return setting.Name

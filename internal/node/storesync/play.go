@@ -230,9 +230,9 @@ func (s *Store) trustsOwn() bool { return s.caughtUp || len(s.broken)+len(s.olde
 
 // wantsAll reports whether this machine stores every file, so that none is downloaded in vain.
 func (s *Store) wantsAll(ctx context.Context) bool {
-	patterns, _ := s.o.Replica.Ignored(ctx)
+	patterns, unusable := s.o.Replica.Ignored(ctx)
 	selection, err := s.o.Replica.Selection(ctx, "")
-	return err == nil && len(patterns) == 0 && selection.All && len(selection.Unselected) == 0
+	return err == nil && unusable == nil && len(patterns) == 0 && selection.All && len(selection.Unselected) == 0
 }
 
 // leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get. If

@@ -11,11 +11,11 @@ import (
 	"io/fs"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/ignore"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/text/textfile"
 )
 
 // A Set is the ignore rules that a user edits.
@@ -53,11 +53,12 @@ func ReadShared(root *safefs.Root) (string, error) {
 }
 
 func decode(data []byte) (string, error) {
-	text, sure := ignore.Decode(data)
-	if !sure || !utf8.Valid(text) {
-		return "", errors.New(ignore.Name + " is not valid UTF-8 or UTF-16: save it as UTF-8 with a text editor")
+	text, err := textfile.Decode(data)
+	if err != nil {
+		cause, remedy := folder.RulesProblem(err)
+		return "", fmt.Errorf("%s: %s; %s", ignore.Name, cause, remedy)
 	}
-	return strings.ReplaceAll(string(text), "\r\n", "\n"), nil
+	return strings.ReplaceAll(string(textfile.Newlines(text)), "\r\n", "\n"), nil
 }
 
 // WriteShared atomically replaces the ignore file at the top of a folder, unless it differs from was, the text that
@@ -78,6 +79,9 @@ func WriteShared(root *safefs.Root, was, text string) error {
 	}
 	if bytes.Contains(old, []byte("\r\n")) {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
+	}
+	if _, err := textfile.Decode([]byte(text)); err != nil {
+		return fmt.Errorf("the ignore rules were not saved: %w; correct that line", err)
 	}
 	if len(text) > ignore.MaxSize {
 		return errors.New("the ignore rules are larger than 1 MiB")

@@ -110,7 +110,7 @@ func (s Set) matcher(root *safefs.Root) *ignore.Matcher {
 	return m
 }
 
-// parse reads rules as the daemon does, whose status reports an uncertain line.
+// parse reads rules as the daemon does, whose status reports a file that is no valid text.
 func parse(source, text string) *ignore.File {
 	file, _ := ignore.Read(source, []byte(text))
 	return file

@@ -10,6 +10,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/ignore"
 	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 )
 
 // otherTools lists what other sync programs keep at the top of a folder. A name with a slash proves whose directory
@@ -49,12 +50,17 @@ func importsStignore(dir string) bool {
 }
 
 // WithForeign returns the patterns that a new folder takes over from other sync programs, followed by exclude.
-func WithForeign(dir string, exclude []string) []string {
+// It fails if one of their files is no valid text.
+func WithForeign(dir string, exclude []string) ([]string, error) {
 	_, files := foreignFiles(dir)
 	if len(files) > 0 && importsStignore(dir) {
-		files = append(fromStignore(os.DirFS(dir)), files...)
+		converted, err := fromStignore(os.DirFS(dir))
+		if err != nil {
+			return nil, failure.New("read Syncthing's patterns in "+display.Name(dir), err, "save that file in UTF-8, and check its lines")
+		}
+		files = append(converted, files...)
 	}
-	return append(files, exclude...)
+	return append(files, exclude...), nil
 }
 
 // Foreign returns a line that tells the user of those patterns, or "".

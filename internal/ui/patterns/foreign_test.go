@@ -9,7 +9,17 @@ import (
 )
 
 func converted(text string) []string {
-	return fromStignore(fstest.MapFS{stignore: {Data: []byte(text)}, "more": {Data: []byte("m\n#include more")}})
+	list, _ := fromStignore(fstest.MapFS{stignore: {Data: []byte(text)}, "more": {Data: []byte("m\n#include more")}})
+	return list
+}
+
+func TestInvalidStignoreIsRefused(t *testing.T) {
+	for text, want := range map[string]string{"a\nB\xfcro": ".stignore: line 2 ", "a\n#include more": "more: line 1 "} {
+		list, err := fromStignore(fstest.MapFS{stignore: {Data: []byte(text)}, "more": {Data: []byte("m\x00\n\x00")}})
+		if err == nil || !strings.HasPrefix(err.Error(), want) || len(list) > 0 {
+			t.Errorf("%q: got %q, %v, want the error %q", text, list, err, want)
+		}
+	}
 }
 
 func TestStignore(t *testing.T) {

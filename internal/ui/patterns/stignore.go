@@ -1,13 +1,15 @@
 package patterns
 
 import (
+	"fmt"
 	"io/fs"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
-	"resonate/internal/folder"
+	"resonate/internal/ui/display"
+	"resonate/pkg/text/textfile"
 )
 
 const (
@@ -17,28 +19,35 @@ const (
 )
 
 // fromStignore converts Syncthing's ignore file. There the first match wins, and here the last.
-func fromStignore(dir fs.FS) []string {
-	list := readStignore(dir, stignore, map[string]bool{})
+func fromStignore(dir fs.FS) ([]string, error) {
+	list, err := readStignore(dir, stignore, map[string]bool{})
 	slices.Reverse(list)
-	return slices.DeleteFunc(list, func(p string) bool { return Check(p) != nil })
+	return slices.DeleteFunc(list, func(p string) bool { return Check(p) != nil }), err
 }
 
-func readStignore(dir fs.FS, name string, seen map[string]bool) (list []string) {
+func readStignore(dir fs.FS, name string, seen map[string]bool) (list []string, _ error) {
 	if info, err := fs.Stat(dir, name); err != nil || !info.Mode().IsRegular() || info.Size() > maxStignore || seen[name] {
-		return nil
+		return nil, nil
 	}
 	seen[name] = true
 	saved, _ := fs.ReadFile(dir, name) // Syncthing would not have run either
-	text, _ := folder.DecodeText(saved)
-	for line := range strings.Lines(string(text)) {
+	text, err := textfile.Decode(saved)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", display.Name(name), err)
+	}
+	for line := range strings.Lines(string(textfile.Newlines(text))) {
 		line = strings.TrimSpace(line)
 		if included, ok := strings.CutPrefix(line, "#include "); ok {
-			list = append(list, readStignore(dir, path.Join(path.Dir(name), strings.TrimSpace(included)), seen)...)
+			more, err := readStignore(dir, path.Join(path.Dir(name), strings.TrimSpace(included)), seen)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, more...)
 		} else if line != "" && !strings.HasPrefix(line, "//") {
 			list = append(list, convertLine(line)...)
 		}
 	}
-	return list
+	return list, nil
 }
 
 var (

@@ -34,6 +34,9 @@ func Check(pattern string) error {
 func (s Stopped) Ignored(context.Context) ([]control.Pattern, error) {
 	list := []control.Pattern{}
 	_, err := s.read(func(rules *folder.Rules) (int, error) {
+		if err := rules.OwnError(); err != nil {
+			return 0, err
+		}
 		for _, p := range rules.OwnPatterns() {
 			list = append(list, control.Pattern{Pattern: p})
 		}
@@ -60,7 +63,10 @@ func (s Stopped) Ignore(_ context.Context, patterns []string) (int, error) {
 // afterForeign first adds the patterns from other sync programs. Their exceptions must not override the user's.
 func (s Stopped) afterForeign(change func(*folder.Rules) (int, error)) func(*folder.Rules) (int, error) {
 	return func(rules *folder.Rules) (int, error) {
-		foreign := WithForeign(s.Dir, nil)
+		foreign, err := WithForeign(s.Dir, nil)
+		if err != nil {
+			return 0, err
+		}
 		if len(rules.OwnPatterns()) > 0 {
 			foreign = slices.DeleteFunc(foreign, func(p string) bool { return strings.HasPrefix(p, "!") })
 		}

@@ -47,10 +47,14 @@ func open(ctx context.Context, s *config.Settings, h config.Homes, env func(stri
 	if errors.Is(locate.CheckDirectory(s.Dir), locate.ErrMissing) {
 		return l, nil
 	}
+	exclude, err := patterns.WithForeign(s.Dir, s.Exclude)
+	if err != nil {
+		return nil, err
+	}
 	l.folder, err = folder.Peek(folder.Options{
 		Dir: s.Dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, Fresh: s.Fresh, KeepOwner: s.KeepOwner,
 		Log: slog.New(slog.DiscardHandler),
-	}, patterns.WithForeign(s.Dir, s.Exclude))
+	}, exclude)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +99,11 @@ func (l *local) full() bool {
 func (l *local) list(ctx context.Context) (list dryrun.Listing, err error) {
 	host, _ := os.Hostname()
 	s := l.settings
-	o := replica.ListOptions{Folder: l.folder, Exclude: patterns.WithForeign(s.Dir, s.Exclude), Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
+	exclude, err := patterns.WithForeign(s.Dir, s.Exclude)
+	if err != nil {
+		return list, err
+	}
+	o := replica.ListOptions{Folder: l.folder, Exclude: exclude, Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
 		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, Burst: runner.Burst(s),
 	}}
 	switch {

@@ -21,7 +21,7 @@ func (p *pass) rulesIn(s *side, dir string, before bool) *ignore.File {
 	if before {
 		text = r.at[s.index].oldRules
 	}
-	rules, _ := ignore.Read(r.path, text) // an uncertain line ignores all that it may mean
+	rules, _ := ignore.Read(r.path, text) // what is no valid text ignores everything
 	return rules
 }
 

@@ -109,6 +109,7 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *
 	presence := r.catalog.Presence(w.Path)
 	mayBeDir := found.Kind == safefs.Dir || found.Kind == 0
 	stays := r.folder.Rules.WhyStays(w.Path, mayBeDir)
+	invalid := r.folder.Rules.InvalidFor(w.Path, mayBeDir)
 	dir, _ := merkle.SplitPath(w.Path)
 	switch {
 	case folder.IsOurs(w.Path) && strings.HasPrefix(w.Path, folder.TmpDir+"/"):
@@ -125,6 +126,9 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *
 		say("ignored", "Windows or macOS keeps this directory for itself at the top of a drive: never synced", "")
 	case w.Ignored == notSelected:
 		say("ignored", control.NotSelectedCause, selectRemedy(w.Path, e))
+	case invalid != nil:
+		say("ignored", "ignored because of "+invalid.Path+": "+invalid.Cause, invalid.Remedy)
+		w.Next = "it waits for the repair of that file"
 	case stays != "":
 		say("ignored", stays, "")
 	case w.Ignored != "":
