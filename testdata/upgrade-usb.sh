@@ -13,12 +13,12 @@ take_turns() {
 	mkdir -p "$disk" "$hosts"/{desktop,laptop}/"$name" "$hosts/$1/$name"/{kept,left-out}
 	echo first | tee "$hosts/$1/$name"/{kept,left-out}/file >/dev/null
 	for host in "$1" "$2" "$1" "$2"; do
-		echo "$host" >>"$hosts/$host/$name/kept/file-of-$host"
+		echo "$host" >>"$hosts/$host/$name/file-of-$host"
 		on "$host" "${program[$host]}" sync "$name" -peer "$disk" -yes
 	done
 	on "$1" "${program[$1]}" sync "$name"
 	diff -r -x .resonate "$hosts"/{desktop,laptop}/"$name"
-	[ "$(wc -l <"$hosts/$1/$name/kept/file-of-$2")" = 2 ]
+	[ "$(wc -l <"$hosts/$1/$name/file-of-$2")" = 2 ]
 
 	# Each reads the selection that the other has stored on the disk.
 	on "$1" "${program[$1]}" select remove left-out -dir "$disk"

@@ -76,6 +76,19 @@ func TestReadersLeaveOldStateAlone(t *testing.T) {
 	})
 }
 
+// A command that changes the rules of a stopped folder migrates it first. The old file would else undo the change.
+func TestChangeOfRulesMigrates(t *testing.T) {
+	t.Parallel()
+	h := unpackRelease(t, "R6")
+	h.must(os.WriteFile(filepath.Join(h.stateOf(h.docs), "git-exposed"), []byte(rareFiles["R6"]["git-exposed"]), 0o600))
+	h.must(os.WriteFile(filepath.Join(h.docs.dir, ".env"), nil, 0o600))
+	h.run("ignore", "-dir", h.docs.dir, "-remove", "/.env")
+	h.mustBeMigrated(h.docs)
+	if text, err := os.ReadFile(filepath.Join(h.stateOf(h.docs), "ignored-paths")); err != nil || bytes.Contains(text, []byte(".env")) {
+		t.Errorf("ignored-paths has %q, %v; want the path released", text, err)
+	}
+}
+
 // rareFiles are what releases have stored in cases that their archives lack.
 var rareFiles = map[string]map[string]string{
 	"R3": {"origins": "0123456789abcdef0123 456789abcdef01234567\n", "renamed": `"old-name" "new-name"` + "\n"},
