@@ -103,3 +103,10 @@ func TestNews(t *testing.T) {
 		}
 	}
 }
+
+func TestOutdatedPeerIsNotified(t *testing.T) {
+	st := control.Status{Machine: "desktop", Peers: []control.Peer{{Machine: "laptop", Outdated: true}, {Machine: "server"}}}
+	if got := AlertsOf(st).Notices; len(got) != 1 || got[0].Title != "Upgrade resonate on laptop" {
+		t.Errorf("got %+v, want one notice, to upgrade the laptop", got)
+	}
+}

@@ -42,9 +42,15 @@ func Explain(on control.Resource, err error) error {
 	return err
 }
 
+// A reporter is the part of a control.Client that says why locks are unavailable.
+type reporter interface {
+	Status(context.Context) (control.Status, error)
+	Quorum(context.Context) (control.Quorum, error)
+}
+
 // ExplainNoMajority replaces the remedy of a missing majority if the node is paused, or if members need an upgrade: a
 // take-over would then split the cluster. It returns any other error unchanged.
-func ExplainNoMajority(ctx context.Context, client *control.Client, err error) error {
+func ExplainNoMajority(ctx context.Context, client reporter, err error) error {
 	if !errors.Is(err, control.ErrNoMajority) {
 		return err
 	}

@@ -8,7 +8,6 @@ import { acceptAll, acceptOffer, peerOf } from './add.js'
 const states = {
   pending: 'That machine has yet to accept.',
   queued: 'The offer is delivered when that machine connects.',
-  unsupported: 'Its resonate is too old for offers: upgrade it, or use an invitation.',
   declined: 'It was declined.',
 }
 
