@@ -122,7 +122,7 @@ func newPass(here, there Header) *pass {
 	for i, h := range []Header{here, there} {
 		s := &side{Header: h, index: i, names: make(map[string]string)}
 		s.Node = new(*h.Node)
-		own, _ := ignore.Read("", s.Node.Patterns) // an uncertain line ignores all that it may mean
+		own, _ := ignore.Read("", s.Node.Patterns) // what is no valid text ignores everything
 		s.rules = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, false) })
 		s.first = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, true) })
 		s.selection, s.byPath = selectionOf(s.Node.Selection), p.byPath
