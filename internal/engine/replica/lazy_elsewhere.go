@@ -21,7 +21,7 @@ import (
 
 // With -lazy, a file is fetched when a program reads it through the mount. Until then it is "elsewhere": in the tree
 // but not on this disk, like an ignored file. Its absence is not a deletion. Its record says only that nothing is
-// there, so a run without -lazy, or an earlier release, fetches it like any missing file.
+// there, so a run without -lazy fetches it like any missing file.
 
 // An Elsewhere is a file that is not downloaded.
 type Elsewhere struct {

@@ -16,8 +16,8 @@ type Settings struct {
 	Folders []string          // the names of the configurations that the host runs
 }
 
-// SettingsPath returns the file with the machine's settings. Earlier releases would take a file beside those of the
-// folders for a folder's.
+// SettingsPath returns the file with the machine's settings. A file beside those of the folders would be taken for a
+// folder's.
 func (s Store) SettingsPath() string {
 	return filepath.Join(s.ConfigHome, "resonate", "machine", "settings.toml")
 }

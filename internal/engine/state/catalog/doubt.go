@@ -3,7 +3,7 @@ package catalog
 import "resonate/internal/folder/index"
 
 // A Doubt is a reason to read a file again although its stat is as recorded. The index has no field for it. Each is
-// stored as a value that makes the comparison fail, in earlier releases too, and ends when the file is recorded again.
+// stored as a value that makes the comparison fail, and ends when the file is recorded again.
 type Doubt uint8
 
 // The doubts about a record.

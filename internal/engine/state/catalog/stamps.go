@@ -95,7 +95,7 @@ func (s *Stamps) AbovePowerLoss() {
 // A lastStamp is the file that has the last stamp for the run after a kill. It stays open, since each change writes it.
 //
 // The file holds the limit and the stamp, as two big-endian numbers of 64 bits. It is valid while the index has the
-// same limit. A release that does not know the file reserves a new limit before it issues a stamp.
+// same limit.
 type lastStamp struct {
 	path string
 	file *os.File // nil: it is not open
