@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
 
-func TestReadOnlyOfferOfR7IsRead(t *testing.T) {
+func TestReadOnlyOfferIsMarkedInTheFile(t *testing.T) {
 	s := Store{Dir: t.TempDir()}
 	text := fmt.Sprintf(`[{"carrier":"abc","node":"abc/read-only","read_only":true,"until":%q}]`, time.Now().Add(time.Hour).Format(time.RFC3339))
 	if err := os.Mkdir(filepath.Join(s.Dir, "abc"), 0o700); err != nil {
@@ -17,7 +18,11 @@ func TestReadOnlyOfferOfR7IsRead(t *testing.T) {
 	if err := os.WriteFile(s.path(), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.Load(); err != nil || len(got) != 1 || got[0].Node != "abc" || !got[0].ReadOnly {
-		t.Errorf("got %+v, %v; want a read-only offer of the node abc", got, err)
+	got, err := s.Load()
+	if err != nil || len(got) != 1 || got[0].Node != "abc" || !got[0].ReadOnly {
+		t.Fatalf("got %+v, %v; want a read-only offer of the node abc", got, err)
+	}
+	if stored := string(encode(got)); !strings.Contains(stored, `"abc/read-only"`) || got[0].Node != "abc" {
+		t.Errorf("the offer of %s is stored as %s, want the mark after its node", got[0].Node, stored)
 	}
 }

@@ -110,10 +110,8 @@ func (s Store) Load() ([]Offer, error) {
 	if err := json.Unmarshal(data, &all); err != nil {
 		return nil, fmt.Errorf("read the offers: %s is damaged; remove it: %w", s.path(), err)
 	}
-	// R7 appends this to the node of a read-only offer. The file belongs to no single node, so no migration converts
-	// it.
 	for i := range all {
-		all[i].Node = strings.TrimSuffix(all[i].Node, "/read-only")
+		all[i].Node = strings.TrimSuffix(all[i].Node, readOnlyMark)
 	}
 	return slices.DeleteFunc(all, func(o Offer) bool {
 		return time.Now().After(o.Until) || !s.Has(o.Carrier) || !o.Received() && !s.Has(o.Node)
@@ -162,9 +160,19 @@ func edited(all []Offer, edit func(*Offer) (keep bool)) (kept []Offer) {
 	return kept
 }
 
+// readOnlyMark follows the Node of a read-only offer in the file. All of a user's daemons share the file, and it has no
+// format number. Without the mark, one that knows no guests could rewrite the offer as that of a full member.
+const readOnlyMark = "/read-only"
+
 func encode(all []Offer) []byte {
 	if len(all) == 0 {
 		return nil
+	}
+	all = slices.Clone(all)
+	for i, o := range all {
+		if o.ReadOnly && !o.Received() {
+			all[i].Node += readOnlyMark
+		}
 	}
 	data, _ := json.MarshalIndent(all, "", "\t") // the times have been decoded from JSON, or are near
 	return data
