@@ -56,7 +56,7 @@ func TestPagedTombstones(t *testing.T) {
 	if got := slices.Sorted(tree.UnseenIn("d", seen)); !slices.Equal(got, []string{"599", "600"}) {
 		t.Errorf("unseen: %q, want the last two", got)
 	}
-	if got := len(tree.DropTombstones(seen)); got != 598 {
+	if got := len(dropTombstones(&tree, seen)); got != 598 {
 		t.Errorf("%d are dropped, want 598", got)
 	}
 	for path, c := range encodings {

@@ -15,7 +15,8 @@ func (t *Tree) CoveredTombstones(horizon Vector) (paths []string) {
 	return paths
 }
 
-// DropCovered is DropTombstones in less memory: it returns the sorted names in each directory.
+// DropCovered removes the tombstones at or below the horizon, which every member has seen. It returns their sorted
+// names in each directory.
 func (t *Tree) DropCovered(horizon Vector) map[string][]string {
 	covered := make(map[string][]string)
 	t.top.children().tombstones("", func(dir string, n *node) {
@@ -31,16 +32,6 @@ func (t *Tree) DropCovered(horizon Vector) map[string][]string {
 		t.forgetLookups()
 	}
 	return covered
-}
-
-// DropTombstones removes the tombstones at or below the horizon, which every member has seen, and returns their paths.
-func (t *Tree) DropTombstones(horizon Vector) []string {
-	gone := t.CoveredTombstones(horizon)
-	for _, path := range gone {
-		t.top.below.drop(path)
-		t.forgetLookups()
-	}
-	return gone
 }
 
 // HasTombstone reports whether seen covers any tombstone.

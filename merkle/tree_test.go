@@ -321,16 +321,16 @@ func TestDropTombstones(t *testing.T) {
 	tree.Put("two", tombstone(1).WithVersion(testVersion(1, 9)))
 	tree.Put("d", tombstone(4))
 	tree.Put("d/f", fileEntry(1, 1))
-	got := tree.DropTombstones(vec(5, 8))
+	got := dropTombstones(tree, vec(5, 8))
 	slices.Sort(got)
 	if want := []string{"a", "b/c/old", "d"}; !slices.Equal(got, want) {
-		t.Errorf("DropTombstones = %q, want %q", got, want)
+		t.Errorf("DropCovered = %q, want %q", got, want)
 	}
 	left := slices.Sorted(maps.Keys(maps.Collect(tree.All(""))))
 	if want := []string{"b/c/new", "d/f", "live", "two"}; !slices.Equal(left, want) {
 		t.Errorf("left are %q, want %q", left, want)
 	}
-	if again := tree.DropTombstones(vec(5, 8)); again != nil {
+	if again := dropTombstones(tree, vec(5, 8)); again != nil {
 		t.Errorf("dropped again: %q", again)
 	}
 }
@@ -437,4 +437,15 @@ func TestLookupAfterRemoval(t *testing.T) {
 			t.Fatalf("got %+v after the removal", e)
 		}
 	}
+}
+
+// dropTombstones returns the sorted paths of the tombstones that DropCovered removes.
+func dropTombstones(tree *Tree, horizon Vector) (paths []string) {
+	for dir, names := range tree.DropCovered(horizon) {
+		for _, name := range names {
+			paths = append(paths, Join(dir, name))
+		}
+	}
+	slices.Sort(paths)
+	return paths
 }

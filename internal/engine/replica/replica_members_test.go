@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/engine/peers/session"
 	"resonate/internal/folder"
 	"resonate/internal/network/members"
 	"resonate/internal/test/level"
@@ -69,7 +70,7 @@ func TestForgottenOnAFullDisk(t *testing.T) {
 	until(t, "it is no problem any more", func() bool { return a.problemAt(folder.StateDir) == "" })
 	a.kill()
 	a.start()
-	if err := a.replica().Refuses(members.ID(b.replica().Node())); !errors.As(err, new(*ForgottenError)) {
+	if err := a.replica().Refuses(members.ID(b.replica().Node())); !errors.As(err, new(*session.ForgottenError)) {
 		t.Errorf("after a kill the other is refused for %v, want that it is forgotten", err)
 	}
 }

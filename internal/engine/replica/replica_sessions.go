@@ -34,9 +34,6 @@ type Link = session.Link
 // A ByeError is the reason that a peer gave when it left.
 type ByeError = session.ByeError
 
-// A ForgottenError reports that a node is no longer a member.
-type ForgottenError = session.ForgottenError
-
 // An OutdatedError refuses a peer whose release is too old.
 type OutdatedError = session.OutdatedError
 

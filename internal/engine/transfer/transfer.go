@@ -88,7 +88,6 @@ type Job struct {
 	Data       []byte                // the content, if it was announced; also that of a fetched small file
 	Edit       bool                  // it is a recent edit, which precedes bulk work if little has to be fetched
 	Replaces   bool                  // a file is at Path, which a small one may resemble
-	Metered    bool                  // has no effect: any job begins only if it fits on the disk
 	Temp       string                // the temporary file; its name changes until the job has ended
 
 	// Patch is set when a job has succeeded with only the blocks that a patch needs. Temp then has these at their

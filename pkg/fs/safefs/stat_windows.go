@@ -172,10 +172,9 @@ func (r *Root) volume() (v volume, err error) {
 	if err != nil {
 		return volume{}, translate(err)
 	}
-	var flags uint32
 	var name [windows.MAX_PATH + 1]uint16
-	err = windows.GetVolumeInformationByHandle(windows.Handle(r.fd), nil, 0, nil, nil, &flags, &name[0], uint32(len(name)))
+	// Not every driver answers, and the name then stays empty.
+	_ = windows.GetVolumeInformationByHandle(windows.Handle(r.fd), nil, 0, nil, nil, nil, &name[0], uint32(len(name)))
 	v.mayLackIDs = strings.Contains(windows.UTF16ToString(name[:]), "FAT")
-	v.readOnly = err == nil && flags&windows.FILE_READ_ONLY_VOLUME != 0 // not every driver answers
 	return v, nil
 }

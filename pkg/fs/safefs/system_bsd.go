@@ -9,8 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const mountReadOnly = unix.MNT_RDONLY
-
 func inMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypename[:]) == "tmpfs" }
 
 func mayLackIDs(st *unix.Statfs_t) bool {

@@ -6,8 +6,6 @@ import (
 	"resonate/pkg/sys/kernel"
 )
 
-const mountReadOnly = unix.MS_RDONLY // ST_RDONLY of statfs(2) is the same bit
-
 func inMemory(st *unix.Statfs_t) bool {
 	return uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC
 }

@@ -148,6 +148,6 @@ func (r *Root) volume() (volume, error) {
 	return volume{
 		free: freeBytes(&st), capacity: uint64(st.Blocks) * blockSize(&st), block: blockSize(&st),
 		freeInodes: uint64(max(int64(st.Ffree), 0)), inodes: uint64(st.Files),
-		readOnly: uint64(st.Flags)&mountReadOnly != 0, inMemory: inMemory(&st), mayLackIDs: mayLackIDs(&st),
+		inMemory: inMemory(&st), mayLackIDs: mayLackIDs(&st),
 	}, err
 }

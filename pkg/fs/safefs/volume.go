@@ -35,7 +35,7 @@ type volume struct {
 	free, capacity     uint64 // bytes
 	block              uint64 // the unit of both; 0: unknown
 	freeInodes, inodes uint64
-	readOnly, inMemory bool
+	inMemory bool
 	mayLackIDs         bool
 }
 
@@ -64,12 +64,6 @@ func (r *Root) BlockSize() uint64 {
 func (r *Root) Inodes() (free, capacity uint64, err error) {
 	v, err := r.volume()
 	return v.freeInodes, v.inodes, pathError("statfs", r.name, err)
-}
-
-// ReadOnly reports whether the root's file system, or its mount, is read-only.
-func (r *Root) ReadOnly() (bool, error) {
-	v, err := r.volume()
-	return v.readOnly, pathError("statfs", r.name, err)
 }
 
 // Sync puts a file or a directory on stable storage. It does nothing if the file system has no such call for it.

@@ -197,18 +197,5 @@ func Describe(kind, octalMode string, size int64, content string) *merkle.Attrib
 	return nil
 }
 
-// EntryOf returns the entry of a version of which only the vector is known. Its author is taken to be the node with
-// the greatest stamp. a is nil for a deletion.
-func EntryOf(a *merkle.Attributes, v merkle.Vector) *merkle.Entry {
-	if len(v) == 0 {
-		return nil
-	}
-	last := slices.MaxFunc(v, func(a, b merkle.Component) int { return cmp.Compare(a.Stamp, b.Stamp) })
-	return &merkle.Entry{
-		Attributes: *cmp.Or(a, &merkle.Attributes{Kind: merkle.Tombstone}),
-		Version:    merkle.Version{Vector: v, Author: last.Node, Stamp: last.Stamp},
-	}
-}
-
 // unknownNode stands for a node that does not exist yet.
 var unknownNode = merkle.NodeID{0: 0xff, 15: 0xff}

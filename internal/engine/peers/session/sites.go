@@ -79,11 +79,6 @@ func (s *Manager) TendSites(now time.Time) {
 	}
 }
 
-// Rank returns this node's rank in its site. settled is false while the node is about to become the speaker.
-func (s *Manager) Rank() (rank syncproto.Site, settled bool) {
-	return s.sites.rank, s.sites.candidateSince.IsZero()
-}
-
 // reelect makes TendSites decide again in this turn.
 func (s *Manager) reelect() { s.sites.elected = time.Time{} }
 

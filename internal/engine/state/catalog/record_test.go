@@ -54,7 +54,7 @@ func TestRecordTable(t *testing.T) {
 			s.PutEntry(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}})
 		case 2:
 			s.PutEntry(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}})
-			s.Tree.DropTombstones(nil)
+			s.Tree.DropCovered(nil)
 		case 3:
 			s.PutEntry(path, nil)
 		case 4, 5:

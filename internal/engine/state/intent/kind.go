@@ -44,17 +44,6 @@ const (
 	KindBundle // readers of the log get a Put or a Record for each of its files instead
 )
 
-var names = [...]string{
-	KindUnknown: "unknown", KindPut: "put", KindMetadata: "metadata", KindDir: "dir", KindDelete: "delete",
-	KindClearFile: "clear-file", KindClearDir: "clear-dir", KindImpliedDir: "implied-dir", KindWritable: "writable",
-	KindSetAside: "set-aside", KindEvict: "evict", KindMove: "move", KindRemoveTree: "remove-tree",
-	KindBatchPart: "batch-part", KindVoid: "void", KindRecord: "record", KindSeen: "seen",
-	KindAnnouncedMove: "announced-move", KindAnnouncedRemoval: "announced-removal", KindPublished: "published",
-	KindBundle: "bundle",
-}
-
-func (k Kind) String() string { return names[k] }
-
 // IsMove reports whether an intent of this kind renames From to Path.
 func (k Kind) IsMove() bool { return k == KindMove || k == KindAnnouncedMove }
 

@@ -45,3 +45,14 @@ func TestLogsOfReleases(t *testing.T) {
 		}
 	}
 }
+
+var names = [...]string{
+	KindUnknown: "unknown", KindPut: "put", KindMetadata: "metadata", KindDir: "dir", KindDelete: "delete",
+	KindClearFile: "clear-file", KindClearDir: "clear-dir", KindImpliedDir: "implied-dir", KindWritable: "writable",
+	KindSetAside: "set-aside", KindEvict: "evict", KindMove: "move", KindRemoveTree: "remove-tree",
+	KindBatchPart: "batch-part", KindVoid: "void", KindRecord: "record", KindSeen: "seen",
+	KindAnnouncedMove: "announced-move", KindAnnouncedRemoval: "announced-removal", KindPublished: "published",
+	KindBundle: "bundle",
+}
+
+func (k Kind) String() string { return names[k] }

@@ -25,9 +25,6 @@ func TestReadOnly(t *testing.T) {
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	r := openTest(t, dir, openBeneath)
-	if ro, err := r.ReadOnly(); err != nil || !ro {
-		t.Errorf("ReadOnly = %v, %v, want true", ro, err)
-	}
 	wantError(t, "Mkdir", r.Mkdir("t", "d", 0o755), unix.EROFS)
 }
 

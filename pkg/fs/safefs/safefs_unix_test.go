@@ -307,9 +307,6 @@ func TestVolume(t *testing.T) {
 	if free, err := r.Free(); err != nil || free == 0 || free > uint64(st.Blocks)*uint64(st.Bsize) {
 		t.Errorf("Free = %d, %v, want more than 0 and at most %d blocks", free, err, st.Blocks)
 	}
-	if ro, err := r.ReadOnly(); err != nil || ro {
-		t.Errorf("ReadOnly = %v, %v, want false", ro, err)
-	}
 }
 
 func TestStatDir(t *testing.T) {

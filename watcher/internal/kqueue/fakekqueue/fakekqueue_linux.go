@@ -21,8 +21,6 @@ const (
 
 	EV_ADD     = 0x1
 	EV_DELETE  = 0x2
-	EV_ENABLE  = 0x4
-	EV_ONESHOT = 0x10
 	EV_CLEAR   = 0x20
 
 	NOTE_DELETE = 0x1
