@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file that is still arriving is treated as one that is not downloaded (far_linux.go, partial_linux.go), also without
-// Options.Lazy. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
+// A file that is still arriving is treated as one that is not downloaded (remote_linux.go, partial_linux.go), also
+// without Options.Lazy. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
 
 // mayLack reports whether the folder may have files that are not downloaded.
 func (m *Mount) mayLack() bool { return m.o.Lazy || m.expects() }

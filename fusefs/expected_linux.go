@@ -20,8 +20,8 @@ import (
 // of.
 //
 // A lookup does not wait for a file's content: it holds the kernel's lock of the directory, and would stop all who work
-// there. So it describes the expected version: a new file like one that is not downloaded (far_linux.go), and an edit
-// by the old file's node with the new size and time.
+// there. So it describes the expected version: a new file like one that is not downloaded (remote_linux.go), and an
+// edit by the old file's node with the new size and time.
 
 // expects reports whether the folder may expect a version anywhere.
 func (m *Mount) expects() bool { return !m.o.Folder.ExpectsNothing() }

@@ -95,7 +95,7 @@ func New(o Options) (_ *Mount, err error) {
 		return nil, err
 	}
 	if o.Lazy && o.Inodes != "" {
-		m.steady.table.Load(o.Inodes)
+		m.steady.table.load(o.Inodes)
 	}
 	m.loadFormerLockers()
 	m.invalidator = newInvalidator(o.Store)

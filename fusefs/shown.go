@@ -53,7 +53,7 @@ type shownTable struct {
 	young, old map[uint64]shownEntry
 }
 
-// Put makes Get return shown for as long as the file has the attributes real.
+// Put makes get return shown for as long as the file has the attributes real.
 func (t *shownTable) Put(key uint64, real, shown shownAttrs) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,17 +68,17 @@ func (t *shownTable) put(key uint64, e shownEntry) {
 	t.young[key] = e
 }
 
-// Delete removes an entry.
-func (t *shownTable) Delete(key uint64) {
+// delete removes an entry.
+func (t *shownTable) delete(key uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.young, key)
 	delete(t.old, key)
 }
 
-// Get returns the attributes to show for a file with the attributes real. Any change of the file reveals its real
+// get returns the attributes to show for a file with the attributes real. Any change of the file reveals its real
 // ctime. A change of its size or mtime reveals all but its inode number, and edited reports that.
-func (t *shownTable) Get(key uint64, real shownAttrs) (a shownAttrs, edited bool) {
+func (t *shownTable) get(key uint64, real shownAttrs) (a shownAttrs, edited bool) {
 	t.mu.Lock()
 	e, ok := t.young[key]
 	if !ok {
@@ -108,8 +108,8 @@ type shownRecord struct {
 	Entry shownEntry
 }
 
-// Save writes the table to a file.
-func (t *shownTable) Save(path string) error { return durable.ReplaceFile(path, t.encode()) }
+// save writes the table to a file.
+func (t *shownTable) save(path string) error { return durable.ReplaceFile(path, t.encode()) }
 
 func (t *shownTable) encode() []byte {
 	t.mu.Lock()
@@ -124,8 +124,8 @@ func (t *shownTable) encode() []byte {
 	return binary.LittleEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
-// Load adds the entries of a file. It ignores a file that is missing or damaged.
-func (t *shownTable) Load(path string) {
+// load adds the entries of a file. It ignores a file that is missing or damaged.
+func (t *shownTable) load(path string) {
 	if data, err := os.ReadFile(path); err == nil {
 		t.decode(data)
 	}

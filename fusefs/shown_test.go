@@ -29,7 +29,7 @@ func TestChangesAreRevealed(t *testing.T) {
 		{"written", 7, shownAttrs{1, 2, 3, 6, 6, 0o644}, shownAttrs{11, 2, 3, 6, 6, 0o644}, true},
 		{"truncated", 7, shownAttrs{1, 0, 0, 4, 5, 0o644}, shownAttrs{11, 0, 0, 4, 5, 0o644}, true},
 	} {
-		if got, edited := table.Get(row.key, row.real); got != row.want || edited != row.edited {
+		if got, edited := table.get(row.key, row.real); got != row.want || edited != row.edited {
 			t.Errorf("%s: got %v, %v; want %v, %v", row.name, got, edited, row.want, row.edited)
 		}
 	}
@@ -42,11 +42,11 @@ func TestTableKeepsWhatIsUsed(t *testing.T) {
 		if key%1000 != 0 {
 			continue
 		}
-		if got, _ := table.Get(0, onDisk); got.Number != 11 {
+		if got, _ := table.get(0, onDisk); got.Number != 11 {
 			t.Fatalf("an entry in use is gone after %d others", key)
 		}
 	}
-	if got, _ := table.Get(1, onDisk); got != onDisk {
+	if got, _ := table.get(1, onDisk); got != onDisk {
 		t.Errorf("the oldest entry is still there: %v", got)
 	}
 }
@@ -54,13 +54,13 @@ func TestTableKeepsWhatIsUsed(t *testing.T) {
 func TestSaveAndLoad(t *testing.T) {
 	var saved, loaded shownTable
 	path := filepath.Join(t.TempDir(), "inodes")
-	loaded.Load(path)
+	loaded.load(path)
 	saved.Put(7, onDisk, toShow)
-	if err := saved.Save(path); err != nil {
+	if err := saved.save(path); err != nil {
 		t.Fatal(err)
 	}
-	loaded.Load(path)
-	if got, _ := loaded.Get(7, onDisk); got != toShow {
+	loaded.load(path)
+	if got, _ := loaded.get(7, onDisk); got != toShow {
 		t.Errorf("got %v, want %v", got, toShow)
 	}
 	for i := range saved.encode() {

@@ -76,7 +76,7 @@ func keyOf(st *unix.Statx_t) (key uint64, real shownAttrs) {
 // get returns the attributes to show. The caller holds the mutex.
 func (s *steady) get(st *unix.Statx_t) shownAttrs {
 	key, real := keyOf(st)
-	if a, edited := s.table.Get(key, real); !edited || !isRemote(st) {
+	if a, edited := s.table.get(key, real); !edited || !isRemote(st) {
 		return a
 	}
 	return real // it may be another file of that name
@@ -86,7 +86,7 @@ func (s *steady) get(st *unix.Statx_t) shownAttrs {
 func (s *steady) put(st *unix.Statx_t, a shownAttrs) {
 	key, real := keyOf(st)
 	if a.Mode = real.Mode; a == real {
-		s.table.Delete(key)
+		s.table.delete(key)
 	} else {
 		s.table.Put(key, real, a)
 	}
@@ -97,7 +97,7 @@ func (m *Mount) saveInodes() {
 	if !m.o.Lazy || m.o.Inodes == "" {
 		return
 	}
-	if err := m.steady.table.Save(m.o.Inodes); err != nil {
+	if err := m.steady.table.save(m.o.Inodes); err != nil {
 		m.o.Log.Warn("cannot save inode numbers: files in the mount will have different ones after the next start", "cause", err)
 	}
 }
@@ -271,7 +271,7 @@ func (m *Mount) Evict(p string, evict func() bool) bool {
 	after = asRemote(above, name, &before)
 	m.carry(&before, &after, false)
 	if key, _ := keyOf(&before); identityOf(&before).born == 0 { // the next file with this inode has the same key
-		m.steady.table.Delete(key)
+		m.steady.table.delete(key)
 	}
 	n.takeOver(identityOf(&after))
 	return true

@@ -12,7 +12,7 @@ func BenchmarkBatch(b *testing.B) {
 		scopes = append(scopes, onePath(fmt.Sprintf("src/package%03d/file%02d.go", i/100, i%100)))
 	}
 	table := NewTable(nil)
-	open := &Open{Request: id(1), Node: nodeID(1), Length: MinLength}
+	open := &Open{Request: id(1), Node: nodeID(1), Length: minLength}
 	r, err := DecodeResult(table.Apply(1, encode(b, open)))
 	if err != nil {
 		b.Fatal(err)

@@ -93,7 +93,7 @@ func (c *Claim) fields(w *wire.Codec) {
 	durationField(w, 10, &c.Wait)
 	wire.String(w, 11, &c.Why)
 	wire.String(w, 12, &c.Owner)
-	scopesField(w, 17, &c.Scopes, MaxScopes)
+	scopesField(w, 17, &c.Scopes, maxScopes)
 	scopesField(w, 20, &c.Except, MaxExcept)
 	wire.Bool(w, 25, &c.Overdue)
 }

@@ -154,8 +154,8 @@ func Encode(c Command) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeCommand reads what Encode wrote.
-func DecodeCommand(b []byte) (Command, error) {
+// decodeCommand reads what Encode wrote.
+func decodeCommand(b []byte) (Command, error) {
 	f, err := openEnvelope(b, MaxCommand)
 	var c Command
 	if create := newCommand[commandKind(f.Number)]; create != nil {
@@ -177,7 +177,7 @@ func (c *Open) check() error {
 	switch {
 	case c.Request == RequestID{} || c.Node == NodeID{}:
 		return malformed("open without request or node")
-	case c.Length < MinLength || c.Length > MaxLength:
+	case c.Length < minLength || c.Length > MaxLength:
 		return malformed("session of %v", c.Length)
 	}
 	return checkText(c.Host)
@@ -193,12 +193,12 @@ func (c *Close) check() error {
 func (c *Acquire) check() error {
 	most := MaxTTL
 	if c.Free {
-		most = MaxOffline
+		most = maxOffline
 	}
 	switch {
 	case c.Request == RequestID{} || len(c.Scopes) == 0:
 		return malformed("acquire without request or scope")
-	case c.Mode > Permits || (c.Mode == Permits) != (c.Permits > 0) || c.Permits > MaxPermits:
+	case c.Mode > Permits || (c.Mode == Permits) != (c.Permits > 0) || c.Permits > maxPermits:
 		return malformed("mode %v with %d permits", c.Mode, c.Permits)
 	case c.Mode == Permits && (len(c.Scopes) != 1 || c.Scopes[0].Kind == Tree):
 		return malformed("permits for other than one path or name")
@@ -210,7 +210,7 @@ func (c *Acquire) check() error {
 		return malformed("delegation that is %v, free or with a TTL", c.Mode)
 	}
 	err := cmp.Or(c.checkDesired(), checkSession(c.Session), checkText(c.Why), checkText(c.Owner))
-	return cmp.Or(err, checkScopes(c.Scopes, MaxScopes))
+	return cmp.Or(err, checkScopes(c.Scopes, maxScopes))
 }
 
 func (c *Acquire) checkDesired() error {
@@ -247,7 +247,7 @@ func (c *Narrow) check() error {
 	if c.Request == (RequestID{}) || len(c.Except) == 0 {
 		return malformed("narrow without request or scope")
 	}
-	return cmp.Or(checkScopes(c.Except, MaxScopes), checkLeft(c.Left), checkSession(c.Session))
+	return cmp.Or(checkScopes(c.Except, maxScopes), checkLeft(c.Left), checkSession(c.Session))
 }
 
 func (c *Age) check() error {
@@ -262,7 +262,7 @@ func (c *Age) check() error {
 func (c *Raise) check() error { return nil }
 
 func (c *Extend) check() error {
-	if c.Request == (RequestID{}) || c.TTL < MinTTL || c.TTL > MaxOffline {
+	if c.Request == (RequestID{}) || c.TTL < MinTTL || c.TTL > maxOffline {
 		return malformed("extend to %v", c.TTL)
 	}
 	return nil
@@ -276,7 +276,7 @@ func checkSession(s Session) error {
 }
 
 func checkText(s string) error {
-	if len(s) > MaxText {
+	if len(s) > maxText {
 		return malformed("text of %d bytes", len(s))
 	}
 	return nil

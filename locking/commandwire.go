@@ -35,11 +35,11 @@ func (c *Acquire) fields(w *wire.Codec) {
 	wire.Bool(w, 11, &c.Free)
 	wire.String(w, 12, &c.Why)
 	wire.String(w, 13, &c.Owner)
-	scopesField(w, 14, &c.Scopes, MaxScopes)
+	scopesField(w, 14, &c.Scopes, maxScopes)
 }
 
 func (c *End) fields(w *wire.Codec) {
-	wire.List(w, 1, &c.Endings, MaxScopes, (*Ending).fields)
+	wire.List(w, 1, &c.Endings, maxScopes, (*Ending).fields)
 	wire.Uint(w, 2, &c.Cause)
 	wire.String(w, 3, &c.By)
 	wire.Uint(w, 4, &c.Seen)
@@ -48,19 +48,19 @@ func (c *End) fields(w *wire.Codec) {
 func (e *Ending) fields(c *wire.Codec) {
 	wire.Array(c, 1, e.Request[:])
 	wire.Message(c, 2, e.Token.fields)
-	wire.List(c, 3, &e.Left, MaxScopes, (*Left).fields)
+	wire.List(c, 3, &e.Left, maxScopes, (*Left).fields)
 }
 
 func (c *Narrow) fields(w *wire.Codec) {
 	wire.Array(w, 1, c.Request[:])
 	wire.Always(w, 2, c.Session.fields)
-	wire.List(w, 3, &c.Left, MaxScopes, (*Left).fields)
-	scopesField(w, 4, &c.Except, MaxScopes)
+	wire.List(w, 3, &c.Left, maxScopes, (*Left).fields)
+	scopesField(w, 4, &c.Except, maxScopes)
 	wire.Uint(w, 7, &c.Seen)
 }
 
 func (c *Age) fields(w *wire.Codec) {
-	wire.List(w, 1, &c.Remaining, MaxScopes, (*Remaining).fields)
+	wire.List(w, 1, &c.Remaining, maxScopes, (*Remaining).fields)
 }
 
 func (r *Remaining) fields(c *wire.Codec) {

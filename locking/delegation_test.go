@@ -259,7 +259,7 @@ func TestForgettingIsReportedAsNotKnowing(t *testing.T) {
 		}
 		return r
 	}
-	a := Session{nodeID(1), apply(&Open{Request: id(1), Node: nodeID(1), Length: MinLength}).Epoch}
+	a := Session{nodeID(1), apply(&Open{Request: id(1), Node: nodeID(1), Length: minLength}).Epoch}
 	apply(lock(2, a, tree("")))
 	apply(release(2, leftAt(tree(""), "all")))
 	for n := range maxLefts {

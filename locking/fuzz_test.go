@@ -18,12 +18,12 @@ func commands() []Command {
 	left := []Left{leftAt(onePath("a/b"), "v"), leftAt(tree(""), "s"), leftAt(named("n"), "x")}
 	scopes := []Scope{tree(""), onePath("a"), tree("a"), onePath("a/b"), named("n"), named("o")}
 	return []Command{
-		&Open{Request: id(1), Node: nodeID(1), Length: MinLength},
-		&Open{Request: id(1), Node: nodeID(1), Host: strings.Repeat("h", MaxText), Length: MaxLength},
+		&Open{Request: id(1), Node: nodeID(1), Length: minLength},
+		&Open{Request: id(1), Node: nodeID(1), Host: strings.Repeat("h", maxText), Length: MaxLength},
 		&Close{s, Closed}, &Close{s, Expired},
-		lock(1, s, onePath("p")), try(2, s, tree("")), share(3, s, scopes...), permit(4, s, MaxPermits, named("n")),
+		lock(1, s, onePath("p")), try(2, s, tree("")), share(3, s, scopes...), permit(4, s, maxPermits, named("n")),
 		delegate(5, s, onePath("a"), tree("b")),
-		&Acquire{Request: id(6), Session: s, Scopes: scopes, TTL: MaxOffline, Free: true, Why: "why", Owner: "who"},
+		&Acquire{Request: id(6), Session: s, Scopes: scopes, TTL: maxOffline, Free: true, Why: "why", Owner: "who"},
 		release(1), release(1, left...),
 		&End{Endings: []Ending{{Request: id(1), Token: Token{1, 2}}, {Request: id(2)}}, Cause: Forced, By: "me", Seen: 7},
 		&Narrow{Request: id(1), Session: s, Except: []Scope{onePath("a")}}, &Narrow{Request: id(1), Session: s, Except: scopes, Left: left, Seen: 9},
@@ -43,7 +43,7 @@ func encode(t testing.TB, c Command) []byte {
 
 func TestCommandsAreWhatTheyWere(t *testing.T) {
 	for _, c := range commands() {
-		if got, err := DecodeCommand(encode(t, c)); err != nil || !reflect.DeepEqual(got, c) {
+		if got, err := decodeCommand(encode(t, c)); err != nil || !reflect.DeepEqual(got, c) {
 			t.Errorf("got %+v, %v; want %+v", got, err, c)
 		}
 	}
@@ -51,7 +51,7 @@ func TestCommandsAreWhatTheyWere(t *testing.T) {
 
 func TestUnknownFieldsAreSkipped(t *testing.T) {
 	b := wire.AppendBytes(nil, wire.Number(kindRaise), wire.AppendBytes(wire.AppendUint(nil, 1, 5), 99, "news"))
-	if c, err := DecodeCommand(b); err != nil || c.(*Raise).Generation != 5 {
+	if c, err := decodeCommand(b); err != nil || c.(*Raise).Generation != 5 {
 		t.Errorf("got %+v, %v", c, err)
 	}
 }
@@ -61,14 +61,14 @@ func FuzzCommand(f *testing.F) {
 		f.Add(encode(f, c))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c, err := DecodeCommand(b)
+		c, err := decodeCommand(b)
 		if err != nil {
 			if !errors.Is(err, ErrFormat) {
 				t.Errorf("got %v, want ErrFormat", err)
 			}
 			return
 		}
-		again, err := DecodeCommand(encode(t, c))
+		again, err := decodeCommand(encode(t, c))
 		if err != nil || !reflect.DeepEqual(again, c) {
 			t.Errorf("got %+v, %v; want %+v", again, err, c)
 		}
@@ -78,7 +78,7 @@ func FuzzCommand(f *testing.F) {
 // FuzzTable has a table take commands, and a copy of it beside it, which is restored in between.
 func FuzzTable(f *testing.F) {
 	var all []byte
-	for _, c := range append([]Command{&Open{Request: id(1), Node: nodeID(1), Length: MinLength}}, commands()...) {
+	for _, c := range append([]Command{&Open{Request: id(1), Node: nodeID(1), Length: minLength}}, commands()...) {
 		b := encode(f, c)
 		all = append(append(all, byte(len(b)>>8), byte(len(b))), b...)
 	}
@@ -122,7 +122,7 @@ func FuzzRestore(f *testing.F) {
 		if err := again.Restore(table.Snapshot()); err != nil || !bytes.Equal(again.Snapshot(), table.Snapshot()) {
 			t.Errorf("a restored table has a snapshot that is another's: %v", err)
 		}
-		table.Apply(table.Index()+1, encode(t, &Open{Request: id(1), Node: nodeID(1), Length: MinLength}))
+		table.Apply(table.Index()+1, encode(t, &Open{Request: id(1), Node: nodeID(1), Length: minLength}))
 	})
 }
 

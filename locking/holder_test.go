@@ -420,7 +420,7 @@ func TestANodeMayNotSpeakForAnother(t *testing.T) {
 	k := NewKeeper(NewTable(nil), 0)
 	a := Session{nodeID(1), 1}
 	for _, c := range []Command{
-		&Open{Request: id(1), Node: nodeID(1), Length: MinLength}, &Close{a, Closed}, &Close{Session{nodeID(2), 1}, Expired},
+		&Open{Request: id(1), Node: nodeID(1), Length: minLength}, &Close{a, Closed}, &Close{Session{nodeID(2), 1}, Expired},
 		lock(1, a, onePath("p")), &Narrow{Request: id(1), Session: a, Except: []Scope{onePath("p")}},
 		&End{Endings: []Ending{{Request: id(1)}}, Cause: Expired}, &Age{}, &Raise{5},
 	} {
@@ -498,7 +498,7 @@ func (s *straight) answer(m *Request, r Result) {
 // command returns a request's command.
 func (s *straight) command(m *Request) Command {
 	s.t.Helper()
-	c, err := DecodeCommand(m.Command)
+	c, err := decodeCommand(m.Command)
 	if err != nil {
 		s.t.Fatal(err)
 	}

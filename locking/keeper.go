@@ -215,7 +215,7 @@ func (k *Keeper) request(from NodeID, m *Request) {
 	if k.pending[key] {
 		return
 	}
-	c, err := DecodeCommand(m.Command)
+	c, err := decodeCommand(m.Command)
 	if err != nil || !k.may(from, c) {
 		r := deny(Invalid)
 		k.send(from, &Answer{m.Number, k.table.index, r.encode()}, false)
@@ -501,7 +501,7 @@ func (k *Keeper) endClaims() {
 		case k.now >= t.deadline:
 			t.proposed = max(k.now, 1)
 			k.propose(&End{Endings: []Ending{{Request: id, Token: c.Token}}, Cause: t.cause}, requestKey{})
-		case k.now >= k.ageAt(c, t) && len(age.Remaining) < MaxScopes:
+		case k.now >= k.ageAt(c, t) && len(age.Remaining) < maxScopes:
 			t.aged = k.now
 			age.Remaining = append(age.Remaining, Remaining{id, t.deadline - k.now})
 		}

@@ -78,20 +78,20 @@ func nameIn(names []string, what string, n uint8) string {
 // Limits on commands, messages, claims and the table. A larger request must be split, or it is refused.
 const (
 	MaxCommand = 512 << 10 // bytes; replicating one entry must not delay heartbeats
-	MaxScopes  = 16384     // in one command
+	maxScopes  = 16384     // in one command
 	MaxPath    = 4096      // bytes
-	MaxName    = 256       // bytes in the name of a named lock
-	MaxText    = 256       // bytes in an owner, a host or a reason
+	maxName    = 256       // bytes in the name of a named lock
+	maxText    = 256       // bytes in an owner, a host or a reason
 	MaxVersion = 4096      // bytes in Left.Version
-	MaxPermits = 10000
+	maxPermits = 10000
 	MaxWaiters = 100 // on one path or name
 	MaxExcept  = 16  // exclusions in a delegation; if it needs more, it is released
 
 	MinTTL     = time.Second
 	MaxTTL     = 24 * time.Hour
-	MaxOffline = 90 * 24 * time.Hour // TTL of a free claim
+	maxOffline = 90 * 24 * time.Hour // TTL of a free claim
 	MaxWait    = 10 * time.Minute
-	MinLength  = time.Second // of a session
+	minLength  = time.Second // of a session
 	MaxLength  = 10 * time.Minute
 
 	maxOwners      = 1024

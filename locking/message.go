@@ -35,7 +35,7 @@ const (
 )
 
 // MaxMessage is the maximum size of a message in bytes.
-const MaxMessage = MaxResult + 4096
+const MaxMessage = maxResult + 4096
 
 // A Request asks the leader to append a command to the log.
 type Request struct {
@@ -230,7 +230,7 @@ func (m *State) fields(c *wire.Codec) {
 func (s *ClaimState) fields(c *wire.Codec) {
 	wire.Array(c, 1, s.Request[:])
 	wire.Message(c, 2, s.Token.fields)
-	scopesField(c, 3, &s.Free, MaxScopes)
+	scopesField(c, 3, &s.Free, maxScopes)
 	wire.Uint(c, 6, &s.Mode)
 }
 

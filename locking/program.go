@@ -55,10 +55,10 @@ func UnstampOwner(s string) (time.Time, string) {
 	return time.UnixMilli(ms), owner
 }
 
-// CutText truncates a text to MaxText.
+// CutText truncates a text to maxText.
 func CutText(s string) string {
-	if len(s) <= MaxText {
+	if len(s) <= maxText {
 		return s
 	}
-	return strings.ToValidUTF8(s[:MaxText], "")
+	return strings.ToValidUTF8(s[:maxText], "")
 }

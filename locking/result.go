@@ -70,8 +70,8 @@ type Grant struct {
 	Previous Token
 }
 
-// MaxResult is the maximum size of a result in bytes.
-const MaxResult = 1 << 20
+// maxResult is the maximum size of a result in bytes.
+const maxResult = 1 << 20
 
 func (r *Result) encode() []byte { return wire.Append(nil, r.fields) }
 
@@ -91,7 +91,7 @@ func (r *Result) fields(c *wire.Codec) {
 // DecodeResult reads what Table.Apply returned.
 func DecodeResult(b []byte) (*Result, error) {
 	r := new(Result)
-	err := decode(b, MaxResult, r.fields)
+	err := decode(b, maxResult, r.fields)
 	if err == nil && (r.Status < Done || r.Status > Denied || (r.Grant != nil) != (r.Status == Granted)) {
 		err = malformed("status %d", r.Status)
 	}
@@ -104,8 +104,8 @@ func DecodeResult(b []byte) (*Result, error) {
 func (g *Grant) fields(c *wire.Codec) {
 	wire.Message(c, 1, g.Token.fields)
 	wire.Bool(c, 2, &g.Unknown)
-	wire.List(c, 3, &g.Left, MaxScopes, (*Left).fields)
-	scopesField(c, 4, &g.Scopes, MaxScopes)
+	wire.List(c, 3, &g.Left, maxScopes, (*Left).fields)
+	scopesField(c, 4, &g.Scopes, maxScopes)
 	scopesField(c, 7, &g.Except, MaxExcept)
 	wire.Bool(c, 10, &g.Again)
 	wire.Message(c, 11, g.Previous.fields)

@@ -93,7 +93,7 @@ func comparePaths(a, b string) int {
 func (s Scope) check() error {
 	switch s.Kind {
 	case Name:
-		if s.Path == "" || len(s.Path) > MaxName {
+		if s.Path == "" || len(s.Path) > maxName {
 			return malformed("name of %d bytes", len(s.Path))
 		}
 		return nil
@@ -198,7 +198,7 @@ func SplitScopes(scopes []Scope) [][]Scope {
 	start, size := 0, 0
 	for i, s := range scopes {
 		n := len(s.Path) + 4
-		if i > start && (size+n > room || i-start == MaxScopes) {
+		if i > start && (size+n > room || i-start == maxScopes) {
 			out, start, size = append(out, scopes[start:i:i]), i, 0
 		}
 		size += n

@@ -75,7 +75,7 @@ func TestScopesAreOrderedByPlace(t *testing.T) {
 func TestScopesThatCannotBe(t *testing.T) {
 	for _, s := range []Scope{
 		{}, onePath(""), onePath("/a"), onePath("a/"), onePath("a//b"), onePath("."), onePath("a/../b"), onePath("a\x00b"), tree("a/."),
-		named(""), named(strings.Repeat("n", MaxName+1)), onePath(strings.Repeat("p", MaxPath+1)), {Kind: 4, Path: "a"},
+		named(""), named(strings.Repeat("n", maxName+1)), onePath(strings.Repeat("p", MaxPath+1)), {Kind: 4, Path: "a"},
 	} {
 		if s.check() == nil {
 			t.Errorf("%d %.20q passes", s.Kind, s.Path)

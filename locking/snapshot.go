@@ -168,7 +168,7 @@ func (s *snapshot) build() error {
 		case len(s.claims) >= maxClaims || s.scopes+len(c.Scopes) > maxTableScopes:
 			return malformed("too many claims")
 		}
-		if err := cmp.Or(checkScopes(c.Scopes, MaxScopes), checkScopes(c.Except, MaxExcept)); err != nil {
+		if err := cmp.Or(checkScopes(c.Scopes, maxScopes), checkScopes(c.Except, MaxExcept)); err != nil {
 			return err
 		}
 		s.claims[c.Request] = c

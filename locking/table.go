@@ -83,7 +83,7 @@ func (t *Table) apply(index uint64, command []byte) Result {
 		return deny(OutOfOrder)
 	}
 	t.index = index
-	c, err := DecodeCommand(command)
+	c, err := decodeCommand(command)
 	if err != nil {
 		return deny(Invalid)
 	}

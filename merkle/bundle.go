@@ -84,8 +84,8 @@ func (b Bundle) Paths(dir string) []string {
 	return paths
 }
 
-// Append appends the encoded bundle.
-func (b Bundle) Append(to []byte) []byte {
+// appendTo appends the encoded bundle.
+func (b Bundle) appendTo(to []byte) []byte {
 	var version *Version
 	for i := range b {
 		f := &b[i]
@@ -104,8 +104,8 @@ func (b Bundle) Append(to []byte) []byte {
 	return to
 }
 
-// DecodeBundle reads what Append wrote. It keeps no reference to encoded.
-func DecodeBundle(encoded []byte) (Bundle, error) {
+// decodeBundle reads what Append wrote. It keeps no reference to encoded.
+func decodeBundle(encoded []byte) (Bundle, error) {
 	b := make(Bundle, 0, min(len(encoded)/(bundledHead+8), MaxBundle))
 	var version *Version
 	err := Fields(encoded, func(f wire.Field) error {
@@ -156,10 +156,10 @@ func (b Bundle) checkLast() error {
 // BundleField encodes or decodes a bundle as field n of another message. An empty bundle is omitted.
 func BundleField(c *wire.Codec, n wire.Number, b *Bundle) {
 	if c.Writing() && len(*b) > 0 {
-		c.Write(n, b.Append)
+		c.Write(n, b.appendTo)
 	} else if encoded, read := c.Read(n); read {
 		var err error
-		*b, err = DecodeBundle(encoded)
+		*b, err = decodeBundle(encoded)
 		c.Fail(err)
 	}
 }

@@ -25,7 +25,7 @@ func sampleBundle() Bundle {
 
 func TestBundleRoundTrip(t *testing.T) {
 	want := sampleBundle()
-	got, err := DecodeBundle(want.Append(nil))
+	got, err := decodeBundle(want.appendTo(nil))
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Fatalf("got %v, %v, want %v", got, err, want)
 	}
@@ -41,13 +41,13 @@ func TestMalformedBundles(t *testing.T) {
 	edited := func(edit func(f *BundledFile)) []byte {
 		b := sampleBundle()
 		edit(&b[2])
-		return b.Append(nil)
+		return b.appendTo(nil)
 	}
 	var many Bundle
 	for i := range MaxBundle + 1 {
 		many = append(many, BundledFile{Name: fmt.Sprintf("%04d", i), Content: Hash{1}, Version: versionAt(1)})
 	}
-	one := sampleBundle()[:1].Append(nil)
+	one := sampleBundle()[:1].appendTo(nil)
 	for name, encoded := range map[string][]byte{
 		"name twice":      edited(func(f *BundledFile) { f.Name = "b\xff" }),
 		"out of order":    edited(func(f *BundledFile) { f.Name = "b" }),
@@ -61,9 +61,9 @@ func TestMalformedBundles(t *testing.T) {
 		"unsound version": edited(func(f *BundledFile) { f.Version = &Version{} }),
 		"no version":      one[2+one[1]:],
 		"cut short":       one[:len(one)-1],
-		"too many":        many.Append(nil),
+		"too many":        many.appendTo(nil),
 	} {
-		if _, err := DecodeBundle(encoded); !errors.Is(err, ErrFormat) {
+		if _, err := decodeBundle(encoded); !errors.Is(err, ErrFormat) {
 			t.Errorf("%s: got %v, want %v", name, err, ErrFormat)
 		}
 	}
@@ -91,14 +91,14 @@ func TestBundleOfATree(t *testing.T) {
 }
 
 func FuzzDecodeBundle(f *testing.F) {
-	f.Add(sampleBundle().Append(nil))
+	f.Add(sampleBundle().appendTo(nil))
 	f.Fuzz(func(t *testing.T, encoded []byte) {
-		b, err := DecodeBundle(encoded)
+		b, err := decodeBundle(encoded)
 		if err != nil {
 			return
 		}
-		again, err := DecodeBundle(b.Append(nil))
-		if err != nil || !bytes.Equal(again.Append(nil), b.Append(nil)) {
+		again, err := decodeBundle(b.appendTo(nil))
+		if err != nil || !bytes.Equal(again.appendTo(nil), b.appendTo(nil)) {
 			t.Fatalf("%v became %v, %v", b, again, err)
 		}
 		for i := range b {

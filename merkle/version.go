@@ -222,7 +222,7 @@ func EncodeVector(v Vector) []byte { return AppendVector(nil, vectorField, v) }
 func DecodeVector(b []byte) (v Vector, err error) {
 	err = Fields(b, func(f wire.Field) (err error) {
 		if f.Number == vectorField {
-			v, err = AddComponent(v, f.Bytes)
+			v, err = addComponent(v, f.Bytes)
 		}
 		return err
 	})
@@ -232,8 +232,8 @@ func DecodeVector(b []byte) (v Vector, err error) {
 	return v, nil
 }
 
-// AddComponent appends the component encoded in b to v, which must stay sorted: the decoding half of AppendVector.
-func AddComponent(v Vector, b []byte) (Vector, error) {
+// addComponent appends the component encoded in b to v, which must stay sorted: the decoding half of AppendVector.
+func addComponent(v Vector, b []byte) (Vector, error) {
 	var c Component
 	err := Fields(b, func(f wire.Field) error {
 		switch f.Number {
@@ -282,7 +282,7 @@ func appendVersion(b []byte, v Version) []byte {
 }
 
 func decodeComponent(b []byte) (Component, error) {
-	one, err := AddComponent(nil, b)
+	one, err := addComponent(nil, b)
 	if err != nil {
 		return Component{}, err
 	}
@@ -293,7 +293,7 @@ func decodeVersion(b []byte) (v Version, err error) {
 	err = Fields(b, func(f wire.Field) (err error) {
 		switch f.Number {
 		case versionVector:
-			v.Vector, err = AddComponent(v.Vector, f.Bytes)
+			v.Vector, err = addComponent(v.Vector, f.Bytes)
 		case versionAuthor:
 			return setArray(v.Author[:], f.Bytes, "author")
 		case versionStamp:

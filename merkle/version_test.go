@@ -153,12 +153,12 @@ func TestAddComponentRefuses(t *testing.T) {
 		{"nothing", nil},
 		{"truncated", component(third[:], 1)[:10]},
 	} {
-		if v, err := AddComponent(have, row.b); !errors.Is(err, ErrFormat) {
+		if v, err := addComponent(have, row.b); !errors.Is(err, ErrFormat) {
 			t.Errorf("%s: AddComponent = %v, %v; want ErrFormat", row.name, v, err)
 		}
 	}
 	unknown := wire.AppendUint(component(third[:], 1), 9, 9)
-	if v, err := AddComponent(have, unknown); err != nil || len(v) != 2 {
+	if v, err := addComponent(have, unknown); err != nil || len(v) != 2 {
 		t.Errorf("AddComponent with an unknown field = %v, %v; want two components", v, err)
 	}
 }

@@ -42,7 +42,7 @@ func VectorField(c *wire.Codec, n wire.Number, v *Vector) {
 	}
 	for b, read := c.ReadItem(n); read; b, read = c.ReadItem(n) {
 		var err error
-		*v, err = AddComponent(*v, b)
+		*v, err = addComponent(*v, b)
 		c.Fail(err)
 	}
 }

@@ -119,13 +119,13 @@ func (r *release) copyExtension() error {
 func (r *release) changelog() []byte {
 	version := strings.Replace(r.version, "-", "~", 1) // as in the package: a prerelease sorts before its release
 	return fmt.Appendf(nil, "resonate (%s) unstable; urgency=medium\n\n"+
-		"  * Build of this version. The git log lists the changes, and\n    docs/upgrade.md describes how to upgrade.\n\n -- %s  %s\n",
+		"  * Build of this version. CHANGELOG.md lists the changes, and\n    docs/upgrade.md describes how to upgrade.\n\n -- %s  %s\n",
 		version, r.maintainer, r.time.Format(time.RFC1123Z))
 }
 
 // docs are the pages for users, and what they show and link to.
 var docs = []string{
-	"README.md", "CONTRIBUTING.md", "docs/*.md", "docs/*/*.md", "docs/pictures/*.svg", "docs/pictures/*.png",
+	"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs/*.md", "docs/*/*.md", "docs/pictures/*.svg", "docs/pictures/*.png",
 	"examples/*.md", "examples/payment/*", "testdata/rest.sh", "testdata/files.sh",
 }
 

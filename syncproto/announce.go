@@ -24,7 +24,7 @@ type Announcement struct {
 	Path       string
 	Entry      *merkle.Entry
 	Hint       int64            // a directory's mtime, nanoseconds since 1970
-	Blocks     merkle.BlockList // of a file; at most MaxBlocks
+	Blocks     merkle.BlockList // of a file; at most maxBlocks
 	BlockCount uint64           // length of the block list, even if Blocks is omitted; 0 if not sent
 	Data       []byte           // the whole content of a small file; at most MaxInline
 	Below      uint64           // number of live entries below a directory; 0 if not sent
@@ -190,7 +190,7 @@ func (a *Announcement) check() error {
 	// Only xattrs can make an entry this large.
 	case len(a.Entry.Xattrs) > 0 && len(a.Entry.Append(nil)) > merkle.MaxEntry:
 		return malformed("entry of %.200q larger than %d bytes", a.Path, merkle.MaxEntry)
-	case len(a.Blocks) > MaxBlocks:
+	case len(a.Blocks) > maxBlocks:
 		return malformed("%d blocks in the announcement of %.200q", len(a.Blocks), a.Path)
 	case len(a.Blocks) > 0 && a.BlockCount != 0 && a.BlockCount != uint64(len(a.Blocks)):
 		return malformed("%d blocks, not %d, in the announcement of %.200q", len(a.Blocks), a.BlockCount, a.Path)

@@ -50,7 +50,7 @@ type Edit struct {
 	New          merkle.BlockList
 }
 
-// A BlockRequest asks for at most MaxWants blocks. It is answered by one BlockReply for each, in order.
+// A BlockRequest asks for at most maxWants blocks. It is answered by one BlockReply for each, in order.
 type BlockRequest struct {
 	Wants []Want
 	Codec uint32 // a codec that the replies may use, besides 0
@@ -124,15 +124,15 @@ func (e *Edit) fields(c *wire.Codec) {
 func (m *BlockRequest) kind() Kind { return KindBlockRequest }
 
 func (m *BlockRequest) fields(c *wire.Codec) {
-	wire.List(c, 1, &m.Wants, MaxWants, (*Want).fields)
+	wire.List(c, 1, &m.Wants, maxWants, (*Want).fields)
 	wire.Uint(c, 2, &m.Codec)
 	wire.Bool(c, 3, &m.Packed)
 	wire.Bool(c, 4, &m.Restart)
 }
 
 func (m *BlockRequest) check() error {
-	if len(m.Wants) > MaxWants {
-		return malformed("more than %d requested blocks", MaxWants)
+	if len(m.Wants) > maxWants {
+		return malformed("more than %d requested blocks", maxWants)
 	}
 	return checkEach(m.Wants, (*Want).check)
 }

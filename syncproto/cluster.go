@@ -9,15 +9,15 @@ import (
 // hellos, and again whenever it changes.
 type Members struct{ Set []byte }
 
-// MaxMembers is the size limit of Members.Set in bytes.
-const MaxMembers = 1 << 20
+// maxMembers is the size limit of Members.Set in bytes.
+const maxMembers = 1 << 20
 
 func (m *Members) kind() Kind { return KindMembers }
 
 func (m *Members) fields(c *wire.Codec) { wire.Bytes(c, 1, &m.Set) }
 
 func (m *Members) check() error {
-	if len(m.Set) > MaxMembers {
+	if len(m.Set) > maxMembers {
 		return malformed("set of members of %d bytes", len(m.Set))
 	}
 	return nil

@@ -93,7 +93,7 @@ func (r countingReader) Read(b []byte) (int, error) {
 }
 
 // Send queues m and returns at once. The first message should be the Hello, since the first frame has a lower size
-// limit. A malformed or oversized (TooLong) message is rejected, and c stays usable. Other errors are final: ErrSlow if
+// limit. A malformed or oversized (TooLong) message is rejected, and c stays usable. Other errors are final: errSlow if
 // more than 64 MiB would be queued, ErrClosed after Close, or the error of a failed write.
 func (c *Conn) Send(m Message) error {
 	c.mu.Lock()
@@ -106,14 +106,14 @@ func (c *Conn) Send(m Message) error {
 	}
 	limit := MaxFrame
 	if !c.begun {
-		limit = MaxHello
+		limit = maxHello
 	}
 	frame, err := appendFrame(takeBuffer(), m, limit)
 	if err != nil {
 		return fmt.Errorf("send: %w", err)
 	}
 	if c.queued+len(frame) > maxQueued {
-		c.err = ErrSlow
+		c.err = errSlow
 		c.running.Go(c.closeStream) // may block; stops the writer
 		return c.err
 	}
@@ -255,7 +255,7 @@ func (c *Conn) Counts() Counts {
 func (c *Conn) Receive() (Message, error) {
 	next, limit := c.reader.nextUnpacked, MaxFrame
 	if !c.greeted {
-		next, limit = c.reader.next, MaxHello
+		next, limit = c.reader.next, maxHello
 	}
 	frame, err := next(limit)
 	if err != nil {
@@ -280,7 +280,7 @@ func (c *Conn) cause(err error) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ours := errors.Is(c.err, ErrClosed) || errors.Is(c.err, ErrSlow)
+	ours := errors.Is(c.err, ErrClosed) || errors.Is(c.err, errSlow)
 	if c.err != nil && (ours || err != io.EOF) {
 		return c.err
 	}

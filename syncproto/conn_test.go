@@ -174,13 +174,13 @@ func TestConnSlowPeer(t *testing.T) {
 				sent += len(m.Paths) * MaxPath
 			}
 		}
-		if !errors.Is(err, ErrSlow) || sent < 60<<20 || sent > maxQueued {
+		if !errors.Is(err, errSlow) || sent < 60<<20 || sent > maxQueued {
 			t.Errorf("got %v after %d bytes, want ErrSlow at %d", err, sent, maxQueued)
 		}
-		if err := c.Send(&Bye{}); !errors.Is(err, ErrSlow) {
+		if err := c.Send(&Bye{}); !errors.Is(err, errSlow) {
 			t.Errorf("send: got %v, want ErrSlow", err)
 		}
-		if _, err := c.Receive(); !errors.Is(err, ErrSlow) {
+		if _, err := c.Receive(); !errors.Is(err, errSlow) {
 			t.Errorf("receive: got %v, want ErrSlow", err)
 		}
 		start := time.Now()

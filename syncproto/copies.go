@@ -53,7 +53,7 @@ type Shortfall struct {
 	// NotStored counts the files that are not on its disk, if it is lazy or has ignore patterns of its own.
 	NotStored uint32
 
-	Blocked  string // the first problem that blocks its sync, at most MaxReason bytes
+	Blocked  string // the first problem that blocks its sync, at most maxReason bytes
 	Scanning bool   // its first scan has not ended
 
 	// InUse has the files that programs have open on its machine, while versions wait for them; at most MaxInUse.
@@ -177,7 +177,7 @@ func (m *Shortfall) fields(c *wire.Codec) {
 }
 
 func (m *Shortfall) check() error {
-	if len(m.Blocked) > MaxReason {
+	if len(m.Blocked) > maxReason {
 		return malformed("problem of %d bytes", len(m.Blocked))
 	}
 	if len(m.InUse) > MaxInUse {

@@ -62,11 +62,11 @@ func (d *Diff) Take(t *merkle.Tree, levels *Levels) (Found, error) {
 	return found, nil
 }
 
-// ask returns a request for as many pending places as MaxPlaces and the frame size allow, or nil if there are none.
+// ask returns a request for as many pending places as maxPlaces and the frame size allow, or nil if there are none.
 func (d *Diff) ask() *AskLevels {
 	var m AskLevels
 	size := 0
-	for len(d.pending) > 0 && len(d.asked) < MaxPlaces && size < FrameTarget {
+	for len(d.pending) > 0 && len(d.asked) < maxPlaces && size < FrameTarget {
 		last := len(d.pending) - 1
 		p := d.pending[last]
 		d.pending = d.pending[:last]

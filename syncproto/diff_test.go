@@ -129,8 +129,8 @@ func TestDiffFindsEverythingOnce(t *testing.T) {
 		for _, pair := range [][2]*merkle.Tree{{a, b}, {b, a}, {a, new(merkle.Tree)}, {new(merkle.Tree), a}} {
 			mine, theirs := pair[0], pair[1]
 			found, inFlight := runDiff(t, mine, theirs, r)
-			if inFlight > MaxPlaces {
-				t.Errorf("%d places outstanding, want at most %d", inFlight, MaxPlaces)
+			if inFlight > maxPlaces {
+				t.Errorf("%d places outstanding, want at most %d", inFlight, maxPlaces)
 			}
 			if !found.Done {
 				t.Errorf("size %d, %d changes: never done", row.size, row.changes)
@@ -276,8 +276,8 @@ func TestDiffIsBounded(t *testing.T) {
 	}
 	found, inFlight := runDiff(t, mine, theirs, rand.New(rand.NewPCG(4, 4)))
 	follow(t, mine, theirs, found)
-	if inFlight != MaxPlaces {
-		t.Errorf("%d places were outstanding at most, want %d", inFlight, MaxPlaces)
+	if inFlight != maxPlaces {
+		t.Errorf("%d places were outstanding at most, want %d", inFlight, maxPlaces)
 	}
 }
 

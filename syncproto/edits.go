@@ -44,7 +44,7 @@ func checkEdits(list []Edit) error {
 		}
 		blocks += len(e.New)
 	}
-	if len(list) > maxEdits || blocks > MaxBlocks {
+	if len(list) > maxEdits || blocks > maxBlocks {
 		return malformed("%d edits with %d blocks", len(list), blocks)
 	}
 	return nil
@@ -86,9 +86,9 @@ func sameBlocks(a, b merkle.BlockList) int {
 	return n
 }
 
-// newBlocks counts the leading blocks of list that are not in the base, up to MaxBlocks. The first block must be new.
+// newBlocks counts the leading blocks of list that are not in the base, up to maxBlocks. The first block must be new.
 func newBlocks(at map[merkle.Hash]int, list merkle.BlockList) int {
-	list = list[:min(len(list), MaxBlocks)]
+	list = list[:min(len(list), maxBlocks)]
 	if n := slices.IndexFunc(list, func(b merkle.Block) bool { _, old := at[b.Hash]; return old }); n >= 0 {
 		return n
 	}

@@ -239,7 +239,7 @@ func (f *Fetcher) requestBlocks(wants []Want, old *oldData, w *window, restart b
 // request returns how many of wants go into the next request, at least one, and their total size.
 func request(wants []Want) (n, size int) {
 	bytes := 0
-	for _, w := range wants[:min(len(wants), MaxWants)] {
+	for _, w := range wants[:min(len(wants), maxWants)] {
 		bytes += len(w.Path)
 		if n > 0 && (size+int(w.Block.Size) > maxRequest || bytes > FrameTarget) {
 			break

@@ -393,7 +393,7 @@ func (s *listSource) List(_ string, content merkle.Hash) (merkle.BlockList, erro
 
 func TestFetchLongList(t *testing.T) {
 	t.Parallel()
-	base := manyBlocks(3*MaxBlocks + 5)
+	base := manyBlocks(3*maxBlocks + 5)
 	for i := range base {
 		base[i].Size = merkle.MinBlock + 1
 	}

@@ -5,10 +5,10 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
-// AskLevels requests levels of the peer's tree, for up to MaxPlaces places.
+// AskLevels requests levels of the peer's tree, for up to maxPlaces places.
 type AskLevels struct{ Places []merkle.Place }
 
-// Levels answers AskLevels, in the order of the request. An answer may span several messages, each with up to MaxPlaces
+// Levels answers AskLevels, in the order of the request. An answer may span several messages, each with up to maxPlaces
 // levels.
 type Levels struct{ List []merkle.Level }
 
@@ -20,11 +20,11 @@ type AskSubtrees struct{ Paths []string }
 
 func (m *AskLevels) kind() Kind { return KindAskLevels }
 
-func (m *AskLevels) fields(c *wire.Codec) { wire.List(c, 1, &m.Places, MaxPlaces, placeFields) }
+func (m *AskLevels) fields(c *wire.Codec) { wire.List(c, 1, &m.Places, maxPlaces, placeFields) }
 
 func (m *AskLevels) check() error {
-	if len(m.Places) > MaxPlaces {
-		return malformed("more than %d places", MaxPlaces)
+	if len(m.Places) > maxPlaces {
+		return malformed("more than %d places", maxPlaces)
 	}
 	return checkEach(m.Places, func(p *merkle.Place) error { return checkLevel(&merkle.Level{Place: *p}) })
 }
@@ -36,7 +36,7 @@ func placeFields(p *merkle.Place, c *wire.Codec) {
 
 func (m *Levels) kind() Kind { return KindLevels }
 
-func (m *Levels) fields(c *wire.Codec) { wire.List(c, 1, &m.List, MaxPlaces, levelFields) }
+func (m *Levels) fields(c *wire.Codec) { wire.List(c, 1, &m.List, maxPlaces, levelFields) }
 
 func levelFields(l *merkle.Level, c *wire.Codec) {
 	placeFields(&l.Place, c)
@@ -100,8 +100,8 @@ func (m *Levels) Shorten() {
 }
 
 func (m *Levels) check() error {
-	if len(m.List) > MaxPlaces {
-		return malformed("more than %d levels", MaxPlaces)
+	if len(m.List) > maxPlaces {
+		return malformed("more than %d levels", maxPlaces)
 	}
 	return checkEach(m.List, checkLevel)
 }
@@ -121,7 +121,7 @@ func checkLevel(l *merkle.Level) error {
 		return malformed("trie deeper than the %d nibbles of a hash", 2*merkle.HashSize)
 	}
 	for _, i := range l.Items {
-		if len(i.Name) > MaxName || len(l.Dir)+1+len(i.Name) > MaxPath {
+		if len(i.Name) > maxName || len(l.Dir)+1+len(i.Name) > MaxPath {
 			return malformed("name of %d bytes in %.200q", len(i.Name), l.Dir)
 		}
 	}

@@ -35,17 +35,17 @@ type Barrier struct {
 	// Confirm asks the peer to reply only when the requester has all the peer's changes at and below Path, including
 	// those that it has yet to read. The reply has Confirm set.
 	Confirm bool
-	// Obstacle, in such a reply, is why the peer cannot confirm that now. It has at most MaxReason bytes.
+	// Obstacle, in such a reply, is why the peer cannot confirm that now. It has at most maxReason bytes.
 	Obstacle string
 }
 
-// Reason returns the text of an error for a message, cut to MaxReason bytes. It returns "" for nil.
+// Reason returns the text of an error for a message, cut to maxReason bytes. It returns "" for nil.
 func Reason(err error) string {
 	if err == nil {
 		return ""
 	}
 	text := err.Error()
-	return strings.ToValidUTF8(text[:min(len(text), MaxReason)], "?")
+	return strings.ToValidUTF8(text[:min(len(text), maxReason)], "?")
 }
 
 // MaxAsked is the most nodes in Barrier.Asked.
@@ -78,7 +78,7 @@ func (m *Barrier) fields(c *wire.Codec) {
 }
 
 func (m *Barrier) check() error {
-	if len(m.Obstacle) > MaxReason {
+	if len(m.Obstacle) > maxReason {
 		return malformed("obstacle of %d bytes", len(m.Obstacle))
 	}
 	if m.Path == "" {

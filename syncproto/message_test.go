@@ -160,7 +160,7 @@ func TestRefused(t *testing.T) {
 		{"path with NUL", announce(Announcement{Path: "a\x00", Entry: dirEntry(1)})},
 		{"path too long", announce(Announcement{Path: longest + "p", Entry: dirEntry(1)})},
 		{"entry too large", announce(Announcement{Path: "a", Entry: big})},
-		{"too many blocks", announce(Announcement{Path: "a", Entry: dirEntry(1), Blocks: manyBlocks(MaxBlocks + 1)})},
+		{"too many blocks", announce(Announcement{Path: "a", Entry: dirEntry(1), Blocks: manyBlocks(maxBlocks + 1)})},
 		{"block count", announce(Announcement{Path: "a", Entry: dirEntry(1), Blocks: manyBlocks(2), BlockCount: 1})},
 		{"long content", announce(Announcement{Path: "a", Entry: dirEntry(1), Data: make([]byte, MaxInline+1)})},
 		{"files with a file", announce(Announcement{Path: "a", Entry: fileEntry(hash(1), 5, 7), Files: twoFiles()})},
@@ -176,16 +176,16 @@ func TestRefused(t *testing.T) {
 		{"removal of nothing", &RemoveAll{Stamp: 1}},
 		{"removal without stamp", &RemoveAll{Path: "a"}},
 		{"too many numbers", &Ack{make([]uint64, MaxAcks+1)}},
-		{"too many places", &AskLevels{make([]merkle.Place, MaxPlaces+1)}},
+		{"too many places", &AskLevels{make([]merkle.Place, maxPlaces+1)}},
 		{"no nibble", &AskLevels{[]merkle.Place{{Prefix: "\x10"}}}},
 		{"place with NUL", &AskLevels{[]merkle.Place{{Dir: "\x00"}}}},
-		{"too many levels", &Levels{make([]merkle.Level, MaxPlaces+1)}},
+		{"too many levels", &Levels{make([]merkle.Level, maxPlaces+1)}},
 		{"too many items", level(merkle.Level{Items: make([]merkle.Item, merkle.MaxItems+1)})},
 		{"unsorted items", level(items("b", "a"))},
 		{"item twice", level(items("a", "a"))},
 		{"item without name", level(items(""))},
 		{"item with slash", level(items("a/b"))},
-		{"long item", level(items(strings.Repeat("n", MaxName+1)))},
+		{"long item", level(items(strings.Repeat("n", maxName+1)))},
 		{"item too deep", level(merkle.Level{Place: merkle.Place{Dir: longest}, Items: items("a").Items})},
 		{"list and branches", level(merkle.Level{Items: items("a").Items, Branches: new([16]merkle.Hash)})},
 		{"trie without end", level(merkle.Level{
@@ -198,7 +198,7 @@ func TestRefused(t *testing.T) {
 		{"offer without name", &Offer{Path: "a"}},
 		{"offer of less than nothing", &Offer{Path: "a", Name: hash(1), Size: -1}},
 		{"offer of too many blocks", &Offer{Path: "a", Name: hash(1), Size: 1 << 40, Blocks: manyBlocks(MaxOffered + 1)}},
-		{"too many members", &Members{Set: make([]byte, MaxMembers+1)}},
+		{"too many members", &Members{Set: make([]byte, maxMembers+1)}},
 		{"offer from beyond the end", &Offer{Path: "a", Name: hash(1), Size: merkle.MinBlock, From: 3}},
 		{"list of nothing", &ListRequest{}},
 		{"list without status", &ListReply{Last: true}},
@@ -207,8 +207,8 @@ func TestRefused(t *testing.T) {
 		{"edit of nothing", &ListReply{Status: OK, Edits: []Edit{{}}}},
 		{"edit of both", &ListReply{Status: OK, Edits: []Edit{{Count: 1, New: manyBlocks(1)}}}},
 		{"too many edits", &ListReply{Status: OK, Edits: make([]Edit, maxEdits+1)}},
-		{"too many new blocks", &ListReply{Status: OK, Edits: []Edit{{New: manyBlocks(MaxBlocks)}, {New: manyBlocks(1)}}}},
-		{"too many wants", &BlockRequest{Wants: make([]Want, MaxWants+1)}},
+		{"too many new blocks", &ListReply{Status: OK, Edits: []Edit{{New: manyBlocks(maxBlocks)}, {New: manyBlocks(1)}}}},
+		{"too many wants", &BlockRequest{Wants: make([]Want, maxWants+1)}},
 		{"want of no path", &BlockRequest{Wants: []Want{{Block: one}}}},
 		{"want of no bytes", &BlockRequest{Wants: []Want{{Path: "a"}}}},
 		{"want of too much", &BlockRequest{Wants: []Want{{Path: "a", Block: merkle.Block{Size: merkle.MaxBlock + 1}}}}},
@@ -296,16 +296,16 @@ func TestEnvelope(t *testing.T) {
 }
 
 func TestByeIsCut(t *testing.T) {
-	m, err := decode(envelope(t, &Bye{strings.Repeat("ä", MaxReason)}), newControl)
-	want := strings.Repeat("ä", MaxReason/2)
+	m, err := decode(envelope(t, &Bye{strings.Repeat("ä", maxReason)}), newControl)
+	want := strings.Repeat("ä", maxReason/2)
 	if err != nil || m.(*Bye).Reason != want {
 		t.Errorf("got %d bytes, %v; want %d", len(m.(*Bye).Reason), err, len(want))
 	}
-	m, err = decode(envelope(t, &Bye{"x" + strings.Repeat("ä", MaxReason)}), newControl)
-	if want := "x" + strings.Repeat("ä", MaxReason/2-1); err != nil || m.(*Bye).Reason != want {
-		t.Errorf("got %q, %v; want no half character", m.(*Bye).Reason[MaxReason-4:], err)
+	m, err = decode(envelope(t, &Bye{"x" + strings.Repeat("ä", maxReason)}), newControl)
+	if want := "x" + strings.Repeat("ä", maxReason/2-1); err != nil || m.(*Bye).Reason != want {
+		t.Errorf("got %q, %v; want no half character", m.(*Bye).Reason[maxReason-4:], err)
 	}
-	long := wire.AppendBytes(nil, byeReason, strings.Repeat("r", MaxReason+1))
+	long := wire.AppendBytes(nil, byeReason, strings.Repeat("r", maxReason+1))
 	if m, err := decode(wire.AppendBytes(nil, protowire.Number(KindBye), long), newControl); !errors.Is(err, merkle.ErrFormat) {
 		t.Errorf("got %v, %v; want ErrFormat", m, err)
 	}
@@ -319,7 +319,7 @@ func TestSplitAnnouncements(t *testing.T) {
 			a.Blocks = manyBlocks(300)
 		}
 		if i == 77 {
-			a.Blocks = manyBlocks(MaxBlocks)
+			a.Blocks = manyBlocks(maxBlocks)
 		}
 		list = append(list, a)
 	}

@@ -32,7 +32,7 @@ type Notice struct {
 const (
 	MaxNotices     = 256  // in one message
 	MaxOpenNotices = 8192 // that hold at one time in a session; the receiver ignores further ones
-	MaxNoticePath  = 4096 // bytes
+	maxNoticePath  = 4096 // bytes
 )
 
 func (m *Notices) kind() Kind { return KindNotices }
@@ -74,7 +74,7 @@ func (m *Notices) check() error {
 }
 
 // Fits reports whether n is within the limits of a message.
-func (n *Notice) Fits() bool { return len(n.Path) <= MaxNoticePath && len(n.Owner) <= MaxText }
+func (n *Notice) Fits() bool { return len(n.Path) <= maxNoticePath && len(n.Owner) <= MaxText }
 
 // NoticeOf returns the notice of the version e of a path.
 func NoticeOf(path string, e *merkle.Entry) Notice {

@@ -97,8 +97,8 @@ func controlSamples() []sample {
 			{Seq: 2, Path: "e", Entry: hint, Files: twoFiles()},
 		}}},
 		{"announcements-extreme", &Announcements{List: []Announcement{{
-			Seq: math.MaxUint64, Path: longest, Entry: odd, Hint: math.MinInt64, Blocks: manyBlocks(MaxBlocks),
-			BlockCount: MaxBlocks, Data: make([]byte, MaxInline),
+			Seq: math.MaxUint64, Path: longest, Entry: odd, Hint: math.MinInt64, Blocks: manyBlocks(maxBlocks),
+			BlockCount: maxBlocks, Data: make([]byte, MaxInline),
 		}}}},
 		{"move", &Move{
 			Seq: 1, From: "a", To: "b/c", State: hash(1), Author: node(1), Stamp: 3,
@@ -123,7 +123,7 @@ func controlSamples() []sample {
 		{"root", &Root{State: hash(1), Content: hash(2), Members: members, Horizon: vector}},
 		{"bye-least", &Bye{}},
 		{"bye", &Bye{"going home"}},
-		{"bye-extreme", &Bye{strings.Repeat("r", MaxReason)}},
+		{"bye-extreme", &Bye{strings.Repeat("r", maxReason)}},
 		{"offer-least", &Offer{Path: "a", Name: hash(1)}},
 		{"offer", &Offer{Path: "a/b", Name: hash(1), Size: 1 << 20, From: 3, Blocks: merkle.BlockList{{Hash: hash(2), Size: 5}}}},
 		{"offer-extreme", &Offer{
@@ -205,7 +205,7 @@ func blockSamples() []sample {
 		}}},
 		{"listreply-gone", &ListReply{Status: Gone, Last: true}},
 		{"listreply-extreme", &ListReply{Status: OK, Total: math.MaxUint64, From: math.MaxUint64, Edits: []Edit{
-			{Index: math.MaxUint64, Count: math.MaxUint64}, {New: manyBlocks(MaxBlocks)},
+			{Index: math.MaxUint64, Count: math.MaxUint64}, {New: manyBlocks(maxBlocks)},
 		}}},
 		{"blockrequest-least", &BlockRequest{}},
 		{"blockrequest", &BlockRequest{Wants: []Want{

@@ -28,8 +28,8 @@ type Source interface {
 	List(path string, content merkle.Hash) (merkle.BlockList, error)
 }
 
-// A Searcher is a Source that can find a content which is not at its path.
-type Searcher interface {
+// A searcher is a Source that can find a content which is not at its path.
+type searcher interface {
 	// Search has the Source serve a content under any path from now on. It returns ErrGone if it has no such content.
 	Search(path string, content merkle.Hash, size int64) error
 }
@@ -219,7 +219,7 @@ func (s *server) read(w *Want) ([]byte, error) {
 
 // list replies with a block list. If the source still has the requester's base, the list is sent as edits to that.
 func (s *server) list(m *ListRequest) error {
-	if searcher, ok := s.src.(Searcher); ok && m.SearchSize > 0 {
+	if searcher, ok := s.src.(searcher); ok && m.SearchSize > 0 {
 		if err := searcher.Search(m.Path, m.Content, m.SearchSize); err != nil {
 			return s.reply(&ListReply{Status: statusOf(err), Last: true})
 		}
@@ -235,14 +235,14 @@ func (s *server) list(m *ListRequest) error {
 		}
 	}
 	piece := &ListReply{Status: OK, Total: uint64(len(list))}
-	announced, room := uint64(0), MaxBlocks
+	announced, room := uint64(0), maxBlocks
 	for e := range edits(base, list) {
 		if len(e.New) > room || len(piece.Edits) == maxEdits {
 			if err := s.reply(piece); err != nil {
 				return err
 			}
 			piece = &ListReply{Status: OK, Total: piece.Total, From: announced}
-			room = MaxBlocks
+			room = maxBlocks
 		}
 		piece.Edits = append(piece.Edits, e)
 		announced += e.Count + uint64(len(e.New))

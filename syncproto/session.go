@@ -86,17 +86,17 @@ type Root struct {
 	Ask    bool          // the sender asks for the receiver's Root
 }
 
-// A Bye is the last message before a side disconnects. Reason is truncated to MaxReason bytes when sent.
+// A Bye is the last message before a side disconnects. Reason is truncated to maxReason bytes when sent.
 type Bye struct{ Reason string }
 
 // frameOverhead is an upper bound of a frame's overhead in bytes.
 const frameOverhead = 16
 
-// Fit drops Members from the end until the hello fits MaxHello. If even the sender's own vector is too large, Fit drops
+// Fit drops Members from the end until the hello fits maxHello. If even the sender's own vector is too large, Fit drops
 // that and the horizon too, and returns false. The caller must then send a Root at once, which has room for them.
 func (m *Hello) Fit() bool {
-	members, size := fitMembers(m.Members, helloMember, len(wire.Append(nil, m.fields)), MaxHello)
-	if m.Members = members; size <= MaxHello {
+	members, size := fitMembers(m.Members, helloMember, len(wire.Append(nil, m.fields)), maxHello)
+	if m.Members = members; size <= maxHello {
 		return true
 	}
 	m.Members, m.Horizon = nil, nil
@@ -208,14 +208,14 @@ func (m *Root) check() error {
 func (m *Bye) kind() Kind { return KindBye }
 
 func (m *Bye) fields(c *wire.Codec) {
-	if b, read := c.Read(1); len(b) > MaxReason {
+	if b, read := c.Read(1); len(b) > maxReason {
 		c.Fail(malformed("reason of %d bytes", len(b)))
 	} else if read {
 		m.Reason = string(b)
 	} else if c.Writing() {
 		reason := m.Reason
-		if len(reason) > MaxReason {
-			reason = strings.ToValidUTF8(reason[:MaxReason], "")
+		if len(reason) > maxReason {
+			reason = strings.ToValidUTF8(reason[:maxReason], "")
 		}
 		wire.String(c, 1, &reason)
 	}

@@ -8,7 +8,7 @@
 // together. Anything malformed ends the stream.
 //
 // The peer is authenticated but not trusted. Everything it sends has a size limit, and memory grows only as bytes
-// really arrive. Paths are checked only for length and NULs; package beneath keeps them inside the folder.
+// really arrive. Paths are checked only for length and NULs; package safefs keeps them inside the folder.
 package syncproto
 
 import (
@@ -27,17 +27,17 @@ const Release = 8
 // Limits of the protocol, in bytes unless noted otherwise.
 const (
 	MaxFrame    = 4 << 20         // a frame of a control stream
-	MaxHello    = 64 << 10        // the first frame of a control stream
+	maxHello    = 64 << 10        // the first frame of a control stream
 	MaxPath     = 64 << 10        // a path
-	MaxName     = 4 << 10         // a name in a level
+	maxName     = 4 << 10         // a name in a level
 	MaxText     = 255             // a node's name, its software
-	MaxReason   = 1 << 10         // the reason in a Bye
+	maxReason   = 1 << 10         // the reason in a Bye
 	MaxInline   = merkle.MinBlock // the content of a file in its announcement
-	MaxBlocks   = 4096            // blocks listed in an announcement or in one ListReply
-	MaxPlaces   = 256             // levels in one frame, and levels requested at one time
+	maxBlocks   = 4096            // blocks listed in an announcement or in one ListReply
+	maxPlaces   = 256             // levels in one frame, and levels requested at one time
 	MaxPaths    = 65536           // paths in one AskEntries or AskSubtrees
 	MaxAcks     = 65536           // numbers in one Ack
-	MaxWants    = 32              // wants in one BlockRequest
+	maxWants    = 32              // wants in one BlockRequest
 	FrameTarget = 256 << 10       // the size at which splittable messages are split
 
 	maxBlockFrame = 1 << 20 // a frame of a block stream
@@ -48,8 +48,8 @@ const (
 var (
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("stream closed")
-	// ErrSlow is returned when the peer does not read fast enough. The Conn is closed.
-	ErrSlow = errors.New("peer is too slow: the send queue is full")
+	// errSlow is returned when the peer does not read fast enough. The Conn is closed.
+	errSlow = errors.New("peer is too slow: the send queue is full")
 	// ErrGone is returned for a content that the peer no longer has at that path. A Source returns it too.
 	ErrGone = errors.New("the content is no longer available")
 	// ErrFailed is returned if the peer could not read a content for any other reason.

@@ -130,7 +130,7 @@ func TestRootGoneBeforeBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.report("f")
-	if err := r.offer(); !errors.Is(err, ErrRootGone) || r.out != nil {
+	if err := r.offer(); !errors.Is(err, errRootGone) || r.out != nil {
 		t.Errorf("offer: %v, batch %v, want ErrRootGone and none", err, r.out)
 	}
 }

@@ -1,6 +1,7 @@
-// Package watcher makes fsnotify reliable. It reports which paths below a folder may have changed: recursively, once
-// each, after they have settled. If the kernel cannot report changes (its queue overflowed, or a directory could not be
-// watched), the watcher requests a rescan of just that subtree. So a reader that follows all requests misses nothing.
+// Package watcher watches a folder for changes, with fsnotify. It reports which paths below a folder may have changed:
+// recursively, once each, after they have settled. If the kernel cannot report changes (its queue overflowed, or a
+// directory could not be watched), the watcher requests a rescan of just that subtree. So a reader that follows all
+// requests misses nothing.
 //
 // One goroutine, Run, owns all state. It handles events first, and walks new directories one at a time in between. A
 // directory is watched before it is listed, and whatever happens to it later raises an event in its parent, which is
@@ -29,8 +30,8 @@ import (
 	"resonate/pkg/fs/pathwatch"
 )
 
-// ErrRootGone is returned (wrapped) by Run when the root was removed, moved, unmounted or replaced.
-var ErrRootGone = errors.New("the folder no longer exists")
+// errRootGone is returned (wrapped) by Run when the root was removed, moved, unmounted or replaced.
+var errRootGone = errors.New("the folder no longer exists")
 
 // errStopped is what Flush returns when Run has ended.
 var errStopped = errors.New("watcher has stopped")
@@ -224,7 +225,7 @@ func (w *Watcher) Batches() <-chan Batch { return w.batches }
 // nothing. What the first walk finds is not reported.
 func (w *Watcher) Ready() <-chan struct{} { return w.ready }
 
-// Run walks and watches the tree, and delivers batches until ctx is done; then it returns nil. It returns ErrRootGone
+// Run walks and watches the tree, and delivers batches until ctx is done; then it returns nil. It returns errRootGone
 // (wrapped) when the folder was removed, moved or replaced, without reporting its content as removed.
 func (w *Watcher) Run(ctx context.Context) error {
 	defer w.stop()
@@ -340,9 +341,9 @@ func (w *Watcher) checkRoot() error {
 	fi, err := stat(w.o.Root, true)
 	switch {
 	case err != nil:
-		return fmt.Errorf("watch %s: %w (%w)", w.o.Root, ErrRootGone, err)
+		return fmt.Errorf("watch %s: %w (%w)", w.o.Root, errRootGone, err)
 	case identify(fi) != w.rootID:
-		return fmt.Errorf("watch %s: %w (it was replaced by another directory)", w.o.Root, ErrRootGone)
+		return fmt.Errorf("watch %s: %w (it was replaced by another directory)", w.o.Root, errRootGone)
 	}
 	return nil
 }

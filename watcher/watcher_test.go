@@ -242,7 +242,7 @@ func TestRootGone(t *testing.T) {
 			}
 			select {
 			case err := <-r.run:
-				if !errors.Is(err, ErrRootGone) {
+				if !errors.Is(err, errRootGone) {
 					t.Errorf("Run: %v, want ErrRootGone", err)
 				}
 			case <-time.After(patience):
@@ -266,7 +266,7 @@ func TestRootGoneFoundByPoll(t *testing.T) {
 	}
 	select {
 	case err := <-r.run:
-		if !errors.Is(err, ErrRootGone) {
+		if !errors.Is(err, errRootGone) {
 			t.Errorf("Run: %v, want ErrRootGone", err)
 		}
 	case <-time.After(patience):

@@ -27,12 +27,12 @@ var (
 	ErrBadArgument = errors.New("bad argument")
 	// ErrPaused means that the node is paused, so peers get nothing until it is resumed.
 	ErrPaused = errors.New("this node is paused")
-	// ErrBusy means that the limit of concurrent calls is reached.
-	ErrBusy = errors.New("too many requests")
+	// errBusy means that the limit of concurrent calls is reached.
+	errBusy = errors.New("too many requests")
 	// ErrNoDaemon means that no daemon listens at the socket. Only [Client] returns it.
 	ErrNoDaemon = errors.New("no daemon is running")
-	// ErrInUse means that a daemon already listens at the socket. Only [Listen] returns it.
-	ErrInUse = errors.New("another daemon is running")
+	// errInUse means that a daemon already listens at the socket. Only [Listen] returns it.
+	errInUse = errors.New("another daemon is running")
 )
 
 // ErrorText returns an error's text for users. It omits the text of ErrBadArgument, which only classifies the error.
@@ -76,7 +76,7 @@ type Daemon interface {
 	// progress, and last with a summary. It stops at the first error of report.
 	Check(ctx context.Context, o CheckOptions, report func(CheckReport) error) error
 	// Events calls report with each new event, starting with EventListening, until ctx is done or report fails. A slow
-	// listener loses events, and gets their number. It returns ErrBusy if there are too many listeners.
+	// listener loses events, and gets their number. It returns errBusy if there are too many listeners.
 	Events(ctx context.Context, report func(Event) error) error
 	// Audit flushes the audit log as far as possible, and returns its location.
 	Audit(ctx context.Context) (AuditPlace, error)

@@ -424,7 +424,7 @@ func TestStaleSocketIsReplaced(t *testing.T) {
 func TestLiveSocketIsRefused(t *testing.T) {
 	socket := socketName(t)
 	c := start(t, socket, &fake{status: Status{Node: "first"}})
-	if _, err := Listen(socket); !errors.Is(err, ErrInUse) {
+	if _, err := Listen(socket); !errors.Is(err, errInUse) {
 		t.Errorf("second Listen: got %v, want ErrInUse", err)
 	}
 	if got, err := c.Status(t.Context()); err != nil || got.Node != "first" {

@@ -51,7 +51,7 @@ func (f *Feed) Publish(e Event) {
 }
 
 // Listen calls report with each new event, in order and starting with EventListening, until ctx is done or report
-// fails. It returns ErrBusy if there are too many listeners.
+// fails. It returns errBusy if there are too many listeners.
 func (f *Feed) Listen(ctx context.Context, report func(Event) error) error {
 	l, err := f.join()
 	if err != nil {
@@ -83,7 +83,7 @@ func (f *Feed) join() (*listener, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.listeners) >= maxListeners {
-		return nil, fmt.Errorf("%d clients are already listening to events: %w", maxListeners, ErrBusy)
+		return nil, fmt.Errorf("%d clients are already listening to events: %w", maxListeners, errBusy)
 	}
 	if f.listeners == nil {
 		f.listeners = make(map[*listener]struct{})

@@ -106,8 +106,8 @@ func TestListenersAreBounded(t *testing.T) {
 		}()
 		<-begun
 	}
-	if err := f.Listen(ctx, func(Event) error { return nil }); !errors.Is(err, ErrBusy) {
-		t.Errorf("one more: got %v, want %v", err, ErrBusy)
+	if err := f.Listen(ctx, func(Event) error { return nil }); !errors.Is(err, errBusy) {
+		t.Errorf("one more: got %v, want %v", err, errBusy)
 	}
 	cancel()
 	for range maxListeners {
@@ -146,9 +146,9 @@ func TestEventsCrossTheSocket(t *testing.T) {
 	if !errors.Is(err, enough) {
 		t.Errorf("events whose context ends: got %v, want %v", err, enough)
 	}
-	f.err = ErrBusy
-	if err := c.Events(t.Context(), nil); !errors.Is(err, ErrBusy) {
-		t.Errorf("too many: got %v, want %v", err, ErrBusy)
+	f.err = errBusy
+	if err := c.Events(t.Context(), nil); !errors.Is(err, errBusy) {
+		t.Errorf("too many: got %v, want %v", err, errBusy)
 	}
 	f.err = nil
 	if p, err := c.Audit(t.Context()); err != nil || p != (AuditPlace{"/state", 2, "full"}) {

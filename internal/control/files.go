@@ -20,8 +20,8 @@ var (
 	ErrNotSynced = errors.New("not synced on this node")
 	// ErrTooLarge means that the content exceeds MaxFile.
 	ErrTooLarge = fmt.Errorf("want at most %d bytes", MaxFile)
-	// ErrTooMany means that a request for several files exceeds MaxTogether or MaxChanges.
-	ErrTooMany = fmt.Errorf("want at most %d files, in %d bytes of JSON: upload large files separately", MaxChanges, MaxTogether)
+	// errTooMany means that a request for several files exceeds MaxTogether or MaxChanges.
+	errTooMany = fmt.Errorf("want at most %d files, in %d bytes of JSON: upload large files separately", MaxChanges, MaxTogether)
 	// ErrNoSpace means that this node's disk is full.
 	ErrNoSpace = errors.New("no space left on the disk")
 )

@@ -93,7 +93,7 @@ func (b filesBody) changes() (list []FileChange, wait time.Duration, err error) 
 	case len(b.Files) == 0:
 		return nil, 0, fmt.Errorf("no files: %w", ErrBadArgument)
 	case len(b.Files) > MaxChanges:
-		return nil, 0, fmt.Errorf("too many files: %w", ErrTooMany)
+		return nil, 0, fmt.Errorf("too many files: %w", errTooMany)
 	case wait < MinFileWait || wait > restMaxWait:
 		return nil, 0, fmt.Errorf("wait of %v: want %v to %v: %w", wait, MinFileWait, restMaxWait, ErrBadArgument)
 	}
@@ -162,11 +162,11 @@ func (s *rest) putInTurn(w http.ResponseWriter, r *http.Request, turns chan stru
 // readFiles parses the body of POST /files.
 func readFiles(w http.ResponseWriter, r *http.Request) (list []FileChange, wait time.Duration, err error) {
 	if r.ContentLength > MaxTogether {
-		return nil, 0, fmt.Errorf("%d bytes: %w", r.ContentLength, ErrTooMany)
+		return nil, 0, fmt.Errorf("%d bytes: %w", r.ContentLength, errTooMany)
 	}
 	body, err := io.ReadAll(&deadlineBody{http.MaxBytesReader(w, r.Body, MaxTogether), http.NewResponseController(w)})
 	if errors.Is(err, ErrTooLarge) {
-		err = ErrTooMany
+		err = errTooMany
 	}
 	if err != nil {
 		return nil, 0, err

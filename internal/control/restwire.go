@@ -145,7 +145,7 @@ var restCodes = []struct {
 	{ErrNotSynced, "NOT_SYNCED", 603, http.StatusConflict},
 	{ErrPaused, "PAUSED", 604, http.StatusConflict},
 	{ErrTooLarge, "FILE_TOO_LARGE", 605, http.StatusRequestEntityTooLarge},
-	{ErrTooMany, "FILE_TOO_LARGE", 605, http.StatusRequestEntityTooLarge},
+	{errTooMany, "FILE_TOO_LARGE", 605, http.StatusRequestEntityTooLarge},
 	{ErrNoSpace, "NO_SPACE", 606, http.StatusInsufficientStorage},
 	{ErrBadArgument, "INVALID_ARGUMENT", 305, http.StatusBadRequest},
 	{errNoToken, "PERMISSION_DENIED", 306, http.StatusUnauthorized},

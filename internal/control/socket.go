@@ -21,7 +21,7 @@ import (
 const staging = ".new"
 
 // Listen creates the control socket at path with mode 0600, and a missing directory with mode 0700. It replaces a dead
-// daemon's socket, and returns ErrInUse for a live one. The listener recreates the socket if it is removed, and removes
+// daemon's socket, and returns errInUse for a live one. The listener recreates the socket if it is removed, and removes
 // it on Close. The caller ensures that only one process listens for a folder.
 //
 // On Windows the socket is a TCP port on loopback, and path is a private file with the port and a token.
@@ -53,7 +53,7 @@ func refuseLive(path string) error {
 	case !errors.Is(err, context.DeadlineExceeded): // after a timeout, the backlog is full, so the daemon is alive
 		return err
 	}
-	return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
+	return fmt.Errorf("create control socket %s: %w", path, errInUse)
 }
 
 // settle renames the new socket into place.

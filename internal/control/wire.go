@@ -61,7 +61,7 @@ var codes = []struct {
 	{context.DeadlineExceeded, "timeout", http.StatusGatewayTimeout},
 	{ErrPaused, "paused", http.StatusConflict},
 	{ErrContentLost, "content_lost", http.StatusConflict},
-	{ErrBusy, "busy", http.StatusServiceUnavailable},
+	{errBusy, "busy", http.StatusServiceUnavailable},
 	{ErrBadArgument, "bad_argument", http.StatusBadRequest},
 	{ErrHeldElsewhere, codeHeld, http.StatusConflict},
 	{ErrNotHeld, "not_held", http.StatusConflict},

@@ -19,7 +19,7 @@ package folder
 //	before/ID/  for a command that may be rolled back: numbered copies, and "list", which describes them; only "over"
 //	            once the command is kept or undone
 //	shelf/      synced contents whose names this disk cannot store, each named by its hash
-//	marked      the files that -mark-locked has made read-only: see MarksPath
+//	marked      the files that -mark-locked has made read-only: see marksPath
 //	carried/    only in a carried folder: NODE/, its node's state directory
 //	watch/      where the watcher raises its own events, to learn that all earlier ones have arrived
 

@@ -84,8 +84,8 @@ func (fo *Folder) removeOurs() (left string, err error) {
 		fo.lock = nil
 	}
 	// A marks file that is not empty stays: it lists the files that are still marked read-only.
-	if info, statErr := fo.Root.Lstat(MarksPath); statErr == nil && info.Size == 0 {
-		err = errors.Join(err, fo.Root.Remove("forget.remove", MarksPath))
+	if info, statErr := fo.Root.Lstat(marksPath); statErr == nil && info.Size == 0 {
+		err = errors.Join(err, fo.Root.Remove("forget.remove", marksPath))
 	}
 	for _, name := range []string{WatchDir, TmpDir, UnstorableDir, HistoryDir} {
 		_ = fo.Root.RemoveDir("forget.remove", name) // if it is empty

@@ -13,10 +13,10 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// MarksPath is the file that lists the marked files. It is stored in the folder, because it is about the modes there. A
+// marksPath is the file that lists the marked files. It is stored in the folder, because it is about the modes there. A
 // line "+ INODE BITS PATH" says that a file has lost these bits of its mode (octal), or is about to. A line "- INODE"
 // says that it has them back. PATH is quoted as in Go.
-const MarksPath = StateDir + "/marked"
+const marksPath = StateDir + "/marked"
 
 // Size limits of that file, in bytes.
 const (
@@ -34,7 +34,7 @@ type Mark struct {
 	Bits  uint32 // the removed bits
 }
 
-// A MarkFile reads and writes MarksPath. It is not safe for concurrent use.
+// A MarkFile reads and writes marksPath. It is not safe for concurrent use.
 type MarkFile struct {
 	f    *os.File // nil: not opened yet
 	size int64    // of the complete lines
@@ -42,7 +42,7 @@ type MarkFile struct {
 
 // Read returns the marks in the file, or none if it does not exist.
 func (m *MarkFile) Read(root *safefs.Root) ([]*Mark, error) {
-	f, err := root.OpenFile(MarksPath)
+	f, err := root.OpenFile(marksPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -159,10 +159,10 @@ func (m *MarkFile) open(root *safefs.Root) error {
 	if m.f != nil {
 		return nil
 	}
-	f, err := root.Reopen("mark.open", MarksPath)
+	f, err := root.Reopen("mark.open", marksPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		if f, err = root.Create("mark.create", MarksPath, 0o600); err == nil {
-			err = root.SyncTree(MarksPath) // make its name durable too
+		if f, err = root.Create("mark.create", marksPath, 0o600); err == nil {
+			err = root.SyncTree(marksPath) // make its name durable too
 		}
 	}
 	if err == nil {
@@ -181,7 +181,7 @@ func (m *MarkFile) Shorten(fo *Folder, marks func() []Mark) error {
 	for _, mark := range marks() {
 		text.WriteString(mark.line())
 	}
-	if err := fo.replaceSmall(MarksPath, text.String()); err != nil {
+	if err := fo.replaceSmall(marksPath, text.String()); err != nil {
 		return err
 	}
 	m.Close()

@@ -399,8 +399,8 @@ func (s *Rules) isLink(path string) bool {
 	return err == nil && info.Kind == safefs.Symlink
 }
 
-// RulesDependOn reports whether a file of that name affects the rules of its directory.
-func RulesDependOn(name string) bool {
+// rulesDependOn reports whether a file of that name affects the rules of its directory.
+func rulesDependOn(name string) bool {
 	return HoldsRules(name) || name == StateDir || name == sshconn.TrustedKeys
 }
 

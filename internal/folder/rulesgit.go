@@ -55,7 +55,7 @@ func (s *Rules) IncludesGit(dir string) bool {
 // DependOn reports whether a path affects the rules, and returns the directory to refresh when it has changed.
 func (s *Rules) DependOn(path string) (dir string, ok bool) {
 	dir, name := merkle.SplitPath(path)
-	if RulesDependOn(name) {
+	if rulesDependOn(name) {
 		return dir, true
 	}
 	s.mu.Lock()

@@ -108,7 +108,7 @@ func (c *Contacts) List(configured []string) (list []Contact) {
 
 var errNotPaired = errors.New("the two folders are not paired: run resonate invite there, and resonate join here")
 
-// OpenList asks the node at an address for the list of its files, which package survey reads. If id is not empty, a
+// OpenList asks the node at an address for the list of its files, which package dryrun reads. If id is not empty, a
 // node that answers at HOST:PORT must have that ID. member reports whether that node is a member, even after an error.
 func (c *Contacts) OpenList(ctx context.Context, addr, id string) (list io.ReadCloser, member bool, err error) {
 	if IsLogin(addr) {

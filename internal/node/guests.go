@@ -57,7 +57,7 @@ func hasGuest(set *members.Set, node string) bool {
 // become a member, although its code is read-only.
 func (n *Node) needsCode(key sshconn.PublicKey) bool {
 	_, known := n.replica.Members().Member(keyOf(key).ID())
-	return !known && (n.invitation.ForGuest() && !n.InvitedUntil().IsZero() || n.offers.agent.OpenToGuest())
+	return !known && (n.invitation.ForGuest() && !n.invitedUntil().IsZero() || n.offers.agent.OpenToGuest())
 }
 
 // mayList refuses a guest the list for a dry run, which has the changes that are not published.

@@ -78,8 +78,8 @@ func (n *Node) redeem(key members.Key, ticket members.Ticket, readOnly bool) err
 	return errors.New("the invitation was cancelled or already used")
 }
 
-// InvitedUntil returns when the open invitation expires, or the zero time if there is none.
-func (n *Node) InvitedUntil() time.Time { return n.invitation.Open(time.Now()) }
+// invitedUntil returns when the open invitation expires, or the zero time if there is none.
+func (n *Node) invitedUntil() time.Time { return n.invitation.Open(time.Now()) }
 
 // invitationAddresses returns where a joiner reaches this node. The machine's port comes first, because it stays open
 // and a firewall lets it through. The node's own port is then returned too.
@@ -88,7 +88,7 @@ func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
 	switch {
 	case len(shared) > 0:
 		addresses = n.named(shared)
-	case n.SharesPort(): // on loopback
+	case n.sharesPort(): // on loopback
 		addresses = []string{n.o.Shared.Addr().String()}
 	default:
 		return own, 0

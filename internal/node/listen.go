@@ -133,8 +133,8 @@ func (n *Node) Addr() net.Addr {
 	return n.o.Shared.Addr()
 }
 
-// SharesPort reports whether the node has no port of its own.
-func (n *Node) SharesPort() bool { return n.ports.use != ownPort }
+// sharesPort reports whether the node has no port of its own.
+func (n *Node) sharesPort() bool { return n.ports.use != ownPort }
 
 // listenPublicly makes this node listen on all addresses from now on, unless -listen is set. After a join it also
 // stores the address, and the node that answered there.

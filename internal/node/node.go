@@ -1,4 +1,4 @@
-// Package node is one running resonate. It connects a folder's replica, the network, the members and the locks.
+// Package node runs one folder on one machine. It connects a folder's replica, the network, the members and the locks.
 //
 // It decides who may open a session: members, and the same user's daemons on this machine. It dials the members at
 // their announced addresses, announces its own, and admits machines that present an invitation code. Membership is
@@ -81,7 +81,7 @@ type Options struct {
 	Inviting bool
 }
 
-// A Node is one running resonate. Create it with Open, and call Run once.
+// A Node runs one folder on one machine. Create it with Open, and call Run once.
 type Node struct {
 	o           Options
 	replica     *replica.Replica

@@ -226,7 +226,7 @@ func (f *Facts) needsSynced(plan Plan) bool {
 
 // Conflicts reports whether a plan makes a conflict copy, or joins two versions and may drop a change of metadata.
 func (f *Facts) Conflicts(plan Plan) bool {
-	return plan.Copy != nil || plan.Entry != nil && plan.Entry != f.Incoming.Entry && MayCombine(f.Place.Synced, f.Incoming.Entry)
+	return plan.Copy != nil || plan.Entry != nil && plan.Entry != f.Incoming.Entry && mayCombine(f.Place.Synced, f.Incoming.Entry)
 }
 
 // MayMerge reports whether a plan is a conflict that a node may resolve under a lock. Only then does Next need
@@ -240,7 +240,7 @@ func (f *Facts) MayMerge(plan Plan) bool {
 		return false
 	case Missed(mine, theirs) || Missed(theirs, mine): // the file that the disk had after a crash stays as it is
 		return false
-	case MayCombine(mine, theirs): // whatever the policy and the content
+	case mayCombine(mine, theirs): // whatever the policy and the content
 		return true
 	}
 	return f.policy() == KeepLatest || f.policy() != KeepCopy && mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
@@ -258,7 +258,7 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 	if !f.MayMerge(plan) {
 		return s, false
 	}
-	latest, combines := f.policy() == KeepLatest && plan.Copy != nil, MayCombine(f.Place.Synced, t.Entry)
+	latest, combines := f.policy() == KeepLatest && plan.Copy != nil, mayCombine(f.Place.Synced, t.Entry)
 	// The author of a version in a store is expected to be off, so it neither votes nor merges the same two meanwhile.
 	lockless := f.Place.FromStore && f.Node.Locks == NoLocks
 	switch {

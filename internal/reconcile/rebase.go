@@ -120,9 +120,9 @@ func ChangesOnlyMetadata(base, e *merkle.Entry) bool {
 	return base != nil && e.Kind == merkle.File && base.Content == e.Content && !SameMetadata(&base.Attributes, &e.Attributes)
 }
 
-// MayCombine reports whether two concurrent files may be a change of only metadata and an edit. Merge keeps the
+// mayCombine reports whether two concurrent files may be a change of only metadata and an edit. Merge keeps the
 // metadata of one of them. Only their base tells which side has changed them, so a node that has it rebases the two.
-func MayCombine(a, b *merkle.Entry) bool {
+func mayCombine(a, b *merkle.Entry) bool {
 	plain := func(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.File && e.Link.IsZero() }
 	missedMetadata := func(edit, e *merkle.Entry) bool { return sawContent(edit, e) && !sawOperation(edit, e) }
 	return plain(a) && plain(b) && a.Content != b.Content && !SameMetadata(&a.Attributes, &b.Attributes) &&
@@ -132,7 +132,7 @@ func MayCombine(a, b *merkle.Entry) bool {
 // Combines reports whether the base of two versions shows that one of them has changed only metadata, which must be
 // added to the other.
 func Combines(base, mine, theirs *merkle.Entry) bool {
-	return ChangesOnlyMetadata(base, theirs) || ChangesOnlyMetadata(base, mine) && MayCombine(mine, theirs)
+	return ChangesOnlyMetadata(base, theirs) || ChangesOnlyMetadata(base, mine) && mayCombine(mine, theirs)
 }
 
 // SameMetadata reports whether two files have the same mode, owner and extended attributes.

@@ -23,7 +23,7 @@ func (q *Quorum) Found() error {
 // generation is above all that this node has seen.
 func (q *Quorum) Follow(table TableID, generation uint64) error {
 	if table == (TableID{}) || generation == 0 || generation >= maxGeneration {
-		return fmt.Errorf("follow table %s of generation %d: %w", table, generation, ErrFormat)
+		return fmt.Errorf("follow table %s of generation %d: %w", table, generation, errFormat)
 	}
 	low := func(r *record) error {
 		if seen := r.highest(); generation <= seen && seen > 0 {
@@ -140,7 +140,7 @@ func (q *Quorum) share() error {
 // Reconcile), and makes a table founded here later start above them.
 func (q *Quorum) Note(theirs TableState) error {
 	if highest := max(theirs.Generation, theirs.Seen); highest >= maxGeneration {
-		return fmt.Errorf("note generation %d: %w", highest, ErrFormat)
+		return fmt.Errorf("note generation %d: %w", highest, errFormat)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -201,7 +201,7 @@ func (q *Quorum) enlist() (*instance, error) {
 	case q.problem != nil:
 		return nil, q.problem
 	case r.table == TableID{}:
-		return nil, ErrNoTable
+		return nil, errNoTable
 	case r.log != LogID{}:
 		return nil, errors.New("the lock log is not running yet")
 	}

@@ -94,8 +94,8 @@ func TestALogThatDroppedEntriesIsNoOldCopy(t *testing.T) {
 	simulated(t, names, func(t *testing.T, n *testNet) {
 		a := n.cluster(names...)
 		n.part(names[:2], names[2:])
-		if _, _, err := a.Propose(t.Context(), []byte("never")); !errors.Is(err, ErrUnknown) {
-			t.Fatalf("a command of a minority: got %v, want %v", err, ErrUnknown)
+		if _, _, err := a.Propose(t.Context(), []byte("never")); !errors.Is(err, errUnknown) {
+			t.Fatalf("a command of a minority: got %v, want %v", err, errUnknown)
 		}
 		n.leader(names[2:]...)
 		n.setFault("b", func(op string) error {

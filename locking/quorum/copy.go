@@ -141,7 +141,7 @@ func (q *Quorum) seed(log LogID, c Copy) error {
 		err = snapshotOf(c.Generation, c.State).Persist(sink)
 	}
 	if err = cmp.Or(err, durable.SyncDir(dir), durable.SyncDir(q.config.Dir)); err != nil {
-		return &DiskError{dir, err}
+		return &diskError{dir, err}
 	}
 	q.drop()
 	q.record.log, q.record.alone = log, true

@@ -37,8 +37,8 @@ func TestAnOnlyVoterWhoseDiskIsFullSaysSoAndRecovers(t *testing.T) {
 		n.setFault("a", full(""))
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		var disk *DiskError
-		if _, _, err := a.Propose(ctx, []byte("two")); !errors.Is(err, ErrUnknown) || !errors.As(err, &disk) || !errors.Is(err, syscall.ENOSPC) {
+		var disk *diskError
+		if _, _, err := a.Propose(ctx, []byte("two")); !errors.Is(err, errUnknown) || !errors.As(err, &disk) || !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("proposing: got %v, want an unknown result with what the disk says", err)
 		}
 		wait(t, func() error {
@@ -89,7 +89,7 @@ func TestAVoterWhoseDiskIsFullHasNoVote(t *testing.T) {
 					t.Errorf("%s fails: %s leads without a majority", op, well.id)
 				}
 			}
-			var disk *DiskError
+			var disk *diskError
 			wait(t, func() error {
 				if s := ill.Status(); !errors.As(s.Problem, &disk) {
 					return fmt.Errorf("%s fails: status is %+v", op, s)
@@ -119,7 +119,7 @@ func TestALeaderWhoseDiskIsFullIsReplaced(t *testing.T) {
 		n.setFault("a", full(""))
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, ErrUnknown) {
+		if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, errUnknown) {
 			t.Errorf("proposing: got %v, want ErrUnknown", err)
 		}
 		l := n.leader("b", "c")
@@ -145,7 +145,7 @@ func TestAnEntryThatCannotBeReadIsReported(t *testing.T) {
 		})
 		a = n.open("a")
 		wait(t, func() error {
-			var disk *DiskError
+			var disk *diskError
 			if s := a.Status(); !errors.As(s.Problem, &disk) || !errors.Is(disk, syscall.EIO) {
 				return fmt.Errorf("status is %+v, want that an entry cannot be read", s)
 			}

@@ -41,7 +41,7 @@ func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID, reached
 		return nil, err
 	}
 	for {
-		var other *NotLeader
+		var other *notLeader
 		if next, err := q.leader(); err == nil || errors.As(err, &other) && other.Leader != "" {
 			return next, err
 		}

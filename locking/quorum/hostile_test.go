@@ -149,7 +149,7 @@ func TestWithoutALogStreamsAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")
 		_, remote := net.Pipe()
-		if err := n.nodes["a"].Accept("x", remote); !errors.Is(err, ErrNoTable) {
+		if err := n.nodes["a"].Accept("x", remote); !errors.Is(err, errNoTable) {
 			t.Errorf("got %v, want ErrNoTable", err)
 		}
 	})
@@ -192,10 +192,10 @@ func TestLongCommandsAreReplicated(t *testing.T) {
 		a := n.cluster("a", "b", "c")
 		var wg sync.WaitGroup
 		for range 3 {
-			wg.Go(func() { propose(t, a, string(make([]byte, MaxCommand))) })
+			wg.Go(func() { propose(t, a, string(make([]byte, maxCommand))) })
 		}
 		wg.Wait()
-		if _, _, err := a.Propose(context.Background(), make([]byte, MaxCommand+1)); err == nil || !strings.Contains(err.Error(), "split it") {
+		if _, _, err := a.Propose(context.Background(), make([]byte, maxCommand+1)); err == nil || !strings.Contains(err.Error(), "split it") {
 			t.Errorf("a command that is too long: got %v", err)
 		}
 		n.agree(a.machine.all(), "a", "b", "c")

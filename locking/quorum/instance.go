@@ -106,7 +106,7 @@ func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 	}
 	snaps = logSnapshots{snaps, i.store}
 	if err := joinLog(i.store, snaps); err != nil {
-		return &DiskError{dir, err}
+		return &diskError{dir, err}
 	}
 	old, err := raft.HasExistingState(i.store, i.store, snaps)
 	if err == nil && !old && q.record.founded && q.record.place == (place{}) {

@@ -10,13 +10,13 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
-// MaxCommand bounds a command, in bytes.
-const MaxCommand = 1 << 20
+// maxCommand bounds a command, in bytes.
+const maxCommand = 1 << 20
 
 const (
 	maxEntries  = 64                           // in one message
 	maxPart     = 256 << 10                    // entry bytes per message, without the last; heartbeats wait behind them
-	maxRequest  = maxPart + MaxCommand + 8<<10 // the extra is for 100 bytes per entry, and framing
+	maxRequest  = maxPart + maxCommand + 8<<10 // the extra is for 100 bytes per entry, and framing
 	maxAnswer   = 1 << 10
 	maxGreeting = 1 << 10
 	maxReason   = 300
@@ -147,8 +147,8 @@ func (q *request) check() error {
 func checkEntry(e *raft.Log) error {
 	switch e.Type {
 	case raft.LogCommand:
-		if len(e.Data) > MaxCommand+1 {
-			return malformed("a command of %d bytes, the limit is %d", len(e.Data), MaxCommand)
+		if len(e.Data) > maxCommand+1 {
+			return malformed("a command of %d bytes, the limit is %d", len(e.Data), maxCommand)
 		}
 	case raft.LogNoop, raft.LogBarrier:
 	case raft.LogConfiguration:

@@ -73,7 +73,7 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 		"an entry that does not follow": entry(raft.Log{Index: 9, Term: 3, Type: raft.LogNoop}),
 		"an entry of a later term":      entry(raft.Log{Index: 8, Term: 4, Type: raft.LogNoop}),
 		"an entry of an earlier term":   entry(raft.Log{Index: 8, Term: 1, Type: raft.LogNoop}),
-		"a long command":                entry(raft.Log{Index: 8, Term: 3, Data: make([]byte, MaxCommand+2)}),
+		"a long command":                entry(raft.Log{Index: 8, Term: 3, Data: make([]byte, maxCommand+2)}),
 		"too many entries":              many,
 		"a snapshot of garbage":         {kind: kindSnapshot, term: 1, config: []byte("\x85garbage")},
 		"a snapshot without end":        {kind: kindSnapshot, term: 1, config: sampleConfig, size: maxSnapshot + 1},
@@ -145,7 +145,7 @@ func TestEntriesArePartedByNumberAndSize(t *testing.T) {
 		t.Error("the parts are not the whole")
 	}
 	widest := &request{kind: kindAppend, term: 1 << 62, index: 1 << 61, logTerm: 1, entries: []*raft.Log{
-		{Index: 1<<61 + 1, Term: 1 << 62, Data: make([]byte, maxPart)}, {Index: 1<<61 + 2, Term: 1 << 62, Data: make([]byte, MaxCommand+1)},
+		{Index: 1<<61 + 1, Term: 1 << 62, Data: make([]byte, maxPart)}, {Index: 1<<61 + 2, Term: 1 << 62, Data: make([]byte, maxCommand+1)},
 	}}
 	if n := len(widest.encode()); n > maxRequest {
 		t.Errorf("the longest request has %d bytes, and %d are taken", n, maxRequest)

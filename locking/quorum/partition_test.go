@@ -30,7 +30,7 @@ func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 		}
 		if _, _, err := a.Propose(ctx, []byte("lost")); err == nil {
 			t.Error("a leader that is cut off took a command in")
-		} else if none := new(NotLeader); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNoMajority) && !errors.As(err, &none) {
+		} else if none := new(notLeader); !errors.Is(err, errUnknown) && !errors.Is(err, errNoMajority) && !errors.As(err, &none) {
 			t.Errorf("proposing there: got %v", err)
 		}
 		l := n.leader("b", "c")
@@ -42,7 +42,7 @@ func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 			return nil
 		})
 		wait(t, func() error {
-			if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, ErrNoMajority) {
+			if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, errNoMajority) {
 				return fmt.Errorf("proposing without a majority: got %w, want ErrNoMajority", err)
 			}
 			return nil
@@ -56,7 +56,7 @@ func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 				follower = n.nodes["b"]
 			}
 			_, _, err := follower.Propose(ctx, []byte("x"))
-			if leads := new(NotLeader); !errors.As(err, &leads) || leads.Leader != l.id {
+			if leads := new(notLeader); !errors.As(err, &leads) || leads.Leader != l.id {
 				return fmt.Errorf("at a follower: got %v, want that %s leads", err, l.id)
 			}
 			return l.Verify(ctx)

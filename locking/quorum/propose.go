@@ -22,11 +22,11 @@ func (i *instance) begin() bool {
 }
 
 // Propose commits a command, and returns its log index and the machine's reply. This node must be the leader. After
-// *NotLeader, ErrNoMajority, ErrNoTable or *DiskError, the command was not committed. After ErrUnknown, which includes
+// *notLeader, errNoMajority, errNoTable or *diskError, the command was not committed. After errUnknown, which includes
 // the end of ctx, it may have been committed or may still be.
 func (q *Quorum) Propose(ctx context.Context, command []byte) (index uint64, reply []byte, err error) {
-	if len(command) > MaxCommand {
-		return 0, nil, fmt.Errorf("propose command of %d bytes: the limit is %d: split it", len(command), MaxCommand)
+	if len(command) > maxCommand {
+		return 0, nil, fmt.Errorf("propose command of %d bytes: the limit is %d: split it", len(command), maxCommand)
 	}
 	i, err := q.leader()
 	if err != nil {
@@ -38,7 +38,7 @@ func (q *Quorum) Propose(ctx context.Context, command []byte) (index uint64, rep
 // Raise raises the table's generation, so that the tokens of other tables rank below it. Only the leader can do that.
 func (q *Quorum) Raise(ctx context.Context, generation uint64) error {
 	if generation >= maxGeneration {
-		return fmt.Errorf("raise generation to %d: %w", generation, ErrFormat)
+		return fmt.Errorf("raise generation to %d: %w", generation, errFormat)
 	}
 	i, err := q.leader()
 	if err == nil && i.drive.generation.Load() < generation {
@@ -57,7 +57,7 @@ func (q *Quorum) leader() (*instance, error) {
 		if q.problem != nil {
 			return nil, q.problem
 		}
-		return nil, ErrNoTable
+		return nil, errNoTable
 	}
 	if err := i.store.problem(); err != nil {
 		return nil, err
@@ -72,11 +72,11 @@ func (q *Quorum) leader() (*instance, error) {
 func (i *instance) notLeaderError() error {
 	switch id := i.leader(); {
 	case id == i.transport.node:
-		return &NotLeader{} // not ready yet, or no longer the leader
+		return &notLeader{} // not ready yet, or no longer the leader
 	case id == "" && i.raft.State() == raft.Candidate:
-		return ErrNoMajority
+		return errNoMajority
 	default:
-		return &NotLeader{id}
+		return &notLeader{id}
 	}
 }
 
@@ -91,23 +91,23 @@ func (i *instance) propose(ctx context.Context, entry []byte) (index uint64, rep
 		return f.Index(), reply, nil
 	}
 	if errors.Is(err, context.Cause(ctx)) { // Raft still has the entry
-		err = fmt.Errorf("%w: %w", ErrUnknown, err)
+		err = fmt.Errorf("%w: %w", errUnknown, err)
 	}
 	return 0, nil, err
 }
 
 // explain converts a Raft error into one of this package.
 func (i *instance) explain(err error) error {
-	var disk *DiskError
+	var disk *diskError
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return i.notLeaderError()
 	case errors.As(err, &disk):
-		return fmt.Errorf("%w: %w", ErrUnknown, disk)
+		return fmt.Errorf("%w: %w", errUnknown, disk)
 	}
-	return fmt.Errorf("%w: %w", ErrUnknown, err)
+	return fmt.Errorf("%w: %w", errUnknown, err)
 }
 
 // Verify returns nil if a majority confirms, after the call began, that this node is the leader. It writes nothing to

@@ -43,23 +43,23 @@ type Config struct {
 }
 
 var (
-	// ErrNoMajority means that no majority of the voters is reachable. The operation had no effect.
-	ErrNoMajority = errors.New("no majority of the voters can be reached")
-	// ErrUnknown means that a command may have been committed, or may still be. Propose it again with the same request
+	// errNoMajority means that no majority of the voters is reachable. The operation had no effect.
+	errNoMajority = errors.New("no majority of the voters can be reached")
+	// errUnknown means that a command may have been committed, or may still be. Propose it again with the same request
 	// ID.
-	ErrUnknown = errors.New("it is unknown whether the command was committed")
-	// ErrNoTable means that this node has no log: it is a client of a table, or has no table.
-	ErrNoTable = errors.New("this node has no lock log")
+	errUnknown = errors.New("it is unknown whether the command was committed")
+	// errNoTable means that this node has no log: it is a client of a table, or has no table.
+	errNoTable = errors.New("this node has no lock log")
 	// ErrRaise means that the table's leader must raise its generation before this node can follow it.
 	ErrRaise = errors.New("the table's generation is not above what this node has seen")
 
 	errStopped = errors.New("the lock log has been stopped")
 )
 
-// NotLeader is the error of a node that is not the leader. Leader is empty if none is known; one may be elected soon.
-type NotLeader struct{ Leader NodeID }
+// notLeader is the error of a node that is not the leader. Leader is empty if none is known; one may be elected soon.
+type notLeader struct{ Leader NodeID }
 
-func (e *NotLeader) Error() string {
+func (e *notLeader) Error() string {
 	if e.Leader == "" {
 		return "the lock service has no leader at the moment"
 	}

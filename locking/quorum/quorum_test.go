@@ -13,7 +13,7 @@ func TestALoneVoterTakesInCommandsAndKeepsThem(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")
 		a := n.nodes["a"]
-		if _, _, err := a.Propose(context.Background(), []byte("x")); !errors.Is(err, ErrNoTable) {
+		if _, _, err := a.Propose(context.Background(), []byte("x")); !errors.Is(err, errNoTable) {
 			t.Errorf("without a table: got %v, want ErrNoTable", err)
 		}
 		a = n.cluster("a")

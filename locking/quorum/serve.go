@@ -227,7 +227,7 @@ func (t *transport) confirm(ctx context.Context, term uint64) error {
 		}
 	}
 	if need > 0 {
-		return ErrNoMajority
+		return errNoMajority
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ type snapshotStore struct {
 func (q *Quorum) snapshots(dir string) (raft.SnapshotStore, error) {
 	s, err := raft.NewFileSnapshotStoreWithLogger(dir, 1, q.hclog)
 	if err != nil {
-		return nil, &DiskError{dir, err}
+		return nil, &diskError{dir, err}
 	}
 	return snapshotStore{s, dir}, nil
 }

@@ -22,7 +22,7 @@ type Status struct {
 	Term       uint64 // if it changes while Leading, the leadership was lost and regained
 	Voters     []NodeID
 	Restored   bool  // its state is an old copy, and it has not yet learned who votes
-	Problem    error // why this voter cannot vote; usually a *DiskError
+	Problem    error // why this voter cannot vote; usually a *diskError
 }
 
 func (s Status) equal(o Status) bool {

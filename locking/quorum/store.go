@@ -20,17 +20,17 @@ import (
 // segmentSize is the preallocated size of a log file, in bytes. The library's default of 64 MiB is meant for servers.
 const segmentSize = 2 << 20
 
-// A DiskError means that the log cannot be written or read. The node does not vote meanwhile, and retries by itself.
-type DiskError struct {
+// A diskError means that the log cannot be written or read. The node does not vote meanwhile, and retries by itself.
+type diskError struct {
 	Dir string
 	Err error
 }
 
-func (e *DiskError) Error() string {
+func (e *diskError) Error() string {
 	return fmt.Sprintf("lock log %s: %v: this node cannot vote until that is fixed (is there space on the disk?)", e.Dir, e.Err)
 }
 
-func (e *DiskError) Unwrap() error { return e.Err }
+func (e *diskError) Unwrap() error { return e.Err }
 
 // store keeps the log and the votes on disk. Raft panics if it cannot write the term or read an entry. So the first
 // failure is final: nothing more is written, calls whose failure Raft would not survive block, and the store's owner is
@@ -44,7 +44,7 @@ type store struct {
 	once     sync.Once
 
 	mu  sync.Mutex
-	err *DiskError
+	err *diskError
 	end mark // see furthest
 
 	ends  [2]raft.Log // the lowest and the highest entry that were read since entries were last dropped
@@ -74,10 +74,10 @@ func openStore(dir string, log hclog.Logger, fault func(string) error, broken fu
 		s.wal, err = openWAL(dir, log)
 	}
 	if err != nil {
-		return nil, &DiskError{dir, err}
+		return nil, &diskError{dir, err}
 	}
 	if err := s.loadFurthest(); err != nil {
-		return nil, &DiskError{dir, errors.Join(err, s.wal.Close())}
+		return nil, &diskError{dir, errors.Join(err, s.wal.Close())}
 	}
 	return s, nil
 }
@@ -117,7 +117,7 @@ func (s *store) failed(err error) error {
 	s.mu.Lock()
 	first := s.err == nil
 	if first {
-		s.err = &DiskError{s.dir, err}
+		s.err = &diskError{s.dir, err}
 	}
 	err = s.err
 	s.mu.Unlock()

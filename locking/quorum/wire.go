@@ -10,15 +10,15 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
-// ErrFormat is wrapped by every error about malformed bytes from a peer or from disk.
-var ErrFormat = errors.New("malformed")
+// errFormat is wrapped by every error about malformed bytes from a peer or from disk.
+var errFormat = errors.New("malformed")
 
 func malformed(what string, args ...any) error {
-	return fmt.Errorf("%w: "+what, append([]any{ErrFormat}, args...)...)
+	return fmt.Errorf("%w: "+what, append([]any{errFormat}, args...)...)
 }
 
 // format is the wire format of this package's messages. The field numbers in the fields methods are part of it.
-var format = wire.Format{Err: ErrFormat, Lenient: true}
+var format = wire.Format{Err: errFormat, Lenient: true}
 
 // reasonField defines a human-readable text field, which both sides truncate to maxReason bytes.
 func reasonField(c *wire.Codec, n wire.Number, reason *string) {

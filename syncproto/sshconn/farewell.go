@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	// ErrGone is wrapped by errors for a peer that did not answer in time.
-	ErrGone = errors.New("peer does not answer")
+	// errGone is wrapped by errors for a peer that did not answer in time.
+	errGone = errors.New("peer does not answer")
 
 	errClosed   = errors.New("session was closed")
 	errReplaced = errors.New("replaced by a newer connection of the same peer")
@@ -45,7 +45,7 @@ func farewellFor(cause error) ([]byte, bool) {
 	var theirs *FarewellError
 	var ours serveError
 	switch {
-	case errors.As(cause, &theirs), errors.Is(cause, errLinkLost), errors.Is(cause, ErrGone):
+	case errors.As(cause, &theirs), errors.Is(cause, errLinkLost), errors.Is(cause, errGone):
 		return nil, false
 	case errors.As(cause, &ours):
 		return ssh.Marshal(&farewell{Refused: true, Reason: printable(ours.Error(), maxReasonSize)}), true

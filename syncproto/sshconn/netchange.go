@@ -111,7 +111,7 @@ func (m *Mesh) recheckPeers(now netState) {
 		switch {
 		case c.session == nil:
 		case now.lost(c.control.conn.LocalAddr()):
-			c.session.end(fmt.Errorf("%w: this machine no longer has the address %s", ErrGone, c.control.conn.LocalAddr()))
+			c.session.end(fmt.Errorf("%w: this machine no longer has the address %s", errGone, c.control.conn.LocalAddr()))
 		default:
 			c.session.probe()
 		}

@@ -128,7 +128,7 @@ func TestDeadSessionIsFoundAfterAMove(t *testing.T) {
 	p.silent.Store(true)
 	moved.move()
 	began := time.Now()
-	if err := wantEnd(t, s); !errors.Is(err, ErrGone) {
+	if err := wantEnd(t, s); !errors.Is(err, errGone) {
 		t.Errorf("got %v, want ErrGone", err)
 	}
 	if took := time.Since(began); took < 200*time.Millisecond || took > 5*time.Second {
@@ -145,7 +145,7 @@ func TestSessionOfALostAddressEndsAtOnce(t *testing.T) {
 	s := b.next(t)
 	began := time.Now()
 	moved.move()
-	if err := wantEnd(t, s); !errors.Is(err, ErrGone) || !strings.Contains(err.Error(), "no longer") {
+	if err := wantEnd(t, s); !errors.Is(err, errGone) || !strings.Contains(err.Error(), "no longer") {
 		t.Errorf("got %v, want ErrGone and the address", err)
 	}
 	if took := time.Since(began); took > answerTime/2 {
@@ -202,7 +202,7 @@ func TestProbeBehindAnUnansweredRequest(t *testing.T) {
 		return s.unanswered() == 0
 	})
 	s.probe()
-	if err := wantEnd(t, s); !errors.Is(err, ErrGone) {
+	if err := wantEnd(t, s); !errors.Is(err, errGone) {
 		t.Errorf("got %v, want ErrGone", err)
 	}
 }

@@ -129,7 +129,7 @@ func (s *Session) Keepalives() (sent, received uint64) {
 // Done is closed when the session has ended or is ending.
 func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 
-// Err returns nil until Done is closed, and then the reason: ErrGone, a *FarewellError, the error of the serve
+// Err returns nil until Done is closed, and then the reason: errGone, a *FarewellError, the error of the serve
 // function, context.Canceled if this node is shutting down, or the connection's error.
 func (s *Session) Err() error { return context.Cause(s.ctx) }
 
@@ -146,7 +146,7 @@ func (s *Session) end(cause error) { s.cancel(cause) }
 // finishSoon ends the session after a timeout. It runs when the control stream is closed, because the SSH library
 // unblocks the stream's reader only once the peer has replied.
 func (s *Session) finishSoon() {
-	time.AfterFunc(s.answer, func() { s.end(fmt.Errorf("%w: the message stream was closed", ErrGone)) })
+	time.AfterFunc(s.answer, func() { s.end(fmt.Errorf("%w: the message stream was closed", errGone)) })
 }
 
 // OpenBlocks opens a block channel towards the peer.
@@ -286,7 +286,7 @@ func (s *Session) watchSilence(l *link) {
 				l.close()
 				return
 			}
-			s.end(fmt.Errorf("%w: nothing received for %v", ErrGone, silence.Round(time.Millisecond)))
+			s.end(fmt.Errorf("%w: nothing received for %v", errGone, silence.Round(time.Millisecond)))
 			return
 		case probed && since > 0: // a later keep-alive is unanswered
 			timer.Reset(s.answer - since)

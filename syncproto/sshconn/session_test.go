@@ -150,7 +150,7 @@ func TestPeerIgnoresTheEnd(t *testing.T) {
 		read <- err
 	}()
 	s.Control().Close()
-	if err := wantEnd(t, s); !errors.Is(err, ErrGone) {
+	if err := wantEnd(t, s); !errors.Is(err, errGone) {
 		t.Errorf("got %v, want ErrGone", err)
 	}
 	if err := <-read; err == nil {
@@ -249,7 +249,7 @@ func TestDeadPeerIsNoticed(t *testing.T) {
 	p.silent.Store(true)
 	began := time.Now()
 	for name, s := range map[string]*Session{"acceptor": sa, "dialler": sb} {
-		if err := wantEnd(t, s); !errors.Is(err, ErrGone) {
+		if err := wantEnd(t, s); !errors.Is(err, errGone) {
 			t.Errorf("%s: got %v, want ErrGone", name, err)
 		}
 	}

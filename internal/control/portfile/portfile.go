@@ -30,8 +30,8 @@ const (
 	tokenSize   = 32
 )
 
-// ErrNotSocket means that Listen has not written the file.
-var ErrNotSocket = errors.New("the file is not a control socket")
+// errNotSocket means that Listen has not written the file.
+var errNotSocket = errors.New("the file is not a control socket")
 
 // An address is the content of the file.
 type address struct {
@@ -43,7 +43,7 @@ func (a address) encode() string { return fmt.Sprintf(fileFormat, a.port, a.toke
 
 func parse(text string) (a address, err error) {
 	if _, err := fmt.Sscanf(text, fileFormat, &a.port, &a.token); err != nil || len(a.token) != tokenSize || a.encode() != text {
-		return address{}, ErrNotSocket
+		return address{}, errNotSocket
 	}
 	return a, nil
 }

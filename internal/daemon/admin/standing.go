@@ -29,8 +29,8 @@ func (m *Manager) isAbsent(top string) bool {
 	return errors.Is(err, os.ErrNotExist) && locate.WasSynced(top, m.homes.State)
 }
 
-// AbsenceAdvice returns what to do about a folder that is no longer at the absolute path top, and "" for any other.
-func (m *Manager) AbsenceAdvice(top string) string {
+// absenceAdvice returns what to do about a folder that is no longer at the absolute path top, and "" for any other.
+func (m *Manager) absenceAdvice(top string) string {
 	if !m.isAbsent(top) {
 		return ""
 	}
@@ -46,7 +46,7 @@ func (m *Manager) AbsenceAdvice(top string) string {
 
 // CheckPresent fails for a folder that is no longer at the absolute path top.
 func (m *Manager) CheckPresent(top string) error {
-	if advice := m.AbsenceAdvice(top); advice != "" {
+	if advice := m.absenceAdvice(top); advice != "" {
 		return failure.New(display.Name(top), errors.New("the folder is missing"), advice)
 	}
 	return nil

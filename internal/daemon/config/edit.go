@@ -51,7 +51,7 @@ func (h Homes) Draft(top, home string) (*Draft, error) {
 func (h Homes) DraftOf(f File, home string) (*Draft, error) {
 	text, problems := f.read()
 	if problems == nil {
-		problems = New().Parse(f.Path, text, home)
+		problems = New().parse(f.Path, text, home)
 	}
 	if problems != nil {
 		return nil, ProblemsError(problems)
@@ -71,7 +71,7 @@ func (h Homes) NewDraft(f File, top, home string) (d *Draft, err error) {
 	d = &Draft{File: f, homes: h, home: home}
 	taken, _ := s.lines(func(key string) bool { return key != "dir" }) // Text has the same error
 	d.Taken = strings.FieldsFunc(taken, func(r rune) bool { return r == '\n' })
-	d.text, err = s.Text()
+	d.text, err = s.text()
 	return d, err
 }
 
@@ -110,7 +110,7 @@ func (h Homes) unused(name string) File {
 func (d *Draft) Settings() *Settings {
 	s := New()
 	s.File = d.File
-	s.Parse(d.File.Path, d.text, d.home) // a draft is always valid
+	s.parse(d.File.Path, d.text, d.home) // a draft is always valid
 	return s
 }
 
@@ -120,7 +120,7 @@ func (d *Draft) Check() error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	if before.Parse(d.File.Path, d.old, d.home); d.old != "" && before.Port == s.Port {
+	if before.parse(d.File.Path, d.old, d.home); d.old != "" && before.Port == s.Port {
 		return nil
 	}
 	files, err := d.homes.Files()
@@ -208,7 +208,7 @@ func (d *Draft) write(f *flag.Flag, isSet bool) error {
 		_, rest, _ := strings.Cut(text, "\n")
 		text = fmt.Sprintf(configHead, configSum(rest)) + rest
 	}
-	if err := ProblemsError(New().Parse(d.File.Path, text, d.home)); err != nil {
+	if err := ProblemsError(New().parse(d.File.Path, text, d.home)); err != nil {
 		return err
 	}
 	d.text = text
@@ -236,7 +236,7 @@ func (d *Draft) Save() (undo func() error, err error) {
 	case d.text:
 		return func() error { return nil }, nil
 	case "":
-		return func() error { return os.Remove(d.File.Path) }, d.File.Create(d.text)
+		return func() error { return os.Remove(d.File.Path) }, d.File.create(d.text)
 	}
 	path, err := filepath.EvalSymlinks(d.File.Path) // a link into the user's dotfiles stays a link
 	if err == nil {
@@ -257,8 +257,8 @@ func configSum(rest string) []byte {
 	return sum[:4]
 }
 
-// Text formats the folder and the settings that have a source as a configuration file.
-func (s *Settings) Text() (string, error) {
+// text formats the folder and the settings that have a source as a configuration file.
+func (s *Settings) text() (string, error) {
 	lines, err := s.lines(anyKey)
 	rest := "# Its keys are the flags of the daemon: see resonate help daemon.\n\n" + lines
 	return fmt.Sprintf(configHead, configSum(rest)) + rest, err
@@ -287,8 +287,8 @@ func unchanged(text string) bool {
 	return head+"\n" == fmt.Sprintf(configHead, configSum(rest))
 }
 
-// Create writes a new file. It fails if the file exists.
-func (f File) Create(text string) error {
+// create writes a new file. It fails if the file exists.
+func (f File) create(text string) error {
 	if err := private.MkdirAll(filepath.Dir(f.Path)); err != nil {
 		return fmt.Errorf("create the configuration directory: %w", err)
 	}

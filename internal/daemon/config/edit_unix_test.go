@@ -25,7 +25,7 @@ func TestDraftKeepsTheUsersLines(t *testing.T) {
 	} {
 		h := Homes{Config: t.TempDir()}
 		f := File{Path: h.Path("docs")}
-		if err := f.Create(row.text); err != nil {
+		if err := f.create(row.text); err != nil {
 			t.Fatal(err)
 		}
 		d, err := h.Draft("/docs", "")
@@ -73,7 +73,7 @@ func TestLongFileCostsItsLength(t *testing.T) {
 			text = append(text, row.tail...)
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			New().Parse("docs.toml", string(text), "")
+			New().parse("docs.toml", string(text), "")
 			placeOf(string(text), "hold")
 			runtime.ReadMemStats(&after)
 			return after.TotalAlloc - before.TotalAlloc

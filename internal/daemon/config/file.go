@@ -146,11 +146,11 @@ func (s *Settings) Fill(f File, home string) []Problem {
 	if problems != nil {
 		return problems
 	}
-	return s.Parse(f.Path, text, home)
+	return s.parse(f.Path, text, home)
 }
 
-// Parse is Fill for text that has been read already.
-func (s *Settings) Parse(path, text, home string) []Problem {
+// parse is Fill for text that has been read already.
+func (s *Settings) parse(path, text, home string) []Problem {
 	keys := schema{flags: New().Flags, home: home, example: `dir = "~/shared"`} // also validates what a flag overrides
 	return keys.parse(path, text, func(k *configKey, line int) error {
 		if _, given := s.from[k.name]; given {
@@ -301,7 +301,7 @@ func (f File) Folder(home string) string {
 	saved, _ := os.ReadFile(f.Path) // an unreadable file names none
 	text, _ := textfile.Decode(saved)
 	for line := range strings.Lines(string(textfile.Newlines(text))) {
-		if s = New(); strings.Contains(line, "dir") && s.Parse(f.Path, line, home) == nil && s.Dir != "" {
+		if s = New(); strings.Contains(line, "dir") && s.parse(f.Path, line, home) == nil && s.Dir != "" {
 			return s.Dir
 		}
 	}

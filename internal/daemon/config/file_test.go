@@ -14,7 +14,7 @@ func configured(args string, env map[string]string, text string) (*Settings, []P
 		return nil, nil, err
 	}
 	s.NoteOrigins(get)
-	return s, s.Parse("/x.toml", text, "/home/u"), nil
+	return s, s.parse("/x.toml", text, "/home/u"), nil
 }
 
 func TestSizeIsWrittenExactly(t *testing.T) {

@@ -176,7 +176,7 @@ func TestConfigurationAsItIsSaved(t *testing.T) {
 		text, problems := File{Path: "/x.toml"}.decode([]byte(row.text))
 		s := New()
 		if problems == nil {
-			problems = s.Parse("/x.toml", text, "/home/u")
+			problems = s.parse("/x.toml", text, "/home/u")
 		}
 		switch {
 		case row.want == "" && (len(problems) > 0 || s.Flags.Lookup("dir").Value.String() != "/Bü"):

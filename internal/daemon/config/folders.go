@@ -177,7 +177,7 @@ func forgottenText(f File, dir string) string {
 	return fmt.Sprintf("%d %s\n", info.ModTime().UnixNano(), dir)
 }
 
-// Forget is locate.Forget, followed by Unlist. It also accepts a folder that is only configured.
+// Forget is locate.Forget, followed by unlist. It also accepts a folder that is only configured.
 func (h Homes) Forget(dir, home string) (folder.Forgotten, error) {
 	top, _ := locate.Folder(dir) // locate.Forget reports the error
 	_, configured := h.FileFor(top, home)
@@ -188,12 +188,12 @@ func (h Homes) Forget(dir, home string) (folder.Forgotten, error) {
 			return was, err
 		}
 	}
-	return was, h.Unlist(top, home)
+	return was, h.unlist(top, home)
 }
 
-// Unlist keeps the configuration files of the folder top from listing it, until they change, and the host from
+// unlist keeps the configuration files of the folder top from listing it, until they change, and the host from
 // running it. The files stay, so that their rules apply if the folder is started again.
-func (h Homes) Unlist(top, home string) error {
+func (h Homes) unlist(top, home string) error {
 	files, err := h.Files()
 	for _, f := range files {
 		if dir := f.Folder(home); dir != "" && locate.RealPath(dir) == locate.RealPath(top) {

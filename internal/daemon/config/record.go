@@ -121,7 +121,7 @@ func (s *Settings) Inherit(f File, home string, wanted func(key string) bool) er
 		return err
 	}
 	from.Dir = s.Dir
-	if err := from.ResolveExclude(); err != nil {
+	if err := from.resolveExclude(); err != nil {
 		return err
 	}
 	for key, o := range from.from {
@@ -226,7 +226,7 @@ func (s *Settings) store(path string, wanted func(key string) bool) error {
 func (h Homes) Unconfigure(f File, top, home string) (bool, error) {
 	text, problems := f.read()
 	s := New()
-	if state := folder.LastState(top, h.State); problems == nil && unchanged(text) && state != "" && s.Parse(f.Path, text, home) == nil {
+	if state := folder.LastState(top, h.State); problems == nil && unchanged(text) && state != "" && s.parse(f.Path, text, home) == nil {
 		if err := s.store(filepath.Join(state, daemonFlags), anyKey); err != nil {
 			return false, fmt.Errorf("keep the settings of %s: %w", display.Name(top), err)
 		}

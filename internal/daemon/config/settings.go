@@ -160,12 +160,12 @@ func (s *Settings) Resolve() error {
 		}
 		*path = abs
 	}
-	return s.ResolveExclude()
+	return s.resolveExclude()
 }
 
-// ResolveExclude converts the paths that -exclude has on a command line to patterns. A configuration file has no
+// resolveExclude converts the paths that -exclude has on a command line to patterns. A configuration file has no
 // working directory, so there only a path that starts with ./ or / is converted, from the top of the folder.
-func (s *Settings) ResolveExclude() (err error) {
+func (s *Settings) resolveExclude() (err error) {
 	s.Exclude = slices.Clone(s.Exclude)
 	for i, p := range s.Exclude {
 		if s.from["exclude"].from == fromFile && !filepath.IsAbs(p) {

@@ -53,7 +53,7 @@ func (h *host) answer(ln net.Listener) error {
 			_ = json.NewEncoder(w).Encode(r) // fails only if the client has gone
 		})
 	}
-	mux.HandleFunc("POST "+callGlance, h.glance)
+	mux.HandleFunc("POST "+callTrayState, h.serveTrayState)
 	if err := control.RunServer(h.ctx, ln, &http.Server{Handler: mux}); err != nil {
 		return fatal{fmt.Errorf("serve the host's socket: %w", err)}
 	}

@@ -19,9 +19,9 @@ import (
 const (
 	// claimTime is how long the lock may be held by a host that does not answer, because it is starting or stopping.
 	claimTime = 2 * time.Minute
-	// choreInterval is how often the host looks at its lock file and its memory.
-	choreInterval = 4 * time.Second
-	pollInterval  = 20 * time.Millisecond
+	// periodicInterval is how often the host looks at its lock file and its memory.
+	periodicInterval = 4 * time.Second
+	pollInterval     = 20 * time.Millisecond
 )
 
 var errLocked = errors.New("another host has the lock")
@@ -66,7 +66,7 @@ func claim(ctx context.Context, h config.Homes) (*os.File, error) {
 // watchLock returns an error when the lock file has been removed, with the state directory. A second host could then
 // start, and commands would not find this one.
 func watchLock(ctx context.Context, lock *os.File) error {
-	for timers.Sleep(ctx, timers.UntilTick(choreInterval)) == nil {
+	for timers.Sleep(ctx, timers.UntilTick(periodicInterval)) == nil {
 		if pathwatch.Missing(lock.Name()) {
 			return fatal{fmt.Errorf("the host's lock %s was removed", lock.Name())}
 		}

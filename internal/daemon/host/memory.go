@@ -40,7 +40,7 @@ func (now heap) isWasteful(before heap) bool {
 
 // trimHeap gives memory back whenever the heap is wasteful, until ctx is done.
 func trimHeap(ctx context.Context) {
-	for before := measureHeap(); timers.Sleep(ctx, timers.UntilTick(choreInterval)) == nil; before = measureHeap() {
+	for before := measureHeap(); timers.Sleep(ctx, timers.UntilTick(periodicInterval)) == nil; before = measureHeap() {
 		if measureHeap().isWasteful(before) {
 			debug.FreeOSMemory()
 			debug.FreeOSMemory() // the second collection empties the sync.Pools, and shrinks the stacks further

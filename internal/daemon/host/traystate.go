@@ -15,8 +15,8 @@ import (
 	"resonate/internal/ui/web"
 )
 
-// callGlance is answered with a line of JSON for each traystate.View, until the host stops.
-const callGlance = "/v1/glance"
+// callTrayState is answered with a line of JSON for each traystate.View, until the host stops.
+const callTrayState = "/v1/glance"
 
 // WatchTrayState calls show with the view of the page's folders, at first and after each change. It returns when ctx is
 // done, or show fails. It asks the daemons itself, so it needs no host.
@@ -32,7 +32,7 @@ func WatchTrayState(ctx context.Context, page web.Options, show func(traystate.V
 	})
 }
 
-func (h *host) glance(w http.ResponseWriter, r *http.Request) {
+func (h *host) serveTrayState(w http.ResponseWriter, r *http.Request) {
 	lines := json.NewEncoder(w)
 	WatchTrayState(r.Context(), h.Page, func(v traystate.View) error {
 		return errors.Join(lines.Encode(v), http.NewResponseController(w).Flush())
@@ -46,7 +46,7 @@ func (c Client) WatchTrayState(ctx context.Context, show func(traystate.View)) e
 		return fmt.Errorf("reach the host: %w", err)
 	}
 	defer socket.Close()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://host"+callGlance, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://host"+callTrayState, nil)
 	if err != nil {
 		return err
 	}

@@ -185,10 +185,10 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	stop := &stopper{cancel: cancel, stopped: stopped}
 	mount := newMount(s, n, p.log)
 	services := control.Services{Daemon: r, Cluster: n, Store: n.Store(), Locker: p.lockerFor(n), Files: n.Files(), Process: control.Process{
-		Stop: stop.Stop, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile(),
+		Stop: stop.stop, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile(),
 	}}
 	if p.role.temporary() {
-		services.Process = control.Process{Stop: stop.Stop, Yield: func() { cancel(ErrYielded) }}
+		services.Process = control.Process{Stop: stop.stop, Yield: func() { cancel(ErrYielded) }}
 	}
 	nodeCtx := ctx
 	if s.Mount.Path != "" { // the node outlasts the mount, which needs locks to write memory maps back
@@ -222,7 +222,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	}
 	if bus := c.Env(sessionbus.Variable); bus != "" && !s.Witness && p.role != Command { // there may be a desktop
 		part(func() error {
-			p.teller().Watch(ctx, bus, polled{n}.status, p.log)
+			p.notifier().Watch(ctx, bus, polled{n}.status, p.log)
 			return nil
 		})
 	}
@@ -274,8 +274,8 @@ func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.C
 	return nil
 }
 
-// teller returns what shows the folder's desktop notifications.
-func (p *process) teller() *notify.Notifier {
+// notifier returns what shows the folder's desktop notifications.
+func (p *process) notifier() *notify.Notifier {
 	if p.hosting != nil {
 		return p.hosting.Notices
 	}
@@ -305,7 +305,7 @@ type stopper struct {
 	asked   atomic.Bool // Stop was called
 }
 
-func (s *stopper) Stop() <-chan struct{} {
+func (s *stopper) stop() <-chan struct{} {
 	s.asked.Store(true)
 	s.cancel(nil)
 	return s.stopped

@@ -8,13 +8,13 @@ import "path/filepath"
 const TrayFlag = "if-folders"
 
 // On Windows, the supervisor and the host run from copies of the program with these names.
-const SupervisorCopy, HostCopy = "resonatew.exe", "resonate.exe"
+const supervisorCopy, hostCopy = "resonatew.exe", "resonate.exe"
 
 // CommandProgram returns the program that runs commands for the given one. They differ for the copy without a console
 // that Windows starts at login.
 func CommandProgram(program string) string {
-	if dir, name := filepath.Split(program); name == SupervisorCopy {
-		return dir + HostCopy
+	if dir, name := filepath.Split(program); name == supervisorCopy {
+		return dir + hostCopy
 	}
 	return program
 }

@@ -18,8 +18,8 @@ import (
 	"resonate/pkg/timers"
 )
 
-// A LaunchAgent is the Starter for the host on macOS.
-type LaunchAgent struct {
+// A launchAgent is the Starter for the host on macOS.
+type launchAgent struct {
 	Home string // the user's home directory
 	Log  string // the host's log
 }
@@ -47,18 +47,18 @@ const agentText = `<?xml version="1.0" encoding="UTF-8"?>
 `
 
 // Name implements Starter.
-func (LaunchAgent) Name() string { return agentLabel }
+func (launchAgent) Name() string { return agentLabel }
 
-func (a LaunchAgent) path() string {
+func (a launchAgent) path() string {
 	return filepath.Join(a.Home, "Library", "LaunchAgents", agentLabel+".plist")
 }
 
 // domain is launchd's name for the user's desktop session, and target that for the agent in it.
-func (LaunchAgent) domain() string   { return "gui/" + strconv.Itoa(os.Getuid()) }
-func (a LaunchAgent) target() string { return a.domain() + "/" + agentLabel }
+func (launchAgent) domain() string   { return "gui/" + strconv.Itoa(os.Getuid()) }
+func (a launchAgent) target() string { return a.domain() + "/" + agentLabel }
 
 // Check implements Starter.
-func (a LaunchAgent) Check(ctx context.Context) error {
+func (a launchAgent) Check(ctx context.Context) error {
 	if err := launchctl(ctx, "print", a.domain()); err != nil {
 		return fmt.Errorf("this user has no desktop session: %w: log in at the screen, and try again", err)
 	}
@@ -66,13 +66,13 @@ func (a LaunchAgent) Check(ctx context.Context) error {
 }
 
 // Enabled implements Starter.
-func (a LaunchAgent) Enabled() bool {
+func (a launchAgent) Enabled() bool {
 	_, err := os.Lstat(a.path())
 	return err == nil
 }
 
 // Start implements Starter. launchd reads the file only when it loads the agent, so a loaded one is unloaded first.
-func (a LaunchAgent) Start(ctx context.Context, program string) error {
+func (a launchAgent) Start(ctx context.Context, program string) error {
 	log, _, err := OpenLog(a.Log) // launchd neither creates its directory nor rotates it
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ func (a LaunchAgent) Start(ctx context.Context, program string) error {
 
 // unload stops and unloads the agent, if it is loaded. bootout may return, even with an error, while the host is still
 // stopping.
-func (a LaunchAgent) unload(ctx context.Context) error {
+func (a launchAgent) unload(ctx context.Context) error {
 	loaded := func() bool { return launchctl(ctx, "print", a.target()) == nil }
 	if !loaded() {
 		return ctx.Err()
@@ -113,7 +113,7 @@ func (a LaunchAgent) unload(ctx context.Context) error {
 }
 
 // Remove implements Starter.
-func (a LaunchAgent) Remove(ctx context.Context) error {
+func (a launchAgent) Remove(ctx context.Context) error {
 	if err := os.Remove(a.path()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove the launch agent: %w", err)
 	}
@@ -121,7 +121,7 @@ func (a LaunchAgent) Remove(ctx context.Context) error {
 }
 
 // State implements Starter. It does not ask launchd, whose output has no fixed format.
-func (a LaunchAgent) State(context.Context) (State, error) {
+func (a launchAgent) State(context.Context) (State, error) {
 	return entryState(a.path(), a.Enabled()), nil
 }
 

@@ -31,7 +31,7 @@ func TestLaunchAgent(t *testing.T) {
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	log := filepath.Join(home, "state", "host.log")
-	var agent Starter = LaunchAgent{Home: home, Log: log}
+	var agent Starter = launchAgent{Home: home, Log: log}
 	if err := agent.Check(t.Context()); err != nil || agent.Enabled() {
 		t.Fatalf("at first: got %v, enabled %v", err, agent.Enabled())
 	}

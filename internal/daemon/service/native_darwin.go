@@ -4,7 +4,7 @@ import "os/user"
 
 // Native returns the system's own Starter for the host.
 func Native(p Places) Starter {
-	agent := LaunchAgent{Log: p.Log}
+	agent := launchAgent{Log: p.Log}
 	if me, err := user.Current(); err == nil {
 		agent.Home = me.HomeDir
 	}

@@ -48,7 +48,7 @@ const (
 
 func (r runEntry) Name() string { return `Run\` + runValue }
 
-func (r runEntry) supervisor() string { return filepath.Join(r.Programs, SupervisorCopy) }
+func (r runEntry) supervisor() string { return filepath.Join(r.Programs, supervisorCopy) }
 
 func (r runEntry) command() string { return `"` + r.supervisor() + `" host -` + SupervisorFlag }
 
@@ -135,7 +135,7 @@ func (r runEntry) copyProgram(program string) error {
 		return err
 	}
 	r.removeCopies(func(name string) bool { return strings.Contains(name, oldCopy) })
-	return errors.Join(replaceProgram(filepath.Join(r.Programs, HostCopy), image), replaceProgram(r.supervisor(), windowless))
+	return errors.Join(replaceProgram(filepath.Join(r.Programs, hostCopy), image), replaceProgram(r.supervisor(), windowless))
 }
 
 // removeCopies removes the chosen copies, except those that are still running.

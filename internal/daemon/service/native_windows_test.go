@@ -45,7 +45,7 @@ func TestRunEntry(t *testing.T) {
 	if got, _, _ := key.GetStringValue(runValue); got != `"`+r.Programs+`\resonatew.exe" host -supervise` {
 		t.Errorf("the entry is %s", got)
 	}
-	for name, want := range map[string]uint16{SupervisorCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_GUI, HostCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_CUI} {
+	for name, want := range map[string]uint16{supervisorCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_GUI, hostCopy: pe.IMAGE_SUBSYSTEM_WINDOWS_CUI} {
 		image, _ := os.ReadFile(filepath.Join(r.Programs, name))
 		f, err := pe.NewFile(bytes.NewReader(image))
 		if err != nil {
@@ -89,7 +89,7 @@ func TestUpgradeReplacesARunningProgram(t *testing.T) {
 	if err := r.copyProgram(self); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(r.Programs, HostCopy)
+	path := filepath.Join(r.Programs, hostCopy)
 	running := exec.Command(path, "wait")
 	input, _ := running.StdinPipe()
 	if err := running.Start(); err != nil {

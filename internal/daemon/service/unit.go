@@ -63,16 +63,16 @@ func (t Template) ours(text []byte) bool {
 	return strings.HasPrefix(string(text), "# "+t.File()+": ")
 }
 
-// MaxName is the maximum length of a name in bytes. It keeps a unit's name within systemd's limit of 255.
-const MaxName = 64
+// maxName is the maximum length of a name in bytes. It keeps a unit's name within systemd's limit of 255.
+const maxName = 64
 
 // CheckName validates a folder's name, which must be usable in a unit's name without escapes.
 func CheckName(name string) error {
 	switch {
 	case name == "":
 		return errors.New("it is empty")
-	case len(name) > MaxName:
-		return fmt.Errorf("it is longer than %d characters", MaxName)
+	case len(name) > maxName:
+		return fmt.Errorf("it is longer than %d characters", maxName)
 	case strings.ContainsRune("-.", rune(name[0])):
 		return fmt.Errorf("it begins with %q", name[0])
 	case strings.ContainsFunc(name, func(r rune) bool { return !fits(r) }):
@@ -103,7 +103,7 @@ func FitName(folder string) string {
 		}
 	}
 	name := strings.TrimLeft(b.String(), "-.")
-	name = strings.TrimRight(name[:min(len(name), MaxName)], "-.")
+	name = strings.TrimRight(name[:min(len(name), maxName)], "-.")
 	return cmp.Or(name, "folder")
 }
 

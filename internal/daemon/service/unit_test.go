@@ -119,7 +119,7 @@ func TestNothingIsInTheWayOfAMount(t *testing.T) {
 func TestNames(t *testing.T) {
 	for folder, want := range map[string]string{
 		"/home/u/shared": "shared", "/home/u/My Files": "My-Files", "/home/u/.hidden": "hidden", "/": "folder", "/x/--": "folder",
-		"/x/Bücher 2026": "Bucher-2026", "/x/Straße": "Strasse", "/x/фото": "folder", "/x/a@b:c": "a-b-c", "/x/" + strings.Repeat("n", 100): strings.Repeat("n", MaxName), "/x/über  uns.d": "uber-uns.d",
+		"/x/Bücher 2026": "Bucher-2026", "/x/Straße": "Strasse", "/x/фото": "folder", "/x/a@b:c": "a-b-c", "/x/" + strings.Repeat("n", 100): strings.Repeat("n", maxName), "/x/über  uns.d": "uber-uns.d",
 	} {
 		got := FitName(folder)
 		if got != want {
@@ -129,7 +129,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("%q: the name %q does not fit: %v", folder, got, err)
 		}
 	}
-	for _, bad := range []string{"", "-a", ".a", "a b", "a/b", "a@b", `a\x2db`, "ü", "a%b", strings.Repeat("n", MaxName+1)} {
+	for _, bad := range []string{"", "-a", ".a", "a b", "a/b", "a@b", `a\x2db`, "ü", "a%b", strings.Repeat("n", maxName+1)} {
 		if CheckName(bad) == nil {
 			t.Errorf("%q was taken", bad)
 		}

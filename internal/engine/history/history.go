@@ -1,6 +1,6 @@
-// Package history makes the kept versions of a folder useful. A [Restorer] lists and restores them, from this node's
-// history and from its peers', and serves them to peers. A [Keeper] holds the history within its bounds of age, size
-// and free space.
+// Package history lists, restores and expires the old versions of files. A [Restorer] lists and restores them, from
+// this node's history and from its peers', and serves them to peers. A [Keeper] holds the history within its bounds of
+// age, size and free space.
 //
 // Package historydir stores the versions. Which version a user means is read from the audit: what a user deletes or
 // overwrites is kept only by the peers, so the newest version at hand need not be the right one. The audit also

@@ -22,7 +22,7 @@ func (ap *applier) dropFetched() {
 	}
 }
 
-// A tempsHost is the applier as package temps needs it.
+// A tempsHost is the applier as package tempfiles needs it.
 type tempsHost struct{ ap *applier }
 
 func (h tempsHost) Unprotect(temp string) { h.ap.readOnly.UndoAt(temp) }

@@ -36,6 +36,6 @@ func (ip *inspector) AwaitQuiet(ctx context.Context, above merkle.Stamp, quiet t
 
 // AwaitWaking returns after the next sleep of this machine.
 func (ip *inspector) AwaitWaking(ctx context.Context) error {
-	before := sync.OnceValue(ip.rollcall.Woke)
-	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool { return !before().Equal(ip.rollcall.Woke()) })
+	before := sync.OnceValue(ip.syncCheck.Woke)
+	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool { return !before().Equal(ip.syncCheck.Woke()) })
 }

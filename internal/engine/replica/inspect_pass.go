@@ -79,7 +79,7 @@ func (ip *inspector) deliverRepairs(ctx context.Context, id string, since time.T
 		return ip.git.RepairedSince(since), nil
 	})
 	for _, dir := range dirs {
-		if err := (rollcallHost{ip}).AwaitTaken(ctx, p, dir); err != nil {
+		if err := (syncCheckHost{ip}).AwaitTaken(ctx, p, dir); err != nil {
 			cause := "the peer has not confirmed the merged git refs (sync again)"
 			left = append(left, control.PassDifference{Path: dir, Kind: "problem", Cause: cause})
 		}

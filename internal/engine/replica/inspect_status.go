@@ -95,14 +95,14 @@ func (ip *inspector) status(s *control.Status) {
 	for _, path := range ip.paths.sorted(partlyRefused) {
 		s.Problems = append(s.Problems, *ip.at(path).refusal)
 	}
-	ip.rollcall.Tend(time.Now()) // after a sleep, this may come before the first turn
+	ip.syncCheck.Tend(time.Now()) // after a sleep, this may come before the first turn
 	atPeers := ip.copies.InUseAtPeers()
 	s.Problems = append(s.Problems, atPeers...)
 	watching := ip.watcher.Status()
 	ip.reporter.Complete(s, report.Work{
 		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
 		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.backlog.busy(flowing | comparing), Withheld: ip.backlog.busy(reconcile.Withheld),
-		Checking: ip.rollcall.Checking, Woke: ip.rollcall.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
+		Checking: ip.syncCheck.Checking, Woke: ip.syncCheck.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
 		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
 		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
 		Local:   ip.localChanges(),

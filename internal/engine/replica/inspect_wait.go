@@ -118,9 +118,9 @@ func (ip *inspector) undelivered(w *waiter) error {
 		w.since = time.Now()
 		w.call.End()
 		if w.majority != nil {
-			w.call = ip.rollcall.ForAnswer(w.path)
+			w.call = ip.syncCheck.ForAnswer(w.path)
 		} else {
-			w.call = ip.rollcall.ForChanges(w.path)
+			w.call = ip.syncCheck.ForChanges(w.path)
 		}
 		for _, p := range ip.peers {
 			ip.sessions.FlushHeld(p)

@@ -15,18 +15,18 @@ import (
 
 // This file has the other side of a peer's wait.
 
-// A rollcallHost is the inspector as package rollcall needs it.
-type rollcallHost struct{ ip *inspector }
+// A syncCheckHost is the inspector as package synccheck needs it.
+type syncCheckHost struct{ ip *inspector }
 
-func (h rollcallHost) Send(to *peer, m syncproto.Message) { h.ip.sessions.Send(to, m) }
+func (h syncCheckHost) Send(to *peer, m syncproto.Message) { h.ip.sessions.Send(to, m) }
 
-func (h rollcallHost) NewBarrierID() uint64 { return h.ip.barriers.NewID() }
+func (h syncCheckHost) NewBarrierID() uint64 { return h.ip.barriers.NewID() }
 
 // writerPatience is how long a peer's wait is delayed by files that programs are writing here.
 const writerPatience = 500 * time.Millisecond
 
 // AwaitTaken leaves out the changes that wait for a command, or for the holder of a lock: that may be the peer's user.
-func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
+func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
 	ip := h.ip
 	ip.events.Watch() // the scan of a pass may be long ago
 	ip.flushEvents(ctx)
@@ -49,7 +49,7 @@ func (h rollcallHost) AwaitTaken(ctx context.Context, p *peer, path string) erro
 }
 
 // unappliedRules returns an error while a covered rule file from p is on its way: it may admit files to download.
-func (h rollcallHost) unappliedRules(w *waiter, p *peer) error {
+func (h syncCheckHost) unappliedRules(w *waiter, p *peer) error {
 	for path, at := range h.ip.paths.with(inbound) {
 		if _, affects := h.ip.rules.DependOn(path); affects && slices.Contains(at.first().from, p) && w.covers(path) {
 			return fmt.Errorf("%s is not downloaded yet", path)
@@ -59,7 +59,7 @@ func (h rollcallHost) unappliedRules(w *waiter, p *peer) error {
 }
 
 // needsUser returns what keeps the covered paths from being in sync until a user acts here, in words for the peer.
-func (h rollcallHost) needsUser(w *waiter) error {
+func (h syncCheckHost) needsUser(w *waiter) error {
 	if err := h.ip.blockedAt(w.path); err != nil {
 		return fmt.Errorf("sync is blocked there: %w", err)
 	}
@@ -70,7 +70,7 @@ func (h rollcallHost) needsUser(w *waiter) error {
 }
 
 // isLocking reports whether a covered change waits for a lock that nobody is known to keep, as when the peer has slept.
-func (h rollcallHost) isLocking(w *waiter) bool {
+func (h syncCheckHost) isLocking(w *waiter) bool {
 	locks := h.ip.permits
 	for p := range h.ip.backlog.pending(reconcile.Withheld, w.covers) {
 		if locks.Awaited(p.path) != 0 && !locks.AwaitsHolder(p.path) && !locks.IsParked(p.path) {
@@ -81,7 +81,7 @@ func (h rollcallHost) isLocking(w *waiter) bool {
 }
 
 // untaken returns why p does not have the covered changes yet, or nil.
-func (h rollcallHost) untaken(w *waiter, p *peer) error {
+func (h syncCheckHost) untaken(w *waiter, p *peer) error {
 	ip := h.ip
 	if p.SendOnly {
 		return nil

@@ -20,6 +20,6 @@ type inspector struct {
 	backlog   *backlog
 
 	reporter   *report.Reporter
-	rollcall   *synccheck.Caller
+	syncCheck  *synccheck.Caller
 	fullCopies report.FullCopies
 }

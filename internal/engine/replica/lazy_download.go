@@ -12,8 +12,8 @@ import (
 
 // This file downloads the files that programs wait for.
 
-// ErrElsewhere is what Fetch returns if no node that has the file can be reached.
-var ErrElsewhere = errors.New("its content is only on machines that are unreachable")
+// errElsewhere is what Fetch returns if no node that has the file can be reached.
+var errElsewhere = errors.New("its content is only on machines that are unreachable")
 
 // peerPatience is how long a program waits for a peer with the file to connect.
 const peerPatience = 2 * time.Second
@@ -64,7 +64,7 @@ func (lz *lazyFiles) tendDemands(now time.Time) {
 			lz.mountView.endDemand(path, nil)
 		case d.isGuess():
 			if len(queue) == 0 || queue[0].failed() || len(lz.peers) == 0 { // it is tried once, and silently
-				lz.mountView.endDemand(path, ErrElsewhere)
+				lz.mountView.endDemand(path, errElsewhere)
 			}
 		case d.isReadMeanwhile() && lz.isEditedMeanwhile(path, queue):
 			lz.mountView.endDemand(path, partial.ErrEdited)
@@ -78,7 +78,7 @@ func (lz *lazyFiles) tendDemands(now time.Time) {
 			if d.users > 0 {
 				lz.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "may_have", has)
 			}
-			lz.mountView.endDemand(path, fmt.Errorf("%s: %w: %s", path, ErrElsewhere, has))
+			lz.mountView.endDemand(path, fmt.Errorf("%s: %w: %s", path, errElsewhere, has))
 		case offline:
 			lz.loop.WakeIn(peerPatience - now.Sub(d.since))
 		case len(queue) > 0 && !queue[0].own && lz.backlog.fromAbsent(queue[0], now):

@@ -21,8 +21,8 @@ type Expected struct {
 	Replaces bool // it is no edit of the file that has the name now
 }
 
-// Show begins to collect the versions. The loop calls changed with the paths that are news to the mount.
-func (x Expectations) Show(changed func(paths []string)) {
+// show begins to collect the versions. The loop calls changed with the paths that are news to the mount.
+func (x Expectations) show(changed func(paths []string)) {
 	lz := x.lz
 	lz.loop.Post(func() {
 		lz.expected.Show(changed)

@@ -17,7 +17,7 @@ import (
 // expects makes a node collect expected versions, as a mount does.
 func (n *node) expects() Expectations {
 	x := n.replica().Expectations()
-	x.Show(func([]string) {})
+	x.show(func([]string) {})
 	n.inLoop(func(*Replica) {})
 	return x
 }
@@ -175,7 +175,7 @@ func TestChangesMadeApartAreExpectedTogether(t *testing.T) {
 	settled(t, a, b)
 	line.cut()
 	first := make(chan []string, 1)
-	b.replica().Expectations().Show(func(paths []string) {
+	b.replica().Expectations().show(func(paths []string) {
 		select {
 		case first <- paths:
 		default:

@@ -17,11 +17,11 @@ import (
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	if m.Passed || m.Comes {
 		r.barriers.TakeAnswer(p, m)
-		r.rollcall.TakeAnswer(p, m)
+		r.syncCheck.TakeAnswer(p, m)
 		return
 	}
 	if m.Confirm {
-		r.rollcall.Answer(p, m)
+		r.syncCheck.Answer(p, m)
 		return
 	}
 	r.publisher.announcePuts() // the peer relies on having heard of all versions
@@ -64,9 +64,9 @@ func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
 	return paths
 }
 
-// Left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier
+// left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier
 // holders left. It may be called at any time, and waits for the loop.
-func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
+func (r *Replica) left(scopes []locking.Scope) []locking.Left {
 	var seen merkle.Vector
 	err := r.loop.Do(r.ctx, func() {
 		seen = r.catalog.SeenOrMade().Join(r.barriers.Owed())

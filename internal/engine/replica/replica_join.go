@@ -8,7 +8,7 @@ import (
 
 // This file connects package joining to the replica.
 
-// A newcomerHost is a replica as package newcomer needs it.
+// A newcomerHost is a replica as package joining needs it.
 type newcomerHost struct{ r *Replica }
 
 func (h newcomerHost) Reading() bool {

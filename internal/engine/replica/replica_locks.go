@@ -81,7 +81,7 @@ func (h readOnlyHost) ModeChanged(path string, before safefs.Info) {
 
 // ConfigureLocks fills in what the locks need to know of a replica: Leave, Members and CatchUp.
 func ConfigureLocks(r *Replica, c lockservice.Config) lockservice.Config {
-	c.Leave = r.Left
+	c.Leave = r.left
 	c.Members = func() (ids []locking.NodeID) {
 		for _, m := range r.Members().List() {
 			if !m.Forgotten && !m.Store {

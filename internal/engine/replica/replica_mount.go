@@ -59,7 +59,7 @@ func (r *Replica) Wrote(path string) { r.mountLocks.Wrote(path) }
 func (r *Replica) ShowIn(m Mount) {
 	r.mountLocks.ShowIn(m.Settle)
 	r.mountView.registered.Store(&m)
-	r.Expectations().Show(m.Refresh)
+	r.Expectations().show(m.Refresh)
 }
 
 // AwaitReach returns when the versions of some paths have reached the given nodes. With ReachPeer, a deadline ends the

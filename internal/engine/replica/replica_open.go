@@ -101,7 +101,7 @@ func Open(o Options) (*Replica, error) {
 	r.initSessions()
 	r.initUndelete()
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
-	r.rollcall = synccheck.New(r.loop, r.sessions, rollcallHost{r.inspector})
+	r.syncCheck = synccheck.New(r.loop, r.sessions, syncCheckHost{r.inspector})
 	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}
 	r.permits = permits.New(permits.Options{
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,

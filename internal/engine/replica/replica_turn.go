@@ -28,7 +28,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tidy(now)
 	r.barriers.SendReplies()
 	r.planner.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.receiver.mayResolve(m, now) })
-	r.rollcall.Tend(now)
+	r.syncCheck.Tend(now)
 	r.copies.Tend(now)
 	r.copies.Report(now, r.blockedAt)
 	r.sessions.EndTurn(now)
@@ -123,7 +123,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.receiver.scheduleRepairs(now)
 }
 
-// tidy does chores that depend on nothing else, in any order.
+// tidy does work that depends on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
 	r.approvals.tendBackups(now)
 	r.approvals.reportResized()

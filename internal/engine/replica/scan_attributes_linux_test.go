@@ -474,7 +474,7 @@ func TestDirectoryThatWasHalfMade(t *testing.T) {
 	var happened atomic.Bool
 	b.on("apply.mkdir", func() error {
 		b.dead.Store(true)
-		_ = os.Mkdir(b.path("d"), 0o700) // as far as beneath has come by then; it may be tried twice
+		_ = os.Mkdir(b.path("d"), 0o700) // as far as the receiver has come by then; it may be tried twice
 		happened.Store(true)
 		return errKilled
 	})

@@ -15,9 +15,9 @@ import (
 
 // The default limits of a Log.
 const (
-	DefaultMaxAge      = 365 * 24 * time.Hour
-	DefaultMaxSize     = 128 << 20
-	DefaultSegmentSize = 8 << 20
+	defaultMaxAge      = 365 * 24 * time.Hour
+	defaultMaxSize     = 128 << 20
+	defaultSegmentSize = 8 << 20
 )
 
 // maxPending is how many unwritten records are kept in memory. Further ones are counted and reported as lost.
@@ -31,9 +31,9 @@ const maxWrite = 1 << 20
 // prevents adding records.
 type Log struct {
 	Dir         string           // created if missing
-	MaxAge      time.Duration    // roughly how long records are kept; 0 means DefaultMaxAge
-	MaxSize     int64            // roughly how many bytes are kept; 0 means DefaultMaxSize
-	SegmentSize int64            // how many bytes are dropped at a time; 0 means DefaultSegmentSize
+	MaxAge      time.Duration    // roughly how long records are kept; 0 means defaultMaxAge
+	MaxSize     int64            // roughly how many bytes are kept; 0 means defaultMaxSize
+	SegmentSize int64            // how many bytes are dropped at a time; 0 means defaultSegmentSize
 	Clock       func() time.Time // nil means time.Now
 
 	mu      sync.Mutex
@@ -200,8 +200,8 @@ func (l *Log) cutTail() error {
 	return nil
 }
 
-func (l *Log) segmentSize() int64    { return cmp.Or(l.SegmentSize, DefaultSegmentSize) }
-func (l *Log) maxAge() time.Duration { return cmp.Or(l.MaxAge, DefaultMaxAge) }
+func (l *Log) segmentSize() int64    { return cmp.Or(l.SegmentSize, defaultSegmentSize) }
+func (l *Log) maxAge() time.Duration { return cmp.Or(l.MaxAge, defaultMaxAge) }
 
 // open resumes the log of an earlier run, unless it is already open. A record torn by a crash is truncated. If the last
 // segment is damaged, it is left as it is, and a new one is started.
@@ -346,7 +346,7 @@ func (l *Log) tooMuch(segments []uint64) (gone int) {
 			continue
 		}
 		total += info.Size()
-		if i < len(segments)-1 && (total > cmp.Or(l.MaxSize, DefaultMaxSize) || info.ModTime().Before(oldest)) {
+		if i < len(segments)-1 && (total > cmp.Or(l.MaxSize, defaultMaxSize) || info.ModTime().Before(oldest)) {
 			return i + 1
 		}
 	}

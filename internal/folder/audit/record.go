@@ -9,8 +9,8 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
-// ErrFormat is wrapped by every error about a malformed record.
-var ErrFormat = errors.New("malformed audit record")
+// errFormat is wrapped by every error about a malformed record.
+var errFormat = errors.New("malformed audit record")
 
 // Bounds of a record.
 const (
@@ -80,9 +80,9 @@ func decodeRecord(b []byte) (r Record, err error) {
 	err = merkle.Fields(b, func(f wire.Field) error { return r.set(f) })
 	switch {
 	case err != nil:
-		return Record{}, fmt.Errorf("%w: %w", ErrFormat, err)
+		return Record{}, fmt.Errorf("%w: %w", errFormat, err)
 	case r.Kind == 0:
-		return Record{}, fmt.Errorf("%w: without kind", ErrFormat)
+		return Record{}, fmt.Errorf("%w: without kind", errFormat)
 	}
 	return r, nil
 }

@@ -57,8 +57,8 @@ func TestMalformedRecords(t *testing.T) {
 		{"a long path", wire.AppendBytes(wire.AppendUint(nil, fieldKind, 1), fieldPath, strings.Repeat("p", maxPath+1))},
 		{"cut off", []byte{8}},
 	} {
-		if _, err := decodeRecord(row.b); !errors.Is(err, ErrFormat) {
-			t.Errorf("%s: got %v, want %v", row.name, err, ErrFormat)
+		if _, err := decodeRecord(row.b); !errors.Is(err, errFormat) {
+			t.Errorf("%s: got %v, want %v", row.name, err, errFormat)
 		}
 	}
 	newer := protowire.AppendBytes(protowire.AppendTag(wire.AppendUint(nil, fieldKind, 200), 99, protowire.BytesType), []byte("new"))

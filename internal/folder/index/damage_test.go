@@ -238,8 +238,8 @@ func TestNewerFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := Open(path); !errors.Is(err, ErrNewer) || errors.Is(err, ErrDamaged) {
-			t.Errorf("Open: error %v, want %v alone", err, ErrNewer)
+		if _, err := Open(path); !errors.Is(err, errNewer) || errors.Is(err, ErrDamaged) {
+			t.Errorf("Open: error %v, want %v alone", err, errNewer)
 		}
 	}
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {

@@ -53,8 +53,8 @@ var (
 	// ErrDamaged is wrapped by errors about a file that is not a valid index. A scan rebuilds the index.
 	ErrDamaged = errors.New("index damaged")
 
-	// ErrNewer is wrapped by the error of Open when a newer resonate wrote the index.
-	ErrNewer = errors.New("index was written by a newer resonate")
+	// errNewer is wrapped by the error of Open when a newer resonate wrote the index.
+	errNewer = errors.New("index was written by a newer resonate")
 )
 
 // Versions of the layout. An index with a higher version is refused.
@@ -90,7 +90,7 @@ type Index struct {
 }
 
 // Open opens the index at path and creates it, readable by its owner only, if there is none; the directory must
-// exist. Errors wrap ErrInUse, ErrDamaged, ErrNewer or the error of the file system.
+// exist. Errors wrap ErrInUse, ErrDamaged, errNewer or the error of the file system.
 func Open(path string) (*Index, error) {
 	x := &Index{path: path}
 	err := x.guard(x.open)
@@ -101,7 +101,7 @@ func Open(path string) (*Index, error) {
 		err = fmt.Errorf("%w: is resonate already running on this folder?", err)
 	case errors.Is(err, ErrDamaged):
 		err = fmt.Errorf("%w (move the file away, and a scan rebuilds it)", err)
-	case errors.Is(err, ErrNewer):
+	case errors.Is(err, errNewer):
 		err = fmt.Errorf("%w: start that version, or move the file away, and a scan rebuilds it", err)
 	}
 	_ = x.Close()

@@ -95,7 +95,7 @@ func (k *Known) check() error {
 
 func appendMeta(b []byte, m Meta) []byte { return wire.Append(b, m.fields) }
 
-// decodeMeta reads what appendMeta wrote. For a newer format it returns ErrNewer.
+// decodeMeta reads what appendMeta wrote. For a newer format it returns errNewer.
 func decodeMeta(b []byte) (m Meta, err error) {
 	if err := checkFormat(b); err != nil {
 		return m, err
@@ -118,7 +118,7 @@ func checkFormat(b []byte) error {
 	case found == 0 || found > math.MaxUint32:
 		return fmt.Errorf("format %d: %w", found, merkle.ErrFormat)
 	case found > currentFormat:
-		return fmt.Errorf("%w (format %d, this version supports %d)", ErrNewer, found, currentFormat)
+		return fmt.Errorf("%w (format %d, this version supports %d)", errNewer, found, currentFormat)
 	}
 	return nil
 }

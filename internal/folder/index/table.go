@@ -102,7 +102,7 @@ func (t *table) readMeta() (Meta, error) {
 		return Meta{}, err
 	}
 	m, err := decodeMeta(message)
-	if err != nil && !errors.Is(err, ErrNewer) {
+	if err != nil && !errors.Is(err, errNewer) {
 		err = fmt.Errorf("%w: meta: %w", ErrDamaged, err)
 	}
 	return m, err

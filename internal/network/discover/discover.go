@@ -40,7 +40,7 @@ type Config struct {
 	Log    *slog.Logger
 
 	// Contacts, if set, returns the members on other machines. The node then announces itself and causes searches only
-	// while one of those machines answers no node of the Searcher: see Turns.
+	// while one of those machines answers no node of the Searcher: see turns.
 	Contacts func() []Contact
 }
 
@@ -50,7 +50,7 @@ func Run(ctx context.Context, c Config) error { return new(Searcher).Run(ctx, c)
 // A Searcher announces and searches for all nodes of a process. They share its sockets and its queries, and each gets
 // all answers. The zero value is ready, and is safe for concurrent use.
 type Searcher struct {
-	turns   Turns
+	turns   turns
 	network network
 
 	mu    sync.Mutex // taken by the library's goroutines, so it is not held while sockets are closed
@@ -76,7 +76,7 @@ func (s *Searcher) Run(ctx context.Context, c Config) error {
 		now, active := time.Now(), true
 		if c.Contacts != nil {
 			contacts := c.Contacts()
-			active = s.turns.Due(c.Own, contacts, now) && missed // so its addresses have been tried
+			active = s.turns.due(c.Own, contacts, now) && missed // so its addresses have been tried
 			missed = slices.ContainsFunc(contacts, func(c Contact) bool { return !c.Answers })
 		}
 		wanted := c.Wanted()
@@ -113,7 +113,7 @@ func (s *Searcher) add() *seeker {
 }
 
 func (s *Searcher) remove(n *seeker, own Key) {
-	s.turns.Due(own, nil, time.Now())
+	s.turns.due(own, nil, time.Now())
 	s.network.leave(own)
 	s.mu.Lock()
 	defer s.mu.Unlock()

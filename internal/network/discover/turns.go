@@ -23,16 +23,16 @@ type Contact struct {
 	Answers bool
 }
 
-// Turns decides which folders of a process search for lost machines. The zero value is ready, and is safe for
+// turns decides which folders of a process search for lost machines. The zero value is ready, and is safe for
 // concurrent use.
-type Turns struct {
+type turns struct {
 	mu       sync.Mutex
 	contacts map[Key][]Contact // by the folder's node
 }
 
-// Due replaces the contacts of the node own, and reports whether it is to search now: a machine answers no folder, and
+// due replaces the contacts of the node own, and reports whether it is to search now: a machine answers no folder, and
 // it is this one's turn. That machine picks the same folders. They change each minute, since it may not run them all.
-func (t *Turns) Due(own Key, contacts []Contact, now time.Time) bool {
+func (t *turns) due(own Key, contacts []Contact, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.contacts == nil {
@@ -44,7 +44,7 @@ func (t *Turns) Due(own Key, contacts []Contact, now time.Time) bool {
 	return slices.ContainsFunc(contacts, func(c Contact) bool { return !c.Answers && t.isTurnOf(own, c, now) })
 }
 
-func (t *Turns) isTurnOf(own Key, lost Contact, now time.Time) bool {
+func (t *turns) isTurnOf(own Key, lost Contact, now time.Time) bool {
 	mine, ahead := rank(own, lost.Key, now), 0
 	for node, contacts := range t.contacts {
 		for _, c := range contacts {

@@ -319,7 +319,7 @@ func FuzzKnown(f *testing.F) {
 		}
 		for _, m := range k.Machines {
 			k.Summarize(m, func(Share) string { return Stopped })
-			Match(k.Others(members.Key{}), m.Word(), "here")
+			Match(k.Others(members.Key{}), m.word(), "here")
 		}
 		Store{}.StillShared(k, node("a"))
 		k.Learn(Report{node("a"), "/a", []Member{on("laptop", "s:a"), on("other", "l:x")}})

@@ -18,8 +18,8 @@ func fitName(text string) string {
 	return strings.TrimLeft(members.FitName(strings.ReplaceAll(text, ":", "-")), "- ")
 }
 
-// CheckName returns an error unless a user may give a machine this name.
-func CheckName(name string) error {
+// checkName returns an error unless a user may give a machine this name.
+func checkName(name string) error {
 	if name == "" || name != fitName(name) {
 		return fmt.Errorf("a machine's name has 1 to %d bytes of printable text without a colon, and does not begin with a hyphen", members.MaxName)
 	}
@@ -74,14 +74,14 @@ func (k *Known) namesake(m *Machine) *Machine {
 	return nil
 }
 
-// ReplacedAdvice returns what to do if an absent machine was reinstalled, or "" if no other gives its name. Only the
+// replacedAdvice returns what to do if an absent machine was reinstalled, or "" if no other gives its name. Only the
 // user can know that: any machine may give any name.
-func (k *Known) ReplacedAdvice(m *Machine) string {
+func (k *Known) replacedAdvice(m *Machine) string {
 	other := k.namesake(m)
 	if other == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s also calls itself %s; if it has replaced that machine: resonate machines remove %s", other.Name, m.Name, m.Word())
+	return fmt.Sprintf("%s also calls itself %s; if it has replaced that machine: resonate machines remove %s", other.Name, m.Name, m.word())
 }
 
 // RenameAdvice returns how to pass on the name of a machine after its removal, or "" if no other gives that name.
@@ -94,19 +94,19 @@ func (k *Known) RenameAdvice(m *Machine) string {
 	if plainWord.MatchString(m.Name) {
 		name = m.Name
 	}
-	return fmt.Sprintf("if %s has replaced it, give it the name: resonate machines rename %s %s", other.Name, other.Word(), name)
+	return fmt.Sprintf("if %s has replaced it, give it the name: resonate machines rename %s %s", other.Name, other.word(), name)
 }
 
-// ErrNameTaken means that another machine has a name.
-var ErrNameTaken = errors.New("another machine has that name")
+// errNameTaken means that another machine has a name.
+var errNameTaken = errors.New("another machine has that name")
 
 // Rename gives a machine a name on this machine.
 func (k *Known) Rename(m *Machine, name string) error {
-	if err := CheckName(name); err != nil {
+	if err := checkName(name); err != nil {
 		return err
 	}
 	if k.names(m)[strings.ToLower(name)] {
-		return ErrNameTaken
+		return errNameTaken
 	}
 	m.Name, m.Renamed = name, true
 	return nil
@@ -114,8 +114,8 @@ func (k *Known) Rename(m *Machine, name string) error {
 
 var plainWord = regexp.MustCompile(`^[\pL\pN_.-]+$`)
 
-// Word returns how to name the machine in a command line, without quotes.
-func (m *Machine) Word() string {
+// word returns how to name the machine in a command line, without quotes.
+func (m *Machine) word() string {
 	if plainWord.MatchString(m.Name) {
 		return m.Name
 	}

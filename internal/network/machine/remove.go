@@ -89,7 +89,7 @@ func (s Store) StillShared(k *Known, via string) (list []control.StillShared) {
 			}
 		}
 		if len(folders) > 0 {
-			list = append(list, control.StillShared{Machine: m.Label(), MachineID: m.ID(), Operand: m.Word(), Folders: slices.Compact(folders)})
+			list = append(list, control.StillShared{Machine: m.Label(), MachineID: m.ID(), Operand: m.word(), Folders: slices.Compact(folders)})
 		}
 	}
 	return list

@@ -18,7 +18,7 @@ type Summary struct {
 
 	LastSeen time.Time `json:"last_seen,omitzero"` // if none is connected, and a running folder knows it
 
-	Advice string `json:"-"` // see Known.ReplacedAdvice
+	Advice string `json:"-"` // see Known.replacedAdvice
 }
 
 // The states of a Share.
@@ -64,7 +64,7 @@ func (k *Known) Summarize(m *Machine, state func(Share) string) Summary {
 		}
 	}
 	if s.Connected == 0 {
-		s.Advice = k.ReplacedAdvice(m)
+		s.Advice = k.replacedAdvice(m)
 	}
 	return s
 }

@@ -27,7 +27,7 @@ type File struct {
 const (
 	fileMagic = "resonate members 1\n"
 
-	maxFile = len(fileMagic) + sha256.Size + MaxMessage + 100
+	maxFile = len(fileMagic) + sha256.Size + maxMessage + 100
 )
 
 // stored is the message in the file.

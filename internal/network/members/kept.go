@@ -99,7 +99,7 @@ func (k kept) dropUnknown() {
 	}
 }
 
-// fits returns ErrFull if k exceeds the limits of a set.
+// fits returns errFull if k exceeds the limits of a set.
 func (k kept) fits() error {
 	var count, size, forgets, forgetSize int
 	for _, s := range k {
@@ -108,10 +108,10 @@ func (k kept) fits() error {
 			forgets, forgetSize = forgets+1, forgetSize+s.size()
 		}
 	}
-	if count > maxStatements || size > MaxMessage ||
-		count-forgets > maxStatements-reservedStatements || size-forgetSize > MaxMessage-reservedBytes {
+	if count > maxStatements || size > maxMessage ||
+		count-forgets > maxStatements-reservedStatements || size-forgetSize > maxMessage-reservedBytes {
 		return fmt.Errorf("%w: %d statements of %d bytes in total: forget the node that filled it; if that does not help, have all nodes join again with -fresh",
-			ErrFull, count, size)
+			errFull, count, size)
 	}
 	return nil
 }

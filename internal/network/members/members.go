@@ -39,10 +39,10 @@ import (
 
 // Limits on received and created statements. A set always fits into one message.
 const (
-	MaxMessage    = 1 << 20 // bytes of an encoded set
+	maxMessage    = 1 << 20 // bytes of an encoded set
 	MaxName       = 64      // bytes of a name
-	MaxAddresses  = 16      // addresses of a node
-	MaxAddress    = 255     // bytes of an address
+	maxAddresses  = 16      // addresses of a node
+	maxAddress    = 255     // bytes of an address
 	maxStatement  = 2 << 10 // bytes of a statement with its signature
 	maxStatements = 8192    // statements in a set
 	maxAdmits     = 100     // valid admissions by an honest node: as many as a forget statement can list
@@ -59,17 +59,17 @@ var (
 	// ErrForgotten is wrapped by errors from admitting a forgotten node, or from making a statement after this node was
 	// forgotten.
 	ErrForgotten = errors.New("forgotten")
-	// ErrFull is wrapped when a set has no room for more statements, except those that forget a node.
-	ErrFull = errors.New("member list is full")
+	// errFull is wrapped when a set has no room for more statements, except those that forget a node.
+	errFull = errors.New("member list is full")
 	// ErrUnknown is wrapped by errors from making a statement about an unknown node.
 	ErrUnknown = errors.New("no such member")
 )
 
-// IDSize is the length of an ID in bytes.
-const IDSize = 16
+// idSize is the length of an ID in bytes.
+const idSize = 16
 
 // An ID identifies a node: the first 128 bits of the SHA-256 fingerprint of its SSH key (docs/formats.md, "Node IDs").
-type ID [IDSize]byte
+type ID [idSize]byte
 
 var idAlphabet = base32.StdEncoding.WithPadding(base32.NoPadding)
 
@@ -106,7 +106,7 @@ func ParseKey(wire []byte) (k Key, err error) {
 // ID returns the ID of the node with key k.
 func (k Key) ID() ID {
 	sum := k.fingerprint()
-	return ID(sum[:IDSize])
+	return ID(sum[:idSize])
 }
 
 func (k Key) fingerprint() [sha256.Size]byte { return sha256.Sum256(k.Wire()) }

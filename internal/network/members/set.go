@@ -33,14 +33,14 @@ func New(private ed25519.PrivateKey) *Set {
 // even through the others of in, and those that forget or rename unknown nodes. A skipped statement is sent again,
 // because the digests keep differing. The result does not depend on the order or repetition of merges.
 //
-// A bad signature from a known signer is ErrFormat, and nothing is added. If the set is full, the error is ErrFull, but
+// A bad signature from a known signer is ErrFormat, and nothing is added. If the set is full, the error is errFull, but
 // statements that forget nodes are still added if they fit.
 func (s *Set) Merge(in []*Statement) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
 	all, err := v.kept.take(v.known, in)
-	if errors.Is(err, ErrFull) {
+	if errors.Is(err, errFull) {
 		forgets := slices.DeleteFunc(slices.Clone(in), func(st *Statement) bool { return st.kind != kindForget })
 		var still error
 		if all, still = v.kept.take(v.known, forgets); still != nil {
@@ -68,7 +68,7 @@ func (s *Set) Key() Key { return s.current.Load().self }
 // Digest returns a hash of all statements. Two nodes with the same digest have nothing to exchange.
 func (s *Set) Digest() [sha256.Size]byte { return s.current.Load().digest }
 
-// Encode encodes all statements for Decode, in at most MaxMessage bytes. Equal digests give equal bytes.
+// Encode encodes all statements for Decode, in at most maxMessage bytes. Equal digests give equal bytes.
 func (s *Set) Encode() []byte { return slices.Clone(s.current.Load().encoded()) }
 
 // A Mark identifies the statements that a set had at some time. The zero Mark means none.

@@ -133,7 +133,7 @@ func (a *about) fields(c *wire.Codec, k kind) {
 		wire.FullArray(c, aboutWhom, a.whom[:])
 	}
 	wire.String(c, aboutName, &a.name)
-	wire.Strings(c, aboutAddress, &a.addresses, MaxAddresses)
+	wire.Strings(c, aboutAddress, &a.addresses, maxAddresses)
 	idsField(c, aboutBrought, &a.brought)
 	var role uint64
 	if a.witness {
@@ -174,11 +174,11 @@ func appendAbout(b []byte, k kind, a about) []byte {
 
 func hashOf(body []byte) hash { return sha256.Sum256(append([]byte(statementDomain), body...)) }
 
-// Decode reads the statements of an encoded set of at most MaxMessage bytes. It does not retain b. It checks their
+// Decode reads the statements of an encoded set of at most maxMessage bytes. It does not retain b. It checks their
 // form, but not their signatures.
 func Decode(b []byte) ([]*Statement, error) {
-	if len(b) > MaxMessage {
-		return nil, fmt.Errorf("set of members of %d bytes, want at most %d: %w", len(b), MaxMessage, ErrFormat)
+	if len(b) > maxMessage {
+		return nil, fmt.Errorf("set of members of %d bytes, want at most %d: %w", len(b), maxMessage, ErrFormat)
 	}
 	var out []*Statement
 	err := format.Decode(b, func(c *wire.Codec) {
@@ -267,11 +267,11 @@ func idsField(c *wire.Codec, n wire.Number, ids *[]ID) {
 		})
 	}
 	b, _ := c.Read(n)
-	if len(b)%IDSize != 0 || len(b)/IDSize > maxAdmits {
+	if len(b)%idSize != 0 || len(b)/idSize > maxAdmits {
 		c.Fail(fmt.Errorf("node IDs of %d bytes: %w", len(b), ErrFormat))
 		return
 	}
-	for ; len(b) > 0; b = b[IDSize:] {
+	for ; len(b) > 0; b = b[idSize:] {
 		*ids = append(*ids, ID(b))
 	}
 }
@@ -312,8 +312,8 @@ var errAddress = errors.New("want HOST:PORT, in printable ASCII")
 
 // checkAddress validates the form of an address. It does not check that the host exists.
 func checkAddress(address string) error {
-	if len(address) > MaxAddress {
-		return fmt.Errorf("address of %d bytes, want at most %d: %w", len(address), MaxAddress, ErrFormat)
+	if len(address) > maxAddress {
+		return fmt.Errorf("address of %d bytes, want at most %d: %w", len(address), maxAddress, ErrFormat)
 	}
 	colon := strings.LastIndexByte(address, ':')
 	if colon <= 0 || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r > '~' }) {

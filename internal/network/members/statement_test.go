@@ -182,7 +182,7 @@ func TestMalformedStatements(t *testing.T) {
 	}
 	const some = 1900 // a statement of about the most, with all lengths of two bytes
 	most := some + maxStatement - (len(hostile(t, body(99, make([]byte, some)))) - 3)
-	long := strings.Repeat("a", MaxAddress-4) + ":123"
+	long := strings.Repeat("a", maxAddress-4) + ":123"
 	rows := []struct {
 		name string
 		body []byte
@@ -238,7 +238,7 @@ func TestMalformedStatements(t *testing.T) {
 	}
 	for name, b := range map[string][]byte{
 		"no signature":         wire.AppendBytes(nil, setStatement, wire.AppendBytes(nil, signedBody, body(99, nil))),
-		"too many bytes":       make([]byte, MaxMessage+1),
+		"too many bytes":       make([]byte, maxMessage+1),
 		"too many statements":  bytes.Repeat(hostile(t, body(99, nil)), maxStatements+1),
 		"statement as number":  wire.AppendUint(nil, setStatement, 1),
 		"group":                {setStatement<<3 | 3},
@@ -290,14 +290,14 @@ func TestFullSetStillForgets(t *testing.T) {
 	for i := range 5000 {
 		in = append(in, mustSay(t, 'A', kindAdmit, uint64(1+i), about{key: Key{byte(i), byte(i >> 8), 1}, name: name}))
 	}
-	if changed, err := s.Merge(in); changed || !errors.Is(err, ErrFull) {
+	if changed, err := s.Merge(in); changed || !errors.Is(err, errFull) {
 		t.Fatalf("too much at once: got %v, %v; want ErrFull", changed, err)
 	}
 	fits, size := 0, 0
-	for ; size+in[fits].size() <= MaxMessage-reservedBytes; fits++ {
+	for ; size+in[fits].size() <= maxMessage-reservedBytes; fits++ {
 		size += in[fits].size()
 	}
-	if changed, err := s.Merge(in[:fits+1]); changed || !errors.Is(err, ErrFull) {
+	if changed, err := s.Merge(in[:fits+1]); changed || !errors.Is(err, errFull) {
 		t.Fatalf("what is for forgetting: got %v, %v; want ErrFull", changed, err)
 	}
 	if _, err := s.Merge(in[:fits]); err != nil {
@@ -307,7 +307,7 @@ func TestFullSetStillForgets(t *testing.T) {
 		t.Errorf("got %d bytes, want %d", got, size)
 	}
 	forget := mustSay(t, 'A', kindForget, 5000, about{whom: in[7].whom})
-	if changed, err := s.Merge(append(in[fits:], forget)); !changed || !errors.Is(err, ErrFull) || !s.Forgotten(in[7].whom) {
+	if changed, err := s.Merge(append(in[fits:], forget)); !changed || !errors.Is(err, errFull) || !s.Forgotten(in[7].whom) {
 		t.Errorf("got %v, %v; want ErrFull, and the node forgotten nevertheless", changed, err)
 	}
 	if _, err := s.Admit(public('B'), name, at(0)); err == nil {
@@ -400,7 +400,7 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 		back, err := Decode(again)
-		if len(again) <= MaxMessage && (err != nil || len(back) != len(in)) {
+		if len(again) <= maxMessage && (err != nil || len(back) != len(in)) {
 			t.Fatalf("encoded again: got %d statements, %v; want %d", len(back), err, len(in))
 		}
 		for i := range back {

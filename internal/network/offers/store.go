@@ -92,8 +92,8 @@ type Store struct {
 
 func (s Store) path() string { return filepath.Join(s.Dir, "offers.json") }
 
-// Has reports whether a node is one of this user's.
-func (s Store) Has(node string) bool {
+// has reports whether a node is one of this user's.
+func (s Store) has(node string) bool {
 	return !pathwatch.Missing(filepath.Join(s.Dir, node))
 }
 
@@ -114,7 +114,7 @@ func (s Store) Load() ([]Offer, error) {
 		all[i].Node = strings.TrimSuffix(all[i].Node, readOnlyMark)
 	}
 	return slices.DeleteFunc(all, func(o Offer) bool {
-		return time.Now().After(o.Until) || !s.Has(o.Carrier) || !o.Received() && !s.Has(o.Node)
+		return time.Now().After(o.Until) || !s.has(o.Carrier) || !o.Received() && !s.has(o.Node)
 	}), nil
 }
 

@@ -37,7 +37,7 @@ func (s *Store) Check(ctx context.Context, progress func(done, total int64)) (Re
 		running, cancel := context.WithCancel(running)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
-		return s.chore(running, c.run)
+		return s.maintain(running, c.run)
 	})
 	turn <- struct{}{}
 	return *c.report, err

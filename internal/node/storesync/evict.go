@@ -48,7 +48,7 @@ func (s *Store) giveRoom(ctx context.Context) error {
 		}
 		if mine {
 			s.o.Log.Warn("the store is full: dropping earlier versions from its history", "for", s.nameOf(node))
-			return s.chore(ctx, s.collect)
+			return s.maintain(ctx, s.collect)
 		}
 	}
 	return nil

@@ -178,7 +178,7 @@ func (s *Store) verifySuspects(ctx context.Context) error {
 			s.urgent = true
 			return errInterrupted
 		}
-		err := s.chore(ctx, func(ctx context.Context) error {
+		err := s.maintain(ctx, func(ctx context.Context) error {
 			_, err := s.reader().pack(ctx, s.views[n.Node].packs[n.ID])
 			return err
 		})

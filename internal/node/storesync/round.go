@@ -82,7 +82,7 @@ func (s *Store) work(ctx context.Context, retry bool) error {
 		return err
 	}
 	if time.Since(s.local.Collected).Abs() >= collectPolls*s.o.Poll {
-		if err := s.chore(ctx, s.collect); err != nil {
+		if err := s.maintain(ctx, s.collect); err != nil {
 			return err
 		}
 	}

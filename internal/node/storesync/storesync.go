@@ -191,7 +191,7 @@ func (s *Store) Flush(ctx context.Context) error {
 	s.flushes.Add(1)
 	defer s.flushes.Add(-1)
 	s.interrupt.raise()
-	s.thisChore.trip()
+	s.thisMaintenance.trip()
 	err := s.callOnce(ctx, func(ctx context.Context) error {
 		if s.failure != nil { // the round may not get that far
 			s.assess(ctx)

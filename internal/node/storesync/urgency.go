@@ -25,7 +25,7 @@ type urgency struct {
 	flushes   atomic.Int32  // calls of Flush in progress
 	slept     atomic.Bool   // the machine has slept since the last round began
 
-	thisRound, thisChore breaker
+	thisRound, thisMaintenance breaker
 }
 
 // A signal is a flag for which a goroutine can wait. Its capacity is 1.
@@ -84,9 +84,9 @@ func (u *urgency) want(stamp merkle.Stamp) {
 	}
 }
 
-// chore runs work that a Flush cancels.
-func (u *urgency) chore(ctx context.Context, do func(context.Context) error) error {
-	return u.thisChore.run(ctx, func(ctx context.Context) error {
+// maintain runs work that a Flush cancels.
+func (u *urgency) maintain(ctx context.Context, do func(context.Context) error) error {
+	return u.thisMaintenance.run(ctx, func(ctx context.Context) error {
 		if u.hurried() {
 			return errInterrupted
 		}

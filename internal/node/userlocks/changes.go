@@ -37,15 +37,15 @@ func (l *Locker) awaitRead(ctx context.Context, s locking.Scope) error {
 	return nil
 }
 
-// PublishTime limits how long an unlock waits for the scanned changes under the lock to be published.
-const PublishTime = 5 * time.Second
+// publishTime limits how long an unlock waits for the scanned changes under the lock to be published.
+const publishTime = 5 * time.Second
 
 // publish publishes the changes made under a lock, before it is released.
 func (l *Locker) publish(ctx context.Context, id locking.RequestID, s locking.Scope) {
 	if l.files == nil || s.Kind == locking.Name {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, PublishTime)
+	ctx, cancel := context.WithTimeout(ctx, publishTime)
 	defer cancel()
 	if err := l.files.EndBatch(ctx, id); err != nil {
 		l.log.Debug("the changes under a lock were not all sent as one operation", "scope", s.String(), "cause", err)
@@ -56,7 +56,7 @@ func (l *Locker) publish(ctx context.Context, id locking.RequestID, s locking.Sc
 }
 
 // lastMoments is how long before a lock expires its batch is published.
-const lastMoments = PublishTime + 2*time.Second
+const lastMoments = publishTime + 2*time.Second
 
 // publishBeforeExpiry publishes a lock's batch while the lock is still held, if it is no longer renewed because its
 // command was killed. After expiry another node may get the lock at once, and the changes made here would be set aside

@@ -268,7 +268,7 @@ func (ds *documents) watch(d *document, c claim, ended *lockservice.Ended) {
 
 // releaseOldName releases a claim on a name that d no longer has, once the rename is published.
 func (ds *documents) releaseOldName(ctx context.Context, d *document, c claim) {
-	within, cancel := context.WithTimeout(ctx, PublishTime)
+	within, cancel := context.WithTimeout(ctx, publishTime)
 	defer cancel()
 	_ = ds.l.files.AwaitPublished(within, []locking.Scope{c.scope}) // otherwise the changes ask for their locks
 	ds.mu.Lock()

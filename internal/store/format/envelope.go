@@ -113,7 +113,7 @@ func plainSize(sealed []byte) (int, error) {
 		return 0, altered("it is not an age file")
 	}
 	if len(sealed) < minPadded {
-		return 0, ErrCut
+		return 0, errCut
 	}
 	_, mac, _ := bytes.Cut(start, []byte("\n--- "))
 	_, rest, found := bytes.Cut(mac, []byte("\n"))
@@ -129,7 +129,7 @@ func plainSize(sealed []byte) (int, error) {
 func (e *envelope) decrypt(plain, sealed []byte) error {
 	r, err := age.Decrypt(bytes.NewReader(sealed), e.identity)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return ErrWrongKey
+		return errWrongKey
 	} else if err != nil {
 		return altered("its header is not valid") // age's error would quote the bytes
 	}
@@ -142,7 +142,7 @@ func (e *envelope) decrypt(plain, sealed []byte) error {
 	case err == io.EOF:
 		return nil
 	case len(plain) != padded(len(plain)) || errors.Is(err, io.ErrUnexpectedEOF):
-		return ErrCut
+		return errCut
 	}
 	return altered("it fails authentication")
 }
@@ -150,7 +150,7 @@ func (e *envelope) decrypt(plain, sealed []byte) error {
 // unpack is the reverse of pack. The message does not share memory with plain.
 func (e *envelope) unpack(name string, plain []byte) (_ []byte, err error) {
 	if len(plain) > 0 && plain[0] != version {
-		return nil, backend.Because(ErrUnknownFormat, fmt.Sprintf("format %d", plain[0]))
+		return nil, backend.Because(errUnknownFormat, fmt.Sprintf("format %d", plain[0]))
 	}
 	rest, ok := bytes.CutPrefix(plain, slices.Concat([]byte{version, byte(len(name))}, []byte(name)))
 	if !ok || len(rest) < 8 {

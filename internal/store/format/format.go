@@ -23,15 +23,15 @@ const (
 
 // Errors about an object. It can also be backend.ErrTooLarge.
 var (
-	ErrCut           = errors.New("the object is cut short")
-	ErrAltered       = errors.New("the object is damaged or was altered")
-	ErrWrongKey      = errors.New("the object is encrypted with another key: it is damaged, or from another store")
-	ErrUnknownFormat = errors.New("the object has the format of a newer release: upgrade resonate on this machine")
+	errCut           = errors.New("the object is cut short")
+	errAltered       = errors.New("the object is damaged or was altered")
+	errWrongKey      = errors.New("the object is encrypted with another key: it is damaged, or from another store")
+	errUnknownFormat = errors.New("the object has the format of a newer release: upgrade resonate on this machine")
 )
 
 // Errors about the store as a whole.
 var (
-	ErrExists      = errors.New("there is a store at this address already: join it, or choose another address")
+	errExists      = errors.New("there is a store at this address already: join it, or choose another address")
 	ErrWrongPhrase = errors.New("the recovery phrase does not open this store: check the phrase and the address")
 	ErrOtherStore  = errors.New("the store at this address is not the one that this folder uses, or its key is " +
 		"damaged: check the disk or the address; resonate store join repairs the key")
@@ -39,19 +39,19 @@ var (
 
 // Damaged reports whether err says that an object was read, and is not what its writer stored.
 func Damaged(err error) bool {
-	return errors.Is(err, ErrCut) || errors.Is(err, ErrAltered) || errors.Is(err, ErrWrongKey) ||
+	return errors.Is(err, errCut) || errors.Is(err, errAltered) || errors.Is(err, errWrongKey) ||
 		errors.Is(err, backend.ErrTooLarge)
 }
 
-var messages = wire.Format{Err: ErrAltered, Once: true}
+var messages = wire.Format{Err: errAltered, Once: true}
 
-// decode reads a message. Every error is ErrAltered, also one from the decoder of an entry or a vector.
+// decode reads a message. Every error is errAltered, also one from the decoder of an entry or a vector.
 func decode(message []byte, fields func(*wire.Codec)) error {
 	err := messages.Decode(message, fields)
-	if err != nil && !errors.Is(err, ErrAltered) {
+	if err != nil && !errors.Is(err, errAltered) {
 		return altered(err)
 	}
 	return err
 }
 
-func altered(cause any) error { return backend.Because(ErrAltered, cause) }
+func altered(cause any) error { return backend.Because(errAltered, cause) }

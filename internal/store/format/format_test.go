@@ -82,7 +82,7 @@ func TestPhrase(t *testing.T) {
 	}
 	for _, typed := range typos {
 		_, err := ParsePhrase(typed)
-		want(t, err, ErrTypo)
+		want(t, err, errTypo)
 	}
 	if got := fmt.Sprintf("%v %+v %#v %x", p, &p, p, p); got != "(hidden) (hidden) (hidden) (hidden)" {
 		t.Errorf("fmt prints %s", got)
@@ -96,7 +96,7 @@ func TestKeys(t *testing.T) {
 	made, err := Create(ctx, store, p, [16]byte{7})
 	want(t, err, nil)
 	_, err = Create(ctx, store, p, [16]byte{7})
-	want(t, err, ErrExists)
+	want(t, err, errExists)
 	_, err = Unlock(ctx, store, NewPhrase())
 	want(t, err, ErrWrongPhrase)
 
@@ -112,7 +112,7 @@ func TestKeys(t *testing.T) {
 	want(t, newKeys(t).Present(ctx, store), ErrOtherStore)
 	store.Alter(backend.KeyName, 1000)
 	_, err = Unlock(ctx, store, p)
-	want(t, err, ErrAltered)
+	want(t, err, errAltered)
 	store.Lose(backend.KeyName)
 	want(t, k.Present(ctx, store), backend.ErrAway)
 }
@@ -142,33 +142,33 @@ func TestDamageHasItsOwnError(t *testing.T) {
 		t.Helper()
 		_, err := k.OpenPack(n, sealed, blocks)
 		want(t, err, kind)
-		if kind != nil && (!strings.Contains(err.Error(), n.String()) || Damaged(err) == (kind == ErrUnknownFormat)) {
+		if kind != nil && (!strings.Contains(err.Error(), n.String()) || Damaged(err) == (kind == errUnknownFormat)) {
 			t.Errorf("%q does not name the object, or Damaged is wrong about it", err)
 		}
 	}
 	open(k, name, sealed, pack.Blocks(), nil)
-	open(newKeys(t), name, sealed, pack.Blocks(), ErrWrongKey)
-	open(k, PackName(node, ID{2}), sealed, pack.Blocks(), ErrAltered)
+	open(newKeys(t), name, sealed, pack.Blocks(), errWrongKey)
+	open(k, PackName(node, ID{2}), sealed, pack.Blocks(), errAltered)
 	open(k, name, make([]byte, MaxObject+1), pack.Blocks(), backend.ErrTooLarge)
-	open(k, name, make([]byte, len(sealed)), pack.Blocks(), ErrAltered)
+	open(k, name, make([]byte, len(sealed)), pack.Blocks(), errAltered)
 	for _, blocks := range []merkle.BlockList{pack.Blocks()[:1], pack.Blocks()[1:], append(pack.Blocks(), pack.Blocks()[1])} {
-		open(k, name, sealed, blocks, ErrAltered)
+		open(k, name, sealed, blocks, errAltered)
 	}
 	header := len(sealed) - padded(200_100) - 4*ageTag
 	for _, size := range []int{0, 10, 100, header, 4096, header + ageChunk + ageTag, 128 << 10, len(sealed) - 1} {
-		open(k, name, sealed[:size], pack.Blocks(), ErrCut)
+		open(k, name, sealed[:size], pack.Blocks(), errCut)
 	}
 	for _, at := range []int{0, header - 20, header - 1, header, 100_000, len(sealed) - 1} {
 		changed := bytes.Clone(sealed)
 		changed[at] ^= 1
-		open(k, name, changed, pack.Blocks(), ErrAltered)
+		open(k, name, changed, pack.Blocks(), errAltered)
 	}
 
 	sizeAt := 2 + len(name.String())
 	for kind, change := range map[error]func([]byte){
-		ErrUnknownFormat:    func(b []byte) { b[0]++ },
+		errUnknownFormat:    func(b []byte) { b[0]++ },
 		backend.ErrTooLarge: func(b []byte) { binary.LittleEndian.PutUint32(b[sizeAt:], maxMessage+1) },
-		ErrAltered:          func(b []byte) { binary.LittleEndian.PutUint32(b[sizeAt:], 100) }, // it unpacks to more
+		errAltered:          func(b []byte) { binary.LittleEndian.PutUint32(b[sizeAt:], 100) }, // it unpacks to more
 	} {
 		plain, err := k.pack(nil, name.String(), pack.message)
 		want(t, err, nil)
@@ -210,7 +210,7 @@ func TestSegment(t *testing.T) {
 	// Whoever has the data key can write another segment under that name, but the head has the hash.
 	other, _, _ := k.SealSegment(SegmentName(node, ID{1}), &Segment{})
 	_, err = k.OpenSegment(node, ref, other)
-	want(t, err, ErrAltered)
+	want(t, err, errAltered)
 
 	for _, bad := range []*Segment{
 		{Entries: []PathEntry{{Path: "../up"}}},
@@ -221,7 +221,7 @@ func TestSegment(t *testing.T) {
 	} {
 		sealed, ref, _ := k.SealSegment(SegmentName(node, ID{1}), bad)
 		_, err = k.OpenSegment(node, ref, sealed)
-		want(t, err, ErrAltered)
+		want(t, err, errAltered)
 	}
 }
 
@@ -252,9 +252,9 @@ func TestTheListOfAHugeFileSpansSegments(t *testing.T) {
 		t.Errorf("got %d blocks from %d segments, want %d from 2", len(whole), segments, len(list))
 	}
 	_, err := j.Add(parts[1])
-	want(t, err, ErrAltered)
+	want(t, err, errAltered)
 	_, err = j.Add(ListPart{Content: list.Root(), Total: 1, Blocks: list[:1]})
-	want(t, err, ErrAltered)
+	want(t, err, errAltered)
 }
 
 func TestHead(t *testing.T) {
@@ -265,7 +265,7 @@ func TestHead(t *testing.T) {
 		t.Fatalf("got %+v and %v, want %+v", got, err, h)
 	}
 	_, err = k.OpenHead(HeadName(node, 8), sealed)
-	want(t, err, ErrAltered)
+	want(t, err, errAltered)
 
 	// What another holder of the data key can do with it.
 	message, _ := k.open(h.Name.String(), sealed)
@@ -273,7 +273,7 @@ func TestHead(t *testing.T) {
 		t.Helper()
 		sealed, _ := k.seal(n.String(), message)
 		_, err := k.OpenHead(n, sealed)
-		want(t, err, ErrAltered)
+		want(t, err, errAltered)
 	}
 	reseal(k, HeadName(node, 8), message)
 	reseal(newKeys(t), h.Name, message)

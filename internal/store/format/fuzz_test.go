@@ -10,7 +10,7 @@ import (
 
 // hasKind fails unless a decoder has succeeded, or says what is wrong with the object.
 func hasKind(t *testing.T, err error) {
-	if err != nil && !Damaged(err) && !errors.Is(err, ErrUnknownFormat) {
+	if err != nil && !Damaged(err) && !errors.Is(err, errUnknownFormat) {
 		t.Fatalf("an error without a kind: %v", err)
 	}
 }
@@ -104,7 +104,7 @@ func FuzzText(f *testing.F) {
 	f.Add(HeadName(node, 1).String() + ".abcdefgh.tmp")
 	f.Fuzz(func(t *testing.T, text string) {
 		if _, err := ParsePhrase(text); err != nil {
-			want(t, err, ErrTypo)
+			want(t, err, errTypo)
 		}
 		ParseLeftover(text)
 		if n, ok := ParseName(text); ok && (n.String() != text || !backend.ValidName(text)) {

@@ -15,7 +15,7 @@ import (
 
 // The most items in the lists of a head.
 const (
-	MaxSegments = 1 << 16
+	maxSegments = 1 << 16
 	MaxDamaged  = 1 << 12
 	maxKnown    = 1 << 16
 )
@@ -60,12 +60,12 @@ func (h *Head) fields(c *wire.Codec) {
 	wire.Array(c, 8, h.Root[:])
 	wire.List(c, 9, &h.Known, maxKnown, knownFields)
 	merkle.VectorField(c, 10, &h.Horizon)
-	wire.List(c, 11, &h.Segments, MaxSegments, (*SegmentRef).fields)
+	wire.List(c, 11, &h.Segments, maxSegments, (*SegmentRef).fields)
 	wire.List(c, 12, &h.Damaged, MaxDamaged, func(n *Name, c *wire.Codec) { n.field(c, 1) })
 	wire.Bool(c, 13, &h.Last)
 	wire.List(c, 14, &h.Final, maxKnown, func(hash *merkle.Hash, c *wire.Codec) { wire.Array(c, 1, hash[:]) })
-	wire.List(c, 15, &h.StandIns, MaxSegments, (*SegmentRef).fields)
-	wire.List(c, 16, &h.Withheld, MaxSegments, (*SegmentRef).fields)
+	wire.List(c, 15, &h.StandIns, maxSegments, (*SegmentRef).fields)
+	wire.List(c, 16, &h.Withheld, maxSegments, (*SegmentRef).fields)
 	wire.Bool(c, 20, &h.KeepsHistory)
 	wire.Uint(c, 21, &h.HistoryRoom)
 }
@@ -106,7 +106,7 @@ func (s *signedHead) signed() []byte { return append([]byte(headContext), s.head
 // SealHead signs a head with the key of its writer, and returns its object.
 func (k *Keys) SealHead(h *Head, private ed25519.PrivateKey) ([]byte, error) {
 	h.Writer = members.Key(private.Public().(ed25519.PublicKey))
-	if !h.namedForWriter() || max(len(h.Segments), len(h.StandIns), len(h.Withheld)) > MaxSegments || len(h.Known) > maxKnown {
+	if !h.namedForWriter() || max(len(h.Segments), len(h.StandIns), len(h.Withheld)) > maxSegments || len(h.Known) > maxKnown {
 		return nil, backend.Put.Failed(h.Name.String(), errors.New("the head has a wrong name, or is too large"))
 	}
 	own := *h

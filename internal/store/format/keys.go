@@ -88,11 +88,11 @@ func (p Phrase) envelope() (*envelope, error) {
 	return &envelope{recipient: recipient, identity: identity}, nil
 }
 
-// Vacant fails with ErrExists if the backend has a store.
+// Vacant fails with errExists if the backend has a store.
 func Vacant(ctx context.Context, b backend.Backend) error {
 	switch _, err := getKey(ctx, b); {
 	case err == nil || errors.Is(err, backend.ErrTooLarge):
-		return ErrExists
+		return errExists
 	case !errors.Is(err, backend.ErrNoStore):
 		return err
 	}
@@ -150,7 +150,7 @@ func (k *Keys) put(ctx context.Context, b backend.Backend, p Phrase) (*Keys, err
 	}
 	// Reading it back shows that the credentials allow that, and that no other machine has created a store meanwhile.
 	if k, err = Unlock(ctx, b, p); errors.Is(err, ErrWrongPhrase) {
-		return nil, ErrExists
+		return nil, errExists
 	}
 	return k, err
 }
@@ -162,7 +162,7 @@ func Unlock(ctx context.Context, b backend.Backend, p Phrase) (*Keys, error) {
 		return nil, err
 	}
 	k, err := p.openKey(sealed)
-	if errors.Is(err, ErrWrongKey) {
+	if errors.Is(err, errWrongKey) {
 		return nil, ErrWrongPhrase
 	}
 	return k, backend.Get.Failed(backend.KeyName, err)

@@ -14,8 +14,8 @@ import (
 // The directories of a store. Segments and packs have a directory for each writer below these.
 const (
 	HeadsDir    = "heads"
-	SegmentsDir = "trees"
-	PacksDir    = "packs"
+	segmentsDir = "trees"
+	packsDir    = "packs"
 )
 
 // A Kind is a kind of object.
@@ -65,9 +65,9 @@ func (n Name) String() string {
 	case KindHead:
 		return fmt.Sprintf("%s/%s.%d", HeadsDir, n.Node, n.Number)
 	case KindSegment:
-		return fmt.Sprintf("%s/%s/%s", SegmentsDir, n.Node, n.ID)
+		return fmt.Sprintf("%s/%s/%s", segmentsDir, n.Node, n.ID)
 	case KindPack:
-		return fmt.Sprintf("%s/%s/%02x/%s", PacksDir, n.Node, n.ID[0], n.ID)
+		return fmt.Sprintf("%s/%s/%02x/%s", packsDir, n.Node, n.ID[0], n.ID)
 	}
 	return ""
 }
@@ -86,10 +86,10 @@ func ParseName(text string) (n Name, ok bool) {
 	case HeadsDir:
 		n.Kind = KindHead
 		n.Number, _ = strconv.ParseUint(rest[last+1:], 10, 63) // so that counting on cannot overflow
-	case SegmentsDir:
+	case segmentsDir:
 		n.Kind = KindSegment
 		copy(n.ID[:], id)
-	case PacksDir:
+	case packsDir:
 		n.Kind = KindPack
 		copy(n.ID[:], id)
 	}

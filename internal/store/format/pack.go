@@ -12,7 +12,7 @@ import (
 // The limits of a pack. With them, the list of its blocks fits into a segment.
 const (
 	MaxPack       = maxMessage // bytes of the blocks and their lengths
-	MaxPackBlocks = 1 << 16
+	maxPackBlocks = 1 << 16
 )
 
 const packBlock wire.Number = 1
@@ -25,7 +25,7 @@ type Pack struct {
 
 // Fits reports whether there is room for a block of the given size.
 func (p *Pack) Fits(size int) bool {
-	return len(p.blocks) < MaxPackBlocks && len(p.message)+wire.Size(packBlock, size) <= MaxPack
+	return len(p.blocks) < maxPackBlocks && len(p.message)+wire.Size(packBlock, size) <= MaxPack
 }
 
 // Add copies a block into the pack. It must fit, and must not be empty.

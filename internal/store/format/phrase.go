@@ -19,8 +19,8 @@ const (
 	phraseLetters = secretLetters + 4 // with the checksum
 )
 
-// ErrTypo is wrapped by every error of ParsePhrase.
-var ErrTypo = errors.New("the recovery phrase has a typing error")
+// errTypo is wrapped by every error of ParsePhrase.
+var errTypo = errors.New("the recovery phrase has a typing error")
 
 // A Phrase is the recovery phrase of a store: 160 random bits. Package fmt does not print it.
 type Phrase struct{ secret [phraseSize]byte }
@@ -36,13 +36,13 @@ func ParsePhrase(text string) (p Phrase, err error) {
 	letters, _, ok := crockford.Letters(text)
 	switch {
 	case !ok:
-		return Phrase{}, fmt.Errorf("%w: character %d cannot be part of a phrase", ErrTypo, len(letters)+1)
+		return Phrase{}, fmt.Errorf("%w: character %d cannot be part of a phrase", errTypo, len(letters)+1)
 	case len(letters) != phraseLetters:
-		return Phrase{}, fmt.Errorf("%w: it has %d letters and digits, not %d", ErrTypo, len(letters), phraseLetters)
+		return Phrase{}, fmt.Errorf("%w: it has %d letters and digits, not %d", errTypo, len(letters), phraseLetters)
 	}
 	crockford.Encoding.Decode(p.secret[:], letters[:secretLetters]) // the letters are valid
 	if !bytes.Equal(letters, p.letters()) {
-		return Phrase{}, fmt.Errorf("%w: compare each group with your copy", ErrTypo)
+		return Phrase{}, fmt.Errorf("%w: compare each group with your copy", errTypo)
 	}
 	return p, nil
 }

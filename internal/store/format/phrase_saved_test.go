@@ -24,7 +24,7 @@ func TestPhrasesAsPeopleSaveThem(t *testing.T) {
 			if p, err := FindPhrase(saved); err != nil || p.Text() != savedPhrase {
 				t.Errorf("%q: got %s and %v", saved, p.Text(), err)
 			}
-			if _, err := FindPhrase(strings.Replace(saved, "7", "8", 1)); !errors.Is(err, ErrTypo) {
+			if _, err := FindPhrase(strings.Replace(saved, "7", "8", 1)); !errors.Is(err, errTypo) {
 				t.Errorf("%q with a wrong digit: got %v, want a typing error", saved, err)
 			}
 		}

@@ -115,7 +115,7 @@ func (p *PackIndex) check() error {
 	if p.ID == (ID{}) {
 		return errors.New("it lists a pack without a name")
 	}
-	if len(p.Blocks) > MaxPackBlocks || p.Blocks.Size() > MaxPack || p.Size < 0 || p.Size > MaxObject {
+	if len(p.Blocks) > maxPackBlocks || p.Blocks.Size() > MaxPack || p.Size < 0 || p.Size > MaxObject {
 		return errors.New("it lists a pack that is too large")
 	}
 	return nil

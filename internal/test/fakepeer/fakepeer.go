@@ -1,4 +1,4 @@
-// Package fakepeer gives the tests of the packages below replica peers that have no replica behind them. It is apart
+// Package fakepeer gives the tests of the engine's packages peers that have no replica behind them. It is apart
 // from package fixture, which the tests of packages below session import.
 package fakepeer
 

@@ -24,7 +24,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	below, _ := filepath.Glob("docs/*/*.md") // the pattern is valid
 	pages = append(pages, below...)
 	headings := map[string]map[string]bool{}
-	for _, page := range append(pages, "README.md", "CONTRIBUTING.md", "examples/http.md", "examples/locks.md") {
+	for _, page := range append(pages, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "examples/http.md", "examples/locks.md") {
 		for _, link := range linked.FindAllStringSubmatch(readPage(t, page), -1) {
 			to := link[1] + link[2]
 			if strings.Contains(to, "://") {

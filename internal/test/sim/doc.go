@@ -1,4 +1,4 @@
-// Package sim contains only tests. They run whole clusters in one process and in simulated time.
+// Package sim is the simulator, and contains only tests. They run whole clusters in one process and in simulated time.
 //
 // Each node runs the product's replica, watcher and lock service. Package kernel gives it an in-memory disk, and
 // simulated links with a delay are its network. A script describes what users do and which faults occur. Whenever the

@@ -20,7 +20,7 @@ import (
 // that makes room.
 func TestFullDiskLearnsOfDeletions(t *testing.T) {
 	level.E2E(t)
-	const files = 4096 + 100 // more than session.MaxUnacked
+	const files = 4096 + 100 // more than session.maxUnacked
 	scenario(t, "node A\nnode B\nA: create old w\nagree", func(c *cluster) {
 		a, b := c.nodes[0], c.nodes[1]
 		full := true

@@ -98,7 +98,7 @@ func Holder(l control.Lock, now time.Time, zone *time.Location) string {
 		text += fmt.Sprintf(" (one of %d)", l.Permits)
 	}
 	if !l.Since.IsZero() {
-		text += ", " + Since(l, now, zone) + Until(l, zone)
+		text += ", " + since(l, now, zone) + Until(l, zone)
 	}
 	if l.Why != "" {
 		text += ": " + Text(l.Why)
@@ -110,12 +110,12 @@ func Holder(l control.Lock, now time.Time, zone *time.Location) string {
 func Waiter(l control.Lock, now time.Time, zone *time.Location) string {
 	text := Owner(l) + " waits for " + Resource(l.Resource)
 	if !l.Since.IsZero() {
-		text += ", " + Since(l, now, zone)
+		text += ", " + since(l, now, zone)
 	}
 	return text
 }
 
-// Since describes when a lock was granted or requested.
-func Since(l control.Lock, now time.Time, zone *time.Location) string {
+// since describes when a lock was granted or requested.
+func since(l control.Lock, now time.Time, zone *time.Location) string {
 	return fmt.Sprintf("since %s (%s)", l.Since.In(zone).Format(time.DateTime), Span(now.Sub(l.Since)))
 }

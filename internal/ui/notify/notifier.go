@@ -107,8 +107,8 @@ func merge(list []traystate.Notice, n traystate.Notice) []traystate.Notice {
 	return append(list, n)
 }
 
-// Drop forgets what is to be shown, because another process shows it.
-func (t *Notifier) Drop() {
+// drop forgets what is to be shown, because another process shows it.
+func (t *Notifier) drop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.fresh = nil

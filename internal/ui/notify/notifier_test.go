@@ -17,11 +17,11 @@ import (
 // (the daemons) and "login" (a new Notifier).
 func play(t *testing.T, steps string) (notified []string) {
 	dir, now := t.TempDir(), time.Unix(1e9, 0)
-	teller, started := NewNotifier(dir), now
+	notifier, started := NewNotifier(dir), now
 	for step := range strings.SplitSeq(steps, "; ") {
 		switch step {
 		case "tell", "fail":
-			_ = teller.Notify(now, func(m Message) (uint32, error) {
+			_ = notifier.Notify(now, func(m Message) (uint32, error) {
 				if step == "fail" {
 					return 0, errors.New("no desktop")
 				}
@@ -38,7 +38,7 @@ func play(t *testing.T, steps string) (notified []string) {
 			now = now.Add(time.Hour)
 			started = now
 		case "login":
-			teller = NewNotifier(dir)
+			notifier = NewNotifier(dir)
 		default:
 			folder, words, _ := strings.Cut(step, ":")
 			news := traystate.Alerts{Started: started}
@@ -51,13 +51,13 @@ func play(t *testing.T, steps string) (notified []string) {
 				}
 				news.Notices = append(news.Notices, n)
 			}
-			teller.Note(folder, news, now)
+			notifier.Note(folder, news, now)
 		}
 	}
 	return notified
 }
 
-func TestTeller(t *testing.T) {
+func TestNotifier(t *testing.T) {
 	const one, many = "a: a file was changed on two machines at once /a", " files were changed on two machines at once /a"
 	for _, test := range []struct {
 		name, steps string

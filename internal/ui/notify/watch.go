@@ -36,12 +36,12 @@ func (t *Notifier) tellWithoutTray(ctx context.Context, address string) error {
 	defer cancel()
 	bus, err := sessionbus.Dial(ctx, address)
 	if err != nil {
-		t.Drop()
+		t.drop()
 		return err
 	}
 	defer bus.Close()
 	if bus.IsHeld(ctx, t.TrayName()) {
-		t.Drop()
+		t.drop()
 		return nil
 	}
 	return t.Notify(time.Now(), func(m Message) (uint32, error) {

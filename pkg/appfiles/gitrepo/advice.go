@@ -127,11 +127,11 @@ func (d Divergence) resets(branchMoved bool) (steps []Step) {
 
 // stashes returns the step that adds the stashes in conflict copies to the list.
 func (d Divergence) stashes() []Step {
-	listed := ParseLog(d.Read(LogName(StashName)))
+	listed := parseLog(d.Read(LogName(StashName)))
 	var missing []string
 	for _, c := range d.Copies {
 		if c.Of.Name == LogName(StashName) {
-			missing = append(missing, ParseLog(d.Read(c.Name))...)
+			missing = append(missing, parseLog(d.Read(c.Name))...)
 		}
 	}
 	if missing = slices.DeleteFunc(missing, func(id string) bool { return slices.Contains(listed, id) }); len(missing) == 0 {

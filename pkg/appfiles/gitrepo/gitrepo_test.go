@@ -244,7 +244,7 @@ func FuzzParseRefs(f *testing.F) {
 	f.Add("a/.git/worktrees/w/modules/s/index")
 	f.Fuzz(func(t *testing.T, text string) {
 		ParseRef([]byte(text))
-		ParseLog([]byte(text))
+		parseLog([]byte(text))
 		if file, ok := Locate(text); ok && (!strings.HasPrefix(text, file.Dir+"/") || !strings.HasSuffix(text, file.Name)) {
 			t.Errorf("Locate(%q) = %+v", text, file)
 		}

@@ -150,7 +150,7 @@ func (f File) Essential() bool {
 	if f.WorkTree != "" {
 		return f.Role == Object
 	}
-	return slices.Contains([]Role{Object, Head, PackedRefs, Table, TableList}, f.Role) || f.Name == "config" || f.Name == RefsStubName
+	return slices.Contains([]Role{Object, Head, PackedRefs, Table, TableList}, f.Role) || f.Name == "config" || f.Name == refsStubName
 }
 
 // IsData reports whether other files name this one, which never changes: an object, a pack, a table, a file of git-lfs,

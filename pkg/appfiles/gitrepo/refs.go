@@ -120,8 +120,8 @@ func MergePacked(base, named, other Packed, precedes func(old Tip, next string) 
 	return merged, displaced
 }
 
-// ParseLog returns the objects that a reflog's ref has named, oldest first. It skips malformed lines.
-func ParseLog(data []byte) (ids []string) {
+// parseLog returns the objects that a reflog's ref has named, oldest first. It skips malformed lines.
+func parseLog(data []byte) (ids []string) {
 	for line := range strings.Lines(string(data)) {
 		if fields := strings.SplitN(line, " ", 3); len(fields) == 3 && isID(fields[1]) {
 			ids = append(ids, fields[1])
@@ -133,7 +133,7 @@ func ParseLog(data []byte) (ids []string) {
 // Precedes reports whether a reflog shows that its ref has moved on from the object old, and ended at next. Each entry
 // has to start where an earlier one ended: a sync can replace the ref between two of them.
 func Precedes(log []byte, old, next string) bool {
-	if ids := ParseLog(log); len(ids) == 0 || ids[len(ids)-1] != next {
+	if ids := parseLog(log); len(ids) == 0 || ids[len(ids)-1] != next {
 		return false
 	}
 	at := next

@@ -13,7 +13,7 @@ import (
 const (
 	TablesName    = "reftable"
 	TableListName = TablesName + "/tables.list"
-	RefsStubName  = "refs/heads" // a file, which keeps the directory by which git recognises a repository
+	refsStubName  = "refs/heads" // a file, which keeps the directory by which git recognises a repository
 )
 
 func isTableName(name string) bool {

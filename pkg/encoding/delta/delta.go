@@ -27,8 +27,8 @@ const (
 	sumSize  = 4 // about 1 in 100 of the largest blocks has a false match, if it shares nothing with the old data
 )
 
-// ErrFormat reports a malformed signature or difference.
-var ErrFormat = errors.New("malformed difference or signature")
+// errFormat reports a malformed signature or difference.
+var errFormat = errors.New("malformed difference or signature")
 
 // Sign returns the signature of old, which has 1 to MaxOld bytes.
 func Sign(old []byte) []byte {
@@ -58,7 +58,7 @@ func Apply(b, old, difference []byte, size int) ([]byte, error) {
 			return b, nil
 		}
 	}
-	return nil, ErrFormat
+	return nil, errFormat
 }
 
 // A reader decodes a signature or a difference. After an error it returns zeros.

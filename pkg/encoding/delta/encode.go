@@ -20,7 +20,7 @@ func (s *signature) decode(b []byte) error {
 	r := reader{rest: b}
 	s.size, s.piece = r.number(MaxOld), r.number(MaxOld)
 	if r.failed || len(b) > MaxSignature || s.piece < minPiece || len(r.rest) != (s.size+s.piece-1)/s.piece*sumSize {
-		return ErrFormat
+		return errFormat
 	}
 	s.sums = make([]uint32, 0, len(r.rest)/sumSize)
 	for encoded := range slices.Chunk(r.rest, sumSize) {

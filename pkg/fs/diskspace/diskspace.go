@@ -24,8 +24,8 @@ const (
 	usualBlock = 4 << 10
 )
 
-// Reserve returns how many bytes downloads leave free on a disk of some size.
-func Reserve(capacity uint64) int64 { return int64(min(capacity/100, maxReserve)) }
+// reserve returns how many bytes downloads leave free on a disk of some size.
+func reserve(capacity uint64) int64 { return int64(min(capacity/100, maxReserve)) }
 
 // TimeToFill returns how long other programs need at least to write some bytes: a second for each GiB, up to a day.
 func TimeToFill(bytes int64) time.Duration {
@@ -148,7 +148,7 @@ func (l *Ledger) Below(bytes int64) bool {
 func (l *Ledger) measure() {
 	free, freeErr := l.disk.Free()
 	capacity, err := l.disk.Capacity()
-	l.free, l.written, l.reserve = int64(min(free, 1<<62)), 0, Reserve(capacity)
+	l.free, l.written, l.reserve = int64(min(free, 1<<62)), 0, reserve(capacity)
 	l.known, l.measured = freeErr == nil && err == nil && capacity > 0, time.Now()
 	free, capacity, err = l.disk.Inodes()
 	l.inodes.free, l.inodes.reserve = int64(min(free, 1<<62)), int64(min(capacity/100, maxInodes))

@@ -15,8 +15,8 @@ var (
 	ErrOutside = errors.New("the path leads through a symbolic link")
 	// ErrNotRegular means that the file to be opened is a directory, a pipe, a socket or a device.
 	ErrNotRegular = errors.New("not a regular file")
-	// ErrReplaced means that the root's path now leads elsewhere or nowhere.
-	ErrReplaced = errors.New("the directory was moved, removed or replaced")
+	// errReplaced means that the root's path now leads elsewhere or nowhere.
+	errReplaced = errors.New("the directory was moved, removed or replaced")
 	// ErrCloudOnly means that the content of a file is not on this disk: see Info.CloudOnly.
 	ErrCloudOnly = errors.New("its content is only in the cloud")
 	// ErrNoSymlinks means that symbolic links are neither created nor read on this system. It matches EOPNOTSUPP.

@@ -12,7 +12,7 @@ import (
 // TestLongPaths goes beyond PATH_MAX, where the kernel takes no path in one call.
 func TestLongPaths(t *testing.T) {
 	eachOpener(t, func(t *testing.T, r *Root, dir string) {
-		e255 := strings.Repeat("e", MaxElement)
+		e255 := strings.Repeat("e", maxElement)
 		for _, elements := range []int{15, 16, 17, 40} { // 4095 bytes are 16 elements with the slashes between
 			path := strings.Repeat(e255+"/", elements-1) + e255
 			must(t, r.MkdirAll("t", path, 0o700))

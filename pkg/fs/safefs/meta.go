@@ -44,10 +44,10 @@ func (r *Root) onDir(l Label, path string, do func(place) error) error {
 	return r.at(path, do)
 }
 
-// FchmodMTime sets the permission bits (07777) and then the mtime (nanoseconds since 1970) of an open file, so that a
+// fchmodMTime sets the permission bits (07777) and then the mtime (nanoseconds since 1970) of an open file, so that a
 // new file has them before it is swapped in. Later writes change the mtime again. Darwin keeps only microseconds; Fstat
 // shows the result.
-func FchmodMTime(f *os.File, perm uint32, mtime int64) error {
+func fchmodMTime(f *os.File, perm uint32, mtime int64) error {
 	defer runtime.KeepAlive(f)
 	if err := fchmod(int(f.Fd()), perm); err != nil {
 		return pathError("chmod", f.Name(), err)

@@ -93,14 +93,14 @@ func TestFchmodMTime(t *testing.T) {
 	defer f.Close()
 	for _, ns := range times {
 		for _, perm := range []uint32{0o444, 0o6755} {
-			must(t, FchmodMTime(f, perm, ns))
+			must(t, fchmodMTime(f, perm, ns))
 			if got, err := Fstat(f); err != nil || got.Mode != perm || got.MTime != ns {
 				t.Errorf("Fstat = mode %o mtime %d, %v, want %o %d", got.Mode, got.MTime, err, perm, ns)
 			}
 		}
 	}
 	must(t, f.Close())
-	if err := FchmodMTime(f, 0o600, 0); err == nil {
+	if err := fchmodMTime(f, 0o600, 0); err == nil {
 		t.Error("FchmodMTime of a closed file: no error")
 	}
 }

@@ -40,5 +40,5 @@ func (r *Root) FchmodMTime(f *os.File, perm uint32, mtime int64) error {
 	if r.noChmod {
 		return setMTimeOf(f, mtime)
 	}
-	return FchmodMTime(f, perm, mtime)
+	return fchmodMTime(f, perm, mtime)
 }

@@ -85,7 +85,7 @@ func TestBeyond32Bits(t *testing.T) {
 		must(t, f.Truncate(size))
 		for how, set := range map[string]func(int64) error{
 			"by name":       func(ns int64) error { return r.SetMTime("t", "large", ns) },
-			"by descriptor": func(ns int64) error { return FchmodMTime(f, 0o600, ns) },
+			"by descriptor": func(ns int64) error { return fchmodMTime(f, 0o600, ns) },
 		} {
 			const last = math.MaxInt32 * 1e9
 			must(t, set(last))

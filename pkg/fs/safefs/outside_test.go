@@ -43,14 +43,14 @@ func TestInvalidPathsRefused(t *testing.T) {
 		before := snapshot(t, dir)
 		for _, path := range []string{"", "/etc", "..", "../x", "a/../mine", "./mine", "mine/", "a//b", "mine\x00", strings.Repeat("n", 256)} {
 			for name, op := range onPath(r, path) {
-				wantError(t, name+" of "+clip(path), op(), ErrInvalidPath)
+				wantError(t, name+" of "+clip(path), op(), errInvalidPath)
 			}
 		}
 		for name, op := range onPath(r, ".") {
 			switch name {
 			case "Lstat", "ReadDir", "MkdirAll", "Chmod", "SetMTime", "Xattrs", "SetXattrs", "Chown":
 			default:
-				wantError(t, name+" of the root", op(), ErrInvalidPath)
+				wantError(t, name+" of the root", op(), errInvalidPath)
 			}
 		}
 		if after := snapshot(t, dir); !maps.Equal(after, before) {

@@ -8,20 +8,20 @@ import (
 // The limits of Valid, in bytes.
 const (
 	MaxPath    = 64 << 10
-	MaxElement = 255
+	maxElement = 255
 )
 
-// ErrInvalidPath matches all errors of Valid.
-var ErrInvalidPath = errors.New("invalid path")
+// errInvalidPath matches all errors of Valid.
+var errInvalidPath = errors.New("invalid path")
 
-// invalid is an ErrInvalidPath with its reason.
+// invalid is an errInvalidPath with its reason.
 type invalid string
 
 func (e invalid) Error() string   { return "invalid path: " + string(e) }
-func (e invalid) Is(t error) bool { return t == ErrInvalidPath }
+func (e invalid) Is(t error) bool { return t == errInvalidPath }
 
 // Valid checks the rule for every path, in particular one from a peer: elements are joined by single slashes; none is
-// empty, "." or "..", or longer than MaxElement; there is no NUL; and the total is at most MaxPath. So a valid path is
+// empty, "." or "..", or longer than maxElement; there is no NUL; and the total is at most MaxPath. So a valid path is
 // neither empty nor absolute, and has only one spelling. Otherwise names are arbitrary bytes. The error does not
 // include the path.
 func Valid(path string) error {
@@ -41,7 +41,7 @@ func Valid(path string) error {
 			return invalid("it has an empty element")
 		case element == "." || element == "..":
 			return invalid("it has a . or .. element")
-		case len(element) > MaxElement:
+		case len(element) > maxElement:
 			return invalid("it has an element longer than 255 bytes")
 		}
 	}

@@ -40,7 +40,7 @@ func TestValid(t *testing.T) {
 		if (err == nil) != c.want {
 			t.Errorf("%s: Valid = %v, want valid %v", c.name, err, c.want)
 		}
-		if err != nil && !errors.Is(err, ErrInvalidPath) {
+		if err != nil && !errors.Is(err, errInvalidPath) {
 			t.Errorf("%s: Valid = %v, want ErrInvalidPath", c.name, err)
 		}
 	}
@@ -55,7 +55,7 @@ func FuzzValid(f *testing.F) {
 		utf8 := strings.ToValidUTF8(s, "x")
 		want := fs.ValidPath(utf8) && s != "." && !strings.Contains(s, "\x00") && len(s) <= MaxPath
 		for e := range strings.SplitSeq(s, "/") {
-			want = want && len(e) <= MaxElement
+			want = want && len(e) <= maxElement
 		}
 		err := Valid(s)
 		if (err == nil) != want {

@@ -24,7 +24,7 @@ func setName(fd int, class uint32, to place) error {
 		replace uint32
 		dir     windows.Handle
 		bytes   uint32
-		name    [MaxElement]uint16
+		name    [maxElement]uint16
 	}{dir: windows.Handle(to.fd)}
 	name, err := windows.UTF16FromString(to.name)
 	if err != nil {

@@ -108,7 +108,7 @@ type Root struct {
 	// use. Set it before using the Root.
 	Seen func(Info) Info
 
-	// Capabilities allows setting XattrCapability, which is otherwise refused with ErrPrivilege. Set it before using
+	// Capabilities allows setting XattrCapability, which is otherwise refused with errPrivilege. Set it before using
 	// the Root.
 	Capabilities bool
 }
@@ -155,7 +155,7 @@ func (r *Root) Info() (_ Info, err error) {
 }
 
 // InPlace checks that the path given to Open still leads to the same directory, by device and inode. If it leads
-// elsewhere or nowhere, the error is ErrReplaced.
+// elsewhere or nowhere, the error is errReplaced.
 func (r *Root) InPlace() error {
 	here, err := r.Info()
 	if err != nil {
@@ -164,12 +164,12 @@ func (r *Root) InPlace() error {
 	there, err := statPath(r.abs)
 	switch {
 	case err == syscall.ENOENT || err == syscall.ENOTDIR:
-		return pathError("stat", r.name, ErrReplaced)
+		return pathError("stat", r.name, errReplaced)
 	case err != nil:
 		return pathError("stat", r.name, err)
 	}
 	if there.Inode != here.Inode || there.Device != here.Device {
-		return pathError("stat", r.name, ErrReplaced)
+		return pathError("stat", r.name, errReplaced)
 	}
 	return nil
 }

@@ -186,7 +186,7 @@ func TestErrorsOfHugePathsAreShort(t *testing.T) {
 	r := openTest(t, t.TempDir(), openBeneath)
 	huge := strings.Repeat("n/", MaxPath) + "n"
 	_, err := r.Lstat(huge)
-	wantError(t, "beyond MaxPath", err, ErrInvalidPath)
+	wantError(t, "beyond MaxPath", err, errInvalidPath)
 	if n := len(err.Error()); n > 1000 {
 		t.Errorf("the error for a path of %d bytes is %d bytes long", len(huge), n)
 	}

@@ -54,9 +54,9 @@ func TestInPlace(t *testing.T) {
 	must(t, r.InPlace())
 
 	must(t, os.Rename(dir, dir+".moved"))
-	wantError(t, "moved", r.InPlace(), ErrReplaced)
+	wantError(t, "moved", r.InPlace(), errReplaced)
 	must(t, os.Mkdir(dir, 0o755))
-	wantError(t, "replaced", r.InPlace(), ErrReplaced)
+	wantError(t, "replaced", r.InPlace(), errReplaced)
 	must(t, os.Remove(dir))
 	must(t, os.Symlink(dir+".moved", dir))
 	if err := r.InPlace(); err != nil {

@@ -235,8 +235,8 @@ func TestShortNames(t *testing.T) {
 func TestLongPaths(t *testing.T) {
 	r, _ := rootWith(t, "new")
 	r.ExactNames("tmp")
-	dir := strings.Repeat("0123456789/", 50) + strings.Repeat("e", MaxElement)
-	path := dir + "/" + strings.Repeat("f", MaxElement)
+	dir := strings.Repeat("0123456789/", 50) + strings.Repeat("e", maxElement)
+	path := dir + "/" + strings.Repeat("f", maxElement)
 	must(t, r.MkdirAll("t", dir, 0o700))
 	must(t, errorOf(r.WriteFile("t", dir+"/old", nil, 0o600, 0)))
 	must(t, errors.Join(r.Move("t", dir+"/old", path), r.Exchange("t", "new", path), r.Sync(path)))

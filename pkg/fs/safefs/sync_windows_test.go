@@ -58,7 +58,7 @@ func TestFlushComesBeforeReadOnly(t *testing.T) {
 	must(t, errorOf(r.WriteFile("t", "small", []byte("small"), 0o444, 0)))
 	f, err := r.Create("t", "large", 0o600)
 	must(t, err)
-	must(t, errors.Join(errorOf(f.WriteString("large")), FchmodMTime(f, 0o444, 0), f.Close()))
+	must(t, errors.Join(errorOf(f.WriteString("large")), fchmodMTime(f, 0o444, 0), f.Close()))
 	must(t, errors.Join(r.SyncEach([]string{"chmod", "small", "large"})...))
 	got := flushed()
 	if len(got) != 3 || slices.ContainsFunc(got, func(i Info) bool { return i.Mode != 0o644 || i.Size != 5 }) {

@@ -35,8 +35,8 @@ const (
 	XattrCapability = "security.capability"
 )
 
-// ErrPrivilege means that file capabilities are not set here, because anyone who runs the file would gain them.
-var ErrPrivilege = errors.New("it would give privileges to any user who runs the file")
+// errPrivilege means that file capabilities are not set here, because anyone who runs the file would gain them.
+var errPrivilege = errors.New("it would give privileges to any user who runs the file")
 
 // OwnXattr reports whether an extended attribute belongs to the file itself, and is read and set here. All others
 // (trusted.*, labels of security modules, a file system's internal state) belong to the machine: they are neither read
@@ -160,7 +160,7 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 		switch {
 		case err != nil:
 		case x.Name == XattrCapability && !r.Capabilities:
-			err = ErrPrivilege
+			err = errPrivilege
 		default:
 			err = setXattr(fd, x.Name, x.Value)
 		}
@@ -182,7 +182,7 @@ func isXattrRefusal(err error) bool {
 }
 
 var xattrRefusals = []error{
-	ErrPrivilege, syscall.EPERM, syscall.EACCES, syscall.EOPNOTSUPP, syscall.ENOSYS, syscall.ENOSPC, syscall.EDQUOT,
+	errPrivilege, syscall.EPERM, syscall.EACCES, syscall.EOPNOTSUPP, syscall.ENOSYS, syscall.ENOSPC, syscall.EDQUOT,
 	syscall.E2BIG, syscall.ERANGE, syscall.EINVAL,
 	syscall.ENOTSUP, syscall.ENAMETOOLONG, syscall.EILSEQ, // macOS: a name has at most 127 bytes of UTF-8
 }

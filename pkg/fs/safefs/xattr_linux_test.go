@@ -178,7 +178,7 @@ func TestXattrsOfWhatHasNone(t *testing.T) {
 		write(t, dir+"/file", "x")
 		must(t, os.Symlink("file", dir+"/link"))
 		must(t, unix.Mkfifo(dir+"/pipe", 0o600))
-		for path, want := range map[string]error{"link": ErrOutside, "pipe": ErrNotRegular, "none": os.ErrNotExist, "../x": ErrInvalidPath} {
+		for path, want := range map[string]error{"link": ErrOutside, "pipe": ErrNotRegular, "none": os.ErrNotExist, "../x": errInvalidPath} {
 			if _, _, err := r.Xattrs(path); !errors.Is(err, want) {
 				t.Errorf("Xattrs(%s): %v, want %v", path, err, want)
 			}

@@ -1,4 +1,4 @@
-// Package winfs has the rules for files on Windows that beneath and durable share: how to open one, how long to wait
+// Package winfs has the rules for files on Windows that safefs and durable share: how to open one, how long to wait
 // while it is in use, and what it means if a directory cannot be flushed.
 package winfs
 

@@ -5,18 +5,18 @@
 //
 //	call or feature          since  without it
 //	fstatfs with O_PATH      3.12   Fstatfs uses /proc
-//	renameat2                3.15   package beneath uses hard links and three moves, as on FreeBSD; no mount
+//	renameat2                3.15   package safefs uses hard links and three moves, as on FreeBSD; no mount
 //	memfd_create             3.17   package fusefs uses a temporary file
 //	FICLONE                  4.5    files are copied
 //	send queues in TCP_INFO  4.6    package sshconn does not know the backlog, as on other systems
 //	Umask in /proc           4.7    package fusefs sets each new file's mode
 //	statx                    4.11   Statx uses fstatat, which has no creation time
-//	FAN_REPORT_FID           5.1    beneath.MonitorWrites fails, and files are read in full
+//	FAN_REPORT_FID           5.1    safefs.MonitorWrites fails, and files are read in full
 //	utimensat_time64         5.1    see ShortTimes
-//	openat2                  5.6    package beneath opens one name at a time, as on other systems
-//	STATX_ATTR_MOUNT_ROOT    5.8    package beneath asks rename(2)
+//	openat2                  5.6    package safefs opens one name at a time, as on other systems
+//	STATX_ATTR_MOUNT_ROOT    5.8    package safefs asks rename(2)
 //	errors from syncfs       5.8    nothing: see Missing
-//	fchmodat2                6.6    package beneath uses /proc
+//	fchmodat2                6.6    package safefs uses /proc
 //
 // The standard library has its own fallbacks for getrandom, copy_file_range, faccessat2 and pidfd_open.
 package kernel

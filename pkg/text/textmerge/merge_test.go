@@ -88,9 +88,9 @@ func TestMergeRefuses(t *testing.T) {
 		{"a NUL byte", []byte("a\x00\n"), ErrBinary},
 		{"a NUL byte far behind", append(bytes.Repeat([]byte("line\n"), 5000), 0), ErrBinary},
 		{"too many bytes", bytes.Repeat([]byte("x"), MaxBytes+1), ErrTooLarge},
-		{"too many lines", bytes.Repeat([]byte("\n"), MaxLines), ErrTooLarge},
+		{"too many lines", bytes.Repeat([]byte("\n"), maxLines), ErrTooLarge},
 		{"as many bytes as may be", bytes.Repeat([]byte("x"), MaxBytes), nil},
-		{"as many lines as may be", bytes.Repeat([]byte("\n"), MaxLines-1), nil},
+		{"as many lines as may be", bytes.Repeat([]byte("\n"), maxLines-1), nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			for i := range 3 {

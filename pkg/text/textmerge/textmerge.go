@@ -18,7 +18,7 @@ import (
 // and some tens of megabytes.
 const (
 	MaxBytes = 4 << 20
-	MaxLines = 100_000
+	maxLines = 100_000
 )
 
 // Why texts are not merged. The errors of this package wrap one of these.
@@ -27,7 +27,7 @@ var (
 	ErrConflict = errors.New("both sides change the same lines")
 	// ErrBinary means that a text contains a NUL byte.
 	ErrBinary = errors.New("it is not a text file")
-	// ErrTooLarge means that a text exceeds MaxBytes or MaxLines.
+	// ErrTooLarge means that a text exceeds MaxBytes or maxLines.
 	ErrTooLarge = errors.New("it is too large to be compared")
 )
 
@@ -38,8 +38,8 @@ func Check(text []byte) error {
 		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(text), MaxBytes)
 	case bytes.IndexByte(text, 0) >= 0:
 		return fmt.Errorf("%w: it has a NUL byte", ErrBinary)
-	case bytes.Count(text, []byte{'\n'}) >= MaxLines:
-		return fmt.Errorf("%w: it has more than %d lines", ErrTooLarge, MaxLines-1)
+	case bytes.Count(text, []byte{'\n'}) >= maxLines:
+		return fmt.Errorf("%w: it has more than %d lines", ErrTooLarge, maxLines-1)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func Find(argv []string) (Program, error) {
 	p := Program{Name: argv[0], path: path, args: argv[1:]}
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return p, failure.Exit{Code: ExitNotFound, Err: fmt.Errorf("run %s: command not found", display.Name(argv[0]))}
+		return p, failure.Exit{Code: exitNotFound, Err: fmt.Errorf("run %s: command not found", display.Name(argv[0]))}
 	case err != nil:
 		return p, failure.Exit{Code: exitCannotRun, Err: fmt.Errorf("run %s: %w", display.Name(argv[0]), err)}
 	}
@@ -66,7 +66,7 @@ func (p Program) Start(c terminal.Console, env ...string) (*Process, error) {
 	if err := <-r.started; err != nil {
 		code := exitCannotRun
 		if errors.Is(err, fs.ErrNotExist) {
-			code = ExitNotFound
+			code = exitNotFound
 		}
 		return nil, failure.Exit{Code: code, Err: fmt.Errorf("run %s: %w", display.Name(p.Name), err)}
 	}
@@ -155,6 +155,6 @@ const (
 	ExitNotLocked  = 124 // the lock was not granted, so the command did not run
 	ExitFailed     = 125 // we failed, or lost the lock while it ran
 	exitCannotRun  = 126
-	ExitNotFound   = 127
+	exitNotFound   = 127
 	ExitSignalBase = 128 // plus the number of the signal that killed it
 )

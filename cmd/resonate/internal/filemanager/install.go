@@ -16,8 +16,8 @@ import (
 
 // This file has the extension for Nautilus, Nemo and Caja with its emblems, and installs them for one user.
 //
-// A package installs the same files below /usr/share: resonate.py in each of [ExtensionDirs], and the files of the
-// directory emblems in [EmblemDir].
+// A package installs the same files below /usr/share: resonate.py in each of [extensionDirs], and the files of the
+// directory emblems in [emblemDir].
 
 var (
 	//go:embed resonate.py
@@ -26,11 +26,11 @@ var (
 	emblems embed.FS
 )
 
-// ExtensionDirs are where the file managers look for extensions, relative to a data directory such as /usr/share.
-var ExtensionDirs = []string{"nautilus-python/extensions", "nemo-python/extensions", "caja-python/extensions"}
+// extensionDirs are where the file managers look for extensions, relative to a data directory such as /usr/share.
+var extensionDirs = []string{"nautilus-python/extensions", "nemo-python/extensions", "caja-python/extensions"}
 
-// EmblemDir is where they look for icons, likewise.
-const EmblemDir = iconTheme + "/scalable/emblems"
+// emblemDir is where they look for icons, likewise.
+const emblemDir = iconTheme + "/scalable/emblems"
 
 const iconTheme = "icons/hicolor"
 
@@ -48,12 +48,12 @@ func files(program string) map[string][]byte {
 		}
 	}
 	all := make(map[string][]byte)
-	for _, dir := range ExtensionDirs {
+	for _, dir := range extensionDirs {
 		all[dir+"/resonate.py"] = bytes.Replace(extension, []byte(programLine), fmt.Appendf(nil, `PROGRAM = b"%s"`, quoted), 1)
 	}
 	icons, _ := fs.Glob(emblems, "emblems/*") // embedded files cannot fail
 	for _, icon := range icons {
-		all[EmblemDir+"/"+path.Base(icon)], _ = emblems.ReadFile(icon)
+		all[emblemDir+"/"+path.Base(icon)], _ = emblems.ReadFile(icon)
 	}
 	return all
 }
@@ -81,7 +81,7 @@ func Uninstall(dataHome string) error {
 	for name := range files("") {
 		remove = append(remove, name)
 	}
-	for _, dir := range ExtensionDirs {
+	for _, dir := range extensionDirs {
 		compiled, _ := fs.Glob(os.DirFS(dataHome), dir+"/__pycache__/resonate.*.pyc") // fails only for a bad pattern
 		remove = append(remove, compiled...)
 	}

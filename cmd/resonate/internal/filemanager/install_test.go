@@ -16,13 +16,13 @@ func TestInstallAndUninstall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, dir := range ExtensionDirs {
+	for _, dir := range extensionDirs {
 		text, err := os.ReadFile(filepath.Join(home, dir, "resonate.py"))
 		if want := "\n" + `PROGRAM = b"/home/zo\xc3\xab/a \x22b\x22\x5c\x0a/resonate"` + "\n"; !strings.Contains(string(text), want) {
 			t.Errorf("the extension in %s lacks the line %s (%v)", dir, want, err)
 		}
 	}
-	if _, err := os.Stat(filepath.Join(home, EmblemDir, "emblem-resonate-synced.svg")); err != nil {
+	if _, err := os.Stat(filepath.Join(home, emblemDir, "emblem-resonate-synced.svg")); err != nil {
 		t.Error(err)
 	}
 

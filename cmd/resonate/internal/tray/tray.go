@@ -49,16 +49,16 @@ type session interface {
 // A tray is one call of Run.
 type tray struct {
 	Options
-	session session
-	teller  *notify.Notifier
-	parts   sync.WaitGroup
+	session  session
+	notifier *notify.Notifier
+	parts    sync.WaitGroup
 }
 
 // Run shows the icon until ctx is done, the user quits, or the session ends. It takes over from a tray that is running.
 // A process can call it only once.
 func Run(ctx context.Context, o Options) (err error) {
-	t := &tray{Options: o, teller: notify.NewNotifier(o.Homes.Store().Dir())}
-	if t.session, err = claimSession(ctx, o, t.teller.TrayName()); err != nil {
+	t := &tray{Options: o, notifier: notify.NewNotifier(o.Homes.Store().Dir())}
+	if t.session, err = claimSession(ctx, o, t.notifier.TrayName()); err != nil {
 		return err
 	}
 	defer t.parts.Wait()
@@ -88,7 +88,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			}
 		case <-due:
 			due = nil
-			if err := t.teller.Notify(time.Now(), func(m notify.Message) (uint32, error) { return t.session.notify(ctx, m) }); err != nil {
+			if err := t.notifier.Notify(time.Now(), func(m notify.Message) (uint32, error) { return t.session.notify(ctx, m) }); err != nil {
 				t.Warn(err.Error())
 			}
 		case a := <-actions:
@@ -150,7 +150,7 @@ func (t *tray) askDaemons(ctx context.Context, show func(traystate.View)) (stop 
 // note reports whether a view has something to tell.
 func (t *tray) note(v traystate.View) (fresh bool) {
 	for _, f := range v.Folders {
-		fresh = f.News != nil && t.teller.Note(string(f.Path), *f.News, time.Now()) || fresh
+		fresh = f.News != nil && t.notifier.Note(string(f.Path), *f.News, time.Now()) || fresh
 	}
 	return fresh
 }

@@ -70,7 +70,7 @@ func Compare(rec index.Disk, now safefs.Info, e Evidence) Verdict {
 	switch {
 	case !folder.SameDisk(rec, now):
 		return Differs
-	case rec.Kind != merkle.Dir && e.Writes != Excluded && (rec.CTime != now.CTime || e.HidesWrite(rec)):
+	case rec.Kind != merkle.Dir && e.Writes != Excluded && (rec.CTime != now.CTime || e.hidesWrite(rec)):
 		return MustRead
 	case otherMode:
 		return OtherMode
@@ -80,9 +80,9 @@ func Compare(rec index.Disk, now safefs.Info, e Evidence) Verdict {
 	return Same
 }
 
-// HidesWrite is the part of Compare that needs no stat. It reports whether a file must be read even if all its times
+// hidesWrite is the part of Compare that needs no stat. It reports whether a file must be read even if all its times
 // are as recorded: see package fsclock.
-func (e Evidence) HidesWrite(rec index.Disk) bool {
+func (e Evidence) hidesWrite(rec index.Disk) bool {
 	return e.Unwatched && e.Tick.MayHideWrite(rec) ||
 		e.Writes == Suspected && e.Tick.ReadInTick(rec) ||
 		e.Writes == Replaced && e.Tick.Racy(rec)

@@ -43,8 +43,8 @@ func likenessOf(path string, d index.Disk) likeness {
 	return likeness{name, samefile.FingerprintOf(d)}
 }
 
-// IsPartial reports whether the entry e has permissions or attributes that the disk, with the record d, has not stored.
-func IsPartial(d index.Disk, e *merkle.Entry) bool {
+// isPartial reports whether the entry e has permissions or attributes that the disk, with the record d, has not stored.
+func isPartial(d index.Disk, e *merkle.Entry) bool {
 	if !e.Live() || d.Kind != e.Kind || e.Kind == merkle.Symlink {
 		return false
 	}
@@ -54,7 +54,7 @@ func IsPartial(d index.Disk, e *merkle.Entry) bool {
 // Left notes that the recorded file or directory is no longer at path.
 func (r *Rules) Left(path string, now time.Time) {
 	e, d := r.Catalog.Tree.Get(path), r.Catalog.CurrentDisk(path)
-	if !IsPartial(d, e) {
+	if !isPartial(d, e) {
 		return
 	}
 	f := r.addFormer(path, e, d, now)

@@ -27,10 +27,10 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
-// Dir has the contents, by hash. listName is the file in the state directory that has the versions.
+// contentDir has the contents, by hash. listName is the file in the state directory that has the versions.
 const (
-	Dir      = folder.StateDir + "/waiting"
-	listName = "waiting"
+	contentDir = folder.StateDir + "/waiting"
+	listName   = "waiting"
 )
 
 // rest is the shortest time between two sets: each is flushed, and their author may write much more often.
@@ -140,7 +140,7 @@ func (s *Store) Content(path string, content merkle.Hash) (string, merkle.BlockL
 	return "", nil
 }
 
-func fileOf(content merkle.Hash) string { return path.Join(Dir, content.String()) }
+func fileOf(content merkle.Hash) string { return path.Join(contentDir, content.String()) }
 
 // Sets yields the versions of each set that are still to be applied.
 func (s *Store) Sets() iter.Seq[Set] {
@@ -169,7 +169,7 @@ func (s *Store) Rest(now time.Time) time.Duration { return s.next.Sub(now) }
 // PutContent moves a temporary file into the store. Unless a set with that content follows, Tend removes it.
 func (s *Store) PutContent(temp string, content merkle.Hash, now time.Time) error {
 	s.changed, s.next = true, now.Add(rest)
-	if err := s.folder.Root.MkdirAll("waiting.mkdir", Dir, 0o700); err != nil {
+	if err := s.folder.Root.MkdirAll("waiting.mkdir", contentDir, 0o700); err != nil {
 		return err
 	}
 	if err := s.folder.Root.Remove("waiting.remove", fileOf(content)); folder.IgnoreMissing(err) != nil {
@@ -219,17 +219,17 @@ func (s *Store) removeUnneeded() error {
 			}
 		}
 	}
-	entries, err := s.folder.Root.ReadDir(Dir)
+	entries, err := s.folder.Root.ReadDir(contentDir)
 	if err != nil {
 		return folder.IgnoreMissing(err)
 	}
 	for _, e := range entries {
-		if file := path.Join(Dir, e.Name); !needed[file] {
+		if file := path.Join(contentDir, e.Name); !needed[file] {
 			err = errors.Join(err, s.folder.Root.Remove("waiting.remove", file))
 		}
 	}
 	if err == nil && len(needed) == 0 {
-		err = s.folder.Root.RemoveDir("waiting.remove", Dir)
+		err = s.folder.Root.RemoveDir("waiting.remove", contentDir)
 	}
 	return err
 }
@@ -270,7 +270,7 @@ func (s *Store) Load(unclean bool) {
 	if err == nil {
 		err = listFormat.Decode(data, l.fields)
 	}
-	_, noDir := s.folder.Root.Lstat(Dir)
+	_, noDir := s.folder.Root.Lstat(contentDir)
 	if s.changed = len(data) > 0 || noDir == nil; folder.IgnoreMissing(err) != nil {
 		s.log.Warn("cannot read the versions that wait for open files: they are fetched again", "cause", err)
 		return

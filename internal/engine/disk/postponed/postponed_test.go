@@ -48,7 +48,7 @@ func TestSetEndsWithAChangeOfAnyOfItsFiles(t *testing.T) {
 				t.Errorf("Has = %v, want %v", got, row.stays)
 			}
 			s.Tend()
-			if _, err := os.Stat(f.Path(Dir)); (err == nil) != row.stays {
+			if _, err := os.Stat(f.Path(contentDir)); (err == nil) != row.stays {
 				t.Errorf("the directory of the contents: %v", err)
 			}
 		})

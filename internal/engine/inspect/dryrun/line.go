@@ -149,8 +149,8 @@ func (l *line) item(budget *int) (it Item, err error) {
 	if it.Synced, err = merkle.DecodeVector(l.Version); err != nil {
 		return it, err
 	}
-	if it.Found = Describe(l.Kind, l.Mode, l.Size, string(l.Content)); l.Disk != "" {
-		it.Found = Describe(l.Disk, "", 0, "")
+	if it.Found = describe(l.Kind, l.Mode, l.Size, string(l.Content)); l.Disk != "" {
+		it.Found = describe(l.Disk, "", 0, "")
 	}
 	if l.Entry != nil {
 		if it.Entry, err = merkle.DecodeEntry(l.Entry); err != nil {
@@ -179,9 +179,9 @@ func (l *line) item(budget *int) (it Item, err error) {
 	return it, nil
 }
 
-// Describe returns the attributes that a listing or a control.TreeEntry has as text. content is the hash of a file in
+// describe returns the attributes that a listing or a control.TreeEntry has as text. content is the hash of a file in
 // hex, or the target of a link. The result is nil for a deleted path, and for a kind that is not known.
-func Describe(kind, octalMode string, size int64, content string) *merkle.Attributes {
+func describe(kind, octalMode string, size int64, content string) *merkle.Attributes {
 	mode, _ := strconv.ParseUint(octalMode, 8, 32) // 0: not known
 	switch kind {
 	case merkle.File.String():

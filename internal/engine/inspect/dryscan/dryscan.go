@@ -1,7 +1,7 @@
 // Package dryscan works out what a scan of a folder would publish and hold, for a dry run. It only reads: it creates no
 // node, takes no lock on the folder, and changes no file.
 //
-// It loads the folder's state into a catalog of its own, and asks the packages that a replica asks: oldfolder whether
+// It loads the folder's state into a catalog of its own, and asks the packages that a replica asks: backupguard whether
 // the folder is an old copy, metadata what this disk keeps, triage whether a change is held, and reconcile whether
 // changes are a burst, and which versions they become.
 package dryscan

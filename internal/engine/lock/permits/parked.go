@@ -13,15 +13,15 @@ import (
 // A new path under another node's explicit lock waits until that lock ends. Its permit is then parked: it stays in the
 // lock table, and does not delay other requests. The replica undoes other changes under the lock (Host.Refuse).
 
-// Remedy is what a user can do about somebody else's lock.
-const Remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
+// remedy is what a user can do about somebody else's lock.
+const remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
 
 // RemedyFor returns what a user can do about b.
 func RemedyFor(b *locking.Claim) string {
 	if b.OfProgram() {
 		return "wait, or ask its user to close the file; resonate locks shows details"
 	}
-	return Remedy
+	return remedy
 }
 
 // LockedBy describes who holds which lock.

@@ -31,7 +31,7 @@ const MaxText = 256 << 10
 // Default limits of a Store.
 const (
 	DefaultMaxSize     = 64 << 20
-	DefaultSegmentSize = 8 << 20
+	defaultSegmentSize = 8 << 20
 	DefaultMaxTexts    = 1 << 15
 )
 
@@ -49,7 +49,7 @@ type Text struct {
 type Store struct {
 	Dir         string
 	MaxSize     int64 // limit of the total size of the files; 0 means DefaultMaxSize
-	SegmentSize int64 // roughly how much is evicted at a time; 0 means DefaultSegmentSize
+	SegmentSize int64 // roughly how much is evicted at a time; 0 means defaultSegmentSize
 	MaxTexts    int   // limit of the number of texts; 0 means DefaultMaxTexts
 
 	writing sync.Mutex // held while writing; guards file and enc
@@ -254,7 +254,7 @@ func (s *Store) append(out []byte, heads []header) error {
 	if n := len(s.segments); n > 0 {
 		last = s.segments[n-1]
 	}
-	full := last.size+int64(len(out)) > cmp.Or(s.SegmentSize, DefaultSegmentSize) ||
+	full := last.size+int64(len(out)) > cmp.Or(s.SegmentSize, defaultSegmentSize) ||
 		last.texts > cmp.Or(s.MaxTexts, DefaultMaxTexts)/segmentShare
 	if s.file == nil || full {
 		next, err := s.newSegment(last.number + 1)

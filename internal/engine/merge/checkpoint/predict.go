@@ -67,7 +67,7 @@ func (p *prediction) apply(database io.ReaderAt, commits WALCommits) (merkle.Blo
 	for i, b := range p.blocks {
 		size := min(int64(b.Size), commits.Size-at)
 		whole := size == int64(b.Size) && i < len(p.blocks)-1 // only the last block ends without a boundary
-		if whole && len(out.rest) == 0 && !commits.Touch(at, size) {
+		if whole && len(out.rest) == 0 && !commits.touch(at, size) {
 			out.list = append(out.list, b)
 		} else if size > 0 {
 			data := make([]byte, b.Size)

@@ -59,8 +59,8 @@ func ParseWAL(log []byte) (c WALCommits, ok bool) {
 	return c, c.Size > 0
 }
 
-// Touch reports whether the commits write any of the n bytes at an offset of the database.
-func (c WALCommits) Touch(offset, n int64) bool {
+// touch reports whether the commits write any of the n bytes at an offset of the database.
+func (c WALCommits) touch(offset, n int64) bool {
 	for at := offset - offset%c.pageSize; at < offset+n; at += c.pageSize {
 		if c.pages[at] != nil {
 			return true

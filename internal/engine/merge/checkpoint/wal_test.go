@@ -79,7 +79,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		part := make([]byte, 700)
-		if c.Apply(part, int64(at)); !c.Touch(int64(at), 700) && !bytes.Equal(part, make([]byte, 700)) {
+		if c.Apply(part, int64(at)); !c.touch(int64(at), 700) && !bytes.Equal(part, make([]byte, 700)) {
 			t.Errorf("bytes at %d are written, but not touched", at)
 		}
 	})

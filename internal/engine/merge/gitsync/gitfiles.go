@@ -9,34 +9,34 @@ import (
 
 // This file finds the git work trees in a folder, and reads the files of their repositories.
 
-// A WorkTree is a directory that git checks files out into.
-type WorkTree struct {
+// A workTree is a directory that git checks files out into.
+type workTree struct {
 	Top   string
 	Index string // the path of its index; "" if that is outside the folder
 }
 
-// Unit returns the repository of a work tree, or the zero Unit if that is outside the folder.
-func (t WorkTree) Unit() appfiles.Unit {
+// unit returns the repository of a work tree, or the zero unit if that is outside the folder.
+func (t workTree) unit() appfiles.Unit {
 	u, _ := appfiles.InRepository(t.Index)
 	return u
 }
 
-// WorkTrees finds the work trees that paths are in. It remembers what the disk has said, so it is for one decision.
-type WorkTrees struct {
+// workTrees finds the work trees that paths are in. It remembers what the disk has said, so it is for one decision.
+type workTrees struct {
 	Folder *folder.Folder
 
-	byDir map[string]*WorkTree
+	byDir map[string]*workTree
 }
 
-// Of returns the innermost work tree around a path.
-func (w *WorkTrees) Of(path string) (WorkTree, bool) {
+// innermost returns the innermost work tree around a path.
+func (w *workTrees) innermost(path string) (workTree, bool) {
 	if t := w.around(path); t != nil {
 		return *t, true
 	}
-	return WorkTree{}, false
+	return workTree{}, false
 }
 
-func (w *WorkTrees) around(path string) *WorkTree {
+func (w *workTrees) around(path string) *workTree {
 	if path == "" {
 		return nil
 	}
@@ -46,12 +46,12 @@ func (w *WorkTrees) around(path string) *WorkTree {
 		return t
 	}
 	if index, isTop := worktree.IndexOf(w.Folder.Root, dir); isTop {
-		t = &WorkTree{Top: dir, Index: index}
+		t = &workTree{Top: dir, Index: index}
 	} else {
 		t = w.around(dir)
 	}
 	if w.byDir == nil {
-		w.byDir = make(map[string]*WorkTree)
+		w.byDir = make(map[string]*workTree)
 	}
 	w.byDir[dir] = t
 	return t

@@ -25,8 +25,8 @@ import (
 // busy reports that git is still at work where some of the others are.
 func (x *Indexes) Routine(tree *merkle.Tree, paths []string) (routine map[string]bool, busy bool) {
 	s := inspection{
-		Indexes: x, tree: tree, trees: WorkTrees{Folder: x.Folder},
-		repositories: make(map[appfiles.Unit]*repository), checkouts: make(map[WorkTree]*checkout),
+		Indexes: x, tree: tree, trees: workTrees{Folder: x.Folder},
+		repositories: make(map[appfiles.Unit]*repository), checkouts: make(map[workTree]*checkout),
 	}
 	routine = make(map[string]bool)
 	owners := make(map[string]*repository)
@@ -34,9 +34,9 @@ func (x *Indexes) Routine(tree *merkle.Tree, paths []string) (routine map[string
 		if u, role := appfiles.InRepository(path); u.Kind == appfiles.Git {
 			owners[path] = s.repository(u)
 			routine[path] = s.inGitDir(owners[path], path, role)
-		} else if t, ok := s.trees.Of(path); ok && t.Unit().Kind == appfiles.Git {
+		} else if t, ok := s.trees.innermost(path); ok && t.unit().Kind == appfiles.Git {
 			c := s.checkout(t)
-			owners[path] = s.repository(t.Unit())
+			owners[path] = s.repository(t.unit())
 			routine[path] = s.inWorkTree(c, path)
 			busy = busy || c.locked && !routine[path]
 		}
@@ -49,9 +49,9 @@ func (x *Indexes) Routine(tree *merkle.Tree, paths []string) (routine map[string
 type inspection struct {
 	*Indexes
 	tree         *merkle.Tree
-	trees        WorkTrees
+	trees        workTrees
 	repositories map[appfiles.Unit]*repository
-	checkouts    map[WorkTree]*checkout
+	checkouts    map[workTree]*checkout
 }
 
 type repository struct {
@@ -60,7 +60,7 @@ type repository struct {
 }
 
 type checkout struct {
-	WorkTree
+	workTree
 	files   map[string]gitrepo.Stat // in its index; nil if that cannot be read
 	tracked map[string]bool         // the names in the synced version of its index
 	locked  bool                    // git is about to write the index
@@ -81,9 +81,9 @@ func (s *inspection) repository(u appfiles.Unit) *repository {
 	return r
 }
 
-func (s *inspection) checkout(t WorkTree) *checkout {
+func (s *inspection) checkout(t workTree) *checkout {
 	if s.checkouts[t] == nil {
-		c := &checkout{WorkTree: t, locked: s.Folder.DiskAt(t.Index+".lock").Kind != 0} // first: the lock becomes the index
+		c := &checkout{workTree: t, locked: s.Folder.DiskAt(t.Index+".lock").Kind != 0} // first: the lock becomes the index
 		c.files, c.tracked = gitrepo.IndexFiles(readFile(s.Folder, t.Index)), s.tracked(t.Index)
 		s.checkouts[t] = c
 	}

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// AnswerTime is the wait for a connected author. That answers as soon as it has a result or gives up, but may first
+	// answerTime is the wait for a connected author. That answers as soon as it has a result or gives up, but may first
 	// wait for a majority, for the lock and for the other text.
-	AnswerTime = 45 * time.Second
-	// Patience is the wait for an author whose session was lost. When a network is back, some peers are heard up to 4
+	answerTime = 45 * time.Second
+	// patience is the wait for an author whose session was lost. When a network is back, some peers are heard up to 4
 	// seconds before others.
-	Patience = 5 * time.Second
-	// Grace is the wait for an author that answers no queries, and for one that this node has no direct session with.
+	patience = 5 * time.Second
+	// grace is the wait for an author that answers no queries, and for one that this node has no direct session with.
 	// If such a node can merge, it does so at once.
-	Grace = 400 * time.Millisecond
+	grace = 400 * time.Millisecond
 
 	// maxOwed is how many queries of one peer may wait for their answers. Further ones are answered at once.
 	maxOwed = 1 << 14
@@ -106,13 +106,13 @@ func (s *Sessions) State(q *Question, now time.Time) (state reconcile.Inquiry) {
 		if a.answered {
 			continue
 		}
-		limit := Grace
+		limit := grace
 		switch peer := s.byNode[a.node]; {
 		case peer == nil:
 		case peer.ended:
-			limit = Patience
+			limit = patience
 		case peer.send != nil:
-			limit = AnswerTime
+			limit = answerTime
 		}
 		state.Due = state.Due || s.unasked(&a)
 		state.Wait = max(state.Wait, limit-now.Sub(q.since))

@@ -25,12 +25,12 @@ func TestWaitForAnAuthor(t *testing.T) {
 		do   func()
 		want reconcile.Inquiry
 	}{
-		{"it was never connected", func() {}, reconcile.Inquiry{Wait: Grace}},
-		{"it answers no queries", func() { s.Joined(other, nil) }, reconcile.Inquiry{Wait: Grace}},
-		{"it can be asked", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: AnswerTime}},
-		{"it was asked", func() { s.Ask(q) }, reconcile.Inquiry{Wait: AnswerTime}},
-		{"its session was lost", func() { s.Parted(other) }, reconcile.Inquiry{Wait: Patience}},
-		{"it is back", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: AnswerTime}},
+		{"it was never connected", func() {}, reconcile.Inquiry{Wait: grace}},
+		{"it answers no queries", func() { s.Joined(other, nil) }, reconcile.Inquiry{Wait: grace}},
+		{"it can be asked", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: answerTime}},
+		{"it was asked", func() { s.Ask(q) }, reconcile.Inquiry{Wait: answerTime}},
+		{"its session was lost", func() { s.Parted(other) }, reconcile.Inquiry{Wait: patience}},
+		{"it is back", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: answerTime}},
 		{"it has answered", func() { s.Ask(q); q.Answered(other, sent[1]) }, reconcile.Inquiry{}},
 	} {
 		step.do()

@@ -165,7 +165,7 @@ func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, e
 	return list, nil
 }
 
-// Search implements syncproto.Searcher.
+// Search answers the searches of syncproto.Serve.
 func (s source) Search(path string, content merkle.Hash, size int64) error {
 	return s.server.o.Host.Search(s.to, path, content, size)
 }

@@ -91,14 +91,14 @@ func (t *Tracker) NeedMajority(heard []merkle.NodeID) error {
 			n++
 		}
 	}
-	if !IsMajority(n, all) {
+	if !isMajority(n, all) {
 		return fmt.Errorf("only %d of %d voters reported their state of the folder: %w", n, all, control.ErrNoMajority)
 	}
 	return nil
 }
 
-// IsMajority reports whether n is more than half of all. If all is 0, the total is unknown.
-func IsMajority(n, all int) bool { return all > 0 && 2*n > all }
+// isMajority reports whether n is more than half of all. If all is 0, the total is unknown.
+func isMajority(n, all int) bool { return all > 0 && 2*n > all }
 
 // Lacking names the peers for which Has is false, or returns nil.
 func (t *Tracker) Lacking(path string, since time.Time) error {
@@ -145,7 +145,7 @@ func (t *Tracker) LackingCopies(path string, since time.Time, lacks func(*sessio
 			count(fmt.Sprintf("%s (%s)", t.sessions.MemberName(id), id.Short()), t.sessions.Outdated.WhyAbsent(id))
 		}
 	}
-	if all := have + len(others); !IsMajority(have, all) {
+	if all := have + len(others); !isMajority(have, all) {
 		return fmt.Errorf("%d of %d nodes are up to date; still waiting for: %s", have, all, strings.Join(others, "; "))
 	}
 	return nil

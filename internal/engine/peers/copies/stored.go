@@ -95,7 +95,7 @@ func (t *Tracker) MajorityRefuses(n Need) bool {
 			others--
 		}
 	}
-	return others < all && !IsMajority(others, all)
+	return others < all && !isMajority(others, all)
 }
 
 // refuses reports whether a peer has said that it cannot apply the synced version of a path, or of an open file below
@@ -165,11 +165,11 @@ func (t *Tracker) MajorityStores(n Need) bool {
 		}
 	}
 	for _, p := range downloaders {
-		if !IsMajority(have+expected, all) {
+		if !isMajority(have+expected, all) {
 			count(p)
 		}
 	}
-	return IsMajority(have, all)
+	return isMajority(have, all)
 }
 
 // needsCopy reports whether knowing the version is not enough for n.

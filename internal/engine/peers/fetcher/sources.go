@@ -65,8 +65,8 @@ func (e BusyError) Error() string { return "it is being fetched for " + e.Path }
 // ErrAwaitsRelay reports that a content is to come from a nearer peer than those that have announced it.
 var ErrAwaitsRelay = errors.New("waiting for a closer peer to get it first")
 
-// ErrClosed reports that the receiver has stopped.
-var ErrClosed = errors.New("the receiver is closed")
+// errClosed reports that the receiver has stopped.
+var errClosed = errors.New("the receiver is closed")
 
 // Choose picks the source of a content. It fails with transfer.ErrNoSource, ErrAwaitsRelay or a BusyError. If the
 // content did not fit and still does not, it fails with a diskspace.FullError, so that no peer is asked again.
@@ -180,7 +180,7 @@ func (t *Table) submit(w *Want, job *transfer.Job, p Plan) error {
 	switch p.Source {
 	case Inline:
 		if !t.c.Receiver.PutSmall(job) {
-			return ErrClosed
+			return errClosed
 		}
 	case Copy:
 		w.Local, p.Own.Kept = p.Own.Twin, t.c.Parts.Take(w.path, content)

@@ -1,4 +1,4 @@
-// Package pause keeps the pause of a node.
+// Package pause knows whether the user has paused a node.
 //
 // A paused node has no peers: it ends its sessions and refuses new ones, with the pause as the reason. It still adds
 // local changes to its tree, like a node without peers. They are merged afterwards, as after any time apart. The user
@@ -64,8 +64,8 @@ type period struct {
 	since, until time.Time // until is zero if it lasts until resume
 }
 
-// File is the file in the state directory that exists while the node is paused.
-const File = "paused"
+// stateFile is the file in the state directory that exists while the node is paused.
+const stateFile = "paused"
 
 func (p period) String() string {
 	text := "since " + p.since.UTC().Format(time.RFC3339Nano) + "\n"
@@ -111,7 +111,7 @@ func untilText(until time.Time) string {
 	return " until " + until.UTC().Format(time.RFC3339)
 }
 
-func (s *Switch) file() string { return filepath.Join(s.State, File) }
+func (s *Switch) file() string { return filepath.Join(s.State, stateFile) }
 
 // Load restores the pause of an earlier run.
 func (s *Switch) Load() error {

@@ -12,11 +12,11 @@ import (
 // a version from it. So the guest cannot merge its way to their tree. It follows one rule instead: a member that has
 // seen the guest's version of a path is right about that path, whatever it has there now.
 
-// ErrRoleChanged ends the sessions of a node that has become a guest since it was opened, or has ceased to be one.
-var ErrRoleChanged = errors.New("this machine's access to the folder has changed: it is reopened")
+// errRoleChanged ends the sessions of a node that has become a guest since it was opened, or has ceased to be one.
+var errRoleChanged = errors.New("this machine's access to the folder has changed: it is reopened")
 
-// RoleChanged reports whether the node has to be opened again for that reason. Any goroutine may call it.
-func (s *Manager) RoleChanged() bool { return s.isGuest(s.self) != s.o.Guest }
+// roleChanged reports whether the node has to be opened again for that reason. Any goroutine may call it.
+func (s *Manager) roleChanged() bool { return s.isGuest(s.self) != s.o.Guest }
 
 // overrules reports whether this node is a guest, and has to give up its version mine of a path for what p has.
 //

@@ -14,7 +14,7 @@ func (c *InlineCache) Put(path string, data []byte) {
 	if len(data) == 0 {
 		return
 	}
-	c.Drop(path)
+	c.drop(path)
 	c.MakeRoom(len(data))
 	c.data[path] = data
 	c.size += len(data)
@@ -30,8 +30,8 @@ func (c *InlineCache) MakeRoom(size int) {
 // Get returns the bytes of the file at a path, or nil.
 func (c *InlineCache) Get(path string) []byte { return c.data[path] }
 
-// Drop forgets the bytes of the file at a path.
-func (c *InlineCache) Drop(path string) {
+// drop forgets the bytes of the file at a path.
+func (c *InlineCache) drop(path string) {
 	c.size -= len(c.data[path])
 	delete(c.data, path)
 }

@@ -189,8 +189,8 @@ func (s *Manager) refusesPeer(p *Peer) error {
 	if p.IsStore {
 		return s.Refuses(s.self)
 	}
-	if s.RoleChanged() || p.Guest != s.isGuest(p.ID) {
-		return ErrRoleChanged
+	if s.roleChanged() || p.Guest != s.isGuest(p.ID) {
+		return errRoleChanged
 	}
 	return s.Refuses(p.ID)
 }

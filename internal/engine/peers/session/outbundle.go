@@ -28,7 +28,7 @@ func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, 
 	if len(from) > 0 {
 		last = from[len(from)-1]
 	}
-	for _, path := range paths[max(0, len(paths)-Few):] {
+	for _, path := range paths[max(0, len(paths)-fewChanges):] {
 		s.isEdit(path, NewFile) // they count as neighbours of later changes
 	}
 	queued := false

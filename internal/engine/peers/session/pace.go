@@ -21,7 +21,7 @@ import (
 
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
-	MaxUnacked = 4096
+	maxUnacked = 4096
 	// maxHeardOf applies on another machine, so that announcements need not wait for the contents that it fetches. It
 	// bounds the peer's memory, at about a kilobyte for each.
 	maxHeardOf = 32768
@@ -186,7 +186,7 @@ const stuckTime = 500 * time.Millisecond
 // awaitAcks returns 0 if the peer may be sent more announcements before it acknowledges earlier ones, and otherwise
 // when to ask again. Announcements in a batch do not count.
 func (p *Peer) awaitAcks(now time.Time) time.Duration {
-	most := MaxUnacked
+	most := maxUnacked
 	if p.hurried() || !p.isLocal() && !p.isLimited() {
 		most = maxHeardOf
 	}
@@ -200,7 +200,7 @@ func (p *Peer) awaitAcks(now time.Time) time.Duration {
 	if wait := stuckTime - now.Sub(last); wait > 0 {
 		return wait
 	}
-	p.stuck = len(p.unacked) - most - p.batched + MaxUnacked
+	p.stuck = len(p.unacked) - most - p.batched + maxUnacked
 	return 0
 }
 

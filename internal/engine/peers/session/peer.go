@@ -106,7 +106,7 @@ func (p *Peer) Backlog() (bytes, rate int64, known bool) {
 // checkClock logs when the peer's clock has come to differ much from this machine's, or no longer does. The peer learns
 // of that from a root.
 func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
-	ahead, changed := p.Skew.News(now)
+	ahead, changed := p.Skew.changed(now)
 	switch {
 	case !changed:
 		return

@@ -15,10 +15,10 @@ import (
 // has two: one for the files that are added to it, and one for those that it had. So a document stays an edit while
 // photos are copied beside it.
 
-// A change is an edit unless Few other paths of its group have changed within the span before it.
+// A change is an edit unless fewChanges other paths of its group have changed within the span before it.
 const (
-	Few  = 8
-	span = time.Second
+	fewChanges = 8
+	span       = time.Second
 )
 
 // groupLife is how long a group is kept without a change. Bulk work pauses while it waits for a peer.
@@ -58,7 +58,7 @@ type key struct {
 }
 
 type group struct {
-	last []change // at most Few+1, of different paths, the newest last
+	last []change // at most fewChanges+1, of different paths, the newest last
 }
 
 type change struct {
@@ -76,8 +76,8 @@ func (c *RecentChanges) Note(path string, kind ChangeKind, now time.Time) (edit 
 		c.groups[k] = g
 	}
 	g.last = slices.DeleteFunc(g.last, func(o change) bool { return o.path == path || now.Sub(o.at) > span })
-	edit = len(g.last) < Few
-	g.last = append(slices.Delete(g.last, 0, max(0, len(g.last)-Few)), change{path, now})
+	edit = len(g.last) < fewChanges
+	g.last = append(slices.Delete(g.last, 0, max(0, len(g.last)-fewChanges)), change{path, now})
 	if kind == NewDir && k.kind != NewDir { // one of many new directories is bulk work from its start
 		c.groups[key{path, NewDir}] = &group{slices.Clone(g.last)}
 	}

@@ -226,10 +226,10 @@ func (s *Manager) LazyMembers() map[merkle.NodeID]bool { return s.lazy }
 func (s *Manager) NoteChange(path string) {
 	s.LastChange = time.Now()
 	s.changes++
-	s.Inline.Drop(path)
+	s.Inline.drop(path)
 }
 
-// Tend does the periodic chores: it retries saving the members, and checks the peers' clocks.
+// Tend does the periodic work: it retries saving the members, and checks the peers' clocks.
 func (s *Manager) Tend(now time.Time) {
 	if s.unsaved {
 		s.saveMembers()

@@ -46,8 +46,8 @@ func (s *Skew) Much(now time.Time) time.Duration {
 	return 0
 }
 
-// News is Much, and also reports whether that has changed significantly since it last reported a change.
-func (s *Skew) News(now time.Time) (ahead time.Duration, changed bool) {
+// changed is Much, and also reports whether that has changed significantly since it last reported a change.
+func (s *Skew) changed(now time.Time) (ahead time.Duration, changed bool) {
 	if ahead = s.Much(now); (ahead - s.reported).Abs() < muchSkew {
 		return ahead, false
 	}

@@ -17,7 +17,7 @@ func TestSkew(t *testing.T) {
 		{365 * day, 365 * day, true}, {365 * day, 365 * day, false}, {0, 0, true},
 	} {
 		s.Heard(now.Add(row.reported).UnixMicro(), now)
-		if _, news := s.News(now); s.Ahead(now).Round(time.Second) != row.ahead || news != row.news {
+		if _, news := s.changed(now); s.Ahead(now).Round(time.Second) != row.ahead || news != row.news {
 			t.Errorf("reported %v: got %v and %t, want %v and %t", row.reported, s.Ahead(now), news, row.ahead, row.news)
 		}
 	}

@@ -31,9 +31,9 @@ type Changes interface {
 	Check(path string)
 }
 
-// Patience is how long a change waits for another that is read, and still not published. That one waits for a lock,
+// patience is how long a change waits for another that is read, and still not published. That one waits for a lock,
 // whose holder may in turn wait for this node.
-const Patience = 10 * time.Second
+const patience = 10 * time.Second
 
 // An Outbox orders the local changes of all units. Programs write them in a safe order, but events, scans and reads do
 // not keep it.
@@ -77,7 +77,7 @@ func (t *Ticket) waitFor(path string, s State, now time.Time) bool {
 	if s == Reading || t.since.IsZero() {
 		t.since = now
 	}
-	if now.Sub(t.since) < Patience {
+	if now.Sub(t.since) < patience {
 		t.Awaited = path
 	}
 	return t.Awaited != ""

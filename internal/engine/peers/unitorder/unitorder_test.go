@@ -173,5 +173,5 @@ func TestRefWaitsForThePackThatHasReplacedItsData(t *testing.T) {
 	delete(pending, first)
 	pending[second] = Written
 	wantAwaited(0, second)
-	wantAwaited(Patience, "")
+	wantAwaited(patience, "")
 }

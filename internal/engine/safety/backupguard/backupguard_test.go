@@ -72,17 +72,17 @@ func TestFolderOneGenerationAhead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	start := Start{Folder: &folder.Folder{Root: root}, Meta: index.Meta{Generation: 2}}
-	if err := WriteNow(root, 3, 1); err != nil {
+	start := startState{Folder: &folder.Folder{Root: root}, Meta: index.Meta{Generation: 2}}
+	if err := writeGenerationNow(root, 3, 1); err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := Detect(start); got.Kind != 0 {
+	if got, _ := detect(start); got.Kind != 0 {
 		t.Errorf("after a crash: got %+v, want no mismatch", got)
 	}
 	if err := os.Chtimes(name, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := Detect(start); got.Kind != index.OldState || got.Restored <= 0 {
+	if got, _ := detect(start); got.Kind != index.OldState || got.Restored <= 0 {
 		t.Errorf("after a restore: got %+v, want an old state and a copied folder", got)
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"resonate/internal/folder/index"
 )
 
-// A Start is what is known when the daemon starts.
-type Start struct {
+// A startState is what is known when the daemon starts.
+type startState struct {
 	Folder  *folder.Folder
 	Meta    index.Meta // as the last run left it
 	Unclean bool       // the machine may have lost power
 }
 
-// Detect compares the folder's generation with the index. It returns how they mismatch, if they do, and the generation
+// detect compares the folder's generation with the index. It returns how they mismatch, if they do, and the generation
 // that the folder has.
-func Detect(s Start) (index.Mismatch, uint64) {
+func detect(s startState) (index.Mismatch, uint64) {
 	g, number := read(s.Folder.Root), s.Meta.Generation
 	if g.Number == 0 || number == 0 {
 		return index.Mismatch{}, g.Number
@@ -37,7 +37,7 @@ func Detect(s Start) (index.Mismatch, uint64) {
 
 // currentCopy describes a copy of the folder that fits the state. The mismatch is stored, because the new inodes must
 // not mislead a restart during the first scan.
-func (s Start) currentCopy(g stored) index.Mismatch {
+func (s startState) currentCopy(g stored) index.Mismatch {
 	m := g.oldFolder()
 	if m.Kind = index.Together; s.Folder.NewRoot || s.Folder.MayLackFiles {
 		m.Kind, m.Partial = index.NewDisk, s.Folder.MayLackFiles
@@ -46,7 +46,7 @@ func (s Start) currentCopy(g stored) index.Mismatch {
 }
 
 // stateIsUndated reports whether the state is a copy that has not kept its dates. The node's key is never rewritten.
-func (s Start) stateIsUndated() bool {
+func (s startState) stateIsUndated() bool {
 	key, err := os.Stat(filepath.Join(s.Folder.State, "key"))
 	return err == nil && !s.Folder.Portable && key.ModTime().UnixNano() > s.Meta.Written+int64(writeLag)
 }

@@ -26,7 +26,7 @@ func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk
 // isUpdated reports whether the disk has the synced version of a file, and that is newer than both the copy and mtime.
 func (g *Guard) isUpdated(path string, mtime int64) bool {
 	e, recorded := g.Catalog.Tree.Get(path), g.Catalog.CurrentDisk(path)
-	if !e.Live() || e.Kind != merkle.File || e.MTime <= mtime || !Postdates(g.Mismatch, e, recorded) {
+	if !e.Live() || e.Kind != merkle.File || e.MTime <= mtime || !postdates(g.Mismatch, e, recorded) {
 		return false
 	}
 	info, err := g.Folder.Root.Lstat(path)
@@ -36,7 +36,7 @@ func (g *Guard) isUpdated(path string, mtime int64) bool {
 // newer reports whether the synced version of a path, or of one below it, came after the copy was made.
 func (g *Guard) newer(path string) bool {
 	postdates := func(path string, e *merkle.Entry) bool {
-		return e.Live() && Postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))
+		return e.Live() && postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))
 	}
 	for below, e := range g.Catalog.Tree.All(path) {
 		if postdates(below, e) {

@@ -20,8 +20,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A Generation is what the folder knows of the last commit of the index. Times are in nanoseconds since 1970.
-type Generation struct {
+// A generation is what the folder knows of the last commit of the index. Times are in nanoseconds since 1970.
+type generation struct {
 	Number uint64
 	Time   int64 // of the commit
 	Synced int64 // when a peer last had all of this node's changes
@@ -34,12 +34,12 @@ const writeLag = 50 * time.Millisecond
 // file itself, which a copy does not keep.
 const generationFormat = "%020d %020d %020d %020d\n"
 
-// WriteNow is Write for a generation of this moment. It writes again if the machine has stalled meanwhile: a file that
-// is dated much later than its Time looks like a copy that has not kept its dates.
-func WriteNow(root *safefs.Root, number uint64, synced int64) (err error) {
+// writeGenerationNow is writeGeneration for a generation of this moment. It writes again if the machine has stalled
+// meanwhile: a file that is dated much later than its Time looks like a copy that has not kept its dates.
+func writeGenerationNow(root *safefs.Root, number uint64, synced int64) (err error) {
 	for range 4 {
 		now := time.Now()
-		err = Write(root, Generation{Number: number, Time: now.UnixNano(), Synced: synced})
+		err = writeGeneration(root, generation{Number: number, Time: now.UnixNano(), Synced: synced})
 		if err != nil || time.Since(now) <= writeLag {
 			break
 		}
@@ -47,9 +47,9 @@ func WriteNow(root *safefs.Root, number uint64, synced int64) (err error) {
 	return err
 }
 
-// Write stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so the
-// folder is never behind the index after a loss of power.
-func Write(root *safefs.Root, g Generation) error {
+// writeGeneration stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so
+// the folder is never behind the index after a loss of power.
+func writeGeneration(root *safefs.Root, g generation) error {
 	if info, err := root.Lstat(folder.GenerationPath); err == nil && info.Links > 1 { // a snapshot by cp -al keeps its own
 		if err := root.Remove("commit.generation", folder.GenerationPath); err != nil {
 			return err
@@ -71,7 +71,7 @@ func Write(root *safefs.Root, g Generation) error {
 
 // A stored generation is one that was found in the folder. Its Number is 0 if there is none.
 type stored struct {
-	Generation
+	generation
 	info     safefs.Info
 	replaced bool // the file is another one than was written
 	touched  bool // it is replaced, or its times or attributes were set since
@@ -92,7 +92,7 @@ func read(root *safefs.Root) (s stored) {
 	}
 	defer f.Close()
 	var inode uint64
-	if s.Generation, inode, err = parse(bufio.NewReaderSize(f, 256)); err != nil {
+	if s.generation, inode, err = parse(bufio.NewReaderSize(f, 256)); err != nil {
 		return stored{}
 	}
 	if s.info, err = root.Lstat(folder.GenerationPath); err != nil {
@@ -104,7 +104,7 @@ func read(root *safefs.Root) (s stored) {
 	return s
 }
 
-func parse(r io.Reader) (g Generation, inode uint64, err error) {
+func parse(r io.Reader) (g generation, inode uint64, err error) {
 	_, err = fmt.Fscanf(io.LimitReader(r, 128), "%d %d %d %d\n", &g.Number, &g.Time, &g.Synced, &inode)
 	return g, inode, err
 }

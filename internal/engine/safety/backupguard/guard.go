@@ -78,7 +78,7 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 		g.loadWithdrawn()
 		g.Lineage.Restarted(g.Catalog.Seen().Of(g.Folder.Marker.Node), meta, members)
 	}
-	found, number := Detect(Start{Folder: g.Folder, Meta: meta, Unclean: unclean})
+	found, number := detect(startState{Folder: g.Folder, Meta: meta, Unclean: unclean})
 	switch {
 	case found.Kind == 0:
 	case len(members) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
@@ -130,7 +130,7 @@ func (g *Guard) Advance(meta *index.Meta, changes bool) {
 }
 
 func (g *Guard) write(number uint64, meta *index.Meta) bool {
-	err := WriteNow(g.Folder.Root, number, meta.Synced)
+	err := writeGenerationNow(g.Folder.Root, number, meta.Synced)
 	if err != nil {
 		g.Log.Debug("cannot save the folder's generation", "cause", err)
 		return false

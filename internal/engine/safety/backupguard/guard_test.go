@@ -46,7 +46,7 @@ func TestDetectCommitsWhatItFinds(t *testing.T) {
 			if c.SendOnly = row.sendOnly; !row.alone {
 				fakepeer.Add(c.Sessions, "peer", nil)
 			}
-			if err := WriteNow(f.Folder.Root, row.folder, 0); err != nil {
+			if err := writeGenerationNow(f.Folder.Root, row.folder, 0); err != nil {
 				t.Fatal(err)
 			}
 			g := New(c, meta)
@@ -88,7 +88,7 @@ func TestRestoredGenerationStaysUntilTheMismatchIsSaved(t *testing.T) {
 	if g.Advance(meta, true); g.NoticeRestore(time.Now()) {
 		t.Error("the node's own generation counts as restored")
 	}
-	if err := errors.Join(f.Folder.Root.Remove("", folder.GenerationPath), Write(f.Folder.Root, Generation{Number: 3, Time: 5})); err != nil {
+	if err := errors.Join(f.Folder.Root.Remove("", folder.GenerationPath), writeGeneration(f.Folder.Root, generation{Number: 3, Time: 5})); err != nil {
 		t.Fatal(err)
 	}
 	if g.Advance(meta, true); read(f.Folder.Root).Number != 3 {

@@ -25,7 +25,7 @@ type Difference struct {
 	Synced *merkle.Entry
 	Have   *merkle.Attributes // nil: nothing is there
 	Disk   index.Disk         // of Have
-	// Newer is true if the synced version is newer than the copy: see Postdates. For a directory it is also true if
+	// Newer is true if the synced version is newer than the copy: see postdates. For a directory it is also true if
 	// something below it is.
 	Newer     bool
 	InUnclear bool // the directory that it is in is Unclear, and is not synced
@@ -46,8 +46,8 @@ func (d *Difference) older() bool {
 	return isFile && d.Synced.Live() && !d.alike() && d.Have.MTime < d.Synced.MTime
 }
 
-// Postdates reports whether a synced version, with its record, came after the copy was made.
-func Postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
+// postdates reports whether a synced version, with its record, came after the copy was made.
+func postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
 	return recorded.CTime > m.AsOf && e.Kind != merkle.Dir || time.UnixMicro(int64(e.Version.Stamp)).After(time.Unix(0, m.AsOf))
 }
 

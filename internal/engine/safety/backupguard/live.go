@@ -52,7 +52,7 @@ func (g *Guard) readOld() (found stored, old bool) {
 	written := g.written.Load()
 	found = read(g.Folder.Root)
 	old = found.Number != 0 && found.Number < written
-	return found, old && read(g.Folder.Root).Generation == found.Generation // a read may overlap a write
+	return found, old && read(g.Folder.Root).generation == found.generation // a read may overlap a write
 }
 
 // mayOverwrite reports whether the folder's generation can be replaced. An old one is the only evidence of a restore

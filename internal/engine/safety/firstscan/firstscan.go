@@ -1,4 +1,4 @@
-// Package firstscan has the changes that were made before the daemon started judged as a whole. Those that replace or
+// Package firstscan checks the changes that were made before the daemon started as a whole. Those that replace or
 // delete something wait until the last of them is read. Then the files that have gone back to earlier versions are
 // held, and the guard against bursts sees all the others at once.
 package firstscan

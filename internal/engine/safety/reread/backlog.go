@@ -10,8 +10,8 @@ import (
 	"resonate/internal/control"
 )
 
-// A File is a file as it was recorded.
-type File struct {
+// A recordedFile is a file as it was recorded.
+type recordedFile struct {
 	Path  string
 	MTime int64
 	Size  int64
@@ -20,30 +20,32 @@ type File struct {
 // A backlog holds the files that are queued for Boot, the most recently modified first: programs that write in place
 // keep writing to the same files. The zero backlog is empty.
 type backlog struct {
-	order   []*File // may hold files that are done
-	pending map[string]*File
+	order   []*recordedFile // may hold files that are done
+	pending map[string]*recordedFile
 	count   control.Progress
 	begun   time.Time // when the first batch was taken
 }
 
 // newBacklog returns a backlog of files.
-func newBacklog(files []File) backlog {
-	q := backlog{order: make([]*File, len(files)), pending: make(map[string]*File, len(files))}
+func newBacklog(files []recordedFile) backlog {
+	q := backlog{order: make([]*recordedFile, len(files)), pending: make(map[string]*recordedFile, len(files))}
 	for i := range files {
 		f := &files[i]
 		q.order[i], q.pending[f.Path] = f, f
 		q.count.BytesTotal += f.Size
 	}
 	q.count.FilesTotal = len(files)
-	slices.SortFunc(q.order, func(a, b *File) int { return cmp.Or(cmp.Compare(b.MTime, a.MTime), cmp.Compare(a.Path, b.Path)) })
+	slices.SortFunc(q.order, func(a, b *recordedFile) int {
+		return cmp.Or(cmp.Compare(b.MTime, a.MTime), cmp.Compare(a.Path, b.Path))
+	})
 	return q
 }
 
 // Len returns how many files are left.
 func (q *backlog) Len() int { return len(q.pending) }
 
-// Has reports whether the file at path is still to be read.
-func (q *backlog) Has(path string) bool { return q.pending[path] != nil }
+// has reports whether the file at path is still to be read.
+func (q *backlog) has(path string) bool { return q.pending[path] != nil }
 
 // All yields the files that are left.
 func (q *backlog) All() iter.Seq[string] { return maps.Keys(q.pending) }
@@ -66,10 +68,10 @@ func (q *backlog) Remove(path string) bool {
 	return true
 }
 
-func (q *backlog) holds(f *File) bool { return q.pending[f.Path] == f }
+func (q *backlog) holds(f *recordedFile) bool { return q.pending[f.Path] == f }
 
-// Move follows a file that was renamed.
-func (q *backlog) Move(from, to string) {
+// move follows a file that was renamed.
+func (q *backlog) move(from, to string) {
 	if f := q.pending[from]; f != nil {
 		q.Remove(to)
 		delete(q.pending, from)
@@ -83,8 +85,8 @@ const (
 	batchBytes = 8 << 20
 )
 
-// Batch returns the paths to read next. They stay in the queue until they are removed.
-func (q *backlog) Batch(now time.Time) (paths []string) {
+// batch returns the paths to read next. They stay in the queue until they are removed.
+func (q *backlog) batch(now time.Time) (paths []string) {
 	if q.begun.IsZero() {
 		q.begun = now
 	}
@@ -100,18 +102,18 @@ func (q *backlog) Batch(now time.Time) (paths []string) {
 	return paths
 }
 
-// Position returns the latest mtime of the files that are left, if any are. After a restart it is enough to queue the
+// position returns the latest mtime of the files that are left, if any are. After a restart it is enough to queue the
 // files up to that time.
-func (q *backlog) Position() (mtime int64, left bool) {
+func (q *backlog) position() (mtime int64, left bool) {
 	if len(q.order) == 0 {
 		return 0, false
 	}
 	return q.order[0].MTime, true
 }
 
-// Progress returns how much has been read, or nil if the queue is empty. partial bytes of the current batch are
+// progress returns how much has been read, or nil if the queue is empty. partial bytes of the current batch are
 // read already.
-func (q *backlog) Progress(partial int64, now time.Time) *control.Progress {
+func (q *backlog) progress(partial int64, now time.Time) *control.Progress {
 	if q.Len() == 0 {
 		return nil
 	}

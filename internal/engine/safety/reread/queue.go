@@ -44,7 +44,7 @@ func (q *Queue) AfterSync(path string) { q.failedSync.add(path, true) }
 
 // Has reports whether a file is queued for one of the reasons.
 func (q *Queue) Has(path string, why Reason) bool {
-	return why&Tick != 0 && !q.tick[path].IsZero() || why&Boot != 0 && q.boot.Has(path) || why&FailedSync != 0 && q.failedSync[path]
+	return why&Tick != 0 && !q.tick[path].IsZero() || why&Boot != 0 && q.boot.has(path) || why&FailedSync != 0 && q.failedSync[path]
 }
 
 // Len returns how many files are queued for a single reason.
@@ -71,7 +71,7 @@ func (q *Queue) Due() iter.Seq2[string, time.Time] { return maps.All(q.tick) }
 // Move follows a file that was renamed.
 func (q *Queue) Move(from, to string) {
 	q.tick.Move(from, to)
-	q.boot.Move(from, to)
+	q.boot.move(from, to)
 	q.failedSync.Move(from, to)
 }
 

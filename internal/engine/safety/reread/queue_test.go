@@ -7,7 +7,7 @@ import (
 )
 
 func TestReasonsFollowARenameAndEndOneByOne(t *testing.T) {
-	q := Queue{boot: newBacklog([]File{{Path: "old"}})}
+	q := Queue{boot: newBacklog([]recordedFile{{Path: "old"}})}
 	q.AfterTick("old", time.Now())
 	q.AfterSync("old")
 	q.Move("old", "d/new")

@@ -44,7 +44,7 @@ func (x *Reader) Begin(meta index.Meta, unclean bool) {
 func (x *Reader) Save(meta *index.Meta) {
 	meta.RereadUpTo, meta.Rereading = x.upTo, x.wanted
 	if x.loaded {
-		meta.RereadUpTo, meta.Rereading = x.boot.Position()
+		meta.RereadUpTo, meta.Rereading = x.boot.position()
 	}
 }
 
@@ -53,10 +53,10 @@ func (x *Reader) Load() {
 	if x.loaded = true; !x.wanted {
 		return
 	}
-	var files []File
+	var files []recordedFile
 	for path, rec := range x.Catalog.AllRecords() {
 		if rec.HoldsSyncedFile() && rec.Size > 0 && rec.MTime <= x.upTo {
-			files = append(files, File{Path: path, MTime: rec.MTime, Size: rec.Size})
+			files = append(files, recordedFile{Path: path, MTime: rec.MTime, Size: rec.Size})
 		}
 	}
 	x.boot = newBacklog(files)
@@ -83,7 +83,7 @@ func (x *Reader) Tend(now time.Time) (differing []string) {
 		}
 	}
 	if x.batch == nil && x.boot.Len() > 0 {
-		batch := x.boot.Batch(now)
+		batch := x.boot.batch(now)
 		x.batch = batch
 		x.Loop.Go(func() {
 			hashes := x.read(batch)
@@ -123,5 +123,5 @@ func (x *Reader) count(n int) error {
 
 // Report describes the progress, or returns nil if nothing is left.
 func (x *Reader) Report(now time.Time) *control.Progress {
-	return x.boot.Progress(x.partial.Load(), now)
+	return x.boot.progress(x.partial.Load(), now)
 }

@@ -70,7 +70,7 @@ func (cat *Catalog) RecordChanged(path string) {
 func (cat *Catalog) MarkDirty(path string) { cat.dirty.Add(path) }
 
 // IsDirty reports whether a path waits for the next group.
-func (cat *Catalog) IsDirty(path string) bool { return cat.dirty.Has(path) }
+func (cat *Catalog) IsDirty(path string) bool { return cat.dirty.has(path) }
 
 // IsSaved reports whether the index has the state of all paths that covers matches.
 func (cat *Catalog) IsSaved(covers func(path string) bool) bool {
@@ -254,7 +254,7 @@ func (cat *Catalog) gather() []index.Change {
 	for dir, names := range cat.dirty.allLists() {
 		changes = cat.gatherNames(changes, dir, names)
 	}
-	cat.dirty.Clear()
+	cat.dirty.clear()
 	cat.commit.due, cat.commit.gathered = time.Time{}, time.Now().UnixNano()
 	if len(changes) > 0 {
 		cat.commit.wrote = time.Now()
@@ -342,7 +342,7 @@ func (cat *Catalog) dropLists(group []index.Change) {
 	large := countPaths(group) >= largeGroup
 	for _, c := range group {
 		rec := cat.Record(c.Path)
-		if rec == nil || len(c.Names) > 0 || rec.Blocks() == nil || cat.dirty.Has(c.Path) {
+		if rec == nil || len(c.Names) > 0 || rec.Blocks() == nil || cat.dirty.has(c.Path) {
 			continue
 		}
 		if len(rec.Blocks()) > maxListInMemory || large && !cat.o.Host.Queued(c.Path) {

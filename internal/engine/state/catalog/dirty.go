@@ -39,8 +39,8 @@ func (s *dirtySet) addNames(dir string, names []string) {
 	s.listed += len(names)
 }
 
-// Has reports whether the set has a path.
-func (s *dirtySet) Has(path string) bool {
+// has reports whether the set has a path.
+func (s *dirtySet) has(path string) bool {
 	return s.single.Has(path) || s.listed > 0 && s.isListed(merkle.SplitPath(path))
 }
 
@@ -93,8 +93,8 @@ func (s *dirtySet) allLists() iter.Seq2[string, []string] {
 	}
 }
 
-// Clear removes all paths.
-func (s *dirtySet) Clear() {
+// clear removes all paths.
+func (s *dirtySet) clear() {
 	s.single.Clear()
 	s.lists, s.listed = nil, 0
 }

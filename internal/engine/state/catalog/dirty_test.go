@@ -22,7 +22,7 @@ func TestDirtyNamesAreListedOnce(t *testing.T) {
 		t.Errorf("got %q and a length of %d, want %q", got, s.Len(), want)
 	}
 	for _, path := range append(want, "d", "d/bb", "a") {
-		if got := s.Has(path); got != slices.Contains(want, path) {
+		if got := s.has(path); got != slices.Contains(want, path) {
 			t.Errorf("Has(%q) = %v", path, got)
 		}
 	}

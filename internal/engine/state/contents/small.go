@@ -7,8 +7,8 @@ import (
 	"resonate/merkle"
 )
 
-// MinSmall is the least size in bytes of a file that FindSmall finds. Smaller ones are cheaper to send.
-const MinSmall = 1 << 10
+// minSmall is the least size in bytes of a file that FindSmall finds. Smaller ones are cheaper to send.
+const minSmall = 1 << 10
 
 // A smallIndex finds the files below MinSize by content and name, which is enough for a copied directory. It stores no
 // paths of files, and takes about 20 bytes for each. Keys may collide, and entries be out of date.
@@ -19,7 +19,7 @@ type smallIndex struct {
 }
 
 func isSmall(e *merkle.Entry) bool {
-	return e.Kind == merkle.File && e.Size >= MinSmall && e.Size < MinSize
+	return e.Kind == merkle.File && e.Size >= minSmall && e.Size < MinSize
 }
 
 func keyOf(name string, e *merkle.Entry) uint32 {

@@ -12,14 +12,14 @@ import (
 // A node's next stamp is greater than those that it has lost, so by its vector a new version has seen the lost ones.
 // The version therefore lists gaps. A peer that has a version from a gap keeps it as a conflict copy.
 
-// Certain reports whether no member can have a version that this node has made and does not know. A start cannot prove
+// certain reports whether no member can have a version that this node has made and does not know. A start cannot prove
 // that, even after a clean exit: a snapshot of the machine leaves no trace.
-func (l *Lineage) Certain() bool { return l.merged && l.crash == nil }
+func (l *Lineage) certain() bool { return l.merged && l.crash == nil }
 
 // Author returns this node as the author of an operation with a new stamp.
 func (l *Lineage) Author(stamp merkle.Stamp, horizon merkle.Vector) reconcile.Author {
 	by := reconcile.Author{Node: l.self, Stamp: stamp}
-	if l.first = cmp.Or(l.first, stamp); l.Certain() {
+	if l.first = cmp.Or(l.first, stamp); l.certain() {
 		return by
 	}
 	by.Uncertain.First = l.first

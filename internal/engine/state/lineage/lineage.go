@@ -2,7 +2,7 @@
 // a backup, or because a clone has made them. It gives the node's next versions gaps, so that they displace none of
 // those, and it recognises them when peers announce them. Its work ends when all members have been compared with.
 //
-// WithGaps and Certain have that rule. doc_design.go describes how a replica as a whole survives crashes.
+// WithGaps and certain have that rule. doc_design.go describes how a replica as a whole survives crashes.
 package lineage
 
 import (

@@ -35,7 +35,7 @@ func TestNewVersionsAreMarkedUntilTheRecoveryEnds(t *testing.T) {
 	if l.Settle(false, merkle.Vector{{Node: self, Stamp: 20}}) || !l.Settle(false, merkle.Vector{{Node: self, Stamp: 21}}) {
 		t.Error("the recovery does not end with the first stamp that was issued after the crash")
 	}
-	if got := gapsOf(l, from, nil); got != nil || !l.Certain() {
+	if got := gapsOf(l, from, nil); got != nil || !l.certain() {
 		t.Errorf("after the recovery: got the gaps %+v, want none", got)
 	}
 }

@@ -64,7 +64,7 @@ func (p *plan) pickFiles(d *directory, s scope) bool {
 	}
 	for it := range d.files.following(d.at, p.lean.order()) {
 		path := merkle.Join(d.path, it.name)
-		if size, missing := p.folder.Missing(path); missing && size <= MaxFile && !d.read[it.name] {
+		if size, missing := p.folder.Missing(path); missing && size <= maxFile && !d.read[it.name] {
 			if !p.affords(s, cost(size)) {
 				return false
 			}
@@ -112,7 +112,7 @@ func (p *plan) load(d *directory) bool {
 		switch p.examined++; {
 		case e.IsDir() && !strings.HasPrefix(name, "."):
 			d.dirs.add(name)
-		case e.Live() && e.Kind == merkle.File && e.Size <= MaxFile:
+		case e.Live() && e.Kind == merkle.File && e.Size <= maxFile:
 			d.files.add(name)
 		}
 	}

@@ -125,12 +125,12 @@ func (w *Walker) enter(dir string, now time.Time) *directory {
 		w.top, w.unopened = new(directory), make(map[string]pick)
 	}
 	visit := func(d *directory) {
-		d.last, d.listed = now, d.listed || now.Sub(w.listed[d.path]) < Pause
+		d.last, d.listed = now, d.listed || now.Sub(w.listed[d.path]) < walkPause
 	}
 	d := w.top
 	visit(d)
 	for name := range names(dir) {
-		if old := d.children[name]; old != nil && !old.last.IsZero() && now.Sub(old.last) >= Pause {
+		if old := d.children[name]; old != nil && !old.last.IsZero() && now.Sub(old.last) >= walkPause {
 			old.countWalked(-old.dirsBelow)
 			delete(d.children, name)
 		}
@@ -197,14 +197,14 @@ func (w *Walker) release(path string) {
 
 // Expire drops what is too old to count. It returns the time after which to call it again, or 0 if nothing is left.
 func (w *Walker) Expire(now time.Time) (again time.Duration) {
-	if w.top != nil && now.Sub(w.top.last) >= Pause {
+	if w.top != nil && now.Sub(w.top.last) >= walkPause {
 		w.top, w.unopened, w.due, w.lean = nil, nil, nil, 0
 	}
-	if now.Sub(w.lastList) >= Pause {
+	if now.Sub(w.lastList) >= walkPause {
 		w.listed = nil
 	}
 	if w.top == nil && w.listed == nil {
 		return 0
 	}
-	return Pause
+	return walkPause
 }

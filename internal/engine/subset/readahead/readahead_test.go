@@ -177,7 +177,7 @@ func TestNoWalk(t *testing.T) {
 			for i := range 10 {
 				l.add(fmt.Sprintf("other%d/f", i), 1)
 				l.open(fmt.Sprintf("other%d/f", i))
-				if l.now = l.now.Add(Pause / 2); i%2 == 0 {
+				if l.now = l.now.Add(walkPause / 2); i%2 == 0 {
 					l.open(fmt.Sprintf("a/%d", i))
 				}
 			}
@@ -207,7 +207,7 @@ func TestWhatAWalkLeavesOut(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			l := newLaptop(row.n, 100, "a/%d", "b/%d", "c/%d", ".git/%d")
-			l.add("a/large", MaxFile+1)
+			l.add("a/large", maxFile+1)
 			l.add("a/sub/f", 1)
 			if row.listTop {
 				l.Listed("", l.now)
@@ -231,7 +231,7 @@ func TestProgramThatStopsWastesLittle(t *testing.T) {
 	if n := len(l.picked); n == 0 || n > 5 {
 		t.Errorf("picked %d files of 100 kB after three reads, want 1 to 5", n)
 	}
-	if l.Expire(l.now.Add(Pause)) != 0 || l.AwaitsOpens() {
+	if l.Expire(l.now.Add(walkPause)) != 0 || l.AwaitsOpens() {
 		t.Error("state is left after a pause")
 	}
 }

@@ -3,8 +3,8 @@ package readahead
 import "time"
 
 const (
-	// Pause is the time without a read after which a program has stopped walking through a directory.
-	Pause = 10 * time.Second
+	// walkPause is the time without a read after which a program has stopped walking through a directory.
+	walkPause = 10 * time.Second
 
 	leastReads = 3 // files that a program must have read before any is read ahead
 
@@ -16,8 +16,8 @@ const (
 	// trips that it takes to see whether the program goes on there.
 	smallDirectory = 32
 
-	// MaxFile is the size in bytes of the largest file that is read ahead. For a larger one, round trips matter less.
-	MaxFile = 512 << 10
+	// maxFile is the size in bytes of the largest file that is read ahead. For a larger one, round trips matter less.
+	maxFile = 512 << 10
 	// minCost is how many bytes a smaller file counts for. So each limit on bytes also limits the number of files.
 	minCost = 8 << 10
 

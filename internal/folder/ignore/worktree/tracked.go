@@ -93,7 +93,7 @@ func (s *Set) At(dir string) *Tree {
 	}
 	t := s.byTop[dir]
 	s.byIndex[index] = t
-	if outside == "" && (index == "" || !t.hasIndex() && !IsGitDir(s.root, path.Dir(index))) {
+	if outside == "" && (index == "" || !t.hasIndex() && !isGitDir(s.root, path.Dir(index))) {
 		return nil
 	}
 	if !t.ended.IsZero() {
@@ -121,7 +121,7 @@ func (s *Set) FollowLink(dir string, may bool) {
 	}
 	if root, err := safefs.Open(target); err == nil {
 		defer root.Close()
-		if IsGitDir(root, ".") {
+		if isGitDir(root, ".") {
 			s.outside[dir] = target
 		}
 	}
@@ -311,7 +311,7 @@ func union(lists ...[]string) []string {
 
 // IsBare reports whether dir is a repository without a work tree.
 func (s *Set) IsBare(dir string) bool {
-	return strings.HasSuffix(dir, gitrepo.DirName) && IsGitDir(s.root, dir)
+	return strings.HasSuffix(dir, gitrepo.DirName) && isGitDir(s.root, dir)
 }
 
 // Prune forgets the known work trees whose directories are gone.

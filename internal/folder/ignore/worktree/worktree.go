@@ -41,8 +41,8 @@ func linkedIndex(root *safefs.Root, dir, text string) string {
 	return ""
 }
 
-// IsGitDir reports whether a directory has what git looks for in a repository.
-func IsGitDir(root *safefs.Root, dir string) bool {
+// isGitDir reports whether a directory has what git looks for in a repository.
+func isGitDir(root *safefs.Root, dir string) bool {
 	has := func(name string) bool {
 		_, err := root.Lstat(path.Join(dir, name))
 		return err == nil
@@ -52,7 +52,7 @@ func IsGitDir(root *safefs.Root, dir string) bool {
 
 const objectsName = "objects"
 
-// MayDecide reports whether a name in a git directory matters for IsGitDir, or for what git tracks.
+// MayDecide reports whether a name in a git directory matters for isGitDir, or for what git tracks.
 func MayDecide(name string) bool {
 	return name == gitrepo.IndexName || name == gitrepo.HeadName || name == objectsName
 }

@@ -28,8 +28,8 @@ import (
 	"resonate/pkg/fs/private"
 )
 
-// Lifetime is how long a browser stays signed in after it has opened a link.
-const Lifetime = 30 * 24 * time.Hour
+// lifetime is how long a browser stays signed in after it has opened a link.
+const lifetime = 30 * 24 * time.Hour
 
 const maxAgent = 256 // bytes
 
@@ -85,7 +85,7 @@ func (s *Store) Admit(token, agent string) (g Grant) {
 		g.Key = rand.Text()
 		r = record{Browser{ID: rand.Text(), Agent: agent[:min(len(agent), maxAgent)], Address: s.address}, g.Key}
 	}
-	r.Since, r.Until = time.Now(), time.Now().Add(Lifetime)
+	r.Since, r.Until = time.Now(), time.Now().Add(lifetime)
 	if !s.save(r) && !renewed {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -34,7 +34,7 @@ func TestExpiryAndRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(t.TempDir(), address)
 		left, renewed := s.Admit("", ""), s.Admit("", "")
-		time.Sleep(Lifetime - time.Second)
+		time.Sleep(lifetime - time.Second)
 		if again := s.Admit(renewed.Token, ""); again.ID != renewed.ID || again.Key != "" || !admits(s, left) {
 			t.Errorf("got %+v, want the same sign-in without its key, and the other still valid", again)
 		}
