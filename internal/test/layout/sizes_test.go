@@ -16,12 +16,12 @@ var largeTypes = map[string]int{
 	"locking/lockservice.Service":           181,
 	"fusefs.node":                           175,
 	"internal/node.Node":                    158,
-	"internal/engine/peers/session.Manager": 181,
+	"internal/engine/peers/session.Manager": 180,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       153,
 	"internal/engine/replica.publisher":     130,
 	"internal/engine/replica.receiver":      131,
-	"pkg/fs/safefs.Root":                    123,
+	"pkg/fs/safefs.Root":                    122,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -35,7 +35,7 @@ type volume struct {
 	free, capacity     uint64 // bytes
 	block              uint64 // the unit of both; 0: unknown
 	freeInodes, inodes uint64
-	inMemory bool
+	inMemory           bool
 	mayLackIDs         bool
 }
 

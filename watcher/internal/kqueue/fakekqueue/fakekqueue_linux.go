@@ -19,9 +19,9 @@ const (
 	EVFILT_READ  = -1
 	EVFILT_VNODE = -4
 
-	EV_ADD     = 0x1
-	EV_DELETE  = 0x2
-	EV_CLEAR   = 0x20
+	EV_ADD    = 0x1
+	EV_DELETE = 0x2
+	EV_CLEAR  = 0x20
 
 	NOTE_DELETE = 0x1
 	NOTE_WRITE  = 0x2
