@@ -482,7 +482,7 @@ func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 	case edited || changed:
 		changed = c.settle(dir) || changed
 	}
-	s.endInvalid(dir, c)
+	s.endInvalid(dir, v.absent, c)
 	return changed, err
 }
 

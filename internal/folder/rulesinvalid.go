@@ -38,7 +38,7 @@ func invalidRemedy(err error) string {
 	if errors.Is(err, errKeptInvalid) {
 		return "write it again in UTF-8, or give its path to resonate ignore remove" + meanwhile
 	}
-	return "save it in UTF-8, and check its lines" + meanwhile
+	return "save it in UTF-8 on the machine that wrote it, and check its lines" + meanwhile
 }
 
 // invalidIn returns the error of the invalid rule file that has everything in dir ignored, or nil.
@@ -62,10 +62,11 @@ func (s *ruleFiles) noteAuthor(dir string, c change) {
 	}
 }
 
-// endInvalid is called when the usable rules of dir are in effect. If a peer has replaced an invalid file of this
-// machine, it may have dropped a pattern that nobody could read. So the paths that were never synced stay ignored.
-func (s *ruleFiles) endInvalid(dir string, c change) {
-	if s.invalid[dir].madeHere && c.written != "" {
+// endInvalid is called when the usable rules of dir are in effect. If a peer has deleted an invalid file, or replaced
+// one of this machine, it may have dropped a pattern that nobody could read. So the paths that were never synced stay
+// ignored.
+func (s *ruleFiles) endInvalid(dir string, deleted bool, c change) {
+	if f := s.invalid[dir]; c.written != "" && (f.madeHere || deleted && f.err != nil) {
 		s.walk(dir, func(path string, isDir bool) bool {
 			_, name := merkle.SplitPath(path)
 			if c.note(path, isDir) || isVersionOf(s.name, name) {
@@ -75,6 +76,30 @@ func (s *ruleFiles) endInvalid(dir string, c change) {
 		})
 	}
 	delete(s.invalid, dir)
+}
+
+// UnreadWithin reports whether a path is ignored only because of an unusable rule file below top. A rename of top takes
+// that file along, and sends no content, so it need not wait for the repair.
+func (s *Rules) UnreadWithin(top, path string) bool {
+	rule, ignored := s.Match(path, true)
+	return ignored && rule.Source != top && Below(top)(rule.Source) && s.IsUnreadFile(rule.Source)
+}
+
+// keepUnsyncedBeside keeps ignored what was never synced beside the unusable rule files below top, before a peer
+// renames that. Those files hide which patterns from outside would cease to match. The caller holds the mutex.
+func (s *Rules) keepUnsyncedBeside(top string, synced func(path string) bool) {
+	s.walk(top, func(path string, isDir bool) bool {
+		by, ignored := s.match(path, isDir)
+		if kind, dir := s.kindOf(by.Source); !ignored || kind == nil || !kind.unread[dir] {
+			return !ignored
+		}
+		if synced(path) {
+			return true
+		}
+		s.seen.note(path, isDir, true)
+		s.kept = true
+		return false
+	})
 }
 
 // isOwnInvalid reports whether a rule stands in for this machine's invalid patterns.

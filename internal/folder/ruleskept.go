@@ -58,6 +58,7 @@ func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
 	s.mu.Lock()
 	if s.matcher.HasRules(from) || s.matcher.HasRules(to) {
 		stays{s, noRecords{}}.noteAll(from)
+		s.keepUnsyncedBeside(from, synced)
 	}
 	s.mu.Unlock()
 	if !s.mayExcludeIn(from) { // all rules are further down, and move along

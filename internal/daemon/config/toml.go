@@ -1,8 +1,8 @@
 package config
 
 import (
-	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
@@ -59,7 +59,10 @@ func definitions(text string) (all []definition, wrong *Problem) {
 	}
 	if err, ok := errors.AsType[*unstable.ParserError](p.Error()); ok {
 		at := min(int(p.Range(err.Highlight).Offset), len(data)-1) // the end of the text belongs to its last line
-		return all, &Problem{line: 1 + bytes.Count(data[:at], []byte("\n")), Cause: display.Text(err.Message)}
+		// The library's message is about its parser: for "discover = no" it expects "nan".
+		from, to := wholeLines(text, at, at)
+		cause := fmt.Sprintf("this is not valid TOML: %.60s", strings.TrimSpace(text[from:to]))
+		return all, &Problem{line: 1 + strings.Count(text[:at], "\n"), Cause: display.Text(cause)}
 	}
 	return all, nil
 }

@@ -62,6 +62,8 @@ func (lz *lazyFiles) tendDemands(now time.Time) {
 		switch {
 		case !lz.isNotDownloaded(path):
 			lz.mountView.endDemand(path, nil)
+		case lz.rules.Unread(path):
+			lz.mountView.endDemand(path, fmt.Errorf("download %s: %w", path, errRulesUnread))
 		case d.isGuess():
 			if len(queue) == 0 || queue[0].failed() || len(lz.peers) == 0 { // it is tried once, and silently
 				lz.mountView.endDemand(path, errElsewhere)

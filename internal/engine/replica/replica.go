@@ -11,7 +11,7 @@
 //	lazyFiles   what the mount does with files that are not downloaded
 //	receiver    the steps of incoming versions; groups, batches and moves
 //	publisher   the steps of local changes; their locks, moves and rebases
-//	approvals   which changes are held
+//	approvals   which changes are held; approving and reverting them
 //	planner     the next step of a path, and its obstacle
 //	applier     one plan on disk
 //	scanner     events, walks, reads and ignore rules
@@ -19,7 +19,7 @@
 //	backlog     the queues of incoming versions, and the work that is left
 //	ledger      the tree, the records, the path table and the problems
 //
-// Features that need little else have packages below internal, which never import this one. docs/architecture.md shows
+// Features that need little else have packages beside this one, which never import this one. docs/architecture.md shows
 // the way of a change through the parts.
 package replica
 

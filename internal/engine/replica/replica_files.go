@@ -134,6 +134,8 @@ func (h fileHost) Writable(path string, together bool) error {
 		return fmt.Errorf("this node runs with -mode %s: %w", r.o.Mode, control.ErrNotSynced)
 	case r.pause.On():
 		return control.ErrPaused
+	case r.rules.Unread(path):
+		return fmt.Errorf("%s: %w; see resonate status: %w", path, errRulesUnread, control.ErrNotSynced)
 	case r.ignores(path, false), r.isOutOfReach(path):
 		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.reporter.IgnoreRule(path), control.ErrNotSynced)
 	case held != nil:

@@ -138,7 +138,8 @@ func (sc *scanner) ignoresPart(from, to string, byPeer bool) bool {
 				return sc.accompanies(there) // it comes to this disk
 			}
 		}
-		return sc.catalog.IgnoresKnown(path) || sc.rules.Ignored(there, isDir)
+		ignoredNow := sc.catalog.IgnoresKnown(path) && (sc.catalog.LeavesOut(path, isDir) || !sc.rules.UnreadWithin(from, path))
+		return ignoredNow || sc.rules.Ignored(there, isDir) && !sc.rules.UnreadWithin(to, there)
 	}
 	found := is(from, sc.tree.Get(from).IsDir())
 	for dir := range sc.tree.Parents(from) {

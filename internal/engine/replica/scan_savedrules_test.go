@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -155,5 +156,90 @@ func TestInvalidRulesSendNothing(t *testing.T) {
 				t.Errorf("got %q and the problem %q, want neither d/secret nor a problem", b.tree(), a.problemAt(file))
 			}
 		})
+	}
+}
+
+const latin1Rules = "old\n# f\xfcr\n"
+
+// TestDirectoryWithInvalidRulesIsRenamed checks that the rename does not arrive as a deletion. b has a file that only
+// its own pattern for the old name keeps private.
+func TestDirectoryWithInvalidRulesIsRenamed(t *testing.T) {
+	t.Parallel()
+	for _, when := range []string{"live", "away", "stopped"} {
+		t.Run(when, func(t *testing.T) {
+			t.Parallel()
+			a, b := startNode(t, "a", tree{"p/d/" + rule: "old\n", "p/d/f": "f", "p/d/sub/g": "g"}), startNode(t, "b", nil)
+			w := connect(a, b)
+			settled(t, a, b)
+			a.write("p/d/"+rule, latin1Rules)
+			until(t, "b reports it", func() bool { return b.problemAt("p/d/"+rule) != "" })
+			if _, err := b.replica().Ignore(t.Context(), []string{"/p/d/sub/private"}); err != nil {
+				t.Fatal(err)
+			}
+			b.write("p/d/sub/private", "b's")
+			a.write("p/d/new", "a's")
+			settled(t, a, b)
+			if when == "away" {
+				w.cut()
+			} else if when == "stopped" {
+				if err := a.end(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := os.Rename(a.path("p"), a.path("q")); err != nil {
+				t.Fatal(err)
+			}
+			if when == "away" {
+				settled(t, a)
+				w.restore()
+			} else if when == "stopped" {
+				a.start()
+			}
+			want := tree{"q/d/" + rule: latin1Rules, "q/d/f": "f", "q/d/sub/g": "g", "q/d/sub/private": "b's"}
+			eventually(t, "b follows the rename", func() string { return b.tree().diff(want) })
+			a.write("q/d/"+rule, "old\n")
+			until(t, "the new file arrives after the repair", func() bool { return b.tree()["q/d/new"] == "a's" })
+			settled(t, a, b)
+			if got := a.tree(); got["q/d/sub/private"] != "" {
+				t.Errorf("a has %q, want no private file of b", got)
+			}
+		})
+	}
+}
+
+// A peer that deletes an invalid rule file has not seen what the file kept on this machine.
+func TestInvalidRulesAreDeletedByAPeer(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"d/" + rule: "secret\n" + latin1Rules}), startNode(t, "b", nil)
+	connect(a, b)
+	until(t, "b reports it", func() bool { return b.problemAt("d/"+rule) != "" })
+	b.write("d/secret", "b's")
+	a.remove("d/" + rule)
+	until(t, "the rule file is deleted", func() bool { return b.tree()["d/"+rule] == "" })
+	b.write("d/later", "b's")
+	until(t, "d syncs again", func() bool { return a.tree()["d/later"] != "" })
+	if settled(t, a, b); a.tree()["d/secret"] != "" {
+		t.Errorf("a has %q, want no secret of b", a.tree())
+	}
+}
+
+// A program would create a file again that the mount did not show.
+func TestInvalidRulesHideNoFileOfALazyNode(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"d/" + rule: "old\n", "d/db": "data"}), startLazy(t, "b")
+	connect(a, b)
+	settled(t, a, b)
+	a.write("d/"+rule, latin1Rules)
+	until(t, "b reports it", func() bool { return b.problemAt("d/"+rule) != "" })
+	if got := b.elsewhere("d"); !slices.Equal(got, []string{"db"}) {
+		t.Errorf("b shows %q, want db", got)
+	}
+	if err := b.replica().Fetch(t.Context(), "d/db"); !errors.Is(err, errRulesUnread) {
+		t.Errorf("the download returns %v, want %v", err, errRulesUnread)
+	}
+	a.write("d/"+rule, "old\n")
+	until(t, "b has the repair", func() bool { return b.problemAt("d/"+rule) == "" })
+	if b.fetch("d/db"); b.tree()["d/db"] != "data" {
+		t.Errorf("b has %q, want the file", b.tree())
 	}
 }

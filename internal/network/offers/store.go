@@ -7,7 +7,8 @@
 //
 // The daemons and commands of one user share a Store. Each daemon has an Agent, which does its node's part.
 //
-// offeredTo (agent.go) decides which nodes a peer reaches on the stream for accepting.
+// offeredTo (agent.go) decides which nodes a peer reaches on the stream for accepting. Package node decides what a
+// guest may offer.
 package offers
 
 import (

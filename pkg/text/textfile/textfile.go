@@ -22,6 +22,7 @@ func (e *Error) Error() string { return fmt.Sprintf("line %d %s", e.Line, e.Caus
 const (
 	notUTF8  = "is not valid UTF-8"
 	notUTF16 = "is not valid UTF-16, as when a program has appended 8-bit text"
+	hasMark  = "has a second byte order mark, as when two files were joined"
 	hasNUL   = "has a NUL character, as UTF-16 without a byte order mark has"
 )
 
@@ -43,6 +44,8 @@ func Decode(data []byte) (text []byte, _ error) {
 		switch number++; {
 		case bytes.IndexByte(line, 0) >= 0:
 			cause = hasNUL
+		case bytes.Contains(line, []byte("\ufeff")):
+			cause = hasMark
 		case !utf8.Valid(line):
 			cause = notUTF8
 		case wide && bytes.ContainsFunc(line, isBroken), endsInHalf && !bytes.HasSuffix(line, []byte("\n")):

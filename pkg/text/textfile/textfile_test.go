@@ -27,6 +27,8 @@ func TestInvalidText(t *testing.T) {
 	for _, row := range []struct{ name, data, want string }{
 		{"an old code page", "a\nB\xfcro\n", "line 2 " + notUTF8},
 		{"an old code page after a mark", "\xef\xbb\xbfa\nB\xfcro\n", "line 2 " + notUTF8},
+		{"two files with marks", "\ufeffa\r\n\ufeff.env\r\n", "line 2 " + hasMark},
+		{"two files in UTF-16", "\xff\xfea\x00\n\x00\xff\xfeb\x00", "line 2 " + hasMark},
 		{"cut short", "B\xc3", "line 1 " + notUTF8},
 		{"UTF-16 without a mark", "x\x00\n\x00", "line 1 " + hasNUL},
 		{"the other order without a mark", "\x00x\x00\n", "line 1 " + hasNUL},

@@ -1,5 +1,7 @@
 // Package hold says what it means that a local change is held: one table has the rules and the text of each reason. The
 // index stores the reason, so a restart changes neither. Units extends a hold to the rest of a repository or database.
+//
+// The part approvals of package replica approves and reverts held changes.
 package hold
 
 import (

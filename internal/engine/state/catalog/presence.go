@@ -29,11 +29,14 @@ func (p Presence) String() string {
 // Presence returns the presence of a path.
 func (cat *Catalog) Presence(path string) Presence {
 	e, rec := cat.Tree.Get(path), cat.Record(path)
-	onDisk := rec != nil && rec.Kind != 0
-	switch {
-	case !e.Live():
+	if !e.Live() {
 		return NoVersion
-	case cat.Ignores(path, e.IsDir()):
+	}
+	onDisk := rec != nil && rec.Kind != 0
+	evicted := !onDisk && cat.o.Lazy && e.Kind == merkle.File
+	switch {
+	// An unusable rule file hides no file from the mount, where a program would create it again.
+	case cat.Ignores(path, e.IsDir()) && !(evicted && cat.o.Rules.Unread(path)):
 		return Ignored
 	case cat.LeavesOut(path, e.IsDir()):
 		return Unselected
@@ -43,7 +46,7 @@ func (cat *Catalog) Presence(path string) Presence {
 		return Here
 	case rec.IsUnstorable():
 		return Unstorable
-	case !onDisk && cat.o.Lazy && e.Kind == merkle.File:
+	case evicted:
 		return Evicted
 	}
 	return Missing
