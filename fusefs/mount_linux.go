@@ -22,6 +22,7 @@ import (
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/kernel"
 	"resonate/pkg/sys/process"
+	"resonate/pkg/text/quote"
 )
 
 // A Mount is a folder that is mounted.
@@ -219,7 +220,7 @@ func prepare(dir string) error {
 	switch {
 	case unix.Statfs(dir, new(unix.Statfs_t)) == unix.ENOTCONN: // the kernel answers a listing from its cache
 		if err := unmountDead(dir); err != nil {
-			return fmt.Errorf("%s is the mount of a dead daemon, and cannot be unmounted: %w\nUnmount it with: fusermount3 -uz %s", dir, err, dir)
+			return fmt.Errorf("%s is the mount of a dead daemon, and cannot be unmounted: %w\nUnmount it with: fusermount3 -uz %s", dir, err, quote.ShellPath(dir))
 		}
 		return prepare(dir)
 	case errors.Is(err, os.ErrNotExist):
@@ -310,7 +311,7 @@ func (m *Mount) Close() error {
 		m.o.Log.Warn("the mount is still in use; unmounting anyway", "mount", m.o.Dir, "by", process.Using(m.o.Dir))
 		defer m.writeBackAll() // they have gone on meanwhile
 		if err := unmountDead(m.o.Dir); err != nil {
-			return fmt.Errorf("unmount %s: %w\nUnmount it with: fusermount3 -uz %s", m.o.Dir, err, m.o.Dir)
+			return fmt.Errorf("unmount %s: %w\nUnmount it with: fusermount3 -uz %s", m.o.Dir, err, quote.ShellPath(m.o.Dir))
 		}
 		return nil // its last user ends it, or the end of this process
 	}

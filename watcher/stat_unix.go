@@ -5,8 +5,9 @@ package watcher
 import (
 	"io/fs"
 	"os"
-	"strings"
 	"syscall"
+
+	"resonate/pkg/text/quote"
 )
 
 // stat describes a file. It follows a link at the end of the name only if asked to.
@@ -67,5 +68,5 @@ func allocatedSize(fi fs.FileInfo) int64 {
 
 // allowListing returns the command that lets the user list a directory.
 func allowListing(dir string) string {
-	return "chmod u+rx '" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+	return "chmod u+rx " + quote.ShellPath(dir)
 }

@@ -4,10 +4,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"golang.org/x/sys/windows"
 
+	"resonate/pkg/text/quote"
 	"resonate/watcher/internal/dirchanges"
 )
 
@@ -75,5 +75,5 @@ func allocatedSize(fi fs.FileInfo) int64 { return fi.Size() }
 
 // allowListing returns the command for PowerShell that lets the user list a directory.
 func allowListing(dir string) string {
-	return "icacls '" + strings.ReplaceAll(filepath.Clean(dir), "'", "''") + `' /grant "${env:USERNAME}:(OI)(CI)M"`
+	return "icacls " + quote.ShellPath(filepath.Clean(dir)) + ` /grant "${env:USERNAME}:(OI)(CI)M"`
 }

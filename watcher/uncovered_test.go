@@ -237,7 +237,7 @@ func TestUnreadableDirectory(t *testing.T) {
 		}
 	}).start()
 	s := r.Status()
-	if want := "chmod u+rx '" + filepath.Join(r.root, "secret") + "'"; s.Remedy != want {
+	if want := "chmod u+rx " + filepath.Join(r.root, "secret"); s.Remedy != want {
 		t.Errorf("remedy %q, want %q", s.Remedy, want)
 	}
 	do(t, r.root, "chmod secret\nwrite secret/f")

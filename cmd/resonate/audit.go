@@ -162,7 +162,7 @@ func brokenError(state string, v replica.AuditVerdict) error {
 	if v.Broken == nil {
 		return nil
 	}
-	return failure.New("audit", v.Broken, "later records cannot be trusted: keep a copy of "+display.ShellWord(filepath.Join(state, "audit"))+
+	return failure.New("audit", v.Broken, "later records cannot be trusted: keep a copy of "+display.ShellPath(filepath.Join(state, "audit"))+
 		" for investigation, and compare it with the audit logs of other members")
 }
 

@@ -154,7 +154,7 @@ func briefWhy(w control.Why, s control.Status, now time.Time) string {
 		}
 	}
 	if w.Kept > 0 {
-		a.say(1, display.Count(w.Kept, "earlier version", "earlier versions")+" (see: resonate history "+display.ShellWord(w.Path)+")")
+		a.say(1, display.Count(w.Kept, "earlier version", "earlier versions")+" (see: "+display.HistoryCommand(w.Path)+")")
 	}
 	return a.String()
 }

@@ -15,13 +15,13 @@ func renderSplit(c control.Conflict, zone *time.Location) string {
 	if c.Split.To == "" {
 		return old + "\n    split: it was deleted or renamed on one machine, but changes from another have brought it back\n" +
 			fmt.Sprintf("    If it has a new name, bring what you need there. Then delete %s.\n", old) +
-			fmt.Sprintf("    To keep it: resonate conflicts resolve %s -keep both\n", display.ShellWord(c.Path))
+			fmt.Sprintf("    To keep it: resonate conflicts resolve %s -keep both\n", display.ShellPath(c.Path))
 	}
 	cause := fmt.Sprintf("it was renamed to %s, but changes from another machine have kept the old name", other)
 	if c.Split.From != c.Path {
 		cause = fmt.Sprintf("%s was renamed to %s on one machine, and to %s on another", display.Name(c.Split.From), old, other)
 	}
-	text, resolve := fmt.Sprintf("%s\n    split: %s\n", old, cause), "resonate conflicts resolve "+display.ShellWord(c.Path)
+	text, resolve := fmt.Sprintf("%s\n    split: %s\n", old, cause), "resonate conflicts resolve "+display.ShellPath(c.Path)
 	if versions := control.SplitAsCopy(c); versions.Mine != nil {
 		choices := "newer, mine or theirs"
 		if conflicts.BothAreOwn(c) {

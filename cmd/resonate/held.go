@@ -74,11 +74,11 @@ func passAdvice(ctx context.Context, c *call) string {
 	case preview.OnlyAnswers(ctx, c.dir, c.Env):
 		return "run resonate sync on a machine that connects to this one"
 	}
-	return "resonate sync " + display.ShellWord(c.dir)
+	return "resonate sync " + display.ShellPath(c.dir)
 }
 
 // carriedAdvice returns the command that syncs a carried folder.
-func carriedAdvice(top string) string { return "resonate sync FOLDER -peer " + display.ShellWord(top) }
+func carriedAdvice(top string) string { return "resonate sync FOLDER -peer " + display.ShellPath(top) }
 
 // listHeld prints the held changes at and below the given paths, or all.
 func listHeld(ctx context.Context, c *call, client *control.Client, paths []string) error {

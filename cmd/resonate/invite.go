@@ -172,7 +172,7 @@ func fromHome(folder, home string) string {
 	if filepath.VolumeName(folder) != "" { // the other machine may have no such drive
 		return "~/" + display.ShellWord(cmp.Or(strings.Trim(filepath.Base(folder), `\`), "shared"))
 	}
-	return display.ShellWord(folder)
+	return display.ShellPath(folder)
 }
 
 func (i inviting) cancel(ctx context.Context, cluster *control.Client) error {

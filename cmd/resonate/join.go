@@ -165,7 +165,7 @@ func (c *call) showSize(dir string, here, there offers.Size) {
 		fmt.Fprintf(c.Err, "the folder has %s\n", size)
 	}
 	if missing := admin.MissingRoom(dir, here, there); missing > 0 {
-		c.warn("not all of the folder fits on this disk: " + display.Bytes(missing) + " are missing; choose directories with: resonate select only DIR -dir " + display.ShellWord(dir))
+		c.warn("not all of the folder fits on this disk: " + display.Bytes(missing) + " are missing; choose directories with: resonate select only DIR -dir " + display.ShellPath(dir))
 	}
 }
 

@@ -28,7 +28,7 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 		return conflicts.SplitError(one)
 	case len(one.Copies) > 1:
 		return failure.Usage{Cause: fmt.Sprintf("%s has %d conflict copies", display.Name(one.Path), len(one.Copies)),
-			Remedy: "name the copy to merge; list them with: resonate conflicts list " + display.ShellWord(one.Path)}
+			Remedy: "name the copy to merge; list them with: resonate conflicts list " + display.ShellPath(one.Path)}
 	case one.Mine == nil:
 		return failure.New("merge "+display.Name(one.Path), errors.New("the file no longer exists"), "keep the copy: -keep theirs")
 	case one.Mine.Kind != "file" || one.Copies[0].Kind != "file":

@@ -198,7 +198,7 @@ func startAll(ctx context.Context, c *call, flags *config.Settings) error {
 }
 
 // startAdvice returns the command that starts the daemon of a folder with its settings.
-func startAdvice(top string) string { return "resonate start " + display.ShellWord(top) }
+func startAdvice(top string) string { return "resonate start " + display.ShellPath(top) }
 
 // goesToHost reports whether invite or join leaves the folder top to the host, instead of running it in the foreground.
 // Scripts rely on the latter, and flags may be meant for one run. So the command must have no settings, and a person

@@ -78,7 +78,7 @@ func (b *beginning) open(ctx context.Context) (err error) {
 	s := b.folder.Settings
 	if (s.Fresh || s.Given("mode") || s.Given("exclude") || s.Given("lazy")) && locate.HasDaemon(ctx, b.dir) {
 		return failure.New("", errors.New("-fresh, -mode, -exclude and -lazy cannot be applied to the running daemon"),
-			"stop it first: resonate stop "+display.ShellWord(b.dir))
+			"stop it first: resonate stop "+display.ShellPath(b.dir))
 	}
 	if err := b.checkRunning(ctx, b.dir, b.flags); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (b *beginning) report(done string, err error) error {
 		err = errors.New("interrupted")
 	}
 	if err != nil {
-		err = failure.New(done+" the store, but the folder is not in sync with it", err, "go on with: resonate sync "+display.ShellWord(b.dir))
+		err = failure.New(done+" the store, but the folder is not in sync with it", err, "go on with: resonate sync "+display.ShellPath(b.dir))
 		return failure.Exit{Code: exitTimeout, Err: err}
 	}
 	state := "in sync with it"

@@ -35,7 +35,7 @@ appear.`,
 					q := control.TreeQuery{Path: path, Depth: int(min(*depth, 1<<20)), Deleted: *deleted}
 					err := printTree(ctx, c, client, q)
 					if errors.Is(err, control.ErrNotFound) {
-						return failure.New(display.Name(operands[0]), errors.New("nothing is synced at that path"), "for details: resonate why "+display.ShellWord(operands[0]))
+						return failure.New(display.Name(operands[0]), errors.New("nothing is synced at that path"), "for details: resonate why "+display.ShellPath(operands[0]))
 					}
 					return err
 				})

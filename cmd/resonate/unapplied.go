@@ -96,7 +96,7 @@ func (c *call) checkRunning(ctx context.Context, top string, flags *config.Setti
 	}
 	for _, name := range given {
 		value, has := flags.Flags.Lookup(name).Value.String(), recorded.Settings.Flags.Lookup(name).Value.String()
-		remedy := "to change the folder's setting: resonate config set " + display.ShellWord(name+"="+value) + " -dir " + display.ShellWord(top)
+		remedy := "to change the folder's setting: resonate config set " + display.ShellWord(name+"="+value) + " -dir " + display.ShellPath(top)
 		switch name {
 		case "mode":
 			has = st.Mode
@@ -107,7 +107,7 @@ func (c *call) checkRunning(ctx context.Context, top string, flags *config.Setti
 				continue
 			}
 		case "fresh":
-			remedy = "stop it first: resonate stop " + display.ShellWord(top)
+			remedy = "stop it first: resonate stop " + display.ShellPath(top)
 		}
 		if value != has || slices.Contains(st.Restart, name) {
 			return failure.Usage{Cause: "-" + name + " has no effect on a daemon that is already running", Remedy: remedy}

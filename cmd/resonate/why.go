@@ -135,7 +135,7 @@ func renderWhy(w control.Why, zone *time.Location) string {
 		line("peer", "%s: %s (%s)", strings.TrimSpace(p.ID+" "+p.Name), has, p.Cause)
 	}
 	if w.Kept > 0 {
-		line("history", "%s kept (see: resonate history %s)", display.Count(w.Kept, "earlier version", "earlier versions"), display.ShellWord(w.Path))
+		line("history", "%s kept (see: %s)", display.Count(w.Kept, "earlier version", "earlier versions"), display.HistoryCommand(w.Path))
 	}
 	return b.String()
 }
@@ -157,7 +157,7 @@ func renderWhyConflicts(path, operand string, list []control.Conflict) string {
 	case c.Path != path:
 		text = "it is a conflict copy of " + display.Name(c.Path)
 	}
-	return fmt.Sprintf("%-10s %s (see: resonate conflicts %s %s)\n", "conflict", text, verb, display.ShellWord(operand))
+	return fmt.Sprintf("%-10s %s (see: resonate conflicts %s %s)\n", "conflict", text, verb, display.ShellPath(operand))
 }
 
 var hasWords = map[string]string{"yes": "has this version", "no": "does not have this version"}

@@ -14,6 +14,7 @@ import (
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/private"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/text/quote"
 	"resonate/syncproto/sshconn"
 )
 
@@ -160,7 +161,7 @@ var ErrInUse = errors.New("in use by another resonate")
 func (fo *Folder) lockFolder(dir string) (err error) {
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, safefs.ErrLocked) {
-		return fmt.Errorf("folder %s is %w: stop that one first (resonate stop %s)", dir, ErrInUse, dir)
+		return fmt.Errorf("folder %s is %w: stop that one first (resonate stop %s)", dir, ErrInUse, quote.ShellPath(dir))
 	}
 	return cannotLock(dir, err)
 }

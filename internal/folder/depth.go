@@ -8,7 +8,6 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
 	"resonate/merkle"
-	"resonate/pkg/appfiles"
 )
 
 // MaxDepth is the most names that a synced path has. Each operation resolves its path from the folder's root, so a
@@ -56,8 +55,8 @@ func (s *Rules) reserved(path, name string) *ignore.Rule {
 	if isDriveDir(path) {
 		return &driveRule
 	}
-	if appfiles.IsBeingExpunged(path) {
-		return &expungedRule
+	if r := s.bins.rule(path); r != nil {
+		return r
 	}
 	if _, tooDeep := cutAtDepth(path); !tooDeep {
 		return s.ours.rule(path, name)

@@ -19,12 +19,8 @@ var driveDirs = []string{
 // driveRule ignores driveDirs.
 var driveRule = ignore.Rule{Source: "built in", Pattern: "a drive's system directories"}
 
-// isDriveDir reports whether a path is one of driveDirs, or a user's trash on Linux. Windows also writes
-// "$Recycle.Bin".
+// isDriveDir reports whether a path is one of driveDirs. Windows also writes "$Recycle.Bin".
 func isDriveDir(path string) bool {
-	if uid, ok := strings.CutPrefix(path, ".Trash-"); ok {
-		return uid != "" && strings.Trim(uid, "0123456789") == ""
-	}
 	return slices.ContainsFunc(driveDirs, func(name string) bool {
 		return len(name) == len(path) && strings.EqualFold(name, path)
 	})

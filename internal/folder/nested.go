@@ -9,6 +9,7 @@ import (
 	"resonate/internal/folder/ignore"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/text/quote"
 )
 
 // One synced folder may be inside another. Claim checks for that once, when the second of the two is created, and
@@ -35,14 +36,14 @@ func refuseNested(o Options, dir string) error {
 		case within(there, at):
 			if !ignoresInner(o, there, state, at) {
 				return &NestedError{fmt.Sprintf("folder %s is inside the synced folder %s", dir, other),
-					"name that folder if you mean all of it; to sync this part by itself, move it out, or ignore it there; if that folder is no longer synced: resonate remove " + other}
+					"name that folder if you mean all of it; to sync this part by itself, move it out, or ignore it there; if that folder is no longer synced: resonate remove " + quote.ShellPath(other)}
 			}
 		case within(at, there):
 			if !ignoresInner(o, at, filepath.Join(home, "none"), there) {
 				rel, _ := filepath.Rel(at, there)
 				return &NestedError{fmt.Sprintf("folder %s contains the synced folder %s", dir, rel), fmt.Sprintf(
 					"exclude it with a line /%s/ in %s; if it is no longer synced: resonate remove %s",
-					filepath.ToSlash(rel), filepath.Join(dir, ignore.Name), other)}
+					filepath.ToSlash(rel), filepath.Join(dir, ignore.Name), quote.ShellPath(other))}
 			}
 		}
 	}

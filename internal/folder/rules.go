@@ -59,6 +59,7 @@ type Rules struct {
 	links   map[string]bool // those of mounts that are links: see NoteLink
 	matcher *ignore.Matcher
 	ours    ownPaths
+	bins    desktopTrashes
 	deepest map[string]bool // directories at MaxDepth about whose contents a caller has asked
 	own     []string        // the lines of that file
 	ownErr  error           // why that file is invalid, or nil; own then ignores everything. It never changes
@@ -155,9 +156,11 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	own, _ := ignore.ParseText(s.path, text) // they include nothing
 	s.matcher = ignore.New(own, s.shared.load)
 	s.ours = findOurs(root.Name(), o)
+	s.bins = newDesktopTrashes(root.Name())
 	s.matcher.Reserve(s.reserved)
 	s.matcher.SetFallback(s.fallback)
 	s.matcher.SetLastResort(s.lastResort)
+	s.matcher.SetLister(s.namesIn)
 	return s, s.loadChoice(state)
 }
 
@@ -185,7 +188,7 @@ func (s *Rules) ignored(path string, isDir bool) bool {
 // much faster than to ask about each.
 func (s *Rules) MayExclude(dir string, names iter.Seq[string]) bool {
 	for name := range names {
-		if strings.Contains(name, programDir) || strings.HasSuffix(dir, "/expunged") || dir == "" && isDriveDir(name) {
+		if strings.Contains(name, programDir) || s.bins.is(dir, name) || dir == "" && isDriveDir(name) {
 			return true
 		}
 	}
@@ -392,6 +395,15 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 // isSparse reports whether a directory exists, and a sparse checkout has left out its rule file.
 func (s *ruleFiles) isSparse(dir string) bool {
 	return s == s.git && s.trees.LeavesOut(merkle.Join(dir, s.name)) && s.seen.exists(cmp.Or(dir, "."))
+}
+
+// namesIn returns the names in a directory on the disk.
+func (s *Rules) namesIn(dir string) (names []string) {
+	entries, _ := s.root.ReadDir(cmp.Or(dir, ".")) // a scan reports one that cannot be read
+	for _, e := range entries {
+		names = append(names, e.Name)
+	}
+	return names
 }
 
 func (s *Rules) isLink(path string) bool {

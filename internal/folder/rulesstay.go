@@ -250,6 +250,7 @@ const (
 func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	notes = s.stoppedTrashes(tree)
 	for _, kind := range s.kinds() {
 		for _, dir := range slices.Sorted(maps.Keys(kind.missing)) {
 			notes = append(notes, RuleNote{Path: merkle.Join(dir, kind.name), Cause: missingCause})

@@ -1,15 +1,12 @@
 package folder
 
 import (
-	"resonate/internal/folder/ignore"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
 
-// A file that is moved to a trash directory leaves its pattern behind. It stays ignored: see rulesstay.go.
-
-// expungedRule ignores what is being emptied from a trash. It has lost its name, and is about to be deleted.
-var expungedRule = ignore.Rule{Source: "the trash", Pattern: "files that are being deleted"}
+// A file that is moved to a program's trash directory, which is synced, leaves its pattern behind. It stays ignored:
+// see rulesstay.go. For the trash of a desktop, see desktoptrash.go.
 
 // NoteTrashed keeps a path in a trash directory ignored if hidden says that it was ignored before. hidden is asked
 // once for a file, and only if the folder has patterns. known tells it that an ignored path had that name.

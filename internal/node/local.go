@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/pkg/text/quote"
 	"resonate/syncproto/sshconn"
 )
 
@@ -184,7 +185,7 @@ func RefusePortable(dir string, fresh bool) error {
 		return nil
 	}
 	return fmt.Errorf("folder %s is a carried folder, or a copy of one, and is only synced as a peer: resonate sync FOLDER -peer %s; "+
-		"to make it an ordinary folder of this machine, add -fresh (nothing is deleted)", dir, shellWord(dir))
+		"to make it an ordinary folder of this machine, add -fresh (nothing is deleted)", dir, quote.ShellPath(dir))
 }
 
 // mayDial refuses a connection from a carried folder. These never dial, so somebody else has its key.

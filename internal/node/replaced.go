@@ -8,11 +8,11 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"strings"
 
 	"resonate/internal/network/members"
 	"resonate/internal/network/sshlogin"
 	"resonate/pkg/fs/durable"
+	"resonate/pkg/text/quote"
 )
 
 // A machine that is installed again has a new node at its old address. The user's consent to that reaches the folder's
@@ -80,13 +80,5 @@ func (n *Node) takeAccepted() error {
 // errReplaced refuses the node id at an address where the node before was met.
 func (n *Node) errReplaced(addr, id, before string) error {
 	return fmt.Errorf("the node at this address has changed: %s instead of %s; if that is expected, as after a new installation, "+
-		"accept it with: resonate sync %s -peer %s -yes", id, before, shellWord(n.o.Folder.Dir), shellWord(addr))
-}
-
-// shellWord quotes text for a shell, if that is needed.
-func shellWord(text string) string {
-	if !strings.ContainsAny(text, " \t\n'\"\\$`&;|<>()[]{}*?!#") {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+		"accept it with: resonate sync %s -peer %s -yes", id, before, quote.ShellPath(n.o.Folder.Dir), quote.ShellWord(addr))
 }

@@ -7,7 +7,6 @@ type Trash struct {
 	Parent  string // the path before it, with its slash
 	Start   int    // where the names of deleted files begin
 	Certain bool   // otherwise it is only called "trash", and may hold a user's work
-	Desktop bool   // it is that of a Linux desktop, in which no program creates a directory
 }
 
 // TrashOf returns the outermost trash directory above a path.
@@ -20,20 +19,9 @@ func TrashOf(path string) (t Trash, ok bool) {
 			continue
 		}
 		if strings.HasPrefix(path[t.Start:], "files/") && name != "trash/" { // as on Linux desktops
-			t.Start, t.Certain, t.Desktop = t.Start+len("files/"), true, true
+			t.Start, t.Certain = t.Start+len("files/"), true
 		}
 		return t, t.Start < len(path)
 	}
 	return Trash{}, false
-}
-
-// IsBeingExpunged reports whether a path is directly in the directory to which GVfs moves what it empties from a trash.
-func IsBeingExpunged(path string) bool {
-	trash, ok := strings.CutSuffix(path[:max(0, strings.LastIndexByte(path, '/'))], "/expunged")
-	if !ok {
-		return false
-	}
-	names := strings.Split("/"+trash, "/")
-	name, above := names[len(names)-1], names[len(names)-2]
-	return name == "Trash" || strings.HasPrefix(name, ".Trash-") || above == ".Trash" // as in .Trash/1000
 }

@@ -21,6 +21,7 @@ import (
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/flock"
 	"resonate/pkg/fs/private"
+	"resonate/pkg/text/quote"
 )
 
 // PublicKey is an SSH public key. The alias saves other packages from importing the SSH library.
@@ -109,7 +110,7 @@ func loadIdentity(path string) (*Identity, error) {
 	switch err := private.Ensure(path, mode, private.NoAccess); {
 	case err == nil || durable.IsCarried(path):
 	case errors.Is(err, private.ErrMode):
-		return nil, fmt.Errorf("open key %s: mode %04o lets others use it: run chmod 600 %[1]s", path, mode)
+		return nil, fmt.Errorf("open key %s: mode %04o lets others use it: run chmod 600 %s", path, mode, quote.ShellPath(path))
 	default:
 		return nil, fmt.Errorf("open key: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/flock"
 	"resonate/pkg/fs/private"
+	"resonate/pkg/text/quote"
 )
 
 // ErrUntrusted is wrapped by errors for a key that is not trusted.
@@ -83,8 +84,8 @@ func (t TrustFile) read() ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case errors.Is(err, private.ErrMode):
-		return nil, fmt.Errorf("use trusted keys %s: mode %04o lets other users add keys: review the file, then run chmod 600 %[1]s",
-			t.Path, mode)
+		return nil, fmt.Errorf("use trusted keys %s: mode %04o lets other users add keys: review the file, then run chmod 600 %s",
+			t.Path, mode, quote.ShellPath(t.Path))
 	case len(data) > maxTrustFileSize:
 		return nil, fmt.Errorf("read trusted keys %s: over %d bytes: remove lines that are not needed", t.Path, maxTrustFileSize)
 	}

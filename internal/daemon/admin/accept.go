@@ -88,7 +88,7 @@ func (m *Manager) placeFor(parent string, o control.Offer) (string, error) {
 		cause = display.Name(top) + " is a file or a link"
 	case locate.HasMarker(top) && !m.isEnded(top):
 		return "", failure.New("accept "+display.Name(o.Folder), errors.New(display.Name(top)+" is already a synced folder"),
-			"if it is the same folder, run: resonate offers accept "+o.ID+" -dir "+display.ShellWord(top))
+			"if it is the same folder, run: resonate offers accept "+o.ID+" -dir "+display.ShellPath(top))
 	default:
 		return top, os.MkdirAll(parent, 0o755)
 	}

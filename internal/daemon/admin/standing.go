@@ -21,7 +21,7 @@ import (
 const rejoinAdvice = "join it again, which deletes nothing; for a code, run on another machine: resonate invite"
 
 // RemoveAdvice returns the command that stops syncing a folder for good.
-func RemoveAdvice(top string) string { return "resonate remove " + display.ShellWord(top) }
+func RemoveAdvice(top string) string { return "resonate remove " + display.ShellPath(top) }
 
 // isAbsent reports whether a folder was synced at top, and is not there now.
 func (m *Manager) isAbsent(top string) bool {
@@ -35,7 +35,7 @@ func (m *Manager) absenceAdvice(top string) string {
 		return ""
 	}
 	if moved := folder.MovedTo(top, m.homes.State); moved != "" {
-		return "it was moved; continue there with: resonate start " + display.ShellWord(moved)
+		return "it was moved; continue there with: resonate start " + display.ShellPath(moved)
 	}
 	const find = "mount its disk, or start it at its new path. If it is lost, "
 	if m.hasPeers(top) {
@@ -143,7 +143,7 @@ func (m *Manager) WhyIdle(ctx context.Context, top string) string {
 	case refused, alone, m.contacts(top).Forgotten:
 		return display.Name(top) + " is no longer shared with any machine. To sync it, " + rejoinAdvice
 	case st.Paused != nil:
-		return display.Name(top) + " is paused; to continue: resonate resume " + display.ShellWord(top)
+		return display.Name(top) + " is paused; to continue: resonate resume " + display.ShellPath(top)
 	}
 	return ""
 }

@@ -281,7 +281,7 @@ func checkWriters(path string, st fs.FileInfo) error {
 	err := private.Ensure(path, st.Mode(), private.NoWrite)
 	switch {
 	case errors.Is(err, private.ErrMode):
-		return fmt.Errorf("mode %04o lets other users write it: review it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(path))
+		return fmt.Errorf("mode %04o lets other users write it: review it, then run chmod go-w %s", st.Mode().Perm(), display.ShellPath(path))
 	case err == nil && !private.OwnerTrusted(path, st):
 		return errors.New("another user owns it and can write it: review it, then change its owner with chown")
 	}

@@ -54,13 +54,13 @@ func OpenHosted(name string, with Hosting, env func(string) string) (*Folder, er
 	case locate.WasSynced(dir, f.Homes.State):
 		return nil, failure.New(display.Name(dir), ErrGone, "mount its disk, or put it back; see: resonate status -all")
 	default:
-		return nil, failure.New(display.Name(dir), errors.New("it is not a synced folder"), "make it one with: resonate start "+display.ShellWord(dir))
+		return nil, failure.New(display.Name(dir), errors.New("it is not a synced folder"), "make it one with: resonate start "+display.ShellPath(dir))
 	}
 }
 
 // errMount refuses a mount in the host, whose unit forbids it.
 func errMount(dir string) error {
-	return failure.New(display.Name(dir), errors.New("a folder with a mount needs a process of its own"), "run: resonate start "+display.ShellWord(dir))
+	return failure.New(display.Name(dir), errors.New("a folder with a mount needs a process of its own"), "run: resonate start "+display.ShellPath(dir))
 }
 
 // shareWithHost gives a node the host's port and limit, and the machine's settings where the folder has none.

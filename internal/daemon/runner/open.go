@@ -184,7 +184,7 @@ func (f *Folder) checkWanted() error {
 	if f.role != Temporary || !folder.IsRemoved(folder.LastState(dir, f.Homes.State)) {
 		return nil
 	}
-	return fmt.Errorf("folder %s is no longer synced; to sync it again, run on its machine: resonate start %s", display.Name(dir), display.ShellWord(dir))
+	return fmt.Errorf("folder %s is no longer synced; to sync it again, run on its machine: resonate start %s", display.Name(dir), display.ShellPath(dir))
 }
 
 // RememberAsJoined adds the flags of a temporary node to the record, as join does. state is the node's state directory.
@@ -206,7 +206,7 @@ func (f *Folder) CheckKeepsRules() error {
 	for _, key := range s.Overrides(f.record, f.env("HOME")) {
 		if config.IsRule(key) {
 			return failure.New("", fmt.Errorf("-%s differs from the folder's configuration in %s", key, display.Name(f.record.Path)),
-				"change that first: resonate config set "+display.ShellWord(key+"="+s.Value(key))+" -dir "+display.ShellWord(s.Dir))
+				"change that first: resonate config set "+display.ShellWord(key+"="+s.Value(key))+" -dir "+display.ShellPath(s.Dir))
 		}
 	}
 	return nil
@@ -260,7 +260,7 @@ func (f *Folder) ConfirmDropped(ctx context.Context, c terminal.Console) error {
 	c.Out = c.Err
 	yes, err := terminal.Confirm(ctx, c, fmt.Sprintf("The last daemon of %s had %s.\nStart without that? [y/N] ", display.Name(f.Settings.Dir), dropped))
 	if err == nil && !yes {
-		err = failure.New("", errors.New("the daemon was not started"), "to keep that setting: resonate start "+display.ShellWord(f.Settings.Dir)+" "+dropped)
+		err = failure.New("", errors.New("the daemon was not started"), "to keep that setting: resonate start "+display.ShellPath(f.Settings.Dir)+" "+dropped)
 	}
 	return err
 }

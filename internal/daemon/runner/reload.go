@@ -88,7 +88,7 @@ func (r *reloader) reload() error {
 	r.log.Info("configuration reloaded", "file", path, "changed", strings.Join(applied, " "))
 	if len(later) > 0 {
 		r.log.Warn("some changed settings need a restart of the daemon", "file", path, "settings", strings.Join(later, " "),
-			"remedy", "resonate start "+display.ShellWord(next.Dir))
+			"remedy", "resonate start "+display.ShellPath(next.Dir))
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"resonate/pkg/appfiles"
+	"resonate/pkg/text/quote"
 )
 
 // A repository or a database is held as a whole: see hold.Units.
@@ -42,7 +43,7 @@ func (av *approvals) checkJournals(chosen map[string]bool) error {
 			}
 			if _, binds := av.heldUnits.Binds(path); binds {
 				return fmt.Errorf("a peer has changed %s, which would corrupt the held database: copy the database and "+
-					"its journal elsewhere if you need them, then run resonate held revert %s", other, path)
+					"its journal elsewhere if you need them, then run resonate held revert %s", other, quote.ShellPath(path))
 			}
 		}
 	}

@@ -21,6 +21,7 @@ type Matcher struct {
 	last     func(path string, isDir bool) *Rule // may be nil
 	reserved func(path, name string) *Rule       // may be nil
 	fallback func(path string, isDir bool) *Rule // may be nil
+	list     func(dir string) []string           // may be nil
 	dirs     map[string]*directory
 }
 
@@ -47,7 +48,7 @@ func New(own *File, load func(dir string) *File) *Matcher {
 
 // WithFiles returns a Matcher like m that gets the rules of directories from load.
 func (m *Matcher) WithFiles(load func(dir string) *File) *Matcher {
-	return &Matcher{load: load, own: m.own, ignoring: m.ignoring, reserved: m.reserved, dirs: make(map[string]*directory)}
+	return &Matcher{load: load, own: m.own, ignoring: m.ignoring, reserved: m.reserved, list: m.list, dirs: make(map[string]*directory)}
 }
 
 // Reserve sets a function that is consulted first for each path, with the path's last element. If it returns a rule,
@@ -61,6 +62,9 @@ func (m *Matcher) SetFallback(rule func(path string, isDir bool) *Rule) { m.fall
 // SetLastResort sets a function that is consulted for each path that nothing else ignores, even if a negated rule
 // matches it. If it returns a rule, the path is ignored. Call SetLastResort before the first Match.
 func (m *Matcher) SetLastResort(rule func(path string, isDir bool) *Rule) { m.last = rule }
+
+// SetLister sets a function that returns the names in a directory. Without it, Word's shortened lock files are missed.
+func (m *Matcher) SetLister(list func(dir string) []string) { m.list = list }
 
 // SetOwn replaces the machine-local rules.
 func (m *Matcher) SetOwn(own *File) {
@@ -86,9 +90,9 @@ func (m *Matcher) Forget(dir string) {
 // Match reports whether a path is ignored, and returns the deciding rule: the path's own, or that of its topmost
 // ignored ancestor. A negated rule means that the path is not ignored. The zero Rule means that none matches.
 //
-// Unlike in git, a file is ignored if it is named like the SQLite journal, or an editor's swap or backup file, of an
-// ignored file, unless a rule of at least that rank includes it. It would reveal that file's content, and a journal
-// would corrupt a peer's version.
+// Unlike in git, a file is ignored if it is named like the SQLite journal, or an editor's lock, swap or backup file, of
+// an ignored file, unless a rule of at least that rank includes it. It would reveal that file's name or content, and a
+// journal would corrupt a peer's version.
 func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	dir, name := split(path)
 	d := m.at(dir)
@@ -122,7 +126,7 @@ func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
 	if isDir {
 		return cmp.Or(m.lastResort(path, isDir), r)
 	}
-	for _, itsName := range appfiles.OwnersOf(name) {
+	for _, itsName := range m.ownersOf(path) {
 		original := path[:len(path)-len(name)] + itsName
 		if by, itsRank := m.ruleFor(d, original, itsName, false); by.ignores() && itsRank > rank {
 			return by
@@ -132,6 +136,16 @@ func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
 		}
 	}
 	return cmp.Or(m.lastResort(path, isDir), r)
+}
+
+// ownersOf returns the names of the files that the file at path may accompany.
+func (m *Matcher) ownersOf(path string) []string {
+	dir, name := split(path)
+	owners := appfiles.OwnersOf(name)
+	if owners == nil || m.list == nil {
+		return owners
+	}
+	return append(owners, appfiles.ShortenedOwners(name, func() []string { return m.list(dir) })...)
 }
 
 func (r *Rule) ignores() bool { return r != nil && !r.Negated }

@@ -14,6 +14,7 @@ import (
 	"resonate/pkg/encoding/wire"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/private"
+	"resonate/pkg/text/quote"
 )
 
 // A File stores a Set in the node's state directory. It is safe for concurrent use within one process; each folder has
@@ -74,8 +75,8 @@ func (f *File) read() ([]byte, error) {
 	case !errors.Is(err, private.ErrMode):
 		return nil, fmt.Errorf("use members: %w", err)
 	default:
-		return nil, fmt.Errorf("use members %s: mode %04o lets others change it: restore it from a backup, or run chmod 600 %[1]s",
-			f.Path, info.Mode().Perm())
+		return nil, fmt.Errorf("use members %s: mode %04o lets others change it: restore it from a backup, or run chmod 600 %s",
+			f.Path, info.Mode().Perm(), quote.ShellPath(f.Path))
 	}
 	b, err := io.ReadAll(io.LimitReader(file, int64(maxFile)+1))
 	if err != nil {

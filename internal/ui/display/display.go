@@ -1,5 +1,5 @@
 // Package display formats sizes, times, names, locks and status lines for people. Names and texts that come from a disk
-// or a peer pass through Name, Text or ShellWord before they are printed.
+// or a peer pass through Name, Text, ShellWord or ShellPath before they are printed.
 package display
 
 import (

@@ -71,7 +71,7 @@ func ResourceOperand(r control.Resource) string {
 	case r.Path == "":
 		return "."
 	}
-	return ShellWord(r.Path)
+	return ShellPath(r.Path)
 }
 
 // Owner names the user and the machine that hold or wait for a lock.

@@ -84,7 +84,7 @@ func CheckDirectory(dir string) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return failure.New(what, ErrMissing, "create it first (mkdir "+display.ShellWord(dir)+"), or choose another with -dir")
+		return failure.New(what, ErrMissing, "create it first (mkdir "+display.ShellPath(dir)+"), or choose another with -dir")
 	case errors.Is(err, fs.ErrPermission):
 		return failure.New(what, errors.New("permission denied"), "give yourself access ("+AccessAdvice("rwx", dir)+"), or run as its owner")
 	case err != nil:

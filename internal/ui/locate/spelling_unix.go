@@ -16,5 +16,5 @@ func ExpandArguments(args []string, _ string) []string { return args }
 
 // AccessAdvice says how to get the rights, in the letters of chmod, to a path.
 func AccessAdvice(rights, path string) string {
-	return "chmod u+" + rights + " " + display.ShellWord(path)
+	return "chmod u+" + rights + " " + display.ShellPath(path)
 }

@@ -50,5 +50,5 @@ func ExpandArguments(args []string, home string) []string {
 
 // AccessAdvice says how to get access to a path.
 func AccessAdvice(_, path string) string {
-	return "icacls " + display.ShellWord(path) + ` /grant "${env:USERNAME}:F"`
+	return "icacls " + display.ShellPath(path) + ` /grant "${env:USERNAME}:F"`
 }

@@ -68,7 +68,7 @@ func Explain(top string, overrides []ignorefile.Override) error {
 		causes = append(causes, o.Cause(display.Name))
 	}
 	o := overrides[0]
-	remedy := "remove that rule with: resonate ignore -dir " + display.ShellWord(top) + " remove -- " + display.ShellWord(o.Rule)
+	remedy := "remove that rule with: resonate ignore -dir " + display.ShellPath(top) + " remove -- " + display.ShellWord(o.Rule)
 	if o.File != "" {
 		remedy = "change that rule in " + display.Name(filepath.Join(top, o.File)) + ", which applies to all machines"
 	}

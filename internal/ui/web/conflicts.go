@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"resonate/internal/control"
+	"resonate/internal/ui/display"
 	"resonate/internal/ui/health"
 	"resonate/pkg/text/textmerge"
 )
@@ -250,7 +251,7 @@ func merge(r *http.Request, client *control.Client) (any, error) {
 	}
 	for _, p := range parts {
 		if !utf8.Valid(p.Mine) || !utf8.Valid(p.Theirs) {
-			return nil, fmt.Errorf("%s is not UTF-8: merge it with resonate conflicts resolve %s -merge-cmd CMD", one.Path, one.Path)
+			return nil, fmt.Errorf("%s is not UTF-8: merge it with resonate conflicts resolve %s -merge-cmd CMD", one.Path, display.ShellPath(one.Path))
 		}
 		out.Parts = append(out.Parts, part{string(p.Mine), string(p.Theirs), p.ByMine, p.ByTheirs})
 	}

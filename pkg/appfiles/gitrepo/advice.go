@@ -1,10 +1,11 @@
 package gitrepo
 
 import (
-	"cmp"
 	"path"
 	"slices"
 	"strings"
+
+	"resonate/pkg/text/quote"
 )
 
 // A Divergence is a repository that has conflict copies.
@@ -38,7 +39,7 @@ func (d Divergence) Advice() []Step {
 	steps := d.resets(len(merge) > 0)
 	steps = append(steps, d.stashes()...)
 	for _, c := range merge {
-		name := quote(strings.TrimPrefix(c.Name, branches))
+		name := quote.POSIXWord(strings.TrimPrefix(c.Name, branches))
 		steps = append(steps, Step{mergeText(strings.TrimPrefix(branch, branches)), d.merge(name)})
 	}
 	if len(rest) == 0 {
@@ -60,12 +61,12 @@ func (d Divergence) Advice() []Step {
 func (d Divergence) compare(c Copy) Step {
 	return Step{
 		"Compare the two versions of " + c.Of.Name + ". The copy stays beside it, under a plain name.",
-		"resonate conflicts diff " + quote(d.Dir+"/"+c.Name),
+		"resonate conflicts diff " + quote.POSIXPath(d.Dir+"/"+c.Name),
 	}
 }
 
 func (d Divergence) resolve(text string) Step {
-	return Step{text, "resonate conflicts resolve " + quote(d.Dir) + " -keep both"}
+	return Step{text, "resonate conflicts resolve " + quote.POSIXPath(d.Dir) + " -keep both"}
 }
 
 func mergeText(into string) string {
@@ -118,7 +119,7 @@ func (d Divergence) resets(branchMoved bool) (steps []Step) {
 	for _, tree := range slices.Compact(trees) {
 		command := d.git("reset -q")
 		if tree != "" { // only its git directory is known to be on this machine
-			command = "git -C " + quote(d.Dir+"/"+tree) + " reset -q"
+			command = "git -C " + quote.POSIXPath(d.Dir+"/"+tree) + " reset -q"
 		}
 		steps = append(steps, Step{text, command})
 	}
@@ -165,16 +166,7 @@ func (d Divergence) git(arguments ...string) string {
 		dir = path.Dir(dir)
 	}
 	if len(arguments) == 1 {
-		return "git -C " + quote(dir) + " " + arguments[0]
+		return "git -C " + quote.POSIXPath(dir) + " " + arguments[0]
 	}
-	return "(cd " + quote(dir) + " && git " + strings.Join(arguments, " && git ") + ")"
-}
-
-// quote returns text as one word for a shell.
-func quote(text string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
-	if strings.Trim(text, plain) == "" {
-		return cmp.Or(text, "''")
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	return "(cd " + quote.POSIXPath(dir) + " && git " + strings.Join(arguments, " && git ") + ")"
 }

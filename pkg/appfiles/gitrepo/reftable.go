@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"resonate/pkg/text/quote"
 )
 
 // In the reftable format, all refs and reflogs are in a stack of tables. Each change adds a table, and may replace
@@ -40,7 +42,7 @@ func (d Divergence) tableAdvice() (steps []Step) {
 		case c.Of.Role == Other:
 			steps = append(steps, d.compare(c))
 		case c.Of.Name == TableListName && c.Of.WorkTree == "" && !d.isBare():
-			name := "b=$(" + d.git("branch --show-current") + ")" + quote(KeptSuffix(c.Name))
+			name := "b=$(" + d.git("branch --show-current") + ")" + quote.POSIXWord(KeptSuffix(c.Name))
 			merges = append(merges, Step{
 				mergeText("the current branch, if it has moved that too"),
 				name + "; if " + d.git(`show-ref -q "refs/heads/$b"`) + "; then " + d.merge(`"$b"`) + "; fi",

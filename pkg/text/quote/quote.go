@@ -9,12 +9,26 @@ import (
 	"unicode/utf8"
 )
 
+// ShellPath is ShellWord for a path. Every path in a suggested command passes through it.
+func ShellPath(path string) string { return ShellWord(asOperand(path)) }
+
+// POSIXPath is ShellPath for a command line that needs a POSIX shell on every system.
+func POSIXPath(path string) string { return POSIXWord(asOperand(path)) }
+
+// asOperand puts ./ before a path that a command would take for a flag or a home directory, or zsh for a program.
+func asOperand(path string) string {
+	if strings.IndexAny(path, "-~=") == 0 {
+		return "./" + path
+	}
+	return path
+}
+
 // ShellWord quotes a name for a command line that the user may copy: for sh, or on Windows for PowerShell.
 func ShellWord(name string) string {
 	if runtime.GOOS == "windows" {
 		return powerShellWord(name)
 	}
-	return posixWord(name)
+	return POSIXWord(name)
 }
 
 // isBare reports whether a name has only ASCII letters, digits and these signs, and is not empty.
@@ -24,8 +38,8 @@ func isBare(name, signs string) bool {
 	})
 }
 
-// posixWord writes unprintable characters as escapes in $'...'.
-func posixWord(name string) string {
+// POSIXWord is ShellWord for a POSIX shell. It writes unprintable characters as escapes in $'...'.
+func POSIXWord(name string) string {
 	if isBare(name, "/._-+:@%,=") {
 		return name
 	}

@@ -20,3 +20,20 @@ func TestPowerShellWord(t *testing.T) {
 		}
 	}
 }
+
+func TestPathStaysAPath(t *testing.T) {
+	for path, want := range map[string]string{
+		"a/-b.txt":   "a/-b.txt",
+		"/srv/a b":   "'/srv/a b'",
+		"-draft.bin": "./-draft.bin",
+		"--":         "./--",
+		"-my draft":  "'./-my draft'",
+		"~/a":        "'./~/a'",
+		"=ls":        "./=ls",
+		"-a\nb":      `$'./-a\012b'`,
+	} {
+		if got := POSIXPath(path); got != want {
+			t.Errorf("%q: got %s, want %s", path, got, want)
+		}
+	}
+}

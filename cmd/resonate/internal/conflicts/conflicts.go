@@ -60,7 +60,7 @@ func Resolve(
 	case len(own) > 1:
 		return control.Resolved{}, failure.Usage{
 			Cause:  fmt.Sprintf("%s: %d copies were made on this machine", display.Name(c.Path), len(own)),
-			Remedy: "name one of them; list them with: resonate conflicts list " + display.ShellWord(c.Path),
+			Remedy: "name one of them; list them with: resonate conflicts list " + display.ShellPath(c.Path),
 		}
 	case keep == control.KeepMine:
 		name, way = own[0].Path, control.KeepTheirs

@@ -117,10 +117,10 @@ func (d *group) printEndpoints(ctx context.Context) error {
 	}
 	keys, first := filepath.Join(d.root, locate.MarkerDir), d.nodes[0]
 	d.printf("\nAll nodes grant locks. To try it:")
-	show := `-H "Authorization: Bearer $(cat ` + display.ShellWord(filepath.Join(keys, control.TokenFile)) + `)"`
+	show := `-H "Authorization: Bearer $(cat ` + display.ShellPath(filepath.Join(keys, control.TokenFile)) + `)"`
 	if strings.HasPrefix(first.args[1], "https:") {
-		d.printf("    token=$(%s clients add me -dir %s)", programName(), display.ShellWord(first.dir))
-		show = "--cacert " + display.ShellWord(filepath.Join(keys, control.CertificateFile)) + ` -H "Authorization: Bearer $token"`
+		d.printf("    token=$(%s clients add me -dir %s)", programName(), display.ShellPath(first.dir))
+		show = "--cacert " + display.ShellPath(filepath.Join(keys, control.CertificateFile)) + ` -H "Authorization: Bearer $token"`
 	}
 	d.printf(`    curl %s %s/lock -d '{"resource":"payment-42"}'
 Ctrl-C stops the nodes. The next run uses the same files and tokens.`, show, urlOf(first.args[1]))

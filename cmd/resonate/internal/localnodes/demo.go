@@ -187,8 +187,8 @@ You can experiment with the three folders until Ctrl-C:
 Change, move and delete files in any of them. In another terminal:
     %s status -dir %s
     echo hello > %s; %[4]s wait -dir %[1]s
-`, display.ShellWord(a.dir), display.ShellWord(b.dir), display.ShellWord(d.nodes[2].dir), programName(), display.ShellWord(b.dir),
-		display.ShellWord(filepath.Join(a.dir, "hello.txt")))
+`, display.ShellPath(a.dir), display.ShellPath(b.dir), display.ShellPath(d.nodes[2].dir), programName(), display.ShellPath(b.dir),
+		display.ShellPath(filepath.Join(a.dir, "hello.txt")))
 }
 
 // programName returns how to run this program from a shell: its name if it is in PATH, otherwise its path.

@@ -224,7 +224,7 @@ func (g *Guard) commitOrUndo(h heldLock, end result, on control.Resource) error 
 		end.lost = fmt.Errorf("cannot confirm that the command's changes were kept; if not, all of them are undone: %w", err)
 	case h.commit:
 	case err == nil || isLost(err):
-		g.warnf("rolled back %s; the command's files are in the history: resonate history %s", display.Name(on.Path), display.ResourceOperand(on))
+		g.warnf("rolled back %s; the command's files are in the history: %s", display.Name(on.Path), display.HistoryCommand(cmp.Or(on.Path, ".")))
 	default:
 		end.lost = fmt.Errorf("roll back the command's changes: %w", err)
 	}

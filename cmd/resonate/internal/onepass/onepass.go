@@ -114,7 +114,7 @@ func (p Pass) awaitExit(ctx context.Context, other control.Status) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return errStopped
 	}
-	return failure.New("", fmt.Errorf("%w: %s", control.ErrTimeout, busy), "try again when it has finished, or stop it: resonate stop "+display.ShellWord(p.Settings.Dir))
+	return failure.New("", fmt.Errorf("%w: %s", control.ErrTimeout, busy), "try again when it has finished, or stop it: resonate stop "+display.ShellPath(p.Settings.Dir))
 }
 
 // answerTime is how long a daemon may take to report its status.
@@ -144,7 +144,7 @@ func (p Pass) adjust(ctx context.Context, client *control.Client, status *contro
 	case status.Temporary && (s.Fresh || s.Mode.String() != status.Mode):
 		return errUnsuitable
 	case s.Fresh || s.Given("mode") && s.Mode.String() != status.Mode:
-		return failure.New("", errors.New("-fresh and -mode cannot be applied to the running daemon"), "stop it first: resonate stop "+display.ShellWord(s.Dir))
+		return failure.New("", errors.New("-fresh and -mode cannot be applied to the running daemon"), "stop it first: resonate stop "+display.ShellPath(s.Dir))
 	case len(s.Exclude) > 0:
 		_, err = client.Ignore(ctx, s.Exclude)
 	}

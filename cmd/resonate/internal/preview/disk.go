@@ -167,7 +167,7 @@ func (l *local) inspectSynced(d *disk) error {
 	}
 	defer fo.Close()
 	d.marker, d.isNew = fo.Marker, fo.NewNode
-	what, reset := "sync with "+display.Name(d.dir), "resonate forget-folder "+display.ShellWord(d.dir)
+	what, reset := "sync with "+display.Name(d.dir), "resonate forget-folder "+display.ShellPath(d.dir)
 	m, _ := l.contacts.Member(d.marker.Node.String())
 	related := l.folder != nil && d.marker.Folder.ID == l.folder.Marker.Folder.ID
 	switch {
@@ -190,10 +190,10 @@ func (l *local) inspectUnsynced(d *disk, addr string) error {
 	_, err := os.Stat(parent)
 	switch {
 	case locate.WasSynced(d.dir, l.homes.State):
-		return absent(gone, "mount it; if the folder is gone for good: resonate forget-folder "+display.ShellWord(d.dir))
+		return absent(gone, "mount it; if the folder is gone for good: resonate forget-folder "+display.ShellPath(d.dir))
 	case met != "" && !l.forgot(addr):
 		return absent(gone, fmt.Sprintf("mount it; on a further disk, use another path; if the old one is gone for good: resonate peers forget %s -dir %s",
-			met, display.ShellWord(l.settings.Dir)))
+			met, display.ShellPath(l.settings.Dir)))
 	case errors.Is(err, fs.ErrNotExist):
 		return absent(display.Name(parent)+" does not exist: is the disk mounted?", "mount it, or create that directory")
 	}

@@ -35,8 +35,7 @@ func (g *Guard) Examine(path string) {
 	for end := bin.Start + 1; ok && end <= len(path); end++ {
 		if item := path[:end]; (end == len(path) || path[end] == '/') && g.isNew(item) {
 			g.Rules.NoteTrashed(item, func(info safefs.Info, known bool) bool {
-				moved := bin.Certain && info.CTime > info.MTime         // a rename sets only the ctime
-				moved = moved || bin.Desktop && info.Kind == safefs.Dir // while it is emptied, its times are equal
+				moved := bin.Certain && info.CTime > info.MTime // a rename sets only the ctime
 				return (moved || known || g.Rules.Ignored(bin.Parent+item[bin.Start:], info.Kind == safefs.Dir)) && !g.wasSynced(info)
 			})
 		}

@@ -19,6 +19,7 @@ import (
 	"resonate/internal/network/members"
 	"resonate/merkle"
 	"resonate/pkg/sys/kernel"
+	"resonate/pkg/text/quote"
 	"resonate/watcher"
 )
 
@@ -254,7 +255,7 @@ func (r *Reporter) addOwn(s *control.Status) (problems []control.Problem) {
 		}
 	}
 	for _, dir := range folders {
-		problems = append(problems, control.Problem{Path: dir, Cause: ownFolder, Remedy: ownFolderRemedy + dir, Since: s.Started})
+		problems = append(problems, control.Problem{Path: dir, Cause: ownFolder, Remedy: ownFolderRemedy + quote.ShellPath(dir), Since: s.Started})
 	}
 	for _, p := range r.folder.Rules.TooDeep(&r.catalog.Tree) {
 		p.Since = s.Started

@@ -119,9 +119,11 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *
 	case r.folder.Rules.IsPrivate(w.Path):
 		say("own", "resonate's keys, state or settings, of this or another user: never synced", "")
 	case r.folder.Rules.Synced(w.Path) != "":
-		say("ignored", r.folder.Rules.Synced(w.Path)+" is "+ownFolder, ownFolderRemedy+r.folder.Rules.Synced(w.Path))
+		say("ignored", r.folder.Rules.Synced(w.Path)+" is "+ownFolder, ownFolderRemedy+quote.ShellPath(r.folder.Rules.Synced(w.Path)))
 	case r.folder.Rules.IsTooDeep(w.Path):
 		say("ignored", folder.TooDeepCause, folder.TooDeepRemedy)
+	case r.folder.Rules.InTrash(w.Path):
+		say("ignored", folder.TrashCause, "")
 	case folder.InDriveDir(w.Path):
 		say("ignored", "Windows or macOS keeps this directory for itself at the top of a drive: never synced", "")
 	case w.Ignored == notSelected:
@@ -322,7 +324,7 @@ func selectRemedy(path string, e *merkle.Entry) string {
 	if dir, _ := merkle.SplitPath(path); dir != "" && !e.IsDir() {
 		path = dir
 	}
-	return "to download it, run at the top of the folder: resonate select add " + quote.ShellWord(path)
+	return "to download it, run at the top of the folder: resonate select add " + quote.ShellPath(path)
 }
 
 // IgnoreRule returns the rule that ignores path, with its file and line, or "" if there is none. It tries an absent

@@ -14,6 +14,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/text/quote"
 )
 
 // A restorer brings the files in a scope back to the state in a saved list.
@@ -69,7 +70,7 @@ func (b *restorer) failedAt(path string, err error) {
 		b.err = fmt.Errorf("%s: %w", path, err)
 	}
 	b.un.log.Warn("cannot roll back a command's change of this path",
-		"path", path, "cause", err, "remedy", "resonate restore "+path)
+		"path", path, "cause", err, "remedy", "resonate restore "+quote.ShellPath(path))
 }
 
 func (b *restorer) error() error {
