@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 )
@@ -57,7 +57,7 @@ func TestPowerCutsInGroups(t *testing.T) {
 		}
 		for i := range each {
 			for _, path := range []string{name("edited", i), name("deleted", i)} {
-				if kept, _ := filepath.Glob(filepath.Join(to.dir, folder.HistoryDir, path+"~*")); len(kept) == 0 {
+				if kept, _ := filepath.Glob(filepath.Join(to.dir, historydir.MirrorPath(filepath.Dir(path)), filepath.Base(path)+"~*")); len(kept) == 0 {
 					safety.Errorf(o.t, "the history lacks %s", path)
 				}
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/test/level"
 )
@@ -115,7 +117,7 @@ func strikeMigration(t *testing.T, how string) {
 		"R3": {"index": 1, "renames": 2, "settings": 2, "origins": 1},
 		"R4": {"index": 1, "renames": 3, "selection": 1},
 		"R6": {"ignored": 2},
-		"R7": {"index": 1, "selection": 1},
+		"R7": {"index": 1, "selection": 1, "history": 2},
 	}
 	eachRelease(t, func(t *testing.T, release string) {
 		for step, count := range writes[release] {
@@ -183,6 +185,13 @@ func (h *storedHome) mustBeMigrated(d *daemon) {
 	if !h.meta(d).IsCurrent() {
 		h.t.Errorf("%s: the format of the index is not raised", d.name)
 	}
+	top := filepath.Join(d.dir, folder.HistoryDir)
+	h.must(filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && path != top && !strings.Contains(e.Name(), "~") {
+			h.t.Errorf("%s has kept its name", path)
+		}
+		return err
+	}))
 	for _, name := range []string{"flags.toml", "origins", "git-exposed", "renamed", "renamed-unlocked"} {
 		if _, err := os.Lstat(filepath.Join(h.stateOf(d), name)); err == nil {
 			h.t.Errorf("%s: %s is still there", d.name, name)
@@ -204,7 +213,7 @@ var lasting = map[string][]string{
 	"status":  {"node_id", "mode"},
 	"peers":   {"id", "key", "admitted"}, // a name follows the host name
 	"tree":    {"path", "kind", "mode", "size", "mtime", "hash", "target"},
-	"history": {"path", "time", "size", "mtime", "kind", "file"},
+	"history": {"path", "time", "size", "mtime", "kind"}, // the file is renamed
 	"held":    {"path", "kind"},
 	"locks":   {"id", "resource", "mode", "token", "node", "why"},
 	"select":  {"all", "selected", "unselected"},

@@ -42,6 +42,9 @@ const (
 	// GenerationPath is the file that shows whether the folder or the state is an older copy.
 	GenerationPath = StateDir + "/generation"
 
+	// HistoryFormatPath is the file that shows that the names in the history need no migration.
+	HistoryFormatPath = StateDir + "/history-format"
+
 	gitIgnorePath = StateDir + "/.gitignore"
 )
 

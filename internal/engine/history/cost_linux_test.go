@@ -113,9 +113,9 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 			if err := errors.Join(os.WriteFile(filepath.Join(o.Dir, temp), nil, 0o600), k.history.Keep(temp, "d3/g")); err != nil {
 				t.Fatal(err)
 			}
-			want("a new version", 21, "d3")
+			want("a new version", 21, "d3~dir")
 			time.Sleep(day + time.Hour)
-			want("an expired version", 20, "d19", "history")
+			want("an expired version", 20, "d19~dir", "history")
 		})
 	})
 }

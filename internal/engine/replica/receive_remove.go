@@ -47,10 +47,11 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 		}
 		return nil
 	})
-	rc.history.Totals.Added(away)
 	if err != nil {
+		rc.history.Totals.Added(away)
 		return rc.notDoneAsOne(op, rc.applier.putFailed(dir, res, err))
 	}
+	rc.history.AddTree(away)
 	if at := historydir.KeptTime(away); rc.o.CacheSize > 0 {
 		rc.keeper.Replaced(at, at)
 	}

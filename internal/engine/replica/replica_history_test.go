@@ -135,7 +135,7 @@ func TestRestoreLongNamesWithoutNotes(t *testing.T) {
 	a, b, _ := sharing(t, base)
 	a.remove("d")
 	holds(t, tree{}, a, b)
-	notes, _ := filepath.Glob(b.path(folder.HistoryDir + "/d/*N"))
+	notes, _ := filepath.Glob(b.path(historydir.MirrorPath("d") + "/*N"))
 	if len(notes) != 1 || os.Remove(notes[0]) != nil {
 		t.Fatalf("notes: got %q, want one", notes)
 	}

@@ -58,7 +58,7 @@ func TestTrimHistory(t *testing.T) {
 			if err != nil || !slices.Equal(got, row.want) {
 				t.Errorf("kept: got %q, %v, want %q", got, err, row.want)
 			}
-			if _, err := os.Stat(n.path(folder.HistoryDir + "/d")); (err == nil) != slices.Contains(row.want, "d/new") {
+			if _, err := os.Stat(n.path(historydir.MirrorPath("d"))); (err == nil) != slices.Contains(row.want, "d/new") {
 				t.Errorf("directory of what is gone: got %v", err)
 			}
 		})

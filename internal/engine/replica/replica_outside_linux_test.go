@@ -95,7 +95,7 @@ func (o *outside) check(t testing.TB) {
 			t.Errorf("%s was made", p)
 		}
 	}
-	own := []string{".gitignore", "control", "generation", "history", "lock", "marker", "shelf", "tmp", "watch"}
+	own := []string{".gitignore", "control", "generation", "history", "history-format", "lock", "marker", "shelf", "tmp", "watch"}
 	for _, name := range o.names(filepath.Join(o.n.dir, folder.StateDir)) {
 		if !slices.Contains(own, name) {
 			t.Errorf("%s/%s was made", folder.StateDir, name)

@@ -24,7 +24,9 @@ func (h recoveryHost) DropDisk(path string)                                  { h
 func (h recoveryHost) RecordOtherNames(path string, d index.Disk) {
 	h.r.applier.recordOtherNames(path, d)
 }
-func (h recoveryHost) Removed(path string, by reconcile.Author) { h.r.receiver.removed(path, by) }
+func (h recoveryHost) Removed(path string, by reconcile.Author) int {
+	return h.r.receiver.removed(path, by)
+}
 func (h recoveryHost) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
 	return h.r.tick.KeepsMTime(d, e)
 }

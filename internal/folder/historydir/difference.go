@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 )
 
@@ -29,14 +30,14 @@ func differencePath(kept string) string { return kept[:len(kept)-1] + "D" }
 // wholePath is the reverse of differencePath.
 func wholePath(kept string) string { return kept[:len(kept)-1] + "Z" }
 
-// isDifference reports by its name whether a file in the history is a difference. Inside a directory that was archived
-// whole, every name is a user's.
+// isDifference reports by its name whether a file in the history is a difference. A directory that was archived whole
+// has none.
 func isDifference(file string) bool {
 	if !strings.HasSuffix(file, "D") || !strings.HasPrefix(file, folder.HistoryDir+"/") {
 		return false
 	}
 	names := strings.Split(file, "/")
-	return slices.IndexFunc(names, func(name string) bool { _, _, ok := parseKept(name); return ok }) == len(names)-1
+	return slices.IndexFunc(names, func(name string) bool { _, _, ok := keptname.Parse(name); return ok }) == len(names)-1
 }
 
 // A blockIndex says which blocks a version has, and where a file holds them.

@@ -4,7 +4,7 @@
 //
 // Each of these rules has one place:
 //
-//   - How versions are named: keep.go, longname.go.
+//   - How versions are named: package keptname.
 //   - Which versions are dropped first: droprule.go. How much space they take: walk.go. Which parts of the history need
 //     to be read: totals.go.
 //   - When a version becomes a difference: thin.go. How an edit of a large file reuses the last version: patch.go.

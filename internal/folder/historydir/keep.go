@@ -1,71 +1,40 @@
 package historydir
 
 import (
-	"encoding/hex"
 	"errors"
 	"io/fs"
 	"path"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/errkind"
 )
 
-// The history holds displaced and deleted files as plain files, named .resonate/history/PATH~TIME. TIME is when the
-// file was displaced, in UTC to the microsecond. A directory that was deleted with all its contents is archived whole
-// under such a name.
-const keptLayout = "20060102T150405.000000Z"
-
-// keptMark separates a kept file's name from its time.
-const keptMark = "~"
-
-// KeptPath returns the path in the history for a file that is displaced from p at the time at. Names that would exceed
-// 255 bytes are truncated, and tagged with a hash of the full name.
-func KeptPath(p string, at time.Time) string { return keptPath(p, at, longKept) }
-
-// The most bytes that the history keeps of a name, before the time.
-const (
-	longKept  = 255 - len(keptMark) - len(keptLayout)
-	shortKept = 100 // where the disk refuses that: EncFS allows 175 bytes with the time, and eCryptfs 143
-)
+// KeptPath returns the path in the history for a file that is displaced from p at the time at: see package keptname.
+func KeptPath(p string, at time.Time) string { return keptPath(p, at, keptname.Long) }
 
 func keptPath(p string, at time.Time, most int) string {
 	dir, name := merkle.SplitPath(p)
-	return path.Join(folder.HistoryDir, dir, shorten(name, most)+keptMark+at.UTC().Format(keptLayout))
+	return path.Join(MirrorPath(dir), keptname.Shorten(name, most)+keptname.Ending(at))
 }
 
-// KeptName returns a name as it is stored in the history, without the time. It shortens a long one: see KeptPath.
-func KeptName(name string) string { return shorten(name, longKept) }
+// MirrorPath returns the directory in the history that gets the versions of the names in dir.
+func MirrorPath(dir string) string { return path.Join(folder.HistoryDir, keptname.Mirror(dir)) }
+
+// KeptName returns a name as it is stored in the history, without the time. It shortens a long one.
+func KeptName(name string) string { return keptname.Shorten(name, keptname.Long) }
 
 // keptNames returns the forms that a name can have in the history, without the time.
-func keptNames(name string) []string { return []string{KeptName(name), shorten(name, shortKept)} }
-
-func shorten(name string, most int) string {
-	if len(name) <= most {
-		return name
-	}
-	whole := merkle.HashBlock([]byte(name))
-	return strings.ToValidUTF8(name[:most-17], "") + keptMark + hex.EncodeToString(whole[:8])
+func keptNames(name string) []string {
+	return slices.Compact([]string{KeptName(name), keptname.Shorten(name, keptname.Short)})
 }
 
-// parseKept splits a name in the history into the original name and the time.
-func parseKept(name string) (base string, at time.Time, ok bool) {
-	i := strings.LastIndex(name, keptMark)
-	if i < 0 {
-		return "", at, false
-	}
-	when, difference := strings.CutSuffix(name[i+len(keptMark):], "D")
-	if difference {
-		when += "Z"
-	}
-	at, err := time.Parse(keptLayout, when)
-	return name[:i], at, err == nil
-}
-
-// Keep moves the file from to the history, as a former version of the path p.
+// Keep moves the file or directory from to the history, as a former version of the path p.
 func (h *History) Keep(from, p string) error {
 	_, err := h.archive(from, p)
 	return err
@@ -79,9 +48,9 @@ func (h *History) archive(from, p string) (string, error) {
 
 // withKeptLimit calls keep with the usual limit for names, and again with the short one if the disk refuses the name.
 func withKeptLimit(keep func(most int) (string, error)) (string, error) {
-	kept, err := keep(longKept)
+	kept, err := keep(keptname.Long)
 	if errkind.Is(err, syscall.ENAMETOOLONG) {
-		return keep(shortKept)
+		return keep(keptname.Short)
 	}
 	return kept, err
 }
@@ -89,15 +58,16 @@ func withKeptLimit(keep func(most int) (string, error)) (string, error) {
 func (h *History) archiveAs(from, p string, most int) (string, error) {
 	for at := time.Now(); ; at = at.Add(time.Microsecond) {
 		to := keptPath(p, at, most)
+		var moved safefs.Info
 		err := fs.ErrNotExist
-		if !isShortened(to) { // its directory is usually there
-			err = h.root.Move("history.move", from, to)
+		if !keptname.NeedsNote(to) { // its directory is usually there
+			moved, err = h.root.MoveAndStat("history.move", from, to)
 		}
 		if folder.Absent(err) {
 			if err := h.PrepareKept(to, p); err != nil {
 				return "", err
 			}
-			err = h.root.Move("history.move", from, to)
+			moved, err = h.root.MoveAndStat("history.move", from, to)
 		}
 		if errors.Is(err, fs.ErrExist) {
 			continue
@@ -105,9 +75,23 @@ func (h *History) archiveAs(from, p string, most int) (string, error) {
 		if err != nil {
 			_ = h.dropName(to) // a note without its version does no harm
 		}
-		h.Totals.Added(to)
+		if moved.Kind == safefs.Dir {
+			h.AddTree(to)
+		} else {
+			h.Totals.Added(to)
+		}
 		return to, err
 	}
+}
+
+// AddTree completes a directory that was moved to its KeptPath: it renames the contents, and has them counted. If that
+// fails, they are still versions, and the next start renames them.
+func (h *History) AddTree(kept string) {
+	if err := keptname.RenameContents(h.root, "history.rename", kept); err != nil {
+		h.log.Warn("deleted files keep their names in the history until the next start", "dir", kept, "cause", err)
+		_ = h.root.Remove("history.rename", folder.HistoryFormatPath) // otherwise they keep them until they expire
+	}
+	h.Totals.Added(kept)
 }
 
 // PrepareKept prepares the history for moving a file from p to kept, its KeptPath.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -24,13 +25,13 @@ func (h *History) LastKept(ctx context.Context, top string, most int, absent boo
 	}
 	last := lastPaths{h: h, most: most, absent: absent, newest: make(map[string]time.Time)}
 	err = keptWalk{History: h}.keptAtOrAbove([]string{top}, func(file, above, _ string, at time.Time) error {
-		if h.exists(file + top[len(above):]) {
+		if h.exists(h.inTree(file, top[len(above):], at)) {
 			last.add(top, at)
 		}
 		return nil
 	})
 	below := folder.Below(top)
-	mirrors := h.Totals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(m.dir) })
+	mirrors := h.Totals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(keptname.Mirrored(m.dir)) })
 	slices.SortStableFunc(mirrors, func(a, b mirrorTotals) int { return cmp.Compare(b.newest, a.newest) })
 	for _, m := range mirrors {
 		if err = cmp.Or(err, ctx.Err()); err != nil || !time.UnixMicro(m.newest).After(last.cut) {
@@ -51,11 +52,11 @@ type lastPaths struct {
 	cut    time.Time
 }
 
-func (l *lastPaths) addMirror(dir string) error {
-	mirror, present := path.Join(folder.HistoryDir, dir), make(map[string]bool)
+func (l *lastPaths) addMirror(stored string) error {
+	dir, mirror, present := keptname.Mirrored(stored), path.Join(folder.HistoryDir, stored), make(map[string]bool)
 	entries, err := l.h.root.ReadDir(mirror)
 	for _, e := range entries {
-		base, at, isVersion := parseKept(e.Name)
+		base, at, isVersion := keptname.Parse(e.Name)
 		if !isVersion || !at.After(l.cut) {
 			continue
 		}

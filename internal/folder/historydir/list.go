@@ -2,13 +2,13 @@ package historydir
 
 import (
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -60,7 +60,7 @@ func (h *History) KeptNamed(dir string, wanted func(path string) bool, each func
 func (w keptWalk) keptAt(paths ...string) error {
 	err := w.keptAtOrAbove(paths, w.keptWithin)
 	for i := 0; i < len(paths) && err == nil; i++ {
-		err = w.keptBelow(paths[i])
+		err = w.keptBelow(paths[i], MirrorPath(paths[i]))
 	}
 	return err
 }
@@ -76,22 +76,23 @@ func (w keptWalk) keptAtOrAbove(paths []string, each func(file, above, p string,
 			if wanted[dir] == nil {
 				wanted[dir] = make(map[string][]want)
 			}
-			for _, kept := range slices.Compact(keptNames(name)) {
+			for _, kept := range keptNames(name) {
 				wanted[dir][kept] = append(wanted[dir][kept], want{above, p})
 			}
 		}
 	}
 	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(wanted))) {
-		entries, err := w.root.ReadDir(path.Join(folder.HistoryDir, dir))
+		mirror := MirrorPath(dir)
+		entries, err := w.root.ReadDir(mirror)
 		if folder.IgnoreMissing(err) != nil {
 			return err
 		}
 		names := wanted[dir]
 		for _, e := range entries {
-			for _, one := range names[e.Name[:max(strings.LastIndex(e.Name, keptMark), 0)]] {
-				if _, at, ok := parseKept(e.Name); !ok {
+			for _, one := range names[e.Name[:max(strings.LastIndex(e.Name, keptname.Mark), 0)]] {
+				if _, at, ok := keptname.Parse(e.Name); !ok {
 					break
-				} else if err := each(path.Join(folder.HistoryDir, dir, e.Name), one.above, one.p, at); err != nil {
+				} else if err := each(mirror+"/"+e.Name, one.above, one.p, at); err != nil {
 					return err
 				}
 			}
@@ -106,7 +107,7 @@ func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
 		if p[end] != '/' {
 			continue
 		}
-		dir := file + p[len(above):end]
+		dir := w.inTree(file, p[len(above):end], at)
 		if info, err := w.root.Lstat(dir); err != nil || info.Kind != safefs.Dir {
 			break
 		}
@@ -114,7 +115,23 @@ func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
 			return err
 		}
 	}
-	return w.keptWhole(file+p[len(above):], p, at)
+	return w.keptWhole(w.inTree(file, p[len(above):], at), p, at)
+}
+
+// inTree returns the file for a path in a directory that was archived whole at a time. below is "", or begins with a
+// slash.
+func (h *History) inTree(tree, below string, at time.Time) (file string) {
+	file = tree
+	for _, name := range strings.Split(below, "/")[1:] {
+		found := name // unless it was renamed
+		for _, kept := range keptNames(name) {
+			if _, err := h.root.Lstat(file + "/" + kept + keptname.Ending(at)); err == nil {
+				found = kept + keptname.Ending(at)
+			}
+		}
+		file += "/" + found
+	}
+	return file
 }
 
 // keptWhole yields file and all below it. file was displaced from p at the time at.
@@ -146,8 +163,14 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 			return err
 		}
 	}
+	ending := keptname.Ending(at)
 	for _, e := range entries {
-		if err := w.keptWhole(path.Join(file, e.Name), merkle.Join(p, e.Name), at); err != nil {
+		base, isNote := keptname.InTree(e.Name, ending)
+		if isNote {
+			continue
+		}
+		inner := file + "/" + e.Name
+		if err := w.keptWhole(inner, merkle.Join(p, w.wholeName(inner, base)), at); err != nil {
 			return err
 		}
 	}
@@ -165,12 +188,11 @@ func (h *History) versionSize(difference string) int64 {
 	return size
 }
 
-// keptAmong yields the archived versions of names in dir. It returns the other names in dir's directory in the history.
-func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
-	mirror := path.Join(folder.HistoryDir, dir)
+// keptAmong yields the archived versions of names in dir. It returns the other names in its mirror.
+func (w keptWalk) keptAmong(dir, mirror string) (others []string, _ error) {
 	entries, err := w.root.ReadDir(mirror)
 	for _, e := range entries {
-		base, at, ok := parseKept(e.Name)
+		base, at, ok := keptname.Parse(e.Name)
 		if !ok {
 			others = append(others, e.Name)
 			continue
@@ -183,17 +205,17 @@ func (w keptWalk) keptAmong(dir string) (others []string, _ error) {
 	return others, folder.IgnoreMissing(err)
 }
 
-func (w keptWalk) keptBelow(dir string) error {
-	others, err := w.keptAmong(dir)
+func (w keptWalk) keptBelow(dir, mirror string) error {
+	others, err := w.keptAmong(dir, mirror)
 	for _, name := range others {
-		sub := merkle.Join(dir, name)
+		sub := merkle.Join(dir, keptname.Mirrored(name))
 		if w.skips != nil && w.skips(sub) {
 			continue
 		}
-		if info, err := w.stats.Lstat(path.Join(folder.HistoryDir, sub)); err != nil || info.Kind != safefs.Dir {
+		if info, err := w.stats.Lstat(mirror + "/" + name); err != nil || info.Kind != safefs.Dir {
 			continue
 		}
-		if err := w.keptBelow(sub); err != nil {
+		if err := w.keptBelow(sub, mirror+"/"+name); err != nil {
 			return err
 		}
 	}

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 )
 
 // mirrorTotals is how much one mirror holds, without the mirrors in it. The times of versions are in microseconds since
 // 1970.
 type mirrorTotals struct {
-	dir          string // in the folder
+	dir          string // the mirror, from the top of the history
 	mtime, ctime int64  // of the mirror, before it was read
 	own          Space  // of the mirror itself
 
@@ -30,13 +31,14 @@ type mirrorTotals struct {
 	thinnedTo   int64 // newestLarge, when nothing was left to be thinned
 }
 
-// readMirror measures the mirror of dir, and returns the names of the mirrors in it, in order.
+// readMirror measures the mirror dir, and returns the names of the mirrors in it, in order.
 func readMirror(ctx context.Context, h *History, dir string) (m mirrorTotals, subs []string, err error) {
 	m.dir = dir
 	m.stat(h)
 	w := spaceWalk{h: h, visit: m.count, mirror: func(name string) { subs = append(subs, name) }}
 	err = w.walkMirror(ctx, dir)
 	m.newestRead = m.newest
+	slices.Sort(subs)
 	return m, subs, err
 }
 
@@ -47,11 +49,11 @@ func (m *mirrorTotals) countAdded(ctx context.Context, h *History, added []strin
 	w, dirs := spaceWalk{h: h, visit: m.count}, []keptDir{{file: path.Join(folder.HistoryDir, m.dir)}}
 	slices.Sort(added)
 	for _, name := range slices.Compact(added) {
-		base, at, isVersion := parseKept(name)
+		base, at, isVersion := keptname.Parse(name)
 		if !isVersion || at.UnixMicro() <= m.newestRead {
 			continue
 		}
-		if err := w.walkName(ctx, m.dir, dirs, []shared{{users: 1}}, []keptName{{name: name, length: int32(len(base))}}); err != nil {
+		if err := w.walkName(ctx, keptname.Mirrored(m.dir), dirs, []shared{{users: 1}}, []keptName{{name: name, length: int32(len(base))}}); err != nil {
 			return err
 		}
 	}

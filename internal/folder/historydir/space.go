@@ -3,6 +3,7 @@ package historydir
 import (
 	"time"
 
+	"resonate/internal/folder/keptname"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -36,8 +37,8 @@ func (h *History) spaceOf(file string) (info safefs.Info, space Space) {
 		return info, space
 	}
 	space = Space{max(bytes, inodeBytes), 1}
-	if isShortened(file) {
-		_, note := h.spaceOf(notePath(file))
+	if keptname.NeedsNote(file) {
+		_, note := h.spaceOf(keptname.NotePath(file))
 		space = space.plus(note)
 	}
 	return info, space

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -43,7 +44,7 @@ func (h *History) Compact(ctx context.Context, now time.Time) (failed error) {
 	return errors.Join(err, failed)
 }
 
-// thinMirror thins the versions of the names in dir. done is false if some have to wait.
+// thinMirror thins the versions in the mirror dir. done is false if some have to wait.
 func (h *History) thinMirror(ctx context.Context, dir string, now time.Time) (done bool, failed error) {
 	done = true
 	w := spaceWalk{h: h, visit: func(versions []stored) {
@@ -60,7 +61,7 @@ func (h *History) thinMirror(ctx context.Context, dir string, now time.Time) (do
 
 // isLargeAndWhole reports whether v could become a difference. It cannot inside a directory that was archived whole.
 func (v stored) isLargeAndWhole() bool {
-	return v.Size >= MinDeltaSize && !isDifference(v.File) && KeptTime(path.Base(v.File)).Equal(v.Time)
+	return v.Size >= MinDeltaSize && !isDifference(v.File) && isDifference(differencePath(v.File))
 }
 
 // thinPath thins all versions of the same path as file. It reads each whole version once, newest first.
@@ -105,7 +106,7 @@ func (h *History) canThin(file string, now time.Time) bool {
 	if isDifference(file) {
 		return true
 	}
-	_, at, _ := parseKept(path.Base(file))
+	_, at, _ := keptname.Parse(path.Base(file))
 	info, err := h.root.Lstat(file)
 	if err != nil || info.Size < MinDeltaSize || info.Links > 1 || now.Sub(at) < CompactAfter {
 		return false

@@ -114,7 +114,7 @@ func (t *Totals) changed(file string) {
 	t.forget(dir)
 }
 
-// forget has the mirror of dir read again.
+// forget has the mirror dir read again.
 func (t *Totals) forget(dir string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,7 +122,7 @@ func (t *Totals) forget(dir string) {
 	t.notify()
 }
 
-// thinned notes that the large versions in the mirror of dir, up to the one of a time, need no more thinning.
+// thinned notes that the large versions in the mirror dir, up to the one of a time, need no more thinning.
 func (t *Totals) thinned(dir string, newest int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,7 +160,7 @@ func (t *Totals) notify() {
 	}
 }
 
-// mirrorAt returns the mirror of dir, and adds it if need be. The caller holds the mutex, as for add and markStale.
+// mirrorAt returns the mirror dir, and adds it if need be. The caller holds the mutex, as for add and markStale.
 func (t *Totals) mirrorAt(dir string) *mirror {
 	if dir == "" {
 		return t.top

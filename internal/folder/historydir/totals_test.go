@@ -8,8 +8,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"resonate/internal/folder"
 )
 
 // restarted closes the folder, calls meanwhile, and claims it again.
@@ -67,7 +65,7 @@ func TestTotalsFollowTheHistory(t *testing.T) {
 	h.wantRightTotals("with a damaged file", many+4)
 	h.must(h.Trim(t.Context(), now, 100*time.Hour+time.Minute, 0))
 	h.wantRightTotals("after a trim", 104)
-	h.must(os.RemoveAll(filepath.Join(h.root.Name(), folder.HistoryDir, "mail")))
+	h.must(os.RemoveAll(filepath.Join(h.root.Name(), MirrorPath("mail"))))
 	h.wantRightTotals("after a removal by hand", 1)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 )
 
@@ -208,7 +209,7 @@ func (t trimming) drop(ctx context.Context, versions []stored) (freed Space, fai
 
 // KeptTime returns the time in the name that KeptPath has returned.
 func KeptTime(kept string) time.Time {
-	_, at, _ := parseKept(kept)
+	_, at, _ := keptname.Parse(kept)
 	return at
 }
 

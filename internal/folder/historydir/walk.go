@@ -9,11 +9,12 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
 
-// The history has two kinds of directories. A mirror has the name of a directory in the folder, and gets the versions
+// The history has two kinds of directories. A mirror stands for a directory in the folder, and gets the versions
 // of the names in it. Any other was archived whole, or is below such a one, and resonate adds nothing to it.
 
 // A keptDir is a directory in the history.
@@ -28,7 +29,7 @@ func (d keptDir) isMirror() bool { return d.at.IsZero() }
 // A keptName is a name in a keptDir.
 type keptName struct {
 	name   string
-	length int32 // of the name without its time
+	length int32 // of the name without its time or mark
 	dir    int32 // the index of its directory
 }
 
@@ -72,14 +73,17 @@ func (w *spaceWalk) list(dirs []keptDir) (names []keptName, shares []shared, _ e
 		}
 		before := len(names)
 		names = slices.Grow(names, len(entries))
+		ending := keptname.Ending(d.at)
 		for _, e := range entries {
-			base, at, isVersion := e.Name, d.at, true
+			base, isNote := keptname.InTree(e.Name, ending)
+			at, isVersion := d.at, true
 			if d.isMirror() {
-				base, at, isVersion = parseKept(e.Name)
+				base, at, isVersion = keptname.Parse(e.Name)
 			}
 			switch {
+			case isNote:
 			case !isVersion && w.h.root.KindAt(d.file+"/"+e.Name, e) == safefs.Dir:
-				names = append(names, keptName{e.Name, int32(len(e.Name)), int32(i)})
+				names = append(names, keptName{e.Name, int32(len(keptname.Mirrored(e.Name))), int32(i)})
 			case isVersion && (w.before.IsZero() || at.Before(w.before)):
 				names = append(names, keptName{e.Name, int32(len(base)), int32(i)})
 			}
@@ -102,8 +106,8 @@ func (w *spaceWalk) walkName(ctx context.Context, dir string, dirs []keptDir, sh
 	var p string
 	for _, n := range names {
 		file, at, share := dirs[n.dir].file+"/"+n.name, dirs[n.dir].at, shares[n.dir].take()
-		if p = merkle.Join(dir, n.name); n.base() != n.name {
-			p, at = merkle.Join(dir, w.h.wholeName(file, n.base())), KeptTime(n.name)
+		if p = merkle.Join(dir, w.h.wholeName(file, n.base())); at.IsZero() {
+			at = KeptTime(n.name)
 		}
 		if at.IsZero() && w.mirror != nil {
 			w.mirror(n.name)
@@ -156,18 +160,18 @@ func (w *spaceWalk) walkAll(ctx context.Context) error {
 	return w.walk(ctx, "", []keptDir{{file: folder.HistoryDir, space: space}})
 }
 
-// walkMirror visits the versions in the mirror of dir, without the mirrors in it and without its own space.
-func (w *spaceWalk) walkMirror(ctx context.Context, dir string) error {
+// walkMirror visits the versions in a mirror, without the mirrors in it and without its own space.
+func (w *spaceWalk) walkMirror(ctx context.Context, mirror string) error {
 	if w.mirror == nil {
 		w.mirror = func(string) {}
 	}
-	return w.walk(ctx, dir, []keptDir{{file: path.Join(folder.HistoryDir, dir)}})
+	return w.walk(ctx, keptname.Mirrored(mirror), []keptDir{{file: path.Join(folder.HistoryDir, mirror)}})
 }
 
-// mirrorOf returns the directory whose mirror has a file of the history, and the name in it that is or has that file.
+// mirrorOf returns the mirror that has a file of the history, and the name in it that is or has that file.
 func mirrorOf(file string) (dir, name string) {
 	for name = range strings.SplitSeq(strings.TrimPrefix(file, folder.HistoryDir+"/"), "/") {
-		if _, _, isVersion := parseKept(name); isVersion {
+		if _, _, isVersion := keptname.Parse(name); isVersion {
 			break
 		}
 		dir = merkle.Join(dir, name)

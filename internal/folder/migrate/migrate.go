@@ -8,8 +8,8 @@
 // migration that a crash has interrupted, and a portable disk is converted again after an earlier release has used it.
 //
 // Some old state needs a recovery or a scan, and is read where those are: intents, the precedence of ignore patterns,
-// changes that were left unsent in unselected directories, and records without a ctime. Entries, statements, histories,
-// audits and stores are never rewritten.
+// changes that were left unsent in unselected directories, and records without a ctime. Entries, statements, audits and
+// stores are never rewritten. In the history only names change, when a node starts: see [History].
 package migrate
 
 import (

@@ -31,7 +31,7 @@ import (
 type Host interface {
 	// Moved and Removed change the tree as a move or a recursive deletion has changed the disk.
 	Moved(from, to string, by reconcile.Author, note *merkle.Entry)
-	Removed(path string, by reconcile.Author)
+	Removed(path string, by reconcile.Author) (entries int)
 	// MatchesRecords reports whether the directory at holds exactly what is recorded below dir.
 	MatchesRecords(dir, at string) bool
 	// KeepsMTime reports whether d has the mtime of e, as far as this disk can store it.

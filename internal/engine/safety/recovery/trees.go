@@ -4,10 +4,14 @@ import (
 	"slices"
 	"strings"
 
+	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/intent"
 	"resonate/internal/engine/state/lineage"
 	"resonate/internal/folder"
+	"resonate/internal/folder/audit"
+	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
+	"resonate/internal/folder/keptname"
 	"resonate/internal/folder/samefile"
 	"resonate/internal/reconcile"
 	"resonate/pkg/fs/safefs"
@@ -98,15 +102,22 @@ func (r *run) finishCaseRename(i index.Intent) bool {
 
 // recoverRemoveTree applies a recursive deletion to the tree if it has happened on disk.
 func (r *run) recoverRemoveTree(i index.Intent, info safefs.Info) {
-	if info.Kind != 0 || !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") {
+	if !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") {
 		return
 	}
-	if away, err := r.root.Lstat(i.Temp); err != nil || r.same(i.Disk, away) == samefile.No {
+	away := historydir.KeptPath(i.Path, historydir.KeptTime(i.Temp)) // a migration may have renamed its mirror
+	if info, err := r.root.Lstat(away); err != nil || r.same(i.Disk, info) == samefile.No {
+		return
+	}
+	if info.Kind != 0 { // its name is in use again
+		r.History.AddTree(away)
 		return
 	}
 	// A kill may have come before the check that finds a user's write. After a power loss the records prove nothing.
-	written := !r.Unclean && r.tree.Get(i.Path).Live() && !r.Host.MatchesRecords(i.Path, i.Temp)
-	if !written || r.Host.InWritable(i.Path, func() error { return r.place.Rename("recover.back", i.Temp, i.Path) }) != nil {
+	unchecked := !r.Unclean && r.tree.Get(i.Path).Live() && !keptname.IsRenaming(r.root, away)
+	written := unchecked && !r.Host.MatchesRecords(i.Path, away)
+	if !written || r.Host.InWritable(i.Path, func() error { return r.place.Rename("recover.back", away, i.Path) }) != nil {
+		r.History.AddTree(away)
 		r.enterRemoval(i)
 	}
 }
@@ -121,7 +132,8 @@ func (r *run) recoverAnnouncedRemoval(i index.Intent) {
 // enterRemoval applies a recursive deletion to the tree, unless the index has it already.
 func (r *run) enterRemoval(i index.Intent) {
 	if r.tree.Get(i.Path).Live() && r.isRecorded(i, i.Path) {
-		r.Host.Removed(i.Path, lineage.AuthorOf(i.Entry.Version))
-		r.Journal.Recovered(i.Path, "", i.Entry)
+		rec := auditlog.RecordOf(audit.Recovered, i.Path, i.Entry)
+		rec.Count = uint64(r.Host.Removed(i.Path, lineage.AuthorOf(i.Entry.Version))) // so a restore finds its files deleted
+		r.Journal.Add(rec)
 	}
 }
