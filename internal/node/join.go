@@ -209,7 +209,7 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 		if isGuest(set) && set.Is(inviter) { // it has only been given another address
 			return nil
 		}
-		if _, err := set.Admit(inviter, members.FitName(name), time.Now()); err != nil {
+		if _, err := set.AdmitFrom(n.replica.MemberArrival(), inviter, members.FitName(name), time.Now()); err != nil {
 			return err
 		}
 		list, err := members.Decode(encoded)

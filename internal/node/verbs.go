@@ -111,7 +111,9 @@ func (n *Node) sign(ctx context.Context, statement func(*members.Set) (changed b
 }
 
 func (n *Node) admit(ctx context.Context, key members.Key, name string) error {
-	return n.sign(ctx, func(set *members.Set) (bool, error) { return set.Admit(key, name, time.Now()) })
+	return n.sign(ctx, func(set *members.Set) (bool, error) {
+		return set.AdmitFrom(n.replica.MemberArrival(), key, name, time.Now())
+	})
 }
 
 // forget removes a member. Its vote on locks is moved first, because that may need its connections.
@@ -205,7 +207,7 @@ func (n *Node) Trust(ctx context.Context, keys string) ([]control.Member, error)
 	err = n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		for _, k := range list {
 			key := keyOf(k.Key)
-			if _, err := set.Admit(key, members.FitName(k.Comment), time.Now()); err != nil {
+			if _, err := set.AdmitFrom(n.replica.MemberArrival(), key, members.FitName(k.Comment), time.Now()); err != nil {
 				return fmt.Errorf("trust key %s: %w", meshID(key), err)
 			}
 			ids = append(ids, key.ID())

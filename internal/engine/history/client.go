@@ -26,11 +26,12 @@ var errSilent = errors.New("it does not respond")
 
 // A client is the asking end of a history stream.
 type client struct {
-	peer   Peer
-	conn   *conn
-	ctx    context.Context // ends the stream, and says why
-	cancel context.CancelCauseFunc
-	closed chan struct{}
+	peer     Peer
+	conn     *conn
+	ctx      context.Context // ends the stream, and says why
+	cancel   context.CancelCauseFunc
+	closed   chan struct{}
+	hasOlder bool // as the end of the last list has said
 }
 
 func dial(ctx context.Context, peer Peer) (*client, error) {
@@ -121,7 +122,7 @@ func (c *client) list(l listing) (out []version, cut time.Time, err error) {
 	p := request.path
 	err = c.ask(request, answerTime, func(m message) error {
 		if m.end {
-			if m.time != 0 {
+			if c.hasOlder = m.older; m.time != 0 {
 				cut = time.UnixMicro(m.time).Add(-c.peer.Ahead)
 			}
 			return nil

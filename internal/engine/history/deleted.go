@@ -80,7 +80,7 @@ func (r *Restorer) Deleted(ctx context.Context, dir string) (out control.Deleted
 	if err := r.fill(ctx, s, listPatience, true); err != nil {
 		return out, err
 	}
-	return control.DeletedFiles{Files: r.deletedFiles(s), Unasked: s.unasked}, nil
+	return control.DeletedFiles{Files: r.deletedFiles(s), Unasked: s.gaps()}, nil
 }
 
 // deletedFiles returns those of a survey, by path.

@@ -11,7 +11,8 @@
 // the audit (excerpt.go). A screen first finds the paths of its rows (last.go).
 //
 // deleted.go decides which files count as deleted, and which come back with their directory; journals.go, which
-// journals a restore leaves out. modes.go keeps the modes of versions on a disk that has none.
+// journals a restore leaves out; asker.go, which versions a peer came too late for. modes.go keeps the modes of
+// versions on a disk that has none.
 package history
 
 import (

@@ -72,7 +72,7 @@ func (r *Restorer) LastVersions(ctx context.Context, dir string, paths int) (all
 	for _, v := range s.listed() {
 		all.Versions = append(all.Versions, v.Version)
 	}
-	all.Unasked, all.More = s.unasked, true
+	all.Unasked, all.More = s.gaps(), true
 	return all, err
 }
 
@@ -113,7 +113,7 @@ func (r *Restorer) LastDeleted(ctx context.Context, dir string, rows int) (out c
 		s.closePeers()
 		files, found := w.finalRows(r.deletedFiles(s))
 		if found >= rows || w.cut.IsZero() || paths == maxLast {
-			return control.DeletedFiles{Files: files, Unasked: s.unasked, More: !w.cut.IsZero()}, nil
+			return control.DeletedFiles{Files: files, Unasked: s.gaps(), More: !w.cut.IsZero()}, nil
 		}
 	}
 }

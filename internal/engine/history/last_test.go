@@ -57,7 +57,7 @@ func newDeleter(t *testing.T) *deleter {
 
 func (d *deleter) open(context.Context) (io.ReadWriteCloser, error) {
 	here, there := net.Pipe()
-	d.served.Go(func() { _ = d.peer.Serve(d.t.Context(), there) })
+	d.served.Go(func() { _ = d.peer.Serve(d.t.Context(), there, Asker{}) })
 	return struct {
 		io.Reader
 		io.WriteCloser

@@ -68,7 +68,7 @@ func (r *Restorer) allHistory(ctx context.Context, s *survey) (all control.AllHi
 		v.Ended = s.renames.endOf(v)
 		all.Versions = append(all.Versions, v.Version)
 	}
-	all.Unasked = s.unasked
+	all.Unasked = s.gaps()
 	return all, err
 }
 

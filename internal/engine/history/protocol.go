@@ -44,6 +44,7 @@ type message struct {
 	zeros int64  // or this many zero bytes
 
 	end     bool
+	older   bool // with the end of a list: the history has versions from before the asker came
 	failure string
 }
 
@@ -68,6 +69,7 @@ func (m *message) fields(c *wire.Codec) {
 	wire.Strings(c, 15, &m.only, maxOnly)
 	wire.Uint(c, 16, &m.last)
 	wire.Bool(c, 17, &m.absent)
+	wire.Bool(c, 18, &m.older)
 }
 
 func decode(b []byte) (m message, err error) {

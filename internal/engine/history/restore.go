@@ -37,6 +37,7 @@ type restoring struct {
 	dirs     map[string]bool // that are known to exist
 	done     []version
 	failed   control.RestoreError
+	unasked  []string // as in a survey
 }
 
 // A madeDir is a directory that gets its attributes when all is in it.
@@ -97,7 +98,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	}
 	c := r.newChooser(s)
 	job := &restoring{Restorer: r, top: req.top, at: req.at, versions: maps.Clone(c.versions), dirs: map[string]bool{"": true}}
-	job.failed.Unasked = s.unasked
+	job.failed.Unasked, job.unasked = s.gaps(), s.unasked
 	for path, list := range s.renamed {
 		job.versions[path] = slices.SortedStableFunc(slices.Values(slices.Concat(job.versions[path], list)), byPathAndAge)
 	}
@@ -198,7 +199,11 @@ func (j *restoring) summary() control.Version {
 	if len(j.done) == 1 && j.done[0].Path != j.top {
 		sum.Only = j.done[0].Path
 	}
-	sum.Note = strings.Join(j.failed.Unasked, "; ")
+	gaps := j.failed.Unasked
+	if j.at.IsZero() { // what ended before this machine came is not the last change
+		gaps = j.unasked
+	}
+	sum.Note = strings.Join(gaps, "; ")
 	return sum
 }
 
@@ -238,8 +243,10 @@ func (j *restoring) note(w wish, err error) {
 		j.miss(w.path, err.Error(), "fix the cause, and restore it again")
 	case w.movedTo != "":
 		j.miss(w.path, "it was not deleted, but moved to "+w.movedTo, "move it back, or copy it; to undo an earlier change, restore it under its new name")
-	case len(j.failed.Unasked) > 0:
+	case len(j.unasked) > 0:
 		j.miss(w.path, "the version to restore is not in this folder's history, and some peers could not be reached", "try again when they are connected; "+remedy)
+	case len(j.failed.Unasked) > 0:
+		j.miss(w.path, "the version to restore is not in the history since this machine joined", remedy)
 	default:
 		j.miss(w.path, "the version to restore is not in the history, here or on any peer", remedy)
 	}

@@ -15,15 +15,17 @@ import (
 // A serving is the answering end of a history stream.
 type serving struct {
 	*Restorer
-	conn   *conn
-	listed []version // a peer can ask only for these
-	past   *past
-	modes  notedModes
+	conn     *conn
+	asker    Asker
+	withheld bool      // a version was left out because the asker came later
+	listed   []version // a peer can ask only for these
+	past     *past
+	modes    notedModes
 }
 
 // Serve answers a peer's requests on a history stream until that ends.
-func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter) error {
-	s := &serving{Restorer: r, conn: newConn(stream, stream)}
+func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter, asker Asker) error {
+	s := &serving{Restorer: r, conn: newConn(stream, stream), asker: asker}
 	for {
 		m, err := s.conn.read()
 		if err == io.EOF {
@@ -35,6 +37,7 @@ func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter) error {
 		last := message{end: true}
 		if m.get == 0 {
 			last.time, err = s.list(ctx, m)
+			last.older = err == nil && s.hasOlder(ctx)
 		} else {
 			err = s.get(ctx, m.get)
 		}
@@ -62,13 +65,23 @@ func (s *serving) list(ctx context.Context, request message) (cut int64, _ error
 		if err != nil {
 			return 0, err
 		}
-		if paths = last; !before.IsZero() {
+		if paths = last; before.After(s.asker.Arrival.Time) {
 			cut = before.UnixMicro()
 		}
 	case len(paths) == 0:
 		paths = []string{request.path}
 	}
 	return cut, s.listPaths(pathSetOf(paths...))
+}
+
+// hasOlder reports whether the history has versions that the asker came too late for. It looks at the whole history,
+// so that the answer does not confirm a name that the asker has guessed.
+func (s *serving) hasOlder(ctx context.Context) bool {
+	if s.asker.Arrival.IsZero() {
+		return false
+	}
+	use, _ := s.History.Totals.Use(ctx) // without totals, the asker only lacks a hint
+	return s.withheld || use.Versions > 0 && use.Oldest.Before(s.asker.Arrival.Time)
 }
 
 func (s *serving) listPaths(paths pathSet) error {
@@ -88,6 +101,10 @@ func (s *serving) listPaths(paths pathSet) error {
 	}
 	for _, v := range all {
 		if !s.shares(v) {
+			continue
+		}
+		if !s.asker.mayHave(s.past, v) {
+			s.withheld = true
 			continue
 		}
 		m := message{path: v.Path, time: v.Time.UnixMicro(), attrs: merkle.Attributes{Kind: v.kind, Size: v.Size, MTime: v.MTime.UnixNano()}}

@@ -17,7 +17,8 @@ type survey struct {
 	peers   []Peer  // without the store
 	store   storeHistory
 	ignored func(path string, isDir bool) bool
-	unasked []string // as in control.AllHistory
+	unasked []string // a sentence for each history that could not be asked, or not for all
+	older   []string // and for each that has versions from before this machine came
 	clients []*client
 
 	// Set by fill.
@@ -187,6 +188,9 @@ func (s *survey) askPeers(ctx context.Context, l listing) (versions []version, c
 			s.clients = append(s.clients, a.client)
 		}
 		s.noteUnasked(a.incomplete)
+		if a.client != nil && a.client.hasOlder {
+			s.noteOlder(a.client.peer)
+		}
 		versions, cut = append(versions, a.versions...), later(cut, a.cut)
 	}
 	// A peer must not write to what is ignored or private here.
@@ -198,6 +202,16 @@ func (s *survey) noteUnasked(why string) {
 		s.unasked = append(s.unasked, why)
 	}
 }
+
+func (s *survey) noteOlder(peer Peer) {
+	hint := peer.Name + " keeps versions from before this machine joined, which can be restored only there"
+	if !slices.Contains(s.older, hint) {
+		s.older = append(s.older, hint)
+	}
+}
+
+// gaps returns control.AllHistory.Unasked.
+func (s *survey) gaps() []string { return slices.Concat(s.unasked, s.older) }
 
 // An answer is a peer's list.
 type answer struct {

@@ -20,9 +20,22 @@ type state struct {
 
 	by unique.Handle[merkle.NodeID] // of a Tombstone: the other node that has deleted the file, if any
 
+	change change // the earliest that may have ended the state before
+
 	from      *ref   // of what came by a move: its state before. That of a Tombstone has moved with its directory
 	to        *ref   // of a Tombstone that a move has left: where the file went
 	carriedTo string // of any other Tombstone: its path after a move of its directory
+}
+
+// A change is a merkle.Component in less space. The zero node is this one, and the zero stamp is unknown.
+type change struct {
+	node  unique.Handle[merkle.NodeID]
+	stamp merkle.Stamp
+}
+
+func changeOf(rec *audit.Record) change {
+	c := cmp.Or(rec.Missed, merkle.Component{Node: cmp.Or(rec.Author, rec.Peer), Stamp: rec.Stamp})
+	return change{unique.Make(c.Node), c.Stamp}
 }
 
 func (s state) live() bool { return s.kind != merkle.Tombstone }
@@ -69,7 +82,7 @@ const (
 )
 
 func (p *past) replay(rec *audit.Record) {
-	s := state{since: rec.Time, kind: rec.What, content: rec.Content, own: rec.Kind == audit.Published}
+	s := state{since: rec.Time, kind: rec.What, content: rec.Content, own: rec.Kind == audit.Published, change: changeOf(rec)}
 	if author := cmp.Or(rec.Author, rec.Peer); !s.live() && !author.IsZero() {
 		s.by = unique.Make(author)
 	}
@@ -100,7 +113,7 @@ func (p *past) move(from, to string, s state) {
 		target := to + path[len(from):]
 		switch last, ok := p.of(path).last(); {
 		case ok && last.live():
-			p.rename(path, target, state{since: s.since, kind: last.kind, content: last.content, own: s.own})
+			p.rename(path, target, state{since: s.since, kind: last.kind, content: last.content, own: s.own, change: s.change})
 		case path == from:
 			p.rename(path, target, s)
 		case ok && last.to == nil:
@@ -115,7 +128,7 @@ func (p *past) rename(path, target string, s state) {
 	source, n := p.make(path), p.make(target)
 	s.from = &ref{path, len(source.states) - 1}
 	p.add(n, s)
-	p.add(source, state{since: s.since, kind: merkle.Tombstone, own: s.own, to: &ref{target, len(n.states) - 1}})
+	p.add(source, state{since: s.since, kind: merkle.Tombstone, own: s.own, change: s.change, to: &ref{target, len(n.states) - 1}})
 }
 
 // carryDeletion makes what was deleted at path count as deleted at target, where its directory has moved.

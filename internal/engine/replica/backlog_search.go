@@ -17,10 +17,16 @@ import (
 
 // searchState is the loop's state of these searches.
 type searchState struct {
-	searched map[merkle.Hash]string // the files that this node has found for its peers
+	searched map[searchedFor]string // the files that this node has found for its peers
 	lost     *copies.LostList
 	previous previousVersions
 	noSearch bool // for tests: behave like a release that does not search
+}
+
+// A searchedFor is a content, and the peer that has asked for it. Another peer may have no right to the same file.
+type searchedFor struct {
+	peer    merkle.NodeID
+	content merkle.Hash
 }
 
 // maxSearched limits the entries of searchState.searched.

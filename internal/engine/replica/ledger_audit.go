@@ -16,7 +16,8 @@ func (ld *ledger) emitHeld(path string) {
 
 // auditIncoming logs that an incoming version has led to e. Call it before the tree changes.
 func (ld *ledger) auditIncoming(in *incoming, e *merkle.Entry) {
-	ld.audit.Synced(in.path, ld.tree.Get(in.path), in.theirs, e, idOf(in.announcer()))
+	mine, from := ld.tree.Get(in.path), in.announcer()
+	ld.audit.Synced(in.path, mine, in.theirs, e, idOf(from), ld.missedBefore(mine, in.theirs, from))
 }
 
 // auditTreeOp records a finished move or removal of a subtree, by this node or from a peer.

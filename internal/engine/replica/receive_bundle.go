@@ -138,7 +138,7 @@ func (rc *receiver) commitBundle(w *groupPath) {
 	rc.enterBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
 		rc.applier.inheritGroup(path, e)
 		rc.mountView.noteArrived(path, e)
-		rc.audit.Synced(path, nil, e, e, idOf(b.from[0]))
+		rc.audit.Synced(path, nil, e, e, idOf(b.from[0]), merkle.Component{})
 		rc.resume(path)
 	})
 	now := time.Now()

@@ -62,9 +62,9 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 	if !has && e.Live() && e.Content == content {
 		r.mountView.fetchFor(to, path)
 	}
-	if file := r.search.searched[content]; !has && file != "" {
+	if file := r.search.searched[searchedFor{to.ID, content}]; !has && file != "" {
 		now := r.tree.Get(file)
-		at, has = file, folder.IsOurs(file) && !to.Guest || now.Live() && now.Content == content
+		at, has = file, folder.IsOurs(file) || now.Live() && now.Content == content
 	}
 	return at, has, evicts
 }
@@ -75,8 +75,13 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 	if r.search.noSearch {
 		return nil
 	}
-	err := r.loop.Do(r.ctx, func() { file, outcome = r.backlog.findContent(content, size) })
-	if err == nil && file == "" && !to.Guest {
+	isCurrent := false
+	err := r.loop.Do(r.ctx, func() {
+		e := r.tree.Get(path)
+		isCurrent = e.Live() && e.Content == content
+		file, outcome = r.backlog.findContent(content, size)
+	})
+	if err == nil && file == "" && !to.Guest && (isCurrent || r.restorer.MaySearch(r.asker(to), path, content)) {
 		file, _ = r.history.Find(r.ctx, size, content)
 	}
 	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
@@ -85,9 +90,9 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 	}
 	return r.loop.Do(r.ctx, func() {
 		if r.search.searched == nil || len(r.search.searched) >= maxSearched {
-			r.search.searched = make(map[merkle.Hash]string)
+			r.search.searched = make(map[searchedFor]string)
 		}
-		r.search.searched[content] = file
+		r.search.searched[searchedFor{to.ID, content}] = file
 	})
 }
 

@@ -96,6 +96,8 @@ func (h sessionHost) supplies(path string, e *merkle.Entry) bool {
 
 func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 
+func (h sessionHost) MemberArrival() members.Arrival { return h.r.MemberArrival() }
+
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
 	r.noteShown(p)
@@ -185,7 +187,7 @@ func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWri
 		if p.Guest {
 			return errors.New("a guest gets no history")
 		}
-		return h.r.restorer.Serve(ctx, both)
+		return h.r.restorer.Serve(ctx, both, h.r.asker(p))
 	}
 	return syncproto.Serve(both, h.r.blocks.For(p))
 }

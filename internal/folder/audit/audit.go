@@ -104,6 +104,9 @@ type Record struct {
 	Token  merkle.Token  // of the lock, or of the lock under which the change was made
 	Peer   merkle.NodeID // the authenticated sender. For a lock: who forced it, or for whom it was recalled
 	Claim  Claim
+	// Missed is set if this node was catching up, and may have missed changes since the path's previous record. It has
+	// one of their authors, and the lowest stamp that they can have.
+	Missed merkle.Component
 
 	Name   string // for a named lock, instead of Path
 	Mode   uint8  // for a lock: 0 exclusive, 1 shared, 2 one of several permits

@@ -21,24 +21,26 @@ const (
 
 // Field numbers, which are part of the format. Fields with a zero value are omitted.
 const (
-	fieldKind       = 1 // varint
-	fieldTime       = 2 // varint: microseconds since 1970
-	fieldPath       = 3 // bytes
-	fieldWhat       = 4 // varint: kind of entry
-	fieldAuthor     = 5 // bytes: 16
-	fieldStamp      = 6 // varint
-	fieldPeer       = 7 // bytes: 16
-	fieldContent    = 8 // bytes: 8
-	fieldOther      = 9 // bytes
-	fieldCount      = 10
-	fieldClaim      = 11
-	fieldGeneration = 12
-	fieldIndex      = 13
-	fieldName       = 14 // bytes
-	fieldMode       = 15
-	fieldCause      = 16 // bytes
-	fieldAnchor     = 17 // bytes: 32
-	fieldMTime      = 18 // varint
+	fieldKind        = 1 // varint
+	fieldTime        = 2 // varint: microseconds since 1970
+	fieldPath        = 3 // bytes
+	fieldWhat        = 4 // varint: kind of entry
+	fieldAuthor      = 5 // bytes: 16
+	fieldStamp       = 6 // varint
+	fieldPeer        = 7 // bytes: 16
+	fieldContent     = 8 // bytes: 8
+	fieldOther       = 9 // bytes
+	fieldCount       = 10
+	fieldClaim       = 11
+	fieldGeneration  = 12
+	fieldIndex       = 13
+	fieldName        = 14 // bytes
+	fieldMode        = 15
+	fieldCause       = 16 // bytes
+	fieldAnchor      = 17 // bytes: 32
+	fieldMTime       = 18 // varint
+	fieldMissedNode  = 19 // bytes: 16
+	fieldMissedStamp = 20 // varint
 )
 
 // appendRecord appends the message of r.
@@ -68,7 +70,11 @@ func appendRecord(b []byte, r *Record) []byte {
 	if r.Anchor != (Hash{}) {
 		b = wire.AppendBytes(b, fieldAnchor, r.Anchor[:])
 	}
-	return wire.AppendUint(b, fieldMTime, uint64(r.MTime))
+	b = wire.AppendUint(b, fieldMTime, uint64(r.MTime))
+	if !r.Missed.Node.IsZero() {
+		b = wire.AppendBytes(b, fieldMissedNode, r.Missed.Node[:])
+	}
+	return wire.AppendUint(b, fieldMissedStamp, uint64(r.Missed.Stamp))
 }
 
 // cut truncates a text, because an oversized record could not be read at all.
@@ -125,6 +131,10 @@ func (r *Record) set(f wire.Field) error {
 		return setFixed(r.Anchor[:], f.Bytes)
 	case fieldMTime:
 		r.MTime = int64(f.Uint)
+	case fieldMissedNode:
+		return setFixed(r.Missed.Node[:], f.Bytes)
+	case fieldMissedStamp:
+		r.Missed.Stamp = merkle.Stamp(f.Uint)
 	}
 	return nil
 }

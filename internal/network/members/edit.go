@@ -8,10 +8,15 @@ import (
 	"time"
 )
 
-// Admit makes the node with the given key a member. name is its current name, and may be empty. Admit reports whether
+// Admit is AdmitFrom for a node that may read as much of the past as this one.
+func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err error) {
+	return s.AdmitFrom(Arrival{}, key, name, now)
+}
+
+// AdmitFrom makes the node with the given key a member. name is its current name, and may be empty. It reports whether
 // the set changed, which it does not if this node has admitted that one before. It refuses a forgotten node with
 // ErrForgotten.
-func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err error) {
+func (s *Set) AdmitFrom(arrival Arrival, key Key, name string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
@@ -22,7 +27,7 @@ func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err erro
 	if err := v.mayAdmit(key); err != nil {
 		return false, err
 	}
-	return s.addStatement(kindAdmit, about{key: key, name: name}, now)
+	return s.addStatement(kindAdmit, about{key: key, name: name, arrival: arrival}, now)
 }
 
 // mayAdmit returns why this node cannot admit a key, as a member or as a guest; or nil.

@@ -40,6 +40,7 @@ const (
 
 	aboutWhom, aboutName, aboutAddress, aboutBrought, aboutWitness = 1, 2, 3, 4, 5
 	aboutClaim, aboutMachineName                                   = 6, 7
+	aboutArrival, aboutStamps                                      = 8, 9
 )
 
 // The values of the field aboutWitness. Any other means an ordinary node.
@@ -94,6 +95,7 @@ type about struct {
 	store     bool // it is an encrypted store
 	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew
 	claim     claimFields
+	arrival   Arrival
 }
 
 // size is the length in bytes of what append appends.
@@ -148,6 +150,7 @@ func (a *about) fields(c *wire.Codec, k kind) {
 	}
 	if c.Writing() { // see claimFields for why they are read apart
 		a.claim.fields(c)
+		a.arrival.fields(c)
 	}
 }
 
@@ -248,7 +251,7 @@ func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
 		err = cmp.Or(err, checkAddress(address))
 	}
 	if k == kindAdmit || k == kindGuest {
-		a.whom = a.key.ID()
+		a.whom, a.arrival = a.key.ID(), readArrival(b)
 	}
 	if k == kindProfile || k == kindGuest {
 		a.claim = readClaimFields(b)

@@ -25,6 +25,7 @@ type view struct {
 	brought   map[ID]map[ID]bool  // for each forgotten node: the admissions that all its forgetters list
 	admits    map[ID][]*Statement // by signer
 	claims    func() map[ID]Claim // the valid ones in the profiles and the grants
+	arrivals  func() map[ID]Arrival
 	guests    map[ID]guest
 }
 
@@ -35,7 +36,7 @@ func derive(self Key, k kept) *view {
 		forgotten: make(map[ID]*Statement), admitted: make(map[ID]*Statement), profiles: make(map[ID]*Statement),
 		names: make(map[ID]*Statement), brought: make(map[ID]map[ID]bool), admits: make(map[ID][]*Statement),
 	}
-	v.claims = sync.OnceValue(v.verifyClaims)
+	v.claims, v.arrivals = sync.OnceValue(v.verifyClaims), sync.OnceValue(v.deriveArrivals)
 	h := sha256.New()
 	h.Write([]byte(setDomain))
 	var renames, ofGuests []*Statement

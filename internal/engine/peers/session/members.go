@@ -242,7 +242,7 @@ func (s *Manager) admit(p *Peer) {
 	if s.cluster.Is(key) || p.IsStore {
 		return
 	}
-	if _, err := s.cluster.Admit(key, members.FitName(p.Name), time.Now()); err != nil {
+	if _, err := s.cluster.AdmitFrom(s.host.MemberArrival(), key, members.FitName(p.Name), time.Now()); err != nil {
 		s.log.Warn("cannot add the peer as a member", "peer", p.ID.Short(), "cause", err)
 	}
 }

@@ -46,6 +46,7 @@ import (
 	"resonate/internal/engine/state/problems"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
+	"resonate/internal/network/members"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -55,6 +56,8 @@ import (
 type Host interface {
 	// Paused returns an error that is ErrPaused while the node accepts no sessions, and otherwise nil.
 	Paused() error
+	// MemberArrival returns the arrival of a member that is admitted now.
+	MemberArrival() members.Arrival
 	// Joined is called when a session begins. old is the session with the same node that it replaces, or nil.
 	Joined(p, old *Peer, h *syncproto.Hello)
 	// Returned is called when a peer that had not answered for long sends a message.

@@ -18,7 +18,7 @@ func TestForgedVersionIsDisowned(t *testing.T) {
 	defer j.Close()
 	f.Do(func() {
 		j.Open("test")
-		j.Synced("f", nil, e, e, peer)
+		j.Synced("f", nil, e, e, peer, merkle.Component{})
 	})
 	if place, err := j.Place(t.Context()); err != nil || place.Unwritten > 0 {
 		t.Fatalf("Place = %+v, %v, want all written", place, err)

@@ -24,14 +24,14 @@ func (j *Writer) Published(path string, e *merkle.Entry) {
 }
 
 // Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
-// and from theirs, which the peer from has announced. from is zero if no peer has.
-func (j *Writer) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID) {
-	j.synced(path, mine, theirs, e, from, isEqualFile(mine, e))
+// and from theirs, which the peer from has announced. from is zero if no peer has. missed is as in a record.
+func (j *Writer) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID, missed merkle.Component) {
+	j.synced(path, mine, theirs, e, from, missed, isEqualFile(mine, e))
 }
 
 // Adopted is Synced for a peer's version of a file that this node had already.
 func (j *Writer) Adopted(path string, e *merkle.Entry, from merkle.NodeID) {
-	j.synced(path, nil, e, e, from, true)
+	j.synced(path, nil, e, e, from, merkle.Component{}, true)
 }
 
 // equalLabel is the Cause of an applied version that has changed at most an mtime. The history needs its record.
@@ -45,13 +45,13 @@ func isEqualFile(a, b *merkle.Entry) bool {
 	return merkle.SameContent(a, b) && a.Mode == b.Mode && a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
 }
 
-func (j *Writer) synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID, equal bool) {
+func (j *Writer) synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID, missed merkle.Component, equal bool) {
 	isNotice := reconcile.IsNotePath(path) && !e.Live() && !mine.Live() // no file has changed
 	if j.audit == nil || isNotice || onlyJoined(mine, theirs, e) {
 		return
 	}
 	rec := RecordOf(audit.Applied, path, e)
-	rec.Peer = from
+	rec.Peer, rec.Missed = from, missed
 	switch made := !sameOperation(e, theirs) && !sameOperation(e, mine); {
 	case made || from.IsZero() && e.Version.Author == j.self: // this node made e in response
 		rec.Kind = audit.Published

@@ -27,6 +27,16 @@ func (cat *Catalog) SetHorizon(h merkle.Vector) { cat.horizon = h }
 // Highest returns the highest stamp of a node that NoteStamps was given.
 func (cat *Catalog) Highest(node merkle.NodeID) merkle.Stamp { return cat.highest[node] }
 
+// StampsAfter returns those of the highest stamps that are above a stamp.
+func (cat *Catalog) StampsAfter(low merkle.Stamp) (v merkle.Vector) {
+	for node, stamp := range cat.highest {
+		if stamp > low {
+			v = v.With(node, stamp)
+		}
+	}
+	return v
+}
+
 // IsBehind reports whether the tree may have a change of another node, and lack an earlier one.
 func (cat *Catalog) IsBehind() bool {
 	for node, stamp := range cat.highest {

@@ -1,0 +1,56 @@
+package replica
+
+import (
+	"io/fs"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/history"
+	"resonate/internal/network/members"
+	"resonate/merkle"
+)
+
+// MemberArrival returns the arrival of a member that is admitted now. Only the loop may call it, as in ChangeMembers.
+//
+// A node that is alone and has no history has no past to keep from anybody. So one that joins a folder restricts none
+// of those that were there before it.
+func (ld *ledger) MemberArrival() members.Arrival {
+	anyVersion := func(control.Kept) error { return fs.ErrExist }
+	if len(ld.Members().List()) == 1 && ld.history.Kept("", anyVersion) == nil {
+		return members.Arrival{}
+	}
+	now := time.Now()
+	return members.NewArrival(now, ld.catalog.StampsAfter(merkle.Stamp(now.UnixMicro())))
+}
+
+// asker describes a member for package history. Any goroutine may call it.
+func (ld *ledger) asker(p *peer) history.Asker {
+	set, id := ld.Members(), members.ID(p.ID)
+	arrival, admitted := set.Arrival(id)
+	if !admitted {
+		arrival = members.NewArrival(p.Since, nil)
+	}
+	isOwn := func(node merkle.NodeID) bool { return set.OnOneMachine(id, members.ID(node)) }
+	return history.Asker{Arrival: arrival, IsOwn: isOwn, Self: ld.self}
+}
+
+// missedBefore returns the earliest change that may have ended the synced version mine, if this node is catching up and
+// gets only the last one, theirs. Otherwise it returns zero.
+func (ld *ledger) missedBefore(mine, theirs *merkle.Entry, from *peer) (missed merkle.Component) {
+	if from == nil || from.WasEqual || !mine.Live() {
+		return missed
+	}
+	missed = merkle.Component{Node: theirs.Version.Author, Stamp: 1}
+	for _, c := range theirs.Version.Vector {
+		if c.Node != theirs.Version.Author && c.Stamp > mine.Version.Vector.Of(c.Node) {
+			missed.Node = c.Node
+		}
+	}
+	for _, c := range ld.catalog.Seen() { // mine was still current when this node last caught up
+		if c.Node != ld.self {
+			missed.Stamp = max(missed.Stamp, c.Stamp)
+		}
+	}
+	missed.Stamp = min(missed.Stamp, theirs.Version.Vector.Of(missed.Node))
+	return missed
+}

@@ -1,0 +1,105 @@
+package members
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+	"resonate/pkg/encoding/wire"
+)
+
+// An Arrival is the point in a folder's past at which a node was admitted. The node gets nothing that had ended by
+// then. With the zero Arrival it gets everything, as do the nodes that an earlier release has admitted.
+type Arrival struct {
+	Time   time.Time     // by the admitter's clock
+	Stamps merkle.Vector // changes that were made before, whatever their authors' clocks say
+}
+
+// maxArrivalStamps is how many stamps fit a statement.
+const maxArrivalStamps = 48
+
+// NewArrival returns an Arrival. If there are too many stamps, it leaves out the lowest, which the time covers best.
+func NewArrival(now time.Time, stamps merkle.Vector) Arrival {
+	a := Arrival{Time: time.UnixMicro(now.UnixMicro())}
+	highestFirst := func(a, b merkle.Component) int { return cmp.Compare(b.Stamp, a.Stamp) }
+	for _, c := range slices.SortedFunc(slices.Values(stamps), highestFirst)[:min(len(stamps), maxArrivalStamps)] {
+		a.Stamps = a.Stamps.With(c.Node, c.Stamp)
+	}
+	return a
+}
+
+// IsZero reports whether the node gets everything.
+func (a Arrival) IsZero() bool { return a.Time.IsZero() }
+
+// Follows reports whether a change was made before the arrival. A stamp is at least its author's time in microseconds.
+func (a Arrival) Follows(change merkle.Component) bool {
+	return !a.IsZero() && (change.Stamp < merkle.Stamp(a.Time.UnixMicro()) || change.Stamp <= a.Stamps.Of(change.Node))
+}
+
+func (a *Arrival) fields(c *wire.Codec) {
+	var micros uint64
+	if !a.IsZero() {
+		micros = uint64(max(1, a.Time.UnixMicro()))
+	}
+	if wire.Uint(c, aboutArrival, &micros); micros != 0 {
+		a.Time = time.UnixMicro(int64(min(micros, maxNumber)))
+	}
+	merkle.VectorField(c, aboutStamps, &a.Stamps)
+}
+
+// readArrival returns the arrival in the content of an admission or a grant. Like a claim, a malformed one counts as
+// none, and leaves the statement valid.
+func readArrival(inside []byte) (a Arrival) {
+	if format.Decode(inside, a.fields) != nil {
+		return Arrival{}
+	}
+	return a
+}
+
+// Arrival returns when a guest was admitted, or when a member's machine first was. ok is false for any other node.
+func (s *Set) Arrival(id ID) (first Arrival, ok bool) {
+	v := s.current.Load()
+	if v.isGuest(id) {
+		return v.guests[id].grant.arrival, true
+	}
+	for node, a := range v.arrivals() {
+		if v.onOneMachine(node, id) && (!ok || a.Time.Before(first.Time)) {
+			first, ok = a, true
+		}
+	}
+	return first, ok
+}
+
+// OnOneMachine reports whether two nodes are the same, or have valid claims of the same machine.
+func (s *Set) OnOneMachine(a, b ID) bool { return s.current.Load().onOneMachine(a, b) }
+
+func (v *view) onOneMachine(a, b ID) bool {
+	claim, ok := v.claims()[a]
+	return a == b || ok && claim.Machine == v.claims()[b].Machine
+}
+
+// deriveArrivals returns the arrivals of all nodes that valid admissions lead to, from this node or from one that it
+// has replaced. A chain of admissions counts with its latest arrival, so that nobody lets another further into the past
+// than itself. Of several chains, the earliest counts.
+func (v *view) deriveArrivals() map[ID]Arrival {
+	arrivals := make(map[ID]Arrival)
+	var queue []ID
+	for id := range v.reached {
+		if self := v.self.ID(); id == self || v.forgotten[id] != nil && v.onOneMachine(id, self) {
+			arrivals[id], queue = Arrival{}, append(queue, id)
+		}
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		for _, s := range v.admits[queue[0]] {
+			a := s.arrival
+			if admitters := arrivals[s.by]; admitters.Time.After(a.Time) {
+				a = admitters
+			}
+			if old, found := arrivals[s.whom]; v.counts(s) && (!found || a.Time.Before(old.Time)) {
+				arrivals[s.whom], queue = a, append(queue, s.whom)
+			}
+		}
+	}
+	return arrivals
+}
