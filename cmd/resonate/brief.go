@@ -118,7 +118,10 @@ func briefStatus(s control.Status, now time.Time) string {
 		size += ", " + display.Number(s.NotStored) + " not stored here"
 	}
 	a.say(1, size+" (details: resonate status -v)")
-	if n := len(s.Offers); n > 0 {
+	for _, open := range display.Grants(s.Folder.Path, s.Invitations, s.Offers) {
+		a.say(1, open)
+	}
+	if n := len(slices.DeleteFunc(slices.Clone(s.Offers), control.Offer.Grants)); n > 0 {
 		a.say(1, display.Count(n, "offer", "offers")+" (see: resonate offers)")
 	}
 	return a.String()

@@ -26,6 +26,8 @@ type call struct {
 	dir     string
 	asJSON  bool
 	verbose bool
+
+	gitignore *bool // nil: the flag is not given
 }
 
 // dirFlag adds -dir, the folder that a command acts on.

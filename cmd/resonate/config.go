@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"resonate/internal/daemon/admin"
@@ -40,6 +41,7 @@ have none of their own; and proxy, through which S3 stores are reached.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			c.jsonFlag(set)
+			c.gitignoreFlag(set)
 			machine := set.Bool("machine", false, "show or set the settings of this machine, instead of a folder's")
 			set.Lookup("dir").Usage = "only this `folder`; with NAME, it replaces the one in the file"
 			return func(ctx context.Context, operands []string) error {
@@ -169,7 +171,7 @@ func machineConfig(ctx context.Context, c *call, flags *config.Settings, verb st
 	}
 	m := admin.New(h, c.Env)
 	if verb == "set" {
-		values, err := assignments(c, flags, "machine", operands)
+		values, err := assignments(c, flags, operands, "machine")
 		if err != nil {
 			return err
 		}
@@ -190,10 +192,10 @@ func machineConfig(ctx context.Context, c *call, flags *config.Settings, verb st
 	return cmp.Or(err, c.print(values, text))
 }
 
-// assignments parses the KEY=VALUE operands of set, which takes only one flag.
-func assignments(c *call, flags *config.Settings, allowed string, operands []string) (url.Values, error) {
+// assignments parses the KEY=VALUE operands of set, which takes only the allowed flags.
+func assignments(c *call, flags *config.Settings, operands []string, allowed ...string) (url.Values, error) {
 	for name := range config.GivenFlags(flags.Flags) {
-		if name != allowed {
+		if !slices.Contains(allowed, name) {
 			return nil, c.usage("set takes no flag -" + name + ": write settings as KEY=VALUE")
 		}
 	}
@@ -224,7 +226,7 @@ func printSet(c *call, operands []string, file string) error {
 
 // setConfig changes keys of a folder's configuration, given as KEY=VALUE.
 func setConfig(ctx context.Context, c *call, flags *config.Settings, operands []string) error {
-	values, err := assignments(c, flags, "dir", operands)
+	values, err := assignments(c, flags, operands, "dir", "gitignore")
 	if err != nil {
 		return err
 	}
@@ -232,6 +234,9 @@ func setConfig(ctx context.Context, c *call, flags *config.Settings, operands []
 	h, homesErr := config.FindHomes(c.Env)
 	if err := cmp.Or(err, homesErr); err != nil {
 		return withoutMkdir(err)
+	}
+	if err := c.settleGitignore(ctx, top, values.Get("peer") != ""); err != nil {
+		return err
 	}
 	saved, err := admin.New(h, c.Env).Set(ctx, top, values)
 	if err != nil {

@@ -28,9 +28,10 @@ cleanly; a second signal kills it.`,
 			s := config.Define(set)
 			set.StringVar(&s.Config, "config", "", "read settings from this `file`: NAME for ~/.config/resonate/NAME.toml, or a path. Flags and environment variables override it")
 			yes := yesFlag(set)
+			c.gitignoreFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				manager := service.FromEnvironment()
-				err := startDaemon(ctx, s, *yes, operands, manager, c.console)
+				err := startDaemon(ctx, s, *yes, operands, manager, c)
 				if err != nil {
 					_ = manager.Status("failed: " + err.Error()) // the error itself goes to the log
 				}
@@ -40,7 +41,7 @@ cleanly; a second signal kills it.`,
 	}
 }
 
-func startDaemon(ctx context.Context, flags *config.Settings, yes bool, operands []string, manager *service.Manager, c console) error {
+func startDaemon(ctx context.Context, flags *config.Settings, yes bool, operands []string, manager *service.Manager, c *call) error {
 	if err := noOperands(flags.Flags, operands); err != nil {
 		return err
 	}
@@ -53,8 +54,8 @@ func startDaemon(ctx context.Context, flags *config.Settings, yes bool, operands
 		return errors.Join(err, undo())
 	}
 	f.Manager = manager
-	upgradeUnits(ctx, manager, f.Homes, c)
-	return f.Run(ctx, c, nil)
+	upgradeUnits(ctx, manager, f.Homes, c.console)
+	return f.Run(ctx, c.console, nil)
 }
 
 // upgradeUnits corrects the installed units of an earlier release, if systemd has started this process.
@@ -68,7 +69,7 @@ func upgradeUnits(ctx context.Context, manager *service.Manager, h config.Homes,
 }
 
 // prepareDaemon asks what has to be asked before a daemon starts. It creates a new folder that an ssh peer will fill.
-func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c console) error {
+func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c *call) error {
 	if err := makeFirst(f.Settings, f.Homes); err != nil {
 		return err
 	}
@@ -76,11 +77,14 @@ func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c console) e
 		return err
 	}
 	if !yes {
-		if err := f.ConfirmDropped(ctx, c); err != nil {
+		if err := f.ConfirmDropped(ctx, c.console); err != nil {
 			return err
 		}
 	}
-	return firstContact(f.Settings, f.Homes, yes, c).BeforeDaemon(ctx)
+	if err := c.settleForPeers(ctx, f.Settings, yes); err != nil {
+		return err
+	}
+	return firstContact(f.Settings, f.Homes, yes, c.console).BeforeDaemon(ctx)
 }
 
 // openNamed opens the folder dir, or else the one that contains the working directory. It may be missing only if

@@ -30,6 +30,10 @@ type folderStatus struct {
 	Status  *control.Status `json:"status,omitempty"`
 	Verdict health.Verdict  `json:"verdict"`
 	MovedTo string          `json:"moved_to,omitempty"`
+
+	// These are open also while the folder is stopped.
+	Invitations []control.OpenInvitation `json:"invitations,omitempty"`
+	Offers      []control.Offer          `json:"offers,omitempty"`
 }
 
 // answerTimeout is how long a list of folders waits for a daemon.
@@ -42,7 +46,9 @@ func userFolders(ctx context.Context, env func(string) string) ([]folderStatus, 
 		return nil, err
 	}
 	found := h.Lister(env("HOME")).List(ctx)
-	hosted, _ := host.Of(h).Status(ctx) // there may be no host
+	hosted, _ := host.Of(h).Status(ctx)        // there may be no host
+	offers, _ := admin.New(h, env).Offers(ctx) // resonate offers reports the error
+	states := folder.States(h.State)
 	all := make([]folderStatus, len(found))
 	var asking sync.WaitGroup
 	for i, f := range found {
@@ -54,7 +60,11 @@ func userFolders(ctx context.Context, env func(string) string) ([]folderStatus, 
 				facts.Failure = "its daemon does not respond: " + err.Error()
 			}
 			facts.Failure = cmp.Or(hostFailure(hosted, f, facts.Status != nil), facts.Failure)
-			all[i] = folderStatus{f.Path, facts.Status, health.Of(facts).Verdict, f.MovedTo}
+			all[i] = folderStatus{Folder: f.Path, Status: facts.Status, Verdict: health.Of(facts).Verdict, MovedTo: f.MovedTo}
+			all[i].Offers = slices.DeleteFunc(slices.Clone(offers), func(o control.Offer) bool { return o.Path != f.Path || !o.Grants() })
+			if state := states[f.Path]; state != "" {
+				all[i].Invitations = node.StoredInvitations(state)
+			}
 		})
 	}
 	asking.Wait()
@@ -164,10 +174,20 @@ func printFolders(c *call, all []folderStatus) error {
 	err := printList(c, all, "no synced folders yet; start one with: resonate start DIR\n", func(f folderStatus) string {
 		return fmt.Sprintf("%-*s  %s", width, display.Name(f.Folder), f.line())
 	})
-	if notes := machineNotes(c, all); err == nil && !c.asJSON && notes != "" {
+	if notes := grantNotes(all) + machineNotes(c, all); err == nil && !c.asJSON && notes != "" {
 		_, err = fmt.Fprint(c.Out, "\n"+notes)
 	}
 	return err
+}
+
+// grantNotes has a line for each open invitation and offer.
+func grantNotes(all []folderStatus) (text string) {
+	for _, f := range all {
+		for _, open := range display.Grants(f.Folder, f.Invitations, f.Offers) {
+			text += open + "\n"
+		}
+	}
+	return text
 }
 
 // showFoldersInstead lists the user's folders for a status that names none. That remains wrong usage, because scripts

@@ -14,6 +14,7 @@ import (
 	"resonate/internal/daemon/runner"
 	"resonate/internal/daemon/service"
 	"resonate/internal/engine/replica"
+	"resonate/internal/folder"
 	"resonate/internal/network/members"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
@@ -31,7 +32,7 @@ func inviteCommand() command {
 		example:  "resonate invite -dir ~/shared",
 		long: `Prints the command to run on the other machine. The code is valid once, for the time set by -ttl. It
 contains a secret, and this node's fingerprint, by which the other machine verifies it. A new code
-replaces the previous one; -cancel revokes it.
+replaces the previous one. resonate status shows that it is open, and -cancel revokes it.
 
 The other machine becomes a full member, like one of your own: it can change and delete everything, read the history,
 and invite or remove machines. With -read-only it becomes a guest, which gets the current files and changes nothing.
@@ -46,6 +47,7 @@ refused: use resonate config set.`,
 			s := config.Define(set)
 			c.jsonFlag(set)
 			c.verboseFlag(set)
+			c.gitignoreFlag(set)
 			ttl := config.Duration(members.DefaultTTL)
 			set.Var(&ttl, "ttl", "the code is valid for this `time`")
 			readOnly := set.Bool("read-only", false, "admit a guest, which gets the files and can change nothing")
@@ -57,7 +59,7 @@ refused: use resonate config set.`,
 				c.dir = s.Dir
 				i := inviting{c, time.Duration(ttl), string(s.Relay), *readOnly}
 				if *cancel {
-					return c.withDaemon(ctx, func(client *control.Client) error { return i.cancel(ctx, client) })
+					return i.cancel(ctx)
 				}
 				if _, given := config.GivenFlags(s.Flags)["mode"]; given && s.Mode == replica.Receive && !*readOnly {
 					c.warn("-mode receive is about this machine, and does not bind the invited one; for a copy that it cannot change, use: resonate invite -read-only")
@@ -66,6 +68,9 @@ refused: use resonate config set.`,
 					return err
 				}
 				if err := checkPresent(c, c.dir); err != nil && !s.Fresh {
+					return err
+				}
+				if err := c.settleGitignore(ctx, c.dir, true); err != nil {
 					return err
 				}
 				if !locate.HasDaemon(ctx, c.dir) {
@@ -175,8 +180,40 @@ func fromHome(folder, home string) string {
 	return display.ShellPath(folder)
 }
 
-func (i inviting) cancel(ctx context.Context, cluster *control.Client) error {
-	there, err := cluster.CancelInvitation(ctx)
+// storedInvitations returns the invitations of the folder top that are open whenever it runs.
+func storedInvitations(env func(string) string, top string) []control.OpenInvitation {
+	h, _ := config.FindHomes(env) // without a home, there is no state
+	state, err := folder.StateOf(top, h.State)
+	if err != nil {
+		return nil
+	}
+	return node.StoredInvitations(state)
+}
+
+// cancelStopped cancels the invitations of a folder without a daemon. It locks the folder, so that none starts
+// meanwhile.
+func (i inviting) cancelStopped() error {
+	options, err := stoppedFolder(i.call)
+	if err != nil {
+		return err
+	}
+	fo, err := folder.Visit(folder.Options(options))
+	if err != nil {
+		return err
+	}
+	defer fo.Close()
+	return node.EraseInvitations(fo.State)
+}
+
+func (i inviting) cancel(ctx context.Context) error {
+	var there bool
+	err := i.withDaemon(ctx, func(client *control.Client) (err error) {
+		there, err = client.CancelInvitation(ctx)
+		return err
+	})
+	if locate.IsStopped(err) && len(storedInvitations(i.Env, i.dir)) > 0 {
+		there, err = true, i.cancelStopped()
+	}
 	if err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ Otherwise it runs as the folder's daemon, like resonate -dir DIR, or exits with 
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			j := &joining{call: c}
+			c.gitignoreFlag(set)
 			set.BoolVar(&j.yes, "yes", false, "join without asking")
 			set.BoolVar(&j.once, "no-daemon", false, "exit after joining, instead of running the daemon")
 			return func(ctx context.Context, operands []string) error {
@@ -90,6 +91,9 @@ func (j *joining) run(ctx context.Context, s *config.Settings) error {
 		return err
 	}
 	j.dir, j.oneWay = f.Settings.Dir, oneWayNotes[f.Settings.Mode]
+	if err := j.settleForJoin(ctx, j.dir, f.Settings.Mode, j.yes); err != nil {
+		return err
+	}
 	background := !j.once && goesToHost(ctx, j.call, j.dir, s)
 	err = admin.New(f.Homes, j.Env).JoinWith(ctx, j.dir, func(wasRunning bool) (bool, error) {
 		background = background || wasRunning

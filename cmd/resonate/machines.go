@@ -114,6 +114,8 @@ func renderMachine(m machine.Summary) string {
 	state := fmt.Sprintf("%d of %s connected", m.Connected, display.Count(len(m.Folders), "folder", "folders"))
 	if len(m.Folders) == 0 {
 		state = "no folders"
+	} else if m.Guest {
+		state = "guest, " + state
 	}
 	lines := []string{machineLine(m.Name, m.ID, state)}
 	if len(m.Addresses) > 0 {
@@ -124,10 +126,8 @@ func renderMachine(m machine.Summary) string {
 		lines = append(lines, "at "+display.Text(shown))
 	}
 	for _, f := range m.Folders {
-		if f.Guest {
-			lines = append(lines, display.Name(f.Folder)+": guest (read-only), "+shareWords[f.State])
-		} else if m.Connected > 0 && f.State != machine.Connected {
-			lines = append(lines, display.Name(f.Folder)+": "+shareWords[f.State])
+		if f.Guest || m.Connected > 0 && f.State != machine.Connected {
+			lines = append(lines, shareLine(f))
 		}
 	}
 	if !m.LastSeen.IsZero() {
@@ -140,6 +140,13 @@ func renderMachine(m machine.Summary) string {
 		lines = append(lines, "a disk, or a node of an earlier release: its machine is unknown")
 	}
 	return strings.Join(lines, "\n    ")
+}
+
+func shareLine(s machine.Share) string {
+	if s.Guest {
+		return display.Name(s.Folder) + ": guest (read-only), " + shareWords[s.State]
+	}
+	return display.Name(s.Folder) + ": " + shareWords[s.State]
 }
 
 var shareWords = map[string]string{
@@ -180,7 +187,7 @@ func removeMachine(ctx context.Context, c *call, m *admin.Machines, wanted strin
 func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
 	text := fmt.Sprintf("%s (%.7s) has %s:\n", display.Text(plan.Name), plan.ID, display.Count(len(plan.Folders), "folder", "folders"))
 	for _, f := range plan.Folders {
-		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), shareWords[f.State]) + renderOthers(plan, f)
+		text += "  " + shareLine(f.Share) + "\n" + renderOthers(plan, f)
 	}
 	if err := c.print(plan, text+renderOffersOf(plan, "open")+renderLeaving(plan)); err != nil {
 		return err
@@ -286,7 +293,7 @@ func machineNotes(c *call, all []folderStatus) (text string) {
 	for _, m := range health.Assess(facts, time.Now()).Machines {
 		if m.ID != "" && slices.ContainsFunc(m.Shares, func(p health.Peer) bool { return !p.Connected }) {
 			state := strings.TrimSuffix(m.State+"; "+m.LastSeen(time.Now()), "; ")
-			text += display.Text(strings.TrimSuffix(m.Name+": "+state+"; "+m.Detail, "; ")) + "\n"
+			text += display.Text(strings.TrimSuffix(m.Title()+": "+state+"; "+m.Detail, "; ")) + "\n"
 		}
 	}
 	if h, err := config.FindHomes(c.Env); err == nil {

@@ -25,7 +25,7 @@ import (
 func offerCommand() command {
 	return command{
 		name:     "offer",
-		operands: "MACHINE [-read-only] [-all] [-json]",
+		operands: "MACHINE [-read-only | -full] [-all] [-json]",
 		short:    "offer this folder to a machine that another folder is paired with",
 		example: `resonate offer desktop -dir ~/photos
 resonate offer laptop -all`,
@@ -34,62 +34,102 @@ until the offer is accepted there, with resonate offers accept. An offer is vali
 machine is next connected. The offered folder must be running, and so must one that the two machines already share.
 At a terminal, the offered folder is started if necessary.
 
-The machine becomes a full member, or with -read-only a guest: see resonate help invite.`,
+The machine becomes a full member, or with -read-only a guest: see resonate help invite. If it is only a guest in your
+other folders, the offer is read-only unless you add -full. -all leaves out the folders that it was removed from.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			c.gitignoreFlag(set)
 			all := set.Bool("all", false, "offer each folder that the machine does not have yet")
 			readOnly := set.Bool("read-only", false, "admit a guest, which gets the files and can change nothing")
+			full := set.Bool("full", false, "admit a full member, also if the machine is only a guest so far")
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) != 1 {
+				var access web.Access
+				switch {
+				case len(operands) != 1:
 					return c.usage("want the name of one machine")
+				case *readOnly && *full:
+					return c.usage("-read-only and -full exclude each other")
+				case *readOnly:
+					access = web.ReadOnly
+				case *full:
+					access = web.Full
 				}
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
 				if *all {
-					return offerAll(ctx, c, h, operands[0], *readOnly)
+					return offerAll(ctx, c, h, operands[0], access)
 				}
-				return offerOne(ctx, c, h, operands[0], *readOnly)
+				return offerOne(ctx, c, h, operands[0], access)
 			}
 		},
 	}
 }
 
-func offerOne(ctx context.Context, c *call, h config.Homes, machine string, readOnly bool) error {
+func offerOne(ctx context.Context, c *call, h config.Homes, machine string, access web.Access) error {
 	top, err := locate.Folder(c.dir)
 	if err != nil {
 		return err
 	}
-	if terminal.IsInteractive(c.console) && !locate.HasDaemon(ctx, top) {
+	starts := terminal.IsInteractive(c.console) && !locate.HasDaemon(ctx, top)
+	if starts || locate.Running(ctx, top) { // otherwise the offer fails
 		if _, err := admin.NewMachines(h, c.Env).Find(ctx, machine); err != nil {
 			return err
 		}
+		if err := c.settleGitignore(ctx, top, true); err != nil {
+			return err
+		}
+	}
+	if starts {
 		if err := handToHost(ctx, c, top, config.New()); err != nil {
 			return err
 		}
 	}
-	made, err := admin.New(h, c.Env).Offer(ctx, top, machine, readOnly)
+	made, err := admin.New(h, c.Env).Offer(ctx, top, machine, access)
 	if err != nil {
 		return err
 	}
-	return c.print(made, offeredLine(made)+fmt.Sprintf("To accept it there:\n\n  resonate offers accept %s -dir %s\n\n", made.ID, fromHome(top, c.Env("HOME")))+rightsLine(readOnly))
+	return c.print(made, offeredLine(made)+fmt.Sprintf("To accept it there:\n\n  resonate offers accept %s -dir %s\n\n", made.ID, fromHome(top, c.Env("HOME")))+offerRights(made, access))
+}
+
+// offerRights says what an offer grants, and why if the user has not chosen that.
+func offerRights(o control.Offer, chosen web.Access) string {
+	if o.ReadOnly && chosen == "" {
+		return display.Name(o.Machine) + " is a guest, so the offer is read-only; for full access, repeat it with -full.\n" + rightsLine(true)
+	}
+	return rightsLine(o.ReadOnly)
 }
 
 func offeredLine(o control.Offer) string {
 	return fmt.Sprintf("offered %s to %s: %s\n", display.Name(o.Path), display.Name(cmp.Or(o.Machine, o.Peer)), display.OfferState(o))
 }
 
-func offerAll(ctx context.Context, c *call, h config.Homes, machine string, readOnly bool) error {
+func offerAll(ctx context.Context, c *call, h config.Homes, machine string, access web.Access) error {
 	if c.dir != "" {
 		return c.usage("-all and -dir exclude each other")
 	}
-	all, err := admin.New(h, c.Env).OfferAll(ctx, machine, readOnly)
+	m := admin.New(h, c.Env)
+	batch, err := m.Lacking(ctx, machine)
 	if err != nil {
 		return err
 	}
-	if to, err := admin.NewMachines(h, c.Env).Find(ctx, machine); err == nil {
-		defer c.warn(to.Advice)
+	for _, top := range batch.Folders {
+		if !locate.HasDaemon(ctx, top) { // its offer fails
+			continue
+		}
+		if err := c.settleGitignore(ctx, top, true); err != nil {
+			return err
+		}
+	}
+	all, err := m.OfferAll(ctx, batch, access)
+	if err != nil {
+		return err
+	}
+	defer c.warn(batch.To.Advice)
+	for _, top := range batch.LeftOut {
+		c.warn(fmt.Sprintf("left out %s, because %s was removed from it; to offer it anyway: resonate offer %s -dir %s",
+			display.Name(top), display.Name(batch.To.Name), display.ShellWord(machine), display.ShellPath(top)))
 	}
 	made, text := []control.Offer{}, ""
 	for _, o := range all {
@@ -99,10 +139,10 @@ func offerAll(ctx context.Context, c *call, h config.Homes, machine string, read
 		}
 		made, text = append(made, o.Offer), text+offeredLine(o.Offer)
 	}
-	if len(all) == 0 {
+	if len(all)+len(batch.LeftOut) == 0 {
 		text = display.Name(machine) + " has all folders already\n"
 	} else if len(made) > 0 {
-		text += "To accept them there, each into a directory of its name:\n\n  resonate offers accept -all -dir ~\n\n" + rightsLine(readOnly)
+		text += "To accept them there, each into a directory of its name:\n\n  resonate offers accept -all -dir ~\n\n" + offerRights(made[0], access)
 	}
 	return cmp.Or(c.print(made, text), someFailed(len(all)-len(made), len(all), "offered"))
 }
@@ -137,6 +177,7 @@ With -all, each offered folder becomes a directory of its name in DIR. "withdraw
 			})
 			set.BoolVar(&o.all, "all", false, "with accept: accept every offer, into -dir")
 			o.settingFlags(set)
+			c.gitignoreFlag(set)
 			set.BoolVar(&o.yes, "yes", false, "with accept: merge a folder that is not empty without asking")
 			set.BoolVar(&o.asJSON, "json", false, "with list: print JSON")
 			return o.run
@@ -217,9 +258,25 @@ func (o *offersOptions) newFolder() (f web.NewFolder, err error) {
 // decide shows the preview for a folder that is not empty, and asks.
 func (o *offersOptions) decide(ctx context.Context, top string, p node.Preview) (bool, error) {
 	o.warn(runner.FirstWarning(top))
-	var mode replica.Mode
+	return (&joining{call: o.call, yes: o.yes, oneWay: oneWayNotes[o.mode()]}).decide(ctx, p)
+}
+
+func (o *offersOptions) mode() (mode replica.Mode) {
 	_ = mode.UnmarshalText([]byte(o.settings["mode"])) // the flag was checked, or is not set
-	return (&joining{call: o.call, yes: o.yes, oneWay: oneWayNotes[mode]}).decide(ctx, p)
+	return mode
+}
+
+// questions returns what is asked before a directory accepts an offer. With named, a preview begins with its path.
+func (o *offersOptions) questions(ctx context.Context, named bool) admin.Questions {
+	return admin.Questions{
+		Sending: func(top string) error { return o.settleForJoin(ctx, top, o.mode(), o.yes) },
+		Merge: func(top string, p node.Preview) (bool, error) {
+			if named {
+				fmt.Fprintf(o.Out, "%s:\n", display.Name(top))
+			}
+			return o.decide(ctx, top, p)
+		},
+	}
 }
 
 func (o *offersOptions) accept(ctx context.Context, m *admin.Manager, offer string) (err error) {
@@ -237,7 +294,7 @@ func (o *offersOptions) accept(ctx context.Context, m *admin.Manager, offer stri
 			return err
 		}
 	}
-	peer, err := m.AcceptAsking(ctx, f, offer, func(p node.Preview) (bool, error) { return o.decide(ctx, f.Path, p) })
+	peer, err := m.AcceptAsking(ctx, f, offer, o.questions(ctx, false))
 	return o.report(ctx, m, admin.Accepted{Path: f.Path, Peer: peer, Err: err})
 }
 
@@ -263,10 +320,7 @@ func (o *offersOptions) acceptAll(ctx context.Context, m *admin.Manager) error {
 		return o.usage("with -all, -mount can only be auto")
 	}
 	failed := 0
-	all, err := m.AcceptAll(ctx, f, func(top string, p node.Preview) (bool, error) {
-		fmt.Fprintf(o.Out, "%s:\n", display.Name(top))
-		return o.decide(ctx, top, p)
-	}, func(a admin.Accepted) {
+	all, err := m.AcceptAll(ctx, f, o.questions(ctx, true), func(a admin.Accepted) {
 		if err := o.report(ctx, m, a); err != nil {
 			failed++
 			printError(o.Err, err)

@@ -42,7 +42,8 @@ keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way,
 them a -peer.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			yes := set.Bool("yes", false, "with forget: do not ask")
+			c.gitignoreFlag(set)
+			yes := set.Bool("yes", false, "with forget and trust: do not ask")
 			return func(ctx context.Context, operands []string) error {
 				verb, rest := c.verb(operands)
 				if len(operands) > 0 && operands[0] != verb {
@@ -66,6 +67,9 @@ func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string
 		m, err := cluster.Rename(ctx, operands[0], operands[1])
 		return printChanged(c, "renamed", changedMember{Member: m}, err)
 	case "trust":
+		if err := c.settleGitignore(ctx, c.dir, !yes); err != nil {
+			return err
+		}
 		return trustKeys(ctx, c, cluster, operands[0])
 	}
 	list, err := cluster.Members(ctx)

@@ -42,6 +42,7 @@ folder's configuration, or else the name of the folder.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c *call) action {
 			o := serviceOptions{settings: config.Define(set), call: c}
+			c.gitignoreFlag(set)
 			set.Lookup("dir").Usage = "the `folder`; by default the one that contains the working directory"
 			set.StringVar(&o.name, "name", "", "`name` of the service and of its configuration")
 			set.BoolVar(&o.follow, "follow", false, "with logs: keep printing new lines")

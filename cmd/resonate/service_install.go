@@ -52,6 +52,9 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if err := cmp.Or(err, admin.CheckTakeOver(other, draft.Settings(), o.settings)); err != nil {
 		return err
 	}
+	if err := o.settleGitignore(ctx, v.folder, len(draft.Settings().Peers) > 0); err != nil {
+		return err
+	}
 	if _, err := draft.Save(); err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ have changed, keeps a process of its own.`,
 			set.Lookup("dir").Usage = "the `folder` to sync; by default the one that contains the working directory"
 			all := set.Bool("all", false, "start all your folders, except removed ones, and those that only passes and logins use")
 			yes := yesFlag(set)
+			c.gitignoreFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) == 1 && s.Dir == "" {
 					s.Dir, operands = operands[0], nil
@@ -105,7 +106,7 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 	}
 	top := f.Settings.Dir
 	undo := locate.Remember(top, f.Homes.State)
-	if err := prepareDaemon(ctx, f, yes, c.console); err != nil {
+	if err := prepareDaemon(ctx, f, yes, c); err != nil {
 		return errors.Join(err, undo())
 	}
 	c.warn(runner.FirstWarning(top))
@@ -217,6 +218,6 @@ func goesToHost(ctx context.Context, c *call, top string, flags *config.Settings
 // handToHost starts the folder top for invite or join. It reports on standard error, because their output may be JSON.
 func handToHost(ctx context.Context, c *call, top string, flags *config.Settings) error {
 	quiet := *c
-	quiet.Out = c.Err
+	quiet.Out, quiet.gitignore = c.Err, nil // the command has settled that
 	return startFolder(ctx, &quiet, top, flags, true)
 }

@@ -25,6 +25,7 @@ func statusCommand() command {
 		example: `resonate status
 resonate status -all`,
 		long: `On a terminal, says what is wrong and what to do, how many changes are only on this machine, and who is away.
+It lists the open invitations and offers, with the commands that cancel them.
 
 With -v or into a pipe, it shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
 changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
@@ -60,6 +61,8 @@ folder, but then exits with 2.`,
 				})
 				if err != nil && !locate.HasMarker(c.dir) {
 					c.warn(missingNote(ctx, c))
+				} else if locate.IsStopped(err) {
+					c.warn(display.Grants(c.dir, storedInvitations(c.Env, c.dir), nil)...)
 				}
 				return err
 			}
@@ -132,6 +135,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	}
 	for _, still := range s.StillShared {
 		line("warning", "%s", stillSharedLine(still))
+	}
+	for _, open := range display.Grants(s.Folder.Path, s.Invitations, nil) { // the offers have a section
+		line("invited", "%s", open)
 	}
 	if s.Progress != nil {
 		line("", "%s", display.ProgressLine(*s.Progress, 81-len("content    ")))

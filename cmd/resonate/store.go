@@ -48,6 +48,7 @@ the use of the store on all machines, for good; its objects are not deleted.`,
 			set.Lookup("dir").Usage = "the `folder`; by default the one around the working directory"
 			set.BoolVar(&s.yes, "yes", false, "create without asking for the phrase back, and merge or remove without asking")
 			c.jsonFlag(set)
+			c.gitignoreFlag(set)
 			return s.run
 		},
 	}

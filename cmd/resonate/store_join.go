@@ -56,7 +56,7 @@ func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
 			err = errors.Join(err, undo())
 		}
 	}()
-	if err := cmp.Or(admin.MakeFolder(s.dir, h.State), b.open(ctx)); err != nil {
+	if err := cmp.Or(admin.MakeFolder(s.dir, h.State), b.open(ctx, verb)); err != nil {
 		return err
 	}
 	if b.access.Address = at.String(); at.Kind == backend.S3 {
@@ -71,7 +71,7 @@ func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
 	return b.report(done, do(ctx))
 }
 
-func (b *beginning) open(ctx context.Context) (err error) {
+func (b *beginning) open(ctx context.Context, verb string) (err error) {
 	if b.folder, err = runner.Open(b.dir, b.flags, runner.Pass, b.Env); err != nil {
 		return err
 	}
@@ -81,6 +81,14 @@ func (b *beginning) open(ctx context.Context) (err error) {
 			"stop it first: resonate stop "+display.ShellPath(b.dir))
 	}
 	if err := b.checkRunning(ctx, b.dir, b.flags); err != nil {
+		return err
+	}
+	if verb == "join" {
+		err = b.settleForJoin(ctx, b.dir, s.Mode, b.yes)
+	} else {
+		err = b.settleGitignore(ctx, b.dir, !b.yes)
+	}
+	if err != nil {
 		return err
 	}
 	b.warn(runner.FirstWarning(b.dir))

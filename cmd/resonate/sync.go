@@ -37,6 +37,7 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 			set.Lookup("dir").Usage = "the `folder` to sync; by default the one around the working directory"
 			dry := set.Bool("dry-run", false, "list what would be sent, received and deleted, and change nothing")
 			yes := yesFlag(set)
+			c.gitignoreFlag(set)
 			c.jsonFlag(set)
 			var timeout config.Duration
 			set.Var(&timeout, "timeout", "give up after this `time`, even while files are being transferred; 0: never")
@@ -95,6 +96,9 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 			_ = undo() // err says more
 		}
 	}()
+	if err := c.settleForPeers(ctx, s, yes); err != nil {
+		return err
+	}
 	pool := sshlogin.Pool{KeepRefusals: true, OnePass: true}
 	var checks preview.Checks
 	ctx, cancel := context.WithCancel(sshlogin.NewContext(ctx, &pool))

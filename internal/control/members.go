@@ -41,7 +41,7 @@ type Cluster interface {
 	// CarryConnection likewise prepares to pass a connection to the machine of a peer that has offered a folder. The
 	// error is ErrNotFound if the peer is not connected.
 	CarryConnection(ctx context.Context, peer string) (func(net.Conn), error)
-	// AddStatus adds the relay, the offers, the open invitation, the port and the machines' names to a status.
+	// AddStatus adds the relay, the offers, the open invitations, the port and the machines' names to a status.
 	AddStatus(*Status)
 	Syncer
 }
@@ -84,6 +84,12 @@ type Invitation struct {
 	OwnPort int `json:"own_port,omitempty"`
 	// RelayError is why the node's relay is missing from Addresses.
 	RelayError string `json:"relay_error,omitempty"`
+}
+
+// An OpenInvitation describes a code that is still valid, without revealing it.
+type OpenInvitation struct {
+	ReadOnly bool      `json:"read_only"` // it admits a guest
+	Until    time.Time `json:"until"`
 }
 
 const (

@@ -28,6 +28,9 @@ type Offer struct {
 	Bytes int64 `json:"bytes,omitempty"`
 }
 
+// Grants reports whether this machine has made the offer, and the other can still accept it.
+func (o Offer) Grants() bool { return !o.Received && o.State != "declined" }
+
 // RefreshOffers calls [Cluster.RefreshOffers] of the daemon.
 func (c *Client) RefreshOffers(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, routeRefreshOffers, nil, nil)

@@ -104,8 +104,9 @@ type Status struct {
 	// Offers are those of this folder to other machines, and those that this folder's peers have made.
 	Offers []Offer `json:"offers,omitempty"`
 
-	// InvitedUntil is when the open invitation expires. It is nil once its code is used or cancelled.
-	InvitedUntil *time.Time `json:"invited_until,omitempty"`
+	// Invitations are those whose codes are not used, cancelled or expired. InvitedUntil is when the last one expires.
+	Invitations  []OpenInvitation `json:"invitations,omitempty"`
+	InvitedUntil *time.Time       `json:"invited_until,omitempty"`
 
 	// StillShared lists this folder's machines that were forgotten in one folder of the user, but have others.
 	StillShared []StillShared `json:"still_shared,omitempty"`

@@ -12,6 +12,7 @@ package folder
 //	control     the path of the running daemon's socket
 //	state       the path of the node's state directory; reveals a command that has another XDG_STATE_HOME
 //	expelled    a line for each removed node: this node, that one, and the time; outlasts a restore of the state
+//	no-gitignore empty; the user has answered that .gitignore files do not count, and is not asked again
 //	tmp/        temporary files; on the folder's file system, so that they can be swapped in
 //	history/    replaced and deleted versions, named PATH~TIME: plain files, differences between versions of a large
 //	            file, and directories that were deleted as a whole

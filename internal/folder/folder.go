@@ -45,6 +45,9 @@ const (
 	// HistoryFormatPath is the file that shows that the names in the history need no migration.
 	HistoryFormatPath = StateDir + "/history-format"
 
+	// NoGitignorePath exists once the user has answered that .gitignore files do not count.
+	NoGitignorePath = StateDir + "/no-gitignore"
+
 	gitIgnorePath = StateDir + "/.gitignore"
 )
 

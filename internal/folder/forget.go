@@ -75,7 +75,7 @@ func statesAt(dir, stateHome string) []string {
 // files, in which case it returns its path.
 func (fo *Folder) removeOurs() (left string, err error) {
 	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
-	for _, name := range []string{controlPath, stateNotePath, lockPath, expelledPath, GenerationPath, HistoryFormatPath} {
+	for _, name := range []string{controlPath, stateNotePath, lockPath, expelledPath, GenerationPath, HistoryFormatPath, NoGitignorePath} {
 		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", name)))
 	}
 	// Where Windows has no POSIX deletion, as on exFAT, a removed file keeps its name until it is closed.

@@ -36,11 +36,11 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 	code := create(set.Key(), ttl, now)
 	err := n.listenPublicly("", members.Key{})
 	if err == nil {
-		err = durable.ReplaceFile(n.invitationPath(), n.invitation.Encode())
+		err = durable.ReplaceFile(invitationPath(n.replica.State()), n.invitation.Encode())
 	}
 	if err != nil {
 		n.invitation.Cancel(now)
-		return control.Invitation{}, errors.Join(err, n.eraseInvitation())
+		return control.Invitation{}, errors.Join(err, EraseInvitations(n.replica.State()))
 	}
 	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
 	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), ReadOnly: readOnly}
@@ -56,22 +56,38 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 }
 
 // invitationPath returns the file by which an open invitation survives a restart.
-func (n *Node) invitationPath() string { return filepath.Join(n.replica.State(), "invitation") }
+func invitationPath(state string) string { return filepath.Join(state, "invitation") }
 
-func (n *Node) restoreInvitation() {
-	data, _ := durable.ReadFile(n.invitationPath()) // without it, none is open
-	n.invitation.Restore(data)
+func restoreInvitation(i *members.Invitation, state string) {
+	data, _ := durable.ReadFile(invitationPath(state)) // without it, none is open
+	i.Restore(data)
 }
 
-func (n *Node) eraseInvitation() error {
-	return folder.IgnoreMissing(durable.Remove(n.invitationPath()))
+// EraseInvitations removes the invitations from a node's state directory, so that no later start opens them again.
+func EraseInvitations(state string) error {
+	return folder.IgnoreMissing(durable.Remove(invitationPath(state)))
+}
+
+// StoredInvitations returns the invitations in a node's state directory that are open whenever the node runs.
+func StoredInvitations(state string) []control.OpenInvitation {
+	var i members.Invitation
+	restoreInvitation(&i, state)
+	return describeOpen(&i)
+}
+
+func describeOpen(i *members.Invitation) []control.OpenInvitation {
+	until := i.Open(time.Now())
+	if until.IsZero() {
+		return nil
+	}
+	return []control.OpenInvitation{{ReadOnly: i.ForGuest(), Until: until}}
 }
 
 // redeem uses up the invitation or the offer whose secret a joiner has presented, if it is as readOnly says.
 func (n *Node) redeem(key members.Key, ticket members.Ticket, readOnly bool) error {
 	switch {
 	case n.invitation.ForGuest() == readOnly && n.invitation.Use(ticket):
-		return n.eraseInvitation()
+		return EraseInvitations(n.replica.State())
 	case n.offers.agent.Redeem(key, readOnly):
 		return nil
 	}
@@ -101,7 +117,7 @@ func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
 
 // CancelInvitation implements control.Cluster.
 func (n *Node) CancelInvitation(context.Context) (bool, error) {
-	return n.invitation.Cancel(time.Now()), n.eraseInvitation()
+	return n.invitation.Cancel(time.Now()), EraseInvitations(n.replica.State())
 }
 
 // inviting reports whether an invitation or an offer is open.

@@ -37,7 +37,7 @@ func (n *Node) openPorts(c sshconn.Config) (err error) {
 	if n.endpoint, err = sshconn.Listen(nil, c); err != nil {
 		return err
 	}
-	n.restoreInvitation()
+	restoreInvitation(&n.invitation, n.replica.State())
 	n.ports.use = n.choosePortUse()
 	return n.adjustPorts()
 }

@@ -5,8 +5,8 @@ import "resonate/internal/control"
 // AddStatus implements control.Cluster.
 func (n *Node) AddStatus(st *control.Status) {
 	st.Relay, st.Offers, st.SharedPort = n.Relay(), n.Offers(), n.sharesPort()
-	if until := n.invitedUntil(); !until.IsZero() {
-		st.InvitedUntil = &until
+	if st.Invitations = describeOpen(&n.invitation); len(st.Invitations) > 0 {
+		st.InvitedUntil = &st.Invitations[0].Until
 	}
 	n.NameMachines(st)
 }

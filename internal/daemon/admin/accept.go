@@ -27,10 +27,22 @@ func (m *Manager) Accept(ctx context.Context, f web.NewFolder, offer string) (we
 	return m.joinForPage(ctx, f, m.acceptor(offer))
 }
 
-// AcceptAsking is Accept for a terminal, where f.Path is absolute. It asks decide whether a folder that is not empty
-// may be merged, and returns the peer's name.
-func (m *Manager) AcceptAsking(ctx context.Context, f web.NewFolder, offer string, decide func(node.Preview) (bool, error)) (string, error) {
-	return m.join(ctx, f, m.acceptor(offer), decide)
+// Questions are what a terminal asks about the directory top, which is to accept an offer.
+type Questions struct {
+	Sending func(top string) error                         // before it is scanned, unless the offer is read-only
+	Merge   func(top string, p node.Preview) (bool, error) // if it is not empty
+}
+
+// AcceptAsking is Accept for a terminal, where f.Path is absolute. It returns the peer's name.
+func (m *Manager) AcceptAsking(ctx context.Context, f web.NewFolder, offer string, ask Questions) (string, error) {
+	o, err := m.find(offer, true)
+	if err == nil && !o.ReadOnly {
+		err = ask.Sending(f.Path)
+	}
+	if err != nil {
+		return "", err
+	}
+	return m.join(ctx, f, m.acceptor(offer), func(p node.Preview) (bool, error) { return ask.Merge(f.Path, p) })
 }
 
 // Accepted is the result of AcceptAll for one offer.
@@ -40,16 +52,13 @@ type Accepted struct {
 	Err        error // wraps node.ErrDeclined if the directory is not empty, and was not to be merged
 }
 
-// AcceptAll accepts each received offer into a directory of the offered name in f.Path. decide is asked about one that
-// is not empty; if it is nil, f.Merge decides. done, unless it is nil, gets each result at once.
-func (m *Manager) AcceptAll(ctx context.Context, f web.NewFolder, decide func(top string, p node.Preview) (bool, error), done func(Accepted)) (all []Accepted, err error) {
+// AcceptAll accepts each received offer into a directory of the offered name in f.Path. done, unless it is nil, gets
+// each result at once.
+func (m *Manager) AcceptAll(ctx context.Context, f web.NewFolder, ask Questions, done func(Accepted)) (all []Accepted, err error) {
 	parent, err := m.absolute(f.Path)
 	list, listErr := m.Offers(ctx)
 	if err := cmp.Or(err, listErr); err != nil {
 		return nil, err
-	}
-	if decide == nil {
-		decide = func(string, node.Preview) (bool, error) { return f.Merge, nil }
 	}
 	for _, o := range list {
 		if !o.Received || ctx.Err() != nil {
@@ -58,7 +67,7 @@ func (m *Manager) AcceptAll(ctx context.Context, f web.NewFolder, decide func(to
 		a := Accepted{Offer: o}
 		if a.Path, a.Err = m.placeFor(parent, o); a.Err == nil {
 			f.Path = a.Path
-			a.Peer, a.Err = m.join(ctx, f, m.acceptor(o.ID), func(p node.Preview) (bool, error) { return decide(a.Path, p) })
+			a.Peer, a.Err = m.AcceptAsking(ctx, f, o.ID, ask)
 		}
 		if all = append(all, a); done != nil {
 			done(a)

@@ -50,7 +50,7 @@ func (m *Manager) Machines(ctx context.Context, path string) ([]web.Machine, err
 	for _, other := range all {
 		if carriers := other.Carriers(); len(carriers) > 0 && !m.isSharedWith(top, other) {
 			c := carriers[0]
-			lacking = append(lacking, web.Machine{ID: c.Node, Name: other.Name, Via: c.Folder, Connected: c.State == machine.Connected})
+			lacking = append(lacking, web.Machine{ID: c.Node, Name: other.Name, Via: c.Folder, Connected: c.State == machine.Connected, Guest: other.Guest})
 		}
 	}
 	return lacking, err
@@ -79,7 +79,7 @@ func carrierTo(to machine.Summary, wanted, own string) (machine.Share, error) {
 }
 
 // Offer implements web.Manager.
-func (m *Manager) Offer(ctx context.Context, path, wanted string, readOnly bool) (made control.Offer, err error) {
+func (m *Manager) Offer(ctx context.Context, path, wanted string, access web.Access) (made control.Offer, err error) {
 	top, err := m.absolute(path)
 	if err != nil {
 		return made, err
@@ -95,7 +95,7 @@ func (m *Manager) Offer(ctx context.Context, path, wanted string, readOnly bool)
 	if err != nil {
 		return made, err
 	}
-	return m.offer(ctx, top, to, carrier, readOnly)
+	return m.offer(ctx, top, to, carrier, access)
 }
 
 // Offered is the result of OfferAll for one folder.
@@ -105,22 +105,44 @@ type Offered struct {
 	Err   error // why it was not offered
 }
 
-// OfferAll offers a machine each folder that it lacks.
-func (m *Manager) OfferAll(ctx context.Context, wanted string, readOnly bool) (all []Offered, err error) {
-	to, err := m.machines.Find(ctx, wanted)
-	if err != nil {
-		return nil, err
+// A Batch is the folders that "offer all" means for one machine. The caller may shorten Folders.
+type Batch struct {
+	To      machine.Summary
+	Folders []string
+	LeftOut []string // the machine was removed from these, so only an offer of the folder itself brings it back
+
+	carrier machine.Share
+}
+
+// Lacking returns the user's folders that a machine does not have.
+func (m *Manager) Lacking(ctx context.Context, wanted string) (b Batch, err error) {
+	if b.To, err = m.machines.Find(ctx, wanted); err != nil {
+		return b, err
 	}
-	carrier, err := carrierTo(to, wanted, "")
-	if err != nil {
-		return nil, err
+	if b.carrier, err = carrierTo(b.To, wanted, ""); err != nil {
+		return b, err
 	}
 	for _, top := range folder.Folders(m.homes.State) {
-		if _, witness := locate.Below(m.homes.WitnessDir(), top); witness || m.isRemoved(top) || m.isSharedWith(top, to) || ctx.Err() != nil {
+		if _, witness := locate.Below(m.homes.WitnessDir(), top); witness || m.isRemoved(top) || m.isSharedWith(top, b.To) {
 			continue
 		}
 		if st := locate.Daemon(ctx, top); st != nil && st.ReadOnly { // it is another person's
 			continue
+		}
+		if slices.Contains(b.To.RemovedFrom, top) {
+			b.LeftOut = append(b.LeftOut, top)
+		} else {
+			b.Folders = append(b.Folders, top)
+		}
+	}
+	return b, ctx.Err()
+}
+
+// OfferAll offers each folder of a batch.
+func (m *Manager) OfferAll(ctx context.Context, b Batch, access web.Access) (all []Offered, err error) {
+	for _, top := range b.Folders {
+		if ctx.Err() != nil {
+			break
 		}
 		o := Offered{Path: top}
 		switch {
@@ -129,24 +151,24 @@ func (m *Manager) OfferAll(ctx context.Context, wanted string, readOnly bool) (a
 		case !locate.HasDaemon(ctx, top):
 			o.Err = locate.StoppedError{Folder: top}
 		default:
-			o.Offer, o.Err = m.offer(ctx, top, to, carrier, readOnly)
+			o.Offer, o.Err = m.offer(ctx, top, b.To, b.carrier, access)
 		}
 		if all = append(all, o); o.Offer.State == offers.Queued && o.Err == nil {
-			carrier.State = machine.NotConnected // so that the next one is not awaited
+			b.carrier.State = machine.NotConnected // so that the next one is not awaited
 		}
 	}
 	return all, ctx.Err()
 }
 
 // offer offers the running folder top to a machine.
-func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share, readOnly bool) (control.Offer, error) {
+func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share, access web.Access) (control.Offer, error) {
 	o := offers.Offer{
 		State: offers.Queued, Node: nodeOf(m.homes, top), Path: top,
 		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
 	}
 	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")
 	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)
-	o.ReadOnly = readOnly
+	o.ReadOnly = access.IsReadOnly(to.Guest)
 	err := m.act(top, func(steps *rollback) error {
 		if err := m.record(&o, to, steps); err != nil {
 			return err

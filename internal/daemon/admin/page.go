@@ -6,12 +6,14 @@ import (
 	"errors"
 	"net/url"
 	"runtime/debug"
+	"slices"
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/buildinfo"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/runner"
 	"resonate/internal/ui/failure"
+	"resonate/internal/ui/patterns"
 	"resonate/internal/ui/web"
 )
 
@@ -22,11 +24,13 @@ func (m *Manager) Calls() map[string]web.Call {
 		"GET /manage/directories":     func(_ context.Context, form url.Values) (any, error) { return m.directories(form.Get("path")) },
 		"GET /manage/last-copies":     m.lastCopiesForPage,
 		"GET /manage/this-machine":    func(context.Context, url.Values) (any, error) { return m.MachineSettings() },
+		"GET /manage/gitignore":       m.findGitignore,
+		"POST /manage/gitignore":      m.decideGitignore,
 		"POST /manage/join-store":     m.joinStore,
 		"POST /manage/accept-below":   m.acceptBelow,
 		"GET /manage/machine/removal": onMachine(m.machines.PlanRemoval),
 		"POST /manage/machine/remove": onMachine(m.machines.Remove),
-		"POST /manage/machine/offer":  onMachine(m.offerAllForPage),
+		"POST /manage/machine/offer":  m.offerAllForPage,
 		"POST /manage/machine/keep":   onMachine(m.machines.Keep),
 		"POST /manage/this-machine":   func(ctx context.Context, form url.Values) (any, error) { return m.SetMachine(ctx, form) },
 		"POST /manage/machine/rename": func(ctx context.Context, form url.Values) (any, error) {
@@ -45,16 +49,41 @@ func onMachine[T any](do func(ctx context.Context, machine string) (T, error)) w
 	}
 }
 
-// offerAllForPage counts the folders that it has offered, and lists the others.
-func (m *Manager) offerAllForPage(ctx context.Context, machine string) (any, error) {
-	all, err := m.OfferAll(ctx, machine, false)
+// offerAllForPage counts the folders that it has offered, and lists the others. If the form has paths, it offers no
+// other folders: those are the ones that the user has seen.
+func (m *Manager) offerAllForPage(ctx context.Context, form url.Values) (any, error) {
+	ctx = context.WithoutCancel(ctx) // the page may be closed meanwhile
+	b, err := m.Lacking(ctx, form.Get("machine"))
+	if err != nil {
+		return nil, err
+	}
+	b.Folders = slices.DeleteFunc(b.Folders, func(top string) bool { return form.Has("path") && !slices.Contains(form["path"], top) })
+	all, err := m.OfferAll(ctx, b, web.Access(form.Get("access")))
 	failed := []map[string]string{}
 	for _, o := range all {
 		if o.Err != nil {
 			failed = append(failed, map[string]string{"path": o.Path, "cause": control.ErrorText(o.Err)})
 		}
 	}
-	return map[string]any{"offered": len(all) - len(failed), "failed": failed}, err
+	return map[string]any{"offered": len(all) - len(failed), "failed": failed, "left_out": b.LeftOut}, err
+}
+
+// findGitignore names a .gitignore of the folder at "path" if the user has yet to say whether such files count.
+func (m *Manager) findGitignore(_ context.Context, form url.Values) (any, error) {
+	top, err := m.known(form.Get("path"))
+	if err != nil {
+		return nil, err
+	}
+	return map[string]string{"file": patterns.UndecidedGitignore(top)}, nil
+}
+
+// decideGitignore applies the user's answer, "count".
+func (m *Manager) decideGitignore(ctx context.Context, form url.Values) (any, error) {
+	top, err := m.known(form.Get("path"))
+	if err != nil {
+		return nil, err
+	}
+	return struct{}{}, patterns.DecideGitignore(ctx, top, form.Get("count") != "false")
 }
 
 // acceptBelow accepts one offer as AcceptAll does, so that the page can show the progress.

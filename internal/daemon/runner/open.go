@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -214,8 +213,7 @@ func (f *Folder) CheckKeepsRules() error {
 
 // FirstWarning returns what the user should know before the folder top first meets a peer, or "".
 func FirstWarning(top string) string {
-	text, _ := os.ReadFile(filepath.Join(top, folder.MarkerPath)) // a new folder has none
-	if m, err := folder.ParseMarker(string(text)); err == nil && m.Folder.Shared {
+	if locate.IsShared(top) {
 		return ""
 	}
 	foreign, unused := patterns.Foreign(top), patterns.UnusedGitignore(top)

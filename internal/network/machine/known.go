@@ -52,7 +52,9 @@ type Membership struct {
 	Name       string `json:"name,omitempty"` // the node's
 	Witness    bool   `json:"witness,omitempty"`
 	Guest      bool   `json:"guest,omitempty"`
+	Hosts      bool   `json:"hosts,omitempty"` // the local node is the guest
 	Forgotten  bool   `json:"forgotten,omitempty"`
+	Left       bool   `json:"left,omitempty"`     // it is forgotten by its own act
 	Intended   bool   `json:"intended,omitempty"` // its machine is meant to keep its other folders
 	AdmittedBy string `json:"admitted_by,omitempty"`
 

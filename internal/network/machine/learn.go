@@ -19,6 +19,7 @@ type Report struct {
 type Member struct {
 	members.Member
 	Claim   members.Claim // zero if it has none
+	Hosts   bool          // as in Membership
 	Joined  []string      // as in Membership; if it is empty, the stored ones are kept
 	Reached string        // likewise
 }
@@ -33,7 +34,7 @@ func NewReport(path string, set *members.Set, own members.Key) Report {
 	}
 	for _, m := range slices.Concat(set.List(), set.Guests()) {
 		if claim, ok := set.Claim(m.ID); m.ID != self && !m.Store && (!ok || claim.Machine != own) {
-			r.Members = append(r.Members, Member{Member: m, Claim: claim})
+			r.Members = append(r.Members, Member{Member: m, Claim: claim, Hosts: set.IsGuest(self)})
 		}
 	}
 	return r
@@ -87,9 +88,10 @@ func (n *Node) note(via string, member Member, own bool) {
 	in := n.In[via]
 	if in.Name, in.Witness, in.Guest = member.Name, member.Witness, member.Guest; member.Forgotten || in.Forgotten {
 		left := member.ForgottenBy == member.ID
-		*in = Membership{Name: in.Name, Forgotten: true, Intended: in.Intended || left}
+		*in = Membership{Name: in.Name, Forgotten: true, Left: in.Left || left, Intended: in.Intended || left}
 		return
 	}
+	in.Hosts = member.Hosts
 	if !member.AdmittedBy.IsZero() {
 		in.AdmittedBy = member.AdmittedBy.String()
 	}

@@ -16,6 +16,9 @@ type Summary struct {
 	Folders   []Share  `json:"folders"`
 	Connected int      `json:"connected"` // how many of the Folders are
 
+	Guest       bool     `json:"guest,omitempty"`        // see Machine.IsGuest
+	RemovedFrom []string `json:"removed_from,omitempty"` // the local folders that it has lost, except by leaving
+
 	LastSeen time.Time `json:"last_seen,omitzero"` // if none is connected, and a running folder knows it
 
 	Advice string `json:"-"` // see Known.replacedAdvice
@@ -58,6 +61,7 @@ func (k *Known) Shares(m *Machine) []Share {
 func (k *Known) Summarize(m *Machine, state func(Share) string) Summary {
 	s := Summary{ID: m.ID(), Name: m.Label(), Claimed: m.Key != "", Address: m.Address, Folders: k.Shares(m)}
 	s.Addresses = append([]string{}, m.Addresses()...)
+	s.Guest, s.RemovedFrom = m.IsGuest(), k.removedFrom(m)
 	for i, share := range s.Folders {
 		if s.Folders[i].State = state(share); s.Folders[i].State == Connected {
 			s.Connected++
@@ -67,6 +71,32 @@ func (k *Known) Summarize(m *Machine, state func(Share) string) Summary {
 		s.Advice = k.replacedAdvice(m)
 	}
 	return s
+}
+
+// IsGuest reports whether the machine is a guest in some folder, and a full member of none. Folders in which this
+// machine is the guest do not count: being a member there says nothing of this user's trust.
+func (m *Machine) IsGuest() (guest bool) {
+	for at, in := range m.current() {
+		if !in.Guest && !in.Hosts && !at.node.Removed {
+			return false
+		}
+		guest = guest || in.Guest
+	}
+	return guest
+}
+
+// removedFrom returns the paths of the folders in which a member has forgotten the machine, and which it does not have.
+func (k *Known) removedFrom(m *Machine) (paths []string) {
+	for at, in := range m.memberships() {
+		if in.Forgotten && !in.Left {
+			paths = append(paths, k.Folders[at.via])
+		}
+	}
+	for at := range m.current() {
+		paths = slices.DeleteFunc(paths, func(path string) bool { return path == k.Folders[at.via] })
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // Carriers returns the shares that can carry an offer to the machine, connected ones first. If one has a claim, all

@@ -52,6 +52,9 @@ func Summary(s control.Status) string {
 		connected := slices.DeleteFunc(slices.Clone(v.Peers), func(p health.Peer) bool { return !p.Connected })
 		parts = append(parts, fmt.Sprintf("%d of %s", len(connected), Count(len(v.Peers), "peer", "peers")))
 	}
+	if n := len(s.Guests); n > 0 {
+		parts = append(parts, Count(n, "guest", "guests"))
+	}
 	if s.Temporary {
 		parts = append(parts, "temporary")
 	}
@@ -95,6 +98,9 @@ func attention(s control.Status) (parts []string) {
 	}
 	if n := len(s.Problems) + s.ProblemsMore; n > 0 {
 		parts = append(parts, Number(n)+" not synced (see: resonate status)")
+	}
+	if n := len(s.Invitations); n > 0 {
+		parts = append(parts, Count(n, "open invitation", "open invitations"))
 	}
 	if n := len(s.Offers); n > 0 {
 		parts = append(parts, Count(n, "offer", "offers")+" (see: resonate offers)")
@@ -170,6 +176,9 @@ func Offers(list []control.Offer) string {
 		}
 		if !o.Received {
 			fmt.Fprintf(&b, "  %s  %s to %s%s: %s\n", o.ID, Name(o.Path), Name(cmp.Or(o.Machine, o.Peer)), kind, OfferState(o))
+			if o.Grants() {
+				fmt.Fprintf(&b, "      %s; to withdraw it: resonate offers withdraw %s\n", terms(o.ReadOnly, o.Until), o.ID)
+			}
 			continue
 		}
 		fmt.Fprintf(&b, "  %s  %s offers the folder %s%s\n", o.ID, Name(cmp.Or(o.Machine, o.Peer)), Name(strings.TrimPrefix(o.In+"/"+o.Folder, "/")), kind)

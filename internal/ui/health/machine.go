@@ -11,10 +11,19 @@ import (
 
 // A Machine is the verdict on another machine, which is that on its worst folder.
 type Machine struct {
-	Name string `json:"name"`
-	ID   string `json:"id"` // "" if it was never reached
+	Name  string `json:"name"`
+	ID    string `json:"id"`              // "" if it was never reached
+	Guest bool   `json:"guest,omitempty"` // in each of its Shares
 	Verdict
 	Shares []Peer `json:"shares"`
+}
+
+// Title returns the machine's name, with a mark if it is a guest.
+func (m Machine) Title() string {
+	if m.Guest {
+		return m.Name + " (guest)"
+	}
+	return m.Name
 }
 
 // machineOf returns the name of a peer's machine.
@@ -34,6 +43,7 @@ func machines(folders []Folder) []Machine {
 	all := []Machine{}
 	for _, shares := range groups(peers, func(p Peer) [2]string { return [2]string{p.Peer.MachineID, p.Machine} }) {
 		m := Machine{Name: shares[0].Machine, ID: shares[0].Peer.MachineID, Verdict: inSync, Shares: shares}
+		m.Guest = !slices.ContainsFunc(shares, func(p Peer) bool { return !p.Guest })
 		for _, p := range shares {
 			if p.Level.worse(m.Level) {
 				m.Verdict = p.Verdict

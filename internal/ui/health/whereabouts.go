@@ -70,12 +70,12 @@ func whereabouts(u unsent, all []Machine, now time.Time) string {
 	for _, m := range all {
 		switch seen := m.LastSeen(now); {
 		case seen != "":
-			parts = append(parts, m.Name+" was "+seen)
+			parts = append(parts, m.Title()+" was "+seen)
 		case slices.ContainsFunc(m.Shares, func(p Peer) bool { return p.Connected || p.Peer.Outdated }):
 		case m.Shares[0].Peer.ID == "":
 			addresses = append(addresses, m.Name+" is not connected")
 		default:
-			parts = append(parts, m.Name+" is not connected")
+			parts = append(parts, m.Title()+" is not connected")
 		}
 	}
 	if len(parts) == 0 { // otherwise they are probably those of the absent machines

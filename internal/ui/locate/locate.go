@@ -73,6 +73,13 @@ func HasMarker(dir string) bool {
 	return err == nil && st.Mode().IsRegular()
 }
 
+// IsShared reports whether the folder top has met another node or a store.
+func IsShared(top string) bool {
+	text, _ := os.ReadFile(filepath.Join(top, folder.MarkerPath)) // a new folder has none
+	m, err := folder.ParseMarker(string(text))
+	return err == nil && m.Folder.Shared
+}
+
 // CheckDirectory returns an error with a remedy unless dir is a readable directory.
 func CheckDirectory(dir string) error {
 	what := "open folder " + display.Name(dir)

@@ -28,8 +28,8 @@ import (
 //	POST /manage/settings  path, and the settings to change          Settings
 //	GET  /manage/log       path, lines (default 200, at most 2000)   Log
 //	GET  /manage/machines  path                                      [Machine]
-//	POST /manage/offer     path, machine (a Machine's id)            control.Offer
-//	POST /manage/offer/read-only: the same, for a guest
+//	POST /manage/offer     path, machine (a Machine's id), access    control.Offer
+//	POST /manage/offer/read-only: the same, with access=read-only
 //	GET  /manage/offers                                              [control.Offer]
 //	POST /manage/accept    offer (its id), path, exclude, merge=true Joined
 //	POST /manage/decline   offer                                     {}
@@ -67,8 +67,7 @@ type Manager interface {
 	// Machines returns the peers of the user's other running folders, to which a folder can be offered.
 	Machines(ctx context.Context, path string) ([]Machine, error)
 	// Offer offers a running folder to one of them, named by its ID or name. Nothing is shared until it accepts.
-	// With readOnly, the machine becomes a guest.
-	Offer(ctx context.Context, path, machine string, readOnly bool) (control.Offer, error)
+	Offer(ctx context.Context, path, machine string, access Access) (control.Offer, error)
 	// Offers returns the offers that the user has made and received.
 	Offers(ctx context.Context) ([]control.Offer, error)
 	// Accept is Join for a received offer. The user must choose the path: the offer's name is the peer's text.
@@ -88,12 +87,25 @@ type Manager interface {
 // A Call answers one route, given its form values. The answer is sent as JSON.
 type Call func(context.Context, url.Values) (any, error)
 
+// Access is what the user has chosen for an offer to grant. The zero value means no choice.
+type Access string
+
+// The choices of Access.
+const (
+	Full     Access = "full"
+	ReadOnly Access = "read-only"
+)
+
+// IsReadOnly reports whether an offer is read-only. guest says whether its machine is only a guest so far.
+func (a Access) IsReadOnly(guest bool) bool { return a != Full && (a != "" || guest) }
+
 // A Machine is a peer of one of the user's folders. Peers that an offer has linked are listed once.
 type Machine struct {
 	ID        string `json:"id"`
 	Name      string `json:"name"`
 	Via       string `json:"via"` // the path of the folder that is shared with it
 	Connected bool   `json:"connected"`
+	Guest     bool   `json:"guest,omitempty"` // it is a full member of none of the user's folders
 }
 
 // A NewFolder is a directory that is about to be synced.
@@ -210,10 +222,10 @@ func manageCalls(m Manager) map[string]Call {
 			return m.Machines(ctx, form.Get("path"))
 		},
 		"POST /manage/offer": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Offer(ctx, form.Get("path"), form.Get("machine"), false)
+			return m.Offer(ctx, form.Get("path"), form.Get("machine"), Access(form.Get("access")))
 		},
 		"POST /manage/offer/read-only": func(ctx context.Context, form url.Values) (any, error) {
-			return m.Offer(ctx, form.Get("path"), form.Get("machine"), true)
+			return m.Offer(ctx, form.Get("path"), form.Get("machine"), ReadOnly)
 		},
 		"GET /manage/offers": func(ctx context.Context, _ url.Values) (any, error) { return m.Offers(ctx) },
 		"POST /manage/accept": func(ctx context.Context, form url.Values) (any, error) {

@@ -3,7 +3,7 @@ import { link } from './api.js'
 import { html, Back, Empty, Path, Pill } from './parts.js'
 import { folderNote, offers } from './state.js'
 import { Controls, Progress, Whereabouts, facts } from './overview.js'
-import { Offers } from './offers.js'
+import { Invitations, Offers } from './offers.js'
 import { Problems } from './problems.js'
 import { Files } from './files.js'
 import { Transfers } from './transfers.js'
@@ -47,7 +47,7 @@ export function Folder({ folder, tab, name }) {
     <${Problems} list=${problems} />
     <${Whereabouts} of=${verdict} folders=${[folder]} />
     ${!oneFile && html`<${Progress} folder=${folder} />`}<${Transfers} folder=${folder} />
-    <${Offers} list=${offers([folder]).filter(o => !o.received)} />
+    <${Offers} list=${offers([folder]).filter(o => !o.received)} /><${Invitations} folders=${[folder]} />
     <nav class="tabs" aria-label="Sections">${Object.entries(tabs).map(([title, its]) => html`
       <a key=${title} href=${link(folder, Object.keys(its)[0])} aria-current=${its === views && 'page'}>
         ${title}${its.conflicts && conflicts > 0 && html` <span class="badge">${conflicts.toLocaleString()}</span>`}</a>`)}</nav>

@@ -1,17 +1,18 @@
 // Another machine: its folders, and what is done to it for all of them at once.
-import { useContext } from './vendor/hooks.mjs'
+import { useContext, useState } from './vendor/hooks.mjs'
 import { get, link, manage, post } from './api.js'
 import { html, open, useLoad, Back, Button, Field, Form, Note, Pending, Pill, Row } from './parts.js'
-import { lacking, offers, peerNote, route, Live } from './state.js'
+import { lacking, offers, peerNote, route, wasRemoved, Live } from './state.js'
 import { baseName, count, sentence, some, visible } from './words.js'
+import { useGitignore, Access } from './grant.js'
 import { LastCopies } from './lastcopies.js'
 import { Offers } from './offers.js'
 
 // connection sums up how a machine is connected.
-export function connection({ folders, shares }) {
+export function connection({ folders, shares, guest }) {
   const connected = new Set(shares.filter(s => s.connected).map(s => s.folder)).size
   const partly = connected > 0 && connected < folders.length
-  return [partly ? `${connected} of ${folders.length} folders connected` : count(folders.length, 'shared folder'),
+  return [guest && 'Guest', partly ? `${connected} of ${folders.length} folders connected` : count(folders.length, 'shared folder'),
     ...new Set(shares.map(s => route(s.peer)))].filter(Boolean).join(' · ')
 }
 
@@ -77,16 +78,24 @@ export const removeMachine = (id, name) => open(Removal, { id, name })
 
 function OfferAll({ machine, close }) {
   const live = useContext(Live)
-  const folders = live ? lacking(live, live.machines.find(m => m.id === machine.id) || machine) : []
+  const now = live?.machines.find(m => m.id === machine.id) || machine, lacked = live ? lacking(live, now) : []
+  const folders = lacked.filter(f => !wasRemoved(now, f)), leftOut = lacked.filter(f => wasRemoved(now, f))
+  const [access, setAccess] = useState(machine.guest ? 'read-only' : 'full')
+  const gitignore = useGitignore(folders)
   const act = async () => {
-    const { offered, failed } = await post(manage, 'machine/offer', { machine: machine.id })
+    await gitignore.apply()
+    const { offered, failed } = await post(manage, 'machine/offer', { machine: machine.id, access, path: folders.map(f => f.path) })
     if (failed.length > 0) throw new Error(`Offered ${count(offered, 'folder')}, but not ${some(failed.map(f => baseName(f.path)))}: ${failed[0].cause}`)
     close()
-    return `Offered ${count(offered, 'folder')} to ${machine.name}. They sync once you accept them there.`
+    return `Offered ${count(offered, 'folder')} to ${machine.name}${access === 'full' ? '' : ', read-only'}. They sync once you accept them there.`
   }
-  return html`<${Form} title=${`Offer all folders to ${machine.name}?`} submit="Offer the folders" act=${act} close=${close}>
-    <p>It can change and delete everything, read the history, and invite or remove machines, in ${count(folders.length, 'more folder')}: <b>${some(folders.map(f => f.name), 20)}</b>.</p><//>`
+  return html`<${Form} title=${`Offer all folders to ${machine.name}?`} submit=${gitignore.ready && folders.length > 0 && 'Offer the folders'} act=${act} close=${close}>
+    <p>${machine.guest && 'It is only a guest so far. '}It is offered ${count(folders.length, 'more folder')}: <b>${some(folders.map(f => f.name), 20)}</b>.</p>
+    ${leftOut.length > 0 && html`<${Note}>Left out, because it was removed from there: ${some(leftOut.map(f => f.name), 20)}. To offer such a folder again, share it by itself.<//>`}
+    <${Access} value=${access} set=${setAccess} />${gitignore.question}<//>`
 }
+
+export const canOfferAll = (live, machine) => lacking(live, machine).some(f => !wasRemoved(machine, f))
 
 export const offerAll = machine => open(OfferAll, { machine })
 
@@ -100,11 +109,12 @@ export function Machine({ machine }) {
   const live = useContext(Live), { stored } = machine
   const failure = machine.shares.find(s => !s.connected && !s.detail && s.peer.error)?.peer.error
   const others = (stored?.addresses || []).filter(a => a !== stored.address)
+  const offering = canOfferAll(live, machine) && html`<${Button} icon="share" class=${!machine.guest && 'primary'} act=${() => offerAll(machine)}>Offer all folders…<//>`
   return html`<${Back} /><div class="title"><div><div class="line"><h1 tabindex="-1"><bdi>${machine.name}</bdi></h1><${Pill} verdict=${machine} /></div>
         <p class="quiet">${connection(machine)}</p></div>
       ${stored && html`<div class="actions">
-        ${lacking(live, machine).length > 0 && html`<${Button} icon="share" class="primary" act=${() => offerAll(machine)}>Offer all folders…<//>`}
-        <${Button} act=${() => rename(machine)}>Rename…<//><${Button} act=${() => setAddress(machine)}>Set the address…<//>
+        ${!machine.guest && offering}
+        <${Button} act=${() => rename(machine)}>Rename…<//><${Button} act=${() => setAddress(machine)}>Set the address…<//>${machine.guest && offering}
         <${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//></div>`}</div>
     ${stored && html`<dl id="addresses" class="card facts"><dt>Address</dt><dd>${visible(stored.address || '') || html`<span class="quiet">Automatic</span>`}</dd>
       ${others.length > 0 && html`<dt>Known addresses</dt><dd>${visible(some(others))}</dd>`}<dt>ID</dt><dd><code>${stored.id.slice(0, 16)}</code></dd>

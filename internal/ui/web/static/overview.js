@@ -6,7 +6,7 @@ import { folderNote, offers, progress, sum } from './state.js'
 import { baseName, count, size, some, visible } from './words.js'
 import { addFolder, joinFolder } from './add.js'
 import { connection } from './machine.js'
-import { Offers } from './offers.js'
+import { Invitations, Offers } from './offers.js'
 import { Problems } from './problems.js'
 import { share } from './share.js'
 
@@ -46,7 +46,7 @@ export function Whereabouts({ of: { whereabouts }, folders }) {
 }
 
 export function facts({ status: st, verdict }) {
-  const names = [...new Set([...verdict.peers, ...verdict.guests || []].map(p => visible(p.machine)))].sort()
+  const names = [...new Set([...verdict.peers, ...verdict.guests || []].map(p => visible(p.machine) + (p.guest ? ' (guest)' : '')))].sort()
   return [count(st.files, 'file'), size(st.bytes), st.only_here > 0 && names.length > 0 && `${count(st.only_here, 'change')} only here`,
     st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
     { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',
@@ -97,6 +97,6 @@ export function Overview({ report }) {
   const { folders, level, label } = report
   if (folders.length === 0) return html`<${Welcome} />`
   return html`<h1 class=${'summary ' + level} tabindex="-1" aria-live="polite"><${Icon} name=${{ good: 'ok', warn: 'warn', bad: 'warn', busy: 'sync', idle: 'info' }[level]} /><span>${visible(label)}</span></h1>
-    <${Problems} list=${report.problems} named /><${Whereabouts} of=${report} folders=${folders} /><${Offers} list=${offers(folders)} />
+    <${Problems} list=${report.problems} named /><${Whereabouts} of=${report} folders=${folders} /><${Offers} list=${offers(folders)} /><${Invitations} folders=${folders} />
     <div class="columns overview"><${Folders} folders=${folders} /><${Machines} report=${report} /></div>`
 }

@@ -2,9 +2,11 @@
 import { useContext, useRef, useState } from './vendor/hooks.mjs'
 import { machineLink, manage, post } from './api.js'
 import { html, open, Button, Form, Icon, Note, Pill } from './parts.js'
-import { lacking, machineOf, peerNote, route, Live } from './state.js'
+import { lacking, machineOf, peerNote, route, wasRemoved, Live } from './state.js'
 import { sentence, visible, when } from './words.js'
-import { offerAll } from './machine.js'
+import { useGitignore, Access } from './grant.js'
+import { canOfferAll, offerAll } from './machine.js'
+import { Invitations } from './offers.js'
 import { askToRemove } from './lastcopies.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
@@ -24,18 +26,20 @@ function Invitation({ folder, made: { addresses: [address = 'HOST:PORT', ...othe
     <div class="actions"><${Button} class="plain danger" act=${cancel}>Cancel the invitation<//></div>`
 }
 
-// Paired offers a folder to the machines that already share another one.
-function Paired({ live, folder, readOnly, close }) {
+// Paired offers a folder to the machines that already share another one. Full access for a guest has a button of its own.
+function Paired({ live, folder, readOnly, prepare, close }) {
   const list = live.machines.filter(m => m.stored?.folders.some(s => !s.witness) && lacking(live, m).includes(folder))
-  const offer = m => async () => {
-    await post(manage, readOnly ? 'offer/read-only' : 'offer', { path: folder.path, machine: m.id })
+  const offer = (m, access) => async () => {
+    await prepare()
+    const made = await post(manage, 'offer', { path: folder.path, machine: m.id, access })
     close()
-    return `Offered ${folder.name} to ${m.name}. It syncs once you accept it there.`
+    return `Offered ${folder.name} to ${m.name}${made.read_only ? ', read-only' : ''}. It syncs once you accept it there.`
   }
   return list.length > 0 && html`<h3>With a machine that is already paired</h3>
     <ul class="card rows">${list.map(m => html`<li key=${m.id}><span class="quiet"><${Icon} name="machine" /></span>
-      <span class="text"><bdi>${m.name}</bdi>${!m.shares.some(s => s.connected) && html` <span class="quiet">offline</span>`}</span>
-      <div class="actions"><${Button} aria-label=${'Offer to ' + m.name} act=${offer(m)}>Offer<//></div></li>`)}</ul>`
+      <span class="text"><bdi>${m.name}</bdi> <span class="quiet">${[m.guest && 'Guest', wasRemoved(m, folder) && 'removed from this folder', !m.shares.some(s => s.connected) && 'offline'].filter(Boolean).join(' · ')}</span></span>
+      <div class="actions">${m.guest && !readOnly && html`<${Button} class="plain" aria-label=${'Offer full access to ' + m.name} act=${offer(m, 'full')}>Offer full access<//>`}
+        <${Button} aria-label=${`Offer ${m.guest ? 'read-only ' : ''}to ${m.name}`} act=${offer(m, readOnly || m.guest ? 'read-only' : undefined)}>${m.guest ? 'Offer read-only' : 'Offer'}<//></div></li>`)}</ul>`
 }
 
 // useOutcome tells what became of an invitation: whether its code is still valid, and who has joined. The status may
@@ -43,7 +47,7 @@ function Paired({ live, folder, readOnly, close }) {
 function useOutcome(folder, made) {
   const seen = useRef()
   if (!made) return {}
-  const open = folder?.status?.invited_until === made.until
+  const open = folder?.status?.invitations?.some(it => it.until === made.until)
   if (open) seen.current = made
   const joiner = folder?.members?.find(m => !made.members.includes(m.id))
   const over = !open && (seen.current === made || joiner || new Date(made.until) < new Date())
@@ -54,32 +58,30 @@ function Joined({ live, folder, joiner }) {
   const id = folder.verdict.peers.find(p => p.peer.id === joiner.id)?.peer.machine_id
   const machine = live.machines.find(m => m.stored && m.id === id)
   return html`<p class="note good"><${Icon} name="ok" /><span><bdi>${machineOf(folder, joiner)}</bdi> has joined${joiner.guest && ' as a guest'}. The code is no longer valid.</span></p>
-    ${machine && lacking(live, machine).length > 0 && html`<div class="actions"><${Button} class="primary" icon="share" act=${() => offerAll(machine)}>Offer all folders…<//></div>`}`
-}
-
-const rights = {
-  full: 'The other machine can change and delete everything, read the history, and invite or remove machines.',
-  guest: 'The other machine gets the current files, without their history, and can change nothing on your machines.',
+    ${machine && !joiner.guest && canOfferAll(live, machine) && html`<div class="actions"><${Button} class="primary" icon="share" act=${() => offerAll(machine)}>Offer all folders…<//></div>`}`
 }
 
 function Share({ path, name, close }) {
   const live = useContext(Live), folder = live?.folders.find(f => f.path === path)
   const [made, setMade] = useState()
-  const [access, setAccess] = useState('full'), readOnly = access === 'guest'
+  const [access, setAccess] = useState('full'), readOnly = access === 'read-only'
+  const gitignore = useGitignore([folder])
   const { valid, joiner } = useOutcome(folder, made)
   if (!folder?.status) return html`<${Form} title=${`Share ${name}`} close=${close}><${Note}>The folder is not running.<//><//>`
   if (folder.status.read_only) return html`<${Form} title=${`Share ${name}`} close=${close}><${Note}>This folder is shared with you read-only. Only a full member can share it.<//><//>`
-  const invite = async () => setMade({ ...await post(folder, readOnly ? 'v1/invite/read-only' : 'v1/invite', { ttl: '10m' }), members: folder.members.map(m => m.id) })
+  const invite = async () => {
+    await gitignore.apply()
+    setMade({ ...await post(folder, readOnly ? 'v1/invite/read-only' : 'v1/invite', { ttl: '10m' }), members: folder.members.map(m => m.id) })
+  }
   const cancel = async () => { await post(folder, 'v1/invite/cancel'); setMade() }
   return html`<${Form} title=${`Share ${name}`} close=${close}>
-    <label class="field"><span>Access</span><select id="access" value=${access} disabled=${valid} onChange=${e => setAccess(e.target.value)}>
-      <option value="full">Full member</option><option value="guest">Read-only guest</option></select><small id="rights">${rights[access]}</small></label>
-    <${Paired} live=${live} folder=${folder} readOnly=${readOnly} close=${close} /><h3>With a new machine</h3>
+    <${Access} value=${access} set=${setAccess} disabled=${valid} />${gitignore.question}
+    ${gitignore.ready && html`<${Paired} live=${live} folder=${folder} readOnly=${readOnly} prepare=${gitignore.apply} close=${close} />`}<h3>With a new machine</h3>
     <div class="stack" aria-live="polite">${valid ? html`<${Invitation} folder=${folder} made=${made} cancel=${cancel} />`
       : joiner ? html`<${Joined} live=${live} folder=${folder} joiner=${joiner} />`
       : html`${made && html`<${Note}>The code is no longer valid.<//>`}
-        <p class="quiet">An invitation lets one machine join.</p>
-        <div class="actions"><${Button} class="primary" act=${invite}>Create an invitation<//></div>`}</div><//>`
+        <${Invitations} folders=${[folder]} /><p class="quiet">An invitation lets one machine join. A new one replaces the last.</p>
+        <div class="actions">${gitignore.ready && html`<${Button} class="primary" act=${invite}>Create an invitation<//>`}</div>`}</div><//>`
 }
 
 export const share = folder => open(Share, { path: folder.path, name: folder.name })

@@ -74,7 +74,7 @@ export function withMachines(report, { name = '', version = '', home, failure, m
   const machines = [...report.machines, ...unjudged].map(m => {
     const stored = paired.find(p => p.id === m.id)
     const paths = new Set([...m.shares.map(s => s.folder.path), ...(stored?.folders || []).map(s => s.folder)])
-    return { ...m, stored, key: m.id || m.name, name: visible(stored?.name || m.name), folders: report.folders.filter(f => paths.has(f.path)) }
+    return { ...m, stored, guest: stored ? stored.guest : m.guest, key: m.id || m.name, name: visible(stored?.name || m.name), folders: report.folders.filter(f => paths.has(f.path)) }
   }).sort(byName)
   return { ...report, machines, name: visible(name), version, home, failure }
 }
@@ -82,3 +82,6 @@ export function withMachines(report, { name = '', version = '', home, failure, m
 // lacking lists the running folders that a machine neither has nor was offered.
 export const lacking = (live, machine) => live.folders.filter(f => f.status && !f.witness && !f.status.read_only && !machine.folders.includes(f) &&
   !f.status.offers?.some(o => !o.received && o.state !== 'declined' && o.machine_id === machine.id))
+
+// wasRemoved reports whether a machine was removed from a folder. Offering all folders leaves such a one out.
+export const wasRemoved = (machine, folder) => !!machine.stored?.removed_from?.includes(folder.path)

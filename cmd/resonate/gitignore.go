@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"resonate/internal/daemon/config"
+	"resonate/internal/engine/replica"
+	"resonate/internal/folder/ignore"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
+	"resonate/internal/ui/patterns"
+	"resonate/internal/ui/terminal"
+)
+
+// This file has the question whether .gitignore files count. Each command that can share a folder for the first time
+// settles it before the folder meets a peer.
+
+// gitignoreFlag adds -gitignore, which answers the question.
+func (c *call) gitignoreFlag(set *flag.FlagSet) {
+	set.BoolFunc("gitignore", "leave out what .gitignore files list, on all machines; -gitignore=false syncs it. "+
+		"Without this flag, the first sharing of a folder asks at a terminal", func(value string) error {
+		count, err := strconv.ParseBool(value)
+		c.gitignore = &count
+		return err
+	})
+}
+
+// settleGitignore applies -gitignore to the folder top. Without the flag, it asks if mayAsk is set, a person can answer,
+// and the folder is about to be shared for the first time.
+func (c *call) settleGitignore(ctx context.Context, top string, mayAsk bool) error {
+	if locate.CheckDirectory(top) != nil { // the command creates it, or reports that
+		return nil
+	}
+	if c.gitignore != nil {
+		return patterns.DecideGitignore(ctx, top, *c.gitignore)
+	}
+	if !mayAsk || c.asJSON || !terminal.IsInteractive(c.console) {
+		return nil
+	}
+	file := patterns.UndecidedGitignore(top)
+	if file == "" {
+		return nil
+	}
+	count, err := c.askGitignore(ctx, file)
+	if err == nil {
+		err = patterns.DecideGitignore(ctx, top, count)
+	}
+	if err == nil && count {
+		fmt.Fprintf(c.Err, "added the line %q to %s\n", ignore.IncludeGit, display.Name(filepath.Join(top, ignore.Name)))
+	}
+	return err
+}
+
+// settleForPeers is settleGitignore for a command that starts a node with these settings.
+func (c *call) settleForPeers(ctx context.Context, s *config.Settings, yes bool) error {
+	return c.settleGitignore(ctx, s.Dir, !yes && len(s.Peers) > 0 && s.Mode != replica.Receive)
+}
+
+// settleForJoin is settleGitignore for a directory that joins a folder. An empty one takes that folder's rules.
+func (c *call) settleForJoin(ctx context.Context, top string, mode replica.Mode, yes bool) error {
+	if locate.IsEmpty(top) {
+		return nil
+	}
+	return c.settleGitignore(ctx, top, !yes && mode != replica.Receive)
+}
+
+// askGitignore asks until it gets a yes or a no. file is one of the .gitignore files.
+func (c *call) askGitignore(ctx context.Context, file string) (count bool, _ error) {
+	fmt.Fprintf(c.Err, "This folder has .gitignore files, such as %s.\nUnless they count, what they list is sent too, such as .env or build output.\n", display.Name(file))
+	for {
+		answer, err := terminal.Ask(ctx, c.console, "Leave out what .gitignore files list, on all machines? [Y/n] ", false)
+		if err != nil {
+			fmt.Fprintln(c.Err)
+		}
+		if errors.Is(err, io.EOF) {
+			err = failure.New("", errors.New("nothing was shared, because the question has no answer"), "answer it with -gitignore or -gitignore=false")
+		}
+		switch answer = strings.ToLower(answer); {
+		case err != nil:
+			return false, err
+		case answer == "", answer == "y", answer == "yes":
+			return true, nil
+		case answer == "n", answer == "no":
+			return false, nil
+		}
+	}
+}
