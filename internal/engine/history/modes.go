@@ -26,8 +26,8 @@ const (
 	coarsestTime = 2 * time.Second // the most by which a disk rounds an mtime
 )
 
-// Modes is a log of the attributes of replaced and deleted versions. It stays empty on a disk that stores modes. It is
-// safe for concurrent use.
+// Modes is a log of the attributes of replaced and deleted versions. On a disk that stores modes, it has only those
+// whose mode a default ACL has limited. It is safe for concurrent use.
 type Modes struct {
 	Dir    string // the node's state directory
 	Needed bool   // the disk may lack modes
@@ -38,7 +38,7 @@ type Modes struct {
 
 // Note adds the entry old of a path, if its successor e displaces the file or directory. Either may be nil.
 func (m *Modes) Note(path string, old, e *merkle.Entry) {
-	if !m.Needed || !old.Live() || old.Kind == merkle.Symlink || e.Live() && e.Kind == old.Kind && e.Content == old.Content {
+	if !old.Live() || old.Kind == merkle.Symlink || e.Live() && e.Kind == old.Kind && e.Content == old.Content {
 		return
 	}
 	one := message{path: path, time: time.Now().UnixMicro(), attrs: old.Attributes}
@@ -73,8 +73,12 @@ type notedModes map[string][]message
 
 // read returns the lines for the paths at which this node stores some versions, and for their directories.
 func (m *Modes) read(versions []version) (notedModes, error) {
-	if !m.Needed {
-		return nil, nil
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	old, oldErr := durable.ReadFile(filepath.Join(m.Dir, oldModesFile))
+	last, err := durable.ReadFile(filepath.Join(m.Dir, modesFile))
+	if err = errors.Join(folder.IgnoreMissing(oldErr), folder.IgnoreMissing(err)); len(old)+len(last)+len(m.unwritten) == 0 {
+		return nil, err
 	}
 	wanted := make(map[string]bool)
 	for _, v := range versions {
@@ -82,10 +86,6 @@ func (m *Modes) read(versions []version) (notedModes, error) {
 			wanted[path] = true
 		}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	old, oldErr := durable.ReadFile(filepath.Join(m.Dir, oldModesFile))
-	last, err := durable.ReadFile(filepath.Join(m.Dir, modesFile))
 	noted := make(notedModes)
 	for _, text := range [][]byte{old, last, m.unwritten} {
 		for line := range bytes.FieldsSeq(text) {
@@ -95,7 +95,7 @@ func (m *Modes) read(versions []version) (notedModes, error) {
 			}
 		}
 	}
-	return noted, errors.Join(folder.IgnoreMissing(oldErr), folder.IgnoreMissing(err))
+	return noted, err
 }
 
 func (v version) storedPath() string { return cmp.Or(v.StoredAs, v.Path) }

@@ -200,7 +200,7 @@ func (ap *applier) inherit(path string, e *merkle.Entry) {
 
 // inheritRestored is inherit for what a command has put at path.
 func (ap *applier) inheritRestored(path string) {
-	ap.reportNotInherited(path, ap.metadata.InheritRestored(path, time.Now()))
+	ap.reportNotInherited(path, ap.metadata.InheritRestored(path, path, time.Now()))
 	ap.inheritGroup(path, nil)
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -34,11 +35,12 @@ func inherits(t *testing.T, a, b *node, paths ...string) {
 		}
 		made := fmt.Sprint(i)
 		if info.IsDir() {
-			err = os.Mkdir(model.path(made), 0o700)
+			err = os.Mkdir(model.path(made), info.Mode())
 		} else {
-			err = os.WriteFile(model.path(made), nil, 0o600)
+			err = os.WriteFile(model.path(made), nil, info.Mode())
 		}
-		if err != nil || os.Chmod(model.path(made), info.Mode()) != nil {
+		got, statErr := os.Stat(model.path(made))
+		if err != nil || statErr != nil || os.Chmod(model.path(made), got.Mode()|info.Mode()&0o700) != nil {
 			t.Fatalf("cannot make the model of %s: %v", p, err)
 		}
 		if got, want := b.meta(p), model.meta(made); got != want {
@@ -78,6 +80,83 @@ func TestDefaultACLIsInheritedByEachRoute(t *testing.T) {
 	b.restores("dir/sub", time.Time{})
 	b.restores("top", time.Time{})
 	inherits(t, a, b, paths...)
+	wantModes(t, a, map[string]os.FileMode{"top": 0o644, "dir/sub": 0o775, "dir/sub/large": 0o644, "dir/0": 0o664})
+	b.sound()
+}
+
+func wantModes(t *testing.T, n *node, want map[string]os.FileMode) {
+	t.Helper()
+	for p, mode := range want {
+		if info, err := os.Stat(n.path(p)); err != nil {
+			t.Error(err)
+		} else if got := info.Mode().Perm(); got != mode {
+			t.Errorf("%s on %s: got mode %o, want %o", p, n.name, got, mode)
+		}
+	}
+}
+
+func TestDefaultACLIsNeverWidened(t *testing.T) {
+	t.Parallel()
+	const owner, group, other = "\x01\x00\x07\x00\xff\xff\xff\xff", "\x04\x00\x05\x00\xff\xff\xff\xff", "\x20\x00\x00\x00\xff\xff\xff\xff"
+	for name, def := range map[string]string{"with a mask": acl(5), "without one": "\x02\x00\x00\x00" + owner + group + other} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := inheritingPair(t, tree{"edited": "1", "closed": "2", "script": "3", "own": "4", "both": "5", "dir/f": "6"})
+			b.setXattr("", safefs.XattrDefaultACL, def)
+			a.setXattr("own", safefs.XattrAccessACL, acl(6))
+			for _, p := range []string{"edited", "closed", "own"} {
+				a.chmod(p, 0o664)
+			}
+			settled(t, a)
+			b.on("apply.withhold", func() error { // nothing is closed only after it has become visible
+				for _, p := range []string{"edited", "own", "dir", "dir/f"} {
+					if info, err := os.Stat(b.path(p)); err == nil && info.Mode()&0o027 != 0 {
+						t.Errorf("%s is visible with mode %o", p, info.Mode())
+					}
+				}
+				return nil
+			})
+			b.start()
+			w := connect(a, b)
+			settled(t, a, b)
+			wantModes(t, b, map[string]os.FileMode{"edited": 0o640, "own": 0o640, "dir": 0o750, "dir/f": 0o640})
+
+			for _, p := range []string{"edited", "own"} {
+				if err := os.WriteFile(b.path(p), []byte("edited"), 0); err != nil {
+					t.Fatal(err)
+				}
+			}
+			b.chmod("closed", 0o600)
+			b.chmod("script", 0o740)
+			a.chmod("dir", 0o777)
+			a.chmod("dir/f", 0o666)
+			settled(t, a, b)
+			wantModes(t, a, map[string]os.FileMode{"edited": 0o664, "own": 0o664, "closed": 0o600, "script": 0o744, "dir": 0o777})
+			wantModes(t, b, map[string]os.FileMode{"edited": 0o640, "own": 0o640, "dir": 0o750, "dir/f": 0o640})
+
+			w.cut()
+			b.stopNode()
+			a.write("both", "from a")
+			if err := os.WriteFile(b.path("both"), []byte("from b"), 0); err != nil {
+				t.Fatal(err)
+			}
+			b.start()
+			w.restore()
+			a.remove("edited")
+			settled(t, a, b)
+			b.restores("edited", time.Time{})
+			settled(t, a, b)
+			both, _ := filepath.Glob(b.path("both*"))
+			if len(both) != 2 {
+				t.Fatalf("got %q, want a file and its conflict copy", both)
+			}
+			for _, p := range both {
+				wantModes(t, b, map[string]os.FileMode{filepath.Base(p): 0o640, "edited": 0o640})
+				wantModes(t, a, map[string]os.FileMode{filepath.Base(p): 0o644, "edited": 0o664})
+			}
+			b.sound()
+		})
+	}
 }
 
 func TestInheritedACLIsNotSent(t *testing.T) {
@@ -88,7 +167,7 @@ func TestInheritedACLIsNotSent(t *testing.T) {
 	settled(t, a, b)
 	b.write("saved.new", "saved by rename")
 	b.rename("saved.new", "saved")
-	b.chmod("saved", 0o644)
+	b.chmod("saved", 0o640)
 	settled(t, a, b)
 	b.setXattr("", safefs.XattrDefaultACL, acl(5)) // the files have that of an earlier default
 	b.chmod("dir/mode", 0o660)

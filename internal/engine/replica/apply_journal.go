@@ -197,7 +197,7 @@ func (ap *applier) copyDatabase(database, copyPath string) error {
 		err = ap.flusher.Now(temp)
 	}
 	if err == nil {
-		err = ap.placer.Add("journal.database", temp, copyPath)
+		err = ap.placer.InWritable(copyPath, func() error { return ap.placer.Direct.AddNew("journal.database", temp, copyPath) })
 	}
 	if err != nil {
 		ap.temps.RemoveOrRetry("journal.unneeded", temp)

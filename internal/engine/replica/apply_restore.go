@@ -2,6 +2,7 @@ package replica
 
 import (
 	"syscall"
+	"time"
 
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/errkind"
@@ -40,5 +41,6 @@ func (ap *applier) swapInOrCopy(remove safefs.Label, temp, p string) (copied boo
 }
 
 func (ap *applier) swapIn(temp, p string) error {
+	_ = ap.metadata.InheritRestored(temp, p, time.Now()) // before it is visible; inheritRestored tries again, and reports
 	return ap.placer.Direct.SwapIn(temp, p, ap.inheritRestored)
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"time"
 
+	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/safety/reread"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/transfer"
@@ -28,6 +29,9 @@ func (ld *ledger) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 
 // dropDisk records that nothing is on disk at path.
 func (ld *ledger) dropDisk(path string) {
+	if metadata.Withheld(ld.catalog.LastDisk(path)) != 0 { // its file in the history lacks some of its mode
+		ld.restorer.Modes.Note(path, ld.tree.Get(path), nil)
+	}
 	if rec := ld.catalog.Record(path); rec != nil {
 		*rec = catalog.Record{}
 		ld.ownWrites.Drop(path)

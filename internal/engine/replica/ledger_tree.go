@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/merge/conflicts"
 	"resonate/internal/engine/peers/session"
 	"resonate/merkle"
@@ -29,7 +30,9 @@ func (ld *ledger) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 	if old != nil && old.Link != e.Link {
 		ld.links.Synced.Remove(path, old)
 	}
-	ld.restorer.Modes.Note(path, old, e)
+	if old.Live() && (ld.restorer.Modes.Needed || metadata.Withheld(ld.catalog.LastDisk(path)) != 0) {
+		ld.restorer.Modes.Note(path, old, e)
+	}
 	if ld.enter(path, e); !old.Live() {
 		ld.onNewPath(path, e)
 	}

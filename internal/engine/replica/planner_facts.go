@@ -181,7 +181,9 @@ func (pl *planner) vacant(path string, e *merkle.Entry) bool {
 
 // mayGather reports whether in is a directory that the peer reports as neither empty nor too large.
 func (pl *planner) mayGather(in *incoming) bool {
-	return in.theirs.IsDir() && in.below > 0 && in.below < maxStaged && pl.allows(stageDir, in.path) && !pl.tree.HasLive(in.path)
+	// Below a default ACL, each file needs its rights before it is visible.
+	return in.theirs.IsDir() && in.below > 0 && in.below < maxStaged && pl.allows(stageDir, in.path) && !pl.tree.HasLive(in.path) &&
+		!pl.metadata.HasDefault(in.path)
 }
 
 // awaitedCopy returns the path that a deletion waits for, or "". That path is about to get the content of the deleted

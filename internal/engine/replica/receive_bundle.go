@@ -70,7 +70,7 @@ func (rc *receiver) keepsBundle(in *incoming, s reconcile.Step) bool {
 // differ only in their versions, so reconcile.Next is asked once for each of these.
 func (rc *receiver) bundleJoins(in *incoming, s shortcut) bool {
 	b := in.bundle
-	if b.contents == nil || !rc.allows(s, b.paths...) || !rc.isNewHere(in) {
+	if b.contents == nil || !rc.allows(s, b.paths...) || !rc.isNewHere(in) || rc.metadata.HasDefault(b.paths[0]) {
 		return false
 	}
 	for i, path := range b.paths {

@@ -178,12 +178,15 @@ func (rc *receiver) writeGroupPath(w *groupPath, top bool, dir *openDir) (err er
 			return err
 		}
 		if e.IsDir() {
-			return rc.root.Mkdir("build.mkdir", w.temp, 0o700)
+			return makeStagedDir(rc.root, w, top)
 		}
 		w.disk, err = rc.folder.WriteLink(w.temp, e)
 		return err
 	case !top && in.content.Ready():
 		w.disk, w.blocks = in.content.Disk(), in.content.Blocks()
+		if err := rc.root.InheritRights("apply.rights", in.content.Temp(), w.temp); err != nil {
+			return err
+		}
 		now, err := rc.root.MoveAndStat("build.move", in.content.Temp(), w.temp)
 		rc.applier.recordPlaced(&w.disk, now)
 		return err
@@ -194,6 +197,18 @@ func (rc *receiver) writeGroupPath(w *groupPath, top bool, dir *openDir) (err er
 	w.fromData = true
 	w.disk, err = rc.writeSmall(dir, w.temp, e, w.data)
 	return err
+}
+
+// makeStagedDir creates a staged directory. On Windows the top one gets the rights of its destination, and passes them
+// on to what is created in it.
+func makeStagedDir(root *safefs.Root, w *groupPath, top bool) error {
+	if err := root.Mkdir("build.mkdir", w.temp, 0o700); err != nil || !top {
+		return err
+	}
+	if w.in.further && w.bundle != nil { // its files go into the existing directory
+		return root.InheritRights("apply.rights", w.temp, w.bundle.paths[0])
+	}
+	return root.InheritRights("apply.rights", w.temp, w.in.path)
 }
 
 // writeSmall creates a staged file from its bytes.

@@ -118,8 +118,12 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32, attrs 
 }
 
 func (h historyHost) noteRestored(path string, attrs *merkle.Attributes) {
-	if attrs != nil && h.r.restorer.Modes.Needed {
+	switch {
+	case attrs == nil:
+	case h.r.restorer.Modes.Needed:
 		h.r.metadata.Restored(path, *attrs, time.Now())
+	default:
+		h.r.metadata.RestoredMode(path, attrs.Mode)
 	}
 }
 

@@ -131,3 +131,31 @@ func TestMoveDirectoryInUse(t *testing.T) {
 		wantContent(t, dir+"/to/f", "current/f")
 	})
 }
+
+// Wine derives ACLs from modes, and passes none on. There this shows only that the calls work, and keep the attributes.
+func TestInheritRights(t *testing.T) {
+	r, dir := rootWith(t, "tmp/file", "tmp/read-only", "closed/other")
+	user, err := windows.GetCurrentProcessToken().GetTokenUser()
+	must(t, err)
+	sd, err := windows.SecurityDescriptorFromString("D:P(A;OICI;FA;;;" + user.User.Sid.String() + ")")
+	must(t, err)
+	must(t, r.withHandle("closed", func(fd int) error { _, err := setACL(fd, sd); return err }))
+	_, err = r.WriteFile("t", "closed/made file", nil, 0o600, 0)
+	must(t, errors.Join(err, r.Mkdir("t", "closed/made dir", 0o700), r.Mkdir("t", "tmp/dir", 0o700), r.Chmod("t", "tmp/read-only", 0o400)))
+	for _, name := range []string{"file", "dir", "read-only"} {
+		must(t, r.InheritRights("t", "tmp/"+name, "closed/"+name))
+		must(t, r.Move("t", "tmp/"+name, "closed/"+name))
+	}
+	for _, name := range []string{"file", "dir"} {
+		got, err := r.aclAt("closed/" + name)
+		want, wantErr := r.aclAt("closed/made " + name)
+		if must(t, errors.Join(err, wantErr)); got.String() != want.String() {
+			t.Errorf("the %s has the ACL %s, want %s", name, got, want)
+		}
+	}
+	if lstat(t, r, "closed/read-only").Mode&0o200 != 0 {
+		t.Error("a read-only file has become writable")
+	}
+	wantContent(t, dir+"/closed/file", "tmp/file")
+	wantNames(t, r, "tmp")
+}

@@ -19,15 +19,8 @@ import (
 
 // A file that is renamed into a directory does not inherit its default ACL, so this file does that for a version
 // without ACLs. The result belongs to this machine. The record has a note with a digest of it, and for as long as the
-// ACLs match that, they are left out of the file's changes. The mode stays the synced one, so its group bits are the
-// ACL's mask.
-
-// The layout of an ACL's attribute, from linux/posix_acl_xattr.h.
-const (
-	aclHeader, aclEntry = 4, 8 // sizes; an entry has a tag, permissions and an ID
-
-	aclOwner, aclMask, aclOther = 0x01, 0x10, 0x20 // tags
-)
+// ACLs match that, they are left out of the file's changes. The mode is the synced one, less what the default ACL
+// denies (withheld.go), and its group bits are the ACL's mask.
 
 func isACL(x merkle.Xattr) bool {
 	return x.Name == safefs.XattrAccessACL || x.Name == safefs.XattrDefaultACL
@@ -57,14 +50,14 @@ func withACLs(list, from []merkle.Xattr, mode uint32) []merkle.Xattr {
 // accessACL returns acl with the permissions of mode. It is nil if acl has no mask: the mode then says it all.
 func accessACL(acl []byte, mode uint32) []byte {
 	acl, masked := bytes.Clone(acl), false
-	for i := aclHeader; i+aclEntry <= len(acl); i += aclEntry {
+	for i := safefs.ACLHeader; i+safefs.ACLEntry <= len(acl); i += safefs.ACLEntry {
 		switch perm := acl[i+2:]; binary.LittleEndian.Uint16(acl[i:]) {
-		case aclOwner:
+		case safefs.ACLOwner:
 			binary.LittleEndian.PutUint16(perm, uint16(mode>>6&7))
-		case aclMask:
+		case safefs.ACLMask:
 			binary.LittleEndian.PutUint16(perm, uint16(mode>>3&7))
 			masked = true
-		case aclOther:
+		case safefs.ACLOther:
 			binary.LittleEndian.PutUint16(perm, uint16(mode&7))
 		}
 	}
@@ -137,27 +130,29 @@ func (r *Rules) defaultAbove(path string) []byte {
 // EndTurn forgets the default ACLs that were read.
 func (r *Rules) EndTurn() { r.defaults = nil }
 
-// decidesACLs reports whether the version e of path is to have exactly its own ACLs. That is so if it has any. It is
-// also so if its author has sent the directory with ACLs, and this node has never changed that directory: the file then
-// lacks them on the author's disk too. Otherwise this node may have set them, and the author's disk may be unable to
-// store them.
-func decidesACLs(f *folder.Folder, cat *catalog.Catalog, path string, e *merkle.Entry) bool {
+// HasDefault reports whether the directory of path has a default ACL.
+func (r *Rules) HasDefault(path string) bool { return r.defaultAbove(path) != nil }
+
+// hasAuthorsDefault reports whether the author of the version e of path has sent the directory with ACLs, and this node
+// has never changed that directory. The file then has on the author's disk what e says, under the same default.
+// Otherwise this node may have set the default, and the author's disk may be unable to store it.
+func hasAuthorsDefault(f *folder.Folder, cat *catalog.Catalog, path string, e *merkle.Entry) bool {
 	dir, _ := merkle.SplitPath(path)
 	above := cat.Tree.Get(dir)
 	sent := dir != "" && above.Live() && hasACL(above.Xattrs) && above.Version.Vector.Of(f.Marker.Node) == 0
-	return hasACL(e.Xattrs) || sent && above.Version.Author == e.Version.Author
+	return sent && above.Version.Author == e.Version.Author
 }
 
-// Inherit gives the recorded file or directory that was just put at path the default ACL of its directory, unless its
-// entry e decides that. e may be nil.
+// Inherit gives the recorded file or directory that was just put at path what follows from the default ACL of its
+// directory, unless it has that already. e is its entry, or nil.
 func (r *Rules) Inherit(path string, e *merkle.Entry) error {
 	def := r.defaultAbove(path)
-	if def == nil || e != nil && decidesACLs(r.Folder, r.Catalog, path, e) {
+	if def == nil || e != nil && hasAuthorsDefault(r.Folder, r.Catalog, path, e) {
 		return nil
 	}
 	had := r.Catalog.CurrentDisk(path)
 	disk := had
-	err := inherit(r.Folder, path, def, &disk)
+	err := inherit(r.Folder, path, def, e, &disk)
 	if disk != had {
 		r.Catalog.EnsureRecord(path).SetDisk(disk)
 		r.Catalog.RecordChanged(path)
@@ -165,16 +160,27 @@ func (r *Rules) Inherit(path string, e *merkle.Entry) error {
 	return err
 }
 
-// InheritRestored is Inherit for what a command has put at path. The scan finds that as a change.
-func (r *Rules) InheritRestored(path string, now time.Time) error {
+// InheritAhead is Inherit for the temporary file that is about to be put at path, so that it is never more open there.
+// disk describes temp. Inherit tries again what fails here, and reports it. On Windows this is the only chance.
+func (r *Rules) InheritAhead(temp, path string, e *merkle.Entry, disk *index.Disk) error {
+	if def := r.defaultAbove(path); def != nil && !hasAuthorsDefault(r.Folder, r.Catalog, path, e) {
+		_ = inherit(r.Folder, temp, def, e, disk)
+	}
+	return r.Folder.Root.InheritRights("apply.rights", temp, path)
+}
+
+// InheritRestored is Inherit for what a command puts at path. file is its temporary name, or path. It keeps the
+// permissions of a file that it replaces. The scan finds it as a change.
+func (r *Rules) InheritRestored(file, path string, now time.Time) error {
 	def := defaultAbove(r.Folder, path)
 	if def == nil {
 		return nil
 	}
-	disk := r.Folder.DiskAt(path)
-	err := inherit(r.Folder, path, def, &disk)
-	if noteOf(disk, inheritedNote) != "" && !r.Catalog.Tree.Get(path).Live() {
-		r.addFormer(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: disk.Kind, Mode: disk.Mode}}, disk, now)
+	disk := r.Folder.DiskAt(file)
+	whole := merkle.Attributes{Kind: disk.Kind, Mode: disk.Mode}
+	err := cmp.Or(withhold(r.Folder, file, safefs.DeniedBy(def)&^r.Catalog.CurrentDisk(path).Mode, &disk), passOn(r.Folder, file, def, &disk))
+	if known := r.formers.byInode[disk.Inode]; !r.Catalog.Tree.Get(path).Live() && (known == nil || known.path != path) {
+		r.addFormer(path, &merkle.Entry{Attributes: whole}, disk, now)
 	}
 	return err
 }
@@ -182,25 +188,39 @@ func (r *Rules) InheritRestored(path string, now time.Time) error {
 // InheritAgain is Inherit for a version that a crash may have interrupted. It returns the record to set instead of
 // disk.
 func InheritAgain(f *folder.Folder, cat *catalog.Catalog, path string, e *merkle.Entry, disk index.Disk) (index.Disk, error) {
-	before := cat.CurrentDisk(path)
-	if decidesACLs(f, cat, path, e) || before.Inode == disk.Inode && noteOf(before, inheritedNote) == "" {
-		return disk, nil
+	before, def := cat.CurrentDisk(path), defaultAbove(f, path)
+	var err error
+	switch {
+	case hasAuthorsDefault(f, cat, path, e):
+	case before.Inode != disk.Inode:
+		err = inherit(f, path, def, e, &disk)
+	case noteOf(before, inheritedNote) != "" && !hasACL(e.Xattrs):
+		err = passOn(f, path, def, &disk)
 	}
-	err := inherit(f, path, defaultAbove(f, path), &disk)
 	return disk, err
 }
 
-// WithInherited returns attrs with what a new file or directory at path inherits, unless they have ACLs.
+// WithInherited returns attrs as a new file or directory at path gets them.
 func WithInherited(f *folder.Folder, path string, attrs merkle.Attributes) merkle.Attributes {
-	if !hasACL(attrs.Xattrs) {
-		attrs.Xattrs = withACLs(attrs.Xattrs, passedOn(defaultAbove(f, path), attrs.Kind), attrs.Mode)
+	def := defaultAbove(f, path)
+	if attrs = withMode(attrs, attrs.Mode&^safefs.DeniedBy(def)); !hasACL(attrs.Xattrs) {
+		attrs.Xattrs = withACLs(attrs.Xattrs, passedOn(def, attrs.Kind), attrs.Mode)
 	}
 	return attrs
 }
 
-// inherit sets the ACLs that follow from def at path, and notes them in disk. It leaves alone a file that is not as in
+// inherit limits the mode of what is at path by def, and gives it that ACL unless its entry e has its own. e may be
+// nil.
+func inherit(f *folder.Folder, path string, def []byte, e *merkle.Entry, disk *index.Disk) error {
+	if err := withhold(f, path, safefs.DeniedBy(def), disk); err != nil || e != nil && hasACL(e.Xattrs) {
+		return err
+	}
+	return passOn(f, path, def, disk)
+}
+
+// passOn sets the ACLs that follow from def at path, and notes them in disk. It leaves alone a file that is not as in
 // disk, or has other ACLs, or has names in other directories.
-func inherit(f *folder.Folder, path string, def []byte, disk *index.Disk) error {
+func passOn(f *folder.Folder, path string, def []byte, disk *index.Disk) error {
 	acls := passedOn(def, disk.Kind)
 	note := aclNote(acls)
 	if note == "" || disk.Kind != merkle.File && disk.Kind != merkle.Dir {

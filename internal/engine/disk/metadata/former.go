@@ -77,6 +77,15 @@ func (r *Rules) Restored(path string, attrs merkle.Attributes, now time.Time) {
 	r.addFormer(path, &merkle.Entry{Attributes: attrs}, d, now)
 }
 
+// RestoredMode is Restored for a disk with modes. The file in the history has lacked what was withheld from its version,
+// whose mode is given.
+func (r *Rules) RestoredMode(path string, mode uint32) {
+	if f := r.formers.byInode[r.Folder.DiskAt(path).Inode]; f != nil && f.path == path {
+		f.entry.Mode |= mode & 0o077
+		setWithheld(&f.disk, f.entry.Mode&^f.disk.Mode)
+	}
+}
+
 // addFormer remembers an entry by the inode of its record.
 func (r *Rules) addFormer(path string, e *merkle.Entry, d index.Disk, now time.Time) *former {
 	if r.formers.byPath == nil {

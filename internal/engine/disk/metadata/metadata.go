@@ -45,7 +45,7 @@ const everywhere = 0o1777
 func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
 	stored := everywhere & r.Folder.StoredMode(e.Kind)
 	switch {
-	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&stored != 0, storesMTime(r.Folder, e.Kind) && !r.Tick.KeepsMTime(d, e):
+	case e.Kind != merkle.Symlink && (d.Mode^e.Mode&^Withheld(d))&stored != 0, storesMTime(r.Folder, e.Kind) && !r.Tick.KeepsMTime(d, e):
 		return false
 	case d.ReadAt == 0 || d.Refused != "":
 		return true
@@ -107,11 +107,16 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 	if attrs.Kind == merkle.File && attrs.Link.IsZero() && sameFile {
 		attrs.Link = mine.Link
 	}
+	withheld := stillWithheld(have, *disk)
+	if hasACL(attrs.Xattrs) && aclNote(attrs.Xattrs) != aclNote(mine.Xattrs) { // a user has set the ACL, and so the mode
+		withheld = 0
+	}
 	if have.Kind == attrs.Kind { // the disk may have the same bits for all files
 		same := r.Folder.AppliedMode() | syscall.S_ISVTX
 		if !r.Folder.Modeless() {
 			same &^= have.Mode ^ disk.Mode
 		}
+		same &^= Withheld(have) &^ withheld
 		attrs.Mode = attrs.Mode&^same | mine.Mode&same
 	}
 	if !rewritten {
@@ -143,6 +148,10 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		disk.Refused += name + "\x00"
 	}
 	setNote(disk, inheritedNote, inherited)
+	if withheld &= attrs.Mode; withheld != 0 {
+		attrs = withMode(attrs, attrs.Mode)
+		setWithheld(disk, withheld)
+	}
 	if rewritten && (!sameFile || have.XattrHash == disk.XattrHash) {
 		attrs.Xattrs = withLabels(attrs.Xattrs, mine.Xattrs)
 	}

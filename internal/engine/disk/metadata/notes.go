@@ -11,6 +11,7 @@ import (
 // entry, and stays with the record as the list does. These are the prefixes of the notes.
 const (
 	inheritedNote = "inherited=" // and a digest of the ACLs that the file has from its directory
+	withheldNote  = "withheld="  // and the permissions, in octal, that it lacks because of that directory's default ACL
 	foreignNote   = "owned by="  // and the user who alone may set its mode and mtime
 )
 
@@ -23,7 +24,9 @@ func items(d index.Disk) []string {
 
 // Refused returns what a disk has refused to store of a path.
 func Refused(d index.Disk) []string {
-	return slices.DeleteFunc(items(d), func(item string) bool { return strings.HasPrefix(item, inheritedNote) })
+	return slices.DeleteFunc(items(d), func(item string) bool {
+		return strings.HasPrefix(item, inheritedNote) || strings.HasPrefix(item, withheldNote)
+	})
 }
 
 // noteOf returns the note of d that has a prefix, or "".

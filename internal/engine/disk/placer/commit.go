@@ -179,7 +179,8 @@ var applyLabels = metadata.Labels{Labels: folder.ApplyLabels, MTime: "apply.mtim
 
 func (p *Prepared) setMetadata() (Result, error) {
 	res := Result{Disk: p.Expect}
-	err := metadata.Put(p.pl.Folder, applyLabels, p.Path, p.Entry, p.attributes, &res.Disk)
+	err := metadata.Put(p.pl.Folder, applyLabels, p.Path, p.goal.Entry, p.attributes, &res.Disk)
+	p.goal.NoteIn(&res.Disk)
 	if err != nil || p.Entry.IsDir() {
 		return res, err
 	}
@@ -197,7 +198,8 @@ func (p *Prepared) setMetadata() (Result, error) {
 // MakeDir creates the directory of e unless there is one, and sets its attributes: it may have inherited an ACL. It
 // returns the record of the directory, also if that fails. The caller has logged an intent.
 func (pl *Placer) MakeDir(path string, e *merkle.Entry) (index.Disk, error) {
-	err := pl.InWritable(path, func() error { return pl.root.Mkdir("apply.mkdir", path, e.Mode&pl.Folder.AppliedMode()) })
+	goal := pl.Metadata.Limit(path, e, index.Disk{})
+	err := pl.InWritable(path, func() error { return pl.root.Mkdir("apply.mkdir", path, goal.Mode&pl.Folder.AppliedMode()) })
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return index.Disk{}, err
 	}
@@ -209,7 +211,8 @@ func (pl *Placer) MakeDir(path string, e *merkle.Entry) (index.Disk, error) {
 		return index.Disk{}, err
 	}
 	disk := folder.DiskOf(info)
-	err = pl.Folder.PutAttributes(folder.ApplyLabels, path, e, &disk)
+	err = pl.Folder.PutAttributes(folder.ApplyLabels, path, goal.Entry, &disk)
+	goal.NoteIn(&disk)
 	return disk, err
 }
 

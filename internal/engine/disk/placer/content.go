@@ -127,6 +127,14 @@ func (pl *Placer) complete(c *Content, path string, e *merkle.Entry) error {
 	return nil
 }
 
+// inherit gives the file of c the rights that it is to have at path.
+func (pl *Placer) inherit(c *Content, path string, e *merkle.Entry) error {
+	if !c.Ready() || c.linked || e.Kind != merkle.File {
+		return nil
+	}
+	return pl.Metadata.InheritAhead(c.temp, path, e, &c.disk)
+}
+
 // dropPartialSuffix renames the file before a swap, so that the displaced one does not look like a partial download.
 func (pl *Placer) dropPartialSuffix(c *Content) error {
 	whole, was := strings.CutSuffix(c.temp, folder.Partial)

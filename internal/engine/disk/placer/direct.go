@@ -28,6 +28,14 @@ func NewDirect(f *folder.Folder, t *tempfiles.Manager) Direct { return Direct{f,
 // Rename renames a path or a temporary file. It fails if the new name is taken.
 func (d Direct) Rename(l safefs.Label, from, to string) error { return d.root.Move(l, from, to) }
 
+// AddNew is Rename for a temporary file that this node has written. On Windows it gets the rights of its new directory.
+func (d Direct) AddNew(l safefs.Label, temp, to string) error {
+	if err := d.root.InheritRights("apply.rights", temp, to); err != nil {
+		return err
+	}
+	return d.root.Move(l, temp, to)
+}
+
 // Swap lets two paths change places.
 func (d Direct) Swap(l safefs.Label, a, b string) error { return d.root.Exchange(l, a, b) }
 
@@ -62,7 +70,7 @@ func (d Direct) SwapIn(temp, p string, placed func(path string)) error {
 			placed(made)
 		}
 	}
-	err := d.root.Move("restore.move", temp, p)
+	err := d.AddNew("restore.move", temp, p)
 	if err == nil {
 		placed(p)
 	}

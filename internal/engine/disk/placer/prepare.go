@@ -69,8 +69,9 @@ type Prepared struct {
 	Does Action
 
 	pl         *Placer
-	attributes bool // the owner and the extended attributes are to be set
-	idle       bool // the disk already matches the entry
+	goal       metadata.Limited // for SetMetadata
+	attributes bool             // the owner and the extended attributes are to be set
+	idle       bool             // the disk already matches the entry
 }
 
 // NeedsFlush reports whether the log and Content.ToFlush must be on the disk before Commit. If the caller waits for
@@ -126,12 +127,16 @@ func (p *Prepared) intendPut() error {
 	if err := p.pl.complete(p.Content, p.Path, p.Entry); err != nil {
 		return err
 	}
+	if err := p.pl.inherit(p.Content, p.Path, p.Entry); err != nil {
+		return err
+	}
 	p.Blocks = p.Content.blocks
 	return p.pl.Intend(intent.Put(p.Change, p.Content.temp, p.Content.disk))
 }
 
 func (p *Prepared) intendMetadata() error {
-	pl, e, goal := p.pl, p.Entry, p.Expect
+	p.goal = p.pl.Metadata.Limit(p.Path, p.Entry, p.Expect)
+	pl, e, goal := p.pl, p.goal.Entry, p.Expect
 	p.attributes = pl.Metadata.MayDiffer(p.Expect, e)
 	p.idle = !p.attributes && metadata.HasMode(pl.Folder, goal.Mode, e) && (e.IsDir() || goal.MTime == e.MTime)
 	if e.IsDir() {
@@ -156,6 +161,9 @@ func (pl *Placer) PrepareBatch(n int, part func(i int) (intent.Change, *Content)
 	intents := make([]index.Intent, n)
 	for i := range intents {
 		change, c := part(i)
+		if err := pl.inherit(c, change.Path, change.Entry); err != nil {
+			return err
+		}
 		change.Blocks = c.blocks
 		intents[i] = intent.BatchPart(change, c.temp, c.disk)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
@@ -135,8 +136,8 @@ func (g *Guard) writeCopy(dir string, tip gitrepo.Tip, current string, packed *m
 		return err
 	}
 	parent, _ := merkle.SplitPath(to)
-	if err = g.placer.AddDirs("git.mkdir", parent, 0o777); err == nil {
-		err = g.placer.Rename("git.ref", temp, to)
+	if err = g.placer.AddDirs("git.mkdir", parent, placer.DefaultDirMode); err == nil {
+		err = g.placer.AddNew("git.ref", temp, to)
 	}
 	if err != nil {
 		g.o.Temps.RemoveOrRetry("git.unneeded", temp)

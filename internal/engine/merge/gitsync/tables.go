@@ -88,7 +88,7 @@ func (g *Guard) addTable(path string, table []byte, mode uint32) error {
 	if err != nil {
 		return err
 	}
-	if err := g.placer.Rename("git.ref", temp, path); err != nil {
+	if err := g.placer.AddNew("git.ref", temp, path); err != nil {
 		g.o.Temps.RemoveOrRetry("git.unneeded", temp)
 		return err
 	}

@@ -32,8 +32,9 @@ func (r *run) isHalfway(i index.Intent, info safefs.Info) bool {
 // user's. It returns the record. info describes the path, and mine is its entry in the index. What a user has set since
 // stays, and the record has the intended value, so that the scan finds a change.
 func (r *run) finishMetadata(i index.Intent, info safefs.Info, mine *merkle.Entry) index.Disk {
-	before, goal := r.Catalog.CurrentDisk(i.Path), &merkle.Entry{Attributes: i.Entry.Attributes}
-	disk := i.Disk
+	before := r.Catalog.CurrentDisk(i.Path)
+	limited := metadata.LimitAgain(r.Folder, r.Catalog, i.Path, i.Entry, before)
+	goal, disk := &merkle.Entry{Attributes: limited.Attributes}, i.Disk
 	if disk.Mode, disk.MTime = info.Mode, info.MTime; goal.IsDir() {
 		disk = folder.DiskOf(info)
 	}
@@ -55,8 +56,9 @@ func (r *run) finishMetadata(i index.Intent, info safefs.Info, mine *merkle.Entr
 		r.Log.Debug("metadata cannot be set", "path", i.Path, "cause", err)
 	}
 	if usersMode {
-		disk.Mode = i.Entry.Mode & r.Folder.AppliedMode()
+		disk.Mode = limited.Mode & r.Folder.AppliedMode()
 	}
+	limited.NoteIn(&disk)
 	return disk
 }
 

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"resonate/internal/control"
+	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
@@ -83,7 +84,8 @@ func isFileOrLink(k merkle.Kind) bool { return k == merkle.File || k == merkle.S
 
 // makeDir creates the directory of an intent. It returns zero if it cannot.
 func (r *run) makeDir(i index.Intent) (info safefs.Info) {
-	if r.place.AddDir("recover.mkdir", i.Path, i.Entry.Mode&r.Folder.AppliedMode()) == nil {
+	goal := metadata.LimitAgain(r.Folder, r.Catalog, i.Path, i.Entry, index.Disk{})
+	if r.place.AddDir("recover.mkdir", i.Path, goal.Mode&r.Folder.AppliedMode()) == nil {
 		info, _ = r.root.Lstat(i.Path)
 	}
 	return info

@@ -1,0 +1,5 @@
+//go:build unix
+
+package safefs
+
+func (*Root) inheritRights(Label, string, string) error { return nil }
