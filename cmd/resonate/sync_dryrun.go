@@ -11,6 +11,7 @@ import (
 	"resonate/cmd/resonate/internal/preview"
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/ui/display"
+	"resonate/internal/ui/patterns"
 )
 
 // A dryRunReport is the JSON of a dry run.
@@ -43,6 +44,7 @@ func dryRun(ctx context.Context, c *call, p onepass.Pass) error {
 	var t tally
 	var printErr error
 	report := dryRunReport{Peers: []dryRunPeer{}}
+	c.warn(patterns.Foreign(p.Settings.Dir))
 	err := preview.DryRun(ctx, p.Folder, c.Env, p.Named, func(o preview.Outcome) {
 		compared := t.add(o.Err == nil, o.Optional, fmt.Sprintf("compare with %s: %v", display.Text(o.Peer), o.Err))
 		if c.asJSON {

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -546,8 +547,11 @@ func (s *Rules) NoteGone(path string) (hadBind bool) {
 	return s.binds.forgetBelow(path)
 }
 
-// Warnings returns the paths that a pattern misses by its letter case, and the files of git that cannot be read.
-func (s *Rules) Warnings() []control.Problem { return append(s.OtherCase(), s.gitWarnings()...) }
+// Warnings returns the paths that a pattern misses by its letter case, the files of git that cannot be read, and the
+// rule files with lines in another syntax.
+func (s *Rules) Warnings() []control.Problem {
+	return slices.Concat(s.OtherCase(), s.gitWarnings(), s.syntaxWarnings())
+}
 
 // Holds reports whether a device is that of the folder.
 func (s *Rules) Holds(device uint64) bool { return device == s.device }

@@ -81,18 +81,17 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	return n, err
 }
 
-// openExcluding adds the patterns of -exclude to the machine's own, and then opens the node.
+// openExcluding adds the patterns of -exclude and of a former sync program to the machine's own, and opens the node.
 func openExcluding(o node.Options, exclude []string) (*node.Node, error) {
-	if len(exclude) > 0 || patterns.Foreign(o.Folder.Dir) != "" {
-		f := o.Folder
-		stopped := patterns.Stopped{
-			Dir: f.Dir, StateHome: f.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: f.RuntimeDir, Fresh: f.Fresh, Log: f.Log,
-		}
-		if err := stopped.BeforeStart(exclude); err != nil {
-			return nil, err
-		}
-		o.Folder.Fresh = false // the new node exists now, and has the patterns
+	f := o.Folder
+	stopped := patterns.Stopped{
+		Dir: f.Dir, StateHome: f.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: f.RuntimeDir, Fresh: f.Fresh, Log: f.Log,
 	}
+	added, err := stopped.AddBeforeStart(exclude)
+	if err != nil {
+		return nil, err
+	}
+	o.Folder.Fresh = f.Fresh && !added // the new node exists now, and has the patterns
 	return node.Open(o)
 }
 

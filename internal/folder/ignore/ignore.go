@@ -53,6 +53,8 @@ type rule struct {
 	exact   bool
 	suffix  string // for a pattern of the form "*suffix"
 	glob    *glob  // matches what follows the prefix; nil for an exact or suffix rule
+
+	otherSyntax bool // see othersyntax.go
 }
 
 // Parse parses a rule file; source becomes the rules' Source. It never fails: a line that git cannot understand matches

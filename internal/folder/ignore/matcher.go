@@ -72,6 +72,9 @@ func (m *Matcher) SetOwn(own *File) {
 	clear(m.dirs)
 }
 
+// Own returns the machine-local rules.
+func (m *Matcher) Own() *File { return m.own }
+
 // Forget drops the cached rules of dir and everything below it, so that they are reloaded when next needed.
 func (m *Matcher) Forget(dir string) {
 	d := m.dirs[dir]
@@ -183,6 +186,9 @@ func (m *Matcher) ruleFor(d *directory, path, name string, isDir bool) (_ *Rule,
 	r, rank := d.find(path, name, isDir), sharedRank
 	if r == nil {
 		r, rank = own, ownRank
+		if own != nil && strings.HasSuffix(own.text, "/**") { // an exception for a directory includes no file's companions
+			rank = noRank
+		}
 	}
 	settled := r != nil && (!r.Negated || r.exact && !r.base)
 	if !settled && m.fallback != nil {

@@ -31,12 +31,15 @@ func Everything(source string) *File {
 
 // ParseText is Parse with resonate's additions to the syntax. It also returns the rules with an error, which is an
 // ErrInclude. A line such as `Private\tax` matches what it does in git, and also the path that it is on Windows.
+// Except in a .gitignore, the same holds for a line in the syntax of another program.
 func ParseText(source string, text []byte) (f *File, err error) {
 	_, name := split(source)
 	if !strings.HasPrefix(name, GitName) || !bytes.Contains(text, []byte("\n")) { // for git, a CR ends no line
 		text = textfile.Newlines(text)
 	}
-	f = Parse(source, text)
+	if f = Parse(source, text); !strings.HasPrefix(name, GitName) {
+		f.addOtherMeanings()
+	}
 	f.rules = append(f.rules, windowsRules(source, text)...)
 	if strings.HasPrefix(name, Name) {
 		err = f.addIncludes(source, text)

@@ -1,79 +1,75 @@
 package patterns
 
 import (
-	"io/fs"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/ignore"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
+	"resonate/internal/ui/patterns/former"
 )
 
-// otherTools lists what other sync programs keep at the top of a folder. A name with a slash proves whose directory
-// that is.
-var otherTools = []struct {
-	name  string
-	files []string
-}{
-	{"Syncthing", []string{stignore, ".stversions", ".stfolder"}},
-	{"Dropbox", []string{".dropbox", ".dropbox.cache"}},
-	{"Resilio Sync", []string{".sync/ID"}},
-	{"Google Drive", []string{".tmp.drivedownload", ".tmp.driveupload"}},
-	{"Nextcloud", []string{".sync_*.db", ".sync_*.db-shm", ".nextcloudsync.log", ".owncloudsync.log"}},
-}
-
-// foreignFiles returns the other programs that have synced dir, and patterns for their files. It returns none if dir
-// has met a peer, which may have those files already.
-func foreignFiles(dir string) (tools, files []string) {
+// findForeign returns what dir takes over from other sync programs. That is nothing once it has met a peer, which may
+// have those files already.
+func findForeign(dir string) (*former.Import, error) {
 	text, _ := os.ReadFile(filepath.Join(dir, folder.MarkerPath)) // a new folder has none
 	if m, err := folder.ParseMarker(string(text)); err == nil && m.Folder.Shared {
-		return nil, nil
+		return new(former.Import), nil
 	}
-	for _, tool := range otherTools {
-		for _, pattern := range tool.files {
-			if found, _ := fs.Glob(os.DirFS(dir), pattern); len(found) > 0 { // the patterns are well-formed
-				top, _, _ := strings.Cut(pattern, "/")
-				tools, files = append(tools, tool.name), append(files, "/"+top)
-			}
-		}
+	found, err := former.Find(dir)
+	if err != nil {
+		return nil, failure.New("read the exclusions of the program that has synced "+display.Name(dir), err,
+			"make that list a readable file in UTF-8, and check its lines; or remove it, if what it excludes may be sent")
 	}
-	return slices.Compact(tools), files
+	return found, nil
 }
 
-// importsStignore reports whether dir has a .stignore that the user has not converted.
-func importsStignore(dir string) bool {
-	return exists(filepath.Join(dir, stignore)) && !exists(filepath.Join(dir, ignore.Name))
-}
-
-// WithForeign returns the patterns that a new folder takes over from other sync programs, followed by exclude.
-// It fails if one of their files is no valid text.
-func WithForeign(dir string, exclude []string) ([]string, error) {
-	_, files := foreignFiles(dir)
-	if len(files) > 0 && importsStignore(dir) {
-		converted, err := fromStignore(os.DirFS(dir))
-		if err != nil {
-			return nil, failure.New("read Syncthing's patterns in "+display.Name(dir), err, "save that file in UTF-8, and check its lines")
-		}
-		files = append(converted, files...)
+// withForeign returns the list that adds foreign patterns and exclude to a machine's own, if it is given to EnsureOwn.
+// The foreign ones come first, so that their exceptions do not override the user's patterns.
+func withForeign(foreign, own, exclude []string) []string {
+	has := make(map[string]bool, len(own))
+	for _, p := range own {
+		has[p] = true
 	}
-	return append(files, exclude...), nil
+	wasImported := slices.ContainsFunc(foreign, func(p string) bool { return p[0] == '!' && has[p] })
+	if wasImported || len(foreign) == 0 { // a line that the list has gained since then gets its place among the others
+		return slices.Concat(foreign, exclude)
+	}
+	missing := slices.DeleteFunc(slices.Clone(foreign), func(p string) bool { return has[p] })
+	return slices.Concat(missing, own, exclude)
 }
 
-// Foreign returns a line that tells the user of those patterns, or "".
+// maxNamed is how many lists, and how many of their lines, Foreign names.
+const maxNamed = 20
+
+// Foreign returns a line that tells the user what dir takes over from other sync programs, or "".
 func Foreign(dir string) string {
-	tools, files := foreignFiles(dir)
-	if len(files) == 0 {
+	found, err := findForeign(dir)
+	if err != nil || len(found.Tools) == 0 { // the start reports the error
 		return ""
 	}
-	if importsStignore(dir) {
-		files = append(files, "what .stignore lists")
+	ignored := slices.Clone(found.Files)
+	for _, list := range found.Lists[:min(len(found.Lists), maxNamed)] {
+		ignored = append(ignored, "what "+display.Name(list)+" lists")
 	}
-	return display.Name(dir) + " was a " + enumerate(tools) + " folder: this machine ignores " + enumerate(files) +
-		"; review the patterns with: resonate ignore"
+	if more := len(found.Lists) - maxNamed; more > 0 {
+		ignored = append(ignored, "what is in "+display.Count(more, "further list", "further lists"))
+	}
+	if found.Marked > 0 {
+		ignored = append(ignored, display.Count(found.Marked, "path", "paths")+" with the attribute com.dropbox.ignored")
+	}
+	text := display.Name(dir) + " was a " + enumerate(found.Tools) + " folder: this machine ignores " + enumerate(ignored)
+	for _, d := range found.Doubts[:min(len(found.Doubts), maxNamed)] {
+		text += fmt.Sprintf("; %s, line %d (%.80s) %s", display.Name(d.File), d.Number, display.Text(d.Text), d.Cause)
+	}
+	if more := len(found.Doubts) - maxNamed; more > 0 {
+		text += "; " + display.Count(more, "further line has", "further lines have") + " no exact equivalent"
+	}
+	return text + "; review the patterns with: resonate ignore"
 }
 
 // enumerate joins at least one word as in "a, b and c".

@@ -5,50 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 )
-
-func converted(text string) []string {
-	list, _ := fromStignore(fstest.MapFS{stignore: {Data: []byte(text)}, "more": {Data: []byte("m\n#include more")}})
-	return list
-}
-
-func TestInvalidStignoreIsRefused(t *testing.T) {
-	for text, want := range map[string]string{"a\nB\xfcro": ".stignore: line 2 ", "a\n#include more": "more: line 1 "} {
-		list, err := fromStignore(fstest.MapFS{stignore: {Data: []byte(text)}, "more": {Data: []byte("m\x00\n\x00")}})
-		if err == nil || !strings.HasPrefix(err.Error(), want) || len(list) > 0 {
-			t.Errorf("%q: got %q, %v, want the error %q", text, list, err, want)
-		}
-	}
-}
-
-func TestStignore(t *testing.T) {
-	for text, want := range map[string]string{
-		"// note\r\n(?d)a\r\n\r\n/b": "/b a",
-		"(?i)*.j[a-c]":               "*.[jJ][a-cA-C]",
-		"*.{tmp,bak}":                "*.tmp *.bak",
-		"a/b\nc/\n#recycle":          "**/#recycle **/c/** **/a/b",
-		"!/docs\n*":                  "* !/docs/** !/docs",
-		"/d/**.key":                  "/d/*.key /d/*/**/*.key",
-		"a\n#include more\nb":        "b m a",
-	} {
-		if got := strings.Join(converted(text), " "); got != want {
-			t.Errorf("%q: got %s, want %s", text, got, want)
-		}
-	}
-}
-
-func FuzzStignore(f *testing.F) {
-	f.Add("!(?i)a**b/{c,{d,e}}[f]\n#include more")
-	f.Fuzz(func(_ *testing.T, text string) { converted(text) })
-}
 
 func TestForeign(t *testing.T) {
 	const review = "; review the patterns with: resonate ignore"
 	for _, row := range []struct{ files, want string }{
 		{"notes", ""},
 		{".sync", ""},
-		{".stignore .resonateignore", "DIR was a Syncthing folder: this machine ignores /.stignore" + review},
+		{".stignore .resonateignore", "DIR was a Syncthing folder: this machine ignores /.stignore and what .stignore lists" + review},
 		{".stignore", "DIR was a Syncthing folder: this machine ignores /.stignore and what .stignore lists" + review},
 		{".dropbox.cache", "DIR was a Dropbox folder: this machine ignores /.dropbox.cache" + review},
 	} {
@@ -60,6 +24,30 @@ func TestForeign(t *testing.T) {
 		}
 		if got := strings.ReplaceAll(Foreign(dir), dir, "DIR"); got != row.want {
 			t.Errorf("with %s: got %q, want %q", row.files, got, row.want)
+		}
+	}
+}
+
+func TestForeignNamesALineThatIsNotUnderstood(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".stignore"), []byte("a\n[b"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := Foreign(dir), ".stignore, line 2 ([b) is not understood"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to have %q", got, want)
+	}
+}
+
+func TestForeignExceptionsComeBeforeTheUsersPatterns(t *testing.T) {
+	for _, row := range []struct{ foreign, own, want string }{
+		{"*.key !mine.key", "", "*.key !mine.key x"},
+		{"*.key !mine.key", "*.key", "!mine.key *.key x"},
+		{"*.key !mine.key new", "*.key !mine.key user", "*.key !mine.key new x"},
+		{"", "user", "x"},
+	} {
+		got := withForeign(strings.Fields(row.foreign), strings.Fields(row.own), []string{"x"})
+		if strings.Join(got, " ") != row.want {
+			t.Errorf("%s after %s: got %q, want %s", row.foreign, row.own, got, row.want)
 		}
 	}
 }

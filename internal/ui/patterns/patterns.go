@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"resonate/internal/folder/ignore"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
@@ -53,7 +54,7 @@ func FromOperand(top, operand string) (string, error) {
 	case !strings.HasSuffix("/"+rel, "/"+typed):
 		typed = rel
 	}
-	pattern := "/" + escape(strings.TrimSuffix(rel, typed)) + typed
+	pattern := "/" + ignore.Escape(strings.TrimSuffix(rel, typed)) + typed
 	if dirOnly {
 		pattern += "/"
 	}
@@ -81,13 +82,4 @@ func Outside(top, pattern string) bool {
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
-}
-
-// escape returns a pattern that matches only the given path.
-func escape(path string) string {
-	path = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(path)
-	if rest, ok := strings.CutSuffix(path, " "); ok {
-		return rest + `\ `
-	}
-	return path
 }

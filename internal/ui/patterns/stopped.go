@@ -3,7 +3,6 @@ package patterns
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"resonate/internal/control"
@@ -55,35 +54,35 @@ func (s Stopped) Ignore(_ context.Context, patterns []string) (int, error) {
 	}
 	add := func(rules *folder.Rules) (int, error) { return rules.AddOwn(patterns) }
 	if !locate.HasMarker(s.Dir) {
-		return s.claim(s.afterForeign(add))
+		return s.claim(add)
 	}
 	return s.visit(add)
 }
 
-// afterForeign first adds the patterns from other sync programs. Their exceptions must not override the user's.
-func (s Stopped) afterForeign(change func(*folder.Rules) (int, error)) func(*folder.Rules) (int, error) {
-	return func(rules *folder.Rules) (int, error) {
-		foreign, err := WithForeign(s.Dir, nil)
-		if err != nil {
-			return 0, err
-		}
-		if len(rules.OwnPatterns()) > 0 {
-			foreign = slices.DeleteFunc(foreign, func(p string) bool { return strings.HasPrefix(p, "!") })
-		}
-		if len(foreign) > 0 {
-			if _, err := rules.EnsureOwn(foreign); err != nil {
-				return 0, err
-			}
-		}
-		return change(rules)
+// BeforeStart adds the valid patterns that are missing, and those of other sync programs, for a daemon that is about to
+// start. Unlike Ignore, it moves none, and it also creates the new node of a copied folder, or of -fresh. It does not
+// claim a folder that keeps its node: that would update the marker, from which the daemon detects a restored backup.
+func (s Stopped) BeforeStart(patterns []string) error {
+	found, err := findForeign(s.Dir)
+	if err != nil {
+		return err
 	}
+	return s.ensure(found.Patterns, patterns)
 }
 
-// BeforeStart adds the valid patterns that are missing, for a daemon that is about to start. Unlike Ignore, it moves
-// none, and it also creates the new node of a copied folder, or of -fresh. It does not claim a folder that keeps its
-// node: that would update the marker, from which the daemon detects a restored backup.
-func (s Stopped) BeforeStart(patterns []string) error {
-	ensure := s.afterForeign(func(rules *folder.Rules) (int, error) { return rules.EnsureOwn(patterns) })
+// AddBeforeStart is BeforeStart, but leaves the folder alone if there are no patterns. It reports whether there were any.
+func (s Stopped) AddBeforeStart(patterns []string) (bool, error) {
+	found, err := findForeign(s.Dir)
+	if err != nil || len(found.Patterns)+len(patterns) == 0 {
+		return false, err
+	}
+	return true, s.ensure(found.Patterns, patterns)
+}
+
+func (s Stopped) ensure(foreign, patterns []string) error {
+	ensure := func(rules *folder.Rules) (int, error) {
+		return rules.EnsureOwn(withForeign(foreign, rules.OwnPatterns(), patterns))
+	}
 	if locate.HasMarker(s.Dir) && !s.Fresh {
 		if _, err := s.visit(ensure); err == nil {
 			return nil
@@ -91,6 +90,24 @@ func (s Stopped) BeforeStart(patterns []string) error {
 	}
 	_, err := s.claim(ensure)
 	return err
+}
+
+// Peek is folder.Peek with the patterns that BeforeStart would add. It also returns the list that it has passed.
+func (s Stopped) Peek(patterns []string) (*folder.Folder, []string, error) {
+	found, err := findForeign(s.Dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(found.Patterns) > 0 {
+		fo, err := folder.Peek(folder.Options(s), nil)
+		if err != nil {
+			return nil, nil, err
+		}
+		patterns = withForeign(found.Patterns, fo.Rules.OwnPatterns(), patterns)
+		fo.Close()
+	}
+	fo, err := folder.Peek(folder.Options(s), patterns)
+	return fo, patterns, err
 }
 
 // claim opens the folder as a daemon does, which may create a new node, and calls do.

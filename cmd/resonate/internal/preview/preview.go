@@ -35,6 +35,7 @@ type local struct {
 	homes    config.Homes
 	env      func(string) string
 	folder   *folder.Folder  // nil: the directory does not exist yet
+	exclude  []string        // the patterns that a start would add
 	daemon   *control.Client // nil: none runs
 	contacts *node.Contacts
 	listing  *dryrun.Listing // nil until it is needed, and always if the daemon lists the folder
@@ -43,18 +44,14 @@ type local struct {
 
 // open opens the folder that checked settings name. The caller closes it.
 func open(ctx context.Context, s *config.Settings, h config.Homes, env func(string) string) (l *local, err error) {
-	l = &local{settings: s, homes: h, env: env, contacts: new(node.Contacts)}
+	l = &local{settings: s, homes: h, env: env, exclude: s.Exclude, contacts: new(node.Contacts)}
 	if errors.Is(locate.CheckDirectory(s.Dir), locate.ErrMissing) {
 		return l, nil
 	}
-	exclude, err := patterns.WithForeign(s.Dir, s.Exclude)
-	if err != nil {
-		return nil, err
-	}
-	l.folder, err = folder.Peek(folder.Options{
+	l.folder, l.exclude, err = patterns.Stopped{
 		Dir: s.Dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, Fresh: s.Fresh, KeepOwner: s.KeepOwner,
 		Log: slog.New(slog.DiscardHandler),
-	}, exclude)
+	}.Peek(s.Exclude)
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +96,7 @@ func (l *local) full() bool {
 func (l *local) list(ctx context.Context) (list dryrun.Listing, err error) {
 	host, _ := os.Hostname()
 	s := l.settings
-	exclude, err := patterns.WithForeign(s.Dir, s.Exclude)
-	if err != nil {
-		return list, err
-	}
-	o := replica.ListOptions{Folder: l.folder, Exclude: exclude, Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
+	o := replica.ListOptions{Folder: l.folder, Exclude: l.exclude, Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
 		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, Burst: runner.Burst(s),
 	}}
 	switch {
