@@ -56,6 +56,18 @@ func (a *answer) sayProblem(p health.Problem) {
 	a.say(2, cmp.Or(commandsFor[p.Kind], p.Remedy))
 }
 
+// sayNotes names the ignored paths that a command can sync.
+func (a *answer) sayNotes(notes []control.Problem) {
+	notes = slices.DeleteFunc(slices.Clone(notes), func(n control.Problem) bool { return n.Remedy == "" })
+	for _, n := range notes[:min(len(notes), pathsShown)] {
+		a.say(1, display.Name(n.Path), n.Cause)
+		a.say(2, n.Remedy)
+	}
+	if more := len(notes) - pathsShown; more > 0 {
+		a.say(1, "and "+display.Number(more)+" more (see: resonate status -v)")
+	}
+}
+
 // unsentNames returns the lines that name the first changes which are only on this machine.
 func unsentNames(s control.Status, most int) (lines []string) {
 	if health.OnlyHere(s) == "" || len(s.OnlyHerePaths) == 0 {
@@ -88,6 +100,7 @@ func briefStatus(s control.Status, now time.Time) string {
 	for _, p := range f.Problems {
 		a.sayProblem(p)
 	}
+	a.sayNotes(s.Notes)
 	if n := len(s.Recovered); n > 0 {
 		a.say(1, display.Count(n, "path was", "paths were")+" recovered after a failure (see: resonate status -v)")
 	}

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"path/filepath"
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/admin"
 	"resonate/internal/daemon/config"
+	"resonate/internal/folder"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/locate"
 	"resonate/internal/ui/web"
@@ -84,6 +86,10 @@ func renderRemoved(r web.Removed) string {
 	text := display.Name(r.Path) + " is no longer synced; all files are kept\n"
 	if r.History != "" {
 		text += fmt.Sprintf("deleted and replaced files are still in %s: remove it when you no longer need them\n", display.Name(r.History))
+	}
+	if folder.HasIgnored(r.Path) {
+		text += fmt.Sprintf("what this machine ignores is recorded in %s: keep that if you may sync the folder again\n",
+			display.Name(filepath.Join(r.Path, folder.StateDir)))
 	}
 	if r.Config != "" {
 		text += fmt.Sprintf("kept %s, which you have edited\n", display.Name(r.Config))

@@ -232,24 +232,6 @@ func (fo *Folder) loadIdentity(known bool) error {
 	return fo.WriteMarker()
 }
 
-// keepOwnRules gives a new node the ignore patterns and the selection of the folder's previous one, whose state
-// directory may be "". Otherwise it would send what the user has kept private.
-func (fo *Folder) keepOwnRules(previous string) error {
-	if previous == "" {
-		return nil
-	}
-	for _, name := range []string{ownRules, lastRulesFile, ignoredFile, selectionFile} {
-		text, err := durable.ReadFile(filepath.Join(previous, name))
-		if err == nil {
-			err = durable.ReplaceFile(filepath.Join(fo.State, name), text)
-		}
-		if IgnoreMissing(err) != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // belongsTo reports whether the folder belongs to the node that its marker names, whose state directory is state. It
 // does if it is at that node's recorded path, even on another disk, or if it was moved. A copy does not, as long as the
 // original exists. A carried folder always does: its copy has the state too, like the clone of a machine.
@@ -378,7 +360,7 @@ func (fo *Folder) peek(dir string) error {
 	}
 	if fo.NewNode = !known; fo.NewNode {
 		fo.State = filepath.Join(fo.o.StateHome, programDir, "none")
-		fo.rulesIn = LastState(dir, fo.o.StateHome)
+		fo.rulesIn = fo.inheritedRules(LastState(dir, fo.o.StateHome))
 	} else if info, err := fo.Root.Info(); err == nil {
 		fo.NewRoot = !fo.Marker.madeFor(info, safefs.Birth(fo.Root.Name()))
 		fo.MayLackFiles = IsRemoved(fo.State) || fo.isCopyElsewhere(fo.State)

@@ -77,7 +77,7 @@ func (s *Rules) stoppedTrashes(tree *merkle.Tree) (notes []RuleNote) {
 		note := RuleNote{Path: bin, Cause: "this trash is no longer synced; what was synced of it stays on all machines"}
 		for name, e := range tree.Children(bin + "/files") {
 			if e.Live() && s.seen.exists(bin+"/files/"+name) {
-				note.Remedy = "to delete those files, empty the trash on each machine"
+				note.Remedy, note.Warn = "to delete those files, empty the trash on each machine", true
 				break
 			}
 		}

@@ -13,6 +13,8 @@ package folder
 //	state       the path of the node's state directory; reveals a command that has another XDG_STATE_HOME
 //	expelled    a line for each removed node: this node, that one, and the time; outlasts a restore of the state
 //	no-gitignore empty; the user has answered that .gitignore files do not count, and is not asked again
+//	ignore      a copy of that file of the state directory, for the folder's next node; so are rule-files,
+//	            gitignore-files, ignored-paths and ignored-inodes
 //	tmp/        temporary files; on the folder's file system, so that they can be swapped in
 //	history/    replaced and deleted versions, named PATH~TIME: plain files, differences between versions of a large
 //	            file, and directories that were deleted as a whole
@@ -38,6 +40,8 @@ package folder
 //	git-tracked/    a file for each work tree in which those count: the paths in its index, separated by zero bytes
 //	ignored-paths   the outermost ignored paths, a line each: the path (quoted), whether it is a directory, its parent's
 //	                inode and creation time, and whether it stays ignored without a pattern
+//	ignored-inodes  what stays ignored if it is renamed, a line each: its last path (quoted), its inode, its creation
+//	                time or else a file's mtime, and how many scans have missed it
 //	ignore-first    empty; exists once the own patterns have the exceptions for what an earlier release has synced
 //	bind-mounts     a line each: its path (quoted), the synced directory's inode, and whether that is the mounted one
 //	selection       the directories that this machine keeps: a word and a quoted path on each line

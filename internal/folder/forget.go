@@ -21,7 +21,7 @@ type Forgotten struct {
 }
 
 // ForgetFolder makes dir an ordinary directory: it removes the marker, and this node's key and state. The users' files
-// stay, and so does the history.
+// stay, and so do the history and the record of what is ignored.
 func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	root, err := safefs.Open(dir)
 	if err != nil {
@@ -41,6 +41,11 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 		return f, err
 	}
 	state, renamed := LastState(root.Name(), stateHome), RenamedFrom(root.Name(), stateHome) != ""
+	if known {
+		if err := copyRules(root, state); err != nil {
+			return f, err
+		}
+	}
 	if f.Kept, err = fo.removeOurs(); err == nil && renamed {
 		err = os.RemoveAll(state)
 	}
@@ -71,8 +76,8 @@ func statesAt(dir, stateHome string) []string {
 	})
 }
 
-// removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that holds user
-// files, in which case it returns its path.
+// removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that says what is
+// ignored, or holds user files. For those it returns its path.
 func (fo *Folder) removeOurs() (left string, err error) {
 	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
 	for _, name := range []string{controlPath, stateNotePath, lockPath, expelledPath, GenerationPath, HistoryFormatPath, NoGitignorePath} {
@@ -90,16 +95,22 @@ func (fo *Folder) removeOurs() (left string, err error) {
 	for _, name := range []string{WatchDir, TmpDir, UnstorableDir, HistoryDir} {
 		_ = fo.Root.RemoveDir("forget.remove", name) // if it is empty
 	}
-	if err := errors.Join(err, fo.removeCarried()); err != nil {
+	if err := errors.Join(err, fo.removeCarried(), fo.removeIdleCopy()); err != nil {
 		return "", err
 	}
 	entries, err := fo.Root.ReadDir(StateDir)
 	if err != nil {
 		return "", IgnoreMissing(err)
 	}
-	if len(entries) > 1 || len(entries) == 1 && entries[0].Name != filepath.Base(gitIgnorePath) {
+	isUsers := func(e safefs.Entry) bool {
+		return e.Name != filepath.Base(gitIgnorePath) && !slices.Contains(ruleStateFiles, e.Name)
+	}
+	if slices.ContainsFunc(entries, isUsers) {
+		left = filepath.Join(fo.Root.Name(), StateDir)
+	}
+	if left != "" || HasIgnored(fo.Root.Name()) {
 		fo.notifyOuter()
-		return filepath.Join(fo.Root.Name(), StateDir), nil
+		return left, nil
 	}
 	return "", errors.Join(IgnoreMissing(fo.Root.Remove("forget.remove", gitIgnorePath)), fo.Root.RemoveDir("forget.remove", StateDir))
 }

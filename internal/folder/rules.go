@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	"resonate/internal/control"
@@ -53,7 +55,9 @@ type Rules struct {
 	root *safefs.Root
 	path string // the file of the machine's own patterns
 
-	device uint64 // of the folder
+	device    uint64       // of the folder
+	opened    time.Time    // a file that has changed since then was watched
+	copyCalls atomic.Int32 // see updateCopy
 
 	mu      sync.Mutex
 	mounts  map[string]bool // mount points of other file systems; everything in them is ignored
@@ -73,6 +77,7 @@ type Rules struct {
 	trashed   map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
 	binds     *bindMounts
 	seen      *ignoredPaths
+	inodes    *ignoredInodes
 	kept      bool            // a path was kept since the last SaveKept: see rulesstay.go
 	otherCase map[string]bool // paths that a pattern misses only by its letter case
 
@@ -125,7 +130,7 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 		return nil, err
 	}
 	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules)}
-	s.deepest, s.links = make(map[string]bool), make(map[string]bool)
+	s.deepest, s.links, s.opened = make(map[string]bool), make(map[string]bool), time.Now()
 	s.otherCase, s.trashed = make(map[string]bool), make(map[string]uint64)
 	if s.shared, err = s.openKind(ignore.Name, filepath.Join(state, lastRulesFile)); err != nil {
 		return nil, err
@@ -142,6 +147,9 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 		return nil, err
 	}
 	if s.seen, err = openIgnoredPaths(root, s.migration); err != nil {
+		return nil, err
+	}
+	if s.inodes, err = openIgnoredInodes(root, state); err != nil {
 		return nil, err
 	}
 	text, err := durable.ReadFile(s.path)
@@ -443,6 +451,22 @@ func (c change) isLocal(file string) bool {
 	return c.written == "" && !c.known.IsAsSynced(file, info)
 }
 
+// checkout reports whether v, which a program on this machine has written, ignores less than before because of git. It
+// then returns the rules before that.
+func (s *ruleFiles) checkout(dir string, v ruleVersion, c change) (before *ignore.File, ok bool) {
+	before = s.lastKnown(dir)
+	if earlier, loaded := s.edited[dir]; loaded && v.file.Keeps(before) { // load has read it first, as after a start
+		before = earlier
+	}
+	if v.absent || v.file.Keeps(before) || before == nil && len(s.seen.below(dir)) == 0 {
+		return nil, false
+	}
+	path := merkle.Join(dir, s.name)
+	return before, s.trees.MayBeCheckout(worktree.Change{
+		Path: path, Info: v.info, Before: c.known.SyncedMTime(path), Watched: v.info.CTime > s.opened.UnixNano(),
+	})
+}
+
 func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 	if _, ignored := s.match(dir, true); dir != "" && ignored {
 		return false, nil
@@ -477,6 +501,11 @@ func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 		last := s.lastKnown(dir)
 		if changed, s.edited[dir] = s.use(dir, last), last; last != nil || !c.known.IsMadeHere(path) {
 			c.settle(dir) // nothing was recorded for that file, so these have lost other patterns meanwhile
+		}
+	}
+	if local {
+		if before, byGit := s.checkout(dir, v, c); byGit { // it counts like a peer's change
+			local, changed = false, s.use(dir, before) || changed
 		}
 	}
 	if v.absent {

@@ -143,9 +143,8 @@ func (s *Rules) Kept(dir string) []byte {
 func (s *Rules) removeKept(patterns []string) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	unescape := strings.NewReplacer(`\\`, `\`, `\`, "")
 	for _, p := range without(patterns, s.own) {
-		for _, file := range []string{p, unescape.Replace(p)} {
+		for _, file := range []string{p, unescapePattern.Replace(p)} {
 			n += s.releaseAt(strings.Trim(file, "/"))
 			kind, dir := s.kindOf(strings.TrimPrefix(file, "/"))
 			if kind == nil {
@@ -170,11 +169,12 @@ func (s *Rules) removeKept(patterns []string) (n int) {
 func (s *Rules) Unsaved() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.shared.last.Unsaved() || s.git.last.Unsaved() || s.trees.Unsaved() || s.seen.due() || s.binds.due()
+	return s.shared.last.Unsaved() || s.git.last.Unsaved() || s.trees.Unsaved() || s.seen.due() || s.inodes.due() || s.binds.due()
 }
 
 // Save stores the last known rules, ignored paths and bind mounts. Other methods do not wait for it.
 func (s *Rules) Save() error {
+	defer s.updateCopy()
 	return errors.Join(s.saveSeen(), s.shared.last.Save(), s.git.last.Save(), s.trees.Save(), s.saveList(&s.binds.stateList, s.binds.lines))
 }
 
@@ -185,5 +185,6 @@ func (s *Rules) Prune() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen.prune()
+	s.inodes.prune()
 	s.trees.Prune()
 }

@@ -8,7 +8,9 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
+	"resonate/merkle"
 	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/safefs"
 )
 
 // The machine's own patterns are a list, in which the later line wins.
@@ -70,8 +72,9 @@ func (s *Rules) RemoveOwn(patterns []string) (int, error) {
 // lines and the result, and leaves the old lines alone.
 func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (n int, err error) {
 	defer func() {
-		if n > 0 { // the paths that it has released
+		if n > 0 { // the paths that it has ignored or released
 			err = s.saveSeen()
+			s.updateCopy()
 		}
 	}()
 	s.mu.Lock()
@@ -93,8 +96,25 @@ func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (n int, e
 	if err := durable.ReplaceFile(s.path, text); err != nil {
 		return 0, fmt.Errorf("write this machine's ignore patterns: %w", err)
 	}
+	added := without(lines, s.own)
 	s.useOwn(lines)
+	for _, pattern := range added { // the user may rename it before any scan
+		if path := unescapePattern.Replace(strings.Trim(pattern, "/")); Allowed(path) == nil {
+			s.noteOutermost(path)
+		}
+	}
 	return n, nil
+}
+
+// unescapePattern turns a pattern without wildcards into its path.
+var unescapePattern = strings.NewReplacer(`\\`, `\`, `\`, "")
+
+// noteOutermost records a path if it is on the disk and ignored, and its directory is not. The caller holds the mutex.
+func (s *Rules) noteOutermost(path string) {
+	dir, _ := merkle.SplitPath(path)
+	if info, err := s.root.Lstat(path); err == nil && (dir == "" || !s.ignored(dir, true)) {
+		stays{s, noRecords{}}.note(path, info.Kind == safefs.Dir)
+	}
 }
 
 // useOwn puts lines into effect. The caller holds the mutex.

@@ -2,6 +2,7 @@ package folder
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -55,8 +56,10 @@ func openIgnoredPaths(root *safefs.Root, state *migrate.Plan) (*ignoredPaths, er
 	return l, IgnoreMissing(err)
 }
 
-// saveSeen writes the recorded paths, if they have changed.
-func (s *Rules) saveSeen() error { return s.saveList(&s.seen.stateList, s.seen.lines) }
+// saveSeen writes the recorded paths and inodes, if they have changed.
+func (s *Rules) saveSeen() error {
+	return errors.Join(s.saveList(&s.seen.stateList, s.seen.lines), s.saveList(&s.inodes.stateList, s.inodes.lines))
+}
 
 func (l *ignoredPaths) parse(line string) error {
 	p := ignoredPath{unseen: maxUnseen} // a pass scans only once

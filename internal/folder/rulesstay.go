@@ -11,12 +11,14 @@ import (
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/text/quote"
 )
 
 // Only an act on this machine makes it send a file that it has ignored. A recorded path (rulesseen.go) that no pattern
 // ignores any more is *exposed*, and stayRule goes on ignoring it, whatever the cause was. It is released by
 //
-//   - an edit on this machine of a rule file, or of the machine's own patterns, that has exposed it or that negates it;
+//   - a person's edit on this machine of a rule file, or of the machine's own patterns, that has exposed it or that
+//     negates it. A checkout is none;
 //   - a change of git's index on this machine that tracks it;
 //   - RemoveOwn with its path.
 //
@@ -33,12 +35,14 @@ type RuleRecords interface {
 	IsMadeHere(path string) bool
 	// WasSynced reports whether a path was synced, and not ignored, when it was last seen.
 	WasSynced(path string) bool
+	// SyncedMTime returns the mtime of the file that was last synced at a path, or 0.
+	SyncedMTime(path string) int64
 }
 
 // A RuleNote explains a path that stays ignored.
 type RuleNote struct {
-	Path, Cause string
-	Remedy      string // not "" if other machines sync the path, so that the user should be warned
+	Path, Cause, Remedy string
+	Warn                bool // the user may expect the path to be synced, because other machines have it
 }
 
 // stays holds the functions of that rule. Their callers hold the mutex.
@@ -53,10 +57,11 @@ type noRecords struct{}
 func (noRecords) IsAsSynced(string, safefs.Info) bool { return false }
 func (noRecords) IsMadeHere(string) bool              { return false }
 func (noRecords) WasSynced(string) bool               { return false }
+func (noRecords) SyncedMTime(string) int64            { return 0 }
 
 // lastResort is the last resort of the matcher.
 func (s *Rules) lastResort(path string, isDir bool) *ignore.Rule {
-	if s.seen.has(path, isDir) {
+	if s.seen.has(path, isDir) || isDir && s.keepRenamedDir(path) {
 		return &stayRule
 	}
 	return nil
@@ -79,6 +84,9 @@ func (s stays) note(path string, isDir bool) (ignored bool) {
 	case by == stayRule:
 		if p := s.seen.byPath[path]; p != nil {
 			s.seen.note(path, isDir, p.stays)
+			if p.stays {
+				s.noteInode(path, by)
+			}
 		}
 	case kind != nil && kind.unread[dir]: // only the user who has made the file can have relied on it
 		if _, wasRead := kind.last.Find(dir); !wasRead && s.seen.byPath[path] == nil && s.known.IsMadeHere(by.Source) {
@@ -86,6 +94,7 @@ func (s stays) note(path string, isDir bool) (ignored bool) {
 		}
 	case by.Line > 0 && by.Source != oursSource && !strings.HasSuffix(by.Source, MarkerPath):
 		s.seen.note(path, isDir, false)
+		s.noteInode(path, by)
 	}
 	return ignored
 }
@@ -149,9 +158,7 @@ func (s stays) keep(path string) (released bool) {
 		return false
 	}
 	if !s.known.IsAsSynced(path, info) && !(isDir && s.usesGit && s.layer.Tracks(path, true)) {
-		s.seen.note(path, isDir, true)
-		s.matcher.Forget(path)
-		s.kept = true
+		s.stay(path, isDir)
 		return false
 	}
 	s.release(path)
@@ -160,6 +167,14 @@ func (s stays) keep(path string) (released bool) {
 		s.keep(merkle.Join(path, e.Name))
 	}
 	return true
+}
+
+// stay marks a path on the disk as kept.
+func (s *Rules) stay(path string, isDir bool) {
+	s.seen.note(path, isDir, true)
+	s.noteInode(path, stayRule)
+	s.matcher.Forget(path)
+	s.kept = true
 }
 
 // SaveKept is Save if a peer's change has exposed a path. After a crash, that change could otherwise
@@ -175,6 +190,9 @@ func (s *Rules) SaveKept() {
 }
 
 func (s *Rules) release(path string) {
+	if info, err := s.root.Lstat(path); err == nil {
+		s.inodes.remove(info.Inode)
+	}
 	s.seen.remove(s.seen.byPath[path])
 	s.matcher.Forget(path)
 }
@@ -240,11 +258,16 @@ func (s *Rules) releaseAt(target string) (n int) {
 }
 
 const (
-	stayCause    = "it stays ignored without a pattern, because it was ignored before a rename or another machine's change"
+	stayCause    = "it stays ignored without a pattern, because it was ignored before a rename, a checkout or another machine's change"
 	trashedCause = "it stays ignored, because it was not synced before it was moved to the trash"
 	missingCause = "it is missing, and its patterns still apply on this machine"
-	stayHelp     = "see: resonate help ignore"
+	sharedCause  = "other machines sync this path, but it stays ignored here, because it was ignored before"
 )
+
+// releaseCommand returns the command that ends the ignoring of a path.
+func (s *Rules) releaseCommand(path string) string {
+	return "resonate ignore remove " + quote.ShellWord("/"+path) + " -dir " + quote.ShellWord(s.root.Name())
+}
 
 // Notes explains what stays ignored without a pattern in the folder.
 func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
@@ -253,7 +276,8 @@ func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
 	notes = s.stoppedTrashes(tree)
 	for _, kind := range s.kinds() {
 		for _, dir := range slices.Sorted(maps.Keys(kind.missing)) {
-			notes = append(notes, RuleNote{Path: merkle.Join(dir, kind.name), Cause: missingCause})
+			file := merkle.Join(dir, kind.name)
+			notes = append(notes, RuleNote{Path: file, Cause: missingCause, Remedy: "to sync what they ignore: " + s.releaseCommand(file)})
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(s.seen.staying)) {
@@ -261,11 +285,9 @@ func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
 		switch bin, _ := appfiles.TrashOf(path); {
 		case bin.Certain || p == nil || !s.isExposed(p): // nobody misses what is in a trash
 		case tree.Get(path).Live():
-			notes = append(notes, RuleNote{
-				Path: path, Cause: "other machines sync this path, but it stays ignored here, because it was ignored before", Remedy: stayHelp,
-			})
+			notes = append(notes, RuleNote{Path: path, Cause: sharedCause, Remedy: "to sync it: " + s.releaseCommand(path), Warn: true})
 		case s.seen.exists(path):
-			notes = append(notes, RuleNote{Path: path, Cause: stayCause})
+			notes = append(notes, RuleNote{Path: path, Cause: stayCause, Remedy: "to sync it: " + s.releaseCommand(path)})
 		}
 	}
 	return notes

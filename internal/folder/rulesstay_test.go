@@ -14,6 +14,7 @@ type syncedPaths []string
 
 func (s syncedPaths) IsAsSynced(path string, _ safefs.Info) bool { return slices.Contains(s, path) }
 func (s syncedPaths) WasSynced(path string) bool                 { return slices.Contains(s, path) }
+func (syncedPaths) SyncedMTime(string) int64                     { return 0 }
 func (syncedPaths) IsMadeHere(string) bool                       { return true }
 
 // rulesOver writes files below "folder" and "state", and returns a function that opens their rules.

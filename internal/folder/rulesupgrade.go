@@ -20,6 +20,7 @@ const ownFirstFile = "ignore-first"
 // Upgrade must be called before the first scan. It does its work once for a folder of an earlier release.
 // known is nil for a folder that was never scanned.
 func (s *Rules) Upgrade(known RuleRecords) error {
+	defer s.updateCopy()
 	done := filepath.Join(filepath.Dir(s.path), ownFirstFile)
 	if _, err := os.Lstat(done); err == nil || s.ownErr != nil { // nothing is synced before a later start
 		return nil

@@ -45,7 +45,7 @@ func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) 
 			ip.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
 		}
 		for _, n := range ip.rules.Notes(ip.tree) {
-			if n.Remedy != "" {
+			if n.Warn {
 				ip.log.Warn(n.Cause, "path", n.Path, "remedy", n.Remedy)
 			}
 		}

@@ -73,6 +73,7 @@ func (sc *scanner) mayReadWhole(dir string) bool {
 
 // add adds a path that is not a directory.
 func (d *newDir) add(sc *scanner, s statResult) {
+	sc.rules.NoteFound(s.path, s.info, sc.forRules)
 	plain := s.info.Kind == safefs.File && s.info.Size <= maxStagedFile && s.info.Links <= 1
 	if !plain || sc.catalog.HasRules(s.path) || appfiles.MayFollow(s.path) || sc.ignores(s.path, false) {
 		d.others = append(d.others, s)

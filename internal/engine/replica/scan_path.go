@@ -129,7 +129,7 @@ func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trig
 			sc.mountChanged(path)
 		}
 	}
-	if sc.ignores(path, info.Kind == safefs.Dir) {
+	if sc.rules.NoteFound(path, info, sc.forRules); sc.ignores(path, info.Kind == safefs.Dir) {
 		sc.foundIgnored(path, info, trigger)
 		return
 	}

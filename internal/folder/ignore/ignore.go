@@ -32,6 +32,13 @@ type Rule struct {
 	Negated bool   // it begins with "!": what it matches is not ignored
 }
 
+// HasFullName reports whether the last name in the pattern has no wildcard.
+func (r Rule) HasFullName() bool {
+	_, name := split(strings.TrimSuffix(r.Pattern, "/"))
+	_, end, _ := literalAt(name, 0)
+	return end == len(name)
+}
+
 // A File is a parsed list of rules. It is immutable, and safe for concurrent use.
 type File struct {
 	rules []rule

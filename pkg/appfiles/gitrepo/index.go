@@ -15,7 +15,9 @@ type Staged [sha256.Size]byte
 const (
 	headerSize   = 12     // "DIRC", the version, the number of entries
 	statSize     = 40     // the start of an entry: times, device, inode, mode, owner, size
+	mtimeAt      = 8      // in those: seconds, and nanoseconds
 	modeAt       = 24     // in those
+	stageFlags   = 0x3000 // which side of a conflict
 	extendedFlag = 0x4000 // two more bytes of flags follow
 
 	skipWorkTreeFlag = 0x4000 // in those

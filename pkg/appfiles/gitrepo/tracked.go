@@ -11,11 +11,37 @@ import (
 type TrackedFile struct {
 	Name    string
 	LeftOut bool // a sparse checkout keeps it off the disk
+
+	fields []byte // up to and including the first two bytes of flags
+}
+
+// MTime returns the mtime that git has last seen the file have with this content, in nanoseconds since 1970, or 0. Some
+// programs store only the seconds.
+func (f TrackedFile) MTime() int64 {
+	return int64(binary.BigEndian.Uint32(f.fields[mtimeAt:]))*1e9 + int64(binary.BigEndian.Uint32(f.fields[mtimeAt+4:]))
+}
+
+// Unmerged reports whether the entry is one side of a conflict.
+func (f TrackedFile) Unmerged() bool {
+	return binary.BigEndian.Uint16(f.fields[len(f.fields)-2:])&stageFlags != 0
+}
+
+// LooseObject returns the file in the git directory that has the content, unless that is packed.
+func (f TrackedFile) LooseObject() string {
+	id := hex.EncodeToString(f.fields[statSize : len(f.fields)-2])
+	return "objects/" + id[:2] + "/" + id[2:]
 }
 
 // Tracked returns the files that the index of a git directory lists, also if that is split or sparse. read returns the
 // content of a file in the directory. ok is false if the index is malformed or incomplete.
 func Tracked(read func(name string) []byte) (names []TrackedFile, ok bool) {
+	names, ok = Entries(read)
+	return slices.DeleteFunc(names, func(f TrackedFile) bool { return f.Name == "" }), ok
+}
+
+// Entries is Tracked, and also returns the entries of a split index that have no name: those that were deleted, and
+// those that replace a later one in the list.
+func Entries(read func(name string) []byte) (names []TrackedFile, ok bool) {
 	data := read(IndexName)
 	for _, idSize := range idSizes {
 		names, link, ok := indexNames(data, idSize)
@@ -28,8 +54,7 @@ func Tracked(read func(name string) []byte) (names []TrackedFile, ok bool) {
 			clearMarked(shared, link[idSize:])
 			names = append(names, shared...)
 		}
-		// An entry that replaces a shared one has no name either.
-		return slices.DeleteFunc(names, func(f TrackedFile) bool { return f.Name == "" }), ok
+		return names, ok
 	}
 	return nil, false
 }
@@ -46,7 +71,8 @@ func indexNames(data []byte, idSize int) (names []TrackedFile, link []byte, ok b
 		name = nextName(name, entry[at:], compressed)
 		if room -= len(name); room >= 0 {
 			extended := at > statSize+idSize+2
-			names = append(names, TrackedFile{string(name), extended && binary.BigEndian.Uint16(entry[at-2:])&skipWorkTreeFlag != 0})
+			leftOut := extended && binary.BigEndian.Uint16(entry[at-2:])&skipWorkTreeFlag != 0
+			names = append(names, TrackedFile{string(name), leftOut, entry[:statSize+idSize+2]})
 		}
 	}, func(extension []byte) {
 		if string(extension[:4]) == "link" {

@@ -82,6 +82,7 @@ func (s *Scan) found(ctx context.Context, at place, info safefs.Info) error {
 		s.leaveToOthers(at.path)
 	}
 	s.trash.Examine(at.path)
+	s.Folder.Rules.NoteFound(at.path, info, catalog.ForRules{Catalog: s.catalog})
 	var it *dryrun.Item
 	if s.catalog.Ignores(at.path, isDir) {
 		it = s.missing(at) // a synced path of another kind may be gone

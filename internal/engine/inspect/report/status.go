@@ -104,7 +104,7 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 	}
 	for _, n := range r.folder.Rules.Notes(&r.catalog.Tree) {
 		list := &s.Notes
-		if n.Remedy != "" {
+		if n.Warn {
 			list = &s.Warnings
 		}
 		if len(*list) < maxListed {

@@ -82,6 +82,9 @@ func (cat ForRules) IsMadeHere(path string) bool {
 	return !e.Live() || e.Version.Origin().Node == cat.o.Self
 }
 
+// SyncedMTime implements folder.RuleRecords.
+func (cat ForRules) SyncedMTime(path string) int64 { return cat.LastDisk(path).MTime }
+
 // WasSynced implements folder.RuleRecords.
 func (cat ForRules) WasSynced(path string) bool {
 	rec := cat.Record(path)

@@ -1,0 +1,100 @@
+package folder
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"resonate/internal/folder/ignore/worktree"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/safefs"
+)
+
+// What this machine ignores belongs to the files, and must outlast their node: its removal, or the loss of its state.
+// So StateDir has a copy of these files of the state directory, and a new node begins with them. The node goes by its
+// own, because the folder may be restored from an old backup, or lose its StateDir.
+
+var ruleStateFiles = []string{ownRules, lastRulesFile, lastGitRulesFile, ignoredFile, inodesFile}
+
+// copyRules brings the copies in a folder up to date. An empty file has none.
+func copyRules(root *safefs.Root, state string) error {
+	for _, name := range ruleStateFiles {
+		path := StateDir + "/" + name
+		text, err := durable.ReadFile(filepath.Join(state, name))
+		switch {
+		case err != nil || bytes.Equal(text, worktree.Read(root, path)):
+		case len(text) == 0:
+			err = root.Remove("place.remove", path)
+		default:
+			err = (&Folder{Root: root}).replaceSmall(path, string(text))
+		}
+		if IgnoreMissing(err) != nil {
+			return fmt.Errorf("keep this machine's ignore patterns in %s: %w", filepath.Join(root.Name(), StateDir), err)
+		}
+	}
+	return nil
+}
+
+// updateCopy is copyRules for the rules in use. If another call is at work, it leaves the work to that one.
+func (s *Rules) updateCopy() {
+	if s.copyCalls.Add(1) > 1 {
+		return
+	}
+	for done := false; !done; {
+		calls := s.copyCalls.Load()
+		_ = copyRules(s.root, filepath.Dir(s.path)) // patterns must work on a full disk too; each Save tries again
+		done = s.copyCalls.CompareAndSwap(calls, 0)
+	}
+}
+
+// inheritedRules returns the directory with the rules that a new node begins with, or "". previous is the state
+// directory of the last node at the folder's path, or "". Without a marker, that may have been another folder's.
+func (fo *Folder) inheritedRules(previous string) string {
+	_, lost := os.Stat(previous)
+	if _, noMarker := fo.Root.Lstat(MarkerPath); (lost != nil || noMarker != nil) && HasIgnored(fo.Root.Name()) {
+		return filepath.Join(fo.Root.Name(), StateDir)
+	}
+	return previous
+}
+
+// keepOwnRules gives a new node the ignore rules and the selection of the folder's previous one, whose state directory
+// may be "". Otherwise it would send what the user has kept private.
+func (fo *Folder) keepOwnRules(previous string) error {
+	inherit := func(from, name string) error {
+		if from == "" {
+			return nil
+		}
+		text, err := durable.ReadFile(filepath.Join(from, name))
+		if err != nil {
+			return IgnoreMissing(err)
+		}
+		return durable.ReplaceFile(filepath.Join(fo.State, name), text)
+	}
+	from, err := fo.inheritedRules(previous), inherit(previous, selectionFile)
+	for _, name := range ruleStateFiles {
+		err = errors.Join(err, inherit(from, name))
+	}
+	return err
+}
+
+// HasIgnored reports whether the StateDir of a folder has patterns of this machine, or names ignored paths.
+func HasIgnored(dir string) bool {
+	return slices.ContainsFunc([]string{ownRules, ignoredFile}, func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, StateDir, name))
+		return err == nil
+	})
+}
+
+// removeIdleCopy removes the copies from a folder that is no longer synced, unless they protect something.
+func (fo *Folder) removeIdleCopy() (err error) {
+	if HasIgnored(fo.Root.Name()) {
+		return nil
+	}
+	for _, name := range ruleStateFiles {
+		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", StateDir+"/"+name)))
+	}
+	return err
+}
