@@ -38,13 +38,6 @@ func (s *Rules) includesGit(dir string) bool {
 	return s.matcher.HasRules(dir) && s.usesGit && s.layer.Includes(dir)
 }
 
-// UsesGit reports whether .gitignore files were seen to count anywhere.
-func (s *Rules) UsesGit() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.usesGit
-}
-
 // IncludesGit reports whether .gitignore files count in a directory.
 func (s *Rules) IncludesGit(dir string) bool {
 	s.mu.Lock()

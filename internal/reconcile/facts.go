@@ -82,6 +82,7 @@ type Change struct {
 	InCommand    bool   // a command runs under its lock
 	Together     bool   // it is judged with others: those of such a command that has exited, a rename, or the first scan
 	Gathers      bool   // it is in a new directory of which some files are still being read
+	Unpacks      bool   // it is in a new directory that is not quiet yet, and may still get a rule file
 	Awaits       Reason // the lock, or the versions that come with it; zero if it waits for nothing
 	Old          bool   // it was found in an earlier turn, and the disk may have changed since
 	LockSkipped  bool   // the holder of its lock has disconnected

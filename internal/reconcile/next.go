@@ -68,7 +68,8 @@ func (f *Facts) remainingWork() (w Work) {
 	}
 	add(Hashing, f.Reading == BeingRead)
 	add(AwaitingReread, f.Reading == KeepsChanging)
-	add(Publishing, c.Found && !withheld)
+	add(Publishing, c.Found && !withheld && !c.Unpacks)
+	add(Unpacking, c.Found && c.Unpacks)
 	add(Withheld, c.Found && withheld)
 	add(Holding, f.Held != NotHeld && f.Held != HeldLocal)
 	add(Receiving, t.Entry != nil && comes)

@@ -42,6 +42,7 @@ var factWords = map[string]func(*Facts){
 	"judged":         func(f *Facts) { f.Change.BurstChecked = true },
 	"in-command":     func(f *Facts) { f.Change.InCommand, f.Change.Awaits = true, ForCommand },
 	"together":       func(f *Facts) { f.Change.Together = true },
+	"unpacked":       func(f *Facts) { f.Change.Unpacks = true },
 	"in-new-dir":     func(f *Facts) { f.Change.Gathers = true },
 	"asked":          func(f *Facts) { f.Change.Awaits = ForLock },
 	"old":            func(f *Facts) { f.Change.Old = true },

@@ -18,6 +18,8 @@ func (f *Facts) publish() Step {
 	switch {
 	case burst == Hold && open && c.Attrs == nil: // directories are held with their files, whatever they wait for
 		return do(DoHold)
+	case c.Unpacks:
+		return wait(ForQuiet)
 	case c.Gathers:
 		return wait(ForDirectory)
 	case c.Early:

@@ -73,6 +73,7 @@ const (
 	ForApproval                         // the user's approval
 	ForParentApproval                   // the user's approval for a parent directory
 	ForDirectory                        // the other files of a new directory
+	ForQuiet                            // no more names to appear in a new directory
 	ForCommand                          // a command runs under a lock
 	ForLock                             // another node has the lock
 	ForNewest                           // the newest versions, after the lock is granted
@@ -104,6 +105,7 @@ const (
 	Hashing           Work = 1 << iota // a file is being read
 	AwaitingReread                     // a file is left alone until it is read again
 	Publishing                         // a change is about to be sent
+	Unpacking                          // a change waits for its new directory to be quiet
 	Withheld                           // a change waits for a lock
 	Holding                            // a change waits for approval, or for a peer's content to undo it
 	Receiving                          // a version is being received
@@ -155,6 +157,7 @@ var reasonTexts = [...]string{
 	ForApproval:       "it needs approval: resonate held",
 	ForParentApproval: "its directory was deleted here, and that deletion is held: resonate held",
 	ForDirectory:      "it is sent with its new directory, in which files are still being read",
+	ForQuiet:          "new files are still appearing there: it waits for them, since one may be a rule file that ignores it",
 	ForCommand:        "a command is running there under a lock: its changes are sent when it exits",
 	ForFence:          "it was changed under a lost lock: it waits for the lock, or for a peer's later version",
 	ForLock:           "it is waiting for its lock",

@@ -51,7 +51,7 @@ func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcil
 		f.Change = reconcile.Change{
 			Found: true, Attrs: c.attrs, Cause: c.cause, BurstChecked: c.judged, InCommand: bl.batches.Covers(path), Together: c.set != nil || c.early,
 			Gathers: c.gathers(), Awaits: bl.lockAwaited(path), Old: c.old, LockSkipped: c.waived,
-			Early: bl.awaitsReview(c), Backdated: bl.awaitsRestore(c),
+			Early: bl.awaitsReview(c), Backdated: bl.awaitsRestore(c), Unpacks: c.awaitsQuiet(),
 		}
 		if bl.at(c.order.Awaited).is(unsteady) { // that may take long
 			f.Change.Awaits = cmp.Or(f.Change.Awaits, reconcile.ForUnit)

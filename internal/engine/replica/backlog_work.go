@@ -21,7 +21,7 @@ const (
 // Sets of kinds of work.
 const (
 	// unsent is the local changes that no peer knows.
-	unsent = reconcile.Hashing | reconcile.AwaitingReread | reconcile.Publishing | reconcile.Withheld | mergingRefs
+	unsent = reconcile.Hashing | reconcile.AwaitingReread | reconcile.Publishing | reconcile.Unpacking | reconcile.Withheld | mergingRefs
 	// arriving is all that is on its way in.
 	arriving = reconcile.Receiving | reconcile.Stalled
 	// flowing is the work that proceeds by itself, and ends soon.
@@ -39,7 +39,7 @@ var workIndexes = [...]struct {
 }{
 	{reconcile.Hashing, mustScan}, {reconcile.Hashing, beingRead}, {reconcile.AwaitingReread, unsteady},
 	{arriving | reconcile.Expected, inbound},
-	{reconcile.Publishing | reconcile.Withheld, changedHere}, {reconcile.Holding, onHold},
+	{reconcile.Publishing | reconcile.Unpacking | reconcile.Withheld, changedHere}, {reconcile.Holding, onHold},
 	{reconcile.Settling, deletePending}, {reconcile.RepairingMetadata, metadataDiffers},
 }
 

@@ -40,15 +40,14 @@ type waiter struct {
 	why    error          // what it has last waited for
 
 	// Only for stageDelivered.
-	path      string
-	majority  *copies.Poll    // if not nil, more than half of the nodes must store the path, instead of the connected peers
-	alone     bool            // it is no failure if no peer is connected that accepts changes
-	oneWay    bool            // the peers are not asked for their changes
-	call      *synccheck.Call // the question to the peers; nil: it is not asked
-	endsDelay bool            // new paths no longer wait for a .gitignore
-	scanned   bool            // the path was compared with the disk
-	asked     time.Time       // when the wait began
-	since     time.Time       // when all its changes were published here; zero: not yet
+	path     string
+	majority *copies.Poll    // if not nil, more than half of the nodes must store the path, instead of the connected peers
+	alone    bool            // it is no failure if no peer is connected that accepts changes
+	oneWay   bool            // the peers are not asked for their changes
+	call     *synccheck.Call // the question to the peers; nil: it is not asked
+	scanned  bool            // the path was compared with the disk
+	asked    time.Time       // when the wait began
+	since    time.Time       // when all its changes were published here; zero: not yet
 }
 
 // What a waiter may wait for.

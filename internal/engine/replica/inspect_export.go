@@ -67,7 +67,7 @@ func (ip *inspector) AwaitCaughtUp(ctx context.Context, id merkle.NodeID) (caugh
 
 // awaitsUser reports whether versions wait for the approval of held changes, and all other work is done or waits too.
 func (ip *inspector) awaitsUser() bool {
-	if ip.backlog.busy(scanning|comparing|reconcile.Hashing|reconcile.Publishing) || time.Since(ip.sessions.LastChange) < time.Second {
+	if ip.backlog.busy(scanning|comparing|reconcile.Hashing|reconcile.Publishing|reconcile.Unpacking) || time.Since(ip.sessions.LastChange) < time.Second {
 		return false
 	}
 	held := slices.DeleteFunc(ip.paths.sorted(onHold), func(path string) bool { return !ip.at(path).held.why().NeedsUser() })

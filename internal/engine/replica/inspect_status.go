@@ -101,7 +101,7 @@ func (ip *inspector) status(s *control.Status) {
 	watching := ip.watcher.Status()
 	ip.reporter.Complete(s, report.Work{
 		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
-		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.backlog.busy(flowing | comparing), Withheld: ip.backlog.busy(reconcile.Withheld),
+		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.backlog.busy(flowing | comparing | reconcile.Unpacking), Withheld: ip.backlog.busy(reconcile.Withheld),
 		Checking: ip.syncCheck.Checking, Woke: ip.syncCheck.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
 		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
 		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
@@ -114,7 +114,7 @@ func (ip *inspector) status(s *control.Status) {
 // stuck reports whether work with peers is left and none of it can proceed. Then each incoming version has a reported
 // problem, and each outgoing path is ignored here, so that peers must get it from others.
 func (ip *inspector) stuck() bool {
-	if ip.backlog.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
+	if ip.backlog.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Unpacking | reconcile.Settling | reconcile.Expected | comparing) {
 		return false
 	}
 	left := ip.paths.count(inbound) + ip.notes.Due.Len()

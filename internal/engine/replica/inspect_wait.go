@@ -24,7 +24,7 @@ const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
 func (ip *inspector) Wait(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, endsDelay: true})
+	return ip.wait(ctx, &waiter{path: path})
 }
 
 // WaitSent is Wait for a caller that asks the peers about their side itself.
@@ -34,7 +34,7 @@ func (ip *inspector) WaitSent(ctx context.Context, path string) error {
 
 // WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
 func (ip *inspector) WaitConnected(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, alone: true, endsDelay: true})
+	return ip.wait(ctx, &waiter{path: path, alone: true})
 }
 
 // WaitMajority implements control.Daemon.
@@ -42,23 +42,20 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hasStore := ip.o.Store != nil && ip.o.Store() != nil // which may be the only other member
-	return ip.wait(ctx, &waiter{path: path, majority: ip.copies.Poll(asking, path), alone: hasStore, endsDelay: true})
+	return ip.wait(ctx, &waiter{path: path, majority: ip.copies.Poll(asking, path), alone: hasStore})
 }
 
-// SendDelayed sends the new files that wait for a .gitignore to the connected peers, as before a stop. It returns at
+// SendDelayed sends the new files that wait for a rule file to the connected peers, as before a stop. It returns at
 // once if there are none.
 func (ip *inspector) SendDelayed(ctx context.Context) error {
-	if !ip.rules.UsesGit() {
-		return nil
-	}
-	ip.flushEvents(ctx)
+	_ = ip.events.Sync(ctx) // if it fails, the next start sends what was not seen
 	delayed, err := loop.Call(ctx, ip.loop, func() (bool, error) {
-		return ip.unpacking.Any(time.Now()) || ip.scanner.filesUnread() > 0, nil
+		return ip.unpacking.Hurry("", time.Now()), nil
 	})
 	if err != nil || !delayed {
 		return err
 	}
-	return ip.wait(ctx, &waiter{oneWay: true, alone: true, scanned: true, endsDelay: true})
+	return ip.wait(ctx, &waiter{oneWay: true, alone: true, scanned: true})
 }
 
 // wait returns when the changes at and below w.path are delivered. If ctx ends first, the error says what is missing.
@@ -87,9 +84,7 @@ func (ip *inspector) unsettledFor(w *waiter) error {
 	if !w.scanned && ip.scanner.scanIsDue() {
 		return errComparing
 	}
-	if w.endsDelay && ip.unpacking.EndWaits(w.path, time.Now()) { // all rule files that are there have been seen
-		ip.loop.WakeIn(0)
-	}
+	ip.unpacking.Hurry(w.path, time.Now())
 	switch {
 	case w.path == "" && ip.reread.Len(reread.Boot) > 0:
 		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", ip.reread.Len(reread.Boot))

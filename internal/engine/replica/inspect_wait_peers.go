@@ -90,7 +90,7 @@ func (h syncCheckHost) untaken(w *waiter, p *peer) error {
 		if err := ip.missingFor(w); err != nil {
 			return err
 		}
-		if ip.backlog.busyAt(reconcile.Publishing|mergingRefs, w.covers) || h.isLocking(w) {
+		if ip.backlog.busyAt(reconcile.Publishing|reconcile.Unpacking|mergingRefs, w.covers) || h.isLocking(w) {
 			return errUnsent
 		}
 		w.since = time.Now()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/disk/leakguard"
 	"resonate/internal/engine/merge/checkpoint"
 	"resonate/internal/engine/peers/unitorder"
 	"resonate/internal/folder/index"
@@ -49,6 +50,8 @@ type change struct {
 	awaitedScans int        // see scansToAwait
 	order        unitorder.Ticket
 
+	unpacks *leakguard.Wait // of the new directory that it is in, or nil
+
 	under   *change   // of the directory that it is in, where that has changed, too
 	reading int       // of a new directory: how many files in it are being read, for which it waits
 	read    int       // how many there were in all
@@ -59,16 +62,39 @@ type change struct {
 func (ld *ledger) changed(c *change) {
 	if before := ld.at(c.path).change; before != nil {
 		c.continues(before)
-	} else if c.attrs != nil && ld.catalog.Scanned() {
-		var ctime int64
-		if ld.ctimesShowWrites() {
-			ctime = c.disk.CTime
-		}
-		ld.unpacking.Note(c.path, c.attrs, ctime, time.Now())
+	}
+	if c.attrs != nil && c.cause == reconcile.Edited && !c.unpacks.On() {
+		c.unpacks = ld.noteNew(c.path, c.disk)
 	}
 	c.fresh = true
 	ld.paths.setChange(c.path, c)
 	ld.findings = append(ld.findings, c)
+}
+
+// noteNew returns the wait of a path that was found on disk, if it is in a directory that may still be unpacked.
+func (ld *ledger) noteNew(path string, disk index.Disk) *leakguard.Wait {
+	now := time.Now()
+	p := leakguard.NewPath{Path: path, IsDir: disk.Kind == merkle.Dir, MTime: time.Unix(0, disk.MTime), CTime: time.Unix(0, disk.CTime)}
+	if !ld.ctimesShowWrites() || p.CTime.After(now) {
+		if !ld.catalog.Scanned() {
+			return nil
+		}
+		p.CTime = now
+	}
+	return ld.unpacking.Note(p, now)
+}
+
+// awaitsQuiet reports whether a change is a new path whose rule file may be yet to come.
+func (c *change) awaitsQuiet() bool { return c.unpacks.On() && !c.renamed && !c.ofCommand }
+
+// skipQuiet lets a path and its directories be published although these may still be unpacked. Their other paths wait on.
+func (ld *ledger) skipQuiet(path string) {
+	for ; path != ""; path = dirOf(path) {
+		if c := ld.at(path).change; c != nil && c.unpacks.On() {
+			c.unpacks = nil
+			ld.loop.WakeIn(0)
+		}
+	}
 }
 
 // continues takes over what still holds of the unpublished change that c replaces.
@@ -79,6 +105,9 @@ func (c *change) continues(before *change) {
 	c.early = before.early && before.sameContentAs(c)
 	c.recreated = c.attrs != nil && (before.recreated || before.attrs == nil)
 	c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
+	if c.attrs != nil {
+		c.unpacks = before.unpacks
+	}
 }
 
 // forCheckpoints describes a change, whose path has the state p, to package checkpoint.

@@ -93,7 +93,7 @@ func (pb *publisher) awaitsVerdict(now time.Time) bool {
 // changesToDo returns the changes whose next step is an action, given a verdict.
 func (pb *publisher) changesToDo(do reconcile.Action, verdict reconcile.Verdict, now time.Time) (found []*change) {
 	for path, p := range pb.paths.with(changedHere) {
-		if pb.backlog.awaitsReview(p.change) || pb.backlog.awaitsMove(path) { // thousands may, for many turns
+		if pb.waitsInBulk(p.change) {
 			continue
 		}
 		f := pb.backlog.localFacts(path, p, now)
@@ -102,6 +102,11 @@ func (pb *publisher) changesToDo(do reconcile.Action, verdict reconcile.Verdict,
 		}
 	}
 	return found
+}
+
+// waitsInBulk reports whether a change waits as thousands may, for many turns. Its step is then not computed.
+func (pb *publisher) waitsInBulk(c *change) bool {
+	return c.awaitsQuiet() || pb.backlog.awaitsReview(c) || pb.backlog.awaitsMove(c.path)
 }
 
 // ageChanges notes that the remaining changes are old, and limits how much file content they keep in memory.
@@ -149,12 +154,15 @@ func (pb *publisher) publishAmong(paths iter.Seq2[string, *pathState], verdict r
 	o := &round{pb: pb, now: time.Now(), lost: pb.scanner.lostDirs(), survey: pb.root.Survey()}
 	pb.permits.State(o.now)
 	for path, p := range paths {
-		if only != nil && !only(p.change) || p.change.fresh || pb.backlog.awaitsReview(p.change) || pb.backlog.awaitsMove(path) {
+		if only != nil && !only(p.change) || p.change.fresh || pb.waitsInBulk(p.change) {
 			continue
+		}
+		if p.change.unpacks.On() { // it is synced content under a new name, or a command waits for it
+			pb.skipQuiet(path)
 		}
 		f := pb.backlog.localFacts(path, p, o.now)
 		f.Node.Burst, f.Change.Gathers = verdict, f.Change.Gathers && only == nil
-		f.Change.Gathers = f.Change.Gathers || pb.awaitsRename(p.change) || o.awaitsRepository(p.change) || o.awaitsRules(p.change)
+		f.Change.Gathers = f.Change.Gathers || pb.awaitsRename(p.change) || o.awaitsRepository(p.change)
 		o.advance(p.change, &f)
 	}
 	o.survey.Close()
@@ -168,16 +176,6 @@ func (pb *publisher) publishAmong(paths iter.Seq2[string, *pathState], verdict r
 		pb.scanner.rescanStale(c)
 		pb.loop.WakeIn(0)
 	}
-}
-
-// awaitsRules reports whether a change is a new path whose rule file may be yet to come.
-func (o *round) awaitsRules(c *change) bool {
-	wait := o.pb.unpacking.Left(c.path, o.now)
-	if wait <= 0 || c.renamed || c.ofCommand {
-		return false
-	}
-	o.pb.loop.WakeIn(wait)
-	return true
 }
 
 // advance takes the steps of one change, until it has to wait or is cleared.

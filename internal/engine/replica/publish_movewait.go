@@ -157,7 +157,7 @@ func (pb *publisher) publishParents(moves ...*renames.Pair) {
 	for _, m := range moves {
 		for dir := pb.precedingDir(m.To); dir != ""; dir = pb.precedingDir(dir) {
 			if c := pb.at(dir).change; !c.ofCommand && !pb.unjudged(c) {
-				c.set, parents[c] = nil, true
+				c.set, c.unpacks, parents[c] = nil, nil, true
 				paths[dir] = pb.at(dir)
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -73,7 +72,7 @@ func (pb *publisher) graftDir(t *subtree, p portion, jobs []int, op operation) (
 	if len(jobs) == 0 || !pb.tree.Get(dir).IsDir() || pb.catalog.CurrentDisk(dir).Kind != merkle.Dir || pb.at(dir).is(changedHere|onHold) {
 		return jobs
 	}
-	if pb.unpacking.SkippedWait(dir, time.Now()) {
+	if pb.unpacking.Delays(dir) {
 		return jobs
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.Results[i].Path, t.Results[j].Path) })

@@ -100,11 +100,8 @@ func (h mountLockHost) Announced(covers func(string) bool) func() bool {
 }
 
 func (h mountLockHost) SkipWait(paths ...string) {
-	now := time.Now()
 	for _, path := range paths {
-		if h.r.unpacking.SkipWait(path, now) {
-			h.r.loop.WakeIn(0)
-		}
+		h.r.skipQuiet(path)
 	}
 }
 

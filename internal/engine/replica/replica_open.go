@@ -212,7 +212,7 @@ func (r *Replica) initState() {
 	r.forRules = catalog.ForRules{Catalog: r.catalog}
 	r.newcomer = joining.New(joining.Config{Self: r.self, State: r.folder.State, Tree: r.tree, Host: newcomerHost{r}, Log: r.log})
 	r.trash = leakguard.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
-	r.unpacking = leakguard.UnpackWaits{Tree: r.tree, Applies: r.rules.IncludesGit}
+	r.unpacking = leakguard.UnpackWaits{Tree: r.tree, Host: unpackingHost{r.scanner}, Loop: r.loop}
 	r.waiting = postponed.New(r.folder, r.tree, r.log)
 	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
 	r.readOnly = readonly.New(r.folder, r.catalog, r.loop, readOnlyHost{r}, r.log)

@@ -35,6 +35,7 @@ func (r *Replica) turn(now time.Time) {
 	r.metadata.EndTurn()
 	r.copies.TendDelivery(r.ctx, now)
 	r.splits.Tend(now)
+	r.unpacking.Tend(now)
 	r.scanner.readSubtrees(now) // when the peers have been sent the last ones
 	r.applier.expireFlushes()
 	r.writeModes()

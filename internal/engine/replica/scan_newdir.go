@@ -107,6 +107,9 @@ func (sc *scanner) listedNew(l listing) (left []safefs.Stat) {
 			d.add(sc, statResult{path, e.Info})
 		}
 	}
+	if dirOf(d.path) == "" || sc.tree.Kind(dirOf(d.path)) == merkle.Dir { // its wait covers the directories below it
+		sc.noteNew(d.path, sc.folder.DiskAt(d.path))
+	}
 	sc.queue(&sc.scanLane, d)
 	sc.resume(d.path)
 	return left
@@ -130,6 +133,7 @@ func (sc *scanner) reportedNew(there []statResult) (left []statResult) {
 		switch {
 		case s.info.Kind == safefs.Dir && sc.mayReadWhole(s.path):
 			sc.followLocks(s.path, s.info)
+			sc.noteNew(s.path, folder.DiskOf(s.info))
 			byPath[s.path] = &newDir{path: s.path}
 			found = append(found, byPath[s.path])
 		case s.info.Kind != safefs.Dir && byPath[above] != nil:
@@ -151,7 +155,7 @@ func (sc *scanner) readSubtrees(now time.Time) {
 		for len(l.dirs) > 0 && l.dirs[0].taken {
 			l.dirs = l.dirs[1:]
 		}
-		if l.reading != nil || len(l.dirs) == 0 || sc.outruns(now) || sc.yieldsToAdoption(l, now) {
+		if l.reading != nil || len(l.dirs) == 0 || sc.unpacking.MayEndSoon(l.dirs[0].path) || sc.outruns(now) || sc.yieldsToAdoption(l, now) {
 			continue
 		}
 		l.reading = l.begin(sc.readers, sc.reports)

@@ -2,124 +2,258 @@ package leakguard
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"resonate/internal/folder"
 	"resonate/merkle"
+	"resonate/pkg/appfiles/gitrepo"
 )
 
-// This file delays new paths whose rule file may be yet to come. An archive or a copy has its files in any
-// order, so .env can be on the disk long before the .gitignore that lists it.
+// This file delays new paths whose rule file may be yet to come. An archive or a copy has its files in any order, so
+// .env can be on the disk long before the rule file that lists it.
 //
-// The new paths below one synced directory wait until no more have appeared there for a moment. New directories wait
-// too, so a whole project stays together. A file that is written in a synced directory does not wait, nor does one that
-// a program or a user waits for.
+// Each new directory waits, with all below it, until it is quiet: no new name has appeared in it for a moment. The disk
+// decides that (survey.go), because events may be late or missing. Where .gitignore files count, the rule file may also
+// come to the synced directory above. So there its new directories wait together, and longer, and so do new files with
+// an old date. No other file waits.
 
 const (
-	quiet   = 2 * time.Second
-	longest = time.Minute // for a program that never stops creating files
+	quiet         = 200 * time.Millisecond
+	quietWithGit  = 2 * time.Second
+	longest       = time.Minute      // for a program that never stops creating files
+	longestWaited = 10 * time.Second // the same, from when a user waits for the files
 )
 
-// UnpackWaits has the new paths of one folder.
+// A Host is the replica, as UnpackWaits uses it. All calls but Survey are made on its loop.
+type Host interface {
+	IncludesGit(dir string) bool // reports whether .gitignore files count in a directory
+	ReadRules(dir string)
+	// Survey examines a directory tree. It may end at the first directory that has got a name after since.
+	Survey(top string, since time.Time) Survey
+}
+
+// A Loop runs the replica's work: see package loop.
+type Loop interface {
+	Go(func())
+	Post(func())
+	WakeIn(time.Duration)
+}
+
+// UnpackWaits has the new directories of one folder. It belongs to the replica's loop.
 type UnpackWaits struct {
-	Tree    *merkle.Tree
-	Applies func(dir string) bool // reports whether new paths in a directory wait
+	Tree *merkle.Tree
+	Host Host
+	Loop Loop
 
-	found   map[string]time.Time // by new path, while it waits
-	ended   map[string]time.Time // by new path, afterwards
-	latest  map[string]time.Time // by the synced directory above them
-	skipped map[string]time.Time // by new path whose wait was cut short
-	swept   time.Time
+	byTop     map[string]*Wait      // also those that have ended lately
+	pending   []*Wait               // those that have not ended
+	together  map[string]*time.Time // Wait.latest by synced directory, where .gitignore files count
+	due       time.Time             // no survey is needed before
+	surveying bool
+	swept     time.Time
 }
 
-// Note notes a path that was created or changed. ctime is that of its inode, or 0 if that proves nothing.
-func (w *UnpackWaits) Note(path string, attrs *merkle.Attributes, ctime int64, now time.Time) {
-	dir, _ := merkle.SplitPath(path)
-	above := w.syncedAbove(path, now)
-	if !w.Applies(dir) && !w.Applies(above) || w.Tree.Get(path).Live() {
+// A Wait is that of one new directory in a synced one, or of one new file with an old date.
+type Wait struct {
+	top      string
+	latest   *time.Time // when its last name has appeared
+	began    time.Time
+	limit    time.Time
+	withGit  bool
+	hurried  bool
+	surveyed bool
+	ended    time.Time // up to when its names are covered; zero: it goes on
+}
+
+// On reports whether a wait goes on. It may be nil.
+func (w *Wait) On() bool { return w != nil && w.ended.IsZero() }
+
+// quietAt returns when the wait ends, unless another name appears.
+func (w *Wait) quietAt() time.Time {
+	if w.withGit && !w.hurried {
+		return earlier(w.latest.Add(quietWithGit), w.limit)
+	}
+	return earlier(w.latest.Add(quiet), w.limit)
+}
+
+func (w *Wait) sawName(at time.Time) {
+	if at.After(*w.latest) {
+		*w.latest = at
+	}
+}
+
+// A NewPath is a path that a scan or an event has found.
+type NewPath struct {
+	Path  string
+	IsDir bool
+	MTime time.Time
+	CTime time.Time // when it came here, as far as that is known
+}
+
+// isDated reports whether a file has kept an earlier date, as those of an archive do.
+func (p NewPath) isDated() bool { return p.CTime.Sub(p.MTime).Abs() >= quietWithGit }
+
+// Note returns the wait of a path, which it begins if necessary. The result is nil if the path need not wait.
+func (u *UnpackWaits) Note(p NewPath, now time.Time) *Wait {
+	if now.Sub(p.CTime) > longest || u.Tree.Get(p.Path).Live() {
+		return nil
+	}
+	w := u.covering(p.Path)
+	switch {
+	case w.On():
+	case w != nil && !p.CTime.After(w.ended):
+		return nil
+	default:
+		if w = u.begin(p, now); w == nil {
+			return nil
+		}
+	}
+	if p.Path != w.top || !p.IsDir { // the ctime of a directory also changes when it is moved into the folder
+		w.sawName(p.CTime)
+	}
+	return w
+}
+
+// covering returns the wait at or above a path that goes on, or else the one that has ended last, or nil.
+func (u *UnpackWaits) covering(path string) (last *Wait) {
+	for ; path != "" && len(u.byTop) > 0; path, _ = merkle.SplitPath(path) {
+		switch w := u.byTop[path]; {
+		case w.On():
+			return w
+		case w != nil && (last == nil || w.ended.After(last.ended)):
+			last = w
+		}
+	}
+	return last
+}
+
+// begin begins the wait that a path belongs to, if there is to be one.
+func (u *UnpackWaits) begin(p NewPath, now time.Time) *Wait {
+	top := p.Path
+	above, _ := merkle.SplitPath(top)
+	for above != "" && u.Tree.Kind(above) != merkle.Dir {
+		top = above
+		above, _ = merkle.SplitPath(top)
+	}
+	isDir, withGit := p.IsDir || top != p.Path, u.Host.IncludesGit(above)
+	if !isDir && !(withGit && p.isDated()) {
+		return nil
+	}
+	if _, ofGit := gitrepo.Locate(top + "/"); ofGit { // a commit makes directories, and must not wait for them
+		return nil
+	}
+	u.sweep(now)
+	w := &Wait{top: top, latest: new(time.Time), began: now, limit: now.Add(longest), withGit: withGit, surveyed: !isDir}
+	if withGit {
+		if u.together[above] == nil {
+			u.together[above] = w.latest
+		}
+		w.latest = u.together[above]
+	}
+	u.byTop[top], u.pending, u.due = w, append(u.pending, w), now
+	u.Loop.WakeIn(0)
+	return w
+}
+
+// sweep forgets the waits that have ended so long ago that their paths are too old for another.
+func (u *UnpackWaits) sweep(now time.Time) {
+	if u.byTop == nil {
+		u.byTop, u.together = make(map[string]*Wait), make(map[string]*time.Time)
+	}
+	if now.Sub(u.swept) > longest {
+		maps.DeleteFunc(u.byTop, func(_ string, w *Wait) bool { return !w.On() && now.Sub(w.ended) > longest })
+		maps.DeleteFunc(u.together, func(_ string, latest *time.Time) bool { return now.Sub(*latest) > longest })
+		u.swept = now
+	}
+}
+
+// Tend surveys the directories that are new, or seem quiet. Each turn of the loop must call it.
+func (u *UnpackWaits) Tend(now time.Time) {
+	if len(u.pending) == 0 || u.surveying {
 		return
 	}
-	mtime := time.Unix(0, attrs.MTime) // the files of an archive keep their dates
-	written := now.Sub(mtime).Abs() < quiet || ctime != 0 && time.Unix(0, ctime).Sub(mtime).Abs() < quiet
-	if attrs.Kind != merkle.Dir && written && dir == above {
-		delete(w.found, path)
+	var due []*Wait
+	if !now.Before(u.due) {
+		u.due = now.Add(longest)
+		for _, w := range u.pending {
+			if at := w.quietAt(); !w.surveyed || !now.Before(at) {
+				due = append(due, w)
+			} else {
+				u.due = earlier(u.due, at)
+			}
+		}
+	}
+	if len(due) == 0 {
+		u.Loop.WakeIn(u.due.Sub(now))
 		return
 	}
-	if w.found == nil {
-		w.skipped = make(map[string]time.Time)
-		w.found, w.ended, w.latest = make(map[string]time.Time), make(map[string]time.Time), make(map[string]time.Time)
-	}
-	if now.Sub(w.swept) > longest {
-		expired := func(_ string, at time.Time) bool { return now.Sub(at) > 2*longest }
-		maps.DeleteFunc(w.found, expired)
-		maps.DeleteFunc(w.latest, expired)
-		maps.DeleteFunc(w.ended, expired)
-		maps.DeleteFunc(w.skipped, expired)
-		w.swept = now
-	}
-	if now.Sub(w.ended[path]) > quiet { // else it has grown while it waited, and was read again
-		w.found[path], w.latest[above] = now, now
-	}
+	u.surveying = true
+	u.Loop.Go(func() {
+		found := make([]Survey, len(due))
+		for i, w := range due {
+			found[i] = u.Host.Survey(w.top, now.Add(-quiet))
+		}
+		u.Loop.Post(func() { u.surveyed(due, found, now) })
+	})
 }
 
-// Left returns how much longer a path has to wait, if that is positive.
-func (w *UnpackWaits) Left(path string, now time.Time) time.Duration {
-	found, ok := w.found[path]
-	if !ok || w.Tree.Get(path).Live() {
-		return 0
+// surveyed ends the waits that were quiet when their survey began, after it has had their rule files read.
+func (u *UnpackWaits) surveyed(waits []*Wait, found []Survey, began time.Time) {
+	for i, w := range waits {
+		for _, dir := range found[i].WithRules {
+			u.Host.ReadRules(dir)
+			w.withGit = w.withGit || u.Host.IncludesGit(dir)
+		}
+		w.surveyed = true
+		w.sawName(found[i].LastName)
 	}
-	latest := w.latest[w.syncedAbove(path, now)]
-	left := min(latest.Add(quiet).Sub(now), found.Add(longest).Sub(now))
-	if left <= 0 {
-		delete(w.found, path)
-		w.ended[path] = now
-	}
-	return left
-}
-
-// SkipWait ends the wait of a path and its directories, and reports whether there was one. Their other paths wait on.
-func (w *UnpackWaits) SkipWait(path string, now time.Time) (waited bool) {
-	for ; path != ""; path, _ = merkle.SplitPath(path) {
-		if _, waits := w.found[path]; waits {
-			delete(w.found, path)
-			w.skipped[path], waited = now, true
+	for _, w := range waits { // only now, since some wait for each other
+		switch {
+		case !began.Before(w.limit): // names go on appearing, and must not begin a new wait before it is published
+			w.ended = began.Add(quietWithGit)
+		case !began.Before(w.quietAt()):
+			w.ended = began
 		}
 	}
-	return waited
+	u.pending = slices.DeleteFunc(u.pending, func(w *Wait) bool { return !w.On() })
+	u.surveying, u.due = false, began
+	u.Loop.WakeIn(0)
 }
 
-// SkippedWait reports whether the wait of a directory was just cut short, so that its other files still have to wait.
-func (w *UnpackWaits) SkippedWait(dir string, now time.Time) bool {
-	return now.Sub(w.skipped[dir]) < longest
+// MayEndSoon reports whether a path is in a waiting directory that is not known to have grown since it was found. Such a
+// directory is best read afterwards, and published as a whole.
+func (u *UnpackWaits) MayEndSoon(path string) bool {
+	w := u.covering(path)
+	return w.On() && (!w.surveyed || !w.quietAt().After(w.began.Add(quiet)))
 }
 
-// EndWaits ends the waits at and below a path, and reports whether there were any.
-func (w *UnpackWaits) EndWaits(top string, now time.Time) (waited bool) {
-	covers := folder.Below(top)
-	for path := range w.found {
-		if covers(path) {
-			delete(w.found, path)
-			w.ended[path], waited = now, true
+// Delays reports whether new paths in a directory wait.
+func (u *UnpackWaits) Delays(dir string) bool { return u.covering(dir).On() }
+
+// Hurry shortens the waits at, above and below a path, because a user waits for it. A directory that still grows goes
+// on waiting for a while. Hurry reports whether there are such waits.
+func (u *UnpackWaits) Hurry(path string, now time.Time) (waits bool) {
+	covers, around := folder.Below(path), u.covering(path)
+	for _, w := range u.pending {
+		if w != around && !covers(w.top) {
+			continue
 		}
-	}
-	return w.SkipWait(top, now) || waited
-}
-
-// Any reports whether a path waits.
-func (w *UnpackWaits) Any(now time.Time) bool {
-	for path := range w.found {
-		if w.Left(path, now) > 0 {
-			return true
+		if waits = true; w.hurried {
+			continue
 		}
+		if above, _ := merkle.SplitPath(w.top); !covers(above) { // it no longer waits for the paths beside it
+			w.latest = new(*w.latest)
+		}
+		w.hurried, w.limit, u.due = true, earlier(w.limit, now.Add(longestWaited)), now
+		u.Loop.WakeIn(0)
 	}
-	return false
+	return waits
 }
 
-// syncedAbove returns the nearest synced directory above a path. One whose wait was just skipped still counts as new.
-func (w *UnpackWaits) syncedAbove(path string, now time.Time) string {
-	dir, _ := merkle.SplitPath(path)
-	for dir != "" && (w.Tree.Kind(dir) != merkle.Dir || w.SkippedWait(dir, now)) {
-		dir, _ = merkle.SplitPath(dir)
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
 	}
-	return dir
+	return a
 }

@@ -1,33 +1,134 @@
 package leakguard
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"resonate/merkle"
 )
 
-func TestWhatWaits(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	old := now.Add(-time.Hour)
+// A rig is a replica whose disk and clock the test sets. The root and "synced" are in its tree.
+type rig struct {
+	UnpackWaits
+	now      time.Time
+	gitIn    []string             // the directories in which .gitignore files count
+	lastName map[string]time.Time // on the disk, by new directory
+	rules    map[string][]string  // the directories with rule files, by new directory
+	read     []string
+}
+
+func newRig(gitIn ...string) *rig {
+	r := &rig{now: time.Unix(1e9, 0), gitIn: gitIn, lastName: make(map[string]time.Time), rules: make(map[string][]string)}
+	r.UnpackWaits = UnpackWaits{Tree: new(merkle.Tree), Host: r, Loop: r}
+	r.Tree.Put("synced", &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}})
+	return r
+}
+
+func (r *rig) IncludesGit(dir string) bool { return slices.Contains(r.gitIn, dir) }
+func (r *rig) ReadRules(dir string)        { r.read = append(r.read, dir) }
+func (r *rig) Go(f func())                 { f() }
+func (r *rig) Post(f func())               { f() }
+func (r *rig) WakeIn(time.Duration)        {}
+
+func (r *rig) Survey(top string, _ time.Time) Survey {
+	return Survey{LastName: r.lastName[top], WithRules: r.rules[top]}
+}
+
+// write notes a file that is written now, or a directory if the path ends in a slash.
+func (r *rig) write(path string) *Wait {
+	path, isDir := strings.CutSuffix(path, "/")
+	if isDir {
+		r.lastName[path] = r.now
+	}
+	return r.Note(NewPath{Path: path, IsDir: isDir, MTime: r.now, CTime: r.now}, r.now)
+}
+
+// until returns how long a wait goes on. It calls meanwhile, if that is not nil, every tenth of a second.
+func (r *rig) until(w *Wait, meanwhile func()) time.Duration {
+	began := r.now
+	for r.Tend(r.now); w.On() && r.now.Sub(began) < 2*longest; r.Tend(r.now) {
+		if r.now = r.now.Add(100 * time.Millisecond); meanwhile != nil {
+			meanwhile()
+		}
+	}
+	return r.now.Sub(began)
+}
+
+func TestHowLongNewPathsWait(t *testing.T) {
+	const hour = time.Hour
 	for _, row := range []struct {
-		name, path   string
-		mtime, ctime time.Time
-		waits        bool
+		name, path         string
+		git                bool
+		mtimeAge, ctimeAge time.Duration
+		want               time.Duration
 	}{
-		{"a note", "note", now, now, false},
-		{"a note that is found late", "note", old, old, false},
-		{"a file of an archive", ".env", old, now, true},
-		{"a file in a new directory", "new/.env", now, now, true},
+		{"a note", "synced/note", false, 0, 0, 0},
+		{"a file of an archive in a synced directory", ".env", false, hour, 0, 0},
+		{"a file in a new directory", "new/deep/.env", false, 0, 0, quiet},
+		{"an old file that the first scan finds", "new/.env", false, hour, hour, 0},
+		{"a file in a tree that was moved in", "new/.env", false, time.Second, time.Second, 0},
+		{"an object of a commit", ".git/objects/ab/cd", false, 0, 0, 0},
+		{"a note with git", "note", true, 0, 0, 0},
+		{"a file of an archive with git", ".env", true, hour, 0, quietWithGit},
+		{"a file in a new directory with git", "new/.env", true, 0, 0, quietWithGit},
 	} {
-		w := UnpackWaits{Tree: new(merkle.Tree), Applies: func(string) bool { return true }}
-		w.Note("photos/1", &merkle.Attributes{Kind: merkle.File}, 0, now)
-		w.Note(row.path, &merkle.Attributes{Kind: merkle.File, MTime: row.mtime.UnixNano()}, row.ctime.UnixNano(), now)
-		if got := w.Left(row.path, now) > 0; got != row.waits {
-			t.Errorf("%s waits: got %v, want %v", row.name, got, row.waits)
+		r := newRig()
+		if row.git {
+			r.gitIn = []string{""}
 		}
-		if w.EndWaits(row.path, now); w.Left(row.path, now) > 0 || !w.Any(now) {
-			t.Errorf("%s: the end of its wait has not ended it, or has ended that of the photos", row.name)
+		w := r.Note(NewPath{Path: row.path, MTime: r.now.Add(-row.mtimeAge), CTime: r.now.Add(-row.ctimeAge)}, r.now)
+		if got := r.until(w, nil); got != row.want {
+			t.Errorf("%s: waits for %v, want %v", row.name, got, row.want)
 		}
+	}
+}
+
+func TestWaitBesideAGrowingDirectory(t *testing.T) {
+	for _, row := range []struct {
+		name, path string
+		gitIn      []string
+		hurry      []string
+		want       time.Duration
+	}{
+		{"a file in it", "photos/.env", nil, nil, longest},
+		{"a file in it, while a user waits", "photos/.env", nil, []string{"photos/.env"}, longestWaited},
+		{"another new directory", "other/f", nil, nil, quiet},
+		{"another with git", "other/f", []string{""}, nil, longest},
+		{"another with git, for which a user waits", "other/f", []string{""}, []string{"other"}, quiet},
+		{"another with git, while a user waits for both", "other/f", []string{""}, []string{""}, longestWaited},
+	} {
+		r := newRig(row.gitIn...)
+		r.write("photos/")
+		w := r.write(row.path)
+		for _, path := range row.hurry {
+			r.Hurry(path, r.now)
+		}
+		// No event reports the new names: only the disk shows them.
+		if got := r.until(w, func() { r.lastName["photos"] = r.now }); got != row.want {
+			t.Errorf("%s: waits for %v, want %v", row.name, got, row.want)
+		}
+	}
+}
+
+func TestRulesOfANewDirectoryAreReadFirst(t *testing.T) {
+	r := newRig("shop/app")
+	w := r.write("shop/")
+	r.rules["shop"] = []string{"shop/app"}
+	if got := r.until(w, nil); got != quietWithGit || !slices.Contains(r.read, "shop/app") {
+		t.Errorf("waited for %v and read the rules of %q, want %v and shop/app", got, r.read, quietWithGit)
+	}
+}
+
+func TestAfterAWait(t *testing.T) {
+	r := newRig()
+	made := r.now
+	r.until(r.write("shop/"), nil)
+	if r.Note(NewPath{Path: "shop/src", IsDir: true, CTime: made}, r.now).On() {
+		t.Error("a directory that was there during the wait waits again")
+	}
+	if r.now = r.now.Add(longest + time.Second); !r.write("shop/.env").On() {
+		t.Error("a directory that is unpacked again under the same name does not wait")
 	}
 }
