@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -11,13 +12,17 @@ import (
 
 // This file has the steps that a join takes in this folder, whether it joins a peer or a store.
 
-// scanShown returns when the folder has been scanned and read, except for files that are written all the time. It calls
-// show now and then until that.
+// publishPatience is how long a preview waits for files that are read, but not in the tree yet. It outlasts the wait of
+// a new directory for its .gitignore.
+const publishPatience = 3 * time.Second
+
+// scanShown returns when the folder has been scanned and is in the tree, except for files that are written all the
+// time. It calls show now and then until that.
 func scanShown(ctx context.Context, r *replica.Replica, show func(control.Progress) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan error)
-	go func() { done <- passFolder{r}.Scan(ctx) }()
+	go func() { done <- cmp.Or(passFolder{r}.Scan(ctx), r.AwaitOwnChanges(ctx, publishPatience)) }()
 	for {
 		select {
 		case <-done:

@@ -64,7 +64,7 @@ func TestGrants(t *testing.T) {
 	p.sees("#machines", "Guest")
 	p.sees("#folders", "shared with anna (guest)")
 	p.press("Bank", "Machines", "Remove anna", "Remove it from this folder")
-	p.sees("#problems", "still has")
+	p.lacks("#tab li:nth-child(2)")
 	p.press("resonate", "anna")
 	p.sees(".title .actions :first-child", "Rename")
 	p.press("Offer all folders")
@@ -76,6 +76,7 @@ func TestGrants(t *testing.T) {
 		t.Errorf("the folder that it was removed from is offered:\n%s", got)
 	}
 	p.press("Withdraw Music", "resonate", "Share Music")
+	p.sees("dialog", "Offer read-only")
 	p.look("share-with-guest")
 	p.press("Offer full access to anna")
 	p.sees("#offers", "You offered Music to anna, with full access")

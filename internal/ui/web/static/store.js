@@ -3,6 +3,7 @@ import { useState } from './vendor/hooks.mjs'
 import { post } from './api.js'
 import { html, open, Button, Empty, Field, Form, Icon, Note, Path, Pill } from './parts.js'
 import { count, sentence, size, visible, when } from './words.js'
+import { useGitignore } from './grant.js'
 import { Preview } from './preview.js'
 
 // StoreFields ask where a store is. They have no initial secret, and the browser does not remember them.
@@ -21,15 +22,19 @@ const letters = phrase => phrase.toUpperCase().replace(/[^0-9A-Z]/g, '').replace
 function Create({ folder, close }) {
   const [made, setMade] = useState() // the fields of the request, with the phrase
   const [asking, setAsking] = useState(false)
-  const prepare = async fields => setMade({ ...fields, ...await post(folder, 'v1/store/prepare', fields) })
+  const gitignore = useGitignore([folder])
+  const prepare = async fields => {
+    await gitignore.apply()
+    setMade({ ...fields, ...await post(folder, 'v1/store/prepare', fields) })
+  }
   const create = async ({ typed }) => {
     if (letters(typed) !== letters(made.phrase)) throw new Error('that is not the recovery phrase: compare each group with your copy')
     await post(folder, 'v1/store/create', made)
     close()
     return `Created the store. ${folder.name} is being uploaded.`
   }
-  if (!made) return html`<${Form} key="where" title="Create a store" submit="Continue" act=${prepare} close=${close}>
-    <p class="quiet">Files are encrypted on this machine. The provider cannot read a name or a byte.</p><${StoreFields} /><//>`
+  if (!made) return html`<${Form} key="where" title="Create a store" submit=${gitignore.ready && 'Continue'} act=${prepare} close=${close}>
+    <p class="quiet">Files are encrypted on this machine. The provider cannot read a name or a byte.</p><${StoreFields} />${gitignore.question}<//>`
   if (!asking) return html`<${Form} key="show" title="Write down the recovery phrase" submit="I have written it down" act=${() => setAsking(true)} close=${close}>
     <div class="copy"><code id="phrase">${made.phrase}</code></div>
     <${Note}>It is not stored, and cannot be shown later. Another machine needs it to join. Whoever has it, and access to the store, can read and change all files.<//><//>`
@@ -41,15 +46,17 @@ function Create({ folder, close }) {
 function Join({ folder, title, close }) {
   const [preview, setPreview] = useState()
   const address = folder.status.store?.address
+  const gitignore = useGitignore([folder])
   const act = async fields => {
+    await gitignore.apply()
     const joined = await post(folder, 'v1/store/join', { ...fields, merge: !!preview })
     if (joined.preview) return setPreview({ peer: 'the store', ...joined })
     close()
     const moved = address && address !== fields.address ? ' If the store was copied or moved, change the address on each other machine too.' : ''
     return `${folder.name} now syncs with the store.${moved}`
   }
-  return html`<div onInput=${() => setPreview()}><${Form} title=${title} submit=${preview ? 'Merge the folders' : 'Join the store'} act=${act} close=${close}>
-    <${StoreFields} address=${address} phrase />${preview && html`<${Preview} joined=${preview} />`}<//></div>`
+  return html`<div onInput=${() => setPreview()}><${Form} title=${title} submit=${preview ? 'Merge the folders' : gitignore.ready && 'Join the store'} act=${act} close=${close}>
+    <${StoreFields} address=${address} phrase />${gitignore.question}${preview && html`<${Preview} joined=${preview} />`}<//></div>`
 }
 
 async function check(folder) {
