@@ -56,6 +56,15 @@ func (t *Tree) UnseenTombstones(seen Vector) (count int, oldest Stamp) {
 	return count, oldest
 }
 
+// LastDeletions returns the highest stamp that each author has among the tombstones.
+func (t *Tree) LastDeletions() (last Vector) {
+	t.top.children().tombstones("", func(_ string, n *node) {
+		v := t.unpack(n).Version
+		last = last.With(v.Author, v.Stamp)
+	})
+	return last
+}
+
 // UnseenIn yields the names in a directory whose tombstones seen does not cover. The tree must not change meanwhile.
 func (t *Tree) UnseenIn(dir string, seen Vector) iter.Seq[string] {
 	return func(yield func(string) bool) {

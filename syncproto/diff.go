@@ -83,8 +83,14 @@ func (d *Diff) ask() *AskLevels {
 	return &m
 }
 
+// A Tree is a merkle.Tree, or a view of one.
+type Tree interface {
+	Root() merkle.Summary
+	Level(merkle.Place) merkle.Level
+}
+
 // Answer answers m from t, in messages that are not much longer than FrameTarget.
-func Answer(t *merkle.Tree, m *AskLevels) []*Levels {
+func Answer(t Tree, m *AskLevels) []*Levels {
 	var out []*Levels
 	size := FrameTarget
 	for _, p := range m.Places {

@@ -255,7 +255,7 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	name := members.FitName(hello.Name)
 	if readOnly {
 		err = n.sign(ctx, func(set *members.Set) (bool, error) {
-			return set.AdmitGuest(keyOf(key), name, decision.Proof, decision.Machine, time.Now())
+			return set.AdmitGuest(n.replica.GuestArrival(), keyOf(key), name, decision.Proof, decision.Machine, time.Now())
 		})
 	} else {
 		if err := n.retire(ctx, decision.Replaces); err != nil {
@@ -267,7 +267,7 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 		return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))
 	}
 	n.o.Folder.Log.Info("joined", "name", name, "key", meshID(keyOf(key)).String(), "remote", remote.String())
-	if err := t.send(joinAdmission{Members: n.replica.Members().Encode()}); err != nil {
+	if err := t.send(joinAdmission{Members: n.replica.Members().EncodeFor(keyOf(key).ID())}); err != nil {
 		return err
 	}
 	_ = s.CloseWrite()

@@ -23,6 +23,11 @@ func (ld *ledger) MemberArrival() members.Arrival {
 	return members.NewArrival(now, ld.catalog.StampsAfter(merkle.Stamp(now.UnixMicro())))
 }
 
+// GuestArrival is MemberArrival for a guest.
+func (ld *ledger) GuestArrival() members.Arrival {
+	return members.NewArrival(time.Now(), ld.tree.LastDeletions())
+}
+
 // asker describes a member for package history. Any goroutine may call it.
 func (ld *ledger) asker(p *peer) history.Asker {
 	set, id := ld.Members(), members.ID(p.ID)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -71,9 +72,19 @@ func (s *Set) Guests() []Member {
 	return nil
 }
 
+// EncodeFor is Encode for one node. A guest gets no statement about another guest.
+func (s *Set) EncodeFor(id ID) []byte {
+	v := s.current.Load()
+	shown := maps.Clone(v.kept)
+	maps.DeleteFunc(shown, func(_ slot, st *Statement) bool {
+		return v.isGuest(id) && (st.kind == kindGuest || st.kind == kindEndGuest) && st.whom != id
+	})
+	return shown.encode()
+}
+
 // AdmitGuest lets the node with the given key read the folder, and reports whether the set changed. proof is the result
 // of that node's Proof, and machineName is the name of its machine. Both may be empty.
-func (s *Set) AdmitGuest(key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
+func (s *Set) AdmitGuest(arrival Arrival, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, id := s.current.Load(), key.ID()
@@ -86,7 +97,7 @@ func (s *Set) AdmitGuest(key Key, name string, proof []byte, machineName string,
 	if err := v.mayAdmit(key); err != nil {
 		return false, err
 	}
-	a := about{key: key, name: name}
+	a := about{key: key, name: name, arrival: arrival}
 	if len(proof) == proofSize {
 		a.claim = claimFields{string(proof), FitName(machineName)}
 	}

@@ -67,7 +67,11 @@ func (g *guest) join() bool {
 		return false
 	}
 	key, theirs := g.daemon.replica.Members().Key(), host.daemon.replica.Members()
-	if !host.changeMembers(func(s *members.Set) (bool, error) { return s.AdmitGuest(key, g.name, nil, "", time.Now()) }) {
+	inviter := host.daemon.replica
+	admit := func(s *members.Set) (bool, error) {
+		return s.AdmitGuest(inviter.GuestArrival(), key, g.name, nil, "", time.Now())
+	}
+	if !host.changeMembers(admit) {
 		return false
 	}
 	if g.rogue {
@@ -75,7 +79,7 @@ func (g *guest) join() bool {
 	}
 	defer g.restart(0)
 	return g.changeMembers(func(s *members.Set) (bool, error) {
-		list, _ := members.Decode(theirs.Encode())
+		list, _ := members.Decode(theirs.EncodeFor(key.ID()))
 		if _, err := s.Admit(theirs.Key(), "", time.Now()); err != nil {
 			return false, err
 		}
@@ -297,9 +301,9 @@ func drawGuests(seed uint64, without []string) script {
 		}
 	}
 	a.lines = nil
-	joined, idle := false, a.oneIn(3)
+	joined, idle, from := false, a.oneIn(3), pick(a, 0, len(drawn)/3, len(drawn)/2) // a late guest meets tombstones
 	for i, line := range drawn {
-		if !joined && !strings.HasPrefix(line, "cluster") && !strings.HasPrefix(line, "node") {
+		if !joined && i >= from && !strings.HasPrefix(line, "cluster") && !strings.HasPrefix(line, "node") {
 			a.say("guest Q", a.maybe(3, "one"))
 			a.say("guest R rogue", a.maybe(3, "one"))
 			joined = true
@@ -316,9 +320,9 @@ func drawGuests(seed uint64, without []string) script {
 		if joined && a.oneIn(20) {
 			a.say("Q:", pick(a, "stop", "cut"), a.upTo(pick(a, time.Second, 20*time.Second)))
 		}
-		if a.say(line); line == "agree" && a.oneIn(3) {
+		if a.say(line); joined && line == "agree" && a.oneIn(3) {
 			a.say("Q: cut 1h")
-		} else if line == "agree" {
+		} else if joined && line == "agree" {
 			a.say("Q: cut 1ms")
 		}
 	}

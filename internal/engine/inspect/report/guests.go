@@ -19,7 +19,7 @@ func (r *Reporter) splitGuests(network []control.Peer) (peers, guests []control.
 		if p := r.sessions.Guests()[merkle.NodeID(m.ID)]; p != nil {
 			g.State, g.Address, g.Since = "connected", p.Link.Addr(), p.Since
 			g.ToSend = r.sessions.ToSend(p)
-			g.InSync = g.ToSend.Files == 0 && p.Root == r.catalog.Tree.Root().State
+			g.InSync = g.ToSend.Files == 0 && p.HasTree(&r.catalog.Tree)
 		}
 		if network = slices.DeleteFunc(network, isIt); !m.Forgotten {
 			guests = append(guests, g)

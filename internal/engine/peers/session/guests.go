@@ -17,6 +17,24 @@ import (
 // A guest is not among the Peers. So nothing counts its copy, waits for it, fetches from it or tells it of locks. It is
 // only among the Receivers, which are sent the changes. What it sends is dropped unless syncproto.GuestMaySend allows
 // it, and that changes only the state of its own session.
+//
+// A guest is shown the tree without the tombstones and notes from before its arrival, as if all members had seen them.
+
+// A sight is what a peer is shown of the tree.
+type sight struct {
+	shown   syncproto.Tree
+	arrival members.Arrival // zero for a member, which has to pass deletions on
+}
+
+// hides reports whether the peer must not hear of an entry.
+func (s *sight) hides(e *merkle.Entry) bool {
+	return !e.Live() && s.arrival.Follows(merkle.Component{Node: e.Version.Author, Stamp: e.Version.Stamp})
+}
+
+// HasTree reports whether the peer has all that it is shown of t, which is this node's tree.
+func (p *Peer) HasTree(t *merkle.Tree) bool {
+	return p.Root == t.Root().State || p.Root == p.shown.Root().State
+}
 
 // guests serves the guests of a Manager.
 type guests struct {
@@ -55,6 +73,27 @@ func (s *Manager) checkRoles(p *Peer, theirs *syncproto.Hello) error {
 	return nil
 }
 
+// prepare readies a session before the hellos, or refuses it.
+func (g *guests) prepare(p *Peer) error {
+	s := g.s
+	arrival, _ := s.cluster.Arrival(members.ID(p.ID))
+	if m, _ := s.cluster.Member(members.ID(p.ID)); merkle.NodeID(m.AdmittedBy) != s.self && !g.hasDeletions(arrival.Stamps) {
+		return errors.New("that machine has yet to receive the changes from before the invitation")
+	}
+	if !arrival.IsZero() {
+		p.sight = sight{s.tree.Without(arrival.Follows), arrival}
+	}
+	return s.adoptFolder(s.folder.Marker.Folder.ID) // a guest has no say in the folder's ID
+}
+
+// hasDeletions reports whether this node has the deletions up to some stamps. Otherwise it may still have the files,
+// and a guest that lacks their tombstones would take them.
+func (g *guests) hasDeletions(last merkle.Vector) bool {
+	s := g.s
+	seen := s.catalog.SeenOrMade()
+	return s.o.Witness || seen.Covers(last) || !s.work.Changing() && seen.Join(s.tree.LastDeletions()).Covers(last)
+}
+
 // hello takes out of a hello what concerns only members.
 func (g *guests) hello(h *syncproto.Hello) {
 	h.Members, h.Horizon = g.known()
@@ -86,9 +125,9 @@ func (g *guests) join(p *Peer, h *syncproto.Hello) {
 	p.Compared = true
 	p.setRoot(h.Root, h.Members)
 	s.noteReceivers()
-	s.Send(p, &syncproto.Members{Set: s.cluster.Encode()})
+	s.Send(p, &syncproto.Members{Set: s.cluster.EncodeFor(members.ID(p.ID))})
 	p.AnnounceWaiting(s.o.Waiting.Paths())
-	if p.helloCut || p.helloRoot != s.tree.Root().State {
+	if p.helloCut || p.helloRoot != p.shown.Root().State {
 		s.SendRoot(p)
 	}
 	s.announceNotes(p)
@@ -99,6 +138,7 @@ func (g *guests) join(p *Peer, h *syncproto.Hello) {
 func (g *guests) handle(p *Peer, m syncproto.Message) error {
 	s := g.s
 	defer func(last time.Time) { s.LastChange = last }(s.LastChange) // its requests must not delay the members' roots
+	has := func(path string) bool { e := s.tree.Get(path); return e != nil && !p.hides(e) }
 	switch m := m.(type) {
 	case *syncproto.Root:
 		p.setRoot(m.State, m.Members)
@@ -106,9 +146,9 @@ func (g *guests) handle(p *Peer, m syncproto.Message) error {
 		s.CompareRoots(p)
 		return nil
 	case *syncproto.AskEntries: // so that its queue is no longer than the tree
-		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return s.tree.Get(path) == nil })
+		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return !has(path) })
 	case *syncproto.AskSubtrees:
-		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return s.tree.Get(path) == nil && !s.tree.HasLive(path) })
+		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return !has(path) && !s.tree.HasLive(path) })
 	case *syncproto.CopyQuery:
 		m.Await, m.Fetch = nil, false
 	case *syncproto.Barrier:

@@ -30,8 +30,8 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 	unread := s.unreadDirs()
 	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) {
 		err := s.host.Paused()
-		if err == nil && p.Guest { // a guest has no say in the folder's ID
-			err = s.adoptFolder(s.folder.Marker.Folder.ID)
+		if p.shown = s.tree; err == nil && p.Guest {
+			err = s.guests.prepare(p)
 		}
 		return s.hello(p, unread), err
 	})
@@ -76,7 +76,7 @@ func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 		Protocol: syncproto.Protocol, Release: syncproto.Release, Node: s.self, Instance: s.boot,
 		Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
-		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
+		Members: s.known(), Horizon: s.catalog.Horizon(), Root: p.shown.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
 		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true, Differences: true,
 		Time: time.Now().UnixMicro(), Local: p.onDisk.Load(), Unread: unread, Guest: s.o.Guest,
 	}

@@ -133,7 +133,7 @@ func (s *Manager) spreadMembers(now time.Time) {
 		s.learn(p.Known, nil, p) // it may be about a node that has just become a member
 	}
 	for _, p := range s.guests.open {
-		s.Send(p, news)
+		s.Send(p, &syncproto.Members{Set: s.cluster.EncodeFor(members.ID(p.ID))})
 	}
 }
 

@@ -50,6 +50,9 @@ func (s *Manager) AnnounceNote(n *reconcile.Note, from []*Peer) {
 }
 
 func (p *Peer) announceNote(n *reconcile.Note) {
+	if p.hides(n.Entry) {
+		return
+	}
 	if p.Announce(n.Path, false); p.IsStore || p.SendOnly || n.In(p.Seen) {
 		return
 	}
@@ -74,7 +77,7 @@ func (a *outbox) sendsNotes() bool {
 
 // sendLevels answers a peer's comparison, behind the notes.
 func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
-	for _, answer := range syncproto.Answer(s.tree, m) {
+	for _, answer := range syncproto.Answer(p.shown, m) {
 		if !p.IsStore {
 			answer.Shorten()
 		}

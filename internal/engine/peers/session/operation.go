@@ -23,7 +23,7 @@ type Operation struct {
 func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
 	edit := s.isEdit(op.From, Changed)
 	s.forward(from, func(p *Peer) {
-		if !p.SendOnly {
+		if !p.SendOnly && !p.arrival.Follows(merkle.Component{Node: op.By.Node, Stamp: op.By.Stamp}) {
 			p.push(outgoing{op: op, urgent: edit})
 		}
 	})

@@ -56,6 +56,7 @@ type Peer struct {
 	Guest   bool // it may only read: see guests.go
 	IsStore bool // it is the encrypted store, which only announces entries and serves blocks: see store.go
 
+	sight
 	Skew     Skew
 	Silence  Silence
 	worked   moment    // when it last fetched content, or reported work

@@ -118,7 +118,7 @@ func (s *Manager) SendRoot(p *Peer) { s.Send(p, s.rootFor(p, nil)) }
 func (s *Manager) rootFor(p *Peer, equal []syncproto.RootID) *syncproto.Root {
 	m := s.rootMessage(equal)
 	if p.Guest {
-		m = &syncproto.Root{State: m.State, Content: m.Content, Time: m.Time}
+		m = &syncproto.Root{State: p.shown.Root().State, Content: m.Content, Time: m.Time}
 		m.Members, m.Horizon = s.guests.known()
 	}
 	return m
@@ -152,7 +152,7 @@ func (s *Manager) compareLate(p *Peer, now time.Time) {
 func (s *Manager) CompareRoots(p *Peer) {
 	root := s.tree.Root().State
 	if p.Guest { // it compares, and asks
-		if root == p.Root {
+		if p.HasTree(s.tree) {
 			p.noteEqual()
 		}
 		return

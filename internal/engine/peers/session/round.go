@@ -80,7 +80,7 @@ func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
 func (o *round) addVersion(path string, inline bool) *syncproto.Announcement {
 	s, p := o.s, o.p
 	e, edit := s.o.Waiting.Newest(path), p.takeEdit(path) && p.admitsEdits()
-	if announced, ok := p.theirs[path]; e == nil || ok && announced == e.Hash() || s.work.Withholds(path, e) {
+	if announced, ok := p.theirs[path]; e == nil || p.hides(e) || ok && announced == e.Hash() || s.work.Withholds(path, e) {
 		return nil
 	}
 	p.seq++
