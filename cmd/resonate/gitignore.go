@@ -33,8 +33,8 @@ func (c *call) gitignoreFlag(set *flag.FlagSet) {
 	})
 }
 
-// settleGitignore applies -gitignore to the folder top. Without the flag, it asks if mayAsk is set, a person can answer,
-// and the folder is about to be shared for the first time.
+// settleGitignore applies -gitignore to the folder top. Without the flag, it asks if mayAsk is set, a person can
+// answer, and the folder is about to be shared for the first time.
 func (c *call) settleGitignore(ctx context.Context, top string, mayAsk bool) error {
 	if locate.CheckDirectory(top) != nil { // the command creates it, or reports that
 		return nil

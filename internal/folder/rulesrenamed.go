@@ -128,8 +128,8 @@ func (s *Rules) keepRenamedDir(dir string) bool {
 	return info.Kind == safefs.Dir && s.keepRenamed(dir, info)
 }
 
-// keepRenamed keeps a path that no rule ignores if its inode was ignored under another name, and reports whether it has.
-// The caller holds the mutex.
+// keepRenamed keeps a path that no rule ignores if its inode was ignored under another name, and reports whether it
+// has. The caller holds the mutex.
 func (s *Rules) keepRenamed(path string, info safefs.Info) bool {
 	from, isDir := s.inodes.formerName(path, info), info.Kind == safefs.Dir
 	if from == "" {

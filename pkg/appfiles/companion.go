@@ -29,7 +29,7 @@ var affixes = [...]struct{ prefix, suffix string }{
 }
 
 var (
-	// numbered matches the backups of Emacs and cp, such as NAME.~1~ and NAME.~HEAD~, and nano's later emergency copies.
+	// numbered matches the backups of Emacs and cp, such as NAME.~1~ and NAME.~HEAD~, and nano's NAME.save.1.
 	numbered = regexp.MustCompile(`(?s)^(.+)\.(?:~[^~]+~|save\.[0-9]+)$`)
 	// swap matches the swap files of Kate and Vim, which counts down from .swp. It leaves out .swf, a kind of film.
 	swap = regexp.MustCompile(`(?s)^\.(.+)\.(?:kate-swp|sw[a-eg-p])$`)

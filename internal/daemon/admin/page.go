@@ -24,8 +24,8 @@ func (m *Manager) Calls() map[string]web.Call {
 		"GET /manage/directories":     func(_ context.Context, form url.Values) (any, error) { return m.directories(form.Get("path")) },
 		"GET /manage/last-copies":     m.lastCopiesForPage,
 		"GET /manage/this-machine":    func(context.Context, url.Values) (any, error) { return m.MachineSettings() },
-		"GET /manage/gitignore":       m.findGitignore,
-		"POST /manage/gitignore":      m.decideGitignore,
+		"GET /manage/gitignore":       gitignoreQuestion{m.known}.find,
+		"POST /manage/gitignore":      gitignoreQuestion{m.known}.decide,
 		"POST /manage/join-store":     m.joinStore,
 		"POST /manage/accept-below":   m.acceptBelow,
 		"GET /manage/machine/removal": onMachine(m.machines.PlanRemoval),
@@ -68,18 +68,23 @@ func (m *Manager) offerAllForPage(ctx context.Context, form url.Values) (any, er
 	return map[string]any{"offered": len(all) - len(failed), "failed": failed, "left_out": b.LeftOut}, err
 }
 
-// findGitignore names a .gitignore of the folder at "path" if the user has yet to say whether such files count.
-func (m *Manager) findGitignore(_ context.Context, form url.Values) (any, error) {
-	top, err := m.known(form.Get("path"))
+// gitignoreQuestion serves the page's question whether the .gitignore files of the folder at "path" count.
+type gitignoreQuestion struct {
+	known func(path string) (top string, err error)
+}
+
+// find names a .gitignore if the user has yet to answer.
+func (q gitignoreQuestion) find(_ context.Context, form url.Values) (any, error) {
+	top, err := q.known(form.Get("path"))
 	if err != nil {
 		return nil, err
 	}
 	return map[string]string{"file": patterns.UndecidedGitignore(top)}, nil
 }
 
-// decideGitignore applies the user's answer, "count".
-func (m *Manager) decideGitignore(ctx context.Context, form url.Values) (any, error) {
-	top, err := m.known(form.Get("path"))
+// decide applies the user's answer, "count".
+func (q gitignoreQuestion) decide(ctx context.Context, form url.Values) (any, error) {
+	top, err := q.known(form.Get("path"))
 	if err != nil {
 		return nil, err
 	}

@@ -87,7 +87,7 @@ func (ld *ledger) noteNew(path string, disk index.Disk) *leakguard.Wait {
 // awaitsQuiet reports whether a change is a new path whose rule file may be yet to come.
 func (c *change) awaitsQuiet() bool { return c.unpacks.On() && !c.renamed && !c.ofCommand }
 
-// skipQuiet lets a path and its directories be published although these may still be unpacked. Their other paths wait on.
+// skipQuiet lets a path and its directories be published although these may still grow. Their other paths wait on.
 func (ld *ledger) skipQuiet(path string) {
 	for ; path != ""; path = dirOf(path) {
 		if c := ld.at(path).change; c != nil && c.unpacks.On() {

@@ -12,7 +12,7 @@ import (
 const maxAlternatives = 256
 
 var (
-	// foreignPrefixes are indentation, Syncthing's options, Nextcloud's "]", and a shell's "./", of which the slash stays.
+	// foreignPrefixes are indentation, Syncthing's options, Nextcloud's "]", and a shell's "./", whose slash stays.
 	foreignPrefixes = regexp.MustCompile(`^(?:[ \t!]|\(\?[a-z]+\))*(?:\]|\./)?`)
 	// trailingComment spares a name such as "Issue #12".
 	trailingComment = regexp.MustCompile(`[ \t]+(?:#(?:\D.*)?|//.*)?$`)
@@ -59,7 +59,7 @@ func otherMeanings(line string) (patterns []string, is bool) {
 	return patterns, true
 }
 
-// addOtherMeanings marks the rules that are in another syntax, and adds what they might mean, up to about MaxSize bytes.
+// addOtherMeanings marks the rules in another syntax, and adds what they might mean, up to about MaxSize bytes.
 func (f *File) addOtherMeanings() {
 	room := MaxSize
 	for i, lines := 0, f.Len(); i < lines && room > 0; i++ {

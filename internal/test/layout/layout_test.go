@@ -58,9 +58,9 @@ var libraries = map[string][]string{
 	"golang.org/x/crypto/ssh":                       {"internal/network/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"internal/network/discover"},
 	"golang.org/x/sync/errgroup":                    {"cmd/resonate/internal/localnodes", "internal/daemon/runner", "internal/network/sshlogin", "internal/node", "internal/store/backend", "internal/store/storetest"},
-	"golang.org/x/sys/unix":                         {"bench/compare", "bench/link", "bench/longlink", "bench/mount", "fusefs", "internal/control", "internal/folder", "internal/test/casefoldfs", "internal/test/oldkernel", "internal/ui/terminal", "locking/lockservice", "locking/quorum", "pkg/fs/atime", "pkg/fs/pathwatch", "pkg/fs/safefs", "pkg/sys/kernel", "pkg/sys/sockopt", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/fakekqueue"},
+	"golang.org/x/sys/unix":                         {"bench/compare", "bench/link", "bench/longlink", "bench/mount", "fusefs", "internal/control", "internal/folder", "internal/test/casefoldfs", "internal/test/oldkernel", "internal/ui/patterns/former", "internal/ui/terminal", "locking/lockservice", "locking/quorum", "pkg/fs/atime", "pkg/fs/pathwatch", "pkg/fs/safefs", "pkg/sys/kernel", "pkg/sys/sockopt", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/fakekqueue"},
 	"golang.org/x/term":                             {"internal/ui/terminal"},
-	"golang.org/x/text":                             {"internal/daemon/service", "internal/folder/ignore", "internal/folder/ignore/worktree", "internal/test/casefoldfs", "pkg/text/namesearch", "pkg/text/textfile"},
+	"golang.org/x/text":                             {"internal/daemon/service", "internal/folder/ignore", "internal/folder/ignore/worktree", "internal/test/casefoldfs", "pkg/appfiles", "pkg/text/namesearch", "pkg/text/textfile"},
 	"golang.org/x/time/rate":                        {"bench/store", "internal/network/relay", "syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "pkg/encoding/wire"},
 }

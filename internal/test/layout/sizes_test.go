@@ -15,13 +15,14 @@ var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         198,
 	"locking/lockservice.Service":           181,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    158,
+	"internal/node.Node":                    155,
 	"internal/engine/peers/session.Manager": 180,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       153,
-	"internal/engine/replica.publisher":     130,
+	"internal/engine/replica.publisher":     131,
 	"internal/engine/replica.receiver":      131,
-	"pkg/fs/safefs.Root":                    122,
+	"pkg/fs/safefs.Root":                    127,
+	"internal/folder.Rules":                 115,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -51,8 +51,8 @@ func UndecidedGitignore(top string) string {
 	return findGitignore(top, math.MaxInt, time.Now().Add(searchTime))
 }
 
-// findGitignore returns the path of a .gitignore that does not count, unless the user has chosen that; or "". It searches
-// at most maxDirs directories, the shallowest first.
+// findGitignore returns the path of a .gitignore that does not count, unless the user has chosen that; or "". It
+// searches at most maxDirs directories, the shallowest first.
 func findGitignore(top string, maxDirs int, deadline time.Time) string {
 	if _, err := os.Lstat(filepath.Join(top, folder.NoGitignorePath)); err == nil {
 		return ""

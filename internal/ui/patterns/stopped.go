@@ -70,7 +70,7 @@ func (s Stopped) BeforeStart(patterns []string) error {
 	return s.ensure(found.Patterns, patterns)
 }
 
-// AddBeforeStart is BeforeStart, but leaves the folder alone if there are no patterns. It reports whether there were any.
+// AddBeforeStart is BeforeStart, but leaves the folder alone without patterns. It reports whether there were any.
 func (s Stopped) AddBeforeStart(patterns []string) (bool, error) {
 	found, err := findForeign(s.Dir)
 	if err != nil || len(found.Patterns)+len(patterns) == 0 {

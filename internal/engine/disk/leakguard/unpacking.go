@@ -221,8 +221,8 @@ func (u *UnpackWaits) surveyed(waits []*Wait, found []Survey, began time.Time) {
 	u.Loop.WakeIn(0)
 }
 
-// MayEndSoon reports whether a path is in a waiting directory that is not known to have grown since it was found. Such a
-// directory is best read afterwards, and published as a whole.
+// MayEndSoon reports whether a path is in a waiting directory that is not known to have grown since it was found. Such
+// a directory is best read afterwards, and published as a whole.
 func (u *UnpackWaits) MayEndSoon(path string) bool {
 	w := u.covering(path)
 	return w.On() && (!w.surveyed || !w.quietAt().After(w.began.Add(quiet)))

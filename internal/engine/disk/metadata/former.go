@@ -77,8 +77,8 @@ func (r *Rules) Restored(path string, attrs merkle.Attributes, now time.Time) {
 	r.addFormer(path, &merkle.Entry{Attributes: attrs}, d, now)
 }
 
-// RestoredMode is Restored for a disk with modes. The file in the history has lacked what was withheld from its version,
-// whose mode is given.
+// RestoredMode is Restored for a disk with modes. The file in the history has lacked what was withheld from its
+// version, whose mode is given.
 func (r *Rules) RestoredMode(path string, mode uint32) {
 	if f := r.formers.byInode[r.Folder.DiskAt(path).Inode]; f != nil && f.path == path {
 		f.entry.Mode |= mode & 0o077

@@ -13,7 +13,7 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// maxSampled is how many paths search visits in a folder that shows no sign of Nextcloud or Dropbox. A start waits for it.
+// maxSampled is how many paths search visits in a folder with no sign of Nextcloud or Dropbox. A start waits for it.
 const maxSampled = 5000
 
 // search adds the exclusions that are below the top: Nextcloud's further lists, and Dropbox's marks.
