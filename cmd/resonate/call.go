@@ -106,12 +106,22 @@ func (c *call) findFolder() (err error) {
 
 // withDaemon calls findFolder, and hands the folder's daemon to do.
 func (c *call) withDaemon(ctx context.Context, do func(*control.Client) error) error {
+	return c.withNode(ctx, func() bool { return c.cmd.alone && c.usedByPasses() }, do)
+}
+
+// withAnyNode is withDaemon that runs a temporary node for any synced folder that is stopped.
+func (c *call) withAnyNode(ctx context.Context, do func(*control.Client) error) error {
+	return c.withNode(ctx, func() bool { return locate.HasMarker(c.dir) }, do)
+}
+
+// withNode is withDaemon. If the folder is stopped, temporary says whether to run a node for do.
+func (c *call) withNode(ctx context.Context, temporary func() bool, do func(*control.Client) error) error {
 	if err := c.findFolder(); err != nil {
 		return err
 	}
 	explained := func(client *control.Client) error { return lockrun.ExplainNoMajority(ctx, client, do(client)) }
 	err := locate.WithDaemon(ctx, c.dir, explained)
-	if !locate.IsStopped(err) || !c.cmd.alone || !c.usedByPasses() {
+	if !locate.IsStopped(err) || !temporary() {
 		return err
 	}
 	f, err := runner.Open(c.dir, nil, runner.Command, c.Env)

@@ -36,12 +36,14 @@ resonate machines remove old-laptop`,
 removes it.
 
 "remove" lists the machine's folders and offers, and asks. It then forgets the machine's node in each folder,
-permanently, and cancels the offers. That holds for all members of these folders, and ends the machine's locks. A
-stopped or missing folder does so before it next connects. The machine keeps the files that it has. The command names
-those that no other machine stores. To take only this machine out of a folder, use resonate remove DIR.
+permanently, and cancels the offers. That holds for all members of these folders, and ends the machine's locks. The
+members are told at once, also those of a paused, stopped or missing folder, and the command names those that it has
+not reached. The machine keeps the files that it has. The command names those that no other machine stores. To take
+only this machine out of a folder, use resonate remove DIR.
 
-If a machine is forgotten in only one folder, resonate status warns that it still has the others. "keep" ends that
-warning.`,
+Each machine that hears of the removal refuses the removed one in its other folders too, until you run "keep" or
+"remove" there. If a machine is forgotten in only one folder, resonate status warns that it still has the others.
+"keep" also ends that warning.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.jsonFlag(set)
 			yes := set.Bool("yes", false, "with remove: do not ask")
@@ -222,7 +224,7 @@ func renderLeaving(r machine.Removal) string {
 	}
 	text := "\n"
 	if slices.ContainsFunc(r.Folders, func(f machine.RemovedFrom) bool { return !f.ReadOnly }) {
-		text += "This removes " + display.Text(r.Name) + " for all members. "
+		text += "This removes " + display.Text(r.Name) + " for all members, which then refuse it in their other folders too.\n"
 	}
 	text += "To take only this machine out of a folder, run instead:\n"
 	for i, f := range r.Folders {
@@ -260,12 +262,18 @@ func renderRemoval(r machine.Removal) string {
 		case f.Error != "":
 			outcome = "not yet forgotten: " + f.Error
 		case !f.Done:
-			outcome = "forgotten as soon as this folder starts; until then its other members still sync with the machine"
+			outcome = "forgotten as soon as this folder starts"
+			if len(f.Others) > len(f.Unreached) {
+				outcome += ", and now by the members that were reached"
+			}
 		}
 		if f.Locks != "" {
 			outcome += "; " + f.Locks
 		}
 		text += fmt.Sprintf("  %s: %s\n", display.Name(f.Folder), display.Text(outcome)) + renderOthers(r, f)
+		if len(f.Unreached) > 0 {
+			text += "    " + unreachedLine(f.Unreached) + "\n"
+		}
 	}
 	text += renderOffersOf(r, "cancelled") + "\nNot covered:\n"
 	for _, access := range r.Uncovered {
@@ -277,9 +285,17 @@ func renderRemoval(r machine.Removal) string {
 	return text
 }
 
-// stillSharedLine warns that a machine was forgotten in one folder, but has others.
+// unreachedLine names the members that may not know of a removal.
+func unreachedLine(names []string) string {
+	return display.Text("not reached: " + strings.Join(names, ", ") + "; these sync with it until they meet a running member that knows of the removal")
+}
+
+// stillSharedLine warns that a machine was forgotten in one folder, but has others or is refused there.
 func stillSharedLine(s control.StillShared) string {
 	p := health.OfStillShared(s)
+	if s.Suspended {
+		p.Title += ", because " + p.Cause
+	}
 	return display.Text(p.Title + "; " + p.Remedy)
 }
 

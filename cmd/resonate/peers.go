@@ -35,7 +35,8 @@ is a name, an ID, or at least the first four characters of one.
 It keeps its files, but no longer syncs. To come back, it must join again. Its vote on locks
 moves to another node first. If that is impossible, and the others need a take-over, the command says so. It also
 names the other folders that the node's machine still has: resonate machines remove covers them all. It first names
-the files that only that node stores. If there are any, it asks on a terminal.
+the files that only that node stores. If there are any, it asks on a terminal. It tells the members also if the
+folder is paused or stopped, and names those that it has not reached.
 
 "rename" changes a node's name on all nodes. "id" prints this node's public key in OpenSSH format. "trust" adds the
 keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way, run it on both, and give one of
@@ -52,7 +53,11 @@ them a -peer.`,
 				if n := map[string]int{"forget": 1, "rename": 2, "trust": 1}[verb]; len(rest) != n {
 					return c.usage(verb + " takes " + display.Count(n, "operand", "operands"))
 				}
-				return c.withDaemon(ctx, func(client *control.Client) error { return runPeers(ctx, c, client, verb, rest, *yes) })
+				with := c.withDaemon
+				if verb == "forget" { // a removal must not wait until the folder is started
+					with = c.withAnyNode
+				}
+				return with(ctx, func(client *control.Client) error { return runPeers(ctx, c, client, verb, rest, *yes) })
 			}
 		},
 	}
@@ -139,6 +144,9 @@ func printChanged(c *call, done string, m changedMember, err error) error {
 	text := done + ": " + memberName(m.Member) + "\n"
 	if m.Locks != "" {
 		text += display.Text(m.Locks) + "\n"
+	}
+	if len(m.Unreached) > 0 {
+		text += unreachedLine(m.Unreached) + "\n"
 	}
 	for _, still := range m.StillShared {
 		text += stillSharedLine(still) + "\n"

@@ -20,7 +20,7 @@ type Cluster interface {
 	InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error)
 	// CancelInvitation cancels the open invitation, and reports whether there was one.
 	CancelInvitation(ctx context.Context) (bool, error)
-	// Forget removes a member permanently, and returns it.
+	// Forget removes a member permanently, tells the others, and returns it.
 	Forget(ctx context.Context, node string) (Member, error)
 	// Rename gives a member a name, on all nodes.
 	Rename(ctx context.Context, node, name string) (Member, error)
@@ -35,6 +35,8 @@ type Cluster interface {
 	UseRelay(ctx context.Context, address string) error
 	// RefreshOffers has the node act on the user's stored offers now, rather than within a few seconds.
 	RefreshOffers() error
+	// RefreshMachines does the same for the user's list of machines. It does not wait.
+	RefreshMachines()
 	// TakeConnection prepares to serve c. It returns the function that gets the caller's connection, and must close it.
 	// The error is ErrNotFound if this is another node, or one that does not listen on that address.
 	TakeConnection(c Connection) (func(net.Conn), error)
@@ -72,6 +74,8 @@ type Member struct {
 	// Only Forget sets these.
 	Locks         string `json:"locks,omitempty"`           // Quorum.Line, if locks are unavailable afterwards
 	NeedsTakeOver bool   `json:"needs_take_over,omitempty"` // as in Quorum
+	// Unreached has the names of the members' machines that have not confirmed the removal.
+	Unreached []string `json:"unreached,omitempty"`
 }
 
 // Invitation is a code that is valid once.
@@ -139,6 +143,10 @@ func (s *server) clusterRoutes(c Cluster) {
 	})
 	s.post(routeRelay, acting("address", c.UseRelay))
 	s.post(routeRefreshOffers, func(*http.Request) (any, error) { return struct{}{}, c.RefreshOffers() })
+	s.post(routeRefreshMachines, func(*http.Request) (any, error) {
+		c.RefreshMachines()
+		return struct{}{}, nil
+	})
 	s.syncRoute(c)
 	s.connectRoutes(c)
 }

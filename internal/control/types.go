@@ -160,6 +160,8 @@ type Peer struct {
 	// Machine and MachineID are the name and ID of its machine, as resonate machines lists them; "" if unknown.
 	Machine   string `json:"machine,omitempty"`
 	MachineID string `json:"machine_id,omitempty"`
+	// Suspended is set if it is refused, because another machine has removed its machine.
+	Suspended bool `json:"suspended,omitempty"`
 	// ClockAheadSeconds is how far its clock is ahead of this machine's, or behind if negative. It is 0 below a minute.
 	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
 	// Checking is set if the peer has not answered since this machine slept, has long owed an answer, or is

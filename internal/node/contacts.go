@@ -34,6 +34,9 @@ type Contacts struct {
 	reach    reach
 	members  []members.Member // without this node; those of removed machines count as forgotten
 	machines *machine.Known
+	set      *members.Set
+
+	relayClient *relay.Client // nil: each call has one of its own
 }
 
 // ReadContacts reads the state directory of a node. If that does not exist, there are no contacts.
@@ -51,7 +54,7 @@ func ReadContacts(state, configHome string) (c *Contacts, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Forgotten = set.Forgotten(set.Key().ID())
+	c.set, c.Forgotten = set, set.Forgotten(set.Key().ID())
 	c.members = slices.DeleteFunc(slices.Clone(set.List()), func(m members.Member) bool { return m.ID == set.Key().ID() })
 	c.machines, _ = machine.Store{StateHome: filepath.Dir(filepath.Dir(state))}.Load() // the node runs without it, too
 	for i, m := range c.members {
@@ -122,14 +125,7 @@ func (c *Contacts) OpenList(ctx context.Context, addr, id string) (list io.ReadC
 	if c.identity == nil {
 		return nil, false, errNotPaired
 	}
-	at := sshconn.TCP(addr)
-	if node, err := merkle.ParseNodeID(id); err == nil {
-		at.To = sshconn.Tag(node[:])
-	}
-	if addr == sshconn.RelayPrefix {
-		at.Dial = func(ctx context.Context) (net.Conn, error) { return c.call(ctx, id) }
-	}
-	list, err = sshconn.DialList(ctx, at, c.identity, func(host sshconn.PublicKey) error {
+	list, err = sshconn.DialList(ctx, c.addressOf(addr, id), c.identity, func(host sshconn.PublicKey) error {
 		key := keyOf(host)
 		i := slices.IndexFunc(c.members, func(m members.Member) bool { return m.Key == key })
 		member = i >= 0 && !c.members[i].Forgotten
@@ -151,20 +147,45 @@ func (c *Contacts) OpenList(ctx context.Context, addr, id string) (list io.ReadC
 	return list, member, err
 }
 
-// call connects to a member through the relay.
-func (c *Contacts) call(ctx context.Context, id string) (net.Conn, error) {
-	a, err := relay.ParseAddress(c.Relay)
-	i := slices.IndexFunc(c.members, func(m members.Member) bool { return m.ID.String() == id })
-	if err != nil || i < 0 {
-		return nil, cmp.Or(err, errNotPaired)
+// addressOf returns how to dial the node with an ID, which may be "", at HOST:PORT or through the relay.
+func (c *Contacts) addressOf(addr, id string) sshconn.Address {
+	at := sshconn.TCP(addr)
+	if node, err := merkle.ParseNodeID(id); err == nil {
+		at.To = sshconn.Tag(node[:])
 	}
-	client := relay.Start(relay.Config{
+	if addr == sshconn.RelayPrefix {
+		at.Dial = func(ctx context.Context) (net.Conn, error) { return c.call(ctx, id) }
+	}
+	return at
+}
+
+// call connects to a member through the relay.
+func (c *Contacts) call(ctx context.Context, id string) (_ net.Conn, err error) {
+	m, known := c.Member(id)
+	if !known {
+		return nil, errNotPaired
+	}
+	client := c.relayClient
+	if client == nil {
+		if client, err = c.startRelay(); err != nil {
+			return nil, err
+		}
+		defer client.Close()
+	}
+	return client.Call(ctx, meshID(m.Key))
+}
+
+// startRelay returns a client of the relay that answers no calls.
+func (c *Contacts) startRelay() (*relay.Client, error) {
+	a, err := relay.ParseAddress(c.Relay)
+	if err != nil {
+		return nil, err
+	}
+	return relay.Start(relay.Config{
 		Address: a, Identity: c.identity, Log: slog.New(slog.DiscardHandler),
 		Accept: func(conn sshconn.RoutedConn, _ sshconn.NodeID) { conn.Close() },
 		IsPeer: func(sshconn.NodeID) bool { return false }, Connected: func() {},
-	})
-	defer client.Close()
-	return client.Call(ctx, meshID(c.members[i].Key))
+	}), nil
 }
 
 // list answers OpenList.

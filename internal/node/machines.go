@@ -29,11 +29,13 @@ type machines struct {
 
 	expelled map[string]time.Time // the removed nodes that the folder had recorded at the start
 	noted    int                  // how many forgotten members it has recorded since; only maintain uses it
+	refused  map[members.ID]bool  // the members that were suspended at its last round
 
 	mu     sync.Mutex
 	known  *machine.Known // with report in it
 	report machine.Report
 	failed bool // the last update has
+	heard  bool // an update has suspended a machine, and the other folders have not been told
 }
 
 // openMachines loads the machine's key. After an upgrade, it first learns from all folders.
@@ -67,13 +69,28 @@ func (n *Node) learnMachines() *machine.Known {
 		return m.known
 	}
 	known, err := m.store.Update(func(k *machine.Known) error {
+		before := k.Suspensions()
 		k.Learn(report)
+		m.heard = m.heard || k.Suspensions() > before
 		return nil
 	})
 	if m.known, m.report = known, report; err != nil && !m.failed {
 		n.o.Folder.Log.Warn("cannot update the list of machines", "cause", err)
 	}
 	m.failed = err != nil
+	return known
+}
+
+// hearMachines is learnMachines that also has the other folders act on a removal that this one has heard of.
+func (n *Node) hearMachines(ctx context.Context) *machine.Known {
+	m, known := &n.machines, n.learnMachines()
+	m.mu.Lock()
+	heard := m.heard
+	m.heard = false
+	m.mu.Unlock()
+	if heard {
+		RefreshFolders(ctx, m.store)
+	}
 	return known
 }
 
@@ -150,13 +167,34 @@ func (n *Node) removedMembers(k *machine.Known) []members.Member {
 	})
 }
 
+// unstated returns the forgotten nodes whose machines were removed here, unless the set says so already.
+func unstated(set *members.Set, k *machine.Known) []members.Member {
+	return slices.DeleteFunc(withGuests(set), func(m members.Member) bool { return !set.LacksRemoval(m.ID) || !k.IsAnnounced(m.ID.String()) })
+}
+
+// stateRemovals signs for each of them that its whole machine was removed.
+func stateRemovals(set *members.Set, k *machine.Known) {
+	for _, m := range unstated(set, k) {
+		_, _ = set.StateRemoval(m.ID, k.Of(m.ID.String()).Removed) // a full set must still take the forget
+	}
+}
+
+// signForget forgets a node. If its machine was removed, the statement of that travels with it.
+func (n *Node) signForget(ctx context.Context, id members.ID, at time.Time) error {
+	known, _ := n.machines.store.Load() // followMachines reports the error
+	return n.sign(ctx, func(set *members.Set) (bool, error) {
+		defer stateRemovals(set, known)
+		return set.Forget(id, at)
+	})
+}
+
 // runMesh connects to the peers, but first forgets the machines that were removed while this node was stopped. A peer
 // could otherwise pass on the admissions that a thief has signed since, and the forget would confirm them.
 func (n *Node) runMesh(ctx context.Context) error {
 	known := n.learnMachines()
-	for _, m := range n.removedMembers(known) {
+	for _, m := range slices.Concat(n.removedMembers(known), unstated(n.replica.Members(), known)) {
 		at := n.removedAt(known, m.ID.String()) // what it has uploaded to a store since does not count
-		err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(m.ID, at) })
+		err := n.signForget(ctx, m.ID, at)
 		if n.logRemoval(ctx, m, err); err != nil && ctx.Err() == nil && !errors.Is(err, members.ErrForgotten) {
 			return fmt.Errorf("forget %s, whose machine was removed: %w", nameOf(m), err)
 		}
@@ -170,9 +208,13 @@ func (n *Node) runMesh(ctx context.Context) error {
 	return n.mesh.Load().Run(ctx)
 }
 
-// followMachines updates the list of machines, and forgets the nodes of removed ones.
+// followMachines updates the list of machines, refuses suspended ones, and forgets the nodes of removed ones.
 func (n *Node) followMachines(ctx context.Context) {
-	for _, m := range n.removedMembers(n.learnMachines()) {
+	known := n.hearMachines(ctx)
+	if n.machines.refuseSuspended(n.replica.Members(), n.mesh.Load(), n.o.Folder.Log) {
+		n.resumed()
+	}
+	for _, m := range n.removedMembers(known) {
 		n.logRemoval(ctx, m, n.forget(ctx, m.ID))
 	}
 	n.noteForgotten()
@@ -208,6 +250,9 @@ func (n *Node) NameMachines(st *control.Status) {
 				peers[i].Machine, peers[i].MachineID = other.Label(), other.ID()
 			} else if claimed { // this machine, or one that is about to be listed
 				peers[i].Machine, peers[i].MachineID = claim.Name, claim.Machine.ID().String()
+			}
+			if err := m.suspension(p.ID); err != nil && p.State != "connected" {
+				peers[i].State, peers[i].Error, peers[i].Suspended = string(sshconn.Refused), err.Error(), true
 			}
 		}
 	}

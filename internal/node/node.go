@@ -9,6 +9,7 @@
 //   - Which node gets an incoming connection: router.go, and allows in listen.go.
 //   - Whether a folder has a port of its own, and which: port.go. The host's port: sharedport.go.
 //   - What a node does before a sleep: sleep.go. How it applies the removal of a machine: machines.go.
+//   - How a removal reaches the members: courier.go and exchange.go. What their other folders do then: suspended.go.
 //   - What a guest may do: guests.go.
 //   - Who may use a store: openStore in store.go. Which peers a pass then waits for: store_sync.go.
 package node
@@ -65,6 +66,8 @@ type Options struct {
 	Relay string
 	// RelayConfigured marks a Relay from a configuration file: see ConfigureRelay.
 	RelayConfigured bool
+	// MachineRelay is that of the machine's settings. A node without a relay sends only removals through it.
+	MachineRelay string
 
 	// StoreProxy returns the proxy for the next request to an S3 store, or nil for none. It may be nil itself.
 	StoreProxy func() *url.URL
@@ -178,7 +181,7 @@ func (n *Node) connect() (err error) {
 		Identity: id, Trusted: n.trusted, MayDial: n.mayDial, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
 		Limit:   n.o.Limit,
 		Joining: &sshconn.Joining{Open: n.inviting, NeedsCode: n.needsCode, Check: n.invited, Serve: n.serveJoin},
-		List:    n.list, MayList: n.mayList,
+		List:    n.list, MayList: n.mayList, Members: exchanger{n}.answer,
 	})
 	if err != nil {
 		return &ListenError{err}
@@ -338,7 +341,7 @@ func (n *Node) wake() {
 	}
 }
 
-// resumed dials all peers after a pause, without waiting for their back-off.
+// resumed dials all peers after a pause or a suspension, without waiting for their back-off.
 func (n *Node) resumed() {
 	if mesh := n.mesh.Load(); mesh != nil { // nil: the pause was over before the start
 		mesh.DialNow()
@@ -377,7 +380,8 @@ func (n *Node) maintain(ctx context.Context) error {
 		case <-ctx.Done():
 			n.noteSeen(true)
 			n.noteForgotten()
-			_ = n.publishLoopbacks(nil) // a stale address only causes a failed dial
+			n.hearMachines(context.WithoutCancel(ctx)) // a pass may end right after it has heard of a removal
+			_ = n.publishLoopbacks(nil)                // a stale address only causes a failed dial
 			return nil
 		case <-n.changed:
 		case <-time.After(timers.UntilTick(addressInterval)):

@@ -33,7 +33,8 @@ func (n *Node) openOffers() {
 		Store: offers.Store{Dir: filepath.Dir(n.replica.State())}, Key: n.replica.Members().Key(), Log: n.o.Folder.Log,
 		Member: n.memberName, Machine: n.machineOf, Paired: n.machines.store.Given, Members: n.memberIDs, Expelled: n.machines.expelled,
 		Listen: n.listenForOffers, Relay: n.relayAddress, Size: n.offeredSize,
-		IsGuest: func(node string) bool { return hasGuest(n.replica.Members(), node) },
+		IsGuest:   func(node string) bool { return hasGuest(n.replica.Members(), node) },
+		Suspended: func(node string) bool { return n.machines.suspension(node) != nil },
 	}
 }
 
@@ -139,6 +140,7 @@ func (n *Node) serve(ctx context.Context, s *sshconn.Session) error {
 	offersCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String(), n.ports.router.route) })
+	exchanger{n}.begin(ctx, s)
 	n.noteRemote(s)
 	defer n.noteRemote(s) // its profile is known by then
 	err := n.replica.Serve(ctx, link{s, n.programs.at(s.Addr())})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -13,10 +14,10 @@ import (
 )
 
 // trusted checks whether a key may open a session. It must be a member's, a guest's, or that of one of this user's
-// daemons on this machine, and not forgotten.
+// daemons on this machine, and neither forgotten nor suspended.
 func (n *Node) trusted(key sshconn.PublicKey) error {
 	k := keyOf(key)
-	if err := n.replica.Refuses(k.ID()); err != nil {
+	if err := cmp.Or(n.replica.Refuses(k.ID()), n.machines.suspension(k.ID().String())); err != nil {
 		return err
 	}
 	set := n.replica.Members()

@@ -119,14 +119,14 @@ func (n *Node) admit(ctx context.Context, key members.Key, name string) error {
 // forget removes a member. Its vote on locks is moved first, because that may need its connections.
 func (n *Node) forget(ctx context.Context, id members.ID) error {
 	if set := n.replica.Members(); set.IsGuest(id) || isGuest(set) { // no vote is concerned
-		return n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(id, time.Now()) })
+		return n.signForget(ctx, id, time.Now())
 	}
 	if !n.carried {
 		if err := n.lockService.Retire(ctx, locking.NodeID(id)); err != nil {
 			return err
 		}
 	}
-	err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.Forget(id, time.Now()) })
+	err := n.signForget(ctx, id, time.Now())
 	if err == nil {
 		n.lockService.Forget(locking.NodeID(id))
 	}
@@ -149,9 +149,12 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 	if err := n.forget(ctx, m.ID); err != nil {
 		return control.Member{}, fmt.Errorf("forget %s: %w", nameOf(m), err)
 	}
-	n.store.client.TellRemoval(ctx)
+	unreached, err := exchanger{n}.deliver(ctx)
+	if n.store.client.TellRemoval(ctx); err != nil {
+		return control.Member{}, fmt.Errorf("tell the members that %s is forgotten: %w", nameOf(m), err)
+	}
 	out, err := n.now(ctx, m.ID)
-	if err != nil || n.carried || m.Guest || n.replica.IsGuest() {
+	if out.Unreached = unreached; err != nil || n.carried || m.Guest || n.replica.IsGuest() {
 		return out, err
 	}
 	q, err := n.locks.Quorum(ctx)

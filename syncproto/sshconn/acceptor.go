@@ -82,6 +82,9 @@ func (m *Mesh) receive(ctx context.Context, g *pendingConn) {
 	case l.conn.User() == listUser && m.endpoint.list != nil:
 		m.endpoint.serveList(ctx, l)
 		return
+	case l.conn.User() == membersUser && m.endpoint.members != nil:
+		m.endpoint.serveMembers(ctx, l)
+		return
 	}
 	if m.countUnpaired(l, 1) > maxUnpaired {
 		l.close()

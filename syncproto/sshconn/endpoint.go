@@ -89,6 +89,9 @@ type Config struct {
 	Log       *slog.Logger                     // nil: discard
 	Keepalive time.Duration                    // interval of keep-alives; 0 means 15 s
 
+	// Members serves the stream of DialMembers for a trusted key. It may be nil.
+	Members func(context.Context, ssh.PublicKey, Stream)
+
 	// MaxSend and MaxRecv limit the total rate of all sessions, in bytes per second. The lowest limit is 16 KiB, and 0
 	// means none. Bulk data is throttled; messages are not. SetRates changes them.
 	MaxSend, MaxRecv int64
@@ -122,6 +125,8 @@ type Endpoint struct {
 	joining    *Joining
 	list       func(context.Context, io.Writer)
 	lists      atomic.Int32 // connections that ask for it
+	members    func(context.Context, ssh.PublicKey, Stream)
+	exchanges  atomic.Int32 // connections that it serves
 	instance   instance     // identifies this process to peers
 	route      Router
 	lobby      lobby
@@ -163,7 +168,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	c.Keepalive = cmp.Or(max(c.Keepalive, 0), defaultKeepalive)
 	e := &Endpoint{
 		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, mayList: c.MayList,
-		log: c.Log, keepalive: c.Keepalive,
+		members: c.Members, log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
 		route: c.Route, lobby: lobby{places: make(chan struct{}, maxInLobby)},
 		closed: make(chan struct{}),

@@ -19,10 +19,12 @@ const (
 	OffersStream Kind = "offers@resonate" // one message about offered folders, and its receipt
 	PassStream   Kind = "pass@resonate"   // a peer's reports during "resonate sync"
 	AcceptStream Kind = "accept@resonate" // a connection to another node, whose folder was offered: see Session.Forward
+
+	MembersStream Kind = "members@resonate" // each side's set of members; it also works without a session: see DialMembers
 )
 
 // maxInbound limits how many streams of each kind a peer may have open, including those that await their handler.
-var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4, OffersStream: 2, PassStream: 8, AcceptStream: 4}
+var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4, OffersStream: 2, PassStream: 8, AcceptStream: 4, MembersStream: 2}
 
 // Handler decides whether to accept a stream that the peer opens. It calls accept at most once, and must then close the
 // stream. If it does not call accept, the peer is refused with the returned error. It must return when the session

@@ -36,6 +36,11 @@ func (e *Endpoint) serveList(ctx context.Context, l *link) {
 // DialList connects to the node at addr, if permit accepts its key, and returns the stream on which it lists its files.
 // Closing the stream closes the connection. The error wraps errors.ErrUnsupported if the node is of an earlier release.
 func DialList(ctx context.Context, addr Address, id *Identity, permit func(ssh.PublicKey) error) (Stream, error) {
+	return dialOne(ctx, addr, id, permit, listUser, listChannel)
+}
+
+// dialOne logs in as user, and opens the only channel of that connection.
+func dialOne(ctx context.Context, addr Address, id *Identity, permit func(ssh.PublicKey) error, user, kind string) (Stream, error) {
 	opening, cancel := context.WithTimeout(ctx, lookupTimeout+handshakeTimeout)
 	defer cancel()
 	dial := addr.Dial
@@ -49,7 +54,7 @@ func DialList(ctx context.Context, addr Address, id *Identity, permit func(ssh.P
 	ctx, cancel = context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	host := hostCheck{permit: permit}
-	l, err := clientHandshake(ctx, newWire(conn, nil), addr, &host, clientConfig(id, listUser, &host))
+	l, err := clientHandshake(ctx, newWire(conn, nil), addr, &host, clientConfig(id, user, &host))
 	if err != nil && host.err == nil && host.banner != "" {
 		return nil, fmt.Errorf("%w: %s", ErrRefused, host.banner)
 	}
@@ -57,7 +62,7 @@ func DialList(ctx context.Context, addr Address, id *Identity, permit func(ssh.P
 		return nil, explain(ctx, &host, err)
 	}
 	l.start(nil)
-	channel, err := l.open(ctx, listChannel, nil)
+	channel, err := l.open(ctx, kind, nil)
 	if err != nil {
 		l.shut()
 		if isUnknown(err) {

@@ -13,6 +13,7 @@ import (
 	"resonate/internal/daemon/config"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/offers"
+	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 )
@@ -162,10 +163,12 @@ func (m *Machines) SetAddress(ctx context.Context, wanted, address string) (mach
 	})
 }
 
-// Keep ends the warning that a machine still has folders, although it was forgotten in others.
+// Keep ends the warning that a machine still has folders, although it was forgotten in others, and its
+// suspension.
 func (m *Machines) Keep(ctx context.Context, wanted string) (machine.Summary, error) {
-	return m.change(ctx, wanted, func(_ *machine.Known, found *machine.Machine) error {
-		found.Keep()
+	defer node.RefreshFolders(ctx, m.store)
+	return m.change(ctx, wanted, func(k *machine.Known, found *machine.Machine) error {
+		k.Keep(found)
 		return nil
 	})
 }
@@ -188,6 +191,7 @@ type folderAnswer struct {
 	config.Folder
 	readOnly bool // this machine is a guest in it
 	running  bool // even if it has not answered
+	silent   bool // its daemon has not answered in time, and is not asked again
 	peers    []control.Peer
 }
 
@@ -202,12 +206,14 @@ func (m *Machines) askFolders(ctx context.Context) folderAnswers {
 		a := &folderAnswer{Folder: f}
 		all[f.Path] = a
 		asking.Go(func() {
+			asked := time.Now()
 			err := a.call(ctx, peersTimeout, func(ctx context.Context, client *control.Client) error {
 				st, err := client.Status(ctx)
 				a.peers, a.readOnly = slices.Concat(st.Peers, st.Guests), st.ReadOnly
 				return err
 			})
 			a.running = !errors.Is(err, control.ErrNoDaemon)
+			a.silent = err != nil && time.Since(asked) >= peersTimeout
 		})
 	}
 	asking.Wait()
@@ -218,6 +224,9 @@ func (m *Machines) askFolders(ctx context.Context) folderAnswers {
 func (a *folderAnswer) call(ctx context.Context, timeout time.Duration, do func(context.Context, *control.Client) error) error {
 	if a == nil || a.Socket == "" {
 		return control.ErrNoDaemon
+	}
+	if a.silent {
+		return errors.New("its daemon does not answer")
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

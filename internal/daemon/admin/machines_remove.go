@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/daemon/config"
 	"resonate/internal/folder"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/offers"
@@ -23,6 +25,10 @@ const forgetTimeout = time.Minute
 
 // PlanRemoval returns what Remove would do.
 func (m *Machines) PlanRemoval(ctx context.Context, wanted string) (machine.Removal, error) {
+	return m.planRemoval(ctx, wanted, m.askFolders(ctx))
+}
+
+func (m *Machines) planRemoval(ctx context.Context, wanted string, folders folderAnswers) (machine.Removal, error) {
 	r, err := m.roster()
 	if err != nil {
 		return machine.Removal{}, err
@@ -31,7 +37,6 @@ func (m *Machines) PlanRemoval(ctx context.Context, wanted string) (machine.Remo
 	if err != nil {
 		return machine.Removal{}, err
 	}
-	folders := m.askFolders(ctx)
 	s := r.known.Summarize(r.known.WithAllNodes(found), folders.stateOf)
 	plan := machine.Removal{ID: s.ID, Name: s.Name, Folders: []machine.RemovedFrom{}, Offers: []control.Offer{}, Uncovered: m.uncovered(r, found)}
 	plan.Advice = r.known.RenameAdvice(found)
@@ -68,10 +73,11 @@ func (r roster) othersWith(via string, except *machine.Machine) (names []string)
 	return names
 }
 
-// Remove has all the user's folders forget a machine's nodes, and cancels the offers to and from it. A daemon
-// that fails to do so is no error: see machine.RemovedFrom.
+// Remove has all the user's folders forget a machine's nodes and tell their members, and cancels the offers to and
+// from it. A daemon that fails to do so is no error: see machine.RemovedFrom.
 func (m *Machines) Remove(ctx context.Context, wanted string) (machine.Removal, error) {
-	plan, err := m.PlanRemoval(ctx, wanted)
+	folders := m.askFolders(ctx)
+	plan, err := m.planRemoval(ctx, wanted, folders)
 	if err != nil {
 		return plan, err
 	}
@@ -79,15 +85,20 @@ func (m *Machines) Remove(ctx context.Context, wanted string) (machine.Removal, 
 		return plan, err
 	}
 	ctx = context.WithoutCancel(ctx) // a closed page must not leave the machine half removed
-	folders := m.askFolders(ctx)
 	m.noteInFolders(folders, &plan)
 	// The record comes first. From then on each folder forgets the nodes by itself, whatever happens to this process.
+	var former []machine.RemovedFrom
 	k, err := m.store.Update(func(k *machine.Known) error {
 		found, err := m.choose(m.othersIn(k), plan.ID)
-		if err == nil {
-			k.Remove(found, time.Now())
+		if err != nil {
+			return err
 		}
-		return err
+		k.Remove(found, time.Now())
+		former = nil
+		for _, share := range k.FormerShares(found) {
+			former = append(former, machine.RemovedFrom{Share: share})
+		}
+		return nil
 	})
 	if err != nil {
 		return plan, err
@@ -96,10 +107,18 @@ func (m *Machines) Remove(ctx context.Context, wanted string) (machine.Removal, 
 		err = m.offers.Edit(func(o *offers.Offer) bool { return !k.IsRemoved(o.Peer) })
 	}
 	var forgetting sync.WaitGroup
-	for i, f := range plan.Folders {
-		forgetting.Go(func() { folders[f.Folder].forget(ctx, &plan.Folders[i]) })
+	for _, list := range [][]machine.RemovedFrom{plan.Folders, former} {
+		for i, f := range list {
+			forgetting.Go(func() { m.forget(ctx, folders[f.Folder], &list[i]) })
+		}
 	}
 	forgetting.Wait()
+	for _, f := range former {
+		if len(f.Unreached) > 0 {
+			plan.Uncovered = append(plan.Uncovered, fmt.Sprintf("These members of %s, which it had before, were not reached: %s.",
+				display.Name(f.Folder), strings.Join(f.Unreached, ", ")))
+		}
+	}
 	return plan, err
 }
 
@@ -120,18 +139,29 @@ func (m *Machines) noteInFolders(folders folderAnswers, plan *machine.Removal) {
 	}
 }
 
-// forget has the folder's daemon forget a node, if one runs, and records the outcome.
-func (a *folderAnswer) forget(ctx context.Context, f *machine.RemovedFrom) {
+// forget has the folder's daemon forget a node, and records the outcome. If none does, it tells the members itself.
+func (m *Machines) forget(ctx context.Context, a *folderAnswer, f *machine.RemovedFrom) {
 	err := a.call(ctx, forgetTimeout, func(ctx context.Context, client *control.Client) error {
 		forgotten, err := client.Forget(ctx, f.Node)
-		f.Locks = forgotten.Locks
+		f.Locks, f.Unreached = forgotten.Locks, forgotten.Unreached
 		return err
 	})
 	if f.Done = err == nil; err != nil && !errors.Is(err, control.ErrNoDaemon) {
 		f.Error = err.Error()
 	}
-	if !f.Done { // a folder that stops hands its vote to a peer
-		f.Locks = "the machine may have the vote on locks: once the folder runs, resonate cluster says whether a take-over is needed"
+	if f.Done {
+		return
+	}
+	// A folder that stops hands its vote to a peer.
+	f.Locks = "the machine may have the vote on locks: once the folder runs, resonate cluster says whether a take-over is needed"
+	s := config.New()
+	if a != nil && a.Err == nil { // otherwise its disk may hang
+		s = m.homes.RecordedSettings(f.Folder, m.env("HOME"))
+	}
+	own, _ := m.homes.Machine() // a file that cannot be read has given no folder a relay
+	ways := node.Ways{Peers: s.Peers, Relay: string(s.Relay), MachineRelay: own.Relay}
+	if f.Unreached, err = node.DeliverRemovals(ctx, m.store, f.Via, ways); err != nil {
+		f.Unreached, f.Error = f.Others, cmp.Or(f.Error, err.Error())
 	}
 }
 
@@ -159,7 +189,7 @@ func (m *Machines) uncovered(r roster, removed *machine.Machine) (list []string)
 	for _, err := range r.unread {
 		list = append(list, "It may be a member of another "+display.Text(err.Error()))
 	}
-	list = append(list, "Folders that this machine does not have: remove it on the machines that have them.",
+	list = append(list, "Folders that this machine does not have: the machines that hear of the removal refuse it there. Remove it on one of each folder's machines.",
 		"Its SSH logins: remove its keys from ~/.ssh/authorized_keys on your machines.")
 	if m.hasRelay(r.known.Shares(removed)) {
 		list = append(list, "It knows the relay's secret, with which it can use the relay, but reach no folder. See: resonate help relay")

@@ -53,6 +53,14 @@ func (h Homes) Record(top, home string) (File, error) {
 	return files[0], nil
 }
 
+// RecordedSettings returns the valid settings in the Record of the folder top.
+func (h Homes) RecordedSettings(top, home string) *Settings {
+	if f, err := h.Record(top, home); err == nil && f.Path != "" {
+		return f.settings(home)
+	}
+	return New()
+}
+
 // settings returns the valid settings of a file.
 func (f File) settings(home string) *Settings {
 	s := New()

@@ -292,9 +292,8 @@ func (p polled) status(ctx context.Context) (control.Status, error) {
 		return st, err
 	}
 	st.Conflicts, err = p.Replica().CountConflicts(ctx)
-	if st.Offers = p.Offers(); len(st.Problems) > 0 {
-		p.NameMachines(&st)
-	}
+	st.Offers = p.Offers()
+	p.NameMachines(&st)
 	return st, err
 }
 

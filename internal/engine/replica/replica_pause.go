@@ -34,6 +34,12 @@ func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.
 	})
 }
 
+// IsPaused reports whether the node is paused. It is false if the replica has stopped, or ctx is done.
+func (r *Replica) IsPaused(ctx context.Context) bool {
+	paused, _ := loop.Call(ctx, r.loop, func() (bool, error) { return r.pause.On(), nil })
+	return paused
+}
+
 // Resume implements control.Daemon.
 func (r *Replica) Resume(ctx context.Context) (was bool, err error) {
 	return loop.Call(ctx, r.loop, func() (bool, error) {

@@ -87,22 +87,22 @@ func parseKnown(text []byte) (*Known, error) {
 
 func (m *Machine) valid() bool {
 	key, err := hex.DecodeString(m.Key)
-	return validTime(m.Removed) && (err == nil && len(key) == len(members.Key{}) || m.Key == "" && len(m.Nodes) > 0)
+	return validTimes(m.Removed) && validTimes(m.Heard...) && (err == nil && len(key) == len(members.Key{}) || m.Key == "" && len(m.Nodes) > 0)
 }
 
 func (n *Node) valid() bool {
 	_, err := merkle.ParseNodeID(n.ID)
 	for _, in := range n.In {
-		if in == nil || !validTime(in.Time) {
+		if in == nil || !validTimes(in.Time) {
 			return false
 		}
 	}
-	return err == nil
+	return err == nil && (n.Suspended == nil || validTimes(n.Suspended.At))
 }
 
-// validTime reports whether t can be encoded again. Not each time that can be decoded can.
-func validTime(t time.Time) bool {
-	_, err := t.MarshalJSON()
+// validTimes reports whether the times can be encoded again. Not each time that can be decoded can.
+func validTimes(times ...time.Time) bool {
+	_, err := json.Marshal(times)
 	return err == nil
 }
 

@@ -34,6 +34,11 @@ type Machine struct {
 	Nodes   []*Node   `json:"nodes"`
 
 	LaterKeys []string `json:"later_keys,omitempty"` // that it has got with new machine IDs
+
+	// Announced is set if the members are told that the removal is that of the whole machine.
+	Announced bool `json:"announced,omitempty"`
+	// Heard has the times of the removals by others that were acted on.
+	Heard []time.Time `json:"heard,omitempty"`
 }
 
 // A Node is a node of another machine.
@@ -41,6 +46,8 @@ type Node struct {
 	ID      string `json:"id"`
 	Claimed bool   `json:"claimed,omitempty"` // a claim links it, for good; otherwise an offer does
 	Removed bool   `json:"removed,omitempty"` // each local folder has to forget it
+	// Suspended is set while each local folder refuses it: see suspend.go.
+	Suspended *Suspension `json:"suspended,omitempty"`
 	// AlsoOn has the keys of the machines that it has claimed later, or to which its folder was offered.
 	AlsoOn []string `json:"also_on,omitempty"`
 	// In has its membership in each local folder, by that folder's node.

@@ -242,7 +242,7 @@ func TestForgetWarnsButDoesNotSpread(t *testing.T) {
 		t.Error("the forget has spread")
 	}
 	h.warns("laptop[/bank /fresh]")
-	h.update(func(k *Known) { k.Of(node("l:bank")).Keep() })
+	h.update(func(k *Known) { k.Keep(k.Of(node("l:bank"))) })
 	h.learn("docs", forgotten(on("laptop", "l:docs")))
 	h.warns("")
 	h.learn("fresh", forgotten(on("laptop", "l:old")), forgotten(on("laptop", "l:new")))

@@ -22,6 +22,8 @@ type Member struct {
 	Hosts   bool          // as in Membership
 	Joined  []string      // as in Membership; if it is empty, the stored ones are kept
 	Reached string        // likewise
+
+	Removals []members.Removal // of its machine, by others
 }
 
 // NewReport returns the report of the folder at path. It leaves out a store, and the nodes of this machine, whose key
@@ -34,7 +36,7 @@ func NewReport(path string, set *members.Set, own members.Key) Report {
 	}
 	for _, m := range slices.Concat(set.List(), set.Guests()) {
 		if claim, ok := set.Claim(m.ID); m.ID != self && !m.Store && (!ok || claim.Machine != own) {
-			r.Members = append(r.Members, Member{Member: m, Claim: claim, Hosts: set.IsGuest(self)})
+			r.Members = append(r.Members, Member{Member: m, Claim: claim, Hosts: set.IsGuest(self), Removals: set.Removals(m.ID)})
 		}
 	}
 	return r
@@ -65,6 +67,9 @@ func (k *Known) Learn(reports ...Report) {
 		return k.Folders[at.via] == "" || listed[at.via] != nil && !listed[at.via][at.node.ID]
 	})
 	k.followNames()
+	for _, r := range reports {
+		k.hear(r)
+	}
 }
 
 // add returns a node. An unknown one becomes a machine of its own.
@@ -126,9 +131,10 @@ func (k *Known) claim(n *Node, member Member, via string) {
 		to = &Machine{Key: key}
 		k.Machines = append(k.Machines, to)
 	}
-	if !to.Removed.IsZero() && !member.Forgotten && member.Since.After(to.Removed) && k.of[member.AdmittedBy.String()] != to {
+	if !to.Removed.IsZero() && k.pairedSince(to, member.Member, to.Removed) {
 		k.restore(to, member.AdmittedBy.String() == via)
 	}
+	k.inheritSuspension(n, to, member.Member)
 	if leads {
 		k.move(to, from.Nodes...)
 	} else {
@@ -141,7 +147,7 @@ func (k *Known) claim(n *Node, member Member, via string) {
 func (k *Known) restore(m *Machine, here bool) {
 	m.Name, m.Removed = k.freeName(m.Name, m), time.Time{}
 	if here {
-		m.Keep()
+		k.Keep(m)
 	}
 }
 

@@ -10,6 +10,7 @@
 //   - Which machine a node belongs to: learn.go. Where its nodes are dialled: addresses.go.
 //   - A machine's name, and which machine a user means: names.go.
 //   - What a removal covers, and when a machine still has folders: remove.go.
+//   - What follows when another member removes a machine: suspend.go.
 package machine
 
 import (

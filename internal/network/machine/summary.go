@@ -21,7 +21,7 @@ type Summary struct {
 
 	LastSeen time.Time `json:"last_seen,omitzero"` // if none is connected, and a running folder knows it
 
-	Advice string `json:"-"` // see Known.replacedAdvice
+	Advice string `json:"-"` // what to do if it is suspended, or seems replaced
 }
 
 // The states of a Share.
@@ -42,6 +42,8 @@ type Share struct {
 	Witness  bool   `json:"witness,omitempty"`
 	Guest    bool   `json:"guest,omitempty"` // it may only read the folder
 	State    string `json:"state"`
+
+	Suspended bool `json:"suspended,omitempty"` // the folder refuses it, because another machine has removed it
 }
 
 // Shares returns a machine's current memberships by folder, without their states.
@@ -50,7 +52,7 @@ func (k *Known) Shares(m *Machine) []Share {
 	for at, in := range m.current() {
 		shares = append(shares, Share{
 			Folder: k.Folders[at.via], Via: at.via, Node: at.node.ID, NodeName: in.Name, Claimed: at.node.Claimed, Witness: in.Witness,
-			Guest: in.Guest,
+			Guest: in.Guest, Suspended: at.node.Suspended != nil,
 		})
 	}
 	slices.SortStableFunc(shares, func(a, b Share) int { return strings.Compare(a.Folder, b.Folder) })
@@ -67,7 +69,9 @@ func (k *Known) Summarize(m *Machine, state func(Share) string) Summary {
 			s.Connected++
 		}
 	}
-	if s.Connected == 0 {
+	if m.isSuspended() {
+		s.Advice = "it is refused, because another machine has removed it; " + remedyFor(m)
+	} else if s.Connected == 0 {
 		s.Advice = k.replacedAdvice(m)
 	}
 	return s

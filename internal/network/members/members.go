@@ -23,7 +23,7 @@
 // that the key is forgotten, and still accepts it. Two nodes that forget each other are both forgotten.
 //
 // A guest may read the folder, and is no member: see guest.go. claim.go decides whether a node's claim to run on a
-// machine is valid, and arrival.go how much of the past a node gets.
+// machine is valid, arrival.go how much of the past a node gets, and removal.go whether a machine's removal counts.
 package members
 
 import (

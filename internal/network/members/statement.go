@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"unicode"
@@ -27,6 +28,7 @@ const (
 
 	kindGuest    kind = 6 // a key may read the folder
 	kindEndGuest kind = 7 // a guest is removed
+	kindRemoval  kind = 8 // a node or guest was removed with its machine
 )
 
 // format is the wire format of statements, sets and the file. The field numbers in the fields methods are part of it.
@@ -55,6 +57,7 @@ var aboutFields = map[kind]uint64{
 
 	kindGuest:    1<<aboutWhom | 1<<aboutName,
 	kindEndGuest: 1 << aboutWhom,
+	kindRemoval:  1 << aboutWhom,
 }
 
 const (
@@ -131,7 +134,7 @@ func (s *Statement) bodyFields(c *wire.Codec, inside *[]byte) {
 func (a *about) fields(c *wire.Codec, k kind) {
 	if k == kindAdmit || k == kindGuest {
 		wire.FullArray(c, aboutWhom, a.key[:])
-	} else if k == kindForget || k == kindRename || k == kindEndGuest || !c.Writing() {
+	} else if aboutFields[k]&(1<<aboutWhom) != 0 || !c.Writing() {
 		wire.FullArray(c, aboutWhom, a.whom[:])
 	}
 	wire.String(c, aboutName, &a.name)
@@ -199,6 +202,15 @@ func Decode(b []byte) ([]*Statement, error) {
 		return nil, err
 	}
 	return out, nil
+}
+
+// Read is Decode for all that r has. A set that is sent is never empty.
+func Read(r io.Reader) ([]*Statement, error) {
+	b, err := io.ReadAll(io.LimitReader(r, maxMessage+1))
+	if len(b) == 0 || err != nil {
+		return nil, fmt.Errorf("read a set of members: %w", cmp.Or(err, io.ErrUnexpectedEOF))
+	}
+	return Decode(b)
 }
 
 func decodeStatement(b []byte) (*Statement, error) {

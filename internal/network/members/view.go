@@ -24,6 +24,7 @@ type view struct {
 	names     map[ID]*Statement   // the winning rename of each node
 	brought   map[ID]map[ID]bool  // for each forgotten node: the admissions that all its forgetters list
 	admits    map[ID][]*Statement // by signer
+	removals  map[ID][]*Statement // by the removed node
 	claims    func() map[ID]Claim // the valid ones in the profiles and the grants
 	arrivals  func() map[ID]Arrival
 	guests    map[ID]guest
@@ -35,6 +36,7 @@ func derive(self Key, k kept) *view {
 		self: self, kept: k, encoded: sync.OnceValue(k.encode),
 		forgotten: make(map[ID]*Statement), admitted: make(map[ID]*Statement), profiles: make(map[ID]*Statement),
 		names: make(map[ID]*Statement), brought: make(map[ID]map[ID]bool), admits: make(map[ID][]*Statement),
+		removals: make(map[ID][]*Statement),
 	}
 	v.claims, v.arrivals = sync.OnceValue(v.verifyClaims), sync.OnceValue(v.deriveArrivals)
 	h := sha256.New()
@@ -50,6 +52,8 @@ func derive(self Key, k kept) *view {
 			v.admits[s.by] = append(v.admits[s.by], s)
 		case kindForget:
 			v.forget(s)
+		case kindRemoval:
+			v.removals[s.whom] = append(v.removals[s.whom], s)
 		case kindProfile:
 			v.profiles[s.by] = s
 		case kindRename:

@@ -54,6 +54,8 @@ type Agent struct {
 	IsGuest func(node string) bool
 	// Expelled has the nodes that were removed. A restored Store may still have offers to them.
 	Expelled map[string]time.Time
+	// Suspended reports whether a node is refused for now. Offers to it stay, but admit nobody. It may be nil.
+	Suspended func(node string) bool
 
 	mu      sync.Mutex
 	changed chan struct{}          // closed when the store may have changed
@@ -64,7 +66,7 @@ func (a *Agent) node() string { return a.Key.ID().String() }
 
 // admits reports whether o is an offer of this node's folder that can still be accepted.
 func (a *Agent) admits(o Offer) bool {
-	return o.Node == a.node() && !o.Answered() && a.Expelled[o.Peer].IsZero()
+	return o.Node == a.node() && !o.Answered() && a.Expelled[o.Peer].IsZero() && (a.Suspended == nil || !a.Suspended(o.Peer))
 }
 
 // hasArrived reports whether the machine has got the offered folder in another way since the offer was made.

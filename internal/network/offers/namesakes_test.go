@@ -42,3 +42,13 @@ func TestRestoredOfferDoesNotAdmitARemovedMachine(t *testing.T) {
 		t.Error("the offer is open")
 	}
 }
+
+func TestOfferWaitsWhileItsMachineIsSuspended(t *testing.T) {
+	a, _ := newAgent(t)
+	for _, suspended := range []bool{true, false} {
+		a.Suspended = func(string) bool { return suspended }
+		if err := a.Refresh(); err != nil || a.Open() == suspended {
+			t.Errorf("suspended %v: got open %v, %v", suspended, a.Open(), err)
+		}
+	}
+}

@@ -35,6 +35,8 @@ type Config struct {
 	Proxy     func() *url.URL        // returns the proxy for S3, or nil. It may be nil itself
 	CheckDisk func(dir string) error // may refuse the directory of a new store. It may be nil
 
+	Suspension func(node string) error // as in storesync.Options
+
 	// Send and Receive block until n bytes may pass.
 	Send, Receive func(ctx context.Context, n int) error
 }
@@ -171,7 +173,7 @@ func (c *Client) newStore(u *use) (*storesync.Store, backend.Backend, error) {
 	}
 	s, err := storesync.New(storesync.Options{
 		Replica: c.c.Replica, Backend: b, Keys: u.keys, Dir: filepath.Join(c.dir, roundsDir), SendOnly: c.c.SendOnly, Log: c.c.Log,
-		Received: c.received.Load,
+		Received: c.received.Load, Suspension: c.c.Suspension,
 	})
 	return s, b, err
 }

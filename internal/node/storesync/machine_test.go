@@ -68,6 +68,8 @@ func (w *world) names(prefix string) []string {
 
 // A machine is a folder on the real disk, with a replica and a Store that runs rounds only on request.
 type machine struct {
+	suspension func(node string) error
+
 	*world
 	*storesync.Store
 	name    string
@@ -123,7 +125,7 @@ func (m *machine) start() {
 	m.must(r.AwaitFound(ctx))
 	m.Store, err = storesync.New(storesync.Options{
 		Replica: r, Backend: m.objects.With(m.call), Keys: m.keys, Dir: filepath.Join(r.State(), "store"),
-		SendOnly: m.mode == replica.Send, Log: log, Poll: m.poll, Quiet: m.poll,
+		SendOnly: m.mode == replica.Send, Log: log, Poll: m.poll, Quiet: m.poll, Suspension: m.suspension,
 	})
 	m.must(err)
 	m.publish()

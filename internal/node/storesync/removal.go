@@ -12,7 +12,8 @@ import (
 )
 
 // A removed machine still has the data key. So a machine that learns of the removal of a writer uploads nothing more,
-// until the user says that the removed one was only retired.
+// until the user says that the removed one was only retired. While a writer is suspended, it is still a member, whose
+// heads would count. So the store is then not read either.
 
 // A stop is the reason why this machine no longer uses the store.
 type stop struct{ Problem }
@@ -28,12 +29,30 @@ func (s *Store) isRemoved(node merkle.NodeID) bool {
 func (s *Store) removedWriters() (nodes []merkle.NodeID) {
 	for _, m := range s.o.Replica.Members().List() {
 		node := merkle.NodeID(m.ID)
-		wrote := s.newest[node].Number > 0 || s.local.Numbers[node.String()] > 0
-		if wrote && s.isRemoved(node) && !s.isRetired(node) {
+		if s.hasWritten(node) && s.isRemoved(node) && !s.isRetired(node) {
 			nodes = append(nodes, node)
 		}
 	}
 	return nodes
+}
+
+// suspension returns why a member that has written to the store is refused for now, or nil.
+func (s *Store) suspension() error {
+	if s.o.Suspension == nil {
+		return nil
+	}
+	for _, m := range s.o.Replica.Members().List() {
+		if node := merkle.NodeID(m.ID); !m.Forgotten && s.hasWritten(node) {
+			if err := s.o.Suspension(node.String()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Store) hasWritten(node merkle.NodeID) bool {
+	return s.newest[node].Number > 0 || s.local.Numbers[node.String()] > 0
 }
 
 // stopped returns a *stop, or nil if this machine may use the store.
@@ -56,6 +75,9 @@ func (s *Store) stopped() error {
 				"if it was only retired, run resonate store resume on each machine",
 		}}
 	}
+	if err := s.suspension(); err != nil {
+		return &stop{Problem{"the store is not used, because a refused machine can read it", err.Error()}}
+	}
 	return nil
 }
 
@@ -63,6 +85,9 @@ func (s *Store) stopped() error {
 func (s *Store) owesNoHead() bool {
 	set := s.o.Replica.Members()
 	if self, _ := set.Member(members.ID(s.self)); s.cloned || self.Forgotten && self.ForgottenBy != self.ID {
+		return true
+	}
+	if s.suspension() != nil && len(s.removedWriters()) == 0 { // a suspension concerns only this machine
 		return true
 	}
 	own := s.own()
@@ -89,9 +114,23 @@ func (s *Store) writeLast(ctx context.Context) error {
 	return s.putHead(ctx, h)
 }
 
+// writeLastInPause is writeLast for a paused node, which reads no file.
+func (s *Store) writeLastInPause(ctx context.Context) {
+	if s.stopped() == nil || s.owesNoHead() {
+		return
+	}
+	err := s.refresh(ctx)
+	if err == nil {
+		err = s.writeLast(ctx)
+	}
+	if err != nil { // the next round tries again
+		s.o.Log.Debug("cannot pass on a removal through the store", "cause", err)
+	}
+}
+
 // mayRead reports whether a machine that has stopped can still fetch from the store.
 func (s *Store) mayRead() bool {
-	return !s.cloned && !s.o.Replica.Members().Forgotten(members.ID(s.self))
+	return !s.cloned && !s.o.Replica.Members().Forgotten(members.ID(s.self)) && s.suspension() == nil
 }
 
 // InProcess tells the replica that no other machine is behind the link. It then reads a store that was removed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,6 +52,44 @@ func TestRemovalStopsUploadsUntilResume(t *testing.T) {
 		t.Errorf("the store still has %v", left)
 	}
 	w.join("c").has("f=one", "a=secret", "b=secret")
+}
+
+func TestStoreIsNotUsedWhileAWriterIsSuspended(t *testing.T) {
+	w := newWorld(t)
+	laptop, a := w.join("laptop", "f=one"), w.join("a")
+	var kept atomic.Bool
+	a.suspension = func(node string) error {
+		if node != laptop.replica.Node().String() || kept.Load() {
+			return nil
+		}
+		return errors.New("resonate machines keep laptop")
+	}
+	a.start()
+	laptop.write("f=two")
+	laptop.sync()
+	a.write("new=secret")
+	a.takeCalls()
+	if err, calls := a.try(), a.takeCalls(); err == nil || len(calls) > 0 {
+		t.Fatalf("got %v, after the requests %v", err, calls)
+	}
+	a.reports("machines keep")
+	kept.Store(true)
+	a.sync()
+	a.has("f=two", "new=secret")
+}
+
+func TestPausedMachinePassesOnARemoval(t *testing.T) {
+	w := newWorld(t)
+	gone := w.join("gone", "f=one")
+	a, b := w.join("a"), w.join("b")
+	_, err := a.replica.Pause(t.Context(), 0)
+	w.must(err)
+	a.write("draft=text")
+	a.forget(gone)
+	if a.try() == nil || b.try() == nil || !b.Status().Stopped {
+		t.Fatal("b goes on uploading")
+	}
+	b.has("f=one")
 }
 
 // The stranger has the data key, but no member has admitted it.

@@ -23,6 +23,7 @@ func (s *Store) round(ctx context.Context) error {
 	_, waiting, err := s.o.Replica.Export(ctx, nil)
 	if errors.Is(err, control.ErrPaused) {
 		s.again = backoff{}
+		s.writeLastInPause(ctx)
 		return err
 	}
 	retry := !time.Now().Before(s.retryAt) || waiting > s.waiting

@@ -25,6 +25,9 @@ type Options struct {
 	Log      *slog.Logger
 	Received func() uint64 // counts the bytes that the backend has received, for the progress; it may be nil
 
+	// Suspension returns why a member is refused for now, or nil. It may be nil itself.
+	Suspension func(node string) error
+
 	Poll  time.Duration // between two listings; zero: a minute
 	Quiet time.Duration // how long steady work has to pause before an early round; zero: 10 seconds
 }

@@ -12,10 +12,10 @@ const manyMethods = 110
 
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
-	"internal/node/storesync.Store":         198,
+	"internal/node/storesync.Store":         201,
 	"locking/lockservice.Service":           181,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    155,
+	"internal/node.Node":                    158,
 	"internal/engine/peers/session.Manager": 180,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       153,

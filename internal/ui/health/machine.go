@@ -68,18 +68,22 @@ func (p Peer) unreachable() bool {
 // namesShown is how many folders a title names.
 const namesShown = 10
 
-// OfStillShared returns the problem that a machine was forgotten in one folder, but has others.
+// OfStillShared returns the problem that a machine was forgotten in one folder, but has others or is refused there.
 func OfStillShared(s control.StillShared) Problem {
 	var names []string
 	for _, path := range s.Folders[:min(len(s.Folders), namesShown)] {
 		names = append(names, path[strings.LastIndexByte(path, '/')+1:])
 	}
-	title := s.Machine + " still has " + strings.Join(names, ", ")
+	verb, cause, keep := " still has ", "it was forgotten in another folder", "if it should keep them"
+	if s.Suspended {
+		verb, cause, keep = " is refused in ", s.RemovedBy+" has removed it", "to sync with it again"
+	}
+	title := s.Machine + verb + strings.Join(names, ", ")
 	if more := len(s.Folders) - len(names); more > 0 {
 		title += " and " + count(more, "more folder", "more folders")
 	}
 	return Problem{
-		Kind: "machine", Level: Warn, Title: title, Cause: "it was forgotten in another folder", Folders: s.Folders, MachineID: s.MachineID,
-		Remedy: "to remove it from all folders: resonate machines remove " + s.Operand + "; if it should keep them: resonate machines keep " + s.Operand,
+		Kind: "machine", Level: Warn, Title: title, Cause: cause, Folders: s.Folders, MachineID: s.MachineID,
+		Remedy: "to remove it from all folders: resonate machines remove " + s.Operand + "; " + keep + ": resonate machines keep " + s.Operand,
 	}
 }

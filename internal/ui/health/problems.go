@@ -13,7 +13,8 @@ import (
 // A Problem is one cause that needs the user's attention.
 type Problem struct {
 	// Kind tells which action helps: "stopped", "restart", "missing", "moved", "held", "local" (held, and cannot be
-	// approved), "conflicts", "paths", "locks" (they are unavailable), "machine" (it still has folders) or "other".
+	// approved), "conflicts", "paths", "locks" (they are unavailable), "machine" (it still has folders, or is refused
+	// in them) or "other".
 	Kind    string   `json:"kind"`
 	Level   Level    `json:"level"`
 	Title   string   `json:"title"`
@@ -205,7 +206,9 @@ func ofNetwork(st control.Status, peers []Peer, now time.Time) (list []Problem) 
 	for _, p := range peers {
 		switch p.State {
 		case refused.State:
-			list = append(list, other(Bad, "Cannot connect to "+p.Machine, p.Detail, ""))
+			if !p.Peer.Suspended { // OfStillShared has that
+				list = append(list, other(Bad, "Cannot connect to "+p.Machine, p.Detail, ""))
+			}
 		case outdated.State:
 			list = append(list, other(Bad, "Upgrade resonate on "+p.Machine, "at the last contact it was too old to sync with this machine",
 				"install the new version there, and restart it; syncing then continues by itself"))

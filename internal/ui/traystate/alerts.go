@@ -76,6 +76,14 @@ func AlertsOf(st control.Status) *Alerts {
 			})
 		}
 	}
+	for _, s := range st.StillShared {
+		if p := health.OfStillShared(s); s.Suspended {
+			news.Notices = append(news.Notices, Notice{
+				Key: fmt.Sprint("suspended ", s.MachineID, s.RemovedAt.UnixMicro()), Title: plain(p.Title), Place: Overview, Unique: true,
+				Text: plain(p.Cause) + "; " + p.Remedy,
+			})
+		}
+	}
 	for _, o := range st.Offers {
 		if o.Received {
 			news.Notices = append(news.Notices, Notice{

@@ -110,3 +110,15 @@ func TestOutdatedPeerIsNotified(t *testing.T) {
 		t.Errorf("got %+v, want one notice, to upgrade the laptop", got)
 	}
 }
+
+func TestSuspensionIsNotified(t *testing.T) {
+	still := control.StillShared{Machine: "laptop", Operand: "laptop", Folders: []string{"/bank"}}
+	if got := AlertsOf(control.Status{StillShared: []control.StillShared{still}}).Notices; got != nil {
+		t.Errorf("got %+v for a machine that was forgotten in one folder", got)
+	}
+	still.Suspended, still.RemovedBy = true, "desktop"
+	got := AlertsOf(control.Status{StillShared: []control.StillShared{still}}).Notices
+	if len(got) != 1 || got[0].Title != "laptop is refused in bank" || !strings.Contains(got[0].Text, "resonate machines keep laptop") {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -44,12 +44,16 @@ const folderNames = shares => some([...new Set(shares.map(s => baseName(s.folder
 
 const Sentences = ({ list }) => html`<ul class="bullets">${list.map(text => html`<li>${sentence(visible(text))}</li>`)}</ul>`
 
+// notReached names the members that may not know of a removal.
+export const notReached = names => `not reached: ${names.join(', ')}. These sync with it until they meet a running member that knows of the removal`
+
 function Removed({ name, removal: { folders, uncovered }, close }) {
   const done = folders.filter(f => f.done), later = folders.filter(f => !f.done)
   const notes = folders.filter(f => f.error || f.locks).map(f => `${baseName(f.folder)}: ${f.error || f.locks}`)
+    .concat(folders.filter(f => f.unreached).map(f => `${baseName(f.folder)}: ${notReached(f.unreached)}`))
   return html`<${Form} title=${`Removed ${name}`} close=${close}>
     ${done.length > 0 && html`<p>It is no longer a member of ${count(done.length, 'folder')}: ${folderNames(done)}.</p>`}
-    ${later.length > 0 && html`<p>It is removed from these when they next start, before they connect: ${folderNames(later)}.</p>`}
+    ${later.length > 0 && html`<p>It is removed from these when they next start, and now on the members that were reached: ${folderNames(later)}.</p>`}
     ${notes.length > 0 && html`<div class="warn" role="alert"><${Sentences} list=${notes} /></div>`}
     ${uncovered?.length > 0 && html`<h3>Left for you to do</h3><${Sentences} list=${uncovered} />`}<//>`
 }
@@ -69,6 +73,7 @@ function Removal({ id, name, close }) {
     ${plan.data && html`<p>${onlyHere ? 'This machine will not' : 'No machine will'} sync ${shared === 1 ? 'this folder' : `these ${shared} folders`} with it again: <b>${folderNames(folders)}</b>.
         ${offers?.length > 0 && ` ${count(offers.length, 'open offer is', 'open offers are')} cancelled.`} It keeps the files that it has.</p>
       ${folders.filter(f => f.others).map(f => html`<p>In ${baseName(f.folder)}, this also cuts it off from: <b>${visible(f.others.join(', '))}</b>.</p>`)}
+      ${!onlyHere && html`<p>The machines that hear of this refuse it in their other folders too, until their users keep it.</p>`}
       <p>To take only this machine out of a folder, remove that folder instead.</p>
       ${folders.map(f => html`<${LastCopies} of=${f.last_copies} label=${baseName(f.folder)} />`)}
       ${uncovered?.length > 0 && html`<h3>This does not cover</h3><${Sentences} list=${uncovered} />`}`}<//>`

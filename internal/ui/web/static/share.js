@@ -5,7 +5,7 @@ import { html, open, Button, Form, Icon, Note, Pill } from './parts.js'
 import { lacking, machineOf, peerNote, route, wasRemoved, Live } from './state.js'
 import { sentence, visible, when } from './words.js'
 import { useGitignore, Access } from './grant.js'
-import { canOfferAll, offerAll } from './machine.js'
+import { canOfferAll, notReached, offerAll } from './machine.js'
 import { Invitations } from './offers.js'
 import { askToRemove } from './lastcopies.js'
 
@@ -97,8 +97,9 @@ function Member({ folder, member }) {
   }
   const remove = async () => {
     if (!await askToRemove(question)) return
-    const { locks } = await post(folder, 'v1/members/forget', { node: member.id })
-    return locks && `Removed ${name}. ${sentence(locks)}`
+    const { locks, unreached } = await post(folder, 'v1/members/forget', { node: member.id })
+    const notes = [locks, unreached && visible(notReached(unreached))].filter(Boolean)
+    return notes.length > 0 ? `Removed ${name}. ${notes.map(sentence).join(' ')}` : undefined
   }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
     <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', member.guest && 'Guest, read-only', peer?.address_in_use || peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
