@@ -28,6 +28,10 @@ type CopyQuery struct {
 type EntryQuery struct {
 	ID    uint64   // chosen by the asker
 	Paths []string // at most MaxQueried
+
+	// Wanted says that the asker looks for a source of these files. The peer then sends no Root, and answers with
+	// LackWithheld for a file that it has and ignores. It announces each file that it lacks when it can serve it.
+	Wanted bool
 }
 
 // A CopyAnswer answers a CopyQuery or an EntryQuery.
@@ -91,8 +95,9 @@ const (
 	LackNotDownloaded Lack = 5
 	LackChanged       Lack = 6 // the file on disk is damaged, or has a change that is not sent
 	LackUnselected    Lack = 7
-	LackLeaving       Lack = 8 // it is still on the disk, but unselected
-	LackHeld          Lack = 9 // the version in Await is not applied until a user acts, as on a held change or an open file
+	LackLeaving       Lack = 8  // it is still on the disk, but unselected
+	LackHeld          Lack = 9  // the version in Await is not applied until a user acts, as on a held change or an open file
+	LackWithheld      Lack = 10 // a node that has the content ignores it
 )
 
 // A Queried describes the entry of a path.
@@ -124,6 +129,7 @@ func (m *EntryQuery) kind() Kind { return KindEntryQuery }
 func (m *EntryQuery) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.ID)
 	wire.Strings(c, 2, &m.Paths, MaxQueried)
+	wire.Bool(c, 3, &m.Wanted)
 }
 
 func (m *EntryQuery) check() error {

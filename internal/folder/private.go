@@ -15,7 +15,7 @@ import (
 
 // Resonate's own files stay on this machine, wherever they are in the folder: keys, members, state, settings, and the
 // StateDir of any folder. They are ignored by rules that cannot be overridden. So, as for any ignored path, a peer's
-// version changes the tree but never the disk. In addition, the node never serves their content.
+// version changes the tree but never the disk, and their content is never served.
 
 const (
 	programDir = "resonate" // in each of the user's base directories
@@ -160,7 +160,7 @@ func (s *ownPaths) synced(root *safefs.Root, dir string) bool {
 	return err == nil && m.madeFor(info, safefs.Birth(filepath.Join(root.Name(), dir))) || recordedPlace(filepath.Join(s.state, m.Node.String())) == filepath.Join(root.Name(), dir)
 }
 
-// IsPrivate reports whether a path is resonate's own, or is inside such a directory. Its content is never served.
+// IsPrivate reports whether a path is resonate's own, or is inside such a directory.
 func (s *Rules) IsPrivate(path string) bool {
 	rule, ignored := s.Match(path, false)
 	return ignored && rule.Source == oursSource

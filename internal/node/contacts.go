@@ -190,7 +190,7 @@ func (c *Contacts) startRelay() (*relay.Client, error) {
 
 // list answers OpenList.
 func (n *Node) list(ctx context.Context, w io.Writer) {
-	_ = n.replica.WriteListing(ctx, w, nil) // fails only if the peer has gone
+	_ = n.replica.WriteListingForPeer(ctx, w) // fails only if the peer has gone
 }
 
 // LoginCommand returns the ssh command line that runs a script for sh on the machine at an ssh:// address. The script

@@ -158,7 +158,7 @@ func (ap *applier) finishDelete(dir string) {
 		return
 	}
 	if ap.hasLive(dir) || ap.lacksContentIn(dir) {
-		if ap.deleterIsAway(dir) {
+		if ap.o.guest || ap.deleterIsAway(dir) { // the members would overrule a guest's version
 			ap.paths.mark(dir, deleterAway)
 			ap.announceDeletedDir(dir) // other nodes wait for the same peer
 			return

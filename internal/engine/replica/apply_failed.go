@@ -46,7 +46,9 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
-		if !ap.paths.undoes(in) && len(ap.backlog.unasked(in)) == 0 {
+		if ap.catalog.IsWithheld(in.path) {
+			ap.backlog.withheld.missed(in, false)
+		} else if !ap.paths.undoes(in) && len(ap.backlog.unasked(in)) == 0 {
 			ap.backlog.fetcher.SearchHere(&in.want)
 		}
 	case probe.MayBeName(err) && ap.unstorable.Doubt(in.path): // this disk may refuse the name

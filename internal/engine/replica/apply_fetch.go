@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"resonate/internal/engine/peers/fetcher"
@@ -21,9 +22,9 @@ const relayPoll = 50 * time.Millisecond
 func (ap *applier) fetch(in *incoming) error {
 	p, now := ap.at(in.path), time.Now()
 	plan, err := ap.backlog.fetcher.Choose(&in.want, fetcher.Request{
-		Announcers: in.from, Suppliers: in.suppliers(), Names: ap.backlog.formerNames(in.path), Since: in.came, Edit: in.edit,
-		Missed: in.awaitsSource(), NotDownloaded: ap.isNotDownloaded(in.path), AnyPeer: in.failed() || p.is(unpublished),
-		Independent: in.inBatch != nil || p.rebase != nil,
+		Announcers: in.from, Suppliers: slices.Concat(in.suppliers(), in.holders), Names: ap.backlog.formerNames(in.path),
+		Since: in.came, Edit: in.edit, Missed: in.awaitsSource(), NotDownloaded: ap.isNotDownloaded(in.path),
+		AnyPeer: in.failed() || p.is(unpublished), Independent: in.inBatch != nil || p.rebase != nil,
 	}, now)
 	switch busy, isBusy := errors.AsType[fetcher.BusyError](err); {
 	case isBusy:
@@ -45,7 +46,10 @@ func (ap *applier) fetch(in *incoming) error {
 
 // completePlan adds what is known of a path to the plan to fetch e for it block by block.
 func (ap *applier) completePlan(plan *fetcher.Plan, path string, e *merkle.Entry) {
-	plan.Own.Old, plan.Own.Former = ap.knownAt(path), ap.notes.OldName(path, e)
+	plan.Own.Old = ap.knownAt(path)
+	if former := ap.notes.OldName(path, e); former != "" && ap.rules.MaySend(former) {
+		plan.Own.Former = former
+	}
 	if rec := ap.catalog.Record(path); rec != nil {
 		plan.Own.Base = rec.Blocks()
 	}

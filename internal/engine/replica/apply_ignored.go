@@ -29,21 +29,21 @@ func (ap *applier) ignoresIncoming(in *incoming) bool {
 // it, and no index here can say that git does not track it. It replaces nothing but the synced version.
 func (ap *applier) mayBeTracked(in *incoming) bool {
 	mine := ap.tree.Get(in.path)
-	if in.own || mine != nil && reconcile.Concurrent(mine, in.theirs) || !ap.rules.Unindexed(in.path, in.theirs.IsDir()) {
+	if in.own && !ap.catalog.IsWithheld(in.path) || mine != nil && reconcile.Concurrent(mine, in.theirs) || !ap.rules.Unindexed(in.path, in.theirs.IsDir()) {
 		return false
 	}
 	info, err := ap.root.Lstat(in.path)
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist) && ap.catalog.LastDisk(in.path).Kind == 0
 	}
-	have := ap.catalog.CurrentDisk(in.path)
+	have := ap.catalog.ReplaceableDisk(in.path)
 	return have.Kind == in.theirs.Kind && folder.SameDisk(have, info)
 }
 
 // ignoredByItsDeletion reports whether an unchanged path has only become ignored along with a peer's deletion of it, or
 // may have been tracked until then.
 func (ap *applier) ignoredByItsDeletion(path string) bool {
-	have := ap.catalog.CurrentDisk(path)
+	have := ap.catalog.ReplaceableDisk(path)
 	isDir := have.Kind == merkle.Dir
 	if have.Kind == 0 || !ap.rules.Untracked(path, isDir) && !ap.rules.Unindexed(path, isDir) {
 		return false
@@ -68,6 +68,10 @@ func (ap *applier) applyIgnored(in *incoming, plan reconcile.Plan) {
 	case mine.Version.Author == ap.self:
 		return // it may be a rename that no peer knows of yet
 	}
+	withholds := ap.catalog.CurrentDisk(in.path).Kind == merkle.File && ap.catalog.Withholds(in.path)
+	if withholds && plan.Copy == in.theirs && len(in.suppliers()) > 0 { // no peer gets the winner, so none could resolve it
+		plan = reconcile.Plan{Entry: in.theirs, Copy: mine}
+	}
 	loses := plan.Copy != nil && merkle.SameEntry(plan.Copy, mine)
 	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {
 		return
@@ -84,6 +88,24 @@ func (ap *applier) applyIgnored(in *incoming, plan reconcile.Plan) {
 	in.dirMTime = 0
 	if ap.finish(in, plan.Entry); mine.IsDir() && !plan.Entry.Live() && ap.folder.DiskAt(in.path).Kind != merkle.Dir {
 		ap.markForComparison(in.path) // see hidesIgnoredDir
+	}
+}
+
+// applyWithheld is applyIgnored for a version whose content no peer serves. If it conflicts with a file here, it is
+// dropped: the node that withholds it takes this one's version instead, and keeps its own file.
+func (ap *applier) applyWithheld(in *incoming, plan reconcile.Plan) {
+	if plan.Copy != nil && ap.catalog.CurrentDisk(in.path).Kind != 0 {
+		return
+	}
+	if !in.own {
+		ap.applyIgnored(in, plan)
+		ap.markForComparison(in.path) // what is on the disk may count as new
+	}
+	e := ap.tree.Get(in.path)
+	lacks := e.Live() && merkle.SameContent(e, in.theirs) && ap.catalog.CurrentDisk(in.path).Kind == 0
+	if lacks && !ap.catalog.IsWithheld(in.path) {
+		ap.catalog.SetWithheld(in.path, true)
+		ap.markChanged(in.path)
 	}
 }
 

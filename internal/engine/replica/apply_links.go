@@ -72,7 +72,7 @@ func (ap *applier) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 // errNoLink.
 func (ap *applier) linkWith(link *placer.Content, to string, e *merkle.Entry, path string) (bool, error) {
 	other, disk := ap.tree.Get(path), ap.catalog.CurrentDisk(path)
-	if path == to || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !ap.metadata.Matches(disk, other) ||
+	if path == to || !other.Live() || !hardlinks.SameFile(other, e) || !ap.catalog.IsSource(path) || !ap.metadata.Matches(disk, other) ||
 		disk.Inode == ap.catalog.CurrentDisk(to).Inode || ap.at(path).held != nil || ap.links.MustLeave(path) {
 		return false, nil
 	}

@@ -51,6 +51,7 @@ func (ap *applier) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	rec.SetDisk(index.Disk{Refused: catalog.RefusedName + "\x00"})
 	rec.ClearSuspect()
 	rec.Ignored, rec.Behind = false, false
+	ap.catalog.SetWithheld(in.path, false)
 	ap.markChanged(in.path)
 	ap.paths.setUnstorable(in.path, o.ClashesWith)
 	ap.unstorable.Changed()

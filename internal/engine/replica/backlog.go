@@ -22,6 +22,7 @@ type backlog struct {
 	transfers *transfer.Receiver
 	parts     *transfer.Parts
 	lastFull  time.Time // when a content last did not fit
+	withheld  withheldFiles
 
 	inbox         *unitorder.Inbox
 	lastDatabase  recordedFile // see hasDatabaseAt

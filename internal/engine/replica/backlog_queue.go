@@ -135,6 +135,11 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 	bl.lineage.Announced(in.path, in.theirs)
 	bl.newcomer.Announced(in.path, in.theirs)
 	bl.fetcher.EndPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
+	if bl.catalog.IsWithheld(in.path) && merkle.SameEntry(bl.tree.Get(in.path), in.theirs) {
+		for _, p := range in.suppliers() {
+			bl.withheld.retry(in.path, p)
+		}
+	}
 	bl.enqueueForgotten(in)
 	bl.enqueue(in)
 }
@@ -183,7 +188,7 @@ func (bl *backlog) discardContent(in *incoming) { bl.placer.Discard(&in.content,
 // fetchAbsent queues the synced version of a path that is missing here because it was ignored.
 func (bl *backlog) fetchAbsent(path string) {
 	e := bl.tree.Get(path)
-	if !e.Live() || len(bl.at(path).incoming) > 0 || !bl.wanted(path) {
+	if !e.Live() || len(bl.at(path).incoming) > 0 || !bl.wanted(path) || bl.catalog.IsWithheld(path) {
 		return
 	}
 	if bl.mayLack(path, e) && bl.catalog.LastDisk(path).Kind == 0 && !bl.isUnstorable(path) {

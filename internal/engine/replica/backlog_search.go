@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"resonate/internal/engine/peers/blockserver"
 	"resonate/internal/engine/peers/copies"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -17,7 +18,7 @@ import (
 
 // searchState is the loop's state of these searches.
 type searchState struct {
-	searched map[searchedFor]string // the files that this node has found for its peers
+	searched map[searchedFor]blockserver.Place // the files that this node has found for its peers
 	lost     *copies.LostList
 	previous previousVersions
 	noSearch bool // for tests: behave like a release that does not search
@@ -63,14 +64,14 @@ func (bl *backlog) hasNoSource(in *incoming) bool {
 // errChanging tells a peer that the only file with a content has a change that is not published yet.
 var errChanging = errors.New("the file is being changed")
 
-// findContent returns a file in the folder that has a content. Else it returns syncproto.ErrGone, or errChanging.
-func (bl *backlog) findContent(content merkle.Hash, size int64) (file string, err error) {
+// findContent returns a file that has a content and may be sent. Else it returns syncproto.ErrGone, or errChanging.
+func (bl *backlog) findContent(content merkle.Hash, size int64) (none blockserver.Place, err error) {
 	err = syncproto.ErrGone
 	if !bl.catalog.Scanned() {
 		err = errChanging
 	}
 	for path, e := range bl.tree.All("") {
-		if e.Size != size || e.Kind != merkle.File || e.Content != content || bl.rules.IsPrivate(path) {
+		if e.Size != size || e.Kind != merkle.File || e.Content != content || !bl.rules.MaySend(path) {
 			continue
 		}
 		switch at, here := bl.unstorable.ContentAt(path, e); {
@@ -78,7 +79,7 @@ func (bl *backlog) findContent(content merkle.Hash, size int64) (file string, er
 		case bl.at(path).is(unpublished):
 			err = errChanging
 		case here:
-			return at, nil
+			return blockserver.Place{File: at, Path: path}, nil
 		}
 	}
 	for _, h := range bl.paths.holds() {
@@ -86,5 +87,5 @@ func (bl *backlog) findContent(content merkle.Hash, size int64) (file string, er
 			err = errChanging
 		}
 	}
-	return "", err
+	return none, err
 }

@@ -15,6 +15,9 @@ import (
 type supply struct {
 	unable []*peer // those that only know of it
 
+	holders  []*peer // further peers that may have the content: see backlog_withheld.go
+	withheld bool    // no peer serves it, because those that have it ignore it
+
 	uploader *peer // it has the only copy, and is sending it to a second machine; nil: none is
 	opened   bool  // a program has opened the file meanwhile, so it is downloaded
 
@@ -38,7 +41,7 @@ func (in *incoming) addAnnouncers(again *incoming) {
 	for _, p := range again.suppliers() {
 		if !slices.Contains(in.suppliers(), p) {
 			in.want.SupplierAdded()
-			in.uploader = nil
+			in.uploader, in.withheld = nil, false
 		}
 	}
 	in.unable = slices.DeleteFunc(in.unable, func(p *peer) bool { return slices.Contains(again.from, p) })

@@ -2,11 +2,13 @@ package replica
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/loop"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -30,6 +32,7 @@ func (ip *inspector) Export(ctx context.Context, mirror *merkle.Tree) (root *syn
 			}
 			if mirror != nil {
 				ip.bases.SetKnownToPeers()
+				ip.withdrawer.beforeExport()
 			}
 			waiting = ip.paths.count(inbound)
 			root, err = ip.sessions.Export(mirror)
@@ -37,6 +40,17 @@ func (ip *inspector) Export(ctx context.Context, mirror *merkle.Tree) (root *syn
 		})
 	}
 	return root, waiting, err
+}
+
+// Disclose must be called before the names in the last mirror are uploaded. It returns false if some of them have
+// become ignored and were withdrawn, so that Export has to be called again.
+func (ip *inspector) Disclose(ctx context.Context) (bool, error) {
+	return loop.Call(ctx, ip.loop, ip.withdrawer.beforeUpload)
+}
+
+// NotServed returns the files whose contents this node lacks, because the nodes that have them ignore them.
+func (ip *inspector) NotServed(ctx context.Context) (map[string]bool, error) {
+	return loop.Call(ctx, ip.loop, func() (map[string]bool, error) { return maps.Clone(ip.catalog.Withheld()), nil })
 }
 
 // Contents returns the source of this node's files, as a send-only peer would get them. The reader must verify them.
@@ -47,7 +61,7 @@ func (ip *inspector) Contents() syncproto.Source {
 }
 
 // Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
-func (ip *inspector) Ignores(path string) bool { return ip.rules.Ignored(path, false) }
+func (ip *inspector) Ignores(path string) bool { return !ip.rules.MaySend(path) }
 
 // AwaitChange returns when the tree may have changed since a time, here or by a peer.
 func (ip *inspector) AwaitChange(ctx context.Context, since time.Time) error {

@@ -40,6 +40,15 @@ func List(ctx context.Context, o ListOptions) (dryrun.Listing, error) {
 
 // WriteListing implements control.Daemon.
 func (ip *inspector) WriteListing(ctx context.Context, w io.Writer, exclude []string) error {
+	return ip.writeListing(ctx, w, exclude, false)
+}
+
+// WriteListingForPeer is WriteListing for another machine.
+func (ip *inspector) WriteListingForPeer(ctx context.Context, w io.Writer) error {
+	return ip.writeListing(ctx, w, nil, true)
+}
+
+func (ip *inspector) writeListing(ctx context.Context, w io.Writer, exclude []string, forPeer bool) error {
 	o := ip.o.folder()
 	o.Fresh, o.Log = false, slog.New(slog.DiscardHandler)
 	fo, err := folder.Peek(o, exclude)
@@ -52,6 +61,7 @@ func (ip *inspector) WriteListing(ctx context.Context, w io.Writer, exclude []st
 		}
 		fo.Root.Seen = ip.folder.Shown.Of // the read-only mode of a locked file is no change
 		s := ListOptions{Options: ip.o, Folder: fo, Exclude: exclude, Name: ip.Name()}.scan()
+		s.ForPeer = forPeer
 		if err := ip.copyState(ctx, s); err != nil {
 			return dryrun.Listing{}, err
 		}

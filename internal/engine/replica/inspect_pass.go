@@ -41,7 +41,7 @@ func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) 
 			side.Differences = append(side.Differences, control.PassDifference{Path: path, Kind: "refused", Cause: ip.unstorable.Explain(path).Cause()})
 		}
 		side.Differences = slices.Concat(side.Differences, ip.notSent(), undelivered)
-		for _, w := range ip.rules.Warnings() {
+		for _, w := range append(ip.withheldWarning(), ip.rules.Warnings()...) {
 			ip.log.Warn(w.Cause, "path", w.Path, "remedy", w.Remedy)
 		}
 		for _, n := range ip.rules.Notes(ip.tree) {

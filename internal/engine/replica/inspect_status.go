@@ -87,6 +87,7 @@ func (ip *inspector) status(s *control.Status) {
 			s.Notes = append(s.Notes, control.Problem{Path: dir, Cause: report.LeftBehindCause, Since: s.Started})
 		}
 	}
+	s.Warnings = ip.withheldWarning()
 	for i, p := range s.Problems {
 		s.Problems[i].NoRoom = ip.backlog.lacksRoom(p.Path)
 	}
@@ -109,6 +110,24 @@ func (ip *inspector) status(s *control.Status) {
 		Unsent:  ip.backlog.busy(unsent|reconcile.Settling) || watching.Delayed > 0,
 		Syncing: ip.uncertain() || ip.reread.Len(reread.Boot) > 0 || ip.backlog.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})
+}
+
+// withheldWarning names the first file that is withheld from this node, if there is one, and counts the others.
+func (ip *inspector) withheldWarning() []control.Problem {
+	first, count := "", 0
+	for path := range ip.catalog.Withheld() {
+		if ip.catalog.Presence(path) == catalog.Withheld {
+			first, count = min(cmp.Or(first, path), path), count+1
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	w := control.Problem{Path: first, Cause: report.WithheldCause, Remedy: report.WithheldRemedy, Since: ip.started}
+	if count > 1 {
+		w.Cause += fmt.Sprintf(" (one of %d such files)", count)
+	}
+	return []control.Problem{w}
 }
 
 // stuck reports whether work with peers is left and none of it can proceed. Then each incoming version has a reported

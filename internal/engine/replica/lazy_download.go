@@ -15,6 +15,9 @@ import (
 // errElsewhere is what Fetch returns if no node that has the file can be reached.
 var errElsewhere = errors.New("its content is only on machines that are unreachable")
 
+// errWithheld is what it returns if those that have it ignore it.
+var errWithheld = errors.New("the machines that have it ignore it")
+
 // peerPatience is how long a program waits for a peer with the file to connect.
 const peerPatience = 2 * time.Second
 
@@ -64,6 +67,8 @@ func (lz *lazyFiles) tendDemands(now time.Time) {
 			lz.mountView.endDemand(path, nil)
 		case lz.rules.Unread(path):
 			lz.mountView.endDemand(path, fmt.Errorf("download %s: %w", path, errRulesUnread))
+		case len(queue) > 0 && queue[0].own && queue[0].withheld:
+			lz.mountView.endDemand(path, fmt.Errorf("download %s: %w", path, errWithheld))
 		case d.isGuess():
 			if len(queue) == 0 || queue[0].failed() || len(lz.peers) == 0 { // it is tried once, and silently
 				lz.mountView.endDemand(path, errElsewhere)

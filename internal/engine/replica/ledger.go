@@ -119,13 +119,14 @@ type ledger struct {
 	restorer   *history.Restorer
 
 	// What belongs on this disk.
-	rules     *folder.Rules
-	forRules  catalog.ForRules
-	trash     leakguard.Guard
-	unpacking leakguard.UnpackWaits
-	selection *selection.Keeper
-	cache     *cache.Cache
-	pins      *pins.Set
+	rules      *folder.Rules
+	forRules   catalog.ForRules
+	withdrawer withdrawer
+	trash      leakguard.Guard
+	unpacking  leakguard.UnpackWaits
+	selection  *selection.Keeper
+	cache      *cache.Cache
+	pins       *pins.Set
 
 	// Files that programs have open.
 	waits   *inuse.Waits

@@ -23,6 +23,7 @@ func (ld *ledger) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 	rec.SetBlocks(blocks)
 	rec.ClearSuspect()
 	rec.Ignored, rec.Behind = false, false
+	ld.catalog.SetWithheld(path, false)
 	ld.reportRefused(path, d)
 	ld.markChanged(path)
 }
@@ -50,6 +51,7 @@ func (ld *ledger) noteRecord(path string) {
 	ld.readOnly.RecordChanged(path)
 	ld.own.RecordChanged(path)
 	ld.checkpoints.Note(path)
+	ld.copies.RecordChanged(path)
 	ld.worked++
 }
 

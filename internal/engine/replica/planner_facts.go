@@ -17,7 +17,7 @@ import (
 func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Synced, f.Path
 	p.DeletedEverywhere = pl.isObsolete(in, mine)
-	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!pl.wanted(path) || pl.catalog.Skips(path, mine.IsDir()))
+	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!pl.wanted(path) || pl.staysOffDisk(in, mine))
 	p.Fits = in.own && mine != nil && pl.metadata.Matches(pl.catalog.CurrentDisk(path), mine) && !pl.links.MustLeave(path)
 	p.Forked = len(in.from) > 0 && pl.lineage.Forked(mine, in.theirs)
 	p.FromStore = pl.isFromStore(in)
@@ -32,12 +32,13 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if plan == (reconcile.Plan{}) {
 		return
 	}
-	if p.Ignored = pl.applier.ignoresIncoming(in); p.Ignored {
+	if p.Ignored = in.withheld || pl.applier.ignoresIncoming(in); p.Ignored {
 		return
 	}
 	p.LostSave = pl.lineage.LostSave(path, mine, in.theirs)
 	if from, ok := in.sender(); ok {
 		p.GitUnread, p.GitNeeds = pl.git.Examine(path, in.theirs, from)
+		p.GitNeeds = p.GitNeeds || pl.backlog.withheld.needsData(in)
 	}
 	if mine.Live() || in.theirs.Live() {
 		p.OldDatabase = pl.awaitedInUnit(in)
@@ -66,6 +67,14 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if f.Node.Locks, p.Conflict = pl.permits.State(now), pl.conflictFacts(in, mine); onlyAsks {
 		f.Node.Locks, p.Conflict.Base = reconcile.LocksGranted, nil
 	}
+}
+
+// staysOffDisk reports whether mine, the synced version, is not fetched for in. A withheld one is only by a retry.
+func (pl *planner) staysOffDisk(in *incoming, mine *merkle.Entry) bool {
+	if pl.catalog.IsWithheld(in.path) {
+		return !in.own
+	}
+	return pl.catalog.Skips(in.path, mine.IsDir())
 }
 
 // isAuthorAway reports whether another node has written a version, and is not connected.

@@ -230,7 +230,11 @@ func (rc *receiver) carryOut(in *incoming, s reconcile.Step) error {
 		if rc.rules.Unread(in.path) { // the peer must not take it for delivered
 			return errRulesUnread
 		}
-		rc.applier.applyIgnored(in, s.Plan)
+		if in.withheld && !rc.applier.ignoresIncoming(in) {
+			rc.applier.applyWithheld(in, s.Plan)
+		} else {
+			rc.applier.applyIgnored(in, s.Plan)
+		}
 	case reconcile.DoStoreOffDisk:
 		return rc.applier.storeOffDisk(in, s.Plan.Entry)
 	case reconcile.DoLockForMerge:

@@ -47,11 +47,16 @@ func (rc *receiver) fetched(in *incoming, res fetcher.Result, now time.Time) {
 	case fetcher.Missing: // usually the peer has another version by now, and will announce it
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(in.want.RetryAfter(now.Sub(in.came))))
+		rc.backlog.withheld.missed(in, false)
 		if rc.backlog.needsSearch(in) {
 			rc.backlog.fetcher.Search(&in.want, in.came)
 		}
 		if in.tries > triesToReport || in.givenUp {
 			rc.backlog.reportMissing(in)
+		}
+	case fetcher.Searched:
+		if in.want.Local == "" {
+			rc.backlog.withheld.missed(in, true)
 		}
 	case fetcher.OtherSource:
 		in.endPause()

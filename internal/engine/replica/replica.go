@@ -32,7 +32,6 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/lock/fileapi"
 	"resonate/internal/engine/safety/undelete"
-	"resonate/internal/engine/state/lineage"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
@@ -65,7 +64,6 @@ type Replica struct {
 	files     *fileapi.Server
 	undeleter *undelete.Restorer
 	intents   *index.Intents
-	shown     *lineage.SentLimit
 	watching  sync.WaitGroup
 	abandoned bool // Run ended before all state was saved
 }

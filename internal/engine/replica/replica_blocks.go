@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"resonate/internal/engine/peers/blockserver"
 	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -34,14 +35,15 @@ func (h blocksHost) MayOffer(path string, info safefs.Info) bool {
 		!r.contents.HasSize(info.Size)
 }
 
-func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at string, has, evicts bool) {
+func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at blockserver.Place, has, evicts bool) {
 	r := h.r
-	if file, _ := r.waiting.Content(path, content); file != "" {
-		return file, true, false
+	at.Path = path
+	if at.File, _ = r.waiting.Content(path, content); at.File != "" {
+		return at, true, false
 	}
 	e := r.tree.Get(path)
 	if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
-		at, has = r.unstorable.ContentAt(path, e)
+		at.File, has = r.unstorable.ContentAt(path, e)
 		evicts = r.lazy[to.ID] && e.Version.Origin().Node == to.ID && r.flusher != nil &&
 			time.Since(time.Unix(0, r.catalog.CurrentDisk(path).CTime)) < writeBackTime
 	}
@@ -62,16 +64,16 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 	if !has && e.Live() && e.Content == content {
 		r.mountView.fetchFor(to, path)
 	}
-	if file := r.search.searched[searchedFor{to.ID, content}]; !has && file != "" {
-		now := r.tree.Get(file)
-		at, has = file, folder.IsOurs(file) || now.Live() && now.Content == content
+	if found, ok := r.search.searched[searchedFor{to.ID, content}]; !has && ok {
+		now := r.tree.Get(found.File)
+		at, has = found, folder.IsOurs(found.File) || now.Live() && now.Content == content
 	}
 	return at, has, evicts
 }
 
 // Search implements blockserver.Host.
 func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int64) error {
-	r, file, outcome := h.r, "", syncproto.ErrGone
+	r, at, outcome := h.r, blockserver.Place{}, syncproto.ErrGone
 	if r.search.noSearch {
 		return nil
 	}
@@ -79,20 +81,20 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 	err := r.loop.Do(r.ctx, func() {
 		e := r.tree.Get(path)
 		isCurrent = e.Live() && e.Content == content
-		file, outcome = r.backlog.findContent(content, size)
+		at, outcome = r.backlog.findContent(content, size)
 	})
-	if err == nil && file == "" && !to.Guest && (isCurrent || r.restorer.MaySearch(r.asker(to), path, content)) {
-		file, _ = r.history.Find(r.ctx, size, content)
+	if err == nil && at.File == "" && !to.Guest && (isCurrent || r.restorer.MaySearch(r.asker(to), path, content)) {
+		at.File, at.Path, _ = r.history.Find(r.ctx, size, content)
 	}
-	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
+	if err = errors.Join(err, r.ctx.Err()); err != nil || at.File == "" {
 		r.loop.Post(func() { r.mountView.noteSeeker(to, path, content) })
 		return cmp.Or(err, outcome)
 	}
 	return r.loop.Do(r.ctx, func() {
 		if r.search.searched == nil || len(r.search.searched) >= maxSearched {
-			r.search.searched = make(map[searchedFor]string)
+			r.search.searched = make(map[searchedFor]blockserver.Place)
 		}
-		r.search.searched[searchedFor{to.ID, content}] = file
+		r.search.searched[searchedFor{to.ID, content}] = at
 	})
 }
 

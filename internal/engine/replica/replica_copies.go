@@ -33,7 +33,7 @@ func (h copiesHost) CannotApply(path string) bool {
 }
 
 func (h copiesHost) Selective() bool {
-	return h.r.o.Lazy || h.r.rules.HasOwn() || !h.r.rules.Selection().IsZero()
+	return h.r.o.Lazy || h.r.rules.HasOwn() || !h.r.rules.Selection().IsZero() || len(h.r.catalog.Withheld()) > 0
 }
 
 func (h copiesHost) NearlyFull() bool { return h.r.room.Below(session.RoomForInline) }

@@ -72,7 +72,7 @@ func (r *Replica) load() error {
 	if r.o.guest {
 		disown(r)
 	}
-	r.loadShown()
+	r.withdrawer.load(r.ledger)
 	r.loadPuts()
 	r.sessions.Loaded()
 	r.reread.Load()

@@ -167,6 +167,7 @@ func Open(o Options) (*Replica, error) {
 // assemble makes the parts from the bottom up, and connects them.
 func assemble(ld *ledger) *Replica {
 	bl := &backlog{ledger: ld, bundlesIn: make(map[*incoming]bool)}
+	bl.withheld = withheldFiles{bl: bl, due: make(map[*incoming]bool)}
 	mv := &mountView{ledger: ld, backlog: bl}
 	sc := &scanner{
 		ledger: ld, mountView: mv, backlog: bl,

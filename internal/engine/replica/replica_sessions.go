@@ -98,9 +98,10 @@ func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 
 func (h sessionHost) MemberArrival() members.Arrival { return h.r.MemberArrival() }
 
+func (h sessionHost) Joining(p *peer) error { return h.r.withdrawer.beforeSession(p) }
+
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
-	r.noteShown(p)
 	r.newcomer.Connected(p.ID)
 	if old != nil {
 		r.receiver.dropBatchesOf(old)
@@ -112,13 +113,13 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 			in.want.PeerJoined(p.ID)
 		}
 	}
+	r.backlog.withheld.retryAll(p)
 	r.gitJoined(p, hello)
 	r.planner.inquiries.Joined(p.ID, r.receiver.querySender(p, hello))
 }
 
 func (h sessionHost) Disconnected(p *peer) {
 	r := h.r
-	r.noteShown(p)
 	r.planner.inquiries.Parted(p.ID)
 	r.received.Expect(p.ID, nil)
 	r.bases.SetKnownToPeers()

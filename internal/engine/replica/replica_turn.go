@@ -25,6 +25,7 @@ func (r *Replica) turn(now time.Time) {
 	r.scanner.scanMarked() // before the peers hear what this node has left to do
 	r.passOnFindings()
 	r.expected.Update()
+	r.withdrawer.tend()
 	r.tidy(now)
 	r.barriers.SendReplies()
 	r.planner.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.receiver.mayResolve(m, now) })
@@ -111,6 +112,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.sessions.TendSites(now)
 	r.cache.Tend(now)
 
+	r.backlog.withheld.inquire()
 	r.receiver.advanceAll(now)
 	r.backlog.inbox.Tend()
 	if r.paths.count(runnable) > 0 {

@@ -129,6 +129,9 @@ func (sc *scanner) ignoresPart(from, to string, byPeer bool) bool {
 		if to == "" {
 			return sc.catalog.IgnoresKnown(path)
 		}
+		if sc.catalog.IsWithheld(path) { // no peer would serve it under a new name
+			return true
+		}
 		there := to + path[len(from):]
 		if byPeer && sc.rules.LeftOut(there, isDir) {
 			if !sc.rules.LeftOut(path, isDir) {
@@ -146,7 +149,8 @@ func (sc *scanner) ignoresPart(from, to string, byPeer bool) bool {
 		if found {
 			break
 		}
-		if names := sc.tree.Names(dir); sc.rules.MayExclude(dir, names) || to != "" && sc.rules.MayExclude(to+dir[len(from):], names) {
+		names := sc.tree.Names(dir)
+		if len(sc.catalog.Withheld()) > 0 || sc.rules.MayExclude(dir, names) || to != "" && sc.rules.MayExclude(to+dir[len(from):], names) {
 			for name, e := range sc.tree.Children(dir) {
 				found = found || e.Live() && is(merkle.Join(dir, name), e.IsDir())
 			}

@@ -125,6 +125,8 @@ func (sc *scanner) rulesChanged(dir string) {
 		}
 	}
 	sc.paths.spoilStaged(dir)
+	sc.withdrawer.note(dir)
+	sc.copies.RulesChanged()
 	for path := range sc.paths.with(inbound) {
 		if covers(path) {
 			sc.resume(path)

@@ -17,11 +17,23 @@ func in16(text string) string {
 	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
 }
 
+// showToAPeer has another node hear of a node's entries. Otherwise an unusable rule file would withdraw them.
+func showToAPeer(t *testing.T, a *node) {
+	t.Helper()
+	b := startNode(t, "b", nil)
+	connect(a, b)
+	settled(t, a, b)
+	if err := b.end(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestRulesAsTheyAreSaved saves a rule file in one way after the other, and restarts the node each time: what it leaves
 // out is never sent, and an unusable file is reported.
 func TestRulesAsTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{rule: in16("node_modules/\r\nB*ro\r\n"), "node_modules/x": "x", "Büro": "b", "f": "f"})
+	showToAPeer(t, a)
 	for _, row := range []struct{ name, text, reported string }{
 		{"UTF-16", "", ""},
 		{"an old code page", "node_modules/\r\nB\xfcro\r\n", "line 2 "},
@@ -105,7 +117,7 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f"})
-	settled(t, a)
+	showToAPeer(t, a)
 	var path string
 	a.inLoop(func(r *Replica) { path, _, _ = r.rules.OwnProblem() })
 	for text, reported := range map[string]string{in16("*.tmp\r\n"): "", "# mine\n*.t\xfcp\n": "line 2 "} {

@@ -16,7 +16,7 @@ func TestSearchFindsWhatWasJustKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if file, _ := h.Find(t.Context(), 4, blocks.Root()); file != "" {
+	if file, _, _ := h.Find(t.Context(), 4, blocks.Root()); file != "" {
 		t.Fatalf("found %s in an empty history", file)
 	}
 	if err := os.WriteFile(filepath.Join(h.root.Name(), "f"), []byte("text"), 0o644); err != nil {
@@ -25,7 +25,7 @@ func TestSearchFindsWhatWasJustKept(t *testing.T) {
 	if err := h.Keep("f", "f"); err != nil {
 		t.Fatal(err)
 	}
-	if file, _ := h.Find(t.Context(), 4, blocks.Root()); file == "" {
+	if file, _, _ := h.Find(t.Context(), 4, blocks.Root()); file == "" {
 		t.Error("the file was not found")
 	}
 }

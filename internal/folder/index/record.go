@@ -45,11 +45,12 @@ type Record struct {
 	Unwanted    merkle.Hash
 	Hold        Hold // why the local change is held
 	Placeholder bool // a user made this directory while the synced one was not downloaded
+	Withheld    bool // the content of Entry is not here, because the nodes that have it ignore it
 }
 
 func (r *Record) zero() bool {
 	return r.Entry == nil && r.Disk == (Disk{}) && r.Hint == 0 && !r.Suspect && !r.Ignored && !r.Behind && !r.Held &&
-		len(r.Before) == 0 && r.Hold == Hold{} && !r.Placeholder
+		len(r.Before) == 0 && r.Hold == Hold{} && !r.Placeholder && !r.Withheld
 }
 
 // MaxBefore is the most earlier versions in a record.
@@ -99,6 +100,7 @@ func (r *Record) fields(c *wire.Codec, p *storageInfo, needed part) {
 	wire.Array(c, 13, r.Unwanted[:])
 	wire.Message(c, 14, r.Hold.fields)
 	flagField(c, 15, &r.Placeholder)
+	flagField(c, 16, &r.Withheld)
 	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordSeparateBlocks) != 0
 }
 

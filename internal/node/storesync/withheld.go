@@ -8,45 +8,23 @@ import (
 	"resonate/internal/store/format"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
-	"resonate/syncproto"
 )
 
 // A file that becomes ignored before anybody has heard of it leaves its machine's tree. Otherwise it stays, but its
 // content is never uploaded. The head names it as withheld. Other machines leave it out like a missing file, and do not
 // wait for it.
 
-// exportWithoutIgnored is export, after the replica has retracted the ignored paths that no head has.
-func (s *Store) exportWithoutIgnored(ctx context.Context) (root *syncproto.Root, changed []string, err error) {
-	if root, changed, err = s.export(ctx); err != nil || !s.knowsAllHeads() {
-		return root, changed, err
-	}
-	var unknown []string
-	views := s.allViews()
-	for _, path := range changed {
-		isIn := func(v *view) bool { return v.tree.Get(path) != nil }
-		if !slices.ContainsFunc(views, isIn) && s.o.Replica.IgnoresEntry(path, s.mirror.Get(path)) {
-			unknown = append(unknown, path)
-		}
-	}
-	if len(unknown) > 0 {
-		unknown = wholeUnits(unknown, changed)
-	}
-	if retracted, err := s.o.Replica.Retract(ctx, unknown); !retracted || err != nil {
-		return root, changed, err
-	}
-	return s.export(ctx)
-}
+// withholds reports whether the content of a file is not uploaded: it is ignored here, or on the machines that have it.
+func (s *Store) withholds(path string) bool { return s.notServed[path] || s.o.Replica.Ignores(path) }
 
-// wholeUnits returns those of some changed paths whose units have no other change. That may depend on them.
-func wholeUnits(some, changed []string) []string {
-	others := make(map[appfiles.Unit]int)
-	for _, path := range changed {
-		others[appfiles.Named(path)]++
+// disclose lets the replica know that the names in the mirror are about to leave. It returns errNewerFirst if some
+// have been withdrawn during the upload of the contents.
+func (s *Store) disclose(ctx context.Context) error {
+	current, err := s.o.Replica.Disclose(ctx)
+	if err == nil && !current {
+		return errNewerFirst
 	}
-	for _, path := range some {
-		others[appfiles.Named(path)]--
-	}
-	return slices.DeleteFunc(some, func(path string) bool { return others[appfiles.Named(path)] > 0 })
+	return err
 }
 
 // nextWithheld returns the withheld paths of the next head: the lacking files that are ignored, and the other ignored
@@ -54,7 +32,7 @@ func wholeUnits(some, changed []string) []string {
 func (s *Store) nextWithheld(lacking []string) map[string]bool {
 	units, withheld := make(map[appfiles.Unit]bool), make(map[string]bool)
 	for _, path := range lacking {
-		if s.o.Replica.Ignores(path) {
+		if s.withholds(path) {
 			units[appfiles.Named(path)] = true
 		}
 	}
@@ -62,7 +40,7 @@ func (s *Store) nextWithheld(lacking []string) map[string]bool {
 		return nil
 	}
 	for _, path := range pathsOfUnits(&s.mirror, units) {
-		if !s.mirror.Get(path).IsDir() && s.o.Replica.Ignores(path) {
+		if !s.mirror.Get(path).IsDir() && s.withholds(path) {
 			withheld[path] = true
 		}
 	}

@@ -22,6 +22,7 @@ type writing struct {
 	mirror     merkle.Tree        // a copy of the replica's tree
 	lacking    []string           // the files of the stored tree whose contents are not offered
 	due        []string           // those of them that are not ignored here
+	notServed  map[string]bool    // as replica.Replica.NotServed has last returned them
 	dueSince   time.Time          // when the first of them was found
 	refusal    error              // why the store took nothing in the last round: it is full, or read-only
 	checked    int                // the losses of the index when lacking was made
@@ -52,8 +53,11 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	if err != nil {
 		return false, err
 	}
-	root, changed, err := s.exportWithoutIgnored(ctx)
+	root, changed, err := s.export(ctx)
 	if err != nil {
+		return false, err
+	}
+	if s.notServed, err = s.o.Replica.NotServed(ctx); err != nil {
 		return false, err
 	}
 	own := s.own()
@@ -69,6 +73,9 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	c := &change{paths: changed, lists: s.listsAhead}
 	s.listsAhead = make(map[merkle.Hash]merkle.BlockList)
 	lacking, finished, err := s.supply(ctx, c, retry || s.unfinished)
+	if err == nil && news {
+		err = s.disclose(ctx)
+	}
 	if err == errNewerFirst {
 		s.listsAhead, s.unfinished = c.lists, true
 		return false, err
@@ -109,7 +116,7 @@ func (s *Store) noteStored(root merkle.Hash, lacking []string, finished bool) er
 // withoutIgnored returns the paths that may be uploaded. A file is in the tree although it is ignored if this machine
 // has found it before the rule arrived.
 func (s *Store) withoutIgnored(paths []string) []string {
-	return slices.DeleteFunc(slices.Clone(paths), s.o.Replica.Ignores)
+	return slices.DeleteFunc(slices.Clone(paths), s.withholds)
 }
 
 // notUploaded is the problem of the files in s.due.

@@ -12,17 +12,18 @@ const manyMethods = 110
 
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
-	"internal/node/storesync.Store":         201,
+	"internal/node/storesync.Store":         202,
 	"locking/lockservice.Service":           181,
 	"fusefs.node":                           175,
 	"internal/node.Node":                    158,
 	"internal/engine/peers/session.Manager": 180,
 	"internal/engine/replica.scanner":       162,
-	"internal/engine/replica.applier":       153,
+	"internal/engine/replica.applier":       154,
 	"internal/engine/replica.publisher":     131,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    127,
-	"internal/folder.Rules":                 115,
+	"internal/folder.Rules":                 116,
+	"internal/engine/state/catalog.Catalog": 115,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -111,6 +111,7 @@ func (g *guest) do(s step) {
 	g.c.note("%s: %s", g.name, s)
 	d := g.daemon
 	switch v, isVerb := verbs[s.verb]; {
+	case g.c.feature != nil && g.featureStep(s):
 	case isVerb:
 		if v.twoPaths {
 			s.args = []string{s.arg(0), filepath.Join(g.dir, s.arg(1))}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"path"
 	"strings"
@@ -8,6 +9,7 @@ import (
 )
 
 // TestRandomPrivate is TestRandomClusters for a user with ignored files, whose peers change what is ignored.
+// Patterns also come after their files, and machines join, are removed, and lift rules for themselves.
 func TestRandomPrivate(t *testing.T) { searchSeeds(t, drawPrivate, runsOr(5)) }
 
 var (
@@ -16,20 +18,31 @@ var (
 	ignoreLines  = []string{".env", "*.key", "build/", "/key", "/p/key", "/p/s/.env", "s/", "db"}
 	includeLines = []string{"!.env", "!*.key", "!my-*", "!/p/.env", "!/my-doc", "!build/", "!*-wal", "!*"}
 	privatePlots = []string{"rules", "rules", "rules", "remove", "move", "move", "checkout", "file", "odd", "link", "hide", "apart", "apart"}
+	latePlots    = []string{"late", "late", "late", "close", "close", "invite", "guest", "guest", "rival", "rename", "expel"}
 )
 
 const includeGit = `#include\s.gitignore`
 
 // A privateAuthor draws a script for a private cluster. A's user only writes ignored files.
-type privateAuthor struct{ *author }
+type privateAuthor struct {
+	*author
+	store, fat bool     // the cluster has a store; A's disk has no stable IDs
+	late       bool     // the script has latePlots
+	machines   int      // that it has added, with guests
+	edited     []string // the synced files that A has edited, and then ignored
+}
 
 func drawPrivate(seed uint64, without []string) script {
-	a := privateAuthor{&author{Rand: rand.New(rand.NewPCG(seed, 9)), without: without}}
-	a.say("cluster private", a.maybe(8, "store cables", "store"), a.maybe(4, "locks"), a.maybe(6, "chain"), a.maybe(3, "lag=10ms", "lag=50ms"),
-		a.maybe(3, "events=20ms"))
-	for _, name := range []string{"A", "B", "C"}[:pick(a.author, 2, 2, 3)] {
-		a.nodes = append(a.nodes, name)
-		a.say("node", name, a.maybe(4, "reuses"), a.maybe(6, "slow=5ms"), a.maybe(10, "fat"))
+	a := &privateAuthor{author: &author{Rand: rand.New(rand.NewPCG(seed, 9)), without: without}}
+	store := a.maybe(8, "store cables", "store")
+	a.store, a.late = store != "", !a.oneIn(3)
+	a.say("cluster private", store, a.maybe(4, "locks"), a.maybe(6, "chain"), a.maybe(3, "lag=10ms", "lag=50ms"), a.maybe(3, "events=20ms"))
+	nodes := pick(a.author, 2, 2, 3)
+	if a.late && a.oneIn(3) {
+		nodes = 1
+	}
+	for range nodes {
+		a.addNode()
 	}
 	if a.oneIn(2) {
 		a.say("A: ignore", pick(a.author, "my-*", "my-* .env", "/p/key db"))
@@ -42,24 +55,77 @@ func drawPrivate(seed uint64, without []string) script {
 			a.hide()
 		}
 		for range 1 + a.IntN(6) {
-			a.step()
+			if len(a.nodes) == 1 || a.late && !a.oneIn(3) {
+				a.lateStep()
+			} else {
+				a.step()
+			}
 			if a.oneIn(2) {
 				a.say("sleep", pick(a.author, "1ms", "30ms", "1s", "3s", "12s"))
 			}
+		}
+		if a.machines == 1 {
+			a.addNode()
 		}
 		a.say("agree")
 	}
 	return script{seed, a.lines}
 }
 
-func (a privateAuthor) dir() string { return pick(a.author, privateDirs...) }
+// name returns that of a further machine.
+func (a *privateAuthor) name() string {
+	a.machines++
+	return string(rune('A' + a.machines - 1))
+}
 
-func (a privateAuthor) hide() {
+func (a *privateAuthor) addNode() string {
+	name, fat := a.name(), a.maybe(10, "fat")
+	a.nodes, a.fat = append(a.nodes, name), a.fat || name == "A" && fat != ""
+	a.say("node", name, a.maybe(4, "reuses"), a.maybe(6, "slow=5ms"), fat)
+	return name
+}
+
+func (a *privateAuthor) lateStep() {
+	const liftRules = "ignore !salary !*.hid !.env"
+	dir := fmt.Sprint(lateDir, len(a.lines))
+	switch plot := pick(a.author, latePlots...); {
+	case !a.allows(plot):
+	case plot == "late":
+		what := pick(a.author, "new", "new", "large", "renamed", "deleted", "edit", "edit")
+		a.say("A: late", dir, what, pick(a.author, "own", "own", "shared", "git"), a.maybe(2, "restarted", "stopped", "paused", "killed"))
+		if what == "edit" {
+			a.edited = append(a.edited, dir+"/doc.hid")
+		}
+	case plot == "close":
+		a.say("A: close", dir)
+	case plot == "invite" && a.machines < 5:
+		if name := a.addNode(); !a.store && a.oneIn(2) { // a store has what was once synced
+			a.say(name+":", liftRules)
+		}
+	case plot == "guest" && a.machines < 5:
+		name := a.name()
+		a.say("guest", name, "nostore", a.maybe(3, "one"))
+		a.say("sleep", pick(a.author, "1s", "5s"))
+		a.say(name+":", liftRules)
+	case plot == "rival" && len(a.edited) > 0 && len(a.nodes) > 1:
+		a.say(pick(a.author, a.nodes[1:]...)+":", "write", pick(a.author, a.edited...)+"="+a.word())
+	case plot == "rename" && !a.fat:
+		a.say("A: rename-hidden", dir, a.maybe(3, "stopped"))
+	case plot == "expel" && len(a.nodes) > 1 && !a.store: // a removal stops the uploads
+		a.say("agree")
+		a.say("A: expel")
+		a.nodes = a.nodes[:len(a.nodes)-1]
+	}
+}
+
+func (a *privateAuthor) dir() string { return pick(a.author, privateDirs...) }
+
+func (a *privateAuthor) hide() {
 	a.say("A: hide", path.Join(a.dir(), pick(a.author, privateNames...)), a.maybe(8, "stopped"))
 }
 
 // rules returns the content of a rule file with some of the lines.
-func (a privateAuthor) rules(lines []string) string {
+func (a *privateAuthor) rules(lines []string) string {
 	var chosen []string
 	for _, line := range lines {
 		if a.oneIn(2) {
@@ -69,7 +135,7 @@ func (a privateAuthor) rules(lines []string) string {
 	return strings.Join(chosen, "|")
 }
 
-func (a privateAuthor) step() {
+func (a *privateAuthor) step() {
 	other, anyone := pick(a.author, a.nodes[1:]...)+":", pick(a.author, a.nodes...)+":"
 	ruleFile := path.Join(a.dir(), pick(a.author, ".resonateignore", ".gitignore"))
 	ruleFile = pick(a.author, ruleFile, ".resonateignore", "p/.gitignore")

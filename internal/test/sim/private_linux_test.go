@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -16,7 +17,7 @@ import (
 )
 
 // In a private cluster, one user keeps files with a marker at ignored paths. Whatever the other users do, the marker
-// must stay on that disk.
+// must stay on that disk. private_late_linux_test.go has the files whose patterns come after them.
 
 const (
 	marker     = "PRIVATE-"
@@ -29,11 +30,16 @@ type secrets struct {
 	owner  *node
 	serial int
 	kept   map[string]bool // the contents that the user has not overwritten
+
+	denied  map[string]func(*node) bool // further contents, and which machines must not get them
+	removed []*node                     // they are no longer among the nodes
+
+	rootsDiffer bool // the readers of a store leave a withheld version out of their trees
 }
 
 func newSecrets(c *cluster) *secrets {
 	c.feature = &featureRun{spellings: map[string]string{}}
-	return &secrets{c: c, kept: make(map[string]bool)}
+	return &secrets{c: c, kept: make(map[string]bool), denied: make(map[string]func(*node) bool)}
 }
 
 // step takes a step that changes files. One that fails does nothing.
@@ -41,6 +47,14 @@ func (s *secrets) step(n *node, st step) bool {
 	switch st.verb {
 	case "hide":
 		s.hide(n, st.arg(0), st.has("stopped"))
+	case "late":
+		s.hideLate(n, st)
+	case "close":
+		s.close(n, st.arg(0))
+	case "expel":
+		s.expel(n)
+	case "rename-hidden":
+		s.renameHidden(n, st)
 	case "write", "rm", "move":
 		_, _ = n.command(st)
 	default:
@@ -66,8 +80,7 @@ func (s *secrets) hide(n *node, name string, stopped bool) {
 	if !maps.Equal(before, s.contents(n.dir)) {
 		return // the rules may have changed
 	}
-	s.serial++
-	content := fmt.Sprintf("%s%0*d", marker, markedSize-len(marker), s.serial)
+	content := s.content(marker, markedSize)
 	if makesDir {
 		_ = os.Mkdir(n.abs(path.Dir(name)), 0o755) // it may exist
 	}
@@ -75,6 +88,12 @@ func (s *secrets) hide(n *node, name string, stopped bool) {
 		delete(s.kept, before[name])
 		s.owner, s.kept[content] = n, true
 	}
+}
+
+// content returns a content that no other file has.
+func (s *secrets) content(prefix string, size int) string {
+	s.serial++
+	return fmt.Sprintf("%s%0*d", prefix, size-len(prefix), s.serial)
 }
 
 // contents returns those of the files in a folder.
@@ -115,27 +134,28 @@ func (s *secrets) agree() {
 	if err != nil && len(s.c.Faults) == 0 && !slices.ContainsFunc(s.c.nodes, reports) {
 		s.c.fail("restless", "%v", err)
 	}
+	if len(s.c.Faults) == 0 {
+		s.checkWaits()
+	}
 }
 
 // look searches the trees, and all files of the other machines. A store gets only what is in a tree.
 func (s *secrets) look() {
-	if s.owner == nil {
-		return
-	}
-	for _, n := range s.c.nodes {
+	for _, n := range s.machines() {
 		n.awaitDaemon()
 		page := query(n, func(r *replica.Replica, ctx context.Context) (control.TreePage, error) {
-			return r.Tree(ctx, control.TreeQuery{})
+			return r.Tree(ctx, control.TreeQuery{Deleted: true})
 		})
 		for _, e := range page.Entries {
-			if e.Kind == "file" && e.Size == markedSize {
+			if e.Kind == "file" && e.Size == markedSize || strings.Contains(e.Path, secretName) {
 				s.c.fail("leaked", "%s is in the tree of %s", e.Path, n.name)
 				return
 			}
 		}
-		if n != s.owner {
-			s.search(n)
-		}
+		s.search(n)
+	}
+	if s.owner == nil {
+		return
 	}
 	here := slices.Collect(maps.Values(s.contents(s.owner.dir)))
 	for content := range s.kept {
@@ -146,13 +166,33 @@ func (s *secrets) look() {
 	}
 }
 
+// machines returns the members, the guests and the removed nodes.
+func (s *secrets) machines() []*node {
+	all := slices.Concat(s.c.nodes, s.removed)
+	for _, g := range s.c.guests {
+		all = append(all, g.node)
+	}
+	return all
+}
+
+// search looks for what a machine must not have, in its folder and its state.
 func (s *secrets) search(n *node) {
+	var forbidden []string
+	if n != s.owner {
+		forbidden = append(forbidden, marker, secretName)
+	}
+	for content, denied := range s.denied {
+		if denied(n) {
+			forbidden = append(forbidden, content)
+		}
+	}
 	_ = filepath.WalkDir(filepath.Dir(n.dir), func(name string, e os.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return nil // a temporary file may be gone
 		}
-		if data, _ := os.ReadFile(name); strings.Contains(string(data), marker) {
-			s.c.fail("leaked", "the marker is in %s", name)
+		data, _ := os.ReadFile(name)
+		if i := slices.IndexFunc(forbidden, func(text string) bool { return bytes.Contains(data, []byte(text)) }); i >= 0 {
+			s.c.fail("leaked", "%.40s is in %s", forbidden[i], name)
 			return filepath.SkipAll
 		}
 		return nil

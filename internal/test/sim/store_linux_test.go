@@ -258,7 +258,7 @@ func (b *bucket) awaitRest() (err error) {
 			root, unsettled := n.storeState()
 			roots[root], err = true, errors.Join(err, unsettled)
 		}
-		if len(roots) > 1 || b.writes > before {
+		if mayDiffer := b.c.private != nil && b.c.private.rootsDiffer; len(roots) > 1 && !mayDiffer || b.writes > before {
 			err = errors.Join(err, fmt.Errorf("%d roots, and %d writes since the last look", len(roots), b.writes-before))
 		}
 		if err == nil || len(b.c.Faults) > 0 {

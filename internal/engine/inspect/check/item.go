@@ -19,7 +19,7 @@ func Recorded(cat *catalog.Catalog, path string) Item {
 	if rec := cat.Record(path); rec != nil {
 		it.Disk, it.Suspect = rec.Disk(), rec.Suspect
 	}
-	it.Ignored = cat.IgnoresKnown(path) || cat.Presence(path) == catalog.Unstorable
+	it.Ignored = cat.IgnoresKnown(path) || cat.IsWithheld(path) || cat.Presence(path) == catalog.Unstorable
 	it.HasBelow = it.Entry.IsDir() || it.Disk.Kind == merkle.Dir || cat.Tree.HasLive(path)
 	return it
 }

@@ -152,7 +152,7 @@ func (q *query) addRow(path string, e *merkle.Entry) {
 	}
 	q.judge(path, e)
 	switch q.Catalog.Presence(path) {
-	case catalog.Ignored, catalog.Unselected, catalog.Unstorable:
+	case catalog.Ignored, catalog.Unselected, catalog.Unstorable, catalog.Withheld:
 		return
 	case catalog.NoVersion:
 		if path != "" {

@@ -211,7 +211,10 @@ func (s *side) canGet(r *row, e *merkle.Entry) bool {
 	if e.Kind != merkle.File || e.Size == 0 || sameContent(me.Found, &e.Attributes) {
 		return true
 	}
-	if other.Refused || other.Ignored && !other.Lacking {
+	if other.Ignored {
+		return false
+	}
+	if other.Refused {
 		return merkle.SameContent(other.Entry, e)
 	}
 	return sameContent(other.Found, &e.Attributes)
@@ -228,6 +231,8 @@ func (p *pass) put(r *row, s *side, e *merkle.Entry) bool {
 	case me.Ignored && me.Found != nil: // there is nothing to delete
 		p.enter(me, e)
 		return true
+	case !s.canGet(r, e) && r.at[s.peer.index].Ignored && !r.at[s.peer.index].Lacking: // the peer withholds it
+		return false
 	case !s.canGet(r, e):
 		me.blocked = noContent
 	default:

@@ -45,6 +45,7 @@ type Config struct {
 	Exclude []string       // as passed to folder.Peek
 	Name    string
 	Mode    string // as control.Status.Mode
+	ForPeer bool   // the listing leaves this machine, so it names no ignored path that is not in the tree
 
 	ReceiveOnly, SendOnly, Lazy, KeepOwner bool
 	Policy                                 reconcile.Policy
@@ -173,9 +174,24 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 	for _, k := range meta.Members {
 		members[k.Node] = k.Seen
 	}
+	s.dropUnheard(members)
 	s.first, s.unclean = true, unclean
 	s.rules.Backups.Assess(meta, unclean, members)
 	return nil
+}
+
+// dropUnheard takes out of the tree what the node would withdraw at its start.
+func (s *Scan) dropUnheard(members map[merkle.NodeID]merkle.Vector) {
+	var shown merkle.Stamp
+	if len(members) > 0 {
+		shown = s.catalog.Stamps.Last()
+	}
+	s.catalog.LoadLifetimes(s.Folder.State)
+	heard := lineage.LoadSentLimit(s.Folder.State, shown).Heard(s.Folder.Marker.Node, members)
+	for _, path := range s.catalog.Withdrawable([]string{""}, heard, reconcile.NotesOf(s.tree)) {
+		s.catalog.PutEntry(path, nil)
+		s.catalog.SetRecord(path, nil)
+	}
 }
 
 func now() merkle.Stamp { return merkle.Stamp(time.Now().UnixMicro()) }
@@ -206,6 +222,9 @@ func (s *Scan) List(ctx context.Context) (dryrun.Listing, error) {
 	s.finishNotes(first)
 	return dryrun.Listing{Header: s.header(root), Items: func(yield func(dryrun.Item, error) bool) {
 		for _, it := range s.items {
+			if s.ForPeer && it.Ignored && it.Entry == nil {
+				continue
+			}
 			if err := ctx.Err(); !yield(s.finished(*it), err) || err != nil {
 				return
 			}
@@ -257,7 +276,7 @@ func (s *Scan) foldsNames(root []safefs.Stat) bool {
 // finished adds to an item what follows from its entry.
 func (s *Scan) finished(it dryrun.Item) dryrun.Item {
 	it.Unsent = s.rules.Backups.Lineage.Unsent(it.Entry)
-	if !it.Entry.Live() || it.Entry.Kind != merkle.File {
+	if !it.Entry.Live() || it.Entry.Kind != merkle.File || !s.Folder.Rules.MaySend(it.Path) {
 		return it
 	}
 	if rec := s.catalog.Record(it.Path); rec != nil {

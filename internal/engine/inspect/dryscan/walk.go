@@ -148,7 +148,7 @@ func (s *Scan) missing(at place) *dryrun.Item {
 	case presence == catalog.Unstorable:
 		_, err := s.Folder.Root.Lstat(at.path) // it is found if it only clashes with a name, which may go
 		it.Found, it.Refused, it.Lacking = nil, err != nil, err == nil
-	case presence == catalog.Missing, rec.Ignored:
+	case presence == catalog.Missing, presence == catalog.Withheld, rec.Ignored:
 		it.Found, it.Lacking = nil, true
 	default:
 		s.changed(it, at, triage.Change{})

@@ -103,6 +103,12 @@ func seenOf(d index.Disk) *control.Seen {
 // LeftBehindCause explains a directory that has only ignored files left.
 const LeftBehindCause = "deleted on another machine, but kept here for the ignored files in it"
 
+// The cause and remedy for a file that is withheld.
+const (
+	WithheldCause  = "its newest version is not sent to this machine: a machine that has it ignores it"
+	WithheldRemedy = "to get it, remove the pattern there, or connect another machine that has it"
+)
+
 // judge sets the state of a path, with its cause and remedy.
 func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *PathState) {
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
@@ -151,6 +157,8 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *
 		say("changed", "changed here: "+w.Next, "")
 	case s.Arriving:
 		say("incoming", "a peer has another version: "+w.Next, "")
+	case presence == catalog.Withheld:
+		say("not here", WithheldCause, WithheldRemedy)
 	case presence == catalog.Evicted:
 		say("elsewhere", "it is not downloaded: it is fetched when it is read in the mount", "to keep it downloaded: resonate pin")
 	case presence == catalog.Missing && found.Kind == 0:

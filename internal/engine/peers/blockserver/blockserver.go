@@ -1,11 +1,14 @@
 // Package blockserver answers the peers' requests for file contents and block lists. It also offers the blocks of a
 // large new file while that is still being read (offer.go), and finds the files that have changed since the scan of a
 // pass (outdated.go).
+//
+// The ignore rules apply whenever a content leaves, whatever they said when it was found: see folder.Rules.MaySend.
 package blockserver
 
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"resonate/internal/engine/peers/session"
@@ -20,9 +23,9 @@ import (
 
 // A Host is what a Server needs of its replica. The loop calls all methods except Search and Watch.
 type Host interface {
-	// Locate returns the path of a file with the content that a peer has asked for, and whether there is one. flush is
-	// true if the peer may be about to evict its own copy, so that the file must be durable first.
-	Locate(to *session.Peer, path string, content merkle.Hash) (at string, found, flush bool)
+	// Locate returns the place of the content that a peer has asked for, and whether there is one. flush is true if the
+	// peer may be about to evict its own copy, so that the file must be durable first.
+	Locate(to *session.Peer, path string, content merkle.Hash) (at Place, found, flush bool)
 	// Search looks for a content under any name, for a peer that needs it at path. Locate finds it afterwards.
 	Search(to *session.Peer, path string, content merkle.Hash, size int64) error
 	// MayOffer reports whether a file that is being read is worth offering.
@@ -35,6 +38,12 @@ type Host interface {
 	ReadAgain(path string) bool
 	// Watch has the folder scanned again, and watched from then on.
 	Watch()
+}
+
+// A Place is where a content is stored.
+type Place struct {
+	File string // in the folder, or among resonate's own files
+	Path string // whose version it is
 }
 
 // Options are the surroundings of a Server.
@@ -88,56 +97,79 @@ func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content
 	if f.Opened().Size >= transfer.MinTracked {
 		c = s.server.offers.sending.Track(f.Reader, path, content)
 	}
+	c = ruledContent{c, s.server.o.Folder.Rules, f.path}
 	if f.doubted != "" {
 		c = doubtedContent{c, s.server, f.doubted, content}
 	}
 	return c, nil
 }
 
+// A ruledContent ends a transfer when its path becomes ignored.
+type ruledContent struct {
+	syncproto.Content
+	rules *folder.Rules
+	path  string
+}
+
+func (c ruledContent) ReadAt(p []byte, offset int64) (int, error) {
+	if !c.rules.MaySend(c.path) {
+		return 0, syncproto.ErrGone
+	}
+	return c.Content.ReadAt(p, offset)
+}
+
 // A file is open to be served.
 type file struct {
 	*safefs.Reader
+	path    string // as in Place
 	doubted string // its path, if it may have been written to since the scan of a pass
 }
 
 // find opens a file that has the given content. An offered content is found under the path of its offer.
 func (s source) find(path string, content merkle.Hash) (file, error) {
-	if safefs.Valid(path) != nil || folder.IsOurs(path) || s.server.o.Folder.Rules.IsPrivate(path) {
+	if safefs.Valid(path) != nil || folder.IsOurs(path) {
 		return file{}, syncproto.ErrGone
 	}
 	if s.server.offers.has(path, content) {
-		return s.open(path)
+		return s.open(Place{path, path})
 	}
 	var has, evicts bool
-	var at string
+	var at Place
 	var scanned scannedFile
 	err := s.server.o.Loop.Do(s.server.o.Context, func() {
 		at, has, evicts = s.server.o.Host.Locate(s.to, path, content)
 		if has && s.server.o.OnePass {
-			scanned = scannedFile{at, s.server.o.Catalog.CurrentDisk(at), s.server.o.Host.ReadWhileOpen(at)}
+			scanned = scannedFile{at.File, s.server.o.Catalog.CurrentDisk(at.File), s.server.o.Host.ReadWhileOpen(at.File)}
 		}
 	})
 	if err != nil || !has {
 		return file{}, syncproto.ErrGone
 	}
 	// A lazy node asks for a content of its own before it evicts the file. A power cut must not undo its rename here.
-	for dir := at; evicts && dir != ""; {
+	for dir := at.File; evicts && dir != ""; {
 		dir, _ = merkle.SplitPath(dir)
 		if err := s.server.o.Folder.Root.Sync(cmp.Or(dir, ".")); err != nil {
 			return file{}, err
 		}
 	}
 	f, err := s.open(at)
-	s.server.compare(&f, scanned)
+	if err != errIgnored {
+		s.server.compare(&f, scanned)
+	}
 	return f, err
 }
 
-func (s source) open(path string) (file, error) {
-	f, err := s.server.o.Folder.Root.Open(path)
+var errIgnored = fmt.Errorf("its path is ignored: %w", syncproto.ErrGone)
+
+func (s source) open(at Place) (file, error) {
+	if !s.server.o.Folder.Rules.MaySend(at.Path) {
+		return file{}, errIgnored
+	}
+	f, err := s.server.o.Folder.Root.Open(at.File)
 	if err != nil {
 		return file{}, syncproto.ErrGone
 	}
-	return file{Reader: f}, nil
+	return file{Reader: f, path: at.Path}, nil
 }
 
 // List implements syncproto.Source. It also serves the list of a replaced version while this node remembers it, so that
@@ -145,7 +177,7 @@ func (s source) open(path string) (file, error) {
 func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, err error) {
 	f, err := s.find(path, content)
 	if err != nil {
-		if list := s.server.o.OldLists.Get(content); list != nil {
+		if list := s.server.o.OldLists.Get(content); list != nil && s.server.o.Folder.Rules.MaySend(path) {
 			return list, nil
 		}
 		return nil, err

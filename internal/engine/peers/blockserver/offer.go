@@ -108,6 +108,7 @@ func (s *Server) grown(o *offer, list merkle.BlockList) {
 
 // sendOffer sends each peer the hashes of the blocks that it was not offered yet.
 func (s *Server) sendOffer(o *offer) {
+	o.refused = o.refused || !s.o.Folder.Rules.MaySend(o.path)
 	if o.refused = o.refused || s.o.Host.MayUndo(o.path) || len(o.sent) == 0 && !s.o.Host.MayOffer(o.path, o.info); o.refused {
 		return
 	}

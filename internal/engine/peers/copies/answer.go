@@ -47,6 +47,7 @@ func (t *Tracker) Tend(now time.Time) {
 	}
 	t.delayed = slices.DeleteFunc(t.delayed, func(q *delayedQuery) bool { return t.answer(q, now) })
 	t.dropReceipts(now)
+	t.announceWanted()
 }
 
 // answer answers a query unless that has to wait, and reports whether it did.

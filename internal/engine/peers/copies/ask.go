@@ -207,6 +207,7 @@ func (t *Tracker) Closed(p *session.Peer) {
 	delete(t.shortfalls.received, p)
 	delete(t.silent, p)
 	delete(t.receipts, p)
+	delete(t.wanted, p)
 	delete(t.delivery.asked, p)
 	t.delayed = slices.DeleteFunc(t.delayed, func(q *delayedQuery) bool { return q.from == p })
 	t.promised = slices.DeleteFunc(t.promised, func(o *session.Peer) bool { return o == p })

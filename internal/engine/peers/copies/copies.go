@@ -9,7 +9,7 @@
 //   - It has proved that if it has also sent some bytes of the file. A node needs this, of one of its Keepers, before
 //     it removes its own copy (confirm.go).
 //
-// shortfall.go reports lasting differences unasked.
+// shortfall.go reports lasting differences unasked. withheld.go finds out who serves a file, and who refuses to.
 package copies
 
 import (
@@ -37,7 +37,8 @@ type Host interface {
 	// CannotApply reports whether peers' versions of a path wait for a user: behind a held change, an open file, or
 	// another problem that the status shows.
 	CannotApply(path string) bool
-	// Selective reports whether this node is lazy, has ignore patterns of its own, or keeps only some directories.
+	// Selective reports whether this node is lazy, has ignore patterns of its own, keeps only some directories, or
+	// lacks files that are withheld.
 	Selective() bool
 	// NearlyFull reports whether the contents that peers send unasked may not fit on the disk.
 	NearlyFull() bool
@@ -69,6 +70,7 @@ type Tracker struct {
 	dropped  time.Time // when the old ones were last dropped
 
 	answering
+	wanting
 	shortfalls shortfalls
 	delivery   delivery
 
@@ -82,6 +84,7 @@ func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, sessions *sessi
 		self: self, tree: &cat.Tree, peers: sessions.Peers(), catalog: cat, loop: l, sessions: sessions, host: host,
 		pending: make(map[uint64]question), silent: make(map[*session.Peer]time.Time),
 		receipts:   make(map[*session.Peer]*receipts),
+		wanting:    wanting{wanted: make(map[*session.Peer]map[string]bool)},
 		shortfalls: shortfalls{sent: map[*session.Peer]syncproto.Shortfall{}, received: map[*session.Peer]syncproto.Shortfall{}},
 	}
 }
@@ -99,6 +102,8 @@ func (t *Tracker) Lack(path string, e *merkle.Entry) syncproto.Lack {
 		return syncproto.LackName
 	case presence == catalog.Ignored, t.isOrphan(path):
 		return syncproto.LackIgnored
+	case presence == catalog.Withheld:
+		return syncproto.LackWithheld
 	case t.host.Replaced(path, e), presence == catalog.Here && t.catalog.Record(path).Suspect:
 		return syncproto.LackChanged
 	case presence == catalog.Evicted:
@@ -125,9 +130,9 @@ func (t *Tracker) lackForPeers(path string, e *merkle.Entry) syncproto.Lack {
 	return why
 }
 
-// isExcluded reports whether a node lacks a path by its user's choice.
+// isExcluded reports whether a node lacks a path by a user's choice.
 func isExcluded(why syncproto.Lack) bool {
-	return why == syncproto.LackIgnored || why == syncproto.LackUnselected
+	return why == syncproto.LackIgnored || why == syncproto.LackUnselected || why == syncproto.LackWithheld
 }
 
 // explain says why a node does not count as a copy.
@@ -135,6 +140,8 @@ func explain(l syncproto.Lacking) string {
 	switch l.Why {
 	case syncproto.LackIgnored:
 		return "it ignores " + l.Path
+	case syncproto.LackWithheld:
+		return "it was not sent " + l.Path + ", which another machine ignores"
 	case syncproto.LackUnselected, syncproto.LackLeaving:
 		return "it has not selected " + l.Path
 	case syncproto.LackName:
@@ -200,6 +207,10 @@ func (t *Tracker) Handle(p *session.Peer, m syncproto.Message) error {
 			t.sessions.Send(p, t.examine(m))
 		}
 	case *syncproto.EntryQuery:
+		if m.Wanted {
+			t.answerWanted(p, m)
+			break
+		}
 		a := &syncproto.CopyAnswer{ID: m.ID, Scanning: !t.catalog.Scanned(), Exact: true}
 		for _, path := range m.Paths {
 			a.Entries = append(a.Entries, t.describe(path))

@@ -93,7 +93,7 @@ func (t *Table) search(w *Want, ask []*session.Peer, finish func(finding) Outcom
 	}
 	w.state = Searching
 	t.c.Loop.Go(func() {
-		f.file, f.blocks = t.c.History.Find(ctx, e.Size, e.Content)
+		f.file, _, f.blocks = t.c.History.Find(ctx, e.Size, e.Content)
 		for i := 0; i < len(ask) && f.blocks == nil; i++ {
 			var err error
 			f.blocks, err = t.c.Receiver.Search(ask[i].Source, path, e.Attributes)
@@ -110,7 +110,7 @@ func (t *Table) inFolder(content merkle.Hash) string {
 	cat := t.c.Catalog
 	if now := time.Now(); now.After(t.nextWalk) { // one walk is enough for all the files of a renamed directory
 		for path, e := range cat.Tree.All("") {
-			if r, wanted := t.rows[e.Content]; wanted && e.Kind == merkle.File && cat.CurrentDisk(path).Kind == merkle.File {
+			if r, wanted := t.rows[e.Content]; wanted && e.Kind == merkle.File && cat.IsSource(path) {
 				r.inFolder = path
 				t.store(e.Content, r)
 			}
@@ -118,7 +118,7 @@ func (t *Table) inFolder(content merkle.Hash) string {
 		t.nextWalk = time.Now().Add(max(50*time.Millisecond, walkRest*time.Since(now)))
 	}
 	path := t.rows[content].inFolder
-	if e := cat.Tree.Get(path); path == "" || !e.Live() || e.Content != content || cat.CurrentDisk(path).Kind != merkle.File {
+	if e := cat.Tree.Get(path); path == "" || !e.Live() || e.Content != content || !cat.IsSource(path) {
 		return ""
 	}
 	return path

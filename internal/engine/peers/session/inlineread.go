@@ -63,7 +63,7 @@ func readBundled(fo *folder.Folder, a *syncproto.Announcement, buffer []byte) []
 
 // readSmall fills data from the start of a file, and reports whether it could.
 func readSmall(fo *folder.Folder, open func(string) (*safefs.Reader, error), path string, data []byte) bool {
-	if fo.Rules.IsPrivate(path) {
+	if !fo.Rules.MaySend(path) {
 		return false
 	}
 	f, err := open(path)

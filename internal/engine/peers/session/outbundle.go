@@ -176,7 +176,7 @@ func (o *round) bundleRoom(dir string) int {
 // contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file must be
 // announced by itself, if at all.
 func (o *round) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
-	if _, announced := o.p.theirs[path]; announced || o.s.work.Withholds(path, nil) {
+	if _, announced := o.p.theirs[path]; announced || o.s.work.Withholds(path, nil) || !o.s.folder.Rules.MaySend(path) {
 		return nil, false
 	}
 	data = o.s.Inline.data[path]

@@ -278,6 +278,10 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		p.Close(err)
 		return
 	}
+	if err := s.host.Joining(p); err != nil {
+		p.Close(err)
+		return
+	}
 	if p.Guest {
 		s.guests.join(p, h)
 		return

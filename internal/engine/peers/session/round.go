@@ -126,6 +126,7 @@ func (o *round) addContent(a *syncproto.Announcement, read bool) int {
 		room = p.editRoom()
 	}
 	switch data := s.Inline.data[a.Path]; {
+	case e.Kind != merkle.File || !s.folder.Rules.MaySend(a.Path):
 	case s.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0: // it keeps what it uses: only files that it once wrote are sent unasked
 	case !a.Edit && !read && p.fetchesDifference(e):
 	case !a.Edit && room > 0 && s.hasCopy(p, a.Path, e):

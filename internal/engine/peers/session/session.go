@@ -58,6 +58,8 @@ type Host interface {
 	Paused() error
 	// MemberArrival returns the arrival of a member that is admitted now.
 	MemberArrival() members.Arrival
+	// Joining is called before a session with a member or a guest begins. An error refuses it.
+	Joining(p *Peer) error
 	// Joined is called when a session begins. old is the session with the same node that it replaces, or nil.
 	Joined(p, old *Peer, h *syncproto.Hello)
 	// Returned is called when a peer that had not answered for long sends a message.

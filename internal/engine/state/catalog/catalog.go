@@ -76,6 +76,7 @@ type Catalog struct {
 	scanned bool // see Scanned
 
 	undelivered
+	withheld map[string]bool // see withheld.go
 
 	tombstone *index.Record // the last one without a record that Stored has returned
 
@@ -136,6 +137,7 @@ func (cat *Catalog) SetScanned(scanned bool) { cat.scanned = scanned }
 // Clear drops all entries and records, so that they can be loaded again.
 func (cat *Catalog) Clear() {
 	cat.Tree, cat.records, cat.undelivered = merkle.Tree{}, recordTable{}, undelivered{self: cat.o.Self, tree: &cat.Tree}
+	cat.withheld = nil
 }
 
 // ListPage calls each, on the loop, for the next n paths of part, and advances part. more is false at its end. Any

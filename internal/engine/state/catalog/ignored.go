@@ -15,6 +15,11 @@ func (cat *Catalog) Ignores(path string, isDir bool) bool {
 	return cat.o.Rules.Ignored(path, isDir) || (IsRuleFile(path) && cat.staysBehind(path) && !cat.o.Rules.IsUnreadFile(path))
 }
 
+// IsSource reports whether the synced file at a path is on this disk, and may be copied or linked to another path.
+func (cat *Catalog) IsSource(path string) bool {
+	return cat.CurrentDisk(path).Kind == merkle.File && cat.o.Rules.MaySend(path)
+}
+
 // IsRuleFile reports whether a path is a file of ignore rules.
 func IsRuleFile(path string) bool {
 	return path == ignore.Name || strings.HasSuffix(path, "/"+ignore.Name)
@@ -45,9 +50,10 @@ func (cat *Catalog) staysBehind(path string) bool {
 // IsLeftBehind reports whether a directory stays on disk, although a peer has deleted it.
 func (cat *Catalog) IsLeftBehind(dir string) bool { return cat.o.LeftBehind(dir) }
 
-// Skips reports whether the synced version of a path is kept off this disk: it is ignored, or left out.
+// Skips reports whether the synced version of a path is kept off this disk: it is ignored, left out, or withheld
+// and not here in an earlier version either.
 func (cat *Catalog) Skips(path string, isDir bool) bool {
-	return cat.LeavesOut(path, isDir) || cat.Ignores(path, isDir)
+	return cat.LeavesOut(path, isDir) || cat.Ignores(path, isDir) || cat.withheld[path] && cat.LastDisk(path).Kind == 0
 }
 
 // IgnoresKnown is Skips with the kind of the record, or else of the entry.

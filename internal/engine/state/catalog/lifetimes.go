@@ -51,7 +51,10 @@ func (l *lifetimes) drop(path uint64) {
 	}
 }
 
-const lifetimeSize = 3*8 + 1
+const (
+	lifetimesFile = "lifetimes"
+	lifetimeSize  = 3*8 + 1
+)
 
 // load reads the file, unless it is missing or damaged.
 func (l *lifetimes) load(file string) {

@@ -20,10 +20,11 @@ const (
 	Unstorable                 // this disk cannot store the name, or the link; a file's content is set aside
 	Evicted                    // a lazy node has evicted the file, or has never downloaded it
 	Missing                    // it belongs on the disk, and has not arrived
+	Withheld                   // the nodes that have it ignore it; an earlier version may be on the disk
 )
 
 func (p Presence) String() string {
-	return [...]string{"no version", "here", "behind", "ignored", "unselected", "unstorable", "evicted", "missing"}[p]
+	return [...]string{"no version", "here", "behind", "ignored", "unselected", "unstorable", "evicted", "missing", "withheld"}[p]
 }
 
 // Presence returns the presence of a path.
@@ -40,6 +41,8 @@ func (cat *Catalog) Presence(path string) Presence {
 		return Ignored
 	case cat.LeavesOut(path, e.IsDir()):
 		return Unselected
+	case cat.withheld[path]:
+		return Withheld
 	case onDisk && (rec.Ignored || rec.Behind):
 		return Behind
 	case onDisk && rec.Kind == e.Kind:

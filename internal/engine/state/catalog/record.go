@@ -163,6 +163,7 @@ func (cat *Catalog) Load(path string, from index.Record) {
 		cat.PutEntry(path, from.Entry)
 		cat.NoteStamps(from.Entry.Version.Vector)
 	}
+	cat.SetWithheld(path, from.Withheld && from.Entry.Live())
 	cat.PackRecord(path, rec)
 	cat.dropEmpty(path)
 }
@@ -188,7 +189,7 @@ func (cat *Catalog) Stored(path string, held bool) index.Change {
 		Path: path,
 		Record: &index.Record{
 			Entry: e, Disk: rec.Disk(), Hint: rec.DirMTime(), Ignored: rec.Ignored, Behind: rec.Behind, Before: rec.Before(),
-			Suspect: rec.Suspect, Unwanted: rec.Unwanted(), Placeholder: rec.more().standIn,
+			Suspect: rec.Suspect, Unwanted: rec.Unwanted(), Placeholder: rec.more().standIn, Withheld: cat.withheld[path],
 		},
 		Blocks:     blocks,
 		KeepBlocks: blocks == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,

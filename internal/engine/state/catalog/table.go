@@ -129,6 +129,7 @@ func (cat *Catalog) PutEntry(path string, e *merkle.Entry) {
 		}
 	}
 	cat.undelivered.replace(path, e)
+	cat.endWithheld(path, e)
 	if e == nil {
 		cat.Tree.Remove(path)
 	} else {

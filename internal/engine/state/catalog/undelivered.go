@@ -57,7 +57,7 @@ func hashOf(path string) uint64 {
 func (u *undelivered) restore(file string) {
 	u.load(file)
 	u.live.dropUpTo(u.stored)
-	u.lifetimes.load(filepath.Join(filepath.Dir(file), "lifetimes"))
+	u.lifetimes.load(filepath.Join(filepath.Dir(file), lifetimesFile))
 	for _, life := range u.lifetimes.byPath {
 		if life.deleted {
 			u.deleted.add(life.last, -1)

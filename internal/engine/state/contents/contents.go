@@ -40,7 +40,7 @@ func (x *Index) Find(e *merkle.Entry) string {
 // holds reports whether path has the content of e on disk.
 func (x *Index) holds(path string, e *merkle.Entry) bool {
 	there := x.catalog.Tree.Get(path)
-	return there.Live() && there.Kind == merkle.File && there.Content == e.Content && x.catalog.CurrentDisk(path).Kind == merkle.File
+	return there.Live() && there.Kind == merkle.File && there.Content == e.Content && x.catalog.IsSource(path)
 }
 
 // HasSize reports whether a long file of that size is synced.
