@@ -70,7 +70,8 @@ func upgradeUnits(ctx context.Context, manager *service.Manager, h config.Homes,
 
 // prepareDaemon asks what has to be asked before a daemon starts. It creates a new folder that an ssh peer will fill.
 func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c *call) error {
-	if err := makeFirst(f.Settings, f.Homes); err != nil {
+	made, err := makeFirst(f.Settings, f.Homes)
+	if err != nil {
 		return err
 	}
 	if err := locate.CheckDirectory(f.Settings.Dir); err != nil {
@@ -84,7 +85,10 @@ func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c *call) err
 	if err := c.settleForPeers(ctx, f.Settings, yes); err != nil {
 		return err
 	}
-	return firstContact(f.Settings, f.Homes, yes, c.console).BeforeDaemon(ctx)
+	if err = firstContact(f.Settings, f.Homes, made, yes, c.console).BeforeDaemon(ctx); err == nil {
+		c.warn(made.Note())
+	}
+	return err
 }
 
 // openNamed opens the folder dir, or else the one that contains the working directory. It may be missing only if

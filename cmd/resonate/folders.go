@@ -17,6 +17,7 @@ import (
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/host"
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -220,9 +221,9 @@ func isFirst(s *config.Settings, h config.Homes) bool {
 }
 
 // makeFirst creates such a folder.
-func makeFirst(s *config.Settings, h config.Homes) error {
+func makeFirst(s *config.Settings, h config.Homes) (*topdir.New, error) {
 	if !isFirst(s, h) {
-		return nil // Settings.Check reports what is wrong
+		return nil, nil // Settings.Check reports what is wrong
 	}
-	return makeMissing(s.Dir, h)
+	return admin.MakeFolder(s.Dir, h.State)
 }

@@ -56,7 +56,10 @@ func TestFolderIsMadeForSSH(t *testing.T) {
 	} {
 		s := config.New()
 		s.Dir = row.dir
-		if err := errors.Join(s.Flags.Set("peer", row.peer), makeFirst(s, h)); err != nil {
+		if err := s.Flags.Set("peer", row.peer); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := makeFirst(s, h); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(row.dir); (err == nil) != row.made {

@@ -14,6 +14,7 @@ import (
 	"resonate/internal/daemon/runner"
 	"resonate/internal/daemon/service"
 	"resonate/internal/engine/replica"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
 	"resonate/internal/node"
@@ -30,10 +31,10 @@ func joinCommand() command {
 		short:    "join another machine's folder with an invitation code",
 		example:  "resonate join desktop.local:7373 7J3K-... -dir ~/shared",
 		long: `The code contains the inviting node's fingerprint; nothing is sent to a node that does not match it. DIR
-is created if it does not exist. If it is not empty, join shows how the folders differ, and asks before it
-merges them. Nothing is deleted. If a file differs, the folder's version keeps the name, and the one in DIR becomes
-a conflict copy; with -conflict latest, the newer one wins. The new node then syncs with all members, not only the
-inviter.
+is created if it does not exist, with the mode of the inviter's folder. If it is not empty, join shows how the
+folders differ, and asks before it merges them. Nothing is deleted. If a file differs, the folder's version keeps
+the name, and the one in DIR becomes a conflict copy; with -conflict latest, the newer one wins. The new node then
+syncs with all members, not only the inviter.
 
 DIR may be running, removed, on a new disk, or left from an earlier installation. It then takes the place that this
 machine had in the folder.
@@ -66,7 +67,8 @@ type joining struct {
 	code      members.Code
 	yes, once bool
 	oneWay    string // how the folder's mode limits the merge, as a line; or ""
-	admitted  bool   // the inviter may have admitted this node, so its key must be kept
+	made      *topdir.New
+	admitted  bool // the inviter may have admitted this node, so its key must be kept
 }
 
 // parse checks the address and the code that resonate invite has printed, and keeps them.
@@ -95,8 +97,8 @@ func (j *joining) run(ctx context.Context, s *config.Settings) error {
 		return err
 	}
 	background := !j.once && goesToHost(ctx, j.call, j.dir, s)
-	err = admin.New(f.Homes, j.Env).JoinWith(ctx, j.dir, func(wasRunning bool) (bool, error) {
-		background = background || wasRunning
+	err = admin.New(f.Homes, j.Env).JoinWith(ctx, j.dir, func(wasRunning bool, made *topdir.New) (bool, error) {
+		background, j.made = background || wasRunning, made
 		j.once = j.once || background
 		err := j.attempt(ctx, s)
 		return j.admitted, err
@@ -114,7 +116,7 @@ func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
 		return err
 	}
 	s.Fresh = false // once is enough
-	f.Manager, f.Portless = service.FromEnvironment(), j.once
+	f.Manager, f.Portless, f.Made = service.FromEnvironment(), j.once, j.made
 	if j.once && j.brief() && !f.Settings.Has("log-level") {
 		f.Settings.LogLevel = slog.LevelWarn
 	}
@@ -122,14 +124,6 @@ func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
 }
 
 var errNoFolder = failure.Usage{Command: "join", Cause: "no folder was given", Remedy: "specify one with -dir; it is created if necessary"}
-
-// makeMissing makes a folder that does not exist.
-func makeMissing(dir string, h config.Homes) error {
-	if dir == "" {
-		return errNoFolder
-	}
-	return admin.MakeFolder(dir, h.State)
-}
 
 func (j *joining) join(ctx context.Context, n *node.Node) error {
 	name, err := n.Join(offers.WithSizeReport(ctx, j.showSize), j.address, j.code, func(p node.Preview) (bool, error) { return j.decide(ctx, p) })
@@ -144,6 +138,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		return err
 	}
 	fmt.Fprintf(j.Out, "joined %s\n", display.Text(name))
+	j.warn(j.made.Note())
 	for _, refusal := range n.Replica().Outdated().Refusals() {
 		j.warn("nothing syncs with it yet: " + display.Text(refusal))
 	}

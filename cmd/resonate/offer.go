@@ -294,8 +294,7 @@ func (o *offersOptions) accept(ctx context.Context, m *admin.Manager, offer stri
 			return err
 		}
 	}
-	peer, err := m.AcceptAsking(ctx, f, offer, o.questions(ctx, false))
-	return o.report(ctx, m, admin.Accepted{Path: f.Path, Peer: peer, Err: err})
+	return o.report(ctx, m, m.AcceptAsking(ctx, f, offer, o.questions(ctx, false)))
 }
 
 // report prints that an offer was accepted, or returns why it was not.
@@ -307,7 +306,7 @@ func (o *offersOptions) report(ctx context.Context, m *admin.Manager, a admin.Ac
 		return a.Err
 	}
 	_, err := fmt.Fprintf(o.Out, "joined %s; %s now syncs in the background\n", display.Text(a.Peer), display.Name(a.Path))
-	o.warn(m.WhyIdle(ctx, a.Path))
+	o.warn(a.Note, m.WhyIdle(ctx, a.Path))
 	return err
 }
 

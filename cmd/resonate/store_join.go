@@ -12,6 +12,7 @@ import (
 	"resonate/internal/daemon/admin"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/runner"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/node"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
@@ -33,6 +34,7 @@ type beginning struct {
 	access control.StoreAccess
 	joined bool // the node is a member of the store, so it must be kept
 	moved  bool // it has used the store at another address before
+	made   *topdir.New
 	status control.Status
 }
 
@@ -56,7 +58,10 @@ func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
 			err = errors.Join(err, undo())
 		}
 	}()
-	if err := cmp.Or(admin.MakeFolder(s.dir, h.State), b.open(ctx, verb)); err != nil {
+	if b.made, err = admin.MakeFolder(s.dir, h.State); err != nil {
+		return err
+	}
+	if err := b.open(ctx, verb); err != nil {
 		return err
 	}
 	if b.access.Address = at.String(); at.Kind == backend.S3 {
@@ -119,6 +124,7 @@ func (b *beginning) report(done string, err error) error {
 	if !b.joined {
 		return err
 	}
+	b.warn(b.made.Note())
 	if b.moved {
 		fmt.Fprintln(b.Err, "Only this machine has the new address. If the store was copied or moved, run the same command on each other machine.")
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -13,6 +12,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/runner"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -79,8 +79,8 @@ func yesFlag(set *flag.FlagSet) *bool {
 	return set.Bool("yes", false, "merge two folders that both have files, copy this program to an ssh peer that lacks it, and accept a new node at a known address, without asking")
 }
 
-func firstContact(s *config.Settings, h config.Homes, yes bool, c console) preview.Contact {
-	return preview.Contact{Settings: s, Homes: h, Console: c, Yes: yes, Render: renderPreview}
+func firstContact(s *config.Settings, h config.Homes, made *topdir.New, yes bool, c console) preview.Contact {
+	return preview.Contact{Settings: s, Homes: h, Made: made, Console: c, Yes: yes, Render: renderPreview}
 }
 
 var errNoPeers = failure.Usage{Cause: "the folder has no peer to sync with", Remedy: "name one: resonate sync -peer USER@HOST:PATH"}
@@ -105,8 +105,12 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 	defer pool.Close()
 	defer checks.Wait()
 	defer cancel()
-	contact := firstContact(s, p.Homes, yes, c.console)
-	if err := cmp.Or(makeFirst(s, p.Homes), contact.BeforeSync(ctx, p.Named, &checks)); err != nil {
+	made, err := makeFirst(s, p.Homes)
+	if err != nil {
+		return err
+	}
+	contact := firstContact(s, p.Homes, made, yes, c.console)
+	if err := contact.BeforeSync(ctx, p.Named, &checks); err != nil {
 		return reportNoContact(c, err)
 	}
 	p.Ready = checks.Await
@@ -123,6 +127,7 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 	if err != nil {
 		return reportNoPass(c, err)
 	}
+	c.warn(made.Note())
 	return reportPass(ctx, c, r)
 }
 

@@ -126,6 +126,12 @@ func (fo *Folder) findModeless() {
 // Modeless reports whether the folder is carried on a disk that stores no modes.
 func (fo *Folder) Modeless() bool { return fo.Shown.modeless }
 
+// IsModeless is Modeless for a folder that is not open.
+func IsModeless(dir string) bool {
+	info, err := os.Lstat(filepath.Join(dir, MarkerPath))
+	return err == nil && info.Mode().Perm() != 0o600 && IsPortable(dir)
+}
+
 // withPlainMode returns info with the usual mode of its kind.
 func withPlainMode(info safefs.Info) safefs.Info {
 	switch info.Kind {

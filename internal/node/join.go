@@ -13,6 +13,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
 	"resonate/internal/network/relay"
@@ -183,6 +184,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	case isGuest(n.replica.Members()): // the members that it knows would go on treating it as one
 		return w, ErrOtherFolder
 	}
+	n.o.Made.Adopt(w.Mode)
 	offers.ReportSize(ctx, status.Folder.Path, offers.Size{Files: here, Bytes: status.Bytes}, offers.Size{Files: w.Files, Bytes: w.Bytes, AtLeast: w.AtLeast})
 	if here+held == 0 {
 		return w, nil
@@ -295,6 +297,7 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 	w := joinWelcome{
 		Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared,
 		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, ReadOnly: readOnly, Release: syncproto.Release,
+		Mode: topdir.ModeOf(n.o.Folder.Dir),
 	}
 	if !readOnly {
 		w.Absent = n.absentNodes()

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"resonate/internal/control"
+	"resonate/internal/folder/topdir"
 )
 
 // A "join@resonate" channel carries JSON objects, one per line, in alternating directions (docs/formats.md). Unknown
@@ -47,6 +48,8 @@ type joinWelcome struct {
 	AtLeast  bool   `json:"at_least,omitempty"`  // the inviter has not read all its files yet
 	Refused  string `json:"refused,omitempty"`   // why the join is refused
 	ReadOnly bool   `json:"read_only,omitempty"` // the code admits a guest
+
+	Mode topdir.Mode `json:"mode,omitempty"` // of the folder's directory
 
 	Absent   []absentNode      `json:"absent,omitempty"`
 	Scanning *control.Progress `json:"scanning,omitempty"` // if set, this is only progress, and the welcome follows

@@ -31,6 +31,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/network/discover"
 	"resonate/internal/network/members"
 	"resonate/internal/node/userlocks"
@@ -68,6 +69,9 @@ type Options struct {
 	RelayConfigured bool
 	// MachineRelay is that of the machine's settings. A node without a relay sends only removals through it.
 	MachineRelay string
+
+	// Made is the folder's directory, if it was created for a Join. It adopts the mode of the inviter's.
+	Made *topdir.New
 
 	// StoreProxy returns the proxy for the next request to an S3 store, or nil for none. It may be nil itself.
 	StoreProxy func() *url.URL

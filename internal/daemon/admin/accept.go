@@ -33,23 +33,25 @@ type Questions struct {
 	Merge   func(top string, p node.Preview) (bool, error) // if it is not empty
 }
 
-// AcceptAsking is Accept for a terminal, where f.Path is absolute. It returns the peer's name.
-func (m *Manager) AcceptAsking(ctx context.Context, f web.NewFolder, offer string, ask Questions) (string, error) {
+// AcceptAsking is Accept for a terminal, where f.Path is absolute.
+func (m *Manager) AcceptAsking(ctx context.Context, f web.NewFolder, offer string, ask Questions) Accepted {
 	o, err := m.find(offer, true)
 	if err == nil && !o.ReadOnly {
 		err = ask.Sending(f.Path)
 	}
-	if err != nil {
-		return "", err
+	a := Accepted{Path: f.Path, Err: err}
+	if err == nil {
+		a.Peer, a.Note, a.Err = m.join(ctx, f, m.acceptor(offer), func(p node.Preview) (bool, error) { return ask.Merge(f.Path, p) })
 	}
-	return m.join(ctx, f, m.acceptor(offer), func(p node.Preview) (bool, error) { return ask.Merge(f.Path, p) })
+	return a
 }
 
-// Accepted is the result of AcceptAll for one offer.
+// Accepted is the result for one offer.
 type Accepted struct {
-	Offer      control.Offer
+	Offer      control.Offer // set by AcceptAll
 	Path, Peer string
-	Err        error // wraps node.ErrDeclined if the directory is not empty, and was not to be merged
+	Note       string // as in web.Joined
+	Err        error  // wraps node.ErrDeclined if the directory is not empty, and was not to be merged
 }
 
 // AcceptAll accepts each received offer into a directory of the offered name in f.Path. done, unless it is nil, gets
@@ -64,11 +66,12 @@ func (m *Manager) AcceptAll(ctx context.Context, f web.NewFolder, ask Questions,
 		if !o.Received || ctx.Err() != nil {
 			continue
 		}
-		a := Accepted{Offer: o}
+		var a Accepted
 		if a.Path, a.Err = m.placeFor(parent, o); a.Err == nil {
 			f.Path = a.Path
-			a.Peer, a.Err = m.AcceptAsking(ctx, f, o.ID, ask)
+			a = m.AcceptAsking(ctx, f, o.ID, ask)
 		}
+		a.Offer = o
 		if all = append(all, a); done != nil {
 			done(a)
 		}

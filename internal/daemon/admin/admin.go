@@ -141,7 +141,7 @@ func (m *Manager) create(top string, exclude []string, steps *rollback) error {
 		return err
 	}
 	steps.add(locate.Remember(top, m.homes.State))
-	if err := MakeFolder(top, m.homes.State); err != nil {
+	if _, err := MakeFolder(top, m.homes.State); err != nil {
 		return err
 	}
 	return m.makeNode(top, exclude, steps)

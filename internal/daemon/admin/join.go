@@ -12,6 +12,7 @@ import (
 
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/runner"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
 	"resonate/internal/node"
@@ -50,7 +51,7 @@ func (m *Manager) joinForPage(ctx context.Context, f web.NewFolder, join joiner)
 	}
 	f.Path = joined.Path
 	ctx = offers.WithSizeReport(ctx, func(dir string, here, there offers.Size) { joined.Missing = MissingRoom(dir, here, there) })
-	peer, err := m.join(ctx, f, join, func(p node.Preview) (bool, error) {
+	peer, note, err := m.join(ctx, f, join, func(p node.Preview) (bool, error) {
 		if !f.Merge {
 			joined.Peer, joined.Preview = p.Inviter, previewOf(p)
 		}
@@ -59,7 +60,7 @@ func (m *Manager) joinForPage(ctx context.Context, f web.NewFolder, join joiner)
 	if errors.Is(err, node.ErrDeclined) {
 		return joined, nil
 	}
-	joined.Peer = peer
+	joined.Peer, joined.Note = peer, note
 	return joined, err
 }
 
@@ -97,13 +98,15 @@ func (m *Manager) configure(top string, settings web.Settings, steps *rollback) 
 }
 
 // join runs the node of a folder in this process until it has joined, and then starts its daemon. Its path is absolute.
-func (m *Manager) join(ctx context.Context, dir web.NewFolder, join joiner, decide decider) (peer string, err error) {
+// note is what the user has to know about a new directory, or "".
+func (m *Manager) join(ctx context.Context, dir web.NewFolder, join joiner, decide decider) (peer, note string, err error) {
 	top := dir.Path
 	err = m.act(top, func(steps *rollback) error {
-		err := m.JoinWith(ctx, top, func(bool) (admitted bool, err error) {
+		err := m.JoinWith(ctx, top, func(_ bool, made *topdir.New) (admitted bool, err error) {
 			var prepared rollback
 			if err = m.prepare(ctx, dir, &prepared); err == nil {
-				peer, admitted, err = m.runJoiner(ctx, top, join, decide)
+				peer, admitted, err = m.runJoiner(ctx, top, made, join, decide)
+				note = made.Note()
 			}
 			if !admitted {
 				err = errors.Join(err, prepared.undo())
@@ -118,7 +121,7 @@ func (m *Manager) join(ctx context.Context, dir web.NewFolder, join joiner, deci
 		}
 		return nil
 	})
-	return peer, err
+	return peer, note, err
 }
 
 // prepare gives a folder the patterns, settings and selection that must be in force before its node meets a peer.
@@ -133,12 +136,13 @@ func (m *Manager) prepare(ctx context.Context, dir web.NewFolder, steps *rollbac
 }
 
 // runJoiner runs the node of the folder top until it has joined. admitted is as for an Attempt.
-func (m *Manager) runJoiner(ctx context.Context, top string, join joiner, decide decider) (peer string, admitted bool, err error) {
+func (m *Manager) runJoiner(ctx context.Context, top string, made *topdir.New, join joiner, decide decider) (peer string, admitted bool, err error) {
 	f, err := runner.Open(top, nil, runner.Pairing, m.env)
 	if err != nil {
 		return "", false, err
 	}
 	f.Portless, f.Settings.Mount.Path = true, "" // both are for its daemon
+	f.Made = made
 	joined := false
 	quiet := terminal.Console{Out: io.Discard, Err: io.Discard, Env: func(string) string { return "" }}
 	err = f.Run(ctx, quiet, func(ctx context.Context, n *node.Node) (err error) {

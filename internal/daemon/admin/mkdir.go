@@ -3,36 +3,37 @@ package admin
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
 )
 
-// MakeFolder creates the directory of a new folder if it is missing, with its missing parents. It creates no parent
-// that may be missing only because a disk is.
-func MakeFolder(dir, stateHome string) error {
+// MakeFolder is topdir.Make that also creates the missing parents. It creates none that may be missing only because a
+// disk is.
+func MakeFolder(dir, stateHome string) (made *topdir.New, err error) {
 	what := "create folder " + display.Name(dir)
 	abs, err := filepath.Abs(dir)
 	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
 	if missing := locate.Missing(abs); len(missing) > 1 {
 		if err := checkParents(abs, missing[len(missing)-1], stateHome); err != nil {
-			return failure.New(what, err, "mount the disk, or create "+display.Name(filepath.Dir(abs))+" yourself")
+			return nil, failure.New(what, err, "mount the disk, or create "+display.Name(filepath.Dir(abs))+" yourself")
 		}
-		err = os.MkdirAll(abs, 0o755)
-	} else {
-		err = os.Mkdir(abs, 0o755)
+		err = os.MkdirAll(filepath.Dir(abs), 0o755)
 	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return failure.New(what, errors.Unwrap(err), "choose a path in a directory that you may write to")
+	if err == nil {
+		made, err = topdir.Make(abs)
 	}
-	return nil
+	if err != nil {
+		return nil, failure.New(what, errors.Unwrap(err), "choose a path in a directory that you may write to")
+	}
+	return made, nil
 }
 
 // checkParents refuses to create the directories from highest down to dir where a disk or a synced folder should be.

@@ -13,7 +13,7 @@ func TestMakeFolder(t *testing.T) {
 	home, state := locate.RealPath(t.TempDir()), t.TempDir()
 	for _, gone := range []string{"usb/photos", "disk"} {
 		dir := filepath.Join(home, gone)
-		if err := MakeFolder(dir, state); err != nil {
+		if _, err := MakeFolder(dir, state); err != nil {
 			t.Fatal(err)
 		}
 		if err := (patterns.Stopped{Dir: dir, StateHome: state}).BeforeStart(nil); err != nil {
@@ -28,7 +28,7 @@ func TestMakeFolder(t *testing.T) {
 	for path, want := range map[string]bool{"Work/Client A": true, "usb/new": false, "usb/photos/new": false, "disk/a/b": false} {
 		dir := filepath.Join(home, path)
 		undo := locate.Remember(dir, state)
-		err := MakeFolder(dir, state)
+		_, err := MakeFolder(dir, state)
 		if _, missing := os.Stat(filepath.Dir(dir)); (err == nil) != want || (missing == nil) != want {
 			t.Errorf("%s: got %v, and for its parent %v; want it made: %v", path, err, missing, want)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"resonate/internal/daemon/host"
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -14,8 +15,9 @@ import (
 )
 
 // An Attempt opens the node of a directory, and has it join. wasRunning says that the directory was stopped for that.
-// admitted reports whether the inviter may have admitted the node, whose key must then be kept.
-type Attempt func(wasRunning bool) (admitted bool, err error)
+// admitted reports whether the inviter may have admitted the node, whose key must then be kept. made is for
+// runner.Folder.Made.
+type Attempt func(wasRunning bool, made *topdir.New) (admitted bool, err error)
 
 // JoinWith lets attempt join with the directory at the absolute path top, whatever that was before. It creates or stops
 // it, and gives it a new node if it needs one. If the join fails, all that is undone. Otherwise the caller starts it.
@@ -29,7 +31,11 @@ func (m *Manager) JoinWith(ctx context.Context, top string, attempt Attempt) (er
 		return err
 	}
 	steps := rollback{locate.Remember(top, m.homes.State)}
-	admitted, err := m.tryNodes(top, &steps, func() (bool, error) { return attempt(wasRunning) })
+	admitted := false
+	made, err := MakeFolder(top, m.homes.State)
+	if err == nil {
+		admitted, err = m.tryNodes(top, &steps, func() (bool, error) { return attempt(wasRunning, made) })
+	}
 	if !admitted {
 		err = errors.Join(err, steps.undo())
 	}
@@ -41,9 +47,6 @@ func (m *Manager) JoinWith(ctx context.Context, top string, attempt Attempt) (er
 
 // tryNodes makes the attempt with the directory's node if that may do, and else with a new one.
 func (m *Manager) tryNodes(top string, steps *rollback, attempt func() (bool, error)) (admitted bool, err error) {
-	if err := MakeFolder(top, m.homes.State); err != nil {
-		return false, err
-	}
 	if folder.IsPortable(top) || folder.StateElsewhere(top, m.homes.State) != "" { // its node is not ours to replace
 		return attempt()
 	}

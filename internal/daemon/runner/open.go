@@ -13,6 +13,7 @@ import (
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/service"
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
@@ -52,6 +53,8 @@ type Folder struct {
 	Manager  *service.Manager // is notified of the daemon's state; nil: none
 	// Portless is set if the node runs only to join. It then takes no port, which the folder would have to keep.
 	Portless bool
+	// Made is as in node.Options.
+	Made *topdir.New
 	// ServesPass is set if the node of a login runs only for the peer's pass.
 	ServesPass bool
 

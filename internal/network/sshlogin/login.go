@@ -86,20 +86,20 @@ func (a *address) open(ctx context.Context, r Request) (net.Conn, error) {
 		}
 		a.shared = l
 	}
-	return a.shared.open(ctx, r.Kind)
+	return a.shared.open(ctx, r)
 }
 
-func (l *login) open(ctx context.Context, kind Kind) (net.Conn, error) {
+func (l *login) open(ctx context.Context, r Request) (net.Conn, error) {
 	defer context.AfterFunc(ctx, l.close)()
 	s, err := l.session.OpenStream()
 	if err == nil {
-		_, err = s.Write([]byte{byte(kind)})
+		_, err = s.Write(append([]byte{byte(r.Kind)}, r.Argument...))
 	}
 	switch {
 	case err != nil:
 		l.close()
 		return nil, err
-	case kind == Node:
+	case r.Kind == Node:
 		return nodeStream{stream{s}, l}, nil
 	}
 	return stream{s}, nil

@@ -20,18 +20,20 @@ type Kind byte
 
 // The kinds.
 const (
-	Node       Kind = 'n' // a connection to the folder's node. Closing it ends the login, as it ends the session
-	List       Kind = 'l' // the listing of the folder
-	Probe      Kind = 'p' // what is on that machine
-	MakeFolder Kind = 'm'
+	Node         Kind = 'n' // a connection to the folder's node. Closing it ends the login, as it ends the session
+	List         Kind = 'l' // the listing of the folder
+	Probe        Kind = 'p' // what is on that machine
+	MakeFolder   Kind = 'm' // a private one
+	MakeWithMode Kind = 'd' // the argument is the sender's mode
 )
 
 // A Request is one thing that is wanted from another machine.
 type Request struct {
-	Address string
-	Kind    Kind
-	Script  string                       // does the same without streams
-	Command func(script string) []string // returns the command line of ssh that runs a script there
+	Address  string
+	Kind     Kind
+	Argument []byte                       // follows the kind in a stream
+	Script   string                       // does the same without streams
+	Command  func(script string) []string // returns the command line of ssh that runs a script there
 }
 
 // A Pool has the shared logins of a node or a command. It is safe for concurrent use, and must be closed.

@@ -126,6 +126,7 @@ type Joined struct {
 	Peer    string   `json:"peer"` // the other machine's name
 	Preview *Preview `json:"preview,omitempty"`
 	Missing int64    `json:"missing,omitempty"` // the bytes that this disk lacks for the whole folder
+	Note    string   `json:"note,omitempty"`    // says if the new directory is private, because the sender's mode is unknown
 }
 
 // A Preview describes the merge of two folders. A merge deletes nothing.

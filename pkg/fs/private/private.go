@@ -21,6 +21,12 @@ var ErrMode = errors.New("its mode gives other users access")
 // Windows, what is created in them later is private too.
 func MkdirAll(dir string) error { return mkdirAll(dir) }
 
+// Mkdir is MkdirAll for one directory. It fails if that exists.
+func Mkdir(dir string) error { return mkdir(dir) }
+
+// Widen gives a private directory a mode. On Windows, it inherits the ACL of its parent instead.
+func Widen(dir string, mode fs.FileMode) error { return widen(dir, mode) }
+
 // Create creates a new file for this user alone, and opens it for writing. It fails if the file exists.
 func Create(path string) (*os.File, error) { return create(path) }
 

@@ -10,6 +10,10 @@ import (
 
 func mkdirAll(dir string) error { return os.MkdirAll(dir, 0o700) }
 
+func mkdir(dir string) error { return os.Mkdir(dir, 0o700) }
+
+func widen(dir string, mode fs.FileMode) error { return os.Chmod(dir, mode) }
+
 func create(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 }

@@ -92,10 +92,25 @@ func mkdirAll(dir string) error {
 			return err
 		}
 	}
-	if err := withACL("mkdir", dir, forDir, windows.CreateDirectory); err != nil && !isDir() {
+	if err := mkdir(dir); err != nil && !isDir() {
 		return err
 	}
 	return nil
+}
+
+func mkdir(dir string) error { return withACL("mkdir", dir, forDir, windows.CreateDirectory) }
+
+func widen(dir string, _ fs.FileMode) error {
+	sd, err := windows.SecurityDescriptorFromString("D:")
+	if err != nil {
+		return err
+	}
+	empty, _, err := sd.DACL()
+	if err != nil {
+		return err
+	}
+	const what = windows.DACL_SECURITY_INFORMATION | windows.UNPROTECTED_DACL_SECURITY_INFORMATION
+	return windows.SetNamedSecurityInfo(long(dir), windows.SE_FILE_OBJECT, what, nil, nil, empty, nil)
 }
 
 func create(path string) (f *os.File, err error) {

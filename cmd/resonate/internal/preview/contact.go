@@ -10,6 +10,7 @@ import (
 	"resonate/cmd/resonate/internal/remotesetup"
 	"resonate/internal/daemon/config"
 	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -21,6 +22,7 @@ import (
 type Contact struct {
 	Settings *config.Settings // checked
 	Homes    config.Homes
+	Made     *topdir.New // the folder, if it was just created; it adopts the mode of a peer
 	Console  terminal.Console
 	Yes      bool // do both without asking
 	Render   func(node.Preview) string
@@ -33,7 +35,7 @@ var ErrUnreachable = errors.New("no preview")
 // BeforeDaemon prepares the ssh:// peers. Without a terminal or Yes, it only accepts the successor of a forgotten node.
 func (c Contact) BeforeDaemon(ctx context.Context) error {
 	logins := slices.DeleteFunc(slices.Clone(c.Settings.Peers), func(addr string) bool { return !node.IsLogin(addr) })
-	if len(logins) == 0 || !c.attended() && !c.Yes && !c.Settings.Given("peer") {
+	if len(logins) == 0 || !c.attended() && !c.Yes && !c.Settings.Given("peer") && !c.Made.Waits() {
 		return nil
 	}
 	l, err := open(ctx, c.Settings, c.Homes, c.Console.Env)
@@ -48,6 +50,9 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 		switch {
 		case peer.ID == "" && (c.attended() || c.Yes):
 			err = c.prepare(ctx, l, peer)
+		case c.Made.Waits():
+			facts, _ := remotesetup.Probe(ctx, peer.Name) // the node tries again, and reports the failure
+			c.Made.Adopt(facts.Mode)
 		case peer.ID != "" && c.mayReplace(l, peer.Name): // a question would make each start wait for a login
 			err = c.prepareAgain(ctx, l, peer.Name)
 		}
@@ -139,6 +144,7 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 			return err
 		}
 	}
+	c.Made.Adopt(facts.Mode)
 	if facts.Syncthing {
 		fmt.Fprintf(c.Console.Err, "resonate: %s was a Syncthing folder: that machine ignores what .stignore lists; "+
 			"review the patterns there with: resonate ignore\n", display.Name(addr))
@@ -163,11 +169,20 @@ type otherFolderError struct{ error }
 func (otherFolderError) Unwrap() error { return ErrUnreachable }
 
 func (c Contact) makeFolder(ctx context.Context, addr string) error {
-	if err := remotesetup.MakeFolder(ctx, addr); err != nil {
+	mode := topdir.ModeOf(c.Settings.Dir)
+	if err := remotesetup.MakeFolder(ctx, addr, mode); err != nil {
 		return failure.New("create the folder "+display.Name(addr), err, "create the directory above it first, or correct the path")
 	}
 	fmt.Fprintf(c.screen().Out, "created the folder %s\n", display.Name(addr))
+	c.notePrivate(addr, mode)
 	return nil
+}
+
+// notePrivate says if the folder that was created for a peer is private, because this one's mode is unknown.
+func (c Contact) notePrivate(peer string, mode topdir.Mode) {
+	if !mode.IsKnown() {
+		fmt.Fprintf(c.Console.Err, "resonate: %s: %s\n", display.Name(peer), topdir.Private)
+	}
 }
 
 func noPreview(peer string, err error) error {

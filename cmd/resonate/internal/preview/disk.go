@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -57,6 +59,7 @@ func (c Contact) prepareLocal(ctx context.Context, l *local, addr string) error 
 			return err
 		}
 	}
+	c.Made.Adopt(topdir.ModeOf(d.dir))
 	if d.isNew {
 		if err := c.carry(l, &d); err != nil {
 			return err
@@ -91,9 +94,16 @@ func (l *local) withLocal(ctx context.Context, addr string, use func(dryrun.List
 // carry makes a carried folder, and reads its new marker.
 func (c Contact) carry(l *local, d *disk) error {
 	if d.missing {
-		if err := os.Mkdir(d.dir, 0o777); err != nil {
+		made, err := topdir.Make(d.dir)
+		if err != nil {
 			return failure.New("create the folder "+display.Name(d.dir), errors.Unwrap(err), "check that the disk is writable for this user")
 		}
+		mode := topdir.ModeOf(c.Settings.Dir)
+		if runtime.GOOS == "windows" { // the same person is another user on the next machine, so no ACL may name this one
+			mode = 0o755
+		}
+		made.Adopt(mode)
+		c.notePrivate(d.dir, mode)
 	}
 	err := folder.Carry(l.optionsFor(d.dir))
 	if err == nil {

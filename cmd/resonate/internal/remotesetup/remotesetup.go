@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/topdir"
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/node"
 	"resonate/pkg/sys/process"
@@ -42,9 +44,10 @@ type Facts struct {
 	Platform   string // GOOS/GOARCH, or uname's words where Go has none
 	HasProgram bool
 	Folder     Folder
-	Syncthing  bool     // the folder has a .stignore, and is not synced yet, nor has rules for resonate
-	Shared     [16]byte // the ID under which the folder is shared; zero if it is not, or that is unknown
-	NoParent   bool     // the directory above the folder is missing too
+	Syncthing  bool        // the folder has a .stignore, and is not synced yet, nor has rules for resonate
+	Shared     [16]byte    // the ID under which the folder is shared; zero if it is not, or that is unknown
+	Mode       topdir.Mode // the folder's
+	NoParent   bool        // the directory above the folder is missing too
 }
 
 // Platform is this program's.
@@ -53,19 +56,21 @@ const Platform = runtime.GOOS + "/" + runtime.GOARCH
 const (
 	probeWord     = "resonate-probe "
 	syncthingWord = "resonate-probe-stignore"
+	modeWord      = "resonate-probe-mode "
 	noParent      = "no-parent"    // the probe's word for a Missing folder with Facts.NoParent
 	probeEnd      = "resonate-end" // follows the folder's marker
 	probeScript   = `p=no; command -v resonate >/dev/null && p=yes; f=missing; [ -d "$(dirname -- "$1")" ] || f=` + noParent + `; ` +
 		`if [ -e "$1" ]; then f=full; l=$(ls -A -- "$1") && case $l in ""|.resonate) f=empty; esac; fi; ` +
 		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"; head -c 4096 2>/dev/null <"$1/` + folder.MarkerPath + `"; echo; echo ` + probeEnd + `; ` +
-		`if [ -e "$1/.stignore" ] && [ ! -e "$1/.resonateignore" ] && [ ! -e "$1/.resonate" ]; then echo ` + syncthingWord + `; fi`
+		`if [ -e "$1/.stignore" ] && [ ! -e "$1/.resonateignore" ] && [ ! -e "$1/.resonate" ]; then echo ` + syncthingWord + `; fi; ` +
+		`echo "` + modeWord + `$(ls -ldL -- "$1" 2>/dev/null | head -n 1 | cut -c 1-11)"`
 	// commandTime limits a login that copies nothing.
 	commandTime = 30 * time.Second
 )
 
 // Probe logs in and reports what is there. It changes nothing.
 func Probe(ctx context.Context, addr string) (Facts, error) {
-	out, err := ask(ctx, addr, sshlogin.Probe, probeScript)
+	out, err := ask(ctx, sshlogin.Request{Address: addr, Kind: sshlogin.Probe, Script: probeScript})
 	var facts Facts
 	if err == nil {
 		facts, err = parseProbe(out)
@@ -102,7 +107,10 @@ func parseProbe(out string) (Facts, error) {
 	}
 	f := Facts{Platform: strings.ToLower(words[0]) + "/" + architecture(words[1]), HasProgram: words[2] == "yes", Folder: Folder(words[3])}
 	f.Syncthing = strings.Contains(out, syncthingWord)
-	marker, _, _ := strings.Cut(rest, "\n"+probeEnd)
+	marker, rest, _ := strings.Cut(rest, "\n"+probeEnd)
+	_, listed, _ := strings.Cut(rest, modeWord)
+	listed, _, _ = strings.Cut(listed, "\n")
+	f.Mode = topdir.ParseListed(listed)
 	if m, err := folder.ParseMarker(marker); err == nil && m.Folder.Shared {
 		f.Shared = m.Folder.ID
 	}
@@ -121,23 +129,44 @@ func architecture(machine string) string {
 	return cmp.Or(renamed[machine], machine)
 }
 
-// MakeFolder creates the folder. Its parent must exist.
-func MakeFolder(ctx context.Context, addr string) error {
-	_, err := ask(ctx, addr, sshlogin.MakeFolder, mkdirScript)
+// MakeFolder creates the folder for a sender with a mode. Its parent must exist.
+func MakeFolder(ctx context.Context, addr string, sender topdir.Mode) error {
+	r := sshlogin.Request{
+		Address: addr, Kind: sshlogin.MakeWithMode, Argument: binary.BigEndian.AppendUint16(nil, uint16(sender)), Script: mkdirScript(sender),
+	}
+	_, err := ask(ctx, r)
+	if err != nil && strings.Contains(err.Error(), unknownRequest) { // the script needs no program there
+		_, err = ask(sshlogin.NewContext(ctx, nil), r)
+	}
 	return err
 }
 
-const mkdirScript = `mkdir -- "$1"`
+func mkdirScript(sender topdir.Mode) string {
+	return fmt.Sprintf(`mkdir -m %o -- "$1"`, sender.ForNew())
+}
+
+const unknownRequest = "unknown request"
 
 // Answer is the remote side of Probe and MakeFolder, for the folder dir.
-func Answer(ctx context.Context, kind sshlogin.Kind, dir string, out io.Writer) error {
-	script, known := map[sshlogin.Kind]string{sshlogin.Probe: probeScript, sshlogin.MakeFolder: mkdirScript}[kind]
-	if !known {
-		return fmt.Errorf("unknown request %q: upgrade resonate on this machine", kind)
+func Answer(ctx context.Context, kind sshlogin.Kind, dir string, stream io.ReadWriter) error {
+	var script string
+	switch kind {
+	case sshlogin.Probe:
+		script = probeScript
+	case sshlogin.MakeFolder:
+		script = mkdirScript(0)
+	case sshlogin.MakeWithMode:
+		var sender uint16
+		if err := binary.Read(stream, binary.BigEndian, &sender); err != nil {
+			return fmt.Errorf("read the mode of the new folder: %w", err)
+		}
+		script = mkdirScript(topdir.Mode(sender))
+	default:
+		return fmt.Errorf(unknownRequest+" %q: upgrade resonate on this machine", kind)
 	}
 	var words tail
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir)
-	cmd.Stdout, cmd.Stderr = out, &words
+	cmd.Stdout, cmd.Stderr = stream, &words
 	if err := cmd.Run(); err != nil {
 		return errors.New(cmp.Or(words.lastLine(), err.Error()))
 	}
@@ -186,16 +215,18 @@ func copyRemedy(err error, cgo bool) string {
 }
 
 // ask makes a request of a login that later ones can share, and returns the end of the answer.
-func ask(ctx context.Context, addr string, kind sshlogin.Kind, script string) (string, error) {
+func ask(ctx context.Context, r sshlogin.Request) (string, error) {
+	addr := r.Address
 	if err := node.CheckLogin(addr); err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, errSilent)
 	defer cancel()
-	conn, err := sshlogin.Open(ctx, sshlogin.Request{Address: addr, Kind: kind, Script: script, Command: func(script string) []string {
+	r.Command = func(script string) []string {
 		argv, _ := node.LoginCommand(addr, script) // the address is valid
 		return argv
-	}})
+	}
+	conn, err := sshlogin.Open(ctx, r)
 	if err != nil {
 		return "", loginError{node.ExplainLogin(addr, err)}
 	}

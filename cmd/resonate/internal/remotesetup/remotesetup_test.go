@@ -39,8 +39,11 @@ func TestProbe(t *testing.T) {
 		}
 	}
 	want(Missing)
-	if err := MakeFolder(t.Context(), addr); err != nil {
+	if err := MakeFolder(t.Context(), addr, 0o770); err != nil {
 		t.Fatal(err)
+	}
+	if got, _ := Probe(t.Context(), addr); got.Mode != 0o770 {
+		t.Errorf("got the mode %o, want that of the sender", got.Mode)
 	}
 	want(Empty)
 	write(t, filepath.Join(home, "it's here", ".resonate"), "")

@@ -15,7 +15,7 @@ const useNewFolder = (path = '') => useValues({ ...defaults, path })
 
 const fieldsOf = ({ values, changed }) => ({ ...changed, path: values.path.trim(), exclude: lines(values.exclude) })
 
-const Place = of => html`<${Chooser} label="Directory on this machine" hint="It is created if it does not exist." value=${of.values.path} set=${path => of.set({ path })} />`
+const Place = of => html`<${Chooser} label="Directory on this machine" hint="It is created if it does not exist, as private as the sender's folder, or else for you alone." value=${of.values.path} set=${path => of.set({ path })} />`
 
 // Options are the settings of a new folder. With joining, its files come from another machine.
 const Options = ({ joining, ...of }) => html`<${Direction} ...${of} /><details><summary>More options</summary><div class="stack">
@@ -59,7 +59,7 @@ function Join({ title, call, submit, fixed, suggested, Source, close, children }
     if (joined.preview) return setPreview({ joined, of: folder.changed })
     close()
     const tooLarge = joined.missing ? ` Not all of it fits: ${size(joined.missing)} are missing. Choose directories in its settings.` : ''
-    return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.${tooLarge}`
+    return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.${tooLarge}${joined.note ? ' ' + sentence(joined.note) : ''}`
   }
   return html`<div onInput=${() => setPreview()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : warning ? submit + ' anyway' : submit} act=${act} close=${close}>
     ${children}${Source && html`<${Source} ...${folder} />`}<${Place} ...${folder} /><${Options} joining ...${folder} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
