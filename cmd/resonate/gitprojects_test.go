@@ -146,7 +146,7 @@ func TestGitignoreInOddRepositories(t *testing.T) {
 		{name: "an ignored repository", script: "echo .git >>../.resonateignore"},
 		{name: "a sparse checkout", script: "git sparse-checkout set --no-cone /app/", here: "r/.gitignore: its rules cannot be read"},
 		{name: "a damaged index", script: "echo DIRC >.git/index", here: "r/.git/index: git's index cannot be read", there: "true"},
-		{name: "another letter case", script: "echo x >app/.ENV", here: "r/app/.ENV: it is not ignored"},
+		{name: "another letter case", script: "git config core.ignoreCase true; echo SECRET >app/A.JAR", here: "r/app/A.JAR: it is ignored"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

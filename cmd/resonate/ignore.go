@@ -36,9 +36,12 @@ The daemon need not be running, so you can add patterns before the first start.
 This machine's patterns win over the rule files. Among them the later one wins, so adding one again moves it to the
 end. If a rule overrides a pattern, the command names that rule, and exits with 1.
 
-A file that was ignored stays ignored if another machine removes its pattern, if its directory is renamed, or if its
-rule file vanishes. Nothing needs to be done about that. If you do want such a file synced, give "remove" its path, or
-that of the missing rule file. To get another machine's file of that name instead, first move yours out of the folder.`,
+A pattern matches in any letter case, and an exception with ! only as it is written.
+
+A file that was ignored stays ignored if another machine or a checkout removes its pattern, if it or its directory is
+renamed, or if its rule file vanishes. Nothing needs to be done about that. If you do want such a file synced, give
+"remove" its path, or that of the missing rule file. To get another machine's file of that name instead, first move
+yours out of the folder.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -127,12 +130,6 @@ func changePatterns(ctx context.Context, c *call, list patterns.List, verb strin
 	}
 	if verb == "remove" {
 		c.warn(readdedWarnings(c, all)...)
-	} else {
-		warnings, err := patterns.CaseWarnings(ctx, c.dir, list, all)
-		if err != nil {
-			return err
-		}
-		c.warn(warnings...)
 	}
 	overrides, err := patterns.Overrides(ctx, c.dir, list, goals(all))
 	if err != nil {

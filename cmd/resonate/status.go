@@ -186,7 +186,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
 	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
 	renderProblems(&b, "warnings", s.Warnings, 0)
-	renderProblems(&b, "ignored leftovers", s.Notes, 0)
+	renderProblems(&b, "notes on ignoring", s.Notes, 0)
 	renderProblems(&b, "latest errors in the mount", s.MountErrors, 0)
 	renderProblems(&b, "recovered", s.Recovered, 0)
 	return b.String()

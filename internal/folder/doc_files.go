@@ -14,7 +14,7 @@ package folder
 //	expelled    a line for each removed node: this node, that one, and the time; outlasts a restore of the state
 //	no-gitignore empty; the user has answered that .gitignore files do not count, and is not asked again
 //	ignore      a copy of that file of the state directory, for the folder's next node; so are rule-files,
-//	            gitignore-files, ignored-paths and ignored-inodes
+//	            gitignore-files, ignored-paths, ignored-inodes and spared-names
 //	tmp/        temporary files; on the folder's file system, so that they can be swapped in
 //	history/    replaced and deleted versions, named PATH~TIME: plain files, differences between versions of a large
 //	            file, and directories that were deleted as a whole
@@ -43,6 +43,8 @@ package folder
 //	ignored-inodes  what stays ignored if it is renamed, a line each: its last path (quoted), its inode, its creation
 //	                time or else a file's mtime, and how many scans have missed it
 //	ignore-first    empty; exists once the own patterns have the exceptions for what an earlier release has synced
+//	spared-names    what an earlier release has synced, and a pattern would ignore now, a line each: the name and the
+//	                pattern (quoted), and whether that is one of the own; exists once they are recorded
 //	bind-mounts     a line each: its path (quoted), the synced directory's inode, and whether that is the mounted one
 //	selection       the directories that this machine keeps: a word and a quoted path on each line
 //	selection-moves the renames made here that unselected directories have yet to follow: both names, quoted

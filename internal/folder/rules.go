@@ -74,12 +74,14 @@ type Rules struct {
 	layer       *gitignore.Layer
 	trees       *worktree.Set
 
-	trashed   map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
-	binds     *bindMounts
-	seen      *ignoredPaths
-	inodes    *ignoredInodes
-	kept      bool            // a path was kept since the last SaveKept: see rulesstay.go
-	otherCase map[string]bool // paths that a pattern misses only by its letter case
+	trashed      map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
+	binds        *bindMounts
+	seen         *ignoredPaths
+	inodes       *ignoredInodes
+	kept         bool            // a path was kept since the last SaveKept: see rulesstay.go
+	otherCase    map[string]bool // paths that a pattern has matched in another letter case, whether they exist or not
+	spared       *sparedNames
+	spareInstead ignore.Spares // if not nil, it stands in for spares during one question
 
 	choice      choice // the selected directories: see selection.go
 	choicePath  string
@@ -139,7 +141,7 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 		return nil, err
 	}
 	s.trees = worktree.NewSet(root, filepath.Join(state, trackedDir))
-	s.layer = gitignore.New(s.sharedIn, s.git.load, s.trees)
+	s.layer = gitignore.New(s.sharedIn, s.git.load, s.trees, s.spares)
 	if s.binds, err = openBindMounts(root, filepath.Join(state, bindsFile)); err != nil {
 		return nil, err
 	}
@@ -150,6 +152,9 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 		return nil, err
 	}
 	if s.inodes, err = openIgnoredInodes(root, state); err != nil {
+		return nil, err
+	}
+	if s.spared, err = openSparedNames(state); err != nil {
 		return nil, err
 	}
 	text, err := durable.ReadFile(s.path)
@@ -170,6 +175,7 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	s.matcher.SetFallback(s.fallback)
 	s.matcher.SetLastResort(s.lastResort)
 	s.matcher.SetLister(s.namesIn)
+	s.matcher.SetSpares(s.spares)
 	return s, s.loadChoice(state)
 }
 
@@ -187,9 +193,6 @@ func (s *Rules) ignored(path string, isDir bool) bool {
 		return true
 	}
 	_, ignored := s.match(path, isDir)
-	if !ignored {
-		s.noteSynced(path, isDir)
-	}
 	return ignored
 }
 
@@ -576,10 +579,9 @@ func (s *Rules) NoteGone(path string) (hadBind bool) {
 	return s.binds.forgetBelow(path)
 }
 
-// Warnings returns the paths that a pattern misses by its letter case, the files of git that cannot be read, and the
-// rule files with lines in another syntax.
+// Warnings returns the files of git that cannot be read, and the rule files with lines in another syntax.
 func (s *Rules) Warnings() []control.Problem {
-	return slices.Concat(s.OtherCase(), s.gitWarnings(), s.syntaxWarnings())
+	return slices.Concat(s.gitWarnings(), s.syntaxWarnings())
 }
 
 // Holds reports whether a device is that of the folder.

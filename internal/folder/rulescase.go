@@ -5,50 +5,68 @@ import (
 	"maps"
 	"slices"
 
-	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
+	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/text/quote"
 )
 
-// Case counts in patterns, so that all machines ignore the same paths. Users of Windows and macOS may not expect that.
+// A pattern also ignores a name in another letter case. Users of Linux may not expect that, so such paths are named.
 
-// noteSynced notes a path that no rule matches, if one would in another case. The caller holds the mutex.
-func (s *Rules) noteSynced(path string, isDir bool) {
-	if _, is := s.missedByCase(path, isDir); is && len(s.otherCase) < maxAsked {
+// spares is the ignore.Spares of all matchers. The caller holds the mutex.
+func (s *Rules) spares(path string, by ignore.Rule, how ignore.Reading) bool {
+	if s.spareInstead != nil {
+		return s.spareInstead(path, by, how)
+	}
+	if s.spared.covers(path, by) {
+		return true
+	}
+	if how == ignore.OtherCase && len(s.otherCase) < maxAsked {
 		s.otherCase[path] = true
 	}
+	return false
 }
 
-// missedByCase returns the pattern that misses a synced path only by its letter case. The caller holds the mutex.
-func (s *Rules) missedByCase(path string, isDir bool) (by ignore.Rule, ok bool) {
-	if by, ok = s.matcher.OtherCase(path, isDir); ok || !s.usesGit {
-		return by, ok
+// ignoredByCase returns the pattern that ignores a path, if none would where letter case counts, and its directory is
+// not ignored. The caller holds the mutex.
+func (s *Rules) ignoredByCase(path string, isDir bool) (by ignore.Rule, ok bool) {
+	by, ignored := s.match(path, isDir) // it also loads the directories above, with the real spares
+	if !ignored || by == stayRule {
+		return by, false
 	}
-	if by, ok = s.layer.OtherCase(path, isDir); ok {
-		exact, _ := s.match(path, isDir)
-		ok = exact == ignore.Rule{}
+	s.spareInstead = func(path string, by ignore.Rule, how ignore.Reading) bool {
+		return how == ignore.OtherCase || s.spared.covers(path, by)
 	}
-	return by, ok
+	defer func() { s.spareInstead = nil }()
+	exact, ignored := s.match(path, isDir)
+	dir, _ := merkle.SplitPath(path)
+	return by, (!ignored || exact == stayRule) && (dir == "" || !s.matcher.Ignored(dir, true))
 }
 
-// OtherCase returns a warning for each pattern that misses a path on the disk only by its letter case.
-func (s *Rules) OtherCase() (warnings []control.Problem) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	reported := make(map[ignore.Rule]bool)
+// caseNotes names the paths that are ignored only because letter case does not count. One that other machines have is a
+// warning. The caller holds the mutex.
+func (s *Rules) caseNotes(tree *merkle.Tree) (notes []RuleNote) {
 	for _, path := range slices.Sorted(maps.Keys(s.otherCase)) {
 		info, err := s.root.Lstat(path)
-		by, is := s.missedByCase(path, info.Kind == safefs.Dir)
-		if err != nil || !is {
+		e := tree.Get(path)
+		by, is := s.ignoredByCase(path, info.Kind == safefs.Dir || err != nil && e.IsDir())
+		if !is || err != nil && !e.Live() {
 			delete(s.otherCase, path)
-		} else if !reported[by] {
-			reported[by] = true
-			warnings = append(warnings, control.Problem{
-				Path:   path,
-				Cause:  fmt.Sprintf("it is not ignored: the pattern %s (%s, line %d) has another letter case", by.Pattern, by.Source, by.Line),
-				Remedy: "add the pattern in this spelling; put ! before it if the path should be synced",
-			})
+			continue
 		}
+		source := fmt.Sprintf("%s, line %d", by.Source, by.Line)
+		if by.Source == s.path {
+			source = "on this machine"
+		}
+		note := RuleNote{
+			Path: path, Warn: e.Live(),
+			Cause:  fmt.Sprintf("it is ignored by the pattern %s (%s), which has another letter case", by.Pattern, source),
+			Remedy: "to sync it: resonate ignore " + quote.ShellWord("!/"+patternFor(path)) + " -dir " + quote.ShellWord(s.root.Name()),
+		}
+		if kind, _ := s.kindOf(by.Source); kind == s.git {
+			note.Remedy = "git ignores it too, because of core.ignoreCase; to sync it, track it with git add -f"
+		}
+		notes = append(notes, note)
 	}
-	return warnings
+	return notes
 }

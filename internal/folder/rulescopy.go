@@ -17,7 +17,7 @@ import (
 // So StateDir has a copy of these files of the state directory, and a new node begins with them. The node goes by its
 // own, because the folder may be restored from an old backup, or lose its StateDir.
 
-var ruleStateFiles = []string{ownRules, lastRulesFile, lastGitRulesFile, ignoredFile, inodesFile}
+var ruleStateFiles = []string{ownRules, lastRulesFile, lastGitRulesFile, ignoredFile, inodesFile, sparedFile}
 
 // copyRules brings the copies in a folder up to date. An empty file has none.
 func copyRules(root *safefs.Root, state string) error {

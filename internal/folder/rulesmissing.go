@@ -86,7 +86,7 @@ func (s *ruleFiles) protects(dir, path string, isDir bool) bool {
 	}
 	others := s.matcher.WithFiles(remaining(s.shared))
 	if s.usesGit {
-		others.SetFallback(gitignore.New(remaining(s.shared), remaining(s.git), s.trees).Rule)
+		others.SetFallback(gitignore.New(remaining(s.shared), remaining(s.git), s.trees, s.spares).Rule)
 	}
 	return !others.Ignored(path, isDir)
 }

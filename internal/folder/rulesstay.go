@@ -269,11 +269,11 @@ func (s *Rules) releaseCommand(path string) string {
 	return "resonate ignore remove " + quote.ShellWord("/"+path) + " -dir " + quote.ShellWord(s.root.Name())
 }
 
-// Notes explains what stays ignored without a pattern in the folder.
+// Notes explains what is ignored, or synced, although the patterns in the folder do not say so.
 func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	notes = s.stoppedTrashes(tree)
+	notes = slices.Concat(s.stoppedTrashes(tree), s.caseNotes(tree), s.spared.notes())
 	for _, kind := range s.kinds() {
 		for _, dir := range slices.Sorted(maps.Keys(kind.missing)) {
 			file := merkle.Join(dir, kind.name)

@@ -4,8 +4,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -16,6 +18,19 @@ func (s syncedPaths) IsAsSynced(path string, _ safefs.Info) bool { return slices
 func (s syncedPaths) WasSynced(path string) bool                 { return slices.Contains(s, path) }
 func (syncedPaths) SyncedMTime(string) int64                     { return 0 }
 func (syncedPaths) IsMadeHere(string) bool                       { return true }
+
+// treeOf returns a tree with the paths, of which directories end in a slash.
+func treeOf(paths ...string) *merkle.Tree {
+	tree := new(merkle.Tree)
+	for _, path := range paths {
+		kind := merkle.File
+		if strings.HasSuffix(path, "/") {
+			kind = merkle.Dir
+		}
+		tree.Put(strings.TrimSuffix(path, "/"), &merkle.Entry{Attributes: merkle.Attributes{Kind: kind}})
+	}
+	return tree
+}
 
 // rulesOver writes files below "folder" and "state", and returns a function that opens their rules.
 func rulesOver(t *testing.T, files map[string]string) func() *Rules {
@@ -53,7 +68,7 @@ func TestUpgradeChangesNothingOnTheDisk(t *testing.T) {
 	synced := syncedPaths{"my-a [1].pdf", "my-d.pdf", "my-d.pdf/my-e.pdf", "x.tmp"} // the last got its pattern while the daemon was stopped
 	for range 2 {
 		s := open()
-		if err := s.Upgrade(synced); err != nil {
+		if err := s.Upgrade(treeOf(synced...), synced); err != nil {
 			t.Fatal(err)
 		}
 		for path, want := range map[string]bool{

@@ -8,6 +8,7 @@ import (
 
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/gitignore"
+	"resonate/merkle"
 	"resonate/pkg/fs/durable"
 )
 
@@ -17,15 +18,26 @@ import (
 // ownFirstFile exists in the state directory once that is done.
 const ownFirstFile = "ignore-first"
 
-// Upgrade must be called before the first scan. It does its work once for a folder of an earlier release.
-// known is nil for a folder that was never scanned.
-func (s *Rules) Upgrade(known RuleRecords) error {
+// Upgrade must be called before the first scan. It does its work once for a folder of an earlier release, whose synced
+// paths are in tree. See also rulesspared.go.
+func (s *Rules) Upgrade(tree *merkle.Tree, known RuleRecords) error {
 	defer s.updateCopy()
-	done := filepath.Join(filepath.Dir(s.path), ownFirstFile)
-	if _, err := os.Lstat(done); err == nil || s.ownErr != nil { // nothing is synced before a later start
+	if s.ownErr != nil { // nothing is synced before a later start
 		return nil
 	}
-	if s.HasOwn() && known != nil {
+	if err := s.putOwnFirst(tree, known); err != nil {
+		return err
+	}
+	s.spareSynced(tree)
+	return s.saveList(&s.spared.stateList, s.spared.lines)
+}
+
+func (s *Rules) putOwnFirst(tree *merkle.Tree, known RuleRecords) error {
+	done := filepath.Join(filepath.Dir(s.path), ownFirstFile)
+	if _, err := os.Lstat(done); err == nil {
+		return nil
+	}
+	if s.HasOwn() && tree.HasLive("") {
 		if _, err := s.AddOwn(stays{s, known}.exceptions()); err != nil {
 			return err
 		}
@@ -36,14 +48,23 @@ func (s *Rules) Upgrade(known RuleRecords) error {
 	return durable.ReplaceFile(done, nil)
 }
 
+// SparesNames reports whether Upgrade has kept names syncing that the rules ignored before it was called.
+func (s *Rules) SparesNames() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.spared.areNew && len(s.spared.has) > 0
+}
+
 // exceptions returns a negated pattern for each synced path that only a rule file includes. It keeps the paths that
 // only a rule file ignores. It takes the mutex.
 func (s stays) exceptions() (patterns []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.spareInstead = ignore.ExactCase // as in those releases
+	defer func() { s.spareInstead = nil }()
 	shared := s.matcher.WithFiles(s.shared.load)
 	shared.SetOwn(nil)
-	shared.SetFallback(gitignore.New(s.shared.load, s.git.load, s.trees).Rule)
+	shared.SetFallback(gitignore.New(s.shared.load, s.git.load, s.trees, s.spares).Rule)
 	var asked string
 	own := s.matcher.WithFiles(func(string) *ignore.File { return nil })
 	own.Reserve(func(path, _ string) *ignore.Rule { // so that it judges each path by itself

@@ -48,10 +48,11 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 	})
 }
 
-// upgradeRules keeps a new release from changing which of the paths on the disk are ignored.
+// upgradeRules keeps a new release from changing which of the known paths are ignored.
 func (r *Replica) upgradeRules() error {
-	if !r.tree.HasLive("") {
-		return r.rules.Upgrade(nil)
+	err := r.rules.Upgrade(r.tree, r.forRules)
+	if r.watcher != nil && r.rules.SparesNames() { // it has begun its walk before, and may have skipped such a directory
+		r.watcher.Recheck(".")
 	}
-	return r.rules.Upgrade(r.forRules)
+	return err
 }

@@ -121,6 +121,7 @@ func (c *gitCase) compare(t *testing.T, repo string) (ignored int) {
 		files["/"+dir] = text
 	}
 	m := matcherOf(files)
+	m.SetSpares(ExactCase)
 	for i, p := range c.paths {
 		name, isDir := strings.CutSuffix(p, "/")
 		source, line, pattern := out[4*i], out[4*i+1], out[4*i+2]

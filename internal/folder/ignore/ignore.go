@@ -2,7 +2,7 @@
 // patterns come from rule files in any directory, and from a machine-local list with the highest priority.
 //
 // It matches as git does, quirks included, except that patterns and names are compared in Unicode's composed form
-// (NFC), and except for journals and swap files (see Matcher.Match) and for Windows paths (see ParseText). The tests
+// (NFC), and except for the wider readings of a pattern (see Reading) and for Windows paths (see ParseText). The tests
 // compare both the verdict and the deciding line with git check-ignore. Each pattern is compiled once into a list of
 // steps, and matching takes at most time proportional to the pattern's length times the path's. A file with many rules
 // is indexed, so that only a few are tried for a path. The package is pure: the caller reads the files.
@@ -61,8 +61,12 @@ type rule struct {
 	suffix  string // for a pattern of the form "*suffix"
 	glob    *glob  // matches what follows the prefix; nil for an exact or suffix rule
 
-	otherSyntax bool // see othersyntax.go
+	otherSyntax bool    // see othersyntax.go
+	reading     Reading // of the line, by which it matches
 }
+
+// matchesNothing is a rule without its line.
+var matchesNothing = rule{base: true, exact: true, prefix: "/"}
 
 // Parse parses a rule file; source becomes the rules' Source. It never fails: a line that git cannot understand matches
 // nothing. A leading byte order mark is skipped. Lines end with LF or CRLF.
@@ -190,58 +194,86 @@ func (r *rule) matches(rel, name string, isDir bool) bool {
 	return strings.HasPrefix(text, r.prefix) && r.glob.match(text[len(r.prefix):])
 }
 
-// find returns the last rule that matches a path in NFC, or nil. If none does, a rule can still ignore the path as it
-// is stored: "cafe*" ignores a decomposed "café", as it does in git.
-func (f *File) find(rel, name string, isDir bool) *rule {
-	composed := norm.NFC.String(rel)
-	if composed == rel {
-		return f.findBytes(rel, name, isDir)
-	}
-	if r := f.findBytes(composed, norm.NFC.String(name), isDir); r != nil {
-		return r
-	}
-	if r := f.findBytes(rel, name, isDir); r != nil && !r.Negated {
-		return r
-	}
-	return nil
+// A query is a path for which a File's rules are searched.
+type query struct {
+	rel, name string // as for rule.matches
+	isDir     bool
+	path      string // from the top of the folder, for spares
+	spares    Spares // may be nil
+	first     int    // the rules before this position do not count
 }
 
-// findBytes is find without normalization.
-func (f *File) findBytes(rel, name string, isDir bool) *rule {
-	if len(f.rules) < minIndexed {
-		return f.tryAll(rel, name, isDir)
+// accepts reports whether a rule applies to the path.
+func (q *query) accepts(r *rule) bool {
+	return r.matches(q.rel, q.name, q.isDir) && (r.reading == 0 || q.spares == nil || !q.spares(q.path, r.Rule, r.reading))
+}
+
+// find returns the last rule that applies to a path, or nil. Only a negated rule must have the path's letter case.
+func (f *File) find(q query) *rule {
+	if f.Len() == 0 {
+		return nil
 	}
-	return f.lookUp(rel, name, isDir)
+	at := f.findComposed(q)
+	if at >= 0 && !f.rules[at].Negated {
+		return &f.rules[at]
+	}
+	q.rel, q.name, q.first = toLower(q.rel), toLower(q.name), at+1
+	if at = max(at, f.lowerCase().findComposed(q)); at < 0 {
+		return nil
+	}
+	return &f.rules[at]
+}
+
+// findComposed returns the position of the last rule that applies to a path in NFC, or -1. If none does, a rule can
+// still ignore the path as it is stored: "cafe*" ignores a decomposed "café", as it does in git.
+func (f *File) findComposed(q query) int {
+	composed := q
+	if composed.rel = norm.NFC.String(q.rel); composed.rel == q.rel {
+		return f.findBytes(q)
+	}
+	composed.name = norm.NFC.String(q.name)
+	if at := f.findBytes(composed); at >= 0 {
+		return at
+	}
+	if at := f.findBytes(q); at >= 0 && !f.rules[at].Negated {
+		return at
+	}
+	return -1
+}
+
+// findBytes is findComposed without normalization.
+func (f *File) findBytes(q query) int {
+	if len(f.rules) < minIndexed {
+		return f.tryAll(q)
+	}
+	return f.lookUp(q)
 }
 
 // lookUp is findBytes by way of the indexes.
-func (f *File) lookUp(rel, name string, isDir bool) *rule {
+func (f *File) lookUp(q query) int {
 	f.indexed.Do(func() { f.names, f.paths = newIndex(f.rules, true), newIndex(f.rules, false) })
-	last := int32(-1)
+	last := -1
 	try := func(candidates []int32) {
 		for _, i := range candidates {
-			if i <= last {
+			if int(i) < q.first {
 				return
 			}
-			if f.rules[i].matches(rel, name, isDir) {
-				last = i
+			if q.accepts(&f.rules[i]) {
+				last, q.first = int(i), int(i)+1
 			}
 		}
 	}
-	f.names.candidates(name, try)
-	f.paths.candidates(rel, try)
-	if last < 0 {
-		return nil
-	}
-	return &f.rules[last]
+	f.names.candidates(q.name, try)
+	f.paths.candidates(q.rel, try)
+	return last
 }
 
 // tryAll is findBytes without the indexes.
-func (f *File) tryAll(rel, name string, isDir bool) *rule {
-	for i := len(f.rules) - 1; i >= 0; i-- {
-		if r := &f.rules[i]; r.matches(rel, name, isDir) {
-			return r
+func (f *File) tryAll(q query) int {
+	for i := len(f.rules) - 1; i >= q.first; i-- {
+		if q.accepts(&f.rules[i]) {
+			return i
 		}
 	}
-	return nil
+	return -1
 }

@@ -159,7 +159,7 @@ func TestWorkIsBounded(t *testing.T) {
 	begun := time.Now()
 	for _, h := range hard(n) {
 		f := Parse("", []byte(h[0]))
-		if f.find(h[1], path.Base(h[1]), false) != nil {
+		if f.find(query{rel: h[1], name: path.Base(h[1])}) != nil {
 			t.Errorf("pattern %.20q... matches what it must not", h[0])
 		}
 	}
@@ -275,7 +275,7 @@ func BenchmarkHardest(b *testing.B) {
 		f := Parse("", []byte(h[0]))
 		b.Run(fmt.Sprint(i), func(b *testing.B) {
 			for b.Loop() {
-				f.find(h[1], path.Base(h[1]), false)
+				f.find(query{rel: h[1], name: path.Base(h[1])})
 			}
 		})
 	}

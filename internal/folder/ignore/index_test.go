@@ -14,11 +14,12 @@ func agree(t *testing.T, f *File, path string) (found bool) {
 	t.Helper()
 	_, name := split(path)
 	for _, isDir := range []bool{false, true} {
-		got, want := f.lookUp(path, name, isDir), f.tryAll(path, name, isDir)
+		q := query{rel: path, name: name, isDir: isDir}
+		got, want := f.lookUp(q), f.tryAll(q)
 		if got != want {
-			t.Fatalf("path %q, directory %v: got rule %+v, want %+v", path, isDir, got, want)
+			t.Fatalf("path %q, directory %v: got rule %d, want %d", path, isDir, got, want)
 		}
-		found = found || got != nil
+		found = found || got >= 0
 	}
 	return found
 }
@@ -83,7 +84,7 @@ func TestFewRulesAreTried(t *testing.T) {
 	for _, form := range forms {
 		f, path := manyRules(form[0], 10000), fmt.Sprintf(form[1], 4711)
 		_, name := split(path)
-		if r := f.find(path, name, false); r == nil || r.Line != 4712 {
+		if r := f.find(query{rel: path, name: name}); r == nil || r.Line != 4712 {
 			t.Errorf("%s: got rule %+v, want line 4712", path, r)
 		}
 		tried := 0
@@ -100,7 +101,7 @@ func BenchmarkManyRules(b *testing.B) {
 		f := manyRules(form[0], 10000)
 		b.Run(strings.ReplaceAll(form[0], "/", "|"), func(b *testing.B) {
 			for b.Loop() {
-				f.find("src/dir4711/deeper/file0004711.txt", "file0004711.txt", false)
+				f.find(query{rel: "src/dir4711/deeper/file0004711.txt", name: "file0004711.txt"})
 			}
 		})
 	}

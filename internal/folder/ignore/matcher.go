@@ -22,6 +22,7 @@ type Matcher struct {
 	reserved func(path, name string) *Rule       // may be nil
 	fallback func(path string, isDir bool) *Rule // may be nil
 	list     func(dir string) []string           // may be nil
+	spares   Spares                              // may be nil
 	dirs     map[string]*directory
 }
 
@@ -46,9 +47,11 @@ func New(own *File, load func(dir string) *File) *Matcher {
 	return m
 }
 
-// WithFiles returns a Matcher like m that gets the rules of directories from load.
+// WithFiles returns a Matcher like m that gets the rules of directories from load, without a fallback or last resort.
 func (m *Matcher) WithFiles(load func(dir string) *File) *Matcher {
-	return &Matcher{load: load, own: m.own, ignoring: m.ignoring, reserved: m.reserved, list: m.list, dirs: make(map[string]*directory)}
+	like := *m
+	like.load, like.last, like.fallback, like.dirs = load, nil, nil, make(map[string]*directory)
+	return &like
 }
 
 // Reserve sets a function that is consulted first for each path, with the path's last element. If it returns a rule,
@@ -65,6 +68,9 @@ func (m *Matcher) SetLastResort(rule func(path string, isDir bool) *Rule) { m.la
 
 // SetLister sets a function that returns the names in a directory. Without it, Word's shortened lock files are missed.
 func (m *Matcher) SetLister(list func(dir string) []string) { m.list = list }
+
+// SetSpares sets a function that limits the readings of patterns. Call SetSpares before the first Match.
+func (m *Matcher) SetSpares(spares Spares) { m.spares = spares }
 
 // SetOwn replaces the machine-local rules.
 func (m *Matcher) SetOwn(own *File) {
@@ -129,12 +135,13 @@ func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
 	if isDir {
 		return cmp.Or(m.lastResort(path, isDir), r)
 	}
+	applies := func(by *Rule) bool { return m.spares == nil || !m.spares(path, *by, Companion) }
 	for _, itsName := range m.ownersOf(path) {
 		original := path[:len(path)-len(name)] + itsName
-		if by, itsRank := m.ruleFor(d, original, itsName, false); by.ignores() && itsRank > rank {
+		if by, itsRank := m.ruleFor(d, original, itsName, false); by.ignores() && itsRank > rank && applies(by) {
 			return by
 		}
-		if by := m.lastResort(original, false); by != nil && r == nil {
+		if by := m.lastResort(original, false); by != nil && r == nil && applies(by) {
 			return by
 		}
 	}
@@ -176,14 +183,12 @@ func (m *Matcher) ruleFor(d *directory, path, name string, isDir bool) (_ *Rule,
 			return r, reservedRank
 		}
 	}
-	var own *rule
-	if m.own.Len() > 0 {
-		own = m.own.find(path, name, isDir)
-	}
-	if own != nil && (!own.Negated || m.ignoring.find(path, name, isDir) == nil) {
+	q := query{rel: path, name: name, isDir: isDir, path: path, spares: m.spares}
+	own := m.own.find(q)
+	if own != nil && (!own.Negated || m.ignoring.find(q) == nil) {
 		return &own.Rule, ownRank
 	}
-	r, rank := d.find(path, name, isDir), sharedRank
+	r, rank := d.find(q), sharedRank
 	if r == nil {
 		r, rank = own, ownRank
 		if own != nil && strings.HasSuffix(own.text, "/**") { // an exception for a directory includes no file's companions
@@ -203,9 +208,10 @@ func (m *Matcher) ruleFor(d *directory, path, name string, isDir bool) (_ *Rule,
 }
 
 // find returns the pattern with the highest priority that matches a path in d, or nil.
-func (d *directory) find(path, name string, isDir bool) *rule {
+func (d *directory) find(q query) *rule {
 	for _, l := range slices.Backward(d.lists) {
-		if r := l.file.find(path[l.skip:], name, isDir); r != nil {
+		q.rel = q.path[l.skip:]
+		if r := l.file.find(q); r != nil {
 			return r
 		}
 	}

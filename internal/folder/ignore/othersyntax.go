@@ -69,7 +69,7 @@ func (f *File) addOtherMeanings() {
 		for _, p := range patterns {
 			room -= len(p) + ruleCost
 			if r, ok := parseRule(p); ok {
-				r.Rule, r.otherSyntax = written, true
+				r.Rule, r.otherSyntax, r.reading = written, true, OtherSyntax
 				f.rules = append(f.rules, r)
 			}
 		}

@@ -53,7 +53,9 @@ func ParseText(source string, text []byte) (f *File, err error) {
 func (f *File) addIncludes(source string, text []byte) (err error) {
 	for number, line := range includes(string(text)) {
 		if line == IncludeGit {
-			f.rules = append(f.rules, rule{Rule: Rule{Source: source, Line: number, Pattern: line}, base: true, exact: true, prefix: "/"})
+			r := matchesNothing
+			r.Rule = Rule{Source: source, Line: number, Pattern: line}
+			f.rules = append(f.rules, r)
 		} else if err == nil {
 			err = fmt.Errorf("line %d includes nothing: %w", number, ErrInclude)
 		}

@@ -1,11 +1,29 @@
 package ignore
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
 
 // This file handles patterns that look right to their author, and that git would not match.
+
+// A Reading is a way in which a pattern ignores more than it says. A negated pattern has none, so that a reading never
+// releases a path.
+type Reading int
+
+// The readings of a pattern.
+const (
+	OtherCase   Reading = iota + 1 // the path has another letter case
+	OtherSyntax                    // the line was written for another program
+	Companion                      // the path accompanies a file that the pattern ignores: see Matcher.Match
+)
+
+// Spares reports whether a rule that matches a path only by a reading is passed over.
+type Spares func(path string, by Rule, how Reading) bool
+
+// ExactCase is the Spares that makes letter case count.
+func ExactCase(_ string, _ Rule, how Reading) bool { return how == OtherCase }
 
 // windowsRules returns a second rule for each line of a text that is written like a Windows path.
 func windowsRules(source string, text []byte) (rules []rule) {
@@ -46,37 +64,45 @@ func withSlashes(pattern string) string {
 	return string(out)
 }
 
-// lowerCase returns the rules of f for paths in lower case. It leaves out patterns with a set, such as "[A-Z]*", whose
-// author has chosen the case.
+// lowerCase returns the rules of f, at the same positions, for paths in lower case. A pattern such as "[A-Z]*" has
+// none, because its author has chosen the case. Git makes no such exception.
 func (f *File) lowerCase() *File {
 	f.lowered.Do(func() {
-		f.lower = new(File)
-		for _, r := range f.rules {
-			if lower, ok := parseRule(strings.ToLower(r.text)); ok && !strings.Contains(r.text, "[") {
-				lower.Rule = r.Rule
-				f.lower.rules = append(f.lower.rules, lower)
+		f.lower = &File{rules: make([]rule, len(f.rules))}
+		for i, r := range f.rules {
+			lower, ok := parseRule(toLower(r.text))
+			if _, name := split(r.Source); !ok || r.Negated || r.choosesCase() && !strings.HasPrefix(name, GitName) {
+				lower = matchesNothing
 			}
+			lower.Rule, lower.reading = r.Rule, OtherCase
+			f.lower.rules[i] = lower
 		}
 	})
 	return f.lower
 }
 
-// OtherCase returns the rule that would ignore a path if case did not count, provided that no rule matches it as it is.
-func (m *Matcher) OtherCase(path string, isDir bool) (by Rule, ok bool) {
-	dir, name := split(path)
-	lower := func(l list) *rule {
-		if l.file.Len() == 0 {
-			return nil
+// choosesCase reports whether r has a set with a letter in only one case.
+func (r *rule) choosesCase() bool {
+	return r.glob != nil && slices.ContainsFunc(r.glob.steps, func(s step) bool {
+		for b := byte('A'); s.kind == set && b <= 'Z'; b++ {
+			if s.class.has(b) != s.class.has(b|caseBit) {
+				return true
+			}
 		}
-		return l.file.lowerCase().find(strings.ToLower(path[l.skip:]), strings.ToLower(name), isDir)
+		return false
+	})
+}
+
+// toLower is strings.ToLower, but keeps the bytes that are not UTF-8, since "?" counts them.
+func toLower(text string) string {
+	if utf8.ValidString(text) {
+		return strings.ToLower(text)
 	}
-	r, lists := lower(list{file: m.own}), m.at(dir).lists
-	for i := len(lists) - 1; i >= 0 && r == nil; i-- {
-		r = lower(lists[i])
+	chars := strings.Split(text, "")
+	for i, c := range chars {
+		if utf8.ValidString(c) {
+			chars[i] = strings.ToLower(c)
+		}
 	}
-	if r == nil {
-		return Rule{}, false
-	}
-	exact, _ := m.Match(path, isDir)
-	return r.Rule, !r.Negated && exact == Rule{}
+	return strings.Join(chars, "")
 }

@@ -3,7 +3,7 @@ package ignore
 import "testing"
 
 func TestSpellings(t *testing.T) {
-	const ignored, synced, reported = "ignored", "synced", "reported"
+	const ignored, synced = "ignored", "synced"
 	for _, row := range []struct{ rules, path, want string }{
 		{"Vertr\u00e4ge/", "Vertra\u0308ge/f", ignored},
 		{"/a\u0308/*o\u0308", "\u00e4/x\u00f6", ignored},
@@ -21,11 +21,20 @@ func TestSpellings(t *testing.T) {
 		{`*\*`, "d/f", synced},
 		{`/d\*`, "d/f", synced},
 		{`a\\b`, "a/b", synced},
-		{"secrets", "d/Secrets", reported},
-		{"*.KEY", "a.key", reported},
-		{"\u00e4", "A\u0308", reported},
-		{`private\tax`, "Private/Tax", reported},
-		{"!Core\ncore", "Core", synced},
+		{"secrets", "d/Secrets", ignored},
+		{"*.KEY", "a.key", ignored},
+		{"\u00e4", "A\u0308", ignored},
+		{`private\tax`, "Private/Tax", ignored},
+		{"!Core\ncore", "Core", ignored},
+		{"core\n!Core", "Core", synced},
+		{"*.txt\n!A.txt", "a.txt", ignored},
+		{"*\n!*.txt\nsecret.txt", "SECRET.txt", ignored},
+		{"*.{pem,key}", "A.PEM", ignored},
+		{"a.db", "A.DB-wal", ignored},
+		{"key[0-9].pem", "KEY1.PEM", ignored},
+		{`\[draft]*`, "[Draft] a", ignored},
+		{"m?ll", "M\xfcll", ignored},
+		{"m???ll", "M\xfcll", synced},
 		{"[A-Z]*", "f", synced},
 	} {
 		file, _ := Read("f", []byte(row.rules))
@@ -33,9 +42,7 @@ func TestSpellings(t *testing.T) {
 			t.Errorf("%q: its text %q has other rules", row.rules, file.Text())
 		}
 		m, got := New(file, func(string) *File { return nil }), synced
-		if _, is := m.OtherCase(row.path, false); is {
-			got = reported
-		} else if m.Ignored(row.path, false) {
+		if m.Ignored(row.path, false) {
 			got = ignored
 		}
 		if got != row.want {

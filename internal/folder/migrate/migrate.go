@@ -7,9 +7,10 @@
 // Each step recognises its old form by itself, writes atomically, and can be repeated. So the next start finishes a
 // migration that a crash has interrupted, and a portable disk is converted again after an earlier release has used it.
 //
-// Some old state needs a recovery or a scan, and is read where those are: intents, the precedence of ignore patterns,
-// changes that were left unsent in unselected directories, and records without a ctime. Entries, statements, audits and
-// stores are never rewritten. In the history only names change, when a node starts: see [History].
+// Some old state needs a recovery or a scan, and is read where those are: intents, the precedence and the reach of
+// ignore patterns, changes that were left unsent in unselected directories, and records without a ctime. Entries,
+// statements, audits and stores are never rewritten. In the history only names change, when a node starts: see
+// [History].
 package migrate
 
 import (

@@ -65,6 +65,9 @@ func Overrides(ctx context.Context, root *safefs.Root, s Set, goals []Goal) []Ov
 	c := checker{rules: s.matcher(root), goals: goals}
 	for i, w := range goals {
 		c.matching = append(c.matching, ignore.New(parse("", positive(w.Pattern)), func(string) *ignore.File { return nil }))
+		if strings.HasPrefix(w.Pattern, "!") {
+			c.matching[i].SetSpares(ignore.ExactCase)
+		}
 		c.tryExample(root, i)
 	}
 	if len(goals) > 0 {
@@ -78,20 +81,6 @@ func Overrides(ctx context.Context, root *safefs.Root, s Set, goals []Goal) []Ov
 		})
 	}
 	return c.found
-}
-
-// OtherCase returns, for each of the patterns, the first synced path on the disk that it misses only by its letter
-// case. It searches until ctx ends.
-func OtherCase(ctx context.Context, root *safefs.Root, s Set, patterns []string) (missed []Match) {
-	m, left := s.matcher(root), slices.Clone(patterns)
-	walk(ctx, root, nil, func(path string, dir bool) bool {
-		by, is := m.OtherCase(path, dir)
-		if i := slices.Index(left, by.Pattern); is && i >= 0 {
-			missed, left = append(missed, Match{path, dir, by.Pattern}), slices.Delete(left, i, i+1)
-		}
-		return len(left) > 0 && !m.Ignored(path, dir)
-	})
-	return missed
 }
 
 // A checker collects overrides.

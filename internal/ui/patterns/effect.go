@@ -18,33 +18,14 @@ import (
 const checkTime = 5 * time.Second
 
 // Overrides returns the rules in the folder top that defeat the goals. list has its own patterns.
-func Overrides(ctx context.Context, top string, list List, goals []ignorefile.Goal) (found []ignorefile.Override, err error) {
-	err = inspect(ctx, top, list, func(ctx context.Context, root *safefs.Root, set ignorefile.Set) {
-		found = ignorefile.Overrides(ctx, root, set, goals)
-	})
-	return found, err
-}
-
-// CaseWarnings returns a warning for each added pattern that misses a path in the folder top only by its letter case.
-func CaseWarnings(ctx context.Context, top string, list List, added []string) (warnings []string, err error) {
-	err = inspect(ctx, top, list, func(ctx context.Context, root *safefs.Root, set ignorefile.Set) {
-		for _, m := range ignorefile.OtherCase(ctx, root, set, added) {
-			warnings = append(warnings, fmt.Sprintf("%s is still synced: the pattern %s has another letter case; add it in this spelling too",
-				display.Name(m.Path), display.Name(m.Pattern)))
-		}
-	})
-	return warnings, err
-}
-
-// inspect calls check with the folder top and its rules, and gives it checkTime.
-func inspect(ctx context.Context, top string, list List, check func(context.Context, *safefs.Root, ignorefile.Set)) error {
+func Overrides(ctx context.Context, top string, list List, goals []ignorefile.Goal) ([]ignorefile.Override, error) {
 	own, err := list.Ignored(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	root, err := safefs.Open(top)
 	if err != nil {
-		return fmt.Errorf("check the effect of the patterns: %w", err)
+		return nil, fmt.Errorf("check the effect of the patterns: %w", err)
 	}
 	defer root.Close()
 	var set ignorefile.Set
@@ -54,8 +35,7 @@ func inspect(ctx context.Context, top string, list List, check func(context.Cont
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	check(ctx, root, set)
-	return nil
+	return ignorefile.Overrides(ctx, root, set, goals), nil
 }
 
 // Explain returns an error that names overrides in the folder top, and what to do. It returns nil for none.

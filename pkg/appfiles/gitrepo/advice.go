@@ -150,14 +150,7 @@ func (d Divergence) stashes() []Step {
 }
 
 // isBare reports whether the repository has no work tree of its own.
-func (d Divergence) isBare() bool {
-	for line := range strings.Lines(string(d.Read("config"))) {
-		if strings.Join(strings.Fields(line), "") == "bare=true" {
-			return true
-		}
-	}
-	return false
-}
+func (d Divergence) isBare() bool { return CoreFlag(d.Read("config"), "bare") }
 
 // git returns a command line that runs git with each of the arguments in turn, until one fails.
 func (d Divergence) git(arguments ...string) string {

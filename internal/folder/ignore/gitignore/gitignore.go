@@ -27,19 +27,24 @@ var trackedRule = ignore.Rule{Source: "git's index", Pattern: "tracked files", N
 type Layer struct {
 	own, git func(dir string) *ignore.File
 	trees    *worktree.Set
+	spares   ignore.Spares
 	top      *directory
 }
 
 // New returns a Layer. own and git return the .resonateignore and the .gitignore of a directory, or nil. They are asked
-// once, and again after Forget.
-func New(own, git func(dir string) *ignore.File, trees *worktree.Set) *Layer {
-	return &Layer{own: own, git: git, trees: trees}
+// once, and again after Forget. spares is that of the Matcher, and may be nil.
+func New(own, git func(dir string) *ignore.File, trees *worktree.Set, spares ignore.Spares) *Layer {
+	if spares == nil {
+		spares = func(string, ignore.Rule, ignore.Reading) bool { return false }
+	}
+	return &Layer{own: own, git: git, trees: trees, spares: spares}
 }
 
 // A directory holds what applies to the paths in it.
 type directory struct {
 	included bool
 	inGitDir bool
+	anyCase  bool // tree ignores letter case
 	own, git patterns
 	bare     bool             // it is a bare repository
 	tree     *worktree.Tree   // the innermost; nil: none
@@ -74,7 +79,8 @@ func (l *Layer) load(dir string, above *directory) *directory {
 	own := l.own(dir)
 	d := &directory{
 		included: above.included || IncludedBy(own), own: above.own.with(dir, own), git: above.git,
-		tree: above.tree, others: above.others, excluded: above.excludes(dir, true), kids: make(map[string]*directory),
+		tree: above.tree, others: above.others, anyCase: above.anyCase, excluded: l.excludes(above, dir, true),
+		kids: make(map[string]*directory),
 	}
 	if tree := l.trees.At(dir); tree != nil {
 		if d.tree = tree; above.tracksIn(dir) {
@@ -89,6 +95,7 @@ func (l *Layer) load(dir string, above *directory) *directory {
 	}
 	if d.included && d.tree != nil && (d.tree != above.tree || !above.included) {
 		d.tree.Load()
+		d.anyCase = d.tree.IgnoresCase()
 	}
 	if d.included && d.excluded == nil {
 		d.git = d.git.with(dir, l.git(dir))
@@ -99,12 +106,14 @@ func (l *Layer) load(dir string, above *directory) *directory {
 func (d *directory) tracksIn(dir string) bool { return d.tree != nil && d.tree.TracksIn(dir) }
 
 // excludes returns the pattern that ignores a path in d unless git tracks it, or nil.
-func (d *directory) excludes(path string, isDir bool) *ignore.Rule {
+func (l *Layer) excludes(d *directory, path string, isDir bool) *ignore.Rule {
 	by := d.excluded
 	if by == nil {
-		by = d.git.find(path, isDir)
+		by = d.git.find(path, isDir, func(path string, by ignore.Rule, how ignore.Reading) bool {
+			return how == ignore.OtherCase && !d.anyCase || l.spares(path, by, how)
+		})
 	}
-	if by == nil || by.Negated || d.own.find(path, isDir) != nil {
+	if by == nil || by.Negated || d.own.find(path, isDir, ignore.ExactCase) != nil {
 		return nil
 	}
 	return by
@@ -114,7 +123,7 @@ func (d *directory) excludes(path string, isDir bool) *ignore.Rule {
 func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 	dir, name := merkle.SplitPath(path)
 	d := l.at(dir)
-	by := d.excludes(path, isDir)
+	by := l.excludes(d, path, isDir)
 	if by == nil {
 		if appfiles.OwnersOf(name) != nil && d.tracks(path, isDir) {
 			return &trackedRule // else it would share the rule of the file that it is named after
@@ -132,14 +141,6 @@ func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 		return &trackedRule
 	}
 	return by
-}
-
-// OtherCase returns the pattern that would ignore a path if case did not count, provided that none matches it as it is.
-func (l *Layer) OtherCase(path string, isDir bool) (by ignore.Rule, ok bool) {
-	dir, name := merkle.SplitPath(path)
-	d := l.at(dir)
-	by, ok = d.git.otherCase(path, isDir)
-	return by, ok && name != gitrepo.DirName && d.git.find(path, isDir) == nil && !d.tracks(path, isDir)
 }
 
 // Includes reports whether .gitignore files count in a directory.
@@ -192,16 +193,16 @@ func (l *Layer) Refresh(dir string) (changed bool, news worktree.Changes) {
 		tree.Load()
 	}
 	news = tree.Changes()
-	changed = tree != d.tree || len(news.Sparse) > 0
+	changed = tree != d.tree || len(news.Sparse) > 0 || d.included && d.anyCase != tree.IgnoresCase()
 	news.Paths = slices.DeleteFunc(news.Paths, func(path string) bool {
 		parent, name := merkle.SplitPath(path)
 		d := l.at(parent)
 		for _, original := range appfiles.OwnersOf(name) {
-			if d.excludes(merkle.Join(parent, original), false) != nil {
+			if l.excludes(d, merkle.Join(parent, original), false) != nil {
 				return false
 			}
 		}
-		return d.excludes(path, false) == nil && d.excludes(path, true) == nil // a submodule is a directory
+		return l.excludes(d, path, false) == nil && l.excludes(d, path, true) == nil // a submodule is a directory
 	})
 	return changed || len(news.Paths) > 0, news
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"resonate/internal/folder/ignore"
+	"resonate/merkle"
 )
 
 // patterns are the rule files that apply in a directory, the deepest last.
@@ -15,6 +16,7 @@ type ruleFile struct {
 	dir     string
 	matcher *ignore.Matcher
 	asked   string
+	spares  ignore.Spares // for the path that is asked about
 }
 
 // passable keeps a matcher from ignoring a directory on the way to the path in question.
@@ -32,27 +34,19 @@ func (p patterns) with(dir string, file *ignore.File) patterns {
 		}
 		return &passable
 	})
+	f.matcher.SetSpares(func(path string, by ignore.Rule, how ignore.Reading) bool {
+		return f.spares(merkle.Join(dir, path), by, how)
+	})
 	return append(slices.Clip(p), f)
 }
 
 // find returns the rule with the highest priority that matches a path, or nil.
-func (p patterns) find(path string, isDir bool) *ignore.Rule {
+func (p patterns) find(path string, isDir bool, spares ignore.Spares) *ignore.Rule {
 	for _, f := range slices.Backward(p) {
-		f.asked = strings.TrimPrefix(path[len(f.dir):], "/")
+		f.asked, f.spares = strings.TrimPrefix(path[len(f.dir):], "/"), spares
 		if by, _ := f.matcher.Match(f.asked, isDir); by != (ignore.Rule{}) {
 			return new(by)
 		}
 	}
 	return nil
-}
-
-// otherCase returns a rule that misses a path only by its letter case.
-func (p patterns) otherCase(path string, isDir bool) (by ignore.Rule, ok bool) {
-	for _, f := range slices.Backward(p) {
-		f.asked = strings.TrimPrefix(path[len(f.dir):], "/")
-		if by, ok = f.matcher.OtherCase(f.asked, isDir); by != (ignore.Rule{}) {
-			break
-		}
-	}
-	return by, ok
 }

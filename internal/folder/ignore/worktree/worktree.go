@@ -47,14 +47,34 @@ func isGitDir(root *safefs.Root, dir string) bool {
 		_, err := root.Lstat(path.Join(dir, name))
 		return err == nil
 	}
-	return has(gitrepo.HeadName) && (has(objectsName) || has("commondir"))
+	return has(gitrepo.HeadName) && (has(objectsName) || has(commonName))
 }
 
-const objectsName = "objects"
+// In a git directory:
+const (
+	objectsName = "objects"
+	commonName  = "commondir" // of a linked work tree: the path of the directory that has the others
+	configName  = "config"
+)
 
-// MayDecide reports whether a name in a git directory matters for isGitDir, or for what git tracks.
+// MayDecide reports whether a name in a git directory matters for isGitDir, or for what git tracks or ignores.
 func MayDecide(name string) bool {
-	return name == gitrepo.IndexName || name == gitrepo.HeadName || name == objectsName
+	return name == gitrepo.IndexName || name == gitrepo.HeadName || name == objectsName || name == configName
+}
+
+// IgnoresCase reports whether the repository's own configuration sets core.ignoreCase.
+func (t *Tree) IgnoresCase() bool {
+	root, gitDir := t.set.root, path.Dir(t.index)
+	if t.outside != "" {
+		var err error
+		if root, err = safefs.Open(t.outside); err != nil {
+			return false
+		}
+		defer root.Close()
+		gitDir = "."
+	}
+	common := strings.TrimSpace(string(readUpTo(root, path.Join(gitDir, commonName), maxLink)))
+	return gitrepo.CoreFlag(Read(root, path.Join(gitDir, common, configName)), "ignoreCase")
 }
 
 // maxFile is the size of the largest file that is read. It bounds the memory, and the time that the loop takes.
