@@ -95,6 +95,7 @@ type ruleFiles struct {
 	files   map[string]*ignore.File // by directory, where there is one
 	unread  map[string]bool         // directories that are fully ignored because their rule file is invalid, or was never readable
 	invalid map[string]invalidFile  // by directory: see rulesinvalid.go
+	blocked map[uint64]bool         // the inodes of directories that were unread, until refresh has told the owner; Forget keeps them
 	saves   map[string]ruleSave     // by directory: see unsettled
 	last    *lastrules.Store
 	missing map[string]bool         // directories whose rules are from last
@@ -107,7 +108,7 @@ func (s *Rules) openKind(name, lastFile string) (*ruleFiles, error) {
 	return &ruleFiles{
 		Rules: s, name: name, last: last, files: make(map[string]*ignore.File),
 		unread: make(map[string]bool), saves: make(map[string]ruleSave), missing: make(map[string]bool),
-		edited: make(map[string]*ignore.File), invalid: make(map[string]invalidFile),
+		edited: make(map[string]*ignore.File), invalid: make(map[string]invalidFile), blocked: make(map[uint64]bool),
 	}, err
 }
 
@@ -306,8 +307,7 @@ func (s *ruleFiles) load(dir string) *ignore.File {
 func (s *ruleFiles) block(dir string, cause error) *ignore.File {
 	path := merkle.Join(dir, s.name)
 	if isInvalid(cause) {
-		s.unread[dir], s.invalid[dir] = true, invalidFile{cause, s.invalid[dir].madeHere}
-		delete(s.missing, dir)
+		s.markUnread(dir, cause)
 		return ignore.Everything(path)
 	}
 	if s.files[dir] != nil && !errors.Is(cause, errLinked) && (!s.isMissing(dir) || errors.Is(cause, ErrBeingWritten)) {
@@ -316,8 +316,7 @@ func (s *ruleFiles) block(dir string, cause error) *ignore.File {
 	if info, _ := s.root.Lstat(path); cause != errSparse && info.Kind != safefs.File && info.Kind != safefs.Symlink {
 		return nil
 	}
-	s.unread[dir], s.invalid[dir] = true, invalidFile{madeHere: s.invalid[dir].madeHere}
-	delete(s.missing, dir)
+	s.markUnread(dir, nil)
 	return ignore.Parse(path, []byte("*\n!/"+s.name+"\n"))
 }
 
@@ -528,7 +527,8 @@ func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 		changed = c.settle(dir) || changed
 	}
 	s.endInvalid(dir, v.absent, c)
-	return changed, err
+	// load may have put a change into effect first, as after a move. The owner has not acted on that yet.
+	return s.unblock(dir) || changed || before != nil && !before.Equal(s.files[dir]), err
 }
 
 // use replaces the rules of a directory, and reports whether they have changed. The caller holds the mutex.

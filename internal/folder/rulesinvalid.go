@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,6 +40,25 @@ func invalidRemedy(err error) string {
 		return "write it again in UTF-8, or give its path to resonate ignore remove" + meanwhile
 	}
 	return "save it in UTF-8 on the machine that wrote it, and check its lines" + meanwhile
+}
+
+// markUnread records that everything in dir is ignored. cause is nil unless its rule file is invalid.
+func (s *ruleFiles) markUnread(dir string, cause error) {
+	s.unread[dir], s.invalid[dir] = true, invalidFile{cause, s.invalid[dir].madeHere}
+	delete(s.missing, dir)
+	if info, err := s.root.Lstat(cmp.Or(dir, ".")); err == nil {
+		s.blocked[info.Inode] = true
+	}
+}
+
+// unblock reports whether markUnread was called for a directory, under any name, since the last call.
+func (s *ruleFiles) unblock(dir string) bool {
+	if len(s.blocked) == 0 {
+		return false
+	}
+	info, _ := s.root.Lstat(cmp.Or(dir, ".")) // no inode has the number 0
+	defer delete(s.blocked, info.Inode)
+	return s.blocked[info.Inode]
 }
 
 // invalidIn returns the error of the invalid rule file that has everything in dir ignored, or nil.

@@ -255,3 +255,43 @@ func TestInvalidRulesHideNoFileOfALazyNode(t *testing.T) {
 		t.Errorf("b has %q, want the file", b.tree())
 	}
 }
+
+// A move drops the rules of a directory, so anybody's next question reads its rule file, before the event for an edit
+// of that file is handled. The edit must still count as a change.
+func TestRulesAreEditedRightAfterAMove(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct{ rules, file string }{
+		"a repair": {latin1Rules, "new"}, "a removed pattern": {"old\ntheirs\n", "theirs"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := startNode(t, "a", tree{"p/d/" + rule: "old\n", "p/d/f": "f"}), startNode(t, "b", nil)
+			connect(a, b)
+			settled(t, a, b)
+			a.write("p/d/"+rule, row.rules)
+			settled(t, a, b)
+			if row.file == "new" {
+				a.write("p/d/new", "x")
+			} else if _, err := b.replica().Ignore(t.Context(), []string{"!theirs"}); err != nil {
+				t.Fatal(err)
+			}
+			settled(t, a, b)
+			if err := os.Rename(a.path("p"), a.path("q")); err != nil {
+				t.Fatal(err)
+			}
+			until(t, "b follows the rename", func() bool { return b.tree()["q/d/f"] == "f" })
+			if row.file == "theirs" {
+				b.write("q/d/theirs", "x")
+			}
+			settled(t, a, b)
+			a.inLoop(func(r *Replica) {
+				r.rules.Forget("q") // as the publishing of the move does
+				a.write("q/d/"+rule, "old\n")
+				r.rules.Ignored("q/d/f", false)
+			})
+			until(t, "both have the file after the edit", func() bool {
+				return a.tree()["q/d/"+row.file] == "x" && b.tree()["q/d/"+row.file] == "x"
+			})
+		})
+	}
+}
