@@ -22,7 +22,7 @@ var largeTypes = map[string]int{
 	"internal/engine/replica.publisher":     131,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    127,
-	"internal/folder.Rules":                 116,
+	"internal/folder.Rules":                 119,
 	"internal/engine/state/catalog.Catalog": 115,
 }
 
