@@ -22,7 +22,15 @@ type Forgotten struct {
 
 // ForgetFolder makes dir an ordinary directory: it removes the marker, and this node's key and state. The users' files
 // stay, and so do the history and the record of what is ignored.
-func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
+func ForgetFolder(dir, stateHome string) (Forgotten, error) { return forget(dir, stateHome, true) }
+
+// UndoNode is ForgetFolder for a node that was made in vain. hadIgnored is what HasIgnored has said before that.
+func UndoNode(dir, stateHome string, hadIgnored bool) error {
+	_, err := forget(dir, stateHome, hadIgnored)
+	return err
+}
+
+func forget(dir, stateHome string, keepIgnored bool) (f Forgotten, err error) {
 	root, err := safefs.Open(dir)
 	if err != nil {
 		return f, err
@@ -46,7 +54,7 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 			return f, err
 		}
 	}
-	if f.Kept, err = fo.removeOurs(); err == nil && renamed {
+	if f.Kept, err = fo.removeOurs(keepIgnored); err == nil && renamed {
 		err = os.RemoveAll(state)
 	}
 	if err != nil {
@@ -76,9 +84,9 @@ func statesAt(dir, stateHome string) []string {
 	})
 }
 
-// removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that says what is
-// ignored, or holds user files. For those it returns its path.
-func (fo *Folder) removeOurs() (left string, err error) {
+// removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that keeps the
+// record of what is ignored, or holds user files. For those it returns its path.
+func (fo *Folder) removeOurs(keepIgnored bool) (left string, err error) {
 	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
 	for _, name := range []string{controlPath, stateNotePath, lockPath, expelledPath, GenerationPath, HistoryFormatPath, NoGitignorePath} {
 		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", name)))
@@ -95,7 +103,10 @@ func (fo *Folder) removeOurs() (left string, err error) {
 	for _, name := range []string{WatchDir, TmpDir, UnstorableDir, HistoryDir} {
 		_ = fo.Root.RemoveDir("forget.remove", name) // if it is empty
 	}
-	if err := errors.Join(err, fo.removeCarried(), fo.removeIdleCopy()); err != nil {
+	if keepIgnored = keepIgnored && HasIgnored(fo.Root.Name()); !keepIgnored {
+		err = errors.Join(err, removeCopies(fo.Root))
+	}
+	if err := errors.Join(err, fo.removeCarried()); err != nil {
 		return "", err
 	}
 	entries, err := fo.Root.ReadDir(StateDir)
@@ -108,7 +119,7 @@ func (fo *Folder) removeOurs() (left string, err error) {
 	if slices.ContainsFunc(entries, isUsers) {
 		left = filepath.Join(fo.Root.Name(), StateDir)
 	}
-	if left != "" || HasIgnored(fo.Root.Name()) {
+	if left != "" || keepIgnored {
 		fo.notifyOuter()
 		return left, nil
 	}

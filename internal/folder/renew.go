@@ -20,7 +20,7 @@ const formerFile = "former"
 // ignore patterns and the selection stay. undo puts the previous node back; the new one must not be running then.
 func Renew(o Options) (undo func() error, err error) {
 	o.Fresh = true
-	before, hadRules := map[string]string{}, HasIgnored(o.Dir)
+	before, hadIgnored := map[string]string{}, HasIgnored(o.Dir)
 	fo, err := open(o, func(fo *Folder, dir string) error {
 		for _, path := range []string{MarkerPath, GenerationPath} {
 			if text, err := ReadSmall(fo.Root, path); err == nil {
@@ -38,23 +38,18 @@ func Renew(o Options) (undo func() error, err error) {
 		return nil, err
 	}
 	fo.Close()
-	return func() error { return unrenew(o, fo.State, before, hadRules) }, nil
+	return func() error { return unrenew(o, fo.State, before, hadIgnored) }, nil
 }
 
 // unrenew restores resonate's own files in a folder, and removes the state of its new node.
-func unrenew(o Options, state string, before map[string]string, hadRules bool) error {
+func unrenew(o Options, state string, before map[string]string, hadIgnored bool) error {
 	fo, err := Visit(o)
 	if err != nil {
 		return err
 	}
 	defer fo.Close()
 	if before[MarkerPath] == "" {
-		if !hadRules { // the node has copied those of a missing folder, whose state still has them
-			for _, name := range ruleStateFiles {
-				_ = fo.Root.Remove("forget.remove", StateDir+"/"+name) // one that stays does no harm
-			}
-		}
-		_, err = fo.removeOurs()
+		_, err = fo.removeOurs(hadIgnored)
 	} else {
 		for path, text := range before {
 			err = errors.Join(err, fo.replaceSmall(path, text))

@@ -88,13 +88,10 @@ func HasIgnored(dir string) bool {
 	})
 }
 
-// removeIdleCopy removes the copies from a folder that is no longer synced, unless they protect something.
-func (fo *Folder) removeIdleCopy() (err error) {
-	if HasIgnored(fo.Root.Name()) {
-		return nil
-	}
+// removeCopies removes the copies from a folder that is no longer synced.
+func removeCopies(root *safefs.Root) (err error) {
 	for _, name := range ruleStateFiles {
-		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", StateDir+"/"+name)))
+		err = errors.Join(err, IgnoreMissing(root.Remove("forget.remove", StateDir+"/"+name)))
 	}
 	return err
 }

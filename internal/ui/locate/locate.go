@@ -263,14 +263,14 @@ func Remember(dir, stateHome string) (undo func() error) {
 	if err != nil {
 		return func() error { return nil }
 	}
-	missing := Missing(dir)
+	missing, hadIgnored := Missing(dir), folder.HasIgnored(dir)
 	synced := HasMarker(dir) || WasSynced(dir, stateHome)
 	return func() error {
 		if text, err := os.ReadFile(filepath.Join(dir, folder.MarkerPath)); err == nil && !synced {
 			if m, err := folder.ParseMarker(string(text)); err != nil || m.Folder.Shared {
 				return err
 			}
-			if _, err := folder.ForgetFolder(dir, stateHome); err != nil {
+			if err := folder.UndoNode(dir, stateHome, hadIgnored); err != nil {
 				return err
 			}
 		}
