@@ -112,6 +112,7 @@ func TestDirectoriesWaitForRoom(t *testing.T) {
 	t.Parallel()
 	a, b, disk := startNode(t, "a", tree{"d/e/f": "1", "d/e/g": "2", "d/h": "3"}), startNode(t, "b", nil), new(sizedDisk)
 	b.inLoop(func(r *Replica) { r.room = diskspace.New(disk) })
+	until(t, "a has published its files", func() bool { return a.status().Files == 3 })
 	connect(a, b)
 	want := control.Work{Files: 2, Bytes: 1<<20 + 2*4<<10} // downloads keep the real disk's ledger, so the files are here
 	until(t, "a block is missing for each directory, and the reserve", func() bool { return b.status().NoRoom == want })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -13,11 +14,11 @@ import (
 type gitHost struct{ conflictsHost }
 
 func (h gitHost) Unread(covers func(string) bool) bool {
-	return !h.r.catalog.Scanned() || h.r.paths.any(beingRead, covers)
+	return !h.r.catalog.Scanned() || h.r.paths.any(beingRead, covers) || h.r.backlog.busyAt(reconcile.Unpacking, covers)
 }
 
 func (h gitHost) Unsettled(covers func(string) bool) bool {
-	return h.r.backlog.busy(scanning|comparing) || h.r.backlog.busyAt(flowing, covers) || h.r.sessions.AwaitsVersions(time.Now())
+	return h.r.backlog.busy(scanning|comparing) || h.r.backlog.busyAt(flowing|reconcile.Unpacking, covers) || h.r.sessions.AwaitsVersions(time.Now())
 }
 
 func (h gitHost) Deleting(path string) bool {

@@ -12,7 +12,7 @@ import (
 type newcomerHost struct{ r *Replica }
 
 func (h newcomerHost) Reading() bool {
-	return h.r.backlog.busy(scanning | reconcile.Hashing)
+	return h.r.backlog.busy(scanning | reconcile.Hashing | reconcile.Unpacking)
 }
 func (h newcomerHost) IsConnected(id merkle.NodeID) bool { return h.r.peers[id] != nil }
 func (h newcomerHost) Announce(paths []string)           { h.r.sessions.AnnounceWithheld(paths) }
