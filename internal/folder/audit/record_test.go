@@ -21,14 +21,14 @@ func fullRecord() Record {
 	return Record{
 		Kind: Forced, Time: start, Path: "a/\xff", Other: "b", What: merkle.File, Content: ContentHash{1, 2, 3, 4, 5, 6, 7, 8}, Count: 7,
 		Author: merkle.NodeID{1}, Stamp: 9, Token: merkle.Token{Generation: 3, Index: 4}, Peer: merkle.NodeID{2}, Claim: NotMadeHere,
-		Name: "name", Mode: 2, Cause: "why", Anchor: Hash{5}, MTime: -6,
+		Name: "name", Mode: 2, Cause: "why", Anchor: Hash{5}, MTime: -6, Missed: merkle.Component{Node: merkle.NodeID{3}, Stamp: 8},
 	}
 }
 
 // TestFormat holds the bytes on disk, which later versions must be able to read.
 func TestFormat(t *testing.T) {
 	r := fullRecord()
-	r.MTime = 0 // as in the records of earlier releases: see TestFormatOfMTime
+	r.MTime, r.Missed = 0, merkle.Component{} // as in the records of earlier releases: see TestFormatOfLaterFields
 	b := head{first: 258, before: Hash{6}}.append(nil)
 	b, hash := appendFrame(b, appendRecord(nil, &r), Hash{6})
 	want := "7265736f6e6174652061756469742031" + "0a" + // resonate audit 1, newline
@@ -119,10 +119,11 @@ func FuzzReadSegment(f *testing.F) {
 	})
 }
 
-func TestFormatOfMTime(t *testing.T) {
-	r := Record{Kind: Published, Time: time.UnixMicro(0), MTime: -6}
+func TestFormatOfLaterFields(t *testing.T) {
+	r := Record{Kind: Published, Time: time.UnixMicro(0), MTime: -6, Missed: merkle.Component{Node: merkle.NodeID{3}, Stamp: 8}}
 	message := appendRecord(nil, &r)
-	if want := "\x08\x01\x90\x01\xfa\xff\xff\xff\xff\xff\xff\xff\xff\x01"; string(message) != want {
+	missed := "\x9a\x01\x10\x03" + strings.Repeat("\x00", 15) + "\xa0\x01\x08"
+	if want := "\x08\x01\x90\x01\xfa\xff\xff\xff\xff\xff\xff\xff\xff\x01" + missed; string(message) != want {
 		t.Errorf("got %x, want %x", message, want)
 	}
 	if got, err := decodeRecord(message); err != nil || got != r {

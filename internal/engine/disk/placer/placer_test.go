@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/disk/fsclock"
+	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/disk/tempfiles"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/intent"
@@ -32,6 +33,7 @@ func newPlacer(t *testing.T) (*Placer, *fixture.Fixture) {
 	t.Cleanup(func() { log.Close() })
 	return New(Config{
 		Folder: f.Folder, History: f.History, Catalog: f.Catalog, Intents: log, Temps: tempfiles.New(f.Folder, f.History, f.Loop, tempsHost{}), Tick: new(fsclock.Tick), Log: f.Log,
+		Metadata: &metadata.Rules{Folder: f.Folder, Catalog: f.Catalog},
 	}), f
 }
 
