@@ -28,6 +28,12 @@ func findForeign(dir string) (*former.Import, error) {
 	return found, nil
 }
 
+// CheckForeign returns the error with which a start of dir would stop, because a former program's list cannot be read.
+func CheckForeign(dir string) error {
+	_, err := findForeign(dir)
+	return err
+}
+
 // withForeign returns the list that adds foreign patterns and exclude to a machine's own, if it is given to EnsureOwn.
 // The foreign ones come first, so that their exceptions do not override the user's patterns.
 func withForeign(foreign, own, exclude []string) []string {

@@ -17,6 +17,7 @@ import (
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
+	"resonate/internal/ui/patterns"
 )
 
 // An absentError says that the disk of a local peer is not there, or does not seem to be.
@@ -104,6 +105,8 @@ func (c Contact) carry(l *local, d *disk) error {
 		}
 		made.Adopt(mode)
 		c.notePrivate(d.dir, mode)
+	} else if err := patterns.CheckForeign(d.dir); err != nil {
+		return err
 	}
 	err := folder.Carry(l.optionsFor(d.dir))
 	if err == nil {
