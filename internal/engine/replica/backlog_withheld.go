@@ -83,6 +83,16 @@ func (w *withheldFiles) decide(in *incoming, found copies.Sources) {
 	}
 }
 
+// yieldsTo reports whether in conflicts with a withheld version, and replaces that. Only the node that withholds it
+// has the content for a conflict copy.
+func (w *withheldFiles) yieldsTo(in *incoming) bool {
+	if !w.bl.catalog.IsWithheld(in.path) || in.withheld || !in.theirs.Live() {
+		return false
+	}
+	mine := w.bl.tree.Get(in.path)
+	return reconcile.Concurrent(mine, in.theirs) && !merkle.SameContent(mine, in.theirs)
+}
+
 // hasJournal reports whether a path is a database with a journal on this disk. Its version goes on waiting: else the
 // deletion of the journal would follow, and take commits from the copy here.
 func (w *withheldFiles) hasJournal(path string) bool {

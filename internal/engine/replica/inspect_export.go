@@ -63,6 +63,11 @@ func (ip *inspector) Contents() syncproto.Source {
 // Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
 func (ip *inspector) Ignores(path string) bool { return !ip.rules.MaySend(path) }
 
+// NeedsNoContent reports whether this node never fetches a file. It fetches an ignored one that git may track.
+func (ip *inspector) NeedsNoContent(path string) bool {
+	return ip.Ignores(path) && !ip.rules.Unindexed(path, false)
+}
+
 // AwaitChange returns when the tree may have changed since a time, here or by a peer.
 func (ip *inspector) AwaitChange(ctx context.Context, since time.Time) error {
 	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool { return !ip.sessions.LastChange.Before(since) })

@@ -206,7 +206,7 @@ func (p *play) isPartial() bool { return p.missing > 0 || p.withheld != "" }
 
 // broughtRule reports whether a file that was left out is ignored by now, so that it need not be.
 func (p *play) broughtRule() bool {
-	return p.isPartial() && p.s.o.Replica.Ignores(cmp.Or(p.example, p.withheld))
+	return p.isPartial() && p.s.o.Replica.NeedsNoContent(cmp.Or(p.example, p.withheld))
 }
 
 // exportLatest updates the mirror as far as it can, and returns the replica's root.
@@ -245,7 +245,7 @@ func (p *play) leaveOut(v *view, differing []string) {
 		return cmp.Or(s.own(), new(view)).contentsOf(&s.mirror)
 	})
 	isMissing := func(path string, e *merkle.Entry) bool {
-		return e.Live() && !s.all(e, s.isReadable) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents()(e.Content)
+		return e.Live() && !s.all(e, s.isReadable) && !s.supersedes(path, e) && !s.o.Replica.NeedsNoContent(path) && !contents()(e.Content)
 	}
 	units := make(map[appfiles.Unit]bool) // of the withheld files
 	var misfits []string

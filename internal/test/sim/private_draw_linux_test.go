@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -92,7 +93,12 @@ func (a *privateAuthor) lateStep() {
 	case !a.allows(plot):
 	case plot == "late":
 		what := pick(a.author, "new", "new", "large", "renamed", "deleted", "edit", "edit")
-		a.say("A: late", dir, what, pick(a.author, "own", "own", "shared", "git"), a.maybe(2, "restarted", "stopped", "paused", "killed"))
+		how := pick(a.author, "own", "own", "shared", "git")
+		includesAll := func(line string) bool { return strings.Contains(line+"|", "!*|") }
+		if how == "git" && slices.ContainsFunc(a.lines, includesAll) { // that wins over a .gitignore
+			how = "shared"
+		}
+		a.say("A: late", dir, what, how, a.maybe(2, "restarted", "stopped", "paused", "killed"))
 		if what == "edit" {
 			a.edited = append(a.edited, dir+"/doc.hid")
 		}

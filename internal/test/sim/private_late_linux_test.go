@@ -132,6 +132,7 @@ func (s *secrets) expel(n *node) {
 	c.await("all have heard of the removal", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(m *node) bool { return !m.daemon.serving || !m.daemon.replica.Members().Forgotten(id) })
 	})
+	time.Sleep(time.Second) // its sessions end
 	content := s.content("AFTER-", 30)
 	n.try("write", "after-"+gone.name+"="+content)
 	s.denied[content] = func(m *node) bool { return m == gone }
