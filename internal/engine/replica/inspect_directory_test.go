@@ -56,6 +56,7 @@ func TestDirectoryShowsWhatIsOnlyHere(t *testing.T) {
 	w := connect(a, b)
 	synced := states{"": "synced", ".resonateignore": "synced", "d": "synced", "dd": "synced", "gone": "synced"}
 	a.showsStates("", synced)
+	settled(t, a, b)
 
 	w.cut()
 	a.write("d/e/f", "edited")
