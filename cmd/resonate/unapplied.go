@@ -27,16 +27,21 @@ type flagScope struct {
 func flagScopes(command string) []flagScope {
 	settings := settingFlags()
 	words := strings.Fields
+	gitignore := words("gitignore")
 	return map[string][]flagScope{
 		"clients": {{flags: words("rights"), verbs: words("add")}},
 		"cluster": {{flags: words("nodes http"), verbs: words("run")}, {flags: words("json"), verbs: words("status take-over")}},
-		"config":  {{flags: settings, without: "machine"}},
-		"invite":  {{flags: append(settingFlags(), "ttl", "read-only"), without: "cancel"}},
-		"offers":  {{flags: settings, verbs: words("accept")}, {flags: words("json"), verbs: words("list")}},
+		"config":  {{flags: settings, without: "machine"}, {flags: gitignore, verbs: words("set"), without: "machine"}},
+		"invite":  {{flags: append(settingFlags(), "ttl", "read-only", "gitignore"), without: "cancel"}},
+		"offers":  {{flags: slices.Concat(settings, gitignore), verbs: words("accept")}, {flags: words("json"), verbs: words("list")}},
+		"peers":   {{flags: gitignore, verbs: words("trust")}},
 		"service": {
-			{flags: settings, verbs: words("install"), without: "all"},
+			{flags: slices.Concat(settings, gitignore), verbs: words("install"), without: "all"},
 			{flags: words("follow"), verbs: words("logs")}, {flags: words("json"), verbs: words("status")},
 		},
+		"start":  {{flags: gitignore, without: "all"}},
+		"store":  {{flags: gitignore, verbs: words("create join")}},
+		"sync":   {{flags: gitignore, without: "dry-run"}},
 		"unlock": {{flags: words("why"), with: "force"}},
 		"web":    {{flags: words("at open port"), without: "sign-out"}},
 	}[command]
