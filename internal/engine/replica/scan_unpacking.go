@@ -12,6 +12,6 @@ type unpackingHost struct{ sc *scanner }
 func (h unpackingHost) IncludesGit(dir string) bool { return h.sc.rules.IncludesGit(dir) }
 func (h unpackingHost) ReadRules(dir string)        { h.sc.refreshRules(dir) }
 
-func (h unpackingHost) Survey(top string, since time.Time) leakguard.Survey {
-	return leakguard.SurveyTree(h.sc.folder, top, since)
+func (h unpackingHost) Survey(top string, since time.Time, seen leakguard.Names) leakguard.Survey {
+	return leakguard.SurveyTree(h.sc.folder, top, since, seen)
 }

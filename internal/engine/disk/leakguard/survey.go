@@ -15,24 +15,40 @@ type Survey struct {
 	WithRules []string  // the directories that have a rule file, parents first
 }
 
-// SurveyTree examines the directories at and below top. It ends at the first that has got a name after since. Any
-// goroutine may call it. What cannot be listed is left to the scan, which reports it.
-func SurveyTree(f *folder.Folder, top string, since time.Time) (s Survey) {
+// Names are the paths that were seen during a wait. One that comes and goes, like a database's journal, is new once.
+type Names map[string]bool
+
+// add adds a path, and reports whether it is new.
+func (n Names) add(path string) (isNew bool) {
+	isNew, n[path] = !n[path], true
+	return isNew
+}
+
+// addListing adds a directory with its entries, and reports whether any of them is new.
+func (n Names) addListing(dir string, entries []safefs.Entry) bool {
+	before := len(n)
+	n[dir+"/"] = true
+	for _, e := range entries {
+		n[merkle.Join(dir, e.Name)] = true
+	}
+	return len(n) > before
+}
+
+// SurveyTree examines the directories at and below top. It ends at the first that has got a name after since, which
+// earlier surveys have not seen. Any goroutine may call it. What cannot be listed is left to the scan.
+func SurveyTree(f *folder.Folder, top string, since time.Time, seen Names) (s Survey) {
 	for dirs := []string{top}; len(dirs) > 0 && !s.LastName.After(since); {
 		dir := dirs[len(dirs)-1]
 		dirs = dirs[:len(dirs)-1]
-		info, err := f.Root.Lstat(dir)
-		if err != nil || info.Kind != safefs.Dir || !f.Rules.Holds(info.Device) {
+		if info, err := f.Root.Lstat(dir); err != nil || info.Kind != safefs.Dir || !f.Rules.Holds(info.Device) {
 			continue
 		}
-		changed := info.CTime
-		if mayBeMovedIn := dir == top && info.MTime < changed && changed > since.UnixNano(); mayBeMovedIn {
-			changed = min(changed, newestEntry(f.Root, dir, changed))
-		}
-		if at := time.Unix(0, changed); at.After(s.LastName) && !at.After(time.Now()) { // a server's clock may be ahead
+		entries, _ := f.Root.ReadDir(dir)
+		at := lastChange(f.Root, dir, dir == top, since) // after the listing, so that it covers each of those names
+		isOld := at.Before(since.Add(-quietWithGit))
+		if (isOld || seen.addListing(dir, entries)) && at.After(s.LastName) && !at.After(time.Now()) { // a server's clock may be ahead
 			s.LastName = at
 		}
-		entries, _ := f.Root.ReadDir(dir)
 		hasRules := false
 		for _, e := range entries {
 			hasRules = hasRules || e.Name == ignore.Name || e.Name == ignore.GitName
@@ -48,6 +64,16 @@ func SurveyTree(f *folder.Folder, top string, since time.Time) (s Survey) {
 		}
 	}
 	return s
+}
+
+// lastChange returns when the names in a directory have last changed, or an early time if it is gone.
+func lastChange(root *safefs.Root, dir string, isTop bool, since time.Time) time.Time {
+	info, _ := root.Lstat(dir)
+	changed := info.CTime
+	if mayBeMovedIn := isTop && info.MTime < changed && changed > since.UnixNano(); mayBeMovedIn {
+		changed = min(changed, newestEntry(root, dir, changed))
+	}
+	return time.Unix(0, changed)
 }
 
 // newestEntry returns the greatest ctime in a directory, after which no name has appeared there, or else unknown.

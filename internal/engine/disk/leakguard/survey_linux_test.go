@@ -33,11 +33,17 @@ func TestSurveyTree(t *testing.T) {
 	built := write(filepath.Join(outside, "app/.resonateignore"), time.Time{})
 	movedIn := write(filepath.Join(f.Root.Name(), "note"), built)
 	must(os.Rename(outside, filepath.Join(f.Root.Name(), "shop")))
-	if s := SurveyTree(f, "shop", built); s.LastName.After(built) || !slices.Equal(s.WithRules, []string{"shop/app"}) {
+	seen := make(Names)
+	if s := SurveyTree(f, "shop", built, seen); s.LastName.After(built) || !slices.Equal(s.WithRules, []string{"shop/app"}) {
 		t.Errorf("a tree that was moved in: got %v, want %v and the rules of shop/app", s, built)
 	}
 	grown := write(filepath.Join(f.Root.Name(), "shop/app/new"), movedIn)
-	if s := SurveyTree(f, "shop", movedIn); !s.LastName.Equal(grown) {
+	if s := SurveyTree(f, "shop", movedIn, seen); !s.LastName.Equal(grown) {
 		t.Errorf("a new name in a subdirectory: got %v, want %v", s.LastName, grown)
+	}
+	must(os.Remove(filepath.Join(f.Root.Name(), "shop/app/new")))
+	write(filepath.Join(f.Root.Name(), "shop/app/new"), grown)
+	if s := SurveyTree(f, "shop", movedIn, seen); s.LastName.After(grown) {
+		t.Errorf("a name that comes again: got %v, want at most %v", s.LastName, grown)
 	}
 }

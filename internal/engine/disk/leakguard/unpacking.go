@@ -29,8 +29,7 @@ const (
 type Host interface {
 	IncludesGit(dir string) bool // reports whether .gitignore files count in a directory
 	ReadRules(dir string)
-	// Survey examines a directory tree. It may end at the first directory that has got a name after since.
-	Survey(top string, since time.Time) Survey
+	Survey(top string, since time.Time, seen Names) Survey // see SurveyTree
 }
 
 // A Loop runs the replica's work: see package loop.
@@ -63,6 +62,8 @@ type Wait struct {
 	withGit  bool
 	hurried  bool
 	surveyed bool
+	noted    Names     // by scans and events
+	listed   Names     // by surveys, which own it while they run
 	ended    time.Time // up to when its names are covered; zero: it goes on
 }
 
@@ -109,7 +110,7 @@ func (u *UnpackWaits) Note(p NewPath, now time.Time) *Wait {
 			return nil
 		}
 	}
-	if p.Path != w.top || !p.IsDir { // the ctime of a directory also changes when it is moved into the folder
+	if mayBeMovedIn := p.Path == w.top && p.IsDir; !mayBeMovedIn && w.noted.add(p.Path) { // a move changes its ctime too
 		w.sawName(p.CTime)
 	}
 	return w
@@ -145,6 +146,7 @@ func (u *UnpackWaits) begin(p NewPath, now time.Time) *Wait {
 	}
 	u.sweep(now)
 	w := &Wait{top: top, latest: new(time.Time), began: now, limit: now.Add(longest), withGit: withGit, surveyed: !isDir}
+	w.noted, w.listed = make(Names), make(Names)
 	if withGit {
 		if u.together[above] == nil {
 			u.together[above] = w.latest
@@ -192,7 +194,7 @@ func (u *UnpackWaits) Tend(now time.Time) {
 	u.Loop.Go(func() {
 		found := make([]Survey, len(due))
 		for i, w := range due {
-			found[i] = u.Host.Survey(w.top, now.Add(-quiet))
+			found[i] = u.Host.Survey(w.top, now.Add(-quiet), w.listed)
 		}
 		u.Loop.Post(func() { u.surveyed(due, found, now) })
 	})
@@ -214,6 +216,9 @@ func (u *UnpackWaits) surveyed(waits []*Wait, found []Survey, began time.Time) {
 			w.ended = began.Add(quietWithGit)
 		case !began.Before(w.quietAt()):
 			w.ended = began
+		}
+		if !w.On() {
+			w.noted, w.listed = nil, nil
 		}
 	}
 	u.pending = slices.DeleteFunc(u.pending, func(w *Wait) bool { return !w.On() })

@@ -32,7 +32,7 @@ func (r *rig) Go(f func())                 { f() }
 func (r *rig) Post(f func())               { f() }
 func (r *rig) WakeIn(time.Duration)        {}
 
-func (r *rig) Survey(top string, _ time.Time) Survey {
+func (r *rig) Survey(top string, _ time.Time, _ Names) Survey {
 	return Survey{LastName: r.lastName[top], WithRules: r.rules[top]}
 }
 
