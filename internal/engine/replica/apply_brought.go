@@ -30,6 +30,9 @@ func (ap *applier) setAsideBrought(in *incoming, s reconcile.Step) error {
 	case yields && mine.IsDir() && !in.theirs.IsDir():
 		copies[in.path] = reconcile.ConflictPath(in.path, mine)
 	case joining.IsPackedRefs(in.path):
+		if ap.backlog.busyAt(unsent, folder.Below(merkle.Join(dirOf(in.path), "refs"))) { // they are not in the tree yet
+			return retrySoon(in)
+		}
 		for _, ref := range ap.git.Hiding(in.path, cmp.Or(in.content.Temp(), in.path)) {
 			if ap.newcomer.OnlyHere(ref) {
 				copies[ref] = reconcile.ConflictPath(ref, ap.tree.Get(ref))
@@ -50,6 +53,10 @@ func (ap *applier) setAsideBrought(in *incoming, s reconcile.Step) error {
 			return err
 		}
 	}
+	return retrySoon(in)
+}
+
+func retrySoon(in *incoming) error {
 	in.pause(reconcile.ForRetry, time.Now().Add(quietTime))
 	return obstacle{why: reconcile.ForRetry}
 }

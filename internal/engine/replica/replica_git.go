@@ -14,7 +14,7 @@ import (
 type gitHost struct{ conflictsHost }
 
 func (h gitHost) Unread(covers func(string) bool) bool {
-	return !h.r.catalog.Scanned() || h.r.paths.any(beingRead, covers) || h.r.backlog.busyAt(reconcile.Unpacking, covers)
+	return !h.r.catalog.Scanned() || h.r.paths.any(beingRead, covers)
 }
 
 func (h gitHost) Unsettled(covers func(string) bool) bool {
