@@ -130,7 +130,7 @@ func (l *sparedNames) prune(tree *merkle.Tree) {
 func (l *sparedNames) notes() (notes []RuleNote) {
 	first := make(map[string]string)
 	for n := range l.has {
-		if name, ok := first[n.pattern]; !ok || n.name < name {
+		if name, ok := first[n.pattern]; n.pattern != stayRule.Pattern && (!ok || n.name < name) {
 			first[n.pattern] = n.name
 		}
 	}
