@@ -20,7 +20,6 @@ type household struct {
 }
 
 func newHousehold(t *testing.T) (h household) {
-	level.Slow(t)
 	t.Parallel()
 	laptop := newComputer(t, "laptop")
 	h.desktop, h.server = newComputer(t, "desktop"), newComputer(t, "server")
@@ -60,6 +59,7 @@ func (m *testNode) has(path string) bool {
 }
 
 func TestStoppedFolderDeliversARemoval(t *testing.T) {
+	level.Slow(t)
 	h := newHousehold(t)
 	h.docs.end()
 	h.serverDocs.pause()
@@ -94,6 +94,7 @@ func TestStoppedFolderDeliversARemoval(t *testing.T) {
 }
 
 func TestPausedFolderTellsAMemberThatReturns(t *testing.T) {
+	level.Slow(t)
 	h := newHousehold(t)
 	h.docs.pause()
 	h.docs.write("draft", "text")
@@ -115,6 +116,7 @@ func TestPausedFolderTellsAMemberThatReturns(t *testing.T) {
 }
 
 func TestForgetInAPausedFolderSuspendsNothing(t *testing.T) {
+	level.Slow(t)
 	h := newHousehold(t)
 	h.docs.pause()
 	if m, err := h.docs.Forget(t.Context(), h.laptopDocs.nodeID()); err != nil || m.Unreached != nil || !h.serverDocs.forgot(h.laptopDocs) {

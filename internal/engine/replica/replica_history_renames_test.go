@@ -81,7 +81,7 @@ func TestRestoreInARenamedDirectory(t *testing.T) {
 		}
 		want := tree{"e/f": "bad", "e/g": "worse", "e/l": "-> f"}.storable()
 		a.renames("d", "e", want, b)
-		if local, err := b.replica().History(t.Context(), "e/f"); err != nil || len(local) != 1 || !strings.HasPrefix(local[0].File, folder.HistoryDir+"/d/f~") {
+		if local, err := b.replica().History(t.Context(), "e/f"); err != nil || len(local) != 1 || !strings.HasPrefix(local[0].File, folder.HistoryDir+"/d~dir/f~") {
 			t.Errorf("history of e/f: got %+v, %v, want the version of d/f", local, err)
 		}
 		n.cannotRestore("d/f", "moved to e/f", "d/f")

@@ -96,6 +96,7 @@ func (o *outside) check(t testing.TB) {
 		}
 	}
 	own := []string{".gitignore", "control", "generation", "history", "history-format", "lock", "marker", "shelf", "tmp", "watch"}
+	own = append(own, "rule-files", "gitignore-files", "ignored-paths", "ignored-inodes") // copies of the state
 	for _, name := range o.names(filepath.Join(o.n.dir, folder.StateDir)) {
 		if !slices.Contains(own, name) {
 			t.Errorf("%s/%s was made", folder.StateDir, name)
