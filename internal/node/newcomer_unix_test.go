@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/engine/replica"
 	"resonate/internal/reconcile"
 	"resonate/pkg/fs/safefs"
 )
@@ -101,25 +102,26 @@ func (m *testNode) listing() (contents, metadata map[string]string) {
 	return contents, metadata
 }
 
+// joinsStalled joins, and stops the node before it has replaced any file.
+func joinsStalled(m, inviter *testNode) {
+	var failed atomic.Bool
+	m.fault = func(l safefs.Label) error {
+		if strings.HasPrefix(string(l), "apply.") || l == "join.aside" {
+			failed.Store(true)
+			return errors.New("stalled")
+		}
+		return nil
+	}
+	m.start()
+	m.joins(inviter)
+	eventually(m.t, "a version arrives", func() string { return map[bool]string{false: "none has"}[failed.Load()] })
+	m.end()
+	m.fault = nil
+}
+
 func TestJoinChangesNoFile(t *testing.T) {
 	t.Parallel()
 	bring := func(m *testNode) { m.fill(broughtFiles, 0o600, time.Now().Add(-time.Hour)) }
-	// joinsStalled joins, and stops the node before it has replaced any file.
-	joinsStalled := func(m, inviter *testNode) {
-		var failed atomic.Bool
-		m.fault = func(l safefs.Label) error {
-			if strings.HasPrefix(string(l), "apply.") || l == "join.aside" {
-				failed.Store(true)
-				return errors.New("stalled")
-			}
-			return nil
-		}
-		m.start()
-		m.joins(inviter)
-		eventually(m.t, "a version arrives", func() string { return map[bool]string{false: "none has"}[failed.Load()] })
-		m.end()
-		m.fault = nil
-	}
 	for name, join := range map[string]func(m, inviter *testNode){
 		"at once": func(m, inviter *testNode) {
 			bring(m)
@@ -180,6 +182,59 @@ func TestJoinChangesNoFile(t *testing.T) {
 			}
 			if _, err := os.Stat(filepath.Join(b.Replica().State(), "joining")); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the state of the join: got %v, want that it is gone", err)
+			}
+		})
+	}
+}
+
+func TestJoinShowsNothingThatTheFolderIgnores(t *testing.T) {
+	t.Parallel()
+	folder := map[string]string{
+		".resonateignore": "#include .gitignore\n.env\nprivate/\n", "sub/.gitignore": "*.key\n", "sub/f": "the folder's",
+	}
+	private := map[string]string{".env": "secret", "private/f": "secret", "sub/my.key": "secret"}
+	for _, how := range []string{"at once", "with its own rule file", "stopped in the middle", "send-only inviter"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			sendOnly := how == "send-only inviter"
+			a, b := prepareMachine(t, "a", nil), prepareMachine(t, "b", nil)
+			if sendOnly {
+				tuned(func(o *Options) { o.Folder.Mode = replica.Send })(a)
+			}
+			a.fill(folder, 0o644, time.Now().Add(-time.Hour))
+			a.fill(map[string]string{".env": "shared"}, 0o644, time.Now().Add(-time.Hour))
+			a.start()
+			if _, err := a.Replica().Ignore(t.Context(), []string{"!/.env", "!*.key", "!private/"}); err != nil {
+				t.Fatal(err)
+			}
+			b.fill(private, 0o644, time.Now().Add(-time.Hour))
+			b.fill(map[string]string{"sub/f": "brought", "sub/new": "new"}, 0o644, time.Now().Add(-time.Hour))
+			if how == "with its own rule file" {
+				b.fill(map[string]string{".resonateignore": "*.o\n"}, 0o644, time.Now().Add(-time.Hour))
+			}
+			if how == "stopped in the middle" {
+				joinsStalled(b, a)
+				b.start()
+			} else {
+				b.start()
+				b.joins(a)
+			}
+			b.comes("sub/f", "the folder's")
+			if !sendOnly {
+				a.comes("sub/new", "new")
+				settled(t, a, b)
+			}
+			theirs, _ := a.listing()
+			ours, _ := b.listing()
+			for path, content := range theirs {
+				if content == "secret" {
+					t.Errorf("the inviter has got %s", path)
+				}
+			}
+			for path, want := range private {
+				if ours[path] != want {
+					t.Errorf("%s: got %q, want %q", path, ours[path], want)
+				}
 			}
 		})
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A withdrawer takes the entries out of the tree that have become ignored before anybody has heard of them: see
-// catalog/unheard.go. While a session is open, each entry counts as heard of.
+// catalog/unheard.go. While a session is open, each entry counts as heard of, unless a joining node hides it.
 type withdrawer struct {
 	ld    *ledger
 	shown *lineage.SentLimit
@@ -44,14 +44,39 @@ func (w *withdrawer) hears(p *peer) bool {
 	return !w.ld.sessions.IsStore(p.ID) && !w.ld.sessions.IsWitness(p.ID)
 }
 
+// hides reports whether this node is joining, and has yet to show an entry of its own: see joining/rules.go.
+func (w *withdrawer) hides() bool {
+	return w.ld.newcomer.Sorting() && !w.open && w.shown.Heard(w.ld.self, w.ld.members) == 0
+}
+
+// reveal withdraws the hidden entries that are ignored. The others count as heard of from now on.
+func (w *withdrawer) reveal() {
+	if w.hides() {
+		w.withdraw(w.ld.catalog.Withdrawable([]string{""}, 0, w.ld.notes.Notes))
+		_ = w.show() // the next session tries again
+	}
+}
+
+// show notes that peers can see the tree.
+func (w *withdrawer) show() error {
+	w.open = true
+	return w.shown.Raise(w.ld.catalog.Stamps.Last())
+}
+
 // tend withdraws what is due. Each turn calls it, and so does whatever shows the tree.
 func (w *withdrawer) tend() {
 	ld := w.ld
 	defer clear(w.due)
 	for p := range ld.sessions.Receivers() {
-		if w.hears(p) {
-			return
+		if !w.hears(p) {
+			continue
 		}
+		if w.hides() {
+			w.shown.Keep()
+		} else if !w.open { // the join has ended with equal trees
+			_ = w.show()
+		}
+		return
 	}
 	last := ld.catalog.Stamps.Last()
 	if w.open {
@@ -71,7 +96,7 @@ func (w *withdrawer) tend() {
 func (w *withdrawer) withdraw(paths []string) {
 	ld := w.ld
 	for _, path := range paths {
-		if ld.at(path).is(inbound) { // the store has that path
+		if ld.at(path).is(inbound) && !w.hides() { // the store has that path
 			continue
 		}
 		ld.links.Synced.Remove(path, ld.tree.Get(path))
@@ -92,9 +117,10 @@ func (w *withdrawer) beforeSession(p *peer) error {
 	if !w.hears(p) {
 		return nil
 	}
-	w.tend()
-	w.open = true
-	return w.shown.Raise(w.ld.catalog.Stamps.Last())
+	if w.tend(); w.hides() {
+		return nil
+	}
+	return w.show()
 }
 
 // beforeExport is called before the tree is copied for the store.

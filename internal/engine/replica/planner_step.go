@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,6 +10,8 @@ import (
 )
 
 // This file answers why an incoming version waits. Single puts, groups and patches ask step, and so does resonate why.
+
+var errRulesFirst = errors.New("this machine is joining, and the folder's rule files may ignore its own file here")
 
 // step returns the next step of the first version in the queue of a path, and what keeps it from that step. in is
 // nil if there is none. step changes neither the version nor the disk: awaitObstacle does what follows.
@@ -19,6 +22,9 @@ func (pl *planner) step(in *incoming, f *reconcile.Facts, now time.Time) (reconc
 	s := pl.decide(f, now)
 	if !takesVersion(s, f) {
 		return s, obstacle{}
+	}
+	if pl.withdrawer.hides() && pl.newcomer.Displaces(in.path, in.theirs) {
+		return s, obstacle{why: reconcile.ForRetry, until: now.Add(waitAgain), cause: errRulesFirst}
 	}
 	if source, stalled := pl.notes.Awaited(in.path, in.theirs); source != "" && len(in.from) > 0 { // the move comes first
 		return s, obstacle{why: reconcile.ForPath, path: source, stuck: stalled}

@@ -232,8 +232,16 @@ func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path) || h.r.newcomer.Withholds(path)
 }
 
+func (h sessionHost) Hides(path string) bool {
+	return h.r.withdrawer.hides() && h.r.newcomer.Yields(path)
+}
+
+func (h sessionHost) Comparing(p *peer) map[string]bool { return h.r.newcomer.Comparing(p.ID) }
+
+// Receiving is also true while entries are hidden. A send-only peer gets no announcements, and finds them by comparing
+// again when this node has caught up.
 func (h sessionHost) Receiving(p *peer) bool {
-	return h.r.notes.Receiving(p) || h.r.paths.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
+	return h.r.withdrawer.hides() || h.r.notes.Receiving(p) || h.r.paths.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
 }
 
 func (h sessionHost) Applying(p *peer) bool {
@@ -282,7 +290,8 @@ func (h sessionHost) CaughtUp() {
 func (h sessionHost) Unannounced(p *peer) iter.Seq[syncproto.Notice] {
 	return func(yield func(syncproto.Notice) bool) {
 		for n := range h.r.unannounced(p) {
-			if !h.r.dirWaitsForOthers(n.Path) && !yield(n) {
+			hidden := h.r.withdrawer.hides() && (n.Change.Stamp == 0 || n.Change.Node == h.r.self)
+			if !hidden && !h.r.dirWaitsForOthers(n.Path) && !yield(n) {
 				return
 			}
 		}

@@ -1,9 +1,9 @@
 // Package joining keeps the files that a joining node brings from taking the names of the folder's files.
 //
-// The node announces none of its own versions until it has read its disk, and has compared its tree with that of a
-// member. A path that both have is contested. The node's version of it stays withheld until the folder's has replaced
-// it (internal/reconcile/brought.go). So does what depends on it: the paths below it, and the rest of its git
-// repository or database. The join is over when no path is contested.
+// The node announces none of its own versions until it has read its disk, has then compared its tree with that of a
+// member, and has the folder's rule files (rules.go). A path that both have is contested. The node's version of it
+// stays withheld until the folder's has replaced it (internal/reconcile/brought.go). So does what depends on it: the
+// paths below it, and the rest of its git repository or database. The join is over when no path is contested.
 //
 // The members know nothing of this, so they may be of any release. If a version reaches them anyway, it is an ordinary
 // conflict. Only the inviter's ID is stored: after a restart, a new comparison finds what is still contested.
@@ -35,6 +35,12 @@ type Host interface {
 	IsMember(id merkle.NodeID) bool
 	// IsConnected reports whether there is a session with a node.
 	IsConnected(id merkle.NodeID) bool
+	// Arriving reports whether a peer's version of a path waits to be applied.
+	Arriving(path string) bool
+	// Compare compares the tree with that of a node again, if that is connected.
+	Compare(id merkle.NodeID)
+	// Reveal is called when the folder's rules are in effect. It withdraws the entries that they ignore.
+	Reveal()
 	// Announce announces paths that were withheld. They are sorted.
 	Announce(paths []string)
 }
@@ -65,8 +71,9 @@ type join struct {
 	inviter merkle.NodeID // zero: the node is not joining
 
 	comparing map[merkle.NodeID]*differences // the comparisons under way
-	first     *differences                   // the first complete one, until the disk is read
-	source    merkle.NodeID                  // the peer of the last complete one
+	first     *differences                   // the last complete one, until the paths are sorted
+	source    merkle.NodeID                  // its peer
+	announced map[string]bool                // the rule files that were announced since its session began
 	answered  map[string]bool                // differing paths at which the folder has nothing that would replace ours
 
 	sorted    bool            // the contested paths are known; until then, any path may be
@@ -76,8 +83,12 @@ type join struct {
 	reviewAt  int             // the number of contested paths at which withheld is looked at again
 }
 
-// differences are the paths at which a peer has other entries, and the directories that only it has.
-type differences struct{ entries, subtrees []string }
+// differences are the result of a comparison.
+type differences struct {
+	entries, subtrees []string // the paths at which the peer has other entries, and the directories that only it has
+	rules             []string // the rule files among entries
+	early             bool     // it began before the disk was read
+}
 
 // New returns the state of a node that is not joining. Call Load next.
 func New(c Config) *State { return &State{c: c, file: filepath.Join(c.State, "joining")} }
@@ -110,6 +121,7 @@ func (s *State) start(inviter merkle.NodeID) {
 	s.join = join{
 		inviter: inviter, comparing: make(map[merkle.NodeID]*differences), answered: make(map[string]bool),
 		contested: make(map[string]bool), units: make(map[string]int), withheld: make(map[string]bool),
+		announced: make(map[string]bool),
 	}
 }
 
@@ -136,7 +148,31 @@ func (s *State) isOwn(e *merkle.Entry) bool {
 }
 
 // Connected notes that a session with a peer begins.
-func (s *State) Connected(id merkle.NodeID) { delete(s.comparing, id) }
+func (s *State) Connected(id merkle.NodeID) {
+	if id == s.source || !s.c.Host.IsConnected(s.source) { // what the last session has announced may have been dropped
+		s.first = nil
+		clear(s.announced)
+	}
+}
+
+// Comparing notes that a comparison with a peer's tree begins. It returns the directories that have to be compared name
+// by name even if the tree has nothing in them, because the disk has.
+func (s *State) Comparing(id merkle.NodeID) map[string]bool {
+	if !s.active() {
+		return nil
+	}
+	d := &differences{early: s.Sorting() && s.c.Host.Reading()}
+	if s.comparing[id] = d; d.early {
+		return nil
+	}
+	dirs := make(map[string]bool)
+	for _, path := range s.c.Host.Unpublished() {
+		for dir, _ := merkle.SplitPath(path); dir != "" && !dirs[dir]; dir, _ = merkle.SplitPath(dir) {
+			dirs[dir] = true
+		}
+	}
+	return dirs
+}
 
 // Equal notes that a peer has the same tree.
 func (s *State) Equal(p Peer) {
@@ -147,13 +183,9 @@ func (s *State) Equal(p Peer) {
 
 // Compared takes the next part of a comparison with a peer's tree. whole is false if that has skipped some paths.
 func (s *State) Compared(p Peer, found syncproto.Found, whole bool) {
-	if !s.active() {
-		return
-	}
 	d := s.comparing[p.ID]
 	if d == nil {
-		d = new(differences)
-		s.comparing[p.ID] = d
+		return
 	}
 	d.entries, d.subtrees = append(d.entries, found.Entries...), append(d.subtrees, found.Subtrees...)
 	if !found.Done {
@@ -164,7 +196,7 @@ func (s *State) Compared(p Peer, found syncproto.Found, whole bool) {
 		return
 	}
 	if s.source = p.ID; !s.sorted {
-		s.first = d
+		s.first, d.rules = d, ruleFilesIn(d.entries)
 		return
 	}
 	still := s.contestedIn(d) // the peer may have dropped a path before it has announced it
@@ -221,6 +253,9 @@ func unitOf(path string) string { return appfiles.Named(path).Root }
 
 // Announced notes a peer's version of a path. A deletion displaces nothing, nor does a version that stems from ours.
 func (s *State) Announced(path string, theirs *merkle.Entry) {
+	if s.Sorting() && isRuleFile(path) {
+		s.announced[path] = true
+	}
 	switch {
 	case !s.active(), theirs.Live() && theirs.Version.Vector.Of(s.c.Self) == 0:
 	case s.sorted:
@@ -246,14 +281,14 @@ func (s *State) settle(path string) {
 
 // Tend takes the join as far as it can go. Call it in each turn.
 func (s *State) Tend() {
-	if s.first != nil && !s.c.Host.Reading() {
-		for path := range s.contestedIn(s.first) {
-			if !s.answered[path] {
-				s.contested[path] = true
-				s.units[unitOf(path)]++
-			}
-		}
-		s.first, s.answered, s.sorted, s.reviewAt = nil, nil, true, len(s.contested)
+	switch {
+	case s.first == nil || s.c.Host.Reading():
+	case !s.first.early && s.awaitsRules():
+	case s.first.early && len(s.own())+len(s.c.Host.Unpublished()) > 0:
+		s.first = nil
+		s.c.Host.Compare(s.source)
+	default:
+		s.sort()
 	}
 	switch {
 	case !s.sorted:
@@ -263,6 +298,34 @@ func (s *State) Tend() {
 		s.reviewAt = len(s.contested) / 2
 		s.release()
 	}
+}
+
+// own returns the paths whose entries are this node's.
+func (s *State) own() (paths []string) {
+	for path, e := range s.c.Tree.All("") {
+		if s.isOwn(e) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// sort finds the contested paths. The others are announced next: no comparison has shown them to the peers.
+func (s *State) sort() {
+	s.c.Host.Reveal()
+	contested := s.contestedIn(s.first)
+	for _, path := range s.own() {
+		if s.withheld[path] = true; s.c.Host.Arriving(path) { // it may be newer than the comparison
+			contested[path] = true
+		}
+	}
+	for path := range contested {
+		if !s.answered[path] {
+			s.contested[path] = true
+			s.units[unitOf(path)]++
+		}
+	}
+	s.first, s.answered, s.announced, s.sorted, s.reviewAt = nil, nil, nil, true, len(s.contested)
 }
 
 // release announces the withheld paths that are free by now.

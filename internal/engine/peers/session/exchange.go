@@ -167,7 +167,8 @@ func (s *Manager) StartDiff(p *Peer) {
 	p.diffed = key
 	p.lacking, p.askedSubtrees = make(map[string]bool), false
 	p.diff, p.seenAtDiff = syncproto.NewDiff(), s.catalog.Seen()
-	p.diff.Filter, p.diffObsolete = func(step *merkle.Step) { s.filterStep(p, step) }, false
+	byName := s.work.Comparing(p)
+	p.diff.Filter, p.diffObsolete = func(step *merkle.Step) { s.filterStep(p, step, byName) }, false
 	p.postponed, p.comparesDue = time.Time{}, false
 	s.Send(p, p.diff.Start())
 }
@@ -186,10 +187,16 @@ func (s *Manager) startFirstDiff(p *Peer) {
 
 // filterStep takes out of a step of the comparison what need not be asked for. That is everything if the roots have
 // become equal meanwhile: this node then drops its tombstones first, and would fetch them all again.
-func (s *Manager) filterStep(p *Peer, step *merkle.Step) {
+func (s *Manager) filterStep(p *Peer, step *merkle.Step, byName map[string]bool) {
 	if p.diffObsolete {
 		*step = merkle.Step{}
 	}
+	step.Subtrees = slices.DeleteFunc(step.Subtrees, func(dir string) bool {
+		if byName[dir] {
+			step.Ask = append(step.Ask, merkle.Place{Dir: dir})
+		}
+		return byName[dir]
+	})
 	s.withoutMoving(p, step)
 }
 

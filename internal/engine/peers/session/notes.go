@@ -78,6 +78,9 @@ func (a *outbox) sendsNotes() bool {
 // sendLevels answers a peer's comparison, behind the notes.
 func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
 	for _, answer := range syncproto.Answer(p.shown, m) {
+		for i, l := range answer.List {
+			answer.List[i].Items = slices.DeleteFunc(l.Items, func(item merkle.Item) bool { return s.work.Hides(merkle.Join(l.Dir, item.Name)) })
+		}
 		if !p.IsStore {
 			answer.Shorten()
 		}

@@ -93,6 +93,8 @@ type Work interface {
 	BurstPause(changes int) time.Duration
 	// Withholds reports whether the version e of path must not be announced yet. With nil, any version counts.
 	Withholds(path string, e *merkle.Entry) bool
+	// Hides reports whether the answers to comparisons must leave out a path. It is announced later.
+	Hides(path string) bool
 	// IsCopy reports whether another directory has the small file e under the same name.
 	IsCopy(path string, e *merkle.Entry) bool
 	// DatabaseDigest returns the field Database of the announcement of e.
@@ -109,6 +111,8 @@ type Work interface {
 	RetryIncoming()
 	// TakeDeleted deletes the version e of path, because p has deleted it and has dropped the tombstone.
 	TakeDeleted(p *Peer, path string, e *merkle.Entry)
+	// Comparing is called when a comparison with p's tree begins. It returns directories to compare name by name.
+	Comparing(p *Peer) map[string]bool
 	// Compared is called with each part of the result of a comparison with p's tree.
 	Compared(p *Peer, found syncproto.Found)
 	// RootsEqual is called when a peer has the same tree.

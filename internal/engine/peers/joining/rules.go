@@ -1,0 +1,52 @@
+package joining
+
+import (
+	"slices"
+	"strings"
+
+	"resonate/internal/folder/ignore"
+	"resonate/merkle"
+)
+
+// A joining node has the folder's rule files in effect before it shows or gives up a file of its own. Until the paths
+// are sorted, its answers to comparisons leave its own entries out, and a version that would displace one of them
+// waits. The entries that the rules ignore are then withdrawn, as if they had been ignored from the start.
+
+// isRuleFile reports whether a path may hold rules. A conflict copy of a rule file does.
+func isRuleFile(path string) bool {
+	_, name := merkle.SplitPath(path)
+	return strings.HasPrefix(name, ignore.Name) || strings.HasPrefix(name, ignore.GitName)
+}
+
+func ruleFilesIn(paths []string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !isRuleFile(path) })
+}
+
+// awaitsRules reports whether a rule file that the comparison has found is still to come. It finds all those in the
+// directories in which this node has files.
+func (s *State) awaitsRules() bool {
+	d := s.first
+	for len(d.rules) > 0 && !s.awaits(d.rules[0]) {
+		d.rules = d.rules[1:]
+	}
+	return len(d.rules) > 0
+}
+
+func (s *State) awaits(ruleFile string) bool {
+	e := s.c.Tree.Get(ruleFile)
+	if s.answered[ruleFile] || e.IsDir() { // a directory is moved out of the way only when the paths are sorted
+		return false
+	}
+	isApplied := e != nil && !s.isOwn(e)
+	isAnnounced := s.announced[ruleFile] && s.c.Host.IsConnected(s.source) // it may be one that this node does not take
+	return s.c.Host.Arriving(ruleFile) || !isApplied && !isAnnounced
+}
+
+// Displaces reports whether a peer's version would displace or change something of this node, other than a rule file.
+func (s *State) Displaces(path string, theirs *merkle.Entry) bool {
+	mine := s.c.Tree.Get(path)
+	if !mine.Live() || !s.isOwn(mine) || isRuleFile(path) {
+		return false
+	}
+	return !(mine.IsDir() && theirs.IsDir()) && !merkle.SameContent(mine, theirs)
+}
