@@ -133,7 +133,8 @@ func (w *withheldFiles) addHolder(in *incoming, p *peer) {
 func (w *withheldFiles) retry(path string, p *peer) {
 	bl := w.bl
 	ignored := bl.catalog.Ignores(path, false) && !bl.rules.Unindexed(path, false)
-	if ignored || bl.catalog.LeavesOut(path, false) || !bl.wanted(path) { // it is fetched like any other when that ends
+	isOrphan := !bl.wanted(path) && !bl.at(dirOf(path)).is(inbound)
+	if ignored || bl.catalog.LeavesOut(path, false) || isOrphan { // it is fetched like any other when that ends
 		bl.catalog.SetWithheld(path, false)
 		bl.markChanged(path)
 		return
