@@ -80,7 +80,13 @@ func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reco
 	for _, next := range p.incoming[1:] {
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
 		t.Overtaken = t.Overtaken || order == merkle.After && !next.letsPass && in.phase != phaseFlushed // else a file that keeps changing is never applied
-		t.Duplicate = t.Duplicate || order == merkle.Same && in.missed()
+		switch {
+		case order != merkle.Same || !in.missed():
+		case next.further: // it is the same version, and asking for that again would only bring another copy
+			t.Overtaken = true
+		default:
+			t.Duplicate = true
+		}
 	}
 	if in.order != nil {
 		unitVersion{bl, in}.amend(&t)
