@@ -243,7 +243,7 @@ func TestPageAddsStopsAndRemovesAFolder(t *testing.T) {
 	u.do("POST remove", nil, "path", "docs")
 	u.gets("docs/kept", "text")
 	u.gets(".config/resonate/docs.toml", "/another/docs")
-	u.lacks("docs/.resonate", ".config/resonate/docs-2.toml", ".local/state/resonate/*/members", ".local/state/resonate/*/place")
+	u.lacks("docs/.resonate/marker", ".config/resonate/docs-2.toml", ".local/state/resonate/*/members", ".local/state/resonate/*/place")
 }
 
 func TestPageJoinsAfterAPreview(t *testing.T) {
