@@ -31,7 +31,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - name: Build
         run: go build ./cmd/resonate
       - name: Demo
@@ -90,7 +90,7 @@ jobs:
           fetch-depth: 0 # the version comes from the tags
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: packaging/build
       - uses: actions/upload-artifact@v5
         with:

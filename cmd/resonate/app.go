@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 	"github.com/xrash/smetrics"
 
 	"resonate/internal/daemon/config"
@@ -16,12 +16,12 @@ import (
 )
 
 // appOf converts the command table for urfave/cli, which selects the command and parses its flags. Operands bypass it,
-// because it stops parsing flags at the first operand, and drops the "--" before another command.
-func appOf(table []command, operands []string, c console) *cli.App {
-	app := &cli.App{
+// because it drops the "--" before another command.
+func appOf(table []command, operands []string, c console) *cli.Command {
+	app := &cli.Command{
 		Name: "resonate", Writer: c.Out, ErrWriter: c.Err,
 		HideHelp: true, HideVersion: true, // both are commands of the table
-		ExitErrHandler: func(*cli.Context, error) {}, // the default would exit the process
+		ExitErrHandler: func(context.Context, *cli.Command, error) {}, // the default would exit the process
 	}
 	for _, cmd := range table {
 		set, do := cmd.prepare(c)
@@ -44,40 +44,47 @@ func appOf(table []command, operands []string, c console) *cli.App {
 	return app
 }
 
+// undefinedFlag begins the message of urfave/cli about an unknown flag.
+const undefinedFlag = "flag provided but not defined: "
+
 // forCLI returns the command with the flags of set. It runs do once they are parsed.
 func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(context.Context) error) *cli.Command {
 	out := &cli.Command{
 		Name: cmd.name, Category: cmd.group, Usage: cmd.short, ArgsUsage: cmd.operands, Description: cmd.long,
 		HideHelp: true, // "resonate why help" is about a file
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
+		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error {
 			problem := failure.Usage{Command: cmd.name, Cause: err.Error()}
-			if unknown, ok := strings.CutPrefix(problem.Cause, "flag provided but not defined: "); ok {
+			if unknown, ok := strings.CutPrefix(problem.Cause, undefinedFlag); ok {
 				problem.Suggestion = nearestFlag(unknown, flagsOf([]command{cmd}))
 			}
 			return problem
 		},
-		Action: func(c *cli.Context) error {
+		Action: func(ctx context.Context, parsed *cli.Command) error {
+			if parsed.Args().Present() { // urfave/cli takes a word such as -5 for an operand
+				return failure.Usage{Command: cmd.name, Cause: undefinedFlag + parsed.Args().First()}
+			}
 			if err := config.FromVariables(set, env); err != nil {
 				return failure.Usage{Command: cmd.name, Cause: err.Error()}
 			}
-			return do(c.Context)
+			return do(ctx)
 		},
 	}
 	set.VisitAll(func(f *flag.Flag) { out.Flags = append(out.Flags, passedFlag{f, set}) })
 	return out
 }
 
-// passedFlag adapts one of our flags to urfave/cli, and is its own flag.Value there. It passes values to our set, so
-// that the set knows which flags were given.
+// passedFlag adapts one of our flags to urfave/cli. It passes values to our set, so that the set knows which flags were
+// given.
 type passedFlag struct {
 	*flag.Flag
 	set *flag.FlagSet
 }
 
-func (f passedFlag) Apply(set *flag.FlagSet) error {
-	set.Var(f, f.Name, f.Usage)
-	return nil
-}
+func (f passedFlag) PreParse() error { return nil }
+
+func (f passedFlag) PostParse() error { return nil }
+
+func (f passedFlag) Get() any { return f.Value }
 
 func (f passedFlag) Names() []string { return []string{f.Name} }
 
@@ -85,7 +92,7 @@ func (f passedFlag) IsSet() bool { return false } // never called by us
 
 func (f passedFlag) String() string { return "-" + f.Name }
 
-func (f passedFlag) Set(s string) error { return f.set.Set(f.Name, s) }
+func (f passedFlag) Set(_, s string) error { return f.set.Set(f.Name, s) }
 
 func (f passedFlag) IsBoolFlag() bool { return config.IsSwitch(f.Flag) }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/urfave/cli/v2"
+	"github.com/urfave/cli/v3"
 
 	"resonate/internal/daemon/config"
 )
@@ -18,7 +18,7 @@ func parse(set *flag.FlagSet, args []string, env func(string) string) ([]string,
 	cmd := command{name: "x"}.forCLI(set, env, func(context.Context) error { return nil })
 	app := appOf(nil, nil, console{})
 	app.Commands = []*cli.Command{cmd}
-	return append(operands, tail...), app.Run(append([]string{"resonate", "x"}, flags...))
+	return append(operands, tail...), app.Run(context.Background(), append([]string{"resonate", "x"}, flags...))
 }
 
 func TestParse(t *testing.T) {

@@ -87,7 +87,7 @@ func dispatch(ctx context.Context, args []string, c console) error {
 	if runs {
 		operands = append(operands, endOfFlags)
 	}
-	err := appOf(table, append(operands, tail...), c).RunContext(ctx, append([]string{"resonate", name}, flags...))
+	err := appOf(table, append(operands, tail...), c).Run(ctx, append([]string{"resonate", name}, flags...))
 	if !cmd.settings && name != daemonName && name != "ignore" && name != "serve" { // those can start a new folder
 		err = withoutMkdir(err)
 	}

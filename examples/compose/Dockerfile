@@ -1,5 +1,5 @@
 # An image of resonate, built from this clone: docker build -f examples/compose/Dockerfile .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

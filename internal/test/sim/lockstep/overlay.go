@@ -33,9 +33,9 @@ func replace(file, old, new string) Substitution { return Substitution{File: fil
 // after inserts code after an anchor. It adds no line, so tracebacks still match the installed source.
 func after(file, anchor, code string) Substitution { return replace(file, anchor, anchor+code) }
 
-// rehash patches a file of Go's map implementation so that it does not hash addresses.
-func rehash(file string) Substitution {
-	return Substitution{File: mapsDir + file, Old: "typ.Hasher(", New: "lockstepHash(typ, ", Everywhere: true}
+// rehash makes a file of Go's map implementation call another hash function, which does not hash addresses.
+func rehash(file, old, new string) Substitution {
+	return Substitution{File: mapsDir + file, Old: old + "(", New: new + "(typ, ", Everywhere: true}
 }
 
 const (
@@ -80,7 +80,11 @@ var changesToGo = []Substitution{
 	replace("os/tempfile.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"),
 
 	// The order of a map does not depend on addresses.
-	rehash("map.go"), rehash("table.go"), rehash("runtime.go"), rehash("runtime_fast64.go"),
+	rehash("map.go", "typ.Hasher", "lockstepHash"),
+	rehash("table.go", "typ.Hasher", "lockstepHash"),
+	rehash("runtime.go", "typ.Hasher", "lockstepHash"),
+	rehash("runtime_fast64.go", "memHash64AES", "lockstepHash64"),
+	rehash("runtime_fast64.go", "memHash64Fallback", "lockstepHash64"),
 	replace(mapsDir+"table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 1 << 15"),
 	replace(mapsDir+"table.go", "if t.capacity > math.MaxUint16/maxAvgGroupLoad {",
 		"if t.capacity > math.MaxUint16/maxAvgGroupLoad { return t.capacity / abi.MapGroupSlots * maxAvgGroupLoad;"),
