@@ -16,7 +16,7 @@ func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
 	}
 	*out = fuse.Attr{
 		Ino: n.number, Size: st.Size, Blocks: st.Blocks, Blksize: st.Blksize, Mode: uint32(st.Mode), Nlink: st.Nlink,
-		Rdev: uint32(unix.Mkdev(st.Rdev_major, st.Rdev_minor)), Owner: fuse.Owner{Uid: st.Uid, Gid: st.Gid},
+		Rdev: uint32(unix.Mkdev(st.Rdev_major, st.Rdev_minor)), Uid: st.Uid, Gid: st.Gid,
 		Atime: uint64(st.Atime.Sec), Atimensec: st.Atime.Nsec, Mtime: uint64(st.Mtime.Sec), Mtimensec: st.Mtime.Nsec,
 		Ctime: uint64(st.Ctime.Sec), Ctimensec: st.Ctime.Nsec,
 	}

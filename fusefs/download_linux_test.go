@@ -42,8 +42,8 @@ func TestListingHasAFileThatIsDownloadedMeanwhile(t *testing.T) {
 // The kernel may forget a node while its file is being downloaded.
 func TestForgottenNodeIsNotFoundAgain(t *testing.T) {
 	m := new(Mount)
-	m.nodes.begin(m, identity{inode: inode{number: 1}, kind: unix.S_IFDIR})
-	remote, here := identity{inode: inode{number: remoteBit}, kind: unix.S_IFREG}, identity{inode: inode{number: 2}, kind: unix.S_IFREG}
+	m.nodes.begin(m, identity{number: 1, kind: unix.S_IFDIR})
+	remote, here := identity{number: remoteBit, kind: unix.S_IFREG}, identity{number: 2, kind: unix.S_IFREG}
 	n := m.nodes.refer(m, remote, 2, nil, "")
 	n.forget(1)
 	n.become(here)

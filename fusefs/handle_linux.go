@@ -44,7 +44,7 @@ type handle struct {
 
 // asOpener returns the context for work that no request asks for.
 func (h *handle) asOpener() *fuse.Context {
-	return &fuse.Context{Caller: fuse.Caller{Owner: h.owner, Pid: h.opener}}
+	return &fuse.Context{Owner: h.owner, Pid: h.opener}
 }
 
 // openHandles returns the handles of a node.

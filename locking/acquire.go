@@ -47,10 +47,9 @@ func (c *Acquire) apply(t *Table) Result {
 }
 
 func (t *Table) newClaim(c *Acquire, o *owner) *claim {
-	k := &claim{owner: o, seq: t.seq + 1, desired: c.Desired, Claim: Claim{
+	k := &claim{owner: o, seq: t.seq + 1, desired: c.Desired,
 		Request: c.Request, Session: c.Session, Host: o.host, Scopes: c.Scopes, Mode: c.Mode, Permits: c.Permits,
-		Delegation: c.Delegation, TTL: c.TTL, Remaining: c.TTL, Wait: c.Wait, Why: c.Why, Owner: c.Owner,
-	}}
+		Delegation: c.Delegation, TTL: c.TTL, Remaining: c.TTL, Wait: c.Wait, Why: c.Why, Owner: c.Owner}
 	if c.Free {
 		k.Session.Epoch = 0
 	}

@@ -156,8 +156,8 @@ func (at *place) enter(c *claim, s Scope) {
 // remove removes c from all its places. It goes backwards, because deleting from the end of a slice of children is
 // cheap.
 func (p *places) remove(c *claim) {
-	for i := len(c.places) - 1; i >= 0; i-- {
-		p.leave(c.places[i], entry{c, c.Scopes[i].Kind == Tree})
+	for i, v := range slices.Backward(c.places) {
+		p.leave(v, entry{c, c.Scopes[i].Kind == Tree})
 	}
 	c.places = nil
 }

@@ -48,8 +48,8 @@ func (e *Entry) FitsBundle() bool { return e.raw == nil && e.Attributes.FitsBund
 // Entry returns the entry of the file.
 func (f *BundledFile) Entry() Entry {
 	return Entry{
-		Attributes: Attributes{Kind: File, Mode: f.Mode, Size: f.Size, MTime: f.MTime, Content: f.Content},
-		Version:    *f.Version,
+		Kind: File, Mode: f.Mode, Size: f.Size, MTime: f.MTime, Content: f.Content,
+		Version: *f.Version,
 	}
 }
 

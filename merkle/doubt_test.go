@@ -9,7 +9,7 @@ import (
 
 func doubted(d *Doubt) *Entry {
 	n := NodeID{1}
-	return &Entry{Attributes: Attributes{Kind: Tombstone}, Version: Version{Vector: Vector{{n, 9}}, Author: n, Stamp: 9, Doubt: d}}
+	return &Entry{Kind: Tombstone, Version: Version{Vector: Vector{{n, 9}}, Author: n, Stamp: 9, Doubt: d}}
 }
 
 func TestDoubt(t *testing.T) {

@@ -37,13 +37,13 @@ func samples() []sample {
 		Owner:  "alice:users", Link: fileDomain.sum([]byte("link")),
 	}
 	return []sample{
-		{"empty file", &Entry{Attributes: Attributes{Kind: File, Mode: 0o644, Content: BlockList(nil).Root()}, Version: testVersion(1)}},
+		{"empty file", &Entry{Kind: File, Mode: 0o644, Content: BlockList(nil).Root(), Version: testVersion(1)}},
 		{"full file", &Entry{Attributes: full, Version: locked}},
-		{"before 1970", &Entry{Attributes: Attributes{Kind: File, Size: 1 << 40, MTime: -1, Content: Hash{1}}, Version: testVersion(2)}},
-		{"directory", &Entry{Attributes: Attributes{Kind: Dir, Mode: 0o755}, Version: testVersion(1, 2, 3)}},
-		{"symlink", &Entry{Attributes: Attributes{Kind: Symlink, MTime: 7, Target: "../elsewhere"}, Version: testVersion(300)}},
-		{"tombstone", &Entry{Attributes: Attributes{Kind: Tombstone}, Version: testVersion(0, 1<<63)}},
-		{"unknown kind", &Entry{Attributes: Attributes{Kind: 99, Mode: 0o600}, Version: testVersion(1)}},
+		{"before 1970", &Entry{Kind: File, Size: 1 << 40, MTime: -1, Content: Hash{1}, Version: testVersion(2)}},
+		{"directory", &Entry{Kind: Dir, Mode: 0o755, Version: testVersion(1, 2, 3)}},
+		{"symlink", &Entry{Kind: Symlink, MTime: 7, Target: "../elsewhere", Version: testVersion(300)}},
+		{"tombstone", &Entry{Kind: Tombstone, Version: testVersion(0, 1<<63)}},
+		{"unknown kind", &Entry{Kind: 99, Mode: 0o600, Version: testVersion(1)}},
 	}
 }
 
@@ -160,8 +160,8 @@ func TestEntryHashes(t *testing.T) {
 }
 
 func TestSameContent(t *testing.T) {
-	file := Entry{Attributes: Attributes{Kind: File, Content: Hash{1}, Mode: 0o644}}
-	link := Entry{Attributes: Attributes{Kind: Symlink, Target: "a"}}
+	file := Entry{Kind: File, Content: Hash{1}, Mode: 0o644}
+	link := Entry{Kind: Symlink, Target: "a"}
 	change := func(e Entry, f func(*Entry)) *Entry { f(&e); return &e }
 	for _, row := range []struct {
 		name string
@@ -306,7 +306,7 @@ func TestXattrHash(t *testing.T) {
 	if !XattrHash(nil).IsZero() {
 		t.Error("the hash of no attributes is not the zero hash")
 	}
-	e := &Entry{Attributes: Attributes{Xattrs: lists[3]}}
+	e := &Entry{Xattrs: lists[3]}
 	if got, want := XattrHash(lists[3]), e.ContentHash(); got != want {
 		t.Errorf("XattrHash = %v, want the content hash %v", got, want)
 	}

@@ -21,11 +21,11 @@ func TestListInPages(t *testing.T) {
 			kind = Tombstone
 		}
 		p := fmt.Sprintf("d%d/e%d/f%d", random.IntN(2), random.IntN(3), random.IntN(300))
-		tr.Put(p, &Entry{Attributes: Attributes{Kind: kind}})
+		tr.Put(p, &Entry{Kind: kind})
 	}
-	tr.Put("d0", &Entry{Attributes: Attributes{Kind: Dir}})
-	tr.Put("d0.txt", &Entry{Attributes: Attributes{Kind: File}})
-	tr.Put("gone/x", &Entry{Attributes: Attributes{Kind: Tombstone}})
+	tr.Put("d0", &Entry{Kind: Dir})
+	tr.Put("d0.txt", &Entry{Kind: File})
+	tr.Put("gone/x", &Entry{Kind: Tombstone})
 
 	for _, row := range []struct {
 		name string
@@ -90,7 +90,7 @@ func wantListed(tr *Tree, l Listing) []string {
 func TestListIsOrderedInATrie(t *testing.T) {
 	var tr Tree
 	for i := range 5000 {
-		tr.Put(fmt.Sprintf("%d", i), &Entry{Attributes: Attributes{Kind: File}})
+		tr.Put(fmt.Sprintf("%d", i), &Entry{Kind: File})
 	}
 	last := ""
 	n := 0

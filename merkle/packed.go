@@ -119,8 +119,8 @@ func (p *packed) value() Entry {
 		return *p.encoding().Entry()
 	}
 	return Entry{
-		Attributes: Attributes{Kind: r.kind, Mode: r.mode, Size: p.size, MTime: p.mtime, Content: p.content},
-		Version:    r.version(),
+		Kind: r.kind, Mode: r.mode, Size: p.size, MTime: p.mtime, Content: p.content,
+		Version: r.version(),
 	}
 }
 

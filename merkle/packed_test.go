@@ -13,9 +13,9 @@ func TestTreeKeepsEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := append(samples(), sample{"of a newer resonate", newer},
-		sample{"all bits of a mode", &Entry{Attributes: Attributes{Kind: Dir, Mode: 0xffff_ffff}, Version: testVersion(1)}},
-		sample{"with an owner", &Entry{Attributes: Attributes{Kind: Dir, Owner: "a:b"}, Version: testVersion(1)}},
-		sample{"with a link", &Entry{Attributes: Attributes{Kind: File, Link: Hash{7}}, Version: testVersion(1)}})
+		sample{"all bits of a mode", &Entry{Kind: Dir, Mode: 0xffff_ffff, Version: testVersion(1)}},
+		sample{"with an owner", &Entry{Kind: Dir, Owner: "a:b", Version: testVersion(1)}},
+		sample{"with a link", &Entry{Kind: File, Link: Hash{7}, Version: testVersion(1)}})
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
 			var tree Tree

@@ -14,7 +14,7 @@ import (
 // tombstoneWith returns a tombstone with a further field.
 func tombstoneWith(t *testing.T, v Version, field []byte) *Entry {
 	t.Helper()
-	plain := Entry{Attributes: Attributes{Kind: Tombstone}, Version: v}
+	plain := Entry{Kind: Tombstone, Version: v}
 	e, err := DecodeEntry(wire.AppendBytes(plain.Append(nil), 3, field))
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func TestTombstonesWithGapsArePaged(t *testing.T) {
 	var tree Tree
 	a := NodeID{1}
 	v := Version{Vector: Vector{{a, 9}}, Author: a, Stamp: 9, Doubt: &Doubt{Gaps: []Gap{{Node: a, After: 3, Last: 8}}}}
-	e := &Entry{Attributes: Attributes{Kind: Tombstone}, Version: v}
+	e := &Entry{Kind: Tombstone, Version: v}
 	tree.Put("x", e)
 	tree.Put("y", e)
 	x, paged := tree.Encoding("x")

@@ -59,15 +59,15 @@ func counts(s Summary) Summary {
 }
 
 func fileEntry(content byte, s Stamp) *Entry {
-	return &Entry{Attributes: Attributes{Kind: File, Mode: 0o644, Size: int64(content), Content: Hash{content, 1}}, Version: testVersion(s)}
+	return &Entry{Kind: File, Mode: 0o644, Size: int64(content), Content: Hash{content, 1}, Version: testVersion(s)}
 }
 
 func dirEntry(s Stamp) *Entry {
-	return &Entry{Attributes: Attributes{Kind: Dir, Mode: 0o755}, Version: testVersion(s)}
+	return &Entry{Kind: Dir, Mode: 0o755, Version: testVersion(s)}
 }
 
 func tombstone(s Stamp) *Entry {
-	return &Entry{Attributes: Attributes{Kind: Tombstone}, Version: testVersion(s)}
+	return &Entry{Kind: Tombstone, Version: testVersion(s)}
 }
 
 func randomEntry(r *rand.Rand) *Entry {
@@ -76,7 +76,7 @@ func randomEntry(r *rand.Rand) *Entry {
 	case 0:
 		return dirEntry(s)
 	case 1:
-		return &Entry{Attributes: Attributes{Kind: Symlink, Target: "t"}, Version: testVersion(s)}
+		return &Entry{Kind: Symlink, Target: "t", Version: testVersion(s)}
 	case 2, 3, 4:
 		return tombstone(s)
 	}
@@ -428,7 +428,7 @@ func TestTreesGolden(t *testing.T) {
 func TestLookupAfterRemoval(t *testing.T) {
 	var tree Tree
 	for size := range int64(3) {
-		tree.Put("d/f", &Entry{Attributes: Attributes{Kind: File, Size: size}})
+		tree.Put("d/f", &Entry{Kind: File, Size: size})
 		if e := tree.Get("d/f"); e == nil || e.Size != size {
 			t.Fatalf("got %+v, want a file of %d bytes", e, size)
 		}

@@ -220,13 +220,13 @@ func TestContentOrigin(t *testing.T) {
 		t.Errorf("without one of its own: got %v, want the operation itself %v", got, want)
 	}
 	v.Content = Component{by, 4}
-	e := &Entry{Attributes: Attributes{Kind: Dir}, Version: v}
+	e := &Entry{Kind: Dir, Version: v}
 	back, err := DecodeEntry(e.Append(nil))
 	if err != nil || back.Version.Origin() != v.Content {
 		t.Errorf("decoded: got %+v, %v; want origin %v", back, err, v.Content)
 	}
 	v.Content.Stamp = 10
-	e = &Entry{Attributes: Attributes{Kind: Dir}, Version: v}
+	e = &Entry{Kind: Dir, Version: v}
 	if _, err := DecodeEntry(e.Append(nil)); !errors.Is(err, ErrFormat) {
 		t.Errorf("origin that the vector has not seen: got %v, want ErrFormat", err)
 	}

@@ -206,7 +206,7 @@ func TestDiffRefuses(t *testing.T) {
 		name   string
 		levels []merkle.Level
 	}{
-		{"place never asked for", []merkle.Level{{Place: merkle.Place{Dir: "a"}}}},
+		{"place never asked for", []merkle.Level{{Dir: "a"}}},
 		{"answer given twice", []merkle.Level{{}, {}}},
 		{"malformed", []merkle.Level{{Items: []merkle.Item{{Name: "a/b"}}}}},
 	}

@@ -57,10 +57,10 @@ func TestWrongDifferenceIsFetchedAgain(t *testing.T) {
 func TestShortLevelsFindTheSameDifferences(t *testing.T) {
 	var mine, theirs merkle.Tree
 	for i, path := range []string{"same", "edited", "d/same", "e/edited"} {
-		e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1, Content: hash(1)}}
+		e := &merkle.Entry{Kind: merkle.File, Size: 1, Content: hash(1)}
 		mine.Put(path, e)
 		if i%2 == 1 {
-			e = &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1, Content: hash(2)}}
+			e = &merkle.Entry{Kind: merkle.File, Size: 1, Content: hash(2)}
 		}
 		theirs.Put(path, e)
 	}

@@ -186,10 +186,10 @@ func TestRefused(t *testing.T) {
 		{"item without name", level(items(""))},
 		{"item with slash", level(items("a/b"))},
 		{"long item", level(items(strings.Repeat("n", maxName+1)))},
-		{"item too deep", level(merkle.Level{Place: merkle.Place{Dir: longest}, Items: items("a").Items})},
+		{"item too deep", level(merkle.Level{Dir: longest, Items: items("a").Items})},
 		{"list and branches", level(merkle.Level{Items: items("a").Items, Branches: new([16]merkle.Hash)})},
 		{"trie without end", level(merkle.Level{
-			Place: merkle.Place{Prefix: strings.Repeat("\x01", 63)}, Branches: new([16]merkle.Hash),
+			Prefix: strings.Repeat("\x01", 63), Branches: new([16]merkle.Hash),
 		})},
 		{"too many paths", &AskEntries{slices.Repeat([]string{"a"}, MaxPaths+1)}},
 		{"entry path with NUL", &AskEntries{[]string{"a", "\x00"}}},

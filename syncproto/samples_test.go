@@ -29,7 +29,7 @@ func node(c byte) (n merkle.NodeID) {
 
 func fileEntry(content merkle.Hash, size int64, stamp merkle.Stamp) *merkle.Entry {
 	return &merkle.Entry{
-		Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o644, Size: size, MTime: 1.7e18, Content: content},
+		Kind: merkle.File, Mode: 0o644, Size: size, MTime: 1.7e18, Content: content,
 		Version: merkle.Version{
 			Vector: merkle.Vector{{Node: node(1), Stamp: stamp}}, Author: node(1), Stamp: stamp,
 		},
@@ -176,7 +176,7 @@ func treeSamples() []sample {
 	var branches [16]merkle.Hash
 	branches[3], branches[15] = hash(1), hash(2)
 	list := merkle.Level{
-		Place: merkle.Place{Dir: "a/b", Prefix: "\x00\x0f"},
+		Dir: "a/b", Prefix: "\x00\x0f",
 		Items: []merkle.Item{{Name: "x", Entry: hash(1)}, {Name: "y", Below: hash(2)}},
 	}
 	return []sample{

@@ -29,7 +29,7 @@ func TestWhyOnATerminal(t *testing.T) {
 func TestHistoryOnATerminalHidesSwapFiles(t *testing.T) {
 	const swap = "notes/.letter.swp"
 	for named, want := range map[string]bool{"": false, "notes": false, swap: true} {
-		got := historyTable([]control.Version{{Kept: control.Kept{Path: "notes/letter"}}, {Kept: control.Kept{Path: swap}}}, named, time.UTC)
+		got := historyTable([]control.Version{{Path: "notes/letter"}, {Path: swap}}, named, time.UTC)
 		if strings.Contains(got, swap) != want || strings.Contains(got, "add -v") == want || !strings.Contains(got, "notes/letter") {
 			t.Errorf("for %q: got\n%s\nwant the swap file listed: %v", named, got, want)
 		}

@@ -34,7 +34,7 @@ func TestCommandReference(t *testing.T) {
 func TestExitCodesAreDocumented(t *testing.T) {
 	text, _, _ := readReference(t)
 	_, list, _ := strings.Cut(conventions, "Exit codes: ")
-	for _, code := range strings.Split(strings.TrimSuffix(strings.TrimSpace(list), "."), ", ") {
+	for code := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(list), "."), ", ") {
 		number, meaning, _ := strings.Cut(code, " ")
 		if row := "| " + number + " | " + meaning; !strings.Contains(text, row) {
 			t.Errorf("no row that begins with %q", row)

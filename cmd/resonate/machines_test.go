@@ -10,7 +10,7 @@ import (
 
 func TestRemovalNamesOtherMachines(t *testing.T) {
 	r := machine.Removal{Name: "desktop", Folders: []machine.RemovedFrom{
-		{Share: machine.Share{Folder: "club"}, Done: true, Others: []string{"laptop", "server"}},
+		{Folder: "club", Done: true, Others: []string{"laptop", "server"}},
 	}}
 	if got, want := renderRemoval(r), "cuts desktop off from: laptop, server\n"; !strings.Contains(got, want) {
 		t.Errorf("got %q, want %q in it", got, want)

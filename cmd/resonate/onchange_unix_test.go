@@ -25,7 +25,7 @@ func TestOnChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	var reported bytes.Buffer
-	o := onChange{console: console{Out: &reported, Err: &reported}, program: p, path: "site", quiet: 50 * time.Millisecond}
+	o := onChange{Out: &reported, Err: &reported, program: p, path: "site", quiet: 50 * time.Millisecond}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	events := make(chan control.Event)

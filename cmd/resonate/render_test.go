@@ -182,8 +182,8 @@ func TestPrintErrorHasTwoLines(t *testing.T) {
 
 func TestRenderHistory(t *testing.T) {
 	kept := []control.Version{
-		{Kept: control.Kept{Path: "a.txt", Time: noon, Size: 1200, Kind: "file"}},
-		{Kept: control.Kept{Path: "bad\xffname", Time: noon.Add(-time.Hour), Size: 0, Kind: "deleted"}},
+		{Path: "a.txt", Time: noon, Size: 1200, Kind: "file"},
+		{Path: "bad\xffname", Time: noon.Add(-time.Hour), Size: 0, Kind: "deleted"},
 	}
 	golden(t, "history", renderHistory(kept, time.UTC)+renderHistory(nil, time.UTC))
 }

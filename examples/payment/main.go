@@ -62,7 +62,7 @@ func run(ctx context.Context, args []string) error {
 		if p.ID == "" || p.Client == "" {
 			return errors.New("-payment and -client are required")
 		}
-		for _, s := range strings.Split(*servers, ",") {
+		for s := range strings.SplitSeq(*servers, ",") {
 			n, err := newNode(s, *tokenFile)
 			if err != nil {
 				return err

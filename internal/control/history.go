@@ -175,7 +175,7 @@ func (s *server) versionRoute(d Restorer) {
 			if err != nil {
 				return fmt.Errorf("read time: %w: %w", err, ErrBadArgument)
 			}
-			return d.ReadVersion(ctx, Version{Kept: Kept{Path: path, Time: at}, Peer: q.Get("peer")}, w)
+			return d.ReadVersion(ctx, Version{Path: path, Time: at, Peer: q.Get("peer")}, w)
 		})(w, r)
 	})
 }

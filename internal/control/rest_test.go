@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -83,9 +84,7 @@ func (s *script) send(method, path, body string, status int) answer {
 	if err != nil {
 		s.Fatal(err)
 	}
-	for name, values := range s.header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, s.header)
 	if host := s.header.Get("Host"); host != "" {
 		req.Host = host
 	}

@@ -29,7 +29,7 @@ type bindMounts struct {
 }
 
 func openBindMounts(root *safefs.Root, file string) (*bindMounts, error) {
-	m := &bindMounts{stateList: stateList{file: file}, root: root, at: make(map[string]bind)}
+	m := &bindMounts{file: file, root: root, at: make(map[string]bind)}
 	return m, m.load(m.parse)
 }
 

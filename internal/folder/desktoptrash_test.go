@@ -57,7 +57,7 @@ func TestSyncedTrashIsReportedAsStopped(t *testing.T) {
 		t.Errorf("a trash that was never synced has the notes %v", rules.Notes(&tree))
 	}
 	for _, path := range []string{".local", ".local/share", bin, bin + "/files", bin + "/files/old"} {
-		tree.Put(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}})
+		tree.Put(path, &merkle.Entry{Kind: merkle.Dir})
 	}
 	if notes := rules.Notes(&tree); len(notes) != 1 || notes[0].Path != bin || notes[0].Remedy == "" {
 		t.Errorf("got %v, want a warning about %s", notes, bin)

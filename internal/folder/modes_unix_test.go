@@ -22,7 +22,7 @@ func TestNoModeIsSetOnADiskThatRefusesChmod(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(fo.Close)
-		e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o755, Size: page, MTime: 1e18}}
+		e := &merkle.Entry{Kind: merkle.File, Mode: 0o755, Size: page, MTime: 1e18}
 		disk, _, err := fo.WriteWhole("f", e, zeroPage[:])
 		if err == nil {
 			err = fo.PutAttributes(ApplyLabels, "f", e, &disk)

@@ -45,7 +45,7 @@ type ignoredPaths struct {
 
 func openIgnoredPaths(root *safefs.Root, state *migrate.Plan) (*ignoredPaths, error) {
 	l := &ignoredPaths{
-		stateList: stateList{file: filepath.Join(state.State, ignoredFile)}, root: root, volume: new(samefile.Volume),
+		file: filepath.Join(state.State, ignoredFile), root: root, volume: new(samefile.Volume),
 		byName: make(map[string]map[uint64]*ignoredPath), byPath: make(map[string]*ignoredPath), staying: make(map[string]*ignoredPath),
 	}
 	text, err := state.ReadFile(ignoredFile)

@@ -41,7 +41,7 @@ type sparedNames struct {
 }
 
 func openSparedNames(state string) (*sparedNames, error) {
-	l := &sparedNames{stateList: stateList{file: filepath.Join(state, sparedFile)}, has: make(map[sparedName]bool)}
+	l := &sparedNames{file: filepath.Join(state, sparedFile), has: make(map[sparedName]bool)}
 	l.ownFile = filepath.Join(state, ownRules)
 	return l, l.load(func(line string) error {
 		var n sparedName

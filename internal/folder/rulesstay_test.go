@@ -27,7 +27,7 @@ func treeOf(paths ...string) *merkle.Tree {
 		if strings.HasSuffix(path, "/") {
 			kind = merkle.Dir
 		}
-		tree.Put(strings.TrimSuffix(path, "/"), &merkle.Entry{Attributes: merkle.Attributes{Kind: kind}})
+		tree.Put(strings.TrimSuffix(path, "/"), &merkle.Entry{Kind: kind})
 	}
 	return tree
 }

@@ -18,7 +18,7 @@ func FuzzStateLists(f *testing.F) {
 		lines() []string
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		paths, _ := openIgnoredPaths(nil, &migrate.Plan{Node: migrate.Node{State: absent}})
+		paths, _ := openIgnoredPaths(nil, &migrate.Plan{State: absent})
 		binds, _ := openBindMounts(nil, absent)
 		for _, l := range []list{paths, binds} {
 			if l.parse(line) != nil {

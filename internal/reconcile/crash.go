@@ -59,7 +59,7 @@ func joinDoubts(winner, loser merkle.Version) (d merkle.Doubt) {
 
 // Keep returns a version that leaves the path as mine has it, and replaces theirs. mine may be nil.
 func Keep(mine, theirs *merkle.Entry, by Author) *merkle.Entry {
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}
+	e := &merkle.Entry{Kind: merkle.Tombstone}
 	e.Version = merkle.Version{Vector: theirs.Version.Vector, Author: by.Node, Stamp: by.Stamp, Token: theirs.Version.Token}
 	var seen merkle.Vector
 	if mine != nil {

@@ -106,7 +106,7 @@ func TestCreationIsPassedOn(t *testing.T) {
 	by := func(stamp merkle.Stamp) Author { return Author{Node: node('A'), Stamp: stamp} }
 	e := Publish(entry(t, "gone A1"), attributes(t, "a"), by(2))
 	e.Version.Created.Uncertain = true
-	want := merkle.Creation{Component: merkle.Component{Node: node('A'), Stamp: 2}, Uncertain: true}
+	want := merkle.Creation{Node: node('A'), Stamp: 2, Uncertain: true}
 	other := entry(t, "b B1")
 	for name, next := range map[string]*merkle.Entry{
 		"edit":       Publish(e, attributes(t, "b"), by(3)),

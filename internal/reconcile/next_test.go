@@ -122,9 +122,8 @@ var factWords = map[string]func(*Facts){
 }
 
 // baseA is the file "a", of which both sides of a conflict were made.
-var baseA = &merkle.Entry{Attributes: merkle.Attributes{
-	Kind: merkle.File, Mode: 0o644, Size: 1, MTime: 'a', Content: merkle.HashBlock([]byte("a")),
-}}
+var baseA = &merkle.Entry{
+	Kind: merkle.File, Mode: 0o644, Size: 1, MTime: 'a', Content: merkle.HashBlock([]byte("a"))}
 
 // factsOf returns the facts of a row. By default the path is examined, the synced version is on disk, its directory
 // exists, and there are no locks and no burst.

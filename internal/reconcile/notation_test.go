@@ -68,7 +68,7 @@ func entry(t *testing.T, text string) *merkle.Entry {
 	if words[0] == "-" {
 		return nil
 	}
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}
+	e := &merkle.Entry{Kind: merkle.Tombstone}
 	if a := attributes(t, words[0]); a != nil {
 		e.Attributes = *a
 	}

@@ -121,7 +121,7 @@ func recentVersions(t *merkle.Tree, from string, floor merkle.Vector) (list []re
 		if floor.Covers(e.Version.Vector) {
 			continue
 		}
-		bare := merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: e.Version}
+		bare := merkle.Entry{Kind: merkle.Tombstone, Version: e.Version}
 		if e.Live() {
 			bare.Kind = merkle.Dir
 		}
@@ -151,7 +151,7 @@ func (n *Note) encode(v merkle.Version) bool {
 	if len(n.recent) > maxRecent || len(n.parents) > maxParents {
 		return false
 	}
-	tombstone := merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: v}
+	tombstone := merkle.Entry{Kind: merkle.Tombstone, Version: v}
 	message := wire.Append(nil, n.fields)
 	e, err := merkle.DecodeEntry(wire.AppendBytes(tombstone.Append(nil), noteField, message))
 	n.Entry = e

@@ -56,7 +56,7 @@ func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 	if !differs(agreed, have) {
 		return nil
 	}
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}
+	e := &merkle.Entry{Kind: merkle.Tombstone}
 	if have != nil {
 		e.Attributes = *have
 	}

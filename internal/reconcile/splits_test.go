@@ -32,7 +32,7 @@ func TestSplits(t *testing.T) {
 			tree.Put(n.Path, n.Entry)
 			notes.PutShared(&tree, n)
 		}
-		for _, path := range strings.Fields(row.live) {
+		for path := range strings.FieldsSeq(row.live) {
 			tree.Put(path, Publish(nil, &merkle.Attributes{Kind: merkle.Dir}, Author{Node: merkle.NodeID{1}, Stamp: 1}))
 		}
 		var got []string

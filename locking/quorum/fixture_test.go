@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -269,9 +270,7 @@ func (n *testNet) part(groups ...[]NodeID) {
 		}
 	}
 	cut := make(map[[2]NodeID]bool)
-	for k, v := range n.cut {
-		cut[k] = v
-	}
+	maps.Copy(cut, n.cut)
 	n.mu.Unlock()
 	n.hangUp(func(ends [2]NodeID) bool { return cut[ends] })
 }

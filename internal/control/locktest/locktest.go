@@ -215,10 +215,9 @@ func (t *Table) claim(q control.LockRequest) (*claim, error) {
 		mode = "permit"
 	}
 	now := time.Now()
-	c = &claim{q: q, until: now.Add(q.Wait), Lock: control.Lock{
+	c = &claim{q: q, until: now.Add(q.Wait),
 		ID: id, Resource: q.Resource, Mode: mode, Permits: q.Permits, Node: t.host, Host: t.host, Mine: true, Owner: q.Owner, Why: q.Why,
-		Since: now, Session: q.Session, State: "waiting", Position: waiting + 1,
-	}}
+		Since: now, Session: q.Session, State: "waiting", Position: waiting + 1}
 	if q.Wait == 0 {
 		c.until = now.Add(time.Hour) // it is checked once, below
 	}

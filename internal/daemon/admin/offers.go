@@ -165,8 +165,8 @@ func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, car
 	o := offers.Offer{
 		State: offers.Queued, Node: nodeOf(m.homes, top), Path: top,
 		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
-	}
-	o.Folder = cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")
+
+		Folder: cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")}
 	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)
 	o.ReadOnly = access.IsReadOnly(to.Guest)
 	err := m.act(top, func(steps *rollback) error {

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/control"
 	"resonate/internal/folder/audit"
 	"resonate/internal/network/members"
 	"resonate/merkle"
@@ -31,7 +30,7 @@ func TestAskerGetsWhatLastedUntilItCame(t *testing.T) {
 		p, at := &past{complete: true}, came.Add(row.displaced*time.Minute)
 		p.replay(&audit.Record{Kind: audit.Applied, Time: at.Add(-time.Second), Path: "f", What: merkle.File, Peer: row.begin.Node, Stamp: row.begin.Stamp})
 		p.replay(&audit.Record{Kind: audit.Applied, Time: at, Path: "f", What: merkle.Tombstone, Peer: row.end.Node, Stamp: row.end.Stamp, Missed: row.missed})
-		if got := a.mayHave(p, version{Version: control.Version{Kept: control.Kept{Path: "f", Time: at}}}); got != row.want {
+		if got := a.mayHave(p, version{Path: "f", Time: at}); got != row.want {
 			t.Errorf("%s: got %v, want %v", name, got, row.want)
 		}
 	}

@@ -108,7 +108,7 @@ func (r *Restorer) local(paths pathSet) (out []version, err error) {
 				unnamed[kept] = short
 			}
 			if kind := kinds[k.Kind]; kind != 0 {
-				out = append(out, version{Version: control.Version{Kept: k}, kind: kind})
+				out = append(out, version{Kept: k, kind: kind})
 			}
 			return nil
 		})

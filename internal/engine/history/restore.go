@@ -185,7 +185,7 @@ var dirLabels = folder.Labels{Owner: "restore.owner", Xattrs: "restore.xattrs", 
 
 // summary returns the restored file, or a sum if there are several.
 func (j *restoring) summary() control.Version {
-	sum := control.Version{Kept: control.Kept{Path: j.top, Kind: merkle.Dir.String(), Time: j.at}}
+	sum := control.Version{Path: j.top, Kind: merkle.Dir.String(), Time: j.at}
 	for _, v := range j.done {
 		if v.Path == j.top {
 			sum = v.Version
@@ -362,7 +362,7 @@ func (j *restoring) dirAttributes(path string) *merkle.Attributes {
 	switch {
 	case best == nil:
 		gone := control.Kept{Path: path, Time: cmp.Or(j.at, time.Now())}
-		return j.modes.of(version{Version: control.Version{Kept: gone}, kind: merkle.Dir})
+		return j.modes.of(version{Kept: gone, kind: merkle.Dir})
 	case best.from != nil:
 		return best.dir
 	}

@@ -69,7 +69,7 @@ func (ap *applier) implyDir(dir string) error {
 	if err := ap.placer.Intend(intent.ImpliedDir(dir)); err != nil {
 		return err
 	}
-	disk, err := ap.placer.MakeDir(dir, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode}})
+	disk, err := ap.placer.MakeDir(dir, &merkle.Entry{Kind: merkle.Dir, Mode: placer.DefaultDirMode})
 	if err != nil {
 		return ap.putFailed(dir, placer.Result{}, err)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/engine/state/intent"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
@@ -22,7 +21,7 @@ import (
 // or nil.
 func (ap *applier) newPut(path string, e *merkle.Entry, content *placer.Content, over *change) placer.Put {
 	mine, held := ap.tree.Get(path), ap.at(path).held
-	put := placer.Put{Change: intent.Change{Path: path, Entry: e}, Content: content, Expect: ap.catalog.LastDisk(path)}
+	put := placer.Put{Path: path, Entry: e, Content: content, Expect: ap.catalog.LastDisk(path)}
 	put.HasOld = !ap.at(path).is(onHold) && ap.catalog.CurrentDisk(path).Kind != 0 && mine.Live()
 	if content != nil {
 		put.Blocks = content.Blocks()

@@ -36,9 +36,8 @@ func (e *syncError) Unwrap() error { return e.cause }
 
 // synced handles the result of a group's sync.
 func (av *approvals) synced(err error, changes []index.Change) {
-	var failed *syncError
 	d := &av.doubts
-	if errors.As(err, &failed) {
+	if _, ok := errors.AsType[*syncError](err); ok {
 		d.unsynced = true
 	}
 	if d.unsynced { // the first group after the failure, too: its files may have been written before

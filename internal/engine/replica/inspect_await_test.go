@@ -33,7 +33,7 @@ func TestAwaitPublishedBeforeRun(t *testing.T) {
 func TestAwaitOwnChangesReadsQueuedEvents(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
-	for _, name := range strings.Fields("a b c d e f g h") {
+	for name := range strings.FieldsSeq("a b c d e f g h") {
 		n.write(name, name)
 		if err := n.replica().AwaitOwnChanges(t.Context(), patience); err != nil || n.entry(name) == nil {
 			t.Fatalf("%s: got %v and no entry, want the file that was written before the call", name, err)

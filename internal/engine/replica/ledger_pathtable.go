@@ -103,8 +103,8 @@ func (t *pathTable) with(f fact) iter.Seq2[string, *pathState] {
 	return func(yield func(string, *pathState) bool) {
 		x := t.index(f)
 		x.readers++
-		for i := len(x.list) - 1; i >= 0; i-- {
-			if p := x.list[i]; p.is(f) && !yield(p.path, p) {
+		for _, p := range slices.Backward(x.list) {
+			if p.is(f) && !yield(p.path, p) {
 				break
 			}
 		}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"maps"
 	"os"
 	"testing"
 	"time"
@@ -20,9 +21,7 @@ func TestAnnouncedVersionIsKnown(t *testing.T) {
 	base := tree{"f": "f", "d/x": "x", "d/y": "y", "d/s/z": "z", "e/x": "other"}
 	without := func(gone ...string) tree {
 		tr := tree{}
-		for p, c := range base {
-			tr[p] = c
-		}
+		maps.Copy(tr, base)
 		for _, p := range gone {
 			delete(tr, p)
 		}

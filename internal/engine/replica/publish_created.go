@@ -19,7 +19,7 @@ func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced b
 		return e
 	}
 	v := e.Version
-	now := merkle.Creation{Component: merkle.Component{Node: v.Author, Stamp: v.Stamp}}
+	now := merkle.Creation{Node: v.Author, Stamp: v.Stamp}
 	mayBeNew := c.recreated || replaced && (c.trigger == changecheck.ByScan || !pb.editors.MayBeSavedByRename(c.path))
 	switch {
 	case synced == nil: // the creation costs memory, and most new files do not need it

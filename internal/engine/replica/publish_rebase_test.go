@@ -93,7 +93,7 @@ func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 	settled(t, a)
 	a.inLoop(func(r *Replica) {
 		now := time.Now()
-		base, theirs := r.tree.Get("f"), &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1}}
+		base, theirs := r.tree.Get("f"), &merkle.Entry{Kind: merkle.File, Size: 1}
 		mode := base.Attributes
 		mode.Mode ^= 0o100
 		for tries, want := range map[int]reconcile.Action{0: reconcile.DoWait, 1: reconcile.DoPublish} {

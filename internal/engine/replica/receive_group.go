@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"resonate/internal/engine/transfer"
@@ -152,8 +153,8 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 		}
 	}
 	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
-	for i := len(b.paths) - 1; i >= 0; i-- {
-		if w := b.paths[i]; w.entry.IsDir() && !w.in.further && w.err == nil {
+	for i, w := range slices.Backward(b.paths) {
+		if w.entry.IsDir() && !w.in.further && w.err == nil {
 			if b.err = rc.setStagedMetadata(w, i == 0, dir); b.err != nil {
 				return
 			}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -219,9 +220,7 @@ func TestBuildWithExceptions(t *testing.T) {
 			})
 			connect(a, b)
 			want := make(tree)
-			for p, content := range row.tr {
-				want[p] = content
-			}
+			maps.Copy(want, row.tr)
 			if row.change != nil {
 				row.change(want)
 			}

@@ -164,7 +164,7 @@ func (h *hostile) message() syncproto.Message {
 		known := []syncproto.Known{{Node: h.l.id, Seen: merkle.Vector{{Node: h.l.id, Stamp: math.MaxUint64}}}}
 		return one[syncproto.Message](c, &syncproto.Batch{Stamp: merkle.Stamp(1 + c.below(3)), End: c.below(2) == 0}, &syncproto.Root{State: merkle.Hash{byte(c.below(3))}, Members: known}, &syncproto.Ack{Seqs: []uint64{0, 1, math.MaxUint64}},
 			&syncproto.Expand{Seq: uint64(c.below(5))}, &syncproto.Members{Set: []byte("no set")}, &syncproto.Unknown{Kind: 9999},
-			&syncproto.Levels{List: []merkle.Level{{Place: merkle.Place{Dir: h.path()}, Items: []merkle.Item{{Name: one(c, "..", ".", "a/b", folder.StateDir, "x"), Entry: merkle.Hash{1}}}}}},
+			&syncproto.Levels{List: []merkle.Level{{Dir: h.path(), Items: []merkle.Item{{Name: one(c, "..", ".", "a/b", folder.StateDir, "x"), Entry: merkle.Hash{1}}}}}},
 			&syncproto.Hello{Node: h.l.id}, &syncproto.Accept{}, &syncproto.Bye{Reason: strings.Repeat("r", 1000)})
 	}
 }

@@ -178,7 +178,7 @@ func TestLiesEndTheSession(t *testing.T) {
 		{"offers what is outside", func(l *liar) { l.send(&syncproto.Offer{Path: "../x", Name: merkle.Hash{1}}) }, "../x"},
 		{"notice of what is outside", func(l *liar) { l.send(&syncproto.Notices{List: []syncproto.Notice{{Path: "../x"}}}) }, "../x"},
 		{"offers our state", func(l *liar) { l.send(&syncproto.Offer{Path: ".resonate/key", Name: merkle.Hash{1}}) }, "reserved for resonate"},
-		{"unrequested tree levels", func(l *liar) { l.send(&syncproto.Levels{List: []merkle.Level{{Place: merkle.Place{Dir: "never"}}}}) }, "violated the protocol"},
+		{"unrequested tree levels", func(l *liar) { l.send(&syncproto.Levels{List: []merkle.Level{{Dir: "never"}}}) }, "violated the protocol"},
 		{"another hello", func(l *liar) { l.send(&syncproto.Hello{Protocol: 1, Node: l.id}) }, "out of order"},
 		{"another accept", func(l *liar) { l.send(&syncproto.Accept{}) }, "out of order"},
 		{"garbage", func(l *liar) { l.raw([]byte("\x05garbage that is no frame")) }, "malformed"},

@@ -241,7 +241,7 @@ func TestPartSurvivesALostSource(t *testing.T) {
 		for _, p := range r.peers {
 			p.Source.Close()
 		}
-		e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1 << 20, Content: merkle.Hash{1}}}
+		e := &merkle.Entry{Kind: merkle.File, Size: 1 << 20, Content: merkle.Hash{1}}
 		in := &incoming{path: "g", theirs: e}
 		r.backlog.fetcher.Add(&in.want, in.path, e)
 		if err := r.applier.fetch(in); !errors.Is(err, transfer.ErrNoSource) {

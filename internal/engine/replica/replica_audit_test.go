@@ -394,11 +394,11 @@ func TestLockNotes(t *testing.T) {
 	}
 	token := merkle.Token{Generation: 2, Index: 7}
 	n.replica().NoteLocks([]LockNote{
-		{Record: audit.Record{Kind: audit.Granted, Path: "x", Mode: 1, Token: token, Cause: "anna"}},
-		{Record: audit.Record{Kind: audit.Granted, Path: "d", Count: 1000, Token: token}, Delegated: true},
-		{Record: audit.Record{Kind: audit.Recalled, Path: "d/f", Token: token}, Delegated: true},
-		{Record: audit.Record{Kind: audit.Forced, Name: "cron", Author: other, Peer: self, Cause: "forgotten"}},
-		{Record: audit.Record{Kind: audit.Expired, What: merkle.Dir}},
+		{Kind: audit.Granted, Path: "x", Mode: 1, Token: token, Cause: "anna"},
+		{Kind: audit.Granted, Path: "d", Count: 1000, Token: token, Delegated: true},
+		{Kind: audit.Recalled, Path: "d/f", Token: token, Delegated: true},
+		{Kind: audit.Forced, Name: "cron", Author: other, Peer: self, Cause: "forgotten"},
+		{Kind: audit.Expired, What: merkle.Dir},
 	})
 	nodes := map[string]string{self.String(): "self", other.String(): "other"}
 	n.wantAudit("x", nodes, "lock-granted x by self", "lock-expired directory by self")

@@ -96,7 +96,7 @@ func TestRestoreOwnChanges(t *testing.T) {
 	if i < 1 || versions[i].Peer != "" || versions[i-1].Peer == "" || versions[i-1].File != "" {
 		t.Fatalf("history: got %+v, want v1 here, and v2 at the peer before it", versions)
 	}
-	for v, want := range map[control.Version]string{versions[i]: "v1", versions[i-1]: "v2", {Kept: control.Kept{Path: "f"}}: ""} {
+	for v, want := range map[control.Version]string{versions[i]: "v1", versions[i-1]: "v2", {Path: "f"}: ""} {
 		var got strings.Builder
 		if err := b.replica().restorer.ReadVersion(t.Context(), v, &got); got.String() != want || (err == nil) != (want != "") {
 			t.Errorf("read %+v: got %q, %v; want %q", v, &got, err, want)

@@ -65,8 +65,8 @@ func fileMemory(n int) float64 {
 		node, stamp := merkle.NodeID{1}, merkle.Stamp(1+i/each)
 		r.loadPath(fmt.Sprintf("dir%04d/file%07d", i/each, i), index.Record{
 			Entry: &merkle.Entry{
-				Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o644, Size: 100, MTime: now, Content: merkle.Hash{2, byte(i)}},
-				Version:    merkle.Version{Vector: merkle.Vector{{Node: node, Stamp: stamp}}, Author: node, Stamp: stamp},
+				Kind: merkle.File, Mode: 0o644, Size: 100, MTime: now, Content: merkle.Hash{2, byte(i)},
+				Version: merkle.Version{Vector: merkle.Vector{{Node: node, Stamp: stamp}}, Author: node, Stamp: stamp},
 			},
 			Disk: index.Disk{Kind: merkle.File, Mode: 0o644, Inode: uint64(i), Size: 100, MTime: now, Checked: now, ReadAt: now},
 		})

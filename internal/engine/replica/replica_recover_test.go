@@ -34,7 +34,7 @@ func TestBygoneTombstoneStaysDropped(t *testing.T) {
 	b.remove("f")
 	holds(t, tree{"g": "content"}, a, b)
 	forgotten(t, "f", a, b)
-	dead := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: live.Version}
+	dead := &merkle.Entry{Kind: merkle.Tombstone, Version: live.Version}
 	a.inLoop(func(r *Replica) { r.setSynced("f", dead, nil) })
 	if got := a.entry("f"); got != nil {
 		t.Errorf("got %v again, want nothing", got.Kind)

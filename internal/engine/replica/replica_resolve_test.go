@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -144,10 +145,8 @@ func deleteF(_ *testing.T, a, b *node) {
 
 func hasKept(n *node, content string) bool {
 	for _, list := range n.history() {
-		for _, c := range list {
-			if c == content {
-				return true
-			}
+		if slices.Contains(list, content) {
+			return true
 		}
 	}
 	return false

@@ -32,7 +32,7 @@ func (n *node) putMany(m many, match map[string]string) error {
 	defer d.EndUse(tree)
 	var changes []*ScriptChange
 	for path, content := range m {
-		c := &ScriptChange{FilePut: control.FilePut{Path: path}, Token: a.Grant.Token}
+		c := &ScriptChange{Path: path, Token: a.Grant.Token}
 		if hash, ok := match[path]; ok {
 			c.Match = []string{hash}
 		}

@@ -72,7 +72,7 @@ func (n *node) meta(p string) string {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	for _, name := range strings.Split(strings.TrimSuffix(string(b[:size]), "\x00"), "\x00") {
+	for name := range strings.SplitSeq(strings.TrimSuffix(string(b[:size]), "\x00"), "\x00") {
 		if value := make([]byte, 64<<10); safefs.OwnXattr(name) {
 			size, err := unix.Lgetxattr(n.path(p), name, value)
 			if err != nil {

@@ -91,7 +91,7 @@ func (sc *scanner) mayStayWhole(dir string) bool {
 func (sc *scanner) dirMissing(dir string, trigger changecheck.Trigger) *goneDir {
 	d := sc.goneDirs.byPath[dir]
 	if d == nil {
-		d = &goneDir{finding: finding{path: dir, trigger: trigger}}
+		d = &goneDir{path: dir, trigger: trigger}
 		sc.goneDirs.add(d)
 	}
 	d.trigger = d.trigger.Join(trigger)

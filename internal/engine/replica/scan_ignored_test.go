@@ -90,7 +90,7 @@ func TestRulesGoLast(t *testing.T) {
 	}{{0, time.Hour, true}, {10 * time.Second, time.Second, true}, {10 * time.Second, 10 * time.Second, false}, {time.Minute, 0, false}} {
 		n.inLoop(func(r *Replica) {
 			r.sessions.LastChange = now.Add(-row.changed)
-			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}, came: now.Add(-row.reported)}
+			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Kind: merkle.Tombstone}, came: now.Add(-row.reported)}
 			r.paths.setIncoming(in.path, []*incoming{in})
 			defer r.paths.setIncoming(in.path, nil)
 			if got := r.planner.next(in.path, now).For == reconcile.ForRules; got != row.waits {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -97,9 +98,7 @@ func TestPeerSpeaksOfOurs(t *testing.T) {
 	}
 	same := func(what string, want tree) {
 		t.Helper()
-		for path, content := range mine {
-			want[path] = content
-		}
+		maps.Copy(want, mine)
 		eventually(t, what, func() string {
 			if d := a.tree().diff(want); d != "" {
 				return d

@@ -17,7 +17,7 @@ const MaxOffer = 1 << 18
 func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
 	j = &Job{
 		Path: m.Path, Named: m.Path, Temp: r.o.Folder.TempName() + "-" + partTag(m.Path),
-		Entry: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: m.Size, Content: m.Name}},
+		Entry: &merkle.Entry{Kind: merkle.File, Size: m.Size, Content: m.Name},
 		long:  &longFetch{sources: []*jobQueue{p.jobs}, begun: true, open: true, have: []bool{}, seen: make(map[merkle.Hash]bool)},
 	}
 	if err := r.limits.of(m.Path).err; err != nil {

@@ -91,7 +91,7 @@ func TestHurriedJobsComeFirst(t *testing.T) {
 }
 
 func smallJob(edit bool) *Job {
-	return &Job{Entry: &merkle.Entry{Attributes: merkle.Attributes{Size: batchBytes}}, Edit: edit}
+	return &Job{Entry: &merkle.Entry{Size: batchBytes}, Edit: edit}
 }
 
 func TestEditsComeBetweenHurriedJobsAndBulkWork(t *testing.T) {

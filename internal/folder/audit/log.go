@@ -340,8 +340,8 @@ func (l *Log) drop() error {
 func (l *Log) tooMuch(segments []uint64) (gone int) {
 	var total int64
 	oldest := l.now().Add(-l.maxAge())
-	for i := len(segments) - 1; i >= 0; i-- {
-		info, err := os.Stat(segmentPath(l.Dir, segments[i]))
+	for i, segment := range slices.Backward(segments) {
+		info, err := os.Stat(segmentPath(l.Dir, segment))
 		if err != nil {
 			continue
 		}

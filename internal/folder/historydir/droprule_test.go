@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"resonate/internal/control"
 )
 
 func TestVersionsToDrop(t *testing.T) {
@@ -14,7 +12,7 @@ func TestVersionsToDrop(t *testing.T) {
 	now := time.Date(2026, 3, 4, 0, 0, 0, 0, time.UTC)
 	kept := func(path string, age time.Duration, bytes int64) stored {
 		at := now.Add(-age)
-		return stored{Kept: control.Kept{Path: path, Time: at, File: KeptPath(path, at)}, space: Space{bytes, 1}}
+		return stored{Path: path, Time: at, File: KeptPath(path, at), space: Space{bytes, 1}}
 	}
 	brief := func(v stored) stored { v.MTime = v.Time.Add(-time.Second); return v }
 	difference := func(v stored) stored { v.File = differencePath(v.File); return v }

@@ -74,7 +74,7 @@ func (h *patchedImage) patch(next []byte, swap func(temp string) error) error {
 	}
 	h.must(f.Close())
 	defer os.Remove(f.Name())
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o644, Size: list.Size(), MTime: int64(len(h.previous)) * 1e9}}
+	e := &merkle.Entry{Kind: merkle.File, Mode: 0o644, Size: list.Size(), MTime: int64(len(h.previous)) * 1e9}
 	return h.MakePatch(h.t.Context(), p, fetched, e, func(temp string, _ index.Disk) error { return swap(temp) })
 }
 

@@ -313,7 +313,7 @@ func (m *mirror) addSub(name string) *mirror {
 		m.subs = make(map[string]*mirror)
 	}
 	dir := strings.Clone(merkle.Join(m.dir, name))
-	sub := &mirror{mirrorTotals: mirrorTotals{dir: dir}}
+	sub := &mirror{dir: dir}
 	m.subs[dir[len(dir)-len(name):]] = sub
 	return sub
 }

@@ -86,7 +86,7 @@ func TestWrongTotalDropsNothing(t *testing.T) {
 
 func TestLargeHistoryIsTrimmedInSteps(t *testing.T) {
 	now := time.Now()
-	large := Usage{Space: Space{Bytes: 2100, Inodes: 10}, Versions: manyVersions + 1, Oldest: now.Add(-101 * time.Hour)}
+	large := Usage{Bytes: 2100, Inodes: 10, Versions: manyVersions + 1, Oldest: now.Add(-101 * time.Hour)}
 	small := large
 	small.Versions--
 	if !small.Exceeds(now, 100*time.Hour, 0) || large.Exceeds(now, 100*time.Hour, 0) || !large.Exceeds(now, 96*time.Hour, 0) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"resonate/internal/control"
 	"resonate/internal/folder"
 	"resonate/internal/folder/keptname"
 	"resonate/merkle"
@@ -139,7 +138,7 @@ func (w *spaceWalk) isEmpty(dir string) bool {
 // describe returns a file in the history, which was displaced from p at a time, with its own space.
 func (w *spaceWalk) describe(file, p string, at time.Time) (v stored, exists bool) {
 	info, space := w.h.spaceOf(file)
-	v = stored{Kept: control.Kept{Path: p, Time: at, Kind: folder.KindOf(info.Kind).String(), File: file}, space: space}
+	v = stored{Path: p, Time: at, Kind: folder.KindOf(info.Kind).String(), File: file, space: space}
 	if info.Kind == 0 || info.Kind == safefs.Dir {
 		return v, info.Kind != 0
 	}

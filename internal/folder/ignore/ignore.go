@@ -150,7 +150,7 @@ func trimSpaces(line string) string {
 
 // parseRule compiles a line. It returns false if the line can match nothing.
 func parseRule(line string) (rule, bool) {
-	r := rule{Rule: Rule{Pattern: line}, text: norm.NFC.String(line)}
+	r := rule{Pattern: line, text: norm.NFC.String(line)}
 	text, negated := strings.CutPrefix(r.text, "!")
 	r.Negated = negated
 	text, r.dirOnly = strings.CutSuffix(text, "/")

@@ -225,7 +225,7 @@ func TestRemove(t *testing.T) {
 func TestCommitIsAtomic(t *testing.T) {
 	x := open(t, filepath.Join(t.TempDir(), "index"))
 	commitAll(t, x, put("a", merkle.File, nil))
-	malformed := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File}}
+	malformed := &merkle.Entry{Kind: merkle.File}
 	rows := []struct {
 		name string
 		bad  Change

@@ -33,7 +33,7 @@ func blocks(n int) merkle.BlockList {
 
 // entry returns an entry of the given kind at the given stamp.
 func entry(kind merkle.Kind, stamp merkle.Stamp) *merkle.Entry {
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: kind, Mode: 0o640, MTime: 1_700_000_000_123_456_789}}
+	e := &merkle.Entry{Kind: kind, Mode: 0o640, MTime: 1_700_000_000_123_456_789}
 	switch kind {
 	case merkle.File:
 		e.Size, e.Content = 3, hash("abc")

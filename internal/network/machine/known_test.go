@@ -25,7 +25,7 @@ func node(name string) string { return id(name).String() }
 func at(seconds int) time.Time { return time.Unix(1_800_000_000+int64(seconds), 0) }
 
 // plain returns a member without a claim.
-func plain(name string) Member { return Member{Member: members.Member{ID: id(name), Name: name}} }
+func plain(name string) Member { return Member{ID: id(name), Name: name} }
 
 // on returns a member with the claim of a machine. What follows a space in its name only tells its key from others.
 func on(machine, name string, addresses ...string) Member {

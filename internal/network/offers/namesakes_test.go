@@ -10,7 +10,7 @@ func TestNamesakesAreDistinguished(t *testing.T) {
 	want := map[string]string{"/u/work/notes": "u/work", "/v/work/notes": "v/work", "/u/home/notes": "home", "/u/music": ""}
 	var all []Offer
 	for at := range want {
-		all = append(all, Offer{Invitation: Invitation{Folder: filepath.Base(at)}, Node: at, Path: at})
+		all = append(all, Offer{Folder: filepath.Base(at), Node: at, Path: at})
 	}
 	for _, o := range all {
 		if got := distinction(o, all); got != want[o.Path] {

@@ -78,7 +78,7 @@ func OpenHistory(ctx context.Context, o Options) (storehistory.Reader, error) {
 		return nil, err
 	}
 	h := &historyReader{
-		reader: reader{backend: o.Backend, keys: o.Keys, cache: &local{dir: o.Dir}}, replica: o.Replica,
+		backend: o.Backend, keys: o.Keys, cache: &local{dir: o.Dir}, replica: o.Replica,
 		lost: make(map[format.Name]bool), held: make(map[format.Name][][]byte),
 	}
 	if err := h.refresh(ctx); err != nil {

@@ -45,7 +45,7 @@ type local struct {
 
 // openLocal reads the directory of the node self, or creates it.
 func openLocal(dir string, self merkle.NodeID) (*local, error) {
-	l := &local{dir: dir, record: record{Collected: time.Now()}, loose: make(map[format.ID]*pack)}
+	l := &local{dir: dir, Collected: time.Now(), loose: make(map[format.ID]*pack)}
 	err := os.RemoveAll(l.path(packsDir))
 	for _, name := range []string{looseDir, segmentsDir, packsDir} {
 		err = errors.Join(err, os.MkdirAll(l.path(name), 0o700))

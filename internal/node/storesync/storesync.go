@@ -83,9 +83,9 @@ func New(o Options) (*Store, error) {
 	s := &Store{
 		o: o, self: o.Replica.Node(), local: local, heads: newHeads(),
 		requests: make(chan request), wake: make(signal, 1), ended: make(chan struct{}),
-		writing: writing{withdrawn: make(map[format.ID]bool), listsAhead: make(map[merkle.Hash]merkle.BlockList)},
-		playing: playing{refused: make(map[format.Name]error)},
-		urgency: urgency{interrupt: make(signal, 1), edited: make(signal, 1)},
+		withdrawn: make(map[format.ID]bool), listsAhead: make(map[merkle.Hash]merkle.BlockList),
+		refused:   make(map[format.Name]error),
+		interrupt: make(signal, 1), edited: make(signal, 1),
 	}
 	s.loadSound()
 	return s, nil

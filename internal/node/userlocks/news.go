@@ -159,8 +159,8 @@ const changesPatience = 10 * time.Second
 
 // Hear queues lock events of all nodes.
 func (n *Notes) Hear(h lockservice.EventBatch) {
-	note := lockNote{news: &h}
-	note.Time = time.Now()
+	note := lockNote{news: &h,
+		Time: time.Now()}
 	// The news may be for subscribers alone. Listeners cost more: each release has to wait for its changes.
 	if !n.broadcast(note) || n.replica.Listened() {
 		n.news.add(note)

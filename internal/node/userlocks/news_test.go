@@ -23,11 +23,11 @@ func TestLockIsReportedOnce(t *testing.T) {
 		if over {
 			rec.Kind = audit.Released
 		}
-		return lockNote{LockNote: replica.LockNote{Record: rec}, lockEvent: lockEvent{id, over}}
+		return lockNote{Record: rec, lockEvent: lockEvent{id, over}}
 	}
 	news := func(over bool) lockservice.EventBatch {
 		c := locking.Claim{Request: id, Session: locking.Session{Node: locking.NodeID(self)}, Scopes: []locking.Scope{{Kind: locking.Name, Path: "n"}}}
-		return lockservice.EventBatch{Report: locking.Report{News: []locking.LockEvent{{Over: over, Claim: c}}}}
+		return lockservice.EventBatch{News: []locking.LockEvent{{Over: over, Claim: c}}}
 	}
 	for _, row := range []struct {
 		name  string

@@ -100,7 +100,7 @@ func (q *noteQueue) next() []lockNote {
 	list := q.list
 	if q.lost > 0 {
 		lost := audit.Record{Kind: audit.Lost, Count: q.lost, Cause: "locks changed too fast to be recorded"}
-		list = append(list, lockNote{LockNote: replica.LockNote{Record: lost}})
+		list = append(list, lockNote{Record: lost})
 	}
 	q.list, q.lost, q.busy = nil, 0, len(list) > 0
 	return list
@@ -157,7 +157,7 @@ func (n *Notes) Note(what lockservice.Note) {
 		rec.Kind = audit.Released
 	}
 	n.own.add(lockNote{
-		LockNote: replica.LockNote{Record: rec, Delegated: what.Delegation}, lockEvent: lockEvent{what.Request, what.What == lockservice.NoteEnded},
+		Record: rec, Delegated: what.Delegation, lockEvent: lockEvent{what.Request, what.What == lockservice.NoteEnded},
 		last: what.What == lockservice.NoteEnded && what.Cause == locking.Closed,
 	})
 }
@@ -167,7 +167,7 @@ func (n *Notes) noteForced(c *locking.Claim, why string) {
 	rec := lockRecord(c.Scopes, c.Mode, c.Token)
 	rec.Kind, rec.Cause = audit.Forced, why
 	rec.Author, rec.Peer = merkle.NodeID(c.Session.Node), n.replica.Node()
-	n.own.add(lockNote{LockNote: replica.LockNote{Record: rec}, lockEvent: lockEvent{c.Request, true}})
+	n.own.add(lockNote{Record: rec, lockEvent: lockEvent{c.Request, true}})
 }
 
 // lockRecord returns the audit record of a lock on scopes. For several scopes, it gives their common directory and

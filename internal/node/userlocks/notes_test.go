@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"resonate/internal/engine/replica"
 	"resonate/internal/folder/audit"
 	"resonate/locking"
 	"resonate/merkle"
@@ -47,7 +46,7 @@ func TestLockReason(t *testing.T) {
 func TestLockNotesAreBounded(t *testing.T) {
 	q := noteQueue{more: make(chan struct{}, 1)}
 	for i := range maxLockNotes + 3 {
-		q.add(lockNote{LockNote: replica.LockNote{Record: audit.Record{Kind: audit.Granted, Name: fmt.Sprint(i)}}})
+		q.add(lockNote{Kind: audit.Granted, Name: fmt.Sprint(i)})
 	}
 	got := q.take()
 	last := got[len(got)-1]

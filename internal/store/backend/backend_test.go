@@ -14,11 +14,11 @@ import (
 func TestAddresses(t *testing.T) {
 	dir, _ := filepath.Abs("disk")
 	for text, want := range map[string]Address{
-		"disk/":                                   {Path: dir},
-		"sftp://me@host/a b/":                     {Kind: SFTP, User: "me", Host: "host", Path: "/a b"},
-		"sftp://[::1]:2222/~/x":                   {Kind: SFTP, Host: "::1", Port: "2222", Path: "x"},
-		"sftp://me@firm@host/~":                   {Kind: SFTP, User: "me@firm", Host: "host", Path: "."},
-		"s3://bucket.host":                        {Kind: S3, Host: "bucket.host"},
+		"disk/":                 {Path: dir},
+		"sftp://me@host/a b/":   {Kind: SFTP, User: "me", Host: "host", Path: "/a b"},
+		"sftp://[::1]:2222/~/x": {Kind: SFTP, Host: "::1", Port: "2222", Path: "x"},
+		"sftp://me@firm@host/~": {Kind: SFTP, User: "me@firm", Host: "host", Path: "."},
+		"s3://bucket.host":      {Kind: S3, Host: "bucket.host"},
 		"s3://host/a b/c?region=r&bucket-in-host": {Kind: S3, Host: "host", Path: "a b/c", Region: "r"},
 		"s3://host/bucket":                        {Kind: S3, Host: "host", Bucket: "bucket"},
 		"s3+http://host:9/bucket/a/b/?region=r":   {Kind: S3, Host: "host", Port: "9", Bucket: "bucket", Path: "a/b", Region: "r", PlainHTTP: true},

@@ -46,8 +46,8 @@ func packOf(blocks ...[]byte) *Pack {
 func sampleSegment() *Segment {
 	list := merkle.BlocksIn([]byte("content"))
 	e := &merkle.Entry{
-		Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o644, Size: 7, Content: list.Root()},
-		Version:    merkle.Version{Vector: merkle.Vector{{Node: node, Stamp: 5}}, Author: node, Stamp: 5},
+		Kind: merkle.File, Mode: 0o644, Size: 7, Content: list.Root(),
+		Version: merkle.Version{Vector: merkle.Vector{{Node: node, Stamp: 5}}, Author: node, Stamp: 5},
 	}
 	return &Segment{
 		Entries: []PathEntry{{"dir/file", e}, {"dropped", nil}},

@@ -12,8 +12,8 @@ func TestConcurrentVersionsGetDifferentTimes(t *testing.T) {
 	var records []format.Earlier
 	for _, node := range []merkle.NodeID{{1}, {2}, {3}} {
 		e := &merkle.Entry{
-			Attributes: merkle.Attributes{Kind: merkle.Symlink, Target: node.String()},
-			Version:    merkle.Version{Vector: merkle.Vector{{Node: node, Stamp: 1}}, Author: node, Stamp: 1},
+			Kind: merkle.Symlink, Target: node.String(),
+			Version: merkle.Version{Vector: merkle.Vector{{Node: node, Stamp: 1}}, Author: node, Stamp: 1},
 		}
 		records = append(records, format.Earlier{Path: "f", Entry: e, Until: time.Unix(60, 0)})
 	}

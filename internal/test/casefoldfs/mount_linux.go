@@ -83,7 +83,7 @@ const mounted = "mounted"
 // serve mounts dir, and serves it until its input ends: when the test wishes it, or is no more.
 func serve(dir string, v *volume) (code int) {
 	_, err := fs.Mount(dir, &node{v: v}, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, FsName: "foldtest", Name: "foldtest"},
+		DirectMountStrict: true, FsName: "foldtest", Name: "foldtest",
 	})
 	if err != nil {
 		fmt.Println(err)

@@ -255,7 +255,7 @@ func (g *guest) forgeries(l *link, known []syncproto.Known) []syncproto.Message 
 	const late = 1 << 59
 	victim, self := l.Peer(), l.other.Peer()
 	all := merkle.Vector{}.With(victim, late).With(self, late)
-	gone := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: merkle.Version{Vector: all, Author: victim, Stamp: late}}
+	gone := &merkle.Entry{Kind: merkle.Tombstone, Version: merkle.Version{Vector: all, Author: victim, Stamp: late}}
 	paths := []string{"a", "b"}
 	g.changeMembers(func(s *members.Set) (bool, error) { return s.Rename(members.ID(victim), guestWord, time.Now()) })
 	return []syncproto.Message{

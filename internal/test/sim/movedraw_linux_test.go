@@ -31,7 +31,7 @@ type drawnDeed struct {
 }
 
 func drawMoves(seed uint64, without []string) script {
-	a := &moveAuthor{storeAuthor: storeAuthor{author: newAuthor(seed, append([]string{"huge"}, without...))}}
+	a := &moveAuthor{author: newAuthor(seed, append([]string{"huge"}, without...))}
 	a.large, a.reuses = false, a.oneIn(2)
 	a.disruptions = a.some([]string{"kill", "kill", "stop", "power", "cut"}, 2)
 	a.cluster()

@@ -110,7 +110,7 @@ func (w *writer) look() map[string]writtenFile {
 		case name == folder.StateDir:
 			return fs.SkipDir
 		case entry.IsDir():
-			all[name] = writtenFile{file: file{mode: fs.ModeDir | fs.FileMode(st.Mode).Perm()}, inode: st.Ino}
+			all[name] = writtenFile{mode: fs.ModeDir | fs.FileMode(st.Mode).Perm(), inode: st.Ino}
 		case known.inode == st.Ino && known.ctime == st.Ctim.Nano() && known.ctime < w.leftAt.Add(-w.node.tick).UnixNano():
 			all[name] = known
 		default:

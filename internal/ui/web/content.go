@@ -139,7 +139,7 @@ func diff(r *http.Request, client *control.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, errNow := source{Kept: control.Kept{Path: version.Path}}.whole(r.Context(), client)
+	now, errNow := source{Path: version.Path}.whole(r.Context(), client)
 	if errors.Is(errNow, control.ErrNotFound) { // deleted: every line would be added
 		errNow = nil
 	}

@@ -95,7 +95,7 @@ func historyRows(versions []control.Version, top string, matches func(string) bo
 		}
 		if start := len(top) + 1; !flat && start < len(v.Path) {
 			if end := strings.IndexByte(v.Path[start:], '/'); end >= 0 {
-				v = control.Version{Kept: control.Kept{Path: v.Path[:start+end], Kind: "directory", Time: v.Time}}
+				v = control.Version{Path: v.Path[:start+end], Kind: "directory", Time: v.Time}
 			}
 		}
 		key := [2]string{v.Path, v.Kind}

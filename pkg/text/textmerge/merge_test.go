@@ -395,7 +395,7 @@ func diffByGit(t *testing.T, dir string, texts [2][]byte) (edits []edit) {
 	}
 	var x, y int
 	open := false
-	for _, line := range strings.Split(string(out), "\n") {
+	for line := range strings.SplitSeq(string(out), "\n") {
 		var e edit
 		var a, b string
 		if n, _ := fmt.Sscanf(line, "@@ -%s +%s @@", &a, &b); n == 2 {

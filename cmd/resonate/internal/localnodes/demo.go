@@ -37,7 +37,7 @@ type demo struct {
 // RunDemo runs the demo in root. With a positive length it edits for that long and verifies the folders; otherwise it
 // runs until ctx is done. It always stops its daemons.
 func RunDemo(ctx context.Context, root string, out io.Writer, length time.Duration) error {
-	d := &demo{group: group{root: root, out: out}}
+	d := &demo{root: root, out: out}
 	if err := d.prepare(ctx); err != nil {
 		return err
 	}

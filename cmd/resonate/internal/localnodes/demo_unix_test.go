@@ -72,7 +72,7 @@ func TestApplyEdit(t *testing.T) {
 	if err := os.WriteFile(path, []byte("old\n"), 0o751); err != nil {
 		t.Fatal(err)
 	}
-	d := &demo{group: group{root: root, out: io.Discard}}
+	d := &demo{root: root, out: io.Discard}
 	for _, rename := range []bool{true, false} {
 		before, _ := os.Stat(path)
 		content, began, err := d.apply(edit{&node{name: "a", dir: filepath.Join(root, "a")}, "f", rename})

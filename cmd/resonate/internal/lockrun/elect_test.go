@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/ui/terminal"
 )
 
 // refusals is a Locker that fails with each of these in turn, and then grants.
@@ -36,7 +35,7 @@ func TestTurnOutlivesDaemon(t *testing.T) {
 			errors.New("ask the daemon at s: EOF"), errors.New("context canceled"), fmt.Errorf("%w: this node is ending", control.ErrNoLocks),
 			control.ErrNoDaemon, fmt.Errorf("its turn came while nothing was heard of this node: %w", control.ErrNotHeld),
 		}}
-		g := &Guard{Console: terminal.Console{Err: &reported}, locker: r}
+		g := &Guard{Err: &reported, locker: r}
 		held, err := awaitTurn(t.Context(), g, control.LockRequest{Resource: control.Resource{Name: "x"}, TTL: time.Minute})
 		if err != nil || held.ID != "granted" {
 			t.Errorf("got %q, %v; want the lock in the end; reported:\n%s", held.ID, err, &reported)
@@ -48,7 +47,7 @@ func TestTurnOutlivesDaemon(t *testing.T) {
 func TestTurnOfBadRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := fmt.Errorf("ttl: %w", control.ErrBadArgument)
-		g := &Guard{Console: terminal.Console{Err: new(bytes.Buffer)}, locker: &refusals{left: []error{bad}}}
+		g := &Guard{Err: new(bytes.Buffer), locker: &refusals{left: []error{bad}}}
 		if _, err := awaitTurn(t.Context(), g, control.LockRequest{TTL: time.Minute}); !errors.Is(err, bad) {
 			t.Errorf("got %v, want %v", err, bad)
 		}

@@ -12,7 +12,6 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/control/locktest"
-	"resonate/internal/ui/terminal"
 )
 
 // renewals is a Locker that answers renewals, and never reports the end of a lock.
@@ -129,7 +128,7 @@ func TestLockIsKeptUntilLetGo(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begun := time.Now()
 				s := &slowUnlock{renewals{answer: row.renews, start: begun}, row.takes, row.err}
-				g := &Guard{Console: terminal.Console{Err: new(bytes.Buffer)}, locker: s}
+				g := &Guard{Err: new(bytes.Buffer), locker: s}
 				err := g.release(heldLock{ttl: time.Hour, asked: begun.Add(-time.Minute)})
 				if took := time.Since(begun); !errors.Is(err, row.want) || took != row.after || len(s.times) < row.leastTimes {
 					t.Errorf("got %v after %v, renewed %d times; want %v after %v, %d times", err, took, len(s.times), row.want, row.after, row.leastTimes)

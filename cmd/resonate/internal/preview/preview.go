@@ -96,9 +96,8 @@ func (l *local) full() bool {
 func (l *local) list(ctx context.Context) (list dryrun.Listing, err error) {
 	host, _ := os.Hostname()
 	s := l.settings
-	o := replica.ListOptions{Folder: l.folder, Exclude: l.exclude, Name: host + ":" + filepath.Base(s.Dir), Options: replica.Options{
-		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, Burst: runner.Burst(s),
-	}}
+	o := replica.ListOptions{Folder: l.folder, Exclude: l.exclude, Name: host + ":" + filepath.Base(s.Dir),
+		Mode: s.Mode, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, Burst: runner.Burst(s)}
 	switch {
 	case l.listing != nil:
 		return *l.listing, nil

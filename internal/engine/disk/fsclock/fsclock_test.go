@@ -38,7 +38,7 @@ func TestOnlyACoarseClockRoundsMTimes(t *testing.T) {
 }
 
 func TestDisksCutMTimes(t *testing.T) {
-	e := &merkle.Entry{Attributes: merkle.Attributes{MTime: 123456789}}
+	e := &merkle.Entry{MTime: 123456789}
 	for onDisk, want := range map[int64]bool{123456700: true, 123456000: true, 123455000: false, 123450000: false} {
 		if got := Tick(time.Millisecond).KeepsMTime(index.Disk{MTime: onDisk}, e); got != want {
 			t.Errorf("an mtime of %d for %d: got %v, want %v", onDisk, e.MTime, got, want)

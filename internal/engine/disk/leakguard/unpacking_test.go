@@ -22,7 +22,7 @@ type rig struct {
 func newRig(gitIn ...string) *rig {
 	r := &rig{now: time.Unix(1e9, 0), gitIn: gitIn, lastName: make(map[string]time.Time), rules: make(map[string][]string)}
 	r.UnpackWaits = UnpackWaits{Tree: new(merkle.Tree), Host: r, Loop: r}
-	r.Tree.Put("synced", &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}})
+	r.Tree.Put("synced", &merkle.Entry{Kind: merkle.Dir})
 	return r
 }
 

@@ -161,7 +161,7 @@ func (r *Rules) isGone(f *former) bool {
 // to write than the disk has shown.
 func (f *former) modeOnly(owner string) (*merkle.Entry, index.Disk) {
 	mode := f.entry.Mode & 0o777 &^ (0o022 &^ f.disk.Mode)
-	return &merkle.Entry{Attributes: merkle.Attributes{Kind: f.entry.Kind, Mode: mode, Owner: owner}}, index.Disk{Kind: f.disk.Kind, Mode: f.disk.Mode}
+	return &merkle.Entry{Kind: f.entry.Kind, Mode: mode, Owner: owner}, index.Disk{Kind: f.disk.Kind, Mode: f.disk.Mode}
 }
 
 // resembles reports whether what was found at path has the content or the name of f.

@@ -15,7 +15,7 @@ import (
 
 func TestMatches(t *testing.T) {
 	r := Rules{Tick: new(fsclock.Tick), Folder: fixture.New(t).Folder}
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o4755, MTime: 5, Xattrs: []merkle.Xattr{{Name: "user.a"}}}}
+	e := &merkle.Entry{Kind: merkle.File, Mode: 0o4755, MTime: 5, Xattrs: []merkle.Xattr{{Name: "user.a"}}}
 	for _, row := range []struct {
 		name   string
 		change func(*index.Disk)

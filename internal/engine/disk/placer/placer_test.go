@@ -12,7 +12,6 @@ import (
 	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/disk/tempfiles"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/engine/state/intent"
 	"resonate/internal/folder/index"
 	"resonate/internal/test/fixture"
 	"resonate/merkle"
@@ -44,9 +43,9 @@ func TestCommitChecksWhatItDisplaces(t *testing.T) {
 			old, temp := f.Sync("f", "old"), f.Folder.TempName()
 			f.Write(temp, "newer")
 			content := Written(temp, f.Folder.DiskAt(temp), nil)
-			put := Put{Change: intent.Change{Path: "f", Entry: e}, Content: &content, Expect: f.Folder.DiskAt("f"), Away: f.Folder.TempName()}
+			put := Put{Path: "f", Entry: e, Content: &content, Expect: f.Folder.DiskAt("f"), Away: f.Folder.TempName()}
 			if e == nil {
-				put.Entry = &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: old.Version}
+				put.Entry = &merkle.Entry{Kind: merkle.Tombstone, Version: old.Version}
 			}
 			p, err := pl.Prepare(put)
 			if err != nil || !p.NeedsFlush() || f.Read("f") != "old" {

@@ -17,9 +17,9 @@ import (
 func browser(files ...string) Browser {
 	cat := new(catalog.Catalog)
 	for _, path := range files {
-		cat.Tree.Put(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File}})
+		cat.Tree.Put(path, &merkle.Entry{Kind: merkle.File})
 	}
-	cat.Tree.Put("gone/zebra", &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}})
+	cat.Tree.Put("gone/zebra", &merkle.Entry{Kind: merkle.Tombstone})
 	cat.Tree.Root() // as in a running node, the sums are known
 	return Browser{
 		Catalog:   cat,

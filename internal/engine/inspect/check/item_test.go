@@ -12,7 +12,7 @@ func TestDiffers(t *testing.T) {
 	info := safefs.Info{Kind: safefs.File, Mode: 0o644, Inode: 1, Size: 5, MTime: 7}
 	edited, disk := info, folder.DiskOf(info)
 	edited.MTime++
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 5}}
+	e := &merkle.Entry{Kind: merkle.File, Size: 5}
 	c := checker{moved: []string{"moved"}}
 	for _, row := range []struct {
 		name, want string

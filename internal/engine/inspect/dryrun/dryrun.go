@@ -145,7 +145,7 @@ func ComparePaths(a, b string) int {
 // Empty returns the listing of a folder that does not exist yet.
 func Empty(name string) Listing {
 	node := &Node{ID: unknownNode, Stamp: 1}
-	return Listing{Header: Header{Name: name, Node: node}, Items: func(func(Item, error) bool) {}}
+	return Listing{Name: name, Node: node, Items: func(func(Item, error) bool) {}}
 }
 
 func isDir(a *merkle.Attributes) bool { return a != nil && a.Kind == merkle.Dir }

@@ -49,7 +49,7 @@ func (p *pass) newFollower(s *side) *follower {
 			tree.Put(r.path, e)
 		}
 	}
-	return &follower{side: s, p: p, Follower: reconcile.Follower{Self: s.Node.ID, Tree: tree, Notes: reconcile.NotesOf(tree), Seen: s.views.Seen}}
+	return &follower{side: s, p: p, Self: s.Node.ID, Tree: tree, Notes: reconcile.NotesOf(tree), Seen: s.views.Seen}
 }
 
 func (f *follower) follow(n *reconcile.Note) {

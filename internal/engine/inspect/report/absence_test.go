@@ -40,7 +40,7 @@ func TestAbsentMemberIsNamed(t *testing.T) {
 			r.sessions.SeenByMembers()[member] = merkle.Vector{{Node: author, Stamp: first}}
 			for i := range merkle.Stamp(row.unseen + 1) { // it has seen the first
 				v := merkle.Version{Vector: merkle.Vector{{Node: author, Stamp: first + i}}, Author: author, Stamp: first + i}
-				f.Catalog.Tree.Put(fmt.Sprintf("d/%d", i), &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: v})
+				f.Catalog.Tree.Put(fmt.Sprintf("d/%d", i), &merkle.Entry{Kind: merkle.Tombstone, Version: v})
 			}
 			s := control.Status{Peers: []control.Peer{{ID: member.String(), State: row.state}}}
 			if row.away > 0 {

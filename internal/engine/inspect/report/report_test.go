@@ -48,7 +48,7 @@ func TestStateOfAPath(t *testing.T) {
 	f.Sync("edited", "1")
 	f.Write("edited", "longer")
 	f.Write("new", "1")
-	f.Catalog.PutEntry("deleted", &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}})
+	f.Catalog.PutEntry("deleted", &merkle.Entry{Kind: merkle.Tombstone})
 	for _, row := range []struct {
 		path  string
 		state PathState

@@ -102,7 +102,7 @@ func TestUploadIsRememberedUntilItIsAnswered(t *testing.T) {
 		s.Unanswered(func(path, content string) { found = append(found, path, content) })
 		return found
 	}
-	answered := s.note(&Change{FilePut: control.FilePut{Path: "a \"name\""}, File: content})
+	answered := s.note(&Change{Path: "a \"name\"", File: content})
 	if got, want := unanswered(), []string{"a \"name\"", fixture.File("uploaded", merkle.NodeID{}, 0).Content.String()}; !slices.Equal(got, want) {
 		t.Errorf("before the answer: got %q, want %q", got, want)
 	}

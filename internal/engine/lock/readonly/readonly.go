@@ -266,7 +266,7 @@ func (pr *Protector) protectable(path string) *protection {
 	if err != nil || !folder.SameDisk(pr.catalog.CurrentDisk(path), info) || info.Links > 1 || info.Mode&folder.WriteBits == 0 || pr.stillProtected(path, info.Inode) {
 		return nil // of a file with hard links, only some names may be in the scope
 	}
-	return &protection{Mark: folder.Mark{Path: path, Inode: info.Inode, Bits: info.Mode & folder.WriteBits}, scope: s}
+	return &protection{Path: path, Inode: info.Inode, Bits: info.Mode & folder.WriteBits, scope: s}
 }
 
 // stillProtected reports whether the file at path has a protection. It has none if a user has made it writable, or if

@@ -73,7 +73,7 @@ func (t *Tracker) examine(path string) {
 	case d == nil && log == nil:
 		return
 	case d == nil:
-		d = &database{facts: facts{Path: []byte(path)}}
+		d = &database{Path: []byte(path)}
 		t.databases[path] = d
 	case log == nil && t.isOver(path, d, e):
 		t.forget(path)

@@ -62,7 +62,7 @@ func TestCopyThatGitHasDeleted(t *testing.T) {
 		if err := os.Mkdir(f.Path(dir), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		f.Do(func() { f.Catalog.PutEntry(dir, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}}) })
+		f.Do(func() { f.Catalog.PutEntry(dir, &merkle.Entry{Kind: merkle.Dir}) })
 	}
 	const branch = ".git/refs/heads/main"
 	f.Sync(".git/HEAD", "ref: refs/heads/main\n")

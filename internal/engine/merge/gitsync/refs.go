@@ -108,7 +108,7 @@ func (g *Guard) BeforeRestore(path, temp string, restored int64) error {
 	}
 	// The file may be unread or held, so that no version of it can give the copy its name.
 	made := merkle.Version{Author: g.o.Folder.Marker.Node, Stamp: merkle.Stamp(time.Unix(0, disk.MTime).UnixMicro())}
-	return g.keep(f.Dir, tip, loose, &merkle.Entry{Attributes: merkle.Attributes{Mode: disk.Mode}, Version: made})
+	return g.keep(f.Dir, tip, loose, &merkle.Entry{Mode: disk.Mode, Version: made})
 }
 
 // keep is writeCopy for a value that the loose ref here has never had.

@@ -44,7 +44,7 @@ func TestRoutineWorkOfRealGit(t *testing.T) {
 			shell(t, f, "INIT="+row.init+"\n"+twoBranches+row.before)
 			x, synced := &Indexes{Folder: f.Folder}, contents(f)
 			for path, data := range synced {
-				e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Content: transfer.BlocksIn(data).Root()}}
+				e := &merkle.Entry{Kind: merkle.File, Content: transfer.BlocksIn(data).Root()}
 				if err := x.store(path, e); err != nil {
 					t.Fatal(err)
 				}

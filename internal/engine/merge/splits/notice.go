@@ -32,8 +32,8 @@ func (n *notice) fields(c *wire.Codec) {
 // entry returns the notice as it is in the tree.
 func (n *notice) entry(by reconcile.Author) (*merkle.Entry, error) {
 	tombstone := merkle.Entry{
-		Attributes: merkle.Attributes{Kind: merkle.Tombstone},
-		Version:    merkle.Version{Vector: merkle.Vector{{Node: by.Node, Stamp: by.Stamp}}, Author: by.Node, Stamp: by.Stamp},
+		Kind:    merkle.Tombstone,
+		Version: merkle.Version{Vector: merkle.Vector{{Node: by.Node, Stamp: by.Stamp}}, Author: by.Node, Stamp: by.Stamp},
 	}
 	return merkle.DecodeEntry(wire.AppendBytes(tombstone.Append(nil), noticeField, wire.Append(nil, n.fields)))
 }

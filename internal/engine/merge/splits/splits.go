@@ -68,7 +68,7 @@ type record struct {
 
 // New returns an empty List.
 func New(c Config) *List {
-	return &List{Config: c, stored: make(map[string][]record), returnedNames: returnedNames{returned: make(map[string]notice)}}
+	return &List{Config: c, stored: make(map[string][]record), returned: make(map[string]notice)}
 }
 
 // Load reads the splits of an earlier run. The tree must be loaded.

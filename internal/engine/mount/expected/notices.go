@@ -84,7 +84,7 @@ func (t *Table) Tend(now time.Time) {
 		of.forgetWithdrawn(now)
 		for path, n := range of.open {
 			if !n.until.IsZero() && now.After(n.until) {
-				t.put(of, notice{Notice: syncproto.Notice{Path: path}})
+				t.put(of, notice{Path: path})
 			}
 		}
 	}

@@ -34,7 +34,7 @@ func TestRushOfFiles(t *testing.T) {
 // TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node
 // may wait.
 func TestLocksEndInRush(t *testing.T) {
-	m := &Manager{Config: Config{Events: events.New(nil)}, released: released{more: make(chan struct{}, 1)}}
+	m := &Manager{Events: events.New(nil), released: released{more: make(chan struct{}, 1)}}
 	end := func(path string, sure bool) {
 		h := &Hold{m: m, o: Options{Sure: sure}, grant: &locking.Grant{}}
 		h.scopes = []locking.Scope{{Kind: locking.OnePath, Path: path}}

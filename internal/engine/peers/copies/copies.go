@@ -84,7 +84,7 @@ func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, sessions *sessi
 		self: self, tree: &cat.Tree, peers: sessions.Peers(), catalog: cat, loop: l, sessions: sessions, host: host,
 		pending: make(map[uint64]question), silent: make(map[*session.Peer]time.Time),
 		receipts:   make(map[*session.Peer]*receipts),
-		wanting:    wanting{wanted: make(map[*session.Peer]map[string]bool)},
+		wanted:     make(map[*session.Peer]map[string]bool),
 		shortfalls: shortfalls{sent: map[*session.Peer]syncproto.Shortfall{}, received: map[*session.Peer]syncproto.Shortfall{}},
 	}
 }

@@ -17,8 +17,8 @@ func TestDecisionOutlastsTheRunAndCoversOneVersion(t *testing.T) {
 		}
 		return l
 	}
-	gone := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1}}
-	other := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 2}}
+	gone := &merkle.Entry{Kind: merkle.File, Size: 1}
+	other := &merkle.Entry{Kind: merkle.File, Size: 2}
 	load().Note(path, gone, Lost)
 	if err := load().Accept(load().All()[0]); err != nil {
 		t.Fatal(err)

@@ -78,9 +78,9 @@ func (k *Keeper) Announced(p *session.Peer, a *syncproto.Announcement, n *reconc
 	}
 	switch {
 	case q == nil:
-		q = &queued{Move: Move{Note: n, Noted: true}, came: time.Now()}
+		q = &queued{Note: n, Noted: true, came: time.Now()}
 	case q.IsMessage():
-		*q = queued{Move: Move{Note: n, Noted: true}, came: time.Now(), senders: q.senders}
+		*q = queued{Note: n, Noted: true, came: time.Now(), senders: q.senders}
 	case n.Withdrawn(), isReused(n):
 		q.Note = n
 	}

@@ -135,7 +135,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	p := &Peer{
 		ID: link.Peer(), Guest: s.isGuest(link.Peer()), IsStore: isInProcess(link), Link: link, Close: cancel,
 		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
-		oneWay: oneWay{caughtUp: noRoot},
+		caughtUp: noRoot,
 	}
 	p.onDisk.Store(leadsToDisk(link))
 	p.conn = syncproto.NewConn(heardStream{link.Control(), &p.Silence.heard})

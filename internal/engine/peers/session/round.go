@@ -85,7 +85,7 @@ func (o *round) addVersion(path string, inline bool) *syncproto.Announcement {
 	}
 	p.seq++
 	o.list = append(o.list, syncproto.Announcement{Seq: p.seq, Path: path, Entry: e, Edit: edit})
-	a, u := &o.list[len(o.list)-1], unacked{outgoing: outgoing{path: path}, edit: edit, batched: p.inBatch}
+	a, u := &o.list[len(o.list)-1], unacked{path: path, edit: edit, batched: p.inBatch}
 	if n := s.o.Notes.Get(path); n != nil {
 		a.Vacated = n.Vacated(s.tree)
 	}

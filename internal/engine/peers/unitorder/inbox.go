@@ -104,7 +104,7 @@ func (b *Inbox) Add(u appfiles.Unit, rank appfiles.Rank, v Version) *Item {
 		b.units[u] = a
 	}
 	a.now++
-	it := &Item{turn: turn{rank: rank}, version: v, of: a, came: a.now}
+	it := &Item{rank: rank, version: v, of: a, came: a.now}
 	it.element = a.byRank[rank].PushBack(it)
 	a.byPath[v.Path()] = append(a.byPath[v.Path()], it)
 	if rank.Follows() || u.Kind == appfiles.SQLite {

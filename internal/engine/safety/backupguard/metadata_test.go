@@ -16,7 +16,7 @@ func TestWhatACopyLosesIsNoEdit(t *testing.T) {
 		cpR = index.Mismatch{Kind: index.NewDisk, Restored: index.Undated}
 		tag = []merkle.Xattr{{Name: "user.tag", Value: []byte("1")}}
 	)
-	synced := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Mode: 0o664, MTime: exact, Xattrs: tag}}
+	synced := &merkle.Entry{Kind: merkle.File, Mode: 0o664, MTime: exact, Xattrs: tag}
 	for _, row := range []struct {
 		name     string
 		mismatch index.Mismatch

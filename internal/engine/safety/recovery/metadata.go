@@ -14,7 +14,7 @@ import (
 )
 
 var recoverLabels = metadata.Labels{
-	Labels: folder.Labels{Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod"}, MTime: "recover.mtime",
+	Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod", MTime: "recover.mtime",
 }
 
 // isHalfway reports whether info describes the file of a Metadata intent, and its mode and mtime are each as before or

@@ -23,7 +23,7 @@ func CheckPath(path string) error {
 // Describe returns an entry as commands show it. A nil entry stands for a directory that is only implied.
 func (cat *Catalog) Describe(path string, e *merkle.Entry) control.TreeEntry {
 	if e == nil {
-		e = &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}}
+		e = &merkle.Entry{Kind: merkle.Dir}
 	}
 	out := control.TreeEntry{Path: path, Kind: e.Kind.String(), Size: e.Size, Target: e.Target}
 	switch e.Kind {

@@ -43,7 +43,7 @@ func TestListedNamesAreGatheredAsTheyAre(t *testing.T) {
 	var cat *Catalog
 	cat = New(Options{Host: stores{cat: &cat}})
 	for name, stamp := range map[string]merkle.Stamp{"a": 1, "b": 1, "c": 1, "d": 1, "e": 2, "h": 2, "i": 2} {
-		cat.Tree.Put("x/"+name, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}, Version: merkle.Version{Stamp: stamp}})
+		cat.Tree.Put("x/"+name, &merkle.Entry{Kind: merkle.Tombstone, Version: merkle.Version{Stamp: stamp}})
 	}
 	cat.MarkNamesChanged("x", []string{"a", "b", "c", "d", "e", "f", "g", "h", "i"})
 	cat.MarkChanged("x/c")

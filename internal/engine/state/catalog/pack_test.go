@@ -16,7 +16,7 @@ func TestPackCopiesOnlyArraysWithGaps(t *testing.T) {
 		for i := range n {
 			path, rec := strconv.Itoa(i), Record{Inode: uint64(i)}
 			rec.SetBlocks(merkle.BlockList{{Size: 1}})
-			cat.PutEntry(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File}})
+			cat.PutEntry(path, &merkle.Entry{Kind: merkle.File})
 			cat.PackRecord(path, rec)
 		}
 		for i := range deleted {

@@ -51,9 +51,9 @@ func TestRecordTable(t *testing.T) {
 		path := paths[random.IntN(min(len(paths), 4+int(step%400)))]
 		switch random.IntN(9) {
 		case 0, 1:
-			s.PutEntry(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}})
+			s.PutEntry(path, &merkle.Entry{Kind: merkle.Dir})
 		case 2:
-			s.PutEntry(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}})
+			s.PutEntry(path, &merkle.Entry{Kind: merkle.Tombstone})
 			s.Tree.DropCovered(nil)
 		case 3:
 			s.PutEntry(path, nil)

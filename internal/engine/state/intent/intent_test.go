@@ -9,7 +9,7 @@ import (
 
 func entry(kind merkle.Kind) *merkle.Entry {
 	node := merkle.NodeID{1}
-	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: kind}}
+	e := &merkle.Entry{Kind: kind}
 	e.Version = merkle.Version{Author: node, Stamp: 1, Vector: merkle.Vector{{Node: node, Stamp: 1}}}
 	switch kind {
 	case merkle.File:

@@ -48,9 +48,9 @@ func newLaptop(n int, size int64, patterns ...string) *laptop {
 }
 
 func (l *laptop) add(path string, size int64) {
-	l.tree.Put(path, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: size}})
+	l.tree.Put(path, &merkle.Entry{Kind: merkle.File, Size: size})
 	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		l.tree.Put(dir, &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}})
+		l.tree.Put(dir, &merkle.Entry{Kind: merkle.Dir})
 	}
 }
 
