@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -202,9 +201,9 @@ func (t *tail) lastLine() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	lines := bytes.Split(t.data, []byte("\n"))
-	for i, line := range slices.Backward(lines) {
-		line := printable(string(line), maxBannerSize)
-		if line != "" && i > 0 && bytes.HasPrefix(line, []byte("  ")) {
+	for i := len(lines) - 1; i >= 0; i-- {
+		line := printable(string(lines[i]), maxBannerSize)
+		if line != "" && i > 0 && bytes.HasPrefix(lines[i], []byte("  ")) {
 			line = printable(string(lines[i-1])+"; "+strings.TrimSpace(line), maxBannerSize)
 		}
 		if line != "" {
