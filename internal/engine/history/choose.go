@@ -224,7 +224,7 @@ func beginOfLastRun(all []wish) (begun time.Time) {
 func (c *chooser) asOf(at time.Time) []wish {
 	var all []wish
 	for _, path := range c.restorable() {
-		if w, ok := c.versionAt(path, at); ok && !(w.kind == merkle.Dir && c.onDisk(path) == merkle.Dir) {
+		if w, ok := c.presentVersionAt(path, at); ok {
 			all = append(all, w)
 		}
 	}

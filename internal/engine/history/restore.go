@@ -270,6 +270,7 @@ func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
 		if err == nil && accepted {
 			dir, _ := merkle.SplitPath(w.path)
 			if err = j.makeDir(ctx, dir); err == nil {
+				v.Path = w.path // the file may have another name by now
 				return j.put(ctx, v, temp, attrs)
 			}
 		}

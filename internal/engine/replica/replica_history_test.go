@@ -327,3 +327,24 @@ func TestRestoreOfADirectoryLeavesASpentJournalOut(t *testing.T) {
 	a.restores("d", time.Time{})
 	holds(t, tree{"d/letter": "text", "d/x.db": committed}, a, b)
 }
+
+func TestRestoreForATimeKeepsPresentNames(t *testing.T) {
+	t.Parallel()
+	for _, top := range []string{"", "site", "web"} {
+		a, b, _ := sharing(t, tree{"site/early": "1", "site/late": "2", "site/sub/gone": "3", "site/lost": "4"})
+		before := time.Now()
+		a.write("site/early", "spoilt")
+		a.remove("site/sub")
+		holds(t, tree{"site/early": "spoilt", "site/late": "2", "site/lost": "4"}, a, b)
+		a.rename("site", "web")
+		holds(t, tree{"web/early": "spoilt", "web/late": "2", "web/lost": "4"}, a, b)
+		a.write("web/late", "spoilt too")
+		a.remove("web/lost")
+		holds(t, tree{"web/early": "spoilt", "web/late": "spoilt too"}, a, b)
+		a.restores(top, before)
+		holds(t, tree{"web/early": "1", "web/late": "2", "web/sub/gone": "3", "web/lost": "4"}, a, b)
+		if exists(a.path("site")) {
+			t.Errorf("restore %q has made a directory under the old name", top)
+		}
+	}
+}
