@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/pkg/appfiles/gitrepo"
 )
 
 // Facts are everything that Next knows about a path. The zero value is a path with nothing to do.
@@ -181,6 +182,8 @@ type Place struct {
 
 	ParentUnchecked bool // a parent directory has replaced a file, which may be part of a burst
 
+	LocalWork bool // the node only receives, and holds a change for which IsLocalWork is true
+
 	// These are about the announced version.
 	DeletedEverywhere  bool          // every member has seen it deleted
 	Put                *merkle.Entry // what a script put there without getting an answer, or nil
@@ -282,4 +285,15 @@ func Unseen(agreed *merkle.Entry, onDisk merkle.Kind, have *merkle.Attributes) b
 		return false
 	}
 	return have.Kind != agreed.Kind || Destroys(agreed, have)
+}
+
+// IsLocalWork reports whether have, a change on a receive-only node, is content that no peer's version may displace to
+// the history. What programs write by themselves, and can make again, is not.
+func IsLocalWork(path string, synced *merkle.Entry, have *merkle.Attributes) bool {
+	if have == nil || have.Kind == merkle.Dir || have.Kind == merkle.File && have.Size == 0 {
+		return false
+	}
+	e := &merkle.Entry{Attributes: *have}
+	isSynced := synced.Live() && merkle.SameContent(synced, e)
+	return !isSynced && !IsByProduct(path, e) && !gitrepo.RoleOf(path).Replaceable()
 }

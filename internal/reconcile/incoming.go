@@ -166,7 +166,8 @@ func (f *Facts) follow(plan Plan) Step {
 	switch {
 	case plan == Plan{}:
 		return do(DoUpdateTree)
-	case !f.restores() && plan.Copy == nil && f.Held != NotHeld && plan.KeepsContent(p.Synced):
+	case !f.restores() && plan.Copy == nil && f.Held != NotHeld && plan.KeepsContent(p.Synced),
+		p.LocalWork && plan.Copy == nil && p.Synced.Live() && merkle.SameContent(p.Synced, plan.Entry):
 		return do(DoUpdateTree) // the content is the same, so the held change is not affected
 	// From here on, the plan would change the disk. First come the cases in which it must not, need not, or cannot.
 	case p.Ignored:

@@ -60,6 +60,9 @@ func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, f
 	if put.Action() == placer.RemoveDir && put.Entry.Live() && ap.hasLive(in.path) {
 		return ap.besideDir(in, put.Entry, flush)
 	}
+	if err := ap.keepLocalWork(&put); err != nil {
+		return false, err
+	}
 	p, ready, err := ap.preparePut(put, flush)
 	if !ready {
 		in.away = p.Away
@@ -98,10 +101,16 @@ func (ap *applier) commitVersion(in *incoming, p *placer.Prepared, loser *merkle
 	})
 }
 
-// keepLoser makes the file that a version has displaced a conflict copy, with the entry loser.
+// keepLoser makes the file that a version has displaced a conflict copy, with the entry loser. That is nil for a
+// file that was never synced.
 func (ap *applier) keepLoser(in *incoming, d placer.Displaced, loser *merkle.Entry) {
 	info, copied := ap.keepDisplaced(d)
 	if !copied {
+		return
+	}
+	if loser == nil {
+		ap.markForScan(d.CopyPath)
+		ap.reportLocalCopy(d.Path, d.CopyPath)
 		return
 	}
 	ap.moveJournals(d.Path, d.CopyPath, ap.isOwnJournal)

@@ -18,10 +18,15 @@ func (ap *applier) asUndone(path string) error {
 	if h == nil || !h.Reverting {
 		return nil
 	}
-	if info, err := ap.root.Lstat(path); err != nil || folder.SameDisk(h.disk, info) {
+	return ap.asHeld(h)
+}
+
+// asHeld checks that nothing new was written since a held change was found.
+func (ap *applier) asHeld(h *heldChange) error {
+	if info, err := ap.root.Lstat(h.path); err != nil || folder.SameDisk(h.disk, info) {
 		return nil
 	}
-	ap.markForScan(path)
+	ap.markForScan(h.path)
 	return errChangedHere
 }
 
@@ -53,6 +58,13 @@ func (ap *applier) undoInWay(dir string) bool {
 	if !h.local() {
 		return false
 	}
+	if ap.keepsWork(dir) {
+		if err := ap.setAsideLocal(dir); err != nil {
+			ap.problem(dir, "a peer has a directory of this name, and this file cannot become a conflict copy: "+err.Error(), "close or rename it")
+			return true
+		}
+		return ap.undoInWay(dir)
+	}
 	e, isDir := ap.tree.Get(dir), ap.folder.DiskAt(dir).Kind == merkle.Dir
 	switch {
 	case isDir && e.IsDir():
@@ -69,7 +81,7 @@ func (ap *applier) undoInWay(dir string) bool {
 	return !ap.dismiss(dir)
 }
 
-// dismissBelow dismisses the held new paths below a directory that is about to be replaced.
+// dismissBelow dismisses the held new paths below a directory that is about to be replaced, except a user's work.
 func (ap *applier) dismissBelow(path string) {
 	if ap.o.Mode != Receive {
 		return
@@ -77,7 +89,7 @@ func (ap *applier) dismissBelow(path string) {
 	covers := folder.Below(path)
 	var which []string
 	for p, h := range ap.paths.holds() {
-		if h.local() && p != path && covers(p) && !ap.tree.Get(p).Live() {
+		if h.local() && p != path && covers(p) && !ap.tree.Get(p).Live() && !ap.keepsWork(p) {
 			which = append(which, p)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // A receive-only node holds and reports each local change. A held change is in no tree, so the trees still become equal
-// and no node waits for it. The user may revert it, and a peer's newer version replaces it, because a backup follows
-// its original. In both cases the local file goes to the history. It stays held if that version changes nothing.
+// and no node waits for it. The user may revert it, which moves the local file to the history. A peer's newer
+// version replaces it, because a backup follows its original, but not its content: see apply_local.go.
 
 var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or change that with resonate config set mode=both")
 

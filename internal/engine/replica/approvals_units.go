@@ -26,9 +26,17 @@ func (av *approvals) holdUnits() {
 
 // undoLocalDatabase reverts the database that a journal waits for on a receive-only node, which waits for no user.
 func (av *approvals) undoLocalDatabase(journal string) {
-	if database := av.heldUnits.Awaited(journal, false); av.at(database).held.staysHeld() {
-		av.undo([]string{database})
+	database := av.heldUnits.Awaited(journal, false)
+	if !av.at(database).held.staysHeld() {
+		return
 	}
+	if err := av.applier.keepLocalDatabase(database); err != nil {
+		av.problem(database, "a peer has changed this database, and the local one cannot become a conflict copy: "+err.Error(),
+			"fix the cause, or undo the local change with resonate held revert")
+		return
+	}
+	av.problem(database, "", "")
+	av.undo([]string{database})
 }
 
 // checkJournals returns an error if approving the chosen paths would give a database a journal of another version.

@@ -13,12 +13,14 @@ import (
 type heldChange struct {
 	*change
 	hold.Hold
-	file bool // a file was deleted or rewritten: directories that went with it do not count
+	file   bool // a file was deleted or rewritten: directories that went with it do not count
+	copied bool // it has a conflict copy: see keepLocalDatabase
 }
 
 // note stores the latest change of a held path.
 func (h *heldChange) note(c *change) {
 	c.data = nil // it is not sent, and many changes may be held for long
+	h.copied = h.copied && c.sameContentAs(h.change)
 	h.change = c
 }
 

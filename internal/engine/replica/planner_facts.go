@@ -20,7 +20,7 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!pl.wanted(path) || pl.staysOffDisk(in, mine))
 	p.Fits = in.own && mine != nil && pl.metadata.Matches(pl.catalog.CurrentDisk(path), mine) && !pl.links.MustLeave(path)
 	p.Forked = len(in.from) > 0 && pl.lineage.Forked(mine, in.theirs)
-	p.FromStore = pl.isFromStore(in)
+	p.FromStore, p.LocalWork = pl.isFromStore(in), pl.applier.keepsWork(path)
 	p.AuthorAway = mine.Live() && (pl.isAuthorAway(mine) || pl.isAuthorAway(in.theirs))
 	p.Superseded = pl.notes.Notes.Superseded(path, mine, in.theirs)
 	p.Yields, p.FromJoiningNode = pl.mountLocks.Yields(path) || pl.backlog.withheld.yieldsTo(in), pl.newcomer.Yields(path)

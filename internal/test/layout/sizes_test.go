@@ -18,7 +18,7 @@ var largeTypes = map[string]int{
 	"internal/node.Node":                    158,
 	"internal/engine/peers/session.Manager": 180,
 	"internal/engine/replica.scanner":       162,
-	"internal/engine/replica.applier":       154,
+	"internal/engine/replica.applier":       161,
 	"internal/engine/replica.publisher":     131,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    127,

@@ -24,7 +24,7 @@ const (
 	RenameThere Action = "rename there"
 
 	// These have a reason.
-	Overwrite  Action = "overwrite"  // an unsent local change goes to the history; it follows another action
+	Overwrite  Action = "overwrite"  // an unsent local change leaves its path; it follows another action
 	Held       Action = "held"       // a local change is not sent
 	Differs    Action = "differs"    // a one-way mode leaves the path different
 	Refused    Action = "refused"    // a disk cannot store the name
@@ -170,7 +170,7 @@ func (r *row) actions() (list []Action) {
 func (s *side) remarks(r *row, add func(Action, string)) {
 	me := &r.at[s.index]
 	if me.discarded && s.Mode == modeReceive {
-		add(Overwrite, "the folder is receive-only, so its changed file goes to the history")
+		add(Overwrite, "the folder is receive-only, so its changed file becomes a conflict copy that is not sent")
 	} else if me.discarded {
 		add(Overwrite, "the file is outdated or damaged, and goes to the history")
 	}

@@ -102,6 +102,7 @@ func (p *pass) facts(r *row, s *side, incoming reconcile.Incoming) reconcile.Fac
 	if mine.Live() && !me.Lacking && !me.Refused {
 		place.OnDisk = mine.Kind
 	}
+	place.LocalWork = me.Held == HeldLocal && reconcile.IsLocalWork(r.path, mine, me.Found)
 	orphan := r.parent != nil && !r.parent.at[s.index].Entry.Live()
 	place.Unwanted = mine.Live() && place.OnDisk == 0 && (orphan || s.ignores(r, mine))
 	if !incoming.Own && !incoming.Forgotten {

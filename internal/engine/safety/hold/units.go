@@ -2,6 +2,7 @@ package hold
 
 import (
 	"resonate/internal/folder"
+	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
@@ -47,7 +48,7 @@ func (x *Units) Of(path string) (appfiles.Unit, appfiles.Role) {
 // have. A journal that the peers lack concerns nothing, because it leaves before its database is replaced.
 func (x *Units) Binds(path string) (h Hold, ok bool) {
 	h, have := x.At(path)
-	if !h.Is(OldCopy | Burst) {
+	if !h.Is(OldCopy|Burst) && h.Reason != index.HeldLocal {
 		return h, false
 	}
 	u, role := x.Of(path)
