@@ -1,5 +1,7 @@
 package replica
 
+import "resonate/internal/folder/index"
+
 // approvals decides which of the changes that the scanner has found may be published. It owns the held changes: those
 // of a burst, a restored backup, a damaged file or a receive-only node.
 //
@@ -13,5 +15,6 @@ type approvals struct {
 	backlog *backlog
 
 	generationChecked generationCheck
-	heldAsResized     int // files that reportResized has yet to report
+	heldForDisk       int              // files that tendMissingDisk has yet to report
+	diskReason        index.HoldReason // of the last of them
 }

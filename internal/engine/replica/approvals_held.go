@@ -43,8 +43,8 @@ func (av *approvals) beginHold(c *change, why hold.Hold) {
 	}
 	h := av.holdChange(c, why)
 	h.Reverting = false
-	if isNew := why.Since == 0; isNew && why.Reason == index.HeldResized && h.file {
-		av.heldAsResized++
+	if isNew := why.Since == 0; isNew && why.Is(hold.OtherDisk) && h.file {
+		av.heldForDisk, av.diskReason = av.heldForDisk+1, why.Reason
 	}
 	if why.Is(hold.Damage) {
 		av.catalog.EnsureRecord(c.path).Suspect = true

@@ -88,6 +88,7 @@ func (av *approvals) triage() triage.Rules {
 	return triage.Rules{
 		ReceiveOnly: av.o.Mode == Receive, Burst: av.guard.Burst,
 		Catalog: av.catalog, Metadata: &av.metadata, Backups: av.backups, Units: &av.heldUnits, Capacity: av.capacity,
+		Witness: &av.witness,
 	}
 }
 

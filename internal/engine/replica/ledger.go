@@ -43,6 +43,7 @@ import (
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/reread"
 	"resonate/internal/engine/safety/undelete"
+	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/contents"
@@ -150,6 +151,7 @@ type ledger struct {
 	doubts      doubting
 	backups     *backupguard.Guard
 	capacity    *capacity.Guard
+	witness     witness.Guard
 
 	// The peers. The maps belong to sessions.
 	sessions *session.Manager

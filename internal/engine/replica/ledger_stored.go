@@ -57,7 +57,7 @@ func (ld *ledger) meta(clean bool) *index.Meta {
 	}
 	m := &index.Meta{
 		Node: ld.self, Boot: boot, Clean: clean, Reserved: ld.catalog.Stamps.Reserved(),
-		Seen: ld.catalog.Seen(), Horizon: ld.catalog.Horizon(), Written: ld.catalog.Gathered(),
+		Seen: ld.catalog.Seen(), Horizon: ld.catalog.Horizon(), Written: ld.catalog.Gathered(), Scanned: ld.witness.Scanned,
 	}
 	ld.reread.Save(m)
 	ld.metadata.Save(m)

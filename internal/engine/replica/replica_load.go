@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/lineage"
 	"resonate/internal/folder/index"
@@ -40,6 +41,10 @@ func (r *Replica) load() error {
 	r.metadata.Begin(meta)
 	r.lineage = lineage.New(r.self, r.root, r.log, meta.Crash)
 	r.backups = r.newBackupGuard(meta)
+	r.witness = witness.Guard{
+		Lstat: r.root.Lstat, Recorded: r.catalog.CurrentDisk, Crash: r.lineage.Saved, Scanned: meta.Scanned,
+		Trusted: func() bool { return r.ctimesShowWrites() && !r.folder.Portable },
+	}
 	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
 		r.catalog.Stamps.Above(meta.Crash.Floor)
 	}

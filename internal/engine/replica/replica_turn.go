@@ -129,7 +129,8 @@ func (r *Replica) tendIncoming(now time.Time) {
 // tidy does work that depends on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
 	r.approvals.tendBackups(now)
-	r.approvals.reportResized()
+	r.approvals.tendMissingDisk()
+	r.approvals.tendSent(now)
 	r.deletions.Tend(now)
 	r.temps.Tend(now)
 	if r.catalog.Scanned() && r.paths.count(inbound) == 0 {

@@ -6,12 +6,12 @@ import (
 )
 
 // While the disk has another size than it had, a file may be missing because a part of the disk is: see package
-// capacity. Package triage then holds the deletions that a scan finds.
+// capacity. Package triage then holds the deletions that a scan finds, as it does those that lack a witness.
 
 // withoutOwnEvent returns the trigger of a missing path that no event has named. It was found by an event of its
-// directory, or by a peer's version. On a disk that has changed its size, that proves no more than a scan.
-func (sc *scanner) withoutOwnEvent(trigger changecheck.Trigger) changecheck.Trigger {
-	if trigger == changecheck.ByEvent && sc.capacity.Resized() {
+// directory, or by a peer's version. If a disk may be missing, that proves no more than a scan.
+func (sc *scanner) withoutOwnEvent(path string, trigger changecheck.Trigger) changecheck.Trigger {
+	if trigger == changecheck.ByEvent && (sc.capacity.Resized() || sc.witness.Lacks(path, index.Disk{})) {
 		return changecheck.ByScan
 	}
 	return trigger

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/safety/hold"
 	"resonate/internal/folder"
-	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 	"resonate/watcher"
@@ -19,7 +19,7 @@ import (
 // foundMissing notes that path, and all below it, is gone.
 func (sc *scanner) foundMissing(path string, trigger changecheck.Trigger) {
 	if !sc.evidence.InUse() {
-		trigger = sc.withoutOwnEvent(trigger)
+		trigger = sc.withoutOwnEvent(path, trigger)
 	}
 	if d := sc.goneDirs.nowAbove(path); d != nil { // its record may still be under the old name
 		d.findings = append(d.findings, sc.findingAt(path, trigger))
@@ -101,7 +101,7 @@ func (sc *scanner) foundGoneIn(dir string, trigger changecheck.Trigger) {
 	entries, _ := sc.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
 	for _, path := range sc.unlisted(dir, entries) {
 		if _, err := sc.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			sc.foundMissing(path, sc.withoutOwnEvent(trigger))
+			sc.foundMissing(path, sc.withoutOwnEvent(path, trigger))
 		}
 	}
 }
@@ -170,11 +170,13 @@ func (sc *scanner) scanHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range sc.paths.holds() {
 		mayBeGone := (!h.Reverting || h.ofCopy()) && h.attrs != nil
-		mayBeBack := h.Reason == index.HeldResized && !h.Reverting && h.attrs == nil
+		mayBeBack := h.Is(hold.OtherDisk) && !h.Reverting
 		if !covers(path) || !mayBeGone && !mayBeBack {
 			continue
 		}
-		if _, err := sc.root.Lstat(path); mayBeGone && folder.Absent(err) || mayBeBack && err == nil {
+		info, err := sc.root.Lstat(path)
+		isBack := mayBeBack && err == nil && (h.attrs == nil || folder.SameDisk(sc.catalog.CurrentDisk(path), info))
+		if mayBeGone && folder.Absent(err) || isBack {
 			sc.scanPath(path, changecheck.ByScan)
 		}
 	}

@@ -107,7 +107,11 @@ func (s *scan) run(dir string, first bool, begun time.Time) {
 	if first {
 		s.postponed()
 	}
-	sc.loop.Post(func() { sc.scanEnded(dir, first, begun) })
+	sc.loop.Post(func() {
+		if sc.scanEnded(dir, first, begun); dir == "" && sc.ctx.Err() == nil {
+			sc.witness.ScanEnded(begun, s.latest)
+		}
+	})
 }
 
 func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
@@ -159,6 +163,7 @@ type scan struct {
 	sc      *scanner
 	batch   []listing
 	entries int
+	latest  int64         // the greatest ctime so far
 	queued  chan struct{} // has a token while a batch waits for the loop
 
 	// The first scan finds all that is missing before it examines anything else. Otherwise what was moved to a
@@ -216,7 +221,7 @@ func (s *scan) dir(dir string) {
 	var dirs []string
 	for _, e := range names {
 		path := merkle.Join(dir, e.Name)
-		if e.Err != nil {
+		if s.latest = max(s.latest, e.Info.CTime); e.Err != nil {
 			s.failed(path, e.Err)
 		}
 		if e.Info.Kind == safefs.Dir && !folder.IsOurs(path) {

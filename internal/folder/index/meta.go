@@ -35,6 +35,8 @@ type Meta struct {
 
 	XattrsSince int64 // records from before then lack the extended attributes; 0 if no release has ignored them
 
+	Scanned int64 // the records have all changes from before then, by the last scan of the whole folder; 0: unknown
+
 	Written int64  // when the records were saved, in nanoseconds since 1970; 0: by an earlier release
 	Crash   *Crash // nil if no peer can have a version that this node made and lost
 }
@@ -77,6 +79,7 @@ func (m *Meta) fields(c *wire.Codec) {
 	wire.Message(c, 24, m.Mismatch.fields)
 	wire.Uint(c, 25, &m.Delivered)
 	wire.Fixed(c, 26, &m.XattrsSince)
+	wire.Fixed(c, 27, &m.Scanned)
 	wire.Fixed(c, 9, &m.Written)
 	wire.Optional(c, 10, &m.Crash, (*Crash).fields)
 }

@@ -27,6 +27,7 @@ import (
 	"resonate/internal/engine/safety/capacity"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/triage"
+	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/lineage"
 	"resonate/internal/folder"
@@ -116,6 +117,11 @@ func (s *Scan) use(meta index.Meta) {
 			SendOnly: s.SendOnly, Lazy: s.Lazy, Folder: s.Folder, Catalog: s.catalog, Log: discard,
 			Lineage: lineage.New(s.Folder.Marker.Node, s.Folder.Root, discard, meta.Crash),
 		}, meta),
+	}
+	s.rules.Witness = &witness.Guard{
+		Lstat: s.Folder.Root.Lstat, Recorded: s.catalog.CurrentDisk, Scanned: meta.Scanned,
+		Crash:   func() *index.Crash { return s.rules.Backups.Lineage.Saved() },
+		Trusted: func() bool { return s.Folder.Volume.StableIDs() && !s.tick.IsCoarse() && !s.Folder.Portable },
 	}
 }
 

@@ -27,11 +27,12 @@ type Trait uint8
 
 // The traits.
 const (
-	Burst   Trait = 1 << iota // it counts towards a burst
-	OldCopy                   // the file may come from a backup, so an edit of it has not seen the synced version
-	Yields                    // a peer's version replaces it, and nothing waits for the user
-	Damage                    // no user has made it
-	Refused                   // a lock forbids it
+	Burst     Trait = 1 << iota // it counts towards a burst
+	OldCopy                     // the file may come from a backup, so an edit of it has not seen the synced version
+	Yields                      // a peer's version replaces it, and nothing waits for the user
+	Damage                      // no user has made it
+	Refused                     // a lock forbids it
+	OtherDisk                   // a disk may have left or joined the file system
 )
 
 // A rule is the meaning of a reason.
@@ -53,8 +54,12 @@ var rules = map[index.HoldReason]rule{
 	index.HeldUnselected: {Burst, "", "files were deleted in a directory that is not selected here", decide},
 	index.HeldUnsent:     {0, "", "changed in an unselected directory, where the previous release sent no changes", decide},
 	index.HeldResized: {
-		Burst, "", "files were missing when the file system had lost or gained over a tenth of its capacity: a disk may have dropped out",
+		Burst | OtherDisk, "", "files were missing when the file system had lost or gained over a tenth of its capacity: a disk may have dropped out",
 		"bring the disk back; or resonate held revert to download the files, or resonate held approve if you have deleted them",
+	},
+	index.HeldUnwitnessed: {
+		Burst | OtherDisk, "", "files are missing or older, and the file system shows no sign that a program changed them: a disk may have been replaced, or have returned",
+		"resonate held revert to download the files, or resonate held approve if you have made these changes",
 	},
 	index.HeldLocal: {
 		Yields, "local", "changed here, and this node is receive-only",

@@ -11,6 +11,7 @@ import (
 	"resonate/internal/engine/safety/backupguard"
 	"resonate/internal/engine/safety/capacity"
 	"resonate/internal/engine/safety/hold"
+	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/index"
@@ -70,6 +71,7 @@ type Rules struct {
 	Backups     *backupguard.Guard
 	Units       *hold.Units
 	Capacity    *capacity.Guard
+	Witness     *witness.Guard
 }
 
 // Judge returns the verdict on a change.
@@ -128,7 +130,7 @@ func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 	switch {
 	case !changesContent(synced, c.Attrs):
 		return h, false
-	case h.Reason == index.HeldUnsent, h.Reason == index.HeldResized:
+	case h.Reason == index.HeldUnsent, h.Is(hold.OtherDisk):
 		return h, !r.ReceiveOnly
 	case h.Is(hold.Burst):
 		return h, !r.ReceiveOnly && r.Burst != reconcile.Burst{}
@@ -166,6 +168,9 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 	if h := r.Joins(c); h.Reason != 0 {
 		return Verdict{Withhold, h}
 	}
+	if r.lacksWitness(c, synced) {
+		return withhold(index.HeldUnwitnessed)
+	}
 	if !r.ReceiveOnly || c.Cause == reconcile.Implied {
 		return Verdict{Do: Publish}
 	}
@@ -182,6 +187,14 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 // size.
 func (r *Rules) mayBeOnMissingDisk(c Change, synced *merkle.Entry) bool {
 	return c.Attrs == nil && c.Trigger == changecheck.ByScan && synced.Live() && !c.Judged && r.Capacity.Resized()
+}
+
+// lacksWitness reports whether a scan has found a change that no program seems to have made. One that the last run has
+// held for another reason is older than that run's scans.
+func (r *Rules) lacksWitness(c Change, synced *merkle.Entry) bool {
+	isUsers := c.Trigger == changecheck.ByEvent || c.Judged || c.Cause != reconcile.Edited
+	wasJudged := c.Before.Reason != 0 && c.Before.Reason != index.HeldUnwitnessed
+	return !r.ReceiveOnly && !isUsers && !wasJudged && synced.Live() && r.Witness.Lacks(c.Path, c.Disk) && differs(synced, r.completed(c))
 }
 
 // Joins returns the hold that a change shares with another file of its repository or database, or with one in the

@@ -6,8 +6,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"resonate/internal/engine/disk/fsclock"
 	"resonate/internal/engine/safety/capacity"
+	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 )
 
@@ -113,4 +116,34 @@ func TestDeletionsOnAGrownDiskAreHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	holds(t, tree{"stays": "1", "film": "new"}, a, b)
+}
+
+// The records are made younger than the disk, as they are when a disk of a pool is exchanged.
+func TestChangesWithoutAWitnessAreHeld(t *testing.T) {
+	t.Parallel()
+	tr := tree{"stays": "1", "films/a": "2", "docs/thesis": "new"}
+	a, b, _ := startOnPool(t, tr)
+	if !a.replica().ctimesShowWrites() {
+		t.Skip("this disk has no exact ctimes")
+	}
+	a.end()
+	a.remove("films/a")
+	a.write("docs/thesis", "older")
+	written := time.Now()
+	until(t, "the disk's clock has gone on", func() bool { return time.Since(written) > fsclock.Fine })
+	for _, path := range []string{"films/a", "docs/thesis"} {
+		a.editRecord(path, func(rec *index.Record) {
+			rec.Disk.CTime = time.Now().UnixNano()
+			rec.Disk.Checked = rec.Disk.CTime
+		})
+	}
+	for range 2 {
+		a.end()
+		a.start()
+		until(t, "both changes are held", func() bool { return len(a.status().Held) == 2 })
+	}
+	if _, err := a.replica().Revert(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	holds(t, tr, a, b)
 }
