@@ -28,8 +28,9 @@ resonate held revert photos`,
 		long: `The daemon holds back a burst that deletes or rewrites a large part of the folder (see its flag -hold),
 files that may come from a backup, and files that a crash may have damaged. The list says why, and what
 each command would do. "approve" sends them to the peers. "revert" fetches the previous versions from a
-peer; "resonate wait" returns when that is done. Without paths, both apply to all held changes. A path in
-a git directory or of an SQLite database stands for all of its held files.
+peer, also for the part of a burst that was sent; "resonate wait" returns when that is done. Without
+paths, both apply to all held changes. A path in a git directory or of an SQLite database stands for all
+of its held files.
 
 On a receive-only node all local changes are held, and cannot be approved. "revert" undoes them, and moves new files
 to the history.`,

@@ -99,6 +99,9 @@ func (f passFolder) Scan(ctx context.Context) error {
 }
 
 func (f passFolder) Publish(ctx context.Context) error {
+	if err := f.AwaitTakenBack(ctx); err != nil {
+		return err
+	}
 	return f.AwaitPublished(ctx, []locking.Scope{{Kind: locking.Tree}})
 }
 

@@ -25,9 +25,9 @@ const (
 	burstPause  = 8 * time.Millisecond
 )
 
-// burstMemory is how long a published change counts towards a burst. It is also the longest that a change waits for
+// BurstMemory is how long a published change counts towards a burst. It is also the longest that a change waits for
 // others, since a program may never pause.
-const burstMemory = 10 * time.Second
+const BurstMemory = 10 * time.Second
 
 // A Verdict is the decision about deletions and rewrites that are waiting to be published.
 type Verdict int
@@ -44,7 +44,7 @@ const (
 // concurrent use.
 type Guard struct {
 	Burst     Burst
-	published []publishedFiles     // published within the last burstMemory
+	published []publishedFiles     // published within the last BurstMemory
 	counted   map[string]fileState // the files of passed, each once
 	gone      int                  // how many of counted are deleted
 	count     int                  // number of waiting changes at the last Judge
@@ -116,7 +116,7 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 		return Wait, burstQuiet - quiet
 	case burst:
 		return Hold, 0
-	case now.Sub(g.since) >= burstMemory:
+	case now.Sub(g.since) >= BurstMemory:
 		return Go, 0
 	case waiting+recent > g.few() && quiet < burstQuiet:
 		return Wait, burstQuiet - quiet
@@ -159,7 +159,7 @@ func (g *Guard) uncount(path string) {
 
 // forget drops the changes that were published too long ago to count.
 func (g *Guard) forget(now time.Time) {
-	for len(g.published) > 0 && now.Sub(g.published[0].at) > burstMemory {
+	for len(g.published) > 0 && now.Sub(g.published[0].at) > BurstMemory {
 		for _, path := range g.published[0].files {
 			g.uncount(path)
 		}
@@ -179,7 +179,7 @@ func (g *Guard) IsRecreated(path string) bool { return g.counted[path].back }
 
 // IsRecentHold reports whether a change that was held at the given time, and still needs approval, belongs with the
 // changes that are judged now. Changes that closely follow a burst are part of it.
-func (g *Guard) IsRecentHold(held, now time.Time) bool { return now.Sub(held) <= burstMemory }
+func (g *Guard) IsRecentHold(held, now time.Time) bool { return now.Sub(held) <= BurstMemory }
 
 // Passed records that changes of these files are published.
 func (g *Guard) Passed(paths []string, now time.Time) {

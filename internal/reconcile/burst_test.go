@@ -184,7 +184,7 @@ func TestFleetingFileGoesAtOnce(t *testing.T) {
 	if verdict, _ := g.Judge(Waiting{Deletions: 2, Recreated: 1, Last: now, Total: 10}, now); verdict != Wait {
 		t.Errorf("another file beside it: got verdict %d, want %d", verdict, Wait)
 	}
-	now = now.Add(burstMemory)
+	now = now.Add(BurstMemory)
 	if g.forget(now); g.IsRecreated("journal") {
 		t.Error("it is remembered for good")
 	}

@@ -37,7 +37,8 @@ type restoring struct {
 	dirs     map[string]bool // that are known to exist
 	done     []version
 	failed   control.RestoreError
-	unasked  []string // as in a survey
+	notKept  map[string]bool // those of the failed paths whose versions were not found
+	unasked  []string        // as in a survey
 }
 
 // A madeDir is a directory that gets its attributes when all is in it.
@@ -97,7 +98,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 		return err
 	}
 	c := r.newChooser(s)
-	job := &restoring{Restorer: r, top: req.top, at: req.at, versions: maps.Clone(c.versions), dirs: map[string]bool{"": true}}
+	job := &restoring{Restorer: r, top: req.top, at: req.at, versions: maps.Clone(c.versions), dirs: map[string]bool{"": true}, notKept: make(map[string]bool)}
 	job.failed.Unasked, job.unasked = s.gaps(), s.unasked
 	for path, list := range s.renamed {
 		job.versions[path] = slices.SortedStableFunc(slices.Values(slices.Concat(job.versions[path], list)), byPathAndAge)
@@ -229,6 +230,9 @@ func (j *restoring) miss(path, cause, remedy string) {
 
 // note lists a wish as missing, unless err is nil.
 func (j *restoring) note(w wish, err error) {
+	if errors.Is(err, errNotKept) {
+		j.notKept[w.path] = true
+	}
 	remedy := seeHistory
 	if len(j.versions[w.path]) > 0 {
 		remedy = "other versions exist: list them with resonate history, then run resonate restore -at TIME"

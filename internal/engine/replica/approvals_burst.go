@@ -25,13 +25,14 @@ type burstGuard struct {
 	drainedUpTo time.Time // all events up to then have been seen
 
 	waits       bool         // the last verdict was to wait
+	began       time.Time    // when the changes began to wait
 	stampBefore merkle.Stamp // the last one that was issued before the changes began to wait
 }
 
 // judgeBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
 func (av *approvals) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
 	if !av.guard.waits {
-		av.guard.stampBefore = av.catalog.Stamps.Last()
+		av.guard.began, av.guard.stampBefore = now, av.catalog.Stamps.Last()
 	}
 	counted = guarded
 	waiting := av.toJudge(counted, now)
@@ -79,6 +80,7 @@ func inRepository(c *change) bool {
 func (av *approvals) notRoutine(guarded []*change) (rest []*change, busy bool) {
 	routine, busy := av.git.Indexes.Routine(av.tree, append(pathsOf(guarded), av.guard.Recent()...))
 	av.guard.Discount(routine)
+	av.checkSaved(av.sent.List.Discount(routine))
 	for _, c := range guarded {
 		if c.judged = routine[c.path] && !av.catalog.MayMeanFreeing(c.path); !c.judged {
 			rest = append(rest, c)
@@ -133,13 +135,17 @@ func (av *approvals) holdBurst(burst []*change, now time.Time) {
 	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && av.catalog.MayMeanFreeing(c.path) }) {
 		why.Reason = index.HeldUnselected
 	}
-	files := 0
+	files, began := 0, av.guard.began
 	for _, c := range burst {
+		if c.early { // the last run may have sent the first part
+			began = av.started
+		}
 		if av.holdChange(c, why).file {
 			files++
 		}
 	}
 	av.holdUnits()
+	av.checkSaved(av.sent.List.Held(began, now))
 	av.reportHeld(why, files)
 }
 

@@ -68,6 +68,7 @@ func (av *approvals) heldList() []control.Held {
 	for _, h := range av.paths.holds() {
 		out = append(out, av.describe(h))
 	}
+	out = append(out, av.describeDue()...)
 	slices.SortFunc(out, func(a, b control.Held) int { return strings.Compare(a.Path, b.Path) })
 	return out
 }
@@ -108,7 +109,10 @@ func (av *approvals) revert(paths []string) int {
 	if len(paths) == 0 {
 		paths = []string{""}
 	}
-	n := av.undo(slices.Sorted(maps.Keys(av.choose(paths))))
+	chosen := slices.Sorted(maps.Keys(av.choose(paths)))
+	ofBurst, rewrites := av.burstAmong(chosen)
+	n := av.undo(chosen)
+	n += av.revertSent(paths, ofBurst && !av.holdsBurst(), rewrites)
 	if n > 0 {
 		av.guard.Decided()
 		_ = av.catalog.WriteAhead() // so that a kill does not cancel it

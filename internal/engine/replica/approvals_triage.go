@@ -63,7 +63,7 @@ func (av *approvals) accept(c *change) bool {
 		h.note(c)
 		return false
 	}
-	if av.at(c.path).is(approved) {
+	if av.at(c.path).is(approved) || c.attrs != nil && av.sent.List.IsDue(c.path) {
 		av.paths.unmark(c.path, approved)
 		c.judged = true
 	}

@@ -84,5 +84,6 @@ func (bl *backlog) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
 	for range bl.pending(kinds, covers) {
 		return true
 	}
-	return bl.notes.Work(covers)&kinds != 0 || kinds&mergingRefs != 0 && bl.git.MergeIsDue(covers)
+	isReverting := kinds&reconcile.Holding != 0 && bl.sent.List.AnyDue(covers)
+	return isReverting || bl.notes.Work(covers)&kinds != 0 || kinds&mergingRefs != 0 && bl.git.MergeIsDue(covers)
 }

@@ -102,12 +102,12 @@ func (ip *inspector) status(s *control.Status) {
 	watching := ip.watcher.Status()
 	ip.reporter.Complete(s, report.Work{
 		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
-		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.backlog.busy(flowing | comparing | reconcile.Unpacking), Withheld: ip.backlog.busy(reconcile.Withheld),
+		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.sent.Busy() || ip.backlog.busy(flowing|comparing|reconcile.Unpacking), Withheld: ip.backlog.busy(reconcile.Withheld),
 		Checking: ip.syncCheck.Checking, Woke: ip.syncCheck.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
 		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
 		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
 		Local:   ip.localChanges(),
-		Unsent:  ip.backlog.busy(unsent|reconcile.Settling) || watching.Delayed > 0,
+		Unsent:  ip.backlog.busy(unsent|reconcile.Settling) || watching.Delayed > 0 || ip.sent.Busy(),
 		Syncing: ip.uncertain() || ip.reread.Len(reread.Boot) > 0 || ip.backlog.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})
 }

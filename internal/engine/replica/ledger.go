@@ -42,6 +42,7 @@ import (
 	"resonate/internal/engine/safety/firstscan"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/safety/takeback"
 	"resonate/internal/engine/safety/undelete"
 	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/auditlog"
@@ -142,6 +143,7 @@ type ledger struct {
 	review    firstscan.Review
 	heldUnits hold.Units
 	deletions *undelete.Run
+	sent      *takeback.Worker // of a burst
 
 	// After a crash, a failed write or a restored backup.
 	unclean     bool   // after an unclean boot, until the first scan has ended

@@ -63,6 +63,20 @@ func (ld *ledger) describe(h *heldChange) control.Held {
 	return item
 }
 
+// describeDue lists the sent changes that are being reverted like held ones.
+func (ld *ledger) describeDue() (list []control.Held) {
+	for path, c := range ld.sent.List.Due() {
+		why, effect := hold.Hold{Reason: index.HeldBurst, Reverting: true, Since: c.At.UnixNano()}, hold.Changed
+		if c.Deleted {
+			effect = hold.Deleted
+		}
+		if !ld.at(path).is(onHold) {
+			list = append(list, why.Describe(path, effect, false))
+		}
+	}
+	return list
+}
+
 // holdsNew reports whether a change has replaced the synced version by another content or kind.
 func (ld *ledger) holdsNew(c *change) bool {
 	return triage.Replaces(ld.tree.Get(c.path), c.attrs)

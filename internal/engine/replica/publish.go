@@ -33,6 +33,7 @@ func (pb *publisher) publishAll(out []*change, token merkle.Token) {
 	}
 	slices.SortFunc(out, publishOrder)
 	renamedFiles := pb.maySplit(out)
+	pb.approvals.noteSent(pb.approvals.deletedDirs(out), time.Now())
 	if out[0].set != nil && len(out) > 1 && len(out) <= maxBatched {
 		pb.publishBatch(out, op)
 	} else {
@@ -125,7 +126,7 @@ func (pb *publisher) publish(c *change, op operation) {
 	}
 	if c.attrs == nil {
 		pb.dropDisk(c.path)
-		pb.deletions.Published(c.path, time.Now())
+		pb.deletions.Published(c.path, old, time.Now())
 	} else {
 		e = pb.git.Indexes.Annotate(c.path, pb.withReplacement(c, e, synced), synced)
 		e = pb.checkpoints.Annotate(c.path, e, synced, c.forCheckpoints(pb.at(c.path), op.locked))
@@ -186,5 +187,5 @@ func (pb *publisher) approve(paths []string) (n int, err error) {
 		pb.guard.Decided()
 	}
 	pb.publishChanges(reconcile.Go, func(c *change) bool { return approved[c] })
-	return len(approved), nil
+	return len(approved) + pb.approvals.approveSent(paths), nil
 }

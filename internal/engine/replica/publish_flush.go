@@ -68,6 +68,7 @@ func (pb *publisher) flush(now time.Time) {
 			c.judged = true
 		}
 		pb.guard.Passed(pathsOf(counted), now)
+		pb.approvals.noteSent(counted, now)
 	}
 	pb.publishChanges(verdict, nil)
 }

@@ -61,11 +61,12 @@ type Replica struct {
 
 	control.Restorer // the restorer, without its methods for the replica
 	*resolver
-	files     *fileapi.Server
-	undeleter *undelete.Restorer
-	intents   *index.Intents
-	watching  sync.WaitGroup
-	abandoned bool // Run ended before all state was saved
+	files      *fileapi.Server
+	undeleter  *undelete.Restorer
+	withdrawal *undelete.Withdrawal // set before the loop ends
+	intents    *index.Intents
+	watching   sync.WaitGroup
+	abandoned  bool // Run ended before all state was saved
 }
 
 // Identity returns the node's key.

@@ -49,6 +49,7 @@ import (
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/recovery"
 	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/safety/takeback"
 	"resonate/internal/engine/safety/triage"
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/catalog"
@@ -100,6 +101,7 @@ func Open(o Options) (*Replica, error) {
 	})
 	r.initSessions()
 	r.initUndelete()
+	r.sent = &takeback.Worker{List: takeback.Load(p.State), Loop: r.loop, Log: r.log, Restore: r.takeBack}
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
 	r.syncCheck = synccheck.New(r.loop, r.sessions, syncCheckHost{r.inspector})
 	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}

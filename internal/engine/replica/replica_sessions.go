@@ -103,6 +103,7 @@ func (h sessionHost) Joining(p *peer) error { return h.r.withdrawer.beforeSessio
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
 	r.newcomer.Connected(p.ID)
+	r.sent.Wake()
 	if old != nil {
 		r.receiver.dropBatchesOf(old)
 	}

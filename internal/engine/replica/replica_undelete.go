@@ -20,7 +20,8 @@ func (r *Replica) initUndelete() {
 			return r.backlog.busyAt(reconcile.Receiving|reconcile.Settling, covers)
 		},
 		Restore: func(ctx context.Context, covers func(string) bool) (int, error) {
-			return r.restorer.Undelete(ctx, undeleteHost{historyHost{r}}, covers)
+			isFree := func(path string) bool { return r.folder.DiskAt(path).Kind == 0 }
+			return r.restorer.Undelete(ctx, undoHost{historyHost{r}, isFree}, covers)
 		},
 	}
 }
@@ -35,15 +36,40 @@ func (r *Replica) withdrawDeletions() {
 	if err := r.backups.SaveWithdrawn(paths); err != nil {
 		r.log.Warn("cannot save the list of those paths: a moved folder will hold them for approval", "cause", err)
 	}
+	if op, err := r.begin(merkle.Token{}); err != nil {
+		r.log.Warn("cannot take those deletions back in a store", "cause", err)
+	} else {
+		r.withdrawal = r.deletions.Withdrawal(r.tree, op.by)
+	}
 	undelete.Withdraw(r.sessions, paths)
 }
 
-// An undeleteHost is a historyHost that replaces nothing. A user, or another peer that restores, may be faster.
-type undeleteHost struct{ historyHost }
+// A Withdrawal has the versions that take back those deletions in a store.
+type Withdrawal = undelete.Withdrawal
 
-func (h undeleteHost) Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error {
+// Withdrawal returns those versions when the replica has stopped, or nil if there are none.
+func (r *Replica) Withdrawal(ctx context.Context) *Withdrawal {
+	if !errors.Is(context.Cause(r.ctx), ErrStopped) {
+		return nil
+	}
+	select {
+	case <-r.loop.Ended():
+		return r.withdrawal
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// An undoHost is a historyHost for a restore that no user waits for. A user, or another peer that restores, may be
+// faster. So it skips the paths for which mayPut is false, which it calls on the loop.
+type undoHost struct {
+	historyHost
+	mayPut func(path string) bool
+}
+
+func (h undoHost) Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error {
 	return h.r.loop.Try(context.WithoutCancel(ctx), func() error {
-		if h.r.folder.DiskAt(path).Kind != 0 {
+		if !h.mayPut(path) {
 			h.r.temps.RemoveOrRetry("restore.remove", temp)
 			return nil
 		}
@@ -56,7 +82,7 @@ func (h undeleteHost) Put(ctx context.Context, temp, path string, attrs *merkle.
 	})
 }
 
-func (h undeleteHost) Mkdir(ctx context.Context, path string, mode uint32, attrs *merkle.Attributes) error {
+func (h undoHost) Mkdir(ctx context.Context, path string, mode uint32, attrs *merkle.Attributes) error {
 	if err := h.historyHost.Mkdir(ctx, path, mode, attrs); !errors.Is(err, fs.ErrExist) {
 		return err
 	}

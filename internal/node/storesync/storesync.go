@@ -111,6 +111,7 @@ func (s *Store) Run(ctx context.Context) error {
 			next = s.awaitWork(ctx)
 		}
 	}
+	s.withdraw(ctx)
 	return nil
 }
 

@@ -304,3 +304,20 @@ func TestSmallFilesAreStoredBeforeALargeOneBegins(t *testing.T) {
 	_ = a.try()
 	w.join("b").has("note=one")
 }
+
+func TestRemovedFolderTakesItsDeletionsBack(t *testing.T) {
+	w := newWorld(t)
+	large := noise("d/large", 1, 1<<20)
+	a, b := w.join("a", "f=one", "d/g=two", large), w.join("b")
+	w.must(os.RemoveAll(a.path("d")))
+	a.sync()
+	b.sync()
+	b.has("f=one")
+	w.must(os.Remove(a.path(".resonate/marker")))
+	for a.replica.Ping(t.Context()) == nil {
+		w.must(timers.Sleep(t.Context(), 10*time.Millisecond))
+	}
+	a.stop()
+	b.sync()
+	b.has("f=one", "d/g=two", large)
+}

@@ -12,7 +12,7 @@ const manyMethods = 110
 
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
-	"internal/node/storesync.Store":         202,
+	"internal/node/storesync.Store":         204,
 	"locking/lockservice.Service":           181,
 	"fusefs.node":                           175,
 	"internal/node.Node":                    158,

@@ -43,7 +43,7 @@ func (h Hold) Describe(path string, e Effect, receiveOnly bool) control.Held {
 		item.Revert = "takes the other machines' state of the repository; the branches here lose the commits that were not sent"
 	}
 	if h.Reason == index.HeldBurst {
-		item.Revert += " (for files that were sent before the hold began, use resonate restore -at)"
+		item.Revert += "; it also undoes the part of the burst that was sent"
 	}
 	if h.IsReverted() {
 		item.Cause, item.Remedy = "being reverted: waiting for a peer that has it", "wait for one"

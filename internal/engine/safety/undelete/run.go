@@ -3,16 +3,20 @@
 // rm -r, and mv to another disk, delete file by file. Until they reach the marker, that looks like any other deletion,
 // and it is published as fast. So a node remembers its current [Run] of deletions. If the marker is deleted in the same
 // run, the node withdraws them before it stops, and each peer's [Restorer] brings the files back from the history.
+// A store gets the files as new versions: see [Withdrawal].
 package undelete
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 const (
@@ -25,11 +29,11 @@ type Run struct {
 	folder *folder.Folder
 	loop   *loop.Loop
 
-	published map[string]bool
-	began     time.Time // zero: there is no run
-	last      time.Time // when it was last seen to go on
-	due       time.Time // when to check whether it has ended
-	ended     time.Time // when the previous run did
+	published map[string]*merkle.Entry // what the deletions have replaced
+	began     time.Time                // zero: there is no run
+	last      time.Time                // when it was last seen to go on
+	due       time.Time                // when to check whether it has ended
+	ended     time.Time                // when the previous run did
 	checking  bool
 }
 
@@ -53,13 +57,13 @@ func (r *Run) prolong(now time.Time) {
 	}
 }
 
-// Published adds a deletion to the run, or begins one.
-func (r *Run) Published(path string, now time.Time) {
+// Published adds the deletion of the version old to the run, or begins one.
+func (r *Run) Published(path string, old *merkle.Entry, now time.Time) {
 	if r.began.IsZero() {
-		r.began, r.published = now, make(map[string]bool)
+		r.began, r.published = now, make(map[string]*merkle.Entry)
 		r.prolong(now)
 	}
-	r.published[path] = true
+	r.published[path] = old
 }
 
 // Tend ends the run after a pause.
@@ -101,4 +105,33 @@ func (r *Run) OfRemoval() []string {
 		return nil
 	}
 	return slices.Sorted(maps.Keys(r.published))
+}
+
+// A Withdrawal publishes again what a run has deleted. The folder's own tree does not get these versions: it has no
+// files any more.
+type Withdrawal struct {
+	Began    time.Time // of the run
+	Versions map[string]*merkle.Entry
+}
+
+// Withdrawal returns a version for each path that the run has left deleted in a tree.
+func (r *Run) Withdrawal(tree *merkle.Tree, by reconcile.Author) *Withdrawal {
+	w := &Withdrawal{Began: r.began, Versions: make(map[string]*merkle.Entry)}
+	for path, old := range r.published {
+		if now := tree.Get(path); old.Live() && !now.Live() && !r.isSpent(path, tree) {
+			w.Versions[path] = reconcile.Publish(cmp.Or(now, reconcile.Publish(old, nil, by)), &old.Attributes, by)
+		}
+	}
+	return w
+}
+
+// isSpent reports whether a path is a journal that is no newer than its database. SQLite has deleted it after a commit,
+// and would undo that if it came back.
+func (r *Run) isSpent(path string, tree *merkle.Tree) bool {
+	u, role := appfiles.Of(path, appfiles.ByName)
+	database := tree.Get(u.Root)
+	if !database.Live() {
+		database = r.published[u.Root]
+	}
+	return role == appfiles.Journal && database.Live() && r.published[path].MTime <= database.MTime
 }

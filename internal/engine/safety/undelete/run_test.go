@@ -31,13 +31,13 @@ func TestWhichDeletionsBelongToARemoval(t *testing.T) {
 	} {
 		f, began := fixture.New(t), time.Now()
 		r, now := NewRun(f.Folder, f.Loop), began.Add(row.gap)
-		r.Published("a", began)
+		r.Published("a", nil, began)
 		if e := fixture.File("x", f.Folder.Marker.Node, 1); row.found != 0 {
 			e.MTime = began.Add(row.found).UnixNano()
 			r.Found(e, now)
 		}
 		r.checked(row.atWork, row.known, now)
-		r.Published("b", now)
+		r.Published("b", nil, now)
 		if got := r.OfRemoval(); got != nil {
 			t.Errorf("%s: got %q while the marker exists", row.name, got)
 		}
@@ -55,7 +55,7 @@ func TestConstantDeletionsAreCheckedRarely(t *testing.T) {
 	f, began := fixture.New(t), time.Now()
 	r, checks := NewRun(f.Folder, f.Loop), 0
 	for now := began; now.Before(began.Add(2 * blindPause)); now = now.Add(time.Second) {
-		if r.Published("db-journal", now); !now.Before(r.due) {
+		if r.Published("db-journal", nil, now); !now.Before(r.due) {
 			r.checked(false, true, now)
 			checks++
 		}

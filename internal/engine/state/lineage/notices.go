@@ -24,6 +24,10 @@ var (
 		"a machine with -lazy listed a version of this file whose content no machine has any more; that version was dropped",
 		"no action is needed if the file was renamed there, and edited or deleted elsewhere at the same time",
 	}
+	NotKept = Notice{
+		"the change of this file was sent before the hold, and cannot be reverted, because no history has the version before it",
+		"resonate history lists other versions",
+	}
 	LostContent = Notice{
 		"the synced version of this file is lost, because no machine has its content; the file on disk is used instead",
 		"check the file; resonate history lists earlier versions",
