@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 )
 
 func (g *rig) scopes(n int) []Scope {
@@ -290,5 +291,19 @@ func TestWhoIsNamed(t *testing.T) {
 	}
 	if r := g.want(lock(5, b, onePath("z")), Queued, NoReason); r.Blocker == nil || r.Blocker.Request != id(1) {
 		t.Errorf("reported that %+v stands in the way, want the delegation", r.Blocker)
+	}
+}
+
+// A delegation of single paths that gives up their directory needs no exclusion for it.
+func TestARecalledTreeTakesItsPathsAlong(t *testing.T) {
+	q := newQuiet(t)
+	paths := []Scope{onePath("other/a"), onePath("proj/a")}
+	q.lock(1, &Acquire{Scopes: paths, Delegation: true})
+	q.nodes[1].holder.EndUse(paths...)
+	checkOut := q.lock(2, &Acquire{Scopes: []Scope{tree("proj")}, Wait: MaxWait, TTL: time.Hour, Free: true})
+	q.obey(1, time.Second)
+	if !q.valid(2, checkOut) || q.usable(1, "proj/a") || !q.usable(1, "other/a") {
+		t.Errorf("lock granted: %v, proj/a usable: %v, other/a usable: %v; want true, false, true",
+			q.valid(2, checkOut), q.usable(1, "proj/a"), q.usable(1, "other/a"))
 	}
 }

@@ -118,12 +118,12 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64)
 	if k.whole {
 		h.drop(k)
 	} else {
-		for _, s := range k.give {
-			if h.at[s] == k {
+		given := k.give
+		for _, s := range k.scopes { // a tree that is given takes the scopes below it along, and leaves no exclusion
+			if h.at[s] == k && anyCovers(given, s) {
 				delete(h.at, s)
 			}
 		}
-		given := k.give
 		k.scopes, k.except, _ = without(k.scopes, k.except, given)
 		k.give = nil
 		k.needed = slices.DeleteFunc(slices.Clone(k.needed), func(n Scope) bool { return anyCovers(given, n) })
