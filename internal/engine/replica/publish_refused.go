@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"slices"
+	"time"
+
 	"resonate/internal/engine/lock/permits"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/state/auditlog"
@@ -14,7 +17,8 @@ import (
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
 // conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
 // (publish_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends. If it has the locked
-// content, as in a copy of the folder, it changes nothing, and needs no lock.
+// content, as in a copy of the folder, it changes nothing, and needs no lock. An edit waits, too, while
+// no peer can supply the synced version: setting it aside would leave no file under its name.
 //
 // One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
 // back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
@@ -49,6 +53,13 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 	return fresh, touched, undecided
 }
 
+// HasSource implements permits.Host.
+func (h permitsHost) HasSource(b *locking.Claim) bool {
+	holder, now := h.pb.peers[merkle.NodeID(b.Session.Node)], time.Now()
+	isPresent := func(p *peer) bool { return p != nil && !p.Silence.Absent(now) }
+	return isPresent(holder) || slices.ContainsFunc(h.pb.copies.Keepers(), isPresent)
+}
+
 // equalsAnnounced reports whether c has the content of the newest version that waits behind it.
 func (pb *publisher) equalsAnnounced(c *change) bool {
 	queue := pb.at(c.path).incoming
@@ -67,6 +78,9 @@ func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 	rec := auditlog.RecordOf(audit.Conflict, c.path, mine)
 	rec.Cause = permits.LockedBy(b)
 	if pb.holdsNew(c) {
+		if !(permitsHost{pb}).HasSource(b) {
+			return false
+		}
 		if pb.mountView.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
 			return false
 		}

@@ -67,8 +67,7 @@ func killAfterSettingAside(t *testing.T, setAside func(*Replica, *change) bool) 
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, base, a, b)
-	w.cut()
-	a.inLoop(func(r *Replica) {
+	a.inLoop(func(r *Replica) { // an edit is set aside only while a peer has the synced version
 		a.write("f", "edited")
 		info, err := r.root.Lstat("f")
 		if err != nil {
@@ -81,6 +80,7 @@ func killAfterSettingAside(t *testing.T, setAside func(*Replica, *change) bool) 
 		}
 		a.dead.Store(true)
 	})
+	w.cut()
 	a.kill()
 	a.start()
 	settled(t, a)

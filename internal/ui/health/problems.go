@@ -121,6 +121,9 @@ func ofHeld(st control.Status) (list []Problem) {
 		if p.Kind == "local" && st.ReadOnly {
 			p.Title = count(len(p.Paths)+p.More, "change stays", "changes stay") + " on this machine"
 		}
+		if same[0].Kind == "locked" { // there is nothing to decide
+			p.Kind, p.Title = "other", count(len(p.Paths)+p.More, "locked file waits", "locked files wait")+" for a machine that has a copy"
+		}
 		list = append(list, p)
 	}
 	return list

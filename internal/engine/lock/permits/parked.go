@@ -12,6 +12,7 @@ import (
 
 // A new path under another node's explicit lock waits until that lock ends. Its permit is then parked: it stays in the
 // lock table, and does not delay other requests. The replica undoes other changes under the lock (Host.Refuse).
+// An edit also waits while no peer can supply the version that would replace it, and is refused again when one can.
 
 // remedy is what a user can do about somebody else's lock.
 const remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
@@ -102,6 +103,7 @@ func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 			p.paths[path], p.traced = true, false
 			pm.reportParked(path, b)
 		}
+		p.stranded = p.stranded || !pm.o.Host.HasSource(b)
 		return
 	}
 	p := permitFor(fresh)
@@ -132,7 +134,7 @@ func (pm *Manager) narrow(p *permit, now time.Time) bool {
 
 // park makes p wait for the end of a lock, and shows that in the status.
 func (pm *Manager) park(p *permit, b *locking.Claim) {
-	p.parked, p.blocker = true, b
+	p.parked, p.blocker, p.stranded = true, b, !pm.o.Host.HasSource(b)
 	if b.OfProgram() {
 		p.program = b
 	}

@@ -24,6 +24,7 @@ type permit struct {
 	queued   bool            // the lock table has the request
 	over     bool            // nobody waits for it any more
 	parked   bool            // it waits for the end of another node's firm claim
+	stranded bool            // it was parked while no peer could supply the versions that undo its changes
 	traced   bool            // its deletions are known to be no parts of renames
 	apart    bool            // it has waited long for one path that another node uses
 	from, to string          // of the move that it is for; "": none

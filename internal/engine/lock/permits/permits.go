@@ -56,6 +56,8 @@ type Host interface {
 	// are to wait for the end of b. touched is true if a change no longer needs its lock. undecided is true if one has
 	// to wait for a message of the holder.
 	Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool)
+	// HasSource reports whether a peer is present that can supply the files under b.
+	HasSource(b *locking.Claim) bool
 }
 
 // Options are the dependencies and settings of a Manager.

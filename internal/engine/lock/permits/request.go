@@ -172,6 +172,8 @@ func (pm *Manager) Tend(now time.Time) {
 			pm.cancel(p)
 		case p.grant != nil:
 			pm.yieldToProgram(p)
+		case p.stranded && p.blocker != nil && pm.o.Host.HasSource(p.blocker):
+			pm.cancel(p)
 		case p.program != nil:
 			pm.tendBehindProgram(p, now)
 		case p.manyMoves && p.blocker != nil && (p.blocker.Firm() || waited >= lockAgain):
