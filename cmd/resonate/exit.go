@@ -71,7 +71,13 @@ func printError(w io.Writer, err error) {
 }
 
 // adviceOf returns the remedy that an error carries, or "".
-func adviceOf(err error) string { return failure.Advice(err) }
+func adviceOf(err error) string {
+	advice := failure.Advice(err)
+	if advice == "" && errors.As(err, new(*control.HeldError)) {
+		return "try again when the lock is released; see details with: resonate locks"
+	}
+	return advice
+}
 
 // withHints extends the advice of an error with what is known of the user's folders: how to start a stopped one, or
 // which ones exist.

@@ -38,7 +38,12 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	keepsResult := false
+	defer func() {
+		if !keepsResult {
+			os.RemoveAll(dir)
+		}
+	}()
 	files := mergeFilesIn(dir, one.Path)
 	if err := q.fetchInto(ctx, files, one); err != nil {
 		return fmt.Errorf("merge %s: %w", display.Name(one.Path), err)
@@ -56,6 +61,10 @@ func (q conflictCall) merge(ctx context.Context, tool string) error {
 	}
 	defer merged.Close()
 	done, err := q.client.ResolveMerged(ctx, one, merged)
+	if keepsResult = errors.Is(err, control.ErrHeldElsewhere); keepsResult {
+		return failure.New("merge "+display.Name(one.Path), err, "nothing was changed, and your result is kept as "+
+			display.ShellPath(files.merged)+"; merge again when the lock is released")
+	}
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func encodeError(err error) (failure, int) {
 // remoteError is a daemon's error on the client's side, with its text and its identity.
 type remoteError struct {
 	message string
-	kind    error // one of the package's sentinels, or nil
+	kind    error // one of the package's sentinels, a *HeldError, or nil
 }
 
 func (e *remoteError) Error() string { return e.message }
@@ -98,7 +98,7 @@ func (e *remoteError) Unwrap() error { return e.kind }
 // decodeError is the reverse of encodeError.
 func decodeError(f failure) error {
 	if f.Code == codeHeld && f.Resource != nil {
-		return &HeldError{*f.Resource, f.Holders, f.Waiting}
+		return &remoteError{f.Message, &HeldError{*f.Resource, f.Holders, f.Waiting}}
 	}
 	if f.Restore != nil && len(f.Restore.Missing) > 0 {
 		return f.Restore

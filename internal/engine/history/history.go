@@ -75,6 +75,8 @@ type Restorer struct {
 	ReceiveOnly bool
 	// Store, if set, is what the Host lists as the store among its peers.
 	Store storehistory.Opener
+	// Lock, if set, takes the locks of the paths that a restore changes. Its error is that of the restore.
+	Lock func(ctx context.Context, paths []string, below bool) (unlock func(), err error)
 	// Begin, if set, connects further peers for a restore, until end is called.
 	Begin func(ctx context.Context) (end func())
 }

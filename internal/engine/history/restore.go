@@ -158,6 +158,11 @@ func (j *restoring) run(ctx context.Context, wishes []wish) (control.Version, er
 	if len(wishes) == 0 {
 		return control.Version{}, j.nothingToDo()
 	}
+	unlock, err := j.lock(ctx, wishes)
+	if err != nil {
+		return control.Version{}, err
+	}
+	defer unlock()
 	for _, dirs := range []bool{false, true} {
 		for _, w := range wishes {
 			switch {

@@ -110,6 +110,14 @@ func (r *Replica) awaitPeer(ctx context.Context, id merkle.NodeID) error {
 	})
 }
 
+// lockForCommand is mountlock.LockForCommand. A node that sends no changes needs no lock.
+func (r *Replica) lockForCommand(ctx context.Context, paths []string, below bool) (unlock func(), err error) {
+	if r.o.Mode == Receive {
+		paths = nil
+	}
+	return r.mountLocks.LockForCommand(ctx, paths, below)
+}
+
 // UseLocks makes changes wait for the locks of their paths. Call it before Run.
 func (r *Replica) UseLocks(d *lockservice.Service) {
 	r.locks = d

@@ -112,7 +112,7 @@ func Open(o Options) (*Replica, error) {
 	})
 	r.resolver = conflicts.New(conflicts.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Git: r.git, Lazy: o.Lazy,
-		Host: conflictsHost{r}, Log: r.log,
+		Host: conflictsHost{r}, Lock: r.lockForCommand, Log: r.log,
 	})
 	r.conflicts = r.resolver
 	r.expected = r.newExpected()
@@ -136,6 +136,7 @@ func Open(o Options) (*Replica, error) {
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
 	r.keeper = history.NewKeeper(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, History: h, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
+	r.restorer.Lock = r.lockForCommand
 	r.Restorer = r.restorer
 	r.initFetcher()
 	limits := probe.Run(p, r.temps, r.log)

@@ -64,6 +64,8 @@ type Config struct {
 	Lazy    bool // users work in the mount, since the folder lacks files
 	Host    Host
 	Log     *slog.Logger
+	// Lock, if set, takes the locks of the paths that a resolution changes, with all below them if asked.
+	Lock func(ctx context.Context, paths []string, below bool) (unlock func(), err error)
 }
 
 // A Resolver implements control.Resolver for one folder. Its exported methods wait for the replica's loop, which
@@ -75,7 +77,12 @@ type Resolver struct {
 }
 
 // New returns the Resolver of a folder.
-func New(o Config) *Resolver { return &Resolver{o: o, placer: placer.NewDirect(o.Folder, o.Temps)} }
+func New(o Config) *Resolver {
+	if o.Lock == nil {
+		o.Lock = func(context.Context, []string, bool) (func(), error) { return func() {}, nil }
+	}
+	return &Resolver{o: o, placer: placer.NewDirect(o.Folder, o.Temps)}
+}
 
 // Conflicts returns the conflicts at or below path, sorted. path may also be a conflict copy. Those of a git repository
 // are listed as one, unless path selects a part of it.

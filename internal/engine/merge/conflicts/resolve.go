@@ -34,6 +34,11 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 	if err != nil {
 		return done, err
 	}
+	unlock, err := r.o.Lock(ctx, lockedFor(c, keep), c.Split != nil)
+	if err != nil {
+		return done, err
+	}
+	defer unlock()
 	if err := r.joinTables(ctx, c, keep, &done); err != nil {
 		return done, err
 	}
@@ -59,6 +64,24 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 		return nil
 	})
 	return done, err
+}
+
+// lockedFor returns the paths whose locks a choice needs. A file that stays as it is counts, too: its holder may be
+// merging the copy into it. Keeping both names of a split touches no file.
+func lockedFor(c control.Conflict, keep control.Keep) (paths []string) {
+	if c.Split != nil {
+		if c.Split.To == "" || keep == control.KeepBoth {
+			return nil
+		}
+		return []string{c.Path, c.Split.To}
+	}
+	for _, file := range c.Files() {
+		paths = append(paths, file.Path)
+		for _, v := range file.Copies {
+			paths = append(paths, v.Path)
+		}
+	}
+	return paths
 }
 
 // copyThere fails unless the conflict copy at path is on disk.
@@ -181,6 +204,12 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 	if err := r.writeMerged(temp, c.Path, merged); err != nil {
 		return done, fmt.Errorf("merge %s: %w", c.Path, err)
 	}
+	unlock, err := r.o.Lock(ctx, []string{c.Path, theirs.Path}, false)
+	if err != nil {
+		_ = r.o.Folder.Root.Remove("resolve.remove", temp) // else the next start does
+		return done, err
+	}
+	defer unlock()
 	err = r.o.Loop.Try(ctx, func() (err error) {
 		if err = errors.Join(r.stillIs(c.Path, c.Mine.Hash), r.stillIs(theirs.Path, theirs.Hash)); err != nil {
 			r.o.Temps.RemoveOrRetry("resolve.unneeded", temp)

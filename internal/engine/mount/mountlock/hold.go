@@ -82,6 +82,7 @@ type Options struct {
 	Brief   time.Duration // how long to wait for a version that is on its way; 0: while bytes flow
 
 	resolves bool // it is for a lost section, and waits for no version
+	command  bool // it is for a command, and waits for no version: see command.go
 }
 
 const (
@@ -121,7 +122,7 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 			if renamed = first && h.mayBeRenamed(); renamed {
 				return
 			}
-			if first && !o.Sure && !o.resolves {
+			if first && !o.Sure && !o.resolves && !o.command {
 				if announced = m.Host.Announced(h.covers); announced != nil {
 					return
 				}
@@ -227,8 +228,8 @@ func (h *Hold) skipsRelays() bool {
 
 // here reports whether the newest version is in the folder.
 func (h *Hold) here() bool {
-	if h.o.resolves {
-		return h.ready()
+	if h.o.resolves || h.o.command {
+		return h.o.command || h.ready()
 	}
 	if h.o.Entry && h.ready() {
 		h.m.Host.Adopt(h.covers)
@@ -332,6 +333,9 @@ const queuedPatience = 300 * time.Millisecond
 // time counts only while another node is known to use the lock: detecting an absent node takes longer.
 func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
 	m, now := h.m, time.Now()
+	if h.o.command {
+		return judgeCommand(h.scopes, b, absent, now.Sub(begun))
+	}
 	if absent && !h.o.Sure {
 		return errUnlocked
 	}

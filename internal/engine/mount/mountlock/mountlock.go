@@ -10,7 +10,8 @@
 // has changed the same files (lost.go). One that lasts is shown to all nodes, and may be shared with them (program.go).
 // One that has expired returns to its program if no other node has used it meanwhile (lapse.go).
 //
-// How long a program waits in a silence is in lease.go, and which locks it gets without a majority in away.go.
+// How long a program waits in a silence is in lease.go, and which locks it gets without a majority in away.go. A
+// command that changes files, such as a restore, takes a Hold too (command.go).
 package mountlock
 
 import (
@@ -189,9 +190,13 @@ func (m *Manager) Any() bool {
 }
 
 // Covers reports whether a path is changed under a hold, and whether the peers have announced their versions since.
+// Once they have, the change of a command waits for whatever one in the plain folder does.
 func (m *Manager) Covers(path string) (held, ready bool) {
 	h := m.holdOn(path)
-	return h != nil, h != nil && h.ready()
+	if h == nil || h.o.command && h.ready() {
+		return false, false
+	}
+	return true, h.ready()
 }
 
 // TokenFor returns the token of the hold under which path is changed, and whether that hold is ready. held is false if

@@ -130,17 +130,11 @@ func (m *Manager) EndHolds(ctx context.Context) {
 		m.released.list, m.released.flushing = nil, fresh
 		m.released.mu.Unlock()
 		if len(fresh) > 0 {
-			short, cancel := context.WithTimeout(ctx, publishMost)
-			// If this fails, as on a full disk, the locks end before the changes are known, which may then conflict.
-			_ = m.Events.Flush(short)
-			cancel()
+			m.awaitEvents(ctx)
 			m.released.mu.Lock()
 			m.released.flushing = nil
 			m.released.mu.Unlock()
-			for _, h := range fresh {
-				h.until = time.Now().Add(publishMost)
-			}
-			if m.Loop.Do(ctx, func() { m.ending = append(m.ending, fresh...) }) != nil {
+			if m.endWhenPublished(ctx, fresh...) != nil {
 				return // the loop has ended, or is about to
 			}
 		}
@@ -150,6 +144,22 @@ func (m *Manager) EndHolds(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// awaitEvents returns when the watcher has reported the changes so far. If that fails, as on a full disk, the locks end
+// before the changes are known, which may then conflict.
+func (m *Manager) awaitEvents(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, publishMost)
+	defer cancel()
+	_ = m.Events.Flush(ctx)
+}
+
+// endWhenPublished passes holds to EndPublished.
+func (m *Manager) endWhenPublished(ctx context.Context, holds ...*Hold) error {
+	for _, h := range holds {
+		h.until = time.Now().Add(publishMost)
+	}
+	return m.Loop.Do(ctx, func() { m.ending = append(m.ending, holds...) })
 }
 
 // Up to fewChanges changes are examined after each turn of the loop; more are examined at intervals.

@@ -1,0 +1,21 @@
+package history
+
+import (
+	"context"
+
+	"resonate/merkle"
+)
+
+// lock takes the locks of the paths that wishes would change.
+func (r *Restorer) lock(ctx context.Context, wishes []wish) (unlock func(), err error) {
+	if r.Lock == nil {
+		return func() {}, nil
+	}
+	var paths []string
+	for _, w := range wishes {
+		if isDir := w.kind == merkle.Dir; isDir && r.onDisk(w.path) == 0 || !isDir && len(w.candidates) > 0 {
+			paths = append(paths, w.path)
+		}
+	}
+	return r.Lock(ctx, paths, false)
+}

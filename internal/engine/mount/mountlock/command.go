@@ -1,0 +1,133 @@
+package mountlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/merkle"
+)
+
+// A command that changes files takes their locks first. Otherwise it would report success, and the replica would then
+// undo the change. Only a lock that is not released on request refuses it. Where an edit would go ahead without its
+// lock, or wait for it, so does the change of a command.
+
+const (
+	// programPatience is how long a command waits for a program's lock, which may be that of one transaction.
+	programPatience = time.Second
+	// commandPatience is how long it waits for any answer.
+	commandPatience = 6 * time.Second
+	// maxCommandPaths is how many locks a command keeps. More would keep a wide delegation from the other nodes while
+	// it runs, so they are only checked.
+	maxCommandPaths = 256
+)
+
+// LockForCommand takes the locks of paths, with all below them if asked. They are released when unlock has been called,
+// and the changes are published. If another node holds one, the error wraps a *control.HeldError.
+func (m *Manager) LockForCommand(ctx context.Context, paths []string, below bool) (unlock func(), err error) {
+	scopes := scopesOf(paths, below)
+	if len(scopes) == 0 || m.Locks == nil {
+		return func() {}, nil
+	}
+	within, cancel := context.WithTimeout(ctx, commandPatience)
+	defer cancel()
+	var h *Hold
+	if len(scopes) > maxCommandPaths || len(locking.SplitScopes(scopes)) > 1 {
+		err = m.checkUnlocked(within, scopes)
+	} else {
+		h, err = m.Hold(within, scopes, Options{command: true})
+	}
+	switch {
+	case errors.Is(err, control.ErrHeldElsewhere):
+		return nil, err
+	case err != nil || h == nil || h.grant == nil:
+		return func() {}, context.Cause(ctx)
+	}
+	return func() {
+		m.awaitEvents(m.Loop.Context())
+		_ = m.endWhenPublished(m.Loop.Context(), h) // otherwise the node is stopping, and releases all its locks
+	}, nil
+}
+
+// scopesOf returns the sorted scopes of paths.
+func scopesOf(paths []string, below bool) (scopes []locking.Scope) {
+	kind := locking.OnePath
+	if below {
+		kind = locking.Tree
+	}
+	for _, path := range paths {
+		scopes = append(scopes, locking.Scope{Kind: kind, Path: path})
+	}
+	slices.SortFunc(scopes, locking.Scope.Compare)
+	return slices.Compact(scopes)
+}
+
+// checkUnlocked fails if another node has a firm claim on one of scopes.
+func (m *Manager) checkUnlocked(ctx context.Context, scopes []locking.Scope) error {
+	var state reconcile.Locks
+	err := m.Loop.Do(ctx, func() { state = m.Permits.State(time.Now()) })
+	if err != nil || state == reconcile.NoLocks || state == reconcile.LocksCutOff {
+		return err
+	}
+	claims, err := m.Locks.Claims(ctx, locking.Around(scopes))
+	for _, c := range claims {
+		if !c.Firm() || c.Session.Node == locking.NodeID(m.Self) {
+			continue
+		}
+		if err := refusalBy(&c, scopes); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// judgeCommand is judgeWait for a command.
+func judgeCommand(scopes []locking.Scope, b *locking.Claim, absent bool, waited time.Duration) error {
+	switch {
+	case absent:
+		return errUnlocked
+	case b == nil:
+	case b.Held && b.Explicit(), (b.Firm() || b.Explicit()) && waited >= programPatience:
+		return refusalBy(b, scopes)
+	}
+	return nil
+}
+
+// refusalBy returns the error that names the holder of b, or nil if b overlaps none of scopes.
+func refusalBy(b *locking.Claim, scopes []locking.Scope) error {
+	for _, locked := range b.Scopes {
+		i := slices.IndexFunc(scopes, locked.Overlaps)
+		if i < 0 {
+			continue
+		}
+		since, owner := locking.UnstampOwner(b.Owner)
+		holder := control.Lock{
+			Resource: control.Resource{Path: locked.Path, Below: locked.Kind == locking.Tree}, Mode: b.Mode.String(), State: "held",
+			Node: merkle.NodeID(b.Session.Node).String(), Host: b.Host, Owner: owner, Why: b.Why, Since: since, Session: b.Session.Epoch != 0,
+		}
+		return refusal{&control.HeldError{Resource: control.Resource{Path: scopes[i].Path}, Holders: []control.Lock{holder}}}
+	}
+	return nil
+}
+
+// A refusal words the error of a command for a user, who has not asked for a lock.
+type refusal struct{ held *control.HeldError }
+
+func (r refusal) Unwrap() error { return r.held }
+
+func (r refusal) Error() string {
+	lock := r.held.Holders[0]
+	holder := lock.Host
+	if lock.Owner != "" {
+		holder = lock.Owner + " on " + holder
+	}
+	if lock.Why != "" {
+		holder += " (" + lock.Why + ")"
+	}
+	return fmt.Sprintf("cannot change %s: it is locked by %s", r.held.Resource.Path, holder)
+}
