@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"resonate/internal/control"
 	"resonate/internal/test/level"
@@ -279,10 +280,16 @@ func (j *journey) conflicts() {
 	p.sees("#tab", "keep in the matching conflict")
 	p.press("Compare report.txt")
 	p.sees("dialog .sides", "This machine")
+	p.enter("Merged file", "")
+	evaluate[bool](p, "document.activeElement.setSelectionRange(0, 0), true")
+	p.do(chromedp.KeyEvent("Final " + kb.Escape + kb.Escape))
+	p.sees("dialog", "press Cancel to discard your edits")
+	p.press("Save the merged file")
+	p.sees("dialog", "still has the conflict marker")
 	p.press("Use these lines from This machine")
 	p.look("merge")
 	p.press("Save the merged file")
-	j.bothHave("report.txt", strings.NewReplacer("17", "71", "good", "very good", ": 8", ": 11").Replace(report))
+	j.bothHave("report.txt", "Final "+strings.NewReplacer("17", "71", "good", "very good", ": 8", ": 11").Replace(report))
 
 	p.press("Files") // leaving the tab clears its filter
 	p.sees("#tab", "todo.txt")
@@ -380,6 +387,9 @@ func (j *journey) burstAndLock() {
 	p.sees("#tab", "plan.txt locked by ann on laptop")
 	p.look("activity")
 	p.press("Undo")
+	p.sees("dialog", "come back from the other machines")
+	evaluate[bool](p, "document.querySelector('dialog .primary').click(), true")
+	p.sees("#notice", "Undoing")
 	j.bothHave(letter(199), "newer\n")
 	p.press("Release the lock of plan.txt", "Release the lock")
 	p.sees("#tab h2", "Latest changes")

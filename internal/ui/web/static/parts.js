@@ -44,6 +44,18 @@ export function Overlays() {
       <span>${notice.text}</span><button class="plain" aria-label="Dismiss" onClick=${() => setNotice()}><${Icon} name="close" /></button></div>`}</div>`
 }
 
+// useKeptOpen keeps Escape from closing the dialog while it has unsaved work, and calls refused instead. A browser lets a
+// page refuse only one cancel event in a row, so the key is stopped too.
+export function useKeptOpen(unsaved, refused) {
+  useLayoutEffect(() => {
+    if (!unsaved) return
+    const keep = e => { if (e.type === 'cancel' || e.key === 'Escape') { e.preventDefault(); refused() } }
+    const types = ['keydown', 'cancel']
+    types.forEach(type => document.addEventListener(type, keep, true))
+    return () => types.forEach(type => document.removeEventListener(type, keep, true))
+  }, [unsaved])
+}
+
 // useAction runs an action once at a time. If it returns a text, that is shown as a notice.
 function useAction(act, failed) {
   const [busy, setBusy] = useState(false)
