@@ -187,7 +187,11 @@ func (n *node) attempt(ctx context.Context, l rangeLock, claim Claim, wait bool)
 				return blocker, changed, nil
 			}
 		}
-		w, err := n.beginLock(ctx, l.exclusive, claim)
+		begin := n.beginLock
+		if wait {
+			begin = lockWait{n, l.owner}.begin
+		}
+		w, err := begin(ctx, l.exclusive, claim)
 		if l.exclusive && lacksMajority(err) {
 			w, err = n.beginLocalLock(ctx, l, claim)
 		}

@@ -43,6 +43,13 @@ type Section interface {
 	WithholdScratch() error
 }
 
+// Circles is a Folder that finds the programs on several machines that wait for each other's locks.
+type Circles interface {
+	// AwaitCircle returns true when the wait for a file's lock has closed a circle, and false when ctx ends.
+	// describe returns that file, and those that stay locked on this machine until the wait ends.
+	AwaitCircle(ctx context.Context, describe func() (wants string, keeps []string)) bool
+}
+
 // OwnerSeparator is between the user and the program in the owner of a lock.
 const OwnerSeparator = ": "
 

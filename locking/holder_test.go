@@ -442,6 +442,7 @@ func messages() []Message {
 		&Recall{}, &Recall{id(1), Token{1, 2}, []Scope{tree(""), onePath("a")}},
 		&State{}, &State{s, 9, []ClaimState{{Request: id(1), Token: Token{1, 2}}, {Request: id(2), Free: []Scope{named("n")}}}},
 		&State{s, 9, []ClaimState{{Request: id(3), Token: Token{1, 2}, Free: []Scope{tree("d")}, Mode: Shared}}},
+		&Stuck{}, &Stuck{id(1), onePath("a"), []Scope{onePath("b"), onePath("c")}},
 	}
 }
 

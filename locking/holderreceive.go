@@ -313,6 +313,8 @@ func (h *Holder) handleClaimUpdate(m *ClaimUpdate) {
 func (h *Holder) handleGone(m *Gone) {
 	k := h.claims[m.Request]
 	switch {
+	case k == nil && m.By == Deadlock && m.Cause == TimedOut: // it answers a Stuck
+		h.emit(Event{What: Refusal, Request: m.Request, Result: &Result{Status: Denied, Reason: Over}, Cause: m.Cause, By: m.By})
 	case k == nil:
 	case k.token != (Token{}) && k.token == m.Token:
 		h.lose(k, m.Cause)

@@ -44,6 +44,7 @@ type Keeper struct {
 	pending  map[requestKey]bool         // requests that were proposed and are not answered yet
 	renewals map[RequestID]requestKey    // to be answered once the new TTL is in the log
 	remnants map[RequestID]int           // of idle delegations: see maxCramped
+	stuck    []*stuckProgram
 	programs programLocks
 	changes  []Change
 	out      Out
@@ -188,6 +189,10 @@ func (k *Keeper) Receive(now time.Duration, from NodeID, m Message) {
 	case *Renew:
 		k.heardOf(from, m.Number)
 		k.renew(from, m)
+	case *Stuck:
+		if m.Wants.check() == nil {
+			k.noteStuck(from, m)
+		}
 	}
 }
 

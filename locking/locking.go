@@ -12,6 +12,7 @@
 //   - When an idle delegation shrinks: idle.go. When one is overdue: overdue.go.
 //   - Whether a claim is a program's, explicit, or released on request: program.go.
 //   - Who has taken a lock since it expired: lapse.go.
+//   - Whose wait closes a circle of programs: circle.go.
 package locking
 
 import (

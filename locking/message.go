@@ -24,6 +24,7 @@ const (
 	kindRequest   messageKind = 1
 	kindKeepAlive messageKind = 2
 	kindRenew     messageKind = 3
+	kindStuck     messageKind = 4
 
 	kindAnswer      messageKind = 16
 	kindAlive       messageKind = 17
@@ -78,6 +79,13 @@ type Renewed struct {
 	TTL     time.Duration // counted from when the Renew was sent; 0 if the claim is not held
 }
 
+// A Stuck says that a program waits for a lock, and holds others: see circle.go. A Gone for Wait refuses it.
+type Stuck struct {
+	Wait  RequestID // of the wait, not of a claim
+	Wants Scope
+	Keeps []Scope // the locks of its node that stay until the wait ends
+}
+
 // A ClaimUpdate notifies a node of the state of a queued claim: it has been granted, or it is waiting.
 type ClaimUpdate struct {
 	Request   RequestID
@@ -126,6 +134,7 @@ var newMessage = map[messageKind]func() Message{
 	kindRequest:     func() Message { return new(Request) },
 	kindKeepAlive:   func() Message { return new(KeepAlive) },
 	kindRenew:       func() Message { return new(Renew) },
+	kindStuck:       func() Message { return new(Stuck) },
 	kindAnswer:      func() Message { return new(Answer) },
 	kindAlive:       func() Message { return new(Alive) },
 	kindRenewed:     func() Message { return new(Renewed) },
@@ -157,6 +166,7 @@ func DecodeMessage(b []byte) (Message, error) {
 func (m *Request) messageKind() messageKind     { return kindRequest }
 func (m *KeepAlive) messageKind() messageKind   { return kindKeepAlive }
 func (m *Renew) messageKind() messageKind       { return kindRenew }
+func (m *Stuck) messageKind() messageKind       { return kindStuck }
 func (m *Answer) messageKind() messageKind      { return kindAnswer }
 func (m *Alive) messageKind() messageKind       { return kindAlive }
 func (m *Renewed) messageKind() messageKind     { return kindRenewed }
@@ -195,6 +205,14 @@ func (m *Renew) fields(c *wire.Codec) {
 }
 
 func (m *Renewed) fields(c *wire.Codec) { (*Renew)(m).fields(c) }
+
+func (m *Stuck) fields(c *wire.Codec) {
+	wire.Array(c, 2, m.Wait[:])
+	if !c.Writing() || m.Wants != (Scope{}) {
+		scopeField(c, 3, &m.Wants)
+	}
+	scopesField(c, 6, &m.Keeps, maxScopes)
+}
 
 func (m *ClaimUpdate) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Number)

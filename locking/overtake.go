@@ -10,7 +10,8 @@ import (
 // node anyway, and would wait forever if it queued behind them. So the keeper ends their waits as timed out, which is
 // safe: the table ignores that for a claim that has been granted meanwhile. They then ask again.
 
-// Deadlock is the By of the End that refuses an Upgrade, because an earlier one waits for its node's shared lock.
+// Deadlock is the By of the End that refuses an Upgrade, because an earlier one waits for its node's shared lock. It
+// is also that of the Gone that refuses a Stuck.
 const Deadlock = "deadlock"
 
 // mayOvertake reports whether c is marked as a second claim.

@@ -154,6 +154,50 @@ func TestMountSharesLocks(t *testing.T) {
 	}
 }
 
+// Two programs take two locks in opposite order. One is refused, and then the other goes on.
+func TestACircleOfLocksInTheMount(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	c := mounted(t, "a", "b")
+	a, b := c.daemons[0], c.daemons[1]
+	a.mustPrint("", "echo 1 > x; echo 2 > y")
+	c.mustAgree()
+	setLock := func(f *os.File) (err error) {
+		for err = unix.EINTR; err == unix.EINTR; {
+			err = unix.FcntlFlock(f.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK})
+		}
+		return err
+	}
+	var programs [][2]*os.File // this process is another owner in each mount
+	for d, names := range map[*daemon][2]string{a: {"x", "y"}, b: {"y", "x"}} {
+		var files [2]*os.File
+		for i, name := range names {
+			f, err := os.OpenFile(filepath.Join(d.mount(), name), os.O_RDWR, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			files[i] = f
+		}
+		programs = append(programs, files)
+	}
+	for _, files := range programs {
+		if err := setLock(files[0]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	results := make(chan error, 2)
+	for _, files := range programs {
+		go func() { results <- errors.Join(setLock(files[1]), files[0].Close()) }()
+	}
+	if err := errors.Join(<-results, <-results); !errors.Is(err, unix.EDEADLK) || strings.Contains(err.Error(), "\n") {
+		t.Errorf("got %v, want one %v", err, unix.EDEADLK)
+	}
+}
+
 // lockToRead opens a file in the mount for writing, and takes a shared lock on it.
 func (d *daemon) lockToRead(name string) *os.File {
 	f, err := os.OpenFile(filepath.Join(d.mount(), name), os.O_RDWR, 0)

@@ -70,6 +70,13 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 	return mountHold{h, f}, nil
 }
 
+var _ fusefs.Circles = (*MountedFolder)(nil)
+
+// AwaitCircle implements fusefs.Circles.
+func (f *MountedFolder) AwaitCircle(ctx context.Context, describe func() (string, []string)) bool {
+	return f.n.replica.AwaitCircle(ctx, describe)
+}
+
 // holdError returns the mount's error for one of the replica.
 func holdError(err error) error {
 	switch {

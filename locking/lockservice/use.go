@@ -470,6 +470,7 @@ func (d *Service) handleEvent(e locking.Event) {
 }
 
 // ErrDeadlock refuses a locking.Upgrade: another node that shares the lock already waits for this one to release it.
+// It also ends AwaitCircle.
 var ErrDeadlock = errors.New("another node that shares the lock is waiting to change the file, too")
 
 func refusalOf(e locking.Event) error {

@@ -49,6 +49,11 @@ func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, o HoldOption
 	return r.mountLocks.Hold(ctx, scopes, o)
 }
 
+// AwaitCircle returns true when a program's wait for a Hold has closed a circle, and false when ctx ends.
+func (r *Replica) AwaitCircle(ctx context.Context, describe func() (wants string, keeps []string)) bool {
+	return r.mountLocks.AwaitCircle(ctx, describe)
+}
+
 // EndHolds ends the released holds, until ctx ends.
 func (r *Replica) EndHolds(ctx context.Context) { r.mountLocks.EndHolds(ctx) }
 
