@@ -12,7 +12,7 @@ import (
 )
 
 // replayed returns the renames of an audit with one record a second: "PATH=CONTENT", "PATH=" for a deletion, "FROM>TO"
-// for a move, or "pause".
+// for a move, "undone=CONTENT" for a deletion under another node's lock, or "pause".
 func replayed(complete bool, records string) *renames {
 	now := time.Unix(1e9, 0)
 	p := &past{begins: now, complete: complete}
@@ -24,6 +24,8 @@ func replayed(complete bool, records string) *renames {
 		case word == "pause":
 			now = now.Add(time.Hour)
 			continue
+		case path == "undone":
+			rec.Kind = audit.Conflict
 		case !isWrite:
 			rec.Other, rec.Path, _ = strings.Cut(word, ">")
 		case content == "":
@@ -52,6 +54,7 @@ func TestPreviousVersionAcrossRenames(t *testing.T) {
 		"there and back":                 {records: "d/f=1 d>e e/f=2 e/f=3 e>d", path: "d/f", want: []string{"e/f=2"}},
 		"a temporary name that recurs":   {records: "t=1 t>a t=2 t>b", path: "b"},
 		"a directory that is used again": {records: "d/s/f=1 d>a d/g=2 d>b d/s/f=3 d/s/f=4 d>c", path: "c/s/f", want: []string{"d/s/f=3"}},
+		"a deletion that was undone":     {records: "f=1 undone=1 f=2", path: "f", want: []string{"f=1"}},
 		"a copy":                         {records: "f=1 f=2 g=2", path: "g"},
 		"an equal file that came later":  {records: "f=1 f=2 f= pause g=2", path: "g"},
 	} {

@@ -87,7 +87,7 @@ func (p *past) replay(rec *audit.Record) {
 		s.by = unique.Make(author)
 	}
 	switch {
-	case rec.Kind == audit.Conflict:
+	case rec.Kind == audit.Conflict && rec.Other != "": // a deletion that a lock has undone leaves no copy
 		p.add(p.make(rec.Other), s)
 	case rec.Kind != audit.Published && rec.Kind != audit.Applied && rec.Kind != audit.Recovered:
 	case rec.Other != "":
