@@ -44,8 +44,12 @@ func dupFD(fd int) (int, error) {
 
 func writeFD(fd int, data []byte) (int, error) { return unix.Write(fd, data) }
 
+// setBlocking clears O_NONBLOCK. F_SETFL also sets O_NOATIME, which only the file's owner may ask for.
 func setBlocking(fd int) error {
-	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0)
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, oNoATime)
+	if err == unix.EPERM {
+		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0)
+	}
 	return err
 }
 
