@@ -47,6 +47,8 @@ func (w *Watcher) publishClosed() {
 	for rel := range w.closed {
 		if w.pending.at(rel) < Content {
 			w.closedOut[rel] = true
+		} else {
+			w.pending.closed = append(w.pending.closed, rel)
 		}
 	}
 	clear(w.closed)

@@ -177,7 +177,7 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool, seen *eventStat
 // unchanged long enough is reported without that check. c is the known change.
 func (w *Watcher) file(rel string, fi fs.FileInfo, c Change) {
 	switch {
-	case !fi.Mode().IsRegular(), time.Since(fi.ModTime()) >= w.t.growing+w.t.extra(fi), !w.o.Busy(rel):
+	case !fi.Mode().IsRegular(), time.Since(fi.ModTime()) >= w.t.growing+w.t.cost(allocatedSize(fi)), !w.o.Busy(rel):
 		w.reportAs(rel, c)
 	case !w.settling.has(rel):
 		w.settling.start(rel, w.t.settleMin, fi, w.epochs.start(), c)

@@ -22,6 +22,8 @@ type Batch struct {
 	Changes map[string]Change
 	// Renames lists renames within the folder, in their order. It may be incomplete.
 	Renames []Rename
+	// Closed lists those of Paths that a writer has closed. Watcher.Closed returns the other closed files.
+	Closed []string
 	// Tree, if it is not zero, is the rename of a large directory: see Options.MovedTrees. Both names are among Paths.
 	// The contents of the new one are not reported. This batch or a later one has it in Rescan.
 	Tree Rename
@@ -66,6 +68,7 @@ type pending struct {
 	rescan  map[string]Change            // the greatest change below each
 	created map[string]bool              // see Batch.Created
 	renames []Rename                     // see Batch.Renames
+	closed  []string                     // see Batch.Closed
 	tree    Rename                       // see Batch.Tree
 	n       int                          // names in dirs
 }
@@ -170,7 +173,7 @@ func (p *pending) absorb(rel string, c Change) bool {
 
 // take empties p into a batch. Sorted by bytes, a directory comes before what is in it.
 func (p *pending) take() Batch {
-	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change), Renames: p.renames, Tree: p.tree, created: p.created}
+	b := Batch{Paths: make([]string, 0, p.n), Changes: make(map[string]Change), Renames: p.renames, Closed: p.closed, Tree: p.tree, created: p.created}
 	for dir, names := range p.dirs {
 		for name, c := range names {
 			rel := path.Join(dir, name)

@@ -119,7 +119,7 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 		f.grew = f.grew || fi.Size() != f.size
 		f.unchangedSince, f.size, f.mtime = now, fi.Size(), fi.ModTime()
 	}
-	extra, longest, wanted := w.t.extra(fi), w.t.settleMax, true
+	extra, longest, wanted := w.t.cost(allocatedSize(fi)), w.t.settleMax, true
 	switch {
 	case extra > 0 && w.flushing(): // a flush needs the file as it is now
 		extra = 0
@@ -168,15 +168,6 @@ func (s *settling) keep(rel string, f *settler, extra time.Duration, now time.Ti
 
 // isLarge reports whether a file takes at least a second at busyRate.
 func (t timing) isLarge(fi fs.FileInfo) bool { return allocatedSize(fi) >= t.busyRate }
-
-// extra returns how much longer than usual a busy file must stay unchanged. An empty one is usually about to be filled,
-// as by "command > file", and reporting it would briefly empty the file on the peers.
-func (t timing) extra(fi fs.FileInfo) time.Duration {
-	if fi.Size() == 0 {
-		return t.empty
-	}
-	return t.cost(allocatedSize(fi))
-}
 
 // costMax is the upper limit of cost.
 const costMax = 10 * time.Minute

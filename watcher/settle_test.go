@@ -90,25 +90,6 @@ func TestBusyFileWaits(t *testing.T) {
 	}
 }
 
-// A busy file that is empty is not reported when one with content is. A flush does not wait for it.
-func TestEmptyBusyFileWaits(t *testing.T) {
-	r := newRig(t, nil, func(w *Watcher) { w.t.empty = time.Hour })
-	r.setBusy("empty", true)
-	r.setBusy("full", true)
-	r.start()
-	r.write("empty", "")
-	r.write("full", "1")
-	r.wait("full reported", func() bool { return r.paths["full"] })
-	r.mu.Lock()
-	early := r.paths["empty"]
-	r.mu.Unlock()
-	if early {
-		t.Error("the empty file is reported while it is busy")
-	}
-	r.flush()
-	r.wait("empty reported", func() bool { return r.paths["empty"] })
-}
-
 // A file that has been idle for a long time is reported at once, even if it is open for writing.
 func TestRestedFile(t *testing.T) {
 	r := newRig(t, nil, func(w *Watcher) { w.t.settleMin, w.t.settleMax, w.t.settleBound = time.Hour, time.Hour, time.Hour })

@@ -75,7 +75,6 @@ type timing struct {
 	settleLarge time.Duration // longest delay between checks of a large file that waits longer than usual
 	growing     time.Duration // how long a file that has grown must be unchanged
 	settleBound time.Duration // a busy file is reported at the latest this long after its first change
-	empty       time.Duration // extra delay for an empty busy file
 	busyRate    int64         // limit of the bytes per second that are reported of a busy file
 	poll        time.Duration // interval of rescans of unwatched directories, and of checks of the root
 }
@@ -86,7 +85,6 @@ var defaults = timing{
 	settleLarge: 250 * time.Millisecond,
 	growing:     100 * time.Millisecond,
 	settleBound: 3 * time.Second,
-	empty:       time.Second,
 	busyRate:    32 << 20,
 	poll:        10 * time.Second,
 }

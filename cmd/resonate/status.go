@@ -249,7 +249,7 @@ func renderWatch(b *strings.Builder, w control.Watch) {
 	}
 	if w.OpenFilesHidden {
 		fmt.Fprintf(b, "%-10s %s\n", "", "open files cannot be detected on this disk, so a peer's version may replace one; "+
-			"close a file here before you edit it elsewhere")
+			"what a program then writes to it becomes a conflict copy")
 	}
 }
 

@@ -20,20 +20,20 @@ const magic = "SQLite format 3\x00"
 // A Header is the start of a file.
 type Header [19]byte
 
-// isDatabase reports whether the file is an SQLite database.
-func (h Header) isDatabase() bool { return strings.HasPrefix(string(h[:]), magic) }
+// IsDatabase reports whether the file is an SQLite database.
+func (h Header) IsDatabase() bool { return h.begins(magic) }
 
 // UsesLog reports whether the file is a database in WAL mode.
 func (h Header) UsesLog() bool {
 	const versionAt, wal = 18, 2
-	return h.isDatabase() && h[versionAt] == wal
+	return h.IsDatabase() && h[versionAt] == wal
 }
 
 // IsDatabase returns a test for whether a file has the header of a database. One that cannot be read has none.
 func IsDatabase[F io.ReadCloser](open func(path string) (F, error)) func(path string) bool {
 	return func(path string) bool {
 		h, n := readHeader(open, path)
-		return n >= len(magic) && h.isDatabase()
+		return n >= len(magic) && h.IsDatabase()
 	}
 }
 

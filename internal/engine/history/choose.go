@@ -163,6 +163,9 @@ func (c *chooser) previousInAudit(path string) wish {
 	at, found := c.past.previous(l)
 	if found {
 		w.want(c.past.state(at))
+		if end, _ := c.past.next(at); last.extends { // the parts of the current version have been displaced since
+			w.candidates = append(c.displacedFrom(path, end.since), c.displacedJustBefore(path, end.since)...)
+		}
 	} else if known && !last.live() {
 		w.since = c.past.begins
 	}

@@ -255,18 +255,23 @@ func (r *renames) timelineOf(l lineage) (out timeline) {
 	return out
 }
 
-// previous returns the last live state that differs from the current one.
+// previous returns the last live state that differs from the current one. It passes over the parts of a file that was
+// being written, unless there is nothing before them.
 func (r *renames) previous(l lineage) (at ref, ok bool) {
 	for i := len(l) - 2; i >= 0; i-- {
 		s, now := r.state(l[i]), r.state(l[len(l)-1])
 		sameFile := s.kind == merkle.File && now.kind == merkle.File && s.content == now.content
 		end, _ := r.next(l[i])
 		onlyRenamed := end.to != nil && *end.to == l[i+1]
-		if s.live() && !sameFile && !onlyRenamed {
+		switch {
+		case !s.live() || sameFile || onlyRenamed:
+		case !end.extends:
 			return l[i], true
+		case !ok:
+			at, ok = l[i], true
 		}
 	}
-	return at, false
+	return at, ok
 }
 
 // formerState returns the index in l of what the file was at a time, if it had another name than path then.

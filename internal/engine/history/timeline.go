@@ -17,6 +17,7 @@ type state struct {
 	kind    merkle.Kind       // Tombstone: nothing
 	content audit.ContentHash // of a file
 	own     bool              // a change made here led to it
+	extends bool              // the state before was only a part of it
 
 	by unique.Handle[merkle.NodeID] // of a Tombstone: the other node that has deleted the file, if any
 
@@ -83,6 +84,7 @@ const (
 
 func (p *past) replay(rec *audit.Record) {
 	s := state{since: rec.Time, kind: rec.What, content: rec.Content, own: rec.Kind == audit.Published, change: changeOf(rec)}
+	s.extends = rec.Extends
 	if author := cmp.Or(rec.Author, rec.Peer); !s.live() && !author.IsZero() {
 		s.by = unique.Make(author)
 	}

@@ -83,4 +83,7 @@ func (ap *applier) tendEditors(now time.Time) {
 			ap.log.Debug("a move leaves no note", "from", split.Old, "to", split.New, "cause", err)
 		}
 	}
+	if wait, unsaved := ap.editors.Unsaved(now); unsaved {
+		ap.loop.WakeIn(wait)
+	}
 }

@@ -145,3 +145,18 @@ func (ap *applier) staysInUse(path string) bool {
 	}
 	return slices.ContainsFunc(files, ap.isWaiting)
 }
+
+// returnWritten makes conflict copies of the displaced files that programs have written to in the history.
+func (ap *applier) returnWritten(now time.Time) {
+	written, next := ap.displaced.Written(now)
+	for _, k := range written {
+		if !ap.ignores(k.Path, false) { // the name of its copy may match no pattern
+			beside := ap.placer.Return(k.File, k.Path)
+			ap.log.Warn("a program has written to a file that was replaced: it is kept as a conflict copy", "path", k.Path, "copy", beside)
+			ap.markForScan(beside)
+		}
+	}
+	if next > 0 {
+		ap.loop.WakeIn(next)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"time"
 
+	"resonate/internal/engine/disk/editors"
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
@@ -172,7 +173,11 @@ func (ap *applier) commitFile(p *placer.Prepared, keep func(placer.Displaced)) e
 	path, spare := p.Path, ap.spareBlocks(&p.Put)
 	before := time.Now()
 	ap.noteOwnWrite(path, p.Content.Disk())
-	replacing := ap.editors.Replacing(path, p.Content.Temp(), p.Entry, ap.useOf(path))
+	use := ap.useOf(path)
+	if use.Bulk = p.Dirs != nil; p.Expect.Kind == merkle.File && ap.at(path).held == nil {
+		use.Previous = editors.Previous{Content: p.Old, Size: p.Expect.Size}
+	}
+	replacing := ap.editors.Replacing(path, p.Content.Temp(), p.Entry, use)
 	swapped := ap.mountView.beginSwap(p)
 	res, err := p.Commit()
 	replacing.Done(err == nil, res.Info.Inode, res.Info.CTime)

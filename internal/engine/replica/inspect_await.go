@@ -39,6 +39,9 @@ type waiter struct {
 	found  bool           // they have reached stageFound
 	why    error          // what it has last waited for
 
+	sends bool            // it needs the unfinished files too, as a waiter for stageRead always does
+	sent  map[string]bool // those that it has asked for
+
 	// Only for stageDelivered.
 	path     string
 	majority *copies.Poll    // if not nil, more than half of the nodes must store the path, instead of the connected peers
@@ -116,6 +119,9 @@ func (ip *inspector) missingFor(w *waiter) error {
 	if w.covers != nil && ip.scanner.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
 		return errComparing
 	}
+	if w.sends || w.upTo == stageRead {
+		ip.scanner.unfinished.sendFor(w)
+	}
 	switch {
 	case w.upTo == stageRead && ip.reads(w.covers):
 		return errUnread
@@ -143,7 +149,7 @@ func inScopes(scopes ...locking.Scope) func(string) bool {
 
 // AwaitPublished returns when all changes made in scopes so far are published.
 func (ip *inspector) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
-	return ip.await(ctx, inScopes(scopes...), stagePublished)
+	return ip.awaitWith(ctx, &waiter{covers: inScopes(scopes...), upTo: stagePublished, sends: true})
 }
 
 // AwaitOwnChanges returns when the first scan has ended, and the changes so far are in the tree, except in files that
@@ -202,6 +208,7 @@ func (ip *inspector) AwaitFound(ctx context.Context) error { return ip.await(ctx
 // scanForWaiter compares a waiter's file or directory with the disk.
 func (ip *inspector) scanForWaiter(w *waiter) {
 	covers := folder.Below(w.path)
+	ip.displaced.CheckAll()
 	for path := range ip.paths.with(openForWriting) {
 		if covers(path) {
 			ip.scanner.readIfClosed(path)

@@ -45,6 +45,7 @@ func (ip *inspector) LastCopies(ctx context.Context, node merkle.NodeID) (last c
 
 // unsentPaths lists the paths whose content on this disk may be in no tree, sorted.
 func (ip *inspector) unsentPaths() (paths []string) {
+	paths = ip.scanner.unfinished.Waiting()
 	for p := range ip.backlog.pending(unsent, nil) {
 		paths = append(paths, p.path)
 	}

@@ -100,6 +100,7 @@ func (ip *inspector) status(s *control.Status) {
 	atPeers := ip.copies.InUseAtPeers()
 	s.Problems = append(s.Problems, atPeers...)
 	watching := ip.watcher.Status()
+	watching.Delayed += len(ip.scanner.unfinished.Waiting())
 	ip.reporter.Complete(s, report.Work{
 		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
 		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.sent.Busy() || ip.backlog.busy(flowing|comparing|reconcile.Unpacking), Withheld: ip.backlog.busy(reconcile.Withheld),
@@ -259,6 +260,9 @@ func (ip *inspector) stateAt(path string) *report.PathState {
 	s := &report.PathState{
 		Next: text, Problem: ip.problems.First(path), Scanned: ip.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
 		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
+	}
+	if ip.scanner.unfinished.Has(path) {
+		s.Next, s.Unpublished, s.Unsent = "a program is still writing it: it is sent when that closes it, or by resonate wait", true, true
 	}
 	if ip.isUnstorable(path) {
 		s.Unstorable = ip.unstorable.Explain(path)

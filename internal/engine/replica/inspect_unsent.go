@@ -32,7 +32,7 @@ func (ip *inspector) localChanges() map[string]bool {
 			deleted[path] = false
 		}
 	}
-	unread := ip.watcher.Delayed()
+	unread := append(ip.watcher.Delayed(), ip.scanner.unfinished.Waiting()...)
 	for path := range ip.paths.with(troubled) {
 		if ip.unreadable(path) || ip.inUse(path) {
 			unread = append(unread, path)

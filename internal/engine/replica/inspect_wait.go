@@ -24,17 +24,17 @@ const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
 func (ip *inspector) Wait(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path})
+	return ip.wait(ctx, &waiter{path: path, sends: true})
 }
 
 // WaitSent is Wait for a caller that asks the peers about their side itself.
 func (ip *inspector) WaitSent(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, oneWay: true, scanned: ip.endsSoon()})
+	return ip.wait(ctx, &waiter{path: path, sends: true, oneWay: true, scanned: ip.endsSoon()})
 }
 
 // WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
 func (ip *inspector) WaitConnected(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, alone: true})
+	return ip.wait(ctx, &waiter{path: path, sends: true, alone: true})
 }
 
 // WaitMajority implements control.Daemon.
@@ -42,7 +42,7 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hasStore := ip.o.Store != nil && ip.o.Store() != nil // which may be the only other member
-	return ip.wait(ctx, &waiter{path: path, majority: ip.copies.Poll(asking, path), alone: hasStore})
+	return ip.wait(ctx, &waiter{path: path, sends: true, majority: ip.copies.Poll(asking, path), alone: hasStore})
 }
 
 // SendDelayed sends the new files that wait for a rule file to the connected peers, as before a stop. It returns at

@@ -33,6 +33,7 @@ func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) err
 	if ctx.Err() != nil {
 		return errScanning
 	}
+	ip.displaced.CheckAll()
 	w := &waiter{covers: folder.Below(path), upTo: stageRead, path: path, why: errUnread}
 	_ = ip.loop.AwaitEvery(ctx, deliveryInterval, func() bool {
 		if !ip.isConnected(p) { // nothing is queued for it any more, so it would seem to lack nothing

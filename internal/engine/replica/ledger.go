@@ -131,9 +131,10 @@ type ledger struct {
 	pins       *pins.Set
 
 	// Files that programs have open.
-	waits   *inuse.Waits
-	waiting *postponed.Store
-	editors *editors.List
+	waits     *inuse.Waits
+	waiting   *postponed.Store
+	editors   *editors.List
+	displaced *inuse.Displaced
 
 	// Local changes that are not published yet.
 	findings  []*change // that triageFound has not seen

@@ -26,6 +26,7 @@ type change struct {
 	trigger    changecheck.Trigger
 	renamed    bool // its file was recorded at another path
 	recreated  bool // the path was found deleted before, and that was not published
+	extends    bool // it only adds to the synced version, which was read while a program was writing it
 	withTree   bool // it has gone with its directory, and has had no event of its own
 
 	// If not nil, the change is never published: the path is scanned again when its pair has a route.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"resonate/internal/engine/safety/reread"
@@ -69,6 +70,18 @@ func (ld *ledger) endsSoon() bool { return ld.o.OnePass || ld.folder.Portable }
 
 // IsDatabase reports whether the file at path is an SQLite database.
 func (ld *ledger) IsDatabase(path string) bool { return appfiles.IsDatabase(ld.root.Open)(path) }
+
+// looksBinary reports whether the file at a path has a zero byte near its start.
+func (ld *ledger) looksBinary(path string) bool {
+	f, err := ld.root.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	begin := make([]byte, 8000)
+	n, _ := f.Read(begin)
+	return slices.Contains(begin[:n], 0)
+}
 
 // busyWriting reports whether a program has the file open for writing.
 func (ld *ledger) busyWriting(path string) bool {

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/lineage"
+	"resonate/internal/folder/audit"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -74,6 +76,8 @@ type newVersion struct {
 	merged *merkle.Entry // the peer's version whose text it includes, or nil
 	joint  *merkle.Entry // see reconcile.Joint; may be nil
 	data   []byte        // the content of a small file, or nil
+
+	extends bool // as in a change
 }
 
 // commit makes v the synced version of its path, keeps its merge bases, and audits and announces it.
@@ -93,7 +97,9 @@ func (o operation) commit(v newVersion) {
 	if v.merged != nil {
 		ld.audit.Merged(v.path, v.entry, v.merged)
 	} else {
-		ld.audit.Published(v.path, v.entry)
+		rec := auditlog.RecordOf(audit.Published, v.path, v.entry)
+		rec.Extends = v.extends
+		ld.audit.Add(rec)
 	}
 	ld.sessions.Inline.Put(v.path, v.data)
 	ld.log.Debug("published", "path", v.path, "kind", v.entry.Kind.String())

@@ -132,18 +132,6 @@ func (pl *planner) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Con
 	return c
 }
 
-// looksBinary reports whether the file at a path has a zero byte near its start.
-func (pl *planner) looksBinary(path string) bool {
-	f, err := pl.root.OpenFile(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	begin := make([]byte, 8000)
-	n, _ := f.Read(begin)
-	return slices.Contains(begin[:n], 0)
-}
-
 // isObsolete reports whether an incoming version was deleted so long ago that every member knows.
 //
 // One that the horizon has passed while it was queued was not: its deletion would have been queued behind it. Its

@@ -108,6 +108,10 @@ func (pb *publisher) publish(c *change, op operation) {
 		opened, _ = pb.savedOn(c)
 		pb.editors.SavedUnseen(c.path)
 	}
+	// A gap in its version lets a stale save keep the name, and has the synced content's holders make the copy. Only
+	// this node may have had the result of its own merge, so that is replaced like a version that was not here.
+	stale := !unseen && pb.isStale(c)
+	unseen = unseen || stale && old.Version.Origin().Node == pb.self
 	if pb.expected.Saved(c.path); unseen {
 		for _, in := range pb.at(c.path).incoming {
 			in.own = false
@@ -138,8 +142,11 @@ func (pb *publisher) publish(c *change, op operation) {
 		}
 		return
 	}
-	e = op.version(e, lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen})
-	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data})
+	e = op.version(e, lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || stale || c.unseen})
+	if stale {
+		synced = nil // it is no base for a merge
+	}
+	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data, extends: c.extends})
 	if c.cause == reconcile.Implied {
 		pb.splits.Returned(c.path)
 	}

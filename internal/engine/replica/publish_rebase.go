@@ -125,7 +125,7 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 		pb.at(c.path).held != nil || pb.unseenHere(c) || !c.mayRebase(token) || pb.lineage.IsDebris(c.disk, c.blocks) {
 		return nil
 	}
-	if pb.newcomer.Yields(c.path) {
+	if pb.newcomer.Yields(c.path) || pb.isStale(c) {
 		return nil
 	}
 	if pb.mountView.probe().CheckEdit(c.path) != nil || pb.isWaiting(c.path) && pb.mountView.probe().IsOpen(c.path) { // each write would make a copy

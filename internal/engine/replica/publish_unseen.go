@@ -2,6 +2,7 @@ package replica
 
 import (
 	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/disk/editors"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -33,4 +34,17 @@ func (pb *publisher) savedOn(c *change) (opened *merkle.Entry, unseen bool) {
 	recorded := pb.catalog.CurrentDisk(c.path)
 	mayBeFinished := c.renamed || c.trigger == changecheck.ByScan // it had a name of its own, or no daemon has seen it
 	return nil, recorded.Kind == merkle.File && pb.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
+}
+
+// isStale reports whether a program that keeps no file open has saved a change on the version before the synced one.
+func (pb *publisher) isStale(c *change) bool {
+	synced := pb.tree.Get(c.path)
+	if c.attrs == nil || c.attrs.Kind != merkle.File || c.cause != reconcile.Edited || !reconcile.Destroys(synced, c.attrs) {
+		return false
+	}
+	return pb.editors.IsStale(editors.Save{
+		Path: c.path, Disk: c.disk, Content: c.attrs.Content,
+		Synced: func() merkle.BlockList { return pb.catalog.BlocksOf(c.path, synced.Content) },
+		Text:   func(content merkle.Hash, size int64) []byte { return pb.bases.AnyText(c.path, content, size) },
+	})
 }

@@ -52,6 +52,7 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 		return rc.notDoneAsOne(op, rc.applier.putFailed(dir, res, err))
 	}
 	rc.history.AddTree(away)
+	rc.history.ReportTree(away, dir)
 	if at := historydir.KeptTime(away); rc.o.CacheSize > 0 {
 		rc.keeper.Replaced(at, at)
 	}

@@ -112,7 +112,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	r.applier.dropFetched()
 	r.splits.Check()
-	r.editors.Save(r.catalog.CurrentDisk)
+	r.editors.Save()
+	r.displaced.Save()
 	err := context.Cause(r.ctx)
 	if ctx.Err() != nil {
 		err = nil

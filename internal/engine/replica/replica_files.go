@@ -21,6 +21,7 @@ import (
 	"resonate/internal/reconcile"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/pkg/fs/atime"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -171,6 +172,7 @@ func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 	if err == nil {
 		info, statErr := safefs.Fstat(f)
 		if statErr == nil && folder.SameDisk(disk, info) {
+			atime.ReadForUser(f)
 			return f, nil
 		}
 		f.Close()

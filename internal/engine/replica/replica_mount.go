@@ -87,7 +87,6 @@ func (r *Replica) AwaitsCommand(ctx context.Context, path string) (awaits bool) 
 type mountLockHost struct{ r *Replica }
 
 func (h mountLockHost) SharesLocks() bool                     { return h.r.sharesLocks() }
-func (h mountLockHost) Observe(paths ...string)               { h.r.scanner.observe(watcher.Batch{Paths: paths}) }
 func (h mountLockHost) CountIncoming() int                    { return h.r.paths.count(inbound) + h.r.expected.Notices() }
 func (h mountLockHost) Expects(covers func(string) bool) bool { return h.r.expected.Any(covers) }
 func (h mountLockHost) Hurry(covers func(string) bool)        { h.r.backlog.hurry(covers) }
@@ -95,6 +94,13 @@ func (h mountLockHost) Adopt(covers func(string) bool)        { h.r.takeEntries(
 func (h mountLockHost) LacksOnlyContent(path string) bool     { return h.r.lacksOnlyContent(path) }
 func (h mountLockHost) Resume(path string)                    { h.r.resume(path) }
 func (h mountLockHost) DropChange(path string)                { h.r.paths.setChange(path, nil) }
+
+func (h mountLockHost) Observe(paths ...string) {
+	for _, path := range paths { // a program has synced, unlocked or closed it
+		h.r.scanner.unfinished.Send(path, time.Now())
+	}
+	h.r.scanner.observe(watcher.Batch{Paths: paths})
+}
 
 func (h mountLockHost) CheckOut(s locking.Scope) (locking.Token, bool) { return h.r.own.CheckOut(s) }
 

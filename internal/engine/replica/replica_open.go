@@ -140,6 +140,8 @@ func Open(o Options) (*Replica, error) {
 	r.Restorer = r.restorer
 	r.initFetcher()
 	limits := probe.Run(p, r.temps, r.log)
+	r.displaced = inuse.LoadDisplaced(p, o.BootID, limits.HidesOpenFiles, r.log)
+	r.history.OnKept = r.displaced.Note
 	r.unstorable.SetLimits(limits)
 	r.reporter.OpenFilesHidden = limits.HidesOpenFiles && !o.Witness
 	r.checkpoints = checkpoint.New(checkpoint.Config{
@@ -218,7 +220,10 @@ func (r *Replica) initState() {
 	r.trash = leakguard.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
 	r.unpacking = leakguard.UnpackWaits{Tree: r.tree, Host: unpackingHost{r.scanner}, Loop: r.loop}
 	r.waiting = postponed.New(r.folder, r.tree, r.log)
-	r.editors = editors.New(editors.Config{Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log})
+	r.editors = editors.New(editors.Config{
+		Self: r.self, Folder: r.folder, Tree: r.tree, Log: r.log, Boot: r.o.BootID, Recorded: r.catalog.CurrentDisk,
+	})
+	r.scanner.unfinished = unfinishedFiles{Unfinished: inuse.NewUnfinished(r.root), sc: r.scanner, partial: make(map[string]merkle.Hash)}
 	r.readOnly = readonly.New(r.folder, r.catalog, r.loop, readOnlyHost{r}, r.log)
 	r.temps = tempfiles.New(r.folder, r.history, r.loop, tempsHost{r.applier})
 	r.audit = auditlog.New(r.folder, r.catalog, r.loop, r.problems, auditHost{r}, r.log)

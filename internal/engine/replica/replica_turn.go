@@ -79,6 +79,8 @@ func (r *Replica) tendFolder(now time.Time) {
 	r.loop.WakeIn(r.nextMarker.Sub(now))
 	r.scanner.rescanWhenDue(now)
 	r.scanner.readAgain(now)
+	r.scanner.unfinished.tend(now)
+	r.applier.returnWritten(now)
 	r.pause.Tend(now)
 }
 

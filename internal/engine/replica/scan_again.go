@@ -35,6 +35,7 @@ func (sc *scanner) scanClosed() {
 	survey := sc.root.Survey()
 	defer survey.Close()
 	for _, path := range sc.watcher.Closed() {
+		sc.unfinished.NoteFinished(path, time.Now())
 		info, err := survey.Lstat(path)
 		switch {
 		case err != nil || info.Kind != safefs.File: // events report these
@@ -220,8 +221,9 @@ func (sc *scanner) readUnsteady(now time.Time) {
 		}
 		sc.dropHashing(path)
 		sc.hash(path, h.info, changecheck.ByEvent)
-		again := sc.at(path).hashing
-		again.rests, again.restedSize = h.rests, h.restedSize
+		if again := sc.at(path).hashing; again != nil {
+			again.rests, again.restedSize = h.rests, h.restedSize
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 // observe handles a batch of events from the watcher.
 func (sc *scanner) observe(b watcher.Batch) {
 	sc.reports++
+	sc.unfinished.observe(b)
 	sc.scanClosed()                // before events report that only the mtime has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
 		if dir, affects := sc.rules.DependOn(path); affects && (dir == "" || sc.folder.DiskAt(dir).Kind == merkle.Dir) {
@@ -22,7 +23,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 		}
 	}
 	for _, m := range b.Renames {
-		sc.editors.NoteRename(m.From, m.To, sc.catalog.CurrentDisk)
+		sc.editors.NoteRename(m.From, m.To)
 		sc.renames.Reported(m.From, m.To, sc.catalog.CurrentDisk(m.From).Kind == merkle.File)
 	}
 	if b.Tree.From != "" {

@@ -35,7 +35,7 @@ func (sc *scanner) hash(path string, info safefs.Info, trigger changecheck.Trigg
 		}
 		return
 	}
-	if sc.restsForRewrite(path, info) {
+	if sc.restsForRewrite(path, info) || sc.unfinished.skips(path, info) {
 		return
 	}
 	sc.paths.setHashing(path, &hashState{trigger: trigger, info: info, waiting: sc.waitsForReading(path, info.Size)})
@@ -75,7 +75,7 @@ func (sc *scanner) hashed(res *reader.Result, survey *safefs.Survey) {
 		res.Trigger = res.Trigger.Join(h.trigger)
 	}
 	sc.noteOpen(res.Path, res.Open)
-	sc.editors.NoteRead(res.Path, res.Info.Inode, res.Open)
+	sc.editors.NoteRead(res.Path, res.Info, res.Open)
 	if res.Err == nil && !res.Stable {
 		sc.blocks.WithdrawOffer(res.Path, res.Info)
 	}
@@ -88,6 +88,10 @@ func (sc *scanner) hashed(res *reader.Result, survey *safefs.Survey) {
 			sc.reportUnread(res.Path, res.Err)
 		}
 	case sc.restsForRewrite(res.Path, res.Info):
+	case sc.unfinished.withholds(res):
+		if h.again || !res.Stable || !sc.busyWriting(res.Path) {
+			sc.scanPath(res.Path, res.Trigger)
+		}
 	case !res.Stable && sc.letRest(res.Path, h, time.Since(time.Unix(0, res.Begun))):
 	case !res.Stable || h.again || res.Open && !sc.busyWriting(res.Path):
 		sc.hash(res.Path, h.info, res.Trigger)
@@ -126,6 +130,7 @@ func (sc *scanner) foundContent(res *reader.Result) {
 		c.blocks = merkle.BlockList{}
 	}
 	attrs.MTime = sc.metadata.UnroundedMTime(c.path, c.attrs, c.disk.MTime) // else a file that was only read again would ask for a lock
+	sc.unfinished.found(c, res.Open)
 	sc.changed(c)
 }
 

@@ -72,6 +72,7 @@ func (sc *scanner) startScan(dir string, first bool) {
 	sc.evidence.ScanBegins(dir)
 	if dir == "" {
 		sc.capacity.ScanBegins()
+		sc.displaced.CheckAll()
 	}
 	sc.readAgainNow(folder.Below(dir))
 	begun := time.Now()

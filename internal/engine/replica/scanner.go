@@ -42,9 +42,10 @@ type scanner struct {
 	lastScanTook time.Duration
 
 	// Reads.
-	readers   *reader.Pool
-	spans     dirtyranges.Tracker
-	eventLane lane
-	scanLane  lane
-	adoptLane lane // takes the directories of scanLane that a peer has announced
+	readers    *reader.Pool
+	spans      dirtyranges.Tracker
+	unfinished unfinishedFiles
+	eventLane  lane
+	scanLane   lane
+	adoptLane  lane // takes the directories of scanLane that a peer has announced
 }

@@ -107,6 +107,8 @@ type Record struct {
 	// Missed is set if this node was catching up, and may have missed changes since the path's previous record. It has
 	// one of their authors, and the lowest stamp that they can have.
 	Missed merkle.Component
+	// Extends is set if the change only adds to the path's previous version, which a program was still writing.
+	Extends bool
 
 	Name   string // for a named lock, instead of Path
 	Mode   uint8  // for a lock: 0 exclusive, 1 shared, 2 one of several permits

@@ -41,6 +41,7 @@ const (
 	fieldMTime       = 18 // varint
 	fieldMissedNode  = 19 // bytes: 16
 	fieldMissedStamp = 20 // varint
+	fieldExtends     = 21
 )
 
 // appendRecord appends the message of r.
@@ -74,7 +75,11 @@ func appendRecord(b []byte, r *Record) []byte {
 	if !r.Missed.Node.IsZero() {
 		b = wire.AppendBytes(b, fieldMissedNode, r.Missed.Node[:])
 	}
-	return wire.AppendUint(b, fieldMissedStamp, uint64(r.Missed.Stamp))
+	b = wire.AppendUint(b, fieldMissedStamp, uint64(r.Missed.Stamp))
+	if r.Extends {
+		b = wire.AppendUint(b, fieldExtends, 1)
+	}
+	return b
 }
 
 // cut truncates a text, because an oversized record could not be read at all.
@@ -135,6 +140,8 @@ func (r *Record) set(f wire.Field) error {
 		return setFixed(r.Missed.Node[:], f.Bytes)
 	case fieldMissedStamp:
 		r.Missed.Stamp = merkle.Stamp(f.Uint)
+	case fieldExtends:
+		r.Extends = f.Uint != 0
 	}
 	return nil
 }

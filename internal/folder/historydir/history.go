@@ -21,6 +21,8 @@ import (
 // A History is the history of one folder. Its methods are safe for concurrent use, unless they say otherwise.
 type History struct {
 	Totals Totals
+	// OnKept, if not nil, is called with each file that has moved to the history from a path. Set it before any does.
+	OnKept func(file, path string, info safefs.Info)
 
 	folder *folder.Folder
 	root   *safefs.Root

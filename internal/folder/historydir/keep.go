@@ -1,6 +1,7 @@
 package historydir
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
@@ -80,6 +81,9 @@ func (h *History) archiveAs(from, p string, most int) (string, error) {
 		} else {
 			h.Totals.Added(to)
 		}
+		if err == nil && h.OnKept != nil {
+			h.OnKept(to, p, moved)
+		}
 		return to, err
 	}
 }
@@ -92,6 +96,25 @@ func (h *History) AddTree(kept string) {
 		_ = h.root.Remove("history.rename", folder.HistoryFormatPath) // otherwise they keep them until they expire
 	}
 	h.Totals.Added(kept)
+}
+
+// ReportTree calls OnKept for the files of a directory that was at the path dir, after AddTree.
+func (h *History) ReportTree(kept, dir string) {
+	stats, _ := h.root.StatDir(kept) // a directory that cannot be listed was not synced
+	for _, s := range stats {
+		name, _, _ := keptname.Parse(s.Name)
+		if file, p := kept+"/"+s.Name, merkle.Join(dir, cmp.Or(name, s.Name)); s.Info.Kind == safefs.Dir {
+			h.ReportTree(file, p)
+		} else if s.Err == nil && h.OnKept != nil {
+			h.OnKept(file, p, s.Info)
+		}
+	}
+}
+
+// Taken notes that a version has been moved out of the history.
+func (h *History) Taken(kept string) {
+	_ = h.dropName(kept) // a note without its version does no harm
+	h.Totals.changed(kept)
 }
 
 // PrepareKept prepares the history for moving a file from p to kept, its KeptPath.

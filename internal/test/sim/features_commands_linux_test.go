@@ -66,6 +66,12 @@ func (n *node) machineStep(s step) (result any, err error) {
 		}
 	case "open":
 		f.open[n], err = os.OpenFile(n.abs(s.arg(0)), os.O_WRONLY, 0)
+	case "open-empty":
+		f.open[n], err = os.OpenFile(n.abs(s.arg(0)), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	case "print":
+		_, err = f.open[n].WriteString(f.content(s.arg(0)))
+	case "load":
+		_, err = os.ReadFile(n.abs(s.arg(0)))
 	case "close": // after writing a content, if one is given
 		if len(s.args) > 0 {
 			size, writeErr := f.open[n].WriteString(f.content(s.arg(0)))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/pkg/fs/atime"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/text/textmerge"
 )
@@ -62,6 +63,9 @@ func openCurrent(ctx context.Context, client *control.Client, path string) (io.R
 	f, err := root.OpenFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fetch(ctx, client, path)
+	}
+	if err == nil {
+		atime.ReadForUser(f)
 	}
 	return f, err
 }

@@ -3,4 +3,10 @@
 package atime
 
 // Times are those of a file, in nanoseconds since 1970.
-type Times struct{ Access, Modify int64 }
+type Times struct {
+	Access, Modify int64
+
+	// These tell the file from another of the same name. Birth is 0 if the file system does not record it.
+	Inode uint64
+	Birth int64
+}

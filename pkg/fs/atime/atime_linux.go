@@ -1,6 +1,7 @@
 package atime
 
 import (
+	"os"
 	"path"
 	"time"
 
@@ -37,8 +38,43 @@ func recordsReads(st *unix.Statfs_t) bool {
 	return false
 }
 
-// Reset sets the access time of a file back, so that the next read changes it, also within a tick of a coarse clock.
-func Reset(root *safefs.Root, file string) error {
+// WasRead reports whether a program is known to have read a file since it last changed. That is never known of another
+// user's file, in which the reads of this process leave a trace too.
+func WasRead(root *safefs.Root, file string) bool {
+	ref, err := root.Ref(file)
+	if err != nil {
+		return false
+	}
+	defer ref.Close()
+	var st unix.Statx_t
+	if ref.Stat(&st) != nil || nanoseconds(st.Atime) <= nanoseconds(st.Ctime) {
+		return false
+	}
+	self := unix.Geteuid()
+	return self == 0 || int(st.Uid) == self
+}
+
+// ReadForUser has the reads of a file that safefs has opened count like those of any other program.
+func ReadForUser(f *os.File) {
+	if conn, err := f.SyscallConn(); err == nil {
+		_ = conn.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETFL, 0) }) // else the file seems unread
+	}
+}
+
+// Follow is Open for a file whose next read is to be seen. It also returns its times.
+func Follow(root *safefs.Root, file string) (*File, Times) {
+	f := Open(root, file)
+	if f != nil && reset(root, file) == nil {
+		if times, err := f.Times(); err == nil {
+			return f, times
+		}
+	}
+	f.Close()
+	return nil, Times{}
+}
+
+// reset sets the access time of a file back, so that the next read changes it, also within a tick of a coarse clock.
+func reset(root *safefs.Root, file string) error {
 	dir, err := root.Ref(path.Dir(file))
 	if err != nil {
 		return err
@@ -51,10 +87,11 @@ func Reset(root *safefs.Root, file string) error {
 // Times returns the times of the file.
 func (f *File) Times() (Times, error) {
 	var st unix.Statx_t
-	err := f.ref.Stat(&st)
-	nanoseconds := func(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }
-	return Times{Access: nanoseconds(st.Atime), Modify: nanoseconds(st.Mtime)}, err
+	err := kernel.Statx(int(f.ref), "", unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &st)
+	return Times{Access: nanoseconds(st.Atime), Modify: nanoseconds(st.Mtime), Inode: st.Ino, Birth: nanoseconds(st.Btime)}, err
 }
+
+func nanoseconds(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }
 
 // Close releases the file, which may be nil.
 func (f *File) Close() {

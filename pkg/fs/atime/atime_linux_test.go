@@ -21,25 +21,28 @@ func TestOnlyAProgramsReadShows(t *testing.T) {
 	root, err := safefs.Open(dir)
 	must(err)
 	defer root.Close()
-	f := Open(root, "f")
+	f, before := Follow(root, "f")
 	if f == nil {
 		t.Skip("this file system does not record reads")
 	}
 	defer f.Close()
-	must(Reset(root, "f"))
-	before, err := f.Times()
-	must(err)
 
 	own, err := root.Open("f")
 	must(err)
 	defer own.Close()
 	_, err = io.ReadAll(own)
 	must(err)
+	file, err := root.OpenFile("f")
+	must(err)
+	defer file.Close()
+	_, err = io.ReadAll(file)
+	must(err)
 	if now, err := f.Times(); err != nil || now != before {
-		t.Errorf("after the daemon's read: %v, %v; before: %v", now, err, before)
+		t.Errorf("after the daemon's reads: %v, %v; before: %v", now, err, before)
 	}
 
-	_, err = os.ReadFile(filepath.Join(dir, "f"))
+	ReadForUser(file)
+	_, err = file.ReadAt(make([]byte, 1), 0)
 	must(err)
 	must(os.Remove(filepath.Join(dir, "f")))
 	if now, err := f.Times(); err != nil || now.Access <= before.Access || now.Modify != before.Modify {

@@ -4,6 +4,7 @@ package atime
 
 import (
 	"errors"
+	"os"
 
 	"resonate/pkg/fs/safefs"
 )
@@ -14,8 +15,14 @@ type File struct{}
 // Open returns nil.
 func Open(*safefs.Root, string) *File { return nil }
 
-// Reset fails.
-func Reset(*safefs.Root, string) error { return errors.ErrUnsupported }
+// WasRead returns false.
+func WasRead(*safefs.Root, string) bool { return false }
+
+// ReadForUser does nothing.
+func ReadForUser(*os.File) {}
+
+// Follow returns nil.
+func Follow(*safefs.Root, string) (*File, Times) { return nil, Times{} }
 
 // Times fails.
 func (*File) Times() (Times, error) { return Times{}, errors.ErrUnsupported }

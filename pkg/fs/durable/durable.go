@@ -17,13 +17,22 @@ import (
 
 // ReplaceFile creates or replaces a file, with mode 0600. The file is on disk when ReplaceFile returns.
 func ReplaceFile(path string, data []byte) error {
-	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*") // mode 0600
+	if err := replace(path, data, true); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
+}
+
+// ReplaceUnsynced is ReplaceFile for data that is of no use after a loss of power. It does not wait for the disk.
+func ReplaceUnsynced(path string, data []byte) error { return replace(path, data, false) }
+
+func replace(path string, data []byte, sync bool) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // mode 0600
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(data)
-	if err == nil {
+	if err == nil && sync {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
@@ -31,9 +40,8 @@ func ReplaceFile(path string, data []byte) error {
 	}
 	if err != nil {
 		Remove(f.Name())
-		return err
 	}
-	return SyncDir(dir)
+	return err
 }
 
 // SyncDir flushes a directory's entries to disk. If Windows refuses that, it is logged once, and is no error.

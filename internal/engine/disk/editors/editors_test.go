@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/folder/index"
 	"resonate/internal/test/fixture"
 	"resonate/merkle"
 )
@@ -13,7 +12,7 @@ import (
 var peer, self = merkle.NodeID{1}, merkle.NodeID{2}
 
 func newList(f *fixture.Fixture) *List {
-	l := New(Config{Self: self, Folder: f.Folder, Tree: &f.Catalog.Tree, Log: f.Log})
+	l := New(Config{Self: self, Folder: f.Folder, Tree: &f.Catalog.Tree, Log: f.Log, Recorded: f.Catalog.CurrentDisk})
 	l.Load()
 	return l
 }
@@ -57,7 +56,7 @@ func TestOldNameThatComesBack(t *testing.T) {
 			l.Renamed("draft", "final", []string{"draft/f"})
 			l.Renamed("final", "last", nil)
 			f.Catalog.PutEntry("last/f", fixture.File("old", peer, 2))
-			l.Save(func(string) index.Disk { return index.Disk{} })
+			l.Save()
 			l = newList(f)
 			l.Tend(now, isOpen)
 			l.Tend(now.Add(time.Hour), isOpen)
@@ -78,7 +77,7 @@ func FuzzLoad(f *testing.F) {
 	l := newList(fx)
 	l.Renamed("a", "b", []string{"a"})
 	l.replaced["c"] = &replaced{path: "c", opened: fixture.File("old", peer, 1), inode: 1, unread: true}
-	l.Save(func(string) index.Disk { return index.Disk{} })
+	l.Save()
 	data, err := os.ReadFile(l.file())
 	if err != nil {
 		f.Fatal(err)

@@ -60,7 +60,7 @@ func (l *List) takeSplit() (split []Rename) {
 		case old.Version.Origin().Node == l.Self && !r.retaken:
 			split = append(split, r)
 		case l.current(r.Old) == nil:
-			swap := l.replacing(r.Old, r.Old, nil, old, Use{})
+			swap := Swap{list: l, path: r.Old, next: l.replacing(r.Old, r.Old, nil, old, Use{})}
 			info, err := l.Folder.Root.Lstat(r.Old)
 			swap.Done(err == nil, info.Inode, info.CTime)
 		}

@@ -45,6 +45,9 @@ type Use struct {
 	Waited bool      // a version has just waited for it
 	Locked bool      // LibreOffice on this machine has its lock file
 	Since  time.Time // when the first version came that is not applied yet; zero: this node has made the change
+
+	Previous Previous // what is in the file; zero: there is none
+	Bulk     bool     // the version is one of many
 }
 
 // coarsestTick is how much earlier than the clock an mtime may be.
@@ -52,17 +55,23 @@ const coarsestTick = 2 * time.Second
 
 // A Swap is the replacement of a file that is about to be made.
 type Swap struct {
-	list *List
-	next replaced
+	list    *List
+	path    string
+	next    *replaced // nil: nothing shows a program
+	arrival *arrival  // then this, if one may have the file anyway
 }
 
 // Replacing is called before the file temp, which has the version e, is put at path. The caller must call Done of
-// the result, which may be nil.
-func (l *List) Replacing(path, temp string, e *merkle.Entry, use Use) *Swap {
-	return l.replacing(path, temp, l.Tree.Get(path), e, use)
+// the result.
+func (l *List) Replacing(path, temp string, e *merkle.Entry, use Use) Swap {
+	s := Swap{list: l, path: path, next: l.replacing(path, temp, l.Tree.Get(path), e, use)}
+	if s.next == nil {
+		s.arrival = l.arriving(path, temp, e, use)
+	}
+	return s
 }
 
-func (l *List) replacing(path, temp string, opened, e *merkle.Entry, use Use) *Swap {
+func (l *List) replacing(path, temp string, opened, e *merkle.Entry, use Use) *replaced {
 	earlier := l.current(path)
 	if earlier != nil {
 		l.look(earlier)
@@ -83,29 +92,30 @@ func (l *List) replacing(path, temp string, opened, e *merkle.Entry, use Use) *S
 	if e.Kind != merkle.File || isSame || appfiles.IsDatabase(l.Folder.Root.Open)(temp) { // SQLite reads what it changes
 		return nil
 	}
-	if next.file = atime.Open(l.Folder.Root, temp); next.file != nil && atime.Reset(l.Folder.Root, temp) == nil {
-		times, err := next.file.Times()
-		next.times, next.unread = times, err == nil
-	}
-	if !next.unread {
-		next.stopLooking()
-	}
-	return &Swap{l, next}
+	next.file, next.times = atime.Follow(l.Folder.Root, temp)
+	next.unread = next.file != nil
+	return &next
 }
 
 // Done notes the file that is in place, by its inode and ctime. swapped is false if the old one has stayed.
-func (s *Swap) Done(swapped bool, inode uint64, ctime int64) {
-	if s == nil {
-		return
+func (s Swap) Done(swapped bool, inode uint64, ctime int64) {
+	l, f, a := s.list, s.next, s.arrival
+	if swapped {
+		l.dropArrival(s.path)
 	}
-	l, f := s.list, &s.next
-	if !swapped {
+	switch {
+	case f != nil && swapped:
+		delete(l.stillOpen, f.path)
+		f.inode, f.since = inode, cmp.Or(f.since, ctime)
+		l.put(f)
+	case f != nil:
 		f.stopLooking()
-		return
+	case a != nil && swapped:
+		a.placed = ctime
+		l.addArrival(a)
+	case a != nil:
+		a.release()
 	}
-	delete(l.stillOpen, f.path)
-	f.inode, f.since = inode, cmp.Or(f.since, ctime)
-	l.put(f)
 }
 
 func (l *List) put(f *replaced) {
@@ -192,6 +202,7 @@ func (l *List) hasLeft(f *replaced) bool {
 
 // Changed is called as soon as a file is found to differ from its record, before a later read can be mistaken.
 func (l *List) Changed(path string) {
+	l.follow(l.arrivals[path])
 	if f := l.replaced[path]; f != nil {
 		l.look(f)
 	}

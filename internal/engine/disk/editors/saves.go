@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"time"
 
-	"resonate/internal/folder/index"
 	"resonate/merkle"
 )
 
@@ -18,8 +17,8 @@ type renameEvent struct {
 	synced merkle.Hash // the content that the path had in the tree
 }
 
-// NoteRename is called with each rename that an event reports, and the records of the paths.
-func (l *List) NoteRename(from, to string, recorded func(path string) index.Disk) {
+// NoteRename is called with each rename that an event reports.
+func (l *List) NoteRename(from, to string) {
 	for _, path := range [...]string{from, to} {
 		if l.Tree.Kind(path) == merkle.File {
 			l.renamedAt[path] = renameEvent{at: time.Now(), synced: l.Tree.Get(path).Content}
@@ -28,7 +27,8 @@ func (l *List) NoteRename(from, to string, recorded func(path string) index.Disk
 	if f := l.replaced[to]; f != nil {
 		f.savedOver, l.changed = true, true
 	}
-	l.noteFinished(from, to, recorded)
+	l.noteRenamedArrival(from, to)
+	l.noteFinished(from, to)
 }
 
 // MayBeSavedByRename reports whether a rename may have replaced the synced file at path. Only Linux reports them all.

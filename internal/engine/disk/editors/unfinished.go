@@ -3,6 +3,7 @@ package editors
 import (
 	"resonate/internal/folder/index"
 	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
 )
 
 // A program that saves by way of a temporary file has the document itself closed, so no version waits for it. A file
@@ -11,16 +12,27 @@ import (
 // maxUnfinished bounds the list, from which a renamed file is never taken.
 const maxUnfinished = 4096
 
+// An openFile was open for writing when it was last read.
+type openFile struct {
+	path  string
+	ctime int64
+}
+
 // NoteRead notes whether a file was open for writing when the daemon read it.
-func (l *List) NoteRead(path string, inode uint64, open bool) {
-	switch {
-	case !open && l.unfinished[inode] == path:
-		delete(l.unfinished, inode)
-	case !open, l.unfinished[inode] != "": // the program may have renamed it, and opened it again
-	case len(l.unfinished) >= maxUnfinished:
-		l.unfinished = map[uint64]string{inode: path}
+func (l *List) NoteRead(path string, info safefs.Info, open bool) {
+	switch known := l.unfinished[info.Inode].path; {
+	case !open && known == path:
+		delete(l.unfinished, info.Inode)
+	case !open, known != "" && known != path: // the program may have renamed it, and opened it again
 	default:
-		l.unfinished[inode] = path
+		if max(len(l.unfinished), len(l.unfinishedAt)) >= maxUnfinished {
+			clear(l.unfinished)
+			clear(l.unfinishedAt)
+		}
+		l.unfinished[info.Inode], l.unfinishedAt[path] = openFile{path, info.CTime}, info.Inode
+	}
+	if !open {
+		delete(l.unfinishedAt, path)
 	}
 }
 
@@ -28,7 +40,7 @@ func (l *List) NoteRead(path string, inode uint64, open bool) {
 // mayBeFinished says that it may be a document of its own, which a user has edited and then renamed. It then counts
 // only if it was never seen closed under that other name.
 func (l *List) WasWrittenAcross(path string, now, replaced index.Disk, mayBeFinished bool) bool {
-	other := l.unfinished[now.Inode]
+	other := l.unfinished[now.Inode].path
 	if !l.isReceived(path) || now.MTime < replaced.CTime || mayBeFinished && (other == "" || other == path) {
 		return false
 	}
@@ -44,9 +56,9 @@ func (l *List) isReceived(path string) bool {
 
 // noteFinished is called when the file from was renamed to a path. If it was unfinished when the synced version came,
 // that version is gone unseen, whatever further saves replace the file before it is read.
-func (l *List) noteFinished(from, path string, recorded func(path string) index.Disk) {
-	temp, old := recorded(from), recorded(path)
-	if l.unfinished[temp.Inode] != from || temp.CTime >= old.CTime || !l.isReceived(path) {
+func (l *List) noteFinished(from, path string) {
+	temp, old := l.unfinished[l.unfinishedAt[from]], l.Recorded(path)
+	if delete(l.unfinishedAt, from); temp.path != from || temp.ctime >= old.CTime || !l.isReceived(path) {
 		return
 	}
 	f := replaced{path: path, content: l.Tree.Get(path).Content, inode: old.Inode, came: old.CTime, since: old.CTime}
@@ -58,16 +70,16 @@ func (l *List) noteFinished(from, path string, recorded func(path string) index.
 }
 
 // findFinished looks for the unfinished files that have just been renamed, for a node that gets no more events.
-func (l *List) findFinished(recorded func(path string) index.Disk) {
-	for inode, from := range l.unfinished {
-		if recorded(from).Inode != inode || l.exists(from) {
+func (l *List) findFinished() {
+	for from, inode := range l.unfinishedAt {
+		if l.exists(from) {
 			continue
 		}
 		dir, _ := merkle.SplitPath(from)
 		for name := range l.Tree.Children(dir) {
 			path := merkle.Join(dir, name)
 			if info, err := l.Folder.Root.Lstat(path); err == nil && info.Inode == inode {
-				l.noteFinished(from, path, recorded)
+				l.noteFinished(from, path)
 			}
 		}
 	}

@@ -49,6 +49,13 @@ func (pl *Placer) keepBeside(temp, path string) string {
 	return beside
 }
 
+// Return makes a conflict copy of a version of path in the history, and returns its name. A program that has the file
+// open goes on writing there.
+func (pl *Placer) Return(kept, path string) string {
+	defer pl.History.Taken(kept)
+	return pl.keepBeside(kept, path)
+}
+
 // A Displaced is a file that a commit has taken from its path, and checked. The zero Displaced is none.
 type Displaced struct {
 	Temp     string // where it is until Keep

@@ -2,6 +2,7 @@ package mergebase
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -35,6 +36,24 @@ func (k *Keeper) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte,
 		}
 	}
 	return nil, fmt.Errorf("the merge base is no longer available: %w", basestore.ErrAbsent)
+}
+
+// AnyText returns a small text that a path has now or has had, or nil.
+func (k *Keeper) AnyText(path string, content merkle.Hash, size int64) []byte {
+	if size > basestore.MaxText {
+		return nil
+	}
+	text, err := k.ReadText(path, content, size)
+	if errors.Is(err, catalog.ErrChanged) {
+		if k.Enabled() {
+			_ = k.openOnce() // Tend reports an error
+		}
+		text, err = k.Text(path, &merkle.Entry{Attributes: merkle.Attributes{Content: content, Size: size}}, k.InMemory(content))
+	}
+	if err != nil {
+		return nil
+	}
+	return text
 }
 
 // ReadText reads a file in the folder. It fails unless the file has this content and is text. Any goroutine may call

@@ -1,0 +1,75 @@
+package editors
+
+import (
+	"bytes"
+
+	"resonate/pkg/text/textmerge"
+)
+
+// versions are the texts that show whether a save was made on the previous version or on the synced one. A text that
+// is nil shows nothing.
+type versions struct{ previous, synced, saved []byte }
+
+func (v versions) known() bool { return v.previous != nil && v.synced != nil && v.saved != nil }
+
+// changes counts the lines in which the synced text differs from the previous one, by what a save has made of them.
+type changes struct {
+	taken, missed int // of the added lines: the save has them, or not
+	dropped, kept int // of the removed lines: the save lacks them too, or still has them
+	takenBlank    int // of those that it has: two users may well both add one
+	common        int // the lines of all three texts
+}
+
+func (v versions) compare() (c changes) {
+	if !v.known() {
+		return c
+	}
+	counts := make(map[string][3]int)
+	for i, text := range [...][]byte{v.previous, v.synced, v.saved} {
+		for line := range bytes.Lines(text) {
+			line = bytes.TrimRight(line, "\r\n")
+			n := counts[string(line)]
+			n[i]++
+			counts[string(line)] = n
+		}
+	}
+	for line, n := range counts {
+		previous, synced, saved := n[0], n[1], n[2]
+		added, removed := max(0, synced-previous), max(0, previous-synced)
+		taken, kept := min(max(0, saved-previous), added), min(max(0, saved-synced), removed)
+		c.taken, c.missed = c.taken+taken, c.missed+added-taken
+		c.kept, c.dropped = c.kept+kept, c.dropped+removed-kept
+		if c.common += min(previous, synced, saved); line == "" {
+			c.takenBlank = taken
+		}
+	}
+	return c
+}
+
+// missing reports whether the save has the previous text in most places where the synced one differs. An output with
+// a new date in each version has neither of the two there.
+func (c changes) missing() bool {
+	if c.kept+c.dropped == 0 {
+		return c.common > 0 && c.missed > 0 && c.missed >= c.taken
+	}
+	return c.common > 0 && c.kept > c.dropped
+}
+
+// included reports whether the save has the changes of the synced text, as an output has that is made from the synced
+// sources. It may have replaced some of them once more, such as a date.
+func (c changes) included() bool {
+	if c.missed == 0 {
+		return c.kept == 0 && c.taken+c.dropped > 0
+	}
+	return c.kept == 0 && c.missed <= c.dropped && c.missed <= c.taken-c.takenBlank
+}
+
+// editsOnlyElsewhere reports whether the save is an edit of the previous text that has none of the synced text's
+// changes, and touches none of their places.
+func (v versions) editsOnlyElsewhere() bool {
+	if c := v.compare(); !c.missing() || c.taken+c.dropped > 0 || bytes.Equal(v.saved, v.previous) {
+		return false
+	}
+	_, err := textmerge.Merge(v.previous, v.saved, v.synced)
+	return err == nil
+}
