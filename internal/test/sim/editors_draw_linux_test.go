@@ -12,11 +12,15 @@ import (
 // TestRandomEditors draws two users whose programs keep documents and databases open. See editors for what must hold.
 func TestRandomEditors(t *testing.T) { searchSeeds(t, drawEditors, runsOr(5)) }
 
+// TestRandomReaders draws two users whose programs read a document, close it, and save it later.
+func TestRandomReaders(t *testing.T) { searchSeeds(t, drawReaders, runsOr(5)) }
+
 // An editorsAuthor draws a script for a cluster with the option "editors".
 type editorsAuthor struct {
 	*author
 	documents []string
 	styles    []string // of saves
+	readers   bool     // programs keep no file open
 }
 
 const (
@@ -28,6 +32,17 @@ var editorPlots = []string{"both", "both", "turns", "taken", "idle", "commits", 
 
 func drawEditors(seed uint64, without []string) script {
 	a := &editorsAuthor{author: &author{Rand: rand.New(rand.NewPCG(seed, 5)), without: without}}
+	return a.draw(seed, editorPlots)
+}
+
+// drawReaders leaves out kills, which lose what a daemon has noted in its last second.
+func drawReaders(seed uint64, without []string) script {
+	without = append(slices.Clone(without), "kill")
+	a := &editorsAuthor{author: &author{Rand: rand.New(rand.NewPCG(seed, 6)), without: without}, readers: true}
+	return a.draw(seed, []string{"both", "both", "turns"})
+}
+
+func (a *editorsAuthor) draw(seed uint64, plots []string) script {
 	a.say("cluster editors", a.maybe(2, "locks"), a.maybe(2, "chain"), a.maybe(3, "lag=10ms"), a.maybe(3, "events=20ms"), a.maybe(3, "yield=20"))
 	a.nodes = []string{"A", "B", "C", "D"}[:pick(a.author, 2, 2, 2, 3, 3, 4)]
 	for _, name := range a.nodes {
@@ -36,6 +51,9 @@ func drawEditors(seed uint64, without []string) script {
 	a.users = []string{"A", a.any(a.any(a.nodes[1:]...), a.nodes[len(a.nodes)-1])}
 	a.documents = []string{"docs/letter.odt", "docs/plan.txt"}
 	a.styles = append(a.some([]string{"inplace", "late"}, 2), "")
+	if a.readers {
+		a.styles = []string{"inplace", "late"}
+	}
 	a.disruptions = a.some([]string{"cut", "cut", "part", "stop", "stop", "kill"}, 2)
 	a.sizes = []string{"", a.maybe(2, "long")}
 	for _, name := range append(slices.Clone(a.documents), drawnScan) {
@@ -43,7 +61,7 @@ func drawEditors(seed uint64, without []string) script {
 	}
 	a.say(a.any(a.users...)+":", "create", drawnDatabase)
 	a.say("agree")
-	plots := slices.DeleteFunc(slices.Clone(editorPlots), func(plot string) bool { return !a.allows(plot) })
+	plots = slices.DeleteFunc(slices.Clone(plots), func(plot string) bool { return !a.allows(plot) })
 	for range 1 + a.IntN(2) {
 		steps := a.plot(a.any(plots...))
 		if a.oneIn(3) {
@@ -110,6 +128,9 @@ func (a *editorsAuthor) create(user, name string) string {
 }
 
 func (a *editorsAuthor) open(user, name string) string {
+	if a.readers && !isDatabase(name) {
+		return user + ": open " + name + " reader"
+	}
 	return user + ": open " + name + " " + only(!isDatabase(name) && !a.oneIn(3), "lock")
 }
 

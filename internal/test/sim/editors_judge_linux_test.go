@@ -138,7 +138,7 @@ func (e *editors) noteOpened(p *program) {
 // A saveStart is what showed at the start of a save that a program was at work on the document.
 type saveStart struct {
 	daemon *daemon // that was running; nil: none
-	shows  bool    // a version waited for the program, or it has a lock file of its own, or a temporary file
+	shows  bool    // a version waited for the program, or it has a lock file of its own, or a temporary file, or its read
 }
 
 func (e *editors) beginSave(p *program, s step) (start saveStart) {
@@ -148,7 +148,7 @@ func (e *editors) beginSave(p *program, s step) (start saveStart) {
 	waits := slices.ContainsFunc(p.node.status().Problems, func(problem control.Problem) bool {
 		return problem.Path == p.path && strings.HasPrefix(problem.Cause, "in use by another program")
 	})
-	start.shows = waits || p.locks && !p.shares || !s.has("late") && !s.has("inplace")
+	start.shows = waits || p.locks && !p.shares || !s.has("late") && !s.has("inplace") || p.reader && !p.saved
 	return start
 }
 

@@ -28,6 +28,8 @@ type program struct {
 	content string   // as it was loaded or last saved
 	locks   bool     // it has a lock file
 	shares  bool     // another program has had the same lock file, and may have deleted it
+	reader  bool     // it closes the file as soon as it has read or written it
+	saved   bool     // its content is not the one that it has read
 }
 
 func isDatabase(name string) bool { return path.Ext(name) == ".db" }
@@ -127,7 +129,7 @@ func (e *editors) move(n *node, s step) {
 }
 
 func (e *editors) open(n *node, s step) {
-	p := &program{node: n, path: s.arg(0), locks: s.has("lock")}
+	p := &program{node: n, path: s.arg(0), locks: s.has("lock"), reader: s.has("reader")}
 	var err error
 	if isDatabase(p.path) {
 		if p.database, err = connect(n.abs(p.path)); err == nil && p.database.frames > 0 {
@@ -145,6 +147,11 @@ func (e *editors) open(n *node, s step) {
 }
 
 func (p *program) load() (err error) {
+	if p.reader {
+		content, err := os.ReadFile(p.node.abs(p.path))
+		p.content = string(content)
+		return err
+	}
 	if p.file, err = os.OpenFile(p.node.abs(p.path), os.O_RDWR, 0); err != nil {
 		return err
 	}
@@ -200,7 +207,10 @@ func (e *editors) save(p *program, s step) {
 		e.c.note("%s has saved %s", p.node.name, s)
 		e.noteSaved(p, begun, documentLines(content))
 		e.c.must(finish())
-		if p.content = content; gap > 0 {
+		if p.content, p.saved = content, true; p.reader {
+			return
+		}
+		if gap > 0 {
 			time.Sleep(gap)
 		}
 		p.file, _ = os.OpenFile(p.node.abs(p.path), os.O_RDWR, 0) // else a peer has just renamed it
