@@ -63,7 +63,8 @@ func (u *unfinishedFiles) withholds(res *reader.Result) bool {
 		return info.Size > recorded.Size && !moves.ShareBlock(before, res.Blocks) && !sc.editors.BeginsWith(path, before)
 	}
 	open := inuse.OpenFile{
-		Path: path, Info: info, Witnessed: res.Trigger == changecheck.ByEvent, IsNew: isNew, IsBinary: func() bool { return sc.looksBinary(path) },
+		Path: path, Info: info, Witnessed: res.Trigger == changecheck.ByEvent, OnUnread: sc.editors.IsUnread(path),
+		IsNew: isNew, IsBinary: func() bool { return sc.looksBinary(path) },
 	}
 	if !u.Waits(open, time.Now()) {
 		return false

@@ -174,6 +174,12 @@ func (l *List) noteRenamedArrival(from, to string) {
 	}
 }
 
+// IsUnread reports whether a save at path may be stale.
+func (l *List) IsUnread(path string) bool {
+	a := l.arrivals[path]
+	return a != nil && a.fate != read && l.isSynced(path, a.content)
+}
+
 // A Save is a new content of a synced file.
 type Save struct {
 	Path    string

@@ -19,6 +19,9 @@ const (
 	seesCloses = runtime.GOOS == "linux"
 	// unwitnessedTime is how long after its last write a file counts as unfinished if no event has shown its beginning.
 	unwitnessedTime = time.Minute
+	// unreadTime is how long a text waits that replaces a peer's unread version. Its first lines alone do not show
+	// whether it includes that version.
+	unreadTime = 3 * time.Second
 
 	firstCheck   = 250 * time.Millisecond // of a waiting file, for a close that raises no event
 	longestCheck = 4 * time.Second        // the loop turns this often anyway
@@ -30,7 +33,9 @@ type unfinishedFile struct {
 	waits       bool      // it was not sent when it was last read
 	binary      bool      // so another read would change nothing
 	written     time.Time // its mtime
+	size        int64
 	nextCheck   time.Time
+	until       time.Time // when unreadTime ends; zero: it has not begun
 }
 
 // Unfinished lists the unfinished files of a folder. It belongs to the replica's loop.
@@ -67,6 +72,7 @@ type OpenFile struct {
 	Path      string
 	Info      safefs.Info
 	Witnessed bool        // an event has reported the change
+	OnUnread  bool        // it replaces a peer's version that no program has read
 	IsNew     func() bool // it is not its recorded file with further writes
 	IsBinary  func() bool
 }
@@ -87,7 +93,10 @@ func (u *Unfinished) Waits(o OpenFile, now time.Time) bool {
 		return false
 	}
 	f.binary = !empty && o.IsBinary()
-	f.waits = (empty || f.binary) && u.wanted[o.Path].IsZero()
+	if o.OnUnread && !empty && !f.binary && f.until.IsZero() {
+		f.until = now.Add(unreadTime)
+	}
+	f.waits = (empty || f.binary || now.Before(f.until)) && u.wanted[o.Path].IsZero()
 	u.files[o.Path] = f
 	return f.waits
 }
@@ -105,7 +114,7 @@ func (u *Unfinished) StillWaits(path string, info safefs.Info, now time.Time) bo
 }
 
 func (f *unfinishedFile) noteWritten(info safefs.Info, now time.Time) {
-	f.written, f.nextCheck = time.Unix(0, info.MTime), now.Add(firstCheck)
+	f.written, f.size, f.nextCheck = time.Unix(0, info.MTime), info.Size, now.Add(firstCheck)
 }
 
 func (f *unfinishedFile) hasExpired(now time.Time) bool {
@@ -153,6 +162,10 @@ func (u *Unfinished) Tend(now time.Time, isRead func(path string) bool) (over []
 	}
 	for _, path := range u.Waiting() {
 		f := u.files[path]
+		if !f.until.IsZero() && !now.Before(f.until) && f.size > 0 && !f.binary {
+			f.waits, over = false, append(over, path)
+			continue
+		}
 		if !now.Before(f.nextCheck) {
 			if f.hasExpired(now) || !u.isOpen(path) {
 				delete(u.files, path)
