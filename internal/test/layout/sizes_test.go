@@ -24,6 +24,7 @@ var largeTypes = map[string]int{
 	"pkg/fs/safefs.Root":                    127,
 	"internal/folder.Rules":                 119,
 	"internal/engine/state/catalog.Catalog": 115,
+	"internal/engine/replica.ledger":        111,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {
