@@ -87,11 +87,10 @@ func (g *guests) prepare(p *Peer) error {
 }
 
 // hasDeletions reports whether this node has the deletions up to some stamps. Otherwise it may still have the files,
-// and a guest that lacks their tombstones would take them.
+// and a guest that lacks their tombstones would take them. A later tombstone in the tree proves nothing: changes arrive
+// in any order.
 func (g *guests) hasDeletions(last merkle.Vector) bool {
-	s := g.s
-	seen := s.catalog.SeenOrMade()
-	return s.o.Witness || seen.Covers(last) || !s.work.Changing() && seen.Join(s.tree.LastDeletions()).Covers(last)
+	return g.s.o.Witness || g.s.catalog.SeenOrMade().Covers(last)
 }
 
 // hello takes out of a hello what concerns only members.
