@@ -37,6 +37,7 @@ func (n Names) addListing(dir string, entries []safefs.Entry) bool {
 // SurveyTree examines the directories at and below top. It ends at the first that has got a name after since, which
 // earlier surveys have not seen. Any goroutine may call it. What cannot be listed is left to the scan.
 func SurveyTree(f *folder.Folder, top string, since time.Time, seen Names) (s Survey) {
+	var unknown time.Time // now, if a directory has new names and a time in the future: a server's clock may be ahead
 	for dirs := []string{top}; len(dirs) > 0 && !s.LastName.After(since); {
 		dir := dirs[len(dirs)-1]
 		dirs = dirs[:len(dirs)-1]
@@ -46,7 +47,11 @@ func SurveyTree(f *folder.Folder, top string, since time.Time, seen Names) (s Su
 		entries, _ := f.Root.ReadDir(dir)
 		at := lastChange(f.Root, dir, dir == top, since) // after the listing, so that it covers each of those names
 		isOld := at.Before(since.Add(-quietWithGit))
-		if (isOld || seen.addListing(dir, entries)) && at.After(s.LastName) && !at.After(time.Now()) { // a server's clock may be ahead
+		switch now := time.Now(); {
+		case !isOld && !seen.addListing(dir, entries):
+		case at.After(now):
+			unknown = now
+		case at.After(s.LastName):
 			s.LastName = at
 		}
 		hasRules := false
@@ -62,6 +67,9 @@ func SurveyTree(f *folder.Folder, top string, since time.Time, seen Names) (s Su
 		if hasRules {
 			s.WithRules = append(s.WithRules, dir)
 		}
+	}
+	if unknown.After(s.LastName) {
+		s.LastName = unknown
 	}
 	return s
 }
