@@ -24,6 +24,7 @@ require (
 	github.com/pion/mdns/v2 v2.2.2
 	github.com/pkg/sftp v1.13.13
 	github.com/rogpeppe/go-internal v1.16.0
+	github.com/tidwall/pretty v1.4.0
 	github.com/urfave/cli/v3 v3.17.1
 	github.com/xrash/smetrics v0.0.0-20261013231157-39c47d93efba
 	github.com/xtaci/smux v1.5.62
@@ -39,6 +40,7 @@ require (
 	golang.org/x/text v0.45.0
 	golang.org/x/time v0.16.0
 	google.golang.org/protobuf v1.36.12
+	gopkg.in/ini.v1 v1.68.0
 )
 
 require (
@@ -75,5 +77,4 @@ require (
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	golang.org/x/exp v0.0.0-20220827204233-334a2380cb91 // indirect
 	golang.org/x/tools v0.53.0 // indirect
-	gopkg.in/ini.v1 v1.67.3 // indirect
 )

@@ -49,6 +49,7 @@ var libraries = map[string][]string{
 	"github.com/pkg/sftp":                           {"internal/store/sftp"},
 	"github.com/pion/logging":                       {"internal/network/discover"},
 	"github.com/pion/mdns/v2":                       {"internal/network/discover"},
+	"github.com/tidwall/pretty":                     {"pkg/text/structured"},
 	"github.com/urfave/cli/v3":                      {"cmd/resonate"},
 	"github.com/xrash/smetrics":                     {"cmd/resonate"}, // as cli needs it, for what was probably meant
 	"github.com/xtaci/smux":                         {"internal/network/sshlogin"},
@@ -63,6 +64,7 @@ var libraries = map[string][]string{
 	"golang.org/x/text":                             {"internal/daemon/service", "internal/folder/ignore", "internal/folder/ignore/worktree", "internal/test/casefoldfs", "pkg/appfiles", "pkg/text/namesearch", "pkg/text/textfile"},
 	"golang.org/x/time/rate":                        {"bench/store", "internal/network/relay", "syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "pkg/encoding/wire"},
+	"gopkg.in/ini.v1":                               {"pkg/text/structured"},
 }
 
 // pure are the packages that decide and do not act; impure is what they therefore cannot need.

@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
+	"github.com/tidwall/pretty"
 	"go.yaml.in/yaml/v4"
+	"gopkg.in/ini.v1"
 
 	"resonate/pkg/text/textmerge"
 )
@@ -19,7 +22,11 @@ import (
 const (
 	maxTOMLKeys  = 20_000  // the search for repeated keys takes quadratic time
 	maxYAMLBytes = 1 << 20 // the nodes can take a hundred times the size of the text
+	maxINILines  = 10_000  // the search for repeated keys takes quadratic time
+	maxINIBytes  = 1 << 20 // and so does a value of many lines
 )
+
+var errOtherFormat = errors.New("it has another format")
 
 func parseJSON(text []byte) (repeats, error) {
 	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil { // unlike Token, it limits the depth
@@ -29,6 +36,9 @@ func parseJSON(text []byte) (repeats, error) {
 	d.UseNumber()
 	return r, r.addJSON(d)
 }
+
+// parseJSONWithComments also accepts trailing commas.
+func parseJSONWithComments(text []byte) (repeats, error) { return parseJSON(pretty.Spec(text)) }
 
 // addJSON reads the next value of a valid text.
 func (r repeats) addJSON(d *json.Decoder) error {
@@ -122,7 +132,7 @@ func parseXML(text []byte) (repeats, error) {
 	}
 }
 
-// maxNamespace is how much of a namespace's name counts. A text states it once, and can use it in every attribute.
+// maxNamespace is how much of the name of a namespace or section counts. A text states it once, for any number of keys.
 const maxNamespace = 128
 
 func (r repeats) addAttributes(attrs []xml.Attr) {
@@ -132,8 +142,18 @@ func (r repeats) addAttributes(attrs []xml.Attr) {
 	}
 }
 
-// parseYAML reads all documents as nodes, which expands no alias and accepts any tag.
-func parseYAML(text []byte) (repeats, error) {
+func parseYAML(text []byte) (repeats, error) { return readYAML(text, false) }
+
+// parseYAMLMappings is for a file whose name does not say that it is YAML. Nearly any text is a valid scalar.
+func parseYAMLMappings(text []byte) (repeats, error) {
+	if len(text) > maxYAMLBytes {
+		return nil, errOtherFormat
+	}
+	return readYAML(text, true)
+}
+
+// readYAML reads all documents as nodes, which expands no alias and accepts any tag.
+func readYAML(text []byte, onlyMappings bool) (repeats, error) {
 	if len(text) > maxYAMLBytes {
 		return nil, textmerge.ErrTooLarge
 	}
@@ -145,8 +165,16 @@ func parseYAML(text []byte) (repeats, error) {
 		} else if err != nil {
 			return nil, err
 		}
+		if onlyMappings && (len(document.Content) == 0 || !isBlockMapping(document.Content[0])) {
+			return nil, errOtherFormat
+		}
 		r.addYAML(&document)
 	}
+}
+
+// isBlockMapping is false for a mapping in braces, which may be invalid JSON.
+func isBlockMapping(n *yaml.Node) bool {
+	return n.Kind == yaml.MappingNode && n.Style&yaml.FlowStyle == 0
 }
 
 func (r repeats) addYAML(n *yaml.Node) {
@@ -157,4 +185,58 @@ func (r repeats) addYAML(n *yaml.Node) {
 		}
 		r.addYAML(child)
 	}
+}
+
+var (
+	yamlFrontMatter = regexp.MustCompile(`(?ms)\A---[ \t\r]*\n(.*?)^(?:---|\.\.\.)[ \t\r]*$`)
+	tomlFrontMatter = regexp.MustCompile(`(?ms)\A\+\+\+[ \t\r]*\n(.*?)^\+\+\+[ \t\r]*$`)
+)
+
+// parseFrontMatter reads the block of properties with which a note or a page begins.
+func parseFrontMatter(text []byte) (repeats, error) {
+	if block := yamlFrontMatter.FindSubmatch(text); block != nil {
+		return parseYAML(block[1])
+	}
+	if block := tomlFrontMatter.FindSubmatch(text); block != nil {
+		return parseTOML(block[1])
+	}
+	return nil, errOtherFormat
+}
+
+var (
+	iniFirstSection = regexp.MustCompile(`\A(?:\s|[#;].*\n)*\[[^\[\]\n]+\][ \t\r]*\n`)
+	iniEmptyValue   = regexp.MustCompile(`(?m)[=:][ \t\r]*$`)
+)
+
+// parseINI takes sections as keys too. A text that begins with a section may have any other lines, since there are many
+// dialects. Otherwise each line must be a section, a comment or KEY=VALUE.
+func parseINI(text []byte) (repeats, error) {
+	options := ini.LoadOptions{
+		KeyValueDelimiters: "=", InsensitiveKeys: true, IgnoreContinuation: true, IgnoreInlineComment: true,
+		AllowShadows: true, AllowDuplicateShadowValues: true, AllowNonUniqueSections: true,
+	}
+	tooLarge := errOtherFormat
+	if iniFirstSection.Match(text) {
+		options.KeyValueDelimiters, options.SkipUnrecognizableLines, tooLarge = "=:", true, textmerge.ErrTooLarge
+	}
+	if len(text) > maxINIBytes || bytes.Count(text, []byte("\n")) > maxINILines {
+		return nil, tooLarge
+	}
+	file, err := ini.LoadSources(options, iniEmptyValue.ReplaceAll(text, []byte("${0}_"))) // the library lists no empty values
+	if err != nil {
+		return nil, err
+	}
+	r, sections := make(repeats), make(map[string]bool)
+	for i, section := range file.Sections() {
+		name, keys := fmt.Sprintf("[%.*s]", maxNamespace, section.Name()), make(map[string]bool)
+		if i > 0 { // the first has the keys outside of any section
+			r.add(sections, name)
+		}
+		for _, key := range section.Keys() {
+			for range key.ValueWithShadows() {
+				r.add(keys, name+" "+key.Name())
+			}
+		}
+	}
+	return r, nil
 }

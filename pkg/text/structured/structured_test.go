@@ -45,6 +45,30 @@ var edits = []edit{
 	{"same key.YML", `a: 1|---|①a: !Ref x|②`, `k: 1`, `"k": 2`, false},
 	{"list or map.yaml", `a:|①# note|②`, `  - x`, `  k: 1`, false},
 	{"chat.txt", `①Ann: hello|②`, `Bob: hi`, `Bob: bye`, true},
+	{"chat", `①Ann: hello|②`, `Bob: hi`, `Bob: bye`, true},
+	{"view.base", `①views:|  - type: table|②`, `filters: a`, `filters: b`, false},
+	{"other keys.base", `①views:|  - type: table|②`, `filters: a`, `formulas: b`, true},
+	{"comments.json", `{|// look|①"a":1, /* " */|②"z":1,|}`, `"k":1,`, `"k":2,`, false},
+	{"other keys.jsonc", `{|// look|①"a":"//",|②"z":1,|}`, `"k":1,`, `// "k":2,`, true},
+	{"comment.json", `{|①"a":1,|②"z":1}`, `"k":1, // why`, `"k":2,`, false},
+	{"properties.md", `---|①title: Trip|②---|Book: it: now|`, `tags: [a]`, `tags: [b]`, false},
+	{"windows.mdx", "\ufeff---\r|①title: Trip\r|②---\r|Text\r|", "tags: a\r", "tags: b\r", false},
+	{"body.md", `---|①title: Trip|---|②`, `tags: [a]`, `tags: [b]`, true},
+	{"rules.md", `Title|---|①a: 1|②---|`, `k: 1`, `k: 2`, true},
+	{"page.md", `+++|①title="Trip"|②+++|Text|`, `tags=1`, `tags=2`, false},
+	{"same key.ini", `; note|[a]|①flag|x=a b|②`, `k = one`, `K: two`, false},
+	{"empty value.ini", `[a]|①x=C:\|②`, `k=`, `k=`, false},
+	{"same section.cfg", `[a]|①[b]|x=a b|②`, `[c]`, `[c]`, false},
+	{"other sections.ini", `[DEFAULT]|①[b]|x=a b|②`, `k=one`, `k=two`, true},
+	{"list.service", `[Unit]|①After=a|After=b|②`, `After=c`, `After=d`, true},
+	{"config", `[core]|①	editor = vi|②`, `	pager = less`, `	pager = more`, false},
+	{".env", `①HOST=a|②`, `USER=ann`, `USER=bob`, false},
+	{"script.py", `①print(x)|②`, `x = f()`, `x = g()`, true},
+	{"song.txt", `[Verse]|①la la|②`, `[Chorus]`, `[Chorus]`, true},
+	{"encodings.csv", `①a;b|②`, "Köln", "F\xfcrth", false},
+	{"marked.csv", `①a;b|②`, "\ufeffx", "F\xfcrth", false},
+	{"legacy.csv", `①a;b|②`, "K\xf6ln", "F\xfcrth", true},
+	{"ascii.csv", `①a;b|②`, "Leeds", "F\xfcrth", true},
 }
 
 func (e edit) try(t *testing.T) {
@@ -65,6 +89,24 @@ func TestMerge(t *testing.T) {
 	}
 }
 
+func TestOneSideChangesTheEncoding(t *testing.T) {
+	const wide, legacy = "Köln\nLeeds\n", "K\xf6ln\nLeeds\n"
+	for _, c := range []struct {
+		base, converted, added string
+		merges                 bool
+	}{
+		{legacy, wide, "F\xfcrth\n", false},
+		{wide, legacy, "Fürth\n", false},
+		{legacy, wide, "York\n", true},
+		{wide, legacy, "York\n", true},
+	} {
+		got, err := Merge("places.csv", []byte(c.base), []byte(c.converted), []byte(c.base+c.added))
+		if c.merges && string(got) != c.converted+c.added || !c.merges && !errors.Is(err, textmerge.ErrConflict) {
+			t.Errorf("%q and %q: got %q, %v; want merged: %t", c.converted, c.base+c.added, got, err, c.merges)
+		}
+	}
+}
+
 func TestHostileTexts(t *testing.T) {
 	many := func(s string) string { return strings.Repeat(s, 200_000) }
 	laughs := "a0: &a0 x|"
@@ -79,6 +121,8 @@ func TestHostileTexts(t *testing.T) {
 		{"keys.toml", "①" + many("a.") + "a=1|②", "k=1", "l=1", false},
 		{"large.yaml", "①a: " + many("words ") + "|②", "k: 1", "l: 1", false},
 		{"large.txt", "①" + many("Words. ") + "|②", "k", "l", true},
+		{"large.csv", "①a: " + many("words ") + "|②", "k: 1", "l: 1", true},
+		{"large.ini", "[a]|①k=" + many("words ") + "|②", "k=a", "l=b", false},
 	} {
 		t.Run(e.name, e.try)
 	}
@@ -93,6 +137,9 @@ func FuzzMerge(f *testing.F) {
 		got, err := Merge("f.yaml", base, mine, theirs)
 		if swapped, _ := Merge("f.yaml", base, theirs, mine); !bytes.Equal(got, swapped) {
 			t.Errorf("got %q, and %q with the sides swapped", got, swapped)
+		}
+		if _, other := Merge("f.conf", base, mine, theirs); other == nil && err != nil && json.Valid(mine) && json.Valid(theirs) {
+			t.Errorf("got %v for JSON only under one name", err)
 		}
 		if err == nil && json.Valid(mine) && json.Valid(theirs) && !json.Valid(got) {
 			t.Errorf("got %q, want valid JSON", got)
