@@ -25,7 +25,6 @@ type change struct {
 	data       []byte
 	trigger    changecheck.Trigger
 	renamed    bool // its file was recorded at another path
-	recreated  bool // the path was found deleted before, and that was not published
 	extends    bool // it only adds to the synced version, which was read while a program was writing it
 	withTree   bool // it has gone with its directory, and has had no event of its own
 
@@ -104,7 +103,6 @@ func (c *change) continues(before *change) {
 	c.renamed, c.inSetSince = before.renamed && before.disk.Inode == c.disk.Inode, before.inSetSince
 	c.judged = c.judged || before.judged && before.sameContentAs(c)
 	c.early = before.early && before.sameContentAs(c)
-	c.recreated = c.attrs != nil && (before.recreated || before.attrs == nil)
 	c.awaitedScans, c.withTree = before.awaitedScans, before.withTree
 	if c.attrs != nil {
 		c.unpacks = before.unpacks

@@ -1,9 +1,6 @@
 package replica
 
 import (
-	"bytes"
-
-	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/peers/moves"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -20,7 +17,6 @@ func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced b
 	}
 	v := e.Version
 	now := merkle.Creation{Node: v.Author, Stamp: v.Stamp}
-	mayBeNew := c.recreated || replaced && (c.trigger == changecheck.ByScan || !pb.editors.MayBeSavedByRename(c.path))
 	switch {
 	case synced == nil: // the creation costs memory, and most new files do not need it
 		if e.Kind == merkle.File && (e.Size == 0 || pb.notes.MayLackNotes()) {
@@ -31,7 +27,7 @@ func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced b
 		if e.IsDir() || pb.reusesName(c.path, synced) {
 			v.Created = now
 		}
-	case mayBeNew && pb.looksUnrelated(c, c.path, synced), !replaced && pb.looksOverwritten(c, synced):
+	case pb.mayBeAnotherFile(c, synced, !replaced):
 		v.Created = merkle.Creation{Component: now.Component, Uncertain: true}
 	}
 	if v.Created == e.Version.Created {
@@ -56,30 +52,44 @@ func (pb *publisher) isLaterState(gone, c *change) bool {
 	return !pb.unseenHere(gone) && (same || !pb.looksUnrelated(c, gone.path, pb.tree.Get(gone.path)))
 }
 
-// looksUnrelated reports whether the file of a change has nothing in common with the synced one of a path. A text
-// whose earlier lines are not at hand counts as related.
+// mayBeAnotherFile reports whether the file of a change may be no edit of the synced one, as when a scanner or a game
+// uses a name again. An edit may well change all of one of git's files, or the only block of a database.
+func (pb *publisher) mayBeAnotherFile(c *change, synced *merkle.Entry, inPlace bool) bool {
+	if !pb.looksUnrelated(c, c.path, synced) {
+		return false
+	}
+	u, _ := appfiles.Of(c.path, func(database string) bool { return inPlace && pb.IsDatabase(database) })
+	return u.Kind == appfiles.None
+}
+
+// maxComparedText is the size up to which a changed text is read again, to compare it with its synced version.
+const maxComparedText = 1 << 20
+
+// looksUnrelated reports whether the file of a change is not known to keep at least half of the synced one of a path.
 func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry) bool {
 	if synced.Kind != merkle.File || c.attrs.Kind != merkle.File || synced.Size == 0 || synced.Content == c.attrs.Content {
 		return false
 	}
-	if c.data != nil {
-		if before, err := pb.bases.Stored(synced.Content); err == nil {
-			return moves.KeepsNothing(before, c.data)
+	var blocks merkle.BlockList
+	if c.data == nil || synced.Size > merkle.MinBlock {
+		if blocks = pb.catalog.BlocksOf(path, synced.Content); moves.KeepsHalfOfBlocks(blocks, c.blocks) {
+			return false
 		}
 	}
-	return pb.planner.looksBinary(c.path) && !moves.ShareBlock(pb.catalog.BlocksOf(path, synced.Content), c.blocks)
-}
-
-// looksOverwritten is looksUnrelated for a file that was written in place, as a game does with each autosave. An edit
-// may well change the only line of a text, or the only block of a database or of a file that grows.
-func (pb *publisher) looksOverwritten(c *change, synced *merkle.Entry) bool {
-	isLine := c.data != nil && !bytes.ContainsAny(bytes.TrimSpace(c.data), "\n\x00")
-	isAppended := synced.Size > 0 && synced.Size < int64(len(c.data)) && merkle.BlocksIn(c.data[:synced.Size]).Root() == synced.Content
-	if c.attrs.Size == 0 || isLine || isAppended || !pb.looksUnrelated(c, c.path, synced) {
-		return false
+	if before, err := pb.bases.Stored(synced.Content); err == nil {
+		after := c.data
+		if after == nil && c.attrs.Size <= maxComparedText {
+			after, _ = pb.bases.ReadText(c.path, c.attrs.Content, c.attrs.Size) // nil if it has changed again
+		}
+		return !moves.KeepsHalfOfText(before, after)
 	}
-	u, _ := appfiles.Of(c.path, pb.IsDatabase)
-	return u.Kind == appfiles.None && !pb.editors.BeginsWith(c.path, pb.catalog.BlocksOf(c.path, synced.Content))
+	switch {
+	case c.attrs.Size <= synced.Size:
+		return true
+	case c.data != nil: // it may have been appended to
+		return merkle.BlocksIn(c.data[:synced.Size]).Root() != synced.Content
+	}
+	return !pb.editors.BeginsWith(c.path, blocks)
 }
 
 // moveReusesName reports whether a move that is about to enter the tree gives the name of a deleted file to a new one,

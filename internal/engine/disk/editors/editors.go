@@ -42,12 +42,11 @@ type Config struct {
 type List struct {
 	Config
 	replaced     map[string]*replaced
-	renamed      []Rename               // the oldest first
-	wroteLock    map[string]bool        // see WroteLock; false: the file was gone at the last look
-	stillOpen    map[string]bool        // see SavedUnseen and LockRemoved
-	renamedAt    map[string]renameEvent // see NoteRename
-	unfinished   map[uint64]openFile    // by inode
-	unfinishedAt map[string]uint64      // the inodes of those that have not been renamed
+	renamed      []Rename            // the oldest first
+	wroteLock    map[string]bool     // see WroteLock; false: the file was gone at the last look
+	stillOpen    map[string]bool     // see SavedUnseen and LockRemoved
+	unfinished   map[uint64]openFile // by inode
+	unfinishedAt map[string]uint64   // the inodes of those that have not been renamed
 	arrivals     map[string]*arrival
 	followed     []*arrival // those with a descriptor, the oldest first
 	changed      bool       // since it was saved
@@ -58,7 +57,7 @@ type List struct {
 func New(c Config) *List {
 	return &List{
 		Config: c, replaced: make(map[string]*replaced), stillOpen: make(map[string]bool), unfinished: make(map[uint64]openFile),
-		wroteLock: make(map[string]bool), renamedAt: make(map[string]renameEvent), unfinishedAt: make(map[string]uint64),
+		wroteLock: make(map[string]bool), unfinishedAt: make(map[string]uint64),
 		arrivals: make(map[string]*arrival),
 	}
 }
@@ -67,13 +66,12 @@ func New(c Config) *List {
 // writing. It returns the renames whose old names this node has just published again.
 func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Rename) {
 	split = l.takeSplit()
-	if now.Before(l.nextLook) || len(l.replaced)+len(l.followed)+len(l.renamed)+len(l.wroteLock)+len(l.renamedAt) == 0 && !l.changed {
+	if now.Before(l.nextLook) || len(l.replaced)+len(l.followed)+len(l.renamed)+len(l.wroteLock) == 0 && !l.changed {
 		return split
 	}
 	l.nextLook = now.Add(lookEvery)
 	l.lookAtReplaced()
 	l.lookAtRenamed(now, isOpen)
-	l.dropRenameEvents(now)
 	l.lookAtLockFiles()
 	l.dropOutdated()
 	l.save()

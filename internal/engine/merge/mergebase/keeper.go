@@ -101,8 +101,11 @@ func (k *Keeper) IsBinary(content merkle.Hash) bool { return k.noTexts[[8]byte(c
 // InMemory returns a text that is not in the store yet, or nil.
 func (k *Keeper) InMemory(content merkle.Hash) []byte { return k.fresh.Get(content) }
 
-// Stored returns a text from the store. During the first scan it may have to wait until that is open.
+// Stored returns a text from memory or the store. During the first scan it may have to wait until that is open.
 func (k *Keeper) Stored(content merkle.Hash) ([]byte, error) {
+	if text := k.InMemory(content); text != nil {
+		return text, nil
+	}
 	if k.Enabled() {
 		if err := k.openOnce(); err != nil {
 			return nil, err

@@ -2,9 +2,9 @@ package moves
 
 import (
 	"bytes"
-	"iter"
 	"slices"
 	"time"
+	"unicode"
 
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -43,36 +43,59 @@ func ShareBlock(a, b merkle.BlockList) bool {
 	return slices.ContainsFunc(b, func(block merkle.Block) bool { return inA[block] })
 }
 
-// KeepsNothing reports whether the text after has none of the lines of before. Each edit changes a text's only line, so
-// then the words count. A single word shows nothing.
-func KeepsNothing(before, after []byte) bool {
-	parts := bytes.Lines
-	if !bytes.Contains(bytes.TrimSpace(before), []byte("\n")) {
-		parts = bytes.FieldsSeq
+// KeepsHalfOfBlocks reports whether at least half of the bytes of before are in blocks that after has too. It returns
+// false if before is empty.
+func KeepsHalfOfBlocks(before, after merkle.BlockList) bool {
+	left, kept := make(map[merkle.Block]int, len(before)), int64(0)
+	for _, block := range before {
+		left[block]++
 	}
-	had, first := make(map[string]bool), firstPart(parts(after))
-	for part := range parts(before) {
-		if part = bytes.TrimSpace(part); len(part) == 0 {
-			continue
-		}
-		if bytes.Equal(part, first) { // nearly every edit ends here, at the first line
-			return false
-		}
-		had[string(part)] = true
-	}
-	for part := range parts(after) {
-		if had[string(bytes.TrimSpace(part))] {
-			return false
+	for _, block := range after {
+		if left[block]--; left[block] >= 0 {
+			kept += int64(block.Size)
 		}
 	}
-	return len(had) > 1
+	return kept > 0 && 2*kept >= before.Size()
 }
 
-func firstPart(parts iter.Seq[[]byte]) []byte {
-	for part := range parts {
-		if part = bytes.TrimSpace(part); len(part) > 0 {
-			return part
+// maxValue is the size up to which a text of one word is a value, such as a version number. Any edit replaces that.
+const maxValue = 16
+
+// KeepsHalfOfText reports whether the text after has at least half of the bytes of before: at its start, at its end,
+// and in whole lines between these. If before has only one line, words count instead.
+func KeepsHalfOfText(before, after []byte) bool {
+	before, after = bytes.TrimSpace(before), bytes.TrimSpace(after)
+	if len(before) <= maxValue && !bytes.ContainsFunc(before, unicode.IsSpace) {
+		return true
+	}
+	parts, size := bytes.Lines, len(before)
+	if !bytes.Contains(before, []byte("\n")) {
+		parts = bytes.FieldsSeq
+	}
+	before, after = withoutCommonEnds(before, after)
+	if 2*len(before) <= size { // nearly every edit ends here
+		return true
+	}
+	has, lost := make(map[string]int), 0
+	for part := range parts(after) {
+		has[string(bytes.TrimSpace(part))]++
+	}
+	for part := range parts(before) {
+		trimmed := string(bytes.TrimSpace(part))
+		if has[trimmed]--; has[trimmed] < 0 {
+			lost += len(part)
 		}
 	}
-	return nil
+	return 2*lost <= size
+}
+
+// withoutCommonEnds removes what two texts both begin with, and then what both end with.
+func withoutCommonEnds(a, b []byte) ([]byte, []byte) {
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return a, b
 }
