@@ -156,6 +156,9 @@ type Incoming struct {
 	Early bool   // other changes of its repository or database have to come first
 	After string // one of them, if it is known
 
+	BehindNewFiles bool   // it is a deletion, and new files that its sender has announced have to come first
+	NewFile        string // one of them, if it is known
+
 	Due         bool          // something has happened since it was last examined
 	Awaits      string        // the path at which something has to happen first, or ""
 	Pause       time.Duration // until it is tried again

@@ -72,13 +72,18 @@ func (f *Facts) receive() Step {
 	return s
 }
 
-// inTurn returns s, unless that would let a version into the tree ahead of others of its repository or database. This
-// also holds for a version that is not stored here: peers take it from the tree.
+// inTurn returns s, unless that would let a version into the tree ahead of others of its repository or database, or
+// a deletion ahead of new files. This also holds for a version that is not stored here: peers take it from the tree.
 func (f *Facts) inTurn(s Step) Step {
 	switch s.Do {
 	case DoPut, DoSkip, DoStoreOffDisk, DoLockForMerge, DoDelete:
 		if f.Incoming.Early {
 			return Step{Do: DoWait, For: ForUnit, Path: f.Incoming.After}
+		}
+		fallthrough
+	case DoAwaitBatch:
+		if f.Incoming.BehindNewFiles {
+			return Step{Do: DoWait, For: ForNewFiles, Path: f.Incoming.NewFile}
 		}
 	}
 	return s

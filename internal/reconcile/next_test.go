@@ -101,6 +101,7 @@ var factWords = map[string]func(*Facts){
 	"copy-known": func(f *Facts) { f.Place.CopyKnown = true },
 	"replaced":   func(f *Facts) { f.Place.Replaced = true },
 	"olddb":      func(f *Facts) { f.Place.OldDatabase = "db" },
+	"behind":     func(f *Facts) { f.Incoming.BehindNewFiles = true },
 	"twin":       func(f *Facts) { f.Place.ContentMovesTo = "other" },
 	"content":    func(f *Facts) { f.Place.Content = true },
 	"no-dir":     func(f *Facts) { f.Place.DirReady = false },

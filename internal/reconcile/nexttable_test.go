@@ -129,6 +129,7 @@ var nextTable = []struct {
 	{"a O1", "-", "c B2 O1", "awaits", waitAt("other")},
 	{"a O1", "-", "c B2 O1", "pause", wait(ForRetry)},
 	{"a O1", "-", "gone B2 O1", "twin", waitAt("other")},
+	{"a O1", "-", "gone B2 O1", "behind", wait(ForNewFiles)},
 	{"a O1", "-", "b B2 O1", "olddb", waitAt("db")},
 	{"a O1", "-", "gone B2 O1", "olddb", waitAt("db")},
 	{"a O1", "-", "gone B2 O1", "rules quiet", wait(ForRules)},

@@ -9,7 +9,7 @@ import (
 type Step struct {
 	Do    Action
 	For   Reason        // what DoWait waits for, or what DoFetch fetches for
-	Path  string        // for ForPath, and for ForUnit if it is known
+	Path  string        // for ForPath, and for ForUnit and ForNewFiles if it is known
 	Delay time.Duration // when to ask again after DoWait; zero means when something has happened
 
 	Plan     Plan    // for the actions that change the synced version
@@ -95,6 +95,7 @@ const (
 	ForRestore                          // whether a backup is being restored
 	ForUnit                             // other changes of its repository or database
 	ForUpload                           // a second machine to have its content
+	ForNewFiles                         // the new files that preceded a deletion
 )
 
 // Work is a set of the kinds of work that remain at a path.
@@ -176,6 +177,7 @@ var reasonTexts = [...]string{
 	ForSettling:       "it waits until all changes from the peers are received and applied",
 	ForUnit:           "it waits for the other changes of its repository or database",
 	ForUpload:         "its writer is still sending it to a machine without -lazy",
+	ForNewFiles:       "it is deleted when the peer's new files have arrived, since they may replace it",
 	ForRepository:     "its git repository is checked for local changes first",
 }
 
@@ -186,6 +188,8 @@ func (s Step) String() string {
 		return actionTexts[s.Do]
 	case s.For == ForPath, s.For == ForUnit && s.Path != "":
 		return "it is waiting for " + s.Path + " to change first"
+	case s.For == ForNewFiles && s.Path != "":
+		return "it is deleted when " + s.Path + " has arrived, since that may replace it"
 	case s.For == ForRetry:
 		return fmt.Sprintf("the next retry is in %v", s.Delay.Round(time.Millisecond))
 	}

@@ -31,9 +31,13 @@ func goneLast(t *testing.T, n *node, dir string) {
 	other.meet()
 	until(t, "the other is there", func() bool { return len(n.status().Peers) == 2 })
 	l.tells(syncproto.Announcement{Path: "never comes", Entry: l.entry(file("never comes"))})
-	l.tells(syncproto.Announcement{Path: dir, Entry: l.entry(merkle.Attributes{Kind: merkle.Tombstone})})
-	until(t, dir+" is deleted", func() bool { return !n.entry(dir).Live() })
-	l.tells(syncproto.Announcement{Path: f, Entry: l.entry(merkle.Attributes{Kind: merkle.Tombstone})})
+	for _, path := range []string{dir, f} {
+		l.tells(syncproto.Announcement{Path: path, Entry: l.entry(merkle.Attributes{Kind: merkle.Tombstone})})
+		until(t, path+" is deleted", func() bool {
+			n.inLoop(func(r *Replica) { r.backlog.deletionOrder.release(path) }) // as a lock does; else it follows the new file
+			return !n.entry(path).Live()
+		})
+	}
 	var gone []string
 	for !slices.Contains(gone, dir) {
 		for _, a := range next[*syncproto.Announcements](other).List {

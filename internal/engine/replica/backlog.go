@@ -25,6 +25,7 @@ type backlog struct {
 	withheld  withheldFiles
 
 	inbox         *unitorder.Inbox
+	deletionOrder deletionOrder
 	lastDatabase  recordedFile // see hasDatabaseAt
 	unlockedMoves doclocks.Unlocked
 

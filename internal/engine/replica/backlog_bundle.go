@@ -106,7 +106,7 @@ func (bl *backlog) enqueueEach(b *inBundle, paths []string, acks []ack) {
 	}
 	for _, path := range paths {
 		in := b.version(path)
-		in.acks = slices.Clone(acks)
+		in.acks, in.bundled = slices.Clone(acks), true
 		bl.enqueueAnnounced(in)
 	}
 }

@@ -91,6 +91,8 @@ func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reco
 	if in.order != nil {
 		unitVersion{bl, in}.amend(&t)
 	}
+	t.NewFile, t.BehindNewFiles = bl.deletionOrder.awaited(in)
+	t.Orphaned = t.Orphaned || in.abandoned && !slices.ContainsFunc(in.announcers(), bl.isConnected)
 	t.Sourceless = t.Sourceless || in.givenUp && !t.Fetched || in.dependent
 	switch {
 	case in.packed():

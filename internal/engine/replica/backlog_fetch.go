@@ -6,8 +6,11 @@ import "time"
 
 // hurry has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
 func (bl *backlog) hurry(covers func(string) bool) {
-	for path := range bl.paths.with(inbound) {
-		if covers(path) {
+	for path, p := range bl.paths.with(inbound) {
+		if !covers(path) {
+			continue
+		}
+		if file, _ := bl.deletionOrder.awaited(p.first()); file == "" || !covers(file) {
 			bl.hurryAt(path)
 		}
 	}
@@ -15,6 +18,7 @@ func (bl *backlog) hurry(covers func(string) bool) {
 
 // hurryAt is hurry for one path.
 func (bl *backlog) hurryAt(path string) {
+	bl.deletionOrder.release(path)
 	for _, in := range bl.at(path).incoming {
 		if in.hurry() {
 			bl.resume(path)

@@ -24,12 +24,14 @@ type incoming struct {
 	acks     []ack     // sent when it has been handled
 	inBatch  *inBatch  // its batch; nil: none
 	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
+	bundled  bool      // it is a file that came in the bundle of its directory
 	further  bool      // it repeats the version of a directory, only to hold a further bundle
 
 	order    *unitorder.Item // its place among the versions of its repository or database, or nil
 	database merkle.Hash     // as announced: see unitorder.Digest
 
 	renamed      bool // its path, or one of its batch, was moved meanwhile: see dropRenamed
+	abandoned    bool // it is a deletion whose sender has gone before its new files were here
 	aboveHorizon bool // when it was queued
 
 	// Or it is this node's synced version.

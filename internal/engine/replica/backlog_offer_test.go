@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -260,4 +261,40 @@ func TestLyingOffers(t *testing.T) {
 			n.wantServesOthers()
 		})
 	}
+}
+
+// A deletion also waits for a new file whose download waits for the end of its prefetch, as it does on a slow line.
+func TestDeletionFollowsAPrefetchedFile(t *testing.T) {
+	t.Parallel()
+	content := noise(13, 10<<20)
+	a, b := offering(t, "a", tree{"scan": "1"}), startNode(t, "b", nil)
+	w := newWire(a, b)
+	stalled, stall := context.WithCancel(t.Context())
+	flowing, flow := context.WithCancel(t.Context())
+	defer stall()
+	defer flow()
+	w.onRead = func(total int64) {
+		if total > 1<<20 {
+			stall()
+			<-flowing.Done()
+		}
+	}
+	w.restore()
+	holds(t, a.tree(), a, b)
+	a.on("offer.read", func() error { <-stalled.Done(); return nil })
+	a.move("archive", content)
+	until(t, "the archive is announced", func() bool { return a.entry("archive") != nil })
+	a.remove("scan")
+	until(t, "the deletion waits for the archive, or is applied", func() (decided bool) {
+		b.inLoop(func(r *Replica) {
+			file, _ := r.backlog.deletionOrder.awaited(r.at("scan").first())
+			decided = file == "archive" && r.at(file).first().obstacle.path != "" || !r.tree.Get("scan").Live()
+		})
+		return decided
+	})
+	if !b.entry("scan").Live() {
+		t.Error("the scan is deleted before its archive has arrived")
+	}
+	flow()
+	holds(t, tree{"archive": content}, a, b)
 }

@@ -41,6 +41,9 @@ func (bl *backlog) enqueue(in *incoming) {
 		case order == merkle.Same && in.theirs.Hash() == last.theirs.Hash(), order == merkle.Before:
 			last.acks = append(last.acks, in.acks...)
 			if order == merkle.Same {
+				if !slices.Contains(last.announcers(), in.announcer()) || !in.deletes() {
+					bl.deletionOrder.add(in)
+				}
 				last.addAnnouncers(in)
 				bl.fetcher.UseSuppliers(&last.want, last.suppliers())
 				last.endPause()
@@ -53,6 +56,7 @@ func (bl *backlog) enqueue(in *incoming) {
 			queue[n-1] = in
 			bl.fetcher.Remove(&last.want)
 			bl.fetcher.Add(&in.want, in.path, in.theirs)
+			bl.deletionOrder.add(in)
 			bl.joinUnit(in)
 			bl.leaveUnit(last)
 			bl.resume(in.path)
@@ -60,6 +64,7 @@ func (bl *backlog) enqueue(in *incoming) {
 		}
 	}
 	bl.paths.setIncoming(in.path, append(queue, in))
+	bl.deletionOrder.add(in)
 	bl.joinUnit(in)
 	bl.fetcher.Add(&in.want, in.path, in.theirs)
 	if in.counted = in.own || !merkle.SameEntry(bl.tree.Get(in.path), in.theirs); in.counted { // a peer may announce it twice
@@ -121,6 +126,7 @@ func (bl *backlog) drop(in *incoming) {
 	}
 	bl.paths.setIncoming(in.path, queue)
 	bl.leaveUnit(in)
+	bl.deletionOrder.remove(in)
 }
 
 // enqueueAnnounced is enqueue for a version that the peers in in.from have announced.

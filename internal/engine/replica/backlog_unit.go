@@ -36,7 +36,7 @@ func (bl *backlog) unitOf(path string) (appfiles.Unit, appfiles.Role) {
 
 // joinUnit gives a version that was just queued its place in the order of its unit, if it has one.
 func (bl *backlog) joinUnit(in *incoming) {
-	deletes := !in.theirs.Live() || in.forgottenBy != nil
+	deletes := in.deletes()
 	hasNoSender := len(in.announcers()) == 0 && !bl.waiting.Has(in.path, in.theirs)
 	if in.order != nil || hasNoSender || in.theirs.IsDir() && !deletes {
 		return

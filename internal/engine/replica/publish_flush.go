@@ -128,11 +128,12 @@ type round struct {
 	lost   lostDirs
 	survey *safefs.Survey
 
-	cleared []cleared
-	ticket            // of the cleared changes
-	need    []*change // locks are to be asked for
-	stale   []*change // the disk has changed since
-	inUnits bool      // some changes wait for others of their repository or database
+	cleared    []cleared
+	ticket                // of the cleared changes
+	need       []*change  // locks are to be asked for
+	stale      []*change  // the disk has changed since
+	oldestRead *time.Time // of a new file; zero: none is being read; nil: not looked up yet
+	inUnits    bool       // some changes wait for others of their repository or database
 }
 
 // A cleared change can be published, unless it has to follow another one.
@@ -163,7 +164,8 @@ func (pb *publisher) publishAmong(paths iter.Seq2[string, *pathState], verdict r
 		}
 		f := pb.backlog.localFacts(path, p, o.now)
 		f.Node.Burst, f.Change.Gathers = verdict, f.Change.Gathers && only == nil
-		f.Change.Gathers = f.Change.Gathers || pb.awaitsRename(p.change) || o.awaitsRepository(p.change)
+		f.Change.Gathers = f.Change.Gathers || pb.awaitsRename(p.change) || o.awaitsRepository(p.change) ||
+			only == nil && o.awaitsNewFiles(p.change)
 		o.advance(p.change, &f)
 	}
 	o.survey.Close()

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -57,6 +58,26 @@ func (pb *publisher) orderOf(c *change, withDir bool, aboveDeletions func() map[
 	endsDir := (c.attrs == nil || c.attrs.Kind != merkle.Dir) && pb.tree.Get(c.path).IsDir()
 	o.DeletionsBelow = endsDir && aboveDeletions()[c.path]
 	return o
+}
+
+// awaitsNewFiles reports whether c is a deletion that waits for new files which were found before it, and are still
+// being read. They may be what replaces the deleted file, and peers keep a deletion behind those that precede it.
+func (o *round) awaitsNewFiles(c *change) bool {
+	pb := o.pb
+	if c.attrs != nil || c.set != nil || c.ofCommand || pb.paths.count(beingRead) == 0 || pb.backlog.endsUse(c.path) {
+		return false
+	}
+	if o.oldestRead == nil {
+		o.oldestRead = new(time.Time)
+		for path, h := range pb.paths.hashings() {
+			isNew := !h.since.IsZero() && h.until.IsZero() && (h.dir != nil || !pb.tree.Get(path).Live())
+			if isNew && (o.oldestRead.IsZero() || h.since.Before(*o.oldestRead)) {
+				*o.oldestRead = h.since
+			}
+		}
+	}
+	c.dueSince = cmp.Or(c.dueSince, o.now)
+	return !o.oldestRead.IsZero() && !o.oldestRead.After(c.dueSince)
 }
 
 // aboveDeletions returns the directories above all deletions that wait.

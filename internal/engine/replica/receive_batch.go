@@ -126,7 +126,8 @@ func (rc *receiver) holdsUp(in *incoming, now time.Time) bool {
 	case queue[0] != in:
 		return false
 	}
-	return in.failed() && in.tries <= batchTries && in.obstacle.until.After(now)
+	_, followsNewFiles := rc.backlog.deletionOrder.awaited(in)
+	return followsNewFiles || in.failed() && in.tries <= batchTries && in.obstacle.until.After(now)
 }
 
 // isComplete reports whether a batch waits for none of its parts.

@@ -54,7 +54,7 @@ func (n *node) awaitsOne() (so bool) {
 		for _, p := range r.receiver.inBatches {
 			waiting := 0
 			for in := range p.parts {
-				if !in.packed() {
+				if !in.packed() && !in.deletes() { // a deletion needs nothing, but follows the new files
 					waiting++
 				}
 			}

@@ -143,7 +143,7 @@ func (rc *receiver) handleRemoveAll(p *peer, m *syncproto.RemoveAll, flushed *in
 	switch {
 	case !rc.canDeriveRemoval(op), rc.passesLock(op):
 		rc.sessions.Send(p, &syncproto.Expand{Seq: op.seq})
-	case op.deletesInGit(), !rc.removeWhole(op):
+	case op.deletesInGit(), rc.backlog.deletionOrder.precede(p), !rc.removeWhole(op):
 		rc.enqueueDeletions(p, op)
 	default:
 		rc.appliedTreeOp(op, p)

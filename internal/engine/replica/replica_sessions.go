@@ -71,6 +71,10 @@ func (h sessionHost) FlushRenames()           { h.r.publisher.flushRenames() }
 func (h sessionHost) RetryIncoming()          { h.r.retryAll() }
 func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
 
+func (h sessionHost) FollowsNewFiles(path string) bool {
+	return h.r.tree.Kind(path) == merkle.Tombstone && !h.r.backlog.endsUse(path)
+}
+
 func (h sessionHost) IsCopy(path string, e *merkle.Entry) bool {
 	return h.r.contents.FindSmall(path, e) != ""
 }

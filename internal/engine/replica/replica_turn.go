@@ -115,7 +115,9 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.cache.Tend(now)
 
 	r.backlog.withheld.inquire()
+	r.backlog.deletionOrder.tend()
 	r.receiver.advanceAll(now)
+	r.backlog.deletionOrder.tend()
 	r.backlog.inbox.Tend()
 	if r.paths.count(runnable) > 0 {
 		r.loop.WakeIn(0)

@@ -86,7 +86,7 @@ func (d *newDir) add(sc *scanner, s statResult) {
 
 // queue queues the files of a new directory for reading.
 func (sc *scanner) queue(l *lane, d *newDir) {
-	sc.paths.setHashing(d.path, &hashState{trigger: changecheck.ByScan, dir: d})
+	sc.paths.setHashing(d.path, &hashState{since: time.Now(), trigger: changecheck.ByScan, dir: d})
 	l.dirs, d.lane = append(l.dirs, d), l
 	l.files += len(d.files)
 }

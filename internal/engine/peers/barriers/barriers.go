@@ -144,6 +144,7 @@ type Barrier struct {
 	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
 	hasty bool            // a change waits for it, so it does not wait for absent peers
 
+	patient    bool      // see syncproto.Barrier
 	persistent bool      // see Persist
 	repeated   time.Time // when the peers were last asked again
 
@@ -194,6 +195,14 @@ func (bs *Set) askOn(b Barrier, asked []merkle.NodeID) *Barrier {
 	}
 	b.asked, b.hasty = asked, true
 	return bs.begin(b, peers...)
+}
+
+// AskBehindAll begins a persistent barrier that one peer answers when it has announced all that it has, at its usual
+// pace. It returns nil if the peer has nothing.
+func (bs *Set) AskBehindAll(p *session.Peer) *Barrier {
+	b := bs.begin(Barrier{patient: true}, p)
+	b.Persist()
+	return b
 }
 
 // AskAll asks every peer to announce all that it has, and what it is receiving in about. It returns nil if there are no
@@ -249,7 +258,7 @@ func (bs *Set) askCompared(b *Barrier) {
 			p.Silence.Asked(time.Now())
 			bs.host.Send(p, &syncproto.Barrier{
 				ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked, Fence: b.passOn, Lost: b.lost,
-				Only: b.only,
+				Only: b.only, Patient: b.patient,
 			})
 		}
 	}

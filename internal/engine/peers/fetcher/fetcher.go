@@ -172,6 +172,12 @@ func (t *Table) store(content merkle.Hash, r row) {
 	}
 }
 
+// IsBusy reports whether the prefetch or download is still running for which a content got a BusyError with path.
+func (t *Table) IsBusy(path string, content merkle.Hash) bool {
+	other := t.rows[content].download
+	return t.PrefetchAt(path) != nil || other != nil && other.path == path && !other.listed
+}
+
 // Paths returns the paths that want a content, the earliest first. The caller must not add or remove wants meanwhile.
 func (t *Table) Paths(content merkle.Hash) iter.Seq[string] {
 	return func(yield func(string) bool) {

@@ -164,7 +164,7 @@ func (p *Peer) QueuePassed(m *syncproto.Barrier) {
 		return
 	}
 	p.queuedPassed++
-	answer := outgoing{passed: &syncproto.Barrier{ID: m.ID, Passed: true}, urgent: true}
+	answer := outgoing{passed: &syncproto.Barrier{ID: m.ID, Passed: true}, urgent: !m.Patient}
 	if m.Only && p.mayOvertake() {
 		p.count(answer, 1)
 		p.out, p.deferred = slices.Insert(p.out, p.behind(m.Path, m.Below), answer), false

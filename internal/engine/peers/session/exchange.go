@@ -256,7 +256,7 @@ func (s *Manager) sendAsks(p *Peer) {
 	}
 	for _, ask := range asks {
 		s.Send(p, ask)
-		p.askedAt = time.Now()
+		p.askedAt, p.InOrder = time.Now(), false
 	}
 	p.entries, p.subtrees = nil, nil
 }
@@ -327,7 +327,7 @@ func (p *Peer) Comparing() bool { return p.diff != nil }
 func (s *Manager) AskAgain(path string) {
 	clear(s.lastEqual)
 	for _, p := range s.peers {
-		p.diffed = diffKey{}
+		p.diffed, p.InOrder = diffKey{}, false
 		p.askAgain(path)
 	}
 }

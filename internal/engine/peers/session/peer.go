@@ -72,6 +72,7 @@ type Peer struct {
 	Seen     merkle.Vector     // what the peer had seen then: all of it is in that tree
 	Known    []syncproto.Known // what it knew then of each member
 	WasEqual bool              // the roots were equal once in this session
+	InOrder  bool              // no comparison has asked it for versions since they last were, or since a barrier behind all
 	// All that the peer had at the session's start is here or was asked for. It announces what it has got since.
 	Compared          bool
 	RootSent          bool      // the peer has sent a Root

@@ -191,7 +191,7 @@ func (p *Peer) compareLater() {
 
 // noteEqual notes that the peer has the same tree as this node.
 func (p *Peer) noteEqual() {
-	p.WasEqual, p.Compared, p.diffObsolete = true, true, true
+	p.WasEqual, p.InOrder, p.Compared, p.diffObsolete = true, true, true, true
 	p.untaken, p.confirming, p.seenAsks = untaken{}, nil, nil
 	clear(p.theirs)
 	p.dropHeld()

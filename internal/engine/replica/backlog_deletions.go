@@ -1,0 +1,196 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/engine/disk/editors"
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/engine/peers/deletionorder"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+)
+
+// A deletionOrder connects package deletionorder to the incoming versions. A deletion waits in the line of each peer
+// that has announced it.
+type deletionOrder struct {
+	bl    *backlog
+	lines map[*peer]*peerLine // those that are not empty
+}
+
+type peerLine struct {
+	*deletionorder.Line
+	asked *barriers.Barrier // whose answer places the deletions; nil: none is open
+}
+
+// deletes reports whether a version removes its path.
+func (in *incoming) deletes() bool { return !in.theirs.Live() || in.forgottenBy != nil }
+
+// add puts a version that is being queued into the lines of its announcers.
+func (o *deletionOrder) add(in *incoming) {
+	mine := o.bl.tree.Get(in.path)
+	isNew := !mine.Live() || mine.Kind != merkle.File || mine.Size == 0
+	for _, p := range in.announcers() {
+		switch {
+		case in.deletes() && mine.Live():
+			o.lineOf(p).AddDeletion(in.path)
+		case in.deletes():
+			o.lineOf(p).RemoveFile(in.path, false)
+		case isNew && in.bundled:
+			o.lineOf(p).AddFile(in.path, dirOf(in.path))
+		case isNew:
+			o.lineOf(p).AddFile(in.path, "")
+		}
+	}
+}
+
+func (o *deletionOrder) lineOf(p *peer) *peerLine {
+	if o.lines[p] == nil {
+		o.lines[p] = &peerLine{Line: deletionorder.NewLine()}
+	}
+	return o.lines[p]
+}
+
+// remove is called when a version has left its queue.
+func (o *deletionOrder) remove(in *incoming) {
+	arrived, isLast := !in.deletes() && o.bl.tree.Get(in.path).Live(), !o.bl.at(in.path).is(inbound)
+	for _, l := range o.lines {
+		if isLast {
+			l.RemoveDeletion(in.path)
+		}
+		if isLast || arrived && !in.theirs.IsDir() {
+			l.RemoveFile(in.path, arrived)
+		}
+	}
+}
+
+// release lets the deletion of a path go ahead, because a program or a lock waits for it.
+func (o *deletionOrder) release(path string) {
+	for _, l := range o.lines {
+		if l.RemoveDeletion(path) {
+			o.bl.resume(path)
+			o.bl.loop.WakeIn(0)
+		}
+	}
+}
+
+// awaited reports whether a version waits for new files, and one of them if that is known. in may be nil.
+func (o *deletionOrder) awaited(in *incoming) (file string, waits bool) {
+	if in == nil || !in.deletes() || in.phase != phaseQueued || in.alone || in.packed() || in != o.bl.at(in.path).last() {
+		return "", false
+	}
+	for _, p := range in.announcers() {
+		if l := o.lines[p]; l != nil {
+			if file, waits = l.Awaited(in.path); waits {
+				return file, !o.bl.endsUse(in.path)
+			}
+		}
+	}
+	return "", false
+}
+
+// endsUse reports whether the deletion of a path only says that a program is done with a document or a database. That
+// removes nobody's work, and the other machines wait for it.
+func (bl *backlog) endsUse(path string) bool {
+	_, name := merkle.SplitPath(path)
+	_, role := appfiles.Of(path, func(database string) bool { return database != path && bl.lastHeardOf(database).Live() })
+	return role == appfiles.Journal || editors.DocumentOf(path) != "" || strings.HasPrefix(name, "~$") // of Microsoft Office
+}
+
+// precede reports whether p has announced new files that a deletion of it would have to wait for, or may yet do so.
+func (o *deletionOrder) precede(p *peer) bool {
+	l := o.lines[p]
+	return !announcesInOrder(p) || l != nil && (l.asked != nil || l.FirstComing(o.isComing) != "")
+}
+
+// announcesInOrder reports whether p's announcements come in the order of its changes. A comparison finds them in any.
+func announcesInOrder(p *peer) bool { return p.InOrder && !p.Comparing() }
+
+// tend resumes the deletions whose turn has come. Those of a closed session are dropped, unless another has them too.
+func (o *deletionOrder) tend() {
+	for p, l := range o.lines {
+		if o.bl.isConnected(p) {
+			o.place(p, l)
+			l.Release(o.isComing, o.bl.resume)
+			if l.IsEmpty() && l.asked == nil {
+				delete(o.lines, p)
+			}
+			continue
+		}
+		for _, path := range slices.Sorted(l.Deletions()) {
+			in := o.bl.at(path).last()
+			if _, waits := o.awaited(in); waits && !slices.ContainsFunc(in.announcers(), o.bl.isConnected) {
+				in.abandoned = true
+			}
+			o.bl.resume(path)
+		}
+		delete(o.lines, p)
+	}
+}
+
+// place gives deletions their places once p has announced all that preceded them. If need be, it asks p for that.
+func (o *deletionOrder) place(p *peer, l *peerLine) {
+	if l.TakeDoubt() {
+		p.InOrder, l.asked = false, nil
+	}
+	switch {
+	case !l.asked.Passed():
+	case len(l.asked.Answered()) > 0:
+		l.asked = nil
+		l.Place()
+	case l.asked != nil:
+		p.InOrder, l.asked = false, nil
+		o.bl.loop.WakeIn(0)
+	case !l.HasUnplaced():
+	case announcesInOrder(p):
+		l.Place()
+	case !p.Silence.Absent(time.Now()) && o.bl.sessions.HasAskedAll(p):
+		if p.InOrder, l.asked = true, o.bl.barriers.AskBehindAll(p); l.asked == nil {
+			l.Place()
+		}
+	}
+}
+
+// patientTries is how often the download of a new file may fail before deletions stop waiting for it. The first
+// failure may come of a connection that is about to close.
+const patientTries = 2
+
+// isComing reports whether the new file of a path arrives by itself, without the help of a deletion or a user.
+func (o *deletionOrder) isComing(path string) bool {
+	const longestChain = 64 // of versions that wait for each other
+	for range longestChain {
+		p := o.bl.at(path)
+		in := p.first()
+		switch {
+		case in == nil:
+			return p.is(mustScan|beingRead) && !p.is(unsteady)
+		case in.deletes(), in.packed(), in.obstacle.stuck, in.metWriter, p.is(changedHere | onHold | unsteady), o.bl.lacksRoom(path):
+			return false
+		case in.tries > triesToReport, p.is(troubled) && in.tries > patientTries:
+			return false
+		case in.underWay(), p.is(runnable): // the obstacle of a runnable version is out of date
+			return true
+		case in.obstacle.path != "" && o.bl.fetcher.IsBusy(in.obstacle.path, in.theirs.Content):
+			return true
+		case in.obstacle.path != "":
+			path = in.obstacle.path
+		case in.obstacle.why == reconcile.ForSource && in.tries > 0:
+			return o.bl.hasSupplier(in)
+		default:
+			return o.waitsBriefly(p, in)
+		}
+	}
+	return false
+}
+
+// waitsBriefly reports whether a version that is not being fetched goes on without any other event at its path.
+func (o *deletionOrder) waitsBriefly(p *pathState, in *incoming) bool {
+	if first, inUnit := in.order.Awaited().(unitVersion); inUnit {
+		return first.in.underWay()
+	}
+	isLong := in.obstacle.why == reconcile.ForParentApproval || in.obstacle.why == reconcile.ForUnstorableName
+	return in.order.Unproven() || in.uploader != nil && o.bl.awaitsUpload(in, time.Now()) || p.is(retrying) && !p.is(troubled) && !isLong ||
+		p.is(troubled) && in.tries > 0
+}
