@@ -228,10 +228,9 @@ type Place struct {
 
 // Conflict has what a node needs to know before it asks for a lock to merge two texts.
 type Conflict struct {
-	Base      *merkle.Entry // their common base; nil if it is unknown or missing, or this node made neither
-	Binary    bool          // one of them is not text
-	StoreOpen bool          // the store of merge bases is open
-	Authors   Inquiry       // whether their authors will merge them, if this node cannot
+	Base    *merkle.Entry // their common base; nil if it is unknown or missing, or this node made neither
+	Binary  bool          // one of them is not text
+	Authors Inquiry       // whether their authors will merge them, if this node cannot
 }
 
 // An Inquiry is the state of the question whether another node merges two versions. The zero value says that none does.

@@ -12,8 +12,8 @@ const (
 	rulesLinger = 2 * time.Second
 	rulesWait   = 30 * time.Second
 
-	// mergeTimeout is how long a conflict waits for locks to be available, and for the store of bases to open. When a
-	// network returns, the leader may be dialled 5 seconds after another peer, and then has to reach this node's log.
+	// mergeTimeout is how long a conflict waits for locks to be available. When a network returns, the leader may be
+	// dialled 5 seconds after another peer, and then has to reach this node's log.
 	mergeTimeout      = 15 * time.Second
 	mergePollInterval = 20 * time.Millisecond // interval of polling during that wait
 )
@@ -257,10 +257,6 @@ func (f *Facts) MayMerge(plan Plan) bool {
 // without a merge.
 func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 	c, t := &f.Place.Conflict, &f.Incoming
-	patiently := func(r Reason) (Step, bool) {
-		delay := min(mergePollInterval, mergeTimeout-t.Age)
-		return waitUpTo(r, delay), delay > 0
-	}
 	if !f.MayMerge(plan) {
 		return s, false
 	}
@@ -269,7 +265,8 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 	lockless := f.Place.FromStore && f.Node.Locks == NoLocks
 	switch {
 	case f.Node.Locks != LocksGranted && !lockless: // a node that was alone until now has no locks yet
-		return patiently(ForMajority)
+		delay := min(mergePollInterval, mergeTimeout-t.Age)
+		return waitUpTo(ForMajority, delay), delay > 0
 	case latest && !combines:
 	case c.Base != nil && (c.Base.Content == f.Place.Synced.Content || c.Base.Content == t.Entry.Content):
 	case c.Binary && !combines: // no node has kept the content of a base
@@ -278,8 +275,6 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 		return do(DoAskAuthors), true
 	case c.Base == nil && (c.Authors.Wait > 0 || !latest):
 		return waitUpTo(ForMerge, c.Authors.Wait), c.Authors.Wait > 0
-	case !c.StoreOpen && t.Age < mergeTimeout:
-		return patiently(ForMerge)
 	}
 	refused := t.PauseReason == ForMajority // its last try got no lock, although locks seemed available
 	return do(DoLockForMerge), !refused || t.Age < mergeTimeout

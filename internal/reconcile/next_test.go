@@ -113,7 +113,6 @@ var factWords = map[string]func(*Facts){
 	"unasked":          func(f *Facts) { f.Place.Conflict.Authors.Due = true },
 	"unanswered-query": func(f *Facts) { f.Place.Conflict.Authors.Wait = time.Second },
 	"binary":           func(f *Facts) { f.Place.Conflict.Binary = true },
-	"store-open":       func(f *Facts) { f.Place.Conflict.StoreOpen = true },
 	"loses":            func(f *Facts) { f.Rival.Loses = true },
 	"merging":          func(f *Facts) { f.Rival.Text = TextMerging },
 	"merged":           func(f *Facts) { f.Rival.Text = TextMerged },

@@ -120,7 +120,7 @@ func (pl *planner) wouldCreate(in *incoming) bool {
 
 // conflictFacts finds out whether this node could merge a peer's version with the synced one.
 func (pl *planner) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conflict {
-	c := reconcile.Conflict{StoreOpen: pl.bases.Store.Opened()}
+	var c reconcile.Conflict
 	isAuthor := mine.Version.Author == pl.self || in.theirs.Version.Author == pl.self // else it cannot know whether it may
 	if isAuthor && !in.baseless {
 		c.Base = pl.bases.Common(in.path, in.theirs)

@@ -95,7 +95,6 @@ func (p *pass) facts(r *row, s *side, incoming reconcile.Incoming) reconcile.Fac
 		Place: reconcile.Place{
 			Synced: mine, DirReady: true, Merges: s.isTwoWay(),
 			Ignored: s.ignores(r, theirs), Refused: s.refuses(r), Unstorable: me.Refused,
-			Conflict: reconcile.Conflict{StoreOpen: true},
 		},
 	}
 	place := &f.Place

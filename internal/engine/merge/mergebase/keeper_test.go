@@ -128,6 +128,15 @@ func TestPassWithoutAChangeLeavesTheStoreClosed(t *testing.T) {
 	if first, second := pass(), pass(); !first || second {
 		t.Errorf("the store was opened by the first pass: %v, by the second: %v", first, second)
 	}
+	k = New(true, f.Folder, f.History, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	k.Hurried = true
+	if err := k.OpenBeside(func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := k.Text("text0", texts["text0"], nil); string(got) != "text0\n" || err != nil {
+		t.Errorf("a merge while the store is closed: got the base %q, %v", got, err)
+	}
+	k.Close()
 	texts["later"] = f.Sync("later", "synced by a node that was killed\n")
 	pass()
 	wantStored(t, k, texts)

@@ -19,13 +19,16 @@ import (
 )
 
 // Text returns the content of a base: inMemory if that is not nil, else from the store or the history. Any
-// goroutine may call it.
+// goroutine may call it. It waits until the store is open.
 func (k *Keeper) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte, error) {
 	if inMemory != nil {
 		return inMemory, nil
 	}
 	if base.Size == 0 {
 		return []byte{}, nil
+	}
+	if k.enabled {
+		_ = k.openOnce() // a pass may not have needed the store so far; if this fails, the history may have the text
 	}
 	if text, err := k.Store.Get(base.Content); err == nil {
 		return text, nil
