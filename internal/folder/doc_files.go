@@ -67,7 +67,8 @@ package folder
 //	bases/          synced contents of small text files, for merges; at most 64 MiB; may be deleted while no daemon runs
 //	git/            for each git index, named by the hash of its path: the content hash of the synced version, and the
 //	                digest of what that stages; HASH-names: the names of its files; shared-NODE: the vector of the
-//	                changes of refs and indexes that a peer is known to have; written without a sync, and may be deleted
+//	                changes of refs and indexes that a peer is known to have; written without a sync, and may be deleted.
+//	                But hidden lists, as JSON, the packed values of refs that may yet need a conflict copy
 //	history-totals  what each directory of the history held at the last stop; written without a sync, and may be deleted
 //	history-clock   jumps of the clock, which do not age the history
 //	settings.toml   the settings of the last daemon, which apply unless the folder has a configuration file

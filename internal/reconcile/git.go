@@ -84,3 +84,14 @@ func gitNeedsNoCopy(path string, a, b *merkle.Entry) bool {
 	refreshes := role == gitrepo.Index && a.Version.Origin() == b.Version.Origin()
 	return a.Kind == merkle.File && b.Kind == merkle.File && (refreshes || role.Replaceable())
 }
+
+// IndexYields reports whether a git index has to give its name to its conflict copy other, because committer has made
+// the commit that HEAD names. That is so if the index is another node's, and the copy has seen the last index of
+// committer. The vector of the index cannot tell what that has seen, since it includes the copy's.
+func IndexYields(index, other *merkle.Entry, committer merkle.NodeID) bool {
+	if !index.Live() || index.Kind != merkle.File || other.Kind != merkle.File || merkle.SameContent(index, other) {
+		return false
+	}
+	seen := other.Version.Vector.Of(committer)
+	return index.Version.Origin().Node != committer && seen > 0 && seen >= index.Version.Vector.Of(committer)
+}

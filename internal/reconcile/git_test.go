@@ -51,3 +51,29 @@ func TestGitFilesKeepTheirCopies(t *testing.T) {
 		}
 	}
 }
+
+func TestIndexYieldsToTheCommitter(t *testing.T) {
+	base := gitVersion(nil, 1)
+	committed, staged := gitVersion(base, 2), gitVersion(base, 3)
+	winner := func(e, loser *merkle.Entry) *merkle.Entry {
+		v := e.Version
+		v.Vector = v.Vector.Join(loser.Version.Vector)
+		return e.WithVersion(v)
+	}
+	for _, row := range []struct {
+		name         string
+		index, other *merkle.Entry
+		committer    byte
+		want         bool
+	}{
+		{"the staged index has won", winner(staged, committed), committed, 2, true},
+		{"the committer's index has won", winner(committed, staged), staged, 2, false},
+		{"the committer has made neither", winner(staged, committed), committed, 4, false},
+		{"the contents are equal", winner(staged, committed), staged, 2, false},
+		{"there is no index", nil, committed, 2, false},
+	} {
+		if got := IndexYields(row.index, row.other, merkle.NodeID{row.committer}); got != row.want {
+			t.Errorf("%s: got %t, want %t", row.name, got, row.want)
+		}
+	}
+}

@@ -85,5 +85,5 @@ func (bl *backlog) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
 		return true
 	}
 	isReverting := kinds&reconcile.Holding != 0 && bl.sent.List.AnyDue(covers)
-	return isReverting || bl.notes.Work(covers)&kinds != 0 || kinds&mergingRefs != 0 && bl.git.MergeIsDue(covers)
+	return isReverting || bl.notes.Work(covers)&kinds != 0 || kinds&mergingRefs != 0 && bl.git.RepairIsDue(covers)
 }

@@ -5,6 +5,7 @@
 //   - A peer's deletion of objects is refused if it was made without a change of the repository (this file).
 //   - A branch that one side has packed and the other has moved gets a conflict copy, and two versions of packed-refs
 //     are merged ref by ref (refs.go).
+//   - Those copies are decided when the repository is at rest (hidden.go), and so is whose index stays (sides.go).
 //   - A table that a list names stays, and two lists are joined when the user resolves them (tables.go).
 //   - The entry of a linked work tree stays while that tree is on this machine (worktrees.go).
 //
@@ -76,6 +77,9 @@ type Guard struct {
 	changed map[string]bool // git directories in which a peer has changed refs or an index
 	answers map[question]answer
 
+	hidden      []hiddenTip     // see hidden.go
+	indexCopies map[string]bool // conflict copies of indexes, and whether they are to be judged: see sides.go
+
 	repaired map[string]time.Time // by git directory: see repairs.go
 	pruned   map[string]time.Time // by git directory and by entry: see worktrees.go
 
@@ -97,10 +101,12 @@ type answer struct{ unread, missed bool }
 // New returns the Guard of a folder.
 func New(o Config) *Guard {
 	return &Guard{
-		Indexes: Indexes{Folder: o.Folder}, o: o, placer: placer.NewDirect(o.Folder, o.Temps), tree: &o.Catalog.Tree,
+		Indexes: Indexes{Folder: o.Folder, adopted: make(map[string]*merkle.Entry)},
+		o:       o, placer: placer.NewDirect(o.Folder, o.Temps), tree: &o.Catalog.Tree,
 		indexes: make(map[string]bool), copies: make(map[string]bool), changed: make(map[string]bool),
 		answers: make(map[question]answer), shared: make(map[merkle.NodeID]merkle.Vector),
 		earlier: make(map[merkle.NodeID]merkle.Vector), repaired: make(map[string]time.Time), pruned: make(map[string]time.Time),
+		hidden: loadHidden(o.Folder), indexCopies: make(map[string]bool),
 	}
 }
 
@@ -110,6 +116,7 @@ func (g *Guard) Note(path string) {
 	if !f.Role.NamesObjects() {
 		return
 	}
+	g.noteForSides(path, f)
 	if e := g.tree.Get(path); e.Live() {
 		g.origins = g.origins.With(e.Version.Origin().Node, e.Version.Origin().Stamp)
 	}
@@ -144,6 +151,8 @@ func (g *Guard) Tend() {
 	if len(g.copies) > 0 {
 		g.mergeSettled()
 	}
+	g.judgeHidden()
+	g.judgeSides()
 }
 
 // undoHeldDeletions fetches the objects again whose deletion is held, in repositories that a peer has changed. Once the

@@ -22,11 +22,18 @@ type Indexes struct {
 
 	lastContent merkle.Hash // of the index that was parsed last
 	lastStaged  gitrepo.Staged
+
+	adopted map[string]*merkle.Entry // by index, until that is published: the conflict copy whose content it has got
 }
 
 // Annotate returns e, the new version of path after agreed. If it only refreshes a git index, it gets a flag that says
-// so.
+// so. One that was a conflict copy keeps the origin of that, which tells whose side it is.
 func (x *Indexes) Annotate(path string, e, agreed *merkle.Entry) *merkle.Entry {
+	if was := x.adopted[path]; was != nil {
+		if delete(x.adopted, path); e.Live() && merkle.SameContent(e, was) {
+			return reconcile.Refreshed(e, was)
+		}
+	}
 	if e.Live() && x.isRefresh(path, agreed, &e.Attributes) {
 		return reconcile.Refreshed(e, agreed)
 	}

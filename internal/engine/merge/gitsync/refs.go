@@ -23,25 +23,24 @@ import (
 // After a backup was restored, a node has lost versions that its vectors and its peers say that it has seen. The order
 // of the stamps then shows what was made without what.
 
-// beforePacked keeps the new values in a peer's packed-refs that are hidden by loose refs which the peer has not seen.
+// beforePacked notes the new values in a peer's packed-refs that are hidden by loose refs which the peer has not seen.
 func (g *Guard) beforePacked(dir, temp string, theirs *merkle.Entry, from reconcile.Sender) error {
 	packed, _ := gitrepo.ParsePacked(g.Read(temp))
 	changed := make(map[string]bool)
 	for path, attrs := range g.o.Host.Changes() {
 		changed[path] = gitrepo.RoleOf(path) == gitrepo.Ref && g.isNewContent(path, attrs)
 	}
+	var hidden []hiddenTip
 	for _, tip := range packed.ChangedSince(g.packed(dir)) {
 		path := merkle.Join(dir, tip.Ref)
 		if e := g.tree.Get(path); !changed[path] && !from.Missed(e) && !g.lostBefore(theirs, e) {
 			continue
 		}
-		if loose := g.loose(dir, tip.Ref); loose != "" {
-			if err := g.keep(dir, tip, loose, theirs); err != nil {
-				return err
-			}
+		if g.loose(dir, tip.Ref) != "" && !g.hadValue(path, tip, anyVersion) {
+			hidden = append(hidden, hiddenTipOf(dir, tip, theirs))
 		}
 	}
-	return nil
+	return g.noteHidden(hidden...)
 }
 
 // Hiding returns the loose refs that would hide other values in the packed-refs file for path, whose text is in file.
@@ -64,7 +63,7 @@ func (g *Guard) lostBefore(theirs, mine *merkle.Entry) bool {
 // isOlder reports whether the content of a was made before that of b, by the clocks of their authors.
 func isOlder(a, b *merkle.Entry) bool { return a.Version.Origin().Stamp < b.Version.Origin().Stamp }
 
-// beforeLoose keeps the packed value of a ref, if this node has packed it and a peer has moved it meanwhile. The peer
+// beforeLoose notes the packed value of a ref, if this node has packed it and a peer has moved it meanwhile. The peer
 // cannot do that if it got packed-refs earlier, does not know that this node was restored, or is of an earlier release.
 func (g *Guard) beforeLoose(f gitrepo.File, path, temp string, theirs *merkle.Entry) error {
 	mine, packed := g.tree.Get(path), g.tree.Get(merkle.Join(f.Dir, gitrepo.PackedRefsName))
@@ -81,7 +80,7 @@ func (g *Guard) beforeLoose(f gitrepo.File, path, temp string, theirs *merkle.En
 	if tip.ID == "" || loose == "" || g.hadValue(path, tip, builtOn) {
 		return nil
 	}
-	return g.writeCopy(f.Dir, tip, loose, packed)
+	return g.noteHidden(hiddenTipOf(f.Dir, tip, packed))
 }
 
 // BeforeRestore is called before a file that is missing in an old copy of the folder is fetched again. temp has its
@@ -103,21 +102,15 @@ func (g *Guard) BeforeRestore(path, temp string, restored int64) error {
 	}
 	tip := gitrepo.Tip{Ref: f.Name, ID: g.packed(f.Dir).ID(f.Name)}
 	loose, _ := gitrepo.ParseRef(g.Read(temp))
-	if tip.ID == "" || loose == "" {
+	if tip.ID == "" || loose == "" || g.hadValue(path, tip, anyVersion) {
 		return nil
 	}
 	// The file may be unread or held, so that no version of it can give the copy its name.
 	made := merkle.Version{Author: g.o.Folder.Marker.Node, Stamp: merkle.Stamp(time.Unix(0, disk.MTime).UnixMicro())}
-	return g.keep(f.Dir, tip, loose, &merkle.Entry{Mode: disk.Mode, Version: made})
+	return g.writeCopy(f.Dir, tip, loose, &merkle.Entry{Mode: disk.Mode, Version: made})
 }
 
-// keep is writeCopy for a value that the loose ref here has never had.
-func (g *Guard) keep(dir string, tip gitrepo.Tip, current string, packed *merkle.Entry) error {
-	if g.hadValue(merkle.Join(dir, tip.Ref), tip, func(*merkle.Entry) bool { return true }) {
-		return nil
-	}
-	return g.writeCopy(dir, tip, current, packed)
-}
+func anyVersion(*merkle.Entry) bool { return true }
 
 // writeCopy makes tip, which is from the given version of packed-refs, a conflict copy of its ref. It does nothing if
 // the ref has moved on from there to its current value, or has such a copy.
