@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // This file connects package expected to the mount and to the paths.
@@ -43,9 +44,13 @@ func (x Expectations) At(path string) *Expected {
 	return &Expected{*x.lz.asShown(merkle.Attributes{Kind: v.Kind, Mode: v.Mode, Size: v.Size, MTime: v.MTime, Owner: v.Owner}), v.Replaces}
 }
 
-// In returns the kinds of the versions that are expected in a directory, by name.
+// In returns the kinds of the versions that are expected in a directory, by name. A git directory lists only what has
+// arrived: git takes a ref that it cannot read for damage.
 func (x Expectations) In(dir string) map[string]merkle.Kind {
 	kinds := make(map[string]merkle.Kind)
+	if u, _ := appfiles.InRepository(dir + "/"); u.Kind == appfiles.Git {
+		return kinds
+	}
 	for name, v := range x.lz.expected.In(dir) {
 		kinds[name] = v.Kind
 	}
@@ -78,6 +83,9 @@ func (h expectedHost) Lacks(path string) bool { return h.lz.lacksFile(path) }
 
 func (h expectedHost) Accepts(path string, isDir bool) bool {
 	lz := h.lz
+	if _, role := appfiles.InRepository(path); role == appfiles.Data { // git relies on an object that it finds by name
+		return false
+	}
 	return !lz.at(path).is(changedHere|onHold|unsteady) && !lz.isUnstorable(path) && !lz.mountLocks.Defers(path) && !lz.rollback.Covers(path) &&
 		!lz.catalog.Skips(path, isDir)
 }

@@ -11,6 +11,7 @@ import (
 	"resonate/internal/engine/subset/partial"
 	"resonate/internal/engine/transfer"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/timers"
 )
 
@@ -65,7 +66,7 @@ func (h *arrivingHost) readableJob(path string) *transfer.Job {
 	switch {
 	case in == nil || in.want.State() != fetcher.Fetching || !partial.MayJoin(in.want.Job()) || time.Since(in.came) < readAfter:
 		return nil
-	case !lz.expected.At(path).In(in.theirs):
+	case !lz.expected.At(path).In(in.theirs), appfiles.Named(path).Kind == appfiles.Git: // its objects come first
 		return nil
 	case lz.catalog.LastDisk(path).Kind == 0 && !lz.isNotDownloaded(path), len(h.proof.Answered()) > 0:
 		return in.want.Job()

@@ -30,7 +30,8 @@ type Host interface {
 	Incoming(path string) (e *merkle.Entry, arrives bool)
 	// Lacks reports whether the synced version of a path is a file that has yet to arrive. Incoming returns that too.
 	Lacks(path string) bool
-	// Accepts reports whether a peer's version of a path can be put in place: it is neither changed here nor ignored.
+	// Accepts reports whether a peer's version of a path is shown before it is in place. It is not if the path is
+	// changed here, ignored, or data of a git repository.
 	Accepts(path string, isDir bool) bool
 	// Hurry fetches the version of a path first. It reports whether any version is being fetched or applied.
 	Hurry(path string) (working bool)
