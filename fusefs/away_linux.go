@@ -32,7 +32,7 @@ func (n *node) beginLocalLock(ctx context.Context, l rangeLock, c Claim) (*writi
 		err = ErrCutOff
 	case hold.Sure() && hold.Valid(): // the majority is back
 	case reads:
-		err = local.WithholdScratch()
+		err = local.CheckWritable()
 	default:
 		err = w.keepPrivate(hold)
 	}

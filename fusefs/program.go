@@ -37,10 +37,10 @@ type Section interface {
 	// OutlastSilence waits while the leader is silent, and reports whether it was, and the hold is still valid.
 	OutlastSilence(ctx context.Context) bool
 
-	// KeepPrivate and WithholdScratch keep a file from the peers that is locked without a majority: a new one, and the
-	// shared memory of a database. The error is ErrCutOff if they may not.
+	// KeepPrivate keeps a new file from the peers that is locked without a majority, or returns ErrCutOff.
 	KeepPrivate(created time.Time) error
-	WithholdScratch() error
+	// CheckWritable returns ErrCutOff if not even the shared memory of a database may be changed without a majority.
+	CheckWritable() error
 }
 
 // Circles is a Folder that finds the programs on several machines that wait for each other's locks.

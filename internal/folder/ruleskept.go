@@ -66,7 +66,7 @@ func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
 	}
 	movesAlong := Below(from)
 	return s.anyIgnored(from, synced, func(path string, isDir bool, by ignore.Rule) bool {
-		return !movesAlong(by.Source) && !s.Ignored(to+path[len(from):], isDir)
+		return by != sharedMemoryRule && !movesAlong(by.Source) && !s.Ignored(to+path[len(from):], isDir)
 	})
 }
 

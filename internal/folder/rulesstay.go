@@ -61,6 +61,9 @@ func (noRecords) SyncedMTime(string) int64            { return 0 }
 
 // lastResort is the last resort of the matcher.
 func (s *Rules) lastResort(path string, isDir bool) *ignore.Rule {
+	if !isDir && appfiles.IsSharedMemory(s.root.OpenFile, path) {
+		return &sharedMemoryRule
+	}
 	if s.seen.has(path, isDir) || isDir && s.keepRenamedDir(path) {
 		return &stayRule
 	}

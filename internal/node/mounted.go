@@ -140,7 +140,7 @@ func (h mountHold) KeepPrivate(created time.Time) error {
 	return holdError(h.Hold.KeepPrivate(created))
 }
 
-func (h mountHold) WithholdScratch() error { return holdError(h.Hold.WithholdScratch()) }
+func (h mountHold) CheckWritable() error { return holdError(h.Hold.CheckWritable()) }
 
 func (h mountHold) Share(owner string, since time.Time) fusefs.Hold {
 	if shared := h.Hold.Share(owner, since); shared != nil {

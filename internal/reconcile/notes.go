@@ -279,6 +279,21 @@ func (s *Notes) FromAbove(path string) iter.Seq[*Note] { return s.listedAbove(by
 // ToAbove yields the notes whose target is path, or a directory above it.
 func (s *Notes) ToAbove(path string) iter.Seq[*Note] { return s.listedAbove(byTarget, path) }
 
+// BeforeMoves returns the version that the file at path had before the moves that have led to v, or else v. It has only
+// a vector if every member had it.
+func (s *Notes) BeforeMoves(path string, v merkle.Version) merkle.Version {
+	for n := range s.ToAbove(path) {
+		if n.By.Node != v.Author || n.By.Stamp != v.Stamp || n.Exact || n.Edited {
+			continue
+		}
+		from := n.From + path[len(n.To):]
+		if before := n.versionAt(from).Version; before.Stamp < v.Stamp {
+			return s.BeforeMoves(from, before)
+		}
+	}
+	return v
+}
+
 // HasTargetBelow reports whether the target of a note is below a directory.
 func (s *Notes) HasTargetBelow(dir string) bool { return s.leadToTarget[dir] > 0 }
 

@@ -9,8 +9,9 @@ import (
 )
 
 // This file recognises the files that a program keeps beside another file, and that have its name or some of its
-// content: the journals of SQLite, and the lock, swap, undo and backup files of editors. They are ignored with that
-// file. NAME.bak and NAME.orig are not among them, because people make such copies in order to share them.
+// content: the journals and shared memory of SQLite, and the lock, swap, undo and backup files of editors. They are
+// ignored with that file. NAME.bak and NAME.orig are not among them, because people make such copies in order to
+// share them.
 
 // officeLock begins the name of a lock file of Microsoft Office.
 const officeLock = "~$"
@@ -37,8 +38,8 @@ var (
 
 // OwnersOf returns the names of the files to which a file of this name may belong. For most names, there are none.
 func OwnersOf(name string) []string {
-	if u, role := Of(name, ByName); role == Journal {
-		return []string{u.Root}
+	if database, role := splitSuffix(name); role != Data {
+		return []string{database}
 	}
 	for _, a := range affixes {
 		if original, ok := between(a.prefix, name, a.suffix); ok {

@@ -37,6 +37,12 @@ func IsDatabase[F io.ReadCloser](open func(path string) (F, error)) func(path st
 	}
 }
 
+// NamesSharedMemory reports whether a path has the name of a database's shared memory.
+func NamesSharedMemory(path string) bool {
+	_, role := splitSuffix(path)
+	return role == Other
+}
+
 // IsSharedMemory reports whether a file is the shared memory of a database, which SQLite rebuilds from the log. The
 // name is not enough: the file or its database must have the right header.
 func IsSharedMemory[F io.ReadCloser](open func(path string) (F, error), path string) bool {
@@ -64,6 +70,12 @@ func readHeader[F io.ReadCloser](open func(path string) (F, error), path string)
 func IsDatabaseSize(size int64) bool {
 	const smallestPage = 512
 	return size > 0 && size%smallestPage == 0
+}
+
+// IsSharedMemorySize reports whether shared memory can have that size, which is a whole number of regions.
+func IsSharedMemorySize(size int64) bool {
+	const region = 32 << 10
+	return size > 0 && size%region == 0
 }
 
 // ByName takes every file for a database. It is for rules that have no content to look at, and that do no harm to a

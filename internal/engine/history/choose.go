@@ -32,6 +32,13 @@ type wish struct {
 	when       time.Time   // it was deleted or replaced
 	movedTo    string
 
+	// See journals.go.
+	isDatabase bool
+	journals   []wish // that come back with a database
+	stays      bool   // the candidate is the file in the folder
+	proven     bool   // the audit shows that the journal was there at the time to restore
+	undoesLog  bool   // the journal is not wanted if the database in the folder has just its commits
+
 	// Unless states is nil, a candidate has to prove that it is the version: see accepts.
 	states  timeline
 	content audit.ContentHash // zero: not known

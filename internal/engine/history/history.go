@@ -11,7 +11,7 @@
 // the audit (excerpt.go). A screen first finds the paths of its rows (last.go).
 //
 // deleted.go decides which files count as deleted, and which come back with their directory; journals.go, which
-// journals a restore leaves out; asker.go, which versions a peer came too late for. modes.go keeps the modes of
+// journals come with a database; asker.go, which versions a peer came too late for. modes.go keeps the modes of
 // versions on a disk that has none.
 package history
 
@@ -38,6 +38,10 @@ type Host interface {
 	// Put moves the file temp to path, and what is there to the history. It removes temp if it fails. The
 	// file is published with those of attrs that the disk cannot store. attrs is nil if they are unknown.
 	Put(ctx context.Context, temp, path string, attrs *merkle.Attributes) error
+	// PutDatabase is Put for a database and its journals, in one step. Its other journals go to the history.
+	PutDatabase(ctx context.Context, database Fetched, journals []Fetched) error
+	// HasCommits reports whether a database already has all that the write-ahead log in the file log would write to it.
+	HasCommits(database, log string) bool
 	// Mkdir makes a directory whose parent exists. attrs is as for Put.
 	Mkdir(ctx context.Context, path string, mode uint32, attrs *merkle.Attributes) error
 }

@@ -2,43 +2,231 @@ package history
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"time"
 
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 )
 
-// withoutSpentJournals drops the journals that are no newer than their databases. SQLite has deleted those after a
-// commit, and would undo that if they came back. A journal that the user names is restored.
-func (j *restoring) withoutSpentJournals(ctx context.Context, wishes []wish) []wish {
-	restored := make(map[string]version)
-	for _, w := range wishes {
-		if len(w.candidates) > 0 {
-			restored[w.path] = w.candidates[0]
+// SQLite applies a journal to whatever file has the database's name. So a database is restored with the journals that
+// it had then, and without any other.
+
+// together is how far apart the audit may show the changes of a database and its journal that were made as one.
+const together = time.Second
+
+// A Fetched is a version in a temporary file. Attrs is as for Host.Put.
+type Fetched struct {
+	Temp, Path string
+	Attrs      *merkle.Attributes
+	IsCurrent  bool // it is a copy of the file in the folder
+}
+
+// withJournalPaths returns paths with the journals of those that may be databases.
+func (r *Restorer) withJournalPaths(paths pathSet) pathSet {
+	all := maps.Clone(paths)
+	for path := range paths {
+		if path != "" && (r.onDisk(path) == 0 || r.isDatabase(path)) {
+			maps.Copy(all, pathSetOf(appfiles.Journals(path)...))
 		}
 	}
-	return slices.DeleteFunc(wishes, func(w wish) bool {
-		u, role := appfiles.Of(w.path, appfiles.ByName)
-		if role != appfiles.Journal || w.path == j.top {
-			return false
+	return all
+}
+
+func (r *Restorer) isDatabase(path string) bool {
+	return appfiles.IsDatabase(r.Folder.Root.OpenFile)(path)
+}
+
+// databaseFor returns the database in the folder whose journal is at path, or else path.
+func (r *Restorer) databaseFor(path string) string {
+	if u, role := appfiles.Of(path, r.isDatabase); role == appfiles.Journal && r.onDisk(path) != 0 {
+		return u.Root
+	}
+	return path
+}
+
+// withJournals makes the wishes for the files of each database one. undoes is as in a request.
+func (j *restoring) withJournals(ctx context.Context, c *chooser, wishes []wish, undoes bool) []wish {
+	byPath, databases := make(map[string]wish), make(map[string]bool)
+	for _, w := range wishes {
+		byPath[w.path] = w
+	}
+	for _, path := range slices.Concat(slices.Collect(maps.Keys(byPath)), c.paths()) {
+		database := appfiles.Named(path).Root
+		_, wished := byPath[database]
+		if appfiles.Named(path).Kind == appfiles.SQLite && (database != path || (wished || path == j.top) && c.knowsJournalOf(path)) {
+			databases[database] = true
 		}
-		database, exists := restored[u.Root]
-		if !exists {
-			database, exists = j.inFolder(u.Root)
+	}
+	for _, database := range slices.Sorted(maps.Keys(databases)) {
+		j.unite(ctx, c, database, byPath, undoes && database == j.top)
+	}
+	if len(databases) == 0 {
+		return wishes
+	}
+	wishes = wishes[:0]
+	for _, path := range slices.Sorted(maps.Keys(byPath)) {
+		wishes = append(wishes, byPath[path])
+	}
+	return wishes
+}
+
+// unite is withJournals for one file that may be a database. undoes says that its own last change is to be undone.
+func (j *restoring) unite(ctx context.Context, c *chooser, database string, wishes map[string]wish, undoes bool) {
+	w, replaced := wishes[database]
+	at := j.at
+	if commit := c.lastCommit(database); undoes && !commit.IsZero() && j.isDatabase(database) {
+		at, replaced = commit.Add(-listedTo), false
+	}
+	if !replaced {
+		w, _ = c.unchanged(database)
+	}
+	hasWish := func(path string) bool { _, ok := wishes[path]; return ok }
+	concerned := replaced || !at.IsZero() && c.only.covers(database) || slices.ContainsFunc(appfiles.Journals(database), hasWish)
+	if !concerned || len(w.candidates) == 0 && !replaced || w.kind == merkle.Dir {
+		return
+	}
+	if len(w.candidates) > 0 && !j.mayBeDatabase(ctx, w.candidates[0]) || len(w.candidates) == 0 && !j.isDatabase(database) {
+		return
+	}
+	w.isDatabase = true
+	differs := replaced
+	for _, path := range appfiles.Journals(database) {
+		journal, wanted := wishes[path]
+		delete(wishes, path)
+		switch {
+		case len(w.candidates) == 0, !replaced && !at.IsZero() && !c.wasAsNow(w, at):
+			continue
+		case !at.IsZero():
+			journal, wanted = c.journalAt(path, database, at, replaced)
+		case replaced:
+			journal, wanted = c.journalBefore(path, w)
+		case !wanted:
+			journal, wanted = c.unchanged(path)
 		}
-		spent := exists && database.kind == merkle.File && !restored[w.path].MTime.After(database.MTime)
-		return spent && j.mayBeDatabase(ctx, database)
+		if wanted = wanted && !journal.isSpent(w); wanted {
+			w.journals = append(w.journals, journal)
+		}
+		differs = differs || wanted && !journal.stays || !wanted && c.onDisk(path) != 0
+	}
+	if delete(wishes, database); differs {
+		wishes[database] = w
+	}
+}
+
+// knowsJournalOf reports whether a file has or had one with the name of a journal beside it.
+func (c *chooser) knowsJournalOf(database string) bool {
+	return slices.ContainsFunc(appfiles.Journals(database), func(path string) bool {
+		return len(c.versions[path])+len(c.past.of(path))+len(c.store.byPath[path]) > 0 || c.onDisk(path) != 0
 	})
+}
+
+// unchanged returns the wish for a file as it is in the folder, if it is there.
+func (c *chooser) unchanged(path string) (wish, bool) {
+	v, ok := c.inFolder(path)
+	if !ok {
+		return wish{path: path}, false
+	}
+	v.Path = path
+	return wish{path: path, kind: merkle.File, candidates: []version{v}, stays: true}, true
+}
+
+// wasAsNow reports whether a file that stays had its present content at a time.
+func (c *chooser) wasAsNow(w wish, at time.Time) bool {
+	states := c.past.of(w.path)
+	if i := states.at(at); i >= 0 && states[i].live() {
+		return states[i].content == states[len(states)-1].content
+	}
+	return !w.candidates[0].datedAfter(at)
+}
+
+// lastCommit returns when the log of a database has changed, if that is the last change of the two. Else it is zero.
+func (c *chooser) lastCommit(database string) time.Time {
+	own, _ := c.past.of(database).last()
+	log, _ := c.past.of(appfiles.Log(database)).last()
+	if v, ok := c.inFolder(appfiles.Log(database)); !ok || v.Size == 0 || !log.live() || log.since.Sub(own.since) < together {
+		return time.Time{}
+	}
+	return log.since
+}
+
+// journalAt returns the wish for the journal that a database had at a time, if it had one.
+func (c *chooser) journalAt(path, database string, at time.Time, replaced bool) (wish, bool) {
+	states, own := c.past.of(path), c.past.of(database)
+	i, k := states.at(at), own.at(at)
+	if i >= 0 && k >= 0 && i+1 < len(states) && own[k].since.After(states[i].since) && states[i+1].since.Sub(own[k].since) < together {
+		i, at = i+1, states[i+1].since // the database changes first, and its journal was about to follow
+	}
+	if w, ok := c.versionAt(path, at); ok {
+		w.proven = i >= 0
+		return w, w.content != auditHash(nil)
+	}
+	w, there := c.unchanged(path)
+	return w, there && (i >= 0 && states[i].live() || !replaced && !w.candidates[0].datedAfter(at))
+}
+
+// journalBefore returns the wish for the journal that a database had before the change that its wish undoes.
+func (c *chooser) journalBefore(path string, database wish) (wish, bool) {
+	last, _ := c.past.of(path).last()
+	deleted := c.onDisk(database.path) == 0
+	if w, there := c.unchanged(path); there && (deleted || !last.since.IsZero() && database.when.Sub(last.since) > together) {
+		return w, true
+	}
+	w := c.previous(path)
+	wasThere := w.since.Before(database.when) && database.when.Sub(w.when) < pauseOfDeletion
+	w.undoesLog = !deleted
+	return w, len(w.candidates) > 0 && wasThere
+}
+
+// isSpent reports whether the wish for a journal is for one that is no newer than its database. SQLite has deleted that
+// after a commit, and would undo the commit if it came back.
+func (w *wish) isSpent(database wish) bool {
+	return !w.stays && !w.proven && len(w.candidates) > 0 && !w.candidates[0].MTime.After(database.candidates[0].MTime)
 }
 
 // mayBeDatabase reports whether a version has the header of a database, or cannot be had.
 func (j *restoring) mayBeDatabase(ctx context.Context, v version) bool {
-	isDatabase := appfiles.IsDatabase(j.Folder.Root.OpenFile)
-	if v.from == nil && isDatabase(v.File) {
+	if v.kind != merkle.File {
+		return false
+	}
+	if v.from == nil && j.isDatabase(v.File) {
 		return true
 	}
 	temp := j.Folder.TempName()                                         // a peer has it, or it may be stored as a difference
 	defer func() { _ = j.Folder.Root.Remove("restore.remove", temp) }() // else the next start does
 	_, _, err := j.fetch(ctx, new(wish), v, temp)
-	return err != nil || isDatabase(temp)
+	return err != nil || j.isDatabase(temp)
+}
+
+// restoreDatabase is restoreFile for a database, which it puts in place together with its journals. If no history has a
+// journal, an earlier version of the database comes back alone, and the journal is listed as missing.
+func (j *restoring) restoreDatabase(ctx context.Context, w wish) error {
+	var files []Fetched
+	var versions []version
+	defer func() {
+		for _, f := range files {
+			_ = j.Folder.Root.Remove("restore.remove", f.Temp) // else the next start does
+		}
+	}()
+	for i, part := range append([]wish{w}, w.journals...) {
+		v, f, err := j.fetchWanted(ctx, part)
+		switch {
+		case err != nil && i == 0:
+			return err
+		case err != nil:
+			if j.note(part, err); w.stays || err != errNotKept {
+				return nil
+			}
+		case part.undoesLog && j.Host.HasCommits(w.path, f.Temp): // the last change was its checkpoint
+			_ = j.Folder.Root.Remove("restore.remove", f.Temp) // else the next start does
+		default:
+			files, versions = append(files, f), append(versions, v)
+		}
+	}
+	err := j.Host.PutDatabase(ctx, files[0], files[1:])
+	if files = nil; err == nil {
+		j.done = append(j.done, versions...)
+	}
+	return err
 }

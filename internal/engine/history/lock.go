@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // lock takes the locks of the paths that wishes would change.
@@ -15,6 +16,9 @@ func (r *Restorer) lock(ctx context.Context, wishes []wish) (unlock func(), err 
 	for _, w := range wishes {
 		if isDir := w.kind == merkle.Dir; isDir && r.onDisk(w.path) == 0 || !isDir && len(w.candidates) > 0 {
 			paths = append(paths, w.path)
+		}
+		if w.isDatabase {
+			paths = append(paths, appfiles.Journals(w.path)...)
 		}
 	}
 	return r.Lock(ctx, paths, false)

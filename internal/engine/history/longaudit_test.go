@@ -129,4 +129,6 @@ func (auditHost) Settle(context.Context, string, time.Duration) (Settled, error)
 	return Settled{}, nil
 }
 func (auditHost) Put(context.Context, string, string, *merkle.Attributes) error   { return nil }
+func (auditHost) PutDatabase(context.Context, Fetched, []Fetched) error           { return nil }
+func (auditHost) HasCommits(string, string) bool                                  { return false }
 func (auditHost) Mkdir(context.Context, string, uint32, *merkle.Attributes) error { return nil }

@@ -79,6 +79,9 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	if err := catalog.CheckPath(req.top); err != nil {
 		return err
 	}
+	if req.only == nil {
+		req.top = r.databaseFor(req.top)
+	}
 	if r.Begin != nil {
 		defer r.Begin(ctx)()
 	}
@@ -94,10 +97,13 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	if req.only != nil {
 		s.only = req.only
 	}
+	named := s.only
+	s.only = r.withJournalPaths(named)
 	if err := r.fill(ctx, s, listPatience, true); err != nil {
 		return err
 	}
 	c := r.newChooser(s)
+	c.only = named
 	job := &restoring{Restorer: r, top: req.top, at: req.at, versions: maps.Clone(c.versions), dirs: map[string]bool{"": true}, notKept: make(map[string]bool)}
 	job.failed.Unasked, job.unasked = s.gaps(), s.unasked
 	for path, list := range s.renamed {
@@ -106,7 +112,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	if job.modes, err = r.Modes.read(slices.Concat(slices.Collect(maps.Values(job.versions))...)); err != nil {
 		return fmt.Errorf("read the modes of the versions: %w", err)
 	}
-	return use(job, job.withoutSpentJournals(ctx, req.choose(c)))
+	return use(job, job.withJournals(ctx, c, req.choose(c), req.undoes))
 }
 
 func (r *Restorer) newChooser(s *survey) *chooser {
@@ -167,6 +173,8 @@ func (j *restoring) run(ctx context.Context, wishes []wish) (control.Version, er
 		for _, w := range wishes {
 			switch {
 			case (w.kind == merkle.Dir) != dirs || ctx.Err() != nil:
+			case w.isDatabase:
+				j.note(w, j.restoreDatabase(ctx, w))
 			case !dirs:
 				j.note(w, j.restoreFile(ctx, w))
 			case len(w.candidates) > 0 || len(j.failed.Missing) == 0: // else its mode may be with the missing files
@@ -268,11 +276,23 @@ func (e unnamedError) Error() string {
 	return "the end of its long name is unknown; it is stored as " + string(e)
 }
 
-// restoreFile puts the first candidate in place that proves to be the wanted version.
-func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
+// restoreFile puts the wanted version of a file in place.
+func (j *restoring) restoreFile(ctx context.Context, w wish) error {
+	v, f, err := j.fetchWanted(ctx, w)
+	if err == nil {
+		err = j.Host.Put(ctx, f.Temp, f.Path, f.Attrs)
+	}
+	if err == nil {
+		j.done = append(j.done, v)
+	}
+	return err
+}
+
+// fetchWanted fetches the first candidate that proves to be the wanted version, and makes its directory.
+func (j *restoring) fetchWanted(ctx context.Context, w wish) (_ version, _ Fetched, failed error) {
 	for _, v := range w.candidates {
 		if _, _, is := j.History.Unnamed(v.Kept); is && v.Path != j.top {
-			return unnamedError(v.File)
+			return v, Fetched{}, unnamedError(v.File)
 		}
 		temp := j.Folder.TempName()
 		attrs, accepted, err := j.fetch(ctx, &w, v, temp)
@@ -280,7 +300,7 @@ func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
 			dir, _ := merkle.SplitPath(w.path)
 			if err = j.makeDir(ctx, dir); err == nil {
 				v.Path = w.path // the file may have another name by now
-				return j.put(ctx, v, temp, attrs)
+				return v, Fetched{Temp: temp, Path: v.Path, Attrs: attrs, IsCurrent: w.stays}, nil
 			}
 		}
 		_ = j.Folder.Root.Remove("restore.remove", temp) // else the next start does
@@ -288,15 +308,7 @@ func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
 			break // nothing would prove that the next one is no older version
 		}
 	}
-	return cmp.Or(failed, errNotKept)
-}
-
-func (j *restoring) put(ctx context.Context, v version, temp string, attrs *merkle.Attributes) error {
-	err := j.Host.Put(ctx, temp, v.Path, attrs)
-	if err == nil {
-		j.done = append(j.done, v)
-	}
-	return err
+	return version{}, Fetched{}, cmp.Or(failed, errNotKept)
 }
 
 // fetch copies a candidate to temp, and reports whether it is the wanted version. attrs is as for Host.Put.

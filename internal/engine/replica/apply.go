@@ -167,6 +167,7 @@ func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 		ap.auditIncoming(in, e)
 		ap.splits.Joining(in.path, in.theirs, e)
 		ap.setSynced(in.path, e, in.source(e))
+		ap.dropSharedMemory(in.path, before, e)
 	}
 	if len(ap.at(in.path).incoming) <= 1 {
 		ap.search.lost.Resolve(in.path)

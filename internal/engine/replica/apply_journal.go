@@ -75,7 +75,32 @@ func (ap *applier) inOpenDatabase(path string) bool {
 	return u.Kind == appfiles.SQLite
 }
 
-// checkJournal returns why a version of a database's journal or shared memory has to wait.
+// dropSharedMemory is called when a peer's version e has replaced before. Either may be nil. The shared memory
+// of a database goes with that. It also goes if a program in the mount still maps it, which has lost its lock: the next
+// program would trust its index of the old log.
+func (ap *applier) dropSharedMemory(path string, before, e *merkle.Entry) {
+	database, isLog := appfiles.DatabaseOfLog(path)
+	if !isLog {
+		database = path
+	}
+	wasDatabase := !isLog && before.Live() && appfiles.IsDatabaseSize(before.Size)
+	changesLog := isLog && (before.Live() && before.Size > 0 || e.Live() && e.Size > 0)
+	if !wasDatabase && !changesLog || before.Live() && e.Live() && merkle.SameContent(before, e) {
+		return
+	}
+	m, shared := ap.mountView.mount(), appfiles.SharedMemory(database)
+	switch {
+	case ap.ignores(path, false):
+		return
+	case m != nil && m.IsOpen(shared) && appfiles.IsSharedMemory(ap.root.OpenFile, shared):
+		m.CutOff(shared)
+	case isLog, e.Live(), ap.folder.DiskAt(database).Kind != 0:
+		return
+	}
+	ap.placer.Direct.RemoveSharedMemory(database)
+}
+
+// checkJournal returns why a version of a database's journal has to wait.
 func (ap *applier) checkJournal(in *incoming, database string, s reconcile.Step) error {
 	mine := ap.tree.Get(in.path)
 	if !mine.Live() && !in.theirs.Live() {
@@ -115,7 +140,7 @@ func (ap *applier) senderWithOther(in *incoming, database string) *peer {
 	var lacks bool
 	switch {
 	case p.SendOnly && !ap.sessions.IsStore(p.ID): // it never gets the change
-	case ap.copies.HasOpen(p, database) && !passedOn, ap.asRecorded(database, in.theirs) != nil:
+	case ap.copies.HasOpen(p, database) && !passedOn && !reconcile.Continues(in.theirs, db), ap.asRecorded(database, in.theirs) != nil:
 		lacks = true
 	case !db.Live() || db.Version.Origin().Node != ap.self:
 	case p.SendOnly: // a store leaves such a journal out
@@ -130,16 +155,19 @@ func (ap *applier) senderWithOther(in *incoming, database string) *peer {
 }
 
 // mayPredate reports whether a journal may be older than this node's version of its database, which its author
-// is not known to have. A peer that passes the journal on may have got the database afterwards.
+// is not known to have. A peer that passes the journal on may have got the database afterwards. A move changes no page.
 func (ap *applier) mayPredate(in *incoming, path string) bool {
-	v, database := in.theirs.Version, ap.tree.Get(path)
+	v, database := in.theirs.Version, ap.notes.Notes.BeforeMoves(path, ap.tree.Get(path).Version)
+	if database.Origin().Node != ap.self {
+		return false
+	}
 	author := v.Origin().Node
 	authorHas := author == ap.self
 	if p := ap.peers[author]; p != nil && slices.Contains(in.from, p) {
 		authorHas, _ = ap.copies.Among([]*peer{p}, path)
 	}
-	lockedAfter := v.Locked != 0 && v.Token.Compare(database.Version.Token) > 0 // a program's lock has brought the database
-	return !authorHas && !lockedAfter && !ap.members[author].Covers(database.Version.Vector)
+	lockedAfter := v.Locked != 0 && v.Token.Compare(database.Token) > 0 // a program's lock has brought the database
+	return !authorHas && !lockedAfter && !ap.members[author].Covers(database.Vector)
 }
 
 // hasUnseenJournal reports whether the database that in replaces has a journal with commits that the peer lacks. Such a
@@ -159,12 +187,29 @@ func (ap *applier) hasUnseenJournal(in *incoming) bool {
 			return false
 		case mine == nil || !folder.SameDisk(ap.catalog.CurrentDisk(journal), info):
 			return true
+		case journal == appfiles.Log(in.path) && reconcile.Continues(mine, in.theirs):
+			return false
+		case journal == appfiles.Log(in.path) && ap.wasMadeWithoutLog(in, mine):
+			return true
 		case waited || p.is(inbound):
 			return !slices.ContainsFunc(p.incoming, func(v *incoming) bool { return v.theirs.Version.Vector.Covers(mine.Version.Vector) })
 		}
 		acknowledged, _ := ap.copies.Among(in.from, journal)
 		return !acknowledged && !slices.ContainsFunc(in.from, func(from *peer) bool { return from.Seen.Covers(mine.Version.Vector) })
 	})
+}
+
+// wasMadeWithoutLog reports whether a third machine has changed a database without this node's log, which would stay
+// beside it. That the sender has the log proves nothing then, but a version claims the logs that it was made with.
+func (ap *applier) wasMadeWithoutLog(in *incoming, log *merkle.Entry) bool {
+	v, written := in.theirs.Version, log.Version.Origin()
+	fromAuthor := slices.ContainsFunc(in.from, func(p *peer) bool { return p.ID == v.Author || p.IsStore })
+	last, mine := ap.backlog.lastHeardOf(appfiles.Log(in.path)), ap.tree.Get(in.path)
+	stays := last.Live() && log.Live() && merkle.SameContent(last, log)
+	if fromAuthor || !stays || !in.theirs.Live() || v.Vector.Of(written.Node) >= written.Stamp {
+		return false
+	}
+	return ap.backlog.lastHeardOf(reconcile.ConflictPath(in.path, mine)) == nil // else the log follows that copy
 }
 
 // withDatabaseCopy completes a plan, so that a journal which loses a conflict keeps the database that it was written
@@ -216,7 +261,7 @@ func (ap *applier) dismissJournals(p *placer.Prepared) error {
 	if !ap.IsDatabase(p.Path) && !ap.IsDatabase(p.Content.Temp()) {
 		return nil
 	}
-	for _, path := range appfiles.Companions(p.Path) {
+	for _, path := range appfiles.Journals(p.Path) {
 		if ap.backups.Mismatch.Kind != 0 && ap.at(path).is(beingRead) { // it may yet be held
 			return waitFor(path)
 		}

@@ -101,6 +101,8 @@ type ledger struct {
 	worked    int // as muchWork counts, since the last rest
 	waiters   int // callers of Wait
 
+	sharedMemory sharedMemoryEntries
+
 	// The disk.
 	folder     *folder.Folder
 	history    *historydir.History

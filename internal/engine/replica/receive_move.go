@@ -59,6 +59,7 @@ func (rc *receiver) move(op *treeOp) error {
 		return err
 	}
 	rc.editors.Renamed(op.from, op.to, inUse)
+	rc.applier.dropSharedMemory(op.from, rc.tree.Get(op.from), nil)
 	rc.publisher.relocate(op)
 	rc.applier.noteOwnCtime(op.to, info)
 	rc.catalog.NoteStamps(intent.Entry.Version.Vector)

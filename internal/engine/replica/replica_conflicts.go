@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"slices"
 
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/merge/conflicts"
@@ -20,7 +21,14 @@ func (h conflictsHost) Replace(temp, path string) error { return h.r.applier.put
 func (h conflictsHost) CheckClosed(path string) error {
 	return h.r.mountView.probe().CheckForUser(path)
 }
-func (h conflictsHost) Splits() []reconcile.Split { return h.r.splits.All() }
+
+// Splits leaves out a journal that has followed its database to a conflict copy. It is part of that conflict.
+func (h conflictsHost) Splits() []reconcile.Split {
+	return slices.DeleteFunc(slices.Clone(h.r.splits.All()), func(s reconcile.Split) bool {
+		_, isCopy := reconcile.ParseCopy(s.New)
+		return isCopy && h.r.backlog.databaseOf(s.New) != ""
+	})
+}
 
 func (h conflictsHost) KeepBoth(s reconcile.Split) error {
 	h.r.splits.Keep(s.Old)

@@ -9,11 +9,13 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/history"
+	"resonate/internal/engine/merge/checkpoint"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
 	"resonate/internal/reconcile"
 	"resonate/internal/store/storehistory"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // History implements control.Daemon.
@@ -103,6 +105,51 @@ func (h historyHost) Put(ctx context.Context, temp, path string, attrs *merkle.A
 		}
 		return err
 	})
+}
+
+// PutDatabase implements history.Host.
+func (h historyHost) PutDatabase(ctx context.Context, database history.Fetched, journals []history.Fetched) error {
+	return h.putDatabaseIf(ctx, database, journals, func(string) bool { return true })
+}
+
+// putDatabaseIf is PutDatabase, but does nothing unless mayPut allows each file that would change.
+func (h historyHost) putDatabaseIf(ctx context.Context, database history.Fetched, journals []history.Fetched, mayPut func(string) bool) error {
+	r, left := h.r, append([]history.Fetched{database}, journals...)
+	putNext := func() error {
+		f := left[0]
+		left = left[1:]
+		err := r.applier.putBack(f.Temp, f.Path)
+		if err == nil {
+			h.noteRestored(f.Path, f.Attrs)
+		}
+		return err
+	}
+	return r.loop.Try(context.WithoutCancel(ctx), func() error {
+		defer func() {
+			for _, f := range left {
+				r.temps.RemoveOrRetry("restore.remove", f.Temp)
+			}
+		}()
+		if slices.ContainsFunc(left, func(f history.Fetched) bool { return !f.IsCurrent && !mayPut(f.Path) }) {
+			return nil
+		}
+		err := r.mountView.probe().CheckForUser(database.Path)
+		if err == nil {
+			err = r.placer.InWritable(database.Path, func() error { return r.placer.Direct.WithoutJournals(database.Path, putNext) })
+		}
+		for err == nil && len(left) > 0 {
+			err = putNext()
+		}
+		for _, path := range append(appfiles.Journals(database.Path), database.Path) {
+			r.markForScan(path)
+		}
+		return err
+	})
+}
+
+// HasCommits implements history.Host.
+func (h historyHost) HasCommits(database, log string) bool {
+	return checkpoint.IsDone(h.r.root, database, log)
 }
 
 // Mkdir implements history.Host.

@@ -11,7 +11,6 @@ import (
 	"resonate/internal/folder/audit"
 	"resonate/locking"
 	"resonate/merkle"
-	"resonate/pkg/appfiles"
 	"resonate/watcher"
 )
 
@@ -176,7 +175,6 @@ func (h mountLockHost) Refetch(path string, unknown bool) {
 
 func (h mountLockHost) MoveAside(path string) bool {
 	r := h.r
-	scratch := appfiles.IsSharedMemory(r.root.OpenFile, path)
 	beside, err := r.applier.setAside(path, nil)
 	if err != nil {
 		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
@@ -186,9 +184,6 @@ func (h mountLockHost) MoveAside(path string) bool {
 		m.CutOff(beside)
 	}
 	r.dropDisk(path)
-	if scratch && r.placer.RemoveScratch("fence.aside", beside) == nil {
-		return true
-	}
 	const cause = "written under a lost lock, and since changed by another machine"
 	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
 	r.audit.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})

@@ -89,6 +89,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.barriers.Tend(now)
 	r.mountLocks.Tend(now)
 	r.permits.Tend(now)
+	r.sharedMemory.retire(r.ledger) // before the deletion of its directory
 	if !r.publisher.flushRests(now) {
 		r.publisher.matchRenames()
 		r.publisher.tendMoves(now)

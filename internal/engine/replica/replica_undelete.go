@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"resonate/internal/engine/history"
 	"resonate/internal/engine/safety/undelete"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -80,6 +81,10 @@ func (h undoHost) Put(ctx context.Context, temp, path string, attrs *merkle.Attr
 		}
 		return err
 	})
+}
+
+func (h undoHost) PutDatabase(ctx context.Context, database history.Fetched, journals []history.Fetched) error {
+	return h.putDatabaseIf(ctx, database, journals, h.mayPut)
 }
 
 func (h undoHost) Mkdir(ctx context.Context, path string, mode uint32, attrs *merkle.Attributes) error {

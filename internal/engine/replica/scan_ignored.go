@@ -7,6 +7,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -53,6 +54,7 @@ func (sc *scanner) hidesIgnoredDir(path string, info safefs.Info) bool {
 // recordIgnored records a path as ignored. It drops an unpublished change there, and later changes do not count.
 // Beside a rule file that was never readable, they count when that is repaired or deleted.
 func (sc *scanner) recordIgnored(path string) {
+	sc.sharedMemory.note(path)
 	sc.paths.setChange(path, nil)
 	reverting := sc.at(path).held.why().Reverting
 	sc.dropHold(path)
@@ -73,7 +75,7 @@ func (sc *scanner) missingIgnored(path string) bool {
 	sc.leaveToOthers(path)
 	sc.reviewClash(path)
 	rec := sc.catalog.Record(path)
-	if sc.catalog.IgnoresKnown(path) {
+	if sc.catalog.IgnoresKnown(path) || isOrphanedSharedMemory(sc.ledger, path) {
 		sc.recordIgnored(path)
 		sc.resume(path)
 		return true
@@ -126,6 +128,9 @@ func (sc *scanner) ignoresChange(c *change) bool {
 // can follow a peer's move, but not one made here: no peer may have those files under their new names.
 func (sc *scanner) ignoresPart(from, to string, byPeer bool) bool {
 	is := func(path string, isDir bool) bool {
+		if path != from && appfiles.NamesSharedMemory(path) && sc.isLive(appfiles.Named(path).Root) { // it goes with its database
+			return false
+		}
 		if to == "" {
 			return sc.catalog.IgnoresKnown(path)
 		}

@@ -291,6 +291,9 @@ func (p *play) isMisfit(path string, e *merkle.Entry) bool {
 	if !mine.Live() || !theirs.Live() || merkle.SameContent(mine, theirs) {
 		return false
 	}
+	if mine.Version.Vector.Covers(theirs.Version.Vector) && path == appfiles.Log(u.Root) && reconcile.Continues(e, mine) {
+		return false
+	}
 	return !theirs.Version.Vector.Covers(mine.Version.Vector) && p.s.o.Replica.IsDatabase(u.Root)
 }
 

@@ -79,7 +79,7 @@ func peekAll(n *node) map[string]string {
 			return err
 		case entry.Name() == folder.StateDir:
 			return fs.SkipDir
-		case !entry.IsDir():
+		case !entry.IsDir() && !strings.HasSuffix(path, ".db-shm"): // each machine has its own
 			files[path[len(n.dir)+1:]] = peek(path)
 		}
 		return nil

@@ -187,10 +187,10 @@ func matches(pattern, text string) bool {
 }
 
 // content returns the bytes that a word stands for: "|" is a line break, "~" a zero byte, `\s` a space, "SQL:" the
-// header of a database, and "x^5" is "xxxxx".
+// header of a database, "SHM:" that of its shared memory, and "x^5" is "xxxxx".
 func (f *featureRun) content(word string) string {
 	text, times, repeated := strings.Cut(word, "^")
-	text = strings.NewReplacer("|", "\n", "~", "\x00", `\s`, " ", "SQL:", "SQLite format 3\x00").Replace(text)
+	text = strings.NewReplacer("|", "\n", "~", "\x00", `\s`, " ", "SQL:", "SQLite format 3\x00", "SHM:", "\x18\xe2\x2d\x00").Replace(text)
 	if repeated {
 		text = strings.Repeat(text, number(times))
 	}

@@ -68,11 +68,6 @@ func (pl *Placer) RemoveEmpty(l safefs.Label, dir string) error {
 	return pl.InWritable(dir, func() error { return pl.Direct.RemoveEmpty(l, dir) })
 }
 
-// RemoveScratch removes a file for good. It is only for one without a user's data: the shared memory of a database.
-func (pl *Placer) RemoveScratch(l safefs.Label, path string) error {
-	return pl.InWritable(path, func() error { return pl.root.Remove(l, path) })
-}
-
 // TakeBack undoes a commit that has put a file at path. The file that it displaced returns from kept, unless that is
 // "". The new file gets the temporary name that away returns.
 func (pl *Placer) TakeBack(path, kept string, away func() string) error {

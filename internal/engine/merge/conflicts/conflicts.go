@@ -7,7 +7,7 @@
 // changes, and a crash half-way leaves both versions where a user finds them.
 //
 // The conflict copies in a git directory are one conflict (repository.go). So are the two names that a rename has left
-// (splits.go, unite.go).
+// (splits.go, unite.go), and the versions of a database with their journals (database.go).
 package conflicts
 
 import (
@@ -148,7 +148,7 @@ func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 		for path := range r.copies {
 			if f, ok := r.gitFile(path); ok {
 				of[f.Dir] = true
-			} else if c, ok := reconcile.ParseCopy(path); ok {
+			} else if c, ok := r.parseCopy(path, r.o.Catalog.Tree.Get(path)); ok {
 				of[r.copyOf(c)] = true
 			}
 		}
@@ -207,14 +207,14 @@ func (r *Resolver) copyOf(c reconcile.CopyName) string {
 func (r *Resolver) describe(path string, copies []string) control.Conflict {
 	out := control.Conflict{Path: path, Copies: []control.ConflictVersion{}}
 	if e := r.o.Catalog.Tree.Get(path); e.Live() {
-		made := e.Version.Origin()
+		made := r.lastWritten(path, e).Version.Origin()
 		mine := r.describeVersion(path, e, made.Node.Short(), made.Stamp)
 		out.Mine = &mine
 	}
 	slices.Sort(copies)
 	for _, p := range slices.Compact(copies) {
-		c, ok := reconcile.ParseCopy(p)
-		if e := r.o.Catalog.Tree.Get(p); ok && e.Live() {
+		e := r.o.Catalog.Tree.Get(p)
+		if c, ok := r.parseCopy(p, e); ok {
 			out.Copies = append(out.Copies, r.describeVersion(p, e, c.Node, c.Stamp))
 		}
 	}
@@ -224,6 +224,7 @@ func (r *Resolver) describe(path string, copies []string) control.Conflict {
 
 func (r *Resolver) describeVersion(path string, e *merkle.Entry, node string, stamp merkle.Stamp) control.ConflictVersion {
 	t := r.o.Catalog.Describe(path, e)
+	t.MTime = r.o.Catalog.Describe(path, r.lastWritten(path, e)).MTime
 	return control.ConflictVersion{
 		Path: path, Node: node, Here: node == r.o.Folder.Marker.Node.Short(), Name: r.o.Host.NodeName(node), Time: time.UnixMicro(int64(stamp)), Kind: t.Kind, Size: t.Size, MTime: t.MTime,
 		Hash: t.Hash, Target: t.Target,

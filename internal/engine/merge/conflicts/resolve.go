@@ -14,6 +14,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/appfiles/gitrepo"
 	"resonate/pkg/fs/safefs"
 )
@@ -53,7 +54,7 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 				if keep != control.KeepTheirs && r.deletedInRepository(v.Path) {
 					continue
 				}
-				now, err := r.resolve(file, v, keep)
+				now, err := r.resolveWithJournals(file, v, keep)
 				if err != nil {
 					return fmt.Errorf("resolve %s: %w", v.Path, err)
 				}
@@ -193,7 +194,7 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 	case err != nil:
 	case versions.Path != c.Path || len(versions.Copies) != 1 || versions.Copies[0].Path != theirs.Path:
 		err = fmt.Errorf("%s is not a conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
-	case known.Split != nil:
+	case known.Split != nil, appfiles.Named(c.Path).Kind == appfiles.SQLite:
 		err = r.checkStandsAlone(theirs.Path, c.Path)
 	}
 	done := control.Resolved{Path: c.Path, Keep: "merged", Copies: []control.ResolvedCopy{{Path: theirs.Path}}}

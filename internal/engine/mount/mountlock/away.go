@@ -6,10 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"resonate/internal/engine/mount/fence"
-	"resonate/internal/engine/peers/session"
 	"resonate/locking"
-	"resonate/merkle"
 	"resonate/pkg/appfiles"
 )
 
@@ -128,34 +125,10 @@ func (h *Hold) endPrivacy() {
 	}
 }
 
-// WithholdScratch is called before the shared memory of a database is changed under h, which has no valid lock. Another
-// node may be using that file, so it is treated as if written under a lost lock.
-func (h *Hold) WithholdScratch() error {
-	switch {
-	case h.m.ReadOnly:
+// CheckWritable returns ErrCutOff if the mount is read-only while h has no valid lock.
+func (h *Hold) CheckWritable() error {
+	if h.m.ReadOnly {
 		return ErrCutOff
-	case h.grant != nil:
-		return h.Withhold()
 	}
-	_, err := h.m.fences.Withhold(h.path, merkle.Token{}, time.Now())
-	return err
-}
-
-// isScratch reports whether a section is only the shared memory of a database, and was changed without any lock.
-func isScratch(s fence.Snapshot) bool {
-	return s.Token == merkle.Token{} && len(s.Paths) == 1 && s.Lock == appfiles.SharedMemory(appfiles.Named(s.Lock).Root)
-}
-
-// scratchOwner returns the connected peer whose shared memory was changed by readers that have closed it since, or nil.
-// Its version is put back. To lock the file or to send it would cut off a program that has the database open there.
-func (m *Manager) scratchOwner(s fence.Snapshot) *session.Peer {
-	e := m.Catalog.Tree.Get(s.Lock)
-	if s.State != fence.Lost || !isScratch(s) || !e.Live() {
-		return nil
-	}
-	p := m.Sessions.Peers()[e.Version.Author]
-	if p == nil || p.SendOnly || m.Folder.Root.InUse(s.Lock) {
-		return nil
-	}
-	return p
+	return nil
 }

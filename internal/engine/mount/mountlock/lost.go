@@ -119,8 +119,7 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		o.asking, o.after = false, now.Add(askAgainTime)
 		m.answered(s, o)
 	case s.State == fence.Overtaken && m.isYielding(s):
-	case s.State == fence.Lost && isScratch(s) && m.Host.SharesLocks() && !m.Locks.Sure(): // it may need no lock
-	case s.State == fence.Overtaken, o.hold != nil, m.scratchOwner(s) != nil:
+	case s.State == fence.Overtaken, o.hold != nil:
 		o.asking, o.asked = true, m.askPeers(s.Lock, s.Token, s.Paths)
 	case !o.locking:
 		m.lock(s, o)
@@ -203,12 +202,6 @@ func (m *Manager) HasLostLater(b *syncproto.Barrier) bool {
 func (m *Manager) answered(s fence.Snapshot, o *resolution) {
 	b, hold := o.asked, o.hold
 	defer o.unlock()
-	if p := m.scratchOwner(s); p != nil && slices.Contains(b.Answered(), p.ID) {
-		if m.failed(m.fences.Overtake(s.Section, time.Now())) {
-			return
-		}
-		s.State = fence.Overtaken
-	}
 	switch {
 	case b != nil && (b.LostLater() || len(b.Answered()) == 0):
 	case s.State == fence.Overtaken && b != nil:
@@ -299,6 +292,9 @@ func (h *Hold) Add(paths []string) error {
 
 // Withhold is Add for the locked file itself, while the lock has lapsed.
 func (h *Hold) Withhold() error {
+	if h.m.isSharedMemory(h.path) { // it is never sent
+		return nil
+	}
 	s, err := h.m.fences.Withhold(h.path, merkle.Token(h.token()), time.Now())
 	h.section.Store(s)
 	return err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/syncproto"
 )
 
@@ -68,7 +69,13 @@ func (p *Peer) Reported(node merkle.NodeID) merkle.Vector {
 
 // sendRoot sends a peer the root if that is news, once the peer has acknowledged all announcements.
 func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
-	if s.work.Unsettled() || p.HasUnsent() || p.diff != nil {
+	if s.work.Unsettled() || p.diff != nil {
+		return
+	}
+	if p.HasUnsent() {
+		if p.lacksOnlyJournals() {
+			s.sendKnowledge(p, now, parts)
+		}
 		return
 	}
 	rests := now.Sub(s.LastChange)
@@ -109,6 +116,29 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	}
 	s.Send(p, root)
 	s.compareLate(p, now)
+}
+
+// lacksOnlyJournals reports whether a peer has got all announcements, and acknowledged all but those of journals.
+func (p *Peer) lacksOnlyJournals() bool {
+	for _, u := range p.unacked {
+		if _, role := appfiles.Of(u.path, appfiles.ByName); role != appfiles.Journal {
+			return false
+		}
+	}
+	return len(p.out) == 0 && !p.Indirect && !p.Guest && !p.IsStore
+}
+
+// sendKnowledge sends a root early if the members have seen more. A peer that has changed or moved a database takes a
+// third machine's journal only when it knows that this machine has seen that change.
+func (s *Manager) sendKnowledge(p *Peer, now time.Time, parts rootParts) {
+	switch wait := knowledgeDelay - now.Sub(s.LastChange); {
+	case parts.knowledge() == p.sentRoot.knowledge:
+	case wait > 0:
+		s.loop.WakeIn(wait)
+	default:
+		p.sentRoot = rootKey{knowledge: parts.knowledge()}
+		s.SendRoot(p)
+	}
 }
 
 // SendRoot sends a peer the root at once, even if it is about to change.
