@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 )
@@ -27,8 +28,13 @@ type Fetched struct {
 func (r *Restorer) withJournalPaths(paths pathSet) pathSet {
 	all := maps.Clone(paths)
 	for path := range paths {
-		if path != "" && (r.onDisk(path) == 0 || r.isDatabase(path)) {
-			maps.Copy(all, pathSetOf(appfiles.Journals(path)...))
+		if path == "" || r.onDisk(path) != 0 && !r.isDatabase(path) {
+			continue
+		}
+		for _, journal := range appfiles.Journals(path) {
+			if folder.Allowed(journal) == nil { // its name may be too long
+				all[journal] = true
+			}
 		}
 	}
 	return all
