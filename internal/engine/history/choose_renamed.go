@@ -1,6 +1,7 @@
 package history
 
 import (
+	"path/filepath"
 	"time"
 
 	"resonate/internal/folder"
@@ -51,7 +52,8 @@ func (c *chooser) presentVersionAt(path string, at time.Time) (w wish, ok bool) 
 }
 
 // followedName returns where a wish for a time is to be restored. It keeps its path if the user has named that file, if
-// the path is in use again, or if the file has left the directory that is being restored.
+// the path is in use again, or if the file has left the directory that is being restored. It also does if the file has
+// got another extension, as from a program that encrypts files: the old content would not open under that name.
 func (c *chooser) followedName(w wish, at time.Time) string {
 	then := ref{w.path, c.past.of(w.path).at(at)}
 	if isFile := w.kind != merkle.Dir; isFile && (w.path == c.top || w.movedTo != "") || c.onDisk(w.path) != 0 {
@@ -60,6 +62,9 @@ func (c *chooser) followedName(w wish, at time.Time) string {
 	now := c.past.present(then)
 	name := c.past.presentName(now)
 	if name == w.path || c.past.existed(name, at) || !folder.Below(c.top)(name) && c.onDisk(c.top) != 0 {
+		return w.path
+	}
+	if w.kind == merkle.File && filepath.Ext(name) != filepath.Ext(w.path) {
 		return w.path
 	}
 	oldDir, newDir := withoutCommonEnd(w.path, name)

@@ -111,6 +111,6 @@ func TestRestoreWhatWasRenamedAndOverwritten(t *testing.T) {
 		a.write("y.locked", "2")
 		holds(t, tree{"d/x.locked": "1", "y.locked": "2"}, a, b)
 		n.restores("d", then)
-		holds(t, tree{"d/x.locked": "x", "d/y": "y", "y.locked": "2"}, a, b) // y has left the directory
+		holds(t, tree{"d/x": "x", "d/y": "y", "d/x.locked": "1", "y.locked": "2"}, a, b)
 	})
 }

@@ -16,7 +16,7 @@ func TestRestoreATimeFromTheStore(t *testing.T) {
 		a.change("f=worse", "later", "locked=bad")
 		return func(m *machine) {
 			m.restore("", noon)
-			m.has("f=1", "good=1", "d/new=1", "d/empty=", large, "renamed=r", "locked=bad")
+			m.has("f=1", "good=1", "d/new=1", "d/empty=", large, "locked=r")
 			if target, err := os.Readlink(m.path("link")); target != "f" {
 				m.t.Errorf("the link leads to %q: %v", target, err)
 			}
