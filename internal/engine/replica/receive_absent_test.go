@@ -31,7 +31,7 @@ func TestMemberReturnsAfterManyRenames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b.write("new/7", "edited under the old name")
+	b.write("new/7", "mail 7, edited under the old name")
 	settled(t, a)
 	a.end()
 	a.start()
@@ -48,7 +48,7 @@ func TestMemberReturnsAfterManyRenames(t *testing.T) {
 	settled(t, a, b)
 	for _, n := range []*node{a, b} {
 		left, _ := os.ReadDir(n.path("new"))
-		if got, err := os.ReadFile(n.path("cur/7")); string(got) != "edited under the old name" || len(left) > 0 {
+		if got, err := os.ReadFile(n.path("cur/7")); string(got) != "mail 7, edited under the old name" || len(left) > 0 {
 			t.Errorf("the edited file has %q (%v), and %d old names are left", got, err, len(left))
 		}
 	}

@@ -46,12 +46,14 @@ func TestFullDiskLearnsOfDeletions(t *testing.T) {
 func TestBusyFileDelaysNothing(t *testing.T) {
 	scenario(t, "node A\nnode B\nA: create g old\nagree", func(c *cluster) {
 		a, b := c.nodes[0], c.nodes[1]
+		a.write("disk", strings.Repeat("\x00", 1<<20))
+		c.awaitSync()
 		a.onCall = func(call kernel.Call) {
 			if strings.Contains(call.Name, "read") && strings.HasSuffix(call.Path(), "/disk") {
 				time.Sleep(100 * time.Millisecond)
 			}
 		}
-		f, err := os.Create(filepath.Join(a.dir, "disk"))
+		f, err := os.OpenFile(filepath.Join(a.dir, "disk"), os.O_WRONLY, 0)
 		if c.must(err); err != nil {
 			return
 		}
