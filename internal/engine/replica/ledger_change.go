@@ -47,7 +47,8 @@ type change struct {
 	movedHere    bool       // this is the new file of such a move
 	set          *changeSet // nil: it is published by itself
 	inSetSince   time.Time  // since when it waits for the other changes of a rename
-	dueSince     time.Time  // of a deletion: since when it waits only for the reads of new files
+	dueSince     time.Time  // of a deletion: since when it waits only for new files
+	behindFiles  bool       // it did so in the last round
 	awaitedScans int        // see scansToAwait
 	order        unitorder.Ticket
 

@@ -60,24 +60,34 @@ func (pb *publisher) orderOf(c *change, withDir bool, aboveDeletions func() map[
 	return o
 }
 
-// awaitsNewFiles reports whether c is a deletion that waits for new files which were found before it, and are still
-// being read. They may be what replaces the deleted file, and peers keep a deletion behind those that precede it.
+// awaitsNewFiles reports whether c is a deletion that waits for new files which were found before it. They may be what
+// replaces the deleted file, and peers keep a deletion behind those that precede it. It goes one turn after them, so
+// that it is also announced after them.
 func (o *round) awaitsNewFiles(c *change) bool {
-	pb := o.pb
-	if c.attrs != nil || c.set != nil || c.ofCommand || pb.paths.count(beingRead) == 0 || pb.backlog.endsUse(c.path) {
+	if c.attrs != nil || c.set != nil || c.ofCommand || o.pb.backlog.endsUse(c.path) {
 		return false
 	}
+	c.dueSince = cmp.Or(c.dueSince, o.now)
+	waited := c.behindFiles
+	c.behindFiles = o.pb.unpacking.AnyCompleteAt(c.dueSince) || o.readsNewFileSince(c.dueSince)
+	if waited && !c.behindFiles {
+		o.pb.loop.WakeIn(0)
+	}
+	return waited || c.behindFiles
+}
+
+// readsNewFileSince reports whether a new file is being read that was found by a time.
+func (o *round) readsNewFileSince(at time.Time) bool {
 	if o.oldestRead == nil {
 		o.oldestRead = new(time.Time)
-		for path, h := range pb.paths.hashings() {
-			isNew := !h.since.IsZero() && h.until.IsZero() && (h.dir != nil || !pb.tree.Get(path).Live())
+		for path, h := range o.pb.paths.hashings() {
+			isNew := !h.since.IsZero() && h.until.IsZero() && (h.dir != nil || !o.pb.tree.Get(path).Live())
 			if isNew && (o.oldestRead.IsZero() || h.since.Before(*o.oldestRead)) {
 				*o.oldestRead = h.since
 			}
 		}
 	}
-	c.dueSince = cmp.Or(c.dueSince, o.now)
-	return !o.oldestRead.IsZero() && !o.oldestRead.After(c.dueSince)
+	return !o.oldestRead.IsZero() && !o.oldestRead.After(at)
 }
 
 // aboveDeletions returns the directories above all deletions that wait.

@@ -233,6 +233,11 @@ func (u *UnpackWaits) MayEndSoon(path string) bool {
 	return w.On() && (!w.surveyed || !w.quietAt().After(w.began.Add(quiet)))
 }
 
+// AnyCompleteAt reports whether a directory waits that was there at a time, and has not grown since.
+func (u *UnpackWaits) AnyCompleteAt(at time.Time) bool {
+	return slices.ContainsFunc(u.pending, func(w *Wait) bool { return !w.began.After(at) && !w.latest.After(at) })
+}
+
 // Delays reports whether new paths in a directory wait.
 func (u *UnpackWaits) Delays(dir string) bool { return u.covering(dir).On() }
 
