@@ -85,7 +85,7 @@ func (s *Rules) refreshGit(dir string, c change) (changed bool, err error) {
 	if !s.usesGit {
 		return changed, err
 	}
-	differs, news := s.layer.Refresh(dir)
+	differs, news := s.layer.Refresh(dir, s.isRecorded)
 	if !differs {
 		return changed, err
 	}

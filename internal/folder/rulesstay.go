@@ -121,6 +121,14 @@ func (s *Rules) walk(top string, visit func(path string, isDir bool) bool) {
 	}
 }
 
+// isRecorded reports whether a path, or a directory above it, is recorded as ignored.
+func (s *Rules) isRecorded(path string) bool {
+	for path != "" && s.seen.byPath[path] == nil {
+		path, _ = merkle.SplitPath(path)
+	}
+	return path != ""
+}
+
 // isExposed reports whether only its own record keeps a path ignored.
 func (s *Rules) isExposed(p *ignoredPath) bool {
 	if by, _ := s.match(p.path, p.isDir); by != stayRule {

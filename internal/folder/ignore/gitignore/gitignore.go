@@ -183,8 +183,8 @@ func (l *Layer) TopFor(path string) (top string, ok bool) {
 
 // Refresh checks whether dir is the top of a work tree, and what that tracks. It reports whether other paths may be
 // ignored now. The caller must then Forget dir. Of the paths that have entered or left the index, it returns only those
-// that a pattern matches.
-func (l *Layer) Refresh(dir string) (changed bool, news worktree.Changes) {
+// that a pattern matches, or that are recorded as ignored: a checkout may just have removed their pattern.
+func (l *Layer) Refresh(dir string, recorded func(path string) bool) (changed bool, news worktree.Changes) {
 	d, tree := l.at(dir), l.trees.At(dir)
 	if tree == nil || d.inGitDir {
 		return d.tree != nil && d.tree.Top == dir || !d.inGitDir && d.bare != l.trees.IsBare(dir), news
@@ -195,6 +195,9 @@ func (l *Layer) Refresh(dir string) (changed bool, news worktree.Changes) {
 	news = tree.Changes()
 	changed = tree != d.tree || len(news.Sparse) > 0 || d.included && d.anyCase != tree.IgnoresCase()
 	news.Paths = slices.DeleteFunc(news.Paths, func(path string) bool {
+		if recorded(path) {
+			return false
+		}
 		parent, name := merkle.SplitPath(path)
 		d := l.at(parent)
 		for _, original := range appfiles.OwnersOf(name) {
