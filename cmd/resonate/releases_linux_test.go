@@ -135,9 +135,11 @@ func strikeMigration(t *testing.T, how string) {
 					}
 					alone := &daemon{c: h.cluster, name: d.name, dir: d.dir, log: d.log, bare: d.bare, args: d.args}
 					t.Cleanup(alone.kill)
-					if alone.launch(storedBoot, envFault+"="+strike); alone.answers() {
-						t.Fatal("the daemon has not reached that write")
+					alone.launch(storedBoot, envFault+"="+strike)
+					if goesOn := step == "history" && how == "EIO"; alone.answers() != goesOn { // the next start converts the rest
+						t.Fatalf("the daemon runs after that write: got %v, want %v", !goesOn, goesOn)
 					}
+					alone.kill()
 					if raised := h.meta(d).IsCurrent(); raised != (step != "index") {
 						t.Errorf("the format is raised: got %v, but that must be the first write", raised)
 					}

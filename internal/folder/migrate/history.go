@@ -44,7 +44,9 @@ func (h History) Convert() error {
 			return err
 		}
 	}
-	_ = h.Root.Remove(historyLabel, h.DoneFile) // there is usually none
+	if err := h.Root.Remove(historyLabel, h.DoneFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	_, err := h.Root.WriteFile(historyLabel, h.DoneFile, []byte(h.Node+"\n"), 0o600, time.Now().UnixNano())
 	return err
 }
