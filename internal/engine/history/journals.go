@@ -186,9 +186,14 @@ func (c *chooser) journalBefore(path string, database wish) (wish, bool) {
 }
 
 // isSpent reports whether the wish for a journal is for one that is no newer than its database. SQLite has deleted that
-// after a commit, and would undo the commit if it came back.
+// after a commit, and would undo the commit if it came back. A log with the same time is not spent: a commit may have
+// followed a checkpoint within one tick of the disk's clock.
 func (w *wish) isSpent(database wish) bool {
-	return !w.stays && !w.proven && len(w.candidates) > 0 && !w.candidates[0].MTime.After(database.candidates[0].MTime)
+	if w.stays || w.proven || len(w.candidates) == 0 {
+		return false
+	}
+	order := w.candidates[0].MTime.Compare(database.candidates[0].MTime)
+	return order < 0 || order == 0 && w.path != appfiles.Log(database.path)
 }
 
 // mayBeDatabase reports whether a version has the header of a database, or cannot be had.

@@ -348,3 +348,20 @@ func TestRestoreForATimeKeepsPresentNames(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreTakesALogOfTheSameTimeAlong(t *testing.T) {
+	t.Parallel()
+	a, b, _ := sharing(t, tree{"d/letter": "text"})
+	files, written := tree{"d/letter": "text", "d/x.db": "SQLite format 3\x00pages", "d/x.db-wal": "commits"}, time.Now()
+	for _, name := range []string{"d/x.db", "d/x.db-wal"} {
+		a.write(name, files[name])
+		if err := os.Chtimes(a.path(name), written, written); err != nil {
+			t.Fatal(err)
+		}
+	}
+	settled(t, a, b)
+	a.remove("d")
+	holds(t, tree{}, a, b)
+	a.restores("d", time.Time{})
+	holds(t, files, a, b)
+}
