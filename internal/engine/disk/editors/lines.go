@@ -46,13 +46,13 @@ func (v versions) compare() (c changes) {
 	return c
 }
 
-// missing reports whether the save has the previous text in most places where the synced one differs. An output with
-// a new date in each version has neither of the two there.
+// missing reports whether the save has the previous text in at least half of the places where the synced one differs.
+// An output with a new date in each version has neither of the two there.
 func (c changes) missing() bool {
 	if c.kept+c.dropped == 0 {
 		return c.common > 0 && c.missed > 0 && c.missed >= c.taken
 	}
-	return c.common > 0 && c.kept > c.dropped
+	return c.common > 0 && c.kept >= c.dropped
 }
 
 // included reports whether the save has the changes of the synced text, as an output has that is made from the synced

@@ -19,6 +19,7 @@ func TestWhatASavedTextShows(t *testing.T) {
 		{name: "both changes, and a new date", synced: "1 B c d e", saved: "2 B c d E", included: true},
 		{name: "two edits of a line, each with a blank line", synced: "1  b c d e", saved: "2  b c d e"},
 		{name: "only a new date", synced: "1 b c d e", saved: "2 b c d e"},
+		{name: "one place kept, and one changed too", synced: "A b c d E", saved: "X b c d e", missing: true},
 		{name: "another text", synced: "a b c d e f", saved: "x y z"},
 	} {
 		v := versions{previous: lines("a b c d e"), synced: lines(c.synced), saved: lines(c.saved)}
