@@ -51,7 +51,8 @@ const unflushed = int64(time.Minute)
 func (g *Guard) Lacks(path string, found index.Disk) bool {
 	was := g.Recorded(path)
 	isOlder := found.CTime < was.CTime && (found.Kind != merkle.Dir || was.Kind != merkle.Dir)
-	if was.Kind == 0 || found.Kind != 0 && !isOlder || !g.Trusted() {
+	wasOnDisk := was.Kind != 0 && (was.CTime > 0 || was.Checked > 0) // a lazy node also records a file in order to delete it
+	if !wasOnDisk || found.Kind != 0 && !isOlder || !g.Trusted() {
 		return false
 	}
 	lastSeen := max(g.Scanned, min(was.CTime, was.Checked)) // the ctime alone may be that of the file under a new name

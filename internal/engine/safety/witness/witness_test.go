@@ -34,6 +34,9 @@ func TestLacks(t *testing.T) {
 		"a file that was moved away, and changed": {dirs: dirs{".": old, "d": old, "d/s": changed}, adjust: func(g *Guard) {
 			g.Recorded = func(string) index.Disk { return index.Disk{Kind: merkle.File, Inode: 1, CTime: 300, Checked: 50} }
 		}},
+		"a file that a lazy node never had": {dirs: quiet, adjust: func(g *Guard) {
+			g.Recorded = func(string) index.Disk { return index.Disk{Kind: merkle.File} }
+		}},
 		"a disk without ctimes":  {dirs: quiet, adjust: func(g *Guard) { g.Trusted = func() bool { return false } }},
 		"a clock that went back": {dirs: quiet, adjust: func(g *Guard) { g.Scanned = math.MaxInt64 }},
 		"a write that a power cut undid": {found: 40, dirs: quiet, adjust: func(g *Guard) {
