@@ -11,6 +11,7 @@ import (
 	"resonate/internal/folder/audit"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/watcher"
 )
 
@@ -175,6 +176,13 @@ func (h mountLockHost) Refetch(path string, unknown bool) {
 
 func (h mountLockHost) MoveAside(path string) bool {
 	r := h.r
+	if appfiles.IsSharedMemory(r.root.OpenFile, path) { // it has no data of a user
+		if m := r.mountView.mount(); m != nil {
+			m.CutOff(path)
+		}
+		r.placer.Direct.RemoveSharedMemory(appfiles.Named(path).Root)
+		return true
+	}
 	beside, err := r.applier.setAside(path, nil)
 	if err != nil {
 		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))

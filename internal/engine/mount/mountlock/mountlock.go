@@ -81,7 +81,8 @@ type Files interface {
 	Incoming(path string) []*merkle.Entry
 	// DropChange forgets the unpublished change of a path.
 	DropChange(path string)
-	// MoveAside makes a conflict copy of the file at a path, and reports whether it could.
+	// MoveAside makes a conflict copy of the file at a path, and reports whether it could. It removes the shared
+	// memory of a database instead.
 	MoveAside(path string) bool
 	// Refetch forgets what is on disk at a path, and fetches the synced version. With unknown, no peer has heard of
 	// that version, and it is forgotten too.
