@@ -84,6 +84,8 @@ func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry
 		return !moves.KeepsHalfOfText(before, after)
 	}
 	switch {
+	case moves.MayReplaceValue(synced.Size, c.data):
+		return false
 	case c.attrs.Size <= synced.Size:
 		return true
 	case c.data != nil: // it may have been appended to

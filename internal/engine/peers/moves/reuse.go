@@ -61,11 +61,20 @@ func KeepsHalfOfBlocks(before, after merkle.BlockList) bool {
 // maxValue is the size up to which a text of one word is a value, such as a version number. Any edit replaces that.
 const maxValue = 16
 
+// MayReplaceValue reports whether after is a value, and may have replaced one, of which only the size is known.
+func MayReplaceValue(size int64, after []byte) bool {
+	return size <= maxValue && len(after) > 0 && isValue(bytes.TrimSpace(after))
+}
+
+func isValue(text []byte) bool {
+	return len(text) <= maxValue && !bytes.ContainsFunc(text, unicode.IsSpace)
+}
+
 // KeepsHalfOfText reports whether the text after has at least half of the bytes of before: at its start, at its end,
 // and in whole lines between these. If before has only one line, words count instead.
 func KeepsHalfOfText(before, after []byte) bool {
 	before, after = bytes.TrimSpace(before), bytes.TrimSpace(after)
-	if len(before) <= maxValue && !bytes.ContainsFunc(before, unicode.IsSpace) {
+	if isValue(before) {
 		return true
 	}
 	parts, size := bytes.Lines, len(before)
