@@ -155,6 +155,7 @@ func (pb *publisher) changeBefore(m *renames.Pair) string {
 func (pb *publisher) publishParents(moves ...*renames.Pair) {
 	parents, paths := make(map[*change]bool), make(map[string]*pathState)
 	for _, m := range moves {
+		pb.scanQueuedAbove(m.To)
 		for dir := pb.precedingDir(m.To); dir != ""; dir = pb.precedingDir(dir) {
 			if c := pb.at(dir).change; !c.ofCommand && !pb.unjudged(c) {
 				c.set, c.unpacks, parents[c] = nil, nil, true
@@ -164,6 +165,16 @@ func (pb *publisher) publishParents(moves ...*renames.Pair) {
 	}
 	if len(parents) > 0 {
 		pb.publishAmong(maps.All(paths), reconcile.Go, func(c *change) bool { return parents[c] })
+	}
+}
+
+// scanQueuedAbove finds the changes of the new directories above a path that still wait to be read as a whole.
+func (pb *publisher) scanQueuedAbove(path string) {
+	for dir := dirOf(path); dir != "" && !pb.tree.Get(dir).IsDir(); dir = dirOf(dir) {
+		if p := pb.at(dir); p.change == nil && p.hashing != nil && p.hashing.dir != nil {
+			pb.scanner.scanPath(dir, changecheck.ByEvent)
+			pb.approvals.triageFound()
+		}
 	}
 }
 
