@@ -104,6 +104,7 @@ func Create(ctx context.Context, b backend.Backend, p Phrase, folder [16]byte) (
 	if err := Vacant(ctx, b); err != nil {
 		return nil, err
 	}
+	//lint:ignore SA1019 The format of the store has an X25519 key, and all machines of a folder must be able to read it.
 	data, err := age.GenerateX25519Identity()
 	if err != nil {
 		return nil, err
