@@ -7,7 +7,7 @@ D=$hosts/desktop/shared G=$hosts/guest/shared
 prints() { { on "$1" resonate "${@:3}" 2>&1 || true; } | grep -E -- "$2"; }
 code_of() { on "$1" resonate invite "${@:2}" | grep -om1 'join [^ ]* [^ ]*'; }
 has() { [ "$(cat "$1")" = "$2" ]; }
-in_history() { grep -rqx -- "$1" "$G/.resonate/history"; }
+in_a_copy() { grep -rqx --include='*.conflict-*' --exclude-dir=.resonate -- "$1" "$G"; }
 
 mkdir -p "$D"/{docs,photos} "$G"
 for name in docs/agenda docs/minutes photos/a plan salary; do echo "$name" >"$D/$name"; done
@@ -21,7 +21,7 @@ echo own >"$G/own" && echo "another plan" >"$G/plan" && mkdir "$G/docs" && echo 
 in_background guest guest.log resonate $(code_of desktop -read-only -dir shared) -dir shared -yes
 until_true 60 "the guest gets the folder's version" has "$G/plan" plan
 until_true 60 "the desktop shows its guest" prints desktop 'guest:shared.*in sync' status -dir shared
-in_history "another plan"
+in_a_copy "another plan"
 has "$G/own" own
 [ ! -e "$D/own" ]
 prints guest 'mode +read-only' status -dir shared
@@ -61,7 +61,7 @@ on server resonate wait -dir shared
 on guest resonate sync -dir shared || true # its own changes differ
 has "$G/new" again
 [ ! -e "$G/docs/agenda" ]
-has "$G/docs/minutes" edited || in_history edited
+has "$G/docs/minutes" edited || in_a_copy edited
 in_background guest guest.log resonate -dir shared
 until_true 60 "the guest reaches the server" prints server 'guest:shared.*in sync' status -dir shared
 [ ! -e "$D/docs" ]

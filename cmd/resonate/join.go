@@ -193,7 +193,7 @@ func renderPreview(p node.Preview) string {
 	var b strings.Builder
 	onlyHere, differing := "only here: will be sent", "different: both versions will be kept, one as a conflict copy"
 	if p.ReadOnly {
-		onlyHere, differing = "only here: will stay here, because the folder is read-only", "different: the version here goes to the history"
+		onlyHere, differing = "only here: will stay here, because the folder is read-only", "different: the version here becomes a conflict copy, which is not sent"
 	} else if p.Yields {
 		differing = "different: the version there keeps the name, and the one here becomes a conflict copy"
 	}
