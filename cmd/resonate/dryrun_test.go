@@ -239,13 +239,20 @@ func listedLines(peer dryRunPeer) lineSet {
 func (p *folderPair) doneLines(before, after [2]diskState) lineSet {
 	lines, paths := make(lineSet), make(map[string]bool)
 	for i, side := range p.sides {
+		unsentCopies := make(map[string]bool) // the dry run lists these as overwritten
 		for _, held := range side.held() {
+			if _, isCopy := reconcile.ParseCopy(held); isCopy && !p.seen[held] {
+				unsentCopies[held] = true
+				continue
+			}
 			lines[listLine{dryrun.Held, side.word, held}] = after[i][held].kind != "file" && after[i][held].kind != "link"
 		}
 		for name := range after[i] {
-			if c, isCopy := reconcile.ParseCopy(name); isCopy && !p.seen[name] {
+			switch c, isCopy := reconcile.ParseCopy(name); {
+			case unsentCopies[name]:
+			case isCopy && !p.seen[name]:
 				lines[listLine{dryrun.Conflict, "", c.Path}] = false
-			} else {
+			default:
 				paths[name] = true
 			}
 		}

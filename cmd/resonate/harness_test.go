@@ -478,5 +478,8 @@ func (c *cluster) mustStandStill(still time.Duration) {
 	})
 }
 
-// compareFolders is the comparison that the demo makes.
-var compareFolders = localnodes.CompareFolders
+// compareFolders is the comparison that the demo makes, without SQLite's shared memory, which is never synced.
+func compareFolders(ctx context.Context, dirs []string) (entries int, differences []string, err error) {
+	entries, differences, err = localnodes.CompareFolders(ctx, dirs)
+	return entries, slices.DeleteFunc(differences, func(line string) bool { return strings.Contains(line, "-shm: in ") }), err
+}

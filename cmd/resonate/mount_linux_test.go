@@ -138,6 +138,10 @@ func TestMountEqualities(t *testing.T) {
 		t.Fatalf("cp: %v %s", err, out)
 	}
 	c.mustLookAlike(tree)
+	if out, err := exec.Command("chmod", "-R", "u+w", a.mount()).CombinedOutput(); err != nil { // Go may be installed read-only
+		t.Fatalf("chmod: %v %s", err, out)
+	}
+	c.mustLookAlike()
 
 	random := rand.New(rand.NewPCG(7, 7))
 	views, changes := c.views(), mountTimes(50, 120, 2000)

@@ -129,7 +129,9 @@ func workWhileFilesArrive(t *testing.T, edited bool, args ...string) {
 	for _, op := range arrivingOperations {
 		user.c.until(time.Minute, func() error { return hasSize(filepath.Join(user.mount(), op.name, "d/f"), arrivingSize) })
 	}
-	user.c.until(time.Minute, func() error { return hasSize(filepath.Join(user.mount(), arrivingPack), arrivingSize) })
+	if _, err := os.Stat(filepath.Join(user.mount(), arrivingPack)); err == nil {
+		t.Error("the mount shows a pack of git that has not arrived")
+	}
 	var prompt, waiters sync.WaitGroup
 	var resumed atomic.Bool
 	for _, op := range arrivingOperations {

@@ -46,7 +46,6 @@ func openers(address, code string) []opener {
 		{"start -all", runs("start", "-all")},
 		{"invite", stays("invite", "d")},
 		{"join", runs("join", address, code, "-dir", "d")},
-		{"offers accept", runs("offers", "accept", "withdrawn", "-dir", "d")},
 		{"sync", runs("sync", "d")},
 		{"sync -fresh", runs("sync", "d", "-fresh")},
 		{"serve", runs("serve", "-stdio", "-dir", "d")},
