@@ -8,6 +8,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -239,17 +240,24 @@ func (o *round) rebase(c *change, f *reconcile.Facts, lock ticket) reconcile.Ste
 	return s
 }
 
-// askLocks requests the missing locks with one request. A set that has lost one lock while it waited for another asks
-// for all of them: two nodes that each kept one and asked for the other would take turns for ever.
+// askLocks requests the missing locks with one request. A set or a database that has lost one lock while it waited for
+// another asks for all of them: two nodes that each kept one and asked for the other would take turns for ever.
 func (o *round) askLocks() {
-	lost := make(map[*changeSet]bool)
+	lost, databases := make(map[*changeSet]bool), make(map[appfiles.Unit]bool)
 	for _, c := range o.need {
+		if u, _ := o.pb.backlog.unitOf(c.path); c.asked && u.Kind == appfiles.SQLite {
+			databases[u] = true
+		}
 		if c.set != nil && c.set.whole && c.set.asked && !c.asked {
 			lost[c.set] = true
 		}
 	}
+	inDatabase := func(path string) bool {
+		u, _ := o.pb.backlog.unitOf(path)
+		return databases[u]
+	}
 	for _, c := range o.cleared {
-		if lost[c.set] && !c.unlocked {
+		if !c.unlocked && (lost[c.set] || len(databases) > 0 && inDatabase(c.path)) {
 			o.pb.endRebase(c.path)
 			o.need = append(o.need, c.change)
 		}
