@@ -143,4 +143,16 @@ func (ld *ledger) unjudged(c *change) bool {
 }
 
 // completeChange adds to a local change the synced attributes that this disk cannot store.
-func (ld *ledger) completeChange(c *change) { c.attrs = ld.metadata.Complete(c.path, c.attrs, &c.disk) }
+// An unchanged file also keeps a link ID that no other path has, even if it has lost its record in a power cut.
+func (ld *ledger) completeChange(c *change) {
+	c.attrs = ld.metadata.Complete(c.path, c.attrs, &c.disk)
+	mine := ld.tree.Get(c.path)
+	if c.attrs == nil || !c.attrs.Link.IsZero() || !mine.Live() || len(ld.links.Synced[mine.Link]) != 1 {
+		return
+	}
+	if c.attrs.Content == mine.Content && c.attrs.MTime == mine.MTime {
+		attrs := *c.attrs
+		attrs.Link = mine.Link
+		c.attrs = &attrs
+	}
+}
