@@ -168,14 +168,15 @@ func TestObserversDoNotAct(t *testing.T) {
 
 // scanCallers has the functions outside the scanner that scan a path instead of marking it.
 var scanCallers = map[string]string{
-	"RepairChange":  "resonate check reports what the scan has found",
-	"Decided":       "it approves the change that the scan finds",
-	"scanForWaiter": "a wait begins with what is on the disk now",
-	"isSynced":      "it runs after each turn, so a mark would keep the loop busy",
-	"makeWay":       "a directory is made again only if the scan finds no deletion",
-	"precedingDir":  "a directory must have its change before its contents are published",
-	"noteAccepted":  "the same",
-	"Check":         "a database waits for the journal that the scan finds",
+	"RepairChange":    "resonate check reports what the scan has found",
+	"Decided":         "it approves the change that the scan finds",
+	"scanForWaiter":   "a wait begins with what is on the disk now",
+	"isSynced":        "it runs after each turn, so a mark would keep the loop busy",
+	"makeWay":         "a directory is made again only if the scan finds no deletion",
+	"precedingDir":    "a directory must have its change before its contents are published",
+	"noteAccepted":    "the same",
+	"scanQueuedAbove": "the same, for a move into it",
+	"Check":           "a database waits for the journal that the scan finds",
 }
 
 func TestOtherPartsMarkInsteadOfScanning(t *testing.T) {

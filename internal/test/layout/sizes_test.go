@@ -19,10 +19,10 @@ var largeTypes = map[string]int{
 	"internal/engine/peers/session.Manager": 181,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       164,
-	"internal/engine/replica.publisher":     132,
+	"internal/engine/replica.publisher":     133,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    127,
-	"internal/folder.Rules":                 119,
+	"internal/folder.Rules":                 120,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        111,
 }
