@@ -31,6 +31,7 @@ func TestOnlyAPersonsEditReleases(t *testing.T) {
 	for _, row := range []struct {
 		name, file, script string
 		stopped, released  bool
+		needsBirth         bool // without creation times, it may be a checkout
 	}{
 		{name: "a checkout", script: "git checkout -q old"},
 		{name: "a checkout of a .gitignore", file: "folder/.gitignore", script: "git switch -q old"},
@@ -41,8 +42,8 @@ func TestOnlyAPersonsEditReleases(t *testing.T) {
 		{name: "a file that was never seen", script: "rm .env; mkdir d; touch d/.env; git checkout -q old", stopped: true},
 		{name: "an edit", script: "echo b >$R", released: true},
 		{name: "an edit while stopped", script: "echo a >$R", stopped: true, released: true},
-		{name: "an edit before git starts", script: "echo b >$R; tick; touch .git/index.lock", released: true},
-		{name: "an edit that is committed at once", script: "echo b >$R; tick; git commit -qam 3", released: true},
+		{name: "an edit before git starts", script: "echo b >$R; tick; touch .git/index.lock", released: true, needsBirth: true},
+		{name: "an edit that is committed at once", script: "echo b >$R; tick; git commit -qam 3", released: true, needsBirth: true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -67,6 +68,9 @@ func TestOnlyAPersonsEditReleases(t *testing.T) {
 			s, known := open(), make(syncedFiles)
 			s.opened = time.Now().Add(-time.Minute)
 			known[name], _ = s.root.Lstat(name)
+			if born, _ := s.root.BirthTime(name); born == 0 && row.needsBirth {
+				row.released = false
+			}
 			s.NoteIgnored(".env", false, known)
 			run(row.script)
 			if row.stopped {
