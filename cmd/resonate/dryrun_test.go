@@ -144,7 +144,7 @@ func (p *folderPair) compareDryRun() bool {
 	for i, s := range p.sides {
 		s.addWrongRenames(done, before[i], files[i])
 	}
-	p.allowRaces(listed, done)
+	p.allowRaces(listed, done, p.mayNotFollow(report.Peers[0]))
 	if onlyListed, onlyDone := listed.without(done), done.without(listed); len(onlyListed)+len(onlyDone) > 0 {
 		p.t.Errorf("the dry run and the pass differ\nonly listed: %q\nonly done:   %q\n%s\n%s",
 			onlyListed, onlyDone, strings.Join(p.story, "\n"), strings.Join(listed.without(nil), "; "))
@@ -299,9 +299,19 @@ func mayBeIgnored(name string) bool {
 	return slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return path.Ext(part) == ".log" || part == "build" })
 }
 
-// allowRaces removes the lines that depend on the timing of a pass, or that the test cannot know.
-func (p *folderPair) allowRaces(listed, done lineSet) {
-	var open []string
+// mayNotFollow returns both names of each renamed file, unless texts are merged. Only then does a node keep the earlier
+// text, which shows that an edit has kept half of it. A dry run assumes that.
+func (p *folderPair) mayNotFollow(peer dryRunPeer) (names []string) {
+	for _, c := range peer.Changes {
+		if c.To != "" && !c.Directory && p.policy != "merge" {
+			names = append(names, c.Path, c.To)
+		}
+	}
+	return names
+}
+
+// allowRaces removes the lines that depend on the timing of a pass, or that the test cannot know, and those of open.
+func (p *folderPair) allowRaces(listed, done lineSet, open []string) {
 	for l := range listed {
 		if l.action == dryrun.Unknown {
 			open = append(open, l.path)

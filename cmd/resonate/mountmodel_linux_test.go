@@ -95,8 +95,6 @@ type model struct {
 	calls  []string
 	large  bool // some files have several MB
 
-	waited [2]bool // by node: a change may have waited for one of its open files
-
 	lazy    bool // see TestMountModelLazy
 	offline bool // only the lazy node runs
 	refused bool // a read has failed for that reason
@@ -152,9 +150,8 @@ func (m *model) change(node int, what string, call func(side int) (any, error)) 
 				m.t.Fatalf("after %s: %v", what, err)
 			}
 		}
-		if m.waited[1-node] { // to write over such a version without having read it would be a conflict
-			_, _ = treeIn(m.c.daemons[1-node].dir) // a lazy node may evict a file meanwhile
-		}
+		// To write over a peer's version without having read it would be a conflict.
+		_, _ = treeIn(m.c.daemons[1-node].dir) // a lazy node may evict a file meanwhile
 		m.closeSharedOrphans()
 	}
 	return ok
@@ -167,7 +164,6 @@ func (m *model) closeAwaited(node int) {
 		var st unix.Stat_t
 		if p.node == node && !p.dir && !p.locks && unix.Fstat(p.fd[1], &st) == nil && st.Nlink == 0 {
 			m.close(p)
-			m.waited[node] = true
 		}
 	}
 }
