@@ -67,7 +67,7 @@ func MayReplaceValue(size int64, after []byte) bool {
 }
 
 func isValue(text []byte) bool {
-	return len(text) <= maxValue && !bytes.ContainsFunc(text, unicode.IsSpace)
+	return len(text) <= maxValue && !bytes.ContainsFunc(text, unicode.IsSpace) && bytes.IndexByte(text, 0) < 0
 }
 
 // KeepsHalfOfText reports whether the text after has at least half of the bytes of before: at its start, at its end,
