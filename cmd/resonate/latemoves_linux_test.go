@@ -53,7 +53,7 @@ func (w lateMoves) workApart(moverRuns, followerRuns bool) {
 	w.alone(w.follower, followerRuns, func(root *os.Root, i int) error {
 		w.follower.write(fmt.Sprintf("draft%d/sub/edited", i), fmt.Sprint("edited ", i))
 		w.follower.write(fmt.Sprintf("draft%d/new", i), fmt.Sprint("new ", i))
-		w.follower.write(fmt.Sprint("letter", i), fmt.Sprint("signed ", i))
+		w.follower.write(fmt.Sprint("letter", i), fmt.Sprintf("old letter%d, signed", i))
 		return root.Remove(fmt.Sprintf("draft%d/deleted", i))
 	})
 }
@@ -88,7 +88,7 @@ func (w lateMoves) check() {
 		for name, text := range map[string]string{"kept": "old draft%d/kept", "sub/edited": "edited %d", "revised": "revised %d", "new": "new %d"} {
 			want[w.newName(i)+"/"+name] = fmt.Appendf(nil, text, i)
 		}
-		want[fmt.Sprint("sent", i)] = fmt.Append(nil, "signed ", i)
+		want[fmt.Sprint("sent", i)] = fmt.Appendf(nil, "old letter%d, signed", i)
 	}
 	err := fs.WalkDir(os.DirFS(w.mover.dir), ".", func(name string, e fs.DirEntry, err error) error {
 		if name == folder.StateDir {
