@@ -75,7 +75,7 @@ func (s *search) run(w *worker, found func(script, fault)) {
 			s.mu.Lock()
 			s.faults++
 			s.mu.Unlock()
-			drawn.Lines = drawn.Lines[:cmp.Or(out.Played, len(drawn.Lines))]
+			drawn.Lines = drawn.Lines[:min(cmp.Or(out.Played, len(drawn.Lines)), len(drawn.Lines))]
 			found(drawn, faults[0])
 		}
 	}
