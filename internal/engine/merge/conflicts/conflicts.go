@@ -73,7 +73,7 @@ type Config struct {
 type Resolver struct {
 	o      Config
 	placer placer.Direct
-	copies map[string]bool // the paths of all conflict copies; nil until they are first counted
+	copies copyList
 }
 
 // New returns the Resolver of a folder.
@@ -91,18 +91,25 @@ func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Confli
 		return nil, err
 	}
 	copies := make(map[string][]string) // by the path that they are copies of
-	if path != "" {                     // it may be a file, or a copy itself
-		dir, _ := merkle.SplitPath(path)
-		if err := r.findCopies(ctx, merkle.Listing{Path: dir, Depth: 1}, copies); err != nil {
-			return nil, err
+	err := r.search(ctx, path, func(path string, e *merkle.Entry) {
+		if c, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
+			of := r.copyOf(c)
+			copies[of] = append(copies[of], path)
 		}
-	}
-	if err := r.findCopies(ctx, merkle.Listing{Path: path}, copies); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
 	covers := folder.Below(path)
 	var list []control.Conflict
-	err := r.o.Loop.Do(ctx, func() {
+	err = r.withCopies(ctx, func() { // the copies of a file are beside it, and its directory may be large
+		if c, ok := reconcile.ParseCopy(path); ok {
+			of := r.copyOf(c)
+			copies[of] = r.copiesOf(of)
+		}
+		if path != "" {
+			copies[path] = r.copiesOf(path)
+		}
 		for of, paths := range copies {
 			if covers(of) || slices.ContainsFunc(paths, covers) {
 				if c := r.describe(of, paths); len(c.Copies) > 0 {
@@ -119,33 +126,11 @@ func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Confli
 
 func byPath(a, b control.Conflict) int { return cmp.Compare(a.Path, b.Path) }
 
-// CountConflicts returns how many paths have conflict copies or are split. The first call searches the tree.
-// From then on, Note keeps the list current.
+// CountConflicts returns how many paths have conflict copies or are split.
 func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
-	known := false
-	if err := r.o.Loop.Do(ctx, func() {
-		if known = r.copies != nil; !known {
-			r.copies = make(map[string]bool) // Note fills it from now on
-		}
-	}); err != nil {
-		return 0, err
-	}
-	found := make(map[string][]string)
-	if !known {
-		err = r.findCopies(ctx, merkle.Listing{}, found)
-	}
-	doErr := r.o.Loop.Do(context.WithoutCancel(ctx), func() {
-		if err != nil {
-			r.copies = nil
-			return
-		}
-		for _, paths := range found {
-			for _, path := range paths {
-				Note(r, path, r.o.Catalog.Tree.Get(path))
-			}
-		}
+	err = r.withCopies(ctx, func() {
 		of := make(map[string]bool)
-		for path := range r.copies {
+		for path := range r.copies.all() {
 			if f, ok := r.gitFile(path); ok {
 				of[f.Dir] = true
 			} else if c, ok := r.parseCopy(path, r.o.Catalog.Tree.Get(path)); ok {
@@ -157,50 +142,7 @@ func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 		}
 		n = len(of)
 	})
-	return n, errors.Join(err, doErr)
-}
-
-// Note is called on the loop with each entry that enters the tree. It is no method, because a Replica exports those.
-func Note(r *Resolver, path string, e *merkle.Entry) {
-	if r.copies == nil {
-		return
-	}
-	if _, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
-		r.copies[path] = true
-	} else if ok {
-		delete(r.copies, path)
-	}
-}
-
-// listStep is how many paths are looked at in one turn of the loop.
-const listStep = 4096
-
-// findCopies adds the conflict copies in a part of the tree to found.
-func (r *Resolver) findCopies(ctx context.Context, part merkle.Listing, found map[string][]string) (err error) {
-	for more := true; more && err == nil; {
-		more, err = r.o.Catalog.ListPage(ctx, &part, listStep, func(path string, e *merkle.Entry) {
-			if c, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
-				of := r.copyOf(c)
-				found[of] = append(found[of], path)
-			}
-		})
-	}
-	return err
-}
-
-// copyOf returns the path that a conflict copy belongs to. If the name was cut, it looks for a live neighbour that
-// fits.
-func (r *Resolver) copyOf(c reconcile.CopyName) string {
-	if !c.Cut || r.o.Catalog.Tree.Get(c.Path).Live() {
-		return c.Path
-	}
-	dir, _ := merkle.SplitPath(c.Path)
-	for name, e := range r.o.Catalog.Tree.Children(dir) {
-		if path := merkle.Join(dir, name); e.Live() && c.Of(path) {
-			return path
-		}
-	}
-	return c.Path
+	return n, err
 }
 
 // describe describes the file at path and those of its copies that still exist.

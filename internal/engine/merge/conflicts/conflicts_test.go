@@ -2,8 +2,10 @@ package conflicts
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"resonate/internal/control"
@@ -80,5 +82,37 @@ func TestCopyThatGitHasDeleted(t *testing.T) {
 	f.Do(func() { f.Catalog.Record(copyPath).SetDisk(index.Disk{}) })
 	if _, err := r.Resolve(t.Context(), branch, control.KeepBoth); err == nil {
 		t.Error("a copy that is not downloaded: got no error")
+	}
+}
+
+// A file's conflict is found by either of its names, and without a look at its neighbours.
+func TestFindingAConflictCostsTheSameInALargeDirectory(t *testing.T) {
+	f := fixture.New(t)
+	r := New(Config{Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Host: new(fakeHost), Log: f.Log})
+	find := func(path, want string) {
+		t.Helper()
+		if list, err := r.Conflicts(t.Context(), path); err != nil || len(list) != 1 || list[0].Path != want || len(list[0].Copies) != 1 {
+			t.Fatalf("%s: got %+v, %v, want the one copy of %s", path, list, err, want)
+		}
+	}
+	for _, name := range []string{"f", strings.Repeat("long", 60) + "1.txt", strings.Repeat("long", 60) + "2.txt"} {
+		copyPath := reconcile.ConflictPath(name, f.Sync(name, "mine"))
+		e := f.Sync(copyPath, "theirs")
+		f.Do(func() { Note(r, copyPath, e) })
+		find(name, name)
+		find(copyPath, name)
+	}
+	cost := func() float64 { return testing.AllocsPerRun(10, func() { find("f", "f") }) }
+	small := cost()
+	f.Do(func() {
+		e := *f.Catalog.Tree.Get("f")
+		for i := range 1000 {
+			path := reconcile.ConflictPath(fmt.Sprint(i), &e)
+			f.Catalog.PutEntry(path, &e)
+			Note(r, path, &e)
+		}
+	})
+	if large := cost(); large > 2*small {
+		t.Errorf("got %v allocations beside 1,000 other conflicts, and %v before", large, small)
 	}
 }
