@@ -2,6 +2,7 @@ package machine
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
@@ -27,8 +28,9 @@ func (s Store) LockSettings(do func() error) error {
 	return locked(s.ConfigHome, filepath.Dir(s.SettingsPath()), do)
 }
 
-// maxNameLine bounds the time for a line with a large table, which grows with the square of its keys.
-const maxNameLine = 4096
+// nameLine matches a line that sets the name to a string. No other is decoded: the time for a table grows with the
+// square of its keys.
+var nameLine = regexp.MustCompile(`^\s*["']?name["']?\s*=\s*["']`)
 
 // chosenName returns the name in the settings, or "". A mistake in another line must not rename the machine.
 func (s Store) chosenName() string {
@@ -39,7 +41,7 @@ func (s Store) chosenName() string {
 	text, _ := textfile.Decode(saved)
 	for line := range strings.Lines(string(textfile.Newlines(text))) {
 		var setting struct{ Name string }
-		if len(line) <= maxNameLine && strings.Contains(line, "name") && toml.Unmarshal([]byte(line), &setting) == nil && setting.Name != "" {
+		if nameLine.MatchString(line) && toml.Unmarshal([]byte(line), &setting) == nil && setting.Name != "" {
 			return setting.Name
 		}
 	}

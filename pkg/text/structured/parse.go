@@ -63,8 +63,7 @@ func (r repeats) addJSON(d *json.Decoder) error {
 	return err
 }
 
-// parseTOML counts no repeats, since they are errors. It does not use the library that reads resonate's settings,
-// which has no limit on nesting.
+// parseTOML counts no repeats, since they are errors.
 func parseTOML(text []byte) (repeats, error) {
 	var p unstable.Parser
 	keys := 0
