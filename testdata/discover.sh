@@ -31,7 +31,7 @@ for host in desktop laptop; do up "$host" -discover; done
 until_true 60 "they have found each other" same desktop laptop
 
 # What a stranger hears: a name of 26 random letters and digits, the same as the host, and an address with a port.
-on stranger mdns-ask | sort >"$hosts/heard"
+on stranger mdns-ask | sort -u >"$hosts/heard"
 sed 's/^/    heard: /' "$hosts/heard"
 [ "$(wc -l <"$hosts/heard")" = 2 ] || { echo "want one answer of each" >&2; exit 1; }
 if grep -vE '^10\.99\.0\.[12] PTR _resonate\._tcp\.local ([a-z2-7]{26})\._resonate\._tcp\.local SRV \1\._resonate\._tcp\.local \1\.local:7373 TXT \1\._resonate\._tcp\.local "" A \1\.local 10\.99\.0\.[12]$' "$hosts/heard"; then
@@ -64,7 +64,11 @@ after=$(on stranger mdns-ask | grep -o '[a-z2-7]\{26\}' | sort -u)
 echo "ok: tags are others at each start"
 
 # By default they search only while the other one does not answer. The new address of the desktop is the laptop's last one.
-for host in desktop laptop; do down "$host" TERM; done
+# Both have a firewall, which lets in UDP only at port 5353.
+for host in desktop laptop; do
+	down "$host" TERM
+	firewall "$host" -A INPUT -i eth0 -p udp ! --dport 5353 -j DROP
+done
 for at in desktop=102 laptop=103; do
 	ip -n "$tag-${at%=*}" addr flush dev eth0
 	ip -n "$tag-${at%=*}" addr add "10.99.0.${at#*=}/24" dev eth0

@@ -69,5 +69,5 @@ func (p place) open(host string) (sockets, error) {
 		}
 		return nil, fmt.Errorf("use multicast DNS: %w", err)
 	}
-	return conn, nil
+	return asker{conn, v4, v6, p.links}, nil
 }
