@@ -118,7 +118,7 @@ func (r *Receiver) testAllocating(j *Job, bytes int64) error {
 	if r.o.Folder.Root.InMemory() { // there it costs as much as writing
 		return nil
 	}
-	return r.testRoom(j, bytes, func(f *os.File) error { return diskspace.Allocate(f, max(bytes, r.room.Claimed())) })
+	return r.testRoom(j, bytes, func(f *os.File) error { return diskspace.Allocate(f, r.room.Allocatable(bytes)) })
 }
 
 // testRoom calls take with a scratch file where the job writes. It fails only if that shows that there is no room.

@@ -188,14 +188,18 @@ func (l Lack) For(files string) string {
 	return fmt.Sprintf("%s missing for %s, with the reserve that resonate keeps free (%s)", what, files, limit)
 }
 
-// Claimed returns the bytes that running downloads still have to write.
-func (l *Ledger) Claimed() int64 {
+// Allocatable returns how much to allocate, to test the room for some claimed bytes and for all other claims. That is
+// at most nine tenths of the free bytes: ZFS, also behind NFS or FUSE, refuses more, although it would fit.
+func (l *Ledger) Allocatable(bytes int64) int64 {
 	if l == nil {
-		return 0
+		return bytes
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.claimed
+	if bytes = max(bytes, l.claimed); l.known {
+		return min(bytes, (l.free-l.written)/10*9)
+	}
+	return bytes
 }
 
 // A Claim is the room of one download. Its methods accept nil.

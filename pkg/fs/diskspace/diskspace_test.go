@@ -117,6 +117,16 @@ func TestClaimsShareTheDisk(t *testing.T) {
 	}
 }
 
+// ZFS allocates a length only if 110% of it are free.
+func TestAllocatable(t *testing.T) {
+	for size, want := range map[int64]int64{500 * mib: 500 * mib, 950 * mib: 900 * mib} {
+		l := New(&disk{1000 * mib, 2000 * mib})
+		if _, err := l.Claim(Need{Bytes: size}); err != nil || l.Allocatable(size) != want {
+			t.Errorf("%d bytes: got %v and %d to allocate, want %d", size, err, l.Allocatable(size), want)
+		}
+	}
+}
+
 func TestWhatIsMissingIsRoundedUp(t *testing.T) {
 	for bytes, want := range map[int64]string{5: "5 B", 1 << 20: "1 MiB", 1<<20 + 1: "1.1 MiB", 4001792: "3.9 MiB", 1<<20 - 1: "1 MiB"} {
 		if got := (Lack{Bytes: bytes}).For("1 file"); !strings.HasPrefix(got, want+" are missing") {
