@@ -59,8 +59,11 @@ func AlertsOf(st control.Status) *Alerts {
 			Key: top + "\x00conflicts", Title: name, Conflicts: st.Conflicts, Place: Place(top, "conflicts"), Text: "All versions are kept. Choose one, or merge them.",
 		})
 	}
-	if len(st.Held)+st.HeldMore > 0 {
+	if slices.ContainsFunc(st.Held, needsApproval) {
 		add("held", "changes need approval", "They are not sent until you review them.")
+	}
+	if (st.ReadOnly || st.Mode == "receive") && slices.ContainsFunc(st.Held, isLocal) {
+		add("local", "changes stay on this machine", "This folder only receives, so they are not sent. You can keep them here, or undo them.")
 	}
 	if slices.ContainsFunc(st.Problems, func(p control.Problem) bool { return errkind.Mentions(p.Cause, syscall.ENOSPC, syscall.EDQUOT) }) {
 		add("full", "the disk is full", "Changes from other machines cannot be saved. Free some space, and syncing continues automatically.")
@@ -93,6 +96,12 @@ func AlertsOf(st control.Status) *Alerts {
 	}
 	return news
 }
+
+// isLocal reports whether a change is held because the node does not send it.
+func isLocal(h control.Held) bool { return h.Kind == "local" }
+
+// needsApproval is false for a change that another machine's lock has refused: that is undone.
+func needsApproval(h control.Held) bool { return !isLocal(h) && h.Kind != "locked" }
 
 // isRemoved reports whether the node is no longer a member. One that was away at its removal, or whose connection was
 // closed first, learns of it only from a refusal.

@@ -80,7 +80,11 @@ func TestNews(t *testing.T) {
 	}{
 		{"nothing", status(unsent), ""},
 		{"a conflict", status(conflict), "a b: a file was changed on two machines at once"},
-		{"held", status(func(st *control.Status) { st.HeldMore = 200 }), "a b: changes need approval"},
+		{"held", status(func(st *control.Status) { st.Held = []control.Held{{Kind: "deleted"}} }), "a b: changes need approval"},
+		{"held where nothing is sent", status(func(st *control.Status) {
+			st.Mode, st.Held = "receive", []control.Held{{Kind: "local"}}
+		}), "a b: changes stay on this machine"},
+		{"refused by a lock", status(func(st *control.Status) { st.Held = []control.Held{{Kind: "locked"}} }), ""},
 		{"a full disk", status(problem("x", syscall.ENOSPC.Error()), problem("y", syscall.ENOSPC.Error())), "a b: the disk is full"},
 		{"removed", status(func(st *control.Status) { st.State = "forgotten" }), "a b: this machine was removed"},
 		{"removed while it was away", status(func(st *control.Status) {
