@@ -86,7 +86,7 @@ func (r *release) copyRCScript() error {
 
 // copyDesktopEntry adds the menu entry that opens the web page, the tray's start at login, and their icon.
 func (r *release) copyDesktopEntry() error {
-	entry, errEntry := os.ReadFile("packaging/resonate.desktop")
+	entry, errEntry := os.ReadFile("internal/daemon/service/resonate.desktop")
 	tray, errTray := os.ReadFile("internal/daemon/service/resonate-tray.desktop")
 	icon, errIcon := os.ReadFile("internal/ui/web/static/icon.svg")
 	r.files = append(r.files,

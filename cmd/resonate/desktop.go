@@ -77,7 +77,7 @@ func installDesktop(c *call, h config.Homes) error {
 	}
 	fmt.Fprintln(c.Out, "the tray starts at each login, if you have a folder")
 	if data != "" {
-		if err := filemanager.Install(data, program); err != nil {
+		if err := errors.Join(service.InstallMenuEntry(data, program), filemanager.Install(data, program)); err != nil {
 			return err
 		}
 		fmt.Fprintln(c.Out, "the file manager loads the extension at its next start, if python3-nautilus, nemo-python or python3-caja is installed")
@@ -101,7 +101,7 @@ func uninstallDesktop(ctx context.Context, c *call, h config.Homes) error {
 	tray.Stop(ctx, tray.Options{Homes: h, Env: c.Env})
 	data, err := dataHome(c.Env)
 	if data != "" {
-		err = filemanager.Uninstall(data)
+		err = errors.Join(service.RemoveMenuEntry(data), filemanager.Uninstall(data))
 	}
 	if err := errors.Join(err, service.RemoveTray(admin.Places(h))); err != nil {
 		return err

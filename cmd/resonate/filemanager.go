@@ -28,11 +28,13 @@ files to standard output, until the input ends. It also carries out what you cho
 					return err
 				}
 				defer survivePipe()()
+				var desktop sessionbus.Link
+				defer desktop.Close()
 				return filemanager.Serve(ctx, inputUntil(ctx, c.In), c.Out, filemanager.Options{
 					Sockets:  func() []string { return folder.ControlSockets(h.State, h.Runtime) },
 					User:     userName(c.Env),
 					OpenPage: func(ctx context.Context, place string) error { return openPageAt(ctx, *c, h, place) },
-					Notify:   func(ctx context.Context, title, text string) { notifyUser(ctx, c, title, text) },
+					Notify:   func(ctx context.Context, title, text string) { notifyUser(ctx, c, &desktop, title, text) },
 				})
 			}
 		},
@@ -61,10 +63,9 @@ func openPageAt(ctx context.Context, c call, h config.Homes, place string) error
 }
 
 // notifyUser shows a notification on the desktop, or else prints it.
-func notifyUser(ctx context.Context, c *call, title, text string) {
-	bus, err := sessionbus.Dial(ctx, c.Env(sessionbus.Variable))
+func notifyUser(ctx context.Context, c *call, desktop *sessionbus.Link, title, text string) {
+	bus, err := desktop.Bus(ctx, c.Env(sessionbus.Variable))
 	if err == nil {
-		defer bus.Close()
 		_, err = bus.Notify(ctx, sessionbus.Notification{Title: title, Text: text})
 	}
 	if err != nil {

@@ -66,6 +66,7 @@ func Run(ctx context.Context, o Options) error {
 	output, screen := terminal.LogOutput(o.Console.Err)
 	h := &host{Options: o, log: terminal.NewLogger(output, slog.LevelInfo, false, screen != nil), limit: sshconn.NewLimit()}
 	h.notices = notify.NewNotifier(o.Homes.Store().Dir())
+	defer h.notices.Close()
 	h.ctx, h.stop = context.WithCancelCause(ctx)
 	defer h.stop(nil)
 	pathwatch.Enable()

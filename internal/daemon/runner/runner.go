@@ -222,7 +222,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	}
 	if bus := c.Env(sessionbus.Variable); bus != "" && !s.Witness && p.role != Command { // there may be a desktop
 		part(func() error {
-			p.notifier().Watch(ctx, bus, polled{n}.status, p.log)
+			p.notifyDesktop(ctx, bus, n)
 			return nil
 		})
 	}
@@ -274,12 +274,16 @@ func (p *process) attend(ctx context.Context, n *node.Node, begin func(context.C
 	return nil
 }
 
-// notifier returns what shows the folder's desktop notifications.
-func (p *process) notifier() *notify.Notifier {
+// notifyDesktop shows the folder's notifications on a session bus, until ctx is done.
+func (p *process) notifyDesktop(ctx context.Context, bus string, n *node.Node) {
+	var notifier *notify.Notifier
 	if p.hosting != nil {
-		return p.hosting.Notices
+		notifier = p.hosting.Notices
+	} else {
+		notifier = notify.NewNotifier(p.Homes.Store().Dir())
+		defer notifier.Close()
 	}
-	return notify.NewNotifier(p.Homes.Store().Dir())
+	notifier.Watch(ctx, bus, polled{n}.status, p.log)
 }
 
 // polled is a node for a caller that asks for its status regularly.

@@ -17,12 +17,13 @@ import (
 
 	"resonate/internal/ui/traystate"
 	"resonate/pkg/fs/private"
+	"resonate/pkg/sys/sessionbus"
 )
 
 const (
 	// GatherTime is how long a caller waits between Note and Notify, for the news of other folders.
 	GatherTime = 2 * time.Second
-	// mergeTime is how long a notification is updated with further news, instead of being followed by another.
+	// mergeTime is how long a notification is replaced by one with further news, instead of staying beside that.
 	mergeTime = 30 * time.Second
 	// restartTime is how long a daemon that has started may take to find the conditions that it has reported before.
 	restartTime = time.Minute
@@ -39,7 +40,8 @@ type Message struct {
 
 // A Notifier follows the news of a user's folders. It is safe for concurrent use.
 type Notifier struct {
-	dir string
+	dir  string
+	link sessionbus.Link // of Watch
 
 	mu      sync.Mutex
 	current map[string]traystate.Alerts   // by folder

@@ -11,10 +11,7 @@ import (
 	"resonate/pkg/timers"
 )
 
-const (
-	pollInterval = 10 * time.Second
-	busTime      = 30 * time.Second // for a connection and its calls
-)
+const pollInterval = 10 * time.Second
 
 // Watch polls the status of one folder until ctx is done, and shows its news on the session bus at an address. The
 // polls of all folders coincide, so those that share a Notifier also share a notification.
@@ -30,16 +27,15 @@ func (t *Notifier) Watch(ctx context.Context, address string, status func(contex
 	}
 }
 
-// tellWithoutTray connects to the bus only for one notification.
+// Close leaves the session bus, after all calls of Watch have returned. The desktop may withdraw the notifications.
+func (t *Notifier) Close() { t.link.Close() }
+
 func (t *Notifier) tellWithoutTray(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, busTime)
-	defer cancel()
-	bus, err := sessionbus.Dial(ctx, address)
+	bus, err := t.link.Bus(ctx, address)
 	if err != nil {
 		t.drop()
 		return err
 	}
-	defer bus.Close()
 	if bus.IsHeld(ctx, t.TrayName()) {
 		t.drop()
 		return nil

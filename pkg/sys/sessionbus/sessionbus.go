@@ -16,6 +16,7 @@ import (
 const Variable = "DBUS_SESSION_BUS_ADDRESS"
 
 const (
+	application       = "resonate" // also the name of its desktop entry
 	notifications     = "org.freedesktop.Notifications"
 	notificationsPath = "/org/freedesktop/Notifications"
 	callTime          = 10 * time.Second // for the desktop to answer
@@ -65,8 +66,11 @@ func (b *Bus) Notify(ctx context.Context, n Notification) (id uint32, err error)
 	if n.Clickable && slices.Contains(can, "actions") {
 		actions = []string{"default", "Show"}
 	}
-	err = desktop.CallWithContext(ctx, notifications+".Notify", 0,
-		"resonate", n.Replaces, "", n.Title, n.Text, actions, map[string]dbus.Variant{}, int32(-1)).Store(&id)
+	if n.Replaces != 0 { // Plasma would not show an update of one that has expired
+		desktop.CallWithContext(ctx, notifications+".CloseNotification", 0, n.Replaces) // fails if it is gone
+	}
+	hints := map[string]dbus.Variant{"desktop-entry": dbus.MakeVariant(application)} // or Plasma keeps no history of it
+	err = desktop.CallWithContext(ctx, notifications+".Notify", 0, application, uint32(0), "", n.Title, n.Text, actions, hints, int32(-1)).Store(&id)
 	if err != nil {
 		return 0, fmt.Errorf("show a notification: %w", err)
 	}
@@ -94,19 +98,34 @@ func (b *Bus) Claim(name string) error {
 	return nil
 }
 
+// An Ending is what has become of a notification.
+type Ending struct {
+	ID      uint32
+	Clicked bool   // otherwise it was closed
+	Token   string // with which the program that the click starts may take the focus, or ""
+}
+
 // Listen reports each notification that is clicked or closed, also those of other programs. It returns when the
 // connection has ended, or another process has taken the name of Claim.
-func (b *Bus) Listen(report func(id uint32, clicked bool)) {
+func (b *Bus) Listen(report func(Ending)) {
+	var click Ending // its token comes first
 	for s := range b.signals {
 		if len(s.Body) == 0 {
 			continue
 		}
 		id, _ := s.Body[0].(uint32)
 		switch s.Name {
+		case notifications + ".ActivationToken":
+			click.ID = id
+			click.Token, _ = s.Body[len(s.Body)-1].(string)
 		case notifications + ".ActionInvoked":
-			report(id, true)
+			if click.ID != id {
+				click.Token = ""
+			}
+			report(Ending{id, true, click.Token})
+			click = Ending{}
 		case notifications + ".NotificationClosed":
-			report(id, false)
+			report(Ending{ID: id})
 		case "org.freedesktop.DBus.NameLost":
 			if s.Body[0] == b.name {
 				return

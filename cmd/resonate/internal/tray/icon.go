@@ -83,7 +83,7 @@ func (s *slot) set(e entry) {
 	case "":
 		s.item.Hide()
 	default:
-		s.item.SetTitle(escapeEntry.Replace(e.text))
+		s.item.SetTitle(escapeEntry(e.text))
 		if e.do == nil { // only the heading, whose slot has no other use
 			s.item.Disable()
 		}

@@ -7,9 +7,10 @@ import (
 	"resonate/internal/ui/traystate"
 )
 
-// An action is what a click does. At most one field is set.
+// An action is what a click does: at most one of command, folder and quit.
 type action struct {
 	command []string // the arguments of the program
+	token   string   // with which the browser that it starts may take the focus
 	folder  string   // to open in the file manager
 	quit    bool
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 
@@ -16,12 +18,28 @@ import (
 	"resonate/pkg/sys/sessionbus"
 )
 
-var (
-	// In a menu, an underscore marks an access key.
-	escapeEntry = strings.NewReplacer("_", "__")
-	// Some panels take a tooltip for markup, and others would show its escapes. These characters only look alike.
-	escapeTooltip = strings.NewReplacer("<", "‹", ">", "›", "&", "＆")
-)
+// Some panels take a tooltip for markup, and others would show its escapes. These characters only look alike.
+var escapeTooltip = strings.NewReplacer("<", "‹", ">", "›", "&", "＆")
+
+var accessKey = regexp.MustCompile(`_[^_]`)
+
+// isGnomeShell is false for Budgie and GNOME Flashback, which also call themselves GNOME, but have other panels.
+func isGnomeShell() bool {
+	desktop := os.Getenv("XDG_CURRENT_DESKTOP")
+	return strings.Contains(desktop, "GNOME") && !strings.Contains(desktop, "Budgie") && !strings.Contains(desktop, "Flashback")
+}
+
+// escapeEntry escapes a text for a menu, where an underscore marks an access key. GNOME's AppIndicator extension
+// removes only the first such mark, and shows all other underscores.
+func escapeEntry(text string) string {
+	if !isGnomeShell() {
+		return strings.ReplaceAll(text, "_", "__")
+	}
+	if at := accessKey.FindStringIndex(text); at != nil {
+		return text[:at[0]] + "_" + text[at[0]:]
+	}
+	return text
+}
 
 // Check returns why this process cannot show a tray, or nil.
 func Check(env func(string) string) error {
@@ -59,10 +77,12 @@ func claimSession(ctx context.Context, o Options, name string) (session, error) 
 	return &busSession{bus: bus}, nil
 }
 
-func (s *busSession) listen(clicked func(place string)) {
-	s.bus.Listen(func(id uint32, wasClicked bool) {
-		if place, ours := s.places.LoadAndDelete(id); ours && wasClicked {
-			clicked(place.(string))
+func (s *busSession) listen(clicked func(action)) {
+	s.bus.Listen(func(e sessionbus.Ending) {
+		if place, ours := s.places.LoadAndDelete(e.ID); ours && e.Clicked {
+			a := openPage(place.(string))
+			a.token = e.Token
+			clicked(a)
 		}
 	})
 }

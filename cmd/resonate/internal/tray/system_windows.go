@@ -16,11 +16,10 @@ import (
 	"resonate/internal/ui/notify"
 )
 
-var (
-	// In a menu, an ampersand marks an access key.
-	escapeEntry   = strings.NewReplacer("&", "&&")
-	escapeTooltip = strings.NewReplacer()
-)
+var escapeTooltip = strings.NewReplacer()
+
+// escapeEntry escapes a text for a menu, where an ampersand marks an access key.
+func escapeEntry(text string) string { return strings.ReplaceAll(text, "&", "&&") }
 
 // Check returns why this process cannot show a tray, or nil.
 func Check(func(string) string) error { return nil }
@@ -44,7 +43,7 @@ func claimSession(_ context.Context, _ Options, name string) (session, error) {
 	return s, nil
 }
 
-func (s eventSession) listen(func(string)) {
+func (s eventSession) listen(func(action)) {
 	_, _ = windows.WaitForMultipleObjects([]windows.Handle{s.takenOver, s.closed}, false, windows.INFINITE) // any result ends the tray
 }
 

@@ -40,7 +40,7 @@ type Options struct {
 // A session is the user's desktop, which has at most one tray for a state directory.
 type session interface {
 	// listen returns when the session has ended, or another tray has taken over. It reports clicks on notifications.
-	listen(clicked func(place string))
+	listen(clicked func(action))
 	notify(ctx context.Context, m notify.Message) (id uint32, err error)
 	// close also ends listen.
 	close()
@@ -72,7 +72,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer icon.close()
 	t.parts.Go(func() {
-		t.session.listen(func(place string) { send(ctx, actions, openPage(place)) })
+		t.session.listen(func(a action) { send(ctx, actions, a) })
 		quit()
 	})
 	t.parts.Go(func() { t.follow(ctx, func(v traystate.View) { send(ctx, views, v) }) })
@@ -161,7 +161,7 @@ func (t *tray) act(ctx context.Context, a action) {
 	if a.folder != "" {
 		err = openFolder(ctx, a.folder)
 	} else {
-		err = t.command(ctx, a.command)
+		err = t.command(ctx, a)
 	}
 	if err != nil && ctx.Err() == nil {
 		text := display.Text(err.Error())
@@ -171,10 +171,12 @@ func (t *tray) act(ctx context.Context, a action) {
 }
 
 // command runs the program, and returns its last line as the error.
-func (t *tray) command(ctx context.Context, args []string) error {
+func (t *tray) command(ctx context.Context, a action) error {
 	var said strings.Builder
-	cmd := exec.Command(t.Program, args...)
-	cmd.Stderr = &said
+	cmd := exec.Command(t.Program, a.command...)
+	if cmd.Stderr = &said; a.token != "" {
+		cmd.Env = append(cmd.Environ(), "XDG_ACTIVATION_TOKEN="+a.token, "DESKTOP_STARTUP_ID="+a.token) // for Wayland and X11
+	}
 	err := runApart(ctx, cmd)
 	if errors.As(err, new(*exec.ExitError)) && said.Len() > 0 {
 		lines := strings.Split(strings.TrimSpace(said.String()), "\n")
