@@ -24,8 +24,7 @@ func openLibrary(_, sentinel string) (*library, error) {
 	return kqueue.New(kqueue.Options{Budget: budget(), Interval: defaults.poll, Barrier: sentinel})
 }
 
-// polledFiles returns the number of files in watched directories whose writes raise no event.
-func polledFiles(l *library) int { return l.Polled() }
+func polledBy(l *library) polledFiles { return polledFiles{l.Polled(), l.Interval()} }
 
 // raiseFileLimit returns the command that makes room for more watches. A Go program raises its own soft limit, so the
 // kernel's limits are those that count.

@@ -31,8 +31,7 @@ func openLibrary(_, _ string) (*library, error) {
 	}
 }
 
-// polledFiles returns the number of files in watched directories whose writes raise no event.
-func polledFiles(*library) int { return 0 }
+func polledBy(*library) polledFiles { return polledFiles{} }
 
 // raiseFileLimit returns the command that lets the process open more files.
 func raiseFileLimit(missing int) string {

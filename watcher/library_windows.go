@@ -21,8 +21,7 @@ func openLibrary(root, sentinel string) (*library, error) {
 	return l, nil
 }
 
-// polledFiles returns the number of files in watched directories whose writes raise no event.
-func polledFiles(*library) int { return 0 }
+func polledBy(*library) polledFiles { return polledFiles{} }
 
 // raiseFileLimit returns no command, since Windows has no such limit.
 func raiseFileLimit(int) string { return "" }

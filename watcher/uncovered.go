@@ -22,6 +22,9 @@ type Status struct {
 	Cause     string   // why Uncovered is not empty, or why other changes are found only by polling
 	Remedy    string   // a shell command that fixes the cause; may be empty
 	Delayed   int      // large files that have changed, and are not reported yet because they are open
+
+	// With a Cause: the time between two checks of any polled file, and of a recently changed one.
+	Interval, RecentInterval time.Duration
 }
 
 // A gap is a directory that could not be watched.
@@ -50,12 +53,10 @@ func (w *Watcher) Status() Status {
 		s.Ready = true
 	default:
 	}
-	polled := 0
-	if l := w.library.Load(); l != nil {
-		polled = polledFiles(l)
-	}
+	polled := w.polledFiles()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	s.Interval, s.RecentInterval = w.interval(polled), w.t.poll
 	s.Uncovered = slices.Sorted(maps.Keys(w.uncovered))
 	missing := 0
 	var worst error
@@ -72,15 +73,15 @@ func (w *Watcher) Status() Status {
 	if worst == nil {
 		if w.remote != "" {
 			s.Cause = fmt.Sprintf("on %s, changes by other machines raise no events", w.remote)
-		} else if polled > 0 {
-			s.Cause = fmt.Sprintf("limit on open files reached: %d files are checked for writes every %v", polled, w.t.poll)
-			s.Remedy = raiseFileLimit(polled)
+		} else if polled.count > 0 {
+			s.Cause = fmt.Sprintf("limit on open files reached: writes to %d files raise no events", polled.count)
+			s.Remedy = raiseFileLimit(polled.count)
 		}
 		return s
 	}
 	s.Cause = cause(worst)
 	if limited(worst) {
-		s.Remedy = remedy(worst, missing+polled)
+		s.Remedy = remedy(worst, missing+polled.count)
 	} else if errors.Is(worst, os.ErrPermission) {
 		s.Remedy = allowListing(w.abs(worstPath))
 	}
@@ -102,8 +103,7 @@ func (w *Watcher) uncover(j job, err error) {
 		return
 	}
 	if len(w.uncovered) == 0 {
-		w.o.Log.Warn("cannot watch directory, polling it instead", "path", w.abs(j.path), "err", withRemedy(err),
-			"interval", w.t.poll)
+		w.o.Log.Warn("cannot watch directory, polling it instead", "path", w.abs(j.path), "err", withRemedy(err))
 	}
 	g := &gap{err: err, dirs: 1}
 	w.uncovered[j.path] = g
@@ -136,7 +136,10 @@ func (w *Watcher) poll() error {
 	if w.o.Sentinel != "" && w.sentinel != nil {
 		w.sentinelLost()
 	}
-	if w.delivered() >= w.polled && time.Since(w.polledAt) >= w.o.Rest() {
+	rest := w.o.Rest()
+	w.rest.Store(int64(rest))
+	w.pollRecent()
+	if w.delivered() >= w.polled && time.Since(w.polledAt) >= rest {
 		w.polledAt = time.Now()
 		w.rescanUncovered()
 		if w.remote != "" {

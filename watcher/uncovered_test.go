@@ -182,8 +182,17 @@ func TestPollWaitsForReader(t *testing.T) {
 		t.Errorf("not polled again after the reader had the first")
 	}
 	r.out = nil
-	r.o.Rest = func() time.Duration { return time.Hour }
+	var polled func(string) bool
+	r.o.Recent = func(f func(string) bool) { polled = f }
 	poll()
+	if r.out = nil; polled != nil || r.Status().Interval != r.Watcher.t.poll {
+		t.Errorf("got the interval %v, and recent files checked: %t; want a poll at each tick", r.Status().Interval, polled != nil)
+	}
+	r.o.Rest = func() time.Duration { return 100 * time.Hour }
+	poll()
+	if got := r.Status().Interval; got < 100*time.Hour || polled == nil || !polled("a/b/c/f") || polled("a/f") {
+		t.Errorf("got the interval %v, want that of the rest, and checks of the recent files below a/b", got)
+	}
 	if r.out != nil {
 		t.Errorf("polled again though the reader wants to rest")
 	}

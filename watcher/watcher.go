@@ -51,6 +51,9 @@ type Options struct {
 	Exact func(path string) bool
 	// The least time between two polling rescans; may be nil.
 	Rest func() time.Duration
+	// Recent is called every few seconds while polls are rarer than that. It must not block. polled reports whether a
+	// file's changes may raise no event, and may be called from any goroutine. Recent may be nil.
+	Recent func(polled func(path string) bool)
 	// An existing directory under a skipped path, for the files of Flush; "" disables Flush.
 	Sentinel string
 	Log      *slog.Logger // nil: silent
@@ -110,6 +113,7 @@ type Watcher struct {
 	watched   atomic.Int64
 	gathers   atomic.Int64 // until when, in Unix nanoseconds; see Gather
 	overflows atomic.Uint64
+	rest      atomic.Int64            // the last result of Options.Rest
 	library   atomic.Pointer[library] // that of the latest feed, for Status
 
 	mu        sync.Mutex

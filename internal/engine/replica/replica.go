@@ -30,6 +30,7 @@ import (
 	"sync"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/disk/recent"
 	"resonate/internal/engine/lock/fileapi"
 	"resonate/internal/engine/safety/undelete"
 	"resonate/internal/engine/state/loop"
@@ -126,11 +127,12 @@ func (r *Replica) watch() error {
 	if r.watcher != nil {
 		return nil
 	}
+	edits := &recent.Checker{Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Edited: r.markForComparison}
 	w, err := watcher.New(watcher.Options{
 		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.scanner.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.unstorable.ExactNames(), Rest: r.scanner.restFromScans, Moved: r.ownWrites.TakeMoved,
-		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver,
+		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver, Recent: edits.Check,
 	})
 	if err != nil {
 		return err

@@ -2,7 +2,13 @@
 
 package kqueue
 
-import "sync/atomic"
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
 
 // A Budget is the descriptors that the Watchers of a process may hold together. Directories come first. What they leave
 // is divided evenly among the Watchers, for files.
@@ -41,5 +47,26 @@ func (w *Watcher) makeRoomForDir() bool {
 func (w *Watcher) keepFiles(n int) {
 	for w.recent.Len() > max(n, 0) {
 		w.closeFile(w.recent.Back().Value.(*file))
+	}
+}
+
+// holdNewest gives the descriptors to the files with the latest mtimes. Those that were listed first have had them.
+func (w *Watcher) holdNewest() {
+	var all []*entry
+	for _, d := range w.dirs {
+		for _, e := range d.entries {
+			if e.state.is(unix.S_IFREG) {
+				all = append(all, e)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *entry) int { return cmp.Compare(a.state.mtime, b.state.mtime) })
+	for _, e := range all[max(len(all)-w.o.Budget.forFiles(), 0):] {
+		if e.file == nil {
+			w.hold(e)
+		}
+		if e.file != nil {
+			w.recent.MoveToFront(e.file.recent)
+		}
 	}
 }

@@ -127,6 +127,8 @@ func (w *Watcher) addDir(path string) error {
 	for name, s := range states {
 		if e := w.addEntry(d, name, s); w.hasRoom() {
 			w.hold(e)
+		} else if s.is(unix.S_IFREG) {
+			w.unranked = true
 		}
 	}
 	return nil
@@ -216,6 +218,10 @@ func (w *Watcher) appeared(e *entry) {
 // poll examines the entries that have no descriptor, and reports the directories that have changed.
 func (w *Watcher) poll() {
 	w.keepFiles(w.o.Budget.forFiles()) // other Watchers may have come, or have more directories
+	if w.unranked {
+		w.unranked = false
+		w.holdNewest()
+	}
 	for _, d := range w.dirs {
 		if d.stale {
 			w.relist(d)

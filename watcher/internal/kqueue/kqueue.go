@@ -17,6 +17,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -44,6 +45,7 @@ type Watcher struct {
 	queue   *queue
 	closing chan struct{}
 	done    chan struct{}
+	rest    atomic.Int64 // pollRest times the duration of the last poll
 
 	mu     sync.Mutex
 	dirs   map[string]*dir    // by path
@@ -55,6 +57,7 @@ type Watcher struct {
 	found  map[string]fsnotify.Op
 	// Files that have lost a name. They stay open until the end of the pass, which may find them under another name.
 	unlinked []*file
+	unranked bool // a new directory has files for which there was no room
 }
 
 // New starts a Watcher. The caller must call Close.
@@ -124,6 +127,9 @@ func (w *Watcher) Polled() int {
 	defer w.mu.Unlock()
 	return max(len(w.files)+w.polled-w.o.Budget.forFiles(), 0)
 }
+
+// Interval returns the present pause between two polls.
+func (w *Watcher) Interval() time.Duration { return max(w.o.Interval, time.Duration(w.rest.Load())) }
 
 // FileLimit returns how many descriptors this process can have open. The machine's total counts only half, because all
 // programs share it.

@@ -204,6 +204,18 @@ func TestSharedBudget(t *testing.T) {
 	}
 }
 
+func TestNewestFilesGetTheDescriptors(t *testing.T) {
+	r := newRig(t, 6, time.Hour, "for i in $(seq 100); do touch -t 200101010000 f$i; done; touch f7 f40 f93")
+	r.flush()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range []string{"f7", "f40", "f93"} {
+		if r.dirs[r.root].entries[name].file == nil {
+			t.Errorf("%s is polled, although it is one of the newest files", name)
+		}
+	}
+}
+
 func TestPoll(t *testing.T) {
 	r := newRig(t, 2, time.Millisecond, "touch f")
 	r.sh("echo x >>f")

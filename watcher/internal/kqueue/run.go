@@ -41,7 +41,8 @@ func (w *Watcher) run() {
 		events, next := w.splitBarriers(w.pass(notes, poll))
 		took := time.Since(start)
 		if poll {
-			nextPoll = time.Now().Add(max(w.o.Interval, pollRest*took))
+			w.rest.Store(int64(pollRest * took))
+			nextPoll = time.Now().Add(w.Interval())
 		}
 		if !w.send(append(events, barriers...)) {
 			return
