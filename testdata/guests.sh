@@ -20,7 +20,7 @@ on desktop resonate wait -dir shared
 echo own >"$G/own" && echo "another plan" >"$G/plan" && mkdir "$G/docs" && echo docs/agenda >"$G/docs/agenda"
 in_background guest guest.log resonate $(code_of desktop -read-only -dir shared) -dir shared -yes
 until_true 60 "the guest gets the folder's version" has "$G/plan" plan
-until_true 60 "the desktop shows its guest" prints desktop 'guest:shared.*in sync' status -dir shared
+until_true 60 "the desktop shows its guest" prints desktop ' guest .*in sync' status -dir shared
 in_a_copy "another plan"
 has "$G/own" own
 [ ! -e "$D/own" ]
@@ -63,7 +63,7 @@ has "$G/new" again
 [ ! -e "$G/docs/agenda" ]
 has "$G/docs/minutes" edited || in_a_copy edited
 in_background guest guest.log resonate -dir shared
-until_true 60 "the guest reaches the server" prints server 'guest:shared.*in sync' status -dir shared
+until_true 60 "the guest reaches the server" prints server ' guest .*in sync' status -dir shared
 [ ! -e "$D/docs" ]
 
 # A second folder is offered.
@@ -82,7 +82,7 @@ in_background server notes.log resonate -dir notes
 until_true 60 "the third folder runs" on server resonate wait -dir notes
 on guest resonate $(code_of server -read-only -dir notes) -dir notes -no-daemon
 on guest resonate machines remove server -yes | grep 'acts only here'
-prints desktop 'server:shared.*connected' peers -dir shared
+prints desktop '^server .*connected' peers -dir shared
 on guest resonate $(code_of server -read-only -dir notes) -dir notes2 -no-daemon
 echo later >"$hosts/server/notes/note"
 on server resonate wait -dir notes

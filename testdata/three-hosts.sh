@@ -61,7 +61,7 @@ rm "$hosts"/phone/.local/state/resonate/*/members
 in_background phone phone.log resonate -dir shared -peer desktop.local:7373
 until_true 60 "phone's daemon runs again" running phone
 on desktop resonate peers id -dir shared | on phone resonate peers trust - -dir shared
-refused() { grep -q 'refused a connection.*phone:shared was forgotten by desktop' "$hosts/desktop.log"; }
+refused() { grep -q 'refused a connection.*phone was forgotten by desktop' "$hosts/desktop.log"; }
 until_true 60 "phone is refused by its key" refused
 if [ -e "$hosts/desktop/shared/after.txt" ] || [ -e "$hosts/laptop/shared/after.txt" ] || [ -e "$hosts/phone/shared/after-desktop.txt" ]; then
 	echo "a forgotten machine still takes part" >&2

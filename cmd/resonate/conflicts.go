@@ -16,7 +16,6 @@ import (
 	"resonate/internal/daemon/config"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
-	"resonate/internal/ui/health"
 	"resonate/internal/ui/terminal"
 )
 
@@ -39,7 +38,7 @@ saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the fil
     -keep mine      keep the version that this machine wrote
     -keep theirs    keep the version that another machine wrote
     -keep newer     keep the version that was modified last
-    -keep both      keep both; the copy gets a plain name, such as NAME-NODE.EXT
+    -keep both      keep both; the copy gets a plain name, such as NAME-MACHINE.EXT
     -merge-cmd CMD  the shell runs CMD with the two versions at $MINE and
                     $THEIRS, and their common ancestor, or an empty file, at
                     $BASE; if CMD saves $MERGED and exits with 0, that is kept
@@ -123,7 +122,7 @@ func (q conflictCall) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return q.print(list, renderConflicts(q.named(ctx, list...), time.Local))
+	return q.print(list, renderConflicts(list, time.Local))
 }
 
 func (q conflictCall) show(ctx context.Context) error {
@@ -131,16 +130,7 @@ func (q conflictCall) show(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return q.print(one, renderConflict(q.named(ctx, one)[0], time.Local))
-}
-
-// named returns conflicts whose authors have the names of their machines, unless they are printed as JSON.
-func (q conflictCall) named(ctx context.Context, list ...control.Conflict) []control.Conflict {
-	if q.asJSON || len(list) == 0 {
-		return list
-	}
-	st, _ := q.client.Status(ctx) // without it, they keep the names of their nodes
-	return health.WithMachineNames(st, list...)
+	return q.print(one, renderConflict(one, time.Local))
 }
 
 // diff prints the exact bytes to a file or a pipe, as patch needs them, and escapes control characters for a terminal.
@@ -170,7 +160,7 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	}
 	text := renderResolution(one, done)
 	if keep != control.KeepBoth && one.Repository == nil {
-		text += renderKept(q.named(ctx, one)[0], done, time.Local)
+		text += renderKept(one, done, time.Local)
 	}
 	return q.print(done, text)
 }

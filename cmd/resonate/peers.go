@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -183,10 +184,11 @@ const maxKeyFile = 1 << 20
 
 // memberName formats a member's name.
 func memberName(m control.Member) string {
-	if m.Name == "" {
-		return m.Short
+	name := cmp.Or(m.Label, m.Name, m.Short)
+	if strings.Contains(name, m.Short) {
+		return display.Text(name)
 	}
-	return display.Text(m.Name) + " (" + m.Short + ")"
+	return display.Text(name) + " (" + m.Short + ")"
 }
 
 // renderMembers formats the members.

@@ -228,7 +228,7 @@ func TestRESTOfAnyNode(t *testing.T) {
 			return fmt.Errorf("%+v", got)
 		}
 		list, err := b.client.Locks(t.Context(), resourceNamed("late"))
-		if err != nil || len(list) != 2 || list[1].Host == list[0].Host || !strings.HasSuffix(list[1].Host, ":"+c.name) {
+		if err != nil || len(list) != 2 || list[1].Host == list[0].Host || !strings.HasSuffix(list[1].Host, " ("+c.name+")") {
 			return fmt.Errorf("%+v, %v", list, err)
 		}
 		return nil

@@ -44,7 +44,7 @@ func TestRestoreWhereItWasDeleted(t *testing.T) {
 		}
 	}
 	host, _ := os.Hostname()
-	there := fmt.Sprintf("%s:b", host)
+	there := fmt.Sprintf("%s (b)", host)
 	if out, _ := a.command("history", "g", "-dir", a.dir).CombinedOutput(); !strings.Contains(string(out), "g  (on "+there+")") {
 		t.Errorf("history of g on a: got\n%swant the version that b keeps", out)
 	}

@@ -304,12 +304,12 @@ func renderPeers(b *strings.Builder, s control.Status, now time.Time) {
 // peerName formats a peer's ID, name and address, as far as they are known.
 func peerName(p control.Peer) string {
 	var known []string
-	for _, s := range []string{p.ID, p.Name, cmp.Or(p.AddressInUse, p.Address)} {
+	for _, s := range []string{p.ID, p.Called(), cmp.Or(p.AddressInUse, p.Address)} {
 		if s != "" {
 			known = append(known, display.Name(s))
 		}
 	}
-	if host, _, _ := strings.Cut(p.Name, ":"); p.Machine != "" && p.Machine != host && p.Machine != p.Name {
+	if !strings.HasPrefix(p.Called(), p.Machine) { // the node was renamed
 		known = append(known, "on "+display.Name(p.Machine))
 	}
 	return strings.Join(known, " ")
@@ -422,8 +422,8 @@ func representative(s control.Status, id string) string {
 		return "this node"
 	}
 	for _, p := range s.Peers {
-		if p.ID == id && p.Name != "" {
-			return display.Text(p.Name)
+		if p.ID == id && p.Called() != "" {
+			return display.Text(p.Called())
 		}
 	}
 	return display.Text(id)

@@ -231,8 +231,9 @@ func documentNames(t *testing.T, which int, nodes []*daemon) *strings.Replacer {
 	me := userName(os.Getenv)
 	pairs := []string{me + " on this machine", machineUsers[which] + " on this machine"}
 	for i, d := range nodes {
-		name := host + ":" + d.name
-		pairs = append(pairs, me+" on "+name, machineUsers[i]+" on "+machineNames[i]+":work", name, machineNames[i]+":work")
+		name := host + " (" + d.name + ")"
+		pairs = append(pairs, name+" ("+d.nodeID()[:7]+"): ", machineNames[i]+" (zlvpdee): ") // who has forced a lock
+		pairs = append(pairs, me+" on "+name, machineUsers[i]+" on "+machineNames[i], name, machineNames[i])
 	}
 	return strings.NewReplacer(pairs...)
 }

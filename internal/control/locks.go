@@ -144,7 +144,7 @@ func (e *HeldError) Is(target error) bool { return target == ErrHeldElsewhere }
 type Quorum struct {
 	Line       string  `json:"line"`     // for users: whether locks are available, and if not what to do
 	Majority   bool    `json:"majority"` // locks are available
-	Leader     string  `json:"leader"`   // name of the node; "": none
+	Leader     string  `json:"leader"`   // the node's own name, which is the same on all nodes; "": none
 	Generation uint64  `json:"generation"`
 	Voters     []Voter `json:"voters"`
 	Held       int     `json:"held"` // without delegations

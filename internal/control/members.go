@@ -53,6 +53,7 @@ type Member struct {
 	ID        string     `json:"id"`
 	Short     string     `json:"short"`
 	Name      string     `json:"name"`
+	Label     string     `json:"label,omitempty"`   // as in Peer
 	Key       string     `json:"key"`               // as a line of authorized_keys(5)
 	Self      bool       `json:"self"`              // this node
 	Witness   bool       `json:"witness,omitempty"` // it has no files, and only votes on locks

@@ -1,6 +1,9 @@
 package control
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Status is a snapshot of one node, as "resonate status -json" prints it.
 type Status struct {
@@ -142,8 +145,9 @@ type Roots struct {
 
 // Peer is another node, as this one sees it.
 type Peer struct {
-	ID        string     `json:"id"` // "" until it is first reached
-	Name      string     `json:"name"`
+	ID        string     `json:"id"`              // "" until it is first reached
+	Name      string     `json:"name"`            // the node's own, at first HOST:FOLDER
+	Label     string     `json:"label,omitempty"` // see Called
 	Address   string     `json:"address"`
 	State     string     `json:"state"`           // "connected", "connecting", "away", "refused"
 	Route     string     `json:"route,omitempty"` // while connected: "direct", "punched" (direct through NAT) or "relay"
@@ -199,6 +203,9 @@ type Peer struct {
 	// AddressInUse is where the session reaches the peer, if that is not Address, which the user may have configured.
 	AddressInUse string `json:"address_in_use,omitempty"`
 }
+
+// Called returns what users read for the peer: usually the name of its machine. It is "" if that is unknown.
+func (p Peer) Called() string { return cmp.Or(p.Label, p.Name) }
 
 // Site is this node's site, or that of a connected peer.
 type Site struct {

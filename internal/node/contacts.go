@@ -55,8 +55,9 @@ func ReadContacts(state, configHome string) (c *Contacts, err error) {
 		return nil, err
 	}
 	c.set, c.Forgotten = set, set.Forgotten(set.Key().ID())
-	c.members = slices.DeleteFunc(slices.Clone(set.List()), func(m members.Member) bool { return m.ID == set.Key().ID() })
 	c.machines, _ = machine.Store{StateHome: filepath.Dir(filepath.Dir(state))}.Load() // the node runs without it, too
+	c.machines.NameMembers(set, "")
+	c.members = slices.DeleteFunc(slices.Clone(set.List()), func(m members.Member) bool { return m.ID == set.Key().ID() })
 	for i, m := range c.members {
 		c.members[i].Forgotten = m.Forgotten || c.machines.IsRemoved(m.ID.String())
 	}
@@ -99,7 +100,7 @@ func (c *Contacts) List(configured []string) (list []Contact) {
 		if relay.IsAddress(c.Relay) {
 			addresses = append(addresses, sshconn.RelayPrefix)
 		}
-		list = append(list, Contact{m.ID.String(), nameOf(m), slices.Compact(addresses)})
+		list = append(list, Contact{m.ID.String(), m.Label, slices.Compact(addresses)})
 	}
 	for _, addr := range configured {
 		if !slices.ContainsFunc(list, func(c Contact) bool { return slices.Contains(c.Addresses, addr) }) {

@@ -210,7 +210,7 @@ func DeliverRemovals(ctx context.Context, store machine.Store, via string, ways 
 	for _, m := range withGuests(c.set) {
 		if node := m.ID.String(); c.machines.IsRemoved(node) {
 			if _, err := c.set.Forget(m.ID, cmp.Or(c.machines.Of(node).Removed, time.Now())); err != nil {
-				return nil, fmt.Errorf("forget %s: %w", nameOf(m), err)
+				return nil, fmt.Errorf("forget %s: %w", m.Label, err)
 			}
 		}
 	}

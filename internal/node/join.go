@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ type Preview struct {
 	ReadOnly bool // this node becomes a guest: it sends nothing, and files that differ here go to its history
 }
 
-// Join joins the cluster of the node that created the code, and returns that node's name. addr is its HOST:PORT, or a
+// Join joins the cluster of the node that created the code, and returns that node's label. addr is its HOST:PORT, or a
 // relay's address. Run must be running; Join waits for the first scan. If the local folder is not empty, it calls
 // decide. If that returns false, nothing changes, and the code stays valid.
 func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide func(Preview) (bool, error)) (string, error) {
@@ -102,7 +103,8 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	if err = n.joined(ctx, at, inviter, welcome.Name, admitted.Members); err == nil && welcome.Release == 0 {
 		awaitGreeting(ctx, n.replica, merkle.NodeID(inviter.ID()))
 	}
-	return welcome.Name, err
+	n.learnMachines()
+	return cmp.Or(n.replica.Members().Label(inviter.ID()), welcome.machine()), err
 }
 
 // awaitGreeting waits until an inviter without a release number is connected, or is refused for its age. Only the hello
@@ -189,7 +191,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	if here+held == 0 {
 		return w, nil
 	}
-	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, ReadOnly: w.ReadOnly}
+	p := Preview{Inviter: w.machine(), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, ReadOnly: w.ReadOnly}
 	p.Yields = !p.ReadOnly && n.replica.IsNewcomer()
 	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
 	if p.Compared, err = compareTrees(treePages(ctx, n.replica), theirs); err != nil {
@@ -268,7 +270,7 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	if err != nil {
 		return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))
 	}
-	n.o.Folder.Log.Info("joined", "name", name, "key", meshID(keyOf(key)).String(), "remote", remote.String())
+	n.o.Folder.Log.Info("joined", "name", n.replica.Members().Label(keyOf(key).ID()), "key", meshID(keyOf(key)).String(), "remote", remote.String())
 	if err := t.send(joinAdmission{Members: n.replica.Members().EncodeFor(keyOf(key).ID())}); err != nil {
 		return err
 	}
@@ -286,7 +288,7 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 		return hello, err
 	}
 	if hello.tooOld() {
-		refusal := members.FitName(hello.Name) + " runs a resonate that is too old to join: upgrade resonate on that machine, and use the same code"
+		refusal := members.HostOf(hello.Name) + " runs a resonate that is too old to join: upgrade resonate on that machine, and use the same code"
 		return hello, errors.Join(errors.New(refusal), t.send(joinWelcome{Refused: refusal}))
 	}
 	scanned := n.scanFor(ctx, t, hello)
@@ -295,7 +297,7 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 		return hello, err
 	}
 	w := joinWelcome{
-		Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared,
+		Software: status.Version, Name: n.replica.Name(), Machine: n.machines.store.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared,
 		Files: status.Files + status.Symlinks, Bytes: status.Bytes, AtLeast: !scanned, ReadOnly: readOnly, Release: syncproto.Release,
 		Mode: topdir.ModeOf(n.o.Folder.Dir),
 	}
@@ -304,7 +306,7 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 	}
 	switch {
 	case hello.Protocol != joinProtocol:
-		w.Refused = fmt.Sprintf("%s uses version %d of the join protocol, and this node %d: install the same version of resonate on both", w.Name, joinProtocol, hello.Protocol)
+		w.Refused = fmt.Sprintf("%s uses version %d of the join protocol, and this node %d: install the same version of resonate on both", w.Machine, joinProtocol, hello.Protocol)
 	case hello.Shared && w.Shared && hello.Folder != w.Folder:
 		w.Refused = ErrOtherFolder.Error()
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder/topdir"
+	"resonate/internal/network/members"
 )
 
 // A "join@resonate" channel carries JSON objects, one per line, in alternating directions (docs/formats.md). Unknown
@@ -41,6 +43,7 @@ type joinWelcome struct {
 	Release  int    `json:"release,omitempty"`
 	Software string `json:"software"`
 	Name     string `json:"name"`
+	Machine  string `json:"machine,omitempty"` // what its machine calls itself
 	Folder   string `json:"folder"`
 	Shared   bool   `json:"shared"`
 	Files    int    `json:"files"`
@@ -54,6 +57,9 @@ type joinWelcome struct {
 	Absent   []absentNode      `json:"absent,omitempty"`
 	Scanning *control.Progress `json:"scanning,omitempty"` // if set, this is only progress, and the welcome follows
 }
+
+// machine returns the name of the inviter's machine.
+func (w joinWelcome) machine() string { return members.HostOf(cmp.Or(w.Machine, w.Name)) }
 
 // A joinDecision is the joiner's last message.
 type joinDecision struct {

@@ -191,7 +191,7 @@ func RefusePortable(dir string, fresh bool) error {
 // mayDial refuses a connection from a carried folder. These never dial, so somebody else has its key.
 func (n *Node) mayDial(key sshconn.PublicKey) error {
 	if m, _ := n.replica.Members().Member(keyOf(key).ID()); m.Portable {
-		return fmt.Errorf("the key is that of the carried folder %s: if its disk is lost, run resonate peers forget %s", nameOf(m), m.ID)
+		return fmt.Errorf("the key is that of the carried folder %s: if its disk is lost, run resonate peers forget %s", m.Label, m.ID)
 	}
 	return nil
 }

@@ -10,11 +10,14 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/network/members"
+	"resonate/merkle"
 )
 
 // listener collects a node's lock and file events, one per line.
 type listener struct {
 	kinds map[string]bool
+	set   *members.Set
 	mu    sync.Mutex
 	list  []string
 }
@@ -22,7 +25,7 @@ type listener struct {
 // listens begins to listen on a node, to events of some kinds.
 func (m *testNode) listens(kinds ...string) *listener {
 	m.t.Helper()
-	l, begun := &listener{kinds: make(map[string]bool)}, make(chan struct{})
+	l, begun := &listener{kinds: make(map[string]bool), set: m.replica.Members()}, make(chan struct{})
 	for _, k := range kinds {
 		l.kinds[k] = true
 	}
@@ -54,7 +57,9 @@ func (l *listener) add(e control.Event) {
 	}
 	line := strings.TrimSpace(e.Kind + " " + e.Path + e.Name)
 	if e.Author != nil {
-		_, name, _ := strings.Cut(e.Author.Name, ":")
+		id, _ := merkle.ParseNodeID(e.Author.ID)
+		author, _ := l.set.Member(members.ID(id))
+		_, name, _ := strings.Cut(author.Name, ":")
 		line += " " + name
 	}
 	l.list = append(l.list, line)

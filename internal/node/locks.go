@@ -18,7 +18,8 @@ import (
 func (n *Node) openLockService() (err error) {
 	n.notes = userlocks.NewNotes(n.replica)
 	n.lockService, err = lockservice.Open(replica.ConfigureLocks(n.replica, lockservice.Config{
-		Dir: filepath.Join(n.replica.State(), "locks"), Node: locking.NodeID(n.replica.Node()), Host: members.FitName(n.replica.Name()),
+		Dir: filepath.Join(n.replica.State(), "locks"), Node: locking.NodeID(n.replica.Node()), Host: n.replica.Label(),
+		HostOf:  func(id locking.NodeID) string { return n.replica.Members().Label(members.ID(id)) },
 		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, HandBack: n.handBack,
 		Lends: n.o.Folder.Site != "", Note: n.notes.Note, OnEvents: n.notes.Hear, Log: n.o.Folder.Log,
 	}))

@@ -53,6 +53,14 @@ func (n *Node) openMachines() {
 	if k, err := m.store.Load(); err == nil && len(k.Folders) == 0 && len(n.replica.Members().List()) > 1 {
 		_, _, _ = m.store.Survey() // learnMachines reports what is wrong with the store
 	}
+	n.nameMembers()
+}
+
+// nameMembers labels the members by the list of machines, and returns that.
+func (n *Node) nameMembers() *machine.Known {
+	k, _ := n.machines.store.Load() // without it, the machines have the names that they give themselves
+	k.NameMembers(n.replica.Members(), n.machines.store.Name())
+	return k
 }
 
 // learnMachines adds this folder's members to the list of machines, and returns that.
@@ -60,6 +68,7 @@ func (n *Node) learnMachines() *machine.Known {
 	m := &n.machines
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	defer n.nameMembers()
 	loaded, _ := m.store.Load() // Update reports the error
 	if n.carried {              // its state is on its disk, so it is none of this machine's folders
 		return loaded
@@ -196,7 +205,7 @@ func (n *Node) runMesh(ctx context.Context) error {
 		at := n.removedAt(known, m.ID.String()) // what it has uploaded to a store since does not count
 		err := n.signForget(ctx, m.ID, at)
 		if n.logRemoval(ctx, m, err); err != nil && ctx.Err() == nil && !errors.Is(err, members.ErrForgotten) {
-			return fmt.Errorf("forget %s, whose machine was removed: %w", nameOf(m), err)
+			return fmt.Errorf("forget %s, whose machine was removed: %w", m.Label, err)
 		}
 	}
 	n.store.client.Ready()
@@ -222,9 +231,9 @@ func (n *Node) followMachines(ctx context.Context) {
 
 func (n *Node) logRemoval(ctx context.Context, m members.Member, err error) {
 	if err == nil {
-		n.o.Folder.Log.Info("forgot a node of a removed machine", "name", nameOf(m))
+		n.o.Folder.Log.Info("forgot a node of a removed machine", "name", m.Label)
 	} else if ctx.Err() == nil {
-		n.o.Folder.Log.Warn("cannot forget a node of a removed machine", "name", nameOf(m), "cause", err)
+		n.o.Folder.Log.Warn("cannot forget a node of a removed machine", "name", m.Label, "cause", err)
 	}
 }
 
@@ -240,11 +249,12 @@ func (n *Node) signProfile(set *members.Set, machineName string, addresses []str
 // NameMachines sets the fields of a status and its peers that are about machines.
 func (n *Node) NameMachines(st *control.Status) {
 	m, set := &n.machines, n.replica.Members()
-	k, _ := m.store.Load() // without it, the peers have only their own names
+	k := n.nameMembers()
 	st.Machine, st.StillShared = m.store.Name(), m.store.StillShared(k, set.Key().ID().String())
 	for _, peers := range [][]control.Peer{st.Peers, st.Guests} {
 		for i, p := range peers {
 			id, _ := merkle.ParseNodeID(p.ID)
+			peers[i].Label = cmp.Or(set.Label(members.ID(id)), p.Label)
 			claim, claimed := set.Claim(members.ID(id))
 			if other := k.Of(p.ID); other != nil {
 				peers[i].Machine, peers[i].MachineID = other.Label(), other.ID()

@@ -65,7 +65,7 @@ func (n *Node) memberName(node string) (string, bool) {
 		return errors.Is(p.Err, sshconn.ErrForgotten) && shortID(p.ID).String() == node
 	})
 	known, _ := n.machines.store.Load() // followMachines reports the error
-	return nameOf(list[i]), !list[i].Forgotten && !known.IsRemoved(node) && !set.Forgotten(set.Key().ID()) && !refused
+	return list[i].Label, !list[i].Forgotten && !known.IsRemoved(node) && !set.Forgotten(set.Key().ID()) && !refused
 }
 
 // memberIDs returns the current members that have the folder's files.

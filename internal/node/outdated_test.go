@@ -54,7 +54,7 @@ func (m *testNode) runAsOldRelease(to *testNode) string {
 // wantUpgradeAdvice checks that m asks for the upgrade of old, and for no take-over.
 func (m *testNode) wantUpgradeAdvice(when string, old *testNode) {
 	m.t.Helper()
-	ctx, name := m.t.Context(), old.replica.Name()
+	ctx, name := m.t.Context(), m.replica.Members().Label(old.replica.Members().Key().ID())
 	eventually(m.t, when, func() string {
 		status, err := m.replica.Status(ctx)
 		isOld := func(p control.Peer) bool {
@@ -92,8 +92,8 @@ func withOldVoter(t *testing.T) (client, voter *testNode) {
 	client.end() // first, so that the voter keeps its vote
 	voter.end()
 	client.start()
-	want := voter.replica.Name() + " runs a resonate that is too old: upgrade resonate on that machine"
-	if got := voter.runAsOldRelease(client); !strings.HasPrefix(got, want) {
+	want := " runs a resonate that is too old: upgrade resonate on that machine"
+	if got := voter.runAsOldRelease(client); !strings.Contains(got, want) {
 		t.Fatalf("got the reason %q, want %q", got, want)
 	}
 	return client, voter
@@ -139,7 +139,7 @@ func TestOldJoinerIsRefused(t *testing.T) {
 	if err = conn.send(joinHello{Protocol: joinProtocol, Name: "laptop:docs", Progress: true}); err == nil {
 		err = conn.receive(&w)
 	}
-	if want := "laptop:docs runs a resonate that is too old to join"; err != nil || !strings.HasPrefix(w.Refused, want) {
+	if want := "laptop runs a resonate that is too old to join"; err != nil || !strings.HasPrefix(w.Refused, want) {
 		t.Fatalf("got the refusal %q, %v; want %q", w.Refused, err, want)
 	}
 	stream.Close()

@@ -92,7 +92,7 @@ func (s *folderStore) sortPeers(ctx context.Context, until time.Time) (present [
 			present = append(present, p.ID)
 		default:
 			absent = append(absent, control.PeerSync{
-				Name: p.Name, Address: p.Address, Cause: cmp.Or(p.Error, "not connected"), Optional: p.State != "refused" || p.Paused,
+				Name: p.Called(), Address: p.Address, Cause: cmp.Or(p.Error, "not connected"), Optional: p.State != "refused" || p.Paused,
 			})
 		}
 	}

@@ -98,7 +98,7 @@ func (n *Node) retire(ctx context.Context, ids []string) error {
 		if err := n.forget(ctx, a.member.ID); err != nil {
 			return err
 		}
-		n.o.Folder.Log.Info("forgot the previous node of a machine that joins again", "name", nameOf(a.member))
+		n.o.Folder.Log.Info("forgot the previous node of a machine that joins again", "name", a.member.Label)
 		n.store.client.TellRemoval(ctx)
 	}
 	if len(dead) == 0 || !n.lockService.Status().NeedsTakeOver || len(n.replica.Outdated().Members()) > 0 {

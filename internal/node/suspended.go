@@ -34,10 +34,10 @@ func (m *machines) refuseSuspended(set *members.Set, mesh *sshconn.Mesh, log *sl
 		case err != nil:
 			mesh.Drop(meshID(member.Key), errSuspended)
 			if refused[member.ID] = true; !m.refused[member.ID] {
-				log.Warn(err.Error(), "peer", nameOf(member))
+				log.Warn(err.Error(), "peer", member.Label)
 			}
 		case m.refused[member.ID]:
-			log.Info("a machine that was refused is accepted again", "peer", nameOf(member))
+			log.Info("a machine that was refused is accepted again", "peer", member.Label)
 			ended = true
 		}
 	}
@@ -46,7 +46,10 @@ func (m *machines) refuseSuspended(set *members.Set, mesh *sshconn.Mesh, log *sl
 }
 
 // RefreshMachines implements control.Cluster.
-func (n *Node) RefreshMachines() { n.wake() }
+func (n *Node) RefreshMachines() {
+	n.nameMembers()
+	n.wake()
+}
 
 // RefreshFolders has the user's running folders act on the list of machines now. One that does not answer does so
 // within a few seconds by itself.

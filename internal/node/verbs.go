@@ -44,18 +44,18 @@ func rank(m control.Member) int {
 func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	set := n.replica.Members()
 	out := control.Member{
-		ID: m.ID.String(), Short: merkle.NodeID(m.ID).Short(), Name: m.Name, Key: sshconn.AuthorizedKey(m.Key), Addresses: m.Addresses,
+		ID: m.ID.String(), Short: merkle.NodeID(m.ID).Short(), Name: m.Name, Label: m.Label, Key: sshconn.AuthorizedKey(m.Key), Addresses: m.Addresses,
 		Self: m.ID == set.Key().ID(), Witness: m.Witness, Store: m.Store, Guest: m.Guest,
 	}
 	if out.Addresses == nil {
 		out.Addresses = []string{}
 	}
 	if by, ok := set.Member(m.AdmittedBy); ok {
-		out.AdmittedBy, out.Admitted = nameOf(by), &m.Since
+		out.AdmittedBy, out.Admitted = by.Label, &m.Since
 	}
 	if m.Forgotten {
 		by, _ := set.Member(m.ForgottenBy)
-		out.State, out.ForgottenBy, out.Forgotten = "forgotten", nameOf(by), &m.ForgottenAt
+		out.State, out.ForgottenBy, out.Forgotten = "forgotten", by.Label, &m.ForgottenAt
 		return out
 	}
 	if out.Store {
@@ -76,8 +76,6 @@ func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	return out
 }
 
-func nameOf(m members.Member) string { return cmp.Or(m.Name, merkle.NodeID(m.ID).Short()) }
-
 // minPrefix is the shortest start of an ID that names a node.
 const minPrefix = 4
 
@@ -86,7 +84,7 @@ func (n *Node) find(node string) (members.Member, error) {
 	var found []members.Member
 	for _, m := range withGuests(n.replica.Members()) {
 		id := m.ID.String()
-		if id == node || m.Name == node || len(node) >= minPrefix && strings.HasPrefix(id, strings.ToLower(node)) {
+		if id == node || m.Name == node || m.Label == node || len(node) >= minPrefix && strings.HasPrefix(id, strings.ToLower(node)) {
 			found = append(found, m)
 		}
 	}
@@ -140,18 +138,18 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 		return control.Member{}, err
 	}
 	if m.ID == n.replica.Members().Key().ID() {
-		return control.Member{}, fmt.Errorf("%s is this node: to remove it, use resonate leave: %w", nameOf(m), control.ErrBadArgument)
+		return control.Member{}, fmt.Errorf("%s is this node: to remove it, use resonate leave: %w", m.Label, control.ErrBadArgument)
 	}
 	refusal := refuseGuest(n.replica.Members(), "remove a member; to leave the folder, use resonate remove")
 	if refusal != nil && n.removedAt(n.learnMachines(), m.ID.String()).IsZero() { // a guest may shut out a whole machine
 		return control.Member{}, refusal
 	}
 	if err := n.forget(ctx, m.ID); err != nil {
-		return control.Member{}, fmt.Errorf("forget %s: %w", nameOf(m), err)
+		return control.Member{}, fmt.Errorf("forget %s: %w", m.Label, err)
 	}
 	unreached, err := exchanger{n}.deliver(ctx)
 	if n.store.client.TellRemoval(ctx); err != nil {
-		return control.Member{}, fmt.Errorf("tell the members that %s is forgotten: %w", nameOf(m), err)
+		return control.Member{}, fmt.Errorf("tell the members that %s is forgotten: %w", m.Label, err)
 	}
 	out, err := n.now(ctx, m.ID)
 	if out.Unreached = unreached; err != nil || n.carried || m.Guest || n.replica.IsGuest() {
@@ -174,14 +172,14 @@ func (n *Node) Rename(ctx context.Context, node, name string) (control.Member, e
 		return control.Member{}, err
 	}
 	if m.Guest {
-		return control.Member{}, fmt.Errorf("%s is a guest: name its machine with resonate machines rename: %w", nameOf(m), control.ErrBadArgument)
+		return control.Member{}, fmt.Errorf("%s is a guest: name its machine with resonate machines rename: %w", m.Label, control.ErrBadArgument)
 	}
 	err = n.sign(ctx, func(set *members.Set) (bool, error) { return set.Rename(m.ID, name, time.Now()) })
 	if errors.Is(err, members.ErrFormat) {
 		err = fmt.Errorf("%w: %w", err, control.ErrBadArgument)
 	}
 	if err != nil {
-		return control.Member{}, fmt.Errorf("rename %s: %w", nameOf(m), err)
+		return control.Member{}, fmt.Errorf("rename %s: %w", m.Label, err)
 	}
 	return n.now(ctx, m.ID)
 }

@@ -1,6 +1,7 @@
 package lockservice
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -54,9 +55,21 @@ func (d *Service) askPatiently(ctx context.Context, ask func(context.Context) (a
 	for {
 		a, err := ask(ctx)
 		if !errors.Is(err, ErrNoLeader) || !d.pause(ctx, retryPause) {
+			a.claims = slices.Clone(a.claims)
+			for i, c := range a.claims {
+				a.claims[i] = d.named(c)
+			}
 			return a, err
 		}
 	}
+}
+
+// named returns c with the name that Config.HostOf gives its holder.
+func (d *Service) named(c locking.Claim) locking.Claim {
+	if d.c.HostOf != nil {
+		c.Host = cmp.Or(d.c.HostOf(c.Session.Node), c.Host)
+	}
+	return c
 }
 
 func (d *Service) askOnce(ctx context.Context, question []byte) (answer, error) {

@@ -30,9 +30,11 @@ import (
 
 // Config configures a Service. Dir, Node and Log must be set.
 type Config struct {
-	Dir     string // the node's private directory for the Raft log
-	Node    locking.NodeID
-	Host    string        // the node's display name
+	Dir  string // the node's private directory for the Raft log
+	Node locking.NodeID
+	Host string // the node's display name
+	// HostOf may give a holder another display name than its own, in the claims that the service returns. It may be nil.
+	HostOf  func(locking.NodeID) string
 	Session time.Duration // how long the node may be silent before it loses its locks; 0 means 30 s
 	Mobile  bool          // the node is often offline, like a laptop, so others should vote
 	Witness bool          // the node only votes, and has no folder

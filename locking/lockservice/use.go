@@ -450,6 +450,10 @@ func (d *Service) Force(c locking.Claim, by string) error {
 
 // handleEvent handles an event of the holder.
 func (d *Service) handleEvent(e locking.Event) {
+	if e.Result != nil && e.Result.Blocker != nil {
+		e.Result = new(*e.Result)
+		e.Result.Blocker = new(d.named(*e.Result.Blocker))
+	}
 	switch e.What {
 	case locking.Got:
 		d.granted(e)

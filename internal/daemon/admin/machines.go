@@ -143,6 +143,7 @@ func (m *Machines) change(ctx context.Context, wanted string, change func(*machi
 
 // Rename gives another machine a name on this one.
 func (m *Machines) Rename(ctx context.Context, wanted, name string) (machine.Summary, error) {
+	defer node.RefreshFolders(ctx, m.store)
 	return m.change(ctx, wanted, func(k *machine.Known, found *machine.Machine) error {
 		if err := k.Rename(found, name); err != nil {
 			return failure.New("rename "+display.Text(found.Label())+" to "+display.Name(name), err, "choose another name")

@@ -83,7 +83,7 @@ func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 			return err
 		}
 		if p := in.announcer(); ap.copies.HasOpen(p, in.path) {
-			return inuse.Reason{File: in.path, Peer: p.Name}
+			return inuse.Reason{File: in.path, Peer: p.Label()}
 		}
 	case s.Do == reconcile.DoFetch && reported:
 		return ap.checkUnused(in.path, in.theirs, ap.mountView.probe())

@@ -120,7 +120,7 @@ func (ap *applier) checkJournal(in *incoming, database string, s reconcile.Step)
 		return nil // the database waits for its content
 	}
 	if p := ap.senderWithOther(in, database); p != nil {
-		return inuse.Reason{File: database, Peer: p.Name}
+		return inuse.Reason{File: database, Peer: p.Label()}
 	}
 	if mine.Live() && reconcile.Concurrent(mine, in.theirs) && ap.at(database).is(inbound) { // see hasUnseenJournal
 		return waitFor(database)

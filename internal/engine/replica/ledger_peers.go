@@ -22,6 +22,9 @@ func (ld *ledger) Outdated() *session.OutdatedPeers { return &ld.sessions.Outdat
 // Name returns this node's name. Any goroutine may call it.
 func (ld *ledger) Name() string { return session.Name(ld.folder) }
 
+// Label returns what users read for this node. Any goroutine may call it.
+func (ld *ledger) Label() string { return ld.sessions.Label() }
+
 // IsNewcomer reports whether YieldTo would have an effect: the node knows no other, sends and receives, and its policy
 // is not reconcile.KeepLatest. Any goroutine may call it.
 func (ld *ledger) IsNewcomer() bool {

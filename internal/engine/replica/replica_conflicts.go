@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"slices"
 
 	"resonate/internal/engine/disk/changecheck"
@@ -42,7 +41,7 @@ func (h conflictsHost) KeepBoth(s reconcile.Split) error {
 func (h conflictsHost) NodeName(short string) string {
 	for _, m := range h.r.Members().List() {
 		if n := merkle.NodeID(m.ID); n.Short() == short {
-			return cmp.Or(m.Name, h.r.sessions.NameOf(n))
+			return h.r.sessions.MemberName(n)
 		}
 	}
 	return ""

@@ -131,7 +131,7 @@ func Open(o Options) (*Replica, error) {
 		ReceiveOnly: o.Mode == Receive,
 	})
 	r.backlog.unlockedMoves.Own = r.notes.Own
-	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
+	r.pause = pause.Switch{State: p.State, Name: r.Label, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
 	r.scanner.readers = reader.New(p, r.loop, &r.scanner.spans, r.blocks)
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
 	r.keeper = history.NewKeeper(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)

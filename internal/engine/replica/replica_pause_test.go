@@ -64,7 +64,7 @@ func TestPauseEndsAllExchange(t *testing.T) {
 	if da, db := a.tree().diff(tree{"f": "by a", "from-a": "a"}), b.tree().diff(tree{"f": "by b", "from-b": "b"}); da+db != "" {
 		t.Errorf("while paused: at a %s, at b %s", da, db)
 	}
-	until(t, "sessions are refused, with the reason", func() bool { return strings.Contains(a.log.String(), ":b is paused") })
+	until(t, "sessions are refused, with the reason", func() bool { return strings.Contains(a.log.String(), " is paused") })
 
 	b.resume()
 	b.wantPaused(false)

@@ -36,6 +36,7 @@ func NewReport(path string, set *members.Set, own members.Key) Report {
 	}
 	for _, m := range slices.Concat(set.List(), set.Guests()) {
 		if claim, ok := set.Claim(m.ID); m.ID != self && !m.Store && (!ok || claim.Machine != own) {
+			m.Label = "" // it follows from what is learned
 			r.Members = append(r.Members, Member{Member: m, Claim: claim, Hosts: set.IsGuest(self), Removals: set.Removals(m.ID)})
 		}
 	}

@@ -175,3 +175,17 @@ func (m *Machine) has(matches func(n *Node, name string) bool) bool {
 	}
 	return false
 }
+
+// NameMembers tells a folder's set of members what the user calls their machines. own is the name of this machine, or
+// "" if the set has to know it.
+func (k *Known) NameMembers(set *members.Set, own string) {
+	names := map[members.ID]string{}
+	for _, member := range slices.Concat(set.List(), set.Guests()) {
+		if member.Key == set.Key() && !member.Portable {
+			names[member.ID] = own
+		} else if m := k.of[member.ID.String()]; m != nil {
+			names[member.ID] = m.Name
+		}
+	}
+	set.NameMachines(names)
+}

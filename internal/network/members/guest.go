@@ -66,10 +66,15 @@ func (s *Set) IsGuest(id ID) bool { return s.current.Load().isGuest(id) }
 
 // Guests returns the guests, also the removed ones (see Member.Forgotten), in order of admission. A guest has none.
 func (s *Set) Guests() []Member {
-	if v := s.current.Load(); !v.isGuest(v.self.ID()) {
-		return v.guestList()
+	v := s.current.Load()
+	if v.isGuest(v.self.ID()) {
+		return nil
 	}
-	return nil
+	list := v.guestList()
+	for i, g := range list {
+		list[i].Label = s.labelsOf(v)[g.ID]
+	}
+	return list
 }
 
 // EncodeFor is Encode for one node. A guest gets no statement about another guest.

@@ -116,6 +116,7 @@ type Member struct {
 	ID        ID
 	Key       Key
 	Name      string   // from a rename, else from its profile, else from its admission; may be empty
+	Label     string   // what users read for it, usually the name of its machine: see label.go
 	Addresses []string // HOST:PORT, from its profile; empty if it cannot be dialed
 	Witness   bool     // from its profile: it has no folder, so nobody waits for it to see a change
 	Portable  bool     // from its profile: it is a folder on a removable disk, which neither dials nor votes

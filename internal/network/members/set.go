@@ -18,6 +18,9 @@ type Set struct {
 	private ed25519.PrivateKey
 	current atomic.Pointer[view]
 
+	machines atomic.Pointer[map[ID]string] // see NameMachines
+	labels   atomic.Pointer[labels]        // the last that were derived
+
 	mu sync.Mutex // held while changing the set
 }
 
@@ -95,7 +98,7 @@ func (s *Set) Member(id ID) (m Member, ok bool) {
 	if _, guest := v.guests[id]; !guest && !v.isMember(id) && v.forgotten[id] == nil {
 		return Member{}, false
 	}
-	return v.member(id), true
+	return s.describe(v, id), true
 }
 
 // List returns the members, including this node, and the forgotten nodes (see Member.Forgotten), in order of admission.
@@ -105,7 +108,7 @@ func (s *Set) List() []Member {
 	var out []Member
 	for id := range v.known {
 		if v.isMember(id) || v.forgotten[id] != nil || id == v.self.ID() {
-			out = append(out, v.member(id))
+			out = append(out, s.describe(v, id))
 		}
 	}
 	slices.SortFunc(out, byAdmission)

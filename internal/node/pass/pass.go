@@ -250,7 +250,7 @@ func (r *run) results(ctx context.Context, f Folder) (list []control.PeerSync) {
 	r.finish(ctx, f)
 	for _, p := range r.peers {
 		list = append(list, control.PeerSync{
-			Name: p.Name, Address: p.Address, InSync: p.cause == "", Cause: p.cause, Optional: p.cause != "" && p.optional(),
+			Name: p.Called(), Address: p.Address, InSync: p.cause == "", Cause: p.cause, Optional: p.cause != "" && p.optional(),
 			Details: p.details,
 		})
 	}

@@ -69,7 +69,7 @@ func problemsOf(list []storesync.Problem) []control.StoreProblem {
 
 func (c *Client) describeHead(node merkle.NodeID, number uint64, written time.Time) control.StoreHead {
 	m, _ := c.c.Replica.Members().Member(members.ID(node))
-	return control.StoreHead{Node: node.String(), Name: m.Name, Self: node == c.c.Replica.Node(), Number: number, Time: written}
+	return control.StoreHead{Node: node.String(), Name: m.Label, Self: node == c.c.Replica.Node(), Number: number, Time: written}
 }
 
 // MeasureHistory brings the size of the store's history in the status up to date.

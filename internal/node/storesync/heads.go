@@ -347,7 +347,7 @@ func (s *Store) older() (nodes []merkle.NodeID) {
 // nameOf returns a writer's name for the user.
 func (s *Store) nameOf(node merkle.NodeID) string {
 	if m, _ := s.o.Replica.Members().Member(members.ID(node)); m.Name != "" {
-		return fmt.Sprintf("%s (%s)", m.Name, node.Short())
+		return fmt.Sprintf("%s (%s)", m.Label, node.Short())
 	}
 	return node.Short()
 }

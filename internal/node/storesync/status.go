@@ -120,7 +120,7 @@ func (s *Store) publish() {
 		m, _ := s.o.Replica.Members().Member(members.ID(node))
 		root := v.tree.Root()
 		heads = append(heads, HeadStatus{
-			Node: node, Name: m.Name, Number: v.head.Name.Number, Time: v.head.Time, Files: root.Files, Bytes: root.Bytes,
+			Node: node, Name: m.Label, Number: v.head.Name.Number, Time: v.head.Time, Files: root.Files, Bytes: root.Bytes,
 			Self: node == s.self, Played: node == s.self || v.applied && v.missing == 0,
 		})
 	}

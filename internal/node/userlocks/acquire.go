@@ -184,7 +184,7 @@ func timeBegun(asked, now time.Time, ttl time.Duration) time.Time {
 func (l *Locker) keep(q control.LockRequest, held *lockservice.Lock, begun, granted time.Time) control.Lock {
 	o := &ownLock{ended: held.Ended, done: make(chan struct{}), lock: control.Lock{
 		ID: hex.EncodeToString(held.ID[:]), Resource: q.Resource, Mode: modeOf(q), Permits: q.Permits, Token: control.Token(held.Grant.Token),
-		Node: merkle.NodeID(l.self).String(), Host: l.host, Mine: true, Owner: q.Owner, Why: q.Why, Since: begun,
+		Node: merkle.NodeID(l.self).String(), Host: l.host(), Mine: true, Owner: q.Owner, Why: q.Why, Since: begun,
 		Session: q.Session, State: "held", Undo: q.Undo,
 	}}
 	o.setExpiry(granted, q.TTL)

@@ -65,7 +65,7 @@ func (l *Locker) inMount(r control.Resource) (out []control.Lock) {
 			mode = "exclusive"
 		}
 		out = append(out, control.Lock{
-			Resource: resourceOf(s), Mode: mode, Node: merkle.NodeID(l.self).String(), Host: l.host, Mine: true, State: "held",
+			Resource: resourceOf(s), Mode: mode, Node: merkle.NodeID(l.self).String(), Host: l.host(), Mine: true, State: "held",
 			Owner: p.User + fusefs.OwnerSeparator + p.Program, Program: p.Program, User: p.User, Why: locking.WhyProgram, Since: p.Since,
 		})
 	}

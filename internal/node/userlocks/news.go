@@ -25,7 +25,6 @@ type lockEvent struct {
 // lockReporter merges notes and news, so that each event is reported once. Only one goroutine uses it.
 type lockReporter struct {
 	self     merkle.NodeID
-	name     string
 	reported map[lockEvent]bool // true: reported from a note, news to come; false: the reverse
 	waiting  []waitingNote      // notes whose news have not arrived yet, oldest first
 }
@@ -130,6 +129,9 @@ func (t *lockReporter) settle(what lockEvent) bool {
 	return false
 }
 
+// forcerTag is what a node that forces a lock puts between its label and the reason.
+func forcerTag(node merkle.NodeID) string { return " (" + node.Short() + "): " }
+
 // recordOf converts news to an audit record.
 func (t *lockReporter) recordOf(n *locking.LockEvent) audit.Record {
 	rec := lockRecord(n.Claim.Scopes, n.Claim.Mode, n.Claim.Token)
@@ -139,7 +141,7 @@ func (t *lockReporter) recordOf(n *locking.LockEvent) audit.Record {
 		rec.Kind, rec.Cause = audit.Granted, lockReason(n.Claim.Owner, n.Claim.Why)
 	case n.Cause == locking.Forced:
 		rec.Kind, rec.Cause = audit.Forced, n.By
-		if why, here := strings.CutPrefix(n.By, t.name+": "); here && rec.Author != t.self {
+		if _, why, here := strings.Cut(n.By, forcerTag(t.self)); here && rec.Author != t.self {
 			rec.Peer, rec.Cause = t.self, why
 		}
 	case n.Cause == locking.Expired, n.Cause == locking.Closed:

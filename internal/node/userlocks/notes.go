@@ -108,7 +108,7 @@ func (q *noteQueue) next() []lockNote {
 
 // forwardNotes passes lock events to the replica until ctx ends.
 func (n *Notes) forwardNotes(ctx context.Context) {
-	t := lockReporter{self: n.replica.Node(), name: n.replica.Name()}
+	t := lockReporter{self: n.replica.Node()}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {

@@ -18,7 +18,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	s := l.lockService.Status()
 	known := l.members()
 	called := func(id locking.NodeID) string {
-		return cmp.Or(known[merkle.NodeID(id)].Name, merkle.NodeID(id).Short())
+		return cmp.Or(known[merkle.NodeID(id)].Label, merkle.NodeID(id).Short())
 	}
 	led := s.Leads != (locking.NodeID{}) || s.Through != (locking.NodeID{}) // a valid lease is useless without it
 	refusals, outdated := l.outdated()
@@ -27,7 +27,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		Generation: s.Generation, Voters: []control.Voter{}, Outdated: outdated,
 	}
 	if s.Leads != (locking.NodeID{}) {
-		q.Leader = called(s.Leads)
+		q.Leader = cmp.Or(known[merkle.NodeID(s.Leads)].Name, merkle.NodeID(s.Leads).Short())
 	}
 	for _, v := range s.Keepers {
 		q.Voters = append(q.Voters, control.Voter{
@@ -50,7 +50,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	case q.Majority && q.Leader == "":
 		q.Line = "locks are available; the leader is reached through " + called(s.Through)
 	case q.Majority:
-		q.Line = "locks are available; " + q.Leader + " leads"
+		q.Line = "locks are available; " + called(s.Leads) + " leads"
 	case len(outdated) > 0:
 		q.Line = "locks are unavailable: no majority of the voters is reachable; " + l.meanwhile() +
 			". Upgrade resonate on " + strings.Join(outdated, ", ") + ", where it is too old to connect"

@@ -11,6 +11,7 @@ import (
 	"resonate/internal/control"
 	"resonate/locking"
 	"resonate/locking/lockservice"
+	"resonate/merkle"
 	"resonate/pkg/timers"
 )
 
@@ -100,7 +101,7 @@ func (l *Locker) Force(ctx context.Context, r control.Resource, why string) ([]c
 		if !c.Explicit() || !c.Held {
 			continue
 		}
-		if err := l.lockService.Force(c, locking.CutText(l.host+": "+why)); err != nil {
+		if err := l.lockService.Force(c, locking.CutText(l.host()+forcerTag(merkle.NodeID(l.self))+why)); err != nil {
 			return out, err
 		}
 		out = append(out, l.lockOf(c))

@@ -35,7 +35,7 @@ import (
 type Locker struct {
 	lockService *lockservice.Service
 	self        locking.NodeID
-	host        string
+	host        func() string // returns this node's label
 	members     func() map[merkle.NodeID]members.Member
 	log         *slog.Logger
 	files       *replica.Replica // nil if the node has no folder
@@ -87,7 +87,7 @@ type Config struct {
 // New returns the Locker of one node.
 func New(c Config) *Locker {
 	l := &Locker{
-		lockService: c.LockService, self: locking.NodeID(c.Replica.Node()), host: c.Replica.Name(), log: c.Log, files: c.Replica,
+		lockService: c.LockService, self: locking.NodeID(c.Replica.Node()), host: c.Replica.Label, log: c.Log, files: c.Replica,
 		members: func() map[merkle.NodeID]members.Member { return byNode(c.Replica.Members().List()) },
 		notes:   c.Notes, note: c.Notes.noteForced, readOnly: c.ReadOnly, own: make(map[locking.RequestID]*ownLock),
 	}

@@ -47,7 +47,7 @@ func newTestLocker(t *testing.T, number byte) *Locker {
 		}
 	})
 	l := &Locker{
-		lockService: d, self: id, host: "here", log: slog.New(slog.DiscardHandler), members: func() map[merkle.NodeID]members.Member { return nil },
+		lockService: d, self: id, host: func() string { return "here" }, log: slog.New(slog.DiscardHandler), members: func() map[merkle.NodeID]members.Member { return nil },
 		note: func(*locking.Claim, string) {}, own: make(map[locking.RequestID]*ownLock),
 	}
 	l.documents = newDocuments(l)

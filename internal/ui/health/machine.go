@@ -31,7 +31,7 @@ func machineOf(st control.Status, p control.Peer) string {
 	if st.Machine == "" { // the status names no machines, but a node's name is usually HOST:FOLDER
 		p.Machine, _, _ = strings.Cut(p.Name, ":")
 	}
-	return cmp.Or(p.Machine, p.Name, p.Address, p.ID)
+	return cmp.Or(p.Machine, p.Called(), p.Address, p.ID)
 }
 
 // machines groups the peers of all folders by machine.

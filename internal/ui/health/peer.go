@@ -94,7 +94,7 @@ func connected(st control.Status, p control.Peer) Verdict {
 		return inSync
 	case len(st.Held) > 0:
 		return differs.because("changes are held here")
-	case st.UntakenMore > 0 || slices.ContainsFunc(st.Untaken, func(u control.UnappliedChange) bool { return u.Peer == p.Name }):
+	case st.UntakenMore > 0 || slices.ContainsFunc(st.Untaken, func(u control.UnappliedChange) bool { return u.Peer == p.Called() }):
 		return differs.because("its changes are not applied here")
 	case p.Differs:
 		return differs.because("it does not apply the changes made here")

@@ -14,7 +14,6 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/ui/display"
-	"resonate/internal/ui/health"
 	"resonate/pkg/text/textmerge"
 )
 
@@ -60,15 +59,9 @@ func selected(r *http.Request, all []control.Conflict) (list []control.Conflict)
 	return list
 }
 
-func withMachineNames(ctx context.Context, client *control.Client, list ...control.Conflict) []control.Conflict {
-	st, _ := client.Status(ctx) // without it, the authors keep the names of their nodes
-	return health.WithMachineNames(st, list...)
-}
-
 func (s *Server) listConflicts(r *http.Request, client *control.Client) (any, error) {
 	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) {
-		all, err := client.Conflicts(r.Context(), "")
-		return withMachineNames(r.Context(), client, all...), err
+		return client.Conflicts(r.Context(), "")
 	})
 	list := selected(r, all)
 	page := conflictPage{Total: len(list), Authors: []author{}}
@@ -228,7 +221,7 @@ func merge(r *http.Request, client *control.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	one = control.SplitAsCopy(withMachineNames(ctx, client, one)[0])
+	one = control.SplitAsCopy(one)
 	one.Copies = slices.DeleteFunc(one.Copies, func(v control.ConflictVersion) bool { return v.Path != path })
 	if one.Mine == nil || len(one.Copies) != 1 {
 		return nil, fmt.Errorf("%s: the conflict no longer has two versions to compare", path)

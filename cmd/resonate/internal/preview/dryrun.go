@@ -89,7 +89,7 @@ func (o *Outcome) compare(here, there dryrun.Listing) error {
 func (o *Outcome) fallBack(ctx context.Context, peer node.Contact, status control.Status, compare func(dryrun.Listing) error) {
 	for _, p := range status.Peers {
 		if p.State == "connected" && (p.ID == peer.ID || slices.Contains(peer.Addresses, p.Address)) {
-			o.Peer, o.Live, o.Err, o.Optional = p.Name, true, nil, false
+			o.Peer, o.Live, o.Err, o.Optional = p.Called(), true, nil, false
 			o.Counts[dryrun.Send], o.Counts[dryrun.Receive] = p.ToSend.Files, p.ToReceive.Files
 			return
 		}

@@ -22,6 +22,7 @@ import (
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
+	"resonate/internal/network/members"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/locate"
@@ -185,12 +186,18 @@ func (e unreachable) Unwrap() error { return e.error }
 // withRemote calls use with the listing of a peer, from the first of its addresses that answers.
 func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(dryrun.Listing) error) error {
 	var failed unreachable
+	labelled := func(there dryrun.Listing) error {
+		if there.Name = members.HostOf(there.Name); peer.ID != "" {
+			there.Name = peer.Name
+		}
+		return use(there)
+	}
 	for _, addr := range peer.Addresses {
 		if node.IsLocal(addr) {
 			return l.withLocal(ctx, addr, use)
 		}
 		if dir := l.neighbour(ctx, addr, peer.ID); dir != "" {
-			return l.withNeighbour(ctx, dir, use)
+			return l.withNeighbour(ctx, dir, labelled)
 		}
 		stream, member, err := l.contacts.OpenList(ctx, addr, peer.ID)
 		if err == nil {
@@ -198,7 +205,7 @@ func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(dryr
 			defer context.AfterFunc(ctx, func() { stream.Close() })()
 			var there dryrun.Listing
 			if there, err = dryrun.Read(stream); err == nil {
-				return use(there)
+				return labelled(there)
 			}
 		}
 		if errors.Is(err, errors.ErrUnsupported) || strings.Contains(err.Error(), "not defined: -list") {

@@ -108,7 +108,7 @@ func (t *Tester) compareRoots(ctx context.Context) (equal, peers int, err error)
 			if seen[p.ID] = seen[p.ID] || p.InSync; seen[p.ID] {
 				equal++
 			} else {
-				different = append(different, fmt.Sprintf("%s (%.7s)", p.Name, p.ID))
+				different = append(different, fmt.Sprintf("%s (%.7s)", p.Called(), p.ID))
 			}
 		}
 		switch {

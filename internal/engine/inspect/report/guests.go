@@ -11,7 +11,7 @@ import (
 // It lists all guests that are not removed.
 func (r *Reporter) splitGuests(network []control.Peer) (peers, guests []control.Peer) {
 	for _, m := range r.sessions.Members().Guests() {
-		g := control.Peer{ID: m.ID.String(), Name: m.Name, State: "away"}
+		g := control.Peer{ID: m.ID.String(), Name: m.Name, Label: m.Label, State: "away"}
 		isIt := func(p control.Peer) bool { return p.ID == g.ID }
 		if at := slices.IndexFunc(network, isIt); at >= 0 {
 			g.Since, g.Route = network[at].Since, network[at].Route

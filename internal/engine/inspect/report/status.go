@@ -185,7 +185,8 @@ func (r *Reporter) peerList(network []control.Peer, w Work) []control.Peer {
 			continue // two addresses of one node
 		}
 		if id, err := merkle.ParseNodeID(n.ID); err == nil {
-			n.Name = r.sessions.MemberName(id)
+			m, _ := r.sessions.Members().Member(members.ID(id))
+			n.Name, n.Label = m.Name, m.Label
 		}
 		listed[n.ID] = true
 		out = append(out, n)
@@ -198,7 +199,7 @@ func (r *Reporter) peerList(network []control.Peer, w Work) []control.Peer {
 			at = len(out) - 1
 		}
 		c := &out[at]
-		c.State, c.Name, c.Error = "connected", p.Name, ""
+		c.State, c.Name, c.Label, c.Error = "connected", p.Name, p.Label(), ""
 		c.RTTMillis = float64(p.Link.RTT().Microseconds()) / 1000
 		c.ClockAheadSeconds = int64(p.Skew.Much(time.Now()).Round(time.Second).Seconds())
 		c.ToSend, c.ToReceive = r.sessions.ToSend(p), w.ToReceive(p)

@@ -269,7 +269,7 @@ func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) (ou
 		if knows && e.Live() {
 			ask, has, cause = append(ask, p), "not known", "it knows this version, and was not asked whether it stores it"
 		}
-		out = append(out, control.PeerHas{ID: n.String(), Name: p.Name, Connected: true, Has: has, Cause: cause, Knows: knows})
+		out = append(out, control.PeerHas{ID: n.String(), Name: p.Label(), Connected: true, Has: has, Cause: cause, Knows: knows})
 	}
 	for _, n := range merkle.SortedNodes(r.sessions.SeenByMembers()) {
 		if r.sessions.Peers()[n] != nil || n == r.folder.Marker.Node {

@@ -166,7 +166,9 @@ func (r *Resolver) discard(file, path string, v control.ConflictVersion) (string
 	return now, err
 }
 
-func authorOf(v control.ConflictVersion) string { return cmp.Or(v.Name, v.Node) }
+func authorOf(v control.ConflictVersion) string {
+	return cmp.Or(strings.NewReplacer("(", "", ")", "").Replace(v.Name), v.Node)
+}
 
 // makePlain renames file to a free, ordinary name that is made of path and author.
 func (r *Resolver) makePlain(file, path, author string) (string, error) {

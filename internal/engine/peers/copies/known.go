@@ -105,7 +105,7 @@ func (t *Tracker) Lacking(path string, since time.Time) error {
 	var lack []string
 	for _, id := range merkle.SortedNodes(t.peers) {
 		if p := t.peers[id]; !p.SendOnly && !t.Has(p, path, since) {
-			lack = append(lack, fmt.Sprintf("%s (%s)", p.Name, id.Short()))
+			lack = append(lack, fmt.Sprintf("%s (%s)", p.Label(), id.Short()))
 		}
 	}
 	switch len(lack) {
@@ -132,7 +132,7 @@ func (t *Tracker) LackingCopies(path string, since time.Time, lacks func(*sessio
 	count("this node", lacks(nil))
 	for _, id := range merkle.SortedNodes(t.peers) {
 		p := t.peers[id]
-		switch name := fmt.Sprintf("%s (%s)", p.Name, id.Short()); {
+		switch name := fmt.Sprintf("%s (%s)", p.Label(), id.Short()); {
 		case p.SendOnly || t.sessions.IsWitness(id):
 		case t.Has(p, path, since):
 			count(name, lacks(p))

@@ -130,7 +130,7 @@ func (t *Tracker) InUseAtPeers() (list []control.Problem) {
 		short := t.shortfalls.received[p]
 		for _, file := range short.InUse {
 			list = append(list, control.Problem{
-				Path: file, Cause: "in use by a program on " + p.Name + ": a newer version waits there", Since: p.Since,
+				Path: file, Cause: "in use by a program on " + p.Label() + ": a newer version waits there", Since: p.Since,
 				Remedy: "close it in that program; resonate retries automatically",
 			})
 		}

@@ -67,7 +67,7 @@ func (t *Tracker) OnlyAt(ctx context.Context, node merkle.NodeID) (LastCopies, e
 	}
 	for _, p := range s.others {
 		if s.failed[p] {
-			s.Unasked = append(s.Unasked, p.Name)
+			s.Unasked = append(s.Unasked, p.Label())
 		}
 	}
 	s.Presumed = node != t.self && (s.peer == nil || s.failed[s.peer])

@@ -125,7 +125,7 @@ func (t *Tracker) declines(p *session.Peer, n Need) bool {
 func (t *Tracker) Delay(n Need) string {
 	var causes []string
 	for _, p := range t.Takers(n, time.Now()) {
-		causes = append(causes, p.Name+": "+cmp.Or(t.shortfalls.received[p].Blocked, "it gives no reason"))
+		causes = append(causes, p.Label()+": "+cmp.Or(t.shortfalls.received[p].Blocked, "it gives no reason"))
 	}
 	slices.Sort(causes)
 	return cmp.Or(strings.Join(causes, "; "), "no peer answers")

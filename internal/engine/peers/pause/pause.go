@@ -26,7 +26,7 @@ import (
 // A Switch pauses and resumes one node. Set its exported fields, and call Load. It belongs to the replica's loop.
 type Switch struct {
 	State   string        // the node's state directory
-	Name    func() string // returns the node's name
+	Name    func() string // returns the node's label
 	Loop    *loop.Loop
 	Journal *auditlog.Writer
 	Log     *slog.Logger

@@ -94,7 +94,7 @@ func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
 		p.Rank = *m
 		s.reelect()
 	case *syncproto.Bye:
-		return &ByeError{m.Reason}
+		return p.bye(m)
 	case *syncproto.Unknown:
 		s.log.Debug("skipped a message of an unknown kind", "peer", p.ID.Short(), "kind", m.Kind)
 	default:

@@ -120,7 +120,7 @@ func (g *guests) join(p *Peer, h *syncproto.Hello) {
 		s.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: s.o.Journal.NodeName(p.ID)})
 	}
 	g.open[p.ID] = p
-	s.log.Info("a guest has connected", "peer", p.ID.Short(), "name", p.Name, "address", p.Link.Addr())
+	s.log.Info("a guest has connected", "peer", p.ID.Short(), "name", p.Label(), "address", p.Link.Addr())
 	p.Compared = true
 	p.setRoot(h.Root, h.Members)
 	s.noteReceivers()

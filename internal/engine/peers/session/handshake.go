@@ -28,6 +28,7 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 		}
 	}()
 	unread := s.unreadDirs()
+	p.cluster = s.cluster
 	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) {
 		err := s.host.Paused()
 		if p.shown = s.tree; err == nil && p.Guest {
@@ -63,7 +64,7 @@ func exchange[M syncproto.Message](p *Peer, mine M, kind string) (none M, _ erro
 	case M:
 		return m, nil
 	case *syncproto.Bye:
-		return none, &ByeError{m.Reason}
+		return none, p.bye(m)
 	}
 	return none, &protocolError{p.ID.Short(), fmt.Errorf("%T instead of %s: %w", m, kind, merkle.ErrFormat)}
 }
@@ -180,7 +181,7 @@ func (s *Manager) adoptFolder(id reconcile.FolderID) error {
 	return nil
 }
 
-// Name returns what the node of a folder calls itself.
+// Name returns what the node of a folder calls itself. Users read its label instead.
 func Name(f *folder.Folder) string {
 	host, _ := os.Hostname()
 	if f.Portable {

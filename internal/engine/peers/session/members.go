@@ -206,11 +206,8 @@ func forgottenIn(set *members.Set, id members.ID) error {
 		return nil
 	}
 	by, _ := set.Member(m.ForgottenBy)
-	return &ForgottenError{Node: nameOf(m), By: nameOf(by), Self: id == set.Key().ID(), Left: m.ForgottenBy == id}
+	return &ForgottenError{Node: m.Label, By: cmp.Or(by.Label, merkle.NodeID(m.ForgottenBy).Short()), Self: id == set.Key().ID(), Left: m.ForgottenBy == id}
 }
-
-// nameOf returns a member's name, or else its short ID.
-func nameOf(m members.Member) string { return cmp.Or(m.Name, merkle.NodeID(m.ID).Short()) }
 
 // handleMembers merges a peer's set of members into this node's.
 func (s *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
@@ -247,24 +244,23 @@ func (s *Manager) admit(p *Peer) {
 	}
 }
 
-// NameOf returns what a connected node, or this one, calls itself. It returns "" for others.
-func (s *Manager) NameOf(n merkle.NodeID) string {
-	if p := s.peers[n]; p != nil {
-		return p.Name
+// Label returns what users read for this node. Any goroutine may call it.
+func (s *Manager) Label() string {
+	if label := s.cluster.Label(members.ID(s.self)); label != s.self.Short() && label != "" {
+		return label
 	}
-	if n == s.self {
-		return Name(s.folder)
-	}
-	return ""
+	return members.HostOf(Name(s.folder))
 }
 
-// MemberName is NameOf that also knows the names of members that are not connected.
+// MemberName returns what users read for a node, or "" if it is unknown.
 func (s *Manager) MemberName(n merkle.NodeID) string {
-	if name := s.NameOf(n); name != "" {
-		return name
+	if p := s.peers[n]; p != nil {
+		return p.Label()
 	}
-	member, _ := s.cluster.Member(members.ID(n))
-	return member.Name
+	if n == s.self {
+		return s.Label()
+	}
+	return s.cluster.Label(members.ID(n))
 }
 
 // A witness is a member without files, which votes on locks. Its peers treat it as a send-only node (sendonly.go) that

@@ -2,7 +2,6 @@ package session
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -54,7 +53,7 @@ func (o *OutdatedPeers) check(p *Peer, h *syncproto.Hello) error {
 		o.note(p.ID, "")
 		return nil
 	}
-	err := &OutdatedError{Name: cmp.Or(members.FitName(h.Name), p.ID.Short())}
+	err := &OutdatedError{Name: p.Label()}
 	if login, ok := p.Link.(interface{ Program() string }); ok {
 		err.Program = login.Program()
 	}
@@ -111,7 +110,7 @@ func (o *OutdatedPeers) Refusals() map[merkle.NodeID]string {
 func (o *OutdatedPeers) Members() (names []string) {
 	for _, id := range merkle.SortedNodes(o.Refusals()) {
 		if m, ok := o.s.cluster.Member(members.ID(id)); ok && o.s.cluster.Is(m.Key) {
-			names = append(names, cmp.Or(m.Name, id.Short()))
+			names = append(names, m.Label)
 		}
 	}
 	return names

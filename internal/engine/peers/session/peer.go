@@ -1,11 +1,13 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -40,7 +42,8 @@ type traffic struct {
 // package writes its fields, except for Silence.
 type Peer struct {
 	ID        merkle.NodeID
-	Name      string
+	Name      string // its own; users read Label
+	cluster   *members.Set
 	Link      Link
 	conn      *syncproto.Conn
 	Source    *transfer.Source
@@ -113,10 +116,10 @@ func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
 	case !changed:
 		return
 	case ahead == 0:
-		log.Info("the peer's clock matches this machine's again", "peer", p.ID.Short(), "name", p.Name)
+		log.Info("the peer's clock matches this machine's again", "peer", p.ID.Short(), "name", p.Label())
 	default:
 		log.Warn("a peer's clock differs from this machine's: correct the one that is wrong",
-			"peer", p.ID.Short(), "name", p.Name, "ahead", ahead.Round(time.Second))
+			"peer", p.ID.Short(), "name", p.Label(), "ahead", ahead.Round(time.Second))
 	}
 	p.sentRoot = rootKey{}
 }
@@ -264,6 +267,22 @@ func (c countingStream) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// Label returns what users read for the peer. Any goroutine may call it.
+func (p *Peer) Label() string {
+	if p.cluster == nil { // before the handshake
+		return p.ID.Short()
+	}
+	return cmp.Or(p.cluster.Label(members.ID(p.ID)), members.HostOf(p.Name), p.ID.Short())
+}
+
+// bye returns the error for a peer's last message. A paused peer has begun that with its own name for itself.
+func (p *Peer) bye(m *syncproto.Bye) error {
+	if _, until, paused := strings.Cut(m.Reason, " is paused"); paused {
+		return &ByeError{p.Label() + " is paused" + until}
+	}
+	return &ByeError{m.Reason}
+}
+
 // A ByeError is what a peer said when it left.
 type ByeError struct{ Reason string }
 
@@ -304,7 +323,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		if old == nil {
 			s.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: s.o.Journal.NodeName(p.ID)})
 		}
-		s.log.Info("connected", "peer", p.ID.Short(), "name", h.Name, "address", p.Link.Addr())
+		s.log.Info("connected", "peer", p.ID.Short(), "name", p.Label(), "address", p.Link.Addr())
 	}
 	p.checkClock(s.log, time.Now())
 	p.setRoot(h.Root, h.Members)
@@ -343,7 +362,7 @@ func (s *Manager) leave(p *Peer, left []*transfer.Job, err error) {
 	s.Remove(p)
 	if s.o.Context.Err() == nil && !s.IsStore(p.ID) {
 		cause := disconnectCause(p.Link, err)
-		s.log.Info("disconnected", "peer", p.ID.Short(), "name", p.Name, "cause", cause)
+		s.log.Info("disconnected", "peer", p.ID.Short(), "name", p.Label(), "cause", cause)
 		s.o.Journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: s.o.Journal.NodeName(p.ID), Cause: cause})
 	}
 }

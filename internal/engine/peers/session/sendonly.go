@@ -96,7 +96,7 @@ func (s *Manager) Untaken() (out []control.UnappliedChange, more int) {
 		for _, path := range p.untaken.paths {
 			if !listed[path] {
 				listed[path] = true
-				out = append(out, control.UnappliedChange{Path: path, Peer: p.Name})
+				out = append(out, control.UnappliedChange{Path: path, Peer: p.Label()})
 			}
 		}
 	}

@@ -79,7 +79,7 @@ func (r *Restorer) Handle(p *session.Peer, m *syncproto.Undelete) error {
 		}
 		r.queued[path] = true
 	}
-	r.from = p.Name
+	r.from = p.Label()
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
+	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
@@ -79,10 +80,9 @@ func namesIn(state string) func(merkle.NodeID) string {
 	if err != nil {
 		return none
 	}
-	return func(n merkle.NodeID) string {
-		m, _ := set.Member(members.ID(n))
-		return m.Name
-	}
+	known, _ := machine.Store{StateHome: filepath.Dir(filepath.Dir(state))}.Load() // else the machines name themselves
+	known.NameMembers(set, "")
+	return func(n merkle.NodeID) string { return set.Label(members.ID(n)) }
 }
 
 // eventOf converts a record to an event. self is the node whose audit it is.

@@ -163,7 +163,7 @@ func (r *round) ask(d *directory, p *session.Peer) {
 	}
 	answers, err := r.Copies.Prove(r.ctx, p, r.root, files)
 	if err != nil {
-		d.lacks = p.Name + ": " + err.Error()
+		d.lacks = p.Label() + ": " + err.Error()
 		return
 	}
 	knowsAll, storesSome := true, false
@@ -176,7 +176,7 @@ func (r *round) ask(d *directory, p *session.Peer) {
 		case answers[i].Differs && r.isRewritten(f):
 			d.changed = append(d.changed, f.path)
 		default:
-			d.lacks = p.Name + ": " + answers[i].Explain(f.path)
+			d.lacks = p.Label() + ": " + answers[i].Explain(f.path)
 		}
 	}
 	d.covered = d.covered || knowsAll && storesSome
