@@ -12,6 +12,8 @@ const (
 	half = 8
 	// portsOfHost is how many ports of one host are preferred to other hosts. Any port leads to each folder.
 	portsOfHost = 2
+	// maxInherited bounds Machine.Inherited.
+	maxInherited = 4
 )
 
 // Addresses returns where the local node via dials a node, the likeliest first: at the address that the user has set,
@@ -50,8 +52,21 @@ func (m *Machine) setAddress() []string {
 	return []string{m.Address}
 }
 
-// addresses returns those of some memberships. Host names that were joined come first, because they follow the machine.
-// Then come those of the newest profile, those that have worked, and those of older profiles.
+// inherit keeps the addresses of a membership that ends, which may be the only way to the machine's other folders. It
+// leaves out the IP addresses that the machine has announced: its other nodes do that too.
+func (m *Machine) inherit(in *Membership) {
+	if !m.Removed.IsZero() {
+		return
+	}
+	ended := slices.DeleteFunc(slices.Concat(in.Joined, []string{in.Reached}), func(addr string) bool {
+		return addr == "" || !hasName(addr) && slices.Contains(in.Announced, addr)
+	})
+	all := distinct(append(ended, m.Inherited...))
+	m.Inherited = all[:min(len(all), maxInherited)]
+}
+
+// addresses returns those of some memberships, and the inherited ones. Host names that were joined come first, because
+// they follow the machine. Then come those of the newest profile, those that have worked, and those of older profiles.
 func (m *Machine) addresses(use func(place) bool) []string {
 	var all []*Membership
 	for at, in := range m.current() {
@@ -70,6 +85,7 @@ func (m *Machine) addresses(use func(place) bool) []string {
 			likely = append(likely, in.Announced...)
 		}
 	}
+	joined = append(joined, m.Inherited...)
 	named := slices.DeleteFunc(slices.Clone(joined), func(addr string) bool { return !hasName(addr) })
 	return distinct(slices.Concat(named, likely, announced, joined))
 }

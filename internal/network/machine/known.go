@@ -33,6 +33,9 @@ type Machine struct {
 	Removed time.Time `json:"removed,omitzero"`
 	Nodes   []*Node   `json:"nodes"`
 
+	// Inherited has the addresses from its memberships that have ended, the newest first.
+	Inherited []string `json:"inherited,omitempty"`
+
 	LaterKeys []string `json:"later_keys,omitempty"` // that it has got with new machine IDs
 
 	// Announced is set if the members are told that the removal is that of the whole machine.

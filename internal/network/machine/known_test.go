@@ -216,6 +216,28 @@ func TestAddressesAreShared(t *testing.T) {
 	}
 }
 
+func TestAddressOutlastsItsFolder(t *testing.T) {
+	first := on("server", "s:a", "10.0.0.1:1")
+	joined, reached := first, first
+	joined.Joined, reached.Reached = []string{"192.0.2.1:1"}, "192.0.2.1:1"
+	for name, end := range map[string]Report{
+		"removed here":  {node("a"), "/a", nil},
+		"removed there": {node("a"), "/a", []Member{forgotten(first)}},
+		"begun again":   {node("fresh"), "/a", nil},
+	} {
+		for _, known := range []Member{joined, reached} {
+			h := named(t, "here")
+			h.learn("a", known)
+			h.learn("b", on("server", "s:b", "10.0.0.2:1"))
+			k := h.update(func(k *Known) { k.Learn(end) })
+			got := k.Addresses(node("b"), node("s:b"), []string{"10.0.0.2:1"})
+			if want := []string{"10.0.0.2:1", "192.0.2.1:1"}; !slices.Equal(got, want) {
+				t.Errorf("%s: got %q, want %q", name, got, want)
+			}
+		}
+	}
+}
+
 func TestNewAddressIsNotDisplacedByOldPorts(t *testing.T) {
 	k := newKnown()
 	var own []string

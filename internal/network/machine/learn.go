@@ -61,6 +61,9 @@ func (k *Known) Learn(reports ...Report) {
 			case !k.of[id].hasKey(key) && !member.Forgotten:
 				k.reclaim(n, key, member.Claim.Name)
 			}
+			if in := n.In[r.Node]; in != nil && member.Forgotten {
+				k.of[id].inherit(in)
+			}
 			n.note(r.Node, member, k.of[id].hasKey(key))
 		}
 	}
@@ -184,6 +187,11 @@ func (k *Known) link(node, peer string) {
 // drop removes memberships, and the nodes that thereby lose their last one.
 func (k *Known) drop(gone func(place) bool) {
 	for _, m := range k.Machines {
+		for at, in := range m.current() {
+			if gone(at) {
+				m.inherit(in)
+			}
+		}
 		m.Nodes = slices.DeleteFunc(m.Nodes, func(n *Node) bool {
 			had := len(n.In)
 			maps.DeleteFunc(n.In, func(via string, _ *Membership) bool { return gone(place{via, n}) })

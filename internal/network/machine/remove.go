@@ -41,7 +41,7 @@ type RemovedFrom struct {
 // Remove records that each local folder has to forget the machine's nodes, also those that become known later. The
 // machine's name is free again.
 func (k *Known) Remove(m *Machine, now time.Time) {
-	m.Removed, m.Announced, m.Address = now.UTC(), true, ""
+	m.Removed, m.Announced, m.Address, m.Inherited = now.UTC(), true, "", nil
 	for _, n := range k.WithAllNodes(m).Nodes {
 		n.Removed = true
 	}
