@@ -5,6 +5,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -234,8 +235,12 @@ func watchStatus(w watcher.Status) control.Watch {
 	out := control.Watch{
 		Mode: watcher.Mechanism, Directories: w.Watched, Uncovered: w.Uncovered, Overflows: w.Overflows, Cause: w.Cause, Remedy: w.Remedy,
 	}
-	if w.Cause != "" && w.Remedy == "" {
-		out.Remedy = "no action is needed: it is polled every few seconds"
+	if w.Cause != "" {
+		out.Cause += fmt.Sprintf("; polling every %v", w.Interval.Round(time.Second))
+		out.Remedy = cmp.Or(w.Remedy, "no action is needed")
+	}
+	if w.Interval.Round(time.Second) > w.RecentInterval {
+		out.Cause += fmt.Sprintf(", and recently changed files every %v", w.RecentInterval)
 	}
 	if len(w.Uncovered) > 0 {
 		out.Mode = "mixed"
