@@ -22,8 +22,8 @@ func (h conflictsHost) CheckClosed(path string) error {
 }
 
 // Splits leaves out a journal that has followed its database to a conflict copy. It is part of that conflict.
-func (h conflictsHost) Splits() []reconcile.Split {
-	return slices.DeleteFunc(slices.Clone(h.r.splits.All()), func(s reconcile.Split) bool {
+func (h conflictsHost) Splits(top string) []reconcile.Split {
+	return slices.DeleteFunc(h.r.splits.Below(top), func(s reconcile.Split) bool {
 		_, isCopy := reconcile.ParseCopy(s.New)
 		return isCopy && h.r.backlog.databaseOf(s.New) != ""
 	})

@@ -47,8 +47,8 @@ type Host interface {
 	Replace(temp, path string) error
 	// CheckClosed returns an error if a program has the file at path open for writing.
 	CheckClosed(path string) error
-	// Splits returns what renames have left under two names, and the removed names that have returned.
-	Splits() []reconcile.Split
+	// Splits returns what renames have left under two names, and the removed names that have returned, at or below top.
+	Splits(top string) []reconcile.Split
 	// KeepBoth ends a split on all nodes, and changes no file.
 	KeepBoth(s reconcile.Split) error
 }
@@ -118,7 +118,7 @@ func (r *Resolver) Conflicts(ctx context.Context, path string) ([]control.Confli
 			}
 		}
 		slices.SortFunc(list, byPath)
-		list = r.withSplits(r.joinRepositories(list, covers), covers)
+		list = r.withSplits(r.joinRepositories(list, covers), path)
 	})
 	slices.SortFunc(list, byPath)
 	return list, err
@@ -137,7 +137,7 @@ func (r *Resolver) CountConflicts(ctx context.Context) (n int, err error) {
 				of[r.copyOf(c)] = true
 			}
 		}
-		for _, s := range r.o.Host.Splits() {
+		for _, s := range r.o.Host.Splits("") {
 			of[s.Old] = true
 		}
 		n = len(of)
@@ -175,16 +175,16 @@ func (r *Resolver) describeVersion(path string, e *merkle.Entry, node string, st
 
 // find returns the conflict that path belongs to. If path is a copy, the result lists only that copy.
 func (r *Resolver) find(ctx context.Context, path string) (control.Conflict, error) {
-	if name, ok := reconcile.ParseCopy(path); ok { // no search: thousands of them may be resolved in a row
-		var c control.Conflict
-		err := r.o.Loop.Do(ctx, func() {
-			if e := r.o.Catalog.Tree.Get(path); e.Live() && !e.IsDir() {
-				c = r.describe(r.copyOf(name), []string{path})
-			}
-		})
-		if err != nil || len(c.Copies) > 0 {
-			return c, err
+	var c control.Conflict
+	err := r.withCopies(ctx, func() { // no search: thousands of them may be resolved in a row
+		if name, ok := r.parseCopy(path, r.o.Catalog.Tree.Get(path)); ok {
+			c = r.describe(r.copyOf(name), []string{path})
+		} else if copies := r.copiesOf(path); path != "" && len(copies) > 0 {
+			c = r.describe(path, copies)
 		}
+	})
+	if err != nil || len(c.Copies) > 0 {
+		return c, err
 	}
 	list, err := r.Conflicts(ctx, path)
 	if err != nil {

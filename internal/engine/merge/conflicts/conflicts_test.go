@@ -23,9 +23,9 @@ type fakeHost struct {
 	open    map[string]error
 }
 
-func (*fakeHost) Splits() []reconcile.Split { return nil }
-func (*fakeHost) NodeName(string) string    { return "other" }
-func (h *fakeHost) Decided(path string)     { h.decided = append(h.decided, path) }
+func (*fakeHost) Splits(string) []reconcile.Split { return nil }
+func (*fakeHost) NodeName(string) string          { return "other" }
+func (h *fakeHost) Decided(path string)           { h.decided = append(h.decided, path) }
 
 func (h *fakeHost) CheckClosed(path string) error { return h.open[path] }
 

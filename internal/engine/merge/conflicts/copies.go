@@ -128,7 +128,7 @@ func Paths(r *Resolver) iter.Seq[string] {
 				return
 			}
 		}
-		for _, s := range r.o.Host.Splits() {
+		for _, s := range r.o.Host.Splits("") {
 			if !yield(s.Old) || s.New != "" && !yield(s.New) {
 				return
 			}

@@ -14,15 +14,15 @@ import (
 	"resonate/pkg/text/textmerge"
 )
 
-// withSplits adds the splits that have a covered name to a list. A path is listed once: its next split appears when
+// withSplits adds the splits that have a name at or below top to a list. A path is listed once: its next split appears when
 // its conflict copies and earlier splits are resolved.
-func (r *Resolver) withSplits(list []control.Conflict, covers func(string) bool) []control.Conflict {
+func (r *Resolver) withSplits(list []control.Conflict, top string) []control.Conflict {
 	listed := make(map[string]bool)
 	for _, c := range list {
 		listed[c.Path] = true
 	}
-	for _, s := range r.o.Host.Splits() {
-		if !listed[s.Old] && (covers(s.Old) || s.New != "" && covers(s.New)) {
+	for _, s := range r.o.Host.Splits(top) {
+		if !listed[s.Old] {
 			listed[s.Old] = true
 			list = append(list, r.describeSplit(s))
 		}
@@ -95,7 +95,7 @@ func (r *Resolver) differing(c control.Conflict) iter.Seq[pair] {
 // keepBothNames ends a split, and changes no file.
 func (r *Resolver) keepBothNames(c control.Conflict) error {
 	isOther := func(s reconcile.Split) bool { return s.Old != c.Path || s.New != c.Split.To }
-	for _, s := range slices.DeleteFunc(r.o.Host.Splits(), isOther) {
+	for _, s := range slices.DeleteFunc(r.o.Host.Splits(c.Path), isOther) {
 		if err := r.o.Host.KeepBoth(s); err != nil {
 			return fmt.Errorf("keep %s: %w", s.Old, err)
 		}

@@ -75,12 +75,26 @@ func (l *List) Returned(path string) {
 
 // Keep ends the listing of the returned names at and below a path, on all nodes.
 func (l *List) Keep(top string) {
-	covers := folder.Below(top)
-	for _, path := range slices.Sorted(maps.Keys(l.returned)) {
-		if covers(path) {
-			l.keep(l.returned[path])
+	for _, path := range l.returnedBelow(top) {
+		l.keep(l.returned[path])
+	}
+}
+
+// returnedBelow returns the returned names at and below top, sorted. It may leave out those that are not in the tree.
+func (l *List) returnedBelow(top string) (paths []string) {
+	if top == "" || len(l.returned) == 0 {
+		return slices.Sorted(maps.Keys(l.returned))
+	}
+	if _, ok := l.returned[top]; ok {
+		paths = append(paths, top)
+	}
+	for path := range l.Catalog.Tree.All(top) {
+		if _, ok := l.returned[path]; ok {
+			paths = append(paths, path)
 		}
 	}
+	slices.Sort(paths)
+	return paths
 }
 
 func (l *List) keep(n notice) {
@@ -162,12 +176,15 @@ func (l *List) isByProduct(path string) bool {
 	return isCopy || isLock || isAppleDouble || partOf != appfiles.Unit{} || reconcile.IsDesktopFile(path) || catalog.IsRuleFile(path)
 }
 
-// withReturned adds the returned names that are not at or below the old name of another split.
-func (l *List) withReturned(list []reconcile.Split) []reconcile.Split {
-	listed := oldNames(list)
-	for _, path := range slices.Sorted(maps.Keys(l.returned)) {
-		n := l.returned[path]
-		if !n.kept && !l.explained[path] && !listed.cover(path) && l.applies(n) && l.hasWork(path, l.Catalog.Tree.Get(path)) {
+// withReturned adds the returned names above, at and below top that are not at or below the old name of another split.
+func (l *List) withReturned(list []reconcile.Split, top string) []reconcile.Split {
+	listed, paths := oldNames(list), l.returnedBelow(top)
+	for dir, _ := merkle.SplitPath(top); dir != ""; dir, _ = merkle.SplitPath(dir) {
+		paths = slices.Insert(paths, 0, dir)
+	}
+	for _, path := range paths {
+		n, ok := l.returned[path]
+		if ok && !n.kept && !l.explained[path] && !listed.cover(path) && l.applies(n) && l.hasWork(path, l.Catalog.Tree.Get(path)) {
 			list, listed[path] = append(list, reconcile.Split{Source: path, Old: path}), true
 		}
 	}
@@ -198,7 +215,7 @@ func (l *List) checkReturned() {
 	if len(l.returned) == 0 {
 		return
 	}
-	renamed, wasExplained := oldNames(l.renamed()), l.explained
+	renamed, wasExplained := oldNames(l.renamed(func(reconcile.Split) bool { return true })), l.explained
 	l.explained = make(map[string]bool)
 	for path, n := range l.returned {
 		switch {

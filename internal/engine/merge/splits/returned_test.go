@@ -1,6 +1,8 @@
 package splits
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"resonate/internal/reconcile"
@@ -46,5 +48,36 @@ func TestNoticesInAnyOrder(t *testing.T) {
 				t.Errorf("got %v, and %v after a restart; want %d splits", before, after, row.listed)
 			}
 		})
+	}
+}
+
+// The splits at a path are those of the whole list, and the others cost nothing.
+func TestSplitsBelowAPath(t *testing.T) {
+	f, peer := fixture.New(t), merkle.NodeID{2}
+	l := New(Config{State: f.Folder.State, Notes: new(reconcile.Notes), Catalog: f.Catalog, Log: f.Log})
+	file := fixture.File("content", peer, 9)
+	returned := func(path string, e *merkle.Entry) {
+		f.Do(func() { f.Catalog.PutEntry(path, e) })
+		l.returned[path] = notice{path: path, version: e.Version.Vector}
+	}
+	returned("d", &merkle.Entry{Kind: merkle.Dir, Version: file.Version})
+	returned("d/f", file)
+	returned("e/f", file)
+	for top, want := range map[string]string{"": "d e/f", "d": "d", "d/f": "", "e": "e/f", "e/f": "e/f", "e/g": ""} {
+		var got []string
+		for _, s := range l.Below(top) {
+			got = append(got, s.Old)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("below %q: got %q, want %q", top, got, want)
+		}
+	}
+	cost := func() float64 { return testing.AllocsPerRun(10, func() { l.Below("e/f") }) }
+	few := cost()
+	for i := range 1000 {
+		returned(fmt.Sprint("e/", i), file)
+	}
+	if many := cost(); many > few {
+		t.Errorf("got %v allocations beside 1,000 other splits, and %v before", many, few)
 	}
 }

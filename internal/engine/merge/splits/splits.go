@@ -116,10 +116,18 @@ func (l *List) hasAll(made merkle.Vector) bool {
 }
 
 // All returns the current splits: those with two names, and then those whose New is empty, because it is not known.
-func (l *List) All() []reconcile.Split { return l.withReturned(l.renamed()) }
+func (l *List) All() []reconcile.Split { return l.Below("") }
 
-// renamed returns the splits with two names, sorted.
-func (l *List) renamed() []reconcile.Split {
+// Below returns those of All that have a name at or below top.
+func (l *List) Below(top string) []reconcile.Split {
+	covers := folder.Below(top)
+	isBelow := func(s reconcile.Split) bool { return covers(s.Old) || s.New != "" && covers(s.New) }
+	list := l.renamed(func(s reconcile.Split) bool { return isBelow(s) || folder.Below(s.Old)(top) })
+	return slices.DeleteFunc(l.withReturned(list, top), func(s reconcile.Split) bool { return !isBelow(s) })
+}
+
+// renamed returns the splits with two names that match, sorted.
+func (l *List) renamed(match func(reconcile.Split) bool) []reconcile.Split {
 	tree := &l.Catalog.Tree
 	list := l.Notes.SplitsIn(tree, l.mayHaveSplit)
 	for _, records := range l.stored {
@@ -127,7 +135,7 @@ func (l *List) renamed() []reconcile.Split {
 			list = append(list, r.Split)
 		}
 	}
-	list = slices.DeleteFunc(list, func(s reconcile.Split) bool { return !s.In(tree) })
+	list = slices.DeleteFunc(list, func(s reconcile.Split) bool { return !match(s) || !s.In(tree) })
 	slices.SortFunc(list, func(a, b reconcile.Split) int {
 		return cmp.Or(cmp.Compare(a.Old, b.Old), cmp.Compare(a.New, b.New), slices.Compare(a.Notes[:], b.Notes[:]))
 	})
