@@ -113,7 +113,10 @@ type Uncertain struct {
 type Expand struct{ Seq uint64 }
 
 // An Ack confirms that the announcements with these sequence numbers were processed. It holds at most MaxAcks.
-type Ack struct{ Seqs []uint64 }
+type Ack struct {
+	Seqs     []uint64
+	AskedAll bool // the sender has compared the trees, and has asked for all that it lacks of the receiver's
+}
 
 func (m *Announcements) kind() Kind { return KindAnnouncements }
 
@@ -315,6 +318,7 @@ func (m *Ack) fields(c *wire.Codec) {
 		}
 		m.Seqs, b = append(m.Seqs, seq), b[n:]
 	}
+	wire.Bool(c, 2, &m.AskedAll)
 }
 
 func (m *Ack) check() error {

@@ -29,10 +29,12 @@ type Conn struct {
 	Plain func() bool // reports that compression is not worthwhile
 	Line  Line
 
-	stream  io.ReadWriteCloser
-	reader  *frameReader
-	greeted bool        // the first frame was received; used only by Receive
-	packs   atomic.Bool // the peer's Hello has Packed set
+	stream   io.ReadWriteCloser
+	reader   *frameReader
+	greeted  bool        // the first frame was received; used only by Receive
+	packs    atomic.Bool // the peer's Hello has Packed set
+	shortens atomic.Bool // and ShortRoots
+	rootsIn  rootHistory // used only by Receive
 
 	drained   chan struct{}
 	closing   chan struct{} // Close was called
@@ -42,13 +44,14 @@ type Conn struct {
 
 	messagesSent, bytesSent, messagesReceived, bytesReceived atomic.Uint64
 
-	mu     sync.Mutex
-	ready  sync.Cond // signals a change of chunks or err
-	chunks [][]byte  // frames waiting to be written, concatenated
-	queued int       // bytes in chunks or being written
-	paused bool      // the writer is to see whether its burst has ended
-	begun  bool      // something was sent
-	err    error     // why nothing more can be sent
+	mu       sync.Mutex
+	ready    sync.Cond // signals a change of chunks or err
+	chunks   [][]byte  // frames waiting to be written, concatenated
+	queued   int       // bytes in chunks or being written
+	paused   bool      // the writer is to see whether its burst has ended
+	rootsOut rootHistory
+	begun    bool  // something was sent
+	err      error // why nothing more can be sent
 }
 
 // Counts are the traffic totals of a Conn. Messages count as sent when queued, bytes when written.
@@ -108,8 +111,12 @@ func (c *Conn) Send(m Message) error {
 	if !c.begun {
 		limit = maxHello
 	}
+	if root, ok := m.(*Root); ok && c.shortens.Load() {
+		m = c.rootsOut.shorten(root)
+	}
 	frame, err := appendFrame(takeBuffer(), m, limit)
 	if err != nil {
+		c.rootsOut = rootHistory{} // the next one is sent whole
 		return fmt.Errorf("send: %w", err)
 	}
 	if c.queued+len(frame) > maxQueued {
@@ -267,6 +274,12 @@ func (c *Conn) Receive() (Message, error) {
 	}
 	if hello, ok := m.(*Hello); ok && !c.greeted {
 		c.packs.Store(hello.Packed)
+		c.shortens.Store(hello.ShortRoots)
+	}
+	if root, ok := m.(*Root); ok {
+		if err := c.rootsIn.expand(root); err != nil {
+			return nil, err
+		}
 	}
 	c.greeted = true
 	c.messagesReceived.Add(1)

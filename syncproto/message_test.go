@@ -175,7 +175,7 @@ func TestRefused(t *testing.T) {
 		{"move without stamp", &Move{From: "a", To: "b"}},
 		{"removal of nothing", &RemoveAll{Stamp: 1}},
 		{"removal without stamp", &RemoveAll{Path: "a"}},
-		{"too many numbers", &Ack{make([]uint64, MaxAcks+1)}},
+		{"too many numbers", &Ack{Seqs: make([]uint64, MaxAcks+1)}},
 		{"too many places", &AskLevels{make([]merkle.Place, maxPlaces+1)}},
 		{"no nibble", &AskLevels{[]merkle.Place{{Prefix: "\x10"}}}},
 		{"place with NUL", &AskLevels{[]merkle.Place{{Dir: "\x00"}}}},

@@ -47,6 +47,8 @@ type Hello struct {
 	Unread []DirTag // the top-level directories of a new node that it is still reading; at most MaxUnread
 
 	Guest bool // as far as the sender knows, one side of this session is a guest
+
+	ShortRoots bool // the sender understands Root.Changes
 }
 
 // TooOld reports whether the sender's release is one that this one refuses. Releases 6 and 7 are supported. They send
@@ -84,6 +86,8 @@ type Root struct {
 	Serial uint64        // grows whenever State changes
 	Agree  []RootID      // from the receiver's hub: the roots reported to it that equal State; at most MaxAudience
 	Ask    bool          // the sender asks for the receiver's Root
+
+	Changes *RootChanges // not nil in a short Root, which a Conn makes whole
 }
 
 // A Bye is the last message before a side disconnects. Reason is truncated to maxReason bytes when sent.
@@ -154,6 +158,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 25, &m.Differences)
 	wire.Bool(c, 26, &m.Guest)
 	wire.Uint(c, 27, &m.Release)
+	wire.Bool(c, 28, &m.ShortRoots)
 }
 
 func (m *Hello) check() error {
@@ -196,11 +201,17 @@ func (m *Root) fields(c *wire.Codec) {
 	wire.Uint(c, 7, &m.Serial)
 	wire.List(c, 8, &m.Agree, MaxAudience, (*RootID).fields)
 	wire.Bool(c, 9, &m.Ask)
+	wire.Optional(c, 10, &m.Changes, (*RootChanges).fields)
 }
 
 func (m *Root) check() error {
 	if len(m.Agree) > MaxAudience {
 		return malformed("more than %d agreeing roots", MaxAudience)
+	}
+	if m.Changes != nil {
+		if err := checkEach(m.Changes.Raises, (*Raise).check); err != nil {
+			return err
+		}
 	}
 	return checkEach(m.Members, (*Known).check)
 }

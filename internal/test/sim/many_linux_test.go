@@ -12,7 +12,7 @@ import (
 	"resonate/internal/test/level"
 )
 
-var simNodes = flag.Int("sim-nodes", 12, "how many nodes TestMessagesForOneChange has")
+var simNodes = flag.Int("sim-nodes", 12, "how many nodes TestMessagesForOneChange and TestBytesForOneEdit have")
 
 // manyNodes returns a script that starts n nodes, N0 and so on, and lets them sync the file "f".
 func manyNodes(n int, options string) string {
@@ -77,6 +77,48 @@ func TestMessagesForOneChange(t *testing.T) {
 			t.Error("the tombstones were not dropped")
 		}
 	})
+}
+
+// mostWriters is how many nodes add a file in bytesForOneEdit. Each of them lengthens the vectors of all.
+const mostWriters = 30
+
+// bytesForOneEdit returns what each of n nodes is sent for an edit of 100 bytes, until all are silent again. The first
+// node, the last, and one between them take turns.
+func bytesForOneEdit(t *testing.T, n int, shape string) (each int) {
+	scenario(t, manyNodes(n, shape), func(c *cluster) {
+		for _, node := range c.nodes[:min(n, mostWriters)] {
+			node.write("of-"+node.name, node.name)
+		}
+		time.Sleep(time.Minute)
+		writers := []*node{c.nodes[0], c.nodes[n/2], c.nodes[n-1]}
+		for round := range 2 { // the first has what is sent once in a session
+			each = 0
+			for i, writer := range writers {
+				_, bytes := c.sentDuring(func() { writer.write("f", fmt.Sprintf("%50d%50d", round, i)) })
+				writer.wantAt(c.nodes, 0)
+				each += int(bytes) / n / len(writers)
+			}
+		}
+		if sent, _ := c.sentDuring(func() {}); sent > 0 {
+			t.Errorf("%d nodes still send %d messages ten seconds after an edit", n, sent)
+		}
+	})
+	return each
+}
+
+func TestBytesForOneEdit(t *testing.T) {
+	for _, shape := range []string{"mesh", "star", "chain"} {
+		t.Run(shape, func(t *testing.T) {
+			option := strings.TrimPrefix(shape, "mesh")
+			few := bytesForOneEdit(t, 3, option)
+			for _, n := range []int{5, 7, *simNodes} { // a mesh of five is the largest without a hub
+				many := bytesForOneEdit(t, n, option)
+				if t.Logf("each of %d nodes gets %d bytes, and each of 3 gets %d", n, many, few); many > 3*few {
+					t.Errorf("%d nodes: want at most three times as many", n)
+				}
+			}
+		})
+	}
 }
 
 func TestManyNodesThatAreNotAllConnected(t *testing.T) {

@@ -21,7 +21,7 @@ func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 	switch {
 	case p.Root == t.tree.Root().State:
 		return true
-	case !p.WasEqual:
+	case !p.WasEqual && !(p.AskedAll && path != ""):
 		return false // what it lacks is not known yet
 	case path == "":
 		return p.DrainedAt.After(since)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/syncproto"
 )
 
 // A comparison shows that two entries differ, and not which is newer. So both nodes ask for the other's. What the
@@ -36,6 +37,22 @@ func (s *Manager) answerDeferred(p *Peer, now time.Time) {
 		}
 	}
 	p.seenAsks = nil
+}
+
+// asking says which side of a session has compared the trees, and has asked for all that it lacks.
+type asking struct {
+	AskedAll bool // the peer has: all that it lacks of this node's tree is queued for it, or not acknowledged yet
+	saidAll  bool // this node has, and has said so
+}
+
+// sayAskedAll notifies the peer when a comparison has ended. It cannot know that otherwise until the roots are equal,
+// which a single unavailable file prevents. A node that may have to find deletions by comparing says nothing: no
+// acknowledgement would show that it has applied them.
+func (s *Manager) sayAskedAll(p *Peer) {
+	if !p.saidAll && !p.SkippedMoves() && !s.o.SendOnly && p.seenAtDiff.Covers(s.catalog.Horizon()) {
+		p.saidAll = true
+		s.Send(p, &syncproto.Ack{AskedAll: true})
+	}
 }
 
 // missedEdit reports whether a peer was away when the content of e was written, so that it is worth sending along.

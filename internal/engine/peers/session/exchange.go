@@ -50,7 +50,7 @@ func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
 	var err error
 	switch m := m.(type) {
 	case *syncproto.Ack:
-		if len(m.Seqs) == 0 {
+		if p.AskedAll = p.AskedAll || m.AskedAll; len(m.Seqs) == 0 {
 			p.worked.note()
 		}
 		for _, seq := range m.Seqs {
@@ -220,6 +220,7 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 	}
 	if found.Done {
 		p.diff, p.Compared = nil, p.Compared || p.postponed.IsZero()
+		s.sayAskedAll(p)
 		s.LastChange = time.Now()
 	}
 	return nil

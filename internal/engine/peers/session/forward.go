@@ -9,7 +9,7 @@ import (
 )
 
 // A node forwards each change that it receives, so that the change reaches nodes that its author is not connected to.
-// If all nodes are connected, that costs a message from each node to each other one. So a node with more than fewPeers
+// If all nodes are connected, that costs a message from each node to each other one. So a node with more than smallMesh
 // peers sends them its audience: the nodes to which it announces. A receiver defers forwarding to those nodes. It drops
 // the deferred announcements when it learns that the peer has the same root (hub.go), which is the usual case.
 //
@@ -32,7 +32,7 @@ func compareIDs(a, b merkle.NodeID) int { return slices.Compare(a[:], b[:]) }
 
 // updateAudience is called when the peers, or the routes to them, have changed.
 func (s *Manager) updateAudience() {
-	if len(s.peers) <= fewPeers && s.audience == nil {
+	if len(s.peers) <= smallMesh && s.audience == nil {
 		return
 	}
 	nodes := slices.DeleteFunc(merkle.SortedNodes(s.peers), func(id merkle.NodeID) bool {

@@ -11,13 +11,17 @@ import (
 
 // After a change, each node needs to know that its peers have the same root again, and what they have seen. If each
 // node sent that to each other one, the messages would grow with the square of the nodes. So a node with more than
-// fewPeers peers chooses a hub: the node with the smallest ID among itself and the peers of its site that have a hub.
+// smallMesh peers chooses a hub: the node with the smallest ID among itself and the peers of its site that have a hub.
 // Two nodes with the same hub send their roots only to the hub. The hub answers all at once, and lists the nodes whose
 // roots equal its own. A node treats that list like an equal root from each of them.
 //
 // Convergence does not depend on the hub, or on nodes choosing the same one. Nodes with different hubs send each other
 // their roots. If a peer's root is not confirmed within confirmTime, a node asks the peer, and the two send each other
 // their roots until these are equal.
+
+// smallMesh is the most peers with which a node sends each of them all its roots and changes. With more, an edit would
+// cost it over three times as much as with two.
+const smallMesh = 4
 
 const (
 	gatherTime  = 500 * time.Millisecond // a hub waits so long for further roots, unless all are equal
@@ -30,13 +34,14 @@ type hubState struct {
 	rootID     syncproto.RootID // of Peer.Root
 	directRoot merkle.Hash      // the last root that the peer has sent itself
 	horizon    merkle.Vector    // that came with it
+	passOn     bool             // the other peer of this node has sent news of what the members have seen
 	dueSince   time.Time        // since when a Root for the peer is delayed; zero: none is
 }
 
 // chooseHub is called when the peers have changed, or whether one of them has a hub.
 func (s *Manager) chooseHub() {
 	s.hub = merkle.NodeID{}
-	if len(s.peers) <= fewPeers || s.o.SendOnly { // the tree of a send-only node may differ for good
+	if len(s.peers) <= smallMesh || s.o.SendOnly { // the tree of a send-only node may differ for good
 		return
 	}
 	s.hub = s.self
@@ -129,6 +134,11 @@ func (s *Manager) describeHub(m *syncproto.Root) {
 // handleHub handles the fields of a peer's Root that concern hubs. p.Root and p.Seen are set already.
 func (s *Manager) handleHub(p *Peer, m *syncproto.Root) {
 	changed := p.hub.IsZero() != m.Hub.IsZero()
+	if m.State == p.directRoot && len(s.peers) == 2 {
+		for _, other := range s.peers {
+			other.passOn = other.passOn || other != p
+		}
+	}
 	p.hub, p.rootID.Serial, p.directRoot, p.horizon = m.Hub, m.Serial, m.State, m.Horizon
 	if changed {
 		s.chooseHub()

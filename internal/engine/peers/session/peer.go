@@ -91,6 +91,7 @@ type Peer struct {
 
 	seenAsks []string // see defersAnswer
 
+	asking
 	overlap
 	oneWay
 	audiences

@@ -96,7 +96,7 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	case ask:
 		p.directRoot = merkle.Hash{}
 	case key == p.sentRoot || s.hubKnows(p, key):
-		p.sentRoot, p.dueSince = key, time.Time{}
+		p.sentRoot, p.dueSince, p.passOn = key, time.Time{}, false
 		s.compareLate(p, now)
 		return
 	case p.hub == s.self:
@@ -106,8 +106,10 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	case key.state == p.sentRoot.state && rests < knowledgeDelay:
 		s.loop.WakeIn(knowledgeDelay - rests)
 		return
+	case key.state == p.sentRoot.state && key.hub == p.sentRoot.hub && s.gathersKnowledge(p, now):
+		return
 	}
-	p.sentRoot, p.sentRootAt, p.dueSince = key, now, time.Time{}
+	p.sentRoot, p.sentRootAt, p.dueSince, p.passOn = key, now, time.Time{}, false
 	root := s.rootFor(p, reports.roots)
 	root.Ask = ask
 	if p.Indirect {
@@ -116,6 +118,16 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 	}
 	s.Send(p, root)
 	s.compareLate(p, now)
+}
+
+// gathersKnowledge reports whether news of what the members have seen waits for more. In a long chain, each node's news
+// would otherwise travel the whole length by itself. So the nodes wait for different times, and the first one's Root
+// collects the news of all others on its way.
+func (s *Manager) gathersKnowledge(p *Peer, now time.Time) bool {
+	if len(s.members) <= smallMesh || len(s.peers) == 1 || p.passOn || p.ID == s.hub {
+		return false
+	}
+	return s.delays(p, gatherTime/2+gatherTime*time.Duration(s.self[0])/256, now)
 }
 
 // lacksOnlyJournals reports whether a peer has got all announcements, and acknowledged all but those of journals.
