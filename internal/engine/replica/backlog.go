@@ -18,11 +18,12 @@ import (
 type backlog struct {
 	*ledger
 
-	fetcher   *fetcher.Table
-	transfers *transfer.Receiver
-	parts     *transfer.Parts
-	lastFull  time.Time // when a content last did not fit
-	withheld  withheldFiles
+	fetcher     *fetcher.Table
+	transfers   *transfer.Receiver
+	parts       *transfer.Parts
+	lastFull    time.Time // when a content last did not fit
+	withheld    withheldFiles
+	unavailable unavailableFiles
 
 	inbox         *unitorder.Inbox
 	deletionOrder deletionOrder

@@ -24,14 +24,37 @@ const (
 	remedyNoUndo     = "connect a peer that has it, or keep what is on this disk with: resonate held approve PATH"
 )
 
-// remedyForUnavailable says how to get a content that no connected peer has. outdated names the members that need an
-// upgrade. They may have it, and are not gone.
-func remedyForUnavailable(outdated []string) string {
+// remedyForUnavailable says how to get a content that no connected peer has. holders names the members that may have
+// it, and outdated those that need an upgrade. They may have it too, and are not gone.
+func remedyForUnavailable(holders, outdated []string) string {
 	other := "remove a member that is gone for good: resonate peers forget"
 	if len(outdated) > 0 {
 		other = "upgrade resonate on " + strings.Join(outdated, ", ")
 	}
-	return "connect a peer that has it and does not ignore it, or " + other + "; to give this version up, see: resonate lost"
+	connect := "connect a peer that has it and does not ignore it"
+	if len(holders) > 0 {
+		connect = "connect this machine directly to " + strings.Join(holders, " or ")
+	}
+	return connect + ", or " + other + "; to give this version up, see: resonate lost"
+}
+
+// maxHolders is how many members a remedy names.
+const maxHolders = 3
+
+// holdersOf names members that are not connected and may have the content of a version, its author first. A peer that
+// leaves the file out does not pass it on.
+func (bl *backlog) holdersOf(in *incoming) (names []string) {
+	origin := in.theirs.Version.Origin()
+	for _, id := range bl.unasked(in) {
+		switch {
+		case bl.peers[id] != nil:
+		case id == origin.Node:
+			names = slices.Insert(names, 0, bl.sessions.MemberName(id))
+		case bl.members[id].Of(origin.Node) >= origin.Stamp:
+			names = append(names, bl.sessions.MemberName(id))
+		}
+	}
+	return names[:min(len(names), maxHolders)]
 }
 
 // unasked returns the members that have not answered that they lack the content of a version.
@@ -66,7 +89,7 @@ func (bl *backlog) reportMissing(in *incoming) {
 		bl.problem(in.path, causeLost, bl.remedyForLost(in.path))
 	default:
 		bl.search.lost.Note(in.path, in.theirs, copies.Unavailable)
-		bl.problem(in.path, causeUnavailable, remedyForUnavailable(bl.sessions.Outdated.Members()))
+		bl.problem(in.path, causeUnavailable, remedyForUnavailable(bl.holdersOf(in), bl.sessions.Outdated.Members()))
 	}
 }
 

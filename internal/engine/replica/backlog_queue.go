@@ -64,6 +64,7 @@ func (bl *backlog) enqueue(in *incoming) {
 		}
 	}
 	bl.paths.setIncoming(in.path, append(queue, in))
+	bl.unavailable.retry(bl.at(in.path).first()) // it may have to give way
 	bl.deletionOrder.add(in)
 	bl.joinUnit(in)
 	bl.fetcher.Add(&in.want, in.path, in.theirs)

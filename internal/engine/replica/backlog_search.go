@@ -1,7 +1,10 @@
 package replica
 
 import (
+	"encoding/binary"
 	"errors"
+	"iter"
+	"maps"
 	"slices"
 
 	"resonate/internal/engine/peers/blockserver"
@@ -21,7 +24,10 @@ type searchState struct {
 	searched map[searchedFor]blockserver.Place // the files that this node has found for its peers
 	lost     *copies.LostList
 	previous previousVersions
-	noSearch bool // for tests: behave like a release that does not search
+	contents contentCounts
+	missed   map[merkle.Hash]bool // the contents of unavailableFiles
+	found    []merkle.Hash        // those of them that are to be tried again
+	noSearch bool                 // for tests: behave like a release that does not search
 }
 
 // A searchedFor is a content, and the peer that has asked for it. Another peer may have no right to the same file.
@@ -61,16 +67,47 @@ func (bl *backlog) hasNoSource(in *incoming) bool {
 	})
 }
 
+// contentCounts spares a search the walk through the tree, unless another path than the expected one has the content. A
+// peer that lacks the files of a directory asks for each of them.
+type contentCounts struct {
+	root   merkle.Hash // of the tree that was counted
+	hashes []uint64    // the start of each file's hash, sorted
+}
+
+// candidates yields entries of a tree, among them all files with a content.
+func (c *contentCounts) candidates(tree *merkle.Tree, hint string, content merkle.Hash) iter.Seq2[string, *merkle.Entry] {
+	key := func(h merkle.Hash) uint64 { return binary.BigEndian.Uint64(h[:]) }
+	if root := tree.Root().State; c.root != root {
+		c.root, c.hashes = root, c.hashes[:0]
+		for _, e := range tree.All("") {
+			if e.Kind == merkle.File {
+				c.hashes = append(c.hashes, key(e.Content))
+			}
+		}
+		slices.Sort(c.hashes)
+	}
+	expected := make(map[string]*merkle.Entry)
+	if e := tree.Get(hint); e != nil && e.Kind == merkle.File && e.Content == content {
+		expected[hint] = e
+	}
+	i, _ := slices.BinarySearch(c.hashes, key(content))
+	if i += len(expected); i < len(c.hashes) && c.hashes[i] == key(content) {
+		return tree.All("")
+	}
+	return maps.All(expected)
+}
+
 // errChanging tells a peer that the only file with a content has a change that is not published yet.
 var errChanging = errors.New("the file is being changed")
 
 // findContent returns a file that has a content and may be sent. Else it returns syncproto.ErrGone, or errChanging.
-func (bl *backlog) findContent(content merkle.Hash, size int64) (none blockserver.Place, err error) {
+// hint is the path at which a peer expects it.
+func (bl *backlog) findContent(hint string, content merkle.Hash, size int64) (none blockserver.Place, err error) {
 	err = syncproto.ErrGone
 	if !bl.catalog.Scanned() {
 		err = errChanging
 	}
-	for path, e := range bl.tree.All("") {
+	for path, e := range bl.search.contents.candidates(bl.tree, hint, content) {
 		if e.Size != size || e.Kind != merkle.File || e.Content != content || !bl.rules.MaySend(path) {
 			continue
 		}

@@ -81,6 +81,7 @@ func (w *withheldFiles) decide(in *incoming, found copies.Sources) {
 		in.endPause()
 		bl.resume(in.path)
 	}
+	bl.unavailable.pause(in, found)
 }
 
 // yieldsTo reports whether in conflicts with a withheld version, and replaces that. Only the node that withholds it

@@ -50,6 +50,7 @@ func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path
 		ld.catalog.PackRecord(path, rec)
 		ld.reportRefused(path, disk)
 		ld.readOnly.RecordChanged(path)
+		ld.noteContent(path)
 		if !ld.plainlyMatches(path, disk, &e) {
 			ld.paths.mark(path, justRecorded)
 		}

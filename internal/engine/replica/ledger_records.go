@@ -52,7 +52,25 @@ func (ld *ledger) noteRecord(path string) {
 	ld.own.RecordChanged(path)
 	ld.checkpoints.Note(path)
 	ld.copies.RecordChanged(path)
+	ld.noteContent(path)
 	ld.worked++
+}
+
+// noteContent notes if a path whose record has changed has a content that no peer has, or waits for one.
+func (ld *ledger) noteContent(path string) {
+	if len(ld.search.missed) == 0 {
+		return
+	}
+	note := func(e *merkle.Entry) {
+		if e != nil && ld.search.missed[e.Content] {
+			delete(ld.search.missed, e.Content)
+			ld.search.found = append(ld.search.found, e.Content)
+			ld.loop.WakeIn(0)
+		}
+	}
+	if note(ld.tree.Get(path)); ld.at(path).is(inbound) {
+		note(ld.at(path).first().theirs)
+	}
 }
 
 // clearSuspect notes that the file at a path is a user's work after all.

@@ -81,7 +81,7 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 	err := r.loop.Do(r.ctx, func() {
 		e := r.tree.Get(path)
 		isCurrent = e.Live() && e.Content == content
-		at, outcome = r.backlog.findContent(content, size)
+		at, outcome = r.backlog.findContent(path, content, size)
 	})
 	if err == nil && at.File == "" && !to.Guest && (isCurrent || r.restorer.MaySearch(r.asker(to), path, content)) {
 		at.File, at.Path, _ = r.history.Find(r.ctx, size, content)

@@ -34,6 +34,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.bases.Shrink()
 	r.sessions.Shrink()
 	r.backlog.fetcher.Shrink()
+	r.backlog.search.contents = contentCounts{}
 	r.loop.Go(func() {
 		r.index.Unmap()
 		freeOSMemory()

@@ -37,7 +37,7 @@ func TestReleasesThatAreRefused(t *testing.T) {
 }
 
 func TestOutdatedMemberIsNotCalledGone(t *testing.T) {
-	if got := remedyForUnavailable([]string{"laptop:docs"}); strings.Contains(got, "forget") || !strings.Contains(got, "upgrade resonate on laptop:docs") {
+	if got := remedyForUnavailable(nil, []string{"laptop:docs"}); strings.Contains(got, "forget") || !strings.Contains(got, "upgrade resonate on laptop:docs") {
 		t.Errorf("got %q, want the advice to upgrade, and none to remove", got)
 	}
 }

@@ -119,6 +119,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 		}
 	}
 	r.backlog.withheld.retryAll(p)
+	r.backlog.unavailable.joined(p, hello)
 	r.gitJoined(p, hello)
 	r.planner.inquiries.Joined(p.ID, r.receiver.querySender(p, hello))
 }
@@ -272,6 +273,7 @@ func (h sessionHost) RootsEqual() {
 		}
 	}
 	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())
+	h.r.backlog.unavailable.review()
 	if h.r.paths.count(inbound) == 0 {
 		h.r.backlog.parts.DropSettled(time.Now())
 		h.r.backlog.forgetResolved()

@@ -116,6 +116,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.cache.Tend(now)
 
 	r.backlog.withheld.inquire()
+	r.backlog.unavailable.tend()
 	r.backlog.deletionOrder.tend()
 	r.receiver.advanceAll(now)
 	r.backlog.deletionOrder.tend()

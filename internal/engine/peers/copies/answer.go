@@ -47,6 +47,7 @@ func (t *Tracker) Tend(now time.Time) {
 	}
 	t.delayed = slices.DeleteFunc(t.delayed, func(q *delayedQuery) bool { return t.answer(q, now) })
 	t.dropReceipts(now)
+	t.reviewReplaced(now)
 	t.announceWanted()
 }
 

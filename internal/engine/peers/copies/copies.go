@@ -85,6 +85,7 @@ func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, sessions *sessi
 		pending: make(map[uint64]question), silent: make(map[*session.Peer]time.Time),
 		receipts:   make(map[*session.Peer]*receipts),
 		wanted:     make(map[*session.Peer]map[string]bool),
+		replaced:   make(map[string]bool),
 		shortfalls: shortfalls{sent: map[*session.Peer]syncproto.Shortfall{}, received: map[*session.Peer]syncproto.Shortfall{}},
 	}
 }

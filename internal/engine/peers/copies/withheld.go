@@ -2,6 +2,7 @@ package copies
 
 import (
 	"context"
+	"time"
 
 	"resonate/internal/engine/peers/session"
 	"resonate/merkle"
@@ -9,14 +10,17 @@ import (
 )
 
 // A node that cannot get a content asks its peers about it. If one withholds it and none serves it, the node stops
-// waiting (catalog/withheld.go). It need not poll: each peer remembers the question for the rest of the session, and
-// announces the file when it can serve it.
+// waiting (catalog/withheld.go). Either way it need not poll: each peer remembers the question for the rest of the
+// session, and announces the file when it can serve it.
 
 // wanting is the state of the answering side.
 type wanting struct {
 	wanted   map[*session.Peer]map[string]bool // the files in the tree that each peer has asked for in vain
 	changed  []string                          // those whose records have changed
 	newRules bool
+
+	replaced   map[string]bool // those that a local change has replaced. It may be undone without a new record
+	nextReview time.Time       // of these
 }
 
 // answerWanted answers an EntryQuery with Wanted.
@@ -33,7 +37,9 @@ func (t *Tracker) answerWanted(p *session.Peer, q *syncproto.EntryQuery) {
 		if t.wanted[p] == nil {
 			t.wanted[p] = make(map[string]bool)
 		}
-		t.wanted[p][path] = true
+		if t.wanted[p][path] = true; file.Why == syncproto.LackChanged {
+			t.replaced[path] = true
+		}
 	}
 	t.sessions.Send(p, a)
 }
@@ -50,6 +56,21 @@ func (w *wanting) RecordChanged(path string) {
 
 // RulesChanged is RecordChanged for all paths.
 func (w *wanting) RulesChanged() { w.newRules = true }
+
+// reviewReplaced notes which of the replaced files are so no longer. It takes at most a hundredth of the time.
+func (t *Tracker) reviewReplaced(now time.Time) {
+	if len(t.replaced) == 0 || now.Before(t.nextReview) {
+		return
+	}
+	begun := time.Now()
+	for path := range t.replaced {
+		if t.Lack(path, t.tree.Get(path)) != syncproto.LackChanged {
+			delete(t.replaced, path)
+			t.changed = append(t.changed, path)
+		}
+	}
+	t.nextReview = now.Add(100 * time.Since(begun))
+}
 
 // announceWanted announces the wanted files that this node can serve by now.
 func (t *Tracker) announceWanted() {
@@ -76,6 +97,8 @@ func (t *Tracker) announceWanted() {
 type Sources struct {
 	Serving  []*session.Peer
 	Withheld bool // one of the others withholds it, or knows that a further node does
+	Differs  bool // one has another version in its tree, or none
+	Lazy     bool // one has not downloaded it, and does so if it is asked again
 }
 
 // FindSources asks peers about files. It fails unless all of them answer. The loop must not call it.
@@ -107,6 +130,9 @@ func (t *Tracker) FindSources(ctx context.Context, peers []*session.Peer, files 
 func (s *Sources) add(p *session.Peer, file syncproto.Queried, e *merkle.Entry) {
 	switch {
 	case file.Attributes != e.ContentHash():
+		s.Differs = true
+	case file.Why == syncproto.LackNotDownloaded:
+		s.Lazy = true
 	case hasContent(file.Why):
 		s.Serving = append(s.Serving, p)
 	case file.Why == syncproto.LackWithheld:
