@@ -38,6 +38,19 @@ type PassDetails struct {
 // MaxPassList is the most items in a list of a PassSide.
 const MaxPassList = 100
 
+// A PassTarget follows the files that a node has to receive in a pass with one peer. Until it is called with fix, those
+// are all that are on their way. From then on they are those that the peer had by that time.
+type PassTarget func(ctx context.Context, fix bool) (Arrivals, error)
+
+// Arrivals is the state of a PassTarget.
+type Arrivals struct {
+	Fixed    bool   // the peer has announced all of the target
+	Left     int    // its paths that have neither arrived nor been reported
+	Fetching bool   // one of those is being fetched or written
+	Problem  string // why the first of the reported ones has not arrived
+	Busy     bool   // the folder has changed since the target was fixed
+}
+
 // A PassSide is the state of one folder after a pass. The More fields count what the lists leave out.
 type PassSide struct {
 	Differences     []PassDifference `json:"differences"`

@@ -21,9 +21,10 @@ const (
 	basesTime  = 30 * time.Second
 )
 
-// A request asks a peer to finish the pass. It is sent as a line of JSON.
+// A request asks a peer to fix a target, or else to finish the pass. It is sent as a line of JSON.
 type request struct {
-	Millis int64 `json:"millis"` // how long ago the pass began
+	Target int   `json:"target,omitempty"` // its number; only for a peer whose reports have Targets
+	Millis int64 `json:"millis,omitempty"` // how long ago the pass began
 }
 
 // maxRequest limits the line of a request, in bytes.
@@ -85,14 +86,20 @@ func (r *run) finishThere(ctx context.Context, p *peer) (side *control.PassSide)
 	return side
 }
 
-// readRequest waits for a request, and returns when the pass began. It fails if the stream ends first.
-func readRequest(stream io.Reader) (begun time.Time, err error) {
-	line, err := bufio.NewReaderSize(stream, maxRequest).ReadSlice('\n')
-	var q request
-	if err == nil {
-		err = json.Unmarshal(line, &q)
+// readRequests calls fix for each target, until the request to finish. It then returns when the pass began. It fails if
+// the stream ends first.
+func readRequests(stream io.Reader, fix func(number int)) (begun time.Time, err error) {
+	for lines := bufio.NewReaderSize(stream, maxRequest); ; {
+		line, err := lines.ReadSlice('\n')
+		var q request
+		if err == nil {
+			err = json.Unmarshal(line, &q)
+		}
+		if err != nil || q.Target <= 0 {
+			return time.Now().Add(-time.Duration(q.Millis) * time.Millisecond), err
+		}
+		fix(q.Target)
 	}
-	return time.Now().Add(-time.Duration(q.Millis) * time.Millisecond), err
 }
 
 // finishHere answers a request.

@@ -4,6 +4,9 @@
 // yet. So the node that makes the pass opens a stream to each peer. The peer scans, and reports there when this node
 // has everything, or what prevents that. A peer is given up if it cannot be reached, or if nothing happens for too
 // long. In the end both sides sum up what still differs (finish.go).
+//
+// The trees of a folder that keeps changing may never be equal. So each side gets a fixed target, which is what the
+// other has published, and only work on that is progress (target.go).
 package pass
 
 import (
@@ -47,7 +50,7 @@ func Run(ctx context.Context, f Folder, open Opener, addresses []string) ([]cont
 			return nil, err
 		case now.Paused != nil:
 			return nil, control.ErrPaused
-		case r.step(ctx, now):
+		case r.step(ctx, f, now):
 			return r.results(ctx, f), nil
 		}
 	}
@@ -81,6 +84,7 @@ type peer struct {
 	there     atomic.Pointer[report]
 	listening atomic.Bool // a goroutine reads its reports
 	silent    atomic.Bool // it sends no reports
+	targets   *targets
 
 	checked  time.Time     // when the last step was taken
 	away     time.Duration // how long it was not connected since the tree last changed
@@ -94,7 +98,7 @@ type peer struct {
 }
 
 // step takes in a status, and reports whether the pass is over.
-func (r *run) step(ctx context.Context, s snapshot) bool {
+func (r *run) step(ctx context.Context, f Folder, s snapshot) bool {
 	now := time.Now()
 	for _, p := range s.Peers {
 		if p.Witness || p.State == "self" && len(r.addresses) == 0 {
@@ -103,7 +107,7 @@ func (r *run) step(ctx context.Context, s snapshot) bool {
 		if known := r.find(p); known != nil {
 			known.Peer = p
 		} else if len(r.addresses) == 0 || slices.Contains(r.addresses, p.Address) {
-			r.peers = append(r.peers, &peer{Peer: p, checked: now, active: now})
+			r.peers = append(r.peers, &peer{Peer: p, checked: now, active: now, targets: newTargets()})
 		}
 	}
 	waiting, synced := 0, 0
@@ -114,7 +118,10 @@ func (r *run) step(ctx context.Context, s snapshot) bool {
 			r.wg.Go(func() { r.listen(ctx, p, id) })
 		}
 		if !p.over {
-			p.step(s, now)
+			// If the folder has stopped, the next status says so.
+			if arrivals, err := p.targets.own.check(ctx, f, p.ID, p.targets.current()); err == nil {
+				p.step(s, arrivals, now)
+			}
 		}
 		if p.over && p.cause == "" {
 			synced++
@@ -139,13 +146,13 @@ func (r *run) find(p control.Peer) *peer {
 	return found
 }
 
-// needsReports reports whether to ask for the peer's reports. They end once its changes have arrived, which may be
-// before it gets a file that it cannot apply. So it is asked again whenever the pass has come to a halt.
+// needsReports reports whether to ask for the peer's reports. Those of release 7 end once its changes have arrived,
+// which may be before it gets a file that it cannot apply. So it is asked again whenever the pass has come to a halt.
 func (p *peer) needsReports(now time.Time) bool {
-	return !p.remote().Synced || now.Sub(p.active) >= problemTime && !p.asked.After(p.active)
+	return !p.remote().Synced || p.remote().Targets || now.Sub(p.active) >= problemTime && !p.asked.After(p.active)
 }
 
-// listen reads the reports of one session. Of a peer that was in sync already, it takes only the problem.
+// listen reads the reports of one session. A peer that was in sync stays so.
 func (r *run) listen(ctx context.Context, p *peer, id string) {
 	defer p.listening.Store(false)
 	stream, err := r.open(ctx, id)
@@ -155,15 +162,22 @@ func (r *run) listen(ctx context.Context, p *peer, id string) {
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
+	listening, stop := context.WithCancel(ctx)
+	defer stop()
+	sendTargets := sync.OnceFunc(func() { r.wg.Go(func() { p.targets.send(listening, stream) }) })
 	readReports(stream, func(there report) {
-		known := p.remote()
-		if known.Synced {
+		known, isSynced := p.remote(), there.Synced
+		if there.Targets {
+			sendTargets()
+		} else if known.Synced {
 			known.Problem = there.Problem
-		} else {
-			known = there
+			there = known
 		}
-		if p.there.Store(&known); there.Synced {
+		there.Synced = there.Synced || known.Synced
+		if p.there.Store(&there); isSynced && !there.Targets {
 			stream.Close()
+		}
+		if isSynced && !known.Synced {
 			r.side.wake()
 		}
 	})
@@ -176,7 +190,7 @@ func (p *peer) remote() report { return *cmp.Or(p.there.Load(), &report{Scanned:
 func (p *peer) optional() bool { return p.State == "away" && p.NextTry == nil }
 
 // step decides whether the pass with p is over.
-func (p *peer) step(s snapshot, now time.Time) {
+func (p *peer) step(s snapshot, arrivals control.Arrivals, now time.Time) {
 	if p.root != s.Roots.State {
 		p.root, p.away = s.Roots.State, 0
 	}
@@ -184,7 +198,7 @@ func (p *peer) step(s snapshot, now time.Time) {
 		p.away += now.Sub(p.checked)
 	}
 	p.checked = now
-	p.here = s.reportOn(p.Peer, p.here)
+	p.here = s.reportOn(p.Peer, p.targets.own.number, arrivals, p.here)
 	there := p.remote()
 	if p.silent.Load() {
 		there = p.guess(now)
@@ -192,8 +206,9 @@ func (p *peer) step(s snapshot, now time.Time) {
 	if a := p.here.Activity + there.Activity; a != p.activity || !p.here.Scanned || !there.Scanned {
 		p.activity, p.active = a, now
 	}
+	arrived := p.there.Load() != nil && p.State == "connected" && p.targets.advance(p.here, there, now)
 	switch {
-	case p.here.Synced && there.Synced:
+	case p.here.Synced && there.Synced, arrived:
 		p.over, p.cause = true, ""
 	case p.State != "connected":
 		p.cause = cmp.Or(p.Error, "not connected")
@@ -207,7 +222,8 @@ func (p *peer) step(s snapshot, now time.Time) {
 		if p.here.Unsent || there.Unsent {
 			patience, p.unsent = lockTime, now
 		}
-		idle := now.Sub(p.active) >= patience || now.Sub(p.blocked) >= patience && !p.here.Queued && !there.Queued
+		countsRetries := !there.Targets || p.targets.stage < allChanges // as activity
+		idle := now.Sub(p.active) >= patience || countsRetries && now.Sub(p.blocked) >= patience && !p.here.Queued && !there.Queued
 		p.over = idle && (patience == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
 	default:
 		p.blocked, p.cause = time.Time{}, p.workLeft(there)
@@ -222,7 +238,7 @@ func (p *peer) workLeft(there report) string {
 	switch {
 	case !p.here.Scanned || !there.Scanned:
 		return "the scan has not finished"
-	case p.here.Queued:
+	case p.ToSend.Files+p.ToReceive.Files > 0:
 		return fmt.Sprintf("files left to send: %d, to receive: %d", p.ToSend.Files, p.ToReceive.Files)
 	case p.there.Load() == nil && !p.silent.Load():
 		return "it is connected, but has not reported its state"

@@ -19,10 +19,20 @@ import (
 
 // A fake is a folder whose status is a function of the time since the test began.
 type fake struct {
-	begun   time.Time
-	scan    time.Duration
-	publish time.Duration
-	status  func(since time.Duration, s *control.Status, p *control.Peer)
+	begun    time.Time
+	scan     time.Duration
+	publish  time.Duration
+	status   func(since time.Duration, s *control.Status, p *control.Peer)
+	arrivals func(since time.Duration) control.Arrivals // of a fixed target; nil: it is never fixed
+}
+
+func (f fake) PassTarget(string) control.PassTarget {
+	return func(ctx context.Context, fix bool) (control.Arrivals, error) {
+		if fix && f.arrivals != nil {
+			return f.arrivals(time.Since(f.begun)), nil
+		}
+		return control.Arrivals{}, nil
+	}
 }
 
 func (f fake) Status(context.Context) (control.Status, error) {
@@ -63,10 +73,23 @@ func TestRun(t *testing.T) {
 	away := func(p *control.Peer) {
 		p.State, p.InSync, p.Error, p.NextTry = "away", false, "refused", new(time.Time)
 	}
+	busy := func(d time.Duration, s *control.Status, p *control.Peer) {
+		s.Roots.State, s.BytesReceived, p.InSync, p.ToReceive.Files = d.String(), uint64(d), false, 1
+	}
+	// fetching is a target of one file that takes so long, and then has a problem or none.
+	fetching := func(takes time.Duration, problem string) func(time.Duration) control.Arrivals {
+		return func(d time.Duration) control.Arrivals {
+			if d < takes {
+				return control.Arrivals{Fixed: true, Busy: true, Left: 1, Fetching: true}
+			}
+			return control.Arrivals{Fixed: true, Busy: true, Problem: problem}
+		}
+	}
 	for name, row := range map[string]struct {
 		here, there status
-		scan        time.Duration // of the peer
-		publish     time.Duration // of the peer
+		scan        time.Duration                        // of the peer
+		publish     time.Duration                        // of the peer
+		arrivals    func(time.Duration) control.Arrivals // here; the peer has nothing to receive
 		silent      bool
 		took        time.Duration
 		cause       string
@@ -95,9 +118,10 @@ func TestRun(t *testing.T) {
 		},
 		"a slow transfer": {
 			here: func(d time.Duration, s *control.Status, p *control.Peer) {
-				s.BytesSent, p.InSync = uint64(d/(stallTime/2)), d > 3*stallTime
+				s.BytesReceived, p.InSync = uint64(d/(stallTime/2)), d > 3*stallTime
 			},
-			took: 3 * stallTime,
+			arrivals: fetching(time.Hour, ""),
+			took:     3 * stallTime,
 		},
 		"a stalled transfer": {
 			here: func(_ time.Duration, _ *control.Status, p *control.Peer) { p.InSync, p.ToSend.Files = false, 3 },
@@ -106,6 +130,26 @@ func TestRun(t *testing.T) {
 		"trees that stay different": {
 			here: func(_ time.Duration, _ *control.Status, p *control.Peer) { p.InSync = false },
 			took: stallTime, cause: "not confirmed to be equal",
+		},
+		"equal trees are awaited unless the folder changes": {
+			here:     func(_ time.Duration, _ *control.Status, p *control.Peer) { p.InSync = false },
+			arrivals: func(time.Duration) control.Arrivals { return control.Arrivals{Fixed: true} },
+			took:     stallTime, cause: "not confirmed to be equal",
+		},
+		"a slow target in a busy folder": {
+			here: busy, there: busy, arrivals: fetching(3*stallTime, ""), took: 3*stallTime + 2*followTime + time.Second,
+		},
+		"a file that changes too fast": {
+			here: busy, there: busy, arrivals: fetching(time.Second, "db: too fast"),
+			took: time.Second + followTime + problemTime, cause: "db: too fast",
+		},
+		"a target that is stuck in a busy folder": {
+			here: busy, there: busy, arrivals: func(time.Duration) control.Arrivals { return control.Arrivals{Fixed: true, Busy: true, Left: 1} },
+			took: stallTime, cause: "no progress for a minute",
+		},
+		"a change that is never published in a busy folder": {
+			here: busy, there: busy, arrivals: fetching(0, ""), publish: time.Hour,
+			took: 2 * stallTime, cause: "no progress for a minute",
 		},
 		"a peer that never publishes": {publish: time.Hour, took: stallTime, cause: "on that machine: changes are still being read"},
 		"changes held at the peer": {
@@ -120,11 +164,12 @@ func TestRun(t *testing.T) {
 			there:   func(_ time.Duration, s *control.Status, _ *control.Peer) { s.State = "held" },
 			publish: time.Hour, took: lockTime, cause: "changes are held",
 		},
-		"a blocked file, while others are sent": {
-			here: func(d time.Duration, s *control.Status, p *control.Peer) {
-				s.Blocked, p.ToSend.Files = "f: unreadable", max(0, 100-int(d/time.Second))
+		"a blocked file, while others are received": {
+			here: func(_ time.Duration, s *control.Status, _ *control.Peer) { s.Blocked = "f: unreadable" },
+			arrivals: func(d time.Duration) control.Arrivals {
+				return control.Arrivals{Fixed: true, Left: max(0, 100-int(d/time.Second))}
 			},
-			took: 100 * time.Second, cause: "f: unreadable",
+			took: 100*time.Second + problemTime, cause: "f: unreadable",
 		},
 		"a file that the peer keeps failing at, after it was in sync": {
 			here: func(d time.Duration, s *control.Status, p *control.Peer) {
@@ -150,15 +195,19 @@ func TestRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begun := time.Now()
+				arrivals, nothing := row.arrivals, func(time.Duration) control.Arrivals { return control.Arrivals{Fixed: true} }
+				if arrivals == nil {
+					arrivals = nothing
+				}
 				open := func(context.Context, string) (io.ReadWriteCloser, error) {
 					if row.silent {
 						return nil, errors.ErrUnsupported
 					}
 					local, remote := net.Pipe()
-					go Serve(t.Context(), fake{begun, row.scan, row.publish, row.there}, "id", remote)
+					go Serve(t.Context(), fake{begun, row.scan, row.publish, row.there, nothing}, "id", remote)
 					return local, nil
 				}
-				list, err := Run(t.Context(), fake{begun, 0, 0, row.here}, open, nil)
+				list, err := Run(t.Context(), fake{begun, 0, 0, row.here, arrivals}, open, nil)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -175,6 +224,33 @@ func TestRun(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Release 7 reads any line as the request to finish, and counts the work in both directions itself.
+func TestPeerWithoutTargets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fake{begun: time.Now(), arrivals: func(time.Duration) control.Arrivals { return control.Arrivals{Fixed: true, Busy: true} }}
+		const takes = 3 * stallTime
+		open := func(ctx context.Context, _ string) (io.ReadWriteCloser, error) {
+			local, remote := net.Pipe()
+			go func() {
+				if n, _ := remote.Read(make([]byte, maxRequest)); n > 0 && time.Since(f.begun) < takes {
+					t.Error("it was sent a line before the end")
+				}
+				remote.Close()
+			}()
+			go func() {
+				for d := time.Duration(0); d <= takes; d += time.Second {
+					fmt.Fprintf(remote, `{"scanned":true,"synced":%v,"queued":true,"activity":"%v"}`+"\n", d == takes, d)
+					timers.Sleep(ctx, time.Second)
+				}
+			}()
+			return local, nil
+		}
+		if list, err := Run(t.Context(), f, open, nil); err != nil || !list[0].InSync || time.Since(f.begun) < takes {
+			t.Errorf("got %+v, %v after %v", list, err, time.Since(f.begun))
+		}
+	})
 }
 
 func FuzzReadReports(f *testing.F) {
@@ -242,9 +318,9 @@ func TestLongListsFitALine(t *testing.T) {
 }
 
 func FuzzReadRequest(f *testing.F) {
-	f.Add(`{"millis":5}` + "\n")
+	f.Add(`{"target":1}` + "\n" + `{"millis":5}` + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := readRequest(strings.NewReader(text)); err == nil && strings.IndexByte(text, '\n') >= maxRequest {
+		if _, err := readRequests(strings.NewReader(text), func(int) {}); err == nil && strings.IndexByte(text, '\n') >= maxRequest {
 			t.Error("a request over the limit was read")
 		}
 	})

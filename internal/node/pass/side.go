@@ -23,6 +23,8 @@ type Folder interface {
 	Scan(ctx context.Context) error
 	// Publish returns when those changes are in the tree.
 	Publish(ctx context.Context) error
+	// PassTarget follows what this node has to receive in a pass with the peer that has this ID.
+	PassTarget(id string) control.PassTarget
 	// AfterPass reports what differs from the peer with that ID because of this side, and the merges since a time.
 	AfterPass(ctx context.Context, id string, since time.Time) (control.PassSide, error)
 	// AwaitBases returns when the bases for later merges are stored.
@@ -33,10 +35,15 @@ type Folder interface {
 type report struct {
 	Scanned  bool   `json:"scanned"`
 	Synced   bool   `json:"synced"`            // the peer has had all that was in the folder when the pass began
-	Queued   bool   `json:"queued"`            // files are still to be sent to the peer, or received from it
+	Queued   bool   `json:"queued"`            // files of the target are still to be received
 	Unsent   bool   `json:"unsent,omitempty"`  // changes that the scan has found are neither published nor held yet
 	Problem  string `json:"problem,omitempty"` // what keeps the folder from being in sync until a user acts
 	Activity string `json:"activity"`          // changes whenever work is done
+
+	// Release 7 sends none of these. Its Queued and Activity concern all files, in both directions.
+	Targets bool `json:"targets,omitempty"` // it fixes targets when it is asked to
+	Arrived int  `json:"arrived,omitempty"` // the number of its target, if all of that has arrived or is reported
+	Busy    bool `json:"busy,omitempty"`    // the folder has changed since that was fixed
 
 	Side *control.PassSide `json:"side,omitempty"` // only in the answer to a request, which has nothing else
 }
@@ -92,21 +99,56 @@ func (s *side) snapshot(ctx context.Context, f Folder) (now snapshot, err error)
 	return now, err
 }
 
-// reportOn describes the state with one peer. last is the previous report on it.
-func (s snapshot) reportOn(p control.Peer, last report) report {
-	r := report{Scanned: s.scanned, Unsent: !s.published, Queued: p.ToSend.Files+p.ToReceive.Files > 0}
+// A target is what a side has to receive from one peer. The node that makes the pass numbers them from 1. Target 0 is
+// not fixed: it is all that is on its way.
+type target struct {
+	number int
+	follow control.PassTarget
+}
+
+// check returns the state of the target with that number, for the peer with that ID.
+func (t *target) check(ctx context.Context, f Folder, id string, number int) (control.Arrivals, error) {
+	if t.follow == nil || number != t.number || number == 0 {
+		t.number, t.follow = number, f.PassTarget(id)
+	}
+	return t.follow(ctx, number > 0)
+}
+
+// reportOn describes the state with one peer, whose target with that number has the arrivals a. last is the previous
+// report on it.
+func (s snapshot) reportOn(p control.Peer, number int, a control.Arrivals, last report) report {
+	r := report{Scanned: s.scanned, Unsent: !s.published, Queued: a.Left > 0 || number > 0 && !a.Fixed, Targets: true, Busy: a.Busy}
 	switch {
 	case s.State == "held":
 		r.Problem = "changes are held and need approval (see: resonate held)"
 	case s.Blocked != "":
-		r.Problem = s.Blocked[:min(len(s.Blocked), maxReport/8)]
+		r.Problem = s.Blocked
+	default:
+		r.Problem = a.Problem
+	}
+	r.Problem = r.Problem[:min(len(r.Problem), maxReport/8)]
+	if a.Fixed && a.Left == 0 {
+		r.Arrived = number
 	}
 	r.Synced = last.Synced || s.published && r.Problem == "" && (p.InSync || s.delivered)
-	r.Activity = fmt.Sprint(s.Roots.State, p.ToSend, p.ToReceive, s.BytesSent+s.BytesReceived)
-	if s.Progress != nil {
-		r.Activity += fmt.Sprint(s.Progress.Files, s.Progress.Bytes)
-	}
+	r.Activity = s.activity(p, number, a)
 	return r
+}
+
+// activity returns a text that changes with each progress. Once the target is fixed, neither later changes nor the
+// retries of reported files are any.
+func (s snapshot) activity(p control.Peer, number int, a control.Arrivals) string {
+	var work control.Progress
+	if s.Progress != nil {
+		work = *s.Progress
+	}
+	switch {
+	case !a.Fixed:
+		return fmt.Sprint(s.Roots.State, p.ToSend, p.ToReceive, s.BytesSent+s.BytesReceived, work.Files, work.Bytes)
+	case a.Fetching:
+		return fmt.Sprint(number, a.Left, s.BytesReceived, work.Files, work.Bytes)
+	}
+	return fmt.Sprint(number, a.Left)
 }
 
 // Serve reports on a stream that the peer with that ID has opened for its pass, until the stream or ctx ends, or the
@@ -122,15 +164,16 @@ func Serve(ctx context.Context, f Folder, id string, stream io.ReadWriteCloser) 
 	reporting, stopReports := context.WithCancel(ctx)
 	defer stopReports()
 	s := newSide()
+	var number atomic.Int64 // of the target
 	reported := make(chan struct{})
 	wg.Go(func() { s.follow(reporting, f) })
 	wg.Go(func() {
 		defer close(reported)
-		if !s.report(reporting, f, id, stream) && reporting.Err() == nil {
+		if s.report(reporting, f, id, &number, stream); reporting.Err() == nil {
 			cancel()
 		}
 	})
-	begun, err := readRequest(stream)
+	begun, err := readRequests(stream, func(n int) { number.Store(int64(n)); s.wake() })
 	if err != nil {
 		return
 	}
@@ -143,25 +186,26 @@ func Serve(ctx context.Context, f Folder, id string, stream io.ReadWriteCloser) 
 	finishHere(ctx, f, id, begun, stream)
 }
 
-// report writes a line whenever the state with a peer changes. It returns true once that is synced.
-func (s *side) report(ctx context.Context, f Folder, id string, stream io.Writer) (synced bool) {
+// report writes a line whenever the state with a peer changes, until ctx ends or something fails.
+func (s *side) report(ctx context.Context, f Folder, id string, number *atomic.Int64, stream io.Writer) {
 	var last report
-	for begun := time.Now(); !last.Synced && s.pace(ctx, begun); {
+	var t target
+	for begun := time.Now(); s.pace(ctx, begun); {
 		now, err := s.snapshot(ctx, f)
-		if err != nil {
-			return false
-		}
 		i := slices.IndexFunc(now.Peers, func(p control.Peer) bool { return p.ID == id })
-		if i < 0 {
-			return false
+		if err != nil || i < 0 {
+			return
 		}
-		if r := now.reportOn(now.Peers[i], last); r != last {
+		arrivals, err := t.check(ctx, f, id, int(number.Load()))
+		if err != nil {
+			return
+		}
+		if r := now.reportOn(now.Peers[i], t.number, arrivals, last); r != last {
 			if last = r; json.NewEncoder(stream).Encode(r) != nil {
-				return false
+				return
 			}
 		}
 	}
-	return last.Synced
 }
 
 // readReports calls each with the reports on a stream, until it ends or has an invalid line.
