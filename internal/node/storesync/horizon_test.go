@@ -43,6 +43,20 @@ func TestWhichHeadsAreCurrent(t *testing.T) {
 	}
 }
 
+func TestHeadIsCurrentIfTheOthersHaveLostTheSameChanges(t *testing.T) {
+	const horizon = 5
+	for known, want := range map[merkle.Stamp]bool{horizon: true, 1: false} {
+		k := newKnowledge(theStore)
+		k.add([]syncproto.Known{{Node: theWriter, Seen: upTo(horizon)}, {Node: theOther, Seen: upTo(horizon)}}, upTo(horizon))
+		k.addHead(&format.Head{
+			Name: format.HeadName(theOther, 1), Known: []syncproto.Known{{Node: theOther, Seen: upTo(3)}}, Horizon: upTo(known),
+		})
+		if got := k.isCurrent(headWith(3, horizon)); got != want {
+			t.Errorf("the other head knows of the changes up to %d: isCurrent is %v, want %v", known, got, want)
+		}
+	}
+}
+
 func TestHorizonNeedsANewHeadOnlyBeyondWhatWasSeen(t *testing.T) {
 	for horizon, want := range map[merkle.Stamp]bool{3: false, 4: true} {
 		if got := differs(headWith(3, horizon), headWith(3, 1)); got != want {

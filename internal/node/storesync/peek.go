@@ -29,7 +29,7 @@ func Peek(ctx context.Context, b backend.Backend, keys *format.Keys) (*merkle.Tr
 		}
 		if damage = cmp.Or(damage, err); err == nil {
 			heads = append(heads, h)
-			all.add(h.Known, h.Horizon)
+			all.addHead(h)
 		}
 	}
 	heads = slices.DeleteFunc(heads, func(h *format.Head) bool { return len(h.Segments) == 0 || !all.isCurrent(h) })

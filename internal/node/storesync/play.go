@@ -171,7 +171,7 @@ func (s *Store) prepare(ctx context.Context, v *view) (*play, error) {
 		p.add([]syncproto.Known{{Node: node}}, nil)
 	}
 	for _, h := range s.signed() {
-		p.add(h.Known, h.Horizon)
+		p.addHead(h)
 	}
 	p.reported = maps.Clone(p.seenBy)
 	p.add(root.Members, root.Horizon)

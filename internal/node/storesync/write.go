@@ -42,6 +42,19 @@ type writing struct {
 var errNotRecovered = fmt.Errorf("the store has changes that this machine has lost in a power cut or a restore, "+
 	"and they are %w", ErrNotApplied)
 
+// hasLostChanges reports whether this machine's head has changes that the replica lacks, and that would leave the store
+// with that head. After a play that has not brought them back, it is enough that another head has them: its writer
+// uploads a damaged content again only when this machine's next head names the damage.
+func (s *Store) hasLostChanges(here merkle.Vector) bool {
+	own := s.own()
+	for _, v := range s.views {
+		if v != own && own.tried {
+			here = here.Join(seen(v.head))
+		}
+	}
+	return !own.applied && !here.Covers(seen(own.head))
+}
+
 // write uploads what the store lacks, and then writes a head if the last one is out of date. Unless first is set, it
 // leaves new changes of the folder to the next round. With retry it tries again to read the files that it could not.
 func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ error) {
@@ -67,7 +80,7 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 		return false, nil
 	}
 	s.exported.Store(uint64(stamp))
-	if !own.applied && !root.Members[0].Seen.Covers(seen(own.head)) {
+	if s.hasLostChanges(root.Members[0].Seen) {
 		return false, errNotRecovered
 	}
 	c := &change{paths: changed, lists: s.listsAhead}
