@@ -68,6 +68,9 @@ func NewTable(watch func(Change)) *Table {
 // Index returns the index of the last command.
 func (t *Table) Index() uint64 { return t.index }
 
+// Vacant reports whether no lock is held or requested.
+func (t *Table) Vacant() bool { return len(t.claims) == 0 }
+
 // Generation returns the generation of the tokens that are granted.
 func (t *Table) Generation() uint64 { return t.generation }
 

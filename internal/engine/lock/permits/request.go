@@ -88,7 +88,13 @@ func (pm *Manager) askTable(p *permit, now time.Time) {
 }
 
 // ask sends the request for changes. If that fails, they need no locks for a while.
+//
+// A node that would get the whole folder anyway asks for that. The lock table's log then has no name that no peer has
+// heard of, and that may yet be ignored.
 func (pm *Manager) ask(p *permit, now time.Time) {
+	if pm.Locks.Uncontested() {
+		p.scopes = []locking.Scope{{Kind: locking.Tree}}
+	}
 	pm.asked = now
 	if err := pm.send(p, now); err != nil {
 		pm.o.Log.Debug("cannot request a lock: changes are sent without one", "cause", err)
