@@ -12,8 +12,8 @@ import (
 
 // checkUnsent judges the count of the changes that are only on a node. It must include each file of the node's making
 // that no other disk has. Before the rest, a peer that has got it may just have changed or freed its copy. At rest it
-// includes none that another has. A send-only node also keeps versions that its peers have got and replaced,
-// and its count may be too high.
+// includes none that a connected peer has; a node asks no other. A send-only node also keeps versions that its
+// peers have got and replaced, and its count may be too high.
 func (n *node) checkUnsent(atRest bool) {
 	asked, s := time.Now(), n.status()
 	others := slices.DeleteFunc(slices.Clone(n.c.nodes), func(p *node) bool { return p == n })
@@ -31,7 +31,7 @@ func (n *node) checkUnsent(atRest bool) {
 		v := n.syncedVersion(path)
 		shared := func(p *node) bool { return p.read(path) == files[path].content }
 		keeps := func(p *node) bool { return shared(p) && !p.ignores(path) } // no node watches a file that it ignores
-		if v == nil || v.Author.Node != s.NodeID || slices.ContainsFunc(others, keeps) {
+		if v == nil || v.Author.Node != s.NodeID || slices.ContainsFunc(n.c.peersIn(s), keeps) {
 			continue
 		}
 		most++

@@ -63,7 +63,11 @@ func (t *Tracker) TendDelivery(ctx context.Context, now time.Time) {
 	defer t.catalog.SaveUndelivered(now)
 	d, due, whole := &t.delivery, false, merkle.Stamp(0)
 	for id, seen := range t.sessions.SeenByMembers() {
-		switch p := t.peers[id]; {
+		p := t.peers[id]
+		if p != nil {
+			t.catalog.NoteHolder(id)
+		}
+		switch {
 		case t.sessions.IsStore(id):
 			whole = max(whole, seen.Of(t.self))
 		case p == nil || t.sessions.IsWitness(id):
@@ -121,7 +125,7 @@ func (s *soleSearch) anyAnswers() bool {
 }
 
 // findLeftOut tells the catalog which files of this node, up to last, no peer stores. A file that was on another disk
-// counts again only if all members deny it.
+// counts again only if all members that may keep it deny it.
 func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 	var left []File
 	var part merkle.Listing
@@ -167,9 +171,23 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 }
 
 func (s *soleSearch) mayBeOnlyHere(path string, e *merkle.Entry) bool {
-	allAnswer := len(s.Unasked) == 0 && !slices.ContainsFunc(s.others, func(p *session.Peer) bool { return s.failed[p] })
 	if s.catalog.IsUndelivered(path, e) {
 		return s.Lack(path, e) != syncproto.LackNotDownloaded && s.Lack(path, e) != syncproto.LackUnselected
 	}
-	return allAnswer && s.isCandidate(path, e)
+	return s.isCandidate(path, e) && !s.unaskedMayKeep()
+}
+
+// unaskedMayKeep reports whether a member has given no answer that may have confirmed a copy earlier.
+func (s *soleSearch) unaskedMayKeep() bool {
+	if slices.ContainsFunc(s.others, func(p *session.Peer) bool { return s.failed[p] }) {
+		return true
+	}
+	for id := range s.sessions.SeenByMembers() {
+		isAsked := id == s.self || slices.ContainsFunc(s.others, func(p *session.Peer) bool { return p.ID == id })
+		mayKeep := !s.sessions.IsWitness(id) && !s.sessions.IsStore(id) && s.catalog.MayHold(id)
+		if mayKeep && !isAsked {
+			return true
+		}
+	}
+	return false
 }

@@ -24,6 +24,7 @@ type undelivered struct {
 	deleted tally        // after known
 
 	lifetimes lifetimes
+	holders
 
 	stored     merkle.Stamp    // another disk has all files up to here, except for leftOut
 	live       tally           // after stored
@@ -57,6 +58,7 @@ func hashOf(path string) uint64 {
 func (u *undelivered) restore(file string) {
 	u.load(file)
 	u.live.dropUpTo(u.stored)
+	u.holders.load(filepath.Join(filepath.Dir(file), holdersFile), u.stored > 0)
 	u.lifetimes.load(filepath.Join(filepath.Dir(file), lifetimesFile))
 	for _, life := range u.lifetimes.byPath {
 		if life.deleted {
