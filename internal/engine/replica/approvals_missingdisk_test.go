@@ -124,7 +124,7 @@ func TestChangesWithoutAWitnessAreHeld(t *testing.T) {
 	tr := tree{"stays": "1", "films/a": "2", "docs/thesis": "new"}
 	a, b, _ := startOnPool(t, tr)
 	if !a.replica().ctimesShowWrites() {
-		t.Skip("this disk has no exact ctimes")
+		skip(t, "this disk has no exact ctimes")
 	}
 	a.end()
 	a.remove("films/a")

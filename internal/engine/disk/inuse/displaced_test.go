@@ -24,7 +24,7 @@ func TestDisplacedFileThatIsWritten(t *testing.T) {
 			f.Write("kept", "old")
 			if c.linked {
 				if err := os.Link(f.Path("kept"), f.Path("other")); err != nil {
-					t.Skip(err)
+					t.Fatal(err)
 				}
 			}
 			info, err := f.Folder.Root.Lstat("kept")
