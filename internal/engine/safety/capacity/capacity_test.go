@@ -42,3 +42,25 @@ func TestOnlyAWholeScanAcceptsASmallerDisk(t *testing.T) {
 		t.Error("the next scan has not accepted the smaller disk")
 	}
 }
+
+func TestReplacedDiskOfTheSameSize(t *testing.T) {
+	state, parts := t.TempDir(), []string{"one", "two"}
+	load := func() *Guard {
+		g := Load(state, &disk{1000})
+		g.pool.list = func() []string { return parts }
+		return g
+	}
+	scan(t, load(), func() {})
+	scan(t, load(), func() { parts = []string{"one"} })
+	for _, c := range []struct {
+		parts []string
+		want  bool
+	}{{[]string{"two", "one"}, false}, {[]string{"one", "two", "three"}, false}, {nil, false}, {[]string{"one"}, true}, {[]string{"one", "new"}, true}} {
+		if parts = c.parts; load().Resized() != c.want {
+			t.Errorf("with the parts %q: resized = %v, want %v", parts, !c.want, c.want)
+		}
+	}
+	if scan(t, load(), func() {}); load().Resized() {
+		t.Error("a whole scan has not accepted the new disk")
+	}
+}

@@ -54,7 +54,7 @@ var rules = map[index.HoldReason]rule{
 	index.HeldUnselected: {Burst, "", "files were deleted in a directory that is not selected here", decide},
 	index.HeldUnsent:     {0, "", "changed in an unselected directory, where the previous release sent no changes", decide},
 	index.HeldResized: {
-		Burst | OtherDisk, "", "files were missing when the file system had lost or gained over a tenth of its capacity: a disk may have dropped out",
+		Burst | OtherDisk, "", "files were missing when the file system had lost or gained over a tenth of its capacity, or its pool had changed: a disk may have dropped out",
 		"bring the disk back; or resonate held revert to download the files, or resonate held approve if you have deleted them",
 	},
 	index.HeldUnwitnessed: {

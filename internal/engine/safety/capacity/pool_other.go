@@ -1,0 +1,5 @@
+//go:build !linux
+
+package capacity
+
+func partsOf(string) []string { return nil }
