@@ -111,6 +111,9 @@ func (pb *publisher) publish(c *change, op operation) {
 	// A gap in its version lets a stale save keep the name, and has the synced content's holders make the copy. Only
 	// this node may have had the result of its own merge, so that is replaced like a version that was not here.
 	stale := !unseen && pb.isStale(c)
+	if stale {
+		pb.editors.NoteLoaded(c.path)
+	}
 	unseen = unseen || stale && old.Version.Origin().Node == pb.self
 	if pb.expected.Saved(c.path); unseen {
 		for _, in := range pb.at(c.path).incoming {

@@ -35,9 +35,7 @@ func drawEditors(seed uint64, without []string) script {
 	return a.draw(seed, editorPlots)
 }
 
-// drawReaders leaves out kills, which lose what a daemon has noted in its last second.
 func drawReaders(seed uint64, without []string) script {
-	without = append(slices.Clone(without), "kill")
 	a := &editorsAuthor{author: &author{Rand: rand.New(rand.NewPCG(seed, 6)), without: without}, readers: true}
 	return a.draw(seed, []string{"both", "both", "turns"})
 }

@@ -148,7 +148,7 @@ func (e *editors) beginSave(p *program, s step) (start saveStart) {
 	waits := slices.ContainsFunc(p.node.status().Problems, func(problem control.Problem) bool {
 		return problem.Path == p.path && strings.HasPrefix(problem.Cause, "in use by another program")
 	})
-	start.shows = waits || p.locks && !p.shares || !s.has("late") && !s.has("inplace") || p.reader && !p.saved
+	start.shows = waits || p.locks && !p.shares || !s.has("late") && !s.has("inplace") || p.reader && !p.renamed
 	return start
 }
 

@@ -29,7 +29,7 @@ type program struct {
 	locks   bool     // it has a lock file
 	shares  bool     // another program has had the same lock file, and may have deleted it
 	reader  bool     // it closes the file as soon as it has read or written it
-	saved   bool     // its content is not the one that it has read
+	renamed bool     // it has saved by rename, so the file that it has read is gone, with the trace of that read
 }
 
 func isDatabase(name string) bool { return path.Ext(name) == ".db" }
@@ -207,7 +207,7 @@ func (e *editors) save(p *program, s step) {
 		e.c.note("%s has saved %s", p.node.name, s)
 		e.noteSaved(p, begun, documentLines(content))
 		e.c.must(finish())
-		if p.content, p.saved = content, true; p.reader {
+		if p.content, p.renamed = content, p.renamed || !s.has("inplace"); p.reader {
 			return
 		}
 		if gap > 0 {

@@ -41,17 +41,28 @@ func recordsReads(st *unix.Statfs_t) bool {
 // WasRead reports whether a program is known to have read a file since it last changed. That is never known of another
 // user's file, in which the reads of this process leave a trace too.
 func WasRead(root *safefs.Root, file string) bool {
+	st, ok := statOwn(root, file)
+	return ok && nanoseconds(st.Atime) > nanoseconds(st.Ctime)
+}
+
+// WasReadSince is WasRead for a file that had an inode and a ctime, and may have been written in place since.
+func WasReadSince(root *safefs.Root, file string, inode uint64, ctime int64) bool {
+	st, ok := statOwn(root, file)
+	born := nanoseconds(st.Btime)
+	isSame := st.Ino == inode && born > 0 && born <= ctime // the number alone may have been used again
+	return ok && isSame && nanoseconds(st.Atime) > ctime
+}
+
+// statOwn returns the status of a file, and whether this process can read it without a trace.
+func statOwn(root *safefs.Root, file string) (st unix.Statx_t, ok bool) {
 	ref, err := root.Ref(file)
 	if err != nil {
-		return false
+		return st, false
 	}
 	defer ref.Close()
-	var st unix.Statx_t
-	if ref.Stat(&st) != nil || nanoseconds(st.Atime) <= nanoseconds(st.Ctime) {
-		return false
-	}
+	err = ref.Stat(&st)
 	self := unix.Geteuid()
-	return self == 0 || int(st.Uid) == self
+	return st, err == nil && (self == 0 || int(st.Uid) == self)
 }
 
 // ReadForUser has the reads of a file that safefs has opened count like those of any other program.
@@ -87,7 +98,7 @@ func reset(root *safefs.Root, file string) error {
 // Times returns the times of the file.
 func (f *File) Times() (Times, error) {
 	var st unix.Statx_t
-	err := kernel.Statx(int(f.ref), "", unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &st)
+	err := f.ref.Stat(&st)
 	return Times{Access: nanoseconds(st.Atime), Modify: nanoseconds(st.Mtime), Inode: st.Ino, Birth: nanoseconds(st.Btime)}, err
 }
 

@@ -18,6 +18,9 @@ func Open(*safefs.Root, string) *File { return nil }
 // WasRead returns false.
 func WasRead(*safefs.Root, string) bool { return false }
 
+// WasReadSince returns false.
+func WasReadSince(*safefs.Root, string, uint64, int64) bool { return false }
+
 // ReadForUser does nothing.
 func ReadForUser(*os.File) {}
 

@@ -4,26 +4,20 @@
 // in just before the save, which has never seen it. No system says which program has made a save, so replaced.go goes
 // by evidence in the files. After a rename, the save brings the old name back: renamed.go. A version that has not
 // waited may come in during a save, too: unfinished.go. What renames show of a save: saves.go. An editor that
-// keeps no file open may save long after a version has come: stale.go.
+// keeps no file open may save long after a version has come: stale.go, and save again: loaded.go.
 package editors
 
 import (
 	"log/slog"
-	"maps"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
-	"resonate/pkg/encoding/wire"
-	"resonate/pkg/fs/durable"
 )
 
 const (
-	listName  = "editors" // in the state directory
-	maxListed = 256       // of each kind; the oldest are dropped
+	maxListed = 256 // of each kind; the oldest are dropped
 	lookEvery = time.Second
 )
 
@@ -49,7 +43,9 @@ type List struct {
 	unfinishedAt map[string]uint64   // the inodes of those that have not been renamed
 	arrivals     map[string]*arrival
 	followed     []*arrival // those with a descriptor, the oldest first
+	loaded       []string   // see loaded.go; the oldest first
 	changed      bool       // since it was saved
+	appendable   int        // how many more items the saved list takes; 0 until this run has written it
 	nextLook     time.Time
 }
 
@@ -85,7 +81,7 @@ func (l *List) Unsaved(now time.Time) (time.Duration, bool) { return l.nextLook.
 func (l *List) Save() {
 	l.findFinished()
 	for _, a := range l.followed {
-		l.follow(a)
+		l.followLast(a)
 	}
 	for path, f := range l.replaced {
 		if info, err := l.Folder.Root.Lstat(path); err == nil && info.Inode != f.inode && l.Folder.Volume.StableIDs() {
@@ -103,88 +99,5 @@ func (l *List) Close() {
 	}
 	for _, a := range l.followed {
 		a.release()
-	}
-}
-
-// stored is the stored form of a List. The numbers of the fields are part of the format.
-type stored struct {
-	replaced []replaced
-	renamed  []Rename
-	arrivals []arrival // the oldest first
-	boot     string    // in which those have come
-}
-
-func (s *stored) fields(c *wire.Codec) {
-	wire.List(c, 1, &s.replaced, maxListed, func(f *replaced, c *wire.Codec) {
-		wire.String(c, 1, &f.path)
-		merkle.EntryField(c, 2, &f.opened)
-		wire.Array(c, 3, f.content[:])
-		wire.Uint(c, 4, &f.inode)
-		wire.Fixed(c, 5, &f.since)
-		wire.Fixed(c, 6, &f.times.Access)
-		wire.Fixed(c, 7, &f.times.Modify)
-		wire.Bool(c, 8, &f.unread)
-		wire.Fixed(c, 9, &f.came)
-		wire.Bool(c, 10, &f.byLock)
-		wire.Bool(c, 11, &f.savedOver)
-	})
-	wire.List(c, 2, &s.renamed, maxListed, func(r *Rename, c *wire.Codec) {
-		wire.String(c, 1, &r.Old)
-		wire.String(c, 2, &r.New)
-	})
-	wire.List(c, 3, &s.arrivals, maxArrivals, func(a *arrival, c *wire.Codec) {
-		wire.String(c, 1, &a.path)
-		wire.Array(c, 2, a.content[:])
-		wire.Fixed(c, 3, &a.placed)
-		wire.Fixed(c, 4, &a.times.Access)
-		wire.Fixed(c, 5, &a.times.Modify)
-		wire.Uint(c, 6, &a.times.Inode)
-		wire.Fixed(c, 7, &a.times.Birth)
-		wire.Array(c, 8, a.previous.Content[:])
-		wire.Fixed(c, 9, &a.previous.Size)
-		wire.Bool(c, 10, &a.wasRead)
-		wire.Uint(c, 11, &a.fate)
-		wire.Bool(c, 12, &a.renamed)
-	})
-	wire.String(c, 4, &s.boot)
-}
-
-var listFormat = wire.Format{Err: merkle.ErrFormat}
-
-func (l *List) file() string { return filepath.Join(l.Folder.State, listName) }
-
-func (l *List) save() {
-	if !l.changed {
-		return
-	}
-	l.changed = false
-	s := stored{renamed: l.renamed, boot: l.Boot}
-	for _, a := range l.sortedArrivals() {
-		s.arrivals = append(s.arrivals, *a)
-	}
-	for _, path := range slices.Sorted(maps.Keys(l.replaced)) {
-		s.replaced = append(s.replaced, *l.replaced[path])
-	}
-	if err := durable.ReplaceUnsynced(l.file(), wire.Append(nil, s.fields)); err != nil {
-		l.Log.Warn("cannot save the list of files that changed under a program: save and close them before a restart", "cause", err)
-	}
-}
-
-// Load reads the list of an earlier run.
-func (l *List) Load() {
-	var s stored
-	data, err := durable.ReadFile(l.file())
-	if err == nil {
-		err = listFormat.Decode(data, s.fields)
-	}
-	if folder.IgnoreMissing(err) != nil {
-		l.Log.Warn("cannot read the list of files that changed under a program: open them again before you save", "cause", err)
-		return
-	}
-	for _, f := range s.replaced {
-		l.resume(&f)
-	}
-	if l.renamed = s.renamed; s.boot == l.Boot {
-		l.resumeArrivals(s.arrivals)
 	}
 }

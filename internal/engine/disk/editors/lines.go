@@ -2,6 +2,10 @@ package editors
 
 import (
 	"bytes"
+	"slices"
+	"strconv"
+	"time"
+	"unicode"
 
 	"resonate/pkg/text/textmerge"
 )
@@ -72,4 +76,68 @@ func (v versions) editsOnlyElsewhere() bool {
 	}
 	_, err := textmerge.Merge(v.previous, v.saved, v.synced)
 	return err == nil
+}
+
+// keepsNoWord reports whether the save has nothing of the previous text, so that no read of it has fed the save.
+func (v versions) keepsNoWord() bool {
+	if v.previous == nil || v.saved == nil {
+		return false
+	}
+	previous := wordsOf(v.previous)
+	for word := range wordsOf(v.saved) {
+		if previous[word] {
+			return false
+		}
+	}
+	return true
+}
+
+// wordsOf returns the runs of ASCII letters and digits in a text. Any other letter counts by itself, since many
+// languages put no spaces between their words.
+func wordsOf(text []byte) map[string]bool {
+	words := make(map[string]bool)
+	isBreak := func(r rune) bool {
+		if r > unicode.MaxASCII {
+			words[string(r)] = true
+		}
+		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	}
+	for word := range bytes.FieldsFuncSeq(text, isBreak) {
+		words[string(word)] = true
+	}
+	return words
+}
+
+// renewsTime reports whether the synced text has only replaced lines by the time of its writing, and the save has
+// replaced those by its own. Then the save overwrites nothing that a user has typed. The times are the texts' mtimes.
+func (v versions) renewsTime(synced, saved int64) bool {
+	c := v.compare()
+	if c.kept > 0 || c.missed == 0 || c.missed > c.dropped {
+		return false
+	}
+	untimed := versions{v.previous, withoutTimeLines(v.synced, synced), withoutTimeLines(v.saved, saved)}
+	return untimed.compare().missed == 0 && len(untimed.saved) < len(v.saved)
+}
+
+const (
+	longestTimeLine = 80 // in bytes. A longer line has more to say
+	slowestWriter   = 5  // the seconds between a program's look at the clock and its last write
+)
+
+// withoutTimeLines returns a text without the short lines that show its mtime to the second. The hour may be that of
+// another time zone.
+func withoutTimeLines(text []byte, mtime int64) (rest []byte) {
+	var forms [][]byte
+	for ago := range int64(slowestWriter + 2) { // the first is ahead, since the clock of a disk may lag by a tick
+		t := time.Unix(mtime/1e9+1-ago, 0)
+		forms = append(forms, t.AppendFormat(nil, ":04:05"), strconv.AppendInt(nil, t.Unix(), 10))
+	}
+	rest = []byte{}
+	for line := range bytes.Lines(text) {
+		shows := func(form []byte) bool { return bytes.Contains(line, form) }
+		if len(line) > longestTimeLine || !slices.ContainsFunc(forms, shows) {
+			rest = append(rest, line...)
+		}
+	}
+	return rest
 }

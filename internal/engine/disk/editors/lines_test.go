@@ -3,6 +3,7 @@ package editors
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestWhatASavedTextShows(t *testing.T) {
@@ -26,6 +27,34 @@ func TestWhatASavedTextShows(t *testing.T) {
 		got := [...]bool{v.compare().missing(), v.compare().included(), v.editsOnlyElsewhere()}
 		if want := [...]bool{c.missing, c.included, c.elsewhere}; got != want {
 			t.Errorf("%s: missing, included, only elsewhere: got %v, want %v", c.name, got, want)
+		}
+	}
+}
+
+func TestWhatShowsAnOutput(t *testing.T) {
+	synced := time.Date(2027, 1, 8, 13, 12, 16, 0, time.Local)
+	saved := synced.Add(time.Hour + 5*time.Minute)
+	long := strings.Repeat("x", longestTimeLine)
+	for _, c := range []struct {
+		name, previous, synced, saved string
+		noWord, renews                bool
+	}{
+		{name: "a value", previous: "1\n", synced: "2\n", saved: "3\n", noWord: true},
+		{name: "an edit of the only line", previous: "meet at 10\n", synced: "meet at 11\n", saved: "meet at 12\n"},
+		{name: "an edit of a text without spaces", previous: "十点开会\n", synced: "九点开会\n", saved: "八点开会\n"},
+		{name: "an edit of compact JSON", previous: `{"a":1}`, synced: `{"a":2}`, saved: `{"a":3}`},
+		{name: "a date", previous: "Fri 09:00:00 UTC\n", synced: "Fri 13:12:16 UTC\n", saved: "Fri 14:17:14 UTC\n", renews: true},
+		{name: "a report", previous: "Report\nat 09:00:00\n", synced: "Report\nat 18:12:15\n", saved: "Report\nat 14:17:16\nmore\n", renews: true},
+		{name: "typed times", previous: "at 09:00:00\n", synced: "at 10:00:00\n", saved: "at 11:00:00\n"},
+		{name: "a typed time over a date", previous: "at 09:00:00\n", synced: "at 13:12:16\n", saved: "at 11:00:00\n"},
+		{name: "an editor's date beside an edit", previous: "a\nat 09:00:00\n", synced: "b\nat 13:12:16\n", saved: "c\nat 14:17:16\n"},
+		{name: "a new line of a log", previous: "log\n", synced: "log\nat 13:12:16\n", saved: "log\nat 14:17:16\n"},
+		{name: "a date in a long line", previous: long + " 09:00:00", synced: long + " 13:12:16", saved: long + " 14:17:16"},
+	} {
+		v := versions{[]byte(c.previous), []byte(c.synced), []byte(c.saved)}
+		got := [...]bool{v.keepsNoWord(), v.renewsTime(synced.UnixNano(), saved.UnixNano())}
+		if want := [...]bool{c.noWord, c.renews}; got != want {
+			t.Errorf("%s: keeps no word, renews the time: got %v, want %v", c.name, got, want)
 		}
 	}
 }

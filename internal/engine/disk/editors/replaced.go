@@ -108,6 +108,7 @@ func (s Swap) Done(swapped bool, inode uint64, ctime int64) {
 		delete(l.stillOpen, f.path)
 		f.inode, f.since = inode, cmp.Or(f.since, ctime)
 		l.put(f)
+		l.appendToSaved(stored{replaced: []replaced{*f}})
 	case f != nil:
 		f.stopLooking()
 	case a != nil && swapped:
@@ -147,6 +148,7 @@ func (l *List) current(path string) *replaced {
 // resume continues with a file of an earlier run. What has happened to it since may well have begun with a read, unless
 // that run has seen a save replace it.
 func (l *List) resume(f *replaced) {
+	l.drop(f.path) // it may have been appended again
 	if l.replaced[f.path] = f; f.savedOver {
 		return
 	}
@@ -203,6 +205,7 @@ func (l *List) hasLeft(f *replaced) bool {
 // Changed is called as soon as a file is found to differ from its record, before a later read can be mistaken.
 func (l *List) Changed(path string) {
 	l.follow(l.arrivals[path])
+	l.noteSave(path)
 	if f := l.replaced[path]; f != nil {
 		l.look(f)
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"time"
 
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
@@ -31,7 +32,7 @@ type arrival struct {
 	times   atime.Times // as it was put in place
 
 	previous Previous
-	wasRead  bool // a program here has read the previous version
+	wasRead  bool // a program here has read the previous version, or has saved it after a read
 
 	fate    fate
 	renamed bool        // a rename has given its name to another file, or taken it away
@@ -68,15 +69,18 @@ func (l *List) arriving(path, temp string, e *merkle.Entry, use Use) *arrival {
 	}
 	if earlier != nil && earlier.fate == untouched {
 		a.previous, a.wasRead = earlier.previous, earlier.wasRead
-	} else if a.wasRead = earlier != nil || atime.WasRead(l.Folder.Root, path); !a.wasRead && use.Bulk && l.isReceived(path) {
-		return nil
+	} else {
+		a.wasRead = earlier != nil || l.isLoaded(path) || atime.WasRead(l.Folder.Root, path)
 	}
-	if a.previous.Content == e.Content {
+	isUnused := !a.wasRead && use.Bulk && earlier == nil && l.isReceived(path)
+	if isUnused || a.previous.Content == e.Content {
 		return nil
 	}
 	if a.file, a.times = atime.Follow(l.Folder.Root, temp); a.file == nil {
 		return nil
 	}
+	a.placed = time.Now().Add(-coarsestTick).UnixNano() // until the swap shows it
+	l.appendToSaved(stored{arrivals: []arrival{*a}})
 	return a
 }
 
@@ -104,6 +108,7 @@ func (l *List) addArrival(a *arrival) {
 		l.followed = l.followed[1:]
 	}
 	l.arrivals[a.path], l.followed, l.changed = a, append(l.followed, a), true
+	l.takeLoaded(a.path) // wasRead has it now
 }
 
 // sortedArrivals returns the arrivals, the oldest first.
@@ -153,12 +158,27 @@ func (l *List) follow(a *arrival) {
 		a.fate = uncertain
 	case accessed:
 		a.fate = read
-	case written:
+	case written, a.renamed && l.isReplaced(a):
 		a.fate = overwritten
 	default:
 		return
 	}
 	l.changed = true
+}
+
+// isReplaced reports whether another file has the name of an arrival.
+func (l *List) isReplaced(a *arrival) bool {
+	info, err := l.Folder.Root.Lstat(a.path)
+	return err == nil && info.Inode != a.times.Inode
+}
+
+// followLast is follow for a node that gets no more events, and is about to release the file. No event will show how
+// that was replaced, so it counts as a rename, unless git may have done it.
+func (l *List) followLast(a *arrival) {
+	if a.fate == untouched && !a.renamed && l.isReplaced(a) && !l.isInWorkTree(a.path) {
+		a.renamed = true
+	}
+	l.follow(a)
 }
 
 // noteRenamedArrival is called with each rename. One that puts a conflict copy in place is the user's choice.
@@ -168,10 +188,12 @@ func (l *List) noteRenamedArrival(from, to string) {
 	for _, path := range [...]string{from, to} {
 		if a := l.arrivals[path]; fromCopy || toCopy {
 			l.dropArrival(path)
+			l.takeLoaded(path)
 		} else if a != nil {
 			a.renamed, l.changed = true, true
 		}
 	}
+	l.follow(l.arrivals[to])
 }
 
 // IsUnread reports whether a save at path may be stale.
@@ -203,7 +225,7 @@ func (l *List) IsStale(s Save) bool {
 		return false
 	case s.Disk.MTime < a.placed: // an older file that a user has put there
 		return false
-	case isOtherFile && !a.renamed && a.fate != uncertain: // it was deleted and created again
+	case isOtherFile && !a.renamed && a.fate == untouched: // it was deleted and created again
 		return false
 	case l.BeginsWith(s.Path, s.Synced()) || l.isNotEdited(s, a.previous):
 		return false
@@ -217,7 +239,10 @@ func (l *List) IsStale(s Save) bool {
 		return !mayBeCheckout && texts.editsOnlyElsewhere()
 	}
 	changes := texts.compare()
-	return changes.missing() || a.wasRead && !changes.included()
+	isOutput := func() bool {
+		return changes.included() || texts.keepsNoWord() || texts.renewsTime(l.Tree.Get(s.Path).MTime, s.Disk.MTime)
+	}
+	return changes.missing() || a.wasRead && !isOutput()
 }
 
 // maxComparedPrefix is the size in bytes of the largest PDF that isNotEdited reads. It runs on the loop.
@@ -257,14 +282,13 @@ func (l *List) isInWorkTree(path string) bool {
 
 // resumeArrivals continues with the arrivals of an earlier run, the oldest first.
 func (l *List) resumeArrivals(all []arrival) {
-	for i := range all {
-		a := &all[i]
-		if !l.isSynced(a.path, a.content) {
-			continue
+	var current []*arrival
+	for i := range slices.Backward(all) { // a path may have been appended again
+		if a := &all[i]; l.arrivals[a.path] == nil && len(current) < maxArrivals && l.isSynced(a.path, a.content) {
+			l.arrivals[a.path], current = a, append(current, a)
 		}
-		if l.arrivals[a.path] = a; i < len(all)-maxFollowed {
-			continue
-		}
+	}
+	for _, a := range slices.Backward(current[:min(len(current), maxFollowed)]) {
 		if l.follow(a); a.fate == untouched && !a.renamed {
 			a.file, l.followed = atime.Open(l.Folder.Root, a.path), append(l.followed, a)
 		}
