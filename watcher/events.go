@@ -190,10 +190,7 @@ func (w *Watcher) report(rel string) { w.reportAs(rel, Content) }
 func (w *Watcher) reportAs(rel string, c Change) {
 	if f := w.settling.files[rel]; f != nil {
 		c = max(c, f.change, Content)
-		delete(w.settling.files, rel)
-		if f.delayed {
-			w.settling.setDelayed(rel, false)
-		}
+		w.settling.remove(rel)
 		w.epochs.end(f.epoch)
 	}
 	w.pending.add(rel, c)

@@ -17,28 +17,39 @@ type settling struct {
 
 	kept map[string]keptOpen // the large files that were last reported while they were open
 
-	mu      sync.Mutex
-	delayed map[string]bool // see Watcher.Delayed
+	mu    sync.Mutex
+	shown map[string]bool // the paths of files, for other goroutines; true for a large one
 }
 
-func (s *settling) setDelayed(rel string, delayed bool) {
+func (s *settling) show(rel string, large bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !delayed {
-		delete(s.delayed, rel)
-		return
+	if s.shown == nil {
+		s.shown = make(map[string]bool)
 	}
-	if s.delayed == nil {
-		s.delayed = make(map[string]bool)
-	}
-	s.delayed[rel] = true
+	s.shown[rel] = large
 }
 
-// Delayed returns the large files that have changed, and are not reported yet because they are open.
-func (w *Watcher) Delayed() []string {
+func (s *settling) remove(rel string) {
+	delete(s.files, rel)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.shown, rel)
+}
+
+// Settling returns the files that have changed, and are not reported yet because they are open.
+func (w *Watcher) Settling() []string {
 	w.settling.mu.Lock()
 	defer w.settling.mu.Unlock()
-	return slices.Sorted(maps.Keys(w.settling.delayed))
+	return slices.Sorted(maps.Keys(w.settling.shown))
+}
+
+// Delayed returns those of the settling files that are large.
+func (w *Watcher) Delayed() []string {
+	paths := w.Settling()
+	w.settling.mu.Lock()
+	defer w.settling.mu.Unlock()
+	return slices.DeleteFunc(paths, func(rel string) bool { return !w.settling.shown[rel] })
 }
 
 // A large file that stays open and keeps its size, such as the disk of a virtual machine, waits twice as long for each
@@ -62,7 +73,6 @@ type settler struct {
 	size           int64
 	mtime          time.Time
 	grew           bool // its size changed between two checks
-	delayed        bool // it is in settling.delayed
 	kept           keptOpen
 	change         Change
 	epoch          uint64
@@ -82,6 +92,7 @@ func (s *settling) start(rel string, delay time.Duration, fi fs.FileInfo, epoch 
 		s.due = f.next
 	}
 	s.files[rel] = f
+	s.show(rel, false)
 }
 
 // hurryLarge has the files checked now whose checks have become rare.
@@ -124,10 +135,7 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	case extra > 0 && w.flushing(): // a flush needs the file as it is now
 		extra = 0
 	case w.t.isLarge(fi):
-		if !f.delayed {
-			f.delayed = true
-			w.settling.setDelayed(rel, true)
-		}
+		w.settling.show(rel, true)
 		isKept := f.kept.size == f.size
 		if isKept {
 			extra <<= f.kept.doublings

@@ -53,6 +53,8 @@ type waiter struct {
 	since    time.Time       // when all its changes were published here; zero: not yet
 }
 
+func (w *waiter) needsUnfinished() bool { return w.sends || w.upTo == stageRead }
+
 // What a waiter may wait for.
 var (
 	errScanning  = errors.New("the folder is still being scanned")
@@ -119,8 +121,11 @@ func (ip *inspector) missingFor(w *waiter) error {
 	if w.covers != nil && ip.scanner.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
 		return errComparing
 	}
-	if w.sends || w.upTo == stageRead {
+	if w.needsUnfinished() {
 		ip.scanner.unfinished.sendFor(w)
+	}
+	if w.needsUnfinished() || w.upTo == stagePublished && w.covers != nil {
+		ip.scanner.unfinished.hurryDeletions(w)
 	}
 	switch {
 	case w.upTo == stageRead && ip.reads(w.covers):

@@ -49,6 +49,7 @@ type change struct {
 	inSetSince   time.Time  // since when it waits for the other changes of a rename
 	dueSince     time.Time  // of a deletion: since when it waits only for new files
 	behindFiles  bool       // it did so in the last round
+	awaited      bool       // a command waits for it, so it waits for no file that is still open
 	awaitedScans int        // see scansToAwait
 	order        unitorder.Ticket
 

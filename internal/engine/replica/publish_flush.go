@@ -129,12 +129,13 @@ type round struct {
 	lost   lostDirs
 	survey *safefs.Survey
 
-	cleared    []cleared
-	ticket                // of the cleared changes
-	need       []*change  // locks are to be asked for
-	stale      []*change  // the disk has changed since
-	oldestRead *time.Time // of a new file; zero: none is being read; nil: not looked up yet
-	inUnits    bool       // some changes wait for others of their repository or database
+	cleared     []cleared
+	ticket                 // of the cleared changes
+	need        []*change  // locks are to be asked for
+	stale       []*change  // the disk has changed since
+	oldestRead  *time.Time // of a new file; zero: none is being read; nil: not looked up yet
+	sawArchives bool       // those that are still open were looked up
+	inUnits     bool       // some changes wait for others of their repository or database
 }
 
 // A cleared change can be published, unless it has to follow another one.

@@ -9,6 +9,7 @@ import (
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // A peer creates the parents of each live path, and moves files out of their way. So changes are published in tree
@@ -69,12 +70,33 @@ func (o *round) awaitsNewFiles(c *change) bool {
 	}
 	c.dueSince = cmp.Or(c.dueSince, o.now)
 	waited := c.behindFiles
-	c.behindFiles = o.pb.unpacking.AnyCompleteAt(c.dueSince) || o.readsNewFileSince(c.dueSince)
+	c.behindFiles = o.pb.unpacking.AnyCompleteAt(c.dueSince) || o.readsNewFileSince(c.dueSince) || o.awaitsArchive(c)
 	if waited && !c.behindFiles {
 		o.pb.loop.WakeIn(0)
 	}
 	return waited || c.behindFiles
 }
+
+// awaitsArchive reports whether a deletion waits for a new file that is still open. It does not if a command or a peer's
+// version waits for it, or if it is one of git's own files.
+func (o *round) awaitsArchive(c *change) bool {
+	unfinished := &o.pb.scanner.unfinished
+	if !o.sawArchives {
+		o.sawArchives = true
+		unfinished.lookAtArchives(o.now)
+	}
+	if c.awaited || o.pb.at(c.path).is(inbound) || appfiles.Named(c.path).Kind == appfiles.Git {
+		return false
+	}
+	waits := unfinished.archives.Precede(c.dueSince, o.now)
+	if waits {
+		o.pb.loop.WakeIn(archiveAgain)
+	}
+	return waits
+}
+
+// archiveAgain is the interval at which deletions check whether they still wait for an archive.
+const archiveAgain = 100 * time.Millisecond
 
 // readsNewFileSince reports whether a new file is being read that was found by a time.
 func (o *round) readsNewFileSince(at time.Time) bool {

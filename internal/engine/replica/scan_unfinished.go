@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"resonate/internal/engine/disk/changecheck"
@@ -19,7 +20,8 @@ type unfinishedFiles struct {
 	*inuse.Unfinished
 	sc *scanner
 
-	partial map[string]merkle.Hash // the last content of each file that was open for writing when it was read
+	partial  map[string]merkle.Hash // the last content of each file that was open for writing when it was read
+	archives inuse.Archives
 }
 
 // observe notes the files that a batch of events shows to be finished.
@@ -30,6 +32,7 @@ func (u *unfinishedFiles) observe(b watcher.Batch) {
 	}
 	for _, m := range b.Renames {
 		u.NoteFinished(m.To, now)
+		u.archives.NoteRename(m.From, m.To)
 	}
 }
 
@@ -97,6 +100,36 @@ func (u *unfinishedFiles) sendFor(w *waiter) {
 			w.sent[path] = true
 			u.Send(path, time.Now())
 			u.sc.markForScan(path)
+		}
+	}
+}
+
+// lookAtArchives follows the new files that are still open, and that deletions may have to wait for.
+func (u *unfinishedFiles) lookAtArchives(now time.Time) {
+	sc := u.sc
+	u.archives.Look(sc.root, append(sc.watcher.Settling(), u.Waiting()...), func(path string) inuse.Progress {
+		switch synced := sc.tree.Get(path); {
+		case sc.at(path).is(onHold), synced.Live() && synced.Size > 0, sc.catalog.Ignores(path, false), editors.DocumentOf(path) != "":
+			return inuse.Over
+		case sc.at(path).is(beingRead | mustScan | changedHere):
+			return inuse.UnderWay
+		case synced.Live() && !u.Has(path) && !sc.busyWriting(path): // it has stayed empty
+			return inuse.Over
+		}
+		return inuse.Withheld
+	}, now)
+}
+
+// hurryDeletions lets the deletions that w covers go ahead of the archives, unless w has those sent.
+func (u *unfinishedFiles) hurryDeletions(w *waiter) {
+	staysOpen := func(archive string) bool { return !w.needsUnfinished() || !w.covers(archive) }
+	if !slices.ContainsFunc(u.archives.Paths(), staysOpen) {
+		return
+	}
+	for path, c := range u.sc.paths.changes() {
+		if c.behindFiles && !c.awaited && w.covers(path) {
+			c.awaited = true
+			u.sc.loop.WakeIn(0)
 		}
 	}
 }
