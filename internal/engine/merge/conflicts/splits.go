@@ -14,8 +14,8 @@ import (
 	"resonate/pkg/text/textmerge"
 )
 
-// withSplits adds the splits that have a name at or below top to a list. A path is listed once: its next split appears when
-// its conflict copies and earlier splits are resolved.
+// withSplits adds the splits that have a name at or below top to a list. A path is listed once: its next split
+// appears when its conflict copies and earlier splits are resolved.
 func (r *Resolver) withSplits(list []control.Conflict, top string) []control.Conflict {
 	listed := make(map[string]bool)
 	for _, c := range list {
