@@ -77,8 +77,8 @@ func (o *round) awaitsNewFiles(c *change) bool {
 	return waited || c.behindFiles
 }
 
-// awaitsArchive reports whether a deletion waits for a new file that is still open. It does not if a command or a peer's
-// version waits for it, or if it is one of git's own files.
+// awaitsArchive reports whether a deletion waits for a new file that is still open. It does not if a command or a
+// peer's version waits for it, or if it is one of git's own files.
 func (o *round) awaitsArchive(c *change) bool {
 	unfinished := &o.pb.scanner.unfinished
 	if !o.sawArchives {

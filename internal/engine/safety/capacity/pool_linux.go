@@ -3,30 +3,35 @@ package capacity
 import (
 	"fmt"
 	"strings"
+	"syscall"
 
-	"golang.org/x/sys/unix"
-
-	"resonate/pkg/sys/kernel"
+	"resonate/pkg/fs/safefs"
 )
 
-// partsOf returns the directories that mergerfs joins at a path, or nil. Each is named with its inode and its creation
-// time, if this process can see the disks.
+// partsOf returns the directories that mergerfs joins at a path, each with its creation time, or nil.
 func partsOf(path string) (parts []string) {
-	var fs unix.Statfs_t
-	if unix.Statfs(path, &fs) != nil || uint32(fs.Type) != unix.FUSE_SUPER_MAGIC {
+	var st syscall.Statfs_t
+	if syscall.Statfs(path, &st) != nil || uint32(st.Type) != fuse {
 		return nil
 	}
 	paths := make([]byte, 64<<10) // the largest attribute
-	n, err := unix.Getxattr(path, "user.mergerfs.allpaths", paths)
+	n, err := syscall.Getxattr(path, "user.mergerfs.allpaths", paths)
 	if err != nil {
 		return nil
 	}
 	for dir := range strings.FieldsFuncSeq(string(paths[:n]), func(r rune) bool { return r == 0 }) {
-		var st unix.Statx_t
-		if kernel.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
-			dir = fmt.Sprintf("%s %d %d.%09d", dir, st.Ino, st.Btime.Sec, st.Btime.Nsec)
-		}
-		parts = append(parts, dir)
+		parts = append(parts, fmt.Sprintf("%s %d", dir, creationTime(dir)))
 	}
 	return parts
+}
+
+// creationTime returns 0 if the disk does not record it, or this process cannot see the disk, as in a container.
+func creationTime(dir string) int64 {
+	root, err := safefs.Open(dir)
+	if err != nil {
+		return 0
+	}
+	defer root.Close()
+	born, _ := root.BirthTime(".")
+	return born
 }

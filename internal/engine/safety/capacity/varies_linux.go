@@ -5,6 +5,7 @@ import "syscall"
 // The types of statfs(2).
 const (
 	btrfs = 0x9123683e
+	fuse  = 0x65735546
 	zfs   = 0x2fc12fc1
 )
 
