@@ -46,6 +46,8 @@ type Host interface {
 	InUse() []string
 	// Verifying reports whether files are being read again, because a crash or a failed write may have damaged them.
 	Verifying() bool
+	// Joining reports whether this node is joining, and may not announce all that a peer asks for.
+	Joining() bool
 	// Download makes a lazy node download a file.
 	Download(path string)
 }

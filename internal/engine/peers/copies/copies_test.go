@@ -48,6 +48,32 @@ func TestPeerWithAnOpenFileTakesNoDirectoryAboveIt(t *testing.T) {
 	}
 }
 
+type joiningHost struct {
+	Host
+	joining bool
+}
+
+func (h *joiningHost) Joining() bool { return h.joining }
+
+func TestPeerThatHasAskedAllHasWhatIsNotQueued(t *testing.T) {
+	f, host := fixture.New(t), new(joiningHost)
+	f.Sync("f", "content")
+	sessions := fakepeer.Sessions(t, f)
+	tr, p := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, host), fakepeer.Add(sessions, "peer", nil)
+	want := func(when, path string, want bool) {
+		t.Helper()
+		if got := tr.Has(p, path, time.Time{}); got != want {
+			t.Errorf("%s: Has(%q) = %v, want %v", when, path, got, want)
+		}
+	}
+	want("before its comparison", "f", false)
+	p.AskedAll, p.DrainedAt = true, time.Now()
+	want("after it", "f", true)
+	want("after it", "", false)
+	host.joining = true
+	want("during a join", "f", false)
+}
+
 func TestLacking(t *testing.T) {
 	f, since := fixture.New(t), time.Now()
 	f.Sync("f", "content")

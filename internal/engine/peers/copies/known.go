@@ -21,7 +21,7 @@ func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 	switch {
 	case p.Root == t.tree.Root().State:
 		return true
-	case !p.WasEqual && !(p.AskedAll && path != ""):
+	case !p.WasEqual && (path == "" || !p.AskedAll || t.host.Joining()):
 		return false // what it lacks is not known yet
 	case path == "":
 		return p.DrainedAt.After(since)
@@ -31,7 +31,10 @@ func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 
 // hasFile is Has for a path that a program waits for. It does not wait for the end of a first sync.
 func (t *Tracker) hasFile(p *session.Peer, path string) bool {
-	return t.Has(p, path, time.Time{}) || !p.WasEqual && t.sessions.Confirms(p, path)
+	if !p.WasEqual && p.Root != t.tree.Root().State {
+		return t.sessions.Confirms(p, path)
+	}
+	return t.Has(p, path, time.Time{})
 }
 
 // Present returns the peers that accept changes, and are not absent.

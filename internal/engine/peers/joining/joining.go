@@ -135,11 +135,9 @@ func (s *State) end() {
 	}
 }
 
-func (s *State) active() bool { return !s.inviter.IsZero() }
-
 // hasFolder reports whether a peer's tree stands for the folder. That of another newcomer does not.
 func (s *State) hasFolder(p Peer) bool {
-	return s.active() && (p.ID == s.inviter || len(p.Seen) > 0 || !s.c.Host.IsMember(s.inviter))
+	return s.Active() && (p.ID == s.inviter || len(p.Seen) > 0 || !s.c.Host.IsMember(s.inviter))
 }
 
 // isOwn reports whether only this node has had a part in e, which may be nil.
@@ -158,7 +156,7 @@ func (s *State) Connected(id merkle.NodeID) {
 // Comparing notes that a comparison with a peer's tree begins. It returns the directories that have to be compared name
 // by name even if the tree has nothing in them, because the disk has.
 func (s *State) Comparing(id merkle.NodeID) map[string]bool {
-	if !s.active() {
+	if !s.Active() {
 		return nil
 	}
 	d := &differences{early: s.Sorting() && s.c.Host.Reading()}
@@ -257,7 +255,7 @@ func (s *State) Announced(path string, theirs *merkle.Entry) {
 		s.announced[path] = true
 	}
 	switch {
-	case !s.active(), theirs.Live() && theirs.Version.Vector.Of(s.c.Self) == 0:
+	case !s.Active(), theirs.Live() && theirs.Version.Vector.Of(s.c.Self) == 0:
 	case s.sorted:
 		s.settle(path)
 	default:
@@ -351,15 +349,18 @@ func (s *State) waits(path string) bool {
 
 // Withholds reports whether the synced version of a path must not be announced yet. If so, it is announced later.
 func (s *State) Withholds(path string) bool {
-	if !s.active() || !s.isOwn(s.c.Tree.Get(path)) || !s.waits(path) {
+	if !s.Active() || !s.isOwn(s.c.Tree.Get(path)) || !s.waits(path) {
 		return false
 	}
 	s.withheld[path] = true
 	return true
 }
 
+// Active reports whether a join is under way.
+func (s *State) Active() bool { return !s.inviter.IsZero() }
+
 // Sorting reports whether a join has yet to find out which paths are contested.
-func (s *State) Sorting() bool { return s.active() && !s.sorted }
+func (s *State) Sorting() bool { return s.Active() && !s.sorted }
 
 // Contested reports whether the folder has, or may have, a version of a path that displaces something of this node.
 func (s *State) Contested(path string) bool { return s.Sorting() || s.contested[path] }
