@@ -128,6 +128,9 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 	if pb.newcomer.Yields(c.path) || pb.isStale(c) {
 		return nil
 	}
+	if pb.o.Policy != reconcile.KeepLatest && pb.backlog.databaseOf(c.path) != "" { // its copy needs a database: see withDatabaseCopy
+		return nil
+	}
 	if pb.mountView.probe().CheckEdit(c.path) != nil || pb.isWaiting(c.path) && pb.mountView.probe().IsOpen(c.path) { // each write would make a copy
 		return nil
 	}
