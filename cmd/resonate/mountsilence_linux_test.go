@@ -234,8 +234,14 @@ func TestMountReadsAWALDatabaseWithoutMajority(t *testing.T) {
 			laptop.mustPrint("refused", `sqlite3 db "insert into t values('x')" 2>/dev/null || echo refused`)
 			laptop.freeze()
 			voter.signal(syscall.SIGCONT)
-			insertIf("meanwhile")
+			if insertIf("meanwhile"); opened == "meanwhile" { // the program's lock expires before the reader's empty log arrives
+				voter.silentDuring(6*time.Second, func() { laptop.signal(syscall.SIGCONT) })
+			}
 			laptop.signal(syscall.SIGCONT)
+			if opened != "never" { // the next save's delegation would cover an expired lock that had not reached the table
+				laptop.awaitProgram("db", "exclusive")
+				laptop.awaitProgram("db-shm", "exclusive")
+			}
 			laptop.mustPrint("", "echo back >note")
 			voter.awaitOutput("back", "cat note")
 			if opened == "before" {
@@ -245,9 +251,9 @@ func TestMountReadsAWALDatabaseWithoutMajority(t *testing.T) {
 			db.insert("last")
 			db.end()
 			c.mustAgree()
-			for _, d := range c.daemons {
-				d.mustPrint("db\nnote", "ls")
-			}
+			voter.mustPrint("db\nnote", "ls")
+			// The reader could not remove its shared memory, which is not synced.
+			laptop.mustPrint("db\nnote", "ls -I db-shm")
 			for _, d := range c.daemons { // a reader leaves its log if the one before it has not released its lock yet
 				d.mustPrint(rows+",last", listRows)
 			}

@@ -212,7 +212,7 @@ func (h *Hold) isChangedByPeer(path string) bool {
 	if was := h.lapse.locked; was.Live() && InScopes(h.scopes, path) && e.Live() && e.Content == was.Content {
 		return false
 	}
-	return e != nil && e.Kind != merkle.Dir && m.mayFollow(e, token)
+	return e != nil && e.Kind != merkle.Dir && m.mayFollow(path, e, token)
 }
 
 // errLapsedAgain ends a request for a lapsed lock.

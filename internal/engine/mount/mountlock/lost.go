@@ -14,6 +14,7 @@ import (
 	"resonate/internal/folder/index"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/syncproto"
 )
 
@@ -141,14 +142,17 @@ func (m *Manager) isOvertakenAt(path string, lost merkle.Token) bool {
 	synced := m.Catalog.Tree.Get(path)
 	return slices.ContainsFunc(m.Host.Incoming(path), func(e *merkle.Entry) bool {
 		isNew := synced == nil || synced.Version.Vector.Of(e.Version.Author) < e.Version.Stamp
-		return isNew && m.mayFollow(e, lost)
+		return isNew && m.mayFollow(path, e, lost)
 	})
 }
 
-// mayFollow reports whether another node has made e under a later lock than a lost one, or without a lock.
-func (m *Manager) mayFollow(e *merkle.Entry, lost merkle.Token) bool {
+// mayFollow reports whether another node has made e under a later lock than a lost one, or without a lock. The
+// empty log that the reader of a database makes without a lock does not count.
+func (m *Manager) mayFollow(path string, e *merkle.Entry, lost merkle.Token) bool {
 	v := e.Version
-	return v.Author != m.Self && (v.Token == merkle.Token{} || v.Token.Compare(lost) > 0)
+	_, isLog := appfiles.DatabaseOfLog(path)
+	byReader := isLog && e.Live() && e.Size == 0
+	return v.Author != m.Self && (v.Token == merkle.Token{} && !byReader || v.Token.Compare(lost) > 0)
 }
 
 // isYielding reports whether a peer's version is on its way to each path.
