@@ -19,7 +19,7 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.DeletedEverywhere = pl.isObsolete(in, mine)
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!pl.wanted(path) || pl.staysOffDisk(in, mine))
 	p.Fits = in.own && mine != nil && pl.metadata.Matches(pl.catalog.CurrentDisk(path), mine) && !pl.links.MustLeave(path)
-	p.Forked = len(in.from) > 0 && pl.lineage.Forked(mine, in.theirs)
+	p.Forked = len(in.from) > 0 && pl.lineage.Forked(mine, in.theirs) && !pl.checkpoints.ClaimsOwnLog(path, mine, in.theirs)
 	p.FromStore, p.LocalWork = pl.isFromStore(in), pl.applier.keepsWork(path)
 	p.AuthorAway = mine.Live() && (pl.isAuthorAway(mine) || pl.isAuthorAway(in.theirs))
 	p.Superseded = pl.notes.Notes.Superseded(path, mine, in.theirs)

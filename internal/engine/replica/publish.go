@@ -145,7 +145,9 @@ func (pb *publisher) publish(c *change, op operation) {
 		}
 		return
 	}
-	e = op.version(e, lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || stale || c.unseen})
+	from := lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || stale || c.unseen}
+	from.Log, from.FirstLog = pb.checkpoints.OwnLog(c.path, old)
+	e = op.version(e, from)
 	if stale {
 		synced = nil // it is no base for a merge
 	}

@@ -100,6 +100,23 @@ func (t *Tracker) NeedsLaterStamp(path string, stamp merkle.Stamp) bool {
 	return e.Live() && e.Version.Vector.Of(t.self) >= stamp && t.isDatabase(database)
 }
 
+// OwnLog returns the synced log of a database that has the version e, which may be nil, and the stamp of this node's first
+// log for that content. The stamp is 0 if it has written none.
+func (t *Tracker) OwnLog(path string, e *merkle.Entry) (log *merkle.Entry, first merkle.Stamp) {
+	if d := t.databases[path]; d != nil && e.Live() && e.Content == d.Content {
+		return t.o.Catalog.Tree.Get(appfiles.Log(path)), d.First
+	}
+	return nil, 0
+}
+
+// ClaimsOwnLog reports whether theirs has its stamp of this node from a log that was written here for mine. It is then no
+// stamp of a clone.
+func (t *Tracker) ClaimsOwnLog(path string, mine, theirs *merkle.Entry) bool {
+	log, first := t.OwnLog(path, mine)
+	stamp := theirs.Version.Vector.Of(t.self)
+	return log != nil && theirs.Version.Author != t.self && first != 0 && first <= stamp && stamp <= log.Version.Vector.Of(t.self)
+}
+
 // A Change has what Annotate needs to know about a local change, besides its version.
 type Change struct {
 	Blocks   merkle.BlockList // of the file; nil if its content is as before

@@ -22,6 +22,7 @@ type facts struct {
 	Follows bool             `json:"follows"` // that log was written for Content
 	Result  merkle.Hash      `json:"result"`  // the content after its checkpoint; zero: not known
 	Size    int64            `json:"size"`    // of Result; 0 if an earlier release has predicted it
+	First   merkle.Stamp     `json:"first"`   // of this node's first log for Content; 0: none
 
 	Had     merkle.Vector `json:"had"`     // the origins of the peers' logs that this disk has had
 	Claims  merkle.Vector `json:"claims"`  // those of Had that cover no other version of the database

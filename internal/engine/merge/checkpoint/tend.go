@@ -91,6 +91,9 @@ func (t *Tracker) examine(path string) {
 	d.Log = log.Version.Origin()
 	d.setResult(pages{})
 	d.Follows = e != nil && t.isAsRecorded(path) && t.isDatabase(path)
+	if d.Follows && d.Log.Node == t.self && d.First == 0 {
+		d.First = d.Log.Stamp
+	}
 	if d.Follows && d.Log.Node != t.self && t.seesPrograms(path) {
 		d.Had, d.Doubted = d.Had.With(d.Log.Node, d.Log.Stamp), d.Doubted || log.Version.Doubt != nil
 	}

@@ -38,6 +38,11 @@ type Source struct {
 	Disk   index.Disk
 	Blocks merkle.BlockList // nil: it was not read
 	Unseen bool             // it was written while Old was not on the disk
+
+	// If it is a database: the synced version of its log, and the first stamp that this node has given to a log of Old.
+	// The checkpoints of those logs have their stamps as origins, and must not seem lost. FirstLog is 0 if there is none.
+	Log      *merkle.Entry
+	FirstLog merkle.Stamp
 }
 
 // WithGaps returns e, a new version by the given author, with all that it was made without. e may be nil. A peer that
@@ -55,7 +60,7 @@ func (l *Lineage) WithGaps(e *merkle.Entry, by reconcile.Author, from Source, ho
 		gaps = append(gaps, merkle.Gap{Node: origin.Node, After: origin.Stamp - 1, Last: origin.Stamp})
 	}
 	if by.Uncertain.First != 0 {
-		gaps = appendLost(gaps, e, by, from)
+		gaps = l.appendLost(gaps, e, by, from, horizon)
 	}
 	return reconcile.WithDoubt(e, merkle.Doubt{Gaps: gaps, Debris: l.IsDebris(from.Disk, from.Blocks)})
 }
@@ -78,7 +83,7 @@ func (l *Lineage) missesOld(e *merkle.Entry, from Source) bool {
 }
 
 // appendLost appends the gaps for the author's stamps between its last known version of the path and e.
-func appendLost(gaps []merkle.Gap, e *merkle.Entry, by reconcile.Author, from Source) []merkle.Gap {
+func (l *Lineage) appendLost(gaps []merkle.Gap, e *merkle.Entry, by reconcile.Author, from Source, horizon merkle.Vector) []merkle.Gap {
 	after := stampIn(from.Old, by.Node)
 	if after >= by.Uncertain.First { // the first version since the start got the gaps
 		return gaps
@@ -90,6 +95,11 @@ func appendLost(gaps []merkle.Gap, e *merkle.Entry, by reconcile.Author, from So
 		if last > after {
 			gaps = append(gaps, merkle.Gap{Node: by.Node, After: after, Last: last})
 		}
+	}
+	// While it wrote the log, the author has lost only what the log's gaps say. A crash may have taken commits, though.
+	if last := stampIn(from.Log, by.Node); from.FirstLog != 0 && last > after && l.crash == nil {
+		upTo(from.FirstLog - 1)
+		gaps, after = append(gaps, inheritedGaps(from.Log, horizon)...), last
 	}
 	if origin := e.Version.Origin(); origin.Node == by.Node && origin.Stamp > after { // its own content is no gap
 		upTo(origin.Stamp - 1)

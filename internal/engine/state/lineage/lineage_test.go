@@ -40,6 +40,31 @@ func TestNewVersionsAreMarkedUntilTheRecoveryEnds(t *testing.T) {
 	}
 }
 
+func TestGapsOfADatabaseSpareItsLog(t *testing.T) {
+	f := fixture.New(t)
+	restarted := New(self, f.Folder.Root, f.Log, nil)
+	restarted.Restarted(20, index.Meta{}, nil)
+	restarted.Author(26, nil)
+	gap := func(after, last merkle.Stamp) merkle.Gap { return merkle.Gap{Node: self, After: after, Last: last} }
+	before := fixture.File("log", self, 18)
+	since := reconcile.WithDoubt(fixture.File("log", self, 26), merkle.Doubt{Gaps: []merkle.Gap{gap(18, 25)}})
+	for _, row := range []struct {
+		name    string
+		lineage *Lineage
+		log     *merkle.Entry
+		want    []merkle.Gap
+	}{
+		{"a log of the last run", restarted, before, []merkle.Gap{gap(10, 13), gap(18, 29)}},
+		{"a log of both runs", restarted, since, []merkle.Gap{gap(10, 13), gap(18, 25), gap(26, 29)}},
+		{"after a crash", crashed(t), before, []merkle.Gap{gap(10, 29)}},
+	} {
+		from := Source{Old: fixture.File("old", self, 10), Log: row.log, FirstLog: 14}
+		if got := gapsOf(row.lineage, from, nil); !slices.Equal(got, row.want) {
+			t.Errorf("%s: got the gaps %+v, want %+v", row.name, got, row.want)
+		}
+	}
+}
+
 func TestGapsAfterARestart(t *testing.T) {
 	f := fixture.New(t)
 	l := New(self, f.Folder.Root, f.Log, nil)
