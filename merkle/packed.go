@@ -15,8 +15,8 @@ type packed struct {
 }
 
 // sharedFields holds the other fields of an entry, shared by the plain files and directories of one operation. An entry
-// with anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole, or in a
-// page.
+// with anything else (a target, extended attributes, an owner, a basis, fields of a newer resonate) is stored whole,
+// or in a page.
 //
 // A file that was changed or deleted by itself shares them with no other. So they take only 80 bytes.
 type sharedFields struct {
@@ -190,7 +190,7 @@ func (k *packer) pack(e *Entry) packed {
 			return p
 		}
 	}
-	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil {
+	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil || e.Version.Basis != nil {
 		return packed{shared: &sharedFields{kind: e.Kind, rare: &rareFields{whole: new(*e)}}, size: e.Size}
 	}
 	if !k.last.fits(e) {

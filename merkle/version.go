@@ -149,6 +149,14 @@ type Version struct {
 
 	// Created is passed on to all later versions of the path, also to its deletion.
 	Created Creation
+
+	Basis *Basis // nil for all but the write-ahead log of a database
+}
+
+// A Basis says what a write-ahead log was written on. It is immutable.
+type Basis struct {
+	Database Vector // of the database's version on the author's disk
+	Logs     Vector // the origins of the earlier versions of the log that this one extends
 }
 
 // A Creation names the last operation that put a new file or directory at a path, which is no later state of an earlier
@@ -189,6 +197,8 @@ const (
 	versionLocked     = 9  // varint, absent when 0
 	versionCreated    = 10 // message: a component, absent when zero
 	versionUncertain  = 11 // varint, absent when 0
+	versionDatabase   = 12 // repeated message: a component
+	versionLogs       = 13 // repeated message: a component
 
 	componentNode  = 1 // bytes
 	componentStamp = 2 // varint
@@ -278,6 +288,9 @@ func appendVersion(b []byte, v Version) []byte {
 	if v.Created.Uncertain {
 		b = wire.AppendUint(b, versionUncertain, 1)
 	}
+	if v.Basis != nil {
+		b = AppendVector(AppendVector(b, versionDatabase, v.Basis.Database), versionLogs, v.Basis.Logs)
+	}
 	return b
 }
 
@@ -290,6 +303,7 @@ func decodeComponent(b []byte) (Component, error) {
 }
 
 func decodeVersion(b []byte) (v Version, err error) {
+	var basis Basis
 	err = Fields(b, func(f wire.Field) (err error) {
 		switch f.Number {
 		case versionVector:
@@ -314,9 +328,16 @@ func decodeVersion(b []byte) (v Version, err error) {
 			v.Created.Uncertain = f.Uint != 0
 		case versionDoubt:
 			v.Doubt, err = decodeDoubt(f.Bytes)
+		case versionDatabase:
+			basis.Database, err = addComponent(basis.Database, f.Bytes)
+		case versionLogs:
+			basis.Logs, err = addComponent(basis.Logs, f.Bytes)
 		}
 		return err
 	})
+	if basis.Database != nil || basis.Logs != nil {
+		v.Basis = new(basis)
+	}
 	if err == nil && (v.Author.IsZero() || v.Stamp == 0 || v.Vector.Of(v.Author) < v.Stamp ||
 		v.Content.Stamp != 0 && v.Vector.Of(v.Content.Node) < v.Content.Stamp) {
 		err = fmt.Errorf("version that has not seen its own author's stamp, or that of its content: %w", ErrFormat)

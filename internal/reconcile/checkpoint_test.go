@@ -6,35 +6,47 @@ import (
 	"resonate/merkle"
 )
 
-func TestContinues(t *testing.T) {
-	writer, reader := merkle.NodeID{1}, merkle.NodeID{2}
-	log := func(author merkle.NodeID, created, stamp merkle.Stamp) *merkle.Entry {
-		return &merkle.Entry{Kind: merkle.File, Version: merkle.Version{
-			Author: author, Stamp: stamp, Vector: merkle.Vector{}.With(author, stamp), Created: merkle.Creation{Node: author, Stamp: created},
-		}}
+func TestFits(t *testing.T) {
+	a, b := merkle.NodeID{1}, merkle.NodeID{2}
+	edit := func(before *merkle.Entry, author merkle.NodeID, stamp merkle.Stamp) *merkle.Entry {
+		return Publish(before, &merkle.Attributes{Kind: merkle.File, Content: merkle.Hash{byte(stamp)}}, Author{Node: author, Stamp: stamp})
 	}
-	// Each database is a change of what the writer had at stamp 5. A checkpoint has that as its origin.
-	database := func(author merkle.NodeID, origin merkle.Component) *merkle.Entry {
-		return &merkle.Entry{Kind: merkle.File, Version: merkle.Version{
-			Author: author, Stamp: 7, Vector: merkle.Vector{}.With(writer, 5).With(author, 7), Content: origin,
-		}}
+	older := edit(nil, a, 1)
+	database := edit(older, a, 2)
+	commit := func(before *merkle.Entry, author merkle.NodeID, stamp merkle.Stamp) *merkle.Entry {
+		return WithBasis(edit(before, author, stamp), before, database)
 	}
-	copied := merkle.Component{Node: writer, Stamp: 5}
+	// withContentOf returns b's or a's next version of the database, with the content that stems from another version.
+	withContentOf := func(origin *merkle.Entry, author merkle.NodeID) *merkle.Entry {
+		e := edit(database, author, 20)
+		e.Version.Content = origin.Version.Origin()
+		return e
+	}
+	first := commit(nil, a, 3)
+	second, byPeer := commit(first, a, 4), commit(first, b, 5)
 	for _, row := range []struct {
-		name          string
-		log, database *merkle.Entry
-		want          bool
+		name            string
+		log, database   *merkle.Entry
+		fits, continues bool
 	}{
-		{"a later commit", log(writer, 3, 9), database(reader, copied), true},
-		{"the log of the checkpoint", log(writer, 3, 5), database(reader, copied), false},
-		{"a new log", log(writer, 8, 9), database(reader, copied), false},
-		{"another node's log", log(reader, 3, 9), database(reader, copied), false},
-		{"the writer's own checkpoint", log(writer, 3, 9), database(writer, copied), false},
-		{"another node's commit", log(writer, 3, 9), database(reader, merkle.Component{}), false},
-		{"no database", log(writer, 3, 9), nil, false},
+		{"its database", first, database, true, false},
+		{"a reader's checkpoint of an earlier commit", second, withContentOf(first, b), true, true},
+		{"the checkpoint of the log that it was begun with", byPeer, withContentOf(first, a), true, true},
+		{"the same, after another commit", commit(byPeer, b, 6), withContentOf(first, a), true, true},
+		{"the checkpoint of a rival commit", byPeer, withContentOf(second, a), false, false},
+		{"the checkpoint of this very log", first, withContentOf(first, b), false, false},
+		{"a new file", WithBasis(MarkReplaced(edit(first, b, 5), first, true, nil), first, database), withContentOf(first, a), false, false},
+		{"another node's commit", second, edit(database, b, 20), false, false},
+		{"an older content that has come back", second, withContentOf(older, b), false, false},
+		{"no basis", edit(first, a, 4), database, false, false},
+		{"no database", second, nil, false, false},
 	} {
-		if got := Continues(row.log, row.database); got != row.want {
-			t.Errorf("%s: got %t, want %t", row.name, got, row.want)
+		log, err := merkle.DecodeEntry(row.log.Append(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if fits, continues := Fits(log, row.database), Continues(log, row.database); fits != row.fits || continues != row.continues {
+			t.Errorf("%s: got fits %t, continues %t; want %t, %t", row.name, fits, continues, row.fits, row.continues)
 		}
 	}
 }

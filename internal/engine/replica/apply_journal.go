@@ -8,7 +8,6 @@ import (
 
 	"resonate/internal/engine/disk/inuse"
 	"resonate/internal/engine/disk/placer"
-	"resonate/internal/engine/peers/unitorder"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -84,7 +83,7 @@ func (ap *applier) dropSharedMemory(path string, before, e *merkle.Entry) {
 		database = path
 	}
 	wasDatabase := !isLog && before.Live() && appfiles.IsDatabaseSize(before.Size)
-	changesLog := isLog && (before.Live() && before.Size > 0 || e.Live() && e.Size > 0)
+	changesLog := isLog && changesCommits(before, e)
 	if !wasDatabase && !changesLog || before.Live() && e.Live() && merkle.SameContent(before, e) {
 		return
 	}
@@ -98,6 +97,15 @@ func (ap *applier) dropSharedMemory(path string, before, e *merkle.Entry) {
 		return
 	}
 	ap.placer.Direct.RemoveSharedMemory(database)
+}
+
+// changesCommits reports whether two versions of a journal, which may be nil, can differ in what they do to a database.
+// An empty one, as a reader leaves it, is the same as none.
+func changesCommits(before, e *merkle.Entry) bool {
+	if before.Live() && e.Live() {
+		return !merkle.SameContent(before, e)
+	}
+	return before.Live() && before.Size > 0 || e.Live() && e.Size > 0
 }
 
 // checkJournal returns why a version of a database's journal has to wait.
@@ -135,12 +143,14 @@ func (ap *applier) senderWithOther(in *incoming, database string) *peer {
 	if p == nil || !in.theirs.Live() || ap.o.Mode != Both || ap.at(database).is(onHold) || ap.ignores(database, false) {
 		return nil
 	}
-	// A sender that passes on waiting versions has the database open, and yet announces the one of this journal.
-	passedOn := in.database == unitorder.Digest(appfiles.Unit{Root: database, Kind: appfiles.SQLite}, ap.backlog.lastHeardOf)
 	var lacks bool
 	switch {
 	case p.SendOnly && !ap.sessions.IsStore(p.ID): // it never gets the change
-	case ap.copies.HasOpen(p, database) && !passedOn && !reconcile.Continues(in.theirs, db), ap.asRecorded(database, in.theirs) != nil:
+	case !changesCommits(ap.tree.Get(in.path), in.theirs):
+	case ap.asRecorded(database, in.theirs) != nil:
+		lacks = true
+	case reconcile.Fits(in.theirs, db):
+	case ap.copies.HasOpen(p, database):
 		lacks = true
 	case !db.Live() || db.Version.Origin().Node != ap.self:
 	case p.SendOnly: // a store leaves such a journal out
@@ -187,7 +197,7 @@ func (ap *applier) hasUnseenJournal(in *incoming) bool {
 			return false
 		case mine == nil || !folder.SameDisk(ap.catalog.CurrentDisk(journal), info):
 			return true
-		case journal == appfiles.Log(in.path) && reconcile.Continues(mine, in.theirs):
+		case reconcile.Continues(mine, in.theirs):
 			return false
 		case journal == appfiles.Log(in.path) && ap.wasMadeWithoutLog(in, mine):
 			return true

@@ -78,8 +78,9 @@ type unitVersion struct {
 	in *incoming
 }
 
-func (v unitVersion) Path() string { return v.in.path }
-func (v unitVersion) Resume()      { v.bl.paths.mark(v.in.path, runnable) }
+func (v unitVersion) Path() string  { return v.in.path }
+func (v unitVersion) Resume()       { v.bl.paths.mark(v.in.path, runnable) }
+func (v unitVersion) IsStuck() bool { return v.bl.isWaiting(v.in.path) }
 
 func (v unitVersion) AwaitsContent() bool {
 	return !v.in.content.Ready() && !v.bl.at(v.in.path).is(unpublished)
@@ -100,7 +101,7 @@ func (v unitVersion) Obstacle() *unitorder.Item {
 // stays is Item.Stays for a version that can be had, and that makes no conflict. One that has long waited for a program
 // gives way, or the later ones could not be stored and passed on.
 func (v unitVersion) stays() bool {
-	if !v.in.order.Stays() || v.in.missed() || v.bl.at(v.in.path).is(unpublished) || v.bl.isWaiting(v.in.path) {
+	if !v.in.order.Stays() || v.in.missed() || v.bl.at(v.in.path).is(unpublished) || v.IsStuck() {
 		return false
 	}
 	mine := v.bl.tree.Get(v.in.path)

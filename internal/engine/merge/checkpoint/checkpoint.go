@@ -124,9 +124,14 @@ type Change struct {
 	Incoming []*merkle.Entry  // the peers' versions that wait for it
 }
 
-// Annotate returns e, this node's new version of path, with the claims of a database, and with its flag if it is a
-// checkpoint. before is the version that the disk had until then. Either may be nil.
+// Annotate returns e, this node's new version of path, with the basis of a log, or with the claims of a database and its
+// flag if it is a checkpoint. before is the version that the disk had until then. Either may be nil.
 func (t *Tracker) Annotate(path string, e, before *merkle.Entry, c Change) *merkle.Entry {
+	if database, isLog := appfiles.DatabaseOfLog(path); isLog && e.Live() && e.Kind == merkle.File {
+		if beside := t.onDisk(database); beside != nil && t.isAsRecorded(database) {
+			return reconcile.WithBasis(e, before, beside)
+		}
+	}
 	if t.changed[path] {
 		t.examine(path)
 	}

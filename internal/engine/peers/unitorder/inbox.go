@@ -26,6 +26,8 @@ type Version interface {
 	Resume()
 	// AwaitsContent reports whether its content is still to come, and no local change is in its way.
 	AwaitsContent() bool
+	// IsStuck reports whether it has long waited for a program, here or on a peer.
+	IsStuck() bool
 	// Obstacle returns the item that it waits for, for another reason than the order of its unit; or nil.
 	Obstacle() *Item
 }
@@ -264,15 +266,15 @@ func (a *arrivals) breakCycles() {
 	}
 }
 
-// awaitsNextSet reports whether a proven journal waits for a version of its database that came after the proof. That
-// would get none before the journal is applied, so both need a new one.
+// awaitsNextSet reports whether versions of a database came after its proof, while a proven one is stuck or waits for
+// them. They would get no proof before that one is applied, so all need a new one.
 func (a *arrivals) awaitsNextSet() bool {
-	if a.Kind != appfiles.SQLite {
+	if a.Kind != appfiles.SQLite || len(a.unproven) == 0 {
 		return false
 	}
 	for _, items := range a.proven {
 		for it := range items {
-			if a.unproven[it.version.Obstacle()] {
+			if it.version.IsStuck() || a.unproven[it.version.Obstacle()] {
 				return true
 			}
 		}

@@ -16,12 +16,14 @@ type version struct {
 	*Item
 	path     string
 	resumed  bool
+	stuck    bool
 	obstacle *Item
 }
 
 func (v *version) Path() string        { return v.path }
 func (v *version) Resume()             { v.resumed = true }
 func (v *version) AwaitsContent() bool { return true }
+func (v *version) IsStuck() bool       { return v.stuck }
 func (v *version) Obstacle() *Item     { return v.obstacle }
 
 // A receiver is an Inbox with a peer that answers when it is asked to.
@@ -145,6 +147,19 @@ func TestDatabaseWaitsUntilItsJournalCanFollow(t *testing.T) {
 	db.Remove(true)
 	r.add("db", appfiles.WriteData).Remove(false) // a later one, whose peer has gone
 	wantWaits(t, false, log)
+}
+
+func TestStuckDatabaseTakesTheNextSet(t *testing.T) {
+	r := newReceiver(database)
+	db := r.add("db", appfiles.WriteData)
+	r.answer()
+	later := r.add("db-wal", appfiles.DeletePointer)
+	for _, stuck := range []bool{false, true} {
+		db.stuck = stuck
+		if r.answer(); later.Proven() != stuck || !db.Proven() {
+			t.Errorf("stuck: %t; the database is proven: %t, and the later version: %t", stuck, db.Proven(), later.Proven())
+		}
+	}
 }
 
 type changes map[string]State
