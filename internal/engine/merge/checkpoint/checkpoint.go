@@ -100,8 +100,8 @@ func (t *Tracker) NeedsLaterStamp(path string, stamp merkle.Stamp) bool {
 	return e.Live() && e.Version.Vector.Of(t.self) >= stamp && t.isDatabase(database)
 }
 
-// OwnLog returns the synced log of a database that has the version e, which may be nil, and the stamp of this node's first
-// log for that content. The stamp is 0 if it has written none.
+// OwnLog returns the synced log of a database that has the version e, which may be nil, and the stamp of this node's
+// first log for that content. The stamp is 0 if it has written none.
 func (t *Tracker) OwnLog(path string, e *merkle.Entry) (log *merkle.Entry, first merkle.Stamp) {
 	if d := t.databases[path]; d != nil && e.Live() && e.Content == d.Content {
 		return t.o.Catalog.Tree.Get(appfiles.Log(path)), d.First
@@ -109,8 +109,8 @@ func (t *Tracker) OwnLog(path string, e *merkle.Entry) (log *merkle.Entry, first
 	return nil, 0
 }
 
-// ClaimsOwnLog reports whether theirs has its stamp of this node from a log that was written here for mine. It is then no
-// stamp of a clone.
+// ClaimsOwnLog reports whether theirs has its stamp of this node from a log that was written here for mine. It is
+// then no stamp of a clone.
 func (t *Tracker) ClaimsOwnLog(path string, mine, theirs *merkle.Entry) bool {
 	log, first := t.OwnLog(path, mine)
 	stamp := theirs.Version.Vector.Of(t.self)
@@ -124,8 +124,8 @@ type Change struct {
 	Incoming []*merkle.Entry  // the peers' versions that wait for it
 }
 
-// Annotate returns e, this node's new version of path, with the basis of a log, or with the claims of a database and its
-// flag if it is a checkpoint. before is the version that the disk had until then. Either may be nil.
+// Annotate returns e, this node's new version of path, with the basis of a log, or with the claims of a database and
+// its flag if it is a checkpoint. before is the version that the disk had until then. Either may be nil.
 func (t *Tracker) Annotate(path string, e, before *merkle.Entry, c Change) *merkle.Entry {
 	if database, isLog := appfiles.DatabaseOfLog(path); isLog && e.Live() && e.Kind == merkle.File {
 		if beside := t.onDisk(database); beside != nil && t.isAsRecorded(database) {

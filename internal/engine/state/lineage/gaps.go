@@ -40,7 +40,7 @@ type Source struct {
 	Unseen bool             // it was written while Old was not on the disk
 
 	// If it is a database: the synced version of its log, and the first stamp that this node has given to a log of Old.
-	// The checkpoints of those logs have their stamps as origins, and must not seem lost. FirstLog is 0 if there is none.
+	// The checkpoints of those logs have their stamps as origins, and must not seem lost. FirstLog 0: there is none.
 	Log      *merkle.Entry
 	FirstLog merkle.Stamp
 }
