@@ -44,7 +44,7 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
 		} else if pb.tree.Get(path).Live() && pb.undoLocked(c, b) {
 			touched = true
-		} else if pb.equalsAnnounced(c) {
+		} else if h.EqualsAnnounced(path) {
 			c.waived, touched = true, true
 		} else {
 			fresh = append(fresh, path)
@@ -60,10 +60,10 @@ func (h permitsHost) HasSource(b *locking.Claim) bool {
 	return isPresent(holder) || slices.ContainsFunc(h.pb.copies.Keepers(), isPresent)
 }
 
-// equalsAnnounced reports whether c has the content of the newest version that waits behind it.
-func (pb *publisher) equalsAnnounced(c *change) bool {
-	queue := pb.at(c.path).incoming
-	return len(queue) > 0 && c.attrs != nil && c.attrs.Kind == merkle.File &&
+// EqualsAnnounced implements permits.Host.
+func (h permitsHost) EqualsAnnounced(path string) bool {
+	c, queue := h.pb.at(path).change, h.pb.at(path).incoming
+	return len(queue) > 0 && c != nil && c.attrs != nil && c.attrs.Kind == merkle.File &&
 		merkle.SameContent(queue[len(queue)-1].theirs, &merkle.Entry{Attributes: *c.attrs})
 }
 

@@ -41,6 +41,10 @@ func LockedBy(b *locking.Claim) string {
 // more now: p was replaced, or p is parked and the lock table can report the end of the lock.
 func (pm *Manager) refusesUnder(p *permit, now time.Time) bool {
 	b := p.blocker
+	if p.parked && pm.hasBecomeEqual(p) { // its paths ask again, and Refuse waives the lock
+		pm.cancel(p)
+		return true
+	}
 	if b == nil || p.parked || p.moves() || !b.Firm() || len(b.Scopes) == 0 || b.Session.Node == locking.NodeID(pm.o.Self) {
 		return p.parked && pm.Locks.Sure()
 	}
@@ -67,6 +71,16 @@ func (pm *Manager) refusesUnder(p *permit, now time.Time) bool {
 		pm.askOthers(p, fresh, now)
 	}
 	return true
+}
+
+// hasBecomeEqual reports whether a version has arrived that has the content of one of the changes of p.
+func (pm *Manager) hasBecomeEqual(p *permit) bool {
+	for path := range p.paths {
+		if pm.o.Host.EqualsAnnounced(path) {
+			return true
+		}
+	}
+	return false
 }
 
 // maxParked is how many requests of this node wait for the end of one lock. The table limits the requests of a node, so

@@ -56,6 +56,8 @@ type Host interface {
 	// are to wait for the end of b. touched is true if a change no longer needs its lock. undecided is true if one has
 	// to wait for a message of the holder.
 	Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool)
+	// EqualsAnnounced reports whether the change of path has the content of the newest version that waits behind it.
+	EqualsAnnounced(path string) bool
 	// HasSource reports whether a peer is present that can supply the files under b.
 	HasSource(b *locking.Claim) bool
 }
