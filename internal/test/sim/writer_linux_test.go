@@ -31,7 +31,7 @@ type writer struct {
 	begun      time.Time            // when it began
 
 	// These are about the work since the last "agree".
-	putBack    map[string]bool // files with a superseded content and an old date
+	putBack    map[string]bool // files with a superseded content and an old date, also under their later names
 	replaced   map[string]bool // paths that were deleted, or got another content
 	destroyed  map[string]bool // the files among them that were not merely rearranged
 	checkedOut map[string]bool // the files among them that git has written, and can vouch for until they are touched
@@ -39,6 +39,12 @@ type writer struct {
 }
 
 type pathContent struct{ path, content string }
+
+// A fileState identifies a file and its content across renames.
+type fileState struct {
+	inode   uint64
+	content string
+}
 
 type writtenFile struct {
 	file
@@ -125,7 +131,11 @@ func (w *writer) look() map[string]writtenFile {
 func (w *writer) noteWork() {
 	before := w.left
 	w.left, w.leftAt = w.look(), time.Now()
+	wasPutBack := make(map[fileState]bool)
 	for name, old := range before {
+		if w.putBack[name] {
+			wasPutBack[fileState{old.inode, old.content}] = true
+		}
 		now, ok := w.left[name]
 		byGit := w.workflow.on == repoDir
 		if w.checkedOut[name] && now != old && !byGit {
@@ -146,7 +156,7 @@ func (w *writer) noteWork() {
 		w.last[name] = now.content
 		changed := now.content != before[name].content || now.mtime != before[name].mtime
 		hasOldDate := now.mtime < w.begun.Add(-w.node.tick).UnixNano()
-		if changed && hasOldDate && w.superseded[pathContent{name, now.content}] {
+		if changed && hasOldDate && w.superseded[pathContent{name, now.content}] || wasPutBack[fileState{now.inode, now.content}] {
 			w.putBack[name] = true
 		}
 	}
