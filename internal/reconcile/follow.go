@@ -23,7 +23,7 @@ const (
 	MergeInParts MoveVerdict = iota
 	// Rename renames the source. Carry gives the versions.
 	Rename
-	// GiveWay renames the target of the follower's own, earlier move of the same source, as a new move.
+	// GiveWay renames the target of a rival move, as a new move: see contest.go.
 	GiveWay
 )
 
@@ -33,6 +33,9 @@ type MovePlan struct {
 	Cause   string    // of MergeInParts, for the log
 	From    string    // what is renamed to the note's target
 	Parents []NewPath // the directories that have to be created first, the outermost first
+
+	Loses bool          // of MergeInParts: those who have made the move are to give way
+	First merkle.NodeID // of GiveWay: the author of the rival move, whose giving way others can follow
 
 	Changed  bool // the source has changes that the mover had not seen
 	Complete bool // it has all that the mover had
@@ -49,7 +52,6 @@ type NewPath struct {
 func Follow(n *Note, f Follower) MovePlan {
 	source, target := f.Tree.Get(n.From), f.Tree.Get(n.To)
 	parents, reachable := f.parentsFor(n)
-	own := f.earlierMove(n)
 	switch {
 	case n.Kind != Whole, n.Withdrawn(), n.By.Node == f.Self, n.SeenBy(source), n.overtaken() && n.In(f.Seen):
 		return MovePlan{}
@@ -57,8 +59,12 @@ func Follow(n *Note, f Follower) MovePlan {
 		return MovePlan{Cause: "the new name is taken"}
 	case !reachable:
 		return MovePlan{Cause: "the directory of the new name is gone"}
-	case own != nil && (!source.Live() || own.overtaken()):
-		return MovePlan{Verdict: GiveWay, From: own.To, Parents: parents}
+	}
+	switch rival := f.rivalOf(n); {
+	case rival != nil && compareRanks(rival, n) > 0:
+		return MovePlan{Loses: true}
+	case rival != nil && !isBelow(n.To, rival.To):
+		return MovePlan{Verdict: GiveWay, From: rival.To, Parents: parents, First: rival.By.Node}
 	case !source.Live():
 		return MovePlan{}
 	}
@@ -93,37 +99,6 @@ func (f Follower) parentsFor(n *Note) (missing []NewPath, ok bool) {
 	}
 	slices.Reverse(missing)
 	return missing, true
-}
-
-// earlierMove returns the follower's own move of the same source that has to give way to n, or nil. A move gives way
-// only once, so that nodes do not rename for ever.
-func (f Follower) earlierMove(n *Note) *Note {
-	for _, k := range f.Notes.From(n.From) {
-		own := k.By.Node == f.Self && !k.ReplacesOwnMove && CompareNotes(k, n) < 0
-		moved := f.Tree.Get(k.To)
-		if own && k.SeenBy(moved) && moved.Live() && !isBelow(n.To, k.To) && haveOneSource(k, n, moved.IsDir()) {
-			return k
-		}
-	}
-	return nil
-}
-
-// haveOneSource reports whether two moves from one name have moved the same file or directory. Two users may each have
-// made a "New Folder", and named it.
-func haveOneSource(k, n *Note, isDir bool) bool {
-	a, b := k.versionAt(k.From), n.versionAt(n.From)
-	switch {
-	case k.Exact, n.Exact, n.movesSuccessorOf(k):
-		return false
-	case isDir:
-		return sawContent(a, b) && sawContent(b, a)
-	}
-	return mayBeOneFile(a, b) // each may have edited it
-}
-
-// movesSuccessorOf reports whether n may have moved what has taken the old name of k, an earlier move from that name.
-func (n *Note) movesSuccessorOf(k *Note) bool {
-	return k.overtaken() && (n.Exact || k.SeenBy(n.versionAt(n.From)))
 }
 
 // isSameThing reports whether the source is the file or directory that was moved, and not another of that name.
@@ -184,8 +159,6 @@ func (c *SubtreeMover) obstacle(path string, relation merkle.Order, v, m, stood 
 		if sawOperation(stood, m) {
 			return "would pass for restored at its new name"
 		}
-	case sawOperation(stood, v):
-		return "would pass for deleted at its new name"
 	}
 	return ""
 }

@@ -43,7 +43,7 @@ func (n *movingNode) do(steps string) (last *Note) {
 		case "rm":
 			n.Tree.Put(words[1], Publish(n.Tree.Get(words[1]), nil, by))
 		case "mv":
-			made := NewNote(n.Tree, words[1], words[2], by, n.Seen, n.Seen, false)
+			made := NewNote(n.Tree, words[1], words[2], by, n.Seen, n.Seen)
 			last = ParseNote(made.Path, made.Entry)
 			n.Carrier(last).carryAll(n.Tree.Put)
 			n.Notes.Put(last)
@@ -61,7 +61,7 @@ func TestFollowDecides(t *testing.T) {
 		{"edited here", "mv D N", "put D/a", MovePlan{Verdict: Rename, From: "D", Complete: true, Changed: true}},
 		{"edited there", "put D/a; mv D N", "", MovePlan{Verdict: Rename, From: "D"}},
 		{"created there", "put D/n; mv D N", "", MovePlan{Verdict: Rename, From: "D"}},
-		{"renamed here before", "mv D N", "mv D M", MovePlan{Verdict: GiveWay, From: "M"}},
+		{"renamed here before", "mv D N", "mv D M", MovePlan{Verdict: GiveWay, From: "M", First: merkle.NodeID{2}}},
 		{"deleted", "mv f g", "rm f", MovePlan{}},
 		{"target taken", "mv f g", "put g", MovePlan{}},
 		{"parent moved", "mv f D/f", "mv D M", MovePlan{}},

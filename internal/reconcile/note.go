@@ -26,8 +26,9 @@ type Note struct {
 	From, To           string
 	By                 Author
 	State, TargetState merkle.Hash // of the subtrees at From and To, before the move
-	ReplacesOwnMove    bool        // the move has replaced an earlier one of its author, in favour of another node's
 	Edited             bool        // the file was published with an edit, so its old content never had the new name
+
+	GivesWayTo merkle.Component // the user's move that has chosen To; zero: this is a user's move
 
 	// An exact note applies only to a subtree that equals State. It has no floor and no recent versions.
 	Exact   bool
@@ -67,10 +68,10 @@ const (
 )
 
 // NewNote returns the note of a move that is about to be made in t.
-func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Vector, gaveWay bool) *Note {
+func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Vector) *Note {
 	floor := horizon.Meet(seen) // a new or restored node may lack what the others have
 	n := ExactNote(from, to, by)
-	n.State, n.TargetState, n.ReplacesOwnMove = t.State(from), t.State(to), gaveWay
+	n.State, n.TargetState = t.State(from), t.State(to)
 	bare := *n
 	for dir := parentOf(to); dir != "" && !isBelow(from, dir); dir = parentOf(dir) {
 		if e := t.Get(dir); e.IsDir() && !floor.Covers(e.Version.Vector) {
@@ -94,11 +95,21 @@ func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Ve
 
 // AsEdited returns the note of a move of a file that is published together with an edit.
 func (n *Note) AsEdited() *Note {
-	edited := *n
-	if edited.Edited = true; !edited.encode(n.Entry.Version) {
+	return n.changed(func(n *Note) { n.Edited = true })
+}
+
+// AsGivingWay returns the note of a move that gives way to winner.
+func (n *Note) AsGivingWay(winner *Note) *Note {
+	return n.changed(func(n *Note) { n.GivesWayTo = winner.rank() })
+}
+
+// changed returns a copy of n with a change, or n if that would be too large.
+func (n *Note) changed(change func(*Note)) *Note {
+	c := *n
+	if change(&c); !c.encode(n.Entry.Version) {
 		return n
 	}
-	return &edited
+	return &c
 }
 
 // ExactNote returns a note without an entry: of a move whose source is the same here as it was for the mover.
@@ -219,7 +230,6 @@ func (n *Note) fields(c *wire.Codec) {
 	wire.Uint(c, 8, &n.By.Uncertain.First)
 	wire.Array(c, 9, n.State[:])
 	wire.Array(c, 10, n.TargetState[:])
-	wire.Bool(c, 11, &n.ReplacesOwnMove)
 	wire.Bool(c, 12, &n.Exact)
 	merkle.VectorField(c, 13, &n.Floor)
 	wire.List(c, 14, &n.recent, maxRecent, func(r *recentVersion, c *wire.Codec) {
@@ -234,6 +244,8 @@ func (n *Note) fields(c *wire.Codec) {
 	wire.Uint(c, 17, &n.Kind)
 	merkle.VectorField(c, 18, &n.Seen)
 	wire.Bool(c, 19, &n.Edited)
+	wire.Array(c, 20, n.GivesWayTo.Node[:])
+	wire.Uint(c, 21, &n.GivesWayTo.Stamp)
 }
 
 func (n *Note) check() error {

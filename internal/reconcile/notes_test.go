@@ -36,7 +36,7 @@ func TestNotesAgainstAList(t *testing.T) {
 	for stamp := merkle.Stamp(1); stamp <= 2500; stamp++ {
 		by := Author{Node: merkle.NodeID{1}, Stamp: stamp}
 		from, to := name(), name()
-		n := NewNote(&tree, from, to+"~", by, nil, nil, false)
+		n := NewNote(&tree, from, to+"~", by, nil, nil)
 		if action := random.IntN(5); action < 2 && len(list) > 0 {
 			i := random.IntN(len(list))
 			n = list[i].Withdraw(merkle.Version{Author: by.Node, Stamp: stamp})
@@ -82,7 +82,7 @@ func renameMails(count int) (*merkle.Tree, *Notes) {
 		from := fmt.Sprintf("mail/new/%d.server", made.Stamp)
 		to := "mail/cur" + from[len("mail/new"):] + ":2,S"
 		tree.Put(from, Publish(nil, &merkle.Attributes{Kind: merkle.File, Content: merkle.HashBlock([]byte(from))}, made))
-		n := NewNote(tree, from, to, by, floor.With(self, made.Stamp), floor, false)
+		n := NewNote(tree, from, to, by, floor.With(self, made.Stamp), floor)
 		Follower{Self: self, Tree: tree, Notes: set}.Carrier(n).carryAll(tree.Put)
 		tree.Put(n.Path, n.Entry)
 		set.PutShared(tree, n)

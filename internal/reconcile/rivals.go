@@ -14,11 +14,8 @@ func (s *Notes) Superseded(path string, a, b *merkle.Entry) *merkle.Entry {
 	if s.Len() < 2 || a == nil || merkle.SameContent(a, b) || !Concurrent(a, b) {
 		return nil
 	}
-	// A file that has moved on is not replaced. Each version could otherwise yield at the name that the other has left.
-	for range s.FromAbove(path) {
-		return nil
-	}
-	switch aIs, bIs := s.isSuperseded(path, a, b), s.isSuperseded(path, b, a); {
+	r := s.routesTo(path)
+	switch aIs, bIs := r.isSuperseded(a, b), r.isSuperseded(b, a); {
 	case aIs == bIs:
 		return nil
 	case aIs:
@@ -27,56 +24,93 @@ func (s *Notes) Superseded(path string, a, b *merkle.Entry) *merkle.Entry {
 	return b
 }
 
-// isSuperseded reports whether e was only moved to path, and other stems from another move of a source that had it.
-func (s *Notes) isSuperseded(path string, e, other *merkle.Entry) bool {
-	first, source, original := s.beforeMoves(path, e)
-	if first == nil {
-		return false
-	}
-	for k := range s.FromAbove(source) {
-		if k.By.Node == first.By.Node || k.Exact || !s.leadsTo(k, source, path) {
-			continue
-		}
-		m := k.versionAt(source)
-		if first.SeenBy(m) { // it covers the original through the tombstone of that move, and may be another file
-			continue
-		}
-		had := k.Seen.Join(m.Version.Vector).Covers(original.Version.Vector) && !Missed(m, original) &&
-			!createdSince(m, original)
-		edited, deletedBefore := other.Live() && k.SeenBy(other), !m.Live() && other.Version.Vector.Equal(m.Version.Vector)
-		if had && (edited || deletedBefore) {
-			return true
-		}
-	}
-	return false
+// routes are the moves by which one file may have come to a path.
+type routes struct {
+	moves      []course
+	top, below string // the path: the target of some moves, and the rest
+	returned   bool   // one of the moves leads away from top
 }
 
-// beforeMoves returns the first of the moves that alone have made the version e of path, with the path and the version
-// before it. The note is nil if e is no result of a move.
-func (s *Notes) beforeMoves(path string, e *merkle.Entry) (first *Note, source string, original *merkle.Entry) {
+// routesTo returns the moves of what was last moved to path, or to a directory above it. It returns none if anything
+// else was moved there, or away: each version could then yield at the name that the other has left.
+func (s *Notes) routesTo(path string) (r routes) {
+	arrivals, departures := slices.Collect(s.ToAbove(path)), slices.Collect(s.FromAbove(path))
+	if len(arrivals) == 0 {
+		return routes{}
+	}
+	r.top, r.below, r.returned = arrivals[0].To, path[len(arrivals[0].To):], len(departures) > 0
+	r.moves = s.movesOfSame(s.Nearby(arrivals[0]), r.below != "")
+	isOther := func(n *Note) bool { return n.Kind != Whole || r.find(n.By.Node, n.By.Stamp) == nil }
+	if slices.ContainsFunc(append(s.To(r.top), departures...), isOther) || slices.ContainsFunc(departures, (*Note).overtaken) {
+		return routes{}
+	}
+	return r
+}
+
+func (r routes) find(node merkle.NodeID, stamp merkle.Stamp) *Note {
+	for _, k := range r.moves {
+		if k.By.Node == node && k.By.Stamp == stamp && !k.Exact {
+			return k.Note
+		}
+	}
+	return nil
+}
+
+func (r routes) moversVersion(n *Note) *merkle.Entry { return n.versionAt(n.From + r.below) }
+
+// unwind returns the moves that alone have made the version e, and the version before them.
+func (r routes) unwind(e *merkle.Entry) (moves []*Note, written *merkle.Entry) {
 	for e.Live() {
-		n := s.Get(NotePath(Author{Node: e.Version.Author, Stamp: e.Version.Stamp}))
-		if n == nil || n.Exact || !isBelow(path, n.To) || first != nil && (n.By.Node != first.By.Node || CompareNotes(n, first) >= 0) {
+		n := r.find(e.Version.Author, e.Version.Stamp)
+		if n == nil || slices.Contains(moves, n) {
 			break
 		}
-		path = n.From + path[len(n.To):]
-		first, e = n, n.versionAt(path)
+		moves, e = append(moves, n), r.moversVersion(n)
 	}
-	return first, path, e
+	return moves, e
 }
 
-// leadsTo reports whether the move k, and the later ones of its author, have taken source to path.
-func (s *Notes) leadsTo(k *Note, source, path string) bool {
-	for source = k.NewName(source); source != path; source = k.NewName(source) {
-		later := slices.DeleteFunc(slices.Collect(s.FromAbove(source)), func(n *Note) bool {
-			return n.Kind != Whole || n.By.Node != k.By.Node || CompareNotes(n, k) <= 0
-		})
-		if len(later) == 0 {
+// isSuperseded reports whether e was only moved, and other has come by another move, and stems from the content of e.
+func (r routes) isSuperseded(e, other *merkle.Entry) bool {
+	moves, old := r.unwind(e)
+	_, written := r.unwind(other)
+	if len(moves) == 0 || sawContent(old, written) || Missed(written, old) {
+		return false
+	}
+	return slices.ContainsFunc(r.moves, func(k course) bool {
+		m := r.moversVersion(k.Note)
+		goesOn := k.To == r.top || slices.ContainsFunc(r.moves, func(next course) bool { return next.From == k.To })
+		edited := other.Live() && k.SeenBy(other)
+		deletedBefore := !r.returned && !m.Live() && other.Version.Vector.Equal(m.Version.Vector)
+		isOtherFile := r.below == "" && createdSince(m, old)
+		if k.Exact || slices.Contains(moves, k.Note) || !goesOn || isOtherFile || !edited && !deletedBefore {
 			return false
 		}
-		k = slices.MinFunc(later, CompareNotes)
-	}
-	return true
+		return stemsFrom(written, old) || r.hasMoved(k.Note, old) && r.isBuiltOn(k.Note, written, old)
+	})
+}
+
+// hasMoved reports whether the author of k had the version old, or what has become of it.
+func (r routes) hasMoved(k *Note, old *merkle.Entry) bool {
+	_, had := r.unwind(r.moversVersion(k))
+	isFloor := old.Version.Stamp == 0
+	return isFloor || k.Seen.Covers(old.Version.Vector) || stemsFrom(had, old)
+}
+
+// isBuiltOn reports whether written was made by one who had what k has moved, which was old. A version may also have
+// the stamp of k from its tombstone, if another move has led back to that name.
+func (r routes) isBuiltOn(k *Note, written, old *merkle.Entry) bool {
+	leadsBackWithout := func(back course) bool { return back.To == k.From && !r.hasMoved(back.Note, old) }
+	seenByAll := old.Version.Stamp == 0 || k.Floor.Covers(old.Version.Vector)
+	return seenByAll || written.Version.Origin().Node == k.By.Node || k.SeenBy(written) && !slices.ContainsFunc(r.moves, leadsBackWithout)
+}
+
+// stemsFrom reports whether v is old, or was written on top of it. Its vector alone does not prove that: at a name that
+// the author of old has left, v may have been joined with the tombstone.
+func stemsFrom(v, old *merkle.Entry) bool {
+	origin := old.Version.Origin()
+	isDirect := v.Version.Origin().Node == origin.Node || v.Version.Vector.Of(origin.Node) == old.Version.Vector.Of(origin.Node)
+	return isDirect && v.Version.Vector.Covers(old.Version.Vector) && !Missed(v, old)
 }
 
 // versionAt returns the version that the mover had at a path of the source, or else one that has the floor.

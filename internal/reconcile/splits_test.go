@@ -25,7 +25,7 @@ func TestSplits(t *testing.T) {
 		var notes Notes
 		for i, move := range strings.Split(row.moves, ", ") {
 			words := strings.Fields(move)
-			n := NewNote(&tree, words[1], words[2], Author{Node: merkle.NodeID{move[0]}, Stamp: merkle.Stamp(i + 1)}, nil, nil, false)
+			n := NewNote(&tree, words[1], words[2], Author{Node: merkle.NodeID{move[0]}, Stamp: merkle.Stamp(i + 1)}, nil, nil)
 			if len(words) > 3 {
 				n = n.Withdraw(merkle.Version{Author: n.By.Node, Stamp: 99})
 			}

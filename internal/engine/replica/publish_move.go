@@ -66,14 +66,15 @@ func (pb *publisher) mayMove(from, to string) bool {
 
 // receivesAt reports whether versions are on their way to the target of a move. Those that wait for a note do not
 // count: a peer has made the same move, and its note waits for this one. Nor do those that are meant for a directory
-// which this node has moved away from there, or from above.
+// which this node has moved away from there, or from above, nor deletions: a peer that follows a move sends them, and
+// the move may be taken back meanwhile.
 func (pb *publisher) receivesAt(to string) bool {
 	covers, earlier := folder.Below(to), slices.Collect(pb.notes.Notes.FromAbove(to))
 	return pb.paths.anyIncoming(func(in *incoming) bool {
 		movedAway := func(n *reconcile.Note) bool {
 			return n.By.Node == pb.self && n.From != in.path && !n.SeenBy(in.theirs)
 		}
-		if !covers(in.path) || !in.underWay() && slices.ContainsFunc(earlier, movedAway) {
+		if !covers(in.path) || !in.underWay() && (!in.theirs.Live() || slices.ContainsFunc(earlier, movedAway)) {
 			return false
 		}
 		source, _ := pb.notes.Awaited(in.path, in.theirs)

@@ -88,7 +88,7 @@ func (pb *publisher) leavesNote(from, to string) bool {
 // enterOwnMove makes a user's move in the tree, with its note. Recovery also calls it for a peer's move without one.
 func (pb *publisher) enterOwnMove(op *treeOp) {
 	if op.noted {
-		op.note = pb.notes.NewNote(op.from, op.to, op.by, false)
+		op.note = pb.notes.NewNote(op.from, op.to, op.by)
 		if op.edited {
 			op.note = op.note.AsEdited()
 		}

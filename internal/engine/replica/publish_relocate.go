@@ -43,7 +43,7 @@ func (pb *publisher) relocate(op *treeOp) {
 	case op.rescanned, pb.scanner.inFirstScan():
 		pb.catalog.CommitAfterScan(op.to)
 	}
-	pb.dropRenamed(n)
+	pb.dropRenamed(n.From, n.By.Node == pb.self, func(in *incoming) bool { return !n.SeenBy(in.theirs) })
 	if heard := n.Entry != nil && op.by.Node != pb.self; !heard { // else they have followed, also the later notes
 		pb.pins.Move(op.from, op.to, pb.tree.Get(op.to).IsDir())
 	}
@@ -275,18 +275,18 @@ func (pb *publisher) followMove(op *treeOp, paths []string) {
 	}
 }
 
-// dropRenamed drops the peers' versions that were on their way to a name which has just been moved. A peer that
-// follows has them at the new name, and the next comparison finds them at either.
-func (pb *publisher) dropRenamed(n *reconcile.Note) {
-	covers := folder.Below(n.From)
+// dropRenamed drops the peers' outdated versions that were on their way to a name which has been moved, by this node if
+// own is set. A peer that follows has them at the new name, and the next comparison finds them at either.
+func (pb *publisher) dropRenamed(name string, own bool, outdated func(*incoming) bool) {
+	covers := folder.Below(name)
 	for path, queue := range pb.paths.queues() {
 		for _, in := range queue {
-			if !covers(path) || n.SeenBy(in.theirs) {
+			if !covers(path) || !outdated(in) {
 				continue
 			}
 			for _, p := range in.announcers() {
 				in.renamed = true
-				if pb.sessions.Postpone(p); pb.sessions.IsStore(p.ID) && n.By.Node == pb.self {
+				if pb.sessions.Postpone(p); pb.sessions.IsStore(p.ID) && own {
 					p.Close(ErrSessionOutdated)
 				}
 			}

@@ -23,7 +23,7 @@ func (rc *receiver) handleAnnouncements(p *peer, m *syncproto.Announcements) err
 			}
 			continue
 		}
-		if rc.sessions.WillMove(p, a.Path, a.Entry) {
+		if rc.notes.WillMove(p, a.Path, a.Entry) {
 			p.Ack(a.Seq)
 			rc.publisher.postponeBatch(rc.openBatches[p])
 			continue

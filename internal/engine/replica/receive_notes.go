@@ -37,6 +37,10 @@ type movesHost struct{ rc *receiver }
 
 func (h movesHost) Resume(path string) { h.rc.resume(path) }
 
+func (h movesHost) Drop(name string) {
+	h.rc.publisher.dropRenamed(name, false, func(in *incoming) bool { return in.theirs.Live() })
+}
+
 func (h movesHost) PutNote(n *reconcile.Note) {
 	rc := h.rc
 	rc.catalog.PutEntry(n.Path, n.Entry)
@@ -125,7 +129,7 @@ func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, 
 	op := treeOpOfNote(n.Note)
 	op.noted, op.horizon = n.Noted, n.Horizon
 	if plan.Verdict == reconcile.GiveWay {
-		return nil, h.giveWay(plan.From, n.To)
+		return nil, h.giveWay(plan.From, n.Note)
 	}
 	if h.partsDatabase(n.From) {
 		return nil, errors.New("a database would be parted from its journal")
@@ -153,14 +157,14 @@ func (h movesHost) partsDatabase(path string) bool {
 	return hasJournal && differs
 }
 
-// giveWay renames what this node has moved once more, as a move of its own.
-func (h movesHost) giveWay(from, to string) error {
-	rc := h.rc
+// giveWay renames the target of a rival move to that of the winner, as a move of this node.
+func (h movesHost) giveWay(from string, winner *reconcile.Note) error {
+	rc, to := h.rc, winner.To
 	o, err := rc.beginMove(from, merkle.Token{})
 	if err != nil {
 		return err
 	}
-	op := treeOpOfNote(rc.notes.NewNote(from, to, o.by, true))
+	op := treeOpOfNote(rc.notes.NewNote(from, to, o.by).AsGivingWay(winner))
 	rc.selection.RenamedByPeer(from, to, o.by)
 	if err := h.rename(op, nil); err != nil {
 		return err

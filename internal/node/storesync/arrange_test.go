@@ -74,7 +74,7 @@ func set(tree *merkle.Tree, e format.PathEntry) {
 // move renames something in a tree, and returns the changes.
 func (d *dice) move(tree *merkle.Tree, node merkle.NodeID) (changes []format.PathEntry) {
 	names := [][2]string{{"d", "f"}, {"a", "e/a"}, {"db-wal", "e/log"}, {"d/b", "db-journal"}}[d.IntN(4)]
-	n := reconcile.NewNote(tree, names[0], names[1], d.author(node), d.vector(), nil, false)
+	n := reconcile.NewNote(tree, names[0], names[1], d.author(node), d.vector(), nil)
 	put := func(path string, e *merkle.Entry) {
 		tree.Put(path, e)
 		changes = append(changes, format.PathEntry{Path: path, Entry: e})

@@ -12,7 +12,7 @@ func TestCompareFollowsNotes(t *testing.T) {
 	var tree merkle.Tree
 	tree.Put("f", synced)
 	by := reconcile.Author{Node: merkle.NodeID{2}, Stamp: 2}
-	n := reconcile.NewNote(&tree, "f", "g", by, nil, nil, false)
+	n := reconcile.NewNote(&tree, "f", "g", by, nil, nil)
 	moved := []Item{{Path: n.Path, Entry: n.Entry}, deleted("f", 2), {Path: "g", Entry: reconcile.Moved(synced, nil, by), Found: &synced.Attributes}}
 	for _, c := range []struct {
 		name, mode string

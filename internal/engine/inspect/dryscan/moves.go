@@ -123,7 +123,7 @@ func (s *Scan) enterParents(path string, changes map[string]*change) bool {
 
 // enterMove moves the entries and records of a subtree, and leaves the note.
 func (s *Scan) enterMove(from, to string) {
-	n := reconcile.NewNote(s.tree, from, to, s.by, s.catalog.Seen(), s.catalog.Horizon(), false)
+	n := reconcile.NewNote(s.tree, from, to, s.by, s.catalog.Seen(), s.catalog.Horizon())
 	s.putNote(n)
 	carrier := reconcile.Follower{Self: s.by.Node, Tree: s.tree, Notes: s.moves, Seen: s.catalog.Seen()}.Carrier(n)
 	for _, path := range s.pathsFrom(from) {

@@ -149,7 +149,7 @@ func (pm *Manager) answered(p *permit, a lockservice.Asked) {
 		pm.o.Log.Debug("locked", "scope", p.scopes[0].String(), "paths", len(p.paths), "granted", a.Grant.Scopes, "wait", time.Since(p.since).Round(time.Microsecond))
 	case a.Err != nil:
 		pm.o.Log.Debug("a lock was not granted", "scope", p.scopes[0].String(), "cause", a.Err)
-		if p.move != nil && endedInQueue(a.Err) {
+		if p.move != nil && (endedInQueue(a.Err) || errors.Is(a.Err, lockservice.ErrEnded)) { // it is not to go in parts
 			p.move.Asked = false
 		}
 		pm.drop(p)
@@ -192,6 +192,9 @@ func (pm *Manager) Tend(now time.Time) {
 			pm.waive(p)
 		case p.queued && waited >= lockAgain, !pm.Locks.Sure() && waited >= lockPatience:
 			pm.o.Log.Debug("requesting a lock again", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.blocker)
+			if p.move != nil && p.blocker != nil {
+				p.move.Asked = false
+			}
 			pm.cancel(p)
 		case !p.queued && waited >= lockPatience:
 			pm.lockFree = now.Add(lockPatience)

@@ -15,7 +15,7 @@ func TestSplitOutlastsALaterRename(t *testing.T) {
 	f.Sync("best", "content")
 	a, b, notes := merkle.NodeID{1}, merkle.NodeID{2}, new(reconcile.Notes)
 	move := func(from, to string, node merkle.NodeID, stamp merkle.Stamp) *reconcile.Note {
-		return reconcile.NewNote(&f.Catalog.Tree, from, to, reconcile.Author{Node: node, Stamp: stamp}, nil, nil, false)
+		return reconcile.NewNote(&f.Catalog.Tree, from, to, reconcile.Author{Node: node, Stamp: stamp}, nil, nil)
 	}
 	rename, rival := move("new", "trip", a, 2), move("photo", "best", b, 3)
 	notes.Put(move("photo", "new", a, 1).Awaiting(rival))

@@ -100,7 +100,34 @@ func (k *Keeper) tryMessage(q *queued, prepared func() bool) obstacle {
 		k.Log.Debug("cannot follow the message of a move", "from", q.From, "to", q.To, "cause", err)
 		return itsNote
 	}
+	if q.Noted && k.Notes.Get(q.Path) == nil {
+		k.unnoted.Put(q.Note)
+		k.unnoted.until = time.Now().Add(noteTime)
+	}
 	return nothing
+}
+
+// unnotedMoves are the messages that were followed, and whose notes are yet to come. Until then nothing else shows where
+// the old names have gone.
+type unnotedMoves struct {
+	reconcile.Notes
+	until time.Time // when they are given up
+}
+
+// precedes reports whether one of them shares a name with n, so that n may be its rival.
+func (u *unnotedMoves) precedes(n *reconcile.Note) bool {
+	return concerns(&u.Notes, n.From) || concerns(&u.Notes, n.To)
+}
+
+// WillMove is session.Manager.WillMove, also for the moves whose notes this node cannot pass on yet.
+func (k *Keeper) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
+	for n := range k.unnoted.FromAbove(path) {
+		if !n.SeenBy(e) && time.Now().Before(k.unnoted.until) {
+			k.Sessions.Postpone(p)
+			return true
+		}
+	}
+	return k.Sessions.WillMove(p, path, e)
 }
 
 // endMessages lets the messages that were not followed wait for their notes, and ends those for which none comes.
@@ -110,7 +137,9 @@ func (k *Keeper) endMessages(now time.Time) {
 			k.Host.Postponed(m.Note, m.from)
 		}
 	}
-	k.untried = nil
+	if k.untried = nil; !now.Before(k.unnoted.until) {
+		k.unnoted = unnotedMoves{}
+	}
 	for _, n := range k.Due.Sorted() {
 		q := k.queue[n.Path]
 		if !q.IsMessage() {

@@ -41,6 +41,8 @@ type Host interface {
 	Publish(plain, stamped []string)
 	// Retire publishes tombstones that cover some versions, whose paths are deleted already.
 	Retire(versions []reconcile.NewPath)
+	// Drop leaves the versions that are on their way to a name, or below it, to the next comparison.
+	Drop(name string)
 	// Resume resumes the versions that wait for a path.
 	Resume(path string)
 }
@@ -64,6 +66,7 @@ type Keeper struct {
 
 	queue    map[string]*queued // by the path of the note, as in Due
 	untried  []message
+	unnoted  unnotedMoves
 	complete completeMoves
 	refilled map[string]bool     // the notes below whose old names this node's user has written in this turn
 	carrying *reconcile.Note     // whose versions are entering the tree
@@ -112,8 +115,8 @@ func (k *Keeper) follower() reconcile.Follower {
 }
 
 // NewNote returns the note of a move that this node is about to make in the tree.
-func (k *Keeper) NewNote(from, to string, by reconcile.Author, gaveWay bool) *reconcile.Note {
-	return reconcile.NewNote(&k.Catalog.Tree, from, to, by, k.Catalog.Seen(), k.Catalog.Horizon(), gaveWay)
+func (k *Keeper) NewNote(from, to string, by reconcile.Author) *reconcile.Note {
+	return reconcile.NewNote(&k.Catalog.Tree, from, to, by, k.Catalog.Seen(), k.Catalog.Horizon())
 }
 
 // Concerns reports whether a path is at or below a name of a move.
@@ -141,13 +144,19 @@ func (k *Keeper) publishCarried(n *reconcile.Note, byPeers merkle.Vector, change
 		if own {
 			k.carried = append(k.carried, old)
 		}
-		if own && byPeers.Of(k.Self) < v.Stamp {
+		if own && (byPeers.Of(k.Self) < v.Stamp || k.hasLaterStamp(path, v)) {
 			stamped = append(stamped, path)
 		} else {
 			plain = append(plain, path)
 		}
 	}
 	k.Host.Publish(plain, stamped)
+}
+
+// hasLaterStamp reports whether this node's carried version v has met a later tombstone of this node at its new name.
+// That is so after a rename back. A peer has not carried v then, but only seems to have seen it.
+func (k *Keeper) hasLaterStamp(path string, v merkle.Version) bool {
+	return k.Catalog.Tree.Get(path).Version.Vector.Of(k.Self) > v.Stamp
 }
 
 // Recovered finishes a move that an earlier run has followed on disk, and not logged. changes are as Host.Rename
@@ -182,6 +191,7 @@ func (k *Keeper) isDue(path string) bool {
 
 // Add merges a note into the tree, and announces it to all peers but those that it came from.
 func (k *Keeper) Add(n *reconcile.Note, from ...*session.Peer) {
+	k.unnoted.Remove(n.Path)
 	e := reconcile.Merge(n.Path, k.Catalog.Tree.Get(n.Path), n.Entry).Entry
 	if e == nil || k.Catalog.Expired(e) {
 		return

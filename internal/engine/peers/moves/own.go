@@ -26,8 +26,10 @@ func Overtaken(notes *reconcile.Notes, t *merkle.Tree, path string, e *merkle.En
 	case wasLive == e.Live():
 	case e.Live():
 		for _, n := range notes.From(path) {
-			renamedBack, implied := move != nil && move.From == n.To, t.HasLive(path)
-			if !renamedBack && !implied && !isReused(n) {
+			if implied := t.HasLive(path); implied || isReused(n) {
+				continue
+			}
+			if renamedBack := move != nil && (move.From == n.To || notes.MoveSame(move, n, e.IsDir())); !renamedBack {
 				list = append(list, afterReuse(n, t, e))
 			}
 		}

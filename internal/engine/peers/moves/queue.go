@@ -20,6 +20,9 @@ const (
 	// saveTime is how long an edit waits before it follows. An editor that saves by way of a backup name
 	// withdraws the note meanwhile.
 	saveTime = 500 * time.Millisecond
+	// giveWayTime is how long a node waits for the author of a rival move to give way. Following that move costs no
+	// message, but versions that many nodes make for themselves have to be joined.
+	giveWayTime = saveTime + 300*time.Millisecond
 )
 
 // A queued note is one that is not in the tree yet.
@@ -219,6 +222,10 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		k.Loop.WakeIn(q.retry.Sub(now))
 		return q.waitsFor
 	}
+	if now.Before(k.unnoted.until) && k.unnoted.precedes(q.Note) {
+		k.Loop.WakeIn(k.unnoted.until.Sub(now))
+		return aMoment
+	}
 	if q.tried.IsZero() {
 		q.tried = now
 	}
@@ -228,10 +235,23 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		return localChanges
 	}
 	plan := reconcile.Follow(q.Note, k.follower())
-	switch saved := q.came.Add(saveTime); {
+	givesWay := plan.Verdict == reconcile.GiveWay
+	switch saved, due := q.came.Add(saveTime), q.came.Add(giveWayTime); {
+	case plan.Loses, givesWay && k.goesOn(q):
+		k.Log.Debug("a later move decides the name", "from", q.From, "to", q.To)
+		k.Host.Drop(q.To)
+		return nothing
 	case plan.Verdict == reconcile.MergeInParts:
 		k.inParts(q, plan.Cause)
 		return nothing
+	case givesWay && k.hasPeerGivenWay(q, plan):
+		return nothing
+	case givesWay && left > 0 && k.Host.Delays(q.from(plan.From)):
+		k.Loop.WakeIn(left)
+		return localChanges
+	case givesWay && now.Before(due) && k.Sessions.Peers()[plan.First] != nil:
+		k.Loop.WakeIn(due.Sub(now))
+		return aMoment
 	case len(plan.Parents) > 0 && !q.asked:
 		for _, dir := range plan.Parents {
 			k.Host.MakeParent(dir, q.senders[0].peer)
@@ -249,6 +269,25 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		k.inParts(q, err.Error())
 	}
 	return nothing
+}
+
+// goesOn reports whether a later queued note moves the target of q. Giving way to that one saves a move.
+func (k *Keeper) goesOn(q *queued) bool {
+	return slices.ContainsFunc(k.Due.From(q.To), func(n *reconcile.Note) bool { return !n.Exact && reconcile.CompareNotes(q.Note, n) < 0 })
+}
+
+// hasPeerGivenWay reports whether another queued note does what a plan to give way would do.
+func (k *Keeper) hasPeerGivenWay(q *queued, plan reconcile.MovePlan) bool {
+	return slices.ContainsFunc(k.Due.From(plan.From), func(n *reconcile.Note) bool {
+		return n.Path != q.Path && n.To == q.To && n.Entry != nil && reconcile.Follow(n, k.follower()).Verdict == reconcile.Rename
+	})
+}
+
+// from returns the move as if it had another source.
+func (m Move) from(source string) Move {
+	n := *m.Note
+	n.From, m.Note = source, &n
+	return m
 }
 
 // follow carries out a plan.

@@ -99,9 +99,22 @@ func (s *Manager) WillMove(p *Peer, path string, e *merkle.Entry) bool {
 	if len(p.openNotes) == 0 {
 		return false
 	}
+	moves := e.Live() && s.mayGiveWay(p, path)
 	for n := range s.o.Notes.FromAbove(path) {
-		if p.openNotes[n.Path] && !n.SeenBy(e) {
-			s.Postpone(p)
+		moves = moves || p.openNotes[n.Path] && !n.SeenBy(e)
+	}
+	if moves {
+		s.Postpone(p)
+	}
+	return moves
+}
+
+// mayGiveWay reports whether a path is at or below a name that a move has given only on other nodes, and the peer has
+// yet to deal with a rival of that move.
+func (s *Manager) mayGiveWay(p *Peer, path string) bool {
+	for n := range s.o.Notes.ToAbove(path) {
+		isOpen := func(k *reconcile.Note) bool { return k.To != n.To && p.openNotes[k.Path] }
+		if !s.tree.Get(n.To).Live() && slices.ContainsFunc(s.o.Notes.Nearby(n), isOpen) {
 			return true
 		}
 	}
@@ -141,7 +154,7 @@ func (s *Manager) isMoving(p *Peer, path string) bool {
 			return true
 		}
 	}
-	return reconcile.IsNotePath(path) && s.o.DueNotes.Len() > 0
+	return s.mayGiveWay(p, path) || reconcile.IsNotePath(path) && s.o.DueNotes.Len() > 0
 }
 
 // withoutMoving takes such paths out of a step of the comparison with a peer.

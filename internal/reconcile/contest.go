@@ -1,0 +1,177 @@
+package reconcile
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"resonate/merkle"
+)
+
+// Nodes may move one file or directory without knowing of each other, each any number of times. The name that a user
+// has chosen last wins. Every node that has it under another name gives way, by a move that ranks like the user's. So
+// each such move raises the rank of a node's name, and they come to an end.
+
+// These bound the search for rivals. A member that stays away keeps every note, so a name may have thousands.
+const (
+	maxPerName = 64
+	maxNearby  = 256
+)
+
+// rank returns the user's move that has chosen the target of n.
+func (n *Note) rank() merkle.Component {
+	return cmp.Or(n.GivesWayTo, merkle.Component{Node: n.By.Node, Stamp: n.By.Stamp})
+}
+
+// compareRanks orders the moves of users like CompareNotes.
+func compareRanks(a, b *Note) int {
+	x, y := a.rank(), b.rank()
+	return cmp.Or(cmp.Compare(x.Stamp, y.Stamp), bytes.Compare(x.Node[:], y.Node[:]))
+}
+
+// Nearby returns n, and the latest whole moves that are linked with it by their names.
+func (s *Notes) Nearby(n *Note) []*Note {
+	found, names := []*Note{n}, []string{n.From, n.To}
+	has := map[string]bool{n.Path: true}
+	for i := 0; i < len(names) && len(found) < maxNearby; i++ {
+		for _, kind := range [...]listKind{bySource, byTarget} {
+			for _, k := range s.latest(kind, names[i]) {
+				if has[k.Path] || k.Kind != Whole {
+					continue
+				}
+				found, has[k.Path] = append(found, k), true
+				for _, name := range [...]string{k.From, k.To} {
+					if !slices.Contains(names, name) {
+						names = append(names, name)
+					}
+				}
+			}
+		}
+	}
+	return found
+}
+
+// latest returns the last maxPerName notes of the list of a name.
+func (s *Notes) latest(kind listKind, name string) (notes []*Note) {
+	for _, n := range s.listed(kind, name) {
+		if notes = append(notes, n); len(notes) == maxPerName {
+			break
+		}
+	}
+	return notes
+}
+
+// A stay is a version of a name, as a state of whatever had the name then.
+type stay struct {
+	name    string
+	version *merkle.Entry // may be nil
+	freed   *Note         // the last move that the version has seen, and after which the name was used again; or nil
+}
+
+func (s *Notes) stayOf(name string, version *merkle.Entry) stay {
+	st := stay{name: name, version: version}
+	for _, k := range slices.Concat(s.latest(bySource, name), s.latest(withdrawnBySource, name)) {
+		if k.Kind == Whole && k.overtaken() && k.SeenBy(version) && (st.freed == nil || CompareNotes(k, st.freed) > 0) {
+			st.freed = k
+		}
+	}
+	return st
+}
+
+// beganWith reports whether the move k has brought the file or directory to that name.
+func (st stay) beganWith(k *Note) bool {
+	return k.To == st.name && k.SeenBy(st.version) && (st.freed == nil || CompareNotes(st.freed, k) < 0)
+}
+
+// A course is a move, with what it has moved.
+type course struct {
+	*Note
+	source stay
+}
+
+// movesSameAs reports whether two moves have moved one file or directory: one after the other, or from one name.
+func (a course) movesSameAs(b course, isDir bool) bool {
+	if CompareNotes(a.Note, b.Note) > 0 {
+		a, b = b, a
+	}
+	if a.source.beganWith(b.Note) || b.source.beganWith(a.Note) {
+		return true
+	}
+	return a.From == b.From && !a.SeenBy(b.source.version) && haveOneSource(a.Note, b.Note, isDir)
+}
+
+// movesOfSame returns those of some notes that have moved what the first one has moved, beginning with that.
+func (s *Notes) movesOfSame(notes []*Note, isDir bool) (same []course) {
+	for _, k := range notes {
+		same = append(same, course{k, s.stayOf(k.From, k.versionAt(k.From))})
+	}
+	count := 1
+	for i := 0; i < count; i++ {
+		for j := count; j < len(same); j++ {
+			if same[i].movesSameAs(same[j], isDir) {
+				same[count], same[j] = same[j], same[count]
+				count++
+			}
+		}
+	}
+	return same[:count]
+}
+
+// MoveSame reports whether two moves have moved one file or directory.
+func (s *Notes) MoveSame(a, b *Note, isDir bool) bool {
+	return slices.ContainsFunc(s.movesOfSame(s.Nearby(a), isDir), func(k course) bool { return k.Path == b.Path })
+}
+
+// rivalOf returns the move by which the follower has what n has moved, if the author of n had not seen that. Otherwise
+// it returns nil.
+func (f Follower) rivalOf(n *Note) (rival *Note) {
+	nearby := f.Notes.Nearby(n)
+	isUnseen := func(k *Note) bool { return k.By.Node != n.By.Node && !k.In(n.Seen) }
+	if n.Exact || !slices.ContainsFunc(nearby, isUnseen) {
+		return nil
+	}
+	var inEffect []*Note
+	for _, isDir := range [...]bool{true, false} {
+		isHere := func(k *Note) bool {
+			e := f.Tree.Get(k.To)
+			return k != n && e.Live() && e.IsDir() == isDir && f.Notes.stayOf(k.To, e).beganWith(k)
+		}
+		if !slices.ContainsFunc(nearby, isHere) {
+			continue
+		}
+		for _, k := range f.Notes.movesOfSame(nearby, isDir) {
+			if isHere(k.Note) {
+				inEffect = append(inEffect, k.Note)
+			}
+		}
+	}
+	if len(inEffect) == 0 {
+		return nil
+	}
+	// A name of a lower rank is a copy from a peer that has yet to give way.
+	best, source := slices.MaxFunc(inEffect, compareRanks), n.versionAt(n.From)
+	for _, k := range inEffect {
+		if k.To == best.To && isUnseen(k) && (k.To != n.From || !k.SeenBy(source)) {
+			return best
+		}
+	}
+	return nil
+}
+
+// haveOneSource reports whether two moves from one name have moved the same file or directory. Two users may each have
+// made a "New Folder", and named it.
+func haveOneSource(k, n *Note, isDir bool) bool {
+	a, b := k.versionAt(k.From), n.versionAt(n.From)
+	switch {
+	case k.Exact, n.Exact, n.movesSuccessorOf(k):
+		return false
+	case isDir:
+		return sawContent(a, b) && sawContent(b, a)
+	}
+	return mayBeOneFile(a, b) // each may have edited it
+}
+
+// movesSuccessorOf reports whether n may have moved what has taken the old name of k, an earlier move from that name.
+func (n *Note) movesSuccessorOf(k *Note) bool {
+	return k.overtaken() && (n.Exact || k.SeenBy(n.versionAt(n.From)))
+}
