@@ -89,11 +89,18 @@ func (c *cluster) configure(s step) {
 // An outcome is what came of a run.
 type outcome struct {
 	Faults  []fault
-	Played  int    // lines of the script; 0 after a crash
-	Timed   int    // changes that were held to the rule of time
-	Steps   int    // of users
-	Excused int    // those of Steps whose paths were not compared with the mirror
+	Played  int // lines of the script; 0 after a crash
+	Timed   int // changes that were held to the rule of time
+	Steps   int // of users
+	Excused int // those of Steps whose paths were not compared with the mirror
+	Traffic traffic
 	Log     string // of the steps and of all nodes, if it was asked for
+}
+
+// traffic is what the nodes of a run have sent.
+type traffic struct {
+	Messages uint64 // the most that the running daemons had sent at an "agree"
+	Bytes    int    // on all cables
 }
 
 // A fault is a broken promise.
@@ -131,6 +138,9 @@ func inLockstep(t *testing.T, seed uint64, logs bool, f func(*cluster)) outcome 
 			c.ledger = newLedger(c)
 			f(c)
 			end()
+			for _, w := range c.cables {
+				c.Traffic.Bytes += w.sent
+			}
 			for _, n := range c.nodes {
 				n.kill(0)
 			}

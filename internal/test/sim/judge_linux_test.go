@@ -83,6 +83,7 @@ func (c *cluster) awaitRest() error {
 			c.forgetFormerNodes()
 		}
 		sent, err := c.inSync()
+		c.Traffic.Messages = max(c.Traffic.Messages, sent)
 		switch {
 		case err != nil:
 			since = time.Time{}

@@ -39,6 +39,8 @@ type search struct {
 	timed          uint64 // runs in which a change was held to the rule of time
 	faults         int
 	steps, excused int                // see outcome
+	most           traffic            // of a run
+	busiest        uint64             // the seed with the most messages
 	draw           drawer             // nil: that of TestRandomClusters
 	more           func(*search) bool // whether to go on; called with mu held
 }
@@ -70,6 +72,9 @@ func (s *search) run(w *worker, found func(script, fault)) {
 		s.mu.Lock()
 		s.timed += uint64(min(out.Timed, 1))
 		s.steps, s.excused = s.steps+out.Steps, s.excused+out.Excused
+		if s.most.Bytes = max(s.most.Bytes, out.Traffic.Bytes); out.Traffic.Messages > s.most.Messages {
+			s.most.Messages, s.busiest = out.Traffic.Messages, seed
+		}
 		s.mu.Unlock()
 		if faults := out.Faults; len(faults) > 0 {
 			s.mu.Lock()
@@ -129,6 +134,7 @@ func searchSeeds(t *testing.T, draw drawer, runs uint64) *search {
 	t.Logf("%d runs from seed %d: %d failed, %d were timed; %.1f s, and %.1f s of a processor",
 		s.runs, *simSeed, s.faults, s.timed, time.Since(begun).Seconds(), time.Duration(spent.Load()).Seconds())
 	t.Logf("%d of %d steps of users (%d%%) were excused from the mirror", s.excused, s.steps, 100*s.excused/max(s.steps, 1))
+	t.Logf("a run needed at most %d messages (seed %d), and at most %d KiB", s.most.Messages, s.busiest, s.most.Bytes>>10)
 	return s
 }
 

@@ -158,6 +158,9 @@ func (c *cluster) do(s step) {
 		} else {
 			c.agree()
 		}
+		if things := s.option("once"); things != "" {
+			c.checkOneName(strings.Split(things, ","))
+		}
 		if s.has("tidy") {
 			c.checkTidy(list(c.nodes[0].dir))
 		}
@@ -192,7 +195,7 @@ func (n *node) do(s step) {
 		n.throughMount(v, s)
 		return
 	} else if ok {
-		n.c.ledger.act(n, v, s)
+		n.c.ledger.act(n, v, n.withCurrentName(s))
 		return
 	}
 	n.c.note("%s: %s", n.name, s)
