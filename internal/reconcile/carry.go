@@ -118,7 +118,7 @@ func (c *SubtreeMover) Carry(path string) Carried {
 	switch relation {
 	case merkle.Before:
 		out.New = standIn(v)
-		if c.isLeftByMover(stood) { // the mover's deletion of the file may be that same tombstone
+		if c.isLeftByMover(stood, m) { // the mover's deletion of the file may be that same tombstone
 			return out
 		}
 	case merkle.After:
@@ -135,7 +135,11 @@ func (c *SubtreeMover) Carry(path string) Carried {
 
 // isLeftByMover reports whether stood, which may be nil, is the tombstone of an earlier move by the same node, and
 // the follower still lacks changes from before that. The mover's version of the path covers it, and is yet to arrive.
-func (c *SubtreeMover) isLeftByMover(stood *merkle.Entry) bool {
+// After a rename back, stood may also be m, the mover's deletion.
+func (c *SubtreeMover) isLeftByMover(stood, m *merkle.Entry) bool {
+	if stood != nil && !m.Live() && stood.Version.Vector.Equal(m.Version.Vector) {
+		return true
+	}
 	if stood == nil || stood.Version.Author != c.note.By.Node {
 		return false
 	}

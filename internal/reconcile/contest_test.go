@@ -130,3 +130,14 @@ func TestEditFollowsARenameBack(t *testing.T) {
 		t.Errorf("with a later tombstone at the first name, the plan is %+v", plan)
 	}
 }
+
+func TestDeletedFileDoesNotStopARenameBack(t *testing.T) {
+	a, b := movingPair()
+	a.do("rm D/a; mv D N; mv N D")
+	if followed := FollowAll(a.Notes.Sorted(), b.Follower, b.Tree.Put); len(followed) != 2 {
+		t.Fatalf("%d of 2 moves are followed", len(followed))
+	}
+	if plan := Merge("D/a", b.Tree.Get("D/a"), a.Tree.Get("D/a")); plan.Entry == nil || plan.Entry.Live() || plan.Copy != nil {
+		t.Errorf("the file is not deleted: %+v", plan)
+	}
+}

@@ -154,7 +154,7 @@ func (c *SubtreeMover) obstacle(path string, relation merkle.Order, v, m, stood 
 		return "has arrived ahead of its author's other changes"
 	case unseen && v.Version.Locked != 0 && n.By.Token == (merkle.Token{}):
 		return "was changed under a lock"
-	case relation == merkle.Same, stood == nil, relation == merkle.Before && c.isLeftByMover(stood):
+	case relation == merkle.Same, stood == nil, relation == merkle.Before && c.isLeftByMover(stood, m):
 	case relation == merkle.Before && !m.Live(): // the mover's deletion is yet to come
 		if sawOperation(stood, m) {
 			return "would pass for restored at its new name"
