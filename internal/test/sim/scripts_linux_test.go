@@ -79,16 +79,17 @@ func runScripts(t *testing.T, pattern string, from, to uint64) {
 
 // countFailingSeeds runs a script with as many seeds as -sim-script-seeds says, and names each that fails.
 func countFailingSeeds(t *testing.T, s script) {
-	failed := 0
+	failed, most := 0, uint64(0)
 	for range *simScriptSeeds {
 		out := order{s, *simLogs}.run(t)
+		most = max(most, out.Traffic.Messages)
 		if report(t, out); len(out.Faults) > 0 {
 			t.Logf("the seed %d fails", s.Seed)
 			failed++
 		}
 		s.Seed++
 	}
-	t.Logf("%d of %d seeds fail", failed, *simScriptSeeds)
+	t.Logf("%d of %d seeds fail; a run needed at most %d messages", failed, *simScriptSeeds, most)
 }
 
 // eachScript runs a subtest for each file that matches a pattern.
