@@ -107,7 +107,7 @@ func (k *Keeper) tryMessage(q *queued, prepared func() bool) obstacle {
 	return nothing
 }
 
-// unnotedMoves are the messages that were followed, and whose notes are yet to come. Until then nothing else shows where
+// unnotedMoves are the messages that were followed, and whose notes are yet to come. Until then nothing shows where
 // the old names have gone.
 type unnotedMoves struct {
 	reconcile.Notes
