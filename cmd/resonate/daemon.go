@@ -9,6 +9,7 @@ import (
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/runner"
 	"resonate/internal/daemon/service"
+	"resonate/internal/folder"
 	"resonate/internal/ui/locate"
 )
 
@@ -95,6 +96,15 @@ func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c *call) err
 // makeFirst would create it.
 func openNamed(dir string, flags *config.Settings, role runner.Role, env func(string) string) (*runner.Folder, error) {
 	top, notFound := locate.Folder(dir)
+	if h, err := config.FindHomes(env); err == nil && errors.As(notFound, new(locate.OutsideError)) {
+		here, _ := locate.Abs(".") // it has just been found
+		for _, known := range folder.Folders(h.State) {
+			if _, inside := locate.Below(known, here); inside {
+				folder.RestoreCleaned(known, h.State)
+			}
+		}
+		top, notFound = locate.Folder(dir)
+	}
 	if notFound != nil && !errors.Is(notFound, locate.ErrMissing) {
 		return nil, notFound
 	}

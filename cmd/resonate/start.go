@@ -136,6 +136,7 @@ func checkPresent(c *call, dir string) error {
 	if dir == "" || err != nil || homesErr != nil {
 		return nil // opening the folder reports those
 	}
+	folder.RestoreCleaned(top, h.State)
 	return admin.New(h, c.Env).CheckPresent(top)
 }
 

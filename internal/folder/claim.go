@@ -44,6 +44,7 @@ func (fo *Folder) claim(dir string) error {
 	if err := errors.Join(fo.recordPlace(), fo.noteCarried()); err != nil {
 		return err
 	}
+	fo.copyMarker()
 	fo.notifyOuter()
 	return nil
 }

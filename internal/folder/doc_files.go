@@ -5,7 +5,7 @@ package folder
 
 // In the folder, below StateDir (.resonate), which is never synced:
 //
-//	.gitignore  keeps git from adding or cleaning these files
+//	.gitignore  keeps git from adding these files, and from cleaning them without -x
 //	marker      the folder ID, the node, and the device and inode of the root; identifies the folder and its node
 //	generation  the number of the index's last commit; reveals that the folder or the state is an older copy
 //	lock        locked with flock by the running daemon
@@ -30,6 +30,7 @@ package folder
 //
 //	key             the node's SSH key
 //	place           the folder's last path, so that a missing marker is noticed
+//	marker          a copy of the marker, for when git has cleaned that away
 //	removed         exists from "service uninstall" until the user syncs the folder again
 //	former          the nodes that the directory has had before this one: an ID on each line
 //	invitation      until the last code is used or cancelled: the SHA-256 of its secret, and its expiry in milliseconds
@@ -52,6 +53,8 @@ package folder
 //	members         the signed statements that define the cluster's members
 //	reach           whether to listen beyond this machine, the addresses by which this node joined, and the nodes that
 //	                it met there and through SSH logins
+//	logins          as JSON: -via and -disposable for each address, and the ssh agent and PATH of the user's shell
+//	taken-patterns  in a disposable node: the ignore patterns that it has from the node that logs in
 //	accepted        the new nodes that the user has accepted at known addresses; exists until the node has read it
 //	loopback        the machine (name, boot, network) and addresses by which the user's other daemons there find this
 //	                one, and its control socket; exists only while the daemon runs

@@ -124,4 +124,10 @@ func (fo *Folder) StillOurs() error {
 }
 
 // WriteMarker atomically replaces the marker.
-func (fo *Folder) WriteMarker() error { return fo.replaceSmall(MarkerPath, fo.Marker.String()) }
+func (fo *Folder) WriteMarker() error {
+	err := fo.replaceSmall(MarkerPath, fo.Marker.String())
+	if err == nil {
+		fo.copyMarker()
+	}
+	return err
+}

@@ -76,7 +76,8 @@ type source struct {
 }
 
 // Open finds the settings of the folder dir: the flags and variables in flags, which may be nil, and then the folder's
-// record as far as the role takes it. dir may be "" if flags names the folder or a configuration. Open changes nothing.
+// record as far as the role takes it. dir may be "" if flags names the folder or a configuration. Open changes nothing,
+// but restores a marker that git has cleaned away.
 func Open(dir string, flags *config.Settings, role Role, env func(string) string) (f *Folder, err error) {
 	f = &Folder{role: role, env: env, source: source{flags: config.New()}}
 	if flags != nil {
@@ -94,6 +95,7 @@ func Open(dir string, flags *config.Settings, role Role, env func(string) string
 	if f.Settings, f.record, err = f.resolve(f.source); err != nil {
 		return nil, err
 	}
+	folder.RestoreCleaned(f.Settings.Dir, f.Homes.State)
 	if state := folder.StateElsewhere(f.Settings.Dir, f.Homes.State); state != "" && !f.Settings.Fresh {
 		if err := private.CheckRoot(state); err != nil { // the advice below would be wrong
 			return nil, err

@@ -76,7 +76,12 @@ func (f *Folder) Run(ctx context.Context, c terminal.Console, begin func(context
 	}
 	for err == nil {
 		var next *change
-		if next, err = p.serve(ctx, o, c, begin); err != nil || next == nil || ctx.Err() != nil {
+		next, err = p.serve(ctx, o, c, begin)
+		if errors.Is(err, folder.ErrCleaned) && !f.role.temporary() {
+			p.log.Warn("git clean has removed "+folder.StateDir+" with the folder's history; syncing continues", "dir", f.Settings.Dir)
+			next, err = &change{p.Settings, p.source}, nil
+		}
+		if err != nil || next == nil || ctx.Err() != nil {
 			break
 		}
 		begin = nil

@@ -106,7 +106,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.loop.AfterEach(r.passOnFindings)
 	r.tree.Root() // for the first hello, while the peers are dialled
 	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.turn)
-	r.withdrawDeletions()
+	cleaned := folder.RestoreCleaned(r.root.Name(), r.o.StateHome)
+	r.withdrawDeletions() // there are none if the marker is back
 	r.loop.End() // from now on no caller waits for the loop
 	if r.readOnly.Len() > 0 && r.checkMarker() {
 		r.readOnly.UndoAll()
@@ -118,6 +119,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	err := context.Cause(r.ctx)
 	if ctx.Err() != nil {
 		err = nil
+	} else if cleaned {
+		err = &stopError{folder.ErrCleaned.Error() + "; the next start continues", folder.ErrCleaned}
 	}
 	return errors.Join(err, r.end(err == nil))
 }

@@ -74,3 +74,13 @@ func (r *Replica) gitJoined(p *peer, hello *syncproto.Hello) {
 	}
 	r.git.Joined(p.ID, seen, r.members[p.ID], hello.Highest)
 }
+
+// GivesUp implements blockserver.Host, for a git index that was refreshed here.
+func (h blocksHost) GivesUp(to *peer, file string) bool {
+	if !h.r.git.Withdraws(file) {
+		return false
+	}
+	to.NoteMissed(file)
+	h.ReadAgain(file)
+	return true
+}

@@ -122,6 +122,11 @@ func (sc *scanner) foundContent(res *reader.Result) {
 	}
 	sc.reportLargeXattrs(res.Path, res.Over)
 	attrs, disk := sc.contentRead(res)
+	if sc.git.KeepsRefresh(res.Path, &attrs) {
+		sc.recordAsFound(&change{path: res.Path, disk: disk, keepBlocks: true})
+		sc.unchanged(res.Path)
+		return
+	}
 	c := &change{
 		path: res.Path, attrs: &attrs, disk: disk, ctime: res.Info.CTime, blocks: res.Blocks, data: res.Data, trigger: res.Trigger,
 		links: res.Info.Links,

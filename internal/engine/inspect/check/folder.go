@@ -7,6 +7,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/merge/gitsync"
 	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -246,7 +247,11 @@ func (c *checker) contentDiffers(it *Item) (bool, error) {
 		return false, nil // it changed since
 	}
 	it.Err, it.Content = err, list
-	return err != nil || list.Root() != it.Entry.Content, nil
+	if err != nil || list.Root() == it.Entry.Content {
+		return err != nil, nil
+	}
+	indexes := gitsync.Indexes{Folder: c.Folder}
+	return !indexes.IsRefresh(it.Path, it.Entry, &merkle.Attributes{Kind: merkle.File, Content: list.Root()}), nil
 }
 
 // read reads a file into blocks.

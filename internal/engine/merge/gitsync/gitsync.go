@@ -1,7 +1,7 @@
 // Package gitsync keeps the git repositories in a folder whole while their files are synced one by one. Package gitrepo
 // knows what the files mean; this one reads and writes them.
 //
-//   - An index that was only refreshed does not compete with a real change (indexes.go).
+//   - An index that was only refreshed stays on its machine. If it is sent, a real change wins (indexes.go).
 //   - A peer's deletion of objects is refused if it was made without a change of the repository (this file).
 //   - A branch that one side has packed and the other has moved gets a conflict copy, and two versions of packed-refs
 //     are merged ref by ref (refs.go).
@@ -101,7 +101,7 @@ type answer struct{ unread, missed bool }
 // New returns the Guard of a folder.
 func New(o Config) *Guard {
 	return &Guard{
-		Indexes: Indexes{Folder: o.Folder, adopted: make(map[string]*merkle.Entry)},
+		Indexes: Indexes{Folder: o.Folder, adopted: make(map[string]*merkle.Entry), wanted: make(map[string]bool)},
 		o:       o, placer: placer.NewDirect(o.Folder, o.Temps), tree: &o.Catalog.Tree,
 		indexes: make(map[string]bool), copies: make(map[string]bool), changed: make(map[string]bool),
 		answers: make(map[question]answer), shared: make(map[merkle.NodeID]merkle.Vector),
@@ -278,7 +278,7 @@ func (g *Guard) isNewContent(path string, attrs *merkle.Attributes) bool {
 		return false
 	}
 	e := g.tree.Get(path)
-	return !e.Live() || e.Content != attrs.Content && !g.Indexes.isRefresh(path, e, attrs)
+	return !e.Live() || e.Content != attrs.Content && !g.Indexes.IsRefresh(path, e, attrs)
 }
 
 // Read returns the content of a file in the folder, or nil if it is missing, unreadable or too large.

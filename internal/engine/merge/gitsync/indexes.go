@@ -24,24 +24,26 @@ type Indexes struct {
 	lastStaged  gitrepo.Staged
 
 	adopted map[string]*merkle.Entry // by index, until that is published: the conflict copy whose content it has got
+	wanted  map[string]bool          // the indexes whose refresh has to be published, until it is
 }
 
 // Annotate returns e, the new version of path after agreed. If it only refreshes a git index, it gets a flag that says
 // so. One that was a conflict copy keeps the origin of that, which tells whose side it is.
 func (x *Indexes) Annotate(path string, e, agreed *merkle.Entry) *merkle.Entry {
+	delete(x.wanted, path)
 	if was := x.adopted[path]; was != nil {
 		if delete(x.adopted, path); e.Live() && merkle.SameContent(e, was) {
 			return reconcile.Refreshed(e, was)
 		}
 	}
-	if e.Live() && x.isRefresh(path, agreed, &e.Attributes) {
+	if e.Live() && x.IsRefresh(path, agreed, &e.Attributes) {
 		return reconcile.Refreshed(e, agreed)
 	}
 	return e
 }
 
-// isRefresh reports whether path is a git index, and its file, which have describes, stages the same as agreed.
-func (x *Indexes) isRefresh(path string, agreed *merkle.Entry, have *merkle.Attributes) bool {
+// IsRefresh reports whether path is a git index, and its file, which have describes, stages the same as agreed.
+func (x *Indexes) IsRefresh(path string, agreed *merkle.Entry, have *merkle.Attributes) bool {
 	if !agreed.Live() || agreed.Kind != merkle.File || have.Kind != merkle.File || gitrepo.RoleOf(path) != gitrepo.Index {
 		return false
 	}
@@ -51,6 +53,28 @@ func (x *Indexes) isRefresh(path string, agreed *merkle.Entry, have *merkle.Attr
 	before, known := x.stored(path, agreed.Content)
 	now, valid := x.parse(path, have.Content)
 	return known && valid && before == now
+}
+
+// KeepsRefresh reports whether the file at path, which have describes, only refreshes the synced git index, and counts
+// as that. Another machine would find none of its own inodes in it, and git there would write all files again.
+func (g *Guard) KeepsRefresh(path string, have *merkle.Attributes) bool {
+	x, e := &g.Indexes, g.tree.Get(path)
+	return x.IsRefresh(path, e, have) && have.Content != e.Content && x.adopted[path] == nil && !x.wanted[path] && !g.o.Host.Unsent(e)
+}
+
+// Withdraws reports whether the synced content of path, which a peer has asked for, has given way to a refresh that was
+// kept. The caller has the file read again, and it is then published.
+func (g *Guard) Withdraws(path string) bool {
+	e := g.tree.Get(path)
+	if f, _ := reconcile.GitFile(path); f.Role != gitrepo.Index || !e.Live() {
+		return false
+	}
+	data := readFile(g.o.Folder, path)
+	if data == nil || transfer.BlocksIn(data).Root() == e.Content {
+		return false
+	}
+	g.Indexes.wanted[path] = true
+	return true
 }
 
 // parse returns the digest of the index at path, if that has the given content.

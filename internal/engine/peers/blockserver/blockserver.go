@@ -26,6 +26,8 @@ type Host interface {
 	// Locate returns the place of the content that a peer has asked for, and whether there is one. flush is true if the
 	// peer may be about to evict its own copy, so that the file must be durable first.
 	Locate(to *session.Peer, path string, content merkle.Hash) (at Place, found, flush bool)
+	// GivesUp reports whether a located file only stands for its synced content. It is then published as it is.
+	GivesUp(to *session.Peer, file string) bool
 	// Search looks for a content under any name, for a peer that needs it at path. Locate finds it afterwards.
 	Search(to *session.Peer, path string, content merkle.Hash, size int64) error
 	// MayOffer reports whether a file that is being read is worth offering.
@@ -138,7 +140,7 @@ func (s source) find(path string, content merkle.Hash) (file, error) {
 	var scanned scannedFile
 	err := s.server.o.Loop.Do(s.server.o.Context, func() {
 		at, has, evicts = s.server.o.Host.Locate(s.to, path, content)
-		if has && s.server.o.OnePass {
+		if has = has && !s.server.o.Host.GivesUp(s.to, at.File); has && s.server.o.OnePass {
 			scanned = scannedFile{at.File, s.server.o.Catalog.CurrentDisk(at.File), s.server.o.Host.ReadWhileOpen(at.File)}
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
+	"resonate/pkg/sys/process"
 )
 
 const (
@@ -75,7 +76,7 @@ func (r *Run) Tend(now time.Time) {
 	default:
 		r.checking = true
 		r.loop.Go(func() {
-			atWork, known := isAtWork(r.folder.Root.Name())
+			atWork, known := process.IsChanging(r.folder.Root.Name())
 			r.loop.Post(func() { r.checked(atWork, known, time.Now()) })
 		})
 	}

@@ -10,6 +10,7 @@ import (
 
 	"resonate/internal/folder"
 	"resonate/internal/test/fixture"
+	"resonate/pkg/sys/process"
 )
 
 func TestWhichDeletionsBelongToARemoval(t *testing.T) {
@@ -72,7 +73,7 @@ func TestProgramAtWork(t *testing.T) {
 	root := t.TempDir()
 	check := func(when string, want bool, err error) {
 		t.Helper()
-		if got, known := isAtWork(root); err != nil || got != want || !known {
+		if got, known := process.IsChanging(root); err != nil || got != want || !known {
 			t.Fatalf("%s: got %v, known %v, error %v; want %v", when, got, known, err, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package undelete
+package process
 
 import (
 	"os"
@@ -10,10 +10,10 @@ import (
 // longestUnlink is how long a program may take to delete one file.
 const longestUnlink = time.Minute
 
-// isAtWork reports whether another process has a directory at or below root open, whose names have changed lately. A
+// IsChanging reports whether another process has a directory at or below root open, whose names have changed lately. A
 // program that removes a tree has, also while it deletes a huge file, ignored files or the history, which the watcher
 // does not report. Only Linux shows this, and only for the user's own processes.
-func isAtWork(root string) (yes, known bool) {
+func IsChanging(root string) (yes, known bool) {
 	self, err := os.Readlink("/proc/self")
 	if err != nil {
 		return false, false
