@@ -21,6 +21,10 @@ func (n *Node) openLockService() (err error) {
 		Dir: filepath.Join(n.replica.State(), "locks"), Node: locking.NodeID(n.replica.Node()), Host: n.replica.Label(),
 		HostOf:  func(id locking.NodeID) string { return n.replica.Members().Label(members.ID(id)) },
 		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, HandBack: n.handBack,
+		Abstains: func(id locking.NodeID) bool {
+			m, _ := n.replica.Members().Member(members.ID(id))
+			return m.Disposable
+		},
 		Lends: n.o.Folder.Site != "", Note: n.notes.Note, OnEvents: n.notes.Hear, Log: n.o.Folder.Log,
 	}))
 	if err == nil && !n.carried && !n.replica.IsGuest() {

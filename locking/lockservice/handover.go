@@ -124,7 +124,7 @@ func (d *Service) chooseRecipient() (recipient *line) {
 	defer d.mu.Unlock()
 	for _, l := range d.lines {
 		switch p := l.announced; {
-		case p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.goes(now, l.id):
+		case p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.mayNotVote(now, l.id):
 		case recipient == nil, recipient.announced.mobile && !p.mobile:
 			recipient = l
 		case recipient.announced.mobile == p.mobile && bytes.Compare(l.id[:], recipient.id[:]) < 0:

@@ -33,7 +33,8 @@ type Config struct {
 	Dir  string // the node's private directory for the Raft log
 	Node locking.NodeID
 	Host string // the node's display name
-	// HostOf may give a holder another display name than its own, in the claims that the service returns. It may be nil.
+	// HostOf may give a holder another display name than its own, in the claims that the service returns. It may be
+	// nil.
 	HostOf  func(locking.NodeID) string
 	Session time.Duration // how long the node may be silent before it loses its locks; 0 means 30 s
 	Mobile  bool          // the node is often offline, like a laptop, so others should vote
@@ -45,6 +46,8 @@ type Config struct {
 	// Members returns the members of the cluster. If it is nil, only connected nodes count. It is called without any
 	// lock.
 	Members func() []locking.NodeID
+	// Abstains reports whether a member, which may be this node, never votes. It may be nil, and must not block.
+	Abstains func(id locking.NodeID) bool
 	// CatchUp waits until a member has this node's changes, or ctx ends, and reports whether the member has all that it
 	// needs to become the only voter. If CatchUp is nil, every member qualifies. It is called without any lock.
 	CatchUp func(ctx context.Context, id locking.NodeID) bool

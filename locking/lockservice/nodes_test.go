@@ -51,7 +51,8 @@ type node struct {
 
 	witness bool
 	members func() []locking.NodeID
-	asleep  atomic.Bool // its lines stay, but carry nothing
+	abstain locking.NodeID // the member that never votes
+	asleep  atomic.Bool    // its lines stay, but carry nothing
 }
 
 // testClock replaces the kernel's time since boot, which synctest does not simulate.
@@ -70,6 +71,7 @@ func (n *node) run() {
 	d, err := Open(Config{
 		Dir: n.dir, Node: n.id, Host: string('a' + rune(n.id[0]) - 1), Session: cmp.Or(n.long, 3*time.Second), Log: slog.New(slog.DiscardHandler),
 		Note: n.seen.add, OnEvents: n.heard.add, Mobile: n.mobile, Witness: n.witness, Members: n.members, Clock: testClock,
+		Abstains: func(id locking.NodeID) bool { return id == n.abstain },
 		Leave: func(scopes []locking.Scope) []locking.Left {
 			if n.left == nil {
 				return nil

@@ -354,3 +354,26 @@ func TestRemovalEndsLocks(t *testing.T) {
 		tm.check("after the removal")
 	})
 }
+
+// The laptop would otherwise give the vote to a node that is always on, or follow its table.
+func TestAbstainingNodeNeverVotes(t *testing.T) {
+	for range 6 { // the table with the smaller ID wins
+		inBubble(t, func(t *testing.T) {
+			id := locking.NodeID{2}
+			laptop := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), mobile: true, abstain: id}
+			box := &node{t: t, id: id, dir: t.TempDir(), abstain: id}
+			for _, n := range []*node{laptop, box} {
+				n.run()
+				oneTable(t, n)
+			}
+			connect(laptop, box)
+			until(t, "the laptop leads", func() bool { return oneTable(t, laptop, box) == laptop })
+			for range 3 {
+				if leader := oneTable(t, laptop, box); leader != laptop || box.d.Status().Role == quorum.Voter {
+					t.Fatalf("got the leader %v, want the laptop alone to vote", leader.id)
+				}
+				time.Sleep(restInterval)
+			}
+		})
+	}
+}

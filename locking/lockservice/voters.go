@@ -124,16 +124,21 @@ func (d *Service) greetNewLeader(s quorum.Status) {
 	}
 }
 
+// mayNotVote reports whether a node goes, or abstains. The caller holds the mutex.
+func (d *Service) mayNotVote(now time.Duration, id locking.NodeID) bool {
+	return d.goes(now, id) || d.c.Abstains != nil && d.c.Abstains(id)
+}
+
 // members returns the candidates for voting, and records which voters are unreachable.
 func (d *Service) members(voters []quorum.NodeID, away absences) []quorum.Member {
 	table, now := d.quorum.Status().Table, d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true, Gone: d.goes(now, d.c.Node)}}
+	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true, Gone: d.mayNotVote(now, d.c.Node)}}
 	for id, l := range d.lines {
 		if l.announced.Table == table {
 			out = append(out, quorum.Member{
-				ID: nameOf(id), AlwaysOn: !l.announced.mobile, Witness: l.announced.witness, Up: true, Gone: d.goes(now, id),
+				ID: nameOf(id), AlwaysOn: !l.announced.mobile, Witness: l.announced.witness, Up: true, Gone: d.mayNotVote(now, id),
 			})
 		}
 	}
@@ -145,7 +150,7 @@ func (d *Service) members(voters []quorum.NodeID, away absences) []quorum.Member
 		if away[v].IsZero() {
 			away[v] = time.Now()
 		}
-		out = append(out, quorum.Member{ID: v, AlwaysOn: true, Gone: d.goes(now, nodeOf(v)), Away: time.Since(away[v])})
+		out = append(out, quorum.Member{ID: v, AlwaysOn: true, Gone: d.mayNotVote(now, nodeOf(v)), Away: time.Since(away[v])})
 	}
 	return out
 }

@@ -35,6 +35,9 @@ func NewReport(path string, set *members.Set, own members.Key) Report {
 		return r // it shares nothing any more
 	}
 	for _, m := range slices.Concat(set.List(), set.Guests()) {
+		if m.Disposable && m.Forgotten && len(set.Removals(m.ID)) == 0 { // each new container would stay in the list
+			continue
+		}
 		if claim, ok := set.Claim(m.ID); m.ID != self && !m.Store && (!ok || claim.Machine != own) {
 			m.Label = "" // it follows from what is learned
 			r.Members = append(r.Members, Member{Member: m, Claim: claim, Hosts: set.IsGuest(self), Removals: set.Removals(m.ID)})

@@ -145,11 +145,22 @@ func (s *Set) StoreProfile(name string, now time.Time) (changed bool, err error)
 	return s.profile(about{name: name, store: true}, now)
 }
 
+// MakeDisposable adds to this node's profile, and to all its later ones, that it may be thrown away.
+func (s *Set) MakeDisposable(now time.Time) (changed bool, err error) {
+	var a about
+	if v := s.current.Load(); v.profiles[v.self.ID()] != nil {
+		a = v.profiles[v.self.ID()].about
+	}
+	a.disposable = true
+	return s.profile(a, now)
+}
+
 func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
 	old := v.profiles[v.self.ID()]
+	a.disposable = a.disposable || old != nil && old.disposable
 	if old != nil && slices.Equal(appendAbout(nil, kindProfile, old.about), appendAbout(nil, kindProfile, a)) {
 		return false, nil
 	}

@@ -123,6 +123,8 @@ type Member struct {
 	Store     bool     // from its profile: it is an encrypted store, which is no machine, and neither dials nor votes
 	Guest     bool     // it may only read the folder
 
+	Disposable bool // from its profile: it may be thrown away at any moment, so it never votes
+
 	AdmittedBy ID        // its first admitter, by the signers' clocks; for a cluster's first node, the second
 	Since      time.Time // when that was; both are zero for this node until another admits it
 

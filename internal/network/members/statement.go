@@ -46,7 +46,7 @@ const (
 )
 
 // The values of the field aboutWitness. Any other means an ordinary node.
-const roleWitness, roleCarried, roleStore = 1, 2, 3
+const roleWitness, roleCarried, roleStore, roleDisposable = 1, 2, 3, 4
 
 // aboutFields has a bit mask of the fields that each kind may have.
 var aboutFields = map[kind]uint64{
@@ -99,6 +99,8 @@ type about struct {
 	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew
 	claim     claimFields
 	arrival   Arrival
+
+	disposable bool // the signer may be thrown away
 }
 
 // size is the length in bytes of what append appends.
@@ -147,9 +149,11 @@ func (a *about) fields(c *wire.Codec, k kind) {
 		role = roleCarried
 	} else if a.store {
 		role = roleStore
+	} else if a.disposable {
+		role = roleDisposable
 	}
 	if u, read := c.Varint(aboutWitness, role); read {
-		a.witness, a.carried, a.store = u == roleWitness, u == roleCarried, u == roleStore
+		a.witness, a.carried, a.store, a.disposable = u == roleWitness, u == roleCarried, u == roleStore, u == roleDisposable
 	}
 	if c.Writing() { // see claimFields for why they are read apart
 		a.claim.fields(c)

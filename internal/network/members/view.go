@@ -146,7 +146,7 @@ func (v *view) member(id ID) Member {
 	}
 	if s := v.profiles[id]; s != nil {
 		m.Addresses, m.Witness, m.Portable, m.Store = slices.Clone(s.addresses), s.witness, s.carried, s.store
-		m.Name = cmp.Or(s.name, m.Name)
+		m.Name, m.Disposable = cmp.Or(s.name, m.Name), s.disposable
 	}
 	if s := v.names[id]; s != nil {
 		m.Name = cmp.Or(s.name, m.Name)
