@@ -64,6 +64,24 @@ type Shortfall struct {
 	InUse []string
 
 	NearlyFull bool // contents that it has not asked for may not fit on its disk, or within its rate limit
+
+	// Places has paths at or below which all its held changes and problems are; none if they are too many. LeftOut has
+	// those of the receiver's Places that the sender leaves out. Each has at most MaxPlaces bytes.
+	Places, LeftOut []string
+}
+
+// MaxPlaces bounds a list of places in a Shortfall, in bytes, with one between two paths.
+const MaxPlaces = 16 << 10
+
+// placesField defines a field of paths that are separated by zero bytes.
+func placesField(c *wire.Codec, n wire.Number, paths *[]string) {
+	joined := strings.Join(*paths, "\x00")
+	switch wire.String(c, n, &joined); {
+	case len(joined) > MaxPlaces:
+		c.Fail(malformed("places of %d bytes", len(joined)))
+	case joined != "" && !c.Writing():
+		*paths = strings.Split(joined, "\x00")
+	}
 }
 
 // MaxInUse is how many open files a Shortfall names.
@@ -72,7 +90,8 @@ const MaxInUse = 16
 // Equal reports whether two shortfalls say the same.
 func (m Shortfall) Equal(o Shortfall) bool {
 	return m.Refused == o.Refused && m.Held == o.Held && m.NotStored == o.NotStored && m.Blocked == o.Blocked &&
-		m.Scanning == o.Scanning && m.NearlyFull == o.NearlyFull && slices.Equal(m.InUse, o.InUse)
+		m.Scanning == o.Scanning && m.NearlyFull == o.NearlyFull && slices.Equal(m.InUse, o.InUse) &&
+		slices.Equal(m.Places, o.Places) && slices.Equal(m.LeftOut, o.LeftOut)
 }
 
 // A Lacking is a synced path that a node does not store.
@@ -180,6 +199,8 @@ func (m *Shortfall) fields(c *wire.Codec) {
 	wire.String(c, 5, &m.Blocked)
 	wire.Bool(c, 6, &m.Scanning)
 	wire.Bool(c, 7, &m.NearlyFull)
+	placesField(c, 8, &m.Places)
+	placesField(c, 9, &m.LeftOut)
 }
 
 func (m *Shortfall) check() error {
@@ -189,7 +210,7 @@ func (m *Shortfall) check() error {
 	if len(m.InUse) > MaxInUse {
 		return malformed("more than %d open files", MaxInUse)
 	}
-	return checkPaths(m.InUse)
+	return checkPaths(slices.Concat(m.InUse, m.Places, m.LeftOut))
 }
 
 // checkOptionalPaths checks the paths that are not empty.

@@ -23,7 +23,7 @@ func TestShortfallJoinsItsFiles(t *testing.T) {
 			}
 			continue
 		}
-		m := &Shortfall{InUse: want}
+		m := &Shortfall{InUse: want, Places: want, LeftOut: want}
 		if err != nil || !reflect.DeepEqual(got, m) || !strings.HasSuffix(string(mustFrame(m)), string(frame)) {
 			t.Errorf("%q: got %v, %v, and the frame %q; want %q", field, got, err, mustFrame(m), want)
 		}
@@ -31,7 +31,7 @@ func TestShortfallJoinsItsFiles(t *testing.T) {
 }
 
 func TestShortfallsDifferInEachField(t *testing.T) {
-	others := []Shortfall{{Refused: 1}, {Held: 1}, {NotStored: 1}, {Blocked: "x"}, {Scanning: true}, {InUse: []string{"f"}}, {NearlyFull: true}}
+	others := []Shortfall{{Refused: 1}, {Held: 1}, {NotStored: 1}, {Blocked: "x"}, {Scanning: true}, {InUse: []string{"f"}}, {NearlyFull: true}, {Places: []string{"d"}}, {LeftOut: []string{"d"}}}
 	if n := reflect.TypeFor[Shortfall]().NumField(); n != len(others) {
 		t.Errorf("got %d fields, and rows for %d", n, len(others))
 	}

@@ -49,6 +49,8 @@ type Arrivals struct {
 	Fetching bool   // one of those is being fetched or written
 	Problem  string // why the first of the reported ones has not arrived
 	Busy     bool   // the folder has changed since the target was fixed
+
+	Unconcerned bool // the peer leaves out all that is held or blocked here
 }
 
 // A PassSide is the state of one folder after a pass. The More fields count what the lists leave out.

@@ -58,6 +58,9 @@ func (t *passTarget) isAnnounced() bool {
 
 func (t *passTarget) check(fix bool) (a control.Arrivals) {
 	ip := t.ip
+	if p := ip.peers[t.peer]; p != nil && ip.copies.LeftOutAt(p) != nil {
+		a.Unconcerned = ip.needsUser(p, "") == nil
+	}
 	if ip.peers[t.peer] != t.asked { // what the last session had announced is dropped
 		t.paths = nil
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/network/members"
 	"resonate/internal/reconcile"
 	"resonate/syncproto"
 )
@@ -40,7 +41,10 @@ func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) err
 			w.why = errors.New("the connection is lost")
 			return true
 		}
-		if w.why = h.needsUser(w); w.why != nil {
+		if leftOut := ip.copies.LeftOutAt(p); leftOut != nil {
+			w.covers = func(at string) bool { return folder.Below(path)(at) && !leftOut(at) }
+		}
+		if w.why = ip.needsUser(p, path); w.why != nil {
 			return true
 		}
 		w.why = cmp.Or(h.untaken(w, p), h.unappliedRules(w, p), ip.undownloaded(w.covers))
@@ -59,15 +63,21 @@ func (h syncCheckHost) unappliedRules(w *waiter, p *peer) error {
 	return nil
 }
 
-// needsUser returns what keeps the covered paths from being in sync until a user acts here, in words for the peer.
-func (h syncCheckHost) needsUser(w *waiter) error {
-	if err := h.ip.blockedAt(w.path); err != nil {
+// needsUser returns what keeps the paths at and below at from being in sync with p until a user acts here, in words for
+// that peer. What it leaves out does not count.
+func (ip *inspector) needsUser(p *peer, at string) error {
+	leftOut, below := ip.copies.LeftOutAt(p), folder.Below(at)
+	counts := func(path string) bool { return leftOut == nil || !leftOut(path) }
+	if err := ip.firstBlocked(func(path string) bool { return ip.blocksSync(path, at) && counts(path) }); err != nil {
 		return fmt.Errorf("sync is blocked there: %w", err)
 	}
-	if h.ip.backlog.busyAt(reconcile.Holding, w.covers) {
-		return errors.New("changes are held there (run there: resonate held)")
+	if !ip.backlog.busyAt(reconcile.Holding, func(path string) bool { return below(path) && counts(path) }) {
+		return nil
 	}
-	return nil
+	if self, _ := ip.Members().Member(members.ID(ip.self)); self.Disposable {
+		return errors.New("changes are held there (see: resonate held)")
+	}
+	return errors.New("changes are held there (run there: resonate held)")
 }
 
 // isLocking reports whether a covered change waits for a lock that nobody is known to keep, as when the peer has slept.

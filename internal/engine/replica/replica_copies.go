@@ -28,6 +28,19 @@ func (h copiesHost) Differences() (refused, held int) {
 	return h.r.paths.count(partlyRefused), h.r.paths.count(onHold)
 }
 
+func (h copiesHost) NeedingUser() (paths []string) {
+	for _, state := range []fact{onHold, troubled} {
+		for path := range h.r.paths.with(state) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+func (h copiesHost) LeavesOut(path string, isDir bool) bool {
+	return h.r.rules.Ignored(path, isDir) || h.r.catalog.LeavesOut(path, isDir)
+}
+
 func (h copiesHost) CannotApply(path string) bool {
 	p := h.r.at(path)
 	stuck := p.is(troubled) && p.first() != nil && p.first().failed()

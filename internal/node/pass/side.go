@@ -119,9 +119,9 @@ func (t *target) check(ctx context.Context, f Folder, id string, number int) (co
 func (s snapshot) reportOn(p control.Peer, number int, a control.Arrivals, last report) report {
 	r := report{Scanned: s.scanned, Unsent: !s.published, Queued: a.Left > 0 || number > 0 && !a.Fixed, Targets: true, Busy: a.Busy}
 	switch {
-	case s.State == "held":
+	case s.State == "held" && !a.Unconcerned:
 		r.Problem = "changes are held and need approval (see: resonate held)"
-	case s.Blocked != "":
+	case s.Blocked != "" && !a.Unconcerned:
 		r.Problem = s.Blocked
 	default:
 		r.Problem = a.Problem

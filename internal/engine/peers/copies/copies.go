@@ -34,6 +34,10 @@ type Host interface {
 	MayHaveMissed(path string) bool
 	// Differences counts the paths that this disk cannot store in full, and those with held changes.
 	Differences() (refused, held int)
+	// NeedingUser returns the paths that are held or have a problem.
+	NeedingUser() []string
+	// LeavesOut reports whether this node ignores a path, or has not selected it.
+	LeavesOut(path string, isDir bool) bool
 	// CannotApply reports whether peers' versions of a path wait for a user: behind a held change, an open file, or
 	// another problem that the status shows.
 	CannotApply(path string) bool

@@ -21,8 +21,10 @@ type shortfalls struct {
 	notStored uint32    // the last count
 	recount   time.Time // when the files may be counted again
 
-	blocked string    // the last result of blockage
-	recheck time.Time // when that may be looked for again
+	blocked   string // the last results of review
+	places    []string
+	leftOutOf map[*session.Peer][]string
+	recheck   time.Time // when those may be looked for again
 }
 
 // Report sends this node's shortfall to the peers for which it is news. Without it, a peer would show this node as in
@@ -31,16 +33,18 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	s := &t.shortfalls
 	refused, held := t.host.Differences()
 	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: t.leftOut(now)}
-	own.Blocked, own.Scanning = t.blockage(blockedAt), !t.catalog.Scanned()
+	t.review(blockedAt)
+	own.Blocked, own.Places, own.Scanning = s.blocked, s.places, !t.catalog.Scanned()
 	own.NearlyFull = t.host.NearlyFull() || t.recvLimited() // either way, it asks for contents
 	open := t.host.InUse()
 	own.InUse = slices.Clone(open[:min(len(open), syncproto.MaxInUse)])
-	if own.Equal(syncproto.Shortfall{}) && len(s.sent) == 0 {
+	if own.Equal(syncproto.Shortfall{}) && len(s.sent)+len(s.leftOutOf) == 0 {
 		return
 	}
 	wait, peers := s.next.Sub(now), t.sessions.Peers()
 	for _, id := range merkle.SortedNodes(peers) {
-		switch p := peers[id]; {
+		p := peers[id]
+		switch own.LeftOut = s.leftOutOf[p]; {
 		case p.IsStore || s.sent[p].Equal(own):
 		case wait > 0 && !isUrgent(s.sent[p], own):
 			t.loop.WakeIn(wait)
@@ -71,16 +75,30 @@ func isUrgent(sent, own syncproto.Shortfall) bool {
 		own.NearlyFull && !sent.NearlyFull
 }
 
-// blockage returns what blocks the sync, or "". Among many problems that takes long to find, and is done less often.
-func (t *Tracker) blockage(blockedAt func(string) error) string {
+// review finds what blocks the sync and where, and which places of the peers are left out here. Among many problems
+// that takes long, and is done less often.
+func (t *Tracker) review(blockedAt func(string) error) {
 	const quick = 200 * time.Microsecond
 	s, begun := &t.shortfalls, time.Now()
 	if wait := s.recheck.Sub(begun); wait > 0 {
 		t.loop.WakeIn(wait)
-	} else if s.blocked = syncproto.Reason(blockedAt("")); time.Since(begun) > quick {
+		return
+	}
+	s.blocked, s.places, s.leftOutOf = syncproto.Reason(blockedAt("")), nil, nil
+	if _, held := t.host.Differences(); held > 0 || s.blocked != "" {
+		s.places = placesOf(t.host.NeedingUser())
+	}
+	for p := range s.received {
+		if places := t.leftOutOf(p); places != nil {
+			if s.leftOutOf == nil {
+				s.leftOutOf = make(map[*session.Peer][]string)
+			}
+			s.leftOutOf[p] = places
+		}
+	}
+	if time.Since(begun) > quick {
 		s.recheck = begun.Add(shortfallInterval)
 	}
-	return s.blocked
 }
 
 // leftOut counts the files that a selective node does not store. The count follows a change within shortfallInterval.
@@ -105,6 +123,9 @@ func (t *Tracker) AddShortfalls(list []control.Peer) {
 				list[i].Refused, list[i].Held, list[i].NotStored = int(short.Refused), int(short.Held), int(short.NotStored)
 				list[i].InUse = len(short.InUse)
 				list[i].Blocked, list[i].Scanning = short.Blocked, short.Scanning
+				if t.isExcused(p) {
+					list[i].Held, list[i].Blocked = 0, ""
+				}
 			}
 		}
 	}
