@@ -28,6 +28,7 @@ type call struct {
 	verbose bool
 
 	gitignore *bool // nil: the flag is not given
+	way       wayFlags
 }
 
 // dirFlag adds -dir, the folder that a command acts on.

@@ -30,6 +30,7 @@ cleanly; a second signal kills it.`,
 			set.StringVar(&s.Config, "config", "", "read settings from this `file`: NAME for ~/.config/resonate/NAME.toml, or a path. Flags and environment variables override it")
 			yes := yesFlag(set)
 			c.gitignoreFlag(set)
+			c.way.define(set)
 			return func(ctx context.Context, operands []string) error {
 				manager := service.FromEnvironment()
 				err := startDaemon(ctx, s, *yes, operands, manager, c)
@@ -51,7 +52,11 @@ func startDaemon(ctx context.Context, flags *config.Settings, yes bool, operands
 		return err
 	}
 	undo := locate.Remember(f.Settings.Dir, f.Homes.State)
-	if err := prepareDaemon(ctx, f, yes, c); err != nil {
+	shell := c.Env
+	if manager != nil { // a service has none
+		shell = func(string) string { return "" }
+	}
+	if _, err := prepareDaemon(ctx, f, yes, shell, c); err != nil {
 		return errors.Join(err, undo())
 	}
 	f.Manager = manager
@@ -65,31 +70,39 @@ func upgradeUnits(ctx context.Context, manager *service.Manager, h config.Homes,
 		return
 	}
 	if err := service.UpgradeUnits(ctx, h.Config); err != nil {
-		fmt.Fprintf(c.Err, "resonate: cannot update the service's unit: %v: add KillMode=mixed to it with systemctl --user edit\n", err)
+		fmt.Fprintf(c.Err, "resonate: cannot update the service's unit: %v: write it again with resonate start\n", err)
 	}
 }
 
-// prepareDaemon asks what has to be asked before a daemon starts. It creates a new folder that an ssh peer will fill.
-func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, c *call) error {
-	made, err := makeFirst(f.Settings, f.Homes)
+// prepareDaemon asks what has to be asked before a daemon starts, and hands it the shell with the variables env. It
+// creates a new folder that an ssh peer will fill.
+func prepareDaemon(ctx context.Context, f *runner.Folder, yes bool, env func(string) string, c *call) (*handover, error) {
+	s := f.Settings
+	logins, err := c.newHandover(s.Dir, f.Homes, env, s.Peers)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := locate.CheckDirectory(f.Settings.Dir); err != nil {
-		return err
+	made, err := makeFirst(s, f.Homes)
+	if err == nil {
+		err = locate.CheckDirectory(s.Dir)
 	}
-	if !yes {
-		if err := f.ConfirmDropped(ctx, c.console); err != nil {
-			return err
-		}
+	if err == nil && !yes {
+		err = f.ConfirmDropped(ctx, c.console)
 	}
-	if err := c.settleForPeers(ctx, f.Settings, yes); err != nil {
-		return err
+	if err == nil {
+		err = c.settleForPeers(ctx, s, yes)
 	}
-	if err = firstContact(f.Settings, f.Homes, made, yes, c.console).BeforeDaemon(ctx); err == nil {
+	if err == nil {
+		err = firstContact(s, f.Homes, made, yes, c.console).BeforeDaemon(logins.context(ctx))
+	}
+	if err == nil {
 		c.warn(made.Note())
+		err = logins.makeNode(s)
 	}
-	return err
+	if err != nil {
+		return nil, err
+	}
+	return logins, logins.deliver(ctx)
 }
 
 // openNamed opens the folder dir, or else the one that contains the working directory. It may be missing only if

@@ -30,7 +30,7 @@ files that may come from a backup, and files that a crash may have damaged. The 
 each command would do. "approve" sends them to the peers. "revert" fetches the previous versions from a
 peer, also for the part of a burst that was sent; "resonate wait" returns when that is done. Without
 paths, both apply to all held changes. A path in a git directory or of an SQLite database stands for all
-of its held files.
+of its held files. The changes that are held on a disposable peer are included.
 
 On a receive-only node all local changes are held, and cannot be approved. "revert" undoes them, and moves new files
 to the history.`,
@@ -54,7 +54,11 @@ to the history.`,
 					if err != nil {
 						return err
 					}
-					if n == 0 && len(rest) > 0 {
+					there, err := c.heldOnDisposables(ctx, verb, paths)
+					if err != nil {
+						return err
+					}
+					if n += len(there); n == 0 && len(rest) > 0 {
 						return failure.New(display.Name(strings.Join(rest, " ")), errors.New("no changes are held at that path"), "list the held changes with: resonate held")
 					}
 					if st, err := client.Status(ctx); err == nil && st.Temporary && n > 0 && !c.asJSON {
@@ -87,7 +91,11 @@ func listHeld(ctx context.Context, c *call, client *control.Client, paths []stri
 	if err != nil {
 		return err
 	}
-	held := heldBelow(all, paths)
+	there, err := c.heldOnDisposables(ctx, "list", paths)
+	if err != nil {
+		return err
+	}
+	held := append(heldBelow(all, paths), there...)
 	return c.print(held, renderHeldList(held, time.Local))
 }
 

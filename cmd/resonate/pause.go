@@ -60,8 +60,9 @@ func resumeCommand() command {
 		operands: "[-all] [-json]",
 		short:    "resume syncing after a pause",
 		example:  "resonate resume",
-		long:     `Reconnects to the peers, within half a minute. Changes made on either side during the pause are merged.`,
-		takes:    folderOperand,
+		long: `Reconnects to the peers, within half a minute. Changes made on either side during the pause are merged.
+Paused or not, the daemon gets this shell's ssh agent and PATH, and tries its logins again at once.`,
+		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			all := set.Bool("all", false, "resume all your running folders")
@@ -69,10 +70,16 @@ func resumeCommand() command {
 				if *all {
 					return withAll(c, operands, func(m *admin.Manager) error {
 						resumed, err := m.ResumeAll(ctx)
+						for i, o := range resumed {
+							resumed[i].Err = cmp.Or(o.Err, c.handShell(ctx, o.Path, nil))
+						}
 						return cmp.Or(err, printOutcomes(c, resumed, func(o admin.Outcome) string { return resumedWords(o.WasPaused) }))
 					})
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
+					if err := c.handShell(ctx, c.dir, nil); err != nil {
+						return err
+					}
 					was, err := client.Resume(ctx)
 					if err != nil {
 						return err

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/preview"
-	"resonate/cmd/resonate/internal/remotesetup"
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/runner"
 	"resonate/internal/folder"
+	"resonate/internal/network/remotesetup"
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/node"
 	"resonate/internal/ui/locate"
@@ -142,7 +142,7 @@ func proxyLogin(ctx context.Context, conn loginConn, client *control.Client) err
 		st.Listen = ""
 	}
 	if err == nil {
-		err = node.ProxyStdio(ctx, client, st.Listen, conn, out)
+		err = node.ProxyStdio(ctx, client, st, conn, out)
 	}
 	if err != nil && !out.used {
 		return fmt.Errorf("%w: %w", errNoGreeting, err)

@@ -83,7 +83,7 @@ type served struct {
 
 func (v served) unit() string { return v.template().Unit(v.config.Name) }
 
-// template returns the unit's template. A mount needs the one without restrictions.
+// template returns the unit's template. A mount has its own.
 func (v served) template() service.Template {
 	switch {
 	case v.hosted:

@@ -101,7 +101,7 @@ func (o serviceOptions) installInHost(ctx context.Context) error {
 		}
 	}
 	o.settings.NoteOrigins(o.Env)
-	return startFolder(ctx, o.call, o.settings.Dir, o.settings, false)
+	return startFolder(ctx, o.call, o.settings.Dir, o.settings, false, nil)
 }
 
 // logLines is how much of a log file is shown.

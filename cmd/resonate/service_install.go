@@ -61,7 +61,10 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if printChanges(o.call, admin.Saved{Taken: draft.Taken}); isNew {
 		fmt.Fprintf(o.Out, "wrote %s\n", display.Name(v.config.Path))
 	}
-	o.warn(runner.FirstWarning(v.folder), admin.New(v.homes, o.Env).AgentWarning(ctx, systemd, draft.Settings()))
+	o.warn(runner.FirstWarning(v.folder))
+	if err := o.handShell(ctx, v.folder, draft.Settings()); err != nil {
+		return err
+	}
 	path, err := systemd.Provide(ctx, v.template(), v.config.Name, program)
 	if err != nil {
 		return err

@@ -21,15 +21,18 @@ import (
 func startCommand() command {
 	return command{
 		name:     "start",
-		operands: "[FOLDER] [-all] [-yes]",
+		operands: "[FOLDER [USER@HOST:PATH]] [-all] [-yes]",
 		settings: true,
 		short:    "sync a folder in the background, and keep its settings",
 		example: `resonate start ~/shared
+resonate start ~/code you@build:code -disposable
 resonate start ~/backup -mode receive -history-age 365d`,
 		long: `Runs the folder in the host from now on, with the settings that it had before, and the flags that you add. These are
 written to the folder's configuration file, so they also apply to later starts, to passes and to SSH logins. With systemd the
 host is the user service resonate.service. On Windows and macOS it starts at each login, too; elsewhere it runs until the machine restarts. If the folder is running, start
 applies changed settings to it. After you have moved a folder, also to another disk, start it at its new path.
+
+The folder logs in to its peers with this shell's ssh agent and PATH. If a login fails, start exits with 3, and the folder keeps trying.
 
 The host takes over from a daemon in a terminal, and from a resonate@NAME service. A folder with a mount, or whose service you
 have changed, keeps a process of its own.`,
@@ -39,9 +42,11 @@ have changed, keeps a process of its own.`,
 			all := set.Bool("all", false, "start all your folders, except removed ones, and those that only passes and logins use")
 			yes := yesFlag(set)
 			c.gitignoreFlag(set)
+			c.way.define(set)
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) == 1 && s.Dir == "" {
-					s.Dir, operands = operands[0], nil
+				operands, err := s.TakeOperands(operands)
+				if err != nil {
+					return c.usage(err.Error())
 				}
 				s.NoteOrigins(c.Env)
 				switch err := noOperands(set, operands); {
@@ -49,7 +54,7 @@ have changed, keeps a process of its own.`,
 					return err
 				case s.Fresh:
 					return c.usage(freshOnce)
-				case *all && (s.Dir != "" || len(s.GivenKeys()) > 0):
+				case *all && (s.Dir != "" || len(s.GivenKeys()) > 0 || c.way.given()):
 					return c.usage("-all takes neither a folder nor settings")
 				case *all:
 					return startAll(ctx, c, s)
@@ -65,10 +70,10 @@ const freshOnce = "-fresh would reset the node at every start: leave it out; to 
 
 // startNamed starts one folder, and says so if it is alone. A removed folder is, like any new one.
 func startNamed(ctx context.Context, c *call, flags *config.Settings, yes bool) error {
-	err := startFolder(ctx, c, flags.Dir, flags, yes)
+	err := startFolder(ctx, c, flags.Dir, flags, yes, checkLogins)
 	if around, ok := startedAround(c, flags, err); ok {
 		flags.Dir = around
-		err = startFolder(ctx, c, around, flags, yes)
+		err = startFolder(ctx, c, around, flags, yes, checkLogins)
 	}
 	if err != nil {
 		return err
@@ -96,7 +101,8 @@ func startedAround(c *call, flags *config.Settings, refusal error) (top string, 
 const aloneNote = `it is not shared with any machine; share it with resonate invite or resonate offer
 if another machine has this folder, as after resonate remove, run resonate invite there and join again`
 
-func startFolder(ctx context.Context, c *call, dir string, flags *config.Settings, yes bool) error {
+// startFolder starts a folder. check, which may be nil, decides whether it then syncs.
+func startFolder(ctx context.Context, c *call, dir string, flags *config.Settings, yes bool, check func(ctx context.Context, top string) error) error {
 	if err := checkPresent(c, dir); err != nil {
 		return err
 	}
@@ -106,7 +112,8 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 	}
 	top := f.Settings.Dir
 	undo := locate.Remember(top, f.Homes.State)
-	if err := prepareDaemon(ctx, f, yes, c); err != nil {
+	logins, err := prepareDaemon(ctx, f, yes, c.Env, c)
+	if err != nil {
 		return errors.Join(err, undo())
 	}
 	c.warn(runner.FirstWarning(top))
@@ -120,11 +127,14 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 	if started.Replaced != "" {
 		fmt.Fprintf(c.Out, "removed the service %s: the host takes over\n", started.Replaced)
 	}
+	if err = logins.deliver(ctx); err == nil && check != nil { // the folder may only now have a node
+		err = check(ctx, top)
+	}
 	verb, idle := "syncs", m.WhyIdle(ctx, top)
-	if idle != "" {
+	if idle != "" || err != nil {
 		verb = "runs"
 	}
-	_, err = fmt.Fprintf(c.Out, "%s %s %s; settings: %s\n", display.Name(top), verb, whereStarted(started), display.Name(started.File))
+	fmt.Fprintf(c.Out, "%s %s %s; settings: %s\n", display.Name(top), verb, whereStarted(started), display.Name(started.File))
 	c.warn(idle)
 	return err
 }
@@ -183,7 +193,7 @@ func startAll(ctx context.Context, c *call, flags *config.Settings) error {
 			fmt.Fprintf(c.Out, "%s is left to its passes and logins\n", display.Name(f.Path))
 			continue
 		default:
-			err = admin.New(h, c.Env).HoldUnlessStarted(ctx, f.Path, func() error { return startFolder(ctx, c, f.Path, flags, false) })
+			err = admin.New(h, c.Env).HoldUnlessStarted(ctx, f.Path, func() error { return startFolder(ctx, c, f.Path, flags, false, nil) })
 		}
 		if tried++; err != nil {
 			failed++
@@ -220,5 +230,5 @@ func goesToHost(ctx context.Context, c *call, top string, flags *config.Settings
 func handToHost(ctx context.Context, c *call, top string, flags *config.Settings) error {
 	quiet := *c
 	quiet.Out, quiet.gitignore = c.Err, nil // the command has settled that
-	return startFolder(ctx, &quiet, top, flags, true)
+	return startFolder(ctx, &quiet, top, flags, true, nil)
 }

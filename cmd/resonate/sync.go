@@ -22,10 +22,10 @@ import (
 func syncCommand() command {
 	return command{
 		name:     "sync",
-		operands: "[FOLDER] [-peer ADDRESS]... [-dry-run] [-yes] [-timeout T]",
+		operands: "[FOLDER [USER@HOST:PATH]] [-peer ADDRESS]... [-dry-run] [-yes] [-timeout T]",
 		settings: true,
 		short:    "sync a folder once, in both directions, and exit",
-		example: `resonate sync ~/shared -peer you@desktop:shared
+		example: `resonate sync ~/shared you@desktop:shared
 resonate sync ~/shared -peer /media/usb/shared
 resonate sync ~/shared -dry-run`,
 		long: `Syncs with the peers that -peer names, or else with all that the folder remembers. If the folder's daemon is running,
@@ -38,12 +38,14 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 			dry := set.Bool("dry-run", false, "list what would be sent, received and deleted, and change nothing")
 			yes := yesFlag(set)
 			c.gitignoreFlag(set)
+			c.way.define(set)
 			c.jsonFlag(set)
 			var timeout config.Duration
 			set.Var(&timeout, "timeout", "give up after this `time`, even while files are being transferred; 0: never")
 			return func(ctx context.Context, operands []string) error {
-				if len(operands) == 1 && s.Dir == "" {
-					s.Dir, operands = operands[0], nil
+				operands, err := s.TakeOperands(operands)
+				if err != nil {
+					return c.usage(err.Error())
 				}
 				if err := noOperands(set, operands); err != nil {
 					return err
@@ -65,10 +67,14 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 				if err := c.checkRunning(ctx, f.Settings.Dir, s, handled...); err != nil {
 					return err
 				}
-				if *dry {
-					return dryRun(ctx, c, p)
+				logins, err := c.newHandover(f.Settings.Dir, f.Homes, c.Env, s.Peers)
+				if err != nil {
+					return err
 				}
-				return syncOnce(ctx, c, p, *yes)
+				if *dry {
+					return dryRun(logins.context(ctx), c, p)
+				}
+				return syncOnce(logins.context(ctx), c, p, logins, *yes)
 			}
 		},
 	}
@@ -85,7 +91,7 @@ func firstContact(s *config.Settings, h config.Homes, made *topdir.New, yes bool
 
 var errNoPeers = failure.Usage{Cause: "the folder has no peer to sync with", Remedy: "name one: resonate sync -peer USER@HOST:PATH"}
 
-func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error) {
+func syncOnce(ctx context.Context, c *call, p onepass.Pass, logins *handover, yes bool) (err error) {
 	s := p.Settings
 	if len(s.Peers) == 0 && !locate.HasMarker(s.Dir) && !locate.WasSynced(s.Dir, p.Homes.State) {
 		return errNoPeers
@@ -99,7 +105,7 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 	if err := c.settleForPeers(ctx, s, yes); err != nil {
 		return err
 	}
-	pool := sshlogin.Pool{KeepRefusals: true, OnePass: true}
+	pool := sshlogin.Pool{OnePass: true}
 	var checks preview.Checks
 	ctx, cancel := context.WithCancel(sshlogin.NewContext(ctx, &pool))
 	defer pool.Close()
@@ -112,6 +118,15 @@ func syncOnce(ctx context.Context, c *call, p onepass.Pass, yes bool) (err error
 	contact := firstContact(s, p.Homes, made, yes, c.console)
 	if err := contact.BeforeSync(ctx, p.Named, &checks); err != nil {
 		return reportNoContact(c, err)
+	}
+	if c.way.given() {
+		err = logins.makeNode(s)
+	}
+	if err == nil && (logins.changed || locate.Running(ctx, s.Dir)) { // a pass from cron need not write them each time
+		err = logins.deliver(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	p.Ready = checks.Await
 	r, err := p.Run(ctx)

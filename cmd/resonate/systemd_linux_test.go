@@ -191,11 +191,11 @@ func TestServiceUnderSystemd(t *testing.T) {
 	u.want(0, "resonate service install -dir my+notes", "is enabled and active")
 	u.want(1, "resonate service install -dir my+notes -port 5", "the file exists, and does not have -port = 5")
 
-	// What it is denied is denied, and its work is not.
+	// A ProxyCommand would inherit any restriction.
 	pid := u.property(unit, "MainPID")
 	status, err := os.ReadFile("/proc/" + pid + "/status")
-	if err != nil || !strings.Contains(string(status), "NoNewPrivs:\t1\n") || !strings.Contains(string(status), "Seccomp:\t2\n") {
-		t.Errorf("the daemon is not confined: %v\n%s", err, status)
+	if err != nil || !strings.Contains(string(status), "NoNewPrivs:\t0\n") {
+		t.Errorf("the daemon is confined: %v\n%s", err, status)
 	}
 	u.syncs(u.home() + "/my+notes")
 	u.becomes(unit, "StatusText", "^in sync, 3 files, .*, 1 of 1 peer$")

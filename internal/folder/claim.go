@@ -118,6 +118,9 @@ func MembersPath(state string) string { return filepath.Join(state, membersFile)
 const (
 	membersFile = "members"
 	placeFile   = "place" // where the folder is
+
+	// LoginsFile has what the user's commands have said about the folder's logins.
+	LoginsFile = "logins"
 )
 
 // recordPlace stores the folder's path in the state directory, in case its marker is lost.

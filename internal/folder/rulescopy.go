@@ -60,8 +60,8 @@ func (fo *Folder) inheritedRules(previous string) string {
 	return previous
 }
 
-// keepOwnRules gives a new node the ignore rules and the selection of the folder's previous one, whose state directory
-// may be "". Otherwise it would send what the user has kept private.
+// keepOwnRules gives a new node the ignore rules, the selection and the ways to log in of the folder's previous one,
+// whose state directory may be "". Otherwise it would send what the user has kept private.
 func (fo *Folder) keepOwnRules(previous string) error {
 	inherit := func(from, name string) error {
 		if from == "" {
@@ -73,7 +73,7 @@ func (fo *Folder) keepOwnRules(previous string) error {
 		}
 		return durable.ReplaceFile(filepath.Join(fo.State, name), text)
 	}
-	from, err := fo.inheritedRules(previous), inherit(previous, selectionFile)
+	from, err := fo.inheritedRules(previous), errors.Join(inherit(previous, selectionFile), inherit(previous, LoginsFile))
 	for _, name := range ruleStateFiles {
 		err = errors.Join(err, inherit(from, name))
 	}

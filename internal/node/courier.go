@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/internal/control"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
 	"resonate/internal/network/sshlogin"
@@ -155,11 +156,7 @@ func (c courier) visit(ctx context.Context, m members.Member, addr string) error
 
 // logIn connects to a member through ssh(1). It shows its key to no other node, which would admit it.
 func (c courier) logIn(ctx context.Context, m members.Member, addr string) (net.Conn, error) {
-	l, err := parseLogin(addr)
-	if err != nil {
-		return nil, err
-	}
-	conn, err := sshlogin.Open(ctx, l.nodeRequest(addr))
+	conn, err := sshlogin.Open(sshlogin.WithState(ctx, c.state), nodeRequest(addr))
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +166,7 @@ func (c courier) logIn(ctx context.Context, m members.Member, addr string) (net.
 		err = errOtherNode
 	}
 	if err == nil {
-		_, err = io.WriteString(conn, greeting(c.identity.AuthorizedKey()))
+		_, err = io.WriteString(conn, greeting(control.Login{Key: c.identity.AuthorizedKey()}))
 	}
 	if err != nil {
 		conn.Close()

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/network/sshlogin"
 	"resonate/pkg/text/quote"
 	"resonate/syncproto/sshconn"
 )
@@ -46,7 +48,7 @@ func LocalPath(addr string) (string, error) {
 	case !IsLocal(addr) || !filepath.IsAbs(dir) || strings.ContainsRune(dir, 0):
 		err = errors.New("want an absolute path, such as /media/usb/shared")
 	case strings.ContainsAny(addr, "#?"):
-		err = errEndsPath
+		err = sshlogin.ErrEndsPath
 	default:
 		return filepath.Clean(dir), nil
 	}
@@ -62,11 +64,12 @@ func serveLocal(ctx context.Context, dir string) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find this program: %w", err)
 	}
+	cmd := exec.Command(program, "serve", "-stdio", "-one-pass", "-dir", dir)
 	// As after a login, the folder has its own settings, and is not the service that systemd watches.
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "RESONATE_") || strings.HasPrefix(v, "NOTIFY_SOCKET=") || strings.HasPrefix(v, "DBUS_SESSION_BUS_ADDRESS=")
 	})
-	return sshconn.DialProgram(ctx, []string{program, "serve", "-stdio", "-one-pass", "-dir", dir}, env, flushTime)
+	return sshconn.DialProgram(ctx, cmd, flushTime)
 }
 
 // localPeers are the folders on this machine that passes are using.

@@ -3,51 +3,15 @@ package node
 import (
 	"errors"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 
+	"resonate/internal/control"
 	"resonate/internal/network/members"
 	"resonate/syncproto/sshconn"
 )
-
-func TestParseLogin(t *testing.T) {
-	for addr, want := range map[string]login{
-		"ssh://host/a/b":                  {"", "host", "", "/a/b"},
-		"ssh://me@host.example:222/~/dir": {"me", "host.example", "222", "dir"},
-		"ssh://[fe80::1]/it's here":       {"", "fe80::1", "", "/it's here"},
-	} {
-		if got, err := parseLogin(addr); err != nil || got != want {
-			t.Errorf("%s: got %+v, %v, want %+v", addr, got, err, want)
-		}
-	}
-	for _, addr := range []string{
-		"ssh://", "ssh://host", "ssh://host/", "ssh:///dir", "ssh://-oProxyCommand=x/dir", "ssh://-x@host/dir", "ssh://me:secret@host/dir",
-		"ssh://host/dir?x", "ssh://host/dir#x", "ssh://host/%00", "ssh://ho st/dir", "ssh://host:port/dir",
-		"ssh://host/~/C#", "ssh://host/why?", "ssh://host/~", "ssh://host/~/", "ssh://host/~//etc", "ssh://host/~you/dir",
-	} {
-		if got, err := parseLogin(addr); err == nil || !strings.Contains(err.Error(), "peer address") {
-			t.Errorf("%s: got %+v, %v, want an error that names it", addr, got, err)
-		}
-	}
-}
-
-func TestLoginCommand(t *testing.T) {
-	l, err := parseLogin("ssh://me@host:222/it's here")
-	if err != nil {
-		t.Fatal(err)
-	}
-	argv := l.script(l.nodeRequest("").Script)
-	if want := []string{"-p", "222", "-l", "me", "--", "host"}; !slices.Equal(argv[len(argv)-len(want)-1:len(argv)-1], want) {
-		t.Errorf("got %q, want %q before the last", argv, want)
-	}
-	for _, option := range []string{"ClearAllForwardings=yes", "ControlMaster=no", "RemoteCommand=none", "PermitLocalCommand=no"} {
-		if !slices.Contains(argv, option) {
-			t.Errorf("got %q, want %s to override ssh_config", argv, option)
-		}
-	}
-}
 
 // TestMeet has another node answer at an address than before.
 func TestMeet(t *testing.T) {
@@ -72,8 +36,9 @@ func TestMeet(t *testing.T) {
 // FuzzGreeting parses any bytes as the start of a connection.
 func FuzzGreeting(f *testing.F) {
 	key := members.Key{1, 2, 3}
-	f.Add(greeting(sshconn.AuthorizedKey(key)))
-	f.Add("Welcome to host\n" + greeting(sshconn.AuthorizedKey(key)))
+	f.Add(greeting(control.Login{Key: sshconn.AuthorizedKey(key)}))
+	f.Add("Welcome to host\n" + greeting(control.Login{Key: sshconn.AuthorizedKey(key)}))
+	f.Add(greeting(control.Login{Key: sshconn.AuthorizedKey(key), Disposable: true, Patterns: []string{"a", "b"}}))
 	f.Add(greetingWord + strings.Repeat("x", 2*maxGreeting) + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		g, err := readGreeting(strings.NewReader(text))
@@ -126,7 +91,7 @@ func TestLoginIsRemembered(t *testing.T) {
 
 func TestGreetingFollowsLoginOutput(t *testing.T) {
 	key := members.Key{1, 2, 3}
-	hello := greeting(sshconn.AuthorizedKey(key))
+	hello := greeting(control.Login{Key: sshconn.AuthorizedKey(key)})
 	got, err := readGreeting(strings.NewReader("Welcome\n" + strings.Repeat("=", 3*maxGreeting) + "\n" + hello + "data"))
 	if err != nil || got.key != key {
 		t.Fatalf("got %v, %v; want %v", got.key, err, key)
@@ -141,11 +106,18 @@ func TestGreetingFollowsLoginOutput(t *testing.T) {
 	}
 }
 
-func TestLoginFailureHasARemedy(t *testing.T) {
-	_, err := readGreeting(iotest.ErrReader(errors.New("command ssh ended: Host key verification failed.")))
-	want := `command ssh ended: Host key verification failed. Run "ssh -p 22 me@host" once: it must log in without a prompt`
-	if got := (login{user: "me", host: "host", port: "22"}).explain(err).Error(); got != want {
-		t.Errorf("got %q, want %q", got, want)
+func TestGreetingCarriesPatterns(t *testing.T) {
+	want := control.Login{Key: sshconn.AuthorizedKey(members.Key{1}), Established: true, Disposable: true, Patterns: []string{"node_modules", "my *.o"}}
+	got, err := readGreeting(strings.NewReader(greeting(want) + "data"))
+	if data, _ := io.ReadAll(got.rest); err != nil || !reflect.DeepEqual(got.Login, want) || string(data) != "data" {
+		t.Errorf("got %+v, %v, and then %q; want %+v", got.Login, err, data, want)
+	}
+	old := struct {
+		io.Reader
+		io.WriteCloser // nil: nothing may be sent
+	}{Reader: strings.NewReader(greetingWord + want.Key + "\n")}
+	if _, err := greet(t.Context(), old, want); !errors.Is(err, errCannotDispose) {
+		t.Errorf("from an earlier release: got %v, want %v", err, errCannotDispose)
 	}
 }
 

@@ -8,16 +8,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"resonate/internal/network/sshlogin"
 )
 
 // TestLoginFindsProgram runs the login's command in each available shell, while the program is not on the PATH.
 func TestLoginFindsProgram(t *testing.T) {
-	l, err := parseLogin(`ssh://host/it's here!x%5C%5C`)
+	l, err := sshlogin.Parse(`ssh://host/it's here!x%5C%5C`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	argv := l.script(l.nodeRequest("").Script)
-	command := strings.ReplaceAll(argv[len(argv)-1], ":/", ":/none/") // it may be installed on this machine
+	command := strings.ReplaceAll(l.Script(nodeRequest("").Script), ":/", ":/none/") // it may be installed on this machine
 	bin := t.TempDir()
 	sh, err := exec.LookPath("sh")
 	if err == nil {

@@ -10,7 +10,7 @@
 //   - Whether a folder has a port of its own, and which: port.go. The host's port: sharedport.go.
 //   - What a node does before a sleep: sleep.go. How it applies the removal of a machine: machines.go.
 //   - How a removal reaches the members: courier.go and exchange.go. What their other folders do then: suspended.go.
-//   - What a guest may do: guests.go.
+//   - What a guest may do: guests.go. What a disposable node is: disposable.go.
 //   - Who may use a store: openStore in store.go. Which peers a pass then waits for: store_sync.go.
 package node
 
@@ -34,6 +34,7 @@ import (
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/discover"
 	"resonate/internal/network/members"
+	"resonate/internal/network/sshlogin"
 	"resonate/internal/node/userlocks"
 	"resonate/locking"
 	"resonate/locking/lockservice"
@@ -48,7 +49,7 @@ type Options struct {
 	Listen     string          // the address without port; "": loopback until another machine is invited or joined, then all
 	Port       int             // 0: any
 	AnyPort    bool            // if Port is in use, take another and keep it
-	Peers      []string        // HOST:PORT, ssh://USER@HOST/PATH, or file:///PATH for Sync in the resonate program
+	Peers      []string        // HOST:PORT, ssh://USER@HOST/PATH, exec:PATH, or file:///PATH for Sync in the resonate program
 	MaxSend    int64           // bytes a second, for all sessions together; 0: no limit
 	MaxRecv    int64
 	Session    time.Duration // this node's locks expire after it is silent for this long; 0: 30 s
@@ -106,6 +107,7 @@ type Node struct {
 	machines    machines
 	local       localPeers
 	programs    loginPrograms
+	disposables disposables
 	carried     bool // see folder.IsPortable
 	lockService *lockservice.Service
 	locks       *userlocks.Locker
@@ -136,6 +138,7 @@ func Open(o Options) (_ *Node, err error) {
 	}
 	o.Folder.ConfigHome = o.ConfigHome
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
+	n.disposables = disposables{n, make(chan renewal), make(chan greeted)}
 	n.roleChanged, n.changeRole = context.WithCancel(context.Background())
 	if err := RefusePortable(o.Folder.Dir, o.Folder.Fresh); err != nil && !o.Passive {
 		return nil, err
@@ -219,7 +222,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.unshare()
 	n.dialMembers() // a configured address may have to be tried for each of them
 	asked := ctx
-	ctx, cancel := context.WithCancel(context.WithoutCancel(asked))
+	ctx, cancel := context.WithCancel(sshlogin.WithState(context.WithoutCancel(asked), n.replica.State()))
 	defer cancel()
 	var parts errgroup.Group
 	parts.Go(func() error {
@@ -232,7 +235,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return nil
 	})
 	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runLockService, n.store.client.Run}
-	runs = append(runs, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
+	runs = append(runs, n.disposables.run, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
 	if n.o.MarkLocked && !n.o.Folder.Witness && !n.replica.IsGuest() {
 		runs = append(runs, n.locks.MarkLocked)
 	}
@@ -322,7 +325,12 @@ func (n *Node) addressOf(addr string) (a sshconn.Address, forgotten bool) {
 	a = sshconn.TCP(addr)
 	switch {
 	case IsLogin(addr):
-		a.Dial = func(ctx context.Context) (net.Conn, error) { return n.dialLogin(ctx, addr) }
+		a.Dial = func(ctx context.Context) (net.Conn, error) {
+			if sshlogin.IsDisposable(ctx, addr) {
+				return n.disposables.dial(ctx, addr)
+			}
+			return n.logIn(ctx, addr, control.Login{})
+		}
 	case IsLocal(addr):
 		a.Dial = func(ctx context.Context) (net.Conn, error) { return n.dialLocal(ctx, addr) }
 	}

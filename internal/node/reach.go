@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"resonate/internal/network/relay"
+	"resonate/internal/network/sshlogin"
 	"resonate/pkg/fs/durable"
 )
 
@@ -85,10 +86,10 @@ func parsePort(text string, fallback int) int {
 	return fallback
 }
 
-// isCommandAddress reports whether addr is a valid ssh:// or file:// address.
+// isCommandAddress reports whether addr is a valid ssh://, exec: or file:// address.
 func isCommandAddress(addr string) bool {
 	_, err := LocalPath(addr)
-	return err == nil || IsLogin(addr) && CheckLogin(addr) == nil
+	return err == nil || IsLogin(addr) && sshlogin.Check(addr) == nil
 }
 
 func (r reach) text() []byte {

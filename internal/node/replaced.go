@@ -23,19 +23,15 @@ const acceptedFile = "accepted"
 
 // Identify logs in at an ssh:// address, and returns the ID of the node there. The two do not become members.
 func Identify(ctx context.Context, addr string) (id string, err error) {
-	l, err := parseLogin(addr)
-	if err != nil {
-		return "", err
-	}
 	ctx, cancel := context.WithTimeoutCause(ctx, greetingTime, errSilentLogin)
 	defer cancel()
 	var g peerGreeting
-	err = sshlogin.Peek(ctx, l.nodeRequest(addr), func(output io.Reader) (err error) {
+	err = sshlogin.Peek(ctx, nodeRequest(addr), func(output io.Reader) (err error) {
 		g, err = readGreeting(output)
 		return err
 	})
 	if err != nil {
-		return "", l.explain(err)
+		return "", err
 	}
 	return g.key.ID().String(), nil
 }

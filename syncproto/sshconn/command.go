@@ -1,7 +1,6 @@
 package sshconn
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,29 +25,20 @@ const (
 	commandReaped = time.Second            // how long to wait for the exit after the output ends
 )
 
-// DialCommand starts a command, such as ssh(1), and returns its standard input and output as a connection. The command
+// DialProgram starts a command, such as ssh(1), and returns its standard input and output as a connection. The command
 // runs in a new session, so it cannot prompt the user, and Ctrl-C in the terminal does not reach it. ctx applies only
-// to starting it. When the command exits, reads fail with the last line of its standard error. Close terminates the
-// command and its children within a second, and waits for that.
-func DialCommand(ctx context.Context, argv []string) (net.Conn, error) {
-	return DialProgram(ctx, argv, nil, 0)
-}
-
-// DialProgram is DialCommand with an environment, for a program that exits when its input ends. Close waits for that
-// for as long as patience, before it terminates the program.
-func DialProgram(ctx context.Context, argv, env []string, patience time.Duration) (net.Conn, error) {
+// to starting it. When the command exits, reads fail with the Tail.Reason of its standard error. Close ends its input,
+// and waits for as long as patience. It then terminates the command and its children within a second, and waits for
+// that.
+func DialProgram(ctx context.Context, cmd *exec.Cmd, patience time.Duration) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if len(argv) == 0 {
-		return nil, errors.New("start command: the command is empty")
-	}
-	c := &commandConn{cmd: exec.Command(argv[0], argv[1:]...), patience: patience, reaped: make(chan struct{})}
-	c.cmd.Env = env
+	c := &commandConn{cmd: cmd, patience: patience, reaped: make(chan struct{})}
 	c.cmd.Stderr = &c.stderr
 	c.cmd.WaitDelay = commandGrace // its children may hold standard error open
 	if err := c.start(); err != nil {
-		return nil, fmt.Errorf("start command %s: %w", argv[0], err)
+		return nil, fmt.Errorf("start command %s: %w", cmd.Args[0], err)
 	}
 	go c.reap() // exits with the command, for which Close waits
 	return c, nil
@@ -58,7 +50,7 @@ type commandConn struct {
 	group   *process.Group
 	in, out pipeEnd // our ends: in is written, out is read
 	drained func()  // see withDeadlines
-	stderr  tail
+	stderr  Tail
 	closing sync.Once
 
 	patience time.Duration // how long Close waits for the command to exit by itself
@@ -130,7 +122,7 @@ func (c *commandConn) exitError() error {
 	case <-time.After(commandReaped):
 		return io.EOF
 	}
-	words := c.stderr.lastLine()
+	words := c.stderr.Reason()
 	switch {
 	case words != "":
 		return &process.ExitError{Program: c.cmd.Args[0], Code: c.cmd.ProcessState.ExitCode(), Reason: words}
@@ -182,13 +174,13 @@ type commandAddr struct{ argv []string }
 func (commandAddr) Network() string  { return "command" }
 func (a commandAddr) String() string { return printable(strings.Join(a.argv, " "), maxBannerSize) }
 
-// tail keeps the last of what is written to it.
-type tail struct {
+// A Tail keeps the last of what is written to it.
+type Tail struct {
 	mu   sync.Mutex
 	data []byte
 }
 
-func (t *tail) Write(p []byte) (int, error) {
+func (t *Tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.data = append(t.data, p[max(0, len(p)-maxStderr):]...)
@@ -196,19 +188,26 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastLine returns the last non-empty line. An indented line is a continuation, and is joined to the one before.
-func (t *tail) lastLine() string {
+// aftermath matches the lines that ssh and kubectl print after the cause of a failure, such as a jump host's refusal.
+var aftermath = regexp.MustCompile(`^(Connection (closed|reset) by |Disconnected from |(kex|ssh)_exchange_identification: |` +
+	`stdio forwarding failed|Host key verification failed|command terminated with exit code )`)
+
+// Reason returns why a program with this standard error has failed: the last line that is not empty. If that only
+// follows from an earlier one, or is indented, the earlier one precedes it.
+func (t *Tail) Reason() (reason string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	lines := bytes.Split(t.data, []byte("\n"))
-	for i := len(lines) - 1; i >= 0; i-- {
-		line := printable(string(lines[i]), maxBannerSize)
-		if line != "" && i > 0 && bytes.HasPrefix(lines[i], []byte("  ")) {
-			line = printable(string(lines[i-1])+"; "+strings.TrimSpace(line), maxBannerSize)
-		}
-		if line != "" {
+	for _, raw := range slices.Backward(strings.Split(string(t.data), "\n")) {
+		line := printable(raw, maxBannerSize)
+		switch follows := aftermath.MatchString(line) || strings.HasPrefix(raw, "  "); {
+		case line == "":
+		case !follows && reason == "":
 			return line
+		case !follows:
+			return printable(strings.TrimSuffix(line, ".")+"; "+reason, maxBannerSize)
+		case reason == "" || strings.HasPrefix(line, "Host key"):
+			reason = line
 		}
 	}
-	return ""
+	return reason
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,7 +38,9 @@ func through(t *testing.T, addr string) Address {
 		t.Fatal(err)
 	}
 	return Address{Name: "ssh://" + addr, Dial: func(ctx context.Context) (net.Conn, error) {
-		return DialProgram(ctx, []string{self}, append(os.Environ(), pipeTo+"="+addr), 0)
+		cmd := exec.Command(self)
+		cmd.Env = append(os.Environ(), pipeTo+"="+addr)
+		return DialProgram(ctx, cmd, 0)
 	}}
 }
 
@@ -183,7 +186,7 @@ func TestCommandHasDeadlines(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := DialCommand(ctx, []string{"sleep", "1000"}); !errors.Is(err, context.Canceled) {
+	if _, err := DialProgram(ctx, exec.Command("sleep", "1000"), 0); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: got %v", err)
 	}
 }
@@ -191,13 +194,29 @@ func TestCommandHasDeadlines(t *testing.T) {
 func FuzzTail(f *testing.F) {
 	f.Add([]byte("one\ntwo\n\n"), 3)
 	f.Fuzz(func(t *testing.T, text []byte, cut int) {
-		var a, b tail
+		var a, b Tail
 		a.Write(text)
 		cut = max(0, min(cut, len(text)))
 		b.Write(text[:cut])
 		b.Write(text[cut:])
-		if got, want := b.lastLine(), a.lastLine(); got != want || len(got) > maxBannerSize {
+		if got, want := b.Reason(), a.Reason(); got != want || len(got) > maxBannerSize {
 			t.Errorf("in two pieces: got %q, want %q", got, want)
 		}
 	})
+}
+
+func TestReasonKeepsTheCause(t *testing.T) {
+	const closed = "kex_exchange_identification: Connection closed by remote host\r\nConnection closed by UNKNOWN port 65535\r\n"
+	for stderr, want := range map[string]string{
+		"Welcome\nno space\n\n":                                                    "no space",
+		"resonate: failed\n  try again\n":                                          "resonate: failed; try again",
+		"me@jump: Permission denied (publickey).\r\n" + closed:                     "me@jump: Permission denied (publickey); Connection closed by UNKNOWN port 65535",
+		"No host key is known for jump.\nHost key verification failed.\n" + closed: "No host key is known for jump; Host key verification failed.",
+		closed: "Connection closed by UNKNOWN port 65535",
+	} {
+		var tail Tail
+		if tail.Write([]byte(stderr)); tail.Reason() != want {
+			t.Errorf("%q: got %q, want %q", stderr, tail.Reason(), want)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,7 +17,7 @@ import (
 
 func shell(script string) Address {
 	return Address{Name: "ssh://host/dir", Dial: func(ctx context.Context) (net.Conn, error) {
-		return DialCommand(ctx, []string{"sh", "-c", script})
+		return DialProgram(ctx, exec.Command("sh", "-c", script), 0)
 	}}
 }
 
@@ -33,9 +34,8 @@ func TestCommandThatFails(t *testing.T) {
 		"says too much":     {shell("yes | head -c 1000000 >&2; echo the end >&2; exit 1"), "command sh exited: the end"},
 		"leaves a child":    {shell("sleep 1000 >/dev/null & echo it forked >&2"), "command sh exited: it forked"},
 		"is not there": {Address{Name: "ssh://x", Dial: func(ctx context.Context) (net.Conn, error) {
-			return DialCommand(ctx, []string{"resonate-no-such-command"})
+			return DialProgram(ctx, exec.Command("resonate-no-such-command"), 0)
 		}}, "executable file not found"},
-		"is none": {Address{Name: "ssh://x", Dial: func(ctx context.Context) (net.Conn, error) { return DialCommand(ctx, nil) }}, "the command is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
@@ -53,7 +53,7 @@ func TestCommandThatFails(t *testing.T) {
 
 // TestCommandThatEndsLeavesNothing: what it has started ends with it.
 func TestCommandThatEndsLeavesNothing(t *testing.T) {
-	c, err := DialCommand(t.Context(), []string{"sh", "-c", "sleep 1000 >/dev/null & echo $!"})
+	c, err := DialProgram(t.Context(), exec.Command("sh", "-c", "sleep 1000 >/dev/null & echo $!"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 // Address is where a peer is reached.
 type Address struct {
 	Name string // HOST:PORT, with an IPv6 address in brackets; with Dial, a name for display
-	// Dial, if set, replaces TCP for each connection; see DialCommand. It is called concurrently.
+	// Dial, if set, replaces TCP for each connection; see DialProgram. It is called concurrently.
 	Dial func(ctx context.Context) (net.Conn, error)
 	// Met is the node that answered at this address when it was configured, or zero if unknown. The address is not
 	// dialled while there is any session with that node. The next node to answer there replaces it.

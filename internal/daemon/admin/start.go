@@ -5,13 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/service"
-	"resonate/internal/folder"
-	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
@@ -114,9 +111,6 @@ func (m *Manager) describe(ctx context.Context, systemd *service.Systemd, draft 
 	if st, err := m.host().Status(ctx); started.Hosted && err == nil && st.Managed {
 		started.Unit = service.Host.File()
 	}
-	if started.Unit != "" {
-		started.Warnings = append(started.Warnings, m.AgentWarning(ctx, systemd, draft.Settings()))
-	}
 }
 
 // takeOver saves a draft, and starts the folder with it in place of the running daemon, which may be nil. With move,
@@ -162,25 +156,4 @@ func (m *Manager) isService(ctx context.Context, systemd *service.Systemd, file 
 	}
 	st, err := systemd.State(ctx, unit)
 	return err == nil && st.PID == pid
-}
-
-// AgentWarning returns a warning if a folder has a peer that is reached by ssh, and services lack this shell's agent.
-func (m *Manager) AgentWarning(ctx context.Context, systemd *service.Systemd, s *config.Settings) string {
-	addresses := slices.Clone(s.Peers)
-	if state, err := folder.StateOf(s.Dir, m.homes.State); err == nil {
-		if contacts, err := node.ReadContacts(state, m.homes.Config); err == nil {
-			for _, peer := range contacts.List(nil) {
-				addresses = append(addresses, peer.Addresses...)
-			}
-		}
-	}
-	agent := m.env("SSH_AUTH_SOCK")
-	if agent == "" || !slices.ContainsFunc(addresses, func(addr string) bool { return strings.HasPrefix(addr, "ssh://") }) {
-		return ""
-	}
-	if env, err := systemd.Environment(ctx); err != nil || env["SSH_AUTH_SOCK"] == agent {
-		return ""
-	}
-	return "the service cannot use this shell's SSH agent, which the folder's ssh peer may need. Give ssh a key without " +
-		"a passphrase in ~/.ssh/config, or run systemctl --user import-environment SSH_AUTH_SOCK and restart the service"
 }

@@ -13,7 +13,9 @@ import (
 	"strconv"
 	"strings"
 
+	"resonate/internal/network/sshlogin"
 	"resonate/internal/node"
+	"resonate/internal/ui/display"
 	"resonate/internal/ui/locate"
 )
 
@@ -45,6 +47,34 @@ func (a *peerList) Set(s string) error {
 		*a = append(*a, addr)
 	}
 	return nil
+}
+
+// TakeOperands sets the folder and a peer from the operands of a command, which may name both as for rsync, in either
+// order. It returns the other operands.
+func (s *Settings) TakeOperands(operands []string) (rest []string, err error) {
+	if i := slices.IndexFunc(operands, isRemote); i >= 0 && (len(operands) == 2 && s.Dir == "" || len(operands) == 1 && s.Dir != "") {
+		addr := operands[i]
+		if m := scpAddress.FindStringSubmatch(addr); !node.IsLogin(addr) && !strings.ContainsAny(m[3][:1], "/~") {
+			addr = strings.TrimSuffix(addr, m[3]) + "~/" + m[3]
+		}
+		if addr, err = parsePeer(addr); err == nil {
+			err = s.Flags.Set("peer", strings.ReplaceAll(addr, ",", "%2C"))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("invalid peer %s: %w", display.Name(operands[i]), err)
+		}
+		operands = slices.Concat(operands[:i], operands[i+1:])
+	}
+	if len(operands) == 1 && s.Dir == "" {
+		s.Dir, operands = operands[0], nil
+	}
+	return operands, nil
+}
+
+// isRemote reports whether an operand names a folder on another machine. HOST:PORT does not.
+func isRemote(operand string) bool {
+	m := scpAddress.FindStringSubmatch(operand)
+	return m != nil && !isLocal(operand) && filepath.VolumeName(operand) == "" && (m[1] != "" || !isNumber(m[3]))
 }
 
 // splitPeers splits a list of addresses at commas and spaces. After a path, a word without a colon cannot be another
@@ -114,7 +144,7 @@ func parsePeer(addr string) (_ string, err error) {
 			return "", err
 		}
 	}
-	return addr, node.CheckLogin(addr)
+	return addr, sshlogin.Check(addr)
 }
 
 // hasRelativePeer reports whether a list of addresses has a path that starts at the working directory.

@@ -61,3 +61,21 @@ func TestRefusedPeerHasACause(t *testing.T) {
 		}
 	}
 }
+
+func TestOperandsAsForRsync(t *testing.T) {
+	for line, want := range map[string]string{
+		"code me@nas:code":   "code ssh://me@nas/~/code",
+		"nas:a,b code":       "code ssh://nas/~/a%2Cb",
+		"code exec:/src":     "code exec:/src",
+		"code ssh://nas/srv": "code ssh://nas/srv",
+		"call:10":            "call:10 ",
+		"a:b":                "a:b ",
+		"code nas:7373":      " code nas:7373",
+	} {
+		s := New()
+		rest, err := s.TakeOperands(strings.Fields(line))
+		if got := s.Dir + " " + s.Peers.String() + strings.Join(rest, " "); err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", line, got, err, want)
+		}
+	}
+}

@@ -58,7 +58,7 @@ func OpenHosted(name string, with Hosting, env func(string) string) (*Folder, er
 	}
 }
 
-// errMount refuses a mount in the host, whose unit forbids it.
+// errMount refuses a mount in the host.
 func errMount(dir string) error {
 	return failure.New(display.Name(dir), errors.New("a folder with a mount needs a process of its own"), "run: resonate start "+display.ShellPath(dir))
 }

@@ -95,23 +95,24 @@ func TestSystemdTakesTheUnits(t *testing.T) {
 	}
 }
 
-// The mount needs fusermount3 to gain privileges, and to be seen by others.
-func TestNothingIsInTheWayOfAMount(t *testing.T) {
+// The mount needs fusermount3 to gain privileges, and to be seen by others. A ProxyCommand may need anything.
+func TestUserUnitsHaveNoRestrictions(t *testing.T) {
 	text, err := Mount.Text("/usr/bin/resonate")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(text) {
+	host, _ := Host.Text("/usr/bin/resonate")
+	folder, _ := Folder.Text("/usr/bin/resonate")
+	for line := range strings.Lines(text + host + folder) {
 		for _, bad := range []string{"NoNewPrivileges", "SystemCall", "Restrict", "Lock", "MemoryDeny", "Private", "Protect", "ReadOnly", "Inaccessible"} {
 			if strings.HasPrefix(line, bad) && !strings.HasPrefix(line, "RestartPrevent") {
-				t.Errorf("the mount does not work with %s", line)
+				t.Errorf("a mount or a ProxyCommand may not work with %s", line)
 			}
 		}
 	}
 	for _, both := range []string{"Type=notify", "NotifyAccess=main", "WatchdogSec=", "Restart=on-failure", "RestartPreventExitStatus=2", "Environment=GOTRACEBACK=crash"} {
-		folder, err := Folder.Text("/usr/bin/resonate")
-		if err != nil || !strings.Contains(text, both) || !strings.Contains(folder, both) {
-			t.Errorf("%s is not in both units: %v", both, err)
+		if !strings.Contains(text, both) || !strings.Contains(folder, both) {
+			t.Errorf("%s is not in both units", both)
 		}
 	}
 }
@@ -183,11 +184,12 @@ func TestUpgradeUnits(t *testing.T) {
 	t.Setenv("PATH", bin)
 	dir, calls := filepath.Join(config, "systemd", "user"), filepath.Join(bin, "calls")
 	want, _ := Host.Text("/opt/resonate")
+	const restricted = "# Restrictions for an unprivileged service whose folders can be anywhere.\nMemoryDenyWriteExecute=yes\nLockPersonality=yes\n\n"
 	const foreign = "[Service]\nWatchdogSec=1\n"
 	err := errors.Join(
 		os.MkdirAll(dir, 0o700),
 		os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$3\" >>'"+calls+"'\n"), 0o700),
-		os.WriteFile(filepath.Join(dir, Host.File()), []byte(strings.Replace(want, killMode, "", 1)), 0o600),
+		os.WriteFile(filepath.Join(dir, Host.File()), []byte(strings.NewReplacer(killMode, "", "[Install]", restricted+"[Install]").Replace(want)), 0o600),
 		os.WriteFile(filepath.Join(dir, Folder.File()), []byte(foreign), 0o600),
 	)
 	if err := errors.Join(err, UpgradeUnits(t.Context(), config), UpgradeUnits(t.Context(), config)); err != nil {

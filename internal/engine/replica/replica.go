@@ -108,7 +108,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.turn)
 	cleaned := folder.RestoreCleaned(r.root.Name(), r.o.StateHome)
 	r.withdrawDeletions() // there are none if the marker is back
-	r.loop.End() // from now on no caller waits for the loop
+	r.loop.End()          // from now on no caller waits for the loop
 	if r.readOnly.Len() > 0 && r.checkMarker() {
 		r.readOnly.UndoAll()
 	}

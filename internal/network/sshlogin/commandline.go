@@ -1,13 +1,19 @@
 package sshlogin
 
 import (
-	"cmp"
+	"context"
 	"errors"
-	"fmt"
+	"net"
+	"os/exec"
+	"slices"
 	"strings"
+	"sync/atomic"
+
+	"resonate/syncproto/sshconn"
 )
 
-// This file has the command line with which resonate runs the user's ssh program. It never prompts.
+// This file has the command lines with which resonate runs the user's ssh program, which never prompts, or the command
+// that takes its place.
 
 // options override what the user has configured for interactive logins, as scp does.
 var options = []string{
@@ -15,22 +21,45 @@ var options = []string{
 	"ClearAllForwardings=yes", // ssh would fail on a port that is already forwarded
 	"ControlMaster=no",        // the user's later logins would share this connection, and end with it
 	"PermitLocalCommand=no",
-	"RemoteCommand=none",
+}
+
+// lacksRemoteCommand is set once ssh has refused that option, as OpenSSH before 7.6 does. IgnoreUnknown would override
+// the user's own.
+var lacksRemoteCommand atomic.Bool
+
+func isOldSSH(err error) bool {
+	return strings.Contains(err.Error(), "Bad configuration option: remotecommand")
+}
+
+// WithAnySSH calls logIn, and again without the option that an old ssh has refused.
+func WithAnySSH(logIn func() error) error {
+	err := logIn()
+	if err != nil && isOldSSH(err) {
+		lacksRemoteCommand.Store(true)
+		err = logIn()
+	}
+	return err
 }
 
 // A Target is an account on a server. User and Port may be empty.
 type Target struct{ User, Host, Port string }
 
-// Command returns the command line that runs a command of the login shell there.
-func (t Target) Command(command string) []string { return append(t.ssh(), "--", t.Host, command) }
-
-// Subsystem returns the command line that runs a subsystem there, such as "sftp".
-func (t Target) Subsystem(name string) []string { return append(t.ssh(), "-s", "--", t.Host, name) }
+// DialSubsystem starts a subsystem there, such as "sftp". ctx applies only to the call.
+func (t Target) DialSubsystem(ctx context.Context, name string) (net.Conn, error) {
+	s, err := SettingsOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return sshconn.DialProgram(ctx, s.command(context.Background(), "", append(t.ssh(), "-s", "--", t.Host, name)), 0)
+}
 
 func (t Target) ssh() []string {
 	argv := []string{"ssh", "-T", "-a", "-x", "-e", "none"}
 	for _, option := range options {
 		argv = append(argv, "-o", option)
+	}
+	if !lacksRemoteCommand.Load() {
+		argv = append(argv, "-o", "RemoteCommand=none")
 	}
 	if t.Port != "" {
 		argv = append(argv, "-p", t.Port)
@@ -41,23 +70,21 @@ func (t Target) ssh() []string {
 	return argv
 }
 
-// Refused reports whether ssh has failed for lack of an answer from the user, whom it cannot ask.
-func Refused(err error) bool {
-	text := err.Error()
-	return strings.Contains(text, "Host key verification failed") || strings.Contains(text, "Permission denied (")
-}
+// ErrNoVia is the error for an exec: address whose command is not known.
+var ErrNoVia = errors.New("no command leads there: name one with -via, such as -via 'docker exec -i app'")
 
-// Explain adds a remedy to an error for which Refused is true.
-func (t Target) Explain(err error) error {
-	if !Refused(err) {
-		return err
+// Command returns the command that runs a command of the login shell there, and ends with ctx. sshFlags apply only to
+// ssh.
+func (a Address) Command(ctx context.Context, command string, sshFlags ...string) (*exec.Cmd, error) {
+	s, err := SettingsOf(ctx)
+	switch way := s.Ways[a.name]; {
+	case err != nil:
+		return nil, err
+	case !IsExec(a.name):
+		return s.command(ctx, "", slices.Concat(a.ssh(), sshFlags, []string{"--", a.Host, command})), nil
+	case len(way.Via) == 0:
+		return nil, ErrNoVia
+	default:
+		return s.command(ctx, way.Dir, slices.Concat(way.Via, []string{"sh", "-c", command})), nil
 	}
-	target := t.Host
-	if t.User != "" {
-		target = t.User + "@" + target
-	}
-	if t.Port != "" {
-		target = "-p " + t.Port + " " + target
-	}
-	return fmt.Errorf("%w Run \"ssh %s\" once: it must log in without a prompt", cmp.Or(errors.Unwrap(err), err), target)
 }

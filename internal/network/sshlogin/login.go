@@ -66,16 +66,10 @@ func (l *login) close() {
 
 // open opens a stream of the shared login, or else logs in.
 func (a *address) open(ctx context.Context, r Request) (net.Conn, error) {
-	if a.refusal != nil {
-		return nil, a.refusal
-	}
 	if a.shared == nil || a.shared.ended.Load() {
 		a.shared.close()
 		a.shared = nil
 		conn, streams, err := logIn(ctx, r, a.onePass)
-		if err != nil && a.keepsRefusal && Refused(err) {
-			a.refusal = err
-		}
 		if err != nil || !streams {
 			return conn, err
 		}
@@ -105,28 +99,47 @@ func (l *login) open(ctx context.Context, r Request) (net.Conn, error) {
 	return stream{s}, nil
 }
 
-// logIn starts ssh, and reports whether streams follow. Otherwise the connection has all that the script has printed,
-// or the reason why the login has failed. A refusal is returned as an error.
-func logIn(ctx context.Context, r Request, onePass bool) (_ net.Conn, streams bool, err error) {
-	conn, err := sshconn.DialCommand(ctx, r.Command(chooseScript(onePass)+r.Script))
+// logIn logs in, and reports whether streams follow. Otherwise the connection has all that the script prints.
+func logIn(ctx context.Context, r Request, onePass bool) (conn net.Conn, streams bool, err error) {
+	conn, err = dial(ctx, r.Address, chooseScript(onePass)+r.Script, func(output *bufio.Reader) (printed []byte, err error) {
+		if printed, streams, err = readChoice(output); streams {
+			printed = nil
+		}
+		return printed, err
+	})
+	return conn, streams, err
+}
+
+// dial starts a script at an address, and waits until begin has read the start of its output. The connection begins
+// with what that returns, and reports why the script has ended. But a refusal is returned as an error, with a remedy.
+func dial(ctx context.Context, addr, script string, begin func(*bufio.Reader) ([]byte, error)) (conn net.Conn, err error) {
+	a, err := Parse(addr)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	rest := bufio.NewReaderSize(conn, 64<<10)
-	printed, streams, err := readChoice(rest)
-	if !stop() {
-		conn.Close()
-		return nil, false, context.Cause(ctx)
-	}
-	if err != nil && Refused(err) {
-		conn.Close()
-		return nil, false, err
-	}
-	if streams {
-		return withReader{conn, rest}, true, nil
-	}
-	return withReader{conn, io.MultiReader(bytes.NewReader(printed), rest)}, false, nil
+	err = a.attempt(ctx, func() error {
+		cmd, err := a.Command(context.WithoutCancel(ctx), a.Script(script))
+		if err != nil {
+			return err
+		}
+		started, err := sshconn.DialProgram(ctx, cmd, 0)
+		if err != nil {
+			return err
+		}
+		stop := context.AfterFunc(ctx, func() { started.Close() })
+		output := bufio.NewReaderSize(started, 64<<10)
+		printed, err := begin(output)
+		switch {
+		case !stop():
+			err = context.Cause(ctx)
+		case err == nil || !Refused(err) && !isOldSSH(err):
+			conn = withReader{started, io.MultiReader(bytes.NewReader(printed), output)}
+			return nil
+		}
+		started.Close()
+		return err
+	})
+	return conn, err
 }
 
 // readChoice reads up to the line that says what follows, and returns the other lines. err is set if the output

@@ -1,4 +1,6 @@
-// Package sshlogin lets all that a node or a command wants from the machine at an ssh:// address share one login.
+// Package sshlogin logs in to the machine at an ssh:// or exec: address, as the user's shell would (settings.go), and
+// without repeating a refused login (refusal.go). All that a node or a command wants from that machine can share one
+// login.
 //
 // Each Request is a script for sh there. A login first asks whether resonate on that machine can serve streams. If so,
 // the request and all later ones become streams of that login, which "resonate serve -streams" answers. Otherwise the
@@ -6,13 +8,12 @@
 package sshlogin
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"io"
 	"net"
 	"sync"
-
-	"resonate/syncproto/sshconn"
 )
 
 // A Kind is the first byte of a stream, and says which script it stands for. The values are part of the format.
@@ -31,16 +32,14 @@ const (
 type Request struct {
 	Address  string
 	Kind     Kind
-	Argument []byte                       // follows the kind in a stream
-	Script   string                       // does the same without streams
-	Command  func(script string) []string // returns the command line of ssh that runs a script there
+	Argument []byte // follows the kind in a stream
+	Script   string // does the same without streams
+
+	Command func(script string) []string // is not used
 }
 
 // A Pool has the shared logins of a node or a command. It is safe for concurrent use, and must be closed.
 type Pool struct {
-	// KeepRefusals says that a login that the server has refused is not tried again. Many servers ban a client that
-	// fails a few times in a row.
-	KeepRefusals bool
 	// OnePass says that the logins end after one pass. The other machines are informed of that.
 	OnePass bool
 
@@ -52,12 +51,11 @@ type Pool struct {
 type address struct {
 	held chan struct{} // open while Hold applies; nil: it never did. The pool's mutex guards it
 
-	keepsRefusal, onePass bool
+	onePass bool
 
-	turn    chan struct{} // has a token while a goroutine uses the fields below
-	shared  *login        // may be nil
-	peeked  *opened       // the result for the next request of the kind Node; may be nil
-	refusal error         // why the last login was refused, if keepsRefusal
+	turn   chan struct{} // has a token while a goroutine uses the fields below
+	shared *login        // may be nil
+	peeked *opened       // the result for the next request of the kind Node; may be nil
 }
 
 // opened is a result of Open.
@@ -85,7 +83,7 @@ func (p *Pool) at(name string) *address {
 		p.addresses = make(map[string]*address)
 	}
 	if p.addresses[name] == nil {
-		p.addresses[name] = &address{keepsRefusal: p.KeepRefusals, onePass: p.OnePass, turn: make(chan struct{}, 1)}
+		p.addresses[name] = &address{onePass: p.OnePass, turn: make(chan struct{}, 1)}
 	}
 	return p.addresses[name]
 }
@@ -127,7 +125,10 @@ func (a *address) done() { <-a.turn }
 func Open(ctx context.Context, r Request) (net.Conn, error) {
 	p := FromContext(ctx)
 	if p == nil {
-		return sshconn.DialCommand(ctx, r.Command(r.Script))
+		return dial(ctx, r.Address, r.Script, func(output *bufio.Reader) ([]byte, error) {
+			_, err := output.Peek(1)
+			return nil, err
+		})
 	}
 	a, err := p.use(ctx, r.Address, true)
 	if err != nil {

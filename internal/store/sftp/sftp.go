@@ -15,7 +15,6 @@ import (
 
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/store/backend"
-	"resonate/syncproto/sshconn"
 )
 
 const (
@@ -36,7 +35,7 @@ var servers sync.Map
 func New(a backend.Address, m backend.Meter) backend.Backend {
 	target := sshlogin.Target{User: a.User, Host: a.Host, Port: a.Port}
 	s, _ := servers.LoadOrStore(target, newServer(target, func(ctx context.Context) (io.ReadWriteCloser, error) {
-		return sshconn.DialCommand(ctx, target.Subsystem("sftp"))
+		return target.DialSubsystem(ctx, "sftp")
 	}))
 	return s.(*server).backend(a.Path, m)
 }
@@ -144,10 +143,16 @@ func (s *server) connect(ctx context.Context) (_ *session, fresh bool, err error
 	if old := s.current.Load(); old != nil && old.lost() == nil {
 		return old, false, nil
 	}
+	err = sshlogin.WithAnySSH(func() error { return s.start(ctx) })
+	return s.current.Load(), true, err
+}
+
+// start replaces the current session. The caller has the turn.
+func (s *server) start(ctx context.Context) error {
 	s.disconnect()
 	pipe, err := s.dial(ctx)
 	if err != nil {
-		return nil, false, err
+		return err
 	}
 	n := &session{pipe: pipe, silence: &s.silence}
 	s.current.Store(n)
@@ -158,9 +163,9 @@ func (s *server) connect(ctx context.Context) (_ *session, fresh bool, err error
 	})
 	if err != nil {
 		n.end(err)
-		return nil, false, n.lost()
+		return n.lost()
 	}
-	return n, true, nil
+	return nil
 }
 
 func (s *server) hangUp(cause error) {

@@ -44,6 +44,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/raft":                     {"locking/quorum"},
 	"github.com/hashicorp/raft-wal":                 {"locking/quorum"},
 	"github.com/klauspost/compress/zstd":            {"internal/engine/merge/basestore", "internal/store/format", "syncproto"},
+	"github.com/mattn/go-shellwords":                {"cmd/resonate"},
 	"github.com/minio/minio-go/v7":                  {"internal/store/s3"},
 	"github.com/pelletier/go-toml/v2":               {"internal/daemon/config", "internal/network/machine", "pkg/text/structured"},
 	"github.com/pkg/sftp":                           {"internal/store/sftp"},

@@ -12,19 +12,19 @@ const manyMethods = 110
 
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
-	"internal/node/storesync.Store":         204,
-	"locking/lockservice.Service":           181,
+	"internal/node/storesync.Store":         205,
+	"locking/lockservice.Service":           184,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    158,
-	"internal/engine/peers/session.Manager": 181,
+	"internal/node.Node":                    159,
+	"internal/engine/peers/session.Manager": 184,
 	"internal/engine/replica.scanner":       162,
 	"internal/engine/replica.applier":       164,
-	"internal/engine/replica.publisher":     133,
+	"internal/engine/replica.publisher":     132,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    127,
 	"internal/folder.Rules":                 120,
 	"internal/engine/state/catalog.Catalog": 115,
-	"internal/engine/replica.ledger":        111,
+	"internal/engine/replica.ledger":        113,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"resonate/internal/control"
+	"resonate/internal/network/sshlogin"
 )
 
 // A Problem is one cause that needs the user's attention.
@@ -188,7 +190,11 @@ func ofDifferences(st control.Status, peers []Peer) (list []Problem) {
 			list = append(list, other(Warn, "Changes do not reach "+p.Machine, "it is send-only", "undo them, or set the folder's mode to both on that machine"))
 		}
 		if n := p.Peer.Held; n > 0 {
-			list = append(list, other(Warn, "Files differ on "+p.Machine, count(n, "change is", "changes are")+" held there", "run there: resonate held"))
+			remedy := "run there: resonate held"
+			if sshlogin.IsAddress(p.Peer.Address) {
+				remedy = "run resonate held there; or here, if it is disposable"
+			}
+			list = append(list, other(Warn, "Files differ on "+p.Machine, count(n, "change is", "changes are")+" held there", remedy))
 		}
 		if n := p.Peer.Refused; n > 0 {
 			list = append(list, other(Warn, "Files are incomplete on "+p.Machine, "its disk cannot store "+count(n, "path", "paths")+" in full", "run there: resonate status"))
@@ -207,12 +213,16 @@ func ofNetwork(st control.Status, peers []Peer, now time.Time) (list []Problem) 
 	}
 	settled := len(peers) > 0 // while a machine is offline, that is why locks are unavailable
 	for _, p := range peers {
-		switch p.State {
-		case refused.State:
-			if !p.Peer.Suspended { // OfStillShared has that
-				list = append(list, other(Bad, "Cannot connect to "+p.Machine, p.Detail, ""))
-			}
-		case outdated.State:
+		switch {
+		case p.Peer.Suspended: // OfStillShared has that
+		case p.State == refused.State && sshlogin.Refused(errors.New(p.Detail)):
+			list = append(list, other(Bad, "Cannot log in to "+p.Machine, p.Detail,
+				"it is tried again every five minutes; to try at once, with the ssh agent of your shell: resonate resume"))
+		case p.State == refused.State:
+			list = append(list, other(Bad, "Cannot connect to "+p.Machine, p.Detail, ""))
+		case p.Level == Idle && p.State != paused.State && sshlogin.IsAddress(p.Peer.Address) && p.Peer.Error != "":
+			list = append(list, other(Warn, "Cannot log in to "+p.Machine, p.Peer.Error, ""))
+		case p.State == outdated.State:
 			list = append(list, other(Bad, "Upgrade resonate on "+p.Machine, "at the last contact it was too old to sync with this machine",
 				"install the new version there, and restart it; syncing then continues by itself"))
 		}

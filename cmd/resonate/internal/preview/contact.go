@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
-	"resonate/cmd/resonate/internal/remotesetup"
 	"resonate/internal/daemon/config"
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/folder/topdir"
+	"resonate/internal/network/remotesetup"
+	"resonate/internal/network/sshlogin"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -53,6 +53,7 @@ func (c Contact) BeforeDaemon(ctx context.Context) error {
 		case c.Made.Waits():
 			facts, _ := remotesetup.Probe(ctx, peer.Name) // the node tries again, and reports the failure
 			c.Made.Adopt(facts.Mode)
+		case sshlogin.IsDisposable(ctx, peer.Name): // the node sets it up
 		case peer.ID != "" && c.mayReplace(l, peer.Name): // a question would make each start wait for a login
 			err = c.prepareAgain(ctx, l, peer.Name)
 		}
@@ -77,7 +78,12 @@ func (c Contact) BeforeSync(ctx context.Context, named []string, checks *Checks)
 	peers := slices.DeleteFunc(l.peers(named), func(peer node.Contact) bool { return len(peer.Addresses) == 0 })
 	var known []string
 	for _, peer := range peers {
-		if addr := peer.Addresses[0]; node.IsLogin(addr) && l.contacts.Met(addr) != "" && l.shared() && l.daemon == nil {
+		addr := peer.Addresses[0]
+		isMet := node.IsLogin(addr) && l.contacts.Met(addr) != ""
+		if isMet && sshlogin.IsDisposable(ctx, addr) { // the node sets it up
+			continue
+		}
+		if isMet && l.shared() && l.daemon == nil {
 			known = append(known, addr)
 			continue
 		}
@@ -150,7 +156,7 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 			"review the patterns there with: resonate ignore\n", display.Name(addr))
 	}
 	switch {
-	case facts.Folder == remotesetup.Missing:
+	case facts.Folder == remotesetup.Missing && !sshlogin.IsDisposable(ctx, addr):
 		return c.makeFolder(ctx, addr)
 	case facts.Folder == remotesetup.Full && c.mustAsk(l, peer):
 		return c.confirmMerge(ctx, l, peer)
@@ -193,9 +199,11 @@ func noPreview(peer string, err error) error {
 // copyProgram copies this program to a machine that lacks it, if the user agrees.
 func (c Contact) copyProgram(ctx context.Context, addr string, facts remotesetup.Facts) error {
 	missing := fmt.Errorf("resonate is not installed on the machine of %s", display.Name(addr))
+	program, err := remotesetup.Program(facts.Platform)
 	switch {
-	case facts.Platform != remotesetup.Platform:
-		return failure.New("", missing, fmt.Sprintf("install it there: that machine is %s, and this program is for %s", display.Text(facts.Platform), remotesetup.Platform))
+	case err != nil:
+		return failure.New("", missing, err.Error())
+	case sshlogin.IsDisposable(ctx, addr):
 	case !c.Yes && !c.attended():
 		return failure.New("", missing, "install it there, or add -yes to copy this program to "+remotesetup.Target)
 	case !c.Yes:
@@ -205,11 +213,7 @@ func (c Contact) copyProgram(ctx context.Context, addr string, facts remotesetup
 		}
 	}
 	fmt.Fprintf(c.screen().Out, "copying resonate to %s on the other machine\n", remotesetup.Target)
-	program, err := os.Executable()
-	if err == nil {
-		err = remotesetup.Copy(ctx, addr, program)
-	}
-	if err != nil {
+	if err := remotesetup.Copy(ctx, addr, program); err != nil {
 		return failure.New("copy resonate to the machine of "+display.Name(addr), err, remotesetup.CopyRemedy(err))
 	}
 	return nil

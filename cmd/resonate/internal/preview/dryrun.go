@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 
-	"resonate/cmd/resonate/internal/remotesetup"
 	"resonate/internal/control"
 	"resonate/internal/daemon/runner"
 	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/network/remotesetup"
 	"resonate/internal/node"
 )
 

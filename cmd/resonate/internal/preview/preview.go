@@ -211,7 +211,7 @@ func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(dryr
 		if errors.Is(err, errors.ErrUnsupported) || strings.Contains(err.Error(), "not defined: -list") {
 			return unreachable{errOld, member}
 		}
-		failed.error = cmp.Or(failed.error, node.ExplainLogin(addr, err))
+		failed.error = cmp.Or(failed.error, err)
 	}
 	failed.error = cmp.Or(failed.error, errors.New("no address is known: it has to connect to this machine"))
 	return failed

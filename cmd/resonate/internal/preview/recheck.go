@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"resonate/cmd/resonate/internal/remotesetup"
+	"resonate/internal/network/remotesetup"
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/node"
 )

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"resonate/cmd/resonate/internal/remotesetup"
 	"resonate/internal/engine/inspect/dryrun"
+	"resonate/internal/network/remotesetup"
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"

@@ -103,3 +103,18 @@ func TestCopyRemedyNamesCgo(t *testing.T) {
 		}
 	}
 }
+
+func TestProgramForAnotherProcessor(t *testing.T) {
+	self, _ := os.Executable()
+	beside := filepath.Join(filepath.Dir(self), "resonate-plan9-arm")
+	if _, err := Program("plan9/arm"); err == nil || !strings.Contains(err.Error(), "GOOS=plan9 GOARCH=arm go build -o ") {
+		t.Errorf("got %v, want the command that builds it", err)
+	}
+	write(t, beside, "")
+	defer os.Remove(beside)
+	for platform, want := range map[string]string{"plan9/arm": beside, Platform: self, "plan9/arm/../" + filepath.Base(self): ""} {
+		if got, _ := Program(platform); got != want {
+			t.Errorf("%s: got %q, want %q", platform, got, want)
+		}
+	}
+}

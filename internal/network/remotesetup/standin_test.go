@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"resonate/internal/node"
+	"resonate/internal/network/sshlogin"
 )
 
 // envShell makes the test binary a stand-in for ssh, and names the shell that it logs in to.
@@ -54,11 +54,12 @@ func TestScriptsReachSSHUnchanged(t *testing.T) {
 	t.Setenv(envShell, "arguments")
 	const addr = `ssh://me@host:2222/~/it's%20%22%25PATH%25%22%20&%20^é%5C%22%5C`
 	for _, script := range []string{probeScript, copyScript} {
-		want, _ := node.LoginCommand(addr, script)
-		out, err := login(t.Context(), addr, want, nil)
+		a, _ := sshlogin.Parse(addr)
+		want := []string{"--", "host", a.Script(script)}
+		out, err := login(t.Context(), a, want[2], nil)
 		var got []string
-		if err := errors.Join(err, json.Unmarshal([]byte(out), &got)); err != nil || !slices.Equal(got[2:], want[1:]) {
-			t.Errorf("ssh got %q, %v, want %q", got, err, want[1:])
+		if err := errors.Join(err, json.Unmarshal([]byte(out), &got)); err != nil || !slices.Equal(got[max(0, len(got)-3):], want) {
+			t.Errorf("ssh got %q, %v, want %q", got, err, want)
 		}
 	}
 }

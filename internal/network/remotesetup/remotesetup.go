@@ -1,5 +1,5 @@
-// Package remotesetup prepares the machine at an ssh:// address: it finds out what is there, copies this program to it,
-// and creates the folder.
+// Package remotesetup prepares the machine at the address of a login: it finds out what is there, copies this program
+// to it, and creates the folder.
 package remotesetup
 
 import (
@@ -13,6 +13,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -22,8 +24,9 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/sshlogin"
-	"resonate/internal/node"
 	"resonate/pkg/sys/process"
+	"resonate/pkg/text/quote"
+	"resonate/syncproto/sshconn"
 )
 
 // Target is where Copy puts the program. Every later login looks there.
@@ -75,7 +78,7 @@ func Probe(ctx context.Context, addr string) (Facts, error) {
 	if err == nil {
 		facts, err = parseProbe(out)
 	}
-	if err != nil && ctx.Err() == nil && !errors.As(err, new(loginError)) && isWindows(ctx, addr) {
+	if err != nil && ctx.Err() == nil && !errors.As(err, new(loginError)) && !sshlogin.IsExec(addr) && isWindows(ctx, addr) {
 		err = ErrWindows
 	}
 	return facts, err
@@ -88,12 +91,13 @@ var ErrWindows = errors.New("that machine runs Windows, and a login over ssh nee
 const systemQuestion = "echo %OS% $env:OS"
 
 func isWindows(ctx context.Context, addr string) bool {
-	argv, err := node.LoginCommand(addr, "")
+	a, err := sshlogin.Parse(addr)
 	if err != nil {
 		return false
 	}
-	argv[len(argv)-1] = systemQuestion
-	out, _ := login(ctx, addr, argv, nil) // a failure prints nothing
+	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	defer cancel()
+	out, _ := login(ctx, a, systemQuestion, nil) // a failure prints nothing
 	return strings.Contains(out, "Windows_NT")
 }
 
@@ -164,11 +168,11 @@ func Answer(ctx context.Context, kind sshlogin.Kind, dir string, stream io.ReadW
 	default:
 		return fmt.Errorf(unknownRequest+" %q: upgrade resonate on this machine", kind)
 	}
-	var words tail
+	var words sshconn.Tail
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir)
 	cmd.Stdout, cmd.Stderr = stream, &words
 	if err := cmd.Run(); err != nil {
-		return errors.New(cmp.Or(words.lastLine(), err.Error()))
+		return errors.New(cmp.Or(words.Reason(), err.Error()))
 	}
 	return nil
 }
@@ -194,11 +198,68 @@ func Copy(ctx context.Context, addr, program string) error {
 	if err != nil {
 		return err
 	}
-	argv, err := node.LoginCommand(addr, fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript))
+	a, err := sshlogin.Parse(addr)
 	if err == nil {
-		_, err = login(ctx, addr, argv, bytes.NewReader(data))
+		_, err = login(ctx, a, a.Script(fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript)), data)
 	}
 	return err
+}
+
+// goPlatform matches what may be a platform of Go. The other machine has named it, and it becomes part of a path.
+var goPlatform = regexp.MustCompile(`^([a-z0-9]+)/([a-z0-9]+)$`)
+
+// Program returns the file to copy to a machine of a platform: this program, or else resonate-OS-ARCH beside it.
+func Program(platform string) (string, error) {
+	self, err := os.Executable()
+	if err != nil || platform == Platform {
+		return self, err
+	}
+	m := goPlatform.FindStringSubmatch(platform)
+	if m == nil {
+		return "", fmt.Errorf("that machine is %q, for which resonate cannot be built", platform)
+	}
+	other := filepath.Join(filepath.Dir(self), "resonate-"+m[1]+"-"+m[2])
+	if _, err := os.Stat(other); err != nil {
+		return "", fmt.Errorf("that machine is %s, and this program is for %s; install it there, or run in resonate's source: "+
+			"CGO_ENABLED=0 GOOS=%s GOARCH=%s go build -o %s ./cmd/resonate", platform, Platform, m[1], m[2], quote.ShellPath(other))
+	}
+	return other, nil
+}
+
+// renewScript creates the folder with its parents, and the mode in $2. If it has no marker, the machine forgets that it
+// has had one there, which would look like a missing disk.
+const renewScript = `mkdir -p -- "$(dirname -- "$1")" && { [ -e "$1" ] || mkdir -m "$2" -- "$1"; } || exit; ` +
+	`[ -e "$1/` + folder.MarkerPath + `" ] || resonate forget-folder -yes -- "$1" >/dev/null 2>&1; exit 0`
+
+// Renew gives a disposable machine what it lacks to run a node: the program, and the folder for a sender with a mode.
+func Renew(ctx context.Context, addr string, sender topdir.Mode) error {
+	ctx = sshlogin.NewContext(ctx, nil)
+	facts, err := Probe(ctx, addr)
+	if err != nil {
+		return err
+	}
+	if !facts.HasProgram {
+		program, err := Program(facts.Platform)
+		if err != nil {
+			return fmt.Errorf("resonate is not installed there: %w", err)
+		}
+		if err := Copy(ctx, addr, program); err != nil {
+			return fmt.Errorf("copy resonate there: %w; %s", err, CopyRemedy(err))
+		}
+	}
+	_, err = Run(ctx, addr, renewScript, fmt.Sprintf("%o", sender.ForNew()))
+	return err
+}
+
+// Run runs a script in a login of its own, and returns its output. See sshlogin.Address.Script.
+func Run(ctx context.Context, addr, script string, args ...string) (string, error) {
+	a, err := sshlogin.Parse(addr)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, errSilent)
+	defer cancel()
+	return login(ctx, a, a.Script(script, args...), nil)
 }
 
 // CopyRemedy returns what to do after an error of Copy.
@@ -216,19 +277,11 @@ func copyRemedy(err error, cgo bool) string {
 
 // ask makes a request of a login that later ones can share, and returns the end of the answer.
 func ask(ctx context.Context, r sshlogin.Request) (string, error) {
-	addr := r.Address
-	if err := node.CheckLogin(addr); err != nil {
-		return "", err
-	}
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, errSilent)
 	defer cancel()
-	r.Command = func(script string) []string {
-		argv, _ := node.LoginCommand(addr, script) // the address is valid
-		return argv
-	}
 	conn, err := sshlogin.Open(ctx, r)
 	if err != nil {
-		return "", loginError{node.ExplainLogin(addr, err)}
+		return "", loginError{err}
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -242,13 +295,13 @@ func ask(ctx context.Context, r sshlogin.Request) (string, error) {
 	case !exited:
 		return "", err
 	case exit.Code == exitSSH:
-		return "", loginError{node.ExplainLogin(addr, errors.New(exit.Reason))}
+		return "", loginError{errors.New(exit.Reason)}
 	default:
 		return "", errors.New(strings.TrimPrefix(exit.Reason, "resonate: "))
 	}
 }
 
-var errSilent = fmt.Errorf("ssh: no answer for %v", commandTime)
+var errSilent = fmt.Errorf("the login has not answered for %v", commandTime)
 
 // LoggedIn reports whether an error is that of a command on the other machine, and not of ssh.
 func LoggedIn(err error) bool {
@@ -264,37 +317,33 @@ func (e loginError) Unwrap() error { return e.error }
 // exitSSH is the exit code of ssh for its own errors.
 const exitSSH = 255
 
-// login runs a command line of ssh, and returns the end of its output. With input it has no time limit, but ssh gives
-// up on a machine that stops answering.
-func login(ctx context.Context, addr string, argv []string, input io.Reader) (string, error) {
-	if input == nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, commandTime, errSilent)
-		defer cancel()
-	}
-	var out, words tail
-	cmd := exec.CommandContext(ctx, argv[0], append([]string{"-o", "ServerAliveInterval=10"}, argv[1:]...)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, &out, &words
-	cmd.WaitDelay = time.Second / 4 // a master for shared connections may keep the pipes open
-	err := cmd.Run()
-	switch last := words.lastLine(); {
-	case err == nil || errors.Is(err, exec.ErrWaitDelay):
-		return string(out), nil
-	case ctx.Err() != nil:
-		return "", loginError{context.Cause(ctx)}
-	case last != "":
-		err = node.ExplainLogin(addr, errors.New(last))
-	default:
-		err = fmt.Errorf("ssh: %w", err)
-	}
-	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == exitSSH {
-		err = loginError{err}
-	}
-	return "", err
+// login runs a command of the login shell, and returns the end of its output. It has no time limit, but ssh gives up on
+// a machine that stops answering.
+func login(ctx context.Context, a sshlogin.Address, command string, input []byte) (output string, err error) {
+	err = sshlogin.WithAnySSH(func() error {
+		cmd, err := a.Command(ctx, command, "-o", "ServerAliveInterval=10")
+		if err != nil {
+			return err
+		}
+		var out tail
+		var words sshconn.Tail
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &out, &words
+		cmd.WaitDelay = time.Second / 4 // a master for shared connections may keep the pipes open
+		switch err := cmd.Run(); {
+		case err == nil || errors.Is(err, exec.ErrWaitDelay):
+			output = string(out)
+			return nil
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		default:
+			return errors.New(cmp.Or(words.Reason(), cmd.Args[0]+": "+err.Error()))
+		}
+	})
+	return output, err
 }
 
-// maxOutput is how many bytes a tail keeps.
-const maxOutput = 4 << 10
+// maxOutput is how many bytes a tail keeps. It allows for a long list of held changes.
+const maxOutput = 64 << 20
 
 // tail keeps the end of what is written to it.
 type tail []byte
@@ -303,9 +352,4 @@ func (t *tail) Write(p []byte) (int, error) {
 	*t = append(*t, p...)
 	*t = (*t)[max(0, len(*t)-maxOutput):]
 	return len(p), nil
-}
-
-func (t tail) lastLine() string {
-	lines := strings.Split(strings.TrimSpace(string(t)), "\n")
-	return strings.TrimSpace(lines[len(lines)-1])
 }

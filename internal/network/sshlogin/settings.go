@@ -1,0 +1,136 @@
+package sshlogin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/pkg/fs/durable"
+)
+
+// Settings are what the user's commands have said about the logins of a folder. They are a file in its node's state
+// directory, which only commands write. The node reads it for each login, and sends none of it to a peer.
+type Settings struct {
+	Ways map[string]Way `json:"ways,omitempty"` // by address
+
+	Agent  string    `json:"agent,omitempty"` // SSH_AUTH_SOCK of the user's shell
+	Path   []string  `json:"path,omitempty"`  // the directories in the PATH of the user's shells, the latest first
+	Handed time.Time `json:"handed"`          // when a shell last handed these over; earlier refusals no longer count
+}
+
+// A Way is how the machine at an address is reached and treated.
+type Way struct {
+	Via        []string `json:"via,omitempty"` // for exec:, the command to which "sh -c SCRIPT" is appended
+	Dir        string   `json:"dir,omitempty"` // where that runs
+	Disposable bool     `json:"disposable,omitempty"`
+}
+
+// Load reads the settings of the node with a state directory. If that is "", there are none. Nor are there in
+// that of a carried folder, which anybody may have written.
+func Load(state string) (s Settings, err error) {
+	if state == "" || strings.Contains(filepath.ToSlash(state), "/"+folder.StateDir+"/carried/") {
+		return s, nil
+	}
+	path := filepath.Join(state, folder.LoginsFile)
+	text, err := durable.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &s)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Settings{}, fmt.Errorf("read %s: %w; remove it, and give -via and -disposable again", path, err)
+	}
+	return s, nil
+}
+
+// Save stores the settings in a state directory.
+func (s Settings) Save(state string) error {
+	text, err := json.Marshal(s)
+	if err == nil {
+		err = durable.ReplaceFile(filepath.Join(state, folder.LoginsFile), text)
+	}
+	if err != nil {
+		return fmt.Errorf("save the settings of the folder's logins: %w", err)
+	}
+	return nil
+}
+
+// maxPath bounds the directories of Settings.Path.
+const maxPath = 200
+
+// TakeShell adds the agent and the PATH of a shell. What that lacks stays, so a pass from cron takes nothing away.
+// Directories for which synced is true are left out: a peer could put a program there.
+func (s *Settings) TakeShell(env func(string) string, synced func(dir string) bool) {
+	if agent := env(agentVariable); agent != "" {
+		s.Agent = agent
+	}
+	var path []string
+	for _, dir := range slices.Concat(filepath.SplitList(env("PATH")), s.Path) {
+		if filepath.IsAbs(dir) && !slices.Contains(path, dir) && len(path) < maxPath && !synced(dir) {
+			path = append(path, dir)
+		}
+	}
+	s.Path, s.Handed = path, time.Now()
+}
+
+const agentVariable = "SSH_AUTH_SOCK"
+
+// command returns a command with the shell's agent, and with its PATH before that of this process.
+func (s Settings) command(ctx context.Context, dir string, argv []string) *exec.Cmd {
+	program := argv[0]
+	for _, bin := range s.Path {
+		if found, err := exec.LookPath(filepath.Join(bin, program)); err == nil && filepath.Base(program) == program {
+			program = found
+			break
+		}
+	}
+	cmd := exec.CommandContext(ctx, program, argv[1:]...)
+	if cmd.Args[0] = argv[0]; exists(dir) {
+		cmd.Dir = dir
+	}
+	path := slices.Concat(s.Path, filepath.SplitList(os.Getenv("PATH")))
+	cmd.Env = append(cmd.Environ(), "PATH="+strings.Join(path, string(filepath.ListSeparator)))
+	if exists(s.Agent) { // after a reboot, the agent of this process is the better guess
+		cmd.Env = append(cmd.Env, agentVariable+"="+s.Agent)
+	}
+	return cmd
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+type settingsKey struct{}
+
+// WithSettings returns a context in which logins use the settings that load returns.
+func WithSettings(ctx context.Context, load func() (Settings, error)) context.Context {
+	return context.WithValue(ctx, settingsKey{}, load)
+}
+
+// WithState is WithSettings for those in a state directory.
+func WithState(ctx context.Context, state string) context.Context {
+	return WithSettings(ctx, func() (Settings, error) { return Load(state) })
+}
+
+// SettingsOf returns the settings of a context.
+func SettingsOf(ctx context.Context) (Settings, error) {
+	if load, ok := ctx.Value(settingsKey{}).(func() (Settings, error)); ok {
+		return load()
+	}
+	return Settings{}, nil
+}
+
+// IsDisposable reports whether the settings of a context mark the machine at an address as one that may be thrown away.
+func IsDisposable(ctx context.Context, addr string) bool {
+	s, _ := SettingsOf(ctx) // the login reports the error
+	return s.Ways[addr].Disposable
+}
