@@ -11,7 +11,7 @@ import (
 
 // A free lock can be released through any node, but only the holder's node can first publish the changes made under it.
 // So that node is asked to release it, and confirms each repeated request while it works. If there is no connection to
-// it, as in a star topology, another member relays the frames, over one hop only.
+// it, as in a star topology, other members relay the frames (relay.go).
 
 const (
 	backPatience = 3 * time.Second       // how long to wait without a confirmation
@@ -97,9 +97,7 @@ func (d *Service) pass(from locking.NodeID, content []byte) error {
 	if err != nil {
 		return err
 	}
-	if l := d.lineTo(to); l != nil {
-		l.send(framePassed, append(from[:], frame...))
-	}
+	d.route(from, maxHops, from, to, frame)
 	return nil
 }
 

@@ -14,7 +14,7 @@ import (
 // A node with listeners subscribes to the lock events of all nodes. It periodically sends the leader the log position
 // up to which it has all events. The leader replies with the later ones, and then sends new ones as they happen. Lost
 // frames thus do no harm, and a new leader continues where the old one stopped, because all voters store the same
-// events. If there is no line to the leader, another member relays the frames.
+// events. If there is no line to the leader, other members relay the frames.
 
 // EventBatch is a batch of lock events from all nodes.
 type EventBatch struct {
@@ -228,11 +228,11 @@ func (d *Service) wantsNews(id, by locking.NodeID, content []byte) error {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch l := d.leader(); {
+	switch l := d.upstream(); {
 	case d.keeper != nil && (d.subscribers[id] != nil || len(d.subscribers) < maxRelayed):
 		d.subscribers[id] = &subscriber{number: number, how: rest[0], at: at, due: true, by: by, until: now + hearPatience}
 		d.wake()
-	case d.keeper == nil && l != nil && id == by:
+	case d.keeper == nil && l != nil && l.id != by:
 		l.send(framePassed, slices.Concat(id[:], []byte{frameHear}, content))
 	}
 	return nil

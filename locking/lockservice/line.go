@@ -91,6 +91,8 @@ const (
 
 	frameSeek byte = 21 // number (8 bytes), count (1 byte), the nodes that have the query, the query as in frameAsk
 
+	frameRouted byte = 22 // between relays: sender and recipient (16 bytes each), hops left (1 byte), kind, content
+
 	maxFrame = locking.MaxMessage + 1 + uint32(len(locking.NodeID{}))
 	maxOut   = 256 // length of the send queue; further frames are dropped, and resent later
 )
@@ -135,8 +137,12 @@ func (d *Service) ServePeer(ctx context.Context, id locking.NodeID, open Opener)
 	l.announced = d.early[id]
 	delete(d.early, id)
 	d.lines[id] = l
+	rerouted := d.measureWay()
 	d.mu.Unlock()
 	defer d.removeLine(l)
+	if rerouted {
+		d.announceAll()
+	}
 	for retry := firstRetry; ctx.Err() == nil; retry = min(2*retry, lastRetry) {
 		if err := d.writeFrames(ctx, l); err != nil && ctx.Err() == nil {
 			d.log.Debug("cannot send a lock message to a member", "peer", nameOf(id), "cause", err)
@@ -270,6 +276,7 @@ var handlers = map[byte]func(*Service, locking.NodeID, []byte) error{
 	frameRetire:   (*Service).handleRetire,
 	frameRetired:  (*Service).handleRetired,
 	frameSeek:     (*Service).handleSeek,
+	frameRouted:   (*Service).handleRouted,
 }
 
 // handleMessage handles a holder's message if this node is the leader, and otherwise a message from the leader.

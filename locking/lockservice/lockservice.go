@@ -98,7 +98,8 @@ type Service struct {
 	deferred     []request // messages deferred until the shared mark is stored
 	lines        map[locking.NodeID]*line
 	early        map[locking.NodeID]standing // states that members announced before their line existed
-	carries      map[locking.NodeID]*line    // on the leader: the carrier of each node that it has no line to
+	carries      map[locking.NodeID]*line    // where the relayed messages of each node have come from
+	way          way
 	waiters      map[locking.RequestID]*waiter
 	status       quorum.Status
 	own          quorum.TableState // read with status; cached because quorum's mutex may be held during a shutdown

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/locking"
+	"resonate/locking/quorum"
 )
 
 // TestClientNamesWhoIsMissing has the one who votes go away from the other.
@@ -124,6 +125,80 @@ func TestMessagesAreCarried(t *testing.T) {
 		leader.delegated(path("d/f"))
 		c.delegated(path("d/f"))
 	})
+}
+
+// chainOf adds nodes to the end of a chain, one at a time, and returns them with what cuts each from the one before.
+func chainOf(t *testing.T, end *node, numbers ...byte) (nodes []*node, cuts []func()) {
+	for _, number := range numbers {
+		n := start(t, number, t.TempDir())
+		nodes, cuts = append(nodes, n), append(cuts, connect(end, n))
+		until(t, "the new end has a session", func() bool { s := n.d.Status(); return s.Sure && s.Through == end.id })
+		end = n
+	}
+	return nodes, cuts
+}
+
+func TestLocksAtAnyDistance(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T) {
+		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
+		connect(a, b)
+		leader, between := oneTable(t, a, b), a
+		if leader == a {
+			between = b
+		}
+		left, cuts := chainOf(t, between, 3, 4, 5)
+		right, _ := chainOf(t, between, 6, 7, 8)
+		far, other := left[2], right[2]
+
+		l := far.mustLock(name("x"), time.Second)
+		var refused *RefusedError
+		if _, err := other.lock(name("x"), 0); !errors.As(err, &refused) || refused.Blocker == nil || refused.Blocker.Session.Node != far.id {
+			t.Fatalf("got %v, want that the other end holds the lock", err)
+		}
+		claim, _, err := other.d.Claim(t.Context(), l.ID)
+		if err != nil || claim == nil {
+			t.Fatalf("got the claim %v, %v", claim, err)
+		}
+		far.d.mu.Lock()
+		far.d.c.HandBack = func(context.Context, locking.RequestID) {
+			time.Sleep(2 * backPatience) // so the confirmations must arrive, too
+			far.unlock(l, name("x"))
+		}
+		far.d.mu.Unlock()
+		if !other.d.HandBack(t.Context(), claim) {
+			t.Error("the holder was not asked to release its lock")
+		}
+		far.delegated(path("d/f"))
+		other.delegated(path("d/f"))
+
+		connect(far, other)
+		cuts[0]()
+		until(t, "a longer way", func() bool { return left[0].d.Status().Through == left[1].id })
+		left[0].mustLock(name("y"), time.Second)
+
+		connect(left[0], right[0]) // a circle
+		leader.kill()
+		until(t, "no way is left", func() bool {
+			return !slices.ContainsFunc(append(left, right...), func(n *node) bool { return n.d.Status().Through != locking.NodeID{} })
+		})
+	})
+}
+
+func TestWayGrowsOnlyAfterAReview(t *testing.T) {
+	at := func(hops uint8) *line { return &line{announced: standing{TableState: quorum.TableState{Hops: hops}}} }
+	var w way
+	for _, row := range []struct {
+		review        bool
+		carrier, want uint8
+	}{{false, 3, 4}, {false, 2, 3}, {false, 3, 0}, {false, 2, 3}, {true, 5, 6}, {true, maxHops, 0}} {
+		if row.review {
+			w.limit = 0
+		}
+		if w.measure(nil, at(row.carrier)); w.hops != row.want {
+			t.Errorf("%+v: got %d hops", row, w.hops)
+		}
+	}
 }
 
 func TestSideWithoutMajorityGrantsNothing(t *testing.T) {

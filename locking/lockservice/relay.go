@@ -2,36 +2,98 @@ package lockservice
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"resonate/locking"
 	"resonate/locking/quorum"
 )
 
-// A node that has no connection to the leader, as in a star topology, sends its messages through a member that has one.
-// That member, the carrier, relays them in both directions, over one hop only. The leader trusts the carrier to name
-// the sender; any member can forcibly release a lock anyway. Raft streams are not relayed: a voter without a connection
-// to the leader takes locks in this way too, but its log falls behind.
+// A node that has no connection to the leader, as in a star or a chain, sends its messages through the member that is
+// nearest to the leader: its carrier. That relays them in the same way, and remembers where they came from, for the
+// answers. The leader trusts the carriers to name the sender; any member can forcibly release a lock anyway. Raft
+// streams are not relayed: a voter without a connection to the leader takes locks in this way too, but its log falls
+// behind.
+//
+// Each node announces how many hops it is from the leader. When the leader is gone, two nodes would take each other for
+// carriers, and count up together. So a node first announces that it has no way, and a longer one only after a review.
 
 const (
 	maxRelayed     = 1024 // nodes whose carrier is remembered
 	maxRelayedAsks = 16   // concurrent queries relayed to the leader
+	maxHops        = 255
 )
+
+// A way is this node's distance from the leader. The lock service's mutex guards it.
+type way struct {
+	hops  uint8 // as announced; 0: it leads, or relays nothing
+	limit uint8 // the least hops since the last review; 0: it has had no way
+}
+
+// measure sets the hops, and reports whether they have changed.
+func (w *way) measure(leader, carrier *line) (changed bool) {
+	var hops uint8
+	switch {
+	case leader != nil:
+		hops = 1
+	case carrier != nil && carrier.announced.Hops > 0 && carrier.announced.Hops < cmp.Or(w.limit, maxHops):
+		hops = carrier.announced.Hops + 1
+	}
+	changed, w.hops, w.limit = hops != w.hops, hops, cmp.Or(hops, w.limit)
+	return changed
+}
+
+// measureWay updates this node's way, and reports whether that is to be announced. The caller holds the mutex.
+func (d *Service) measureWay() bool {
+	changed := d.way.measure(d.leader(), d.carrier())
+	if changed {
+		d.reannounce = reannouncements
+	}
+	return changed
+}
+
+// distance ranks a member as a carrier: the lowest is the best, and 0 is none. Release 7 announces no hops, and relays
+// only for its own peers. So it ranks behind the other peers of the leader.
+func (s standing) distance() int {
+	if s.Hops == 0 && s.HasLeader {
+		return 3
+	}
+	return 2 * int(s.Hops)
+}
 
 // carrier returns the line to a member that can relay to the leader. It returns nil if this node needs no carrier or
 // knows none. The caller holds the mutex.
 func (d *Service) carrier() (found *line) {
-	if d.keeper != nil || d.leader() != nil {
+	if d.keeper != nil || d.leader() != nil || d.status.Table == (quorum.TableID{}) {
 		return nil
 	}
 	for _, l := range d.lines {
-		if l.announced.HasLeader && l.announced.Table == d.status.Table && l.announced.Table != (quorum.TableID{}) &&
-			(found == nil || bytes.Compare(l.id[:], found.id[:]) < 0) {
+		if l.announced.distance() == 0 || l.announced.Table != d.status.Table {
+			continue
+		}
+		if found == nil || cmp.Or(l.announced.distance()-found.announced.distance(), bytes.Compare(l.id[:], found.id[:])) < 0 {
 			found = l
 		}
 	}
 	return found
+}
+
+// upstream returns the line on which this node relays to the leader, or nil. The caller holds the mutex.
+func (d *Service) upstream() *line {
+	if d.way.hops == 0 {
+		return d.leader()
+	}
+	return d.towardsLeader()
+}
+
+// downstream returns the line on which the messages of a node last came, or nil. The caller holds the mutex.
+func (d *Service) downstream(id locking.NodeID) *line {
+	if by := d.carries[id]; by != nil && d.lines[by.id] == by {
+		return by
+	}
+	return nil
 }
 
 // towardsLeader returns the line to the leader, or else to a carrier. The caller holds the mutex.
@@ -48,71 +110,91 @@ func (d *Service) speaksFor(id locking.NodeID) bool {
 	return l != nil && l.id == id
 }
 
-// carry relays a member's message to the leader.
+// carry handles a member's own message for the leader.
 func (d *Service) carry(id locking.NodeID, content []byte) error {
-	m, err := locking.DecodeMessage(content)
-	if err != nil {
-		return err
-	}
-	now := d.now()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.keeper != nil {
-		d.toKeeper(now, id, m)
-		d.wake()
-	} else if l := d.leader(); l != nil {
-		l.send(frameRelayed, append(id[:], content...))
-	}
-	return nil
+	return d.handleRelayed(id, append(id[:], content...))
 }
 
-// handleRelayed handles a message that a carrier has relayed to this node.
+// handleRelayed handles a node's message for the leader, which the member by has sent on.
 func (d *Service) handleRelayed(by locking.NodeID, content []byte) error {
-	id, content, err := addressed(content)
+	id, message, err := addressed(content)
 	if err != nil {
 		return err
 	}
-	m, err := locking.DecodeMessage(content)
+	m, err := locking.DecodeMessage(message)
 	if err != nil {
 		return err
 	}
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.keeper == nil || d.gone[id] {
+	if d.gone[id] {
 		return nil
 	}
 	if d.carries[id] == nil && len(d.carries) >= maxRelayed {
 		clear(d.carries) // active nodes are added again by their next message
 	}
 	d.carries[id] = d.lines[by]
-	delete(d.silent, id)
-	d.toKeeper(now, id, m)
-	d.wake()
+	if d.keeper != nil {
+		delete(d.silent, id)
+		d.toKeeper(now, id, m)
+		d.wake()
+	} else if l := d.upstream(); l != nil && l.id != by {
+		l.send(frameRelayed, content)
+	}
 	return nil
 }
 
 // sendBack sends a message through the carrier that last relayed for its recipient. The caller holds the mutex.
 func (d *Service) sendBack(l locking.Envelope) {
-	if by := d.carries[l.To]; by != nil && d.lines[by.id] == by {
+	if by := d.downstream(l.To); by != nil {
 		by.send(frameReturn, append(l.To[:], locking.EncodeMessage(l.Message)...))
 	}
 }
 
-// returned relays a message from the leader to its recipient.
+// returned relays a message from the leader towards its recipient.
 func (d *Service) returned(from locking.NodeID, content []byte) error {
-	id, content, err := addressed(content)
+	id, message, err := addressed(content)
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l := d.leader(); l == nil || l.id != from {
-		return nil
+	switch up, next := d.upstream(), cmp.Or(d.downstream(id), d.lines[id]); {
+	case up == nil || up.id != from || next == nil || next == up:
+	case next.id == id:
+		next.send(frameMessage, message)
+	default:
+		next.send(frameReturn, content)
 	}
-	if to := d.lines[id]; to != nil {
-		to.send(frameMessage, content)
+	return nil
+}
+
+// route sends a frame of one node towards another, which has come on the line in. It follows the ways of the nodes'
+// messages to the leader: back along that of the recipient, and until then along this node's.
+func (d *Service) route(in locking.NodeID, hopsLeft byte, from, to locking.NodeID, frame []byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next := d.downstream(to)
+	if next == nil || next.id == in {
+		next = cmp.Or(d.lines[to], d.upstream())
 	}
+	switch {
+	case next == nil || next.id == in || hopsLeft == 0:
+	case next.id == to:
+		next.send(framePassed, append(from[:], frame...))
+	default:
+		next.send(frameRouted, slices.Concat(from[:], to[:], []byte{hopsLeft - 1}, frame))
+	}
+}
+
+// handleRouted handles a frameRouted.
+func (d *Service) handleRouted(by locking.NodeID, content []byte) error {
+	const size = len(by)
+	if len(content) <= 2*size {
+		return fmt.Errorf("routed frame of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	d.route(by, content[2*size], locking.NodeID(content), locking.NodeID(content[size:]), content[2*size+1:])
 	return nil
 }
 
@@ -124,12 +206,12 @@ func addressed(content []byte) (id locking.NodeID, message []byte, err error) {
 	return locking.NodeID(content), content[len(id):], nil
 }
 
-// carriesQuestion relays a member's query to the leader. It returns false if this node leads, has no line to the
+// carriesQuestion relays a member's query to the leader. It returns false if this node leads, has no way to the
 // leader, or is closed.
 func (d *Service) carriesQuestion(id locking.NodeID, number uint64, question []byte) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	l := d.leader()
+	l := d.upstream()
 	if d.keeper != nil || l == nil || d.closed {
 		return false
 	}

@@ -114,7 +114,7 @@ func (d *Service) handleRetire(from locking.NodeID, content []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.noteRetirement(now, r)
-	if l := d.leader(); l != nil && from == r.by && l.id != from {
+	if l := d.upstream(); l != nil && l.id != from {
 		l.send(frameRetire, content)
 	}
 	return nil

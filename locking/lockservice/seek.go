@@ -9,7 +9,7 @@ import (
 	"resonate/locking"
 )
 
-// A node that is more than one member away from the leader gets no locks, but its users can still list them. It sends
+// A node without a carrier, as behind members of release 7, gets no locks, but its users can still list them. It sends
 // its query to all its peers, and each passes it on until one can ask the leader. The query names those that have it
 // already, so it makes no circles, and is not passed on at all where all nodes are connected.
 

@@ -22,7 +22,7 @@ func (d *Service) ReleaseAll() {
 	d.refuse()
 	d.setLeaving(+1)
 	d.mu.Lock()
-	heard := d.keeper != nil || d.leader() != nil
+	heard := d.keeper != nil || d.towardsLeader() != nil
 	d.mu.Unlock()
 	if !heard {
 		return

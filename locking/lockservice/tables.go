@@ -51,6 +51,7 @@ func (d *Service) takeStatus() {
 		d.holder.Repeat()
 	}
 	d.reannounce = reannouncements
+	d.measureWay()
 	d.mu.Unlock()
 	if s.Leading != before.Leading || s.Table != before.Table {
 		d.log.Debug("lock table status", "table", s.Table.String(), "generation", s.Generation, "role", string(s.Role), "leads", s.Leading)
@@ -73,7 +74,7 @@ func (d *Service) ownStanding() standing {
 	leading := d.quorum.Status().Leading
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.leads, s.leaving = leading && d.keeper != nil, d.leaving > 0
+	s.leads, s.leaving, s.Hops = leading && d.keeper != nil, d.leaving > 0, d.way.hops
 	if l := d.leader(); !s.Voter && l != nil && l.announced.Table == s.Table {
 		s.Index, s.HasLeader = l.announced.Index, true
 	}
@@ -114,9 +115,11 @@ func (d *Service) handleStanding(id locking.NodeID, content []byte) error {
 	reached := false
 	if l := d.lines[id]; l != nil {
 		reached = l.announced.leads != theirs.leads // others may want to reach the leader through this node
-		if l.announced = theirs; reached {
+		before := d.towardsLeader()
+		if l.announced = theirs; reached || d.towardsLeader() != before {
 			d.holder.Repeat()
 		}
+		reached = d.measureWay() || reached
 	} else {
 		d.early[id] = theirs
 	}
@@ -241,7 +244,8 @@ func (d *Service) raise(generation uint64) error {
 func (d *Service) review(away absences) {
 	d.cannotFollow = false
 	d.mu.Lock()
-	again := d.reannounce > 0
+	d.way.limit = 0
+	again := d.measureWay() || d.reannounce > 0
 	d.reannounce = max(d.reannounce-1, 0)
 	ahead, others := d.ahead(), d.apart()
 	d.mu.Unlock()

@@ -25,6 +25,7 @@ type TableState struct {
 	Offer        LogID  // the copy that the recipient is to take, until it is known to have done so
 	Restored     bool   // its state is an old copy, and it has not yet learned who votes
 	HighestIndex uint64 // from a client: the highest index in an answer of any leader of the table
+	Hops         uint8  // over how many connections it relays to the leader; 0: it leads, or relays nothing
 }
 
 // An Action is what a node should do after it has met another.
@@ -133,6 +134,7 @@ func (s *TableState) fields(c *wire.Codec) {
 	wire.Array(c, 14, s.Offer[:])
 	wire.Bool(c, 15, &s.Restored)
 	wire.Uint(c, 16, &s.HighestIndex)
+	wire.Uint(c, 17, &s.Hops)
 }
 
 // Encode returns the message that DecodeTableState reads.
