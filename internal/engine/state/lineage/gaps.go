@@ -99,7 +99,12 @@ func (l *Lineage) appendLost(gaps []merkle.Gap, e *merkle.Entry, by reconcile.Au
 	// While it wrote the log, the author has lost only what the log's gaps say. A crash may have taken commits, though.
 	if last := stampIn(from.Log, by.Node); from.FirstLog != 0 && last > after && l.crash == nil {
 		upTo(from.FirstLog - 1)
-		gaps, after = append(gaps, inheritedGaps(from.Log, horizon)...), last
+		for _, g := range inheritedGaps(from.Log, horizon) {
+			if g.After = max(g.After, after, from.FirstLog); g.Node == by.Node && g.After < g.Last {
+				gaps = append(gaps, g)
+			}
+		}
+		after = last
 	}
 	if origin := e.Version.Origin(); origin.Node == by.Node && origin.Stamp > after { // its own content is no gap
 		upTo(origin.Stamp - 1)

@@ -46,7 +46,7 @@ func TestGapsOfADatabaseSpareItsLog(t *testing.T) {
 	restarted.Restarted(20, index.Meta{}, nil)
 	restarted.Author(26, nil)
 	gap := func(after, last merkle.Stamp) merkle.Gap { return merkle.Gap{Node: self, After: after, Last: last} }
-	before := fixture.File("log", self, 18)
+	before := reconcile.WithDoubt(fixture.File("log", self, 18), merkle.Doubt{Gaps: []merkle.Gap{gap(0, 13)}})
 	since := reconcile.WithDoubt(fixture.File("log", self, 26), merkle.Doubt{Gaps: []merkle.Gap{gap(18, 25)}})
 	for _, row := range []struct {
 		name    string
