@@ -44,7 +44,9 @@ func TestConnBothWays(t *testing.T) {
 		var messages []Message
 		messages = append(messages, &Hello{Node: node(1)})
 		for _, s := range append(controlSamples(), treeSamples()...) {
-			messages = append(messages, s.m)
+			if root, ok := s.m.(*Root); !ok || root.Changes == nil { // a Conn makes a short one whole
+				messages = append(messages, s.m)
+			}
 		}
 		ends := []*Conn{NewConn(a), NewConn(b)}
 		var wg sync.WaitGroup
