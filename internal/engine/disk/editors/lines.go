@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-	"unicode"
 
 	"resonate/pkg/text/textmerge"
 )
@@ -76,36 +75,6 @@ func (v versions) editsOnlyElsewhere() bool {
 	}
 	_, err := textmerge.Merge(v.previous, v.saved, v.synced)
 	return err == nil
-}
-
-// keepsNoWord reports whether the save has nothing of the previous text, so that no read of it has fed the save.
-func (v versions) keepsNoWord() bool {
-	if v.previous == nil || v.saved == nil {
-		return false
-	}
-	previous := wordsOf(v.previous)
-	for word := range wordsOf(v.saved) {
-		if previous[word] {
-			return false
-		}
-	}
-	return true
-}
-
-// wordsOf returns the runs of ASCII letters and digits in a text. Any other letter counts by itself, since many
-// languages put no spaces between their words.
-func wordsOf(text []byte) map[string]bool {
-	words := make(map[string]bool)
-	isBreak := func(r rune) bool {
-		if r > unicode.MaxASCII {
-			words[string(r)] = true
-		}
-		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r)
-	}
-	for word := range bytes.FieldsFuncSeq(text, isBreak) {
-		words[string(word)] = true
-	}
-	return words
 }
 
 // renewsTime reports whether the synced text has only replaced lines by the time of its writing, and the save has

@@ -31,18 +31,16 @@ func TestWhatASavedTextShows(t *testing.T) {
 	}
 }
 
-func TestWhatShowsAnOutput(t *testing.T) {
+func TestWhichSavesOnlyRenewATime(t *testing.T) {
 	synced := time.Date(2027, 1, 8, 13, 12, 16, 0, time.Local)
 	saved := synced.Add(time.Hour + 5*time.Minute)
 	long := strings.Repeat("x", longestTimeLine)
 	for _, c := range []struct {
 		name, previous, synced, saved string
-		noWord, renews                bool
+		renews                        bool
 	}{
-		{name: "a value", previous: "1\n", synced: "2\n", saved: "3\n", noWord: true},
+		{name: "a value", previous: "1\n", synced: "2\n", saved: "3\n"},
 		{name: "an edit of the only line", previous: "meet at 10\n", synced: "meet at 11\n", saved: "meet at 12\n"},
-		{name: "an edit of a text without spaces", previous: "十点开会\n", synced: "九点开会\n", saved: "八点开会\n"},
-		{name: "an edit of compact JSON", previous: `{"a":1}`, synced: `{"a":2}`, saved: `{"a":3}`},
 		{name: "a date", previous: "Fri 09:00:00 UTC\n", synced: "Fri 13:12:16 UTC\n", saved: "Fri 14:17:14 UTC\n", renews: true},
 		{name: "a report", previous: "Report\nat 09:00:00\n", synced: "Report\nat 18:12:15\n", saved: "Report\nat 14:17:16\nmore\n", renews: true},
 		{name: "typed times", previous: "at 09:00:00\n", synced: "at 10:00:00\n", saved: "at 11:00:00\n"},
@@ -52,9 +50,8 @@ func TestWhatShowsAnOutput(t *testing.T) {
 		{name: "a date in a long line", previous: long + " 09:00:00", synced: long + " 13:12:16", saved: long + " 14:17:16"},
 	} {
 		v := versions{[]byte(c.previous), []byte(c.synced), []byte(c.saved)}
-		got := [...]bool{v.keepsNoWord(), v.renewsTime(synced.UnixNano(), saved.UnixNano())}
-		if want := [...]bool{c.noWord, c.renews}; got != want {
-			t.Errorf("%s: keeps no word, renews the time: got %v, want %v", c.name, got, want)
+		if got := v.renewsTime(synced.UnixNano(), saved.UnixNano()); got != c.renews {
+			t.Errorf("%s: renews the time: got %v, want %v", c.name, got, c.renews)
 		}
 	}
 }

@@ -239,10 +239,8 @@ func (l *List) IsStale(s Save) bool {
 		return !mayBeCheckout && texts.editsOnlyElsewhere()
 	}
 	changes := texts.compare()
-	isOutput := func() bool {
-		return changes.included() || texts.keepsNoWord() || texts.renewsTime(l.Tree.Get(s.Path).MTime, s.Disk.MTime)
-	}
-	return changes.missing() || a.wasRead && !isOutput()
+	losesNothing := func() bool { return changes.included() || texts.renewsTime(l.Tree.Get(s.Path).MTime, s.Disk.MTime) }
+	return changes.missing() || a.wasRead && !losesNothing()
 }
 
 // maxComparedPrefix is the size in bytes of the largest PDF that isNotEdited reads. It runs on the loop.
