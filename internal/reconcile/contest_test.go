@@ -141,3 +141,17 @@ func TestDeletedFileDoesNotStopARenameBack(t *testing.T) {
 		t.Errorf("the file is not deleted: %+v", plan)
 	}
 }
+
+func TestEditThatHasOvertakenARenameBackFollowsTheNext(t *testing.T) {
+	nodes := movingNodes(3)
+	mover, editor, follower := nodes[0], nodes[1], nodes[2]
+	editor.do("put D/n")
+	follower.Tree.Put("D/n", editor.Tree.Get("D/n"))
+	follower.Seen = follower.Seen.With(editor.Self, *editor.clock)
+	mover.do("mv D N; mv N D")
+	follower.hear(mover)
+	mover.Tree.Put("D/n", editor.Tree.Get("D/n"))
+	if plan := Follow(mover.do("mv D X"), follower.Follower); plan.Verdict != Rename {
+		t.Errorf("the plan is %+v", plan)
+	}
+}

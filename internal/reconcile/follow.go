@@ -144,11 +144,13 @@ func (c *SubtreeMover) plan() MovePlan {
 func (c *SubtreeMover) obstacle(path string, relation merkle.Order, v, m, stood *merkle.Entry) string {
 	n, unseen := c.note, relation == merkle.After || relation == merkle.Concurrent
 	moved := m.Version.Vector.With(n.By.Node, n.By.Stamp)
+	// A version that was carried there and back has stamps of the mover, which may have got it directly.
+	looksSeen := unseen && !IsCopy(path, v) && moved.Covers(v.Version.Vector) && !sawOperation(m, v)
 	switch {
 	case !v.Live():
 	case n.SeenBy(v), n.SeenBy(stood):
 		return "was merged with a part of the move"
-	case relation == merkle.Before && Missed(m, v), unseen && !IsCopy(path, v) && moved.Covers(v.Version.Vector):
+	case relation == merkle.Before && Missed(m, v), looksSeen:
 		return "has a version that the mover has lost"
 	case unseen && path == n.From && !v.IsDir() && c.cameEarly(v): // its author may have renamed the old file itself
 		return "has arrived ahead of its author's other changes"
