@@ -23,7 +23,7 @@ func TestShortfallJoinsItsFiles(t *testing.T) {
 			}
 			continue
 		}
-		m := &Shortfall{InUse: want, Places: want, LeftOut: want}
+		m := &Shortfall{InUse: want}
 		if err != nil || !reflect.DeepEqual(got, m) || !strings.HasSuffix(string(mustFrame(m)), string(frame)) {
 			t.Errorf("%q: got %v, %v, and the frame %q; want %q", field, got, err, mustFrame(m), want)
 		}

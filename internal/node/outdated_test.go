@@ -152,7 +152,7 @@ func TestOldJoinerIsRefused(t *testing.T) {
 }
 
 func TestLoginNamesItsProgram(t *testing.T) {
-	g, err := readGreeting(strings.NewReader("Welcome\n" + programWord + "/opt/my tools/resonate\n\n" + greeting(sshconn.AuthorizedKey([32]byte{1}))))
+	g, err := readGreeting(strings.NewReader("Welcome\n" + programWord + "/opt/my tools/resonate\n\n" + greeting(control.Login{Key: sshconn.AuthorizedKey([32]byte{1})})))
 	if want := "/opt/my tools/resonate"; err != nil || g.program != want {
 		t.Errorf("got %q, %v; want %q", g.program, err, want)
 	}
