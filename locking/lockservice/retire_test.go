@@ -367,7 +367,6 @@ func TestAbstainingNodeNeverVotes(t *testing.T) {
 				oneTable(t, n)
 			}
 			connect(laptop, box)
-			until(t, "the laptop leads", func() bool { return oneTable(t, laptop, box) == laptop })
 			for range 3 {
 				if leader := oneTable(t, laptop, box); leader != laptop || box.d.Status().Role == quorum.Voter {
 					t.Fatalf("got the leader %v, want the laptop alone to vote", leader.id)

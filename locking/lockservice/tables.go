@@ -72,6 +72,12 @@ func (d *Service) announceAll() {
 func (d *Service) ownStanding() standing {
 	s := standing{TableState: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true, retires: true}
 	leading := d.quorum.Status().Leading
+	if d.c.Abstains != nil && d.c.Abstains(d.c.Node) {
+		s.mobile = true // so a leader of an earlier release prefers others, too
+		if !s.Shared {  // a table that only this node has used must give way to any other
+			s.TableState, leading = quorum.TableState{Node: s.Node, Seen: max(s.Seen, s.Generation)}, false
+		}
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s.leads, s.leaving, s.Hops = leading && d.keeper != nil, d.leaving > 0, d.way.hops
