@@ -188,12 +188,16 @@ func stateRemovals(set *members.Set, k *machine.Known) {
 	}
 }
 
-// signForget forgets a node. If its machine was removed, the statement of that travels with it.
+// signForget forgets a node. A statement whether its machine was removed too travels with that.
 func (n *Node) signForget(ctx context.Context, id members.ID, at time.Time) error {
 	known, _ := n.machines.store.Load() // followMachines reports the error
 	return n.sign(ctx, func(set *members.Set) (bool, error) {
 		defer stateRemovals(set, known)
-		return set.Forget(id, at)
+		changed, err := set.Forget(id, at)
+		if changed && n.removedAt(known, id.String()).IsZero() {
+			_, _ = set.StateOnlyHere(id, at) // a full set must still take the forget
+		}
+		return changed, err
 	})
 }
 

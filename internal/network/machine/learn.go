@@ -24,6 +24,7 @@ type Member struct {
 	Reached string        // likewise
 
 	Removals []members.Removal // of its machine, by others
+	OnlyHere bool              // see members.Set.RemovedOnlyHere
 }
 
 // NewReport returns the report of the folder at path. It leaves out a store, and the nodes of this machine, whose key
@@ -40,7 +41,9 @@ func NewReport(path string, set *members.Set, own members.Key) Report {
 		}
 		if claim, ok := set.Claim(m.ID); m.ID != self && !m.Store && (!ok || claim.Machine != own) {
 			m.Label = "" // it follows from what is learned
-			r.Members = append(r.Members, Member{Member: m, Claim: claim, Hosts: set.IsGuest(self), Removals: set.Removals(m.ID)})
+			r.Members = append(r.Members, Member{
+				Member: m, Claim: claim, Hosts: set.IsGuest(self), Removals: set.Removals(m.ID), OnlyHere: set.RemovedOnlyHere(m.ID),
+			})
 		}
 	}
 	return r
@@ -100,7 +103,7 @@ func (n *Node) note(via string, member Member, own bool) {
 	in := n.In[via]
 	if in.Name, in.Witness, in.Guest = member.Name, member.Witness, member.Guest; member.Forgotten || in.Forgotten {
 		left := member.ForgottenBy == member.ID
-		*in = Membership{Name: in.Name, Forgotten: true, Left: in.Left || left, Intended: in.Intended || left}
+		*in = Membership{Name: in.Name, Forgotten: true, Left: in.Left || left, Intended: in.Intended || member.OnlyHere || left}
 		return
 	}
 	in.Hosts = member.Hosts

@@ -68,3 +68,15 @@ func TestRemovalOfAMachineThatIsBackSuspendsNothing(t *testing.T) {
 	h.learn("docs", on("desktop", "d:docs"), removed(on("laptop", "l:docs"), "d:docs", 10), admitted(on("laptop", "l:again"), "d:docs", 20))
 	h.refuses(false, "l:bank", "l:again")
 }
+
+func TestRemovalFromOneFolderWarnsNoOtherMember(t *testing.T) {
+	for _, onlyHere := range []bool{false, true} {
+		h := named(t, "server")
+		h.learn("bank", on("laptop", "l:bank"))
+		gone := forgotten(on("laptop", "l:docs"))
+		gone.OnlyHere = onlyHere
+		if got := h.StillShared(h.learn("docs", gone), ""); (len(got) == 0) != onlyHere {
+			t.Errorf("removed only here: %v: got the warnings %+v", onlyHere, got)
+		}
+	}
+}

@@ -19,7 +19,7 @@ func (s *Statement) slot() slot {
 	switch s.kind {
 	case kindAdmit, kindGuest:
 		at.about = s.key
-	case kindForget, kindRename, kindEndGuest, kindRemoval:
+	case kindForget, kindRename, kindEndGuest, kindRemoval, kindOnlyHere:
 		copy(at.about[:], s.whom[:])
 	case kindProfile:
 	default:

@@ -43,3 +43,29 @@ func (s *Set) StateRemoval(id ID, at time.Time) (changed bool, err error) {
 	}
 	return s.addStatement(kindRemoval, about{whom: id}, at)
 }
+
+// StateOnlyHere signs that this node has removed a node from this folder alone, if it has removed it.
+func (s *Set) StateOnlyHere(id ID, now time.Time) (changed bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := s.current.Load()
+	if st := v.removal(id); st == nil || st.signer != v.self || v.isOnlyHere(id) || v.isGuest(st.by) || !v.isMember(st.by) {
+		return false, nil
+	}
+	return s.addStatement(kindOnlyHere, about{whom: id}, now)
+}
+
+// RemovedOnlyHere reports whether another member has removed a node, and has said that its machine keeps its other
+// folders. An earlier release says nothing, also when it removes a whole machine.
+func (s *Set) RemovedOnlyHere(id ID) bool {
+	v := s.current.Load()
+	st := v.removal(id)
+	return st != nil && st.signer != v.self && v.isOnlyHere(id)
+}
+
+// isOnlyHere reports whether the node that has removed id has stated that.
+func (v *view) isOnlyHere(id ID) bool {
+	at := slot{signer: v.removal(id).signer, kind: kindOnlyHere}
+	copy(at.about[:], id[:])
+	return v.kept[at] != nil
+}

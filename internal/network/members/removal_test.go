@@ -42,3 +42,26 @@ func TestRemovalCountsOnlyFromAMember(t *testing.T) {
 	c.tell('B', 'L')
 	c.wantRemovals('B', 'P', 0)
 }
+
+func TestRemovalFromOneFolderSaysSo(t *testing.T) {
+	c := newCluster(t, "ABLPG")
+	for _, other := range []byte("BLP") {
+		c.join('A', other)
+	}
+	c.host('A', 'G')
+	c.meet('A', 'B')
+	c.forget('A', 'P') // as an earlier release does, also for a whole machine
+	for _, whom := range []byte("LG") {
+		c.forget('A', whom)
+		c.done(c.sets['A'].StateOnlyHere(idOf(whom), c.tick()))
+	}
+	c.tell('B', 'A')
+	if changed, _ := c.sets['B'].StateOnlyHere(idOf('P'), c.tick()); changed {
+		t.Error("a member has explained another's removal")
+	}
+	for whom, want := range map[byte]bool{'L': true, 'G': true, 'P': false, 'A': false} {
+		if got := c.sets['B'].RemovedOnlyHere(idOf(whom)); got != want {
+			t.Errorf("%c was removed only here: got %v, want %v", whom, got, want)
+		}
+	}
+}

@@ -29,6 +29,7 @@ const (
 	kindGuest    kind = 6 // a key may read the folder
 	kindEndGuest kind = 7 // a guest is removed
 	kindRemoval  kind = 8 // a node or guest was removed with its machine
+	kindOnlyHere kind = 9 // it was removed from this folder alone
 )
 
 // format is the wire format of statements, sets and the file. The field numbers in the fields methods are part of it.
@@ -58,6 +59,7 @@ var aboutFields = map[kind]uint64{
 	kindGuest:    1<<aboutWhom | 1<<aboutName,
 	kindEndGuest: 1 << aboutWhom,
 	kindRemoval:  1 << aboutWhom,
+	kindOnlyHere: 1 << aboutWhom,
 }
 
 const (

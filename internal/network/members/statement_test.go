@@ -256,7 +256,7 @@ func TestUnknownKindsAreKeptAndRelayed(t *testing.T) {
 	s := New(keyOf('A'))
 	var in []*Statement
 	for i := range 3 * maxUnknown {
-		in = append(in, mustSay(t, 'A', 9, uint64(1+i%(2*maxUnknown)), about{name: strings.Repeat("x", i)}))
+		in = append(in, mustSay(t, 'A', 99, uint64(1+i%(2*maxUnknown)), about{name: strings.Repeat("x", i)}))
 	}
 	other := New(keyOf('A'))
 	if _, err := s.Merge(in); err != nil {
