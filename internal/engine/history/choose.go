@@ -87,6 +87,8 @@ type chooser struct {
 	selection ignore.Selection
 	inFolder  func(string) (version, bool)
 	ignored   func(path string, isDir bool) bool
+
+	incomplete bool // some history could not be asked
 }
 
 // paths returns all paths in question, in order. What is ignored here counts only if it is kept here, and a lock

@@ -9,6 +9,7 @@ import (
 	"unique"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
 	"resonate/merkle"
@@ -33,6 +34,9 @@ func (c *chooser) deletions() (all []deletion) {
 		if len(d.candidates) == 0 && c.onlyHeardOf(path) {
 			continue
 		}
+		if c.incomplete && !slices.ContainsFunc(d.candidates, func(v version) bool { return c.mayBe(v, d.wish) }) {
+			d.candidates = nil // the last version is in that history
+		}
 		dir := path
 		if d.kind != merkle.Dir {
 			dir, _ = merkle.SplitPath(path)
@@ -53,6 +57,14 @@ func (c *chooser) deletions() (all []deletion) {
 		}
 	}
 	return all
+}
+
+// mayBe reports whether a candidate may be the wanted version, without reading it. By its time, it may be an older one.
+func (c *chooser) mayBe(v version, w wish) bool {
+	if v.stored != nil || v.StoredAs != "" || !identifies(w.content) || v.Time.After(w.since.Add(session.SkewStep)) {
+		return true
+	}
+	return c.past.state(c.past.stateOfVersion(v)).content == w.content
 }
 
 // topmostAbsent returns the topmost directory below top that is absent and is dir or above it, or "". known has the

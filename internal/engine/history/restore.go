@@ -119,6 +119,7 @@ func (r *Restorer) newChooser(s *survey) *chooser {
 	c := &chooser{
 		top: s.top, only: s.only, past: s.renames, versions: make(map[string][]version), renamed: s.renamed, store: s.store,
 		onDisk: r.onDisk, inFolder: r.inFolder, ignored: r.Folder.Rules.Ignored, selection: r.Folder.Rules.Selection(),
+		incomplete: len(s.unasked) > 0,
 	}
 	slices.SortStableFunc(s.versions, byPathAndAge)
 	for _, v := range s.versions {
