@@ -8,7 +8,10 @@ import (
 	"strconv"
 )
 
-const routeBrowse = "/v1/browse"
+const (
+	routeBrowse   = "/v1/browse"
+	routeOnlyHere = "/v1/only-here"
+)
 
 // A BrowseQuery asks for the names in a directory, or for those at any depth below it that match a search.
 type BrowseQuery struct {
@@ -33,6 +36,12 @@ type BrowseRow struct {
 	Selection string    `json:"selection"` // DirSelected, DirPartly or DirUnselected, also for a file
 }
 
+// OnlyHere lists the changes that Status.OnlyHere counts.
+type OnlyHere struct {
+	Count int      `json:"count"`
+	Paths []Unsent `json:"paths"` // sorted; fewer than Count if they are very many
+}
+
 // Browse calls [Daemon.Browse].
 func (c *Client) Browse(ctx context.Context, q BrowseQuery) (BrowsePage, error) {
 	return get[BrowsePage](ctx, c, routeBrowse, url.Values{
@@ -41,6 +50,7 @@ func (c *Client) Browse(ctx context.Context, q BrowseQuery) (BrowsePage, error) 
 }
 
 func (s *server) browseRoute(d Daemon) {
+	s.get(routeOnlyHere, without(d.OnlyHere))
 	s.get(routeBrowse, func(r *http.Request) (any, error) {
 		offset, badOffset := formNumber(r.Form, "offset", 0)
 		limit, badLimit := formNumber(r.Form, "limit", 0)

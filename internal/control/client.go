@@ -144,6 +144,16 @@ func (c *Client) Unignore(ctx context.Context, patterns []string) (int, error) {
 	return c.count(ctx, routeUnignore, url.Values{"pattern": patterns})
 }
 
+// OwnRules calls [Daemon.OwnRules].
+func (c *Client) OwnRules(ctx context.Context) ([]string, error) {
+	return get[[]string](ctx, c, routeOwnRules, nil)
+}
+
+// CommentOwnRules calls [Daemon.CommentOwnRules].
+func (c *Client) CommentOwnRules(ctx context.Context, lines []string) error {
+	return c.call(ctx, http.MethodPost, routeComments, url.Values{"line": lines}, nil)
+}
+
 // get and post make a call whose answer is a T.
 func get[T any](ctx context.Context, c *Client, route string, form url.Values) (answer T, err error) {
 	err = c.call(ctx, http.MethodGet, route, form, &answer)

@@ -68,6 +68,12 @@ type Daemon interface {
 	// Ignore adds such patterns, and Unignore removes them. Both return the number that changed.
 	Ignore(ctx context.Context, patterns []string) (int, error)
 	Unignore(ctx context.Context, patterns []string) (int, error)
+	// OwnRules returns the lines of those patterns, with the comments among them. CommentOwnRules replaces the
+	// comments by those in lines, where each belongs to the pattern that follows it. It changes no pattern.
+	OwnRules(ctx context.Context) ([]string, error)
+	CommentOwnRules(ctx context.Context, lines []string) error
+	// OnlyHere lists the changes that no other machine is known to have.
+	OnlyHere(ctx context.Context) (OnlyHere, error)
 	// Tree lists one page of the synced paths at and below a path. It returns ErrNotFound if there are none.
 	Tree(ctx context.Context, q TreeQuery) (TreePage, error)
 	// Why returns what the node knows about a path, whether it is synced or not.

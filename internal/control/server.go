@@ -118,6 +118,10 @@ func (s *server) routes() {
 	s.get(routeIgnored, without(s.d.Ignored))
 	s.post(routeIgnore, counting("pattern", s.d.Ignore))
 	s.post(routeUnignore, counting("pattern", s.d.Unignore))
+	s.get(routeOwnRules, without(s.d.OwnRules))
+	s.post(routeComments, func(r *http.Request) (any, error) {
+		return struct{}{}, s.d.CommentOwnRules(r.Context(), r.Form["line"])
+	})
 	s.resolverRoutes(s.d)
 	s.pinRoutes(s.d)
 	s.lostRoutes(s.d)

@@ -23,6 +23,8 @@ const (
 	routeIgnored  = "/v1/ignore"
 	routeIgnore   = "/v1/ignore/add"
 	routeUnignore = "/v1/ignore/remove"
+	routeOwnRules = "/v1/ignore/lines"
+	routeComments = "/v1/ignore/comments"
 )
 
 // counted is the response to approve, revert, ignore and unignore.

@@ -28,6 +28,53 @@ func (s *Rules) OwnPatterns() []string {
 	return out
 }
 
+// OwnLines is OwnPatterns with the comments and empty lines.
+func (s *Rules) OwnLines() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lines := make([]string, len(s.own))
+	for i, line := range s.own {
+		lines[i] = strings.TrimSuffix(line, "\r")
+	}
+	return lines
+}
+
+// CommentOwn replaces the comments and empty lines among the machine's own patterns by those in typed.
+func (s *Rules) CommentOwn(typed []string) error {
+	if slices.ContainsFunc(typed, func(line string) bool { return strings.ContainsAny(line, "\n\r\x00") }) {
+		return fmt.Errorf("a comment has a line break or a NUL: %w", control.ErrBadArgument)
+	}
+	_, err := s.changeOwn(func(lines []string) ([]string, int) {
+		next := commented(lines, typed)
+		if slices.Equal(next, lines) {
+			return lines, 0
+		}
+		return next, 1 // so that the copy in the folder follows
+	})
+	return err
+}
+
+// commented returns the patterns of lines, each after the comments that precede it in typed. Those of a pattern that
+// lines lacks go to the next one.
+func commented(lines, typed []string) (out []string) {
+	has, before := positions(lines), map[string][]string{}
+	var loose []string
+	for _, line := range typed {
+		if _, kept := has[line]; !isPattern(line) {
+			loose = append(loose, line)
+		} else if kept {
+			before[line], loose = append(before[line], loose...), nil
+		}
+	}
+	for _, line := range lines {
+		if pattern := strings.TrimSuffix(line, "\r"); isPattern(line) {
+			out = append(append(out, before[pattern]...), line)
+			delete(before, pattern)
+		}
+	}
+	return append(out, loose...)
+}
+
 // AddOwn adds patterns to the machine's own, with the effect of appending them in order. One that is there already
 // moves to the end if that needs it. AddOwn returns how many were new, or now override a pattern that overrode them.
 func (s *Rules) AddOwn(patterns []string) (int, error) {

@@ -57,3 +57,15 @@ func TestAddingEqualsAppending(t *testing.T) {
 		}
 	}
 }
+
+func TestCommentsOfOwnPatterns(t *testing.T) {
+	for _, row := range []struct{ name, have, typed, want string }{
+		{"added", "a b", "#1 a # #2 b #", "#1 a # #2 b #"},
+		{"removed", "#1 a #2 b", "a #2 b", "a #2 b"},
+		{"the patterns stay as they are", "b new a", "#1 a #2 gone #3 b", "#2 #3 b new #1 a"},
+	} {
+		if got := strings.Join(commented(strings.Fields(row.have), strings.Fields(row.typed)), " "); got != row.want {
+			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
+		}
+	}
+}

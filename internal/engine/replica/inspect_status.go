@@ -13,6 +13,7 @@ import (
 	"resonate/internal/engine/peers/progress"
 	"resonate/internal/engine/safety/reread"
 	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -42,6 +43,15 @@ func (ip *inspector) Status(ctx context.Context) (s control.Status, err error) {
 func (ip *inspector) BriefStatus(ctx context.Context) (control.Status, error) {
 	s, _, err := ip.statusNow(ctx)
 	return s, err
+}
+
+// OnlyHere implements control.Daemon.
+func (ip *inspector) OnlyHere(ctx context.Context) (control.OnlyHere, error) {
+	s, err := ip.BriefStatus(ctx)
+	if err != nil {
+		return control.OnlyHere{}, err
+	}
+	return loop.Call(ctx, ip.loop, func() (control.OnlyHere, error) { return ip.reporter.OnlyHere(&s, ip.localChanges()), nil })
 }
 
 // Ping returns when the replica's loop has answered, or has ended. It does nothing else.

@@ -37,6 +37,16 @@ func (r *Replica) Unignore(ctx context.Context, patterns []string) (int, error) 
 	return r.changeOwn(ctx, func() (int, error) { return r.rules.RemoveOwn(patterns) })
 }
 
+// OwnRules implements control.Daemon.
+func (r *Replica) OwnRules(context.Context) ([]string, error) {
+	return r.rules.OwnLines(), r.rules.OwnError()
+}
+
+// CommentOwnRules implements control.Daemon.
+func (r *Replica) CommentOwnRules(ctx context.Context, lines []string) error {
+	return r.loop.Try(ctx, func() error { return r.rules.CommentOwn(lines) })
+}
+
 func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n int, err error) {
 	return loop.Call(ctx, r.loop, func() (int, error) {
 		n, err := change()

@@ -61,6 +61,23 @@ func decode(data []byte) (string, error) {
 	return strings.ReplaceAll(string(textfile.Newlines(text)), "\r\n", "\n"), nil
 }
 
+// CheckNew returns an error if text has a pattern that cannot match any path, and was has not.
+func CheckNew(was, text string) error {
+	old := map[string]bool{}
+	for line := range strings.SplitSeq(was, "\n") {
+		old[line] = true
+	}
+	for line := range strings.SplitSeq(text, "\n") {
+		if old[line] || strings.TrimSpace(line) == "" || line[0] == '#' {
+			continue
+		}
+		if rules, _ := ignore.ParseText(ignore.Name, []byte(line)); rules.Len() == 0 {
+			return fmt.Errorf("invalid pattern %q: it cannot match any path", line)
+		}
+	}
+	return nil
+}
+
 // WriteShared atomically replaces the ignore file at the top of a folder, unless it differs from was, the text that
 // ReadShared returned. The file keeps its permissions and its kind of line ends.
 func WriteShared(root *safefs.Root, was, text string) error {

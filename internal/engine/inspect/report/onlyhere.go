@@ -41,6 +41,30 @@ func (r *Reporter) addOnlyHere(s *control.Status, w Work) {
 	s.OnlyHerePaths = s.OnlyHerePaths[:min(len(s.OnlyHerePaths), s.OnlyHere)]
 }
 
+// maxOnlyHere is how many such changes OnlyHere lists.
+const maxOnlyHere = 10_000
+
+// OnlyHere lists the changes that a status counts. local is Work.Local. It reads the whole tree.
+func (r *Reporter) OnlyHere(s *control.Status, local map[string]bool) control.OnlyHere {
+	paths, fromTree := []control.Unsent{}, s.OnlyHere
+	for path, deleted := range local {
+		if !deleted || r.catalog.IsKnownElsewhere(path) {
+			paths, fromTree = append(paths, control.Unsent{Path: path, Deleted: deleted}), fromTree-1
+		}
+	}
+	all := fromTree >= r.catalog.Undelivered()-len(local) // else a connected peer has the others
+	for path, e := range r.catalog.Tree.All("") {
+		if fromTree <= 0 || len(paths) >= maxOnlyHere {
+			break
+		}
+		if _, isLocal := local[path]; !isLocal && r.catalog.CountsAsUndelivered(path, e) && (all || r.sessions.Awaits(path)) {
+			paths, fromTree = append(paths, control.Unsent{Path: path, Deleted: !e.Live()}), fromTree-1
+		}
+	}
+	slices.SortFunc(paths, func(a, b control.Unsent) int { return cmp.Compare(a.Path, b.Path) })
+	return control.OnlyHere{Count: s.OnlyHere, Paths: paths[:min(len(paths), maxOnlyHere)]}
+}
+
 // name lists a change in a status if it is among the first by its path.
 func name(s *control.Status, c control.Unsent) {
 	i, _ := slices.BinarySearchFunc(s.OnlyHerePaths, c, func(a, b control.Unsent) int { return cmp.Compare(a.Path, b.Path) })
