@@ -143,7 +143,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		j.warn("nothing syncs with it yet: " + display.Text(refusal))
 	}
 	if set := n.Replica().Members(); set.IsGuest(set.Key().ID()) {
-		fmt.Fprintln(j.Out, "This machine is a guest: the folder is read-only, and changes made here are not sent.")
+		fmt.Fprintln(j.Out, guestNote)
 	}
 	if j.once {
 		return runner.ErrDone
@@ -223,3 +223,5 @@ func renderPreview(p node.Preview) string {
 	}
 	return b.String()
 }
+
+const guestNote = "This machine is a guest: the folder is read-only, and changes made here are not sent."

@@ -306,6 +306,9 @@ func (o *offersOptions) report(ctx context.Context, m *admin.Manager, a admin.Ac
 		return a.Err
 	}
 	_, err := fmt.Fprintf(o.Out, "joined %s; %s now syncs in the background\n", display.Text(a.Peer), display.Name(a.Path))
+	if a.ReadOnly {
+		fmt.Fprintln(o.Out, guestNote)
+	}
 	o.warn(a.Note, m.WhyIdle(ctx, a.Path))
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/admin"
@@ -93,6 +94,9 @@ func renderRemoved(r web.Removed) string {
 	}
 	if r.Config != "" {
 		text += fmt.Sprintf("kept %s, which you have edited\n", display.Name(r.Config))
+	}
+	if len(r.Guests) > 0 {
+		text += "these guests were not connected, and do not know that the sharing has ended: " + display.Text(strings.Join(r.Guests, ", ")) + "\n"
 	}
 	if r.Forget != "" {
 		text += "no other machine was connected. Unless you join again, run on another machine: resonate peers forget " + r.Forget + "\n"

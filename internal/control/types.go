@@ -23,9 +23,11 @@ type Status struct {
 	State string `json:"state"`
 	Mode  string `json:"mode"` // "both", "send" or "receive"
 	// ReadOnly is set if this node is a guest. Its Mode is then "receive", whatever its settings say.
-	ReadOnly bool    `json:"read_only,omitempty"`
-	Paused   *Paused `json:"paused,omitempty"`
-	Locks    string  `json:"locks,omitempty"` // why locks are unavailable, and the effect; "" if they are available
+	ReadOnly bool `json:"read_only,omitempty"`
+	// NoMembers is set on a guest if all members have left.
+	NoMembers bool    `json:"no_members,omitempty"`
+	Paused    *Paused `json:"paused,omitempty"`
+	Locks     string  `json:"locks,omitempty"` // why locks are unavailable, and the effect; "" if they are available
 	// Blocked is the first of the Problems that block syncing, or "".
 	Blocked string `json:"blocked,omitempty"`
 	// Temporary is set for a node that runs only for a pass, a login or one command. A daemon that starts replaces it.

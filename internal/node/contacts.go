@@ -25,6 +25,7 @@ import (
 // is changed.
 type Contacts struct {
 	Forgotten bool // this node has left, or knows that it was removed
+	Guest     bool // it may only read the folder
 
 	Relay string // the address of the relay through which to call members, if any; at first the remembered one
 
@@ -54,7 +55,7 @@ func ReadContacts(state, configHome string) (c *Contacts, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.set, c.Forgotten = set, set.Forgotten(set.Key().ID())
+	c.set, c.Forgotten, c.Guest = set, set.Forgotten(set.Key().ID()), isGuest(set)
 	c.machines, _ = machine.Store{StateHome: filepath.Dir(filepath.Dir(state))}.Load() // the node runs without it, too
 	c.machines.NameMembers(set, "")
 	c.members = slices.DeleteFunc(slices.Clone(set.List()), func(m members.Member) bool { return m.ID == set.Key().ID() })
@@ -76,6 +77,19 @@ type Contact struct {
 // HasStore reports whether an encrypted store is among the members.
 func (c *Contacts) HasStore() bool {
 	return slices.ContainsFunc(c.members, func(m members.Member) bool { return m.Store && !m.Forgotten })
+}
+
+// Guests returns the current guests of the folder, without addresses.
+func (c *Contacts) Guests() (list []Contact) {
+	if c.set == nil || c.Forgotten {
+		return nil
+	}
+	for _, g := range c.set.Guests() {
+		if !g.Forgotten {
+			list = append(list, Contact{ID: g.ID.String(), Name: g.Label})
+		}
+	}
+	return list
 }
 
 // HasForgotten reports whether the node with an ID is a former member.

@@ -39,7 +39,7 @@ func (m *Manager) AcceptAsking(ctx context.Context, f web.NewFolder, offer strin
 	if err == nil && !o.ReadOnly {
 		err = ask.Sending(f.Path)
 	}
-	a := Accepted{Path: f.Path, Err: err}
+	a := Accepted{Path: f.Path, ReadOnly: o.ReadOnly, Err: err}
 	if err == nil {
 		a.Peer, a.Note, a.Err = m.join(ctx, f, m.acceptor(offer), func(p node.Preview) (bool, error) { return ask.Merge(f.Path, p) })
 	}
@@ -48,6 +48,8 @@ func (m *Manager) AcceptAsking(ctx context.Context, f web.NewFolder, offer strin
 
 // Accepted is the result for one offer.
 type Accepted struct {
+	ReadOnly bool // this machine has become a guest
+
 	Offer      control.Offer // set by AcceptAll
 	Path, Peer string
 	Note       string // as in web.Joined

@@ -194,8 +194,16 @@ func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed,
 			return err
 		}
 		removed = web.Removed{Path: top}
-		if isMember := m.hasPeers(top) && !isCopy; !leave(ctx, top) && isMember {
+		isMember, guests := m.hasPeers(top) && !isCopy, m.contacts(top).Guests()
+		told := leave(ctx, top)
+		if membersKnow := slices.ContainsFunc(told.Peers, isConnected); isMember && !membersKnow {
 			removed.Forget = filepath.Base(folder.LastState(top, m.homes.State))
+		}
+		for _, g := range guests {
+			knows := slices.ContainsFunc(told.Guests, func(p control.Peer) bool { return p.ID == g.ID && isConnected(p) })
+			if !knows && !isMember && !isCopy { // else the other members go on serving it
+				removed.Guests = append(removed.Guests, g.Name)
+			}
 		}
 		if err = uninstall(); configured {
 			err = errors.Join(err, m.release(ctx, file))
@@ -223,16 +231,21 @@ func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed,
 	return removed, err
 }
 
-// leave has the folder's node leave its cluster if a peer is connected, and reports whether the peers know of it.
-func leave(ctx context.Context, top string) bool {
+// leave has the folder's node leave its cluster if a peer or a guest is connected. Those that are connected in the
+// returned status know of it.
+func leave(ctx context.Context, top string) (told control.Status) {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	client, err := locate.Dial(ctx, top)
 	if err != nil {
-		return false
+		return told
 	}
 	defer client.Close()
 	st, err := client.Status(ctx)
-	connected := slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return p.State == "connected" })
-	return err == nil && connected && client.Leave(ctx) == nil
+	if err != nil || !slices.ContainsFunc(slices.Concat(st.Peers, st.Guests), isConnected) || client.Leave(ctx) != nil {
+		return told
+	}
+	return st
 }
+
+func isConnected(p control.Peer) bool { return p.State == "connected" }

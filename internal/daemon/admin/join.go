@@ -60,7 +60,7 @@ func (m *Manager) joinForPage(ctx context.Context, f web.NewFolder, join joiner)
 	if errors.Is(err, node.ErrDeclined) {
 		return joined, nil
 	}
-	joined.Peer, joined.Note = peer, note
+	joined.Peer, joined.Note, joined.ReadOnly = peer, note, m.contacts(f.Path).Guest
 	return joined, err
 }
 

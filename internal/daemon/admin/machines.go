@@ -70,6 +70,9 @@ func (m *Machines) List(ctx context.Context) ([]machine.Summary, error) {
 	list, folders := []machine.Summary{}, m.askFolders(ctx)
 	for _, other := range r.others {
 		s := r.known.Summarize(other, folders.stateOf)
+		if len(s.Folders) == 0 { // it can still be named, to remove it for the members too
+			continue
+		}
 		if s.Connected == 0 {
 			s.LastSeen = folders.lastSeen(s.ID)
 		}

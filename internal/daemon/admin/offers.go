@@ -69,6 +69,10 @@ func carrierTo(to machine.Summary, wanted, own string) (machine.Share, error) {
 		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("it no longer shares any folder with this machine"),
 			"if another machine has replaced it, find the name of that with: resonate machines")
 	}
+	if !slices.ContainsFunc(to.Folders, func(s machine.Share) bool { return !s.Hosts }) {
+		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("this machine is only its guest, and a guest cannot offer folders"),
+			"give it a code instead: resonate invite")
+	}
 	carriers := slices.DeleteFunc(to.Carriers(), func(s machine.Share) bool { return s.Via == own })
 	if len(carriers) == 0 {
 		return machine.Share{}, failure.New("offer to "+display.Name(to.Name), errors.New("no other running folder is paired with it"),
@@ -164,7 +168,7 @@ func (m *Manager) OfferAll(ctx context.Context, b Batch, access web.Access) (all
 func (m *Manager) offer(ctx context.Context, top string, to machine.Summary, carrier machine.Share, access web.Access) (control.Offer, error) {
 	o := offers.Offer{
 		State: offers.Queued, Node: nodeOf(m.homes, top), Path: top,
-		Carrier: carrier.Via, Peer: carrier.Node, PeerName: cmp.Or(carrier.NodeName, to.Name), Machine: to.Name, MachineID: to.ID,
+		Carrier: carrier.Via, Peer: carrier.Node, PeerName: to.Name, Machine: to.Name, MachineID: to.ID,
 
 		Folder: cmp.Or(strings.Trim(filepath.Base(top), string(filepath.Separator)), "root")}
 	o.ID, o.Until = strings.ToLower(rand.Text()[:8]), time.Now().Add(offers.Lifetime).Truncate(time.Second)

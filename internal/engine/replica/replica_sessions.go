@@ -58,7 +58,7 @@ func (r *Replica) Refuses(id members.ID) error { return r.sessions.Refuses(merkl
 
 // AwaitAlone returns when no session is open any more, or with the cause for which ctx has ended.
 func (r *Replica) AwaitAlone(ctx context.Context) error {
-	return r.loop.Await(ctx, func() bool { return len(r.peers) == 0 })
+	return r.loop.Await(ctx, func() bool { return len(r.peers)+len(r.sessions.Guests()) == 0 })
 }
 
 // A sessionHost is a replica as package session needs it.

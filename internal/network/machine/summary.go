@@ -41,6 +41,7 @@ type Share struct {
 	Claimed  bool   `json:"claimed"`
 	Witness  bool   `json:"witness,omitempty"`
 	Guest    bool   `json:"guest,omitempty"` // it may only read the folder
+	Hosts    bool   `json:"hosts,omitempty"` // this machine is the guest
 	State    string `json:"state"`
 
 	Suspended bool `json:"suspended,omitempty"` // the folder refuses it, because another machine has removed it
@@ -52,7 +53,7 @@ func (k *Known) Shares(m *Machine) []Share {
 	for at, in := range m.current() {
 		shares = append(shares, Share{
 			Folder: k.Folders[at.via], Via: at.via, Node: at.node.ID, NodeName: in.Name, Claimed: at.node.Claimed, Witness: in.Witness,
-			Guest: in.Guest, Suspended: at.node.Suspended != nil,
+			Guest: in.Guest, Hosts: in.Hosts, Suspended: at.node.Suspended != nil,
 		})
 	}
 	slices.SortStableFunc(shares, func(a, b Share) int { return strings.Compare(a.Folder, b.Folder) })
@@ -104,9 +105,11 @@ func (k *Known) removedFrom(m *Machine) (paths []string) {
 }
 
 // Carriers returns the shares that can carry an offer to the machine, connected ones first. If one has a claim, all
-// have.
+// have. A member takes no offer from its guest.
 func (s Summary) Carriers() []Share {
-	can := slices.DeleteFunc(slices.Clone(s.Folders), func(f Share) bool { return f.Witness || f.State == Stopped || f.State == Missing })
+	can := slices.DeleteFunc(slices.Clone(s.Folders), func(f Share) bool {
+		return f.Witness || f.Hosts || f.State == Stopped || f.State == Missing
+	})
 	if slices.ContainsFunc(can, func(f Share) bool { return f.Claimed }) {
 		can = slices.DeleteFunc(can, func(f Share) bool { return !f.Claimed })
 	}

@@ -135,6 +135,9 @@ func (a *Agent) Refresh() error {
 		if o.Carrier != a.node() {
 			return true
 		}
+		if !o.Received() && a.IsGuest != nil && a.IsGuest(o.Carrier) { // the peer would drop it
+			return false
+		}
 		if !o.Received() && o.Code == "" {
 			o.Relay = a.Relay()
 		}

@@ -29,6 +29,7 @@ var (
 	paused     = Verdict{Idle, "paused", "Paused", ""}
 	alone      = Verdict{Idle, "alone", "Not shared", "no other machine has this folder yet"}
 	onlyGuests = Verdict{Idle, "only guests", "Shared read-only", "only guests have this folder, and their copies do not count as a backup"}
+	ended      = Verdict{Warn, "sharing has ended", "Sharing has ended", "no member shares this folder with you any more, and its files stay as they are"}
 	stopped    = Verdict{Warn, "no daemon", "Stopped", ""}
 	held       = Verdict{Warn, "held", "Needs approval", ""}
 	waiting    = Verdict{Warn, "waiting", "Waiting", "some changes are waiting for a lock"}
@@ -88,6 +89,9 @@ func Of(facts Facts) Folder {
 // running judges a folder by its daemon's status. The daemon's "in sync" means that no work is left with the connected
 // peers, which is less than that the files are everywhere.
 func running(st control.Status, peers []Peer) Verdict {
+	if SharingEnded(st) {
+		return ended
+	}
 	if full := DiskFull(st); full != "" && (st.State == syncing.State || st.State == waiting.State) {
 		return Verdict{Bad, st.State, "Disk full", full}
 	}
@@ -152,6 +156,11 @@ func running(st control.Status, peers []Peer) Verdict {
 		return Verdict{Idle, inSync.State, "In sync, without a daemon", ""}
 	}
 	return inSync
+}
+
+// SharingEnded reports whether this machine is a guest of a folder that all members have left.
+func SharingEnded(st control.Status) bool {
+	return st.ReadOnly && st.NoMembers && st.State != forgotten.State
 }
 
 // awaitsUpgrade returns the verdict on a folder some of whose peers are too old to sync with.

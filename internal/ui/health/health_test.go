@@ -144,3 +144,16 @@ func TestPeerOfAForgottenNodeIsNotAway(t *testing.T) {
 		t.Errorf("got %q, want %q", got.State, unshared.State)
 	}
 }
+
+func TestOldFolderDoesNotDecideOnAConnectedMachine(t *testing.T) {
+	for what, old := range map[string]func(*Facts, *control.Status){
+		"this machine was removed": func(_ *Facts, s *control.Status) { s.State, s.Peers[0].State = "forgotten", "away" },
+		"a guest has left": func(_ *Facts, s *control.Status) {
+			s.Peers, s.Guests = nil, []control.Peer{{ID: "g", Name: laptop.Name, State: "away"}}
+		},
+	} {
+		if m := Assess([]Facts{synced("/new", nil), synced("/old", old)}, time.Time{}).Machines[0]; m.Level != Good {
+			t.Errorf("%s: %s is %q, want it in sync", what, m.Name, m.Label)
+		}
+	}
+}

@@ -9,7 +9,8 @@ import (
 	"resonate/internal/control"
 )
 
-// A Machine is the verdict on another machine, which is that on its worst folder.
+// A Machine is the verdict on another machine, which is that on its worst folder. While it is connected, a folder in
+// which it is absent or no longer shared does not count.
 type Machine struct {
 	Name  string `json:"name"`
 	ID    string `json:"id"`              // "" if it was never reached
@@ -44,14 +45,15 @@ func machines(folders []Folder) []Machine {
 	for _, shares := range groups(peers, func(p Peer) [2]string { return [2]string{p.Peer.MachineID, p.Machine} }) {
 		m := Machine{Name: shares[0].Machine, ID: shares[0].Peer.MachineID, Verdict: inSync, Shares: shares}
 		m.Guest = !slices.ContainsFunc(shares, func(p Peer) bool { return !p.Guest })
+		on := slices.ContainsFunc(shares, func(p Peer) bool { return p.Connected })
 		for _, p := range shares {
-			if p.Level.worse(m.Level) {
+			if isOld := p.State == unshared.State || p.State == offline.State; p.Level.worse(m.Level) && !(on && isOld) {
 				m.Verdict = p.Verdict
 			}
 		}
 		// A machine that is on should be reachable for each of its folders.
 		cut := countOf(shares, Peer.unreachable)
-		if cut > 0 && slices.ContainsFunc(shares, func(p Peer) bool { return p.Connected }) && !m.Level.worse(Warn) {
+		if cut > 0 && on && !m.Level.worse(Warn) {
 			m.Verdict = cutOff.because(fmt.Sprintf("it is on, but not connected for %d of %d folders", cut, len(shares)))
 		}
 		all = append(all, m)

@@ -235,6 +235,9 @@ func ofNetwork(st control.Status, peers []Peer, now time.Time) (list []Problem) 
 	return list
 }
 
+// notRunning is in the error of a peer whose machine has answered.
+const notRunning = "the folder is not running there"
+
 // gather lists the problems of all folders and machines, the worst first. It merges those that folders share.
 func gather(folders []Folder, machines []Machine) []Problem {
 	var all []Problem
@@ -256,7 +259,10 @@ func gather(folders []Folder, machines []Machine) []Problem {
 		if m.State != cutOff.State {
 			continue
 		}
-		p := other(Warn, "Cannot reach "+m.Name, m.Detail, "start these folders there, and check that its firewall allows their ports")
+		p := other(Warn, "Cannot reach "+m.Name, m.Detail, "start these folders there; if they were removed there, remove them here too")
+		if slices.ContainsFunc(m.Shares, func(s Peer) bool { return s.unreachable() && !strings.Contains(s.Peer.Error, notRunning) }) {
+			p.Remedy += "; if they run, check that its firewall allows their ports"
+		}
 		for _, share := range m.Shares {
 			if share.unreachable() {
 				p.Folders = append(p.Folders, share.Folder)

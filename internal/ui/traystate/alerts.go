@@ -54,6 +54,10 @@ func AlertsOf(st control.Status) *Alerts {
 		add("removed "+st.NodeID, "this machine was removed", "The files stay, but no longer sync. To continue, remove the folder here, and join it again.")
 		news.Notices[0].Unique = true
 	}
+	if health.SharingEnded(st) {
+		add("ended "+st.NodeID, "the sharing has ended", "The files stay, but no longer sync.")
+		news.Notices[len(news.Notices)-1].Unique = true
+	}
 	if st.Conflicts > 0 {
 		news.Notices = append(news.Notices, Notice{
 			Key: top + "\x00conflicts", Title: name, Conflicts: st.Conflicts, Place: Place(top, "conflicts"), Text: "All versions are kept. Choose one, or merge them.",

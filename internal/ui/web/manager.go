@@ -122,11 +122,12 @@ type NewFolder struct {
 // Joined is the result of a join. If Preview is set, the folder is not empty and nothing has changed: show the preview,
 // and repeat the request with merge=true if the user agrees.
 type Joined struct {
-	Path    string   `json:"path"`
-	Peer    string   `json:"peer"` // the other machine's name
-	Preview *Preview `json:"preview,omitempty"`
-	Missing int64    `json:"missing,omitempty"` // the bytes that this disk lacks for the whole folder
-	Note    string   `json:"note,omitempty"`    // says if the new directory is private, because the sender's mode is unknown
+	Path     string   `json:"path"`
+	Peer     string   `json:"peer"` // the other machine's name
+	Preview  *Preview `json:"preview,omitempty"`
+	ReadOnly bool     `json:"read_only,omitempty"` // this machine has become a guest
+	Missing  int64    `json:"missing,omitempty"`   // the bytes that this disk lacks for the whole folder
+	Note     string   `json:"note,omitempty"`      // says if the new directory is private, because the sender's mode is unknown
 }
 
 // A Preview describes the merge of two folders. A merge deletes nothing.
@@ -155,6 +156,8 @@ type Removed struct {
 	Config  string `json:"config,omitempty"`  // the configuration file, which stays because the user has edited it
 	// Forget is this node's ID if no other machine could be notified. They show it as away until it is forgotten there.
 	Forget string `json:"forget,omitempty"`
+	// Guests names those that have lost their last member, and could not be notified.
+	Guests []string `json:"guests,omitempty"`
 }
 
 // Settings maps configuration keys to values, written as on the command line: "max-send" and "max-recv" are bytes a
