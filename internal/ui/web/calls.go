@@ -18,7 +18,7 @@ var passed = []string{
 	"POST /v1/ignore/add", "POST /v1/pause", "POST /v1/resume", "POST /v1/locks/force",
 	"POST /v1/invite", "POST /v1/invite/read-only",
 	"POST /v1/invite/cancel", "POST /v1/members/forget", "POST /v1/history/restore",
-	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove", "GET /v1/quorum",
+	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove", "GET /v1/quorum", "GET /v1/only-here",
 	"POST /v1/history/restore/preview", "POST /v1/history/deleted/restore", "POST /v1/history/deleted/restore/preview",
 	"GET /v1/selection", "POST /v1/selection/change",
 	"POST /v1/store/prepare", "POST /v1/store/create", "POST /v1/store/join", "POST /v1/store/sync", "POST /v1/store/check",

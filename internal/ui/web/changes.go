@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"resonate/internal/control"
@@ -20,6 +21,10 @@ type change struct {
 	NotHere bool `json:"not_here,omitempty"`
 	// Replaced is set if the path has changed again since. Who has this change is then unknown.
 	Replaced bool `json:"replaced,omitempty"`
+	// Restorable is set for a deletion whose file a reachable history has.
+	Restorable bool `json:"restorable,omitempty"`
+
+	asked string // the state of the peers when that was decided
 }
 
 // changes holds the most recent changes.
@@ -28,6 +33,9 @@ type changes struct{ list []*change } // the newest first
 // add records an event if it is a change. Successive edits of a path by one machine count as one.
 func (c *changes) add(e control.Event) {
 	if e.Equal || e.Kind != "published" && e.Kind != "applied" && e.Kind != "conflict" {
+		return
+	}
+	if e.What == "deleted" && c.wasMoved(e.Path) { // a peer has renamed it too
 		return
 	}
 	last := slices.IndexFunc(c.list, func(old *change) bool { return old.Event.Path == e.Path && old.Event.Kind != "conflict" })
@@ -40,6 +48,12 @@ func (c *changes) add(e control.Event) {
 	}
 	c.list = slices.Insert(c.list, 0, &change{Event: e})
 	c.list = c.list[:min(len(c.list), maxChanges)]
+}
+
+// wasMoved reports whether the last change of a path was its rename.
+func (c *changes) wasMoved(path string) bool {
+	i := slices.IndexFunc(c.list, func(old *change) bool { return old.Event.Path == path || old.Event.From == path })
+	return i >= 0 && c.list[i].Event.From == path
 }
 
 // continues reports whether e does to a path what old did, so that old need not be shown too.
@@ -80,6 +94,28 @@ func (c *changes) ask(ctx context.Context, client *control.Client) {
 			missing := it.NotHere || slices.ContainsFunc(it.Has, func(p control.PeerHas) bool { return p.Has != "yes" })
 			// A deletion is forgotten once all have seen it.
 			it.All = len(it.Has) > 0 && !missing || it.Event.What == "deleted" && !why.Known
+		}
+	}
+}
+
+// askRestorable updates which deletions can be undone, whenever a peer has come, gone or caught up.
+func (c *changes) askRestorable(ctx context.Context, client *control.Client, peers []control.Peer) {
+	for _, it := range c.list {
+		if it.Event.What != "deleted" || it.Replaced {
+			continue
+		}
+		state := "peers"
+		for _, p := range peers {
+			if p.State == "connected" { // one that catches up may keep the file then
+				state += fmt.Sprint(" ", p.ID, p.InSync || it.Restorable)
+			}
+		}
+		if it.asked == state {
+			continue
+		}
+		if deleted, err := client.Deleted(ctx, it.Event.Path); err == nil {
+			it.Restorable = slices.ContainsFunc(deleted.Files, func(f control.DeletedFile) bool { return f.Version != nil })
+			it.asked = state
 		}
 	}
 }

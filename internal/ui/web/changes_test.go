@@ -32,3 +32,16 @@ func TestChangesKeepWhatWasDone(t *testing.T) {
 		}
 	}
 }
+
+func TestFileThatBothHaveRenamedIsNotDeleted(t *testing.T) {
+	var c changes
+	deleted := control.Event{Kind: "applied", Path: "old", What: "deleted"}
+	c.add(control.Event{Kind: "published", Path: "new", What: "file", From: "old"})
+	if c.add(deleted); len(c.list) != 1 {
+		t.Errorf("got %d changes, want only the rename", len(c.list))
+	}
+	c.add(control.Event{Kind: "applied", Path: "old", What: "file"})
+	if c.add(deleted); c.list[0].Event.What != "deleted" {
+		t.Errorf("got %+v, want the deletion of the new file under that name", c.list[0].Event)
+	}
+}

@@ -60,9 +60,7 @@ func selected(r *http.Request, all []control.Conflict) (list []control.Conflict)
 }
 
 func (s *Server) listConflicts(r *http.Request, client *control.Client) (any, error) {
-	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) {
-		return client.Conflicts(r.Context(), "")
-	})
+	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) { return client.Conflicts(r.Context(), "") })
 	list := selected(r, all)
 	page := conflictPage{Total: len(list), Authors: []author{}}
 	page.Rows, page.Offset = pageOf(r, list)
@@ -202,9 +200,9 @@ func resolveConflicts(r *http.Request, client *control.Client) (any, error) {
 
 // sides are two versions of a text, side by side.
 type sides struct {
-	Conflict control.Conflict `json:"conflict"` // with their hashes, by which a merge names them
-	Base     bool             `json:"base"`     // their common base is known
-	Parts    []part           `json:"parts"`
+	Conflict control.Conflict `json:"conflict"`       // with their hashes, by which a merge names them
+	Base     bool             `json:"base"`           // their common base is known
+	Parts    []part           `json:"parts,omitzero"` // nil if one is no text, or too long
 }
 
 type part struct {
@@ -225,6 +223,9 @@ func merge(r *http.Request, client *control.Client) (any, error) {
 	one.Copies = slices.DeleteFunc(one.Copies, func(v control.ConflictVersion) bool { return v.Path != path })
 	if one.Mine == nil || len(one.Copies) != 1 {
 		return nil, fmt.Errorf("%s: the conflict no longer has two versions to compare", path)
+	}
+	if one.Mine.Text != "yes" || one.Copies[0].Text != "yes" {
+		return sides{Conflict: one}, nil
 	}
 	var mine, theirs, base bytes.Buffer
 	if err := client.ConflictText(ctx, one.Mine.Path, &mine); err != nil {

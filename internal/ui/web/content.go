@@ -38,6 +38,11 @@ func (s source) copyTo(ctx context.Context, client *control.Client, w io.Writer)
 		return client.ReadVersion(ctx, control.Version(s), w)
 	}
 	f, err := openCurrent(ctx, client, s.Path)
+	if errors.Is(err, control.ErrNotFound) { // a version in a conflict may not be synced yet
+		if _, other := client.Conflict(ctx, s.Path); other == nil {
+			return client.ConflictText(ctx, s.Path, w)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // policy confines the page to this server, and forbids turning text into markup.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob: data:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // guarded refuses requests with a foreign Host, or from another site. A foreign page can send requests to loopback,

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ type ruleEditor struct {
 	root   *safefs.Root
 	skip   []string // resonate's own paths
 	now    ignorefile.Set
+	guest  bool // it cannot change the shared rules
 }
 
 // withRules makes a call of a function that works on a folder's current rules.
@@ -30,7 +32,7 @@ func withRules(do func(*http.Request, ruleEditor) (any, error)) call {
 		if err != nil {
 			return nil, err
 		}
-		e := ruleEditor{client: client, skip: st.Own}
+		e := ruleEditor{client: client, skip: st.Own, guest: st.ReadOnly}
 		if e.now.Own, err = ownPatterns(r.Context(), client); err != nil {
 			return nil, err
 		}
@@ -75,7 +77,11 @@ func patternLines(text string) []string {
 	return slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.TrimSpace(line) == "" || line[0] == '#' })
 }
 
-func currentRules(_ *http.Request, e ruleEditor) (any, error) { return e.now, nil }
+// currentRules returns the rules to edit, in which the own patterns have their comments.
+func currentRules(r *http.Request, e ruleEditor) (any, error) {
+	lines, err := e.client.OwnRules(r.Context())
+	return ignorefile.Set{Shared: e.now.Shared, Own: append([]string{}, lines...)}, err
+}
 
 func previewRules(r *http.Request, e ruleEditor) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), previewTime)
@@ -89,6 +95,12 @@ func previewRules(r *http.Request, e ruleEditor) (any, error) {
 func saveRules(r *http.Request, e ruleEditor) (any, error) {
 	ctx := r.Context()
 	next, removed := e.edited(r)
+	if e.guest && next.Shared != r.FormValue("shared_was") {
+		return nil, errors.New("only a full member can change the rules for all machines")
+	}
+	if err := ignorefile.CheckNew(r.FormValue("shared_was"), next.Shared); err != nil {
+		return nil, err
+	}
 	if _, err := e.client.Ignore(ctx, next.Own); err != nil {
 		return nil, err
 	}
@@ -97,6 +109,15 @@ func saveRules(r *http.Request, e ruleEditor) (any, error) {
 	}
 	if _, err := e.client.Unignore(ctx, removed); err != nil {
 		return nil, err
+	}
+	if own := r.FormValue("own"); own != r.FormValue("own_was") {
+		var lines []string
+		for line := range strings.Lines(own) {
+			lines = append(lines, strings.TrimRight(line, "\r\n"))
+		}
+		if err := e.client.CommentOwnRules(ctx, lines); err != nil {
+			return nil, err
+		}
 	}
 	return map[string][]string{"overridden": e.overridden(ctx, next)}, nil
 }

@@ -507,7 +507,7 @@ func (j *journey) settings() {
 	p.sees("#tab .log", "Photos")
 	p.look("log")
 	p.press("Machines")
-	p.sees("#tab", "laptop:P")
+	p.sees("#tab", "laptop")
 	p.look("machines")
 }
 

@@ -124,6 +124,7 @@ func look(ctx context.Context, client *control.Client, want detail, recent *chan
 		f.Locks = append(f.Locks, slices.DeleteFunc(list, func(l control.Lock) bool { return l.Delegated })...)
 	}
 	recent.ask(ctx, client)
+	recent.askRestorable(ctx, client, st.Peers)
 	f.Changes = append(f.Changes, recent.list...)
 	return f, nil
 }

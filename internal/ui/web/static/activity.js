@@ -52,7 +52,7 @@ function Change({ folder, change }) {
   return html`<li><span class="quiet"><${Icon} name=${e.kind === 'conflict' ? 'conflict' : { deleted: 'close', directory: 'folder' }[e.what] || 'file'} /></span>
     <span class="text"><${Path} text=${e.path} /> <span class="quiet">${verb}${e.author && e.kind !== 'conflict' && ` by ${machineOf(folder, e.author)}`}</span></span>
     <span class=${change.all ? 'good' : 'quiet'}>${delivery(folder, change)}</span><span class="time">${when(e.time)}</span>
-    <div class="actions fixed">${verb === 'deleted' && !change.replaced && !e.path.includes('.conflict-')
+    <div class="actions fixed">${change.restorable && !e.path.includes('.conflict-')
       ? html`<${Button} icon="undo" aria-label=${'Undo the deletion of ' + e.path} act=${() => restore(folder, name)}>Undo<//>`
       : html`<a class="button plain" aria-label=${'History of ' + e.path} href=${link(folder, 'history', name)}>History</a>`}</div></li>`
 }
@@ -73,7 +73,7 @@ export function Activity({ folder }) {
   const activity = useActivity(folder), { status } = folder
   if (!activity.data) return html`<${Pending} of=${activity} />`
   const { locks, changes, reading } = activity.data
-  const unlisted = status.locks && !status.paused && !folder.problems.some(p => p.kind === 'locks')
+  const unlisted = status.locks && !status.paused && !status.read_only && !folder.problems.some(p => p.kind === 'locks')
   return html`${unlisted && html`<div class="note"><${Icon} name="lock" /><span class="text">Locks are ${status.locks}.</span>
     ${!status.peers.some(p => p.outdated) && html`<${TakeOver} folders=${[folder]} />`}</div>`}
     ${locks.length > 0 && html`<h2>Locks</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id || [l.resource, l.owner, l.since].join()} folder=${folder} lock=${l} />`)}

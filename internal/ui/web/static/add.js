@@ -17,8 +17,8 @@ const fieldsOf = ({ values, changed }) => ({ ...changed, path: values.path.trim(
 
 const Place = of => html`<${Chooser} label="Directory on this machine" hint="It is created if it does not exist, as private as the sender's folder, or else for you alone." value=${of.values.path} set=${path => of.set({ path })} />`
 
-// Options are the settings of a new folder. With joining, its files come from another machine.
-const Options = ({ joining, ...of }) => html`<${Direction} ...${of} /><details><summary>More options</summary><div class="stack">
+// Options are the settings of a new folder. With joining, its files come from another machine. A guest has no direction.
+const Options = ({ joining, guest, ...of }) => html`${!guest && html`<${Direction} ...${of} />`}<details><summary>More options</summary><div class="stack">
   ${joining && html`<${Check} label="Choose the directories first" hint="No directory is downloaded until you tick it, under Settings, Directories."
     onChange=${e => of.set({ select: e.target.checked ? 'none' : undefined })} /><${Storage} ...${of} />`}<${HistoryLimits} ...${of} />
   <${Text} of=${of} name="exclude" label="Patterns to ignore on this machine" rows="2" placeholder=${'node_modules/\n*.log'} hint="One per line, as in .gitignore." /></div></details>`
@@ -47,8 +47,10 @@ function Add({ close }) {
     <p class="quiet">Nothing leaves this machine until you share the folder.</p><${Place} ...${folder} /><${Options} ...${folder} />${warning}<//>`
 }
 
+const asGuest = 'This machine is a guest: it gets the files, and changes made here are not sent.'
+
 // Join asks before it merges two folders that both have files. The approval is void once the user edits a field.
-function Join({ title, call, submit, fixed, suggested, Source, close, children }) {
+function Join({ title, call, submit, fixed, suggested, guest, Source, close, children }) {
   const [preview, setPreview] = useState()
   const [warning, warns] = useWarning()
   const folder = useNewFolder(suggested)
@@ -59,10 +61,10 @@ function Join({ title, call, submit, fixed, suggested, Source, close, children }
     if (joined.preview) return setPreview({ joined, of: folder.changed })
     close()
     const tooLarge = joined.missing ? ` Not all of it fits: ${size(joined.missing)} are missing. Choose directories in its settings.` : ''
-    return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.${tooLarge}${joined.note ? ' ' + sentence(joined.note) : ''}`
+    return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.${joined.read_only ? ' ' + asGuest : ''}${tooLarge}${joined.note ? ' ' + sentence(joined.note) : ''}`
   }
   return html`<div onInput=${() => setPreview()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : warning ? submit + ' anyway' : submit} act=${act} close=${close}>
-    ${children}${Source && html`<${Source} ...${folder} />`}<${Place} ...${folder} /><${Options} joining ...${folder} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
+    ${children}${Source && html`<${Source} ...${folder} />`}<${Place} ...${folder} /><${Options} joining guest=${guest} ...${folder} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
 }
 
 export const addFolder = () => open(Add)
@@ -99,9 +101,10 @@ const isPlain = name => /^[\p{L}\p{N}][\p{L}\p{N}\p{M} ._()&+,'-]*$/u.test(name)
 export const peerOf = offer => visible(offer.machine || offer.peer)
 
 export const acceptOffer = offer => open(Join, {
-  title: `Accept ${visible(offer.folder)}`, call: 'accept', submit: 'Accept the folder', fixed: { offer: offer.id },
+  title: `Accept ${visible(offer.folder)}`, call: 'accept', submit: 'Accept the folder', fixed: { offer: offer.id }, guest: offer.read_only,
   suggested: isPlain(offer.folder) ? '~/' + offer.folder : '',
-  children: html`<p class="quiet">${peerOf(offer)} will be able to read and change all files in the directory that you choose.</p>`,
+  children: html`<p class="quiet">${offer.read_only ? `${peerOf(offer)} shares it read-only. ${asGuest}`
+    : `${peerOf(offer)} will be able to read and change all files in the directory that you choose.`}</p>`,
 })
 
 const accepting = { level: 'busy', label: 'Accepting…' }, accepted = { level: 'good', label: 'Accepted' }
@@ -140,7 +143,7 @@ function AcceptAll({ offers, close }) {
     <${Chooser} label="Put them in" hint="Each folder gets a directory with its name there." value=${folder.values.path} set=${path => folder.set({ path })} />
     <ul class="card rows scrolling" tabindex="0">${offers.map(({ id, folder: name }) => html`<li key=${id}><span class="text"><${Path} text=${below(folder.values.path, name)} />
       ${verdicts[id]?.detail && html`<br /><small>${visible(verdicts[id].detail)}</small>`}</span>${verdicts[id] && html`<${Pill} verdict=${verdicts[id]} />`}</li>`)}</ul>
-    <${Options} joining ...${folder} /><//>`
+    <${Options} joining guest=${offers.every(o => o.read_only)} ...${folder} /><//>`
 }
 
 export const acceptAll = offers => open(AcceptAll, { offers })

@@ -3,7 +3,7 @@ import { render } from './vendor/preact.mjs'
 import { useEffect, useLayoutEffect, useState } from './vendor/hooks.mjs'
 import { events, get, manage, route } from './api.js'
 import { enter, hasSecret } from './signin.js'
-import { html, sleep, useLoad, Button, Empty, Overlays } from './parts.js'
+import { html, rescueFocus, sleep, useLoad, Button, Empty, Overlays } from './parts.js'
 import { merge, withMachines, Live } from './state.js'
 import { share } from './tabs.js'
 import { visible } from './words.js'
@@ -96,4 +96,5 @@ function Page() {
     <${Overlays} /><//>`
 }
 
+rescueFocus()
 render(html`<${Page} />`, document.body)

@@ -41,13 +41,14 @@ export function Files({ folder, name }) {
   const lazy = folder.status.on_demand
   const pins = useLoad(async () => lazy && get(folder, 'v1/pins'), [lazy?.pinned]).data
   const { rows, total, found } = list.data || {}
+  const leave = e => { if (e.currentTarget.hash === link(folder, 'files', name)) list.setSearch('') } // any other directory starts without one
   return html`<div class="bar">${found ? html`<p class="trail" role="status"><b>${count(total, 'match', 'matches')}</b> in <bdi>${folder.name}</bdi></p>`
       : html`<${Trail} folder=${folder} tab="files" name=${name} />`}
       <${Search} label="Search the whole folder" value=${list.search} set=${list.setSearch} /></div>
     ${lazy && html`<p class="quiet">${lazy.here.toLocaleString()} files (${size(lazy.here_bytes)}) are downloaded. Pinned files always stay on this disk.</p>`}
     <${Pending} of=${list} />
     ${rows && html`<ul class="card rows lines">${rows.map(row => html`
-        <${Entry} key=${Name.of(row.entry).encoded} folder=${folder} row=${row} pins=${pins} found=${found} leave=${() => list.setSearch('')} />`)}
+        <${Entry} key=${Name.of(row.entry).encoded} folder=${folder} row=${row} pins=${pins} found=${found} leave=${leave} />`)}
       ${rows.length === 0 && html`<${Empty} icon="folder" title=${found ? 'No names match' : 'No synced files here'}>
         <a href=${link(folder, 'deleted', found ? undefined : name)}>Look among the deleted files</a><//>`}</ul>
       <${Pages} list=${list} />`}`

@@ -30,7 +30,7 @@ const tabs = {
 }
 
 const Views = ({ folder, views, tab, name }) => Object.keys(views).length > 1 && html`<nav class="views" aria-label="Views">
-  ${Object.entries(views).map(([id, [title]]) => html`<a key=${id} href=${link(folder, id, name)} aria-current=${id === tab && 'page'}>${title}</a>`)}</nav>`
+  ${Object.entries(views).filter(([id]) => id !== 'store' || !folder.status?.read_only).map(([id, [title]]) => html`<a key=${id} href=${link(folder, id, name)} aria-current=${id === tab && 'page'}>${title}</a>`)}</nav>`
 
 export function Folder({ folder, tab, name }) {
   const { verdict } = folder

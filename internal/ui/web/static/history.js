@@ -2,8 +2,8 @@
 import { useState } from './vendor/hooks.mjs'
 import { get, link, Name } from './api.js'
 import { html, open, useList, Button, Empty, Icon, Pages, Path, Pending, Search, Trail } from './parts.js'
-import { machineOf, version } from './state.js'
-import { count, size, when } from './words.js'
+import { version } from './state.js'
+import { count, size, visible, when } from './words.js'
 import { restoreDeleted, RestoreToTime, Unasked } from './restore.js'
 import { restore, Download, Viewer } from './viewer.js'
 
@@ -12,7 +12,8 @@ function Row({ folder, top, row: { version: v, versions, deleted, deleted_below:
   const name = Name.of(v), own = v.path === top.text, dir = v.kind === 'directory'
   const what = own ? `${v.path} of ${when(v.time)}` : v.path
   return html`<li><span class=${dir ? 'busy' : 'quiet'}><${Icon} name=${dir ? 'folder' : 'file'} /></span>
-    <span class="text">${own ? html`Modified ${when(v.mtime)} <span class="quiet">· kept on ${v.peer ? machineOf(folder, { name: v.peer }) : 'this machine'}</span>`
+    <span class="text">${own ? html`Modified ${when(v.mtime)} <span class="quiet">· kept on ${v.peer ? visible(v.peer) : 'this machine'}</span>
+        ${v.stored_as && html`<br /><small>${v.stored_as.includes('.conflict-') ? 'A discarded conflict copy: ' : 'It was then named '}<${Path} text=${v.stored_as} /></small>`}`
       : html`<a href=${link(folder, 'history', name)}><${Path} text=${name.below(top)} /></a> ${deleted ? html`<span class="pill idle">Deleted</span>`
         : below > 0 && html`<a class="pill warn" href=${link(folder, 'deleted', name)}>${count(below, 'deleted file')}</a>`}`}</span>
     <span class="size">${own ? size(v.size) : count(versions, 'version')}</span><span class="time" title="When it was replaced or deleted">${own && 'until '}${when(v.time)}</span>

@@ -40,7 +40,7 @@ export function Ignore({ folder }) {
   const rules = useLoad(() => get(folder, 'rules'), [])
   const [draft, setDraft] = useState()
   if (!rules.data) return html`<${Pending} of=${rules} />`
-  const fields = draft ?? fieldsOf(rules.data)
+  const fields = draft ?? fieldsOf(rules.data), guest = folder.status.read_only
   const edit = name => ({ target: { value } }) => setDraft(now => ({ ...(now ?? fields), [name]: value }))
   const save = async () => {
     const { overridden } = await post(folder, 'rules', fields)
@@ -52,7 +52,8 @@ export function Ignore({ folder }) {
   return html`<div class="columns even"><div class="card"><${Form} title="Rules" submit="Save the rules" act=${save}>
       <p class="quiet">One pattern per line, as in .gitignore: <code>*.log</code> at any depth, <code>build/</code> for directories,${' '}
         <code>/notes.txt</code> only at the top, <code>!keep.log</code> for an exception.</p>
-      <${Field} label="On all machines" rows="7" value=${fields.shared} onInput=${edit('shared')} hint="Saved as .resonateignore in the folder, and synced." />
+      <${Field} label="On all machines" rows="7" value=${fields.shared} readonly=${guest} onInput=${edit('shared')}
+        hint=${guest ? 'Only a full member can change these.' : 'Saved as .resonateignore in the folder, and synced.'} />
       <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="The later line wins. These take precedence over the rules for all machines." /><//></div>
     <${Preview} folder=${folder} fields=${fields} /></div>`
 }

@@ -1,10 +1,8 @@
 // Compares two versions of a text side by side, and merges them.
 import { useState } from './vendor/hooks.mjs'
-import { get, upload, Name } from './api.js'
-import { html, useKeptOpen, useLoad, Failure, Field, Form, Path, Pending } from './parts.js'
-import { author, count, edited, visible, when } from './words.js'
-
-const side = v => `${author(v)}, ${when(edited(v))}`
+import { upload, Name } from './api.js'
+import { html, useKeptOpen, Failure, Field, Form, Path } from './parts.js'
+import { author, count, side, visible } from './words.js'
 
 // choice is the side that a part takes: the user's choice, or the only side that has changed it. '' is undecided.
 const choice = (p, picked) => picked || (p.by_mine && p.by_theirs ? '' : p.by_theirs ? 'theirs' : 'mine')
@@ -51,7 +49,8 @@ function markersIn(text, parts, decided) {
   return asShown(text).split('\n').filter(line => marker.test(line) && !own.has(line))
 }
 
-function Editor({ folder, sides: { conflict, parts }, order, close }) {
+// Editor is the content of a dialog. Its children appear below the headings of the sides.
+export function Editor({ folder, sides: { conflict, parts }, order, close, children }) {
   const [{ picks, typed, kept }, set] = useState({ picks: {} }) // typed has the text of each part, once the user has typed
   const versions = { mine: conflict.mine, theirs: conflict.copies[0] }
   const made = parts.map((p, i) => chosen(p, choice(p, picks[i]), order, versions))
@@ -77,7 +76,7 @@ function Editor({ folder, sides: { conflict, parts }, order, close }) {
     return `Merged ${visible(conflict.path)}.`
   }
   return html`<${Form} title=${html`Merge <${Path} text=${conflict.path} />`} submit="Save the merged file" act=${save} close=${close}>
-    <div class="merge"><div class="sides">${order.map(which => html`<h3>${side(versions[which])}</h3>`)}</div>
+    <div class="merge"><div class="sides">${order.map(which => html`<h3>${side(versions[which])}</h3>`)}</div>${children}
       ${parts.map((p, i) => p.by_mine || p.by_theirs ? html`<div key=${i} class="sides">
         ${order.map(which => html`<div class=${p['by_' + which] ? 'side changed' : 'side'}><pre>${p[which] || html`<i>no lines</i>`}</pre>
           ${pick(i, which, 'Use these lines', `Use these lines from ${author(versions[which])}`)}</div>`)}
@@ -85,11 +84,4 @@ function Editor({ folder, sides: { conflict, parts }, order, close }) {
     <${Field} label="Merged file" rows="8" value=${whole} onInput=${e => set({ picks, typed: afterTyping(typed ?? made.map(asShown), e.target.value) })}
       hint=${undecided ? `${count(undecided, 'place')} left to decide.` : 'Both versions move to the history when you save.'} />
     <${Failure} error=${kept} /><//>`
-}
-
-// Merge is a dialog. With flipped, the conflict copy is on the left.
-export function Merge({ folder, copy, flipped, close }) {
-  const sides = useLoad(() => get(folder, 'merge', { path: Name.of(copy) }), [])
-  return html`<div class="large">${sides.data ? html`<${Editor} folder=${folder} sides=${sides.data} order=${flipped ? ['theirs', 'mine'] : ['mine', 'theirs']} close=${close} />`
-    : html`<${Form} title="Merge" close=${close}><${Pending} of=${sides} /><//>`}</div>`
 }

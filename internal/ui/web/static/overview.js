@@ -1,8 +1,7 @@
 // The first screen: the problems, all folders and all machines, a row for each.
-import { useState } from './vendor/hooks.mjs'
-import { link, machineLink, manage, post } from './api.js'
-import { forAll, html, Button, Empty, Failure, Graph, Icon, Path, Row, Search } from './parts.js'
-import { folderNote, offers, progress, sum } from './state.js'
+import { get, link, machineLink, manage, post } from './api.js'
+import { forAll, html, open, useLoad, useVisitState, Button, Empty, Failure, Form, Graph, Icon, Path, Pending, Row, Search } from './parts.js'
+import { folderNote, mayShare, offers, progress, sum } from './state.js'
 import { baseName, count, size, some, visible } from './words.js'
 import { addFolder, joinFolder } from './add.js'
 import { connection } from './machine.js'
@@ -19,7 +18,7 @@ export function Controls({ folder, small }) {
     aria-label=${`${verb} ${folder.name}`} act=${act}>${!small && verb}<//>`
   const startable = folder.stopped && !folder.witness || folder.status?.temporary
   return html`<div class="actions controls">
-    ${folder.status && button('share', 'Share', 'share', () => share(folder))}
+    ${mayShare(folder) && button('share', 'Share', 'share', () => share(folder))}
     ${folder.status && (folder.status.paused ? button('pause', 'Resume', 'play', () => resume(folder)) : button('pause', 'Pause', 'pause', () => pause(folder)))}
     ${startable && button('run', 'Start', 'play', () => post(manage, 'start', { path: folder.path }))}</div>`
 }
@@ -34,6 +33,17 @@ export function Progress({ folder, named }) {
 
 const unsentShown = 5
 
+const Unsent = ({ change: c }) => html`<li><${Path} text=${c.path} />${c.deleted && ' (deleted)'}</li>`
+
+// OnlyHere is a dialog with all changes of some folders that are only on this machine.
+function OnlyHere({ folders, close }) {
+  const lists = useLoad(() => Promise.all(folders.map(f => get(f, 'v1/only-here'))), [])
+  return html`<${Form} title="Only on this machine" close=${close}><${Pending} of=${lists} />
+    ${lists.data?.map(({ count: n, paths }, i) => html`<h3><bdi>${folders[i].name}</bdi>: ${count(n, 'change')}</h3>
+      <ul class="sheet" tabindex="0">${paths.map(c => html`<${Unsent} change=${c} />`)}
+        ${n > paths.length && html`<li class="quiet">and ${(n - paths.length).toLocaleString()} more</li>`}</ul>`)}<//>`
+}
+
 // Whereabouts says what is only on this machine, and who is away. It names the first changes of the folders.
 export function Whereabouts({ of: { whereabouts }, folders }) {
   if (!whereabouts) return null
@@ -42,15 +52,16 @@ export function Whereabouts({ of: { whereabouts }, folders }) {
   const more = shared.reduce((n, f) => n + (f.status.only_here || 0), 0) - first.length
   return html`<div id="whereabouts"><p>${visible(whereabouts)}.</p>
     ${first.length > 0 && html`<ul class="bullets quiet" aria-label="Only on this machine">
-      ${first.map(c => html`<li key=${c.path}><${Path} text=${c.path} />${c.deleted && ' (deleted)'}</li>`)}${more > 0 && html`<li>and ${more.toLocaleString()} more</li>`}</ul>`}</div>`
+      ${first.map(c => html`<${Unsent} key=${c.path} change=${c} />`)}${more > 0 && html`<li>and ${more.toLocaleString()} more
+        <button class="plain" onClick=${() => open(OnlyHere, { folders: shared.filter(f => f.status.only_here > 0) })}>Show all</button></li>`}</ul>`}</div>`
 }
 
 export function facts({ status: st, verdict }) {
   const names = [...new Set([...verdict.peers, ...verdict.guests || []].map(p => visible(p.machine) + (p.guest ? ' (guest)' : '')))].sort()
   return [count(st.files, 'file'), size(st.bytes), st.only_here > 0 && names.length > 0 && `${count(st.only_here, 'change')} only here`,
     st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
-    { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',
-    names.length > 0 && 'shared with ' + some(names), st.store?.running && (st.store.uploaded ? 'uploaded to the store' : 'not uploaded yet')].filter(Boolean).join(' · ')
+    st.read_only ? 'read-only: this machine is a guest' : { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',
+    names.length > 0 && (st.read_only ? 'shared by ' : 'shared with ') + some(names), st.store?.running && (st.store.uploaded ? 'uploaded to the store' : 'not uploaded yet')].filter(Boolean).join(' · ')
 }
 
 function FolderRow({ folder, ambiguous }) {
@@ -69,7 +80,7 @@ function PauseAll({ folders }) {
 const manyFolders = 12 // more than these get a filter
 
 function Folders({ folders }) {
-  const [search, setSearch] = useState('')
+  const [search, setSearch] = useVisitState('search', '')
   const shown = folders.filter(f => `${f.name}\n${f.verdict.label}`.toLowerCase().includes(search.toLowerCase()))
   return html`<section id="folders" aria-labelledby="folders-title"><div class="bar"><h2 id="folders-title">Folders <span class="quiet">${folders.length}</span></h2>
       <div class="actions">${(folders.length > manyFolders || search) && html`<${Search} label="Filter by name or state" value=${search} set=${setSearch} />`}

@@ -26,7 +26,7 @@ function Modal({ dialog }) {
   useEffect(() => () => dialog.done(result.current), []) // also if another dialog replaces it
   const closed = () => { showDialog(now => now === dialog ? null : now); dialog.done(result.current) }
   const close = value => { result.current = value; ref.current?.close() }
-  return html`<dialog ref=${ref} aria-labelledby="dialog-title" onClose=${closed}><${dialog.Content} ...${dialog.props} close=${close} /></dialog>`
+  return html`<dialog ref=${ref} tabindex="-1" aria-labelledby="dialog-title" onClose=${closed}><${dialog.Content} ...${dialog.props} close=${close} /></dialog>`
 }
 
 export function Overlays() {
@@ -61,7 +61,7 @@ function useAction(act, failed) {
   const [busy, setBusy] = useState(false)
   const run = async event => {
     event.preventDefault()
-    if (busy) return
+    if (busy || event.detail > 1) return // the second click of a double click may hit the next row
     setBusy(true)
     try {
       const done = await act(event)
@@ -168,10 +168,19 @@ export function useTick() {
   return tick
 }
 
+// useVisitState is useState for a value that the browser's Back and Forward bring back.
+export function useVisitState(name, initial) {
+  const [value, set] = useState(history.state?.[name] ?? initial)
+  return [value, next => {
+    set(next)
+    try { history.replaceState({ ...history.state, [name]: next }, '') } catch {} // Safari limits how often
+  }]
+}
+
 // useList loads a page of a long list. The server reuses its snapshot of the list until version changes. The list is
 // loaded again if choice does.
 export function useList(load, version, choice) {
-  const [{ search, offset }, set] = useState({ search: '', offset: 0 })
+  const [{ search, offset }, set] = useVisitState('list', { search: '', offset: 0 })
   const [visit] = useState(Math.random)
   const result = useLoad(() => load({ search, offset, snapshot: `${visit} ${version}` }), [search, offset, choice], version)
   return { ...result, search, setSearch: search => set({ search, offset: 0 }), setOffset: offset => set({ search, offset }) }
@@ -193,6 +202,18 @@ export function useKeptFocus(first) {
     ;(row?.querySelector(first) || row?.querySelector('input:enabled') || document.getElementById('tab')).focus({ preventScroll: true })
   })
   return { ref }
+}
+
+// rescueFocus keeps the focus from falling to the body when its element goes. It moves to the dialog or the section that
+// had the element, or else to the heading.
+export function rescueFocus() {
+  let path = []
+  document.addEventListener('focusin', e => { path = e.composedPath().filter(it => it instanceof Element) })
+  new MutationObserver(() => {
+    if (!path[0] || path[0].isConnected || document.activeElement !== document.body) return
+    const around = path.find(it => it.isConnected && it.matches('[tabindex]'))
+    ;(document.querySelector('dialog[open]') || around || document.querySelector('h1'))?.focus({ preventScroll: true })
+  }).observe(document.body, { childList: true, subtree: true })
 }
 
 // Pending stands in for a result of useLoad that has no data.

@@ -12,6 +12,8 @@ const Group = ({ paths: { count: n, first }, one, many, tone }) => n > 0 && html
   <ul class="sheet paths" tabindex="0">${first.map(path => html`<li><${Path} text=${path} /></li>`)}
     ${n > first.length && html`<li class="quiet">and ${(n - first.length).toLocaleString()} more</li>`}</ul>`
 
+const reach = ({ status }) => status.read_only || status.mode === 'receive' ? 'on this machine only' : 'on all machines'
+
 const filesOf = p => p.created.count + p.replaced.count
 const onlyDirectories = p => filesOf(p) + p.missing.count + p.moved.count === 0 && p.directories.count > 0
 const amountOf = p => onlyDirectories(p) ? count(p.directories.count, 'directory', 'directories') : filesOf(p) > 0 && count(filesOf(p), 'file')
@@ -47,7 +49,7 @@ function Previewed({ folder, title, call, fields, close, children }) {
 // restoreDeleted restores rows of the list of deleted files below a directory. It returns true if it has.
 export const restoreDeleted = (folder, path, deleted) => open(Previewed, {
   folder, title: 'Restore deleted files', call: 'v1/history/deleted/restore', fields: { path, deleted },
-  children: html`<p class="quiet">They come back on all machines. No existing file is changed.</p>`,
+  children: html`<p class="quiet">They come back ${reach(folder)}. No existing file is changed.</p>`,
 })
 
 const hoursAgo = { 'An hour ago': 1, 'A day ago': 24, 'A week ago': 168 }
@@ -60,7 +62,7 @@ function ToTime({ folder, name, close }) {
   const at = new Date(text)
   return html`<${Previewed} folder=${folder} title=${`Restore ${visible(name.text) || folder.name} to an earlier time`} call="v1/history/restore"
       fields=${at > 0 ? { path: name, at: at.toISOString() } : undefined} close=${close}>
-    <p class="quiet">Files get the content that they had then, on all machines. Files that were created later stay. The replaced versions are kept in the history.</p>
+    <p class="quiet">Files get the content that they had then, ${reach(folder)}. Files that were created later stay. The replaced versions are kept in the history.</p>
     <${Field} label="Date and time" type="datetime-local" step="1" required value=${text} onInput=${e => setText(e.target.value)} />
     <div class="switch">${Object.entries(hoursAgo).map(([label, hours]) => html`
       <button type="button" class="plain" onClick=${() => setText(local(Date.now() - hours * 3600_000))}>${label}</button>`)}</div><//>`

@@ -1,7 +1,7 @@
 // The settings of this machine, and the settings and the log of a folder, which work while it is stopped.
 import { useContext, useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
-import { html, useLoad, useTick, Back, Button, Check, Empty, Form, Icon, Pending, Search } from './parts.js'
+import { html, useLoad, useTick, useVisitState, Back, Button, Check, Empty, Form, Icon, Pending, Search } from './parts.js'
 import { Live } from './state.js'
 import { sentence, some, visible } from './words.js'
 import { useValues, Direction, HistoryLimits, Network, Storage, Text } from './fields.js'
@@ -12,7 +12,8 @@ async function remove(folder) {
   const left = await post(manage, 'remove', { path: folder.path })
   location.hash = '#/'
   return [`Removed ${folder.name}.`, folder.verdict.state !== 'missing' && `Its files are still in ${left.path}.`, left.history && `Earlier versions are in ${left.history}.`,
-    left.config && `Your settings are still in ${left.config}.`, left.forget && 'The other machines could not be notified: remove this machine there.'].filter(Boolean).join(' ')
+    left.config && `Your settings are still in ${left.config}.`, left.forget && 'The other machines could not be notified: remove this machine there.',
+    left.guests && `These guests were not connected, and do not know of it: ${visible(left.guests.join(', '))}.`].filter(Boolean).join(' ')
 }
 
 export function Remove({ folder }) {
@@ -61,7 +62,7 @@ export function ThisMachine() {
 }
 
 export function Log({ folder }) {
-  const [search, setSearch] = useState('')
+  const [search, setSearch] = useVisitState('search', '')
   const log = useLoad(() => get(manage, 'log', { path: folder.path, lines: 500 }), [], useTick())
   const sheet = useRef(), following = useRef(true)
   useLayoutEffect(() => { if (following.current) sheet.current?.scrollTo(0, sheet.current.scrollHeight) }, [log])

@@ -2,7 +2,7 @@
 import { useContext, useRef, useState } from './vendor/hooks.mjs'
 import { machineLink, manage, post } from './api.js'
 import { html, open, Button, Form, Icon, Note, Pill } from './parts.js'
-import { lacking, machineOf, peerNote, route, wasRemoved, Live } from './state.js'
+import { lacking, machineOf, mayShare, peerNote, route, wasRemoved, Live } from './state.js'
 import { sentence, visible, when } from './words.js'
 import { useGitignore, Access } from './grant.js'
 import { canOfferAll, notReached, offerAll } from './machine.js'
@@ -28,7 +28,7 @@ function Invitation({ folder, made: { addresses: [address = 'HOST:PORT', ...othe
 
 // Paired offers a folder to the machines that already share another one. Full access for a guest has a button of its own.
 function Paired({ live, folder, readOnly, prepare, close }) {
-  const list = live.machines.filter(m => m.stored?.folders.some(s => !s.witness) && lacking(live, m).includes(folder))
+  const list = live.machines.filter(m => lacking(live, m).includes(folder))
   const offer = (m, access) => async () => {
     await prepare()
     const made = await post(manage, 'offer', { path: folder.path, machine: m.id, access })
@@ -68,7 +68,6 @@ function Share({ path, name, close }) {
   const gitignore = useGitignore([folder])
   const { valid, joiner } = useOutcome(folder, made)
   if (!folder?.status) return html`<${Form} title=${`Share ${name}`} close=${close}><${Note}>The folder is not running.<//><//>`
-  if (folder.status.read_only) return html`<${Form} title=${`Share ${name}`} close=${close}><${Note}>This folder is shared with you read-only. Only a full member can share it.<//><//>`
   const invite = async () => {
     await gitignore.apply()
     setMade({ ...await post(folder, readOnly ? 'v1/invite/read-only' : 'v1/invite', { ttl: '10m' }), members: folder.members.map(m => m.id) })
@@ -90,7 +89,7 @@ function Member({ folder, member }) {
   const live = useContext(Live)
   const verdict = [...folder.verdict.peers, ...folder.verdict.guests || []].find(p => p.peer.id === member.id), peer = verdict?.peer
   const machine = live.machines.find(m => m.id && m.id === peer?.machine_id)
-  const name = member.self ? live.name : machine?.name || visible(member.name || member.short)
+  const name = visible(member.label || member.short)
   const question = {
     folder, node: member.id, title: `Remove ${name} from ${folder.name}?`, yes: 'Remove it from this folder',
     text: 'No machine will sync this folder with it again. It keeps the files that it has, and its other folders. To remove it from all, open the machine.',
@@ -98,15 +97,16 @@ function Member({ folder, member }) {
   const remove = async () => {
     if (!await askToRemove(question)) return
     const { locks, unreached } = await post(folder, 'v1/members/forget', { node: member.id })
+    if (machine?.stored && !machine.stored.folders.some(s => s.suspended)) await post(manage, 'machine/keep', { machine: machine.id }) // as the question has said
     const notes = [locks, unreached && visible(notReached(unreached))].filter(Boolean)
     return notes.length > 0 ? `Removed ${name}. ${notes.map(sentence).join(' ')}` : undefined
   }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
-    <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[visible(member.name), member.witness && 'Witness', member.guest && 'Guest, read-only', peer?.address_in_use || peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
-    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && !folder.status.read_only && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
+    <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[member.witness && 'Witness', member.guest && 'Guest, read-only', peer?.address_in_use || peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
+    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && mayShare(folder) && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
       act=${remove}>Remove<//>`}</div></li>`
 }
 
 export const Members = ({ folder }) => html`<div class="bar"><p class="quiet">These machines have the folder.${folder.status.read_only && ' It is shared with you read-only.'}</p>
-    ${!folder.status.read_only && html`<${Button} icon="plus" act=${() => share(folder)}>Add a machine<//>`}</div>
+    ${mayShare(folder) && html`<${Button} icon="plus" act=${() => share(folder)}>Add a machine<//>`}</div>
   <ul class="card rows">${folder.members.filter(m => m.state !== 'forgotten' && !m.store).map(m => html`<${Member} key=${m.id} folder=${folder} member=${m} />`)}</ul>`

@@ -34,12 +34,14 @@ export function peerNote({ detail, connected, peer }) {
 // route says which way a peer is connected, or '' if it is not.
 export const route = peer => ({ direct: 'direct', punched: 'direct through NAT', relay: 'through the relay' })[peer?.route] || ''
 
-// machineOf names the machine of a folder's node, which is given by its ID, the start of that, or its name.
+// machineOf names the machine of a folder's node, which is given by its ID, or the start of that.
 export function machineOf(folder, { id, name }) {
-  const is = node => id ? node.id && (node.id.startsWith(id) || id.startsWith(node.id)) : node.name === name
-  const member = folder.members.find(is)
-  return member?.self ? 'this machine' : visible([...folder.verdict.peers, ...folder.verdict.guests || []].find(p => is(p.peer))?.machine || name || member?.name || id || '')
+  const member = id && folder.members.find(m => m.id.startsWith(id))
+  return member?.self ? 'this machine' : visible(member?.label || name || id || '')
 }
+
+// mayShare reports whether this machine can add others to a running folder, and remove them.
+export const mayShare = ({ status }) => !!status && !status.read_only && status.state !== 'forgotten'
 
 // sum adds up the transfer rates of folders.
 export const sum = folders => Array.from({ length: 60 }, (_, i) => [0, 1].map(way => folders.reduce((n, f) => n + (f.rates?.[i][way] || 0), 0)))
@@ -79,8 +81,11 @@ export function withMachines(report, { name = '', version = '', home, failure, m
   return { ...report, machines, name: visible(name), version, home, failure }
 }
 
-// lacking lists the running folders that a machine neither has nor was offered.
-export const lacking = (live, machine) => live.folders.filter(f => f.status && !f.witness && !f.status.read_only && !machine.folders.includes(f) &&
+// carriesOffers reports whether a machine's share of a folder can bring it an offer, as machine.Summary.Carriers decides.
+const carriesOffers = s => !s.witness && !s.hosts && s.state !== 'stopped' && s.state !== 'missing'
+
+// lacking lists the running folders that a machine neither has nor was offered, if it can be offered any.
+export const lacking = (live, machine) => live.folders.filter(f => mayShare(f) && !f.witness && machine.stored?.folders.some(carriesOffers) && !machine.folders.includes(f) &&
   !f.status.offers?.some(o => !o.received && o.state !== 'declined' && o.machine_id === machine.id))
 
 // wasRemoved reports whether a machine was removed from a folder. Offering all folders leaves such a one out.

@@ -82,6 +82,7 @@ export function Store({ folder }) {
   const store = folder.status.store, verdict = folder.verdict.store ?? { level: 'busy', label: 'Loading…' } // it arrives a moment later
   const join = (title, kind) => html`<${Button} class=${kind} act=${() => open(Join, { folder, title })}>${title}<//>`
   const call = name => async () => { await post(folder, 'v1/store/' + name) }
+  if (folder.status.read_only) return html`<div class="card"><${Empty} icon="store" title="A guest cannot use a store" /></div>`
   if (!store?.joined) return html`<div class="card"><${Empty} icon="store" title=${store ? 'Other machines use a store for this folder' : 'This folder has no store'}>
     <p>An encrypted store lets machines sync that are never on together. It is an S3 bucket, an SFTP account or a disk.</p>
     <div class="actions">${!store && html`<${Button} class="primary" act=${() => open(Create, { folder })}>Create a store<//>`}${join('Join a store', store && 'primary')}</div><//></div>`

@@ -2,7 +2,6 @@
 import { useEffect, useMemo, useState } from './vendor/hooks.mjs'
 import { download, getBytes, post, Name } from './api.js'
 import { html, useLoad, Button, Form, Note, Path, Pending } from './parts.js'
-import { machineOf } from './state.js'
 import { sentence, size, visible, when } from './words.js'
 
 // restore restores a path to a time, or else undoes its last change. It returns the notice to show.
@@ -12,27 +11,37 @@ export async function restore(folder, path, at) {
 }
 
 // Download is a button for a file or a version. With what, it has only its icon.
-export const Download = ({ folder, file, what }) => html`<${Button} class=${what && 'plain'} icon="download" title=${what && 'Download'}
-  aria-label=${what && 'Download ' + what} act=${() => download(folder, file)}>${!what && 'Download'}<//>`
+export const Download = ({ folder, file, what, label }) => html`<${Button} class=${what && 'plain'} icon="download" title=${what && 'Download'}
+  aria-label=${what ? 'Download ' + what : label} act=${() => download(folder, file)}>${!what && 'Download'}<//>`
 
-// Image types that cannot contain scripts.
-const images = { png: 'png', jpg: 'jpeg', jpeg: 'jpeg', gif: 'gif', webp: 'webp', avif: 'avif' }
+const images = new Map(Object.entries({ png: 'png', jpg: 'jpeg', jpeg: 'jpeg', gif: 'gif', webp: 'webp', avif: 'avif', bmp: 'bmp', ico: 'x-icon', svg: 'svg+xml' }))
 const maxShown = 200_000 // bytes of text
 const maxImage = 32 << 20 // bytes, as control.MaxVersionRead
 
-const imageType = file => file.size <= maxImage && images[file.path.toLowerCase().replace(/.*\./s, '')]
+const imageType = file => file.size <= maxImage && images.get(file.path.toLowerCase().replace(/.*\./s, ''))
+
+export const isPicture = file => file.kind === 'file' && !!imageType(file)
 
 function decode(bytes) {
   const encoding = { '255,254': 'utf-16le', '254,255': 'utf-16be' }[bytes.slice(0, 2).join()]
-  return encoding || !bytes.includes(0) ? new TextDecoder(encoding).decode(bytes.slice(0, maxShown)) : null
+  const isPDF = new TextDecoder().decode(bytes.slice(0, 5)) === '%PDF-' // it need not have a NUL
+  return encoding || !bytes.includes(0) && !isPDF ? new TextDecoder(encoding).decode(bytes.slice(0, maxShown)) : null
 }
 
 const Cut = ({ bytes }) => bytes.length > maxShown && html`<${Note}>Only the first ${size(maxShown)} are shown.<//>`
 
+// addressOf returns the URL of a picture. An SVG may have scripts, which an img does not run, but a tab does if the user
+// opens the picture there. A blob has the page's origin, so an SVG gets a data URL, which has none.
+function addressOf(bytes, type) {
+  if (type !== 'svg+xml') return URL.createObjectURL(new Blob([bytes], { type: 'image/' + type }))
+  return 'data:image/svg+xml;base64,' + btoa(Array.from(bytes, b => String.fromCharCode(b)).join(''))
+}
+
 function Picture({ bytes, file }) {
-  const url = useMemo(() => URL.createObjectURL(new Blob([bytes], { type: 'image/' + imageType(file) })), [bytes])
+  const url = useMemo(() => addressOf(bytes, imageType(file)), [bytes])
+  const [broken, setBroken] = useState(false)
   useEffect(() => () => URL.revokeObjectURL(url), [url])
-  return html`<img class="picture" src=${url} alt=${file.path} />`
+  return broken ? html`<${Text} bytes=${bytes} />` : html`<img class="picture" src=${url} alt=${file.path} onError=${() => setBroken(true)} />`
 }
 
 function Text({ bytes }) {
@@ -47,7 +56,8 @@ function Diff({ bytes }) {
     <pre class="sheet diff" tabindex="0">${decode(bytes).split('\n').slice(2, -1).map(line => html`<span class=${kinds[line[0]]}>${line}</span>`)}</pre><${Cut} bytes=${bytes} />`
 }
 
-function Loaded({ folder, call, file }) {
+// Loaded shows the content of a file, or its differences.
+export function Loaded({ folder, call, file }) {
   const View = call === 'diff' ? Diff : imageType(file) ? Picture : Text
   const bytes = useLoad(() => getBytes(folder, call, { path: Name.of(file), at: file.time, peer: file.peer, first: View === Text ? maxShown + 1 : undefined }), [])
   return bytes.data ? html`<${View} bytes=${bytes.data} file=${file} />` : html`<${Pending} of=${bytes} />`
@@ -59,7 +69,7 @@ export function Viewer({ folder, file, close }) {
   const path = Name.of(file)
   const act = async () => { const done = await restore(folder, path, file.time); close(); return done }
   return html`<div class="large"><${Form} title=${html`<${Path} text=${file.path} />`} submit=${file.time && 'Restore this version'} act=${act} close=${close}>
-    <div class="bar"><p class="quiet">${size(file.size)} · modified ${when(file.mtime)}${file.peer && ` · kept on ${machineOf(folder, { name: file.peer })}`}</p>
+    <div class="bar"><p class="quiet">${size(file.size)} · modified ${when(file.mtime)}${file.peer && ` · kept on ${visible(file.peer)}`}</p>
       <div class="actions">${file.time && html`<div class="switch">${[['content', 'Content'], ['diff', 'Differences']].map(([id, title]) => html`
         <button type="button" aria-pressed=${call === id} onClick=${() => setCall(id)}>${title}</button>`)}</div>`}<${Download} folder=${folder} file=${file} /></div></div>
     <${Loaded} key=${call} folder=${folder} call=${call} file=${file} /><//></div>`

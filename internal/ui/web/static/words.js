@@ -39,6 +39,10 @@ export const author = v => v.here ? 'This machine' : visible(v.name || v.node)
 // edited is when a version of a conflict was last modified. Its time is when it was synced, which may be much later.
 export const edited = v => v.mtime || v.time
 
+// whose is author within a sentence, and side the heading of a version.
+export const whose = v => v.here ? 'this machine' : author(v)
+export const side = v => `${author(v)}, ${when(edited(v))}`
+
 // pattern returns the ignore pattern that matches one path alone.
 export const pattern = path => '/' + path.replace(/[\\*?[\] ]/g, '\\$&')
 
