@@ -22,7 +22,7 @@ var largeTypes = map[string]int{
 	"internal/engine/replica.publisher":     132,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    127,
-	"internal/folder.Rules":                 120,
+	"internal/folder.Rules":                 122,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        113,
 }
