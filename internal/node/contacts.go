@@ -110,6 +110,7 @@ func (c *Contacts) List(configured []string) (list []Contact) {
 		met := slices.DeleteFunc(slices.Clone(remembered), func(addr string) bool { return c.Met(addr) != m.ID.String() })
 		near := neighbourAt(c.state, m.ID, thisMachine())
 		dialled := c.machines.Addresses(filepath.Base(c.state), m.ID.String(), slices.Concat(near, m.Addresses))
+		dialled = slices.DeleteFunc(dialled, isCommandAddress) // a member must not make this machine run a command
 		addresses := slices.DeleteFunc(slices.Concat(met, dialled), relay.IsAddress)
 		if relay.IsAddress(c.Relay) {
 			addresses = append(addresses, sshconn.RelayPrefix)
@@ -130,11 +131,7 @@ var errNotPaired = errors.New("the two folders are not paired: run resonate invi
 // node that answers at HOST:PORT must have that ID. member reports whether that node is a member, even after an error.
 func (c *Contacts) OpenList(ctx context.Context, addr, id string) (list io.ReadCloser, member bool, err error) {
 	if IsLogin(addr) {
-		l, err := parseLogin(addr)
-		if err != nil {
-			return nil, false, err
-		}
-		list, err = sshlogin.Open(ctx, sshlogin.Request{Address: addr, Kind: sshlogin.List, Script: remoteServe + `-list -dir "$1"`, Command: l.script})
+		list, err = sshlogin.Open(ctx, sshlogin.Request{Address: addr, Kind: sshlogin.List, Script: remoteServe + `-list -dir "$1"`})
 		return list, false, err
 	}
 	if c.identity == nil {
@@ -206,17 +203,4 @@ func (c *Contacts) startRelay() (*relay.Client, error) {
 // list answers OpenList.
 func (n *Node) list(ctx context.Context, w io.Writer) {
 	_ = n.replica.WriteListingForPeer(ctx, w) // fails only if the peer has gone
-}
-
-// LoginCommand returns the ssh command line that runs a script for sh on the machine at an ssh:// address. The script
-// must be one line without a single quote. It has the folder in $1, and the PATH on which resonate is looked for.
-func LoginCommand(addr, script string) ([]string, error) {
-	l, err := parseLogin(addr)
-	return l.script(script), err
-}
-
-// ExplainLogin adds a remedy to an error of that command, if ssh has failed because it cannot ask the user.
-func ExplainLogin(addr string, err error) error {
-	l, _ := parseLogin(addr) // without it, the remedy only lacks the host
-	return l.explain(err)
 }

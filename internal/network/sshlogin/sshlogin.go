@@ -34,8 +34,6 @@ type Request struct {
 	Kind     Kind
 	Argument []byte // follows the kind in a stream
 	Script   string // does the same without streams
-
-	Command func(script string) []string // is not used
 }
 
 // A Pool has the shared logins of a node or a command. It is safe for concurrent use, and must be closed.
