@@ -213,7 +213,10 @@ func (ap *applier) hasUnseenJournal(in *incoming) bool {
 // beside it. That the sender has the log proves nothing then, but a version claims the logs that it was made with.
 func (ap *applier) wasMadeWithoutLog(in *incoming, log *merkle.Entry) bool {
 	v, written := in.theirs.Version, log.Version.Origin()
-	fromAuthor := slices.ContainsFunc(in.from, func(p *peer) bool { return p.ID == v.Author || p.IsStore })
+	isRelayed := func(queued *incoming) bool {
+		return slices.ContainsFunc(queued.from, func(p *peer) bool { return p.ID != v.Author && !p.IsStore })
+	}
+	fromAuthor := len(in.from) > 0 && !isRelayed(in) && !slices.ContainsFunc(ap.at(appfiles.Log(in.path)).incoming, isRelayed)
 	last, mine := ap.backlog.lastHeardOf(appfiles.Log(in.path)), ap.tree.Get(in.path)
 	stays := last.Live() && log.Live() && merkle.SameContent(last, log)
 	if fromAuthor || !stays || !in.theirs.Live() || v.Vector.Of(written.Node) >= written.Stamp {
