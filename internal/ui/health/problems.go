@@ -120,7 +120,7 @@ func ofHeld(st control.Status) (list []Problem) {
 			p.Kind = "local"
 		}
 		p.Title = count(len(p.Paths)+p.More, what+" needs", what+"s need") + " approval"
-		if p.Kind == "local" && st.ReadOnly {
+		if p.Kind == "local" && (st.ReadOnly || st.Mode == "receive") {
 			p.Title = count(len(p.Paths)+p.More, "change stays", "changes stay") + " on this machine"
 		}
 		if same[0].Kind == "locked" { // there is nothing to decide
