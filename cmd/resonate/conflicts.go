@@ -38,7 +38,7 @@ saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the fil
     -keep mine      keep the version that this machine wrote
     -keep theirs    keep the version that another machine wrote
     -keep newer     keep the version that was modified last
-    -keep both      keep both; the copy gets a plain name, such as NAME-MACHINE.EXT
+    -keep both      keep both; the copy gets a name such as NAME-MACHINE.EXT
     -merge-cmd CMD  the shell runs CMD with the two versions at $MINE and
                     $THEIRS, and their common ancestor, or an empty file, at
                     $BASE; if CMD saves $MERGED and exits with 0, that is kept

@@ -52,7 +52,7 @@ func TestNewMemberGetsNothingThatEndedBeforeItCame(t *testing.T) {
 					t.Errorf("c reads %q, %v in %+v", &content, err, v)
 				}
 			}
-			if hint := "b keeps versions from before this machine joined"; !strings.Contains(strings.Join(all.Unasked, "\n"), hint) {
+			if hint := "(b) keeps versions from before this machine joined"; !strings.Contains(strings.Join(all.Unasked, "\n"), hint) {
 				t.Errorf("got the hints %q, want %q", all.Unasked, hint)
 			}
 			for n, found := range map[*node]bool{a: true, c: false} {

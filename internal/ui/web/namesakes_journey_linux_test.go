@@ -26,7 +26,6 @@ type namesakes struct {
 
 // startNamesakes returns nil in the run that only waits for the isolated one.
 func startNamesakes(t *testing.T) *namesakes {
-	level.E2E(t)
 	if need(t, "chromium"); !isolated(t) {
 		return nil
 	}
@@ -94,6 +93,7 @@ func drawing(colour string) string {
 
 // TestNamesakes compares and downloads the sides of conflicts, and finds each machine named as the user knows it.
 func TestNamesakes(t *testing.T) {
+	level.E2E(t)
 	n := startNamesakes(t)
 	if n == nil {
 		return
@@ -230,6 +230,7 @@ func (n *namesakes) rules() {
 
 // TestGuestsPage checks that a guest is told what it is, is offered nothing that it cannot do, and hears of the end.
 func TestGuestsPage(t *testing.T) {
+	level.E2E(t)
 	n := startNamesakes(t)
 	if n == nil {
 		return

@@ -44,7 +44,7 @@ func TestNoticesInAnyOrder(t *testing.T) {
 			if err := restarted.Load(); err != nil {
 				t.Fatal(err)
 			}
-			if before, after := l.All(), restarted.All(); len(before) != row.listed || len(after) != row.listed {
+			if before, after := l.Below(""), restarted.Below(""); len(before) != row.listed || len(after) != row.listed {
 				t.Errorf("got %v, and %v after a restart; want %d splits", before, after, row.listed)
 			}
 		})

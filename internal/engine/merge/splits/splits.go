@@ -115,10 +115,8 @@ func (l *List) hasAll(made merkle.Vector) bool {
 	return l.Catalog.Seen().With(l.Self, made.Of(l.Self)).Covers(made)
 }
 
-// All returns the current splits: those with two names, and then those whose New is empty, because it is not known.
-func (l *List) All() []reconcile.Split { return l.Below("") }
-
-// Below returns those of All that have a name at or below top.
+// Below returns the current splits that have a name at or below top: those with two names, and then those whose New is
+// empty, because it is not known.
 func (l *List) Below(top string) []reconcile.Split {
 	covers := folder.Below(top)
 	isBelow := func(s reconcile.Split) bool { return covers(s.Old) || s.New != "" && covers(s.New) }

@@ -25,7 +25,7 @@ func TestSplitOutlastsALaterRename(t *testing.T) {
 	l := New(Config{Self: a, Notes: notes, Catalog: f.Catalog})
 	l.Expiring(rename.Entry.Version.Vector)
 	notes.Remove(rename.Path)
-	if got := l.All(); len(got) != 1 || got[0].Old != "trip" || got[0].New != "best" {
+	if got := l.Below(""); len(got) != 1 || got[0].Old != "trip" || got[0].New != "best" {
 		t.Errorf("got %v, want the split of trip and best", got)
 	}
 }

@@ -270,10 +270,11 @@ func (c countingStream) Write(b []byte) (int, error) {
 
 // Label returns what users read for the peer. Any goroutine may call it.
 func (p *Peer) Label() string {
-	if p.cluster == nil { // before the handshake
-		return p.ID.Short()
+	var label string
+	if p.cluster != nil { // else the handshake is yet to come
+		label = p.cluster.Label(members.ID(p.ID))
 	}
-	return cmp.Or(p.cluster.Label(members.ID(p.ID)), members.HostOf(p.Name), p.ID.Short())
+	return cmp.Or(label, members.HostOf(p.Name), p.ID.Short())
 }
 
 // bye returns the error for a peer's last message. A paused peer has begun that with its own name for itself.
