@@ -183,7 +183,7 @@ func TestRemovalOutlastsARestoreOfTheState(t *testing.T) {
 	})
 }
 
-func TestReceivedForgetOnlyWarns(t *testing.T) {
+func TestForgetInOneFolderNeitherSpreadsNorWarns(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	desktop, laptop := newComputer(t, "desktop"), newComputer(t, "laptop")
@@ -197,10 +197,12 @@ func TestReceivedForgetOnlyWarns(t *testing.T) {
 	if _, err := server.Forget(t.Context(), laptopDocs.nodeID()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the status warns", func() string {
+	eventually(t, "the desktop hears that only this folder is meant", func() string {
+		heard := docs.forgot(laptopDocs)
+		docs.followMachines(t.Context())
 		st := control.Status{Peers: []control.Peer{{ID: laptopBank.nodeID()}}}
 		bank.NameMachines(&st)
-		if len(st.StillShared) != 1 || !slices.Equal(st.StillShared[0].Folders, []string{bank.machines.place}) || st.Peers[0].Machine != "laptop" {
+		if !heard || len(st.StillShared) > 0 || st.Peers[0].Machine != "laptop" {
 			return fmt.Sprintf("got %+v, %+v", st.StillShared, st.Peers)
 		}
 		return ""
