@@ -39,9 +39,9 @@ end. If a rule overrides a pattern, the command names that rule, and exits with 
 A pattern matches in any letter case, and an exception with ! only as it is written.
 
 A file that was ignored stays ignored if another machine or a checkout removes its pattern, if it or its directory is
-renamed, or if its rule file vanishes. Nothing needs to be done about that. If you do want such a file synced, give
-"remove" its path, or that of the missing rule file. To get another machine's file of that name instead, first move
-yours out of the folder.`,
+renamed, or if its rule file vanishes. Only a file that a wildcard has matched, such as film.part, syncs under a new
+name. To sync a file that stays ignored, give "remove" its path, or that of the missing rule file. To get another
+machine's file of that name instead, first move yours out of the folder.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
