@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"bytes"
 	"errors"
 	"log/slog"
 	"os"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/ignore/worktree"
 	"resonate/pkg/appfiles/gitrepo"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
@@ -28,6 +31,47 @@ func (fo *Folder) copyMarker() {
 	if durable.ReplaceFile(path, []byte(text)) != nil {
 		_ = os.Remove(path) // an outdated one must not be restored
 	}
+}
+
+// git also removes the top rule file unless that is committed. Each later member would then send what it has ignored. So
+// that file has a copy too, with its mode, and comes back with the marker.
+const topRulesCopyFile = "top-rules"
+
+// copyTopRules brings that copy up to date, unless the marker is gone.
+func copyTopRules(root *safefs.Root, state string) error {
+	path, text := filepath.Join(state, topRulesCopyFile), worktree.Read(root, ignore.Name)
+	old, _ := durable.ReadFile(path) // an unreadable one is replaced
+	if bytes.Equal(old, text) {
+		return nil
+	}
+	info, missing := root.Lstat(ignore.Name)
+	if _, err := root.Lstat(MarkerPath); err != nil {
+		return err
+	}
+	if missing != nil || len(text) == 0 {
+		return os.Remove(path)
+	}
+	if err := durable.ReplaceFile(path, text); err != nil {
+		return err
+	}
+	return os.Chmod(path, os.FileMode(info.Mode).Perm()|0o600)
+}
+
+// restoreTopRules puts the top rule file back, if it is missing and has a copy.
+func (fo *Folder) restoreTopRules() error {
+	path := filepath.Join(fo.State, topRulesCopyFile)
+	info, none := os.Stat(path)
+	if _, err := fo.Root.Lstat(ignore.Name); none != nil || !Absent(err) {
+		return nil
+	}
+	text, err := durable.ReadFile(path)
+	if err == nil {
+		err = fo.replaceSmall(ignore.Name, string(text))
+	}
+	if err == nil {
+		_ = fo.Root.Chmod("place.chmod", ignore.Name, uint32(info.Mode().Perm())) // some disks have no modes
+	}
+	return err
 }
 
 // How long a folder has to be left alone before its marker is restored: if the system shows the programs that are
@@ -62,7 +106,7 @@ func RestoreCleaned(dir, stateHome string) bool {
 		atWork, known := process.IsChanging(dir)
 		if quiet && !atWork {
 			defer fo.Close()
-			return fo.prepare() == nil && fo.WriteMarker() == nil
+			return fo.prepare() == nil && fo.restoreTopRules() == nil && fo.WriteMarker() == nil
 		}
 		fo.Close() // another process that waits would take this one to be at work
 		if quiet = !atWork; known {

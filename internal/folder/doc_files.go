@@ -31,6 +31,7 @@ package folder
 //	key             the node's SSH key
 //	place           the folder's last path, so that a missing marker is noticed
 //	marker          a copy of the marker, for when git has cleaned that away
+//	top-rules       a copy of the top rule file, for the same case
 //	removed         exists from "service uninstall" until the user syncs the folder again
 //	former          the nodes that the directory has had before this one: an ID on each line
 //	invitation      until the last code is used or cancelled: the SHA-256 of its secret, and its expiry in milliseconds

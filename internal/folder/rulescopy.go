@@ -46,6 +46,7 @@ func (s *Rules) updateCopy() {
 	for done := false; !done; {
 		calls := s.copyCalls.Load()
 		_ = copyRules(s.root, filepath.Dir(s.path)) // patterns must work on a full disk too; each Save tries again
+		_ = copyTopRules(s.root, filepath.Dir(s.path))
 		done = s.copyCalls.CompareAndSwap(calls, 0)
 	}
 }
