@@ -97,8 +97,8 @@ func (m *Mesh) SetPeers(addrs []Address) error {
 		if slices.ContainsFunc(m.peers, same) {
 			continue
 		}
-		if i := slices.IndexFunc(old, same); i >= 0 && !old[i].isReplacedBy(a) {
-			old[i].met = a.Met
+		if i := slices.IndexFunc(old, same); i >= 0 && !m.waitsForOther(old[i], a) {
+			old[i].noteMet(a.Met)
 			m.peers = append(m.peers, old[i])
 			old = slices.Delete(old, i, i+1)
 			continue
@@ -114,9 +114,20 @@ func (m *Mesh) SetPeers(addrs []Address) error {
 	return nil
 }
 
-// isReplacedBy reports whether a, of the same name, is no longer the address of the node that d knows from there.
-func (d *dialler) isReplacedBy(a Address) bool {
-	return d.met != NodeID{} && d.met != a.Met
+// waitsForOther reports whether d has a session with a node whose address a, of the same name, no longer is. The caller
+// holds the mutex.
+func (m *Mesh) waitsForOther(d *dialler, a Address) bool {
+	return d.met != NodeID{} && d.met != a.Met && m.claims[d.met] != nil
+}
+
+// noteMet notes the node that was met at the address. A dial goes on, since it may be the one that has met that node.
+// The caller holds the mesh's mutex.
+func (d *dialler) noteMet(met NodeID) {
+	if replaced := d.met != (NodeID{}) && d.met != met; replaced && d.id == d.met {
+		d.id, d.known = met, met != NodeID{}
+		d.hurry()
+	}
+	d.met = met
 }
 
 // SetMembers replaces the members that are dialled in addition to the configured addresses. Whenever there is no

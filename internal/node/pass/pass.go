@@ -100,6 +100,7 @@ type peer struct {
 // step takes in a status, and reports whether the pass is over.
 func (r *run) step(ctx context.Context, f Folder, s snapshot) bool {
 	now := time.Now()
+	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return p.isReplaced(s.Peers) })
 	for _, p := range s.Peers {
 		if p.Witness || p.State == "self" && len(r.addresses) == 0 {
 			continue
@@ -144,6 +145,14 @@ func (r *run) find(p control.Peer) *peer {
 		return found != q // an address has turned out to be that of a member
 	})
 	return found
+}
+
+// isReplaced reports whether p is no longer listed, and another node has its address, as in a container that was made
+// again.
+func (p *peer) isReplaced(listed []control.Peer) bool {
+	hasID := func(q control.Peer) bool { return q.ID == p.ID }
+	hasAddress := func(q control.Peer) bool { return q.Address == p.Address }
+	return p.ID != "" && p.Address != "" && !slices.ContainsFunc(listed, hasID) && slices.ContainsFunc(listed, hasAddress)
 }
 
 // needsReports reports whether to ask for the peer's reports. Those of release 7 end once its changes have arrived,
