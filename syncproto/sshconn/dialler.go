@@ -163,6 +163,15 @@ func (d *dialler) pauses(t timing, state State) span {
 	return t.redial
 }
 
+// A PostponedError is the result of an Address.Dial that repeats its last error until some time, without trying.
+type PostponedError struct {
+	Err   error
+	Until time.Time
+}
+
+func (e PostponedError) Error() string { return e.Err.Error() }
+func (e PostponedError) Unwrap() error { return e.Err }
+
 // waitToRedial waits until the next dial is due.
 func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
 	if err == nil || errors.Is(err, errDuplicate) && m.currentClaim(d) != nil {
@@ -178,6 +187,9 @@ func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
 	if !errors.Is(err, errNoAddress) {
 		wait := d.pause.next(within)
 		p.NextTry = time.Now().Add(wait)
+		if later, ok := errors.AsType[PostponedError](err); ok && time.Until(later.Until) > 0 {
+			p.NextTry = later.Until.Add(wait) // the dials before that do nothing
+		}
 		over = time.After(wait)
 	}
 	m.setState(d, p)

@@ -99,7 +99,8 @@ func (a Address) attempt(ctx context.Context, logIn func() error) error {
 	if !IsExec(a.name) {
 		err = a.Explain(err)
 	}
-	acc.refusal, acc.refusedAt = refusal{err}, time.Now()
+	acc.refusedAt = time.Now()
+	acc.refusal = sshconn.PostponedError{Err: refusal{err}, Until: acc.refusedAt.Add(refusalPause)}
 	return acc.refusal
 }
 
