@@ -18,6 +18,7 @@ import (
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
+	"resonate/pkg/appfiles/gitrepo"
 	"resonate/internal/test/level"
 )
 
@@ -290,7 +291,8 @@ func (p *folderPair) describe(lines lineSet, name string, before, after [2]diskF
 		}
 	}
 	explained := slices.ContainsFunc(slices.Collect(maps.Keys(lines)), func(l listLine) bool { return l.path == name })
-	if after[0] != after[1] && !explained && !mayBeIgnored(name) {
+	mayBeRefreshed := gitrepo.RoleOf(name) == gitrepo.Index // the tests of git compare what it stages
+	if after[0] != after[1] && !explained && !mayBeIgnored(name) && !mayBeRefreshed {
 		lines[listLine{dryrun.Differs, "", name}] = isDir
 	}
 }

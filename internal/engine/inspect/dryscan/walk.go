@@ -188,11 +188,17 @@ func (s *Scan) present(ctx context.Context, at place, info safefs.Info) *dryrun.
 		it.Problem = cause(err)
 	case rec != nil && !it.Entry.Live() && isSameDir(rec, c): // it stayed behind when a peer deleted it
 		it.Found = c.Attrs
+	case s.keepsRefresh(at.path, it.Entry, c.Attrs):
 	default:
 		s.names[samefile.KeyOf(c.Disk)] = true
 		s.changed(it, at, c)
 	}
 	return it
+}
+
+// keepsRefresh reports whether a file only refreshes the synced git index e, so that it is not sent.
+func (s *Scan) keepsRefresh(path string, e *merkle.Entry, found *merkle.Attributes) bool {
+	return s.indexes.IsRefresh(path, e, found) && found.Content != e.Content && !s.rules.Backups.Lineage.Unsent(e)
 }
 
 // isAsRecorded reports whether the stat of a path proves that it has not changed.
