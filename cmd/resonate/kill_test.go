@@ -256,7 +256,7 @@ func strikeAt(t *testing.T, receiver bool, strike string) {
 	}
 	log, err := os.ReadFile(p.struck.log)
 	p.must(err)
-	isOptional := label == "lease" || label == "fetch.reopen" // the same work is done without it
+	isOptional := label == "lease" || label == "fetch.reopen" || label == "history.ahead" // the same work is done without it
 	if !isOptional && !strings.Contains(string(log), "fault asked for") {
 		t.Errorf("the error at %s was reported to nobody:\n%s", strike, p.struck.lastLines(30))
 	}

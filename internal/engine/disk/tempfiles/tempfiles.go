@@ -152,7 +152,7 @@ func (m *Manager) Recover(path string) {
 
 // PrepareHistory creates the directory in the history for the files of dir. Any goroutine may call it.
 func (m *Manager) PrepareHistory(dir string) {
-	_ = m.root.MkdirAll("history.mkdir", historydir.MirrorPath(dir), 0o700) // Archive tries again, and reports it
+	_ = m.root.MkdirAll("history.ahead", historydir.MirrorPath(dir), 0o700) // Archive tries again, and reports it
 }
 
 // Archive moves the file at from to the history of the path p. Any goroutine may call it.
