@@ -18,8 +18,8 @@ import (
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
-	"resonate/pkg/appfiles/gitrepo"
 	"resonate/internal/test/level"
+	"resonate/pkg/appfiles/gitrepo"
 )
 
 var dryRunSeeds = flag.Int("dry-run-seeds", 0, "TestDryRunListsThePass runs with this `number` of seeds")

@@ -32,8 +32,8 @@ func TestHostUnderSystemd(t *testing.T) {
 		t.Errorf("%s is left", own)
 	}
 	pid := u.property(unit, "MainPID")
-	if status, err := os.ReadFile("/proc/" + pid + "/status"); err != nil || !strings.Contains(string(status), "Seccomp:\t2\n") {
-		t.Errorf("the host is not confined: %v\n%s", err, status)
+	if status, err := os.ReadFile("/proc/" + pid + "/status"); err != nil || !strings.Contains(string(status), "NoNewPrivs:\t0\n") {
+		t.Errorf("a ProxyCommand would inherit restrictions from the host: %v\n%s", err, status)
 	}
 	u.want(0, "resonate service status -dir second", "^service +"+unit+`: active \(running\), enabled$`, "^host +pid "+pid, "^daemon +alone, 1 file, 1 B$")
 	u.want(0, "resonate stop second")

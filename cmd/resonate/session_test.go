@@ -202,9 +202,9 @@ func TestLocksAreAudited(t *testing.T) {
 	}
 	other.stop()
 	leader.stop()
-	wantAudit(t, other, `lock-granted +x +\(exclusive, held by .*:`+other.name+`.*; test\)`, `lock-granted +directory +d `,
+	wantAudit(t, other, `lock-granted +x +\(exclusive, held by .* \(`+other.name+`\).*; test\)`, `lock-granted +directory +d `,
 		`lock-forced +x +.*; .*: no reason\)`, `lock-released +directory +d +.*; the daemon is stopping\)`, `ended$`)
-	wantAudit(t, leader, `lock-forced +x +\(exclusive, held by .*:`+other.name+`.*, because of .*:`+leader.name+`.*; no reason\)`, `ended$`)
+	wantAudit(t, leader, `lock-forced +x +\(exclusive, held by .* \(`+other.name+`\).*, because of .* \(`+leader.name+`\).*; no reason\)`, `ended$`)
 }
 
 // wantAudit checks that a stopped daemon's audit log has these lines in order, and an intact chain.

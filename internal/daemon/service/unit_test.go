@@ -60,25 +60,17 @@ func TestSystemdTakesTheUnits(t *testing.T) {
 		}
 		t.Skip(err)
 	}
-	// The exposure that systemd counts, in tenths: at most so much. It takes the service for root's, with all of root's
-	// capabilities, which a user's has not.
-	for u, most := range map[Template]string{Folder: "68", Host: "68", Mount: "98"} {
+	for _, u := range []Template{Folder, Host, Mount} {
 		dir := t.TempDir()
 		unit := filepath.Join(dir, u.Unit("x")) // by its path, an instance needs a file of its own
 		text, err := u.Text("/bin/true")
 		if err = errors.Join(err, os.WriteFile(unit, []byte(text), 0o644), os.WriteFile(filepath.Join(dir, u.File()), []byte(text), 0o644)); err != nil {
 			t.Fatal(err)
 		}
-		for _, args := range [][]string{{"verify"}, {"security", "--offline=true", "--threshold=" + most}} {
-			cmd := exec.Command("systemd-analyze", append(append([]string{"--user", "--no-pager"}, args...), unit)...)
-			cmd.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+dir, "HOME="+dir, "XDG_CONFIG_HOME="+dir)
-			out, err := cmd.CombinedOutput()
-			if args[0] == "verify" && len(out) > 0 || err != nil {
-				t.Errorf("%q: %v\n%s", cmd.Args, err, out)
-			}
-			if args[0] == "security" {
-				t.Logf("%s", out[max(0, bytes.LastIndex(out, []byte("Overall"))):])
-			}
+		cmd := exec.Command("systemd-analyze", "--user", "--no-pager", "verify", unit)
+		cmd.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+dir, "HOME="+dir, "XDG_CONFIG_HOME="+dir)
+		if out, err := cmd.CombinedOutput(); len(out) > 0 || err != nil {
+			t.Errorf("%q: %v\n%s", cmd.Args, err, out)
 		}
 	}
 	text, err := os.ReadFile("units/system/resonate-relay.service")

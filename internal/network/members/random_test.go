@@ -63,7 +63,7 @@ func (r *randomRun) step() {
 // steal signs statements with a stolen key, with arbitrary and repeated numbers and times, and sends them to other
 // nodes.
 func (r *randomRun) steal(a, b byte) {
-	k := []kind{kindAdmit, kindForget, kindProfile, kindRename, 9}[r.IntN(5)]
+	k := []kind{kindAdmit, kindForget, kindProfile, kindRename, 99}[r.IntN(5)]
 	for range 1 + r.IntN(4) {
 		about := about{key: public(b), whom: idOf(b), name: fmt.Sprint("thief ", r.IntN(9))}
 		if k == kindForget {
