@@ -131,26 +131,31 @@ func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 	n.mu.Lock()
 	before, remembered := n.reach.met[addr], slices.Contains(n.reach.logins, addr)
 	n.mu.Unlock()
-	switch member := n.replica.Members().Is(key); {
+	member := n.replica.Members().Is(key)
+	replaces := !member && before != id && before != ""
+	switch {
 	case member && before == id && remembered:
 		return nil
-	case !member && before != id && before != "":
-		if !sshlogin.IsDisposable(ctx, addr) {
-			return n.errReplaced(addr, id, before)
-		}
-		if err := n.retire(ctx, []string{before}); err != nil {
-			return fmt.Errorf("forget the previous node at this address: %w", err)
-		}
+	case replaces && !sshlogin.IsDisposable(ctx, addr):
+		return n.errReplaced(addr, id, before)
 	}
 	if err := n.admit(ctx, key, ""); err != nil {
 		return err
 	}
-	return n.remember(func(r *reach) {
+	err := n.remember(func(r *reach) {
 		r.met[addr] = id
 		if slices.Contains(n.peers, addr) || slices.Contains(r.logins, addr) { // else a reload has just removed it
 			r.logins = append(slices.DeleteFunc(r.logins, func(old string) bool { return r.met[old] == id }), addr)
 		}
 	})
+	if err != nil || !replaces {
+		return err
+	}
+	// This comes last, because the address of a forgotten node is no longer dialled.
+	if err := n.retire(ctx, []string{before}); err != nil {
+		return fmt.Errorf("forget the previous node at this address: %w", err)
+	}
+	return nil
 }
 
 // greetedConn is a connection with buffered data that followed the greeting.
