@@ -124,6 +124,7 @@ func (k *Keeper) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
 	for n := range k.unnoted.FromAbove(path) {
 		if !n.SeenBy(e) && time.Now().Before(k.unnoted.until) {
 			k.Sessions.Postpone(p)
+			p.AwaitNote(k.unnoted.until)
 			return true
 		}
 	}

@@ -21,7 +21,11 @@ type noting struct {
 
 	postponed   time.Time // since when something of the peer's tree is left for later; zero: nothing is
 	comparesDue bool      // a note was dealt with since the last comparison began
+	noteAwaited time.Time // until then, a comparison would find the same unless a note arrives
 }
+
+// AwaitNote says that what was postponed waits for a note that has not arrived, at most until some time.
+func (p *Peer) AwaitNote(until time.Time) { p.noteAwaited = until }
 
 // postponeTime is how long barriers wait for the comparison of postponed names.
 const postponeTime = time.Second
@@ -189,8 +193,12 @@ func (s *Manager) comparePostponed(p *Peer, now time.Time) {
 		return
 	}
 	wait := postponeTime - now.Sub(p.postponed)
-	if allDone := len(p.openNotes)+s.o.DueNotes.Len() == 0; allDone || p.comparesDue && wait <= 0 {
-		p.diffed, p.caughtUp = diffKey{}, noRoot
+	awaitsNote := !p.comparesDue && now.Before(p.noteAwaited)
+	if awaitsNote {
+		s.loop.WakeIn(p.noteAwaited.Sub(now))
+	}
+	if allDone := len(p.openNotes)+s.o.DueNotes.Len() == 0 && !awaitsNote; allDone || p.comparesDue && wait <= 0 {
+		p.diffed, p.caughtUp, p.noteAwaited = diffKey{}, noRoot, time.Time{}
 		s.StartDiff(p)
 		return
 	}
