@@ -315,6 +315,16 @@ func gitInPasses(t *testing.T, c gitCase, variant int) {
 	gitMeeting(c, commits, p.pass, machines...)
 }
 
+func TestGitKeepsWhatIsStagedDuringAConflict(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	staged := gitCase{name: "commit, commit", one: "commit x", two: "commit y", conflict: "r/.git", then: "git ls-files | grep -qx z",
+		resolve: "echo z >z; git add z; resonate wait; resonate wait; git diff --cached --name-only | grep -qx z; resonate conflicts resolve .git -keep both"}
+	if !reftable { // there the other side's refs need the advice
+		eachGitCase(t, []gitCase{staged}, []int{0, 1, 2, 3}, gitWithDaemons)
+	}
+}
+
 // gitWithDaemons changes the repository while each daemon runs alone. A third node meets one after the other.
 func gitWithDaemons(t *testing.T, c gitCase, variant int) {
 	all := newCluster(t)

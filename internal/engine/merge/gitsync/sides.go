@@ -64,6 +64,9 @@ func (g *Guard) followHead(f gitrepo.File, copyPath string) error {
 	if !reconcile.IndexYields(index, other, g.lastToMoveHead(f)) {
 		return nil
 	}
+	if index.MTime > g.o.Folder.DiskAt(copyPath).CTime {
+		return nil // a user has written the index since the conflict, as by the advised "git reset"
+	}
 	text, otherText := g.Read(c.Path), g.Read(copyPath)
 	if transfer.BlocksIn(text).Root() != index.Content || transfer.BlocksIn(otherText).Root() != other.Content {
 		return nil // one is not downloaded, or has just changed
