@@ -14,6 +14,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
+	"resonate/pkg/appfiles/gitrepo"
 )
 
 // Each name of an inode has its own versions, and these arrive one by one. So metadata that were set through one name
@@ -36,6 +37,9 @@ const maxAttempts = 20
 func (rc *receiver) entryAndRecord(path string) (*merkle.Entry, index.Disk, bool) {
 	e, rec := rc.tree.Get(path), rc.catalog.Record(path)
 	if !e.Live() || rec == nil || rec.Behind || rec.Ignored || rec.Suspect || rec.Kind != e.Kind || rc.at(path).held != nil {
+		return nil, index.Disk{}, false
+	}
+	if gitrepo.RoleOf(path) == gitrepo.Index { // a refresh stays here, with its own time
 		return nil, index.Disk{}, false
 	}
 	return e, rec.Disk(), true

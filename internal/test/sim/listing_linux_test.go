@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/internal/folder"
+	"resonate/pkg/appfiles/gitrepo"
 )
 
 // A listing is what a user sees at and below a path, by relative paths.
@@ -54,7 +55,16 @@ func list(top string) listing {
 func (l listing) differences(other listing) []string {
 	all := maps.Clone(l)
 	maps.Copy(all, other)
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(path string) bool { return l[path] == other[path] })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(path string) bool {
+		return l[path] == other[path] || gitrepo.RoleOf(path) == gitrepo.Index && l[path].stagesSame(other[path])
+	})
+}
+
+// stagesSame reports whether two git indexes differ only by a refresh, which stays on its machine.
+func (f file) stagesSame(other file) bool {
+	mine, valid := gitrepo.ParseIndex([]byte(f.content))
+	theirs, _ := gitrepo.ParseIndex([]byte(other.content))
+	return valid && mine == theirs && f.mode == other.mode
 }
 
 // lines returns the lines of all texts.
