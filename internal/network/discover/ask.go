@@ -3,7 +3,6 @@ package discover
 import (
 	"context"
 	"net"
-	"time"
 
 	"github.com/pion/mdns/v2"
 	"golang.org/x/net/dns/dnsmessage"
@@ -17,7 +16,7 @@ var (
 	group6 = &net.UDPAddr{IP: net.ParseIP("ff02::fb"), Port: 5353}
 )
 
-// An asker repeats the library's queries from port 5353, so that they are answered by multicast to that port
+// An asker repeats the library's first query from port 5353, so that they are answered by multicast to that port
 // (RFC 6762, 5.2). The library asks from a random port, and a stateful firewall drops the answers to that.
 type asker struct {
 	*mdns.Conn
@@ -38,8 +37,6 @@ func (a asker) Browse(ctx context.Context, service string) error {
 		return err
 	}
 	a.send(packet)
-	again := time.AfterFunc(queryInterval, func() { a.send(packet) })
-	context.AfterFunc(ctx, func() { again.Stop() })
 	return nil
 }
 
