@@ -44,8 +44,9 @@ type List struct {
 	arrivals     map[string]*arrival
 	followed     []*arrival // those with a descriptor, the oldest first
 	loaded       []string   // see loaded.go; the oldest first
-	changed      bool       // since it was saved
-	appendable   int        // how many more items the saved list takes; 0 until this run has written it
+	inLoaded     map[string]bool
+	changed      bool // since it was saved
+	appendable   int  // how many more items the saved list takes; 0 until this run has written it
 	nextLook     time.Time
 }
 
@@ -54,7 +55,7 @@ func New(c Config) *List {
 	return &List{
 		Config: c, replaced: make(map[string]*replaced), stillOpen: make(map[string]bool), unfinished: make(map[uint64]openFile),
 		wroteLock: make(map[string]bool), unfinishedAt: make(map[string]uint64),
-		arrivals: make(map[string]*arrival),
+		arrivals: make(map[string]*arrival), inLoaded: make(map[string]bool),
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // maxLoaded bounds the list. The oldest are dropped.
 const maxLoaded = 4096
 
-func (l *List) isLoaded(path string) bool { return slices.Contains(l.loaded, path) }
+func (l *List) isLoaded(path string) bool { return l.inLoaded[path] }
 
 // noteSave is called for a file that differs from its record.
 func (l *List) noteSave(path string) {
@@ -36,11 +36,20 @@ func (l *List) NoteLoaded(path string) {
 }
 
 func (l *List) addLoaded(path string) {
-	l.loaded = append(l.loaded[max(0, len(l.loaded)+1-maxLoaded):], path)
+	if l.isLoaded(path) {
+		return
+	}
+	if len(l.loaded) == maxLoaded {
+		delete(l.inLoaded, l.loaded[0])
+		l.loaded = l.loaded[1:]
+	}
+	l.loaded, l.inLoaded[path] = append(l.loaded, path), true
 }
 
 func (l *List) takeLoaded(path string) {
-	if i := slices.Index(l.loaded, path); i >= 0 {
+	if l.isLoaded(path) {
+		i := slices.Index(l.loaded, path)
+		delete(l.inLoaded, path)
 		l.loaded, l.changed = slices.Delete(l.loaded, i, i+1), true
 	}
 }
