@@ -33,8 +33,8 @@ func (fo *Folder) copyMarker() {
 	}
 }
 
-// git also removes the top rule file unless that is committed. Each later member would then send what it has ignored. So
-// that file has a copy too, with its mode, and comes back with the marker.
+// git also removes the top rule file unless that is committed. Each later member would then send what it has ignored.
+// So that file has a copy too, with its mode, and comes back with the marker.
 const topRulesCopyFile = "top-rules"
 
 // copyTopRules brings that copy up to date, unless the marker is gone.
