@@ -108,17 +108,13 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 }
 
 // negotiateFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said
-// so, and with one peer at a time, so that nodes that all meet at once end with one ID.
+// so, and only one ID at a time, so that nodes that all meet at once end with one ID.
 func (s *Manager) negotiateFolder(ctx context.Context, p *Peer, mine, theirs *syncproto.Hello) error {
 	id, err := loop.Call(ctx, s.loop, func() (reconcile.FolderID, error) { return s.proposeFolder(p, mine, theirs) })
 	if err != nil {
 		return err
 	}
-	defer s.loop.Post(func() {
-		if s.adopting == p {
-			s.adopting = nil
-		}
-	})
+	defer s.loop.Post(func() { delete(s.adopting, p) })
 	accept, err := exchange(p, &syncproto.Accept{Folder: syncproto.FolderID(id)}, "accept")
 	if err != nil {
 		return err
@@ -143,6 +139,8 @@ func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconci
 	switch {
 	case p.Guest:
 		return f.ID, nil
+	case f.Shared && f.ID == other.ID: // perhaps only since the hello, by another member of that folder
+		return f.ID, nil
 	case syncproto.FolderID(f.ID) != mine.Folder || f.Shared != mine.Shared:
 		return id, errRetry // it changed since the hello
 	case !ok:
@@ -150,10 +148,13 @@ func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconci
 			"cannot be merged; name the right -peer, or start one of the two with -fresh in an empty directory", p.ID.Short(), other.ID, f.ID)
 	case f.Shared && f.ID == id:
 		return id, nil
-	case s.adopting != nil:
-		return id, errRetry
 	}
-	s.adopting = p
+	for _, agreed := range s.adopting {
+		if agreed != id {
+			return id, errRetry
+		}
+	}
+	s.adopting[p] = id
 	return id, nil
 }
 

@@ -186,7 +186,7 @@ type Manager struct {
 	lazy      map[merkle.NodeID]bool          // the members that fetch files on demand
 	met       map[merkle.NodeID]bool          // the nodes that have had a session in this run
 	lastEqual map[merkle.NodeID]merkle.Hash   // the last root that each of them has had in common with this node
-	adopting  *Peer                           // the peer with which a folder ID is being agreed
+	adopting  map[*Peer]reconcile.FolderID    // the peers with which a folder ID is being agreed; always the same one
 	changes   int                             // of the tree, since the root was last sent
 	mounted   bool                            // see WantNotices
 	sites     siteState
@@ -213,6 +213,7 @@ func New(o Options) *Manager {
 		self: o.Folder.Marker.Node, started: time.Now(),
 		peers: make(map[merkle.NodeID]*Peer), members: make(map[merkle.NodeID]merkle.Vector), lazy: make(map[merkle.NodeID]bool),
 		met: make(map[merkle.NodeID]bool), lastEqual: make(map[merkle.NodeID]merkle.Hash),
+		adopting: make(map[*Peer]reconcile.FolderID),
 	}
 	s.guests = guests{s, make(map[merkle.NodeID]*Peer)}
 	s.Outdated.s, s.Outdated.refusals = s, make(map[merkle.NodeID]string)
