@@ -176,7 +176,7 @@ func (sc *scanner) recordedFor(path string, info safefs.Info) *dirtyranges.Recor
 
 // A hashState is the state of a file that is being read.
 type hashState struct {
-	since   time.Time // when this read was queued
+	since   time.Time // when this read was queued, by itself or with its new directory
 	again   bool      // it changed meanwhile
 	trigger changecheck.Trigger
 	closed  bool        // no program had it open for writing since then
