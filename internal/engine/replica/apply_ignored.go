@@ -78,7 +78,7 @@ func (ap *applier) applyIgnored(in *incoming, plan reconcile.Plan) {
 	}
 	switch {
 	case rec == nil || rec.Disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
-	case plan.Entry.Kind != rec.Disk().Kind, loses: // it may be the only copy, so it counts as a new file from now on
+	case plan.Entry.Kind != rec.Disk().Kind, loses && !rec.Behind: // it may be the only copy, so it counts as a new file from now on
 		ap.dropDisk(in.path)
 	case rec.Disk().Kind != merkle.Dir:
 		rec.Ignored, rec.Behind = true, true
