@@ -78,6 +78,9 @@ func (sc *scanner) observe(b watcher.Batch) {
 			sc.evidence.MissingBelow(dir)
 		}
 		sc.startScan(dir, false)
+		if dir == "" && c != watcher.Attributes {
+			sc.deferDeletions()
+		}
 	}
 }
 

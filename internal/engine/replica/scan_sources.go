@@ -96,3 +96,13 @@ func (sc *scanner) scansToAwait() int {
 func (sc *scanner) awaitsScan(c *change) bool {
 	return c.attrs == nil && c.trigger == changecheck.ByScan && (!sc.catalog.Scanned() || sc.scans > 0 && sc.scansEnded < c.awaitedScans)
 }
+
+// deferDeletions is called when events were lost. The new name of a path whose deletion is pending may be among them,
+// so the deletion waits like one that the scan finds.
+func (sc *scanner) deferDeletions() {
+	for _, c := range sc.paths.changes() {
+		if c.attrs == nil && c.trigger == changecheck.ByEvent {
+			c.trigger, c.awaitedScans = changecheck.ByScan, sc.scansToAwait()
+		}
+	}
+}
