@@ -74,7 +74,9 @@ func (r routes) unwind(e *merkle.Entry) (moves []*Note, written *merkle.Entry) {
 func (r routes) isSuperseded(e, other *merkle.Entry) bool {
 	moves, old := r.unwind(e)
 	_, written := r.unwind(other)
-	if len(moves) == 0 || sawContent(old, written) || Missed(written, old) {
+	// A note does not list a version that all members had seen, so written may only be known to be later than old.
+	unlisted := isFloor(written) && written.Version.Vector.Compare(old.Version.Vector) == merkle.After
+	if len(moves) == 0 || sawContent(old, written) && !unlisted || Missed(written, old) {
 		return false
 	}
 	return slices.ContainsFunc(r.moves, func(k course) bool {
@@ -86,22 +88,21 @@ func (r routes) isSuperseded(e, other *merkle.Entry) bool {
 		if k.Exact || slices.Contains(moves, k.Note) || !goesOn || isOtherFile || !edited && !deletedBefore {
 			return false
 		}
-		return stemsFrom(written, old) || r.hasMoved(k.Note, old) && r.isBuiltOn(k.Note, written, old)
+		return !unlisted && stemsFrom(written, old) || r.hasMoved(k.Note, old) && r.isBuiltOn(k.Note, written, old)
 	})
 }
 
 // hasMoved reports whether the author of k had the version old, or what has become of it.
 func (r routes) hasMoved(k *Note, old *merkle.Entry) bool {
 	_, had := r.unwind(r.moversVersion(k))
-	isFloor := old.Version.Stamp == 0
-	return isFloor || k.Seen.Covers(old.Version.Vector) || stemsFrom(had, old)
+	return isFloor(old) || k.Seen.Covers(old.Version.Vector) || stemsFrom(had, old)
 }
 
 // isBuiltOn reports whether written was made by one who had what k has moved, which was old. A version may also have
 // the stamp of k from its tombstone, if another move has led back to that name.
 func (r routes) isBuiltOn(k *Note, written, old *merkle.Entry) bool {
 	leadsBackWithout := func(back course) bool { return back.To == k.From && !r.hasMoved(back.Note, old) }
-	seenByAll := old.Version.Stamp == 0 || k.Floor.Covers(old.Version.Vector)
+	seenByAll := isFloor(old) || k.Floor.Covers(old.Version.Vector)
 	return seenByAll || written.Version.Origin().Node == k.By.Node || k.SeenBy(written) && !slices.ContainsFunc(r.moves, leadsBackWithout)
 }
 
@@ -125,3 +126,6 @@ func (n *Note) versionAt(path string) *merkle.Entry {
 	}
 	return &merkle.Entry{Version: merkle.Version{Vector: n.Floor}}
 }
+
+// isFloor reports whether versionAt has found no version, and has returned the floor as e.
+func isFloor(e *merkle.Entry) bool { return e.Version.Stamp == 0 }
