@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/pkg/timers"
 )
 
 // At the end of a pass each side sums up what still differs, and stores the bases for merges: either may exit next. The
 // peer is asked for that on a new stream, because its reports may have ended before this node's changes reached it.
 
 const (
-	finishTime = time.Minute     // limits the end of a pass
-	lateTime   = 2 * time.Second // the same, after the deadline of the pass
-	basesTime  = 30 * time.Second
+	finishTime = time.Minute     // limits the summing up; storing the bases may take as long as the pass may
+	lateTime   = 2 * time.Second // limits both after the deadline of the pass
 )
 
 // A request asks a peer to fix a target, or else to finish the pass. It is sent as a line of JSON.
@@ -32,8 +32,10 @@ const maxRequest = 1 << 10
 
 // finish ends the pass on all sides, and gives each peer that was reached its details.
 func (r *run) finish(pass context.Context, f Folder) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(pass), finishTime)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(pass))
 	defer cancel()
+	summing, endSumming := context.WithTimeout(ctx, finishTime)
+	defer endSumming()
 	var wg sync.WaitGroup
 	for _, p := range r.peers {
 		if p.ID == "" || p.State == "self" {
@@ -41,7 +43,7 @@ func (r *run) finish(pass context.Context, f Folder) {
 		}
 		p.details = new(control.PassDetails)
 		wg.Go(func() {
-			if side, err := f.AfterPass(ctx, p.ID, r.begun); err == nil {
+			if side, err := f.AfterPass(summing, p.ID, r.begun); err == nil {
 				p.details.Here = &side
 			}
 		})
@@ -49,25 +51,26 @@ func (r *run) finish(pass context.Context, f Folder) {
 			wg.Go(func() { p.details.There = r.finishThere(ctx, p) })
 		}
 	}
-	wg.Go(func() { awaitBases(ctx, f) })
-	timer := time.AfterFunc(finishTime, cancel)
-	defer timer.Stop()
+	wg.Go(func() { _ = f.AwaitBases(ctx) }) // a missing base only turns a merge into a conflict copy
 	defer context.AfterFunc(pass, func() {
-		if !errors.Is(pass.Err(), context.DeadlineExceeded) {
-			cancel()
+		if errors.Is(pass.Err(), context.DeadlineExceeded) {
+			_ = timers.Sleep(ctx, lateTime)
 		}
-		timer.Reset(lateTime)
+		cancel()
 	})()
 	wg.Wait()
 }
 
 // finishThere returns a peer's side of the pass, or nil. It waits until the peer has stored its bases.
 func (r *run) finishThere(ctx context.Context, p *peer) (side *control.PassSide) {
+	patience := finishTime
 	if p.cause != "" { // it may have been given up for its silence
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, retryTime)
-		defer cancel()
+		patience = retryTime
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	unanswered := time.AfterFunc(patience, cancel)
+	defer unanswered.Stop()
 	stream, err := r.open(ctx, p.ID)
 	if err != nil {
 		return nil
@@ -79,6 +82,7 @@ func (r *run) finishThere(ctx context.Context, p *peer) (side *control.PassSide)
 	}
 	readReports(stream, func(there report) {
 		if there.Side != nil {
+			unanswered.Stop()
 			side = there.Side
 			side.Shorten(control.MaxPassList)
 		}
@@ -107,7 +111,7 @@ func finishHere(ctx context.Context, f Folder, id string, begun time.Time, strea
 	if side, err := f.AfterPass(ctx, id, begun); err == nil {
 		_, _ = stream.Write(sideLine(side)) // the peer reports that it is missing
 	}
-	awaitBases(ctx, f)
+	_ = f.AwaitBases(ctx) // the peer has stopped waiting
 }
 
 // sideLine encodes a report with as much of a side's lists as fits a line.
@@ -119,10 +123,4 @@ func sideLine(side control.PassSide) []byte {
 		}
 		side.Shorten(n)
 	}
-}
-
-func awaitBases(ctx context.Context, f Folder) {
-	ctx, cancel := context.WithTimeout(ctx, basesTime)
-	defer cancel()
-	_ = f.AwaitBases(ctx) // a missing base only turns a merge into a conflict copy
 }

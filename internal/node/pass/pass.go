@@ -215,7 +215,8 @@ func (p *peer) step(s snapshot, arrivals control.Arrivals, now time.Time) {
 	if a := p.here.Activity + there.Activity; a != p.activity || !p.here.Scanned || !there.Scanned {
 		p.activity, p.active = a, now
 	}
-	arrived := p.there.Load() != nil && p.State == "connected" && p.targets.advance(p.here, there, now)
+	hasReported := p.there.Load() != nil || p.silent.Load()
+	arrived := hasReported && p.State == "connected" && p.targets.advance(p.here, there, now)
 	switch {
 	case p.here.Synced && there.Synced, arrived:
 		p.over, p.cause = true, ""
@@ -267,7 +268,10 @@ func (p *peer) guess(now time.Time) report {
 	} else if p.settled.IsZero() {
 		p.settled = now
 	}
-	return report{Scanned: true, Synced: !p.settled.IsZero() && now.Sub(p.settled) >= guessTime}
+	return report{
+		Scanned: true, Unsent: !p.RootSent, Synced: !p.settled.IsZero() && now.Sub(p.settled) >= guessTime,
+		Targets: true, Arrived: p.targets.current(), // it receives nothing from a guest
+	}
 }
 
 // results finishes the pass.

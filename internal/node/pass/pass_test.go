@@ -191,6 +191,21 @@ func TestRun(t *testing.T) {
 			here:   func(d time.Duration, _ *control.Status, p *control.Peer) { p.RootSent = d > 20*time.Second },
 			silent: true, took: 20*time.Second + guessTime,
 		},
+		"a guest in a busy folder": {
+			here: func(d time.Duration, s *control.Status, p *control.Peer) {
+				busy(d, s, p)
+				p.RootSent = d > 20*time.Second
+			},
+			silent: true, arrivals: fetching(0, ""), took: 20*time.Second + 2*followTime + time.Second,
+		},
+		"a guest, and a file that changes too fast": {
+			here: func(d time.Duration, s *control.Status, p *control.Peer) {
+				busy(d, s, p)
+				p.RootSent = true
+			},
+			silent: true, arrivals: fetching(time.Second, "db: too fast"),
+			took: time.Second + followTime + problemTime, cause: "db: too fast",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -277,7 +292,8 @@ func TestPassWaitsForTheBasesOfBothSides(t *testing.T) {
 	for _, row := range []struct{ here, there, timeout, took time.Duration }{
 		{here: 9 * time.Second, timeout: time.Hour, took: 9 * time.Second},
 		{there: 9 * time.Second, timeout: time.Hour, took: 9 * time.Second},
-		{there: time.Hour, timeout: time.Hour, took: basesTime},
+		{here: 3 * finishTime, timeout: time.Hour, took: 3 * finishTime},
+		{there: 3 * finishTime, timeout: time.Hour, took: 3 * finishTime},
 		{there: time.Hour, timeout: 5 * time.Second, took: 5*time.Second + lateTime},
 	} {
 		synctest.Test(t, func(t *testing.T) {
