@@ -162,7 +162,6 @@ func (a *privateAuthor) step() {
 		a.say(other, "write", path.Join(a.dir(), name)+"="+a.word())
 	case plot == "odd":
 		a.say(other, pick(a.author, "write p/.git/", "write p/s/.git/", "do rm p; write p=file"))
-	case plot == "link" && len(a.nodes) > 2: // see testdata/failing/move-beside-an-unusable-rule-file.txt
 	case plot == "link":
 		a.say(other, "do rm", ruleFile+"; write", ruleFile+"=@f")
 		if ruleFile == ".resonateignore" { // it blocks the whole folder
