@@ -3,6 +3,7 @@ package sshlogin
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -22,10 +23,13 @@ const (
 	forcedStart = "resonate-stdio-1 "
 )
 
+// streamsScript serves streams, if resonate there has the flag.
+const streamsScript = `echo; exec resonate serve -streams -dir "$1"`
+
 // chooseScript returns what precedes the script of a request. An earlier release would refuse the flags, or do more
 // than is asked.
 func chooseScript(onePass bool) string {
-	choices := `*-streams*) echo; exec resonate serve -streams -dir "$1";;`
+	choices := `*-streams*) ` + streamsScript + `;;`
 	if onePass {
 		choices = `*-one-pass*) echo; exec resonate serve -streams -one-pass -dir "$1";; ` + choices
 	}
@@ -45,6 +49,16 @@ type login struct {
 	net.Conn
 	session *smux.Session
 	ended   atomic.Bool
+}
+
+// newLogin takes ownership of conn.
+func newLogin(conn net.Conn) (_ *login, err error) {
+	l := &login{Conn: conn}
+	if l.session, err = smux.Client(l, streamConfig); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return l, nil
 }
 
 func (l *login) Read(p []byte) (int, error) {
@@ -69,18 +83,61 @@ func (a *address) open(ctx context.Context, r Request) (net.Conn, error) {
 	if a.shared == nil || a.shared.ended.Load() {
 		a.shared.close()
 		a.shared = nil
+		if a.hadStreams {
+			if conn, err := a.reopen(ctx, r); a.hadStreams {
+				return conn, err
+			}
+		}
 		conn, streams, err := logIn(ctx, r, a.onePass)
 		if err != nil || !streams {
 			return conn, err
 		}
-		l := &login{Conn: conn}
-		if l.session, err = smux.Client(l, streamConfig); err != nil {
-			conn.Close()
+		if a.shared, err = newLogin(conn); err != nil {
 			return nil, err
 		}
-		a.shared = l
+		a.hadStreams = !a.onePass
 	}
 	return a.shared.open(ctx, r)
+}
+
+// reopen logs in to a machine that has served streams before. It does not ask the program for its flags, and sends the
+// request along with the login, so that the node there starts a round trip sooner. If the login works and no streams
+// follow, the machine has changed, and reopen clears hadStreams.
+func (a *address) reopen(ctx context.Context, r Request) (first net.Conn, _ error) {
+	var l *login
+	var failed error
+	_, err := dial(ctx, r.Address, streamsScript, func(started net.Conn, output *bufio.Reader) ([]byte, error) {
+		l.close() // that of an earlier call
+		frames := heldReader{output, make(chan struct{})}
+		defer close(frames.released)
+		if l, failed = newLogin(withReader{started, frames}); failed == nil {
+			first, failed = l.open(ctx, r)
+		}
+		if failed == nil {
+			var printed []byte
+			var streams bool
+			printed, streams, failed = readChoice(output)
+			a.hadStreams = streams || failed != nil && len(printed) == 0
+		}
+		return nil, failed
+	})
+	if err = cmp.Or(err, failed); err != nil || !a.hadStreams {
+		l.close()
+		return nil, err
+	}
+	a.shared = l
+	return first, nil
+}
+
+// A heldReader waits until another reader of the same input has finished.
+type heldReader struct {
+	input    io.Reader
+	released chan struct{}
+}
+
+func (r heldReader) Read(p []byte) (int, error) {
+	<-r.released
+	return r.input.Read(p)
 }
 
 func (l *login) open(ctx context.Context, r Request) (net.Conn, error) {
@@ -101,7 +158,8 @@ func (l *login) open(ctx context.Context, r Request) (net.Conn, error) {
 
 // logIn logs in, and reports whether streams follow. Otherwise the connection has all that the script prints.
 func logIn(ctx context.Context, r Request, onePass bool) (conn net.Conn, streams bool, err error) {
-	conn, err = dial(ctx, r.Address, chooseScript(onePass)+r.Script, func(output *bufio.Reader) (printed []byte, err error) {
+	script := chooseScript(onePass) + r.Script
+	conn, err = dial(ctx, r.Address, script, func(_ net.Conn, output *bufio.Reader) (printed []byte, err error) {
 		if printed, streams, err = readChoice(output); streams {
 			printed = nil
 		}
@@ -112,7 +170,7 @@ func logIn(ctx context.Context, r Request, onePass bool) (conn net.Conn, streams
 
 // dial starts a script at an address, and waits until begin has read the start of its output. The connection begins
 // with what that returns, and reports why the script has ended. But a refusal is returned as an error, with a remedy.
-func dial(ctx context.Context, addr, script string, begin func(*bufio.Reader) ([]byte, error)) (conn net.Conn, err error) {
+func dial(ctx context.Context, addr, script string, begin func(net.Conn, *bufio.Reader) ([]byte, error)) (conn net.Conn, err error) {
 	a, err := Parse(addr)
 	if err != nil {
 		return nil, err
@@ -128,7 +186,7 @@ func dial(ctx context.Context, addr, script string, begin func(*bufio.Reader) ([
 		}
 		stop := context.AfterFunc(ctx, func() { started.Close() })
 		output := bufio.NewReaderSize(started, 64<<10)
-		printed, err := begin(output)
+		printed, err := begin(started, output)
 		switch {
 		case !stop():
 			err = context.Cause(ctx)

@@ -54,6 +54,8 @@ type address struct {
 	turn   chan struct{} // has a token while a goroutine uses the fields below
 	shared *login        // may be nil
 	peeked *opened       // the result for the next request of the kind Node; may be nil
+
+	hadStreams bool // the last login that worked has served streams: see reopen
 }
 
 // opened is a result of Open.
@@ -123,7 +125,7 @@ func (a *address) done() { <-a.turn }
 func Open(ctx context.Context, r Request) (net.Conn, error) {
 	p := FromContext(ctx)
 	if p == nil {
-		return dial(ctx, r.Address, r.Script, func(output *bufio.Reader) ([]byte, error) {
+		return dial(ctx, r.Address, r.Script, func(_ net.Conn, output *bufio.Reader) ([]byte, error) {
 			_, err := output.Peek(1)
 			return nil, err
 		})
