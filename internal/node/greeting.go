@@ -62,8 +62,9 @@ type peerGreeting struct {
 
 var errCannotDispose = errors.New("resonate there is too old for -disposable: upgrade or remove it")
 
-// greet exchanges the greetings. One for a disposable node waits for the other, which must understand it.
-func greet(ctx context.Context, conn io.ReadWriteCloser, own control.Login) (g peerGreeting, err error) {
+// greet exchanges the greetings. One for a disposable node waits for the other, which must understand it. next is
+// sent right after this side's greeting.
+func greet(ctx context.Context, conn io.ReadWriteCloser, own control.Login, next string) (g peerGreeting, err error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -72,7 +73,7 @@ func greet(ctx context.Context, conn io.ReadWriteCloser, own control.Login) (g p
 			return g, cmp.Or(err, errCannotDispose)
 		}
 	}
-	if _, err := io.WriteString(conn, greeting(own)); err != nil || own.Disposable {
+	if _, err := io.WriteString(conn, greeting(own)+next); err != nil || own.Disposable {
 		return g, err
 	}
 	return readGreeting(conn)

@@ -56,7 +56,10 @@ func (n *Node) logIn(ctx context.Context, addr string, own control.Login) (net.C
 	if err != nil {
 		return nil, err
 	}
-	return n.introduce(ctx, conn, namedAddr{"ssh", addr}, own)
+	if conn, err = n.introduce(ctx, conn, namedAddr{"ssh", addr}, own, sshconn.EarlyVersion); err != nil {
+		return nil, err
+	}
+	return sshconn.AfterEarlyVersion(conn), nil
 }
 
 // dialLocal connects to the node of a folder on this machine.
@@ -65,12 +68,12 @@ func (n *Node) dialLocal(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.introduce(ctx, conn, namedAddr{"file", addr}, control.Login{})
+	return n.introduce(ctx, conn, namedAddr{"file", addr}, control.Login{}, "")
 }
 
 // introduce exchanges keys with "resonate serve", and meets its node. On error it closes conn.
-func (n *Node) introduce(ctx context.Context, conn net.Conn, addr namedAddr, own control.Login) (net.Conn, error) {
-	g, err := n.greet(ctx, conn, own)
+func (n *Node) introduce(ctx context.Context, conn net.Conn, addr namedAddr, own control.Login, next string) (net.Conn, error) {
+	g, err := n.greet(ctx, conn, own, next)
 	if err == nil && g.Established {
 		err = n.replica.YieldTo(ctx, g.key.ID())
 	}
@@ -96,13 +99,13 @@ func (p *loginPrograms) at(addr string) string {
 }
 
 // greet completes own, and exchanges the greetings.
-func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser, own control.Login) (peerGreeting, error) {
+func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser, own control.Login, next string) (peerGreeting, error) {
 	st, err := n.replica.BriefStatus(ctx)
 	if err != nil {
 		return peerGreeting{}, err
 	}
 	own.Key, own.Established = n.replica.Identity().AuthorizedKey(), isEstablished(st, len(n.replica.Members().List()))
-	return greet(ctx, conn, own)
+	return greet(ctx, conn, own, next)
 }
 
 // Logins is a node's API for logins.
@@ -183,7 +186,7 @@ func (n *Node) ServeStdio(ctx context.Context, in, out *os.File) error {
 // ServeLogin is ServeStdio for one of the connections that share a login.
 func (n *Node) ServeLogin(ctx context.Context, stream net.Conn) error {
 	conn := &watchedConn{Conn: stream, closed: make(chan struct{})}
-	g, err := n.greet(ctx, conn, control.Login{})
+	g, err := n.greet(ctx, conn, control.Login{}, "")
 	if err == nil {
 		err = Logins{n}.Meet(ctx, g.Login)
 	}

@@ -116,7 +116,7 @@ func TestGreetingCarriesPatterns(t *testing.T) {
 		io.Reader
 		io.WriteCloser // nil: nothing may be sent
 	}{Reader: strings.NewReader(greetingWord + want.Key + "\n")}
-	if _, err := greet(t.Context(), old, want); !errors.Is(err, errCannotDispose) {
+	if _, err := greet(t.Context(), old, want, ""); !errors.Is(err, errCannotDispose) {
 		t.Errorf("from an earlier release: got %v, want %v", err, errCannotDispose)
 	}
 }

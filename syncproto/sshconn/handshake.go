@@ -221,6 +221,9 @@ func clientHandshake(ctx context.Context, w *wire, addr Address, host *hostCheck
 	if deadline, ok := ctx.Deadline(); ok {
 		w.SetDeadline(deadline)
 	}
+	if _, sent := w.Conn.(*earlyConn); sent {
+		addr.To = Tag{}
+	}
 	config.ClientVersion = clientVersion(addr.To)
 	c, channels, requests, err := ssh.NewClientConn(w, addr.Name, config)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"io"
+	"net"
 	"strings"
 )
 
@@ -29,6 +30,30 @@ func clientVersion(to Tag) string {
 		return softwareVersion
 	}
 	return softwareVersion + " " + toWord + to.String()
+}
+
+// EarlyVersion is the version line of a client that names no node. An Address.Dial that talks to the peer anyway can
+// send it with its own last words, which saves a round trip. It then returns AfterEarlyVersion of its connection.
+const EarlyVersion = softwareVersion + "\r\n"
+
+// AfterEarlyVersion marks a connection on which EarlyVersion was sent.
+func AfterEarlyVersion(conn net.Conn) net.Conn { return &earlyConn{conn, len(EarlyVersion)} }
+
+// An earlyConn drops the version line that the SSH library writes.
+type earlyConn struct {
+	net.Conn
+	skip int // bytes; it is 0 before writes become concurrent
+}
+
+func (c *earlyConn) Write(p []byte) (int, error) {
+	skipped := min(c.skip, len(p))
+	if skipped > 0 {
+		if c.skip -= skipped; skipped == len(p) {
+			return skipped, nil
+		}
+	}
+	n, err := c.Conn.Write(p[skipped:])
+	return skipped + n, err
 }
 
 // wantedBy returns the node that a client names in its first bytes. It ignores unknown words.
