@@ -161,6 +161,11 @@ func (m *Mesh) acceptControl(l *link, c ssh.NewChannel) {
 	l.discard(requests)
 	claim.stream = &stream{Channel: channel}
 	close(claim.ready)
+	if wantsSingle(c.ExtraData()) {
+		if _, ok := m.acceptPair(l, h.token[:]); !ok {
+			l.close()
+		}
+	}
 }
 
 func (m *Mesh) takeAccepted(l *link, h hello) (*claim, error) {

@@ -407,17 +407,16 @@ func (m *Mesh) setUp(ctx context.Context, d *dialler, l *link) (*claim, error) {
 // pair requests the session. Unless one connection is enough, it adds the second, plus extra ones if the round trip is
 // long. It gives up when soon is done.
 func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
-	greeting := hello{token: c.token, instance: m.endpoint.instance}
+	greeting := hello{token: c.token, instance: m.endpoint.instance}.bytes()
 	began := time.Now()
-	channel, err := c.control.open(soon, controlChannel, greeting.bytes())
-	if err != nil {
-		return m.whyRefused(c, err)
-	}
-	c.stream = &stream{Channel: channel}
+	c.stream = new(stream)
+	var err error
 	if addr.isCommand() {
-		if err := m.useSingle(soon, c); err != errNeedsPair {
+		if err := m.useSingle(soon, c, greeting); err != errNeedsPair {
 			return err
 		}
+	} else if c.stream.Channel, err = c.control.open(soon, controlChannel, greeting); err != nil {
+		return m.whyRefused(c, err)
 	}
 	if addr.Dial == nil { // dial the same IP address: a name may resolve to several machines
 		addr = TCP(c.control.conn.RemoteAddr().String())

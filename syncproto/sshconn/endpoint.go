@@ -9,8 +9,8 @@
 // On the wire (RFC 4250 to 4254, names in the form of RFC 4251 section 6): the dialler opens a channel
 // "control@resonate" whose extra data is a random token and the instance of its process, 16 bytes each; on a second
 // connection it sends the global request "blocks@resonate" with the token, whose answer carries the acceptor's
-// instance; if the round trip is long, it repeats that on a few more connections. Over a command, it first tries that
-// request on the control connection. Then either side opens
+// instance; if the round trip is long, it repeats that on a few more connections. Over a command, it first asks for a
+// session without a second connection (single.go). Then either side opens
 // "block@resonate" channels, and on the control connection "raft@resonate" and "locks@resonate"; it sends
 // "keepalive@resonate" and, before it closes, "bye@resonate" with the reason.
 //

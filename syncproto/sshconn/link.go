@@ -14,6 +14,7 @@ const (
 	controlChannel   = "control@resonate"
 	blockChannel     = "block@resonate"
 	blocksRequest    = "blocks@resonate"
+	singleRequest    = "single@resonate"
 	keepaliveRequest = "keepalive@resonate"
 	byeRequest       = "bye@resonate"
 )
@@ -115,6 +116,8 @@ func (l *link) serveRequests(m *Mesh) {
 		case r.Type == blocksRequest && m != nil:
 			answer, ok := m.acceptPair(l, r.Payload)
 			r.Reply(ok, answer)
+		case r.Type == singleRequest && m != nil:
+			r.Reply(true, m.endpoint.instance[:])
 		default:
 			r.Reply(false, nil)
 		}

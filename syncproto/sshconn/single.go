@@ -1,9 +1,12 @@
 package sshconn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // A command, such as ssh(1), has one stream to the peer. A second connection would cost a handshake and perhaps a
@@ -14,11 +17,29 @@ import (
 // hellos after which both sides report that they are too old.
 var errNeedsPair = errors.New("peer refused to use one connection")
 
-// useSingle completes a session on its control connection.
-func (m *Mesh) useSingle(soon context.Context, c *claim) error {
+// singleMark follows the hello of a dialler that wants no second connection. A peer that understands it starts the
+// session at once, and answers singleRequest with its instance.
+const singleMark = 1
+
+// wantsSingle reports whether the extra data of a control channel has singleMark.
+func wantsSingle(extra []byte) bool {
+	return len(extra) > tokenSize+instanceSize && extra[tokenSize+instanceSize] == singleMark
+}
+
+// useSingle opens the control stream, and completes a session on its connection. That takes one round trip, or two with
+// release 7.
+func (m *Mesh) useSingle(soon context.Context, c *claim, greeting []byte) error {
 	s := m.newSession(m.ctx, c, c.control)
 	stop := context.AfterFunc(soon, c.control.close)
-	ok, answer, err := c.control.conn.SendRequest(blocksRequest, true, c.token[:])
+	var opening errgroup.Group
+	opening.Go(func() (err error) {
+		c.stream.Channel, err = c.control.open(soon, controlChannel, append(greeting, singleMark))
+		return err
+	})
+	ok, answer, err := c.control.conn.SendRequest(singleRequest, true, nil)
+	if err = cmp.Or(opening.Wait(), err); err == nil && !ok {
+		ok, answer, err = c.control.conn.SendRequest(blocksRequest, true, c.token[:])
+	}
 	stop()
 	switch {
 	case err != nil:

@@ -2,6 +2,7 @@ package sshconn
 
 import (
 	"context"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -33,20 +34,73 @@ func TestCommandNeedsOneConnection(t *testing.T) {
 	}
 }
 
-// refusingSingle passes on the requests of a link, except that for a session without a second connection.
-func refusingSingle(l *link) <-chan *ssh.Request {
+// unmarked is a channel whose extra data ends after the hello.
+type unmarked struct{ ssh.NewChannel }
+
+func (c unmarked) ExtraData() []byte { return c.NewChannel.ExtraData()[:tokenSize+instanceSize] }
+
+// acceptAsEarlier accepts a connection as release 7 does, or as release 6, which needs a second one.
+func acceptAsEarlier(t *testing.T, m *Mesh, conn net.Conn, release7 bool) {
+	m.awaitRun(t.Context())
+	l, _, err := m.endpoint.accept(t.Context(), &pendingConn{wire: newWire(conn, &m.endpoint.rates), uncounted: true})
+	if err != nil {
+		return
+	}
+	opened, stripped := l.channels, make(chan ssh.NewChannel)
+	go func() {
+		defer close(stripped)
+		for c := range opened {
+			stripped <- unmarked{c}
+		}
+	}()
 	all, passed := l.requests, make(chan *ssh.Request)
 	go func() {
 		defer close(passed)
 		for r := range all {
-			if r.Type == blocksRequest {
+			if r.Type == singleRequest || r.Type == blocksRequest && !release7 {
 				r.Reply(false, nil)
 			} else {
 				passed <- r
 			}
 		}
 	}()
-	return passed
+	l.channels, l.requests = stripped, passed
+	l.start(m)
+}
+
+func TestRelease7NeedsOneLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sessions, logins atomic.Int32
+		there := startMesh(t, &sessions)
+		startMesh(t, &sessions, Address{Name: "ssh://there", Dial: func(context.Context) (net.Conn, error) {
+			local, remote := relayedPipe()
+			logins.Add(1)
+			go acceptAsEarlier(t, there, remote, true)
+			return local, nil
+		}})
+		time.Sleep(commandTimeout)
+		if sessions.Load() != 2 || logins.Load() != 1 {
+			t.Errorf("got %d ends of a session after %d logins, want 2 after 1", sessions.Load(), logins.Load())
+		}
+	})
+}
+
+// The key exchange signs the version line, so the handshake fails unless both sides have the same.
+func TestEarlyVersionIsSentOnce(t *testing.T) {
+	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
+	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll)
+	addr := Address{Name: "ssh://a", Dial: func(ctx context.Context) (net.Conn, error) {
+		conn, err := dialTCP(ctx, a.addr(), patience)
+		if err == nil {
+			_, err = io.WriteString(conn, EarlyVersion)
+		}
+		return AfterEarlyVersion(conn), err
+	}}
+	l, err := b.Endpoint.dial(t.Context(), addr, &a.Endpoint.identity.id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.dismiss()
 }
 
 // An earlier release needs a second login. That may be slow: its user has to touch a key, or its disk is busy.
@@ -60,14 +114,7 @@ func TestSlowSecondLogin(t *testing.T) {
 				time.Sleep(commandTimeout - time.Second)
 				return local, there.Accept(remote)
 			}
-			there.awaitRun(t.Context())
-			go func() {
-				g := &pendingConn{wire: newWire(remote, &there.endpoint.rates), uncounted: true}
-				if l, _, err := there.endpoint.accept(t.Context(), g); err == nil {
-					l.requests = refusingSingle(l)
-					l.start(there)
-				}
-			}()
+			go acceptAsEarlier(t, there, remote, false)
 			return local, nil
 		}})
 		time.Sleep(commandTimeout)
