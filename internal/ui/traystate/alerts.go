@@ -110,8 +110,7 @@ func needsApproval(h control.Held) bool { return !isLocal(h) && h.Kind != "locke
 // isRemoved reports whether the node is no longer a member. One that was away at its removal, or whose connection was
 // closed first, learns of it only from a refusal.
 func isRemoved(st control.Status) bool {
-	return st.State == "forgotten" ||
-		slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return strings.Contains(p.Error, "reports that this node was forgotten") })
+	return st.State == "forgotten" || slices.ContainsFunc(st.Peers, control.Peer.ReportsRemoval)
 }
 
 func offered(o control.Offer) string {

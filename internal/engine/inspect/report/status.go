@@ -159,6 +159,8 @@ func (r *Reporter) stateOf(s *control.Status, w Work) string {
 		return "scanning"
 	case r.sessions.Members().Forgotten(members.ID(r.folder.Marker.Node)):
 		return "forgotten"
+	case connected == 0 && slices.ContainsFunc(s.Peers, control.Peer.ReportsRemoval):
+		return "forgotten"
 	case w.Holding:
 		return "held"
 	case connected == 0 && away == 0:

@@ -1,0 +1,9 @@
+package control
+
+import "strings"
+
+// ReportsRemoval reports whether the peer refuses this node because that was removed from the folder. A node that was
+// away at its removal learns of it only so.
+func (p Peer) ReportsRemoval() bool {
+	return strings.Contains(p.Error, "reports that this node was forgotten")
+}
