@@ -109,16 +109,12 @@ func (a *address) reopen(ctx context.Context, r Request) (first net.Conn, _ erro
 	_, err := dial(ctx, r.Address, streamsScript, func(started net.Conn, output *bufio.Reader) ([]byte, error) {
 		l.close() // that of an earlier call
 		frames := heldReader{output, make(chan struct{})}
-		defer close(frames.released)
+		defer close(frames.released) // closing the login waits for this
 		if l, failed = newLogin(withReader{started, frames}); failed == nil {
-			first, failed = l.open(ctx, r)
+			first, failed = l.send(r) // a pipe has room for it
 		}
-		if failed == nil {
-			var printed []byte
-			var streams bool
-			printed, streams, failed = readChoice(output)
-			a.hadStreams = streams || failed != nil && len(printed) == 0
-		}
+		printed, streams, err := readChoice(output)
+		a.hadStreams, failed = streams || err != nil && len(printed) == 0, cmp.Or(err, failed)
 		return nil, failed
 	})
 	if err = cmp.Or(err, failed); err != nil || !a.hadStreams {
@@ -142,13 +138,21 @@ func (r heldReader) Read(p []byte) (int, error) {
 
 func (l *login) open(ctx context.Context, r Request) (net.Conn, error) {
 	defer context.AfterFunc(ctx, l.close)()
+	conn, err := l.send(r)
+	if err != nil {
+		l.close()
+	}
+	return conn, err
+}
+
+// send opens a stream, and writes the request.
+func (l *login) send(r Request) (net.Conn, error) {
 	s, err := l.session.OpenStream()
 	if err == nil {
 		_, err = s.Write(append([]byte{byte(r.Kind)}, r.Argument...))
 	}
 	switch {
 	case err != nil:
-		l.close()
 		return nil, err
 	case r.Kind == Node:
 		return nodeStream{stream{s}, l}, nil
