@@ -131,6 +131,10 @@ func TestRenderModes(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
+	s = control.Status{Mode: "receive", ReadOnly: true, Peers: s.Peers}
+	if text := renderStatus(s, noon); strings.Contains(text, "send-only") {
+		t.Errorf("of a guest:\n%s", text)
+	}
 	s = control.Status{Mode: "witness", Peers: []control.Peer{{ID: "p", State: "connected", SendsOnly: true, Witness: true, InSync: true}}}
 	if text := renderStatus(s, noon); !strings.Contains(text, "witness: this node has no files") || !strings.Contains(text, "in sync, witness") || strings.Contains(text, "send-only") {
 		t.Errorf("of a witness among witnesses:\n%s", text)

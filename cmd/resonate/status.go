@@ -106,6 +106,8 @@ func renderStatus(s control.Status, now time.Time) string {
 	line("state", "%s", display.Text(v.State))
 	if v.State != s.State {
 		line("", "%s", display.Text(v.Detail))
+	} else if s.State == "forgotten" {
+		line("", "this machine was removed from the folder, and no longer syncs it; its files stay as they are")
 	}
 	if s.Paused != nil {
 		line("", "for %s%s", display.Span(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
@@ -270,7 +272,7 @@ func renderPeers(b *strings.Builder, s control.Status, now time.Time) {
 		switch {
 		case p.Witness:
 			parts = append(parts, "witness")
-		case p.SendsOnly:
+		case p.SendsOnly && !s.ReadOnly: // no member takes the changes of a guest
 			parts = append(parts, "send-only")
 		}
 		if relay != nil && p.Route != "" {
