@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // A command, such as ssh(1), has one stream to the peer. A second connection would cost a handshake and perhaps a
@@ -31,13 +29,14 @@ func wantsSingle(extra []byte) bool {
 func (m *Mesh) useSingle(soon context.Context, c *claim, greeting []byte) error {
 	s := m.newSession(m.ctx, c, c.control)
 	stop := context.AfterFunc(soon, c.control.close)
-	var opening errgroup.Group
-	opening.Go(func() (err error) {
+	opened := make(chan error)
+	go func() {
+		var err error
 		c.stream.Channel, err = c.control.open(soon, controlChannel, append(greeting, singleMark))
-		return err
-	})
+		opened <- err
+	}()
 	ok, answer, err := c.control.conn.SendRequest(singleRequest, true, nil)
-	if err = cmp.Or(opening.Wait(), err); err == nil && !ok {
+	if err = cmp.Or(<-opened, err); err == nil && !ok {
 		ok, answer, err = c.control.conn.SendRequest(blocksRequest, true, c.token[:])
 	}
 	stop()
