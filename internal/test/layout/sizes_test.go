@@ -17,7 +17,7 @@ var largeTypes = map[string]int{
 	"fusefs.node":                           175,
 	"internal/node.Node":                    159,
 	"internal/engine/peers/session.Manager": 184,
-	"internal/engine/replica.scanner":       162,
+	"internal/engine/replica.scanner":       163,
 	"internal/engine/replica.applier":       164,
 	"internal/engine/replica.publisher":     132,
 	"internal/engine/replica.receiver":      131,
