@@ -21,6 +21,7 @@ func (pb *publisher) matchRenames() {
 		pb.scanner.forgetPublishedOrigins()
 		if !pb.renames.IsEmpty() {
 			pb.scanner.noteEarlierNames()
+			pb.scanner.lostDirs().scanAbovePairs()
 			pb.approvals.triageFound()
 		}
 		for _, p := range pb.renames.Pairs() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"resonate/internal/engine/disk/changecheck"
+	"resonate/internal/engine/disk/renames"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/folder"
 	"resonate/merkle"
@@ -162,6 +163,22 @@ func (l lostDirs) scanAbove(path string) bool {
 	l.sc.expand(l.sc.goneDirs.byPath[top]) // something has happened in it
 	l.seen[top] = true
 	return l.sc.paths.foundGone(path)
+}
+
+// scanAbovePairs scans the directories of the new pairs whose old directory is gone, before any event has said so. A
+// peer's version can lead to such a file first, which would then be moved out of its renamed directory by itself.
+func (l lostDirs) scanAbovePairs() {
+	sc := l.sc
+	for _, p := range sc.renames.Pairs() {
+		if p.Route != renames.Undecided {
+			continue
+		}
+		if top := l.above(p.From); top != "" && !l.seen[top] && !sc.paths.foundGone(top) {
+			l.seen[top] = true
+			sc.scanPath(top, changecheck.ByEvent)
+			sc.scanWithParents(dirOf(p.To))
+		}
+	}
 }
 
 // scanHeld finds the held paths that are gone. A full scan misses them, because they have no record. It also
