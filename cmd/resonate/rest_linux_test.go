@@ -76,7 +76,7 @@ var changing = []struct {
 	by   string
 }{
 	{regexp.MustCompile(`"voters":\[.*\]`), `"voters":[]`},
-	{regexp.MustCompile(`[^ "]+:[abc]\b`), "HOST"},
+	{regexp.MustCompile(`[^ "]+(:[abc]\b| \([abc]\))`), "HOST"}, // either survivor may win the election
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:.]+Z`), "TIME"},
 	{regexp.MustCompile(`"token":"[0-9a-f.]+"`), `"token":"TOKEN"`},
 	{regexp.MustCompile(`"node":"[a-z2-7]+"`), `"node":"NODE"`},
