@@ -36,7 +36,8 @@ func TestAnotherUsersFileKeepsItsModeAndDate(t *testing.T) {
 	server := c.add("server")
 	server.write("team/date", "1") // these are root's
 	server.write("team/mode", "2")
-	if err := os.Chmod(server.dir+"/team", 0o777); err != nil {
+	server.write("open/mode", "3")
+	if err := errors.Join(os.Chmod(server.dir+"/team", 0o777|os.ModeSticky), os.Chmod(server.dir+"/open", 0o777)); err != nil {
 		t.Fatal(err)
 	}
 	server.startAsNobody(t)
@@ -46,7 +47,7 @@ func TestAnotherUsersFileKeepsItsModeAndDate(t *testing.T) {
 	c.settled()
 	date := time.Unix(1e9, 0)
 	err := errors.Join(os.Chtimes(laptop.dir+"/team/date", date, date), os.Chmod(laptop.dir+"/team/mode", 0o755), os.Chmod(laptop.dir+"/team", 0o775))
-	if err != nil {
+	if err = errors.Join(err, os.Chmod(laptop.dir+"/open/mode", 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{"team", "team/date", "team/mode"} {
@@ -57,6 +58,9 @@ func TestAnotherUsersFileKeepsItsModeAndDate(t *testing.T) {
 	c.settled()
 	if err := server.wait(10 * time.Second); err != nil {
 		t.Errorf("wait: %v", err)
+	}
+	if info, err := os.Stat(server.dir + "/open/mode"); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the server has %v, %v; want the new mode, since it may replace that file", info.Mode(), err)
 	}
 
 	server.write("team/mode", "edited by its owner")

@@ -73,7 +73,7 @@ func (fo *Folder) FinishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	if err != nil {
 		return index.Disk{}, err
 	}
-	if err := fo.Root.FchmodMTime(f, e.Mode&fo.AppliedMode(), e.MTime); err != nil {
+	if err := fo.Root.FchmodMTime(f, fo.ModeFor(&e.Attributes), e.MTime); err != nil {
 		return index.Disk{}, err
 	}
 	if info, err = fo.Fstat(f); err != nil {
@@ -136,7 +136,11 @@ func (fo *Folder) setAttributes(l Labels, path string, e *merkle.Entry, info saf
 		return nil, err
 	}
 	file := fo.Root.Expect(path, info.Inode)
-	if mode := e.Mode & fo.AppliedMode(); (info.Mode^mode)&fo.StoredMode(e.Kind) != 0 {
+	mode, compared := fo.ModeFor(&e.Attributes), fo.SyncedMode(&e.Attributes)
+	if stored := fo.StoredMode(e.Kind); stored != 0 && int(info.UID) == os.Geteuid() { // another user's would refuse
+		compared = stored | mode&SetGroup
+	}
+	if (info.Mode^mode)&compared != 0 {
 		if err := file.Chmod(l.Chmod, mode); err != nil {
 			return nil, err
 		}

@@ -60,6 +60,7 @@ type Options struct {
 	Fresh      bool   // start as a new node
 	Witness    bool   // Dir holds no user files
 	KeepOwner  bool   // sync owner and group, setuid and setgid bits, and capabilities
+	Modes      LocalModes
 	Log        *slog.Logger
 	Fault      func(safefs.Label) error // for tests: fails a file operation, or exits the process at it
 }

@@ -41,7 +41,7 @@ type fileWriter interface {
 
 // writePlain is WriteWhole for a plain file.
 func (fo *Folder) writePlain(in fileWriter, temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
-	info, err := in.WriteFile("fetch.create", temp, data, e.Mode&fo.AppliedMode(), e.MTime)
+	info, err := in.WriteFile("fetch.create", temp, data, fo.ModeFor(&e.Attributes), e.MTime)
 	if err == nil {
 		err = fo.Root.At("fetch.complete")
 	}
@@ -56,7 +56,7 @@ func (fo *Folder) WritePlainIn(dir *safefs.OwnDir, temp string, e *merkle.Entry,
 
 // FinishPlain sets the entry's mode and an mtime on a plain temporary directory, and returns its record.
 func (fo *Folder) FinishPlain(dir *safefs.OwnDir, e *merkle.Entry, mtime int64) (index.Disk, error) {
-	info, err := dir.Finish("build.mtime", e.Mode&fo.AppliedMode(), mtime)
+	info, err := dir.Finish("build.mtime", fo.ModeFor(&e.Attributes), mtime)
 	return plainDisk(info), err
 }
 

@@ -17,6 +17,8 @@ func (s *Settings) checkOn(system string) error {
 		{"lazy", "omit it, and keep only some directories with: resonate select", s.Mount.Lazy},
 		{"mount", "omit it, and lock files with: resonate lock", s.Mount.Path != ""},
 		{"keep-owner", "omit it; the other machines keep their owners", s.KeepOwner},
+		{"file-mode", "omit it; new files get the rights that their directory passes on", s.FileMode != 0},
+		{"dir-mode", "omit it; new directories get the rights that their parent passes on", s.DirMode != 0},
 		{"discover", "omit it, and pair with: resonate invite", s.Discover},
 	} {
 		if setting.used && system == "windows" {

@@ -26,7 +26,7 @@ const (
 )
 
 // rules are the keys that say what is done to a folder's files.
-var rules = []string{"mode", "history-age", "history-size", "hold", "conflict", "exclude", "keep-owner", "lazy", "cache-size"}
+var rules = []string{"mode", "history-age", "history-size", "hold", "conflict", "exclude", "keep-owner", "file-mode", "dir-mode", "lazy", "cache-size"}
 
 // IsRule reports whether a key says what is done to a folder's files. Every opener obeys these.
 func IsRule(key string) bool { return slices.Contains(rules, key) }

@@ -56,6 +56,8 @@ type Settings struct {
 	Conflict    reconcile.Policy
 	MarkLocked  bool
 	KeepOwner   bool
+	FileMode    fileMode
+	DirMode     dirMode
 	Fresh       bool
 	HTTP        HTTPAddress
 	HTTPKeys    string
@@ -93,6 +95,8 @@ func Define(set *flag.FlagSet) *Settings {
 	set.TextVar(&s.Conflict, "conflict", reconcile.KeepMerged, "the `policy` for concurrent changes of a file: merge (merge text files, copy others), copy (keep both) or latest (the later modification time wins)")
 	set.BoolVar(&s.MarkLocked, "mark-locked", false, "make files that others have locked read-only in the folder")
 	set.BoolVar(&s.KeepOwner, "keep-owner", false, "sync owner and group (by name), setuid and setgid bits, and capabilities; needs root")
+	set.Var(&s.FileMode, "file-mode", "give incoming files this `mode` on this machine, such as 0664; executable files stay so; by default they have the sender's")
+	set.Var(&s.DirMode, "dir-mode", "give incoming directories this `mode` on this machine, such as 2775; by default they have the sender's")
 	set.BoolVar(&s.Fresh, "fresh", false, "start as a new node: the sync state is discarded, and no files are deleted")
 	set.Var(&s.HTTP, "http", "serve the HTTP API at this loopback `host:port`, with a token; or to other machines, with TLS, at https://ADDRESS:PORT")
 	set.StringVar(&s.HTTPKeys, "http-keys", "", "store the tokens and certificate for -http in .resonate of this `folder`, which several nodes on a machine can share")

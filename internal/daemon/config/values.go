@@ -280,6 +280,35 @@ func CheckAddress(s string) error {
 	return nil
 }
 
+// fileMode and dirMode are flag values in octal. Zero, written as "", stands for the sender's mode.
+type (
+	fileMode uint32
+	dirMode  uint32
+)
+
+func (m *fileMode) String() string { return formatMode(uint32(*m)) }
+func (m *dirMode) String() string  { return formatMode(uint32(*m)) }
+
+func (m *fileMode) Set(s string) error { return setMode((*uint32)(m), s, 0o600, 0o666) }
+func (m *dirMode) Set(s string) error  { return setMode((*uint32)(m), s, 0o700, 0o2777) }
+
+func formatMode(mode uint32) string {
+	if mode == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%04o", mode)
+}
+
+// setMode parses a mode that has all bits of least, and none besides those of most.
+func setMode(mode *uint32, s string, least, most uint64) error {
+	n, err := strconv.ParseUint(s, 8, 32)
+	if s != "" && (err != nil || n&least != least || n&^most != 0) {
+		return fmt.Errorf("want an octal mode with at least the bits %04o, and at most %04o", least, most)
+	}
+	*mode = uint32(n)
+	return nil
+}
+
 // ParseTime parses RFC 3339, a date and time in now's zone, or a duration before now. It returns the zero time for "".
 func ParseTime(s string, now time.Time) (time.Time, error) {
 	if s == "" {

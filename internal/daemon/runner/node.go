@@ -40,6 +40,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 		Folder: replica.Options{
 			Dir: s.Dir, Mode: s.Mode, Partition: s.Partition, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, CacheSize: int64(s.Mount.Cache), Fresh: s.Fresh, Witness: s.Witness, Version: version,
 			Site:         string(s.Site),
+			Modes:        folder.LocalModes{File: uint32(s.FileMode), Dir: uint32(s.DirMode)},
 			Burst:        Burst(s),
 			ScanInterval: time.Duration(s.Scans),
 			HistoryAge:   time.Duration(s.HistoryAge), HistorySize: int64(s.HistorySize), DiskReserve: diskReserve,

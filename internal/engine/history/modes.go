@@ -30,7 +30,7 @@ const (
 // whose mode a default ACL has limited. It is safe for concurrent use.
 type Modes struct {
 	Dir    string // the node's state directory
-	Needed bool   // the disk may lack modes
+	Needed bool   // the disk may lack modes, or has local ones
 
 	mu        sync.Mutex
 	unwritten []byte

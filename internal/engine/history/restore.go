@@ -356,7 +356,7 @@ func (j *restoring) makeDir(ctx context.Context, path string) error {
 	case 0:
 		attrs, mode := j.dirAttributes(path), uint32(defaultDirMode)
 		if attrs != nil {
-			mode = attrs.Mode & j.Folder.AppliedMode()
+			mode = j.Folder.ModeFor(attrs)
 		}
 		if err := j.Host.Mkdir(ctx, path, mode|0o700, attrs); err != nil {
 			return err

@@ -240,6 +240,9 @@ func (ap *applier) inheritGroup(path string, e *merkle.Entry) {
 // dirAttributes returns the attributes with which an implied directory is published.
 func (ap *applier) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
 	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: ap.folder.OwnOwner()}
+	if local := ap.folder.LocalMode(attrs); local != 0 && local|folder.SetGroup == disk.Mode|folder.SetGroup {
+		attrs.Mode = placer.DefaultDirMode
+	}
 	info, err := ap.root.Lstat(dir)
 	if err != nil || info.Kind != safefs.Dir {
 		return attrs

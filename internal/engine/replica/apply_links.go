@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/state/hardlinks"
 	"resonate/internal/folder"
@@ -17,8 +18,9 @@ import (
 
 // partsFrom reports whether e makes path a separate file, although it has other names here. Those may be in the
 // history by now. If the inode were kept, the next scan would take them for a user's new link, and publish the file.
+// It is also true if e needs a new inode because the present one is another user's.
 func (ap *applier) partsFrom(path string, e *merkle.Entry) bool {
-	if ap.links.PartsFrom(path, e) {
+	if ap.links.PartsFrom(path, e) || metadata.NeedsCopy(ap.folder, path, ap.tree.Get(path), e) {
 		return true
 	}
 	if mine := ap.tree.Get(path); e.Kind != merkle.File || !e.Link.IsZero() || !mine.Live() || mine.Link.IsZero() {

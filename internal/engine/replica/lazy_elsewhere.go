@@ -45,7 +45,7 @@ func (lz *lazyFiles) Elsewhere(path string) (out *Elsewhere) {
 // asShown returns the attributes that a file which is not on this disk would have there.
 func (lz *lazyFiles) asShown(a merkle.Attributes) *Elsewhere {
 	out := &Elsewhere{Attributes: a}
-	out.Mode &= lz.folder.AppliedMode()
+	out.Mode = lz.folder.ModeFor(&a)
 	out.UID, out.GID = uint32(os.Geteuid()), uint32(os.Getegid())
 	if lz.o.KeepOwner && out.Owner != "" {
 		if uid, gid, err := lz.folder.Owners.IDs(out.Owner); err == nil {
@@ -103,7 +103,7 @@ func (lz *lazyFiles) removeMissing(path string) error {
 		return err
 	}
 	e := lz.tree.Get(path)
-	lz.setDisk(path, index.Disk{Kind: merkle.File, Mode: e.Mode & lz.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
+	lz.setDisk(path, index.Disk{Kind: merkle.File, Mode: lz.folder.ModeFor(&e.Attributes), Size: e.Size, MTime: e.MTime}, nil)
 	if err := lz.catalog.WriteAhead(); err != nil {
 		lz.dropDisk(path)
 		lz.backlog.fetchAbsent(path)
@@ -200,7 +200,7 @@ func (lz *lazyFiles) SetElsewhere(path string, mode *uint32, mtime *int64) (done
 		attrs := old.Attributes
 		if mode != nil {
 			isACL := func(x merkle.Xattr) bool { return strings.HasPrefix(x.Name, "system.") } // which changes with the mode
-			if *mode&^applied != 0 || slices.ContainsFunc(attrs.Xattrs, isACL) {
+			if *mode&^applied != 0 || lz.folder.LocalMode(&attrs) != 0 || slices.ContainsFunc(attrs.Xattrs, isACL) {
 				return
 			}
 			attrs.Mode = attrs.Mode&^applied | *mode

@@ -109,7 +109,7 @@ func (t *renameOver) moveOnDisk(here, remote string) error {
 		return err
 	}
 	lz.mountView.endDownload(remote)
-	lz.setDisk(remote, index.Disk{Kind: merkle.File, Mode: e.Mode & lz.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
+	lz.setDisk(remote, index.Disk{Kind: merkle.File, Mode: lz.folder.ModeFor(&e.Attributes), Size: e.Size, MTime: e.MTime}, nil)
 	if t.via == "" { // else the caller has more to log with it
 		_ = lz.catalog.WriteAhead() // on failure it is logged with what comes next
 		lz.markForScan(remote)

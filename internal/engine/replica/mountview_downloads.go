@@ -32,7 +32,7 @@ func (mv *mountView) showMovedNotDownloaded(from, to string) {
 // notifyMountOfMove notifies the mount that the file e, which is not downloaded, has been renamed.
 func (mv *mountView) notifyMountOfMove(from, to string, e *merkle.Entry) {
 	if m := mv.mount(); m != nil {
-		m.RemoteMoved(from, to, e.Mode&mv.folder.AppliedMode(), e.Size, e.MTime)
+		m.RemoteMoved(from, to, mv.folder.ModeFor(&e.Attributes), e.Size, e.MTime)
 	}
 }
 

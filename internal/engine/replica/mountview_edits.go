@@ -105,7 +105,7 @@ func (mv *mountView) showNotDownloaded(path string, e *merkle.Entry) (edit bool)
 	if e.Content != synced.Content {
 		from, until = editTime(synced, e, time.Now())
 	}
-	m.EditRemote(path, e.Mode&mv.folder.AppliedMode(), e.Size, e.MTime, from, until)
+	m.EditRemote(path, mv.folder.ModeFor(&e.Attributes), e.Size, e.MTime, from, until)
 	return true
 }
 

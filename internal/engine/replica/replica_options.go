@@ -24,9 +24,10 @@ type Options struct {
 	Site        string           // changes cross sites through one node of each; "": no site
 	CacheSize   int64            // with Lazy: how many bytes of peers' files stay here; 0: any
 	KeepOwner   bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
-	Fresh       bool             // forget the sync state, but delete no files
-	OnePass     bool             // the node was started for one pass, and ends with it: see WatchFolder
-	LargeMove   func()           // if not nil, it is called before a move that takes much memory; it must not block
+	Modes       folder.LocalModes
+	Fresh       bool   // forget the sync state, but delete no files
+	OnePass     bool   // the node was started for one pass, and ends with it: see WatchFolder
+	LargeMove   func() // if not nil, it is called before a move that takes much memory; it must not block
 	Version     string
 	Burst       reconcile.Burst
 	HistoryAge  time.Duration // how long displaced files are kept; 0: for ever
@@ -65,7 +66,7 @@ type Options struct {
 func (o Options) folder() folder.Options {
 	return folder.Options{
 		Dir: o.Dir, StateHome: o.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: o.RuntimeDir,
-		Fresh: o.Fresh, Witness: o.Witness, KeepOwner: o.KeepOwner, Log: o.Log, Fault: o.Fault,
+		Fresh: o.Fresh, Witness: o.Witness, KeepOwner: o.KeepOwner, Modes: o.Modes, Log: o.Log, Fault: o.Fault,
 	}
 }
 

@@ -43,7 +43,7 @@ const everywhere = 0o1777
 
 // Matches reports whether a record has the metadata of an entry, as far as this node could set them.
 func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
-	stored := everywhere & r.Folder.StoredMode(e.Kind)
+	stored := everywhere & r.Folder.SyncedMode(&e.Attributes)
 	switch {
 	case e.Kind != merkle.Symlink && (d.Mode^e.Mode&^Withheld(d))&stored != 0, storesMTime(r.Folder, e.Kind) && !r.Tick.KeepsMTime(d, e):
 		return false
@@ -112,7 +112,7 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		withheld = 0
 	}
 	if have.Kind == attrs.Kind { // the disk may have the same bits for all files
-		same := r.Folder.AppliedMode() | syscall.S_ISVTX
+		same := r.Folder.AppliedMode() | syscall.S_ISVTX | r.Folder.LocalMode(&attrs)
 		if !r.Folder.Modeless() {
 			same &^= have.Mode ^ disk.Mode
 		}

@@ -1,8 +1,10 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -22,8 +24,8 @@ type Labels struct {
 // owner and the extended attributes only if attributes is true. It leaves in disk what the file has then, even after
 // an error: see folder.ReadBack. Inherited ACLs stay, unless e has its own.
 //
-// Only its owner may set the mode and mtime of a file. Another user's file keeps them, and disk notes that. Replacing
-// it with a copy would take it from its owner, whose programs may be writing to it.
+// Only its owner may set the mode and mtime of a file. Another user's file keeps them, and disk notes that.
+// See also NeedsCopy.
 func Put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bool, disk *index.Disk) error {
 	if attributes {
 		var note string
@@ -47,6 +49,30 @@ func Put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bo
 		setNote(disk, foreignNote, foreignNote+user)
 	}
 	return err
+}
+
+// NeedsCopy reports whether the file at path, which has the version mine, can get the mode of its successor e only by
+// being replaced: it belongs to another user, in a directory that this one may change. An mtime is not worth taking a
+// file from its owner.
+func NeedsCopy(f *folder.Folder, path string, mine, e *merkle.Entry) bool {
+	user := os.Geteuid()
+	if e.Kind != merkle.File || !mine.Live() || mine.Mode == e.Mode || user <= 0 || f.Modeless() {
+		return false
+	}
+	info, err := f.Root.Lstat(path)
+	if err != nil || info.Kind != safefs.File || int(info.UID) == user || info.Links > 1 || HasMode(f, info.Mode, e) {
+		return false
+	}
+	name, _ := merkle.SplitPath(path)
+	dir, err := f.Root.Lstat(cmp.Or(name, "."))
+	if err != nil || int(dir.UID) == user {
+		return err == nil
+	}
+	rights := dir.Mode
+	if groups, _ := os.Getgroups(); int(dir.GID) == os.Getegid() || slices.Contains(groups, int(dir.GID)) {
+		rights >>= 3
+	}
+	return rights&0o3 == 0o3 && dir.Mode&syscall.S_ISVTX == 0
 }
 
 func put(f *folder.Folder, l Labels, path string, e *merkle.Entry, attributes bool, disk *index.Disk) error {
@@ -77,7 +103,7 @@ func storesMTime(f *folder.Folder, kind merkle.Kind) bool {
 
 // HasMode reports whether mode is that of e, in the bits that f sets on disk.
 func HasMode(f *folder.Folder, mode uint32, e *merkle.Entry) bool {
-	return e.Kind == merkle.Symlink || (mode^e.Mode)&f.StoredMode(e.Kind) == 0
+	return e.Kind == merkle.Symlink || (mode^e.Mode)&f.SyncedMode(&e.Attributes) == 0
 }
 
 func hasModeAndMTime(f *folder.Folder, d index.Disk, e *merkle.Entry) bool {
@@ -88,7 +114,7 @@ func putMode(f *folder.Folder, l Labels, path string, e *merkle.Entry, disk *ind
 	if HasMode(f, disk.Mode, e) {
 		return nil
 	}
-	mode := e.Mode & f.AppliedMode()
+	mode := f.ModeFor(&e.Attributes)
 	if e.IsDir() {
 		mode |= disk.Mode &^ f.AppliedMode() & folder.SetGroup // the setgid bit is local
 	}

@@ -147,7 +147,7 @@ func (p *Prepared) intendMetadata() error {
 	}
 	goal.MTime = e.MTime
 	if applied := pl.Folder.StoredMode(e.Kind); e.Kind == merkle.File {
-		goal.Mode = goal.Mode&^applied | e.Mode&applied
+		goal.Mode = goal.Mode&^applied | pl.Folder.ModeFor(&e.Attributes)&applied
 	}
 	if p.attributes {
 		goal.XattrHash = merkle.XattrHash(e.Xattrs)

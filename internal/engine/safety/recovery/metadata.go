@@ -56,7 +56,7 @@ func (r *run) finishMetadata(i index.Intent, info safefs.Info, mine *merkle.Entr
 		r.Log.Debug("metadata cannot be set", "path", i.Path, "cause", err)
 	}
 	if usersMode {
-		disk.Mode = limited.Mode & r.Folder.AppliedMode()
+		disk.Mode = r.Folder.ModeFor(&limited.Attributes)
 	}
 	limited.NoteIn(&disk)
 	return disk

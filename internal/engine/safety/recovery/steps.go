@@ -85,7 +85,7 @@ func isFileOrLink(k merkle.Kind) bool { return k == merkle.File || k == merkle.S
 // makeDir creates the directory of an intent. It returns zero if it cannot.
 func (r *run) makeDir(i index.Intent) (info safefs.Info) {
 	goal := metadata.LimitAgain(r.Folder, r.Catalog, i.Path, i.Entry, index.Disk{})
-	if r.place.AddDir("recover.mkdir", i.Path, goal.Mode&r.Folder.AppliedMode()) == nil {
+	if r.place.AddDir("recover.mkdir", i.Path, r.Folder.ModeFor(&goal.Attributes)) == nil {
 		info, _ = r.root.Lstat(i.Path)
 	}
 	return info
