@@ -45,7 +45,7 @@ next one that calls run-once. The machine that runs CMD exits with CMD's exit co
 				}
 				q := control.LockRequest{
 					Resource: name, TTL: lockrun.TTL, Wait: time.Duration(wait), Owner: userName(c.Env),
-					Why: cmp.Or(*why, "runs once "+display.CommandLine(argv)),
+					Why: cmp.Or(*why, display.CommandLine(argv)),
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					return lockrun.With(c.console, client, argv, func(g *lockrun.Guard) error {

@@ -115,7 +115,8 @@ type Lock struct {
 	Undo      bool       `json:"undo,omitempty"`      // see LockRequest
 	Warning   string     `json:"warning,omitempty"`   // for a new lock: a likely mistake in the request
 
-	RenamedFrom string `json:"renamed_from,omitempty"` // on the holder's node: the path that was locked, if it has another name now
+	TTLSeconds  float64 `json:"ttl_seconds,omitempty"`  // in a list: the TTL of its last renewal
+	RenamedFrom string  `json:"renamed_from,omitempty"` // on the holder's node: the path that was locked, if it has another name now
 }
 
 // HeldError names the holders of a requested lock. It matches ErrHeldElsewhere.

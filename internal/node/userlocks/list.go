@@ -109,6 +109,7 @@ func (l *Locker) lockOf(c locking.Claim) control.Lock {
 	if o := l.own[original]; o != nil && c.Held {
 		lock = o.lock
 	}
+	lock.TTLSeconds = c.TTL.Seconds()
 	return l.documents.describe(lock, &c)
 }
 

@@ -3,6 +3,7 @@ package lockrun
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"resonate/internal/control"
@@ -71,6 +72,10 @@ func awaitTurn(ctx context.Context, g *Guard, q control.LockRequest) (held heldL
 // Once runs the command unless another machine holds the lock. After a success, the lock stays held until length has
 // passed since the start.
 func (g *Guard) Once(ctx context.Context, q control.LockRequest, length time.Duration) error {
+	if err := g.releaseOutdated(ctx, q.Resource); err != nil {
+		return Explain(q.Resource, err)
+	}
+	q.Why = oncePrefix + length.String() + ": " + q.Why
 	held, err := g.acquire(ctx, q)
 	if errors.Is(err, control.ErrHeldElsewhere) {
 		return nil
@@ -90,4 +95,26 @@ func (g *Guard) Once(ctx context.Context, q control.LockRequest, length time.Dur
 		end.lost = g.release(held)
 	}
 	return end.error(q.Resource)
+}
+
+// oncePrefix begins the Why of a lock of Once. The time for which the run counts follows it.
+const oncePrefix = "runs once in "
+
+// releaseOutdated releases the lock of a finished run that no longer counts. The lock service has no clock, so each new
+// leader restarts its TTL, and the next run would be skipped. A run has finished once keepFor has changed the TTL.
+func (g *Guard) releaseOutdated(ctx context.Context, r control.Resource) error {
+	locks, _ := g.locker.Locks(ctx, r) // the request that follows reports what is wrong
+	for _, l := range locks {
+		rest, isOnce := strings.CutPrefix(l.Why, oncePrefix)
+		text, _, _ := strings.Cut(rest, ":")
+		length, err := time.ParseDuration(text)
+		finished := l.State == "held" && l.TTLSeconds != 0 && l.TTLSeconds != TTL.Seconds()
+		if !isOnce || err != nil || !finished || time.Since(l.Since) < length {
+			continue
+		}
+		if err := g.locker.Unlock(ctx, l.ID); err != nil && !isLost(err) {
+			return err
+		}
+	}
+	return nil
 }

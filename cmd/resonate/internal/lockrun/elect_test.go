@@ -53,3 +53,39 @@ func TestTurnOfBadRequest(t *testing.T) {
 		}
 	})
 }
+
+// oneLock is a Locker that lists one lock.
+type oneLock struct {
+	control.Locker
+	lock     control.Lock
+	released bool
+}
+
+func (o *oneLock) Locks(context.Context, control.Resource) ([]control.Lock, error) {
+	return []control.Lock{o.lock}, nil
+}
+
+func (o *oneLock) Unlock(context.Context, string) error {
+	o.released = true
+	return nil
+}
+
+// A new leader restarts the TTL of a finished run, which must not cost the next run.
+func TestWhichRunsAreOutdated(t *testing.T) {
+	for _, row := range []struct {
+		name, why string
+		age, ttl  time.Duration
+		want      bool
+	}{
+		{"finished, and its time is over", "runs once in 50s: backup", time.Minute, 49 * time.Second, true},
+		{"finished, and still counts", "runs once in 1h0m0s: backup", time.Minute, 59 * time.Minute, false},
+		{"still running", "runs once in 50s: backup", time.Hour, TTL, false},
+		{"its TTL is unknown", "runs once in 50s: backup", time.Hour, 0, false},
+		{"another kind of lock", "50s: maintenance", time.Hour, 10 * time.Second, false},
+	} {
+		l := &oneLock{lock: control.Lock{State: "held", Why: row.why, Since: time.Now().Add(-row.age), TTLSeconds: row.ttl.Seconds()}}
+		if err := (&Guard{locker: l}).releaseOutdated(t.Context(), control.Resource{Name: "x"}); err != nil || l.released != row.want {
+			t.Errorf("%s: released: %v, %v; want %v", row.name, l.released, err, row.want)
+		}
+	}
+}
