@@ -12,11 +12,13 @@ import (
 	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
 	"resonate/internal/daemon/runner"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
 	"resonate/internal/ui/terminal"
+	"resonate/pkg/timers"
 )
 
 // A call is one run of a command, with the values of the flags that many commands have.
@@ -87,7 +89,7 @@ func (c *call) writesState(operands []string) bool {
 			return false
 		}
 	}
-	return c.cmd.settings || slices.Contains(strings.Fields("daemon desktop forget-folder host machines offer offers relay remove serve tray web witness"), c.cmd.name)
+	return c.cmd.settings || slices.Contains(strings.Fields("daemon desktop forget-folder hooks host machines offer offers relay remove serve tray web witness"), c.cmd.name)
 }
 
 // parseTime parses the value of the flag with that name.
@@ -130,6 +132,30 @@ func (c *call) withNode(ctx context.Context, temporary func() bool, do func(*con
 		return err
 	}
 	return f.WithNode(ctx, c.console, explained)
+}
+
+// awaitOpened calls findFolder, and returns when the folder has a daemon. If it has none, it returns after grace,
+// unless the host is opening the folder.
+func (c *call) awaitOpened(ctx context.Context, grace time.Duration) error {
+	if err := c.findFolder(); err != nil {
+		return err
+	}
+	opening := func() bool {
+		h, err := config.FindHomes(c.Env)
+		if err != nil {
+			return false
+		}
+		hosted, _ := host.Of(h).Status(ctx) // there may be no host
+		return slices.ContainsFunc(hosted.Folders, func(f host.Folder) bool {
+			return (f.State == host.Starting || f.State == host.Running) && locate.RealPath(f.Path) == locate.RealPath(c.dir)
+		})
+	}
+	for end := time.Now().Add(grace); !locate.Running(ctx, c.dir) && (time.Now().Before(end) || opening()); {
+		if timers.Sleep(ctx, 100*time.Millisecond) != nil {
+			break
+		}
+	}
+	return ctx.Err()
 }
 
 // usedByPasses reports whether the folder has no daemon of its own, because passes and logins sync it.

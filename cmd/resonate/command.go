@@ -141,6 +141,7 @@ func commands() []command {
 		unlockCommand(),
 		locksCommand(),
 		eventsCommand(),
+		hooksCommand(),
 		onChangeCommand(),
 		electCommand(),
 		runOnceCommand(),

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"resonate/cmd/resonate/internal/child"
 	"resonate/internal/control"
+	"resonate/internal/daemon/child"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 )

@@ -7,8 +7,8 @@ import (
 	"io"
 	"strings"
 
-	"resonate/cmd/resonate/internal/child"
 	"resonate/internal/control"
+	"resonate/internal/daemon/child"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/host"
 	"resonate/internal/folder"

@@ -153,8 +153,8 @@ func statusOf(ctx context.Context, f config.Folder) (control.Status, error) {
 	return client.Status(ctx)
 }
 
-// showFolders prints a line for each folder of the user.
-func showFolders(ctx context.Context, c *call) error {
+// showFolders prints a line for each folder of the user. With check it fails unless there is one, and all pass.
+func showFolders(ctx context.Context, c *call, check bool) error {
 	all, err := userFolders(ctx, c.Env)
 	if err != nil {
 		return err
@@ -164,7 +164,11 @@ func showFolders(ctx context.Context, c *call) error {
 		running = append(running, f.Status)
 	}
 	defer c.warn(outsideLimit(c.Env, running...))
-	return printFolders(c, all)
+	fails := func(st *control.Status) bool { return st == nil || !health.Passes(*st, time.Now()) }
+	if err = printFolders(c, all); err == nil && check && (len(all) == 0 || slices.ContainsFunc(running, fails)) {
+		return failure.Exit{Code: exitTimeout}
+	}
+	return err
 }
 
 func printFolders(c *call, all []folderStatus) error {

@@ -29,7 +29,7 @@ func TestStatusOfAllFolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	err := showFolders(t.Context(), &call{Out: &out, Env: env})
+	err := showFolders(t.Context(), &call{Out: &out, Env: env}, false)
 	gone, photos := filepath.Join(home, "gone"), filepath.Join(home, "photos")
 	want := gone + "    missing; mount its disk, or run resonate start NEWPATH if it was moved, or join again if it is lost; to give it up: resonate remove " + display.ShellWord(gone) + "\n" +
 		photos + "  no daemon; start it with: resonate start " + display.ShellWord(photos) + "\n"

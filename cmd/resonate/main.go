@@ -91,7 +91,7 @@ func dispatch(ctx context.Context, args []string, c console) error {
 	if !cmd.settings && name != daemonName && name != "ignore" && name != "serve" { // those can start a new folder
 		err = withoutMkdir(err)
 	}
-	if runs { // use exit codes that the child is unlikely to use
+	if runs && name != "hooks" { // use exit codes that the child is unlikely to use
 		return withChildExitCode(err)
 	}
 	return err

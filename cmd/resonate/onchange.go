@@ -2,18 +2,20 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
-	"fmt"
+	"sync"
 	"time"
 
-	"resonate/cmd/resonate/internal/child"
 	"resonate/internal/control"
-	"resonate/internal/ui/display"
+	"resonate/internal/daemon/child"
+	"resonate/internal/daemon/hooks"
+	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
-// quietPeriod is how long no change must arrive before the command runs. Files that are saved together arrive within
-// it.
-const quietPeriod = time.Second
+// restartTime is how long on-change waits for a daemon that has stopped, as each does briefly for a changed setting.
+const restartTime = 10 * time.Second
 
 func onChangeCommand() command {
 	return command{
@@ -24,7 +26,8 @@ func onChangeCommand() command {
 		long: `Runs CMD one second after the last change from another machine has arrived in the folder, or at or below
 PATH. Local changes do not count. CMD never runs twice at once: changes that arrive during a run cause one
 more run. If CMD fails, the error is printed, and the next change runs it again. on-change continues until
-the daemon stops, or until a signal, which also stops CMD.`,
+a signal, which also stops CMD, or until the daemon has been stopped for ten seconds. If the daemon returns, as after
+a changed setting, CMD runs once, since changes may have arrived meanwhile. See also: resonate help hooks.`,
 		runs:  true,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
@@ -43,89 +46,47 @@ the daemon stops, or until a signal, which also stops CMD.`,
 						return err
 					}
 					c.In = nil // the command runs unattended
-					o := onChange{console: c.console, program: p, path: path, quiet: quietPeriod}
-					return o.follow(ctx, client.Events)
+					return runOnChange(ctx, c, client, path, p)
 				})
 			}
 		},
 	}
 }
 
-// onChange runs a program when changes arrive.
-type onChange struct {
-	console
-	program child.Program
-	path    string // only changes at or below it count; "": all
-	quiet   time.Duration
-}
-
-// follow listens until the events end, or ctx is done, which is no error.
-func (o *onChange) follow(ctx context.Context, events func(context.Context, func(control.Event) error) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	arrived := make(chan struct{}, 1) // signals that the program should run
-	ended := make(chan error, 1)
-	go func() {
-		ended <- events(ctx, func(e control.Event) error {
-			if o.counts(e) {
-				select {
-				case arrived <- struct{}{}:
-				default:
-				}
+// runOnChange runs a program after changes from peers, until the daemon is gone, or ctx is done, which is no error.
+func runOnChange(ctx context.Context, c *call, client *control.Client, path string, p child.Program) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel(nil)
+	trigger := hooks.NewTrigger(path, false)
+	running.Go(func() {
+		for trigger.Wait(ctx) == nil {
+			err := locate.WithDaemon(ctx, c.dir, func(now *control.Client) error {
+				_, err := now.AwaitWhole(ctx, path)
+				return err
+			})
+			if errors.Is(err, control.ErrNoDaemon) {
+				continue // its return sets off the trigger
 			}
-			return nil
+			if err = hooks.Run(ctx, p, c.console); errors.As(err, new(failure.Exit)) {
+				cancel(err) // it cannot be started
+			} else if err != nil && ctx.Err() == nil {
+				c.warn(err.Error())
+			}
+		}
+	})
+	err := client.Events(ctx, trigger.Note)
+	for errors.Is(err, control.ErrNoDaemon) && !locate.IsStopped(err) && c.awaitOpened(ctx, restartTime) == nil {
+		err = locate.WithDaemon(ctx, c.dir, func(again *control.Client) error {
+			trigger.Fire()
+			return again.Events(ctx, trigger.Note)
 		})
-	}()
-	for {
-		select {
-		case <-arrived:
-		case err := <-ended:
-			if ctx.Err() != nil {
-				return nil
-			}
-			return err
-		}
-		for calm := false; !calm; {
-			select {
-			case <-arrived:
-			case <-time.After(o.quiet):
-				calm = true
-			case <-ctx.Done():
-				return nil
-			}
-		}
-		if err := o.run(ctx); err != nil {
-			return err
-		}
 	}
-}
-
-// counts reports whether an event may be an incoming change at or below the path, or of a whole parent directory.
-func (o *onChange) counts(e control.Event) bool {
-	switch e.Kind {
-	case "applied", "conflict":
-		about := func(path string) bool { return covers(o.path, path) || covers(path, o.path) }
-		return about(e.Path) || e.From != "" && about(e.From)
-	case control.EventLost: // a lost event may have counted
-		return true
+	if cause := context.Cause(ctx); errors.As(cause, new(failure.Exit)) {
+		return cause
+	} else if cause != nil {
+		return nil
 	}
-	return false
-}
-
-// run runs the program until it exits, or ctx is done.
-func (o *onChange) run(ctx context.Context) error {
-	r, err := o.program.Start(o.console)
-	if err != nil {
-		return err
-	}
-	select {
-	case code := <-r.Exited:
-		if code != exitDone {
-			fmt.Fprintf(o.Err, "resonate: %s exited with code %d\n", display.Name(o.program.Name), code)
-		}
-	case <-ctx.Done():
-		r.Terminate()
-		<-r.Exited
-	}
-	return nil
+	return err
 }

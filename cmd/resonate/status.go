@@ -13,6 +13,7 @@ import (
 	"resonate/internal/daemon/config"
 	"resonate/internal/folder"
 	"resonate/internal/ui/display"
+	"resonate/internal/ui/failure"
 	"resonate/internal/ui/health"
 	"resonate/internal/ui/locate"
 )
@@ -20,10 +21,10 @@ import (
 func statusCommand() command {
 	return command{
 		name:     "status",
-		operands: "[-all] [-v] [-json]",
+		operands: "[-all] [-check] [-v] [-json]",
 		short:    "show the daemon's state, its peers, and what cannot be synced",
 		example: `resonate status
-resonate status -all`,
+resonate status -all -check`,
 		long: `On a terminal, says what is wrong and what to do, how many changes are only on this machine, and who is away.
 It lists the open invitations and offers, with the commands that cancel them.
 
@@ -31,20 +32,30 @@ With -v or into a pipe, it shows the folder, its root hashes (folders with the s
 changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
 and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
 of your folders, stopped and missing ones too, and one for each machine that is not connected; so it does outside a
-folder, but then exits with 2.`,
+folder, but then exits with 2.
+
+With -check it exits with 3 unless the folder is in sync with all its members, or only busy. So it does if the folder is
+stopped or not shared, a member is not connected, locks are unavailable, or a hook has failed.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.verboseFlag(set)
 			all := set.Bool("all", false, "show all your folders, one per line")
+			check := set.Bool("check", false, "exit with 3 unless the folder, or each with -all, is in sync with all members or only busy")
 			return func(ctx context.Context, operands []string) error {
 				defer warnOfSettings(c, *all)
 				if *all {
-					return showFolders(ctx, c)
+					return showFolders(ctx, c, *check)
 				}
 				if _, inside := locate.Enclosing("."); !inside && c.dir == "" && !c.asJSON {
 					return showFoldersInstead(ctx, c)
 				}
+				if *check { // a daemon that hangs fails the check
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, answerTimeout)
+					defer cancel()
+				}
+				passes := false
 				err := c.withDaemon(ctx, func(client *control.Client) error {
 					answered := c.warnIfSilent()
 					st, err := client.Status(ctx)
@@ -53,6 +64,7 @@ folder, but then exits with 2.`,
 						return err
 					}
 					defer c.warn(outsideLimit(c.Env, &st))
+					passes = health.Passes(st, time.Now())
 					render := renderStatus
 					if c.brief() {
 						render = briefStatus
@@ -63,6 +75,9 @@ folder, but then exits with 2.`,
 					c.warn(missingNote(ctx, c))
 				} else if locate.IsStopped(err) {
 					c.warn(display.Grants(c.dir, storedInvitations(c.Env, c.dir), nil)...)
+				}
+				if *check && !passes {
+					return failure.Exit{Code: exitTimeout, Err: err}
 				}
 				return err
 			}
@@ -187,6 +202,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	renderHeld(&b, s.Held, s.HeldMore)
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
 	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
+	renderFailedHooks(&b, s.FailedHooks())
 	renderProblems(&b, "warnings", s.Warnings, 0)
 	renderProblems(&b, "notes on ignoring", s.Notes, 0)
 	renderProblems(&b, "latest errors in the mount", s.MountErrors, 0)

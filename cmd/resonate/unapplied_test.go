@@ -21,6 +21,7 @@ var otherValues = map[string]string{
 	"lazy": "true", "listen": "127.0.0.2", "lock-timeout": "7s", "log-json": "true", "log-level": "debug", "mark-locked": "true",
 	"max-recv": "1MB", "max-send": "1MB", "mode": "send", "mount": "auto", "mount-readonly": "true", "partition": "readonly",
 	"peer": "127.0.0.1:1", "port": "1", "publish": "local", "relay": "off", "scan-interval": "1h", "session": "7s", "site": "berlin",
+	"dir-mode": "2775", "file-mode": "0664", "path": "sub", "timeout": "1m",
 	"for": "1s", "keep": "mine", "merge-cmd": "true", "name": "x", "nodes": "5", "offline": "1h", "rights": "locks", "since": "1h", "ttl": "1h", "why": "x",
 }
 
@@ -41,7 +42,7 @@ var flagRows = [][2]string{
 	{"select none", "dir JSON"}, {"select all", "dir JSON"},
 	{"ignore list", "dir JSON remove"}, {"ignore add x", "dir JSON remove"}, {"ignore remove x", "dir JSON remove"},
 	{"pause", "dir JSON all for"}, {"resume", "dir JSON all"}, {"pin", "dir JSON"}, {"unpin x", "dir json"},
-	{"status", "dir JSON all v"}, {"why sub", "dir JSON v"}, {"tree", "dir JSON deleted depth"}, {"check", "dir JSON read repair"},
+	{"status", "dir JSON all check v"}, {"why sub", "dir JSON v"}, {"tree", "dir JSON deleted depth"}, {"check", "dir JSON read repair"},
 	{"web", "at open port sign-out"}, {"web -sign-out", "sign-out"}, {"tray", "if-folders"}, {"version", "JSON"},
 	{"audit list", "dir JSON since"}, {"audit verify", "dir JSON"}, {"history list", "dir JSON local v"}, {"restore x", "dir json at"},
 	{"held list", "dir JSON"}, {"held approve", "dir JSON"}, {"held revert", "dir JSON"}, {"lost list", "dir JSON"}, {"lost accept", "dir JSON force"},
@@ -57,6 +58,7 @@ var flagRows = [][2]string{
 	{"cluster status", "dir JSON yes"}, {"cluster take-over", "dir json yes"}, {"cluster run", "dir http nodes yes"},
 	{"clients add x", "dir JSON rights"}, {"clients list", "dir JSON"}, {"clients revoke x", "dir JSON"},
 	{"wait", "dir majority timeout"}, {"events", "dir since"}, {"on-change -- true", "dir"}, {"selftest", "dir json for"},
+	{"hooks add x -- true", "dir JSON path timeout"}, {"hooks list", "dir JSON"}, {"hooks remove x", "dir JSON"},
 	{"elect x -- true", "dir ttl why"}, {"run-once x -- true", "dir for wait why"},
 	{"stop", "dir all"}, {"leave", "dir json yes"}, {"remove", "dir json yes"}, {"forget-folder", "dir json yes"},
 	{"host", "supervise"}, {"demo", "for"}, {"serve", "dir list one-pass stdio streams"}, {"witness", "LOG discover fresh listen peer port relay session"},

@@ -29,7 +29,7 @@ nodes, including this one, store it: a node that ignores a file, cannot store it
 does not count.
 
 Without -majority, each connected peer must also confirm that this node has its changes. A peer that is blocked, or
-holds changes for approval, does not.
+holds changes for approval, does not. If the service is still opening the folder, wait waits for that, too.
 
 On timeout it lists the missing changes and peers, and exits with 3; on a paused node it does so immediately. If
 PATH is unknown or not synced, it exits with 1.`,
@@ -40,13 +40,21 @@ PATH is unknown or not synced, it exits with 1.`,
 			timeout := config.Duration(time.Minute)
 			set.Var(&timeout, "timeout", "give up after this `time`; 0: never")
 			return func(ctx context.Context, operands []string) error {
+				if len(operands) > 1 {
+					return c.usage("one path at most")
+				}
+				within := ctx
+				if timeout > 0 {
+					var cancel context.CancelFunc
+					within, cancel = context.WithTimeout(ctx, time.Duration(timeout))
+					defer cancel()
+				}
+				if err := c.awaitOpened(within, 0); errors.Is(err, context.DeadlineExceeded) {
+					return failure.New("wait for the service to open the folder", timedOut(control.ErrTimeout, timeout), "see: resonate service logs")
+				} else if err != nil {
+					return err
+				}
 				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
-					within := ctx
-					if timeout > 0 {
-						var cancel context.CancelFunc
-						within, cancel = context.WithTimeout(ctx, time.Duration(timeout))
-						defer cancel()
-					}
 					wait := client.Wait
 					if *majority {
 						wait = client.WaitMajority

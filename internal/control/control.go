@@ -51,6 +51,9 @@ type Daemon interface {
 	// WaitMajority is like Wait, but waits until any majority of the folder's nodes, including this one, stores the
 	// files. A node that ignores one, cannot store it or has not downloaded it does not count.
 	WaitMajority(ctx context.Context, path string) error
+	// AwaitWhole returns when no change at or below path is on its way into or out of this folder, as far as this node
+	// knows. The result is a hash of what is synced there, or "" if nothing is.
+	AwaitWhole(ctx context.Context, path string) (state string, err error)
 	// History lists this node's earlier versions at and below path, sorted by path and then newest first.
 	History(ctx context.Context, path string) ([]Kept, error)
 	// Held lists the changes that need approval.

@@ -136,11 +136,7 @@ func (d *HTTPListener) admit(r *http.Request) (*http.Request, error) {
 			return nil, fmt.Errorf("header %s: requests from web pages are refused: %w", header, errForeign)
 		}
 	}
-	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	given = strings.TrimLeft(given, " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		given = ""
-	}
+	given := bearerOf(r)
 	if d.token != "" && subtle.ConstantTimeCompare([]byte(given), []byte(d.token)) == 1 {
 		return r, nil
 	}
@@ -149,6 +145,15 @@ func (d *HTTPListener) admit(r *http.Request) (*http.Request, error) {
 		return nil, fmt.Errorf("missing or invalid header Authorization: Bearer TOKEN: %w", err)
 	}
 	return admitted, err
+}
+
+// bearerOf returns the token of a request, or "".
+func bearerOf(r *http.Request) string {
+	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return ""
+	}
+	return strings.TrimLeft(given, " ")
 }
 
 // handshakes logs failed TLS handshakes at debug level only, since any port scan causes them.

@@ -24,9 +24,11 @@ type Process struct {
 	Yield    func()
 	Reloader Reloader
 	// Mount returns where the folder is mounted, or "", and the errors that programs got there.
-	Mount   func() (at string, errs []Problem)
-	Hosted  bool   // the node shares its process with other folders
-	LogFile string // "" unless the log goes to a file of its own
+	Mount func() (at string, errs []Problem)
+	// ReloadHooks has the daemon read its hooks again. It is nil if the node runs none.
+	ReloadHooks func(context.Context) error
+	Hosted      bool   // the node shares its process with other folders
+	LogFile     string // "" unless the log goes to a file of its own
 }
 
 // Yield calls [Process.Yield]. It returns errors.ErrUnsupported if the node is not temporary.
@@ -71,6 +73,12 @@ func (s *server) processRoutes(p Process) {
 			return struct{}{}, nil
 		})
 	}
+	s.post(routeHooks, func(r *http.Request) (any, error) {
+		if p.ReloadHooks == nil {
+			return struct{}{}, nil
+		}
+		return struct{}{}, p.ReloadHooks(r.Context())
+	})
 	if p.Reloader != nil {
 		s.post(routeReload, func(r *http.Request) (any, error) {
 			reopens, err := p.Reloader.Reload(r.Context(), r.Form["key"])

@@ -2,12 +2,15 @@ package control
 
 import (
 	"cmp"
+	"context"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -15,24 +18,61 @@ import (
 
 // metrics responds in Prometheus's text format. docs/advanced/api.md lists the metrics.
 func (s *rest) metrics(w http.ResponseWriter, r *http.Request) {
+	st, err := s.d.Status(r.Context())
+	if err == nil {
+		st.Conflicts, err = s.d.CountConflicts(r.Context())
+	}
 	out := exposition{text: map[string]string{}}
-	if err := s.measure(r, &out); err != nil {
+	if err == nil {
+		err = out.addFolder(r.Context(), "", st, s.l)
+	}
+	if err != nil {
 		s.fail(w, r, err)
 		return
 	}
-	out.addProcess()
-	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	_, _ = io.WriteString(w, out.String()) // fails only if the client has gone
+	out.write(w)
+}
+
+// folderTimeout is how long the metrics of all folders wait for a daemon. Prometheus waits for ten seconds.
+const folderTimeout = 5 * time.Second
+
+// MetricsOfAll serves the metrics of several folders, each with the label folder, to clients with the token in a file.
+// sockets returns their control sockets by their paths.
+func MetricsOfAll(tokenFile string, sockets func(context.Context) map[string]string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		token, err := RESTToken(tokenFile)
+		if err != nil || subtle.ConstantTimeCompare([]byte(bearerOf(r)), []byte(token)) != 1 {
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			http.Error(w, "missing or invalid header Authorization: Bearer TOKEN", http.StatusUnauthorized)
+			return
+		}
+		all, out := sockets(r.Context()), exposition{text: map[string]string{}}
+		ctx, cancel := context.WithTimeout(r.Context(), folderTimeout)
+		defer cancel()
+		var asking sync.WaitGroup
+		for path, socket := range all {
+			asking.Go(func() {
+				of := "folder=" + label(path)
+				err := out.addDaemon(ctx, of, socket)
+				out.add("resonate_up", "1 if the folder's daemon has answered.", fmt.Sprintf("{%s} %v", of, truth(err == nil)))
+			})
+		}
+		asking.Wait()
+		out.write(w)
+	}
 }
 
 // An exposition collects metrics. The text format wants all lines of a metric together, after its HELP and TYPE.
 type exposition struct {
+	mu    sync.Mutex        // held by add
 	names []string          // in the order of their first sample
 	text  map[string]string // by name
 }
 
 // add appends a sample, which is the rest of the line after the name. A name that ends in _total is a counter.
 func (e *exposition) add(name, help, sample string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	if e.text[name] == "" {
 		kind := "gauge"
 		if strings.HasSuffix(name, "_total") {
@@ -56,35 +96,49 @@ func (e *exposition) addProcess() {
 	}
 }
 
-func (e *exposition) String() string {
-	var b strings.Builder
+// write adds the metrics of the process, and sends all.
+func (e *exposition) write(w http.ResponseWriter) {
+	e.addProcess()
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	for _, name := range e.names {
-		b.WriteString(e.text[name])
+		_, _ = io.WriteString(w, e.text[name]) // fails only if the client has gone
 	}
-	return b.String()
 }
 
-// measure adds the metrics of the folder, its peers and the locks.
-func (s *rest) measure(r *http.Request, out *exposition) error {
-	st, err := s.d.Status(r.Context())
+// addDaemon is addFolder for the daemon at a socket.
+func (e *exposition) addDaemon(ctx context.Context, folder, socket string) error {
+	client, err := Dial(ctx, socket)
 	if err != nil {
 		return err
 	}
-	conflicts, err := s.d.CountConflicts(r.Context())
+	defer client.Close()
+	st, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
+	return e.addFolder(ctx, folder, st, client)
+}
+
+// addFolder adds the metrics of a folder, its peers and its locks. folder is a label for all of them, or "".
+func (e *exposition) addFolder(ctx context.Context, folder string, st Status, l Locker) error {
 	add := func(name, labels string, value float64, help string) {
-		out.add("resonate_"+name, help, labels+" "+strconv.FormatFloat(value, 'f', -1, 64))
+		if name != "info" { // which always has that label
+			labels = strings.Trim(folder+","+labels, ",")
+		}
+		if labels != "" {
+			labels = "{" + labels + "}"
+		}
+		e.add("resonate_"+name, help, labels+" "+strconv.FormatFloat(value, 'f', -1, 64))
 	}
-	info := fmt.Sprintf("{version=%s,node=%s,folder=%s}", label(st.Version), label(st.Node), label(st.Folder.Path))
+	info := fmt.Sprintf("version=%s,node=%s,folder=%s", label(st.Version), label(st.Node), label(st.Folder.Path))
 	add("info", info, 1, "Always 1. The labels name the version, the node and the folder.")
 	add("in_sync", "", truth(st.State == "in sync"), "1 if all connected peers have the same files.")
 	add("files", "", float64(st.Files), "Files in the folder.")
 	add("bytes", "", float64(st.Bytes), "Total size of the files in the folder.")
-	add("conflicts", "", float64(conflicts), "Files that have conflict copies.")
+	add("conflicts", "", float64(st.Conflicts), "Files that have conflict copies.")
 	add("held", "", float64(len(st.Held)+st.HeldMore), "Changes that need approval.")
 	add("problems", "", float64(len(st.Problems)+st.ProblemsMore), "Paths that cannot be synced.")
+	add("failed_hooks", "", float64(len(st.FailedHooks())), "Hooks whose last run has failed.")
 	add("sent_bytes_total", "", float64(st.BytesSent), "Bytes sent since the daemon started.")
 	add("received_bytes_total", "", float64(st.BytesReceived), "Bytes received since the daemon started.")
 	for i, of := range peerLabels(st.Peers) {
@@ -109,7 +163,7 @@ func (s *rest) measure(r *http.Request, out *exposition) error {
 		add("store_sent_bytes_total", "", float64(store.BytesSent), "Bytes uploaded to the store.")
 		add("store_received_bytes_total", "", float64(store.BytesReceived), "Bytes downloaded from the store.")
 	}
-	q, err := s.l.Quorum(r.Context())
+	q, err := l.Quorum(ctx)
 	if errors.Is(err, ErrNoLocks) {
 		return nil
 	}
@@ -139,9 +193,6 @@ func peerLabels(peers []Peer) []string {
 	}
 	distinguish(func(p Peer) string { return "id=" + label(p.ID) })
 	distinguish(func(p Peer) string { return "address=" + label(p.Address) })
-	for i, l := range labels {
-		labels[i] = "{" + l + "}"
-	}
 	return labels
 }
 

@@ -84,6 +84,9 @@ type Status struct {
 	Problems     []Problem `json:"problems"`
 	ProblemsMore int       `json:"problems_more"`
 
+	// Hooks are those that this machine runs for the folder, by name.
+	Hooks []Hook `json:"hooks,omitempty"`
+
 	// Warnings are about paths that sync, but perhaps not as the user has intended.
 	Warnings []Problem `json:"warnings,omitempty"`
 	// Notes explain what is left on this disk because it is ignored. They need no action, and the list is truncated.

@@ -121,6 +121,8 @@ const (
 
 	// LoginsFile has what the user's commands have said about the folder's logins.
 	LoginsFile = "logins"
+	// HooksFile has the commands that this machine runs when the folder changes.
+	HooksFile = "hooks.json"
 )
 
 // recordPlace stores the folder's path in the state directory, in case its marker is lost.

@@ -75,6 +75,10 @@ func (fo *Folder) keepOwnRules(previous string) error {
 		return durable.ReplaceFile(filepath.Join(fo.State, name), text)
 	}
 	from, err := fo.inheritedRules(previous), errors.Join(inherit(previous, selectionFile), inherit(previous, LoginsFile))
+	// Hooks are commands, so they come neither from a state that a disk has brought along, nor from a copy's original.
+	if filepath.Dir(previous) == filepath.Join(fo.o.StateHome, programDir) && recordedPlace(previous) == fo.Root.Name() {
+		err = errors.Join(err, inherit(previous, HooksFile))
+	}
 	for _, name := range ruleStateFiles {
 		err = errors.Join(err, inherit(from, name))
 	}

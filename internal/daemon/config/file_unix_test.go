@@ -43,7 +43,7 @@ hold = "5/1%"
 
 func TestProblems(t *testing.T) {
 	rows := []struct{ name, text, want string }{
-		{"unknown key", "dir = \"/d\"\nprot = 1", "/x.toml:2: prot: unknown key: want one of allow-other, cache-size, conflict, dir, discover,"},
+		{"unknown key", "dir = \"/d\"\nprot = 1", "/x.toml:2: prot: unknown key: want one of allow-other, cache-size, conflict, dir, dir-mode, discover,"},
 		{"a typo in the name", "history_age = \"7d\"", "/x.toml:1: history_age: unknown key"},
 		{"number in quotes", "port = \"7\"", "/x.toml:1: port: want a number, without quotes"},
 		{"fraction", "port = 7.5", "/x.toml:1: port: invalid value \"7.5\": want a number from 0 to 65535"},

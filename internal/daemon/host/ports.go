@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"path/filepath"
 	"strconv"
 	"syscall"
 
+	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/node"
 	"resonate/internal/ui/failure"
@@ -109,6 +112,7 @@ func (p *page) close() {
 // user's host may have it, and the folders matter more.
 func (h *host) changePage(number int) error {
 	o := h.Page
+	o.Metrics = h.metrics()
 	o.Address = net.JoinHostPort("127.0.0.1", strconv.Itoa(number))
 	server, err := web.Listen(o)
 	if errkind.Is(err, syscall.EADDRINUSE) && h.page == nil {
@@ -126,4 +130,21 @@ func (h *host) changePage(number int) error {
 	h.mu.Unlock()
 	before.close()
 	return nil
+}
+
+// metrics serves the metrics of all the user's folders, also of those outside the host. Their token allows nothing
+// else.
+func (h *host) metrics() http.Handler {
+	token := filepath.Join(h.Homes.Store().Dir(), "metrics-token")
+	if _, err := control.RESTToken(token); err != nil {
+		h.log.Warn("the metrics cannot be read", "err", err)
+	}
+	folders := h.Homes.Lister(h.Console.Env("HOME"))
+	return control.MetricsOfAll(token, func(ctx context.Context) map[string]string {
+		sockets := map[string]string{}
+		for _, f := range folders.List(ctx) {
+			sockets[f.Path] = f.Socket
+		}
+		return sockets
+	})
 }

@@ -11,10 +11,12 @@ import (
 	"resonate/internal/engine/peers/copies"
 	"resonate/internal/engine/peers/synccheck"
 	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/locking"
+	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -209,6 +211,29 @@ func (ip *inspector) longestRead(covers func(string) bool) time.Duration {
 
 // AwaitFound returns when the loop knows of all changes and renames that were made in the folder so far.
 func (ip *inspector) AwaitFound(ctx context.Context) error { return ip.await(ctx, nil, stageFound) }
+
+// AwaitWhole implements control.Daemon.
+func (ip *inspector) AwaitWhole(ctx context.Context, path string) (state string, err error) {
+	if err := catalog.CheckPath(path); err != nil {
+		return "", err
+	}
+	covers := folder.Below(path)
+	err = ip.loop.AwaitEvery(ctx, wholeInterval, func() bool {
+		if !ip.catalog.Scanned() || anyKey(ip.peers, func(id merkle.NodeID) bool { return ip.peers[id].Comparing() }) || ip.backlog.busyAt(unsent|arriving, covers) {
+			return false
+		}
+		if e := ip.tree.Get(path); e.Live() && !e.IsDir() {
+			state = e.ContentHash().String()
+		} else if e.Live() || ip.tree.HasLive(path) {
+			state = ip.tree.Below(path).Content.String()
+		}
+		return true
+	})
+	return state, err
+}
+
+// wholeInterval is how often an idle loop checks for AwaitWhole, which may wait long.
+const wholeInterval = time.Second
 
 // scanForWaiter compares a waiter's file or directory with the disk.
 func (ip *inspector) scanForWaiter(w *waiter) {

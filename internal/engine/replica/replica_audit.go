@@ -20,6 +20,11 @@ func (r *Replica) Events(ctx context.Context, report func(control.Event) error) 
 	return r.audit.Listen(ctx, report)
 }
 
+// Changes is Events for a listener that needs no news of other nodes' locks, which would cost messages.
+func (r *Replica) Changes(ctx context.Context, report func(control.Event) error) error {
+	return r.audit.Listen(ctx, report)
+}
+
 // Audit implements control.Daemon.
 func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { return r.audit.Place(ctx) }
 

@@ -84,6 +84,9 @@ func attention(s control.Status) (parts []string) {
 			parts = append(parts, Number(p.Held)+" held on "+Text(health.OfPeer(s, p).Machine))
 		}
 	}
+	for _, h := range s.FailedHooks() {
+		parts = append(parts, "hook "+Name(h.Name)+" failed (see: resonate hooks)")
+	}
 	if len(s.Restart) > 0 {
 		parts = append(parts, "restart needed to apply "+Text(strings.Join(s.Restart, " and "))+" (see: resonate status)")
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"resonate/internal/control"
 )
@@ -37,6 +38,7 @@ var (
 	incomplete = Verdict{Warn, "incomplete", "Incomplete", ""}
 	excepted   = Verdict{Warn, "in sync, with exceptions", "In sync, with exceptions", ""}
 	differs    = Verdict{Warn, "differs", "Differs", ""}
+	hookFailed = Verdict{Warn, "in sync, but a hook has failed", "A hook has failed", ""}
 	missing    = Verdict{Bad, "missing", "Missing", ""}
 	moved      = Verdict{Bad, "moved", "Moved", ""}
 	failed     = Verdict{Bad, "failed", "Failed", ""}
@@ -139,6 +141,9 @@ func running(st control.Status, peers []Peer) Verdict {
 		}
 		return v
 	}
+	if len(st.FailedHooks()) > 0 {
+		return hookFailed.because("see: resonate hooks")
+	}
 	if st.Refused > 0 {
 		return excepted.because(count(st.Refused, "path", "paths") + " cannot be stored here in full")
 	}
@@ -156,6 +161,16 @@ func running(st control.Status, peers []Peer) Verdict {
 		return Verdict{Idle, inSync.State, "In sync, without a daemon", ""}
 	}
 	return inSync
+}
+
+// Passes reports whether a folder passes a health check: it is in sync with all its members, or will be without the
+// user's help, and its locks and hooks work.
+func Passes(st control.Status, now time.Time) bool {
+	f := OfStatus(st)
+	lags := func(p Peer) bool { return !p.Connected || p.Level.worse(Busy) }
+	fine := !f.Level.worse(Busy) || f.Level == Idle && strings.HasPrefix(f.State, inSync.State)
+	return fine && !slices.ContainsFunc(f.Peers, lags) && st.Blocked == "" && len(st.Held)+len(st.FailedHooks()) == 0 &&
+		!slices.ContainsFunc(ofNetwork(st, f.Peers, now), func(p Problem) bool { return p.Kind == "locks" })
 }
 
 // SharingEnded reports whether this machine is a guest of a folder that all members have left.

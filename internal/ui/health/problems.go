@@ -83,6 +83,9 @@ func problemsOf(f Folder, facts Facts, now time.Time) []Problem {
 
 func stoppedTitle(n int) string { return count(n, "folder is", "folders are") + " stopped" }
 
+// HookRemedy says what to do about a hook that has failed.
+const HookRemedy = "correct the cause; it runs again after the next change, and at growing intervals; see: resonate hooks"
+
 // ofDaemon lists the problems of the daemon itself.
 func ofDaemon(st control.Status, start string) (list []Problem) {
 	if cause, ok := strings.CutPrefix(st.State, "stopped: "); ok {
@@ -96,6 +99,9 @@ func ofDaemon(st control.Status, start string) (list []Problem) {
 	} else if len(st.Restart) > 0 {
 		list = append(list, Problem{Kind: "restart", Level: Warn, Title: "Settings wait for a restart",
 			Cause: strings.Join(st.Restart, ", "), Remedy: "restart it here, or with: " + start})
+	}
+	for _, h := range st.FailedHooks() {
+		list = append(list, other(Bad, "The hook "+h.Name+" has failed", strings.TrimSuffix(h.Error+": "+h.Output, ": "), HookRemedy))
 	}
 	if st.Watch.Cause != "" {
 		list = append(list, other(Warn, "Changes are detected late", st.Watch.Cause, st.Watch.Remedy))

@@ -34,6 +34,8 @@ type Options struct {
 	Folders func(ctx context.Context) []Folder
 	// Manager adds, starts, stops and removes folders. If it is nil, the page cannot.
 	Manager Manager
+	// Metrics, if not nil, serves /metrics. It checks its own token.
+	Metrics http.Handler
 	// Address is the loopback HOST:PORT of the page. If it is "", a free port is used.
 	Address string
 	// SignIns is the directory that remembers the signed-in browsers. If it is "", sign-ins end with the process.
@@ -117,6 +119,9 @@ func (s *Server) handler() http.Handler {
 	s.signInRoutes(mux)
 	mux.HandleFunc("GET /folders", s.whileKnown(s.stream))
 	s.folderRoutes(mux)
+	if s.o.Metrics != nil {
+		mux.Handle("GET /metrics", s.o.Metrics)
+	}
 	if s.o.Manager != nil {
 		calls := manageCalls(s.o.Manager)
 		maps.Copy(calls, s.o.Manager.Calls())

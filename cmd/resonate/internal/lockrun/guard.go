@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/cmd/resonate/internal/child"
 	"resonate/internal/control"
+	"resonate/internal/daemon/child"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/terminal"

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"sync/atomic"
 	"syscall"
@@ -25,13 +26,21 @@ type Program struct {
 	path string
 	args []string
 
-	Shared bool // it is on our terminal, and in our process group
+	Shared bool   // it is on our terminal, and in our process group
+	dir    string // its working directory; "": ours
 }
 
 // Find looks a command up in PATH.
-func Find(argv []string) (Program, error) {
-	path, err := exec.LookPath(argv[0])
-	p := Program{Name: argv[0], path: path, args: argv[1:]}
+func Find(argv []string) (Program, error) { return FindIn("", argv) }
+
+// FindIn is Find for a command that is to run in dir, where a name such as ./script starts.
+func FindIn(dir string, argv []string) (Program, error) {
+	name := argv[0]
+	if dir != "" && filepath.Base(name) != name && !filepath.IsAbs(name) {
+		name = filepath.Join(dir, name)
+	}
+	path, err := exec.LookPath(name)
+	p := Program{Name: argv[0], path: path, args: argv[1:], dir: dir}
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		return p, failure.Exit{Code: exitNotFound, Err: fmt.Errorf("run %s: command not found", display.Name(argv[0]))}
@@ -57,7 +66,8 @@ type Process struct {
 func (p Program) Start(c terminal.Console, env ...string) (*Process, error) {
 	r := &Process{cmd: exec.Command(p.path, p.args...), scope: process.Background, Exited: make(chan int, 1), started: make(chan error, 1)}
 	r.cmd.Args[0] = p.Name
-	r.cmd.Env = append(os.Environ(), env...)
+	r.cmd.Dir, r.cmd.WaitDelay = p.dir, time.Second // what it leaves running may keep a pipe open
+	r.cmd.Env = append(r.cmd.Environ(), env...)
 	r.cmd.Stdin, r.cmd.Stdout, r.cmd.Stderr = c.In, c.Out, c.Err
 	if p.Shared {
 		r.scope = process.Foreground

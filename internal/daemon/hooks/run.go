@@ -1,0 +1,46 @@
+package hooks
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"resonate/internal/daemon/child"
+	"resonate/internal/ui/display"
+	"resonate/internal/ui/terminal"
+)
+
+// killDelay is how long a command may take to exit after SIGTERM.
+const killDelay = 5 * time.Second
+
+// Run runs a program until it exits. When ctx is done, it ends the program and its children, and returns the cause.
+func Run(ctx context.Context, p child.Program, c terminal.Console) error {
+	r, err := p.Start(c)
+	if err != nil {
+		return err
+	}
+	select {
+	case code := <-r.Exited:
+		if code != 0 {
+			return fmt.Errorf("%s exited with code %d", display.Name(p.Name), code)
+		}
+		return nil
+	case <-ctx.Done():
+		r.Terminate()
+		defer time.AfterFunc(killDelay, r.Kill).Stop()
+		<-r.Exited
+		return context.Cause(ctx)
+	}
+}
+
+// maxOutput is how many bytes of a hook's output are kept.
+const maxOutput = 2048
+
+// A tail keeps the end of what is written to it.
+type tail []byte
+
+func (t *tail) Write(p []byte) (int, error) {
+	all := append(*t, p...)
+	*t = all[max(0, len(all)-maxOutput):]
+	return len(p), nil
+}
