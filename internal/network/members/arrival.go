@@ -103,3 +103,15 @@ func (v *view) deriveArrivals() map[ID]Arrival {
 	}
 	return arrivals
 }
+
+// Inherit states in this node's first profile, and in all its later ones, that it has taken over a member's index.
+func (s *Set) Inherit(now time.Time) (changed bool, err error) {
+	return s.profile(about{inherited: uint64(max(1, now.UnixMicro()))}, now)
+}
+
+// Inherited reports whether a node may have a version from an index that it has taken over. The horizon has waited for
+// the owner of that index, so it speaks for this node too.
+func (s *Set) Inherited(id ID, version merkle.Vector) bool {
+	p := s.current.Load().profiles[id]
+	return p != nil && p.inherited != 0 && !slices.ContainsFunc(version, func(c merkle.Component) bool { return uint64(c.Stamp) > p.inherited })
+}

@@ -15,7 +15,7 @@ const (
 	maxCodeText = 1024 // the longest input that ParseCode accepts, in bytes
 )
 
-// A Secret is the single-use part of a code.
+// A Secret is the secret part of a code.
 type Secret [secretSize]byte
 
 // A Code is an invitation code, which the user of one machine reads out to the user of another. Its text is 32 letters

@@ -17,6 +17,11 @@ func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err erro
 // the set changed, which it does not if this node has admitted that one before. It refuses a forgotten node with
 // ErrForgotten.
 func (s *Set) AdmitFrom(arrival Arrival, key Key, name string, now time.Time) (changed bool, err error) {
+	return s.AdmitEphemeral(0, arrival, key, name, now)
+}
+
+// AdmitEphemeral is AdmitFrom for a node that is forgotten after an absence, unless that is 0.
+func (s *Set) AdmitEphemeral(absence time.Duration, arrival Arrival, key Key, name string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
@@ -27,7 +32,7 @@ func (s *Set) AdmitFrom(arrival Arrival, key Key, name string, now time.Time) (c
 	if err := v.mayAdmit(key); err != nil {
 		return false, err
 	}
-	return s.addStatement(kindAdmit, about{key: key, name: name, arrival: arrival}, now)
+	return s.addStatement(kindAdmit, about{key: key, name: name, arrival: arrival, ephemeral: millis(absence)}, now)
 }
 
 // mayAdmit returns why this node cannot admit a key, as a member or as a guest; or nil.
@@ -160,7 +165,9 @@ func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 	defer s.mu.Unlock()
 	v := s.current.Load()
 	old := v.profiles[v.self.ID()]
-	a.disposable = a.disposable || old != nil && old.disposable
+	if old != nil {
+		a.disposable, a.inherited = a.disposable || old.disposable, old.inherited
+	}
 	if old != nil && slices.Equal(appendAbout(nil, kindProfile, old.about), appendAbout(nil, kindProfile, a)) {
 		return false, nil
 	}
@@ -185,7 +192,7 @@ func (s *Set) addStatement(k kind, a about, now time.Time) (changed bool, err er
 	if err != nil {
 		return false, err
 	}
-	all, err := v.kept.take(v.known, []*Statement{st})
+	all, err := v.take([]*Statement{st})
 	if err != nil {
 		return false, err
 	}

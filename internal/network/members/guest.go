@@ -77,7 +77,7 @@ func (s *Set) Guests() []Member {
 	return list
 }
 
-// EncodeFor is Encode for one node. A guest gets no statement about another guest.
+// EncodeFor is Encode for one node. A guest gets no statement about another guest, or about a reusable code.
 func (s *Set) EncodeFor(id ID) []byte {
 	v := s.current.Load()
 	shown := maps.Clone(v.kept)
@@ -90,6 +90,11 @@ func (s *Set) EncodeFor(id ID) []byte {
 // AdmitGuest lets the node with the given key read the folder, and reports whether the set changed. proof is the result
 // of that node's Proof, and machineName is the name of its machine. Both may be empty.
 func (s *Set) AdmitGuest(arrival Arrival, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
+	return s.AdmitEphemeralGuest(0, arrival, key, name, proof, machineName, now)
+}
+
+// AdmitEphemeralGuest is AdmitGuest for a node that is removed after an absence, unless that is 0.
+func (s *Set) AdmitEphemeralGuest(absence time.Duration, arrival Arrival, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, id := s.current.Load(), key.ID()
@@ -102,7 +107,7 @@ func (s *Set) AdmitGuest(arrival Arrival, key Key, name string, proof []byte, ma
 	if err := v.mayAdmit(key); err != nil {
 		return false, err
 	}
-	a := about{key: key, name: name, arrival: arrival}
+	a := about{key: key, name: name, arrival: arrival, ephemeral: millis(absence)}
 	if len(proof) == proofSize {
 		a.claim = claimFields{string(proof), FitName(machineName)}
 	}

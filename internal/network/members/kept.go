@@ -41,16 +41,18 @@ func (s *Statement) replaces(other *Statement) bool {
 // kept holds the statements of a set. It is immutable once it is part of a view.
 type kept map[slot]*Statement
 
-// take returns k merged with the acceptable statements of in: those about known nodes by known signers, including
-// signers admitted within in. A bad signature from such a signer is an error. It modifies neither k nor known.
-func (k kept) take(known map[ID]Key, in []*Statement) (kept, error) {
-	waiting := make(map[ID][]*Statement) // by signer
+// take returns v's statements merged with the acceptable ones of in: those about known nodes by known signers,
+// including signers admitted within in. A bad signature from such a signer is an error. It does not modify v.
+func (v *view) take(in []*Statement) (kept, error) {
+	k, self := v.kept, v.self.ID()
+	needless := isNeedless(slices.AppendSeq(slices.Clone(in), maps.Values(k)), v.gone, self) // not worth a verification
+	waiting := make(map[ID][]*Statement)                                                     // by signer
 	for _, s := range in {
-		if old := k[s.slot()]; old == nil || s.replaces(old) {
+		if old := k[s.slot()]; (old == nil || s.replaces(old)) && !needless(s) {
 			waiting[s.by] = append(waiting[s.by], s)
 		}
 	}
-	known = maps.Clone(known)
+	known := maps.Clone(v.known)
 	var fresh []*Statement
 	for queue := slices.Collect(maps.Keys(known)); len(queue) > 0; queue = queue[1:] {
 		for _, s := range waiting[queue[0]] {
@@ -73,6 +75,8 @@ func (k kept) take(known map[ID]Key, in []*Statement) (kept, error) {
 			out[s.slot()] = s
 		}
 	}
+	needless = isNeedless(slices.Collect(maps.Values(out)), goneIn(out), self)
+	maps.DeleteFunc(out, func(_ slot, s *Statement) bool { return needless(s) })
 	out.dropUnknown()
 	return out, out.fits()
 }

@@ -40,7 +40,7 @@ func (s *Set) labelsOf(v *view) map[ID]string {
 // describe is view.member with the label.
 func (s *Set) describe(v *view, id ID) Member {
 	m := v.member(id)
-	m.Label = s.labelsOf(v)[id]
+	m.Label = cmp.Or(s.labelsOf(v)[id], id.String()[:shortID]) // a node that is gone has no name
 	return m
 }
 

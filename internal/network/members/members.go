@@ -24,6 +24,7 @@
 //
 // A guest may read the folder, and is no member: see guest.go. claim.go decides whether a node's claim to run on a
 // machine is valid, arrival.go how much of the past a node gets, and removal.go whether a machine's removal counts.
+// reusable.go has the codes for many machines, and ephemeral.go drops the statements about those that have gone.
 package members
 
 import (
@@ -123,7 +124,8 @@ type Member struct {
 	Store     bool     // from its profile: it is an encrypted store, which is no machine, and neither dials nor votes
 	Guest     bool     // it may only read the folder
 
-	Disposable bool // from its profile: it may be thrown away at any moment, so it never votes
+	Disposable bool          // from its profile, or it is ephemeral: it may be thrown away at any moment, so it never votes
+	Ephemeral  time.Duration // from its admission: it is forgotten after this absence; 0: never
 
 	AdmittedBy ID        // its first admitter, by the signers' clocks; for a cluster's first node, the second
 	Since      time.Time // when that was; both are zero for this node until another admits it

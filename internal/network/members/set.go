@@ -42,11 +42,11 @@ func (s *Set) Merge(in []*Statement) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
-	all, err := v.kept.take(v.known, in)
+	all, err := v.take(in)
 	if errors.Is(err, errFull) {
 		forgets := slices.DeleteFunc(slices.Clone(in), func(st *Statement) bool { return st.kind != kindForget })
 		var still error
-		if all, still = v.kept.take(v.known, forgets); still != nil {
+		if all, still = v.take(forgets); still != nil {
 			return false, err
 		}
 	} else if err != nil {
@@ -95,7 +95,7 @@ func (s *Set) Forgotten(id ID) bool { return s.current.Load().removal(id) != nil
 // Member returns what is known of a node, and whether it is or was a member or a guest.
 func (s *Set) Member(id ID) (m Member, ok bool) {
 	v := s.current.Load()
-	if _, guest := v.guests[id]; !guest && !v.isMember(id) && v.forgotten[id] == nil {
+	if _, guest := v.guests[id]; !guest && !v.isMember(id) && v.removal(id) == nil {
 		return Member{}, false
 	}
 	return s.describe(v, id), true
@@ -107,7 +107,7 @@ func (s *Set) List() []Member {
 	v := s.current.Load()
 	var out []Member
 	for id := range v.known {
-		if v.isMember(id) || v.forgotten[id] != nil || id == v.self.ID() {
+		if v.isMember(id) || v.removal(id) != nil || id == v.self.ID() {
 			out = append(out, s.describe(v, id))
 		}
 	}

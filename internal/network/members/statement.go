@@ -30,6 +30,8 @@ const (
 	kindEndGuest kind = 7 // a guest is removed
 	kindRemoval  kind = 8 // a node or guest was removed with its machine
 	kindOnlyHere kind = 9 // it was removed from this folder alone
+
+	kindGone kind = 10 // ephemeral nodes are forgotten, and the statements about them can be dropped
 )
 
 // format is the wire format of statements, sets and the file. The field numbers in the fields methods are part of it.
@@ -44,6 +46,8 @@ const (
 	aboutWhom, aboutName, aboutAddress, aboutBrought, aboutWitness = 1, 2, 3, 4, 5
 	aboutClaim, aboutMachineName                                   = 6, 7
 	aboutArrival, aboutStamps                                      = 8, 9
+	aboutEphemeral, aboutCode, aboutUntil, aboutReadOnly           = 10, 11, 12, 13
+	aboutInherited                                                 = 14
 )
 
 // The values of the field aboutWitness. Any other means an ordinary node.
@@ -60,6 +64,7 @@ var aboutFields = map[kind]uint64{
 	kindEndGuest: 1 << aboutWhom,
 	kindRemoval:  1 << aboutWhom,
 	kindOnlyHere: 1 << aboutWhom,
+	kindGone:     1 << aboutBrought,
 }
 
 const (
@@ -98,11 +103,14 @@ type about struct {
 	witness   bool // the signer has no folder
 	carried   bool // its folder is on a removable disk
 	store     bool // it is an encrypted store
-	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew
+	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew; or those that are gone
 	claim     claimFields
 	arrival   Arrival
 
-	disposable bool // the signer may be thrown away
+	disposable bool   // the signer may be thrown away
+	ephemeral  uint64 // Member.Ephemeral of whom it admits, in milliseconds
+	code       codeFields
+	inherited  uint64 // when the signer took over the index of another node, in microseconds since 1970
 }
 
 // size is the length in bytes of what append appends.
@@ -160,6 +168,7 @@ func (a *about) fields(c *wire.Codec, k kind) {
 	if c.Writing() { // see claimFields for why they are read apart
 		a.claim.fields(c)
 		a.arrival.fields(c)
+		a.termsFields(c)
 	}
 }
 
@@ -273,6 +282,9 @@ func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
 	}
 	if k == kindProfile || k == kindGuest {
 		a.claim = readClaimFields(b)
+	}
+	if k == kindAdmit || k == kindGuest || k == kindEndGuest || k == kindProfile {
+		a.readTerms(b)
 	}
 	return a, err
 }

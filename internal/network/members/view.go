@@ -28,6 +28,9 @@ type view struct {
 	claims    func() map[ID]Claim // the valid ones in the profiles and the grants
 	arrivals  func() map[ID]Arrival
 	guests    map[ID]guest
+	gone      map[ID]*Statement    // the first statement that lists each node as gone
+	ephemeral map[ID]time.Duration // see Member.Ephemeral
+	codes     []Reusable           // also the expired ones
 }
 
 // derive computes the view of k for the node with key self.
@@ -36,7 +39,7 @@ func derive(self Key, k kept) *view {
 		self: self, kept: k, encoded: sync.OnceValue(k.encode),
 		forgotten: make(map[ID]*Statement), admitted: make(map[ID]*Statement), profiles: make(map[ID]*Statement),
 		names: make(map[ID]*Statement), brought: make(map[ID]map[ID]bool), admits: make(map[ID][]*Statement),
-		removals: make(map[ID][]*Statement),
+		removals: make(map[ID][]*Statement), gone: goneIn(k), ephemeral: make(map[ID]time.Duration),
 	}
 	v.claims, v.arrivals = sync.OnceValue(v.verifyClaims), sync.OnceValue(v.deriveArrivals)
 	h := sha256.New()
@@ -70,6 +73,9 @@ func derive(self Key, k kept) *view {
 			if old := v.admitted[s.whom]; v.counts(s) && (old == nil || s.before(old)) {
 				v.admitted[s.whom] = s
 			}
+			if v.counts(s) && s.ephemeral > 0 {
+				v.ephemeral[s.whom] = max(v.ephemeral[s.whom], s.absence())
+			}
 		}
 	}
 	for _, s := range renames { // v.forgotten is complete by now
@@ -78,6 +84,12 @@ func derive(self Key, k kept) *view {
 		}
 	}
 	v.guests = v.deriveGuests(ofGuests)
+	for id, g := range v.guests {
+		if g.grant.ephemeral > 0 {
+			v.ephemeral[id] = g.grant.absence()
+		}
+	}
+	v.codes = v.deriveCodes(ofGuests)
 	return v
 }
 
@@ -96,7 +108,7 @@ func (v *view) forget(s *Statement) {
 
 // counts reports whether an admission by a reachable node is valid.
 func (v *view) counts(s *Statement) bool {
-	return v.forgotten[s.by] == nil || v.brought[s.by][s.whom]
+	return v.forgotten[s.by] == nil && v.gone[s.by] == nil || v.brought[s.by][s.whom]
 }
 
 // reach returns the nodes that a chain of admissions leads to from this node's key.
@@ -133,7 +145,9 @@ func (v *view) isMember(id ID) bool {
 }
 
 // removal returns the statement that has removed a member or a guest, or nil.
-func (v *view) removal(id ID) *Statement { return cmp.Or(v.forgotten[id], v.guests[id].end) }
+func (v *view) removal(id ID) *Statement {
+	return cmp.Or(v.forgotten[id], v.guests[id].end, v.gone[id])
+}
 
 // member describes a known node, or a guest.
 func (v *view) member(id ID) Member {
@@ -147,6 +161,9 @@ func (v *view) member(id ID) Member {
 	if s := v.profiles[id]; s != nil {
 		m.Addresses, m.Witness, m.Portable, m.Store = slices.Clone(s.addresses), s.witness, s.carried, s.store
 		m.Name, m.Disposable = cmp.Or(s.name, m.Name), s.disposable
+	}
+	if m.Ephemeral = v.ephemeral[id]; m.Ephemeral > 0 {
+		m.Disposable = true
 	}
 	if s := v.names[id]; s != nil {
 		m.Name = cmp.Or(s.name, m.Name)
