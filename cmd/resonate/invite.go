@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,13 +27,17 @@ import (
 func inviteCommand() command {
 	return command{
 		name:     "invite",
-		operands: "[-read-only] [-ttl T] [-cancel] [-v] [-json]",
+		operands: "[-read-only] [-reusable [-ephemeral T]] [-ttl T] [-cancel] [-v] [-json]",
 		settings: true,
 		short:    "create a code with which another machine can join",
 		example:  "resonate invite -dir ~/shared",
 		long: `Prints the command to run on the other machine. The code is valid once, for the time set by -ttl. It
 contains a secret, and this node's fingerprint, by which the other machine verifies it. A new code
 replaces the previous one. resonate status shows that it is open, and -cancel revokes it.
+
+With -reusable, any number of machines can join with the code, at any member, also while this one is off. Such a code
+replaces no other. It ends with -ttl, with -cancel on any member, or when this machine is removed. With -ephemeral, the
+machines that join with it never vote on locks, and are forgotten after that absence. Their synced files stay.
 
 The other machine becomes a full member, like one of your own: it can change and delete everything, read the history,
 and invite or remove machines. With -read-only it becomes a guest, which gets the current files and changes nothing.
@@ -51,13 +56,19 @@ refused: use resonate config set.`,
 			ttl := config.Duration(members.DefaultTTL)
 			set.Var(&ttl, "ttl", "the code is valid for this `time`")
 			readOnly := set.Bool("read-only", false, "admit a guest, which gets the files and can change nothing")
-			cancel := set.Bool("cancel", false, "cancel the open invitation")
+			reusable := set.Bool("reusable", false, "admit any number of machines, at any member")
+			var absence config.Duration
+			set.Var(&absence, "ephemeral", "with -reusable: forget a machine that is absent for this `time`")
+			cancel := set.Bool("cancel", false, "cancel the open invitation, and all reusable codes of the folder")
 			return func(ctx context.Context, operands []string) error {
 				if ttl <= 0 {
 					return c.usage("-ttl must be above 0")
 				}
+				if absence != 0 && (!*reusable || time.Duration(absence) < time.Second) {
+					return c.usage("-ephemeral needs -reusable, and a time of at least 1s")
+				}
 				c.dir = s.Dir
-				i := inviting{c, time.Duration(ttl), string(s.Relay), *readOnly}
+				i := inviting{c, control.Terms{TTL: time.Duration(ttl), ReadOnly: *readOnly, Ephemeral: time.Duration(absence)}, string(s.Relay), *reusable}
 				if *cancel {
 					return i.cancel(ctx)
 				}
@@ -95,15 +106,16 @@ refused: use resonate config set.`,
 // inviting is one call of invite.
 type inviting struct {
 	*call
-	ttl      time.Duration
+	terms    control.Terms
 	relay    string // the address of -relay, or ""
-	readOnly bool
+	reusable bool
 }
 
 // inviter is a node, or a client of its daemon.
 type inviter interface {
 	Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error)
 	InviteGuest(ctx context.Context, ttl time.Duration) (control.Invitation, error)
+	InviteReusable(ctx context.Context, t control.Terms) (control.Invitation, error)
 	UseRelay(ctx context.Context, address string) error
 }
 
@@ -126,10 +138,14 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 		}
 	}
 	invite := cluster.Invite
-	if i.readOnly {
+	if i.reusable {
+		invite = func(ctx context.Context, _ time.Duration) (control.Invitation, error) {
+			return cluster.InviteReusable(ctx, i.terms)
+		}
+	} else if i.terms.ReadOnly {
 		invite = cluster.InviteGuest
 	}
-	made, err := invite(ctx, i.ttl)
+	made, err := invite(ctx, i.terms.TTL)
 	if err != nil {
 		return err
 	}
@@ -139,7 +155,11 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 	if made.RelayError != "" {
 		fmt.Fprintf(i.Err, "resonate: inviting without the %s\n", display.Text(made.RelayError))
 	}
-	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", display.Duration(i.ttl))
+	where := "the other machine"
+	if i.reusable {
+		where = "any number of machines"
+	}
+	fmt.Fprintf(i.Out, "On %s, within %s:\n", where, display.Duration(i.terms.TTL))
 	if made.OwnPort != 0 && i.brief() { // the last address is that of the folder's own port
 		made.Addresses = made.Addresses[:len(made.Addresses)-1]
 	}
@@ -156,6 +176,12 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 		} else {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
 		}
+	}
+	if i.reusable {
+		fmt.Fprintln(i.Out, "The address of any other member works too. In a script, list several with commas, and give the code with -code-file.")
+	}
+	if made.Ephemeral() > 0 {
+		fmt.Fprintf(i.Out, "Such a machine never votes, and is forgotten after an absence of %s.\n", display.Duration(made.Ephemeral()))
 	}
 	fmt.Fprint(i.Out, rightsLine(made.ReadOnly))
 	return nil
@@ -202,20 +228,29 @@ func (i inviting) cancelStopped() error {
 		return err
 	}
 	defer fo.Close()
-	return node.EraseInvitations(fo.State)
+	return node.CancelStored(fo.State)
 }
 
 func (i inviting) cancel(ctx context.Context) error {
 	var there bool
+	var before control.Status
 	err := i.withDaemon(ctx, func(client *control.Client) (err error) {
-		there, err = client.CancelInvitation(ctx)
+		if before, err = client.Status(ctx); err == nil {
+			there, err = client.CancelInvitation(ctx)
+		}
 		return err
 	})
-	if locate.IsStopped(err) && len(storedInvitations(i.Env, i.dir)) > 0 {
-		there, err = true, i.cancelStopped()
+	unheard := slices.ContainsFunc(before.Peers, func(p control.Peer) bool { return p.State != "connected" && p.State != "self" })
+	if locate.IsStopped(err) {
+		if before.Invitations = storedInvitations(i.Env, i.dir); len(before.Invitations) > 0 {
+			there, unheard, err = true, true, i.cancelStopped()
+		}
 	}
 	if err != nil {
 		return err
+	}
+	if unheard && slices.ContainsFunc(before.Invitations, func(open control.OpenInvitation) bool { return open.Reusable }) {
+		i.warn("a member that is not connected to this folder accepts the reusable code until it hears of this; to end that now, run the same command there")
 	}
 	text := "cancelled: the code is no longer valid\n"
 	if !there {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"slices"
 	"strings"
 
 	"resonate/internal/daemon/admin"
@@ -20,13 +22,14 @@ import (
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 	"resonate/internal/ui/terminal"
 )
 
 func joinCommand() command {
 	return command{
 		name:     "join",
-		operands: "HOST:PORT CODE -dir DIR [-yes] [-no-daemon]",
+		operands: "HOST:PORT[,HOST:PORT...] CODE|-code-file FILE -dir DIR [-yes] [-no-daemon]",
 		settings: true,
 		short:    "join another machine's folder with an invitation code",
 		example:  "resonate join desktop.local:7373 7J3K-... -dir ~/shared",
@@ -35,6 +38,10 @@ is created if it does not exist, with the mode of the inviter's folder. If it is
 folders differ, and asks before it merges them. Nothing is deleted. If a file differs, the folder's version keeps
 the name, and the one in DIR becomes a conflict copy; with -conflict latest, the newer one wins. The new node then
 syncs with all members, not only the inviter.
+
+A reusable code works at any member, which first has to prove that it knows the code. Several addresses are tried in
+turn. If DIR has joined already, and was not forgotten since, join changes nothing. So a start script may run it at each
+boot. With -code-file, the code is in no process list.
 
 DIR may be running, removed, on a new disk, or left from an earlier installation. It then takes the place that this
 machine had in the folder.
@@ -47,9 +54,17 @@ Otherwise it runs as the folder's daemon, like resonate -dir DIR, or exits with 
 			c.gitignoreFlag(set)
 			set.BoolVar(&j.yes, "yes", false, "join without asking")
 			set.BoolVar(&j.once, "no-daemon", false, "exit after joining, instead of running the daemon")
+			codeFile := set.String("code-file", "", "read the code from this `file`")
 			return func(ctx context.Context, operands []string) error {
+				if *codeFile != "" {
+					code, err := readCode(*codeFile)
+					if err != nil {
+						return failure.New("read the code", err, "check -code-file")
+					}
+					operands = append(operands, code)
+				}
 				if len(operands) != 2 {
-					return c.usage("want an address and a code, as resonate invite prints them")
+					return c.usage("want an address and a code, as resonate invite prints them; separate several addresses with commas")
 				}
 				if err := j.parse(operands[0], operands[1]); err != nil {
 					return err
@@ -60,27 +75,41 @@ Otherwise it runs as the folder's daemon, like resonate -dir DIR, or exits with 
 	}
 }
 
+// readCode returns the start of a file, which is too long for a code if there is more.
+func readCode(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, 4<<10))
+	return strings.TrimSpace(string(text)), err
+}
+
 // joining is one call of join.
 type joining struct {
 	*call
-	address   string
+	addresses []string
 	code      members.Code
 	yes, once bool
 	oneWay    string // how the folder's mode limits the merge, as a line; or ""
 	made      *topdir.New
 	admitted  bool // the inviter may have admitted this node, so its key must be kept
+	member    bool // the folder has joined before
 }
 
-// parse checks the address and the code that resonate invite has printed, and keeps them.
-func (j *joining) parse(address, code string) (err error) {
-	address = config.WithPort(address)
-	if err := config.CheckJoinAddress(address); err != nil {
-		return j.usage(fmt.Sprintf("address %s: %v", display.Name(address), err))
+// parse checks the addresses and the code that resonate invite has printed, and keeps them.
+func (j *joining) parse(addresses, code string) (err error) {
+	for address := range strings.SplitSeq(addresses, ",") {
+		address = config.WithPort(strings.TrimSpace(address))
+		if err := config.CheckJoinAddress(address); err != nil {
+			return j.usage(fmt.Sprintf("address %s: %v", display.Name(address), err))
+		}
+		j.addresses = append(j.addresses, address)
 	}
 	if j.code, err = members.ParseCode(code); err != nil {
 		return failure.Usage{Command: j.cmd.name, Cause: err.Error(), Remedy: "to get a new code, run there: resonate invite"}
 	}
-	j.address = address
 	return nil
 }
 
@@ -93,11 +122,18 @@ func (j *joining) run(ctx context.Context, s *config.Settings) error {
 		return err
 	}
 	j.dir, j.oneWay = f.Settings.Dir, oneWayNotes[f.Settings.Mode]
+	manager := admin.New(f.Homes, j.Env)
+	if j.member = !s.Fresh && manager.HasJoined(ctx, j.dir, j.addresses, j.code); j.member {
+		fmt.Fprintf(j.Out, "%s has joined already\n", display.Name(j.dir))
+		if j.once || locate.HasDaemon(ctx, j.dir) {
+			return nil
+		}
+	}
 	if err := j.settleForJoin(ctx, j.dir, f.Settings.Mode, j.yes); err != nil {
 		return err
 	}
 	background := !j.once && goesToHost(ctx, j.call, j.dir, s)
-	err = admin.New(f.Homes, j.Env).JoinWith(ctx, j.dir, func(wasRunning bool, made *topdir.New) (bool, error) {
+	err = manager.JoinWith(ctx, j.dir, func(wasRunning bool, made *topdir.New) (bool, error) {
 		background, j.made = background || wasRunning, made
 		j.once = j.once || background
 		err := j.attempt(ctx, s)
@@ -116,7 +152,7 @@ func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
 		return err
 	}
 	s.Fresh = false // once is enough
-	f.Manager, f.Portless, f.Made = service.FromEnvironment(), j.once, j.made
+	f.Manager, f.Portless, f.Made, f.Joining = service.FromEnvironment(), j.once, j.made, true
 	if j.once && j.brief() && !f.Settings.Has("log-level") {
 		f.Settings.LogLevel = slog.LevelWarn
 	}
@@ -125,8 +161,29 @@ func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
 
 var errNoFolder = failure.Usage{Command: "join", Cause: "no folder was given", Remedy: "specify one with -dir; it is created if necessary"}
 
+// joinAny tries the addresses in turn, until one admits the node, or the next would fail alike.
+func (j *joining) joinAny(ctx context.Context, n *node.Node) (name string, err error) {
+	final := []error{node.ErrDeclined, node.ErrOtherFolder, node.ErrForgotten, terminal.ErrNoTerminal}
+	for _, address := range j.addresses {
+		if err != nil {
+			j.warn(display.Text(err.Error()) + "; trying the next address")
+		}
+		name, err = n.Join(offers.WithSizeReport(ctx, j.showSize), address, j.code, func(p node.Preview) (bool, error) { return j.decide(ctx, p) })
+		if err == nil || ctx.Err() != nil || slices.ContainsFunc(final, func(target error) bool { return errors.Is(err, target) }) {
+			break
+		}
+	}
+	return name, err
+}
+
 func (j *joining) join(ctx context.Context, n *node.Node) error {
-	name, err := n.Join(offers.WithSizeReport(ctx, j.showSize), j.address, j.code, func(p node.Preview) (bool, error) { return j.decide(ctx, p) })
+	if j.member {
+		if j.admitted = true; j.once {
+			return runner.ErrDone
+		}
+		return nil
+	}
+	name, err := j.joinAny(ctx, n)
 	j.admitted = n.MayHaveJoined()
 	if errors.Is(err, node.ErrDeclined) {
 		return failure.New("", node.ErrDeclined, "the code is still valid until it expires")

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 )
 
@@ -18,7 +19,9 @@ type Cluster interface {
 	Invite(ctx context.Context, ttl time.Duration) (Invitation, error)
 	// InviteGuest is Invite for a code that admits a guest, which may only read the folder.
 	InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error)
-	// CancelInvitation cancels the open invitation, and reports whether there was one.
+	// InviteReusable creates a code with which any number of machines can join, at any member.
+	InviteReusable(ctx context.Context, t Terms) (Invitation, error)
+	// CancelInvitation cancels the open invitation and all reusable codes, and reports whether there was one.
 	CancelInvitation(ctx context.Context) (bool, error)
 	// Forget removes a member permanently, tells the others, and returns it.
 	Forget(ctx context.Context, node string) (Member, error)
@@ -50,22 +53,23 @@ type Cluster interface {
 
 // Member is a current or forgotten member of the cluster, or a guest.
 type Member struct {
-	ID        string     `json:"id"`
-	Short     string     `json:"short"`
-	Name      string     `json:"name"`
-	Label     string     `json:"label,omitempty"`   // as in Peer
-	Key       string     `json:"key"`               // as a line of authorized_keys(5)
-	Self      bool       `json:"self"`              // this node
-	Witness   bool       `json:"witness,omitempty"` // it has no files, and only votes on locks
-	Store     bool       `json:"store,omitempty"`   // it is the folder's encrypted store
-	Guest     bool       `json:"guest,omitempty"`   // it may only read the folder
-	Addresses []string   `json:"addresses"`         // HOST:PORT, as the node announces them
-	State     string     `json:"state"`             // as Peer.State; "this node", "store", "forgotten", or "" if it was never reached
-	Since     *time.Time `json:"since,omitempty"`   // as Peer.Since; nil if that is unknown
-	Lacks     Work       `json:"lacks"`             // still to send to it
-	Gives     Work       `json:"gives"`             // still to receive from it
-	InSync    bool       `json:"in_sync"`
-	Error     string     `json:"error,omitempty"` // why it is not connected
+	ID               string     `json:"id"`
+	Short            string     `json:"short"`
+	Name             string     `json:"name"`
+	Label            string     `json:"label,omitempty"`             // as in Peer
+	Key              string     `json:"key"`                         // as a line of authorized_keys(5)
+	Self             bool       `json:"self"`                        // this node
+	Witness          bool       `json:"witness,omitempty"`           // it has no files, and only votes on locks
+	Store            bool       `json:"store,omitempty"`             // it is the folder's encrypted store
+	Guest            bool       `json:"guest,omitempty"`             // it may only read the folder
+	EphemeralSeconds float64    `json:"ephemeral_seconds,omitempty"` // as in Reuse
+	Addresses        []string   `json:"addresses"`                   // HOST:PORT, as the node announces them
+	State            string     `json:"state"`                       // as Peer.State; "this node", "store", "forgotten", or "" if it was never reached
+	Since            *time.Time `json:"since,omitempty"`             // as Peer.Since; nil if that is unknown
+	Lacks            Work       `json:"lacks"`                       // still to send to it
+	Gives            Work       `json:"gives"`                       // still to receive from it
+	InSync           bool       `json:"in_sync"`
+	Error            string     `json:"error,omitempty"` // why it is not connected
 
 	AdmittedBy  string     `json:"admitted_by,omitempty"` // name
 	Admitted    *time.Time `json:"admitted,omitempty"`
@@ -79,7 +83,26 @@ type Member struct {
 	Unreached []string `json:"unreached,omitempty"`
 }
 
-// Invitation is a code that is valid once.
+// Terms are those of a reusable code.
+type Terms struct {
+	TTL       time.Duration
+	ReadOnly  bool          // it admits guests
+	Ephemeral time.Duration // see Reuse
+}
+
+// Reuse says whether a code admits any number of machines.
+type Reuse struct {
+	Reusable bool `json:"reusable,omitempty"`
+	// EphemeralSeconds is the absence after which such a machine is forgotten. If it is set, the machine never votes.
+	EphemeralSeconds float64 `json:"ephemeral_seconds,omitempty"`
+}
+
+// Ephemeral returns EphemeralSeconds as a duration.
+func (r Reuse) Ephemeral() time.Duration {
+	return time.Duration(r.EphemeralSeconds * float64(time.Second))
+}
+
+// Invitation is a code, which is valid once unless it is reusable.
 type Invitation struct {
 	Code      string    `json:"code"`
 	Until     time.Time `json:"until"`
@@ -89,12 +112,15 @@ type Invitation struct {
 	OwnPort int `json:"own_port,omitempty"`
 	// RelayError is why the node's relay is missing from Addresses.
 	RelayError string `json:"relay_error,omitempty"`
+	Reuse
 }
 
 // An OpenInvitation describes a code that is still valid, without revealing it.
 type OpenInvitation struct {
 	ReadOnly bool      `json:"read_only"` // it admits a guest
 	Until    time.Time `json:"until"`
+	By       string    `json:"by,omitempty"` // the label of the member that has made a reusable code
+	Reuse
 }
 
 const (
@@ -105,6 +131,7 @@ const (
 	routeLeave       = "/v1/leave"
 	routeInvite      = "/v1/invite"
 	routeInviteGuest = "/v1/invite/read-only" // a daemon without guests would ignore a parameter, and admit a member
+	routeReusable    = "/v1/invite/reusable"
 	routeCancel      = "/v1/invite/cancel"
 )
 
@@ -129,6 +156,15 @@ func (s *server) clusterRoutes(c Cluster) {
 	s.get(routeMembers, without(c.Members))
 	s.post(routeInvite, withTTL(c.Invite))
 	s.post(routeInviteGuest, withTTL(c.InviteGuest))
+	s.post(routeReusable, func(r *http.Request) (any, error) {
+		absence, err := time.ParseDuration(r.Form.Get("ephemeral"))
+		if err != nil || absence != 0 && absence < time.Second {
+			return nil, fmt.Errorf("read ephemeral %q: want 0s, or a time of at least 1s: %w", r.Form.Get("ephemeral"), ErrBadArgument)
+		}
+		return withTTL(func(ctx context.Context, ttl time.Duration) (Invitation, error) {
+			return c.InviteReusable(ctx, Terms{ttl, r.Form.Get("read_only") == "true", absence})
+		})(r)
+	})
 	s.post(routeCancel, func(r *http.Request) (any, error) {
 		there, err := c.CancelInvitation(r.Context())
 		return cancelled{there}, err
@@ -165,6 +201,12 @@ func (c *Client) Invite(ctx context.Context, ttl time.Duration) (Invitation, err
 // InviteGuest calls [Cluster.InviteGuest].
 func (c *Client) InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error) {
 	return post[Invitation](ctx, c, routeInviteGuest, url.Values{"ttl": {ttl.String()}})
+}
+
+// InviteReusable calls [Cluster.InviteReusable].
+func (c *Client) InviteReusable(ctx context.Context, t Terms) (Invitation, error) {
+	form := url.Values{"ttl": {t.TTL.String()}, "read_only": {strconv.FormatBool(t.ReadOnly)}, "ephemeral": {t.Ephemeral.String()}}
+	return post[Invitation](ctx, c, routeReusable, form)
 }
 
 // CancelInvitation calls [Cluster.CancelInvitation].

@@ -22,8 +22,8 @@ func (n *Node) InviteGuest(ctx context.Context, ttl time.Duration) (control.Invi
 	return n.invite(ctx, ttl, true)
 }
 
-// RoleChanged returns a channel that is closed when this node has become a guest since Open, or has ceased to be one.
-// It has no sessions then, until it is opened again.
+// RoleChanged returns a channel that is closed when this node has become a guest since Open, or has ceased to be one,
+// or has turned out to be a clone. It has no sessions then, until it is opened again.
 func (n *Node) RoleChanged() <-chan struct{} { return n.roleChanged.Done() }
 
 // noteRole closes that channel if it is due.
@@ -54,10 +54,10 @@ func hasGuest(set *members.Set, node string) bool {
 }
 
 // needsCode reports whether a trusted key has to present a code to join. Another folder of this user would otherwise
-// become a member, although its code is read-only.
+// become a permanent member, although its code is read-only or ephemeral.
 func (n *Node) needsCode(key sshconn.PublicKey) bool {
 	_, known := n.replica.Members().Member(keyOf(key).ID())
-	return !known && (n.invitation.ForGuest() && !n.invitedUntil().IsZero() || n.offers.agent.OpenToGuest())
+	return !known && (n.invitation.ForGuest() && !n.invitedUntil().IsZero() || n.offers.agent.OpenToGuest() || len(n.reusables.open()) > 0)
 }
 
 // mayList refuses a guest the list for a dry run, which has the changes that are not published.

@@ -43,7 +43,11 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 		return control.Invitation{}, errors.Join(err, EraseInvitations(n.replica.State()))
 	}
 	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
-	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), ReadOnly: readOnly}
+	return withAddresses(ctx, n, control.Invitation{Code: code.String(), Until: now.Add(ttl), ReadOnly: readOnly}), nil
+}
+
+// withAddresses adds to an invitation where a joiner reaches n.
+func withAddresses(ctx context.Context, n *Node, made control.Invitation) control.Invitation {
 	made.Addresses, made.OwnPort = n.invitationAddresses()
 	if c := n.relay.client.Load(); c != nil {
 		if err := c.Await(ctx); err != nil {
@@ -52,7 +56,7 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 			made.Addresses = slices.Insert(made.Addresses, 0, c.Address().Text())
 		}
 	}
-	return made, nil
+	return made
 }
 
 // invitationPath returns the file by which an open invitation survives a restart.
@@ -72,7 +76,11 @@ func EraseInvitations(state string) error {
 func StoredInvitations(state string) []control.OpenInvitation {
 	var i members.Invitation
 	restoreInvitation(&i, state)
-	return describeOpen(&i)
+	list := describeOpen(&i)
+	if c, err := ReadContacts(state, ""); err == nil { // the node's next start reports the error
+		list = append(list, describeReusables(c.set)...)
+	}
+	return list
 }
 
 func describeOpen(i *members.Invitation) []control.OpenInvitation {
@@ -83,9 +91,12 @@ func describeOpen(i *members.Invitation) []control.OpenInvitation {
 	return []control.OpenInvitation{{ReadOnly: i.ForGuest(), Until: until}}
 }
 
-// redeem uses up the invitation or the offer whose secret a joiner has presented, if it is as readOnly says.
-func (n *Node) redeem(key members.Key, ticket members.Ticket, readOnly bool) error {
+// redeem uses up the invitation or the offer whose secret a joiner has presented, if it is as readOnly says. A reusable
+// code only has to be still open.
+func (n *Node) redeem(key members.Key, ticket members.Ticket, code members.Reusable, readOnly bool) error {
 	switch {
+	case slices.Contains(n.reusables.open(), code):
+		return nil
 	case n.invitation.ForGuest() == readOnly && n.invitation.Use(ticket):
 		return EraseInvitations(n.replica.State())
 	case n.offers.agent.Redeem(key, readOnly):
@@ -116,21 +127,23 @@ func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
 }
 
 // CancelInvitation implements control.Cluster.
-func (n *Node) CancelInvitation(context.Context) (bool, error) {
-	return n.invitation.Cancel(time.Now()), EraseInvitations(n.replica.State())
+func (n *Node) CancelInvitation(ctx context.Context) (bool, error) {
+	reusable := len(n.reusables.open()) > 0
+	err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.CancelReusables(time.Now()) })
+	return n.invitation.Cancel(time.Now()) || reusable, errors.Join(err, EraseInvitations(n.replica.State()))
 }
 
 // inviting reports whether an invitation or an offer is open.
 func (n *Node) inviting() bool {
-	return !n.invitation.Open(time.Now()).IsZero() || n.offers.agent.Open()
+	return !n.invitation.Open(time.Now()).IsZero() || n.offers.agent.Open() || len(n.reusables.open()) > 0
 }
 
 // invited checks the secret of a code.
-func (n *Node) invited(key sshconn.PublicKey, secret []byte, _ net.Addr) error {
+func (n *Node) invited(key sshconn.PublicKey, secret []byte, remote net.Addr) error {
 	if err := n.replica.Refuses(keyOf(key).ID()); err != nil {
 		return err
 	}
-	if n.offers.agent.Present(keyOf(key), secret) {
+	if n.offers.agent.Present(keyOf(key), secret) || n.reusables.present(keyOf(key), secret, remote) {
 		return nil
 	}
 	var s members.Secret

@@ -39,9 +39,10 @@ type Preview struct {
 	ReadOnly bool // this node becomes a guest: it sends nothing, and files that differ here go to its history
 }
 
-// Join joins the cluster of the node that created the code, and returns that node's label. addr is its HOST:PORT, or a
-// relay's address. Run must be running; Join waits for the first scan. If the local folder is not empty, it calls
-// decide. If that returns false, nothing changes, and the code stays valid.
+// Join joins the cluster of the node that created the code, and returns the label of the node at addr. That is the
+// maker's HOST:PORT or relay, or for a reusable code any member's HOST:PORT. Run must be running; Join waits for the
+// first scan. If the local folder is not empty, it calls decide. If that returns false, nothing changes, and the code
+// stays valid.
 func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide func(Preview) (bool, error)) (string, error) {
 	if relay.IsAddress(addr) {
 		return n.joinByRelay(ctx, addr, code, decide)
@@ -59,16 +60,9 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 		return "", err
 	}
 	addr := at.Name
-	at.To = code.Fingerprint()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var inviter members.Key
-	stream, _, err := sshconn.DialJoin(ctx, at, n.replica.Identity(), func(host sshconn.PublicKey) error {
-		if inviter = keyOf(host); !code.Of(inviter) {
-			return errNotInviter
-		}
-		return nil
-	}, code.Secret[:])
+	stream, inviter, err := dialJoin(ctx, at, n.replica.Identity(), code)
 	if errors.Is(err, sshconn.ErrMember) { // an earlier join succeeded, but this node stopped before it knew
 		n.mayBeMember.Store(true)
 		return addr, n.joined(ctx, at, inviter, "", nil)
@@ -140,7 +134,7 @@ func joinFailed(err error) error {
 	var network net.Error
 	switch {
 	case errors.Is(err, errNotInviter):
-		e.Remedy = "check the address, each letter of the code, and that the folder is running there"
+		e.Remedy = "check the address, each letter of the code, and that the folder is running there; a reusable code may also have ended"
 	case errors.Is(err, sshconn.ErrUninvited):
 		e.Remedy = "compare it with the code on the inviting machine, or create a new one there: resonate invite"
 	case errors.Is(err, relay.ErrAbsent):
@@ -245,6 +239,10 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	defer n.invitation.GiveBack(ticket)
 	t := newJoinConn(s)
 	readOnly := ticket != 0 && n.invitation.ForGuest() || n.offers.agent.IsReadOnly(keyOf(key))
+	code, reusable := n.reusables.take(keyOf(key), remote)
+	if reusable {
+		readOnly = code.ReadOnly
+	}
 	hello, err := n.welcome(ctx, t, readOnly)
 	if err != nil {
 		return err
@@ -253,19 +251,24 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	if err := t.receive(&decision); err != nil || !decision.Join {
 		return err
 	}
-	if err := n.redeem(keyOf(key), ticket, readOnly); err != nil {
+	if err := n.redeem(keyOf(key), ticket, code, readOnly); err != nil {
 		return t.send(joinAdmission{Refused: err.Error()})
 	}
 	name := members.FitName(hello.Name)
 	if readOnly {
 		err = n.sign(ctx, func(set *members.Set) (bool, error) {
-			return set.AdmitGuest(n.replica.GuestArrival(), keyOf(key), name, decision.Proof, decision.Machine, time.Now())
+			return set.AdmitEphemeralGuest(code.Ephemeral, n.replica.GuestArrival(), keyOf(key), name, decision.Proof, decision.Machine, time.Now())
 		})
 	} else {
+		if code.Ephemeral > 0 { // it cannot take the place of a voter, and its own predecessors expire
+			decision.Replaces = nil
+		}
 		if err := n.retire(ctx, decision.Replaces); err != nil {
 			n.o.Folder.Log.Warn("cannot retire the previous node of a machine that joins again", "cause", err)
 		}
-		err = n.admit(ctx, keyOf(key), name)
+		err = n.sign(ctx, func(set *members.Set) (bool, error) {
+			return set.AdmitEphemeral(code.Ephemeral, n.replica.MemberArrival(), keyOf(key), name, time.Now())
+		})
 	}
 	if err != nil {
 		return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))

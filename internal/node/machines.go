@@ -155,7 +155,7 @@ func (n *Node) removedAt(k *machine.Known, node string) time.Time {
 func (n *Node) noteForgotten() {
 	own, nodes := n.replica.Node().String(), map[string]time.Time{}
 	for _, m := range withGuests(n.replica.Members()) {
-		if m.Forgotten && m.ID.String() != own {
+		if m.Forgotten && m.ID.String() != own && m.Ephemeral == 0 { // those would push the others out of the record
 			nodes[m.ID.String()] = m.ForgottenAt
 		}
 	}

@@ -39,6 +39,9 @@ func (n *Node) network() (string, []control.Peer) {
 		} else {
 			// The replica reports the peer as connected once the two have exchanged hellos. A paused peer never does.
 			p.State, p.Route = string(sshconn.Connecting), string(s.Session.Route())
+			if addr := s.Session.Rival(); addr != "" {
+				p.Blocked = "two machines use its key, and the one at " + addr + " is locked out; start the clone with -fresh, and join it"
+			}
 		}
 		if !s.NextTry.IsZero() && s.Session == nil {
 			p.NextTry = &s.NextTry

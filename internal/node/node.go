@@ -11,6 +11,8 @@
 //   - What a node does before a sleep: sleep.go. How it applies the removal of a machine: machines.go.
 //   - How a removal reaches the members: courier.go and exchange.go. What their other folders do then: suspended.go.
 //   - What a guest may do: guests.go. What a disposable node is: disposable.go.
+//   - Codes for many machines: reusable.go. When an ephemeral one is forgotten: ephemerals.go.
+//   - What becomes of a folder whose machine was cloned: clones.go.
 //   - Who may use a store: openStore in store.go. Which peers a pass then waits for: store_sync.go.
 package node
 
@@ -87,6 +89,8 @@ type Options struct {
 	Passive bool
 	// Inviting marks a node that is started to invite another machine. It listens on all addresses from the start.
 	Inviting bool
+	// Joining marks a node that is started to join with a code. A clone then leaves its admission to that.
+	Joining bool
 }
 
 // A Node runs one folder on one machine. Create it with Open, and call Run once.
@@ -102,6 +106,8 @@ type Node struct {
 	seen        *seen
 	remote      remoteNodes
 	tickets     tickets
+	reusables   reusables
+	ephemerals  ephemerals
 	offers      offering
 	store       folderStore
 	machines    machines
@@ -139,8 +145,12 @@ func Open(o Options) (_ *Node, err error) {
 	o.Folder.ConfigHome = o.ConfigHome
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
 	n.disposables = disposables{n, make(chan renewal), make(chan greeted)}
+	n.reusables.n, n.ephemerals.n, n.ephemerals.changed = n, n, make(chan struct{}, 1)
 	n.roleChanged, n.changeRole = context.WithCancel(context.Background())
 	if err := RefusePortable(o.Folder.Dir, o.Folder.Fresh); err != nil && !o.Passive {
+		return nil, err
+	}
+	if err := splitClone(o); err != nil {
 		return nil, err
 	}
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
@@ -187,7 +197,7 @@ func (n *Node) connect() (err error) {
 	err = n.openPorts(sshconn.Config{
 		Identity: id, Trusted: n.trusted, MayDial: n.mayDial, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
 		Limit:   n.o.Limit,
-		Joining: &sshconn.Joining{Open: n.inviting, NeedsCode: n.needsCode, Check: n.invited, Serve: n.serveJoin},
+		Joining: &sshconn.Joining{Open: n.inviting, Vouch: n.reusables.vouch, NeedsCode: n.needsCode, Check: n.invited, Serve: n.serveJoin},
 		List:    n.list, MayList: n.mayList, Members: exchanger{n}.answer,
 	})
 	if err != nil {
@@ -235,7 +245,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return nil
 	})
 	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runLockService, n.store.client.Run}
-	runs = append(runs, n.disposables.run, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
+	runs = append(runs, n.disposables.run, n.ephemerals.run, clones{n}.run, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
 	if n.o.MarkLocked && !n.o.Folder.Witness && !n.replica.IsGuest() {
 		runs = append(runs, n.locks.MarkLocked)
 	}
@@ -345,11 +355,13 @@ func (n *Node) addressOf(addr string) (a sshconn.Address, forgotten bool) {
 // addressInterval is how often this node checks whether its addresses have changed.
 const addressInterval = 8 * time.Second
 
-// wake makes maintain run another round. It does not block.
+// wake makes maintain and ephemerals run another round. It does not block.
 func (n *Node) wake() {
-	select {
-	case n.changed <- struct{}{}:
-	default:
+	for _, changed := range []chan struct{}{n.changed, n.ephemerals.changed} {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -459,9 +471,9 @@ func (n *Node) dialMembers() {
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key), Addresses: there})
 		}
 	}
-	for _, g := range set.Guests() {
-		if g.Forgotten {
-			mesh.Drop(meshID(g.Key), n.replica.Refuses(g.ID))
+	for _, p := range mesh.Peers() { // guests, and ephemeral nodes of which only the ID is left
+		if id := members.ID(shortID(p.ID)); set.Forgotten(id) && id != own {
+			mesh.Drop(p.ID, n.replica.Refuses(id))
 		}
 	}
 	if set.Forgotten(own) {

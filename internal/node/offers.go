@@ -142,6 +142,7 @@ func (n *Node) serve(ctx context.Context, s *sshconn.Session) error {
 	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String(), n.ports.router.route) })
 	exchanger{n}.begin(ctx, s)
 	n.noteRemote(s)
+	defer n.ephemerals.ended(members.ID(shortID(s.Peer())))
 	defer n.noteRemote(s) // its profile is known by then
 	err := n.replica.Serve(ctx, link{s, n.programs.at(s.Addr())})
 	if !isPaused(err) && !errors.As(err, new(*replica.OutdatedError)) { // such a session is tried again and again

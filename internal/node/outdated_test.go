@@ -130,7 +130,7 @@ func TestRemovedOldVoterAllowsATakeOver(t *testing.T) {
 func TestOldJoinerIsRefused(t *testing.T) {
 	a, b := newMachine(t, "a", nil), newMachine(t, "b", nil)
 	code := a.invite()
-	stream, _, err := sshconn.DialJoin(t.Context(), sshconn.TCP(a.address()), b.replica.Identity(), func(sshconn.PublicKey) error { return nil }, code.Secret[:])
+	stream, _, err := dialJoin(t.Context(), sshconn.TCP(a.address()), b.replica.Identity(), code)
 	if err != nil {
 		t.Fatal(err)
 	}

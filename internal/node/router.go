@@ -34,7 +34,13 @@ func (r *router) route(ctx context.Context, c sshconn.Caller) (to sshconn.Destin
 		return n.(*Node).destination(c.Local)
 	}
 	id, socket := r.socketOf(c.To)
-	if socket == "" {
+	if socket == "" { // the caller may have a reusable code of that node
+		r.nodes.Range(func(_, n any) bool {
+			if n := n.(*Node); n.reusables.vouch(c.To) != "" {
+				to = n.destination(c.Local)
+			}
+			return to.Mesh == nil
+		})
 		return to
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTime)

@@ -9,12 +9,16 @@ import (
 // AddStatus implements control.Cluster.
 func (n *Node) AddStatus(st *control.Status) {
 	st.Relay, st.Offers, st.SharedPort = n.Relay(), n.Offers(), n.sharesPort()
-	if st.Invitations = describeOpen(&n.invitation); len(st.Invitations) > 0 {
-		st.InvitedUntil = &st.Invitations[0].Until
-	}
 	set := n.replica.Members()
+	st.Invitations = slices.Concat(describeOpen(&n.invitation), describeReusables(set))
+	for _, i := range st.Invitations {
+		if st.InvitedUntil == nil || i.Until.After(*st.InvitedUntil) {
+			st.InvitedUntil = &i.Until
+		}
+	}
 	st.NoMembers = isGuest(set) && !slices.ContainsFunc(set.List(), func(m members.Member) bool {
 		return !m.Forgotten && !m.Guest && !m.Store && !m.Witness
 	})
+	n.ephemerals.addExpiry(st)
 	n.NameMachines(st)
 }

@@ -45,7 +45,7 @@ func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	set := n.replica.Members()
 	out := control.Member{
 		ID: m.ID.String(), Short: merkle.NodeID(m.ID).Short(), Name: m.Name, Label: m.Label, Key: sshconn.AuthorizedKey(m.Key), Addresses: m.Addresses,
-		Self: m.ID == set.Key().ID(), Witness: m.Witness, Store: m.Store, Guest: m.Guest,
+		Self: m.ID == set.Key().ID(), Witness: m.Witness, Store: m.Store, Guest: m.Guest, EphemeralSeconds: m.Ephemeral.Seconds(),
 	}
 	if out.Addresses == nil {
 		out.Addresses = []string{}

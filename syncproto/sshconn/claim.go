@@ -140,6 +140,7 @@ func (have *claim) reject(c *claim) error {
 	if !c.dialled && c.instance != have.instance {
 		if have.rival == c.instance && have.session.unanswered() == 0 { // it has answered since c's last attempt
 			err = errCopied
+			have.session.noteRival(c.control.conn.RemoteAddr().String())
 		}
 		have.rival = c.instance
 	}

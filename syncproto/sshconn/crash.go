@@ -45,3 +45,9 @@ func (s *Session) Crashed(ctx context.Context, listens []string) bool {
 	}
 	return errkind.Is(err, syscall.ECONNREFUSED)
 }
+
+// Answers sends a keep-alive, and reports whether the peer answers it before the session ends.
+func (s *Session) Answers() bool {
+	_, err := s.control.roundTrip()
+	return err == nil
+}

@@ -33,6 +33,7 @@ func (v *serverAuth) serverConfig() *ssh.ServerConfig {
 		ServerVersion:             softwareVersion,
 		PublicKeyCallback:         v.offer,
 		VerifiedPublicKeyCallback: v.verified,
+		BannerCallback:            v.vouch,
 	}
 	c.AddHostKey(v.endpoint.identity.signer)
 	return c

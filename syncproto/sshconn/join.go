@@ -19,6 +19,7 @@ const (
 	memberUser  = "resonate"
 	joinUser    = "join"
 	joinChannel = "join@resonate"
+	vouchWord   = "vouchers: " // starts the banner with the text of Joining.Vouch
 
 	maxJoins      = 4
 	joinTime      = 15 * time.Minute
@@ -37,6 +38,9 @@ const (
 type Joining struct {
 	// Open reports whether an invitation is open. If none is, a joiner is refused like any other stranger.
 	Open func() bool
+	// Vouch returns the text by which this node shows a joiner that it knows the codes that the node maker has made, or
+	// "". Anybody can get it. Vouch may be nil.
+	Vouch func(maker Tag) string
 	// NeedsCode reports whether a joiner has to present a secret although its key is trusted. It may be nil.
 	NeedsCode func(key ssh.PublicKey) bool
 	// Check verifies the secret presented by the owner of key. A nil error admits the joiner, and may use up the
@@ -55,6 +59,16 @@ type GuessError struct {
 
 func (e *GuessError) Error() string { return e.Err.Error() }
 func (e *GuessError) Unwrap() error { return e.Err }
+
+// vouch returns the banner that a client gets before it has offered a key.
+func (v *serverAuth) vouch(meta ssh.ConnMetadata) string {
+	if j := v.endpoint.joining; meta.User() == joinUser && j != nil && j.Vouch != nil {
+		if text := j.Vouch(wantedBy([]byte(string(meta.ClientVersion()) + "\n"))); text != "" {
+			return vouchWord + text
+		}
+	}
+	return ""
+}
 
 // offerJoin checks the key that a joiner offers. The joiner proves afterwards that it owns the key.
 func (v *serverAuth) offerJoin(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {

@@ -64,22 +64,22 @@ func listenInviter(t *testing.T, options ...option) *inviter {
 
 func joinAt(t *testing.T, i *inviter, id *Identity, secret string) (Stream, error) {
 	t.Helper()
-	s, host, err := DialJoin(t.Context(), TCP(i.addr()), id, i.isHost, []byte(secret))
+	s, err := DialJoin(t.Context(), TCP(i.addr()), id, i.answer(secret))
 	if err != nil {
 		return nil, err
 	}
 	t.Cleanup(func() { s.Close() })
-	if idOf(host) != i.identity.ID() {
-		t.Errorf("host key: got %s, want %s", idOf(host), i.identity.ID())
-	}
 	return s, nil
 }
 
-func (i *inviter) isHost(host ssh.PublicKey) error {
-	if idOf(host) != i.identity.ID() {
-		return errors.New("not the inviter")
+// answer gives a secret to the inviter alone.
+func (i *inviter) answer(secret string) Answer {
+	return func(host ssh.PublicKey, _ string) ([]byte, error) {
+		if idOf(host) != i.identity.ID() {
+			return nil, errors.New("not the inviter")
+		}
+		return []byte(secret), nil
 	}
-	return nil
 }
 
 func TestJoin(t *testing.T) {
@@ -114,7 +114,7 @@ func TestJoinChecksTheHostFirst(t *testing.T) {
 	i := listenInviter(t)
 	i.run(t)
 	wrong := errors.New("not whom the code names")
-	_, _, err := DialJoin(t.Context(), TCP(i.addr()), newTestIdentity(t), func(ssh.PublicKey) error { return wrong }, []byte(sesame))
+	_, err := DialJoin(t.Context(), TCP(i.addr()), newTestIdentity(t), func(ssh.PublicKey, string) ([]byte, error) { return nil, wrong })
 	if !errors.Is(err, wrong) || !strings.Contains(err.Error(), i.addr()) {
 		t.Errorf("got %v, want %v and the address", err, wrong)
 	}
@@ -195,7 +195,7 @@ func TestJoinPauseEndsWithTheMesh(t *testing.T) {
 	i.run(t)
 	failed := make(chan error, 1)
 	go func() {
-		_, _, err := DialJoin(context.Background(), TCP(i.addr()), newTestIdentity(t), i.isHost, []byte("guess"))
+		_, err := DialJoin(context.Background(), TCP(i.addr()), newTestIdentity(t), i.answer("guess"))
 		failed <- err
 	}()
 	eventually(t, "the guess", func() bool { return i.checked.Load() == 1 })
@@ -283,14 +283,14 @@ func TestJoinsAreBounded(t *testing.T) {
 		}
 		all = append(all, s)
 	}
-	if _, err := joinAt(t, i, newTestIdentity(t), sesame); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), crowdRefusal) {
+	_, err := dialJoin(t.Context(), TCP(i.addr()), newTestIdentity(t), i.answer(sesame), defaultKeepalive)
+	if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), crowdRefusal) {
 		t.Errorf("one too many: got %v, want ErrRefused with %q", err, crowdRefusal)
 	}
 	if got := i.checked.Load(); got != maxJoins {
 		t.Errorf("secrets checked: got %d, want %d: the code must not be used up", got, maxJoins)
 	}
-	all[0].Close()
-	eventually(t, "a slot", func() bool { return len(i.joins) < maxJoins })
+	time.AfterFunc(crowdPause/4, func() { all[0].Close() }) // the next one waits for its turn
 	if _, err := joinAt(t, i, newTestIdentity(t), sesame); err != nil {
 		t.Errorf("when another has left: %v", err)
 	}
@@ -354,7 +354,7 @@ func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
 	i := listenInviter(t, keepaliveOf(keepalive))
 	i.run(t)
 	p := newProxy(t, i.addr())
-	s, _, err := dialJoin(t.Context(), TCP(p.addr()), newTestIdentity(t), i.isHost, []byte(sesame), keepalive)
+	s, err := dialJoin(t.Context(), TCP(p.addr()), newTestIdentity(t), i.answer(sesame), keepalive)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -376,5 +376,45 @@ func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
 		}
 	case <-time.After(patience):
 		t.Error("the joiner still waits for an answer")
+	}
+}
+
+// TestJoinBelievesNoFalseServer dials servers that ask in another order than a node does, or not at all.
+func TestJoinBelievesNoFalseServer(t *testing.T) {
+	var learned atomic.Bool
+	for name, config := range map[string]ssh.ServerConfig{
+		"asks for nothing": {NoClientAuth: true},
+		"asks for the secret": {PasswordCallback: func(ssh.ConnMetadata, []byte) (*ssh.Permissions, error) {
+			learned.Store(true)
+			return nil, nil
+		}},
+		"knows the joiner": {
+			BannerCallback: func(ssh.ConnMetadata) string { return memberRefusal },
+			PublicKeyCallback: func(ssh.ConnMetadata, ssh.PublicKey) (*ssh.Permissions, error) {
+				learned.Store(true)
+				return nil, ErrMember
+			},
+		},
+	} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		config.AddHostKey(newTestIdentity(t).signer)
+		var server sync.WaitGroup
+		server.Go(func() {
+			if conn, err := l.Accept(); err == nil {
+				defer conn.Close()
+				if c, _, _, err := ssh.NewServerConn(conn, &config); err == nil {
+					c.Wait()
+				}
+			}
+		})
+		wrong := errors.New("no member")
+		_, err = DialJoin(t.Context(), TCP(l.Addr().String()), newTestIdentity(t), func(ssh.PublicKey, string) ([]byte, error) { return nil, wrong })
+		l.Close()
+		if server.Wait(); !errors.Is(err, wrong) || learned.Load() {
+			t.Errorf("a server that %s: got %v, and it has learned something: %v; want %v", name, err, learned.Load(), wrong)
+		}
 	}
 }

@@ -42,6 +42,7 @@ type Session struct {
 	inbound chan Stream
 	slots   chan struct{} // one for each inbound block channel that is not closed
 	sent    atomic.Uint64
+	rival   atomic.Pointer[rival]
 	extras  extras
 	drain   drainMeter
 	flight  flightMeter

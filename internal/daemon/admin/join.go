@@ -142,7 +142,7 @@ func (m *Manager) runJoiner(ctx context.Context, top string, made *topdir.New, j
 		return "", false, err
 	}
 	f.Portless, f.Settings.Mount.Path = true, "" // both are for its daemon
-	f.Made = made
+	f.Made, f.Joining = made, true
 	joined := false
 	quiet := terminal.Console{Out: io.Discard, Err: io.Discard, Env: func(string) string { return "" }}
 	err = f.Run(ctx, quiet, func(ctx context.Context, n *node.Node) (err error) {

@@ -8,6 +8,7 @@ import (
 	"resonate/internal/daemon/host"
 	"resonate/internal/folder"
 	"resonate/internal/folder/topdir"
+	"resonate/internal/network/members"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -45,6 +46,11 @@ func (m *Manager) JoinWith(ctx context.Context, top string, attempt Attempt) (er
 	return err
 }
 
+// HasJoined reports whether the directory top needs no join with a code at these addresses. It changes nothing.
+func (m *Manager) HasJoined(ctx context.Context, top string, addresses []string, code members.Code) bool {
+	return locate.HasMarker(top) && !m.isEnded(top) && m.contacts(top).HasJoined(ctx, addresses, code)
+}
+
 // tryNodes makes the attempt with the directory's node if that may do, and else with a new one.
 func (m *Manager) tryNodes(top string, steps *rollback, attempt func() (bool, error)) (admitted bool, err error) {
 	if folder.IsPortable(top) || folder.StateElsewhere(top, m.homes.State) != "" { // its node is not ours to replace
@@ -52,6 +58,9 @@ func (m *Manager) tryNodes(top string, steps *rollback, attempt func() (bool, er
 	}
 	if !m.isAbsent(top) && !m.isEnded(top) {
 		admitted, err = attempt()
+		if errors.Is(err, node.ErrForgotten) && m.contacts(top).NoteExpired() {
+			admitted, err = attempt()
+		}
 		otherFolder := errors.Is(err, node.ErrOtherFolder)
 		if otherFolder && m.hasPeers(top) {
 			return false, failure.New("", err, "choose another directory, or first take this one out of its folder: "+RemoveAdvice(top))

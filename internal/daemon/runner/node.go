@@ -58,7 +58,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	o.Relay, o.RelayConfigured = string(s.Relay), s.RelayInFile()
 	machine, _ := h.Machine() // a file with a mistake may have turned it off
 	o.DiscoverLost = machine.DiscoverLost && !s.Has("discover") && !f.role.temporary()
-	o.MachineRelay, o.Made = machine.Relay, f.Made
+	o.MachineRelay, o.Made, o.Joining = machine.Relay, f.Made, f.Joining
 	o.StoreProxy, o.CheckStoreDisk = h.Proxy, locate.CheckDisk
 	f.shareWithHost(&o)
 	if err := Instrument(&o.Folder); err != nil {

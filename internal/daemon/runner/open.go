@@ -53,8 +53,9 @@ type Folder struct {
 	Manager  *service.Manager // is notified of the daemon's state; nil: none
 	// Portless is set if the node runs only to join. It then takes no port, which the folder would have to keep.
 	Portless bool
-	// Made is as in node.Options.
-	Made *topdir.New
+	// Made and Joining are as in node.Options.
+	Made    *topdir.New
+	Joining bool
 	// ServesPass is set if the node of a login runs only for the peer's pass.
 	ServesPass bool
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/fetcher"
+	"resonate/internal/network/members"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
@@ -137,7 +138,9 @@ func (pl *planner) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Con
 // One that the horizon has passed while it was queued was not: its deletion would have been queued behind it. Its
 // author has lost it instead, and has gone on with later stamps.
 func (pl *planner) isObsolete(in *incoming, mine *merkle.Entry) bool {
-	uncounted := func(p *peer) bool { return !reconcile.Counted(in.theirs, pl.members[p.ID], pl.catalog.Horizon()) }
+	uncounted := func(p *peer) bool {
+		return !reconcile.Counted(in.theirs, pl.members[p.ID], pl.catalog.Horizon()) && !pl.Members().Inherited(members.ID(p.ID), in.theirs.Version.Vector)
+	}
 	if pl.o.guest && (in.theirs.Live() || mine != nil) || in.theirs.Live() && (in.aboveHorizon || slices.ContainsFunc(in.from, uncounted)) {
 		return false
 	}

@@ -19,14 +19,21 @@ import (
 
 var thisSystem = sync.OnceValue(systemID)
 
+// SystemTag returns a hash of this system's ID. The ID itself is confidential: see machine-id(5).
+func SystemTag() string { return tagOf(thisSystem()) }
+
+func tagOf(system string) string {
+	sum := sha256.Sum256([]byte("resonate system\x00" + system))
+	return hex.EncodeToString(sum[:8])
+}
+
 // Identity returns the machine's key, and creates it if there is none.
 func (s Store) Identity() (*sshconn.Identity, error) { return s.identityOn(thisSystem()) }
 
 // identityOn returns the key for the system with an ID. A home directory may be shared by several systems, or cloned to
 // another. So the file "key" belongs to the system that the file "system" names, and any other has its own.
 func (s Store) identityOn(system string) (*sshconn.Identity, error) {
-	sum := sha256.Sum256([]byte("resonate system\x00" + system)) // the ID itself is confidential: see machine-id(5)
-	tag, name := hex.EncodeToString(sum[:8]), "key"
+	tag, name := tagOf(system), "key"
 	owner, err := s.keyOwner(tag)
 	if err != nil {
 		return nil, fmt.Errorf("open this machine's key: %w", err)

@@ -12,7 +12,14 @@ import (
 // command that ends it.
 func Grants(top string, invitations []control.OpenInvitation, offers []control.Offer) (lines []string) {
 	for _, i := range invitations {
-		lines = append(lines, fmt.Sprintf("open invitation (%s); to cancel it: resonate invite -cancel -dir %s", terms(i.ReadOnly, i.Until), ShellPath(top)))
+		what := terms(i.ReadOnly, i.Until)
+		if i.Reusable {
+			what = "reusable, made by " + Name(i.By) + ", " + what
+		}
+		if i.Ephemeral() > 0 {
+			what += ", for machines that are forgotten after " + Duration(i.Ephemeral())
+		}
+		lines = append(lines, fmt.Sprintf("open invitation (%s); to cancel it: resonate invite -cancel -dir %s", what, ShellPath(top)))
 	}
 	for _, o := range offers {
 		if o.Grants() {

@@ -9,6 +9,7 @@ import (
 
 	"resonate/internal/engine/peers/progress"
 	"resonate/internal/folder"
+	"resonate/internal/network/members"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -336,6 +337,7 @@ func (s *Manager) AskAgain(path string) {
 // wasDeleted reports whether a peer lacks e because every member has seen its deletion.
 func (s *Manager) wasDeleted(p *Peer, path string, e *merkle.Entry) bool {
 	horizon := s.catalog.Horizon()
-	counted := reconcile.Counted(e, p.Reported(s.self), horizon) || s.cameFromStore(p, e)
+	counted := reconcile.Counted(e, p.Reported(s.self), horizon) || s.cameFromStore(p, e) ||
+		s.cluster.Inherited(members.ID(s.self), e.Version.Vector)
 	return counted && reconcile.Forgotten(path, e, p.seenAtDiff, p.Seen, horizon)
 }

@@ -56,7 +56,7 @@ export function Offers({ list }) {
 // Invitations lists the codes with which a machine can still join some folders.
 export function Invitations({ folders }) {
   const rows = folders.flatMap(folder => (folder.status?.invitations || []).map(it => html`<li key=${folder.path + it.until}><span class="busy"><${Icon} name="share" /></span>
-    <p class="text">An invitation to <b><bdi>${folder.name}</bdi></b> is open, ${accessOf(it)}. <span class="quiet">Whoever has its code can join until ${when(it.until)}.</span></p>
+    <p class="text">An invitation to <b><bdi>${folder.name}</bdi></b> is open, ${accessOf(it)}. <span class="quiet">Whoever has its code can join until ${when(it.until)}.${it.reusable && html` It is reusable: <bdi>${visible(it.by)}</bdi> made it for any number of machines${it.ephemeral_seconds > 0 && ', which are forgotten when they stay away'}.`}</span></p>
     <div class="actions"><${Button} aria-label=${'Cancel the invitation to ' + folder.name} act=${async () => { await post(folder, 'v1/invite/cancel') }}>Cancel<//></div></li>`))
   return rows.length > 0 && html`<ul class="card rows invitations" aria-label="Open invitations">${rows}</ul>`
 }

@@ -1,0 +1,38 @@
+package clone
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestIs(t *testing.T) {
+	state := t.TempDir()
+	if Is(state, System{"1", "web1"}) {
+		t.Error("a node without a record is a clone")
+	}
+	if err := Note(state, System{"1", "web1"}); err != nil || MayBe(state) {
+		t.Fatal(err, MayBe(state))
+	}
+	for here, want := range map[System]bool{{"1", "web1"}: false, {"1", "renamed"}: false, {"2", "web1"}: false, {"2", "web2"}: true} {
+		if got := Is(state, here); got != want {
+			t.Errorf("on %v: got %v, want %v", here, got, want)
+		}
+	}
+	if err := NoteRefused(state, InUse); err != nil || !Is(state, System{"1", "web1"}) {
+		t.Errorf("after a refusal: got %v, and no clone", err)
+	}
+}
+
+func FuzzSystems(f *testing.F) {
+	f.Add("1 \"web1\"\n2", "web\n2")
+	state := f.TempDir()
+	f.Fuzz(func(t *testing.T, text, host string) {
+		if err := os.WriteFile(filepath.Join(state, systemsFile), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if here := (System{"3", host}); Note(state, here) != nil || Is(state, here) {
+			t.Error("a node is a clone on the system that it has noted")
+		}
+	})
+}
