@@ -145,7 +145,11 @@ func (r *Replica) readIndex() error {
 	if err := r.folder.Migrate(r.index); err != nil {
 		return err
 	}
+	if r.folder.Marker.Folder.Shared {
+		r.metadata.Unindexed = time.Now().UnixNano() // until a record is found
+	}
 	return r.index.Load(func(path string, rec index.Record) error {
+		r.metadata.Unindexed = 0
 		r.loadPath(path, rec)
 		r.git.Note(path)
 		if rec.Entry.Live() && rec.Disk.Kind == rec.Entry.Kind && !r.metadata.Matches(rec.Disk, rec.Entry) {

@@ -31,6 +31,8 @@ type Rules struct {
 	Catalog   *catalog.Catalog
 	Tick      *fsclock.Tick
 	KeepOwner bool
+	// Unindexed is when a shared folder was opened with an empty index, in nanoseconds since 1970; otherwise 0.
+	Unindexed int64
 
 	formers  formers
 	defaults map[string]knownDefault // by directory, for one turn
@@ -88,7 +90,7 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 	}
 	mine, have := r.predecessor(path, found, *disk)
 	if mine == nil || mine.Kind != found.Kind {
-		return found
+		return r.withoutLocalMode(found, *disk)
 	}
 	attrs, rewritten := *found, found.Content != mine.Content
 	inherited := r.inheritedIn(path, found, *disk, mine, have)
@@ -156,6 +158,19 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 		attrs.Xattrs = withLabels(attrs.Xattrs, mine.Xattrs)
 	}
 	slices.SortFunc(attrs.Xattrs, func(a, b merkle.Xattr) int { return strings.Compare(a.Name, b.Name) })
+	return &attrs
+}
+
+// withoutLocalMode returns the attributes of a file or directory that may have arrived before the index was lost. If it
+// has the local mode, its synced one is unknown. Without the group's and others' write permission it usually has the
+// plain mode, which yields to that of any peer's version: see package reconcile.
+func (r *Rules) withoutLocalMode(found *merkle.Attributes, disk index.Disk) *merkle.Attributes {
+	local := r.Folder.LocalMode(found)
+	if local == 0 || r.Unindexed == 0 || disk.CTime > r.Unindexed || (local^found.Mode)&0o777 != 0 {
+		return found
+	}
+	attrs := *found
+	attrs.Mode = local & 0o755
 	return &attrs
 }
 
