@@ -37,6 +37,7 @@ func TestAnotherUsersFileKeepsItsModeAndDate(t *testing.T) {
 	server.write("team/date", "1") // these are root's
 	server.write("team/mode", "2")
 	server.write("open/mode", "3")
+	server.write("open/rounded", "4")
 	if err := errors.Join(os.Chmod(server.dir+"/team", 0o777|os.ModeSticky), os.Chmod(server.dir+"/open", 0o777)); err != nil {
 		t.Fatal(err)
 	}
@@ -46,6 +47,22 @@ func TestAnotherUsersFileKeepsItsModeAndDate(t *testing.T) {
 	laptop.startAsNobody(t)
 	c.settled()
 	date := time.Unix(1e9, 0)
+	rounded := func(d *daemon) (time.Time, error) {
+		info, err := os.Stat(d.dir + "/open/rounded")
+		if err != nil {
+			return time.Time{}, err
+		}
+		whole := info.ModTime().Truncate(time.Second)
+		if !whole.Equal(info.ModTime()) {
+			err = fmt.Errorf("%s has the date %v, want whole seconds", d.dir, info.ModTime())
+		}
+		return whole, err
+	}
+	whole, _ := rounded(server) // nginx sets that date on an upload
+	if err := os.Chtimes(server.dir+"/open/rounded", whole, whole); err != nil {
+		t.Fatal(err)
+	}
+	c.until(10*time.Second, func() error { _, err := rounded(laptop); return err })
 	err := errors.Join(os.Chtimes(laptop.dir+"/team/date", date, date), os.Chmod(laptop.dir+"/team/mode", 0o755), os.Chmod(laptop.dir+"/team", 0o775))
 	if err = errors.Join(err, os.Chmod(laptop.dir+"/open/mode", 0o600)); err != nil {
 		t.Fatal(err)

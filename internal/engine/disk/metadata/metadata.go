@@ -11,6 +11,7 @@ package metadata
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -70,15 +71,22 @@ func (r *Rules) MayDiffer(have index.Disk, e *merkle.Entry) bool {
 
 // UnroundedMTime returns the mtime of a file. That is the synced one if content and mtime are as the node has left
 // them: the disk may know whole seconds only. EncFS drops the fraction of a second later, whenever the file or its
-// directory is renamed.
+// directory is renamed. That rule is not for another user's file, such as an upload that nginx has dated: the fraction
+// could not be put back.
 func (r *Rules) UnroundedMTime(path string, found *merkle.Attributes, onDisk int64) int64 {
 	mine := r.Catalog.Tree.Get(path)
 	same := mine.Live() && mine.Kind == found.Kind && mine.Content == found.Content && mine.Target == found.Target
 	left := r.Catalog.CurrentDisk(path).MTime
-	if same && (onDisk == left || onDisk == left-left%int64(time.Second)) {
+	if same && (onDisk == left || onDisk == left-left%int64(time.Second) && !r.isAnotherUsers(path)) {
 		return mine.MTime
 	}
 	return found.MTime
+}
+
+// isAnotherUsers reports whether this user cannot set the mtime of a file, because it has another owner.
+func (r *Rules) isAnotherUsers(path string) bool {
+	info, err := r.Folder.Root.Lstat(path)
+	return err == nil && os.Geteuid() > 0 && int(info.UID) != os.Geteuid()
 }
 
 // Complete returns the attributes that were found at a path, with the synced ones that could not be set on this disk.
