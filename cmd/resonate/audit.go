@@ -192,6 +192,8 @@ func renderAudited(a control.Audited, self string, zone *time.Location) string {
 		add("caused by an update from %s", nodeShown(a.Peer, self))
 	case a.Kind == "applied" || a.Kind == "recovered":
 		add("%s", describeOrigin(a, self))
+	case a.Device != "":
+		add("by %s", a.Device)
 	case a.Kind == "behind":
 		add("%s has seen a change by this node from %s, later than any that this node remembers",
 			nodeShown(a.Peer, self), time.UnixMicro(int64(a.Stamp)).In(zone).Format(keptTime))

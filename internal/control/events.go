@@ -43,6 +43,7 @@ type Event struct {
 	Stamp  uint64    `json:"stamp,omitempty"`  // the author's
 	Claim  string    `json:"claim,omitempty"`  // if this node is falsely named as author: "not known" or "never made"
 	Token  string    `json:"token,omitempty"`  // GENERATION.INDEX of the lock it was made under
+	Device string    `json:"device,omitempty"` // the device that made a change over SFTP
 
 	Name      string     `json:"name,omitempty"`      // the name of a named lock
 	Mode      string     `json:"mode,omitempty"`      // of a lock

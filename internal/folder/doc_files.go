@@ -18,6 +18,7 @@ package folder
 //	tmp/        temporary files; on the folder's file system, so that they can be swapped in
 //	history/    replaced and deleted versions, named PATH~TIME: plain files, differences between versions of a large
 //	            file, and directories that were deleted as a whole
+//	staged/     DEVICE/PATH: a complete upload with a temporary name, until the device renames it
 //	patch/      notes of unfinished patches, and the versions that are being patched
 //	before/ID/  for a command that may be rolled back: numbered copies, and "list", which describes them; only "over"
 //	            once the command is kept or undone
@@ -107,6 +108,12 @@ package folder
 //	tls/            the certificate, cert.pem, and its key, key.pem
 //	http-keys       where those three are instead: .resonate of the folder that -http-keys named last
 //
+// For devices:
+//
+//	devices/NAME/login     as JSON: whether it may only read, when it was added, and its key or its password's SHA-256
+//	devices/NAME/versions  a line for each change: a path (quoted), the hash of the content that the device has read or
+//	                       written there, and whether an upload is unfinished
+//
 // While a content cannot be fetched:
 //
 //	lost            a line for each change of the list of "resonate lost": path, hash of the entry, size and state
@@ -129,6 +136,7 @@ package folder
 //	STATE/resonate/carried/HASH            a path at which a carried folder was, so that a missing disk is noticed
 //	CONFIG/resonate/machine/settings.toml  the settings of the whole machine
 //	STATE/resonate/machine/key             the machine's key; "system" names its system, and another has key-TAG
+//	STATE/resonate/machine/device-key      the host key that devices see
 //	STATE/resonate/machine/known.json      the other machines: their names, nodes and addresses, and which are removed
 //	STATE/resonate/machine/host.*          the host's lock and socket, and its log if it runs without systemd
 //	CONFIG/systemd/user/resonate.service   the host's unit, written by "resonate start"

@@ -100,7 +100,7 @@ func (fo *Folder) removeOurs(keepIgnored bool) (left string, err error) {
 	if info, statErr := fo.Root.Lstat(marksPath); statErr == nil && info.Size == 0 {
 		err = errors.Join(err, fo.Root.Remove("forget.remove", marksPath))
 	}
-	for _, name := range []string{WatchDir, TmpDir, UnstorableDir, HistoryDir} {
+	for _, name := range []string{WatchDir, TmpDir, StagedDir, UnstorableDir, HistoryDir} {
 		_ = fo.Root.RemoveDir("forget.remove", name) // if it is empty
 	}
 	if keepIgnored = keepIgnored && HasIgnored(fo.Root.Name()); !keepIgnored {

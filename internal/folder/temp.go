@@ -46,6 +46,9 @@ func (fo *Folder) RemoveTree(dir string) error {
 // never swapped into the folder, so no user has written to it. Only a file without this ending may displace another.
 const Partial = ".part"
 
+// StagedDir has the complete uploads of devices that still await their final names.
+const StagedDir = StateDir + "/staged"
+
 // besidePrefix begins the names of temporary files that are created beside their destinations. They are resonate's own
 // (private.go), and use Partial like other temporary files.
 const besidePrefix = StateDir + "-tmp-"

@@ -30,6 +30,7 @@ import (
 	"sync"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/device"
 	"resonate/internal/engine/disk/recent"
 	"resonate/internal/engine/lock/fileapi"
 	"resonate/internal/engine/safety/undelete"
@@ -68,6 +69,9 @@ type Replica struct {
 	intents    *index.Intents
 	watching   sync.WaitGroup
 	abandoned  bool // Run ended before all state was saved
+
+	// Devices serves the folder over SFTP.
+	Devices *device.Server
 }
 
 // Identity returns the node's key.

@@ -125,6 +125,7 @@ func Open(o Options) (*Replica, error) {
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Copies: r.copies,
 		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
 	})
+	r.Devices = newDevices(r)
 	r.selection = r.newSelection()
 	r.splits = splits.New(splits.Config{
 		Self: r.self, State: p.State, Notes: r.notes.Notes, Members: r.members, Catalog: r.catalog, Loop: r.loop, Log: r.log,

@@ -29,6 +29,7 @@ const (
 	Recovered Kind = 3 // startup found a change that was applied before a crash; its sender may be unknown
 	Conflict  Kind = 4 // two concurrent versions were both kept
 	Behind    Kind = 5 // a peer has seen a later operation of this node than this node knows of
+	Device    Kind = 6 // a device changed the folder over SFTP; the change is published like any other
 
 	Granted  Kind = 16 // a lock was granted
 	Recalled Kind = 17 // its holder was asked to release it
@@ -46,6 +47,7 @@ const (
 
 var kindNames = map[Kind]string{
 	Published: "published", Applied: "applied", Recovered: "recovered", Conflict: "conflict", Behind: "behind",
+	Device:  "device",
 	Granted: "lock-granted", Recalled: "lock-recalled", Expired: "lock-expired", Forced: "lock-forced", Released: "lock-released",
 	Held:    "lock-held",
 	Started: "started", Ended: "ended", Dropped: "dropped", Lost: "lost", Missed: "missed",
@@ -110,7 +112,7 @@ type Record struct {
 	// Extends is set if the change only adds to the path's previous version, which a program was still writing.
 	Extends bool
 
-	Name   string // for a named lock, instead of Path
+	Name   string // for a named lock, instead of Path; for Device, the device
 	Mode   uint8  // for a lock: 0 exclusive, 1 shared, 2 one of several permits
 	Cause  string // free text; for Started, the program's version
 	Anchor Hash   // for Dropped: the hash of the last dropped record

@@ -13,7 +13,7 @@ import (
 var layers = map[string][]string{
 	".":        {"cmd", "internal", "fusefs", "locking", "syncproto", "watcher", "merkle", "pkg"},
 	"internal": {"daemon", "ui", "node", "engine", "store", "network", "folder", "reconcile", "control"},
-	engine:     {"replica", "inspect", "subset", "mount", "lock", "merge", "history", "safety", "peers", "disk", "state", "transfer"},
+	engine:     {"replica", "device", "inspect", "subset", "mount", "lock", "merge", "history", "safety", "peers", "disk", "state", "transfer"},
 }
 
 const engine = "internal/engine"

@@ -41,6 +41,7 @@ type List struct {
 	stillOpen    map[string]bool     // see SavedUnseen and LockRemoved
 	unfinished   map[uint64]openFile // by inode
 	unfinishedAt map[string]uint64   // the inodes of those that have not been renamed
+	uploads      map[string]uint64   // see Uploaded
 	arrivals     map[string]*arrival
 	followed     []*arrival // those with a descriptor, the oldest first
 	loaded       []string   // see loaded.go; the oldest first
@@ -55,7 +56,7 @@ func New(c Config) *List {
 	return &List{
 		Config: c, replaced: make(map[string]*replaced), stillOpen: make(map[string]bool), unfinished: make(map[uint64]openFile),
 		wroteLock: make(map[string]bool), unfinishedAt: make(map[string]uint64),
-		arrivals: make(map[string]*arrival), inLoaded: make(map[string]bool),
+		arrivals: make(map[string]*arrival), inLoaded: make(map[string]bool), uploads: make(map[string]uint64),
 	}
 }
 

@@ -184,7 +184,7 @@ func (l *List) look(f *replaced) {
 
 func (l *List) lookAtReplaced() {
 	for path, f := range l.replaced {
-		if l.current(path) == nil || l.hasLeft(f) {
+		if l.current(path) == nil && !l.isUnpublishedUpload(path) || l.hasLeft(f) {
 			l.drop(path)
 		} else {
 			l.look(f)

@@ -130,7 +130,7 @@ func (l *List) dropArrival(path string) {
 // dropOutdated releases the files that are no longer in the folder, so that their space is freed.
 func (l *List) dropOutdated() {
 	for _, a := range slices.Clone(l.followed) {
-		if !l.isSynced(a.path, a.content) || l.Recorded(a.path).Kind != merkle.File {
+		if (!l.isSynced(a.path, a.content) || l.Recorded(a.path).Kind != merkle.File) && !l.isUnpublishedUpload(a.path) {
 			l.dropArrival(a.path)
 		}
 	}

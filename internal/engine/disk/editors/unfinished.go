@@ -40,6 +40,9 @@ func (l *List) NoteRead(path string, info safefs.Info, open bool) {
 // mayBeFinished says that it may be a document of its own, which a user has edited and then renamed. It then counts
 // only if it was never seen closed under that other name.
 func (l *List) WasWrittenAcross(path string, now, replaced index.Disk, mayBeFinished bool) bool {
+	if inode, uploaded := l.uploads[path]; uploaded && inode == now.Inode {
+		return false
+	}
 	other := l.unfinished[now.Inode].path
 	if !l.isReceived(path) || now.MTime < replaced.CTime || mayBeFinished && (other == "" || other == path) {
 		return false

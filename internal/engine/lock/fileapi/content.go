@@ -99,18 +99,23 @@ func DiskError(err error) error {
 	return err
 }
 
+// Inherit gives a new content the attributes that it keeps of the file that it replaces.
+func Inherit(a *merkle.Attributes, old merkle.Attributes) {
+	a.Mode, a.Owner = old.Mode&keptMode, old.Owner
+	for _, x := range old.Xattrs {
+		if x.Name != safefs.XattrCapability {
+			a.Xattrs = append(a.Xattrs, x)
+		}
+	}
+}
+
 // prepare gives the temporary file the attributes that it needs to replace mine, and syncs it to disk.
 func (c *Content) prepare(mine *merkle.Entry) (err error) {
 	c.Attrs = merkle.Attributes{
-		Kind: merkle.File, Mode: newMode, Size: c.Blocks.Size(), MTime: time.Now().UnixNano(), Content: c.Blocks.Root(), Owner: c.s.Folder.OwnOwner(),
+		Kind: merkle.File, Mode: NewMode, Size: c.Blocks.Size(), MTime: time.Now().UnixNano(), Content: c.Blocks.Root(), Owner: c.s.Folder.OwnOwner(),
 	}
 	if mine.Live() && mine.Kind == merkle.File {
-		c.Attrs.Mode, c.Attrs.Owner = mine.Mode&keptMode, mine.Owner
-		for _, x := range mine.Xattrs {
-			if x.Name != safefs.XattrCapability {
-				c.Attrs.Xattrs = append(c.Attrs.Xattrs, x)
-			}
-		}
+		Inherit(&c.Attrs, mine.Attributes)
 	}
 	f, err := c.open()
 	if err != nil {

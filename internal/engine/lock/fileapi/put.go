@@ -20,9 +20,11 @@ const (
 	askTime   = 5 * time.Second // of that, for learning the newest version
 	askAgain  = 50 * time.Millisecond
 	maxAsking = 32     // puts and gets that ask the peers at a time; a peer limits its barriers
-	newMode   = 0o644  // of a new file
 	keptMode  = 0o1777 // the bits that a replaced file keeps: a write would clear the others
 )
+
+// NewMode is the mode of a new file.
+const NewMode = 0o644
 
 // ErrLockLost reports that a lock was lost before anything was done under it.
 var ErrLockLost = errors.New("the lock was lost")

@@ -54,6 +54,19 @@ func (m *Manager) LockForCommand(ctx context.Context, paths []string, below bool
 	}, nil
 }
 
+// CheckUnlocked is LockForCommand for one path, but takes no lock.
+func (m *Manager) CheckUnlocked(ctx context.Context, path string, below bool) error {
+	if m.Locks == nil {
+		return nil
+	}
+	scopes := scopesOf([]string{path}, below)
+	if _, mine := m.Locks.Use(scopes[0]); mine {
+		m.Locks.EndUse(scopes...)
+		return nil
+	}
+	return m.checkUnlocked(ctx, scopes)
+}
+
 // scopesOf returns the sorted scopes of paths.
 func scopesOf(paths []string, below bool) (scopes []locking.Scope) {
 	kind := locking.OnePath

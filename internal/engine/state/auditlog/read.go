@@ -110,6 +110,8 @@ func eventOf(rec audit.Record, self merkle.NodeID, name func(merkle.NodeID) stri
 	switch {
 	case rec.Kind == audit.Conflict:
 		e.Copy = rec.Other
+	case rec.Kind == audit.Device:
+		e.Device, e.Name = rec.Name, ""
 	case rec.Kind.Lock():
 		e.Mode = lockMode(rec.Mode)
 	default:

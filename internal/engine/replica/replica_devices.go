@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"context"
+
+	"resonate/internal/engine/device"
+	"resonate/internal/engine/disk/editors"
+	"resonate/internal/engine/state/auditlog"
+	"resonate/internal/folder"
+	"resonate/internal/folder/audit"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/fs/safefs"
+)
+
+// This file connects package device to the folder.
+
+// A DeviceLogin is a device that has authenticated.
+type DeviceLogin = device.Login
+
+func newDevices(r *Replica) *device.Server {
+	h := devicesHost{conflictsHost{r}}
+	return device.New(device.Config{
+		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Room: r.room, ReceiveOnly: r.o.Mode == Receive, Host: h, Writer: h, Log: r.log,
+		ToHistory: func(file, path string) error { return r.placer.Direct.ToHistoryOf(file, path) },
+	})
+}
+
+// A devicesHost is a replica as package device needs it.
+type devicesHost struct{ conflictsHost }
+
+func (h devicesHost) Ignores(path string, info safefs.Info) bool {
+	h.r.rules.NoteFound(path, info, h.r.forRules) // the scan may not have seen its rename yet
+	return h.r.ignores(path, info.Kind == safefs.Dir)
+}
+
+func (h devicesHost) Exposes(from, to string) bool { return h.r.scanner.exposesIgnored(from, to) }
+
+func (h devicesHost) Content(path string, info safefs.Info) merkle.Hash {
+	disk, e := h.r.catalog.CurrentDisk(path), h.r.tree.Get(path)
+	if !e.Live() || !folder.SameDisk(disk, info) || disk.CTime != info.CTime || h.r.at(path).is(mustScan|beingRead|changedHere|onHold) {
+		return merkle.Hash{}
+	}
+	return e.Content
+}
+
+func (h devicesHost) CheckUnlocked(ctx context.Context, path string, below bool) error {
+	return h.r.mountLocks.CheckUnlocked(ctx, path, below)
+}
+
+func (h devicesHost) Note(name, path, action string) {
+	h.r.audit.Add(audit.Record{Kind: audit.Device, Path: path, Name: name, Cause: action})
+}
+
+// Put moves the file to the name of the conflict copy, if there is to be one, and then swaps the two. So both are in
+// the folder at every moment.
+func (h devicesHost) Put(p device.Put) (copyPath string, err error) {
+	r, to := h.r, p.Path
+	var loser *merkle.Entry
+	if p.Conflict {
+		loser = h.versionAt(p.Path, p.Old)
+		to = reconcile.ConflictPath(p.Path, loser)
+	}
+	// A program here that has the old file in memory must not save over this one unnoticed, as with a peer's version.
+	use := r.applier.useOf(p.Path)
+	use.Previous = editors.Previous{Content: p.Old.Content, Size: p.Old.Size}
+	swap := r.editors.Replacing(p.Path, p.File, &merkle.Entry{Kind: merkle.File, Content: p.Content}, use)
+	copied, err := r.applier.swapInOrCopy("device.remove", p.File, to)
+	if copied && err == nil {
+		r.temps.RemoveOrRetry("device.remove", p.File)
+	}
+	if p.Conflict && err == nil {
+		copyPath = to
+		r.markForScan(to)
+		err = r.placer.InWritable(to, func() error { return r.placer.Direct.Swap("device.conflict", to, p.Path) })
+	}
+	info, _ := r.root.Lstat(p.Path) // the scan reports an error
+	if swap.Done(err == nil, info.Inode, info.CTime); err != nil {
+		return copyPath, err
+	}
+	r.editors.Uploaded(p.Path, info.Inode)
+	r.markForScan(p.Path)
+	if p.Conflict {
+		rec := auditlog.RecordOf(audit.Conflict, p.Path, loser)
+		rec.Other = copyPath
+		r.audit.Add(rec)
+	}
+	return copyPath, nil
+}
+
+// versionAt returns a version that names the conflict copy of the file at path: the synced one if that is the file,
+// and its name is free.
+func (h devicesHost) versionAt(path string, file device.Version) *merkle.Entry {
+	if e := h.r.tree.Get(path); e.Live() && e.Content == file.Content && !h.r.Exists(reconcile.ConflictPath(path, e)) {
+		return e
+	}
+	return &merkle.Entry{Kind: merkle.File, Content: file.Content, Version: merkle.Version{Author: h.r.self, Stamp: h.r.catalog.Stamps.Spend()}}
+}
+
+func (h devicesHost) Remove(path string, kind safefs.Kind) error {
+	direct := h.r.placer.Direct
+	if kind == safefs.Dir {
+		return h.r.placer.InWritable(path, func() error { return direct.RemoveEmpty("device.rmdir", path) })
+	}
+	if err := h.CheckClosed(path); err != nil {
+		return err
+	}
+	return h.r.placer.InWritable(path, func() error { return direct.ToHistory(path) })
+}
+
+func (h devicesHost) Rename(from, to string) error {
+	return h.r.placer.Direct.Rename("device.rename", from, to)
+}
+
+func (h devicesHost) Mkdir(path string) error {
+	err := h.r.placer.InWritable(path, func() error { return h.r.placer.AddDir("device.mkdir", path, 0o755) })
+	if err == nil {
+		h.r.applier.inheritRestored(path)
+	}
+	return err
+}
+
+func (h devicesHost) SetMTime(path string, mtime int64) error {
+	return h.r.editors.Touch(path, mtime, func() error { return h.r.root.SetMTime("device.mtime", path, mtime) })
+}
