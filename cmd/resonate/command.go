@@ -117,6 +117,7 @@ func commands() []command {
 		peersCommand(),
 		offerCommand(),
 		offersCommand(),
+		devicesCommand(),
 		storeCommand(),
 	)
 	group("For operators",

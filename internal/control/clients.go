@@ -88,7 +88,7 @@ func (c Clients) Add(name string, rights Rights) (token string, err error) {
 		return "", fmt.Errorf("add client %s: %w", name, err)
 	}
 	token = name + "." + rand.Text()
-	_, err = fmt.Fprintln(f, rights, hashOfToken(token))
+	_, err = fmt.Fprintln(f, rights, HashSecret(token))
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(path)
 		return "", fmt.Errorf("add client %s: %w", name, err)
@@ -166,7 +166,7 @@ func (l ownedLocks) Lock(ctx context.Context, q LockRequest) (Lock, error) {
 func (c Clients) admit(r *http.Request, token string) (*http.Request, error) {
 	name, _, _ := strings.Cut(token, ".")
 	a, hash, err := c.read(name)
-	if err != nil || subtle.ConstantTimeCompare([]byte(hash), []byte(hashOfToken(token))) != 1 {
+	if err != nil || !MatchesSecret(hash, token) {
 		return nil, errNoToken
 	}
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
@@ -180,7 +180,13 @@ func (c Clients) admit(r *http.Request, token string) (*http.Request, error) {
 	return r.WithContext(context.WithValue(r.Context(), accessKey{}, name)), nil
 }
 
-func hashOfToken(token string) string {
-	sum := sha256.Sum256([]byte(token))
+// HashSecret returns what is stored of a generated secret. That is too long to be guessed, so one round is enough.
+func HashSecret(secret string) string {
+	sum := sha256.Sum256([]byte(secret))
 	return hex.EncodeToString(sum[:])
+}
+
+// MatchesSecret reports whether hash is that of a secret. It takes the same time either way.
+func MatchesSecret(hash, secret string) bool {
+	return subtle.ConstantTimeCompare([]byte(hash), []byte(HashSecret(secret))) == 1
 }

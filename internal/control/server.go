@@ -27,6 +27,7 @@ type Services struct {
 	Daemon  Daemon
 	Cluster Cluster
 	Logins  Logins
+	Devices Devices
 	Store   StoreUser
 	Locker  Locker // nil if the node has no locks
 	Files   Files
@@ -42,6 +43,7 @@ func Serve(ctx context.Context, ln net.Listener, of Services, log *slog.Logger) 
 	s := &server{d: of.Daemon, c: of.Cluster, u: of.Store, p: of.Process, log: log, mux: http.NewServeMux()}
 	s.routes()
 	s.loginRoutes(of.Logins)
+	s.deviceRoutes(of.Devices)
 	s.lockRoutes(of.Locker)
 	s.directoryRoute(of.Locker)
 	mux := http.NewServeMux()

@@ -33,7 +33,7 @@ func (n *Node) openPorts(c sshconn.Config) (err error) {
 	if p := n.o.Shared; p != nil {
 		n.ports.router = &p.router
 	}
-	c.Route = n.ports.router.route
+	c.Route, c.Devices = n.ports.router.route, n.ports.router.devices(n.o.Folder.StateHome)
 	if n.endpoint, err = sshconn.Listen(nil, c); err != nil {
 		return err
 	}

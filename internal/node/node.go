@@ -245,7 +245,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return nil
 	})
 	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runLockService, n.store.client.Run}
-	runs = append(runs, n.disposables.run, n.ephemerals.run, clones{n}.run, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
+	runs = append(runs, Devices{n}.run, n.disposables.run, n.ephemerals.run, clones{n}.run, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
 	if n.o.MarkLocked && !n.o.Folder.Witness && !n.replica.IsGuest() {
 		runs = append(runs, n.locks.MarkLocked)
 	}

@@ -56,7 +56,8 @@ func OpenPort(o PortOptions) (*Port, error) {
 	p := &Port{o: o, dir: store.Dir(), host: cmp.Or(o.Listen, loopbackHost)}
 	p.router.states = filepath.Dir(p.dir)
 	nobody := func(sshconn.PublicKey) error { return errNoFolder }
-	if p.endpoint, err = sshconn.Listen(nil, sshconn.Config{Identity: id, Trusted: nobody, Route: p.route, Log: o.Log}); err != nil {
+	c := sshconn.Config{Identity: id, Trusted: nobody, Route: p.route, Devices: p.router.devices(o.StateHome), Log: o.Log}
+	if p.endpoint, err = sshconn.Listen(nil, c); err != nil {
 		return nil, err
 	}
 	if err := p.listen(); err != nil {

@@ -57,7 +57,7 @@ func (m *testNode) serveControl() {
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() {
-		control.Serve(m.t.Context(), ln, control.Services{Daemon: m.replica, Cluster: m.Node, Store: m.Store()}, slog.New(slog.DiscardHandler))
+		control.Serve(m.t.Context(), ln, control.Services{Daemon: m.replica, Cluster: m.Node, Devices: Devices{m.Node}, Store: m.Store()}, slog.New(slog.DiscardHandler))
 	})
 	m.t.Cleanup(func() {
 		m.end()

@@ -28,10 +28,11 @@ func (m *Mesh) admit(ctx context.Context, g *pendingConn) {
 		timers.Sleep(ctx, a.wait)
 		a = e.limiterOf(g).enter(g, time.Now())
 	}
-	if a.crowded && !g.stray && e.notices.due("listener", "crowded", time.Now()) {
+	quiet := g.stray || g.device // serveDevice logs the failures of devices
+	if a.crowded && !quiet && e.notices.due("listener", "crowded", time.Now()) {
 		e.log.Warn("closed a connection: too many connections are waiting to authenticate", "newest", conn.RemoteAddr().String(), "limit", maxHandshakes, "from one address", maxOfOneSource)
 	}
-	if a.refused && !g.stray && e.notices.due("listener", "flood", time.Now()) {
+	if a.refused && !quiet && e.notices.due("listener", "flood", time.Now()) {
 		e.log.Warn("closed a connection: too many attempts from its address", "remote", conn.RemoteAddr().String(), "per second", newRate)
 	}
 	if a.refused || a.wait > 0 {
@@ -39,13 +40,20 @@ func (m *Mesh) admit(ctx context.Context, g *pendingConn) {
 		conn.Close()
 		return
 	}
-	m.wg.Go(func() { m.receive(ctx, g) })
+	if g.device {
+		m.wg.Go(func() { e.serveDevice(ctx, g) })
+	} else {
+		m.wg.Go(func() { m.receive(ctx, g) })
+	}
 }
 
 // limiterOf returns the limiter that counts g.
 func (e *Endpoint) limiterOf(g *pendingConn) *handshakeLimiter {
-	if g.stray {
+	switch {
+	case g.stray:
 		return &e.strays
+	case g.device:
+		return &e.devices.handshakes
 	}
 	return &e.handshakes
 }

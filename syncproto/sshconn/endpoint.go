@@ -5,6 +5,7 @@
 // If the round trip is long, there are several connections for blocks. Over a command, one connection carries both. A
 // Mesh keeps exactly one session with each peer: it listens, dials, redials, resolves simultaneous dials, and moves a
 // session to a better way. An SSH client that is not a node gets nothing: no shell, no command, no forwarding.
+// Only a device gets SFTP: see devices.go.
 //
 // On the wire (RFC 4250 to 4254, names in the form of RFC 4251 section 6): the dialler opens a channel
 // "control@resonate" whose extra data is a random token and the instance of its process, 16 bytes each; on a second
@@ -86,6 +87,7 @@ type Config struct {
 	List      func(context.Context, io.Writer) // writes the list of files for DialList; nil: there is none
 	MayList   func(ssh.PublicKey) error        // a further check of a trusted key that asks for that list; nil: none
 	Route     Router                           // finds the node for a connection that does not name this one; nil: there is no other
+	Devices   Devices                          // nil: there are none
 	Log       *slog.Logger                     // nil: discard
 	Keepalive time.Duration                    // interval of keep-alives; 0 means 15 s
 
@@ -129,6 +131,7 @@ type Endpoint struct {
 	exchanges  atomic.Int32 // connections that it serves
 	instance   instance     // identifies this process to peers
 	route      Router
+	devices    *deviceDoor // nil without Config.Devices
 	lobby      lobby
 	handshakes handshakeLimiter
 	strays     handshakeLimiter // separate, so that the peers of stopped folders do not use up the limits of this node
@@ -170,7 +173,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, mayList: c.MayList,
 		members: c.Members, log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
-		route: c.Route, lobby: lobby{places: make(chan struct{}, maxInLobby)},
+		route: c.Route, devices: newDeviceDoor(c.Devices), lobby: lobby{places: make(chan struct{}, maxInLobby)},
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),
 		timing: timing{

@@ -1,6 +1,7 @@
 package sshconn
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -34,6 +35,9 @@ const (
 // briefly rather than evict one that has just arrived. So each has time for its handshake, and
 // even with 300 ahead of it, is admitted within a second.
 type handshakeLimiter struct {
+	ofOne        int  // the most connections of one source; 0: maxOfOneSource
+	failuresOnly bool // the rate counts only the connections that are reported to failed
+
 	mu      sync.Mutex
 	inside  []*pendingConn // in order of arrival
 	sources map[netip.Prefix]*rate.Limiter
@@ -45,6 +49,7 @@ type pendingConn struct {
 	source    netip.Prefix
 	uncounted bool // passed to Mesh.Accept, so exempt from the limits
 	stray     bool // it names another node, which was not found
+	device    bool // it is a plain SSH client: see devices.go
 	came      time.Time
 	evict     context.CancelFunc // closes the connection
 }
@@ -87,12 +92,12 @@ func (d *handshakeLimiter) enter(g *pendingConn, now time.Time) (a admission) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	limited := g.source != loopback
-	if limited && !d.limiter(g.source).AllowN(now, 1) {
+	if limited && !d.allows(g.source, now) {
 		return admission{refused: true}
 	}
 	g.came = now
 	d.inside = append(d.inside, g)
-	ofOne := limited && d.count(g.source) > maxOfOneSource
+	ofOne := limited && d.count(g.source) > cmp.Or(d.ofOne, maxOfOneSource)
 	if !ofOne && len(d.inside) <= maxHandshakes {
 		return admission{}
 	}
@@ -104,6 +109,20 @@ func (d *handshakeLimiter) enter(g *pendingConn, now time.Time) (a admission) {
 	out.evict()
 	d.remove(out)
 	return admission{crowded: true}
+}
+
+func (d *handshakeLimiter) allows(source netip.Prefix, now time.Time) bool {
+	if d.failuresOnly {
+		return d.limiter(source).TokensAt(now) >= 1
+	}
+	return d.limiter(source).AllowN(now, 1)
+}
+
+// failed counts a connection that has not logged in against the rate of its source.
+func (d *handshakeLimiter) failed(g *pendingConn, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.limiter(g.source).ReserveN(now, 1)
 }
 
 // leave records that g has finished its handshake. It returns false if g was evicted.

@@ -31,6 +31,9 @@ import (
 // theirs alone. It holds the public key of one more member.
 const besieged = "RESONATE_TEST_BESIEGED"
 
+// besiegedPhone is set if that process also has a device.
+const besiegedPhone = "RESONATE_TEST_BESIEGED_PHONE"
+
 // besiegedHandshake is its limit for a handshake: a test waits for it.
 const besiegedHandshake = 2 * time.Second
 
@@ -120,13 +123,20 @@ func besiege(member string) error {
 		return nil
 	}
 	var x exchanges
+	var devices Devices
+	if os.Getenv(besiegedPhone) != "" {
+		devices = newTestDevices()
+	}
 	var peers []Address // of the second: the first
 	for _, id := range ids {
-		e, err := Listen([]string{"127.0.0.1:0"}, Config{Identity: id, Trusted: check})
+		e, err := Listen([]string{"127.0.0.1:0"}, Config{Identity: id, Trusted: check, Devices: devices})
 		if err != nil {
 			return err
 		}
 		e.timing.handshake, e.timing.command = besiegedHandshake, besiegedHandshake
+		if devices != nil {
+			e.devices.loginTime = besiegedHandshake
+		}
 		mesh, err := NewMesh(e, peers, x.serve)
 		if err != nil {
 			return err
@@ -241,7 +251,20 @@ func TestHostilePort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a while")
 	}
+	newFortress(t).withstandsAll(t)
+}
+
+// TestHostilePortWithDevice is TestHostilePort for a machine that has a device, so that plain clients get its
+// handshake. The device must get nothing but SFTP either.
+func TestHostilePortWithDevice(t *testing.T) {
+	level.E2E(t)
+	t.Setenv(besiegedPhone, "1")
 	f := newFortress(t)
+	f.withstandsAll(t)
+	t.Run("a member and a device among wrong passwords", func(t *testing.T) { f.withstandsGuesses(t) })
+}
+
+func (f *fortress) withstandsAll(t *testing.T) {
 	addr := f.peace.Addr
 	t.Run("500 half-open connections", func(t *testing.T) {
 		f.withstands(t, func() {
@@ -289,7 +312,7 @@ func TestHostilePort(t *testing.T) {
 func rawClientRetrying(t *testing.T, addr string, id *Identity) (client *ssh.Client, err error) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
-		if client, err = rawClient(t, addr, ssh.ClientConfig{Auth: []ssh.AuthMethod{ssh.PublicKeys(id.signer)}}); err == nil {
+		if client, err = rawClient(t, addr, ssh.ClientConfig{Auth: []ssh.AuthMethod{ssh.PublicKeys(id.signer)}, ClientVersion: softwareVersion}); err == nil {
 			return client, nil
 		}
 	}
@@ -375,6 +398,10 @@ func (f *fortress) withstandsOpenSSH(t *testing.T) {
 	key := func(file string) []string {
 		return []string{"-o", "IdentitiesOnly=yes", "-o", "BatchMode=yes", "-i", file}
 	}
+	who, login := "member", key(f.member)
+	if os.Getenv(besiegedPhone) != "" {
+		who, login = "device", []string{"-o", "PubkeyAuthentication=no", "-l", testDevice}
+	}
 	for _, user := range []string{memberUser, joinUser, "root"} {
 		t.Run("passwords of "+user, func(t *testing.T) {
 			o.mustFail(t, f, "Permission denied", "-o", "PubkeyAuthentication=no", "-l", user, o.host, "true")
@@ -386,7 +413,7 @@ func (f *fortress) withstandsOpenSSH(t *testing.T) {
 	for name, args := range map[string][]string{
 		"exec":            {o.host, "true"},
 		"shell":           {"-tt", o.host},
-		"subsystem":       {"-s", o.host, "sftp"},
+		"subsystem":       {"-s", o.host, map[string]string{"member": "sftp", "device": "netconf"}[who]},
 		"agent, X11, env": {"-A", "-X", "-o", "SendEnv=PATH", o.host, "true"},
 		"-R":              {"-N", "-R", "0:" + o.target, "-o", "ExitOnForwardFailure=yes", o.host},
 		"-R of a socket":  {"-N", "-R", "/tmp/resonate-hostile:" + o.target, "-o", "ExitOnForwardFailure=yes", o.host},
@@ -394,7 +421,13 @@ func (f *fortress) withstandsOpenSSH(t *testing.T) {
 		"-N":              {"-N", o.host},
 		"two sessions":    {"-M", "-S", filepath.Join(o.dir, "master"), o.host, "true"},
 	} {
-		t.Run("member: "+name, func(t *testing.T) { o.mustFail(t, f, "", append(key(f.member), args...)...) })
+		if who == "device" && name == "-N" { // it may stay connected
+			continue
+		}
+		t.Run(who+": "+name, func(t *testing.T) { o.mustFail(t, f, "", append(login, args...)...) })
+	}
+	if who == "device" { // -L and -D open the same channel as -W
+		return
 	}
 	t.Run("member: -L", func(t *testing.T) {
 		port := o.freePort(t)
@@ -500,7 +533,7 @@ func (o *openSSH) mustFail(t *testing.T, f *fortress, texts string, args ...stri
 			t.Errorf("ssh %q: got %s, want one of %q", args, out, texts)
 		}
 	})
-	if _, err := os.Stat(asked); err == nil {
+	if _, err := os.Stat(asked); err == nil && os.Getenv(besiegedPhone) == "" {
 		t.Error("a password was asked for")
 	}
 }

@@ -68,9 +68,21 @@ const (
 // if it does not exist. Of several processes that create it at once, all get the same key. A file that others can read
 // is refused: its key may already be known to them.
 func LoadOrCreateIdentity(path string) (*Identity, error) {
-	id, err := loadIdentity(path)
+	key, err := loadOrCreateKey(path, "Ed25519", "start as a new node", func() (*ed25519.PrivateKey, error) {
+		_, key, err := ed25519.GenerateKey(rand.Reader)
+		return &key, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return newIdentity(*key)
+}
+
+// loadOrCreateKey is LoadOrCreateIdentity for a key of any kind. afresh says what moving a damaged file away does.
+func loadOrCreateKey[K any](path, kind, afresh string, generate func() (*K, error)) (*K, error) {
+	key, err := loadKey[K](path, kind, afresh)
 	if !errors.Is(err, fs.ErrNotExist) {
-		return id, err
+		return key, err
 	}
 	if err := private.MkdirAll(filepath.Dir(path)); err != nil {
 		return nil, fmt.Errorf("create key directory: %w", err)
@@ -80,29 +92,23 @@ func LoadOrCreateIdentity(path string) (*Identity, error) {
 		return nil, fmt.Errorf("create key %s: %w", path, err)
 	}
 	defer lock.Close()
-	id, err = loadIdentity(path)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return id, err
+	if key, err = loadKey[K](path, kind, afresh); !errors.Is(err, fs.ErrNotExist) {
+		return key, err
 	}
-	return createIdentity(path)
-}
-
-func createIdentity(path string) (*Identity, error) {
-	_, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
+	if key, err = generate(); err != nil {
 		return nil, fmt.Errorf("create key %s: %w", path, err)
 	}
-	block, err := ssh.MarshalPrivateKey(private, keyComment)
+	block, err := ssh.MarshalPrivateKey(key, keyComment)
 	if err != nil {
 		return nil, fmt.Errorf("encode key %s: %w", path, err)
 	}
 	if err := durable.ReplaceFile(path, pem.EncodeToMemory(block)); err != nil {
 		return nil, fmt.Errorf("write key %s: %w", path, err)
 	}
-	return newIdentity(private)
+	return key, nil
 }
 
-func loadIdentity(path string) (*Identity, error) {
+func loadKey[K any](path, kind, afresh string) (*K, error) {
 	data, mode, err := readKeyFile("key", path, maxKeyFileSize)
 	if err != nil {
 		return nil, err
@@ -116,13 +122,13 @@ func loadIdentity(path string) (*Identity, error) {
 	}
 	raw, err := ssh.ParseRawPrivateKey(data)
 	if err != nil {
-		return nil, fmt.Errorf("read key %s: %w: restore it, or move it away to start as a new node", path, err)
+		return nil, fmt.Errorf("read key %s: %w: restore it, or move it away to %s", path, err, afresh)
 	}
-	key, ok := raw.(*ed25519.PrivateKey)
+	key, ok := raw.(*K)
 	if !ok {
-		return nil, fmt.Errorf("read key %s: not an Ed25519 key: move it away to start as a new node", path)
+		return nil, fmt.Errorf("read key %s: not an %s key: move it away to %s", path, kind, afresh)
 	}
-	return newIdentity(*key)
+	return key, nil
 }
 
 func newIdentity(private ed25519.PrivateKey) (*Identity, error) {

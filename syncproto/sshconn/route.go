@@ -40,6 +40,10 @@ func (m *Mesh) arrive(ctx context.Context, conn net.Conn) {
 		if !open {
 			return
 		}
+		if e.devices != nil && isPlainClient(first) && e.devices.Any() {
+			m.admit(ctx, deviceConn(conn, first))
+			return
+		}
 		c := Caller{To: wantedBy(first), Local: addrPortOf(conn.LocalAddr()), Remote: addrPortOf(conn.RemoteAddr())}
 		var to Destination
 		if e.route != nil && c.To != e.identity.id.Tag() {

@@ -35,6 +35,11 @@ const versionBuffer = 256
 
 func newWire(conn net.Conn, r *rates) *wire {
 	LimitUnacked(conn)
+	return plainWire(conn, r)
+}
+
+// plainWire is newWire, and leaves the socket's options alone.
+func plainWire(conn net.Conn, r *rates) *wire {
 	w := &wire{Conn: conn, reader: bufio.NewReaderSize(conn, versionBuffer), rates: r, began: time.Now()}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w

@@ -189,9 +189,10 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	defer close(stopped)
 	stop := &stopper{cancel: cancel, stopped: stopped}
 	mount := newMount(s, n, p.log)
-	services := control.Services{Daemon: r, Cluster: n, Logins: node.Logins{Node: n}, Store: n.Store(), Locker: p.lockerFor(n), Files: n.Files(), Process: control.Process{
-		Stop: stop.stop, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile(),
-	}}
+	services := control.Services{
+		Daemon: r, Cluster: n, Logins: node.Logins{Node: n}, Devices: node.Devices{Node: n}, Store: n.Store(), Locker: p.lockerFor(n), Files: n.Files(),
+		Process: control.Process{Stop: stop.stop, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile()},
+	}
 	if p.role.temporary() {
 		services.Process = control.Process{Stop: stop.stop, Yield: func() { cancel(ErrYielded) }}
 	}

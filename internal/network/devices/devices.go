@@ -1,0 +1,221 @@
+// Package devices keeps the logins of the devices that use this machine's folders over SFTP.
+//
+// A login is stored in the state directory of its folder's node, so it goes with that. Its name is unique among all
+// folders of the user, because a plain SSH client names no folder.
+package devices
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/rsa"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/control"
+	"resonate/internal/folder"
+	"resonate/internal/network/machine"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/flock"
+	"resonate/pkg/fs/pathwatch"
+	"resonate/pkg/fs/private"
+	"resonate/syncproto/sshconn"
+)
+
+const (
+	devicesDir  = "devices" // in a node's state directory
+	loginFile   = "login"   // in a device's directory
+	hostKeyFile = "device-key"
+
+	passwordLength = 20 // of five bits each
+	minRSABits     = 2048
+)
+
+var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`)
+
+// CheckName fails with control.ErrBadArgument unless a device may have a name.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("device %.80q: want a name of small letters, digits, _ and -, 32 at most: %w", name, control.ErrBadArgument)
+	}
+	return nil
+}
+
+// A Login is a stored device. One whose file is damaged has no secret, so it can only be removed.
+type Login struct {
+	Name  string `json:"-"`
+	State string `json:"-"` // the state directory of its folder's node
+
+	ReadOnly bool      `json:"read_only"`
+	Made     time.Time `json:"made"`
+	Password string    `json:"password_sha256,omitempty"`
+	Key      []byte    `json:"key,omitempty"` // in SSH's wire form
+}
+
+// Dir returns the device's own directory.
+func (l Login) Dir() string { return filepath.Join(l.State, devicesDir, l.Name) }
+
+// Describe returns the device as users see it.
+func (l Login) Describe() control.Device {
+	d := control.Device{Name: l.Name, Folder: folder.PlaceOf(l.State), ReadOnly: l.ReadOnly, Made: l.Made}
+	if key, err := ssh.ParsePublicKey(l.Key); err == nil {
+		d.Key = ssh.FingerprintSHA256(key)
+	}
+	return d
+}
+
+// Exists reports whether the device has not been removed, nor replaced by another of its name.
+func (l Login) Exists() bool {
+	now, ok := read(l.State, l.Name)
+	return ok && now.Made.Equal(l.Made)
+}
+
+// EverHad reports whether a device was ever added to the node with a state directory.
+func EverHad(state string) bool { return !pathwatch.Missing(filepath.Join(state, devicesDir)) }
+
+// Of returns the devices of the node with a state directory, sorted by name.
+func Of(state string) (all []Login) {
+	entries, _ := pathwatch.ReadDir(filepath.Join(state, devicesDir)) // most have none
+	for _, e := range entries {
+		if l, ok := read(state, e.Name()); ok {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
+func read(state, name string) (l Login, ok bool) {
+	l = Login{Name: name, State: state}
+	text, err := pathwatch.ReadFile(filepath.Join(l.Dir(), loginFile))
+	if json.Unmarshal(text, &l) != nil {
+		l = Login{Name: name, State: state}
+	}
+	return l, validName.MatchString(name) && !folder.Absent(err)
+}
+
+// A Store has the devices of one user on this machine. Several processes may use it at once.
+type Store struct{ StateHome string }
+
+func (s Store) machineDir() string { return machine.Store{StateHome: s.StateHome}.Dir() }
+
+// List returns all devices, sorted by name.
+func (s Store) List() (all []Login) {
+	states := filepath.Dir(s.machineDir())
+	entries, _ := pathwatch.ReadDir(states) // then there is no folder
+	for _, e := range entries {
+		if e.IsDir() {
+			all = append(all, Of(filepath.Join(states, e.Name()))...)
+		}
+	}
+	slices.SortFunc(all, func(a, b Login) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// Find returns the device of a name among some, or fails with control.ErrNotFound.
+func Find(among []Login, name string) (Login, error) {
+	if i := slices.IndexFunc(among, func(l Login) bool { return l.Name == name }); i >= 0 {
+		return among[i], nil
+	}
+	return Login{}, fmt.Errorf("device %s: %w", name, control.ErrNotFound)
+}
+
+// LogIn returns the device of a name, if it has that key, or with a nil key that password. A wrong name takes as long
+// as a wrong password.
+func (s Store) LogIn(name string, key ssh.PublicKey, password string) (Login, bool) {
+	l, _ := Find(s.List(), name) // the zero Login matches nothing
+	if key != nil {
+		return l, bytes.Equal(l.Key, key.Marshal())
+	}
+	return l, control.MatchesSecret(l.Password, password)
+}
+
+// HostKey returns the machine's host key for devices, and creates it if there is none.
+func (s Store) HostKey() (ssh.Signer, error) {
+	return sshconn.LoadOrCreateDeviceKey(filepath.Join(s.machineDir(), hostKeyFile))
+}
+
+// Add adds a device to the node with a state directory. key is a line of authorized_keys(5), or "" for a new password.
+// The result lacks the hosts and the port.
+func (s Store) Add(state, name, key string, readOnly bool) (made control.NewDevice, err error) {
+	l := Login{Name: name, State: state, ReadOnly: readOnly, Made: time.Now()}
+	if key == "" {
+		made.Password = strings.ToLower(rand.Text()[:passwordLength])
+		l.Password = control.HashSecret(made.Password)
+	} else if l.Key, err = parseKey(key); err != nil {
+		return made, err
+	}
+	if err := CheckName(name); err != nil {
+		return made, err
+	}
+	host, err := s.HostKey()
+	if err == nil {
+		err = s.store(l)
+	}
+	if err != nil {
+		return control.NewDevice{}, fmt.Errorf("add device %s: %w", name, err)
+	}
+	made.Device, made.Fingerprint = l.Describe(), ssh.FingerprintSHA256(host.PublicKey())
+	made.HostKey = strings.TrimSpace(string(ssh.MarshalAuthorizedKey(host.PublicKey())))
+	return made, nil
+}
+
+func (s Store) store(l Login) error {
+	lock, err := flock.Dir(s.machineDir())
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if other, err := Find(s.List(), l.Name); err == nil {
+		return fmt.Errorf("the folder %s has a device of that name: choose another, or first run: resonate devices remove %s",
+			folder.PlaceOf(other.State), l.Name)
+	}
+	text, err := json.Marshal(l)
+	if err = errors.Join(err, os.RemoveAll(l.Dir()), private.MkdirAll(l.Dir())); err != nil { // a removal may have left some
+		return err
+	}
+	return errors.Join(durable.ReplaceFile(filepath.Join(l.Dir(), loginFile), text), durable.SyncDir(filepath.Dir(l.Dir())), durable.SyncDir(l.State))
+}
+
+// Remove removes a device. Its open connections notice that.
+func (l Login) Remove() error {
+	err := durable.Remove(filepath.Join(l.Dir(), loginFile))
+	if err == nil {
+		err = durable.SyncDir(l.Dir()) // a power cut must not bring back the login of a lost phone
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("remove device %s: %w", l.Name, err)
+	}
+	_ = os.RemoveAll(l.Dir()) // an open session may just be writing there
+	return nil
+}
+
+// parseKey returns the wire form of the one key in a text.
+func parseKey(text string) ([]byte, error) {
+	key, _, options, rest, err := ssh.ParseAuthorizedKey([]byte(text))
+	var why string
+	switch {
+	case err != nil:
+		why = "want an OpenSSH public key, such as the file id_ecdsa.pub"
+	case len(options) > 0 || len(bytes.TrimSpace(rest)) > 0:
+		why = "want a single key, without options"
+	case key.Type() == ssh.KeyAlgoRSA:
+		if key.(ssh.CryptoPublicKey).CryptoPublicKey().(*rsa.PublicKey).N.BitLen() < minRSABits {
+			why = fmt.Sprintf("want an RSA key of at least %d bits", minRSABits)
+		}
+	case !slices.Contains(ssh.SupportedAlgorithms().PublicKeyAuths, key.Type()):
+		why = "want an Ed25519, ECDSA or RSA key, and no " + key.Type()
+	}
+	if why != "" {
+		return nil, fmt.Errorf("read the device's key: %s: %w", why, control.ErrBadArgument)
+	}
+	return key.Marshal(), nil
+}
