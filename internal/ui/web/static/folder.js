@@ -12,10 +12,13 @@ import { History } from './history.js'
 import { Conflicts } from './conflicts.js'
 import { Activity } from './activity.js'
 import { Members } from './share.js'
+import { Devices } from './devices.js'
 import { Store } from './store.js'
 import { Directories } from './directories.js'
 import { Ignore } from './ignore.js'
 import { Log, Settings } from './settings.js'
+
+const Machines = ({ folder }) => html`<${Members} folder=${folder} /><${Devices} folder=${folder} />`
 
 // Each tab has one view or several, by their names in the address. It opens with the first.
 const tabs = {
@@ -23,7 +26,7 @@ const tabs = {
   History: { deleted: ['Deleted files', Deleted], history: ['All versions', History] },
   Conflicts: { conflicts: ['Conflicts', Conflicts] },
   Activity: { activity: ['Activity', Activity] },
-  Machines: { machines: ['Machines', Members] },
+  Machines: { machines: ['Machines', Machines] },
   Settings: {
     settings: ['General', Settings], directories: ['Directories', Directories], ignore: ['Ignore rules', Ignore], store: ['Store', Store], log: ['Log', Log],
   },

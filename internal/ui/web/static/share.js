@@ -11,7 +11,7 @@ import { askToRemove } from './lastcopies.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 
-function Copyable({ id, label, text }) {
+export function Copyable({ id, label, text }) {
   const [copied, setCopied] = useState(false)
   return html`<div class="field"><span>${label}</span><div class="copy"><code id=${id}>${text}</code>
     <${Button} aria-label=${'Copy: ' + label} act=${async () => { await navigator.clipboard.writeText(text); setCopied(true) }}>${copied ? 'Copied' : 'Copy'}<//></div></div>`
