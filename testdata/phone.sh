@@ -1,56 +1,70 @@
 #!/usr/bin/env bash
-# The guide's recipe for a phone, with a real sshd, and rclone in the place of the phone. Run it as root on Linux:
+# Real SFTP clients in the place of a phone: OpenSSH, sshfs, rclone, paramiko and JSch. Run it as root on Linux:
 #   RESONATE=$(which resonate) testdata/phone.sh
-source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
-recipe() { sed -n '/^## A phone/,/^## /s/^    //p' "$(dirname "${BASH_SOURCE[0]}")/../docs/guide.md"; }
+source "$(dirname "${BASH_SOURCE[0]}")/phone/setup.sh"
+arrives() { until_true 60 "$1" diff -r "$phone/$1" "$laptop/$1"; }
+no_conflicts() { [ -z "$(find "$laptop" "$server" -name '*.conflict-*')" ]; }
+photos() { mkdir -p "$phone/$1/Summer é" && for i in 1 2 3 "Summer é/a b"; do head -c 700000 /dev/urandom >"$phone/$1/$i.jpg"; done; }
 
-hosts_up server desktop phone
-chmod 755 "$hosts"
-rm "$hosts/bin/resonate" && cp "$RESONATE" "$hosts/bin/resonate" # where an ordinary user can run it
-mkdir "$hosts/srv" "$hosts/desktop/shared"
-cp -a /etc "$hosts/etc"
-rm -f "$hosts"/etc/ssh/{ssh_host_*,sshd_config.d/*}
-cp "$hosts/hosts" "$hosts/etc/hosts"
-# The server has accounts and a /srv of its own.
-on_server=(bash -c 'mount --bind "$0/etc" /etc; mount --bind "$0/srv" /srv; mount -t tmpfs none /run; mount -t tmpfs none /var/log
-	mkdir /run/sshd; exec "$@"' "$hosts")
-as_user=("${on_server[@]}" setpriv --reuid 61001 --regid 61001 --clear-groups)
-echo "user:x:61001:61001::$hosts/server:/bin/sh" >>"$hosts/etc/passwd"
-echo "user:x:61001:" >>"$hosts/etc/group"
-chown 61001:61001 "$hosts/server"
+# An app that leaves its save unfinished, and stays connected. This takes a minute, so the others run meanwhile.
+add_device slow
+echo old >"$server/slow.txt" && echo new >"$phone/slow.txt"
+in_background phone slow.log sftp -F slow.ssh -b <(printf '%s\n' 'put slow.txt slow.txt.part' 'rm slow.txt' '!touch begun; until [ -e go ]; do sleep 1; done' \
+	'get slow.txt reappeared') server
+until_true 60 "the save has begun" test -e "$phone/begun"
+[ ! -e "$server/slow.txt.part" ]
 
-on server "${on_server[@]}" bash -ec "$(recipe | sed '/^Match/,$d; s/YOU/user/g')"
-ssh-keygen -q -t ed25519 -N '' -f "$hosts/etc/ssh/ssh_host_ed25519_key"
-ssh-keygen -q -t ed25519 -N '' -f "$hosts/phone/key"
-cp "$hosts/phone/key.pub" "$hosts/etc/ssh/phone_keys"
-recipe | sed -n '/^Match/,$p' >>"$hosts/etc/ssh/sshd_config"
-in_background server sshd.log "${on_server[@]}" "$(command -v sshd)" -D -e -o PidFile=none
+echo "== OpenSSH"
+add_device openssh && photos openssh
+touch -d '2020-01-02 03:04:05 UTC' "$phone/openssh/1.jpg"
+printf '%s\n' 'put -pr openssh' 'get -r openssh back' 'rename openssh/2.jpg openssh/two.jpg' 'df' 'ls -l openssh' | on phone sftp -F openssh.ssh -b - server
+diff -r "$phone/openssh" "$phone/back"
+mv "$phone/openssh/2.jpg" "$phone/openssh/two.jpg" && echo shorter >"$phone/openssh/3.jpg"
+on phone scp -F openssh.ssh openssh/3.jpg server:openssh/
+arrives openssh
+[ "$(stat -c %Y "$laptop/openssh/1.jpg")" = 1577934245 ]
+if on phone ssh -F openssh.ssh server true; then exit 1; fi
 
-echo "first password" >"$hosts/desktop/shared/passwords.kdbx"
-in_background desktop desktop.log resonate invite -dir shared
-code() { grep -om1 '[0-9A-Z]\{4\}\(-[0-9A-Z]\{4\}\)\{7\}' "$hosts/desktop.log"; }
-until_true 60 "the invitation is printed" code
-in_background server server.log "${as_user[@]}" resonate join desktop.local:7373 "$(code)" -dir /srv/phone/shared
-until_true 60 "the server has the folder" test -f "$hosts/srv/phone/shared/passwords.kdbx"
+echo "== sshfs"
+add_device sshfs && photos sshfs && mkdir "$phone/mnt"
+on phone bash -ec 'sshfs -F "$PWD/sshfs.ssh" server:/ mnt; trap "cd; umount mnt" EXIT
+	cp -r sshfs mnt/
+	for dir in sshfs mnt/sshfs; do (cd $dir
+		echo one >notes.txt; echo two >>notes.txt; sed -i s/one/1/ notes.txt
+		truncate -s 1000 1.jpg; printf patch | dd of=2.jpg bs=1 seek=5000 conv=notrunc status=none
+		mv "Summer é" Autumn; rm 3.jpg; mkdir empty; rmdir empty)
+	done
+	diff -r sshfs mnt/sshfs'
+arrives sshfs
 
-phone() { on phone rclone -q --config /dev/null --sftp-host server.local --sftp-user phone --sftp-key-file key --sftp-disable-hashcheck "$@"; }
-until_true 60 "the phone logs in" phone lsf :sftp:
-[ "$(phone lsf :sftp:/)" = shared/ ]
-[ "$(phone lsf :sftp:/../..)" = shared/ ]
-login=(ssh -F none -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no -i key phone@server.local)
-if on phone "${login[@]}" echo a shell </dev/null 2>&1 | grep -x 'a shell'; then exit 1; fi
+echo "== rclone"
+printf '%s\n' '[p]' 'type = sftp' 'host = server' "port = $(field phone port)" 'user = phone' "known_hosts_file = $phone/known_hosts" \
+	"pass = $(on phone rclone --config /dev/null obscure "$(field phone password)")" >"$phone/rclone.conf"
+rclone() { on phone rclone --config rclone.conf --retries 1 --low-level-retries 1 "$@"; }
+photos camera && rclone sync --transfers 16 camera p:camera
+echo cropped >"$phone/camera/1.jpg" && rm "$phone/camera/2.jpg" && rclone sync camera p:camera
+arrives camera
+rclone bisync --resync camera p:camera
+echo laptop >"$laptop/camera/3.jpg" && echo phone >"$phone/camera/4.jpg"
+until_true 60 "the laptop's edit" grep -q laptop "$server/camera/3.jpg"
+rclone bisync camera p:camera
+echo "phone, after the laptop" >"$phone/camera/3.jpg" && rclone bisync camera p:camera
+arrives camera
+grep -q phone "$laptop/camera/3.jpg"
 
-mkdir "$hosts/phone/photos"
-for i in 1 2 3 4; do head -c 3000000 /dev/urandom >"$hosts/phone/photos/$i.jpg"; done
-phone copy --bwlimit 2M photos :sftp:photos # so slowly that parts are sent
-until_true 60 "the photos arrive whole" diff -r "$hosts/phone/photos" "$hosts/desktop/shared/photos"
+for client in paramiko jsch; do
+	echo "== $client"
+	photos $client && rm -r "$phone/$client/Summer é"
+	$client mkdir $client put $client/1.jpg $client/1.jpg put $client/1.jpg $client/2.jpg put $client/2.jpg $client/2.jpg \
+		put $client/3.jpg $client/new rename $client/new $client/3.jpg put $client/1.jpg $client/gone rm $client/gone get $client/3.jpg got
+	cmp "$phone/got" "$phone/$client/3.jpg"
+	arrives $client
+done
+no_conflicts
 
-phone copyto :sftp:passwords.kdbx passwords.kdbx
-echo "second password" >>"$hosts/phone/passwords.kdbx"
-phone copyto passwords.kdbx :sftp:passwords.kdbx
-until_true 60 "the phone's edit arrives" cmp "$hosts/phone/passwords.kdbx" "$hosts/desktop/shared/passwords.kdbx"
-on desktop resonate history -dir shared shared/passwords.kdbx | grep passwords.kdbx
-echo "third password" >>"$hosts/desktop/shared/passwords.kdbx"
-has_third() { phone cat :sftp:passwords.kdbx | grep third; }
-until_true 60 "the phone sees the desktop's edit" has_third
-[ -z "$(find "$hosts/desktop/shared" -name '*conflict*')" ]
+until_true 90 "the unfinished save gets its own name" cmp "$phone/slow.txt" "$laptop/slow.txt.part"
+touch "$phone/go"
+until_true 60 "the removed file reappears" grep -q old "$phone/reappeared"
+
+on server resonate remove shared -yes
+[ "$(on server resonate devices -json)" = '[]' ]

@@ -46,10 +46,16 @@ func TestLogin(t *testing.T) {
 	runHosts(t, "login.sh", "sshd", "ssh", "ssh-keygen", "ss", "pgrep")
 }
 
-// TestPhone follows the guide's recipe for a phone, with a real sshd, and rclone in the place of the phone.
+// TestPhone uses a folder as a device, with OpenSSH, sshfs, rclone, paramiko and JSch.
 func TestPhone(t *testing.T) {
 	level.E2E(t)
-	runHosts(t, "phone.sh", "sshd", "ssh", "ssh-keygen", "rclone", "setpriv")
+	runHosts(t, "phone.sh", "sftp", "ssh-keygen", "sshfs", "rclone", "javac", "python3")
+}
+
+// TestPhoneKeePass saves a real database in turns on a laptop, and as the apps of a phone do.
+func TestPhoneKeePass(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "phone-keepass.sh", "javac", "python3")
 }
 
 // TestLaptopLeavesHome moves a laptop between its home network and another one, with a forwarded port and with a relay.
