@@ -29,6 +29,12 @@ func TestGuide(t *testing.T) {
 	runHosts(t, "guide.sh")
 }
 
+// TestWebServers runs the start script of docs/advanced/web-servers.md.
+func TestWebServers(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "web-servers.sh", "curl")
+}
+
 func TestTenFoldersThroughOnePort(t *testing.T) {
 	level.E2E(t)
 	runHosts(t, "one-port.sh", "ss")

@@ -106,6 +106,7 @@ func (s *server) post(route string, c call) { s.mux.HandleFunc("POST "+route, s.
 func (s *server) routes() {
 	s.get(routeStatus, s.status)
 	s.post(routeWait, s.wait)
+	s.post(routeWhole, with("path", s.d.AwaitWhole))
 	s.get(routeHistory, with("path", s.d.History))
 	s.get(routeHeld, without(s.d.Held))
 	s.post(routeApprove, counting("path", s.d.Approve))

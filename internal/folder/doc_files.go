@@ -56,6 +56,9 @@ package folder
 //	reach           whether to listen beyond this machine, the addresses by which this node joined, and the nodes that
 //	                it met there and through SSH logins
 //	logins          as JSON: -via and -disposable for each address, and the ssh agent and PATH of the user's shell
+//	hooks.json      this machine's hooks, sorted by name: name, path, command and timeout_seconds
+//	hook-NAME.done  the hook's last success: the hash of what was synced, its path and its command, separated by zero
+//	                bytes; empty from the start of a run until a success
 //	taken-patterns  in a disposable node: the ignore patterns that it has from the node that logs in
 //	accepted        the new nodes that the user has accepted at known addresses; exists until the node has read it
 //	loopback        the machine (name, boot, network) and addresses by which the user's other daemons there find this

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"resonate/internal/control"
+	"resonate/internal/daemon/hooks"
 	"resonate/internal/folder"
 	"resonate/internal/node"
 	"resonate/internal/ui/locate"
@@ -189,12 +190,20 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	defer close(stopped)
 	stop := &stopper{cancel: cancel, stopped: stopped}
 	mount := newMount(s, n, p.log)
+	daemon := withHooks{r, hooks.New(s.Dir, r.State(), r, p.log)}
 	services := control.Services{
-		Daemon: r, Cluster: n, Logins: node.Logins{Node: n}, Devices: node.Devices{Node: n}, Store: n.Store(), Locker: p.lockerFor(n), Files: n.Files(),
+		Daemon: daemon, Cluster: n, Logins: node.Logins{Node: n}, Devices: node.Devices{Node: n}, Store: n.Store(), Locker: p.lockerFor(n), Files: n.Files(),
 		Process: control.Process{Stop: stop.stop, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile()},
 	}
 	if p.role.temporary() {
 		services.Process = control.Process{Stop: stop.stop, Yield: func() { cancel(ErrYielded) }}
+	}
+	if !p.role.temporary() && !p.Portless && !folder.IsPortable(s.Dir) { // anybody may have written to a carried disk
+		services.Process.ReloadHooks = daemon.hooks.Reload
+		part(func() error {
+			daemon.hooks.Run(ctx)
+			return nil
+		})
 	}
 	nodeCtx := ctx
 	if s.Mount.Path != "" { // the node outlasts the mount, which needs locks to write memory maps back
@@ -208,7 +217,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	part(func() error { return n.Run(nodeCtx) })
 	part(func() error { return control.Serve(ctx, sharing{o.control, r}, services, p.log) })
 	if o.scripts != nil {
-		part(func() error { return control.ServeREST(ctx, o.scripts, r, services.Locker, services.Files, p.log) })
+		part(func() error { return control.ServeREST(ctx, o.scripts, daemon, services.Locker, services.Files, p.log) })
 	}
 	part(func() error {
 		err := p.attend(ctx, n, begin)
@@ -249,6 +258,18 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 		return nil, ErrYielded
 	}
 	return nil, err
+}
+
+// withHooks is a daemon whose status has its hooks.
+type withHooks struct {
+	control.Daemon
+	hooks *hooks.Set
+}
+
+func (d withHooks) Status(ctx context.Context) (control.Status, error) {
+	st, err := d.Daemon.Status(ctx)
+	st.Hooks = d.hooks.Status()
+	return st, err
 }
 
 // attend calls begin, and then shows the status line until ctx is done, or the node's role has changed.

@@ -149,7 +149,7 @@ func Open(o Options) (*Replica, error) {
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Members: r.members, Log: r.log,
 		Lazy: o.Lazy, SeesOpenFiles: !limits.HidesOpenFiles,
 	})
-	r.restorer.Modes = &history.Modes{Dir: p.State, Needed: r.unstorable.MayLackModes()}
+	r.restorer.Modes = &history.Modes{Dir: p.State, Needed: r.unstorable.MayLackModes() || o.Modes != folder.LocalModes{}}
 	r.renames.Volume = p.Volume
 	r.tick = fsclock.Tick(p.Volume.Tick)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
