@@ -134,9 +134,11 @@ func (c *call) withNode(ctx context.Context, temporary func() bool, do func(*con
 	return f.WithNode(ctx, c.console, explained)
 }
 
-// awaitOpened calls findFolder, and returns when the folder has a daemon. If it has none, it returns after grace,
-// unless the host is opening the folder.
-func (c *call) awaitOpened(ctx context.Context, grace time.Duration) error {
+// redialPause is the time between two tries to reach a daemon that is expected.
+const redialPause = 100 * time.Millisecond
+
+// awaitOpened calls findFolder, and waits while the host is opening the folder.
+func (c *call) awaitOpened(ctx context.Context) error {
 	if err := c.findFolder(); err != nil {
 		return err
 	}
@@ -150,8 +152,8 @@ func (c *call) awaitOpened(ctx context.Context, grace time.Duration) error {
 			return (f.State == host.Starting || f.State == host.Running) && locate.RealPath(f.Path) == locate.RealPath(c.dir)
 		})
 	}
-	for end := time.Now().Add(grace); !locate.Running(ctx, c.dir) && (time.Now().Before(end) || opening()); {
-		if timers.Sleep(ctx, 100*time.Millisecond) != nil {
+	for !locate.Running(ctx, c.dir) && opening() {
+		if timers.Sleep(ctx, redialPause) != nil {
 			break
 		}
 	}

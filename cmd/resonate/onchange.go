@@ -12,6 +12,7 @@ import (
 	"resonate/internal/daemon/hooks"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
+	"resonate/pkg/timers"
 )
 
 // restartTime is how long on-change waits for a daemon that has stopped, as each does briefly for a changed setting.
@@ -77,11 +78,22 @@ func runOnChange(ctx context.Context, c *call, client *control.Client, path stri
 		}
 	})
 	err := client.Events(ctx, trigger.Note)
-	for errors.Is(err, control.ErrNoDaemon) && !locate.IsStopped(err) && c.awaitOpened(ctx, restartTime) == nil {
+	// Any error is retried, because the socket of a node that stops still accepts connections for a moment.
+	end := time.Now().Add(restartTime)
+	for time.Now().Before(end) && timers.Sleep(ctx, redialPause) == nil && c.awaitOpened(ctx) == nil {
+		listened := false
 		err = locate.WithDaemon(ctx, c.dir, func(again *control.Client) error {
-			trigger.Fire()
-			return again.Events(ctx, trigger.Note)
+			return again.Events(ctx, func(e control.Event) error {
+				if e.Kind == control.EventListening {
+					listened = true
+					trigger.Fire()
+				}
+				return trigger.Note(e)
+			})
 		})
+		if listened {
+			end = time.Now().Add(restartTime)
+		}
 	}
 	if cause := context.Cause(ctx); errors.As(cause, new(failure.Exit)) {
 		return cause

@@ -49,7 +49,7 @@ PATH is unknown or not synced, it exits with 1.`,
 					within, cancel = context.WithTimeout(ctx, time.Duration(timeout))
 					defer cancel()
 				}
-				if err := c.awaitOpened(within, 0); errors.Is(err, context.DeadlineExceeded) {
+				if err := c.awaitOpened(within); errors.Is(err, context.DeadlineExceeded) {
 					return failure.New("wait for the service to open the folder", timedOut(control.ErrTimeout, timeout), "see: resonate service logs")
 				} else if err != nil {
 					return err
