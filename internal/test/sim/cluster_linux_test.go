@@ -51,6 +51,7 @@ type cluster struct {
 	mixed   *census     // nil: all nodes keep or show the whole folder
 	writer  *writer     // nil: any node may have a user
 	editors *editors    // nil: no program keeps a file open
+	fleet   *fleet      // nil: there is no reusable code
 	private *secrets    // nil: no user has marked files
 }
 
@@ -80,6 +81,9 @@ func (c *cluster) configure(s step) {
 	}
 	if s.has("private") {
 		c.private = newSecrets(c)
+	}
+	if absence := s.option("fleet"); absence != "" {
+		c.fleet = newFleet(c, duration(absence))
 	}
 	if s.has("store") {
 		c.bucket = newBucket(c, s)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/replica"
+	"resonate/internal/network/members"
 	"resonate/internal/node/storesync"
 	"resonate/internal/node/userlocks"
 	"resonate/internal/reconcile"
@@ -218,10 +219,16 @@ func (d *daemon) kill() {
 
 // run is the daemon's main function. It puts together what package node does, without SSH.
 func (n *node) run(d *daemon) (err error) {
-	log := n.log(d)
+	log, changed := n.log(d), make(chan struct{}, 1)
 	d.replica, err = replica.Open(replica.Options{
 		Dir: n.dir, StateHome: filepath.Join(n.disk.Path(), "state"), Site: n.site, Burst: n.burst, HistorySize: n.historySize,
 		Mode: n.mode, Policy: n.policy, Lazy: n.lazy, CacheSize: n.cache, Log: log, NoShortcuts: *simNoShortcuts,
+		MembersChanged: func() {
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		},
 		Met: func(ctx context.Context, l replica.Link) { n.hasFolderID = true; d.met(ctx, l) },
 		Fault: func(l safefs.Label) error {
 			if !d.killed {
@@ -262,6 +269,9 @@ func (n *node) run(d *daemon) (err error) {
 			n.c.running.Go(d.dropBatches)
 		}
 	}
+	if n.c.fleet != nil {
+		runs = append(runs, n.c.fleet.watcher(n, d, changed, log).Run)
+	}
 	d.serving = d.ctx.Err() == nil // it may have been stopped or killed meanwhile
 	ctx, end := context.WithCancelCause(d.ctx)
 	defer end(nil)
@@ -284,7 +294,10 @@ func (n *node) openLockService(d *daemon, log *slog.Logger) (*lockservice.Servic
 	return lockservice.Open(replica.ConfigureLocks(r, lockservice.Config{
 		Dir: filepath.Join(r.State(), "locks"), Node: locking.NodeID(r.Node()), Host: n.name, Log: log,
 		Lends: n.site != "", Clock: func() (time.Duration, error) { return time.Hour + time.Since(n.c.begun), nil },
-		HandBack: handBack,
+		HandBack: handBack, Abstains: func(id locking.NodeID) bool {
+			m, _ := r.Members().Member(members.ID(id))
+			return m.Disposable
+		},
 	}))
 }
 

@@ -142,6 +142,8 @@ func (c *cluster) do(s step) {
 		c.configure(s)
 	case "node":
 		c.addNode(s)
+	case "fleet":
+		c.fleet.do(step{s.arg(0), s.args[1:]})
 	case "guest":
 		c.addGuest(s)
 	case "sleep":

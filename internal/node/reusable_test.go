@@ -1,0 +1,167 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/network/members"
+	"resonate/internal/test/level"
+)
+
+// inviteMany returns a reusable code, once the other members know it.
+func (m *testNode) inviteMany(terms control.Terms, others ...*testNode) members.Code {
+	m.t.Helper()
+	terms.TTL = time.Hour
+	made, err := m.InviteReusable(m.t.Context(), terms)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	code, _ := members.ParseCode(made.Code)
+	eventually(m.t, "the code spreads", func() string {
+		for _, other := range others {
+			if !other.replica.Members().HasCode(code) {
+				return other.name + " lacks it"
+			}
+		}
+		return ""
+	})
+	return code
+}
+
+// TestReusableCode has more machines than are served at once join at a member, while the maker is off.
+func TestReusableCode(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	a, b, stranger := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "x", nil)
+	b.joins(a)
+	code, forGuests := a.inviteMany(control.Terms{}, b), a.inviteMany(control.Terms{ReadOnly: true}, b)
+	a.end()
+	var boots sync.WaitGroup
+	for i := range 6 {
+		m := newMachine(t, fmt.Sprint(i), nil)
+		boots.Go(func() {
+			if _, err := m.Join(t.Context(), b.address(), code, yes); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	boots.Wait()
+	allKnow(t, "0 1 2 3 4 5 a b", b)
+	g := newMachine(t, "g", nil)
+	if _, err := g.Join(t.Context(), stranger.address(), code, yes); !errors.Is(err, errNotInviter) {
+		t.Errorf("at a stranger: got %v, want %v", err, errNotInviter)
+	}
+	if _, err := g.Join(t.Context(), b.address(), forGuests, yes); err != nil || !isGuest(g.replica.Members()) || g.replica.Members().HasCode(code) {
+		t.Errorf("with the read-only code: got %v, or no guest, or one that knows a code", err)
+	}
+	if there, err := b.CancelInvitation(t.Context()); !there || err != nil {
+		t.Fatalf("cancel: got %v, %v", there, err)
+	}
+	if _, err := stranger.Join(t.Context(), b.address(), code, yes); err == nil {
+		t.Error("a cancelled code admits")
+	}
+}
+
+func TestEphemeralIsForgottenAndTold(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	a, b, e := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "e", nil)
+	b.joins(a)
+	if _, err := e.Join(t.Context(), b.address(), a.inviteMany(control.Terms{Ephemeral: 3 * time.Second}, b), yes); err != nil {
+		t.Fatal(err)
+	}
+	e.write("upload", "photo")
+	a.comes("upload", "photo")
+	e.end()
+	allKnow(t, "(e) a b", a, b)
+	e.start()
+	eventually(t, "it is told", func() string {
+		var st control.Status
+		if e.AddStatus(&st); st.State != "forgotten" {
+			return "its state is " + st.State
+		}
+		return ""
+	})
+	a.comes("upload", "photo")
+	e.comes("upload", "photo")
+}
+
+// cloneOf copies a stopped machine, as if the original had run on the system of this line of the file "systems".
+func cloneOf(m *testNode, system string) *testNode {
+	m.t.Helper()
+	c := prepareMachine(m.t, m.name, nil)
+	state := filepath.Join(c.home, strings.TrimPrefix(m.replica.State(), m.home))
+	err := os.CopyFS(c.home, os.DirFS(m.home))
+	_ = filepath.WalkDir(c.home, func(path string, d os.DirEntry, _ error) error {
+		original := filepath.Join(m.home, strings.TrimPrefix(path, c.home))
+		if info, err := os.Stat(original); err == nil {
+			_ = errors.Join(os.Chmod(path, info.Mode()), os.Chtimes(path, info.ModTime(), info.ModTime()))
+		}
+		return nil
+	})
+	err = errors.Join(err, os.WriteFile(filepath.Join(state, "place"), []byte(c.dir+"\n"), 0o600), os.WriteFile(filepath.Join(state, "systems"), []byte(system+"\n"), 0o600))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return c
+}
+
+// TestCloneBecomesAMember starts an old image. It syncs beside its original, and brings no deleted file back.
+func TestCloneBecomesAMember(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	a, b := newMachine(t, "a", map[string]string{"old": "old", "page": "first"}), newMachine(t, "b", nil)
+	b.joins(a)
+	settled(t, a, b)
+	b.end()
+	c := cloneOf(b, `0123456789abcdef "another"`)
+	b.start()
+	if err := os.Remove(filepath.Join(a.dir, "old")); err != nil {
+		t.Fatal(err)
+	}
+	a.write("page", "second")
+	b.comes("page", "second")
+	eventually(t, "the tombstone is dropped", func() string {
+		if page, err := a.replica.Why(t.Context(), control.WhyQuery{Path: "old"}); err != nil || page.State != "unknown" {
+			return fmt.Sprint(page, err)
+		}
+		return ""
+	})
+	c.start()
+	c.comes("page", "second")
+	b.write("upload", "photo")
+	c.comes("upload", "photo")
+	allKnow(t, "a b b", a, b, c)
+	settled(t, a, c)
+	if entries, _ := os.ReadDir(a.dir); len(entries) != 3 {
+		t.Errorf("a has %v, want .resonate, page and upload", entries)
+	}
+}
+
+// TestLockedOutCloneIsShown starts a clone that nothing distinguishes from its original.
+func TestLockedOutCloneIsShown(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	a, b := newMachine(t, "a", nil), newMachine(t, "b", nil)
+	b.joins(a)
+	settled(t, a, b)
+	b.end()
+	c := cloneOf(b, "")
+	b.start()
+	settled(t, a, b)
+	c.start()
+	eventually(t, "a shows it", func() string {
+		st, err := a.replica.Status(t.Context())
+		if err != nil || st.State == "in sync" || st.Peers[0].InSync || !strings.Contains(st.Peers[0].Blocked, "locked out") {
+			return fmt.Sprint(st.State, st.Peers, err)
+		}
+		return ""
+	})
+}
