@@ -30,6 +30,13 @@ const maxComponents = 4096
 
 // Of returns the stamp that v has seen of n, 0 for none.
 func (v Vector) Of(n NodeID) Stamp {
+	for len(v) > 8 { // that of a folder has a component for each node that has ever changed it
+		if half := len(v) / 2; bytes.Compare(n[:], v[half].Node[:]) < 0 {
+			v = v[:half]
+		} else {
+			v = v[half:]
+		}
+	}
 	for _, c := range v {
 		if c.Node == n {
 			return c.Stamp
@@ -55,6 +62,13 @@ func (v Vector) Join(w Vector) Vector {
 		return w
 	}
 	out := make(Vector, 0, len(v)+len(w))
+	if len(w) == 1 {
+		i, found := slices.BinarySearchFunc(v, w[0], func(a, b Component) int { return bytes.Compare(a.Node[:], b.Node[:]) })
+		if out = append(append(out, v[:i]...), w[0]); found {
+			i++
+		}
+		return append(out, v[i:]...)
+	}
 	for len(v) > 0 && len(w) > 0 {
 		switch c := bytes.Compare(v[0].Node[:], w[0].Node[:]); {
 		case c < 0:
@@ -71,6 +85,15 @@ func (v Vector) Join(w Vector) Vector {
 
 // Meet returns the vector of what both v and w have seen.
 func (v Vector) Meet(w Vector) Vector {
+	if len(v) == 0 || len(w) == 0 {
+		return nil
+	}
+	if w.Covers(v) {
+		return v
+	}
+	if v.Covers(w) {
+		return w
+	}
 	var out Vector
 	for _, c := range v {
 		if s := min(c.Stamp, w.Of(c.Node)); s > 0 {
@@ -82,14 +105,18 @@ func (v Vector) Meet(w Vector) Vector {
 
 // Covers reports whether v has seen all that w has seen.
 func (v Vector) Covers(w Vector) bool {
+	if len(w) == 1 {
+		return v.Of(w[0].Node) >= w[0].Stamp
+	}
 	i := 0
-	for _, c := range w {
-		for i < len(v) && bytes.Compare(v[i].Node[:], c.Node[:]) < 0 {
+	for j := range w {
+		for i < len(v) && v[i].Node != w[j].Node {
 			i++
 		}
-		if i == len(v) || v[i].Node != c.Node || v[i].Stamp < c.Stamp {
+		if i == len(v) || v[i].Stamp < w[j].Stamp {
 			return false
 		}
+		i++
 	}
 	return true
 }
@@ -206,6 +233,9 @@ const (
 
 // AppendVector appends v as repeated components of field num.
 func AppendVector(b []byte, num wire.Number, v Vector) []byte {
+	if len(v) > 8 {
+		b = slices.Grow(b, 32*len(v))
+	}
 	for i := range v {
 		b = protowire.AppendTag(b, num, protowire.BytesType)
 		start := len(b)

@@ -231,3 +231,27 @@ func TestContentOrigin(t *testing.T) {
 		t.Errorf("origin that the vector has not seen: got %v, want ErrFormat", err)
 	}
 }
+
+// TestLongVectors compares the shortcuts for long vectors with maps.
+func TestLongVectors(t *testing.T) {
+	var v, w Vector
+	inV, inW := map[NodeID]Stamp{}, map[NodeID]Stamp{}
+	for i := range 300 {
+		n, s := NodeID{byte(i * 37 % 101), 1}, Stamp(1+i*7%23)
+		if i%3 == 0 {
+			w, inW[n] = w.With(n, s), max(inW[n], s)
+		} else {
+			v, inV[n] = v.With(n, s), max(inV[n], s)
+		}
+		join, meet := v.Join(w), v.Meet(w)
+		for id := range 102 {
+			n := NodeID{byte(id), 1}
+			if v.Of(n) != inV[n] || join.Of(n) != max(inV[n], inW[n]) || meet.Of(n) != min(inV[n], inW[n]) {
+				t.Fatalf("step %d, node %d: got %d, join %d, meet %d; want from %d and %d", i, id, v.Of(n), join.Of(n), meet.Of(n), inV[n], inW[n])
+			}
+		}
+		if !join.Covers(v) || !v.Covers(meet) || v.Covers(w) != join.Equal(v) || !join.Meet(v).Equal(v) || len(v) != len(inV) {
+			t.Fatalf("step %d: %v and %v do not fit their join and meet", i, v, w)
+		}
+	}
+}

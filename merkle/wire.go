@@ -37,9 +37,7 @@ func BlocksField(c *wire.Codec, n wire.Number, list *BlockList) {
 
 // VectorField encodes or decodes the components of a vector as the repeated field n of another message.
 func VectorField(c *wire.Codec, n wire.Number, v *Vector) {
-	for i := 0; c.Writing() && i < len(*v); i++ {
-		c.Write(n, (*v)[i].append)
-	}
+	c.WriteFields(func(b []byte) []byte { return AppendVector(b, n, *v) })
 	for b, read := c.ReadItem(n); read; b, read = c.ReadItem(n) {
 		var err error
 		*v, err = addComponent(*v, b)

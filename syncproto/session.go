@@ -110,6 +110,13 @@ func (m *Hello) Fit() bool {
 // Fit drops Members from the end until the message fits a frame. The sender's own vector comes first, and the other
 // members send theirs themselves.
 func (m *Root) Fit() {
+	items := len(m.Horizon) + len(m.Agree)
+	for _, k := range m.Members {
+		items += 1 + len(k.Seen)
+	}
+	if items < MaxFrame/128 { // not worth an encoding
+		return
+	}
 	m.Members, _ = fitMembers(m.Members, rootMember, len(wire.Append(nil, m.fields)), MaxFrame)
 }
 

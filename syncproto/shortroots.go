@@ -100,8 +100,8 @@ func (h *rootHistory) shorten(m *Root) *Root {
 func raisesBetween(before, now []merkle.Vector) (list []Raise) {
 	raised := make(map[merkle.Component][]byte)
 	for row, v := range now {
-		for _, c := range v {
-			if c.Stamp > before[row].Of(c.Node) {
+		for i, c := range v {
+			if same := i < len(before[row]) && before[row][i] == c; !same && c.Stamp > before[row].Of(c.Node) {
 				rows := append(raised[c], make([]byte, row/8+1-len(raised[c]))...)
 				rows[row/8] |= 1 << (row % 8)
 				raised[c] = rows

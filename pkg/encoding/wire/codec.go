@@ -109,6 +109,13 @@ func (c *Codec) Write(n Number, body func([]byte) []byte) {
 	}
 }
 
+// WriteFields writes the whole fields that add appends.
+func (c *Codec) WriteFields(add func([]byte) []byte) {
+	if c.writing {
+		c.buf = add(c.buf)
+	}
+}
+
 // Read returns the bytes of the field n, if it is the next one. They alias the message.
 func (c *Codec) Read(n Number) (b []byte, read bool) {
 	if c.number != n {

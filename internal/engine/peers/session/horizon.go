@@ -1,6 +1,7 @@
 package session
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"resonate/internal/network/members"
@@ -43,14 +44,22 @@ func (s *Manager) known() []syncproto.Known {
 	return out
 }
 
-// Knowledge is a hash over what known returns and the horizon.
+// Knowledge is a hash over what known returns and the horizon. It only shows this node whether those have changed.
 func (s *Manager) Knowledge() merkle.Hash {
 	var b []byte
 	for _, k := range s.known() {
-		b = append(b, k.Node[:]...)
-		b = merkle.AppendVector(b, 1, k.Seen)
+		b = appendSum(append(b, k.Node[:]...), k.Seen)
 	}
-	return merkle.HashBlock(merkle.AppendVector(b, 2, s.catalog.Horizon()))
+	return merkle.HashBlock(appendSum(b, s.catalog.Horizon()))
+}
+
+// appendSum appends a checksum of a vector, which may be long. Each stamp has an odd factor from its node's random ID.
+func appendSum(b []byte, v merkle.Vector) []byte {
+	var sum uint64
+	for i := range v {
+		sum += uint64(v[i].Stamp) * (binary.LittleEndian.Uint64(v[i].Node[:]) | 1)
+	}
+	return binary.LittleEndian.AppendUint64(b, sum)
 }
 
 // learn merges what a peer knows of the members, and its horizon. It skips nodes that are not members, or not yet: this
