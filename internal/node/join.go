@@ -267,6 +267,9 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 			n.o.Folder.Log.Warn("cannot retire the previous node of a machine that joins again", "cause", err)
 		}
 		err = n.sign(ctx, func(set *members.Set) (bool, error) {
+			if reusable && n.replica.Authors() >= maxAuthors {
+				return false, fmt.Errorf("%d machines have changed this folder, which is the limit: start a new folder with its files", maxAuthors)
+			}
 			return set.AdmitEphemeral(code.Ephemeral, n.replica.MemberArrival(), keyOf(key), name, time.Now())
 		})
 	}

@@ -24,6 +24,10 @@ type reusables struct {
 	presented sync.Map // by a joiner that is not served yet: presenter to members.Reusable
 }
 
+// maxAuthors is how many nodes may have changed a folder before reusable codes admit no more. Each stays in the vectors
+// of what has been seen, which no release reads beyond 4,096 components.
+const maxAuthors = 3800
+
 type presenter struct {
 	key    members.Key
 	remote string

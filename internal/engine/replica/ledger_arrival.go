@@ -23,6 +23,9 @@ func (ld *ledger) MemberArrival() members.Arrival {
 	return members.NewArrival(now, ld.catalog.StampsAfter(merkle.Stamp(now.UnixMicro())))
 }
 
+// Authors returns how many nodes have ever changed the folder. Only the loop may call it, as in ChangeMembers.
+func (ld *ledger) Authors() int { return len(ld.catalog.Seen()) }
+
 // GuestArrival is MemberArrival for a guest.
 func (ld *ledger) GuestArrival() members.Arrival {
 	return members.NewArrival(time.Now(), ld.tree.LastDeletions())
