@@ -60,6 +60,9 @@ package folder
 //	hook-NAME.done  the hook's last success: the hash of what was synced, its path and its command, separated by zero
 //	                bytes; empty from the start of a run until a success
 //	taken-patterns  in a disposable node: the ignore patterns that it has from the node that logs in
+//	systems         the tags and host names of the systems on which the node has run, by which a clone is recognised
+//	split           why the next start makes a new node with this state; exists only until then
+//	original-key    in a clone: the key of the node that it was copied from, until a member has admitted this one
 //	accepted        the new nodes that the user has accepted at known addresses; exists until the node has read it
 //	loopback        the machine (name, boot, network) and addresses by which the user's other daemons there find this
 //	                one, and its control socket; exists only while the daemon runs
