@@ -42,8 +42,6 @@ over a version that it has not read, both are kept. Add one device for each app.
 				switch {
 				case verb == "list" && len(names) > 0 || verb != "list" && len(names) != 1:
 					return c.usage("want list, add NAME or remove NAME")
-				case verb != "add" && (*readOnly || *keyFile != ""):
-					return c.usage("-read-only and -key are for add")
 				case verb == "list":
 					return listDevices(c)
 				}

@@ -32,8 +32,9 @@ func flagScopes(command string) []flagScope {
 		"clients": {{flags: words("rights"), verbs: words("add")}},
 		"cluster": {{flags: words("nodes http"), verbs: words("run")}, {flags: words("json"), verbs: words("status take-over")}},
 		"config":  {{flags: settings, without: "machine"}, {flags: gitignore, verbs: words("set"), without: "machine"}},
+		"devices": {{flags: words("read-only key gitignore"), verbs: words("add")}},
 		"hooks":   {{flags: words("path timeout"), verbs: words("add")}},
-		"invite":  {{flags: append(settingFlags(), "ttl", "read-only", "gitignore"), without: "cancel"}},
+		"invite":  {{flags: append(settingFlags(), "ttl", "read-only", "reusable", "ephemeral", "gitignore"), without: "cancel"}},
 		"offers":  {{flags: slices.Concat(settings, gitignore), verbs: words("accept")}, {flags: words("json"), verbs: words("list")}},
 		"peers":   {{flags: gitignore, verbs: words("trust")}},
 		"service": {

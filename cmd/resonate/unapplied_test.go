@@ -21,7 +21,7 @@ var otherValues = map[string]string{
 	"lazy": "true", "listen": "127.0.0.2", "lock-timeout": "7s", "log-json": "true", "log-level": "debug", "mark-locked": "true",
 	"max-recv": "1MB", "max-send": "1MB", "mode": "send", "mount": "auto", "mount-readonly": "true", "partition": "readonly",
 	"peer": "127.0.0.1:1", "port": "1", "publish": "local", "relay": "off", "scan-interval": "1h", "session": "7s", "site": "berlin",
-	"dir-mode": "2775", "file-mode": "0664", "path": "sub", "timeout": "1m",
+	"dir-mode": "2775", "file-mode": "0664", "path": "sub", "timeout": "1m", "ephemeral": "1m", "key": "key.pub",
 	"for": "1s", "keep": "mine", "merge-cmd": "true", "name": "x", "nodes": "5", "offline": "1h", "rights": "locks", "since": "1h", "ttl": "1h", "why": "x",
 }
 
@@ -30,7 +30,7 @@ var otherValues = map[string]string{
 // asked. JSON is -json in a row that succeeds in this order, so that its output can be checked.
 var flagRows = [][2]string{
 	{"daemon", "dir SETTINGS config gitignore yes"}, {"start", "dir SETTINGS all gitignore yes"}, {"join ADDRESS CODE", "dir SETTINGS gitignore no-daemon yes"},
-	{"invite", "dir JSON LOG cancel gitignore read-only relay ttl v"}, {"invite -cancel", "dir JSON cancel v"},
+	{"invite", "dir JSON LOG cancel ephemeral gitignore read-only relay reusable ttl v"}, {"invite -cancel", "dir JSON cancel v"},
 	{"sync", "dir json LOG dry-run exclude gitignore peer timeout yes"}, {"sync -dry-run", "dir json LOG dry-run exclude mode peer timeout yes"},
 	{"service install", "dir SETTINGS all gitignore name"}, {"service uninstall", "dir all name"},
 	{"service status", "dir json all name"}, {"service logs", "dir all follow name"},
@@ -57,6 +57,7 @@ var flagRows = [][2]string{
 	{"locks list", "dir JSON"}, {"unlock sub", "dir JSON force name"}, {"unlock sub -force", "dir json force name why"},
 	{"cluster status", "dir JSON yes"}, {"cluster take-over", "dir json yes"}, {"cluster run", "dir http nodes yes"},
 	{"clients add x", "dir JSON rights"}, {"clients list", "dir JSON"}, {"clients revoke x", "dir JSON"},
+	{"devices add x", "dir JSON gitignore key read-only"}, {"devices list", "dir JSON"}, {"devices remove x", "dir JSON"},
 	{"wait", "dir majority timeout"}, {"events", "dir since"}, {"on-change -- true", "dir"}, {"selftest", "dir json for"},
 	{"hooks add x -- true", "dir JSON path timeout"}, {"hooks list", "dir JSON"}, {"hooks remove x", "dir JSON"},
 	{"elect x -- true", "dir ttl why"}, {"run-once x -- true", "dir for wait why"},
