@@ -140,6 +140,20 @@ func (u *trayUser) startTray() <-chan error {
 	return exited
 }
 
+// awaitExit wants a tray to end without an error.
+func (p *panel) awaitExit(exited <-chan error) {
+	p.t.Helper()
+	p.until("the tray ends", func() error {
+		select {
+		case err := <-exited:
+			p.check(err)
+			return nil
+		default:
+			return errors.New("it is still running")
+		}
+	})
+}
+
 func (u *trayUser) killHost() {
 	st, err := host.Of(config.Homes{State: u.home + "/.local/state", Config: u.home + "/.config"}).Status(u.p.t.Context())
 	u.p.check(err)
@@ -155,7 +169,7 @@ func TestTrayOnDesktop(t *testing.T) {
 
 	t.Log("a second tray takes over")
 	second := laptop.startTray()
-	p.check(<-first)
+	p.awaitExit(first)
 	p.shows("in sync", "Everything is in sync")
 
 	p.choose("my__R&D <b>$(x) – In sync")
@@ -206,7 +220,7 @@ func TestTrayOnDesktop(t *testing.T) {
 	p.check(again.Run())
 	p.awaitIcon("in sync", false)
 	p.choose("Close the icon")
-	p.check(<-second)
+	p.awaitExit(second)
 	p.awaitIcon("none", false)
 }
 
