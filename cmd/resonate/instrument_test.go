@@ -32,8 +32,9 @@ func writeOptions(o *replica.Options) error {
 	if _, err := os.Stat(path); err != nil {
 		return nil
 	}
-	return os.WriteFile(path, fmt.Appendf(nil, "Mode=%v HistoryAge=%v HistorySize=%d Burst=%d/%v Policy=%v KeepOwner=%v Lazy=%v CacheSize=%d",
-		o.Mode, o.HistoryAge, o.HistorySize, o.Burst.Files, o.Burst.Share, o.Policy, o.KeepOwner, o.Lazy, o.CacheSize), 0o600)
+	text := fmt.Appendf(nil, "Mode=%v HistoryAge=%v HistorySize=%d Burst=%d/%v Policy=%v KeepOwner=%v Lazy=%v CacheSize=%d",
+		o.Mode, o.HistoryAge, o.HistorySize, o.Burst.Files, o.Burst.Share, o.Policy, o.KeepOwner, o.Lazy, o.CacheSize)
+	return os.WriteFile(path, fmt.Appendf(text, " FileMode=%o DirMode=%o", o.Modes.File, o.Modes.Dir), 0o600)
 }
 
 // instrumentFromEnv makes a daemon fail, or die, where the test that started it wants it to.

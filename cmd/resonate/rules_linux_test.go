@@ -25,6 +25,8 @@ var protectingSettings = []struct{ key, literal, option string }{
 	{"keep-owner", "true", "KeepOwner=true"},
 	{"lazy", "true", "Lazy=true"},
 	{"cache-size", `"1MB"`, "CacheSize=1000000"},
+	{"file-mode", `"0664"`, "FileMode=664"},
+	{"dir-mode", `"2775"`, "DirMode=2775"},
 	{"exclude", `"/private"`, ""}, // arrives in the node's own patterns
 }
 
