@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"context"
+
 	"resonate/internal/engine/lock/doclocks"
 	"resonate/locking"
 )
@@ -28,3 +30,6 @@ func (r *Replica) SetOwnLock(id locking.RequestID, l OwnLock) {
 // OnRename makes the loop call renamed when it finds that a path at or above an OwnLock has another name. The rename
 // waits while such a lock has Waits set. Call it before Run.
 func (r *Replica) OnRename(renamed func(from, to string)) { r.scanner.renamedHere = renamed }
+
+// AwaitClaims returns when the locks of programs in the mount no longer depend on a check-out of s.
+func (r *Replica) AwaitClaims(ctx context.Context, s locking.Scope) { r.mountLocks.AwaitClaims(ctx, s) }

@@ -48,6 +48,11 @@ func (l *Locker) release(ctx context.Context, key locking.RequestID, c claim) (l
 		done = append(done, next[0])
 		next = slices.DeleteFunc(l.documents.scopes(key), func(s locking.Scope) bool { return slices.Contains(done, s) })
 	}
+	for _, s := range done {
+		if l.files != nil && s.Kind != locking.Name {
+			l.files.AwaitClaims(ctx, s)
+		}
+	}
 	claims := l.documents.remove(key)
 	if len(claims) == 0 {
 		claims = []claim{c}

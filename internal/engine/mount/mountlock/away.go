@@ -1,6 +1,7 @@
 package mountlock
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -63,6 +64,33 @@ func (h *Hold) tendCheckOut() {
 	case !l.locking && (l.away || !h.hasClaims()):
 		h.requestAgain()
 	}
+}
+
+// claimPatience limits AwaitClaims.
+const claimPatience = 5 * time.Second
+
+// AwaitClaims returns when the programs' locks in s no longer depend on a check-out, which is about to be
+// released. Just after the majority has returned, they may not have their own claims yet.
+func (m *Manager) AwaitClaims(ctx context.Context, s locking.Scope) {
+	m.mu.Lock()
+	holds := slices.Clone(m.programs)
+	m.mu.Unlock()
+	holds = slices.DeleteFunc(holds, func(h *Hold) bool { return !s.Covers(onePath(h.path)) || !h.isCheckedOut() })
+	if len(holds) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, claimPatience)
+	defer cancel()
+	_ = m.Loop.AwaitEvery(ctx, holdStep, func() bool { // otherwise those locks lapse, as without a majority
+		holds = slices.DeleteFunc(holds, func(h *Hold) bool {
+			if !h.isLocked() || !h.isCheckedOut() {
+				return true
+			}
+			h.tendCheckOut()
+			return !h.lapse.locking && !h.lapse.away
+		})
+		return len(holds) == 0
+	})
 }
 
 // private has the holds of new files that are locked on this node alone.
