@@ -25,6 +25,7 @@ var largeTypes = map[string]int{
 	"internal/folder.Rules":                 122,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        114,
+	"internal/engine/replica.Replica":       111,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {
