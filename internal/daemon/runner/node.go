@@ -31,8 +31,8 @@ func Burst(s *config.Settings) reconcile.Burst {
 	return reconcile.Burst{Files: s.Hold.Files, Share: s.Hold.Share}
 }
 
-// openNode opens the node that the settings describe.
-func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
+// openNode opens the node that the settings describe. foreign are the patterns of a former sync program.
+func (f *Folder) openNode(foreign []string, log *slog.Logger) (*node.Node, error) {
 	s, h := f.Settings, f.Homes
 	info, _ := debug.ReadBuildInfo()
 	version := buildinfo.Describe(info).Version
@@ -64,7 +64,7 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 	if err := Instrument(&o.Folder); err != nil {
 		return nil, err
 	}
-	n, err := openExcluding(o, s.Exclude)
+	n, err := openExcluding(o, foreign, s.Exclude)
 	if errors.As(err, new(*node.ListenError)) && f.role == Pass && !s.Given("port") && !s.Given("listen") {
 		// A pass dials its peers, so it can do without the daemon's address.
 		o.Listen, o.Port, o.AnyPort, o.Folder.Fresh = "", 0, false, false
@@ -84,12 +84,12 @@ func (f *Folder) openNode(log *slog.Logger) (*node.Node, error) {
 }
 
 // openExcluding adds the patterns of -exclude and of a former sync program to the machine's own, and opens the node.
-func openExcluding(o node.Options, exclude []string) (*node.Node, error) {
+func openExcluding(o node.Options, foreign, exclude []string) (*node.Node, error) {
 	f := o.Folder
 	stopped := patterns.Stopped{
 		Dir: f.Dir, StateHome: f.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: f.RuntimeDir, Fresh: f.Fresh, Log: f.Log,
 	}
-	added, err := stopped.AddBeforeStart(exclude)
+	added, err := stopped.AddBeforeStart(foreign, exclude)
 	if err != nil {
 		return nil, err
 	}

@@ -218,11 +218,27 @@ func (f *Folder) CheckKeepsRules() error {
 }
 
 // FirstWarning returns what the user should know before the folder top first meets a peer, or "".
-func FirstWarning(top string) string {
+func FirstWarning(top string) string { return firstWarning(top, patterns.Foreign(top)) }
+
+// findAndWarn returns the patterns that the folder top takes over from other sync programs, and logs its FirstWarning.
+// One search serves both, since the start waits for it.
+func findAndWarn(top string, log *slog.Logger) ([]string, error) {
+	found, err := patterns.FindForeign(top)
+	if err != nil {
+		return nil, err
+	}
+	if warning := firstWarning(top, patterns.DescribeForeign(top, found)); warning != "" {
+		log.Warn(warning)
+	}
+	return found.Patterns, nil
+}
+
+// firstWarning adds the hint about a .gitignore to the line about other sync programs, which may be "".
+func firstWarning(top, foreign string) string {
 	if locate.IsShared(top) {
 		return ""
 	}
-	foreign, unused := patterns.Foreign(top), patterns.UnusedGitignore(top)
+	unused := patterns.UnusedGitignore(top)
 	if foreign != "" && unused != "" {
 		return unused + "; also, " + foreign
 	}
@@ -232,9 +248,6 @@ func FirstWarning(top string) string {
 // announce logs what the user may not expect of this start.
 func (f *Folder) announce(log *slog.Logger) {
 	s := f.Settings
-	if warning := FirstWarning(s.Dir); warning != "" {
-		log.Warn(warning)
-	}
 	if f.role.temporary() {
 		return
 	}

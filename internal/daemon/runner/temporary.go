@@ -92,8 +92,12 @@ func (f *Folder) claim(ctx context.Context, log *slog.Logger) (*node.Node, error
 	if err := f.checkWanted(); err != nil {
 		return nil, err
 	}
+	foreign, err := findAndWarn(f.Settings.Dir, log)
+	if err != nil {
+		return nil, err
+	}
 	for deadline := time.Now().Add(claimTime); ; {
-		n, err := f.openNode(log)
+		n, err := f.openNode(foreign, log)
 		if !errors.Is(err, folder.ErrInUse) || time.Now().After(deadline) {
 			return n, err
 		}

@@ -13,9 +13,9 @@ import (
 	"resonate/internal/ui/patterns/former"
 )
 
-// findForeign returns what dir takes over from other sync programs. That is nothing once it has met a peer, which may
-// have those files already.
-func findForeign(dir string) (*former.Import, error) {
+// FindForeign returns what dir takes over from other sync programs. That is nothing once it has met a peer, which may
+// have those files already. It fails if a list cannot be read.
+func FindForeign(dir string) (*former.Import, error) {
 	text, _ := os.ReadFile(filepath.Join(dir, folder.MarkerPath)) // a new folder has none
 	if m, err := folder.ParseMarker(string(text)); err == nil && m.Folder.Shared {
 		return new(former.Import), nil
@@ -26,12 +26,6 @@ func findForeign(dir string) (*former.Import, error) {
 			"make that list a readable file in UTF-8, and check its lines; or remove it, if what it excludes may be sent")
 	}
 	return found, nil
-}
-
-// CheckForeign returns the error with which a start of dir would stop, because a former program's list cannot be read.
-func CheckForeign(dir string) error {
-	_, err := findForeign(dir)
-	return err
 }
 
 // withForeign returns the list that adds foreign patterns and exclude to a machine's own, if it is given to EnsureOwn.
@@ -49,13 +43,21 @@ func withForeign(foreign, own, exclude []string) []string {
 	return slices.Concat(missing, own, exclude)
 }
 
-// maxNamed is how many lists, and how many of their lines, Foreign names.
+// maxNamed is how many lists, and how many of their lines, DescribeForeign names.
 const maxNamed = 20
 
 // Foreign returns a line that tells the user what dir takes over from other sync programs, or "".
 func Foreign(dir string) string {
-	found, err := findForeign(dir)
-	if err != nil || len(found.Tools) == 0 { // the start reports the error
+	found, err := FindForeign(dir)
+	if err != nil { // the start reports it
+		return ""
+	}
+	return DescribeForeign(dir, found)
+}
+
+// DescribeForeign is Foreign for what FindForeign has returned.
+func DescribeForeign(dir string, found *former.Import) string {
+	if len(found.Tools) == 0 {
 		return ""
 	}
 	ignored := slices.Clone(found.Files)

@@ -63,20 +63,20 @@ func (s Stopped) Ignore(_ context.Context, patterns []string) (int, error) {
 // start. Unlike Ignore, it moves none, and it also creates the new node of a copied folder, or of -fresh. It does not
 // claim a folder that keeps its node: that would update the marker, from which the daemon detects a restored backup.
 func (s Stopped) BeforeStart(patterns []string) error {
-	found, err := findForeign(s.Dir)
+	found, err := FindForeign(s.Dir)
 	if err != nil {
 		return err
 	}
 	return s.ensure(found.Patterns, patterns)
 }
 
-// AddBeforeStart is BeforeStart, but leaves the folder alone without patterns. It reports whether there were any.
-func (s Stopped) AddBeforeStart(patterns []string) (bool, error) {
-	found, err := findForeign(s.Dir)
-	if err != nil || len(found.Patterns)+len(patterns) == 0 {
-		return false, err
+// AddBeforeStart is BeforeStart for the foreign patterns that FindForeign has returned. It leaves the folder alone
+// without patterns, and reports whether there were any.
+func (s Stopped) AddBeforeStart(foreign, patterns []string) (bool, error) {
+	if len(foreign)+len(patterns) == 0 {
+		return false, nil
 	}
-	return true, s.ensure(found.Patterns, patterns)
+	return true, s.ensure(foreign, patterns)
 }
 
 func (s Stopped) ensure(foreign, patterns []string) error {
@@ -94,7 +94,7 @@ func (s Stopped) ensure(foreign, patterns []string) error {
 
 // Peek is folder.Peek with the patterns that BeforeStart would add. It also returns the list that it has passed.
 func (s Stopped) Peek(patterns []string) (*folder.Folder, []string, error) {
-	found, err := findForeign(s.Dir)
+	found, err := FindForeign(s.Dir)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -105,7 +105,7 @@ func (c Contact) carry(l *local, d *disk) error {
 		}
 		made.Adopt(mode)
 		c.notePrivate(d.dir, mode)
-	} else if err := patterns.CheckForeign(d.dir); err != nil {
+	} else if _, err := patterns.FindForeign(d.dir); err != nil {
 		return err
 	}
 	err := folder.Carry(l.optionsFor(d.dir))
