@@ -45,10 +45,7 @@ func (fakeFolder) Shown(View)                                             {}
 func mounted(t *testing.T, folder Folder, expected ...string) (m *Mount, store, dir string) {
 	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
-		if os.Getenv("RESONATE_CI") == "1" {
-			t.Fatal("needs root and /dev/fuse")
-		}
-		t.Skip("needs root and /dev/fuse")
+		level.Unable(t, "needs root and /dev/fuse")
 	}
 	store, dir = t.TempDir(), t.TempDir()
 	o := Options{Dir: dir, Store: store, Folder: folder, AllowOther: true, WriteWait: time.Hour, NameWait: time.Hour}

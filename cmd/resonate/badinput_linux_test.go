@@ -25,23 +25,15 @@ const nobody = 65534
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Getuid() != 0 {
-		skip(t, "only root can do this")
+		level.Unable(t, "only root can do this")
 	}
-}
-
-func skip(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("RESONATE_CI") == "1" {
-		t.Fatal(why)
-	}
-	t.Skip(why)
 }
 
 // onDisk puts the daemon's folder on a small disk of its own.
 func (d *daemon) onDisk(t *testing.T, size string) {
 	t.Helper()
 	if err := unix.Mount("tmpfs", d.dir, "tmpfs", 0, "mode=755,size="+size); err != nil {
-		skip(t, fmt.Sprintf("cannot mount a tmpfs: %v", err))
+		level.Unable(t, fmt.Sprintf("cannot mount a tmpfs: %v", err))
 	}
 	d.unmountAtEnd(t)
 }
@@ -162,7 +154,7 @@ func (d *daemon) runAs(t *testing.T, uid uint32) {
 	}
 	for _, dir := range []string{d.c.root, d.dir} {
 		if err := os.Chown(dir, int(uid), int(uid)); err != nil {
-			skip(t, err.Error())
+			level.Unable(t, err.Error())
 		}
 	}
 	log, err := os.OpenFile(d.log, os.O_CREATE|os.O_WRONLY, 0o600)

@@ -103,7 +103,7 @@ var combinations atomic.Int32
 
 func newCombination(t *testing.T, drawn []features) *combination {
 	if !level.CanMount() {
-		skip(t, "needs /dev/fuse, and root or fusermount3")
+		level.Unable(t, "needs /dev/fuse, and root or fusermount3")
 	}
 	w := &combination{storeWorld: newStoreWorld(t, ""), network: fmt.Sprintf("127.%d.%d", 1+os.Getpid()%250, combinations.Add(1)%250)}
 	for i, f := range drawn {

@@ -97,7 +97,7 @@ func TestWhoCountsAsACopy(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	if !level.CanMount() {
-		skip(t, "needs /dev/fuse, and root or fusermount3")
+		level.Unable(t, "needs /dev/fuse, and root or fusermount3")
 	}
 	content := strings.Repeat("synced\n", 1000)
 	for _, state := range copyPeers {

@@ -51,7 +51,7 @@ func TestNoEcho(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	switch {
 	case errors.Is(err, syscall.EPERM), errors.Is(err, syscall.ENOSYS):
-		skip(t, "needs a network namespace of its own (root): "+err.Error())
+		level.Unable(t, "needs a network namespace of its own (root): "+err.Error())
 	case err != nil:
 		t.Fatalf("%v:\n%s", err, out)
 	case !bytes.Contains(out, []byte("--- PASS: TestNoEcho")):

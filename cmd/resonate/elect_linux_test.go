@@ -289,7 +289,7 @@ func TestPaymentIsMadeOnce(t *testing.T) {
 	}
 	t.Parallel()
 	if _, err := exec.LookPath("go"); err != nil {
-		skip(t, "go")
+		level.Unable(t, "go")
 	}
 	program := filepath.Join(scratch(t), "payment")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../examples/payment").CombinedOutput(); err != nil {

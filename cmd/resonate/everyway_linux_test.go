@@ -55,10 +55,10 @@ func mountImage(d *daemon, size int64, mkfs string, args ...string) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command(mkfs, append(args, image)...).CombinedOutput(); err != nil {
-		skip(t, fmt.Sprintf("%s: %v %s", mkfs, err, out))
+		level.Unable(t, fmt.Sprintf("%s: %v %s", mkfs, err, out))
 	}
 	if out, err := exec.Command("mount", "-o", "loop", image, d.dir).CombinedOutput(); err != nil {
-		skip(t, fmt.Sprintf("cannot mount an image: %v %s", err, out))
+		level.Unable(t, fmt.Sprintf("cannot mount an image: %v %s", err, out))
 	}
 	d.unmountAtEnd(t)
 	if err := os.RemoveAll(filepath.Join(d.dir, "lost+found")); err != nil {

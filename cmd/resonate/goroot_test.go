@@ -31,7 +31,7 @@ func TestGOROOT(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
-		skip(t, fmt.Sprintf("the go command: %v", err))
+		level.Unable(t, fmt.Sprintf("the go command: %v", err))
 	}
 	c := newCluster(t)
 	var fs unix.Statfs_t
@@ -39,7 +39,7 @@ func TestGOROOT(t *testing.T) {
 		t.Fatal(err)
 	}
 	if free := fs.Bavail * uint64(fs.Bsize); free < 3<<30 {
-		skip(t, fmt.Sprintf("3 GB of room in %s, and there are %d", c.root, free))
+		level.Unable(t, fmt.Sprintf("3 GB of room in %s, and there are %d", c.root, free))
 	}
 	a := c.add("a")
 	b := c.add("b", a)
@@ -104,7 +104,7 @@ func bytesRead(t *testing.T, pid int) int64 {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {
-		skip(t, fmt.Sprintf("the kernel does not tell what a process reads: %v", err))
+		level.Unable(t, fmt.Sprintf("the kernel does not tell what a process reads: %v", err))
 	}
 	_, after, _ := strings.Cut(string(text), "rchar: ")
 	n, err := strconv.ParseInt(strings.Fields(after)[0], 10, 64)

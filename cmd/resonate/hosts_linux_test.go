@@ -122,11 +122,11 @@ func runHosts(t *testing.T, script string, tools ...string) {
 	}
 	t.Parallel() // each has a network of its own
 	if os.Geteuid() != 0 {
-		skip(t, "root, for network namespaces")
+		level.Unable(t, "root, for network namespaces")
 	}
 	for _, tool := range append(tools, "bash", "ip", "iptables", "unshare", "script", "diff") {
 		if _, err := exec.LookPath(tool); err != nil {
-			skip(t, tool)
+			level.Unable(t, tool)
 		}
 	}
 	exe, err := os.Executable() // by the name resonate, the test binary is the program

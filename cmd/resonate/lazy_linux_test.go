@@ -21,7 +21,7 @@ import (
 func besideFull(t *testing.T, fill func(dir string), args ...string) (c *cluster, full, lazy *daemon) {
 	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
-		skip(t, "needs root and /dev/fuse")
+		level.Unable(t, "needs root and /dev/fuse")
 	}
 	c = newCluster(t)
 	if *daySize > 1<<30 { // it does not fit into memory

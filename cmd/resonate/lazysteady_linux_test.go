@@ -123,7 +123,7 @@ func TestLazyPrograms(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	if _, err := exec.LookPath("git"); err != nil {
-		skip(t, "needs git")
+		level.Unable(t, "needs git")
 	}
 	c, full, lazy := besideFull(t, func(dir string) {
 		putFiles(t, dir, map[string]string{"repo/src/a": "one", "repo/src/b": "two", "lower/d/f": "below", "tar/a": "one", "tar/d/b": "two"})
@@ -140,7 +140,7 @@ func TestLazyPrograms(t *testing.T) {
 	putFiles(t, overlay, map[string]string{"upper/.keep": "", "work/.keep": "", "merged/.keep": ""})
 	merged, options := overlay+"/merged", fmt.Sprintf("lowerdir=%s/lower,upperdir=%s/upper,workdir=%[2]s/work", lazy.mount(), overlay)
 	if err := unix.Mount("overlay", merged, "overlay", 0, options); err != nil {
-		skip(t, "needs overlayfs: "+err.Error())
+		level.Unable(t, "needs overlayfs: "+err.Error())
 	}
 	defer unix.Unmount(merged, unix.MNT_DETACH)
 	lazy.mustPrint("belowbelow", "cd '"+merged+"'; cat d/f d/f")

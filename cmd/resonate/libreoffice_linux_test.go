@@ -26,7 +26,7 @@ func TestLibreOffice(t *testing.T) {
 	level.E2E(t)
 	needsPrograms(t, "soffice", debiansPython)
 	if exec.Command(debiansPython, "-c", "import uno").Run() != nil {
-		skip(t, "needs python3-uno")
+		level.Unable(t, "needs python3-uno")
 	}
 	t.Parallel()
 	for size, paragraphs := range map[string]int{"small": 10, "large": 3000} {

@@ -43,7 +43,7 @@ func mounted(t *testing.T, names ...string) *cluster { return mountedWith(t, nil
 
 func mountedWith(t *testing.T, args []string, names ...string) *cluster {
 	if !level.CanMount() {
-		skip(t, "needs /dev/fuse, and root or fusermount3")
+		level.Unable(t, "needs /dev/fuse, and root or fusermount3")
 	}
 	c := newCluster(t)
 	for _, name := range names {

@@ -61,7 +61,7 @@ func TestMountWhileFilesArrive(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	if !level.CanMount() {
-		skip(t, "needs /dev/fuse, and root or fusermount3")
+		level.Unable(t, "needs /dev/fuse, and root or fusermount3")
 	}
 	t.Run("new", func(t *testing.T) { workWhileFilesArrive(t, false) })
 	t.Run("edited", func(t *testing.T) { workWhileFilesArrive(t, true) })

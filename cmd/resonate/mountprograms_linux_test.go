@@ -18,7 +18,7 @@ func needsPrograms(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		if _, err := exec.LookPath(name); err != nil {
-			skip(t, "needs "+name)
+			level.Unable(t, "needs "+name)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestMountUnderStress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := exec.LookPath(command[0]); err != nil {
-				skip(t, "needs "+command[0])
+				level.Unable(t, "needs "+command[0])
 			}
 			cmd := exec.Command(command[0], command[1:]...)
 			cmd.Dir = filepath.Join(c.daemons[0].mount(), name)

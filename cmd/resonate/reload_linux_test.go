@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/test/level"
 )
 
 // newTerminal returns a pseudo-terminal: its master, and the path of its slave.
@@ -18,7 +20,7 @@ func newTerminal(t *testing.T) (*os.File, string) {
 	t.Helper()
 	f, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		skip(t, err.Error())
+		level.Unable(t, err.Error())
 	}
 	t.Cleanup(func() { f.Close() })
 	conn, err := f.SyscallConn() // Fd would have reads block for ever

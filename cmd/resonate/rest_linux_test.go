@@ -30,7 +30,7 @@ func TestRESTSession(t *testing.T) {
 	t.Parallel()
 	for _, tool := range []string{"bash", "curl"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			skip(t, tool)
+			level.Unable(t, tool)
 		}
 	}
 	exe, err := os.Executable() // by the name resonate, the test binary is the program

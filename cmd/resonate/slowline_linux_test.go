@@ -49,7 +49,7 @@ func (u *uplink) send(n int) time.Time {
 // proxies. They have no other address of each other, because they listen on loopback and share no state directory.
 func mountedApart(t *testing.T, apart distance, names ...string) *cluster {
 	if !level.CanMount() {
-		skip(t, "needs /dev/fuse, and root or fusermount3")
+		level.Unable(t, "needs /dev/fuse, and root or fusermount3")
 	}
 	c, proxies := newCluster(t), make(map[*daemon][]string)
 	for i, name := range names {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"resonate/internal/test/level"
 )
 
 // A network is what joins the machines of a cluster: each is a network namespace with an address on one switch. It is
@@ -93,11 +95,11 @@ func needsMachines(t *testing.T) {
 		t.Skip("takes some seconds")
 	}
 	if os.Geteuid() != 0 {
-		skip(t, "root, for network namespaces")
+		level.Unable(t, "root, for network namespaces")
 	}
 	for _, tool := range []string{"ip", "iptables-restore"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			skip(t, tool)
+			level.Unable(t, tool)
 		}
 	}
 }

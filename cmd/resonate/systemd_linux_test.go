@@ -39,7 +39,7 @@ func newUserSession(t *testing.T) *userSession {
 	needRoot(t)
 	for _, tool := range []string{"systemctl", "unshare", "nsenter", "setpriv"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			skip(t, err.Error())
+			level.Unable(t, err.Error())
 		}
 	}
 	u := &userSession{t: t, root: scratch(t), user: sessionUser + sessions.Add(1)}
@@ -71,7 +71,7 @@ func newUserSession(t *testing.T) *userSession {
 	})
 	if _, err := io.ReadFull(up, make([]byte, 3)); err != nil {
 		text, _ := os.ReadFile(u.root + "/systemd.log")
-		skip(t, fmt.Sprintf("no systemd can be run for a user: %s", text))
+		level.Unable(t, fmt.Sprintf("no systemd can be run for a user: %s", text))
 	}
 	u.pid = cmd.Process.Pid
 	u.until("the session is up", func() error {

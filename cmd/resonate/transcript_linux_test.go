@@ -30,7 +30,7 @@ func TestLocksSessions(t *testing.T) {
 	}
 	t.Parallel()
 	if _, err := exec.LookPath("bash"); err != nil {
-		skip(t, "bash")
+		level.Unable(t, "bash")
 	}
 	text, err := os.ReadFile(locksDoc)
 	if err != nil {

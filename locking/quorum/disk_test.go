@@ -162,11 +162,11 @@ func TestAFullFileSystem(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	if os.Getuid() != 0 {
-		skip(t, "mounting a file system needs root")
+		level.Unable(t, "mounting a file system needs root")
 	}
 	dir := t.TempDir()
 	if err := mountSmall(dir, 5<<20); err != nil {
-		skip(t, "a file system of its own: "+err.Error())
+		level.Unable(t, "a file system of its own: "+err.Error())
 	}
 	t.Cleanup(func() { unmount(dir) })
 	n := newNet(t)
@@ -213,13 +213,4 @@ func TestAFullFileSystem(t *testing.T) {
 		return nil
 	})
 	t.Logf("%d commands were taken in while the disk was full", len(applied)-1)
-}
-
-// skip leaves a test out, except where all must run.
-func skip(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("RESONATE_CI") == "1" {
-		t.Fatal(why)
-	}
-	t.Skip(why)
 }

@@ -41,15 +41,6 @@ func TestMain(m *testing.M) {
 
 const patience = 2 * time.Minute
 
-// skip leaves a test out, except where all must run.
-func skip(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("RESONATE_CI") == "1" {
-		t.Fatal(why)
-	}
-	t.Skip(why)
-}
-
 func newTestIdentity(t testing.TB) *Identity {
 	t.Helper()
 	_, private, err := ed25519.GenerateKey(nil)

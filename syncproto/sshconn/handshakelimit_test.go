@@ -263,6 +263,6 @@ func outsideAddress(t *testing.T) string {
 			return n.IP.String()
 		}
 	}
-	skip(t, "this machine has no address but its loopback")
+	level.Unable(t, "this machine has no address but its loopback")
 	return ""
 }

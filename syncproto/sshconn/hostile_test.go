@@ -384,7 +384,7 @@ func hugePackets() [][]byte {
 func (f *fortress) withstandsOpenSSH(t *testing.T) {
 	program, err := exec.LookPath("ssh")
 	if err != nil {
-		skip(t, "no ssh here: install openssh-client")
+		level.Unable(t, "no ssh here: install openssh-client")
 	}
 	o := &openSSH{program: program, dir: t.TempDir()}
 	if o.host, o.port, err = net.SplitHostPort(f.peace.Addr); err != nil {

@@ -5,6 +5,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"resonate/internal/test/level"
 )
 
 // requireIPv6 skips a test where the machine has no IPv6 loopback.
@@ -12,7 +14,7 @@ func requireIPv6(t *testing.T) {
 	t.Helper()
 	l, err := net.Listen("tcp6", "[::1]:0")
 	if err != nil {
-		skip(t, "no IPv6 here: "+err.Error())
+		level.Unable(t, "no IPv6 here: "+err.Error())
 	}
 	l.Close()
 }

@@ -55,10 +55,7 @@ func TestTextIsThatOfPackages(t *testing.T) {
 func TestSystemdTakesTheUnits(t *testing.T) {
 	level.E2E(t)
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		if os.Getenv("RESONATE_CI") == "1" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
+		level.Unable(t, err)
 	}
 	for _, u := range []Template{Folder, Host, Mount} {
 		dir := t.TempDir()

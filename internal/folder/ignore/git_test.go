@@ -145,10 +145,7 @@ func (c *gitCase) compare(t *testing.T, repo string) (ignored int) {
 func needGit(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("git"); err != nil {
-		if os.Getenv("RESONATE_CI") == "1" {
-			t.Fatal("git is not there to be compared with")
-		}
-		t.Skip("git is not there to be compared with")
+		level.Unable(t, "git is not there to be compared with")
 	}
 }
 

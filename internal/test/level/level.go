@@ -50,6 +50,15 @@ func E2E(t testing.TB) {
 	}
 }
 
+// Unable skips a test that this machine cannot run. With RESONATE_CI=1, where all tests must run, it fails instead.
+func Unable(t testing.TB, why any) {
+	t.Helper()
+	if os.Getenv("RESONATE_CI") == "1" {
+		t.Fatal(why)
+	}
+	t.Skip(why)
+}
+
 // Soak marks a search: a long test that may find something new in each run, or that works at a large scale.
 func Soak(t testing.TB) {
 	t.Helper()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/test/level"
 )
 
 // within bounds every wait. Only a failing test takes that long.
@@ -24,17 +25,9 @@ func need(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
-		unable(t, err)
+		level.Unable(t, err)
 	}
 	return path
-}
-
-func unable(t *testing.T, err error) {
-	t.Helper()
-	if os.Getenv("RESONATE_CI") == "1" {
-		t.Fatal(err)
-	}
-	t.Skip(err)
 }
 
 // isolated runs the test again in network and PID namespaces of its own, and returns true in that run. Daemons that the
@@ -50,7 +43,7 @@ func isolated(t *testing.T) bool {
 		unshare = append(unshare, "--map-root-user")
 	}
 	if out, err := exec.Command(need(t, "unshare"), append(unshare, "true")...).CombinedOutput(); err != nil {
-		unable(t, fmt.Errorf("unshare: %w: %s", err, out))
+		level.Unable(t, fmt.Errorf("unshare: %w: %s", err, out))
 	}
 	const script = `ip link set lo up && ip address add 192.0.2.7/24 dev lo && "$@"; exit $?` // the shell reaps orphans
 	cmd := exec.CommandContext(t.Context(), "unshare", append(unshare, "sh", "-c", script, "sh", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")...)

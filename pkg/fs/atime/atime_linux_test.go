@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"resonate/internal/test/level"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -23,7 +24,7 @@ func TestOnlyAProgramsReadShows(t *testing.T) {
 	defer root.Close()
 	f, before := Follow(root, "f")
 	if f == nil {
-		t.Skip("this file system does not record reads")
+		level.Unable(t, "this file system does not record reads")
 	}
 	defer f.Close()
 

@@ -108,7 +108,7 @@ func TestFchmodMTime(t *testing.T) {
 func TestChown(t *testing.T) {
 	level.E2E(t)
 	if os.Getuid() != 0 {
-		skip(t, "only root may give files away")
+		level.Unable(t, "only root may give files away")
 	}
 	eachOpener(t, func(t *testing.T, r *Root, dir string) {
 		write(t, dir+"/d/file", "x")

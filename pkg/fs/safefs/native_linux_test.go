@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/test/level"
 )
 
 func TestReadDirKinds(t *testing.T) {
@@ -40,7 +42,7 @@ func TestBusyWriting(t *testing.T) {
 		}
 	}
 	if _, err := r.BusyWriting("file"); errors.Is(err, unix.EINVAL) {
-		skip(t, "this file system has no leases")
+		level.Unable(t, "this file system has no leases")
 	}
 	want("at rest", false)
 	w, err := os.OpenFile(dir+"/file", os.O_WRONLY, 0)

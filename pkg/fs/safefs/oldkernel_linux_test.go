@@ -64,7 +64,7 @@ func TestBindMountIsKnown(t *testing.T) {
 	must(t, os.Mkdir(dir+"/plain", 0o755))
 	must(t, os.Mkdir(dir+"/bound", 0o755))
 	if err := unix.Mount(dir+"/plain", dir+"/bound", "", unix.MS_BIND, ""); err != nil {
-		skip(t, "no mounts here: "+err.Error())
+		level.Unable(t, "no mounts here: "+err.Error())
 	}
 	defer unix.Unmount(dir+"/bound", unix.MNT_DETACH)
 	for path, want := range map[string]bool{"plain": false, "bound": true} {

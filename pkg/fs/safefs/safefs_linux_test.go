@@ -21,7 +21,7 @@ func TestReadOnly(t *testing.T) {
 	level.E2E(t)
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_RDONLY, ""); err != nil {
-		skip(t, "mounting needs root: "+err.Error())
+		level.Unable(t, "mounting needs root: "+err.Error())
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	r := openTest(t, dir, openBeneath)

@@ -336,12 +336,3 @@ func TestStatDir(t *testing.T) {
 		}
 	})
 }
-
-// skip says why a test cannot run here; where everything must run it fails.
-func skip(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("RESONATE_CI") == "1" {
-		t.Fatal(why)
-	}
-	t.Skip(why)
-}

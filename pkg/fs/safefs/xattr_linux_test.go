@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/test/level"
 )
 
 // acl returns a POSIX ACL as its attribute holds it (linux/posix_acl_xattr.h): version 2, then tag, permissions and ID
@@ -32,7 +34,7 @@ func withXattrs(t *testing.T, dir string) {
 	t.Helper()
 	for name, value := range map[string][]byte{"user.probe": {1}, XattrDefaultACL: acl(7)} {
 		if err := unix.Setxattr(dir, name, value, 0); err != nil {
-			skip(t, fmt.Sprintf("the file system of %s has no %s: %v", dir, name, err))
+			level.Unable(t, fmt.Sprintf("the file system of %s has no %s: %v", dir, name, err))
 		}
 		must(t, unix.Removexattr(dir, name))
 	}
@@ -120,7 +122,7 @@ func TestRefusedXattrs(t *testing.T) {
 func TestManyXattrs(t *testing.T) {
 	dir, err := os.MkdirTemp("/dev/shm", "resonate")
 	if err != nil {
-		skip(t, "no tmpfs: "+err.Error())
+		level.Unable(t, "no tmpfs: "+err.Error())
 	}
 	defer os.RemoveAll(dir)
 	withXattrs(t, dir)
@@ -130,7 +132,7 @@ func TestManyXattrs(t *testing.T) {
 	for i := range 10 {
 		name := fmt.Sprintf("user.%d", i)
 		if err := unix.Setxattr(dir+"/file", name, make([]byte, 60<<10), 0); err != nil {
-			skip(t, "too many attributes for this tmpfs: "+err.Error())
+			level.Unable(t, "too many attributes for this tmpfs: "+err.Error())
 		}
 		names = append(names, name)
 	}

@@ -20,27 +20,18 @@ import (
 
 var seeds = flag.Uint64("kernel-seeds", 30, "how many runs of random calls to compare with Linux")
 
-// skip skips a test that this machine cannot run; where all of them must run, that is a failure.
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("RESONATE_CI") == "1" {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
-}
-
 // The same random calls give the same results, events and tree on a simulated disk as on ext4.
 func TestSameAsLinux(t *testing.T) {
 	level.E2E(t)
 	var fs unix.Statfs_t
 	if err := unix.Statfs(t.TempDir(), &fs); err != nil || fs.Type != unix.EXT4_SUPER_MAGIC {
-		skip(t, "the temporary directory is not on ext4")
+		level.Unable(t, "the temporary directory is not on ext4")
 	}
 	var u unix.Utsname
 	var major int
 	_ = unix.Uname(&u) // without it, major stays 0
 	if _, err := fmt.Sscanf(unix.ByteSliceToString(u.Release[:]), "%d.", &major); err != nil || major < 7 {
-		skip(t, "the order of rare errors and events was compared with Linux 7 alone")
+		level.Unable(t, "the order of rare errors and events was compared with Linux 7 alone")
 	}
 	defer unix.Umask(unix.Umask(umask))
 	for seed := range *seeds {
