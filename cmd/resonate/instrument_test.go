@@ -40,7 +40,9 @@ func writeOptions(o *replica.Options) error {
 // instrumentFromEnv makes a daemon fail, or die, where the test that started it wants it to.
 func instrumentFromEnv(o *replica.Options) error {
 	o.BootID = os.Getenv(envBoot)
-	o.EndTime, _ = time.ParseDuration(os.Getenv(envEnd)) // 0 is the default
+	if limit, err := time.ParseDuration(os.Getenv(envEnd)); err == nil {
+		o.EndTime = limit
+	}
 	if err := writeOptions(o); err != nil {
 		return err
 	}

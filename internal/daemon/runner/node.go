@@ -52,6 +52,9 @@ func (f *Folder) openNode(foreign []string, log *slog.Logger) (*node.Node, error
 	if f.Portless && o.AnyPort && o.Listen == "" {
 		o.Listen, o.Port, o.AnyPort = "127.0.0.1", 0, false
 	}
+	if f.Portless { // the command then needs the folder, to start its service or to undo a join that has failed
+		o.Folder.EndTime = time.Minute
+	}
 	o.Folder.OnePass = f.onePass()
 	o.Folder.LargeMove = func() { moveBegun.Store(true) }
 	o.OverSSH, o.Passive, o.Inviting = f.role == Temporary, f.role.passive(), s.Inviting

@@ -57,7 +57,7 @@ type Options struct {
 	Fault          func(safefs.Label) error // for tests: fails a file operation, or ends the process at it
 	BootID         string                   // for tests: "" is the kernel's
 	NoShortcuts    bool                     // for tests: handle each path by itself
-	EndTime        time.Duration            // for tests, which must not outrun a slow disk: 0 is endTime
+	EndTime        time.Duration            // how long the end waits for a slow disk: 0 is endTime
 
 	guest bool // the members have admitted this node as a guest, and Mode is Receive
 }
