@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"resonate/internal/engine/lock/doclocks"
+	"resonate/internal/engine/mount/mountlock"
 	"resonate/locking"
 )
 
@@ -31,5 +32,10 @@ func (r *Replica) SetOwnLock(id locking.RequestID, l OwnLock) {
 // waits while such a lock has Waits set. Call it before Run.
 func (r *Replica) OnRename(renamed func(from, to string)) { r.scanner.renamedHere = renamed }
 
-// AwaitClaims returns when the locks of programs in the mount no longer depend on a check-out of s.
-func (r *Replica) AwaitClaims(ctx context.Context, s locking.Scope) { r.mountLocks.AwaitClaims(ctx, s) }
+// ErrReliedOn is the error of EndCheckOut while a program's lock needs the check-out.
+var ErrReliedOn = mountlock.ErrReliedOn
+
+// EndCheckOut prepares the release of a lock on s: see mountlock.Manager.EndCheckOut.
+func (r *Replica) EndCheckOut(ctx context.Context, s locking.Scope) (done func(), err error) {
+	return r.mountLocks.EndCheckOut(ctx, s)
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/replica"
 	"resonate/locking"
 	"resonate/locking/lockservice"
 	"resonate/merkle"
@@ -34,12 +35,16 @@ func (l *Locker) unlock(ctx context.Context, id string) error {
 		return err
 	}
 	late, err := l.release(ctx, key, claim{id: key, scope: scopeOf(o.lock.Resource)})
+	if errors.Is(err, replica.ErrReliedOn) {
+		return err
+	}
 	l.end(key, !errors.Is(err, control.ErrNotHeld), fmt.Errorf("%s: %w", locking.Released, control.ErrNotHeld))
 	return cmp.Or(err, late)
 }
 
 // release publishes the changes made under a lock of this node, and then ends its claims: those that it has after
-// renames, or else c. late says that not all changes were read in time.
+// renames, or else c. late says that not all changes were read in time. The lock stays if err wraps
+// replica.ErrReliedOn.
 func (l *Locker) release(ctx context.Context, key locking.RequestID, c claim) (late, err error) {
 	var done []locking.Scope
 	for next := []locking.Scope{c.scope}; len(next) > 0; { // the wait may find a rename
@@ -49,8 +54,17 @@ func (l *Locker) release(ctx context.Context, key locking.RequestID, c claim) (l
 		next = slices.DeleteFunc(l.documents.scopes(key), func(s locking.Scope) bool { return slices.Contains(done, s) })
 	}
 	for _, s := range done {
-		if l.files != nil && s.Kind != locking.Name {
-			l.files.AwaitClaims(ctx, s)
+		if l.files == nil || s.Kind == locking.Name {
+			continue
+		}
+		ended, err := l.files.EndCheckOut(ctx, s)
+		defer ended()
+		if errors.Is(err, replica.ErrReliedOn) { // else the replica has stopped, or no program has such a lock
+			cause := control.ErrNoMajority
+			if l.lockService.Sure() {
+				cause = control.ErrTimeout
+			}
+			return late, fmt.Errorf("%w: %w; close that program, or unlock again once the voters answer", cause, err)
 		}
 	}
 	claims := l.documents.remove(key)

@@ -2,6 +2,9 @@ package mountlock
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -44,7 +47,7 @@ func (h *Hold) isAwayWithCheckOut() bool { return h.isCheckedOut() && !h.m.Locks
 // useCheckOut is use while locks are unavailable, for a hold that cannot do without one.
 func (h *Hold) useCheckOut() bool {
 	m := h.m
-	if h.alone || !h.o.Sure && !m.ReadOnly || !h.isCheckedOut() {
+	if h.alone || !h.o.Sure && !m.ReadOnly || h.isCheckingIn() || !h.isCheckedOut() {
 		return false
 	}
 	token, _ := m.checkOutOf(h.scopes[0])
@@ -66,31 +69,67 @@ func (h *Hold) tendCheckOut() {
 	}
 }
 
-// claimPatience limits AwaitClaims.
+// claimPatience limits the wait of EndCheckOut.
 const claimPatience = 5 * time.Second
 
-// AwaitClaims returns when the programs' locks in s no longer depend on a check-out, which is about to be
-// released. Just after the majority has returned, they may not have their own claims yet.
-func (m *Manager) AwaitClaims(ctx context.Context, s locking.Scope) {
+// ErrReliedOn is the error of EndCheckOut.
+var ErrReliedOn = errors.New("only the check-out protects its lock")
+
+// EndCheckOut prepares the release of a lock on s, which may be a check-out. It waits until the programs' locks in s
+// have claims of their own, which they lack without a majority and just after its return. If it fails, the check-out
+// has to stay. No further lock is granted under it until the caller calls done, which it must do in either case.
+func (m *Manager) EndCheckOut(ctx context.Context, s locking.Scope) (done func(), err error) {
+	if !m.hasCheckedOut(s) {
+		return func() {}, nil
+	}
 	m.mu.Lock()
-	holds := slices.Clone(m.programs)
+	m.checkingIn = append(m.checkingIn, s)
 	m.mu.Unlock()
-	holds = slices.DeleteFunc(holds, func(h *Hold) bool { return !s.Covers(onePath(h.path)) || !h.isCheckedOut() })
-	if len(holds) == 0 {
-		return
+	done = func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		i := slices.Index(m.checkingIn, s)
+		m.checkingIn = slices.Delete(m.checkingIn, i, i+1)
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimPatience)
 	defer cancel()
-	_ = m.Loop.AwaitEvery(ctx, holdStep, func() bool { // otherwise those locks lapse, as without a majority
-		holds = slices.DeleteFunc(holds, func(h *Hold) bool {
-			if !h.isLocked() || !h.isCheckedOut() {
-				return true
-			}
-			h.tendCheckOut()
-			return !h.lapse.locking && !h.lapse.away
-		})
-		return len(holds) == 0
+	var path string
+	err = m.Loop.AwaitEvery(ctx, holdStep, func() bool {
+		path = m.claimAll(s)
+		return path == ""
 	})
+	if errors.Is(err, context.DeadlineExceeded) && path != "" {
+		err = fmt.Errorf("a program in the mount has locked %s, and %w", path, ErrReliedOn)
+	}
+	return done, err
+}
+
+// claimAll requests the claims that the programs' locks in s lack, and returns the path of such a lock, or "".
+func (m *Manager) claimAll(s locking.Scope) (path string) {
+	m.mu.Lock()
+	holds := slices.Concat(append(slices.Collect(maps.Values(m.byPath)), m.programs)...)
+	m.mu.Unlock()
+	for _, h := range holds {
+		if !h.overlaps([]locking.Scope{s}) || !h.isCheckedOut() {
+			continue
+		}
+		locked := h.isLocked()
+		if locked {
+			h.tendCheckOut()
+		}
+		begins := h.o.Sure && !slices.Contains(m.ending, h) // its program is about to get the lock
+		if (locked || begins) && (h.lapse.locking || h.lapse.away) {
+			path = max(path, h.path)
+		}
+	}
+	return path
+}
+
+// isCheckingIn reports whether a check-out that h needs is being released.
+func (h *Hold) isCheckingIn() bool {
+	h.m.mu.Lock()
+	defer h.m.mu.Unlock()
+	return h.overlaps(h.m.checkingIn)
 }
 
 // private has the holds of new files that are locked on this node alone.

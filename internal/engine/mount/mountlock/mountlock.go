@@ -137,6 +137,8 @@ type Manager struct {
 	programs []*Hold            // those of the locks that programs have now
 	atRest   bool               // see useNow
 
+	checkingIn []locking.Scope // see EndCheckOut; guarded by mu
+
 	// The loop owns the rest.
 	ending    []*Hold // they end when their changes are published
 	endedLast time.Time
