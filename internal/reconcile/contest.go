@@ -64,12 +64,19 @@ func (s *Notes) latest(kind listKind, name string) (notes []*Note) {
 // A stay is a version of a name, as a state of whatever had the name then.
 type stay struct {
 	name    string
-	version *merkle.Entry // may be nil
-	freed   *Note         // the last move that the version has seen, and after which the name was used again; or nil
+	version *merkle.Entry    // may be nil
+	choice  merkle.Component // the user's move to which a node has given way, if that has made the version; or zero
+	freed   *Note            // the last move that the version has seen, and after which the name was used again; or nil
 }
 
 func (s *Notes) stayOf(name string, version *merkle.Entry) stay {
 	st := stay{name: name, version: version}
+	if version != nil {
+		origin := version.Version.Origin()
+		if k := s.Get(NotePath(Author{Node: origin.Node, Stamp: origin.Stamp})); k != nil && k.To == name {
+			st.choice = k.GivesWayTo
+		}
+	}
 	for _, k := range slices.Concat(s.latest(bySource, name), s.latest(withdrawnBySource, name)) {
 		if k.Kind == Whole && k.overtaken() && k.SeenBy(version) && (st.freed == nil || CompareNotes(k, st.freed) > 0) {
 			st.freed = k
@@ -81,6 +88,16 @@ func (s *Notes) stayOf(name string, version *merkle.Entry) stay {
 // beganWith reports whether the move k has brought the file or directory to that name.
 func (st stay) beganWith(k *Note) bool {
 	return k.To == st.name && k.SeenBy(st.version) && (st.freed == nil || CompareNotes(st.freed, k) < 0)
+}
+
+// sawDirectory reports whether st has seen the directory of another stay at its name. A node that gives way gives its
+// directory a new version, but it is the one that the winning move has brought there.
+func (st stay) sawDirectory(other stay) bool {
+	if sawContent(st.version, other.version) {
+		return true
+	}
+	c := other.choice
+	return c.Stamp != 0 && (c == st.choice || st.version.Version.Vector.Of(c.Node) >= c.Stamp)
 }
 
 // A course is a move, with what it has moved.
@@ -97,7 +114,7 @@ func (a course) movesSameAs(b course, isDir bool) bool {
 	if a.source.beganWith(b.Note) || b.source.beganWith(a.Note) {
 		return true
 	}
-	return a.From == b.From && !a.SeenBy(b.source.version) && haveOneSource(a.Note, b.Note, isDir)
+	return a.From == b.From && !a.SeenBy(b.source.version) && haveOneSource(a, b, isDir)
 }
 
 // movesOfSame returns those of some notes that have moved what the first one has moved, beginning with that.
@@ -160,15 +177,15 @@ func (f Follower) rivalOf(n *Note) (rival *Note) {
 
 // haveOneSource reports whether two moves from one name have moved the same file or directory. Two users may each have
 // made a "New Folder", and named it.
-func haveOneSource(k, n *Note, isDir bool) bool {
-	a, b := k.versionAt(k.From), n.versionAt(n.From)
+func haveOneSource(k, n course, isDir bool) bool {
+	a, b := k.source, n.source
 	switch {
-	case k.Exact, n.Exact, n.movesSuccessorOf(k):
+	case k.Exact, n.Exact, n.movesSuccessorOf(k.Note):
 		return false
 	case isDir:
-		return sawContent(a, b) && sawContent(b, a)
+		return a.sawDirectory(b) && b.sawDirectory(a)
 	}
-	return mayBeOneFile(a, b) // each may have edited it
+	return mayBeOneFile(a.version, b.version) // each may have edited it
 }
 
 // movesSuccessorOf reports whether n may have moved what has taken the old name of k, an earlier move from that name.

@@ -103,8 +103,9 @@ func (f Follower) parentsFor(n *Note) (missing []NewPath, ok bool) {
 
 // isSameThing reports whether the source is the file or directory that was moved, and not another of that name.
 func (c *SubtreeMover) isSameThing(source *merkle.Entry) bool {
-	moved := c.moversVersion(c.note.From, source)
-	if sawOperation(moved, source) || source.IsDir() && sawContent(moved, source) { // only its attributes are new
+	from := c.note.From
+	moved := c.moversVersion(from, source)
+	if sawOperation(moved, source) || source.IsDir() && c.Notes.stayOf(from, moved).sawDirectory(c.Notes.stayOf(from, source)) {
 		return true
 	}
 	for _, k := range slices.AppendSeq(slices.Collect(c.Notes.FromAbove(c.note.From)), c.Notes.WithdrawnAbove(c.note.From)) {
