@@ -84,6 +84,7 @@ func (bl *backlog) reportMissing(in *incoming) {
 		bl.problem(in.path, causeUnavailable, remedyNoUndo)
 	case bl.search.lost.StateOf(in.path, in.theirs) == copies.Accepted:
 		bl.abandonContent(in)
+	case !in.own && len(in.from) == 0 && in.tries > triesToReport: // a local change has replaced it, and it is dropped now
 	case bl.isLost(in):
 		bl.search.lost.Note(in.path, in.theirs, copies.Lost)
 		bl.problem(in.path, causeLost, bl.remedyForLost(in.path))
