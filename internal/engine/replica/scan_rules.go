@@ -129,6 +129,7 @@ func (sc *scanner) rulesChanged(dir string) {
 	sc.copies.RulesChanged()
 	for path := range sc.paths.with(inbound) {
 		if covers(path) {
+			sc.backlog.unavailable.retry(sc.at(path).first()) // its content may no longer be needed
 			sc.resume(path)
 		}
 	}
