@@ -45,6 +45,7 @@ func (bl *backlog) enqueue(in *incoming) {
 					bl.deletionOrder.add(in)
 				}
 				last.addAnnouncers(in)
+				bl.unavailable.announced(last, in.from)
 				bl.fetcher.UseSuppliers(&last.want, last.suppliers())
 				last.endPause()
 			}
@@ -146,6 +147,9 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 		for _, p := range in.suppliers() {
 			bl.withheld.retry(in.path, p)
 		}
+	}
+	if bl.o.Lazy && merkle.SameEntry(bl.tree.Get(in.path), in.theirs) {
+		bl.copies.SourceAdded(in.path, in.from[0])
 	}
 	bl.enqueueForgotten(in)
 	bl.enqueue(in)

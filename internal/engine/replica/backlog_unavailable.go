@@ -23,22 +23,57 @@ const unavailableTime = time.Hour
 
 // joined is called when a session begins.
 func (u *unavailableFiles) joined(p *peer, hello *syncproto.Hello) {
-	u.polled[p.ID] = hello.Release == 0
+	u.polled[p.ID] = hello.Release == 0 && !p.IsStore // the store has a new session when it has news
+}
+
+// retryWith has all versions tried again, because a peer has connected or is asked directly from now on. The store
+// connects again and again. It ends no pause of a version that it has searched for, unless it has the content by now.
+func (u *unavailableFiles) retryWith(p *peer) {
+	for path, queue := range u.bl.paths.queues() {
+		for _, in := range queue {
+			if !u.paused[in] || !slices.Contains(in.want.Lacking(), p.ID) || p.MayHave(in.theirs.Content) {
+				in.want.PeerJoined(p.ID)
+				in.endPause()
+			}
+		}
+		u.bl.resume(path)
+	}
+}
+
+// announced is called when a queued version is announced again. A lazy peer downloads it only if it is asked to search.
+func (u *unavailableFiles) announced(in *incoming, by []*peer) {
+	for _, p := range by {
+		if u.paused[in] && u.bl.lazy[p.ID] {
+			in.want.PeerJoined(p.ID)
+		}
+	}
+}
+
+// sources returns the peers that are worth asking again for a version: they may have its content, or get it without
+// announcing it. One that has sought the file here waits for the same version, and announces its arrival.
+func (u *unavailableFiles) sources(in *incoming, found copies.Sources) []*peer {
+	bl, list := u.bl, slices.Concat(found.Serving, found.Lazy)
+	for id, p := range bl.peers {
+		differs := in.own && slices.Contains(found.Differing, p) && !slices.Contains(bl.at(in.path).seekers, p)
+		if differs || u.polled[id] || !slices.Contains(in.want.Lacking(), id) {
+			list = append(list, p)
+		}
+	}
+	return list
 }
 
 // pause stops asking for a version, if the peers' answers allow that.
 func (u *unavailableFiles) pause(in *incoming, found copies.Sources) {
-	bl := u.bl
-	hasFailedLast := in.awaitsSource() && in.obstacle.until.After(time.Now()) && in.want.Local == ""
-	mayGetItSilently := found.Lazy || found.Differs && in.own
-	endsOtherwise := in.givenUp || bl.hasNoSource(in) || len(bl.at(in.path).incoming) > 1 || bl.at(in.path).is(demanded|onHold)
-	if !in.reported || !hasFailedLast || len(found.Serving) > 0 || mayGetItSilently || endsOtherwise {
+	if !in.awaitsSource() || !in.obstacle.until.After(time.Now()) || in.want.Local != "" {
 		return
 	}
-	for id, p := range bl.peers {
-		if u.polled[id] || p.IsStore || !slices.Contains(in.want.Lacking(), id) {
-			return
-		}
+	bl, sources := u.bl, u.sources(in, found)
+	if in.own && bl.at(in.path).is(sought) {
+		bl.copies.NoteAttempt(in.path, in.theirs.Content, sources)
+	}
+	endsOtherwise := in.givenUp || bl.hasNoSource(in) || len(bl.at(in.path).incoming) > 1 || bl.at(in.path).is(demanded|onHold)
+	if !in.reported || len(sources) > 0 || endsOtherwise {
+		return
 	}
 	if bl.search.missed == nil {
 		bl.search.missed = make(map[merkle.Hash]bool)

@@ -22,6 +22,8 @@ func (h copiesHost) MayHaveMissed(path string) bool {
 	return h.r.at(path).is(inbound)
 }
 
+func (h copiesHost) Awaits(path string) bool { return h.r.at(path).is(inbound) }
+
 func (h copiesHost) Joining() bool { return h.r.newcomer.Active() }
 
 func (h copiesHost) Differences() (refused, held int) {

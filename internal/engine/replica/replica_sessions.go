@@ -68,7 +68,7 @@ func (h sessionHost) Changing() bool          { return h.r.backlog.busy(changing
 func (h sessionHost) Unsettled() bool         { return h.r.backlog.busy(unsettled) }
 func (h sessionHost) Returned()               { h.r.expected.Reconsider() }
 func (h sessionHost) FlushRenames()           { h.r.publisher.flushRenames() }
-func (h sessionHost) RetryIncoming()          { h.r.retryAll() }
+func (h sessionHost) RetryIncoming(p *peer)   { h.r.backlog.unavailable.retryWith(p) }
 func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
 
 func (h sessionHost) FollowsNewFiles(path string) bool {
@@ -113,11 +113,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	}
 	r.received.Expect(p.ID, nil)
 	r.applier.retryDeletes(func(string) bool { return true })
-	for _, queue := range r.paths.queues() {
-		for _, in := range queue {
-			in.want.PeerJoined(p.ID)
-		}
-	}
+	r.copies.Joined()
 	r.backlog.withheld.retryAll(p)
 	r.backlog.unavailable.joined(p, hello)
 	r.gitJoined(p, hello)

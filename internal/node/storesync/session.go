@@ -87,6 +87,9 @@ func (l *link) RTT() time.Duration           { return time.Millisecond }
 func (l *link) Room() int                    { return math.MaxInt }
 func (l *link) Keepalives() (uint64, uint64) { return 0, 0 }
 
+// Has reports whether a search would find a content. See session.Peer.MayHave.
+func (l *link) Has(content merkle.Hash) bool { return l.source.s.list(content) != nil }
+
 func (l *link) OpenBlocks(context.Context) (io.ReadWriteCloser, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -104,6 +104,17 @@ func (c *cluster) playFeatureLine(line string) {
 		if sent, _ := c.sentDuring(func() {}); sent > 0 {
 			c.fail("restless", "%d messages in ten seconds, want none", sent)
 		}
+	case line == "idle-cables": // sessions with the store do not count
+		sent := func() (bytes int) {
+			for _, w := range c.cables {
+				bytes += w.sent
+			}
+			return bytes
+		}
+		before := sent()
+		if time.Sleep(time.Minute); sent() > before {
+			c.fail("restless", "%d bytes in a minute, want none", sent()-before)
+		}
 	case ofNode:
 		for name := range strings.SplitSeq(who, ",") {
 			c.play(name + ":" + step)

@@ -32,6 +32,8 @@ type Host interface {
 	// MayHaveMissed reports whether a version of a path may be acknowledged and not in the tree: it is a part of a
 	// move that waits to be applied, or was dropped because the path has been renamed.
 	MayHaveMissed(path string) bool
+	// Awaits reports whether a version of a path is incoming.
+	Awaits(path string) bool
 	// Differences counts the paths that this disk cannot store in full, and those with held changes.
 	Differences() (refused, held int)
 	// NeedingUser returns the paths that are held or have a problem.
@@ -92,6 +94,7 @@ func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, sessions *sessi
 		receipts:   make(map[*session.Peer]*receipts),
 		wanted:     make(map[*session.Peer]map[string]bool),
 		replaced:   make(map[string]bool),
+		attempts:   make(map[string]attempt),
 		shortfalls: shortfalls{sent: map[*session.Peer]syncproto.Shortfall{}, received: map[*session.Peer]syncproto.Shortfall{}},
 	}
 }

@@ -15,9 +15,10 @@ import (
 
 // wanting is the state of the answering side.
 type wanting struct {
-	wanted   map[*session.Peer]map[string]bool // the files in the tree that each peer has asked for in vain
+	wanted   map[*session.Peer]map[string]bool // the synced or incoming files that each peer has asked for in vain
 	changed  []string                          // those whose records have changed
 	newRules bool
+	attempts map[string]attempt // by path: see passon.go
 
 	replaced   map[string]bool // those that a local change has replaced. It may be undone without a new record
 	nextReview time.Time       // of these
@@ -31,7 +32,11 @@ func (t *Tracker) answerWanted(p *session.Peer, q *syncproto.EntryQuery) {
 		if file.Why == syncproto.LackIgnored && t.catalog.Withholds(path) {
 			file.Why = syncproto.LackWithheld
 		}
-		if a.Entries = append(a.Entries, file); hasContent(file.Why) { // or the tree has no such file
+		if file.Why == syncproto.LackNotDownloaded && !t.mayDownloadFor(p, path) {
+			file.Why = syncproto.LackMissing
+		}
+		a.Entries = append(a.Entries, file)
+		if hasContent(file.Why) && !t.host.Awaits(path) { // or the tree has no such file
 			continue
 		}
 		if t.wanted[p] == nil {
@@ -46,6 +51,7 @@ func (t *Tracker) answerWanted(p *session.Peer, q *syncproto.EntryQuery) {
 
 // RecordChanged notes that this node may be able to serve a path now.
 func (w *wanting) RecordChanged(path string) {
+	delete(w.attempts, path)
 	for _, paths := range w.wanted {
 		if paths[path] {
 			w.changed = append(w.changed, path)
@@ -76,8 +82,14 @@ func (t *Tracker) reviewReplaced(now time.Time) {
 func (t *Tracker) announceWanted() {
 	for p, paths := range t.wanted {
 		review := func(path string) {
-			if paths[path] && hasContent(t.Lack(path, t.tree.Get(path))) {
+			e := t.tree.Get(path)
+			if !paths[path] || !hasContent(t.Lack(path, e)) {
+				return
+			}
+			if !t.host.Awaits(path) {
 				delete(paths, path)
+			}
+			if e != nil {
 				t.sessions.Reannounce(p, path, false)
 			}
 		}
@@ -95,10 +107,10 @@ func (t *Tracker) announceWanted() {
 
 // Sources is what some peers have said about a file.
 type Sources struct {
-	Serving  []*session.Peer
-	Withheld bool // one of the others withholds it, or knows that a further node does
-	Differs  bool // one has another version in its tree, or none
-	Lazy     bool // one has not downloaded it, and does so if it is asked again
+	Serving   []*session.Peer
+	Withheld  bool            // one of the others withholds it, or knows that a further node does
+	Differing []*session.Peer // they have another version in their trees, or none
+	Lazy      []*session.Peer // they have not downloaded it, and try to if they are asked again
 }
 
 // FindSources asks peers about files. It fails unless all of them answer. The loop must not call it.
@@ -130,9 +142,9 @@ func (t *Tracker) FindSources(ctx context.Context, peers []*session.Peer, files 
 func (s *Sources) add(p *session.Peer, file syncproto.Queried, e *merkle.Entry) {
 	switch {
 	case file.Attributes != e.ContentHash():
-		s.Differs = true
+		s.Differing = append(s.Differing, p)
 	case file.Why == syncproto.LackNotDownloaded:
-		s.Lazy = true
+		s.Lazy = append(s.Lazy, p)
 	case hasContent(file.Why):
 		s.Serving = append(s.Serving, p)
 	case file.Why == syncproto.LackWithheld:

@@ -350,7 +350,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	if p.Root != s.tree.Root().State && !s.leavesToOthers(p) {
 		s.startFirstDiff(p)
 	}
-	s.work.RetryIncoming()
+	s.work.RetryIncoming(p)
 }
 
 // leave cleans up after a session. left are the fetches that it had not begun.

@@ -109,8 +109,8 @@ type Work interface {
 	FollowsNewFiles(path string) bool
 	// FlushRenames makes this node's renames durable, because a peer is about to get their entries one by one.
 	FlushRenames()
-	// RetryIncoming retries all incoming versions at once, because there is a new source.
-	RetryIncoming()
+	// RetryIncoming retries the incoming versions at once, because p is a new source.
+	RetryIncoming(p *Peer)
 	// TakeDeleted deletes the version e of path, because p has deleted it and has dropped the tombstone.
 	TakeDeleted(p *Peer, path string, e *merkle.Entry)
 	// Comparing is called when a comparison with p's tree begins. It returns directories to compare name by name.

@@ -183,7 +183,7 @@ func (s *Manager) route(p *Peer) {
 	if !p.Compared {
 		s.StartDiff(p)
 	}
-	s.work.RetryIncoming()
+	s.work.RetryIncoming(p)
 }
 
 // answerIn returns how much longer a peer with a different tree may take to catch up. After that this node asks it for

@@ -16,6 +16,12 @@ func (s *Manager) CaughtUp(p *Peer) bool {
 	return (p.WasEqual || p.caughtUp == p.Root) && s.catalog.SeenDurably().Covers(p.Seen)
 }
 
+// MayHave returns false if p is the store, and lacks a content. Only call it while the session begins.
+func (p *Peer) MayHave(content merkle.Hash) bool {
+	store, ok := p.Link.(interface{ Has(merkle.Hash) bool })
+	return !ok || store.Has(content)
+}
+
 // cameFromStore reports whether p is a store that had e in an earlier session. The horizon has then waited for e's
 // deletion to reach the store, even if the members did not know this node: it may have joined while the store was
 // read-only, or showed an old state.
