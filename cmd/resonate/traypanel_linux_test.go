@@ -189,8 +189,13 @@ func (p *panel) window(class string) (place image.Rectangle) {
 }
 
 func (p *panel) click(x, y int) {
+	p.pointAt(x, y)
+	p.run("xdotool", "click", "1")
+}
+
+func (p *panel) pointAt(x, y int) {
 	// GTK takes a release soon after a menu has opened for the end of the click that has opened it.
-	p.run("xdotool", "mousemove", fmt.Sprint(x+1), fmt.Sprint(y), "sleep", "0.6", "mousemove", fmt.Sprint(x), fmt.Sprint(y), "click", "1")
+	p.run("xdotool", "mousemove", fmt.Sprint(x+1), fmt.Sprint(y), "sleep", "0.6", "mousemove", fmt.Sprint(x), fmt.Sprint(y))
 }
 
 // choose clicks the entry of the menu that begins with a text.
@@ -206,9 +211,17 @@ func (p *panel) choose(text string) {
 		return nil
 	})
 	p.click(16, 16)
-	menu := p.window("wrapper")
-	p.picture("menu " + strings.Fields(text)[0])
-	p.click(menu.Min.X+40, menu.Min.Y+menu.Dy()*(2*row+1)/(2*len(labels)))
+	var at image.Point
+	p.until("the menu keeps its size", func() error { // a new panel may still be loading the entries
+		menu := p.window("wrapper")
+		p.picture("menu " + strings.Fields(text)[0])
+		at = menu.Min.Add(image.Pt(40, menu.Dy()*(2*row+1)/(2*len(labels))))
+		if p.pointAt(at.X, at.Y); p.window("wrapper") != menu {
+			return fmt.Errorf("it was at %v", menu)
+		}
+		return nil
+	})
+	p.run("xdotool", "click", "1")
 }
 
 // notifies waits for a notification, wants it to be the only one since the last call, and clicks it.
