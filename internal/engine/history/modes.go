@@ -34,6 +34,7 @@ type Modes struct {
 
 	mu        sync.Mutex
 	unwritten []byte
+	dirs      map[string]uint32 // the last mode of each directory in the log; nil until OfDir needs it
 }
 
 // Note adds the entry old of a path, if its successor e displaces the file or directory. Either may be nil.
@@ -44,6 +45,9 @@ func (m *Modes) Note(path string, old, e *merkle.Entry) {
 	one := message{path: path, time: time.Now().UnixMicro(), attrs: old.Attributes}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.dirs != nil && old.IsDir() {
+		m.dirs[path] = old.Mode
+	}
 	// The line feed comes first, so that it ends a line that a crash has cut short.
 	m.unwritten = base64.StdEncoding.AppendEncode(append(m.unwritten, '\n'), wire.Append(nil, one.fields))
 }
@@ -59,6 +63,7 @@ func (m *Modes) Write() error {
 	name := filepath.Join(m.Dir, modesFile)
 	if info, err := os.Stat(name); err == nil && info.Size() > maxModesFile {
 		_ = durable.Rename(name, filepath.Join(m.Dir, oldModesFile)) // else the next call does
+		m.dirs = nil
 	}
 	f, err := durable.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -75,11 +80,6 @@ type notedModes map[string][]message
 func (m *Modes) read(versions []version) (notedModes, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	old, oldErr := durable.ReadFile(filepath.Join(m.Dir, oldModesFile))
-	last, err := durable.ReadFile(filepath.Join(m.Dir, modesFile))
-	if err = errors.Join(folder.IgnoreMissing(oldErr), folder.IgnoreMissing(err)); len(old)+len(last)+len(m.unwritten) == 0 {
-		return nil, err
-	}
 	wanted := make(map[string]bool)
 	for _, v := range versions {
 		for path := v.storedPath(); !wanted[path]; path, _ = merkle.SplitPath(path) {
@@ -87,15 +87,42 @@ func (m *Modes) read(versions []version) (notedModes, error) {
 		}
 	}
 	noted := make(notedModes)
+	return noted, m.each(func(one message) {
+		if wanted[one.path] {
+			noted[one.path] = append(noted[one.path], one)
+		}
+	})
+}
+
+// OfDir returns the last synced mode of a deleted directory, if the log has it.
+func (m *Modes) OfDir(path string) (mode uint32, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.dirs == nil {
+		m.dirs = make(map[string]uint32)
+		_ = m.each(func(one message) { // what cannot be read is unknown
+			if one.attrs.Kind == merkle.Dir {
+				m.dirs[one.path] = one.attrs.Mode
+			}
+		})
+	}
+	mode, ok = m.dirs[path]
+	return mode, ok
+}
+
+// each visits the lines of the log that can be read, oldest first. The caller holds mu.
+func (m *Modes) each(visit func(message)) error {
+	old, oldErr := durable.ReadFile(filepath.Join(m.Dir, oldModesFile))
+	last, err := durable.ReadFile(filepath.Join(m.Dir, modesFile))
 	for _, text := range [][]byte{old, last, m.unwritten} {
 		for line := range bytes.FieldsSeq(text) {
 			b, cut := base64.StdEncoding.AppendDecode(nil, line)
-			if one, err := decode(b); cut == nil && err == nil && wanted[one.path] {
-				noted[one.path] = append(noted[one.path], one)
+			if one, err := decode(b); cut == nil && err == nil {
+				visit(one)
 			}
 		}
 	}
-	return noted, err
+	return errors.Join(folder.IgnoreMissing(oldErr), folder.IgnoreMissing(err))
 }
 
 func (v version) storedPath() string { return cmp.Or(v.StoredAs, v.Path) }

@@ -69,7 +69,11 @@ func (ap *applier) implyDir(dir string) error {
 	if err := ap.placer.Intend(intent.ImpliedDir(dir)); err != nil {
 		return err
 	}
-	disk, err := ap.placer.MakeDir(dir, &merkle.Entry{Kind: merkle.Dir, Mode: placer.DefaultDirMode})
+	mode := uint32(placer.DefaultDirMode)
+	if last, ok := ap.restorer.Modes.OfDir(dir); ok && !ap.tree.Get(dir).Live() { // a private one stays so
+		mode = last&0o1777 | 0o700
+	}
+	disk, err := ap.placer.MakeDir(dir, &merkle.Entry{Kind: merkle.Dir, Mode: mode})
 	if err != nil {
 		return ap.putFailed(dir, placer.Result{}, err)
 	}
@@ -240,8 +244,14 @@ func (ap *applier) inheritGroup(path string, e *merkle.Entry) {
 // dirAttributes returns the attributes with which an implied directory is published.
 func (ap *applier) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
 	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: ap.folder.OwnOwner()}
-	if local := ap.folder.LocalMode(attrs); local != 0 && local|folder.SetGroup == disk.Mode|folder.SetGroup {
-		attrs.Mode = placer.DefaultDirMode
+	if local := ap.folder.LocalMode(attrs); local != 0 { // the disk does not show the synced mode
+		if e := ap.tree.Get(dir); e.IsDir() {
+			attrs.Mode = e.Mode
+		} else if mode, ok := ap.restorer.Modes.OfDir(dir); ok {
+			attrs.Mode = mode
+		} else if local|folder.SetGroup == disk.Mode|folder.SetGroup {
+			attrs.Mode = placer.DefaultDirMode
+		}
 	}
 	info, err := ap.root.Lstat(dir)
 	if err != nil || info.Kind != safefs.Dir {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"resonate/internal/engine/disk/metadata"
+	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/merge/conflicts"
 	"resonate/internal/engine/peers/session"
 	"resonate/merkle"
@@ -30,7 +31,8 @@ func (ld *ledger) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 	if old != nil && old.Link != e.Link {
 		ld.links.Synced.Remove(path, old)
 	}
-	if old.Live() && (ld.restorer.Modes.Needed || metadata.Withheld(ld.catalog.LastDisk(path)) != 0) {
+	unusual := old.IsDir() && old.Mode != placer.DefaultDirMode // a peer's new file may bring it back: see implyDir
+	if old.Live() && (ld.restorer.Modes.Needed || unusual || metadata.Withheld(ld.catalog.LastDisk(path)) != 0) {
 		ld.restorer.Modes.Note(path, old, e)
 	}
 	if ld.enter(path, e); !old.Live() {
