@@ -39,7 +39,8 @@ const (
 
 // FitsBundle reports whether a bundle can hold attributes: those of a file of at most one block, with nothing unusual.
 func (a *Attributes) FitsBundle() bool {
-	return a.Kind == File && a.Size <= MinBlock && a.Target == "" && len(a.Xattrs) == 0 && a.Owner == "" && a.Link.IsZero()
+	return a.Kind == File && a.Size <= MinBlock && a.Target == "" && len(a.Xattrs) == 0 && a.Owner == "" && a.Link.IsZero() &&
+		!a.ModeGuessed
 }
 
 // FitsBundle reports whether a bundle can hold e. It cannot hold fields of a newer resonate.

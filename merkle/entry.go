@@ -53,6 +53,9 @@ type Attributes struct {
 	Xattrs  []Xattr // sorted by name
 	Owner   string  // "user:group", if ownership is synced
 	Link    Hash    // the same for all names of one file, if hard links are synced
+
+	// ModeGuessed says that the author's disk had a mode of its own, and the author did not know the synced one.
+	ModeGuessed bool
 }
 
 // An Entry is the synced state of one path, without its name. It is immutable.
@@ -77,6 +80,7 @@ const (
 	attrXattr   = 7 // repeated message: name = 1, value = 2
 	attrOwner   = 8
 	attrLink    = 9
+	attrGuessed = 10
 )
 
 // Live reports whether e is neither nil nor a tombstone.
@@ -101,6 +105,9 @@ func appendAttributes(b []byte, a Attributes) []byte {
 	b = wire.AppendBytes(b, attrOwner, a.Owner)
 	if !a.Link.IsZero() {
 		b = wire.AppendBytes(b, attrLink, a.Link[:])
+	}
+	if a.ModeGuessed {
+		b = wire.AppendUint(b, attrGuessed, 1)
 	}
 	return b
 }
@@ -216,6 +223,8 @@ func decodeAttributes(b []byte) (a Attributes, err error) {
 			a.Owner = string(f.Bytes)
 		case attrLink:
 			return setArray(a.Link[:], f.Bytes, "hash")
+		case attrGuessed:
+			a.ModeGuessed = f.Uint != 0
 		}
 		return nil
 	})

@@ -29,6 +29,7 @@ type sharedFields struct {
 	locked LockMark
 
 	uncertain bool // of rare.created; it would make that a size larger
+	guessed   bool // of mode
 }
 
 // rareFields holds the fields that most entries lack.
@@ -48,7 +49,7 @@ func newShared(e *Entry) *sharedFields {
 	v := &e.Version
 	r := &sharedFields{
 		vector: v.Vector, by: [1]Component{{v.Author, v.Stamp}}, token: v.Token, rare: &noRareFields, mode: e.Mode, kind: e.Kind, locked: v.Locked,
-		uncertain: v.Created.Uncertain,
+		uncertain: v.Created.Uncertain, guessed: e.ModeGuessed,
 	}
 	if v.Vector.Equal(r.by[:]) {
 		r.vector = r.by[:]
@@ -119,7 +120,7 @@ func (p *packed) value() Entry {
 		return *p.encoding().Entry()
 	}
 	return Entry{
-		Kind: r.kind, Mode: r.mode, Size: p.size, MTime: p.mtime, Content: p.content,
+		Kind: r.kind, Mode: r.mode, Size: p.size, MTime: p.mtime, Content: p.content, ModeGuessed: r.guessed,
 		Version: r.version(),
 	}
 }
@@ -248,7 +249,7 @@ func (k *packer) intern(e *Entry) *sharedFields {
 
 // fits reports whether r, which may be nil, holds the shared fields of the plain entry e.
 func (r *sharedFields) fits(e *Entry) bool {
-	if r == nil || r.kind != e.Kind || r.mode != e.Mode {
+	if r == nil || r.kind != e.Kind || r.mode != e.Mode || r.guessed != e.ModeGuessed {
 		return false
 	}
 	v, w := r.version(), &e.Version

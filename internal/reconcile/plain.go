@@ -9,6 +9,7 @@ import (
 // joinEqual returns plan, the result of merging mine and theirs, unless two nodes have each got the same file or
 // directory by other means.
 //
+//   - If one of the modes is a guess, the other version wins.
 //   - If one of the disks stores no modes or attributes, the version wins that has them.
 //   - If at most the mtimes differ and an author is away, the version wins that was published first. It has come
 //     through a store, a disk or a third node, so its author may change it without having heard of the other.
@@ -22,7 +23,7 @@ func joinEqual(plan Plan, mine, theirs *merkle.Entry, authorAway bool) Plan {
 	if Related(mine, theirs) || !Concurrent(mine, theirs) {
 		return plan
 	}
-	order := compareBool(hasPlainMetadata(mine), hasPlainMetadata(theirs))
+	order := cmp.Or(compareBool(mine.ModeGuessed, theirs.ModeGuessed), compareBool(hasPlainMetadata(mine), hasPlainMetadata(theirs)))
 	if authorAway && sameButMTime(mine.Attributes, theirs.Attributes) {
 		order = cmp.Compare(mine.Version.Stamp, theirs.Version.Stamp)
 	}

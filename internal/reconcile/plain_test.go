@@ -30,6 +30,17 @@ func TestPlainMetadataLoseAtAFirstContact(t *testing.T) {
 	}
 }
 
+func TestAGuessedModeLosesAtAFirstContact(t *testing.T) {
+	for _, modes := range [][2]uint32{{0o700, 0o755}, {0o644, 0o640}, {0o600, 0o644}} {
+		known, guessed := newFileBy(1, 1, "x", modes[0]), newFileBy(2, 2, "x", modes[1])
+		guessed.ModeGuessed = true
+		here, there := planOf("f", known, guessed).Entry, planOf("f", guessed, known).Entry
+		if here.Mode != known.Mode || here.Hash() != there.Hash() {
+			t.Errorf("the nodes get %+v and %+v, want the mode %o on both", here, there, known.Mode)
+		}
+	}
+}
+
 func TestDesktopFilesConvergeWithEarlierReleases(t *testing.T) {
 	a, b := newFileBy(1, 1, "a", 0o644), newFileBy(2, 2, "b", 0o644)
 	for path, copies := range map[string]bool{".DS_Store": false, "d/thumbs.db": false, "d/desktop.ini": false, "my.DS_Store": true} {

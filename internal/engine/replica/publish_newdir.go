@@ -85,6 +85,7 @@ func (pb *publisher) graftDir(t *subtree, p portion, jobs []int, op operation) (
 			continue
 		}
 		attrs, disk := pb.scanner.contentRead(res)
+		attrs = pb.metadata.WithoutLocalMode(attrs, disk)
 		f := merkle.BundledFile{
 			Name: path[len(dir)+1:], Mode: attrs.Mode, Size: attrs.Size, MTime: attrs.MTime, Content: attrs.Content, Version: version,
 		}

@@ -98,7 +98,7 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 	}
 	mine, have := r.predecessor(path, found, *disk)
 	if mine == nil || mine.Kind != found.Kind {
-		return r.withoutLocalMode(found, *disk)
+		return new(r.WithoutLocalMode(*found, *disk))
 	}
 	attrs, rewritten := *found, found.Content != mine.Content
 	inherited := r.inheritedIn(path, found, *disk, mine, have)
@@ -132,6 +132,7 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 	if !rewritten {
 		attrs.Mode |= mine.Mode &^ r.Folder.AppliedMode() &^ have.Mode
 	}
+	attrs.ModeGuessed = mine.ModeGuessed && attrs.Mode == mine.Mode
 	// nobody has changed them since
 	if !rewritten && have.Kind == attrs.Kind && have.ReadAt != 0 && have.XattrHash == disk.XattrHash {
 		refused := Refused(have)
@@ -169,17 +170,19 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 	return &attrs
 }
 
-// withoutLocalMode returns the attributes of a file or directory that may have arrived before the index was lost. If it
-// has the local mode, its synced one is unknown. Without the group's and others' write permission it usually has the
-// plain mode, which yields to that of any peer's version: see package reconcile.
-func (r *Rules) withoutLocalMode(found *merkle.Attributes, disk index.Disk) *merkle.Attributes {
-	local := r.Folder.LocalMode(found)
-	if local == 0 || r.Unindexed == 0 || disk.CTime > r.Unindexed || (local^found.Mode)&0o777 != 0 {
+// WithoutLocalMode is Complete for a file or directory without an earlier version. If it may have arrived before the
+// index was lost, its synced mode is unknown. The mode is then marked as a guess, which yields to the same content on
+// any peer. In case no peer has that, the local mode loses the group's and others' write permission.
+func (r *Rules) WithoutLocalMode(found merkle.Attributes, disk index.Disk) merkle.Attributes {
+	local := r.Folder.LocalMode(&found)
+	if local == 0 || r.Unindexed == 0 || disk.CTime > r.Unindexed {
 		return found
 	}
-	attrs := *found
-	attrs.Mode = local & 0o755
-	return &attrs
+	found.ModeGuessed = true
+	if (local^found.Mode)&0o777 == 0 {
+		found.Mode = local & 0o755
+	}
+	return found
 }
 
 // Problem explains which metadata of a file this disk or other machines cannot store. cause is "" if there are none.
