@@ -3,7 +3,9 @@ package merkle
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
+	"iter"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -121,6 +123,17 @@ func (v Vector) Covers(w Vector) bool {
 	return true
 }
 
+// Beyond yields the components of v that w has not seen.
+func (v Vector) Beyond(w Vector) iter.Seq[Component] {
+	return func(yield func(Component) bool) {
+		for i, c := range v {
+			if same := i < len(w) && w[i] == c; !same && c.Stamp > w.Of(c.Node) && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
 // Equal reports whether v and w have seen the same.
 func (v Vector) Equal(w Vector) bool { return slices.Equal(v, w) }
 
@@ -236,8 +249,9 @@ func AppendVector(b []byte, num wire.Number, v Vector) []byte {
 	if len(v) > 8 {
 		b = slices.Grow(b, 32*len(v))
 	}
+	tag := protowire.EncodeTag(num, protowire.BytesType)
 	for i := range v {
-		b = protowire.AppendTag(b, num, protowire.BytesType)
+		b = binary.AppendUvarint(b, tag)
 		start := len(b)
 		b = v[i].append(append(b, 0))
 		b[start] = byte(len(b) - start - 1) // a component has at most 29 bytes, so its length takes one
@@ -247,9 +261,26 @@ func AppendVector(b []byte, num wire.Number, v Vector) []byte {
 
 // append writes both fields, even if they are 0.
 func (c *Component) append(b []byte) []byte {
-	b = wire.AppendBytes(b, componentNode, c.Node[:])
-	b = protowire.AppendTag(b, componentStamp, protowire.VarintType)
-	return protowire.AppendVarint(b, uint64(c.Stamp))
+	b = append(append(b, componentNode<<3|byte(protowire.BytesType), NodeIDSize), c.Node[:]...)
+	return protowire.AppendVarint(append(b, componentStamp<<3|byte(protowire.VarintType)), uint64(c.Stamp))
+}
+
+// Check returns the error that decoding v would give, without encoding it.
+func (v Vector) Check() error {
+	for i := range v {
+		if err := v[:i].checkNext(&v[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNext returns an error if c cannot follow the components of v.
+func (v Vector) checkNext(c *Component) error {
+	if c.Node.IsZero() || c.Stamp == 0 || len(v) == maxComponents || len(v) > 0 && bytes.Compare(v[len(v)-1].Node[:], c.Node[:]) >= 0 {
+		return fmt.Errorf("version vector empty, unsorted or too long: %w", ErrFormat)
+	}
+	return nil
 }
 
 // vectorField is the field of a vector that stands alone.
@@ -284,12 +315,11 @@ func addComponent(v Vector, b []byte) (Vector, error) {
 		}
 		return nil
 	})
-	switch {
-	case err != nil:
+	if err == nil {
+		err = v.checkNext(&c)
+	}
+	if err != nil {
 		return nil, err
-	case c.Node.IsZero() || c.Stamp == 0 || len(v) == maxComponents,
-		len(v) > 0 && bytes.Compare(v[len(v)-1].Node[:], c.Node[:]) >= 0:
-		return nil, fmt.Errorf("version vector empty, unsorted or too long: %w", ErrFormat)
 	}
 	return append(v, c), nil
 }

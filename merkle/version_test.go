@@ -3,6 +3,7 @@ package merkle
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -249,6 +250,9 @@ func TestLongVectors(t *testing.T) {
 			if v.Of(n) != inV[n] || join.Of(n) != max(inV[n], inW[n]) || meet.Of(n) != min(inV[n], inW[n]) {
 				t.Fatalf("step %d, node %d: got %d, join %d, meet %d; want from %d and %d", i, id, v.Of(n), join.Of(n), meet.Of(n), inV[n], inW[n])
 			}
+		}
+		if news := Vector(slices.Collect(w.Beyond(v))); !v.Join(news).Equal(join) || (len(news) == 0) != v.Covers(w) {
+			t.Fatalf("step %d: got %v beyond %v in %v", i, news, v, w)
 		}
 		if !join.Covers(v) || !v.Covers(meet) || v.Covers(w) != join.Equal(v) || !join.Meet(v).Equal(v) || len(v) != len(inV) {
 			t.Fatalf("step %d: %v and %v do not fit their join and meet", i, v, w)

@@ -100,12 +100,10 @@ func (h *rootHistory) shorten(m *Root) *Root {
 func raisesBetween(before, now []merkle.Vector) (list []Raise) {
 	raised := make(map[merkle.Component][]byte)
 	for row, v := range now {
-		for i, c := range v {
-			if same := i < len(before[row]) && before[row][i] == c; !same && c.Stamp > before[row].Of(c.Node) {
-				rows := append(raised[c], make([]byte, row/8+1-len(raised[c]))...)
-				rows[row/8] |= 1 << (row % 8)
-				raised[c] = rows
-			}
+		for c := range v.Beyond(before[row]) {
+			rows := append(raised[c], make([]byte, row/8+1-len(raised[c]))...)
+			rows[row/8] |= 1 << (row % 8)
+			raised[c] = rows
 		}
 	}
 	order := func(a, b merkle.Component) int {

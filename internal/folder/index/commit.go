@@ -94,7 +94,7 @@ func (x *Index) commit(changes []Change, meta *Meta, leastFormat uint32) error {
 		}
 		kept.Format = max(leastFormat, x.Meta().Format)
 		kept.Members = slices.Clone(kept.Members)
-		if _, err := decodeMeta(appendMeta(nil, kept)); err != nil {
+		if err := kept.check(); err != nil {
 			return fmt.Errorf("commit meta to index %s: %w", x.path, err)
 		}
 	}

@@ -130,10 +130,14 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 	if len(message) > maxIntent {
 		return b[:start], fmt.Errorf("intent of %d bytes, at most %d allowed", len(message), maxIntent)
 	}
-	if i.Known == nil && i.Bundle == nil { // skip the check for these: they are many, and the index validates them
-		if _, err := decodeIntent(message); err != nil { // it would be unreadable after a crash
-			return b[:start], err
-		}
+	var err error
+	if i.Meta != nil {
+		err = i.Meta.check()
+	} else if i.Known == nil && i.Bundle == nil { // skip the check for these: they are many, and the index validates them
+		_, err = decodeIntent(message)
+	}
+	if err != nil { // it would be unreadable after a crash
+		return b[:start], err
 	}
 	binary.LittleEndian.PutUint32(out[start:], uint32(len(message)))
 	binary.LittleEndian.PutUint32(out[start+4:], crc32.Checksum(message, castagnoli))

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -94,6 +95,16 @@ func (k *Known) check() error {
 		return fmt.Errorf("member without node ID: %w", merkle.ErrFormat)
 	}
 	return nil
+}
+
+// check returns an error if m could not be read back. Decoding it would take far longer, if many nodes have changed the
+// folder.
+func (m *Meta) check() error {
+	err := cmp.Or(m.Seen.Check(), m.Horizon.Check())
+	for _, k := range m.Members {
+		err = cmp.Or(err, k.check(), k.Seen.Check())
+	}
+	return err
 }
 
 func appendMeta(b []byte, m Meta) []byte { return wire.Append(b, m.fields) }

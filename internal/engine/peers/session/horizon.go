@@ -68,8 +68,8 @@ func (s *Manager) learn(known []syncproto.Known, horizon merkle.Vector, p *Peer)
 	_, met := s.members[p.ID]
 	for _, k := range known {
 		if m, ok := s.cluster.Member(members.ID(k.Node)); k.Node != s.self && !m.Forgotten && (ok || k.Node == p.ID) {
+			s.catalog.NoteStamps(slices.Collect(k.Seen.Beyond(s.members[k.Node])))
 			s.members[k.Node] = s.members[k.Node].Join(k.Seen)
-			s.catalog.NoteStamps(k.Seen)
 		}
 	}
 	if _, known := s.members[p.ID]; !known && !s.cluster.Forgotten(members.ID(p.ID)) {
