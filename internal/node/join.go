@@ -251,13 +251,18 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	if err := t.receive(&decision); err != nil || !decision.Join {
 		return err
 	}
+	if reusable && !readOnly { // before a predecessor is retired
+		if err := n.reusables.checkRoom(ctx); err != nil {
+			return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))
+		}
+	}
 	if err := n.redeem(keyOf(key), ticket, code, readOnly); err != nil {
 		return t.send(joinAdmission{Refused: err.Error()})
 	}
 	name := members.FitName(hello.Name)
 	if readOnly {
 		err = n.sign(ctx, func(set *members.Set) (bool, error) {
-			return set.AdmitEphemeralGuest(code.Ephemeral, n.replica.GuestArrival(), keyOf(key), name, decision.Proof, decision.Machine, time.Now())
+			return set.AdmitGuest(code.Ephemeral, n.replica.GuestArrival(), keyOf(key), name, decision.Proof, decision.Machine, time.Now())
 		})
 	} else {
 		if code.Ephemeral > 0 { // it cannot take the place of a voter, and its own predecessors expire
@@ -267,9 +272,6 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 			n.o.Folder.Log.Warn("cannot retire the previous node of a machine that joins again", "cause", err)
 		}
 		err = n.sign(ctx, func(set *members.Set) (bool, error) {
-			if reusable && n.replica.Authors() >= maxAuthors {
-				return false, fmt.Errorf("%d machines have changed this folder, which is the limit: start a new folder with its files", maxAuthors)
-			}
 			return set.AdmitEphemeral(code.Ephemeral, n.replica.MemberArrival(), keyOf(key), name, time.Now())
 		})
 	}

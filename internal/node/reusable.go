@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -82,6 +83,17 @@ func CancelStored(state string) error {
 }
 
 func (r *reusables) open() []members.Reusable { return r.n.replica.Members().Reusables(time.Now()) }
+
+// checkRoom returns an error if so many nodes have changed the folder that no further one may.
+func (r *reusables) checkRoom(ctx context.Context) error {
+	return r.n.replica.ChangeMembers(ctx, func(*members.Set) error {
+		if authors := r.n.replica.Authors(); authors >= maxAuthors {
+			return fmt.Errorf("%d machines have changed this folder, so its reusable codes admit only guests: "+
+				"copy its files without %s to a new folder, and run resonate invite -reusable there", authors, folder.StateDir)
+		}
+		return nil
+	})
+}
 
 // vouch implements sshconn.Joining.Vouch.
 func (r *reusables) vouch(maker sshconn.Tag) string {

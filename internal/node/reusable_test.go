@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder/index"
 	"resonate/internal/network/members"
 	"resonate/internal/test/level"
+	"resonate/merkle"
 )
 
 // inviteMany returns a reusable code, once the other members know it.
@@ -91,6 +93,55 @@ func TestEphemeralIsForgottenAndTold(t *testing.T) {
 	})
 	a.comes("upload", "photo")
 	e.comes("upload", "photo")
+}
+
+// age restarts machines with the traces of so many further nodes that have changed the folder, and have left.
+func age(t testing.TB, authors int, machines ...*testNode) {
+	t.Helper()
+	var gone merkle.Vector
+	for i := range authors {
+		id := merkle.HashBlock(fmt.Append(nil, i))
+		gone = gone.With(merkle.NodeID(id[:]), merkle.Stamp(time.Now().UnixMicro()))
+	}
+	for _, m := range machines {
+		m.end()
+		x, err := index.Open(filepath.Join(m.replica.State(), "index.db"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		meta := x.Meta()
+		meta.Seen, meta.Horizon = meta.Seen.Join(gone), meta.Horizon.Join(gone)
+		for i := range meta.Members {
+			meta.Members[i].Seen = meta.Members[i].Seen.Join(gone)
+		}
+		if err := errors.Join(x.Commit(nil, &meta), x.Close()); err != nil {
+			t.Fatal(err)
+		}
+		m.start()
+		settled(t, machines...) // so that the next one knows the new port
+	}
+}
+
+func TestReusableCodeEndsBeforeVectorsAreFull(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	a, last, late := newMachine(t, "a", nil), newMachine(t, "last", nil), newMachine(t, "late", nil)
+	code, forGuests := a.inviteMany(control.Terms{}), a.inviteMany(control.Terms{ReadOnly: true})
+	age(t, maxAuthors-1, a)
+	if _, err := last.Join(t.Context(), a.address(), code, yes); err != nil {
+		t.Fatal(err)
+	}
+	settled(t, a, last)
+	last.write("upload", "photo")
+	a.comes("upload", "photo")
+	settled(t, a, last)
+	if _, err := late.Join(t.Context(), a.address(), code, yes); err == nil || !strings.Contains(err.Error(), "to a new folder") {
+		t.Fatalf("got %v, want a refusal that says what to do", err)
+	}
+	allKnow(t, "a last", a)
+	if _, err := late.Join(t.Context(), a.address(), forGuests, yes); err != nil {
+		t.Errorf("a guest: %v", err)
+	}
 }
 
 // cloneOf copies a stopped machine, as if the original had run on the system of this line of the file "systems".

@@ -73,7 +73,7 @@ func (n *node) host(name string) *node {
 	g := startNode(n.t, name, nil)
 	inviter, key := n.replica(), g.replica().Members().Key()
 	err := errors.Join(inviter.ChangeMembers(n.t.Context(), func(set *members.Set) error {
-		_, err := set.AdmitGuest(inviter.GuestArrival(), key, name, nil, "", time.Now())
+		_, err := set.AdmitGuest(0, inviter.GuestArrival(), key, name, nil, "", time.Now())
 		return err
 	}), g.replica().ChangeMembers(n.t.Context(), func(set *members.Set) error {
 		list, _ := members.Decode(inviter.Members().EncodeFor(key.ID()))

@@ -88,13 +88,9 @@ func (s *Set) EncodeFor(id ID) []byte {
 }
 
 // AdmitGuest lets the node with the given key read the folder, and reports whether the set changed. proof is the result
-// of that node's Proof, and machineName is the name of its machine. Both may be empty.
-func (s *Set) AdmitGuest(arrival Arrival, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
-	return s.AdmitEphemeralGuest(0, arrival, key, name, proof, machineName, now)
-}
-
-// AdmitEphemeralGuest is AdmitGuest for a node that is removed after an absence, unless that is 0.
-func (s *Set) AdmitEphemeralGuest(absence time.Duration, arrival Arrival, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
+// of that node's Proof, and machineName is the name of its machine. Both may be empty. The guest is removed after
+// an absence, unless that is 0.
+func (s *Set) AdmitGuest(absence time.Duration, arrival Arrival, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, id := s.current.Load(), key.ID()

@@ -53,7 +53,7 @@ func TestReusableCodeStaysSecret(t *testing.T) {
 	c := newCluster(t, "ABCGX")
 	c.join('A', 'B')
 	c.join('A', 'C')
-	c.done(c.sets['A'].AdmitGuest(Arrival{}, public('G'), "g", nil, "", c.tick()))
+	c.done(c.sets['A'].AdmitGuest(0, Arrival{}, public('G'), "g", nil, "", c.tick()))
 	forGuest := c.sets['A'].EncodeFor(idOf('G'))
 	terms := Terms{Until: at(100), ReadOnly: true, Ephemeral: time.Minute}
 	code := c.reusable('A', terms)

@@ -69,7 +69,7 @@ func (g *guest) join() bool {
 	key, theirs := g.daemon.replica.Members().Key(), host.daemon.replica.Members()
 	inviter := host.daemon.replica
 	admit := func(s *members.Set) (bool, error) {
-		return s.AdmitGuest(inviter.GuestArrival(), key, g.name, nil, "", time.Now())
+		return s.AdmitGuest(0, inviter.GuestArrival(), key, g.name, nil, "", time.Now())
 	}
 	if !host.changeMembers(admit) {
 		return false
