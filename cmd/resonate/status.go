@@ -108,10 +108,24 @@ func renderStatus(s control.Status, now time.Time) string {
 	line := func(label, format string, args ...any) {
 		fmt.Fprintf(&b, "%-10s %s\n", label, fmt.Sprintf(format, args...))
 	}
-	start := startAdvice(s.Folder.Path)
-	if s.Temporary && folder.IsPortable(s.Folder.Path) {
-		start = carriedAdvice(s.Folder.Path)
+	stateLines(s, now, line)
+	daemonLines(s, line)
+	sharingLines(s, now, line)
+	contentLines(s, line)
+	nodeLines(s, now, line)
+	renderWatch(&b, s.Watch)
+	for i, missing := range s.MissingSafeguards {
+		line([]string{"kernel", ""}[min(i, 1)], "lacks %s", display.Text(missing))
 	}
+	renderSections(&b, s, now)
+	return b.String()
+}
+
+// A lineWriter adds a line with a label to a status.
+type lineWriter = func(label, format string, args ...any)
+
+// stateLines names the folder and its state.
+func stateLines(s control.Status, now time.Time, line lineWriter) {
 	shared := "not yet shared"
 	if s.Folder.Shared {
 		shared = "shared"
@@ -127,6 +141,14 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Paused != nil {
 		line("", "for %s%s", display.Span(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
 	}
+}
+
+// daemonLines says why the daemon has to be started again, if it does.
+func daemonLines(s control.Status, line lineWriter) {
+	start := startAdvice(s.Folder.Path)
+	if s.Temporary && folder.IsPortable(s.Folder.Path) {
+		start = carriedAdvice(s.Folder.Path)
+	}
 	if s.Temporary {
 		line("daemon", "temporary: it runs only for a pass, a login or a command; to keep syncing: %s", start)
 	}
@@ -135,6 +157,10 @@ func renderStatus(s control.Status, now time.Time) string {
 	} else if len(s.Restart) > 0 {
 		line("restart", "needed to apply %s: %s", display.Text(strings.Join(s.Restart, ", ")), start)
 	}
+}
+
+// sharingLines says what limits the syncing, and who else can get the folder.
+func sharingLines(s control.Status, now time.Time, line lineWriter) {
 	if s.Blocked != "" {
 		line("blocked", "%s", display.Text(s.Blocked))
 	}
@@ -162,6 +188,10 @@ func renderStatus(s control.Status, now time.Time) string {
 	for i, site := range siteLines(s) {
 		line([]string{"sites", ""}[min(i, 1)], "%s", site)
 	}
+}
+
+// contentLines says what the folder has, and how much of that is here.
+func contentLines(s control.Status, line lineWriter) {
 	line("content", "%s, %s, %s, %s", display.Count(s.Files, "file", "files"), display.Count(s.Directories, "directory", "directories"),
 		display.Count(s.Symlinks, "symlink", "symlinks"), display.Bytes(s.Bytes))
 	if s.OnDemand != nil {
@@ -173,6 +203,10 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("history", "%s", historyLine(*h))
 	}
 	line("roots", "content %s, state %s", display.Hash(s.Roots.Content), display.Hash(s.Roots.State))
+}
+
+// nodeLines describes the node, its connections, and the files that it has made.
+func nodeLines(s control.Status, now time.Time, line lineWriter) {
 	line("node", "%s at %s, pid %d, up %s, version %s", s.Node, s.Listen, s.PID, display.Span(now.Sub(s.Started)), s.Version)
 	if s.Relay != nil {
 		line("relay", "%s", relayLine(*s.Relay))
@@ -190,24 +224,23 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Conflicts > 0 {
 		line("conflicts", "%s; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "conflict", "conflicts"))
 	}
-	renderWatch(&b, s.Watch)
-	for i, missing := range s.MissingSafeguards {
-		line([]string{"kernel", ""}[min(i, 1)], "lacks %s", display.Text(missing))
-	}
-	renderPeers(&b, s, now)
-	renderGuests(&b, s, now)
+}
+
+// renderSections adds the lists that follow the labelled lines.
+func renderSections(b *strings.Builder, s control.Status, now time.Time) {
+	renderPeers(b, s, now)
+	renderGuests(b, s, now)
 	if len(s.Offers) > 0 {
 		b.WriteString("\n" + display.Offers(s.Offers))
 	}
-	renderHeld(&b, s.Held, s.HeldMore)
-	renderUntaken(&b, s.Untaken, s.UntakenMore)
-	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
-	renderFailedHooks(&b, s.FailedHooks())
-	renderProblems(&b, "warnings", s.Warnings, 0)
-	renderProblems(&b, "notes on ignoring", s.Notes, 0)
-	renderProblems(&b, "latest errors in the mount", s.MountErrors, 0)
-	renderProblems(&b, "recovered", s.Recovered, 0)
-	return b.String()
+	renderHeld(b, s.Held, s.HeldMore)
+	renderUntaken(b, s.Untaken, s.UntakenMore)
+	renderProblems(b, "not synced", s.Problems, s.ProblemsMore)
+	renderFailedHooks(b, s.FailedHooks())
+	renderProblems(b, "warnings", s.Warnings, 0)
+	renderProblems(b, "notes on ignoring", s.Notes, 0)
+	renderProblems(b, "latest errors in the mount", s.MountErrors, 0)
+	renderProblems(b, "recovered", s.Recovered, 0)
 }
 
 // ownShown is how many of resonate's own paths a status names.

@@ -177,7 +177,7 @@ func renderStore(s judgedStore, now time.Time) string {
 }
 
 // storeLines prints a store's address, state and problems, as status and store both show them.
-func storeLines(s control.Store, v health.Verdict, now time.Time, line func(label, format string, args ...any)) {
+func storeLines(s control.Store, v health.Verdict, now time.Time, line lineWriter) {
 	state := v.State
 	if v.Level == health.Good {
 		state = "everything is uploaded"
