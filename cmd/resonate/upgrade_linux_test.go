@@ -15,7 +15,7 @@ func TestUpgrade(t *testing.T) {
 // TestUpgradeInFull has the upgrades that take longer. Beside the released program, with the suffix .test, must be the
 // release's tests of this package.
 func TestUpgradeInFull(t *testing.T) {
-	runUpgrades(t, "upgrade-host", "upgrade-killed", "upgrade-moves", "upgrade-offers")
+	runUpgrades(t, "upgrade-fleet", "upgrade-host", "upgrade-killed", "upgrade-moves", "upgrade-offers")
 }
 
 // runUpgrades runs scripts of the repository's testdata.

@@ -36,6 +36,12 @@ func TestGrants(t *testing.T) {
 	p.press("Cancel the invitation to Music")
 	p.lacks(".invitations")
 
+	t.Log("a reusable code is listed")
+	desktop.run("invite", "-dir", desktop.home+"/Music", "-reusable", "-ephemeral", "15m")
+	p.sees(".invitations", "made it for any number of machines, which are forgotten when they stay away")
+	p.press("Cancel the invitation to Music")
+	p.lacks(".invitations")
+
 	t.Log("the first sharing asks about .gitignore files")
 	for _, name := range []string{"Code", "Bank"} {
 		p.press("Share " + name)
