@@ -82,7 +82,21 @@ func startNamed(ctx context.Context, c *call, flags *config.Settings, yes bool) 
 	if st := locate.Daemon(ctx, top); st != nil && !st.Folder.Shared && len(st.Peers) == 0 && st.Store == nil {
 		fmt.Fprintln(c.Out, aloneNote)
 	}
+	explainNoService(ctx, c)
 	return nil
+}
+
+// explainNoService says why the started folders do not run as a service, if that is so.
+func explainNoService(ctx context.Context, c *call) {
+	h, err := config.FindHomes(c.Env)
+	if err != nil {
+		return
+	}
+	if why := admin.New(h, c.Env).WhyNoService(ctx); why != nil {
+		c.warn("no service was installed: "+display.Text(why.Error()),
+			"without a service, run resonate start -all after each restart of this machine; "+
+				"to install it once that is fixed, run resonate stop -all, and then resonate start -all")
+	}
 }
 
 // startedAround returns the folder of the host that a path is part of, if the path was refused as a folder of its own.
@@ -190,7 +204,7 @@ func startAll(ctx context.Context, c *call, flags *config.Settings) error {
 		case f.Err != nil:
 			err = fmt.Errorf("start %s: %w", display.Name(f.Path), f.Err)
 		case h.UsedByPasses(f.Path, c.Env("HOME")):
-			fmt.Fprintf(c.Out, "%s is left to its passes and logins\n", display.Name(f.Path))
+			fmt.Fprintf(c.Out, "%s was not started: only resonate sync and SSH logins use it\n", display.Name(f.Path))
 			continue
 		default:
 			err = admin.New(h, c.Env).HoldUnlessStarted(ctx, f.Path, func() error { return startFolder(ctx, c, f.Path, flags, false, nil) })
@@ -205,6 +219,8 @@ func startAll(ctx context.Context, c *call, flags *config.Settings) error {
 	}
 	if tried == 0 {
 		fmt.Fprintln(c.Out, "no folder to start; add one with: resonate start DIR")
+	} else {
+		explainNoService(ctx, c)
 	}
 	return nil
 }
@@ -230,5 +246,9 @@ func goesToHost(ctx context.Context, c *call, top string, flags *config.Settings
 func handToHost(ctx context.Context, c *call, top string, flags *config.Settings) error {
 	quiet := *c
 	quiet.Out, quiet.gitignore = c.Err, nil // the command has settled that
-	return startFolder(ctx, &quiet, top, flags, true, nil)
+	err := startFolder(ctx, &quiet, top, flags, true, nil)
+	if err == nil {
+		explainNoService(ctx, c)
+	}
+	return err
 }

@@ -105,8 +105,9 @@ func ReadSmall(root *safefs.Root, path string) (string, error) {
 // or an emptied folder looks like, and neither must be mistaken for deletions.
 func missingMarker(o Options, dir string) error {
 	if WasHere(dir, o.StateHome) {
-		return fmt.Errorf("folder %s was synced here before, but its marker %s is gone: is a disk not mounted, or was the "+
-			"folder emptied? Restore it, or join it again; if it syncs through -peer, add -fresh once. Neither deletes anything", dir, MarkerPath)
+		return fmt.Errorf("folder %s was synced here before, but its marker %s is gone: if its disk is not mounted, "+
+			"mount it. To get the files back from another machine, run resonate invite there, and the join command that it prints "+
+			"here. If you sync it with -peer, repeat this command once with -fresh instead. Nothing is deleted on any machine", dir, MarkerPath)
 	}
 	return nil
 }

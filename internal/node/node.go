@@ -108,6 +108,7 @@ type Node struct {
 	tickets     tickets
 	reusables   reusables
 	ephemerals  ephemerals
+	recreated   recreatedPeer
 	offers      offering
 	store       folderStore
 	machines    machines
@@ -146,6 +147,7 @@ func Open(o Options) (_ *Node, err error) {
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
 	n.disposables = disposables{n, make(chan renewal), make(chan greeted)}
 	n.reusables.n, n.ephemerals.n, n.ephemerals.changed = n, n, make(chan struct{}, 1)
+	n.recreated = recreatedPeer{n, make(chan struct{}, 1)}
 	n.roleChanged, n.changeRole = context.WithCancel(context.Background())
 	if err := RefusePortable(o.Folder.Dir, o.Folder.Fresh); err != nil && !o.Passive {
 		return nil, err
@@ -245,7 +247,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return nil
 	})
 	runs := []func(context.Context) error{n.replica.Run, n.runMesh, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.runLockService, n.store.client.Run}
-	runs = append(runs, Devices{n}.run, n.disposables.run, n.ephemerals.run, clones{n}.run, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
+	runs = append(runs, Devices{n}.run, n.disposables.run, n.ephemerals.run, n.recreated.run, clones{n}.run, func(ctx context.Context) error { return n.seen.refresh(ctx, n.replica.AwaitChange) })
 	if n.o.MarkLocked && !n.o.Folder.Witness && !n.replica.IsGuest() {
 		runs = append(runs, n.locks.MarkLocked)
 	}
@@ -355,9 +357,9 @@ func (n *Node) addressOf(addr string) (a sshconn.Address, forgotten bool) {
 // addressInterval is how often this node checks whether its addresses have changed.
 const addressInterval = 8 * time.Second
 
-// wake makes maintain and ephemerals run another round. It does not block.
+// wake makes maintain, ephemerals and recreatedPeer run another round. It does not block.
 func (n *Node) wake() {
-	for _, changed := range []chan struct{}{n.changed, n.ephemerals.changed} {
+	for _, changed := range []chan struct{}{n.changed, n.ephemerals.changed, n.recreated.changed} {
 		select {
 		case changed <- struct{}{}:
 		default:

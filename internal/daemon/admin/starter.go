@@ -44,6 +44,16 @@ func programFor(ctx context.Context, s service.Starter) (string, error) {
 	return config.Installable()
 }
 
+// WhyNoService returns why the host cannot be installed as a service, or nil if it can or is.
+func (m *Manager) WhyNoService(ctx context.Context) error {
+	s, _ := m.Starter()
+	if s.Enabled() {
+		return nil
+	}
+	_, err := programFor(ctx, s)
+	return err
+}
+
 // startService installs and starts a service, and calls await. If either fails, a new service is removed again.
 func startService(ctx context.Context, s service.Starter, program string, await func() error) error {
 	installed := s.Enabled()

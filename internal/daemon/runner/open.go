@@ -63,6 +63,8 @@ type Folder struct {
 	env    func(string) string
 	source source
 	record config.File // its path is empty if the folder has none
+	// recreated is set if the directory was deleted and created again. It starts as a new node, which its peers fill.
+	recreated bool
 
 	hosting *Hosting // nil: the folder does not run in the host
 }
@@ -97,6 +99,9 @@ func Open(dir string, flags *config.Settings, role Role, env func(string) string
 		return nil, err
 	}
 	folder.RestoreCleaned(f.Settings.Dir, f.Homes.State)
+	if s := f.Settings; role == Daemon && f.record.Name == "" && len(s.Peers) > 0 && folder.IsRecreated(s.Dir, f.Homes.State) {
+		s.Fresh, f.recreated = true, true
+	}
 	if state := folder.StateElsewhere(f.Settings.Dir, f.Homes.State); state != "" && !f.Settings.Fresh {
 		if err := private.CheckRoot(state); err != nil { // the advice below would be wrong
 			return nil, err
@@ -250,6 +255,9 @@ func (f *Folder) announce(log *slog.Logger) {
 	s := f.Settings
 	if f.role.temporary() {
 		return
+	}
+	if f.recreated {
+		log.Info("this folder was deleted and created again: it gets the files of its peers, and nothing is deleted there", "dir", s.Dir)
 	}
 	if f.role == Daemon {
 		for _, flag := range f.Homes.Dropped(s) {

@@ -135,7 +135,7 @@ func (p *process) open(ctx context.Context) (o opened, err error) {
 	if o.node, err = p.claim(ctx, p.log); err != nil {
 		return o, err
 	}
-	p.source.flags.Fresh = false // a node that is opened again stays the same
+	p.source.flags.Fresh, p.Settings.Fresh = false, false // a node that is opened again stays the same
 	r := o.node.Replica()
 	if o.control, err = listenControl(r.SocketPath()); err != nil {
 		return o, errors.Join(err, o.node.Close())
@@ -212,6 +212,12 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 		part(func() error {
 			defer func() { stopNode(context.Cause(ctx)) }()
 			return mount.serve(ctx)
+		})
+	}
+	if p.logsArrivals() {
+		parts.Go(func() error {
+			_ = r.Changes(ctx, (&arrivals{log: p.log}).note) // it ends with ctx
+			return nil
 		})
 	}
 	part(func() error { return n.Run(nodeCtx) })

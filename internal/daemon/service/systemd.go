@@ -26,7 +26,8 @@ const wants = "default.target.wants"
 // systemd or its session is missing.
 func Find(ctx context.Context, config string) (*Systemd, error) {
 	if _, err := exec.LookPath("systemctl"); err != nil {
-		return nil, errors.New("systemd is unavailable: systemctl is not in PATH: have your service manager run resonate -config NAME")
+		return nil, errors.New("systemd is unavailable: systemctl is not in PATH: have your service manager run resonate host, " +
+			"or resonate -config NAME for one folder")
 	}
 	runtime := os.Getenv("XDG_RUNTIME_DIR")
 	again := fmt.Sprintf("log in as this user (sudo and su are not enough), or run: export XDG_RUNTIME_DIR=/run/user/%d", os.Getuid())
