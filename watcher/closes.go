@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 )
 
 // collectCloses collects the files that writers have closed so far, to be reported with the next batch.
@@ -15,11 +16,13 @@ func (w *Watcher) collectCloses() {
 		w.rescanAfterWalk(".")
 	}
 	for name := range names {
-		if rel, ok := strings.CutPrefix(name, w.prefix); ok && w.dirs.has(path.Dir(rel)) && !w.o.Skip(rel) {
+		rel, ok := strings.CutPrefix(name, w.prefix)
+		switch f := w.settling.files[rel]; {
+		case !ok || !w.dirs.has(path.Dir(rel)) || w.o.Skip(rel):
+		case f != nil && f.state == pausing:
+			f.closed = true
+		default:
 			w.closed[rel] = true
-			if _, kept := w.settling.kept[rel]; kept && !w.o.Busy(rel) {
-				delete(w.settling.kept, rel)
-			}
 		}
 	}
 }
@@ -35,17 +38,23 @@ func (w *Watcher) touched(rel string) Change {
 }
 
 // publishClosed passes the collected files on to Closed, except those that the next batch reports as written.
-// That includes the files that were settling: no change that was made after their close is reported before them.
+// That includes the files that were settling: no change that was made after their close is reported before them, unless
+// they pause.
 func (w *Watcher) publishClosed() {
 	for rel := range w.closed {
-		if w.settling.has(rel) && !w.o.Busy(rel) {
-			w.report(rel)
+		if f := w.settling.files[rel]; f != nil && !w.o.Busy(rel) {
+			w.check(rel, f, time.Now())
 		}
+	}
+	if w.o.Ordered != nil && w.o.Ordered() {
+		w.endPauses()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for rel := range w.closed {
-		if w.pending.at(rel) < Content {
+		if f := w.settling.files[rel]; f != nil && f.state == pausing {
+			f.closed = true
+		} else if w.pending.at(rel) < Content {
 			w.closedOut[rel] = true
 		} else {
 			w.pending.closed = append(w.pending.closed, rel)

@@ -76,7 +76,7 @@ func TestClosedFileStopsSettling(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.settling.start(name, time.Hour, fi, r.epochs.start(), Content)
+		r.settle(name, r.newSettler(name, fi, Content, time.Now()), written)
 		r.closed[name] = true
 	}
 	if r.publishClosed(); !slices.Equal(r.pending.take().Paths, []string{"closed"}) {

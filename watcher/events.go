@@ -123,8 +123,12 @@ func (w *Watcher) aliasChanged(dir string) {
 // moved directory, and drops the watch of that directory, but not those below it. A directory found at the path is then
 // treated as new.
 func (w *Watcher) changed(rel string, op fsnotify.Op, away bool, seen *eventStat) {
+	if away || op.Has(fsnotify.Create) { // only writes in place are paced
+		delete(w.paces.files, rel)
+	}
 	left := w.leftTree
 	if w.leftTree = (leftTree{}); away {
+		w.endPauses()
 		if op.Has(fsnotify.Rename) {
 			w.noteMove(rel)
 		}
@@ -173,14 +177,24 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool, seen *eventStat
 	}
 }
 
-// file reports a non-directory, or lets it settle if it is a file that is still being written. A file that has been
-// unchanged long enough is reported without that check. c is the known change.
+// file reports a non-directory, or lets it settle if it is a file that pauses or is still being written. A file that
+// has been unchanged long enough counts as closed. c is the known change.
 func (w *Watcher) file(rel string, fi fs.FileInfo, c Change) {
+	now := time.Now()
+	f, state := w.newSettler(rel, fi, c, now), written
 	switch {
-	case !fi.Mode().IsRegular(), time.Since(fi.ModTime()) >= w.t.growing+w.t.cost(allocatedSize(fi)), !w.o.Busy(rel):
+	case !fi.Mode().IsRegular():
 		w.reportAs(rel, c)
-	case !w.settling.has(rel):
-		w.settling.start(rel, w.t.settleMin, fi, w.epochs.start(), c)
+		return
+	case f.pace.pauseEnd(f.unit, now).After(now):
+		state = pausing
+	case now.Sub(fi.ModTime()) >= w.t.growing+w.t.cost(allocatedSize(fi)), !w.o.Busy(rel):
+		w.noteReport(rel, &f, now)
+		w.reportAs(rel, c)
+		return
+	}
+	if !w.settling.has(rel) {
+		w.settle(rel, f, state)
 	}
 }
 
@@ -190,7 +204,9 @@ func (w *Watcher) report(rel string) { w.reportAs(rel, Content) }
 func (w *Watcher) reportAs(rel string, c Change) {
 	if f := w.settling.files[rel]; f != nil {
 		c = max(c, f.change, Content)
-		w.settling.remove(rel)
+		if w.settling.remove(rel); f.closed {
+			w.closed[rel] = true
+		}
 		w.epochs.end(f.epoch)
 	}
 	w.pending.add(rel, c)

@@ -113,6 +113,7 @@ func (w *Watcher) reached(name string) {
 	if len(w.overflow) > 0 {
 		return // Earlier events were lost; the flush ends with the rescan for them.
 	}
+	w.endPauses()
 	if f.quick && f.dirs == nil {
 		f.seen = true
 		return

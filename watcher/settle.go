@@ -2,32 +2,36 @@ package watcher
 
 import (
 	"io/fs"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 )
 
-// settling holds the files that were being written when last checked. fsnotify does not report closes, so they are
-// polled at short intervals. A file is reported when nobody has it open for writing, when it has stopped changing
-// though it is open, or when it times out. The last two take longer for larger files.
+// settling holds the files that were being written when last checked, and those that pause (pace.go). fsnotify does
+// not report closes, so they are polled at short intervals. A file has settled when nobody has it open for writing,
+// when it has stopped changing though it is open, or when it times out. The last two take longer for larger files.
 type settling struct {
 	files map[string]*settler
 	due   time.Time // the earliest next check
 
-	kept map[string]keptOpen // the large files that were last reported while they were open
-
 	mu    sync.Mutex
-	shown map[string]bool // the paths of files, for other goroutines; true for a large one
+	shown map[string]waitState // the states of files, for other goroutines
 }
 
-func (s *settling) show(rel string, large bool) {
+// A waitState says why a file is not reported yet.
+type waitState uint8
+
+const (
+	written      waitState = iota // it is open for writing
+	writtenLarge                  // likewise, and it may wait long
+	pausing
+)
+
+func (s *settling) show(rel string, f *settler, state waitState) {
+	f.state = state
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.shown == nil {
-		s.shown = make(map[string]bool)
-	}
-	s.shown[rel] = large
+	s.shown[rel] = state
 }
 
 func (s *settling) remove(rel string) {
@@ -37,33 +41,26 @@ func (s *settling) remove(rel string) {
 	delete(s.shown, rel)
 }
 
-// Settling returns the files that have changed, and are not reported yet because they are open.
-func (w *Watcher) Settling() []string {
-	w.settling.mu.Lock()
-	defer w.settling.mu.Unlock()
-	return slices.Sorted(maps.Keys(w.settling.shown))
+// list returns the sorted paths of the files in some states.
+func (s *settling) list(match func(waitState) bool) (paths []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for rel, state := range s.shown {
+		if match(state) {
+			paths = append(paths, rel)
+		}
+	}
+	slices.Sort(paths)
+	return paths
 }
 
-// Delayed returns those of the settling files that are large.
+// Settling returns the files that have changed, and are not reported yet because they are open or pause.
+func (w *Watcher) Settling() []string { return w.settling.list(func(waitState) bool { return true }) }
+
+// Delayed returns those of the settling files that are large or pause.
 func (w *Watcher) Delayed() []string {
-	paths := w.Settling()
-	w.settling.mu.Lock()
-	defer w.settling.mu.Unlock()
-	return slices.DeleteFunc(paths, func(rel string) bool { return !w.settling.shown[rel] })
+	return w.settling.list(func(s waitState) bool { return s != written })
 }
-
-// A large file that stays open and keeps its size, such as the disk of a virtual machine, waits twice as long for each
-// report as for the last.
-type keptOpen struct {
-	size      int64
-	doublings int
-	until     time.Time // a change after this starts over
-}
-
-const (
-	maxDoublings = 6
-	keptQuiet    = time.Minute // the least time for which a keptOpen counts
-)
 
 type settler struct {
 	since          time.Time // of the first change that was not reported
@@ -73,26 +70,34 @@ type settler struct {
 	size           int64
 	mtime          time.Time
 	grew           bool // its size changed between two checks
-	kept           keptOpen
+	state          waitState
 	change         Change
 	epoch          uint64
+
+	pace    pace
+	unit    time.Duration // of its pauses
+	hurried bool          // its pause was ended early
+	closed  bool          // a writer has closed it during the pause
+}
+
+// newSettler returns the state of a file that has just changed.
+func (w *Watcher) newSettler(rel string, fi fs.FileInfo, c Change, now time.Time) settler {
+	return settler{
+		since: now, unchangedSince: now, next: now.Add(w.t.settleMin), delay: w.t.settleMin, size: fi.Size(),
+		mtime: fi.ModTime(), change: c, pace: w.paces.of(rel, now), unit: w.t.unit(allocatedSize(fi), false),
+	}
 }
 
 func (s *settling) has(rel string) bool { return s.files[rel] != nil }
 
-func (s *settling) start(rel string, delay time.Duration, fi fs.FileInfo, epoch uint64, c Change) {
-	now := time.Now()
-	f := &settler{since: now, unchangedSince: now, next: now.Add(delay), delay: delay,
-		size: fi.Size(), mtime: fi.ModTime(), epoch: epoch, change: c}
-	if kept := s.kept[rel]; now.Before(kept.until) {
-		f.kept = kept
-	}
-	delete(s.kept, rel)
+// settle lets a file wait.
+func (w *Watcher) settle(rel string, f settler, state waitState) {
+	s := &w.settling
 	if len(s.files) == 0 || f.next.Before(s.due) {
 		s.due = f.next
 	}
-	s.files[rel] = f
-	s.show(rel, false)
+	f.epoch, s.files[rel] = w.epochs.start(), &f
+	s.show(rel, &f, state)
 }
 
 // hurryLarge has the files checked now whose checks have become rare.
@@ -110,48 +115,61 @@ func (w *Watcher) checkSettling(now time.Time) {
 	s := &w.settling
 	s.due = now.Add(w.t.settleLarge)
 	for rel, f := range s.files {
-		if !f.next.After(now) && w.settled(rel, f, now) {
-			w.report(rel)
-			continue
-		}
-		if f.next.Before(s.due) {
+		if !f.next.After(now) {
+			w.check(rel, f, now)
+		} else if f.next.Before(s.due) {
 			s.due = f.next
 		}
 	}
 }
 
-// settled reports whether a file should be reported now. If not, it schedules the next check.
+// check reports a file if it has waited enough.
+func (w *Watcher) check(rel string, f *settler, now time.Time) {
+	if w.settled(rel, f, now) {
+		w.noteReport(rel, f, now)
+		w.report(rel)
+	} else if f.next = now.Add(f.delay); f.next.Before(w.settling.due) {
+		w.settling.due = f.next
+	}
+}
+
+// settled reports whether a file should be reported now. If not, it sets the delay of the next check.
 func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	fi, err := w.lstat(rel)
-	if err != nil || !fi.Mode().IsRegular() || !w.o.Busy(rel) {
+	if err != nil || !fi.Mode().IsRegular() {
 		return true
 	}
 	if fi.Size() != f.size || !fi.ModTime().Equal(f.mtime) {
 		f.grew = f.grew || fi.Size() != f.size
 		f.unchangedSince, f.size, f.mtime = now, fi.Size(), fi.ModTime()
 	}
-	extra, longest, wanted := w.t.cost(allocatedSize(fi)), w.t.settleMax, true
+	open, flushing := w.o.Busy(rel), w.flushing() // a flush needs the file as it is now
+	large := open && w.t.isLarge(fi)
+	inFull := large && (f.pace.reports == 0 || f.pace.size == f.size)
+	f.unit = w.t.unit(allocatedSize(fi), inFull)
+	pause := f.pace.pauseEnd(f.unit, f.unchangedSince).Sub(now)
+	state, extra, wanted := written, w.t.cost(allocatedSize(fi)), true
 	switch {
-	case extra > 0 && w.flushing(): // a flush needs the file as it is now
-		extra = 0
-	case w.t.isLarge(fi):
-		w.settling.show(rel, true)
-		isKept := f.kept.size == f.size
-		if isKept {
-			extra <<= f.kept.doublings
-		}
-		if wanted = w.o.Wanted(); isKept || !wanted {
-			longest = w.t.settleLarge
-		}
+	case flushing:
+		pause, extra = 0, 0
+	case large:
+		state, wanted = writtenLarge, w.o.Wanted()
+	case f.hurried:
+		pause = 0
+	case pause > 0:
+		state = pausing
 	}
-	if wanted && f.isDue(w.t, extra, now) {
-		if w.t.isLarge(fi) {
-			w.settling.keep(rel, f, extra, now)
-		}
+	switch {
+	case pause > 0:
+		f.delay = min(pause, w.t.settleLarge)
+	case !open, wanted && f.isDue(w.t, extra, now):
 		return true
+	case wanted:
+		f.delay = min(2*f.delay, w.t.settleMax)
+	default:
+		f.delay = min(2*f.delay, w.t.settleLarge)
 	}
-	f.delay = min(2*f.delay, longest)
-	f.next = now.Add(f.delay)
+	w.settling.show(rel, f, state)
 	return false
 }
 
@@ -162,16 +180,6 @@ func (f *settler) isDue(t timing, extra time.Duration, now time.Time) bool {
 		enough = t.growing
 	}
 	return now.Sub(f.since) >= t.settleBound+extra || now.Sub(f.unchangedSince) >= enough+extra
-}
-
-// keep notes that a large file is reported while it is open, after an extra delay.
-func (s *settling) keep(rel string, f *settler, extra time.Duration, now time.Time) {
-	maps.DeleteFunc(s.kept, func(_ string, k keptOpen) bool { return now.After(k.until) })
-	next := keptOpen{size: f.size, doublings: 1, until: now.Add(max(extra, keptQuiet))}
-	if f.kept.size == f.size {
-		next.doublings = min(f.kept.doublings+1, maxDoublings)
-	}
-	s.kept[rel] = next
 }
 
 // isLarge reports whether a file takes at least a second at busyRate.

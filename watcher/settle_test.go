@@ -190,23 +190,21 @@ func TestCostOfLargeFiles(t *testing.T) {
 }
 
 // keptOpenRig has a busy file that takes two seconds at busyRate. It does not run: the test calls its checks.
-func keptOpenRig(t *testing.T) (r *rig, reportAfter func(grow bool, limit time.Duration) time.Duration) {
+func keptOpenRig(t *testing.T) (r *rig, reportAfter func(limit time.Duration) time.Duration) {
 	content := strings.Repeat("x", 64<<10)
 	r = newRig(t, nil, func(w *Watcher) { w.t.busyRate = 32 << 10 })
 	t.Cleanup(r.stop)
 	r.setBusy("f", true)
-	return r, func(grow bool, limit time.Duration) time.Duration {
-		if grow {
-			content += "x"
-		}
+	now := time.Now()
+	return r, func(limit time.Duration) time.Duration {
 		r.write("f", content)
 		fi, _ := r.lstat("f")
-		began := time.Now()
+		began := now
 		if !r.settling.has("f") {
-			r.settling.start("f", defaults.settleMin, fi, r.epochs.start(), Content)
+			r.settle("f", r.newSettler("f", fi, Content, now), written)
 		}
-		now := began
-		for ; r.settling.has("f") && now.Sub(began) < limit; now = now.Add(100 * time.Millisecond) {
+		for r.settling.has("f") && now.Sub(began) < limit {
+			now = now.Add(100 * time.Millisecond)
 			r.checkSettling(now)
 		}
 		return now.Sub(began).Truncate(time.Second)
@@ -215,20 +213,17 @@ func keptOpenRig(t *testing.T) (r *rig, reportAfter func(grow bool, limit time.D
 
 func TestLargeOpenFileIsReportedLessAndLessOften(t *testing.T) {
 	_, reportAfter := keptOpenRig(t)
-	for _, want := range []time.Duration{2, 4, 8, 16, 32, 64, 128, 128} {
-		if got := reportAfter(false, time.Hour); got != want*time.Second {
+	for _, want := range []time.Duration{2, 4, 8, 16, 32, 64, 2} { // 64 s without a change are a rest
+		if got := reportAfter(time.Hour); got != want*time.Second {
 			t.Errorf("reported after %v, want %d s", got, want)
 		}
-	}
-	if got := reportAfter(true, time.Hour); got != 2*time.Second {
-		t.Errorf("a file that has grown is reported after %v, want 2 s", got)
 	}
 }
 
 func TestLargeOpenFileWaitsForAReceiver(t *testing.T) {
 	r, reportAfter := keptOpenRig(t)
 	r.o.Wanted = func() bool { return false }
-	if got := reportAfter(false, time.Minute); got != time.Minute {
+	if got := reportAfter(time.Minute); got != time.Minute {
 		t.Errorf("reported after %v, with nobody to receive it", got)
 	}
 	if got := r.Status().Delayed; got != 1 {

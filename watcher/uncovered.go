@@ -21,7 +21,7 @@ type Status struct {
 	Overflows uint64   // how often events were lost, each time followed by a rescan of everything
 	Cause     string   // why Uncovered is not empty, or why other changes are found only by polling
 	Remedy    string   // a shell command that fixes the cause; may be empty
-	Delayed   int      // large files that have changed, and are not reported yet because they are open
+	Delayed   int      // files that have changed, and are not reported yet because they pause, or are large and open
 
 	// With a Cause: the time between two checks of any polled file, and of a recently changed one.
 	Interval, RecentInterval time.Duration

@@ -69,6 +69,8 @@ type Options struct {
 	// Wanted reports whether anybody can receive changes now. If not, a large file is reported only when it is closed,
 	// or for a Flush. It may be nil.
 	Wanted func() bool
+	// Ordered reports whether no change may be reported before a file that was closed earlier. It may be nil.
+	Ordered func() bool
 }
 
 // timing holds the durations that tests shorten.
@@ -78,6 +80,7 @@ type timing struct {
 	settleLarge time.Duration // longest delay between checks of a large file that waits longer than usual
 	growing     time.Duration // how long a file that has grown must be unchanged
 	settleBound time.Duration // a busy file is reported at the latest this long after its first change
+	leastPause  time.Duration // a file is not paced if its longest pause would be shorter
 	busyRate    int64         // limit of the bytes per second that are reported of a busy file
 	poll        time.Duration // interval of rescans of unwatched directories, and of checks of the root
 }
@@ -88,6 +91,7 @@ var defaults = timing{
 	settleLarge: 250 * time.Millisecond,
 	growing:     100 * time.Millisecond,
 	settleBound: 3 * time.Second,
+	leastPause:  100 * time.Millisecond,
 	busyRate:    32 << 20,
 	poll:        10 * time.Second,
 }
@@ -134,6 +138,7 @@ type Watcher struct {
 	tally    []tally   // uncovered directories to count, when there is nothing else to do
 	after    []rescan  // to be reported when todo is empty
 	settling settling
+	paces    paces
 	renamed  map[identity]bool // the directories that were renamed away, and not found again
 	leftTree leftTree
 	epochs   epochs
@@ -195,7 +200,8 @@ func New(o Options) (*Watcher, error) {
 		flushes:   make(map[string]*flush),
 		uncovered: make(map[string]*gap),
 		dirs:      newDirs(),
-		settling:  settling{files: make(map[string]*settler), kept: make(map[string]keptOpen)},
+		settling:  settling{files: make(map[string]*settler), shown: make(map[string]waitState)},
+		paces:     paces{files: make(map[string]pace)},
 		epochs:    epochs{count: make(map[uint64]int)},
 		pending:   newPending(),
 		renamed:   make(map[identity]bool),

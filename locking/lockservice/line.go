@@ -296,7 +296,7 @@ func (d *Service) handleMessage(id locking.NodeID, content []byte) error {
 		if a, ok := m.(*locking.Answer); ok {
 			d.lastIndex = max(d.lastIndex, a.Index)
 		}
-		d.holder.Receive(now, m)
+		d.toHolder(now, m)
 	} // otherwise the sender is mistaken about who leads
 	return nil
 }

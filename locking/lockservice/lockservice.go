@@ -43,6 +43,9 @@ type Config struct {
 	// Leave returns the versions that the next holder needs for scopes that are being released. If Leave is nil, no
 	// versions are recorded. It is called without any lock, and must return quickly.
 	Leave func(scopes []locking.Scope) []locking.Left
+	// BeforeRecall returns the work that needs a delegation which is being recalled, or nil. The recall takes effect
+	// when that has returned. BeforeRecall may be nil. It must neither block nor call the Service; the work may.
+	BeforeRecall func(scopes []locking.Scope) func(context.Context)
 	// Members returns the members of the cluster. If it is nil, only connected nodes count. It is called without any
 	// lock.
 	Members func() []locking.NodeID
@@ -319,7 +322,7 @@ func (d *Service) post(now time.Duration, messages []locking.Envelope) (own bool
 
 func (d *Service) deliver(now time.Duration, l locking.Envelope) (own bool) {
 	if l.To == d.c.Node {
-		d.holder.Receive(now, l.Message)
+		d.toHolder(now, l.Message)
 		return true
 	}
 	if line := d.lines[l.To]; line != nil {

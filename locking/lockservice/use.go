@@ -561,6 +561,26 @@ func (d *Service) extended(id locking.RequestID) {
 	}
 }
 
+// toHolder passes a message of the leader to this node's holder. The caller holds the mutex.
+func (d *Service) toHolder(now time.Duration, m locking.Message) {
+	var work func(context.Context)
+	if recall, ok := m.(*locking.Recall); ok && d.c.BeforeRecall != nil {
+		work = d.c.BeforeRecall(recall.Needed)
+	}
+	if work == nil {
+		d.holder.Receive(now, m)
+		return
+	}
+	d.wg.Go(func() {
+		work(d.ctx)
+		now := d.now()
+		d.mu.Lock()
+		d.holder.Receive(now, m)
+		d.mu.Unlock()
+		d.wake()
+	})
+}
+
 // give releases recalled scopes, and reports their versions.
 func (d *Service) give(e locking.Event) {
 	d.mu.Lock()

@@ -45,14 +45,15 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 	return ip.wait(ctx, &waiter{path: path, sends: true, majority: ip.copies.Poll(asking, path), alone: hasStore})
 }
 
-// SendDelayed sends the new files that wait for a rule file to the connected peers, as before a stop. It returns at
-// once if there are none.
+// SendDelayed sends the files that pause, and the new ones that wait for a rule file, to the connected peers, as before
+// a stop. It returns at once if there are none.
 func (ip *inspector) SendDelayed(ctx context.Context) error {
+	pausing := len(ip.events.Pausing()) > 0
 	_ = ip.events.Sync(ctx) // if it fails, the next start sends what was not seen
 	delayed, err := loop.Call(ctx, ip.loop, func() (bool, error) {
 		return ip.unpacking.Hurry("", time.Now()), nil
 	})
-	if err != nil || !delayed {
+	if err != nil || !delayed && !pausing {
 		return err
 	}
 	return ip.wait(ctx, &waiter{oneWay: true, alone: true, scanned: true})

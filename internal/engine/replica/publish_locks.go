@@ -40,8 +40,11 @@ type permitsHost struct{ pb *publisher }
 func (h permitsHost) SharesLocks() bool         { return h.pb.sharesLocks() }
 func (h permitsHost) Requested()                { h.pb.mountLocks.ExpectVersions() }
 func (h permitsHost) Resume(path string)        { h.pb.resume(path) }
-func (h permitsHost) Busy(path string) bool     { return h.pb.anyNameChanges(path) }
 func (h permitsHost) Arriving(path string) bool { return h.pb.paths.comesNow(path) }
+
+func (h permitsHost) Busy(path string) bool {
+	return h.pb.anyNameChanges(path) || slices.Contains(h.pb.events.Pausing(), path)
+}
 
 func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
 	return h.pb.mountLocks.StartBarrier(g, locking.Scope{}, false)

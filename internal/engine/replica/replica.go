@@ -140,6 +140,7 @@ func (r *Replica) watch() error {
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.unstorable.ExactNames(), Rest: r.scanner.restFromScans, Moved: r.ownWrites.TakeMoved,
 		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver, Recent: edits.Check,
+		Ordered: r.sessions.SendsNotices,
 	})
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/folder"
@@ -62,6 +63,22 @@ func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
 		}
 	}
 	return paths
+}
+
+// beforeRecall returns a function that publishes the saves in scopes which the watcher withholds, so that the next
+// holder of the lock gets them. It returns nil if there are none.
+func (r *Replica) beforeRecall(scopes []locking.Scope) func(context.Context) {
+	inside := inScopes(scopes...)
+	paths := slices.DeleteFunc(r.events.Pausing(), func(path string) bool { return !inside(path) })
+	if len(paths) == 0 {
+		return nil
+	}
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, writerPatience) // a save that takes longer is rebased later
+		defer cancel()
+		_ = r.events.Sync(ctx)
+		_ = r.inspector.awaitWith(ctx, &waiter{covers: folder.Below(paths...), upTo: stagePublished, found: true})
+	}
 }
 
 // left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier

@@ -79,9 +79,9 @@ func (h readOnlyHost) ModeChanged(path string, before safefs.Info) {
 	h.r.applier.noteOwnCtime(path, before)
 }
 
-// ConfigureLocks fills in what the locks need to know of a replica: Leave, Members and CatchUp.
+// ConfigureLocks fills in what the locks need to know of a replica: Leave, BeforeRecall, Members and CatchUp.
 func ConfigureLocks(r *Replica, c lockservice.Config) lockservice.Config {
-	c.Leave = r.left
+	c.Leave, c.BeforeRecall = r.left, r.beforeRecall
 	c.Members = func() (ids []locking.NodeID) {
 		for _, m := range r.Members().List() {
 			if !m.Forgotten && !m.Store {

@@ -13,7 +13,7 @@ const manyMethods = 110
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         205,
-	"locking/lockservice.Service":           189,
+	"locking/lockservice.Service":           190,
 	"fusefs.node":                           175,
 	"internal/node.Node":                    160,
 	"internal/engine/peers/session.Manager": 184,
@@ -25,7 +25,7 @@ var largeTypes = map[string]int{
 	"internal/folder.Rules":                 122,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        114,
-	"internal/engine/replica.Replica":       111,
+	"internal/engine/replica.Replica":       112,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -79,6 +79,16 @@ func (s *Source) await(ctx context.Context, flush func(*watcher.Watcher, context
 	}
 }
 
+// Pausing returns the changed files that the watcher withholds until Sync, because they change again and again.
+func (s *Source) Pausing() []string {
+	select {
+	case <-s.started:
+		return s.watcher.Pausing()
+	default:
+		return nil
+	}
+}
+
 // Gather lets events accumulate for d, unless Flush is called.
 func (s *Source) Gather(d time.Duration) {
 	select {

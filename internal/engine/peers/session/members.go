@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"resonate/internal/engine/state/problems"
@@ -32,6 +33,8 @@ type membership struct {
 	spread     [32]byte     // digest of the set that all peers were sent
 	spreadMark members.Mark // of that set
 	spreadNext time.Time    // peers are sent no other set before then
+
+	notifies atomic.Bool // see SendsNotices
 }
 
 // A ForgottenError reports that a node is no longer a member.
@@ -292,6 +295,7 @@ func (s *Manager) noteReceivers() {
 		has = has || !p.SendOnly
 	}
 	s.receives.Store(has)
+	s.notifies.Store(s.wantsNoticesBesides(nil))
 }
 
 // Compares reports whether this node's tree and a peer's should become equal.

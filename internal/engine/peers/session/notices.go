@@ -40,8 +40,8 @@ func (s *Manager) WantNotices() {
 // WantsNotices reports whether the peer has asked for notices. One with a mount has.
 func (p *Peer) WantsNotices() bool { return p.wantsNotices }
 
-// SendsNotices reports whether a peer has asked for notices.
-func (s *Manager) SendsNotices() bool { return s.wantsNoticesBesides(nil) }
+// SendsNotices reports whether a peer has asked for notices. Any goroutine may call it.
+func (s *Manager) SendsNotices() bool { return s.notifies.Load() }
 
 func (s *Manager) wantsNoticesBesides(p *Peer) bool {
 	for _, other := range s.peers {
@@ -66,6 +66,7 @@ func (s *Manager) askForNotices() {
 func (s *Manager) startNotices(p *Peer) {
 	if !p.wantsNotices && !p.SendOnly {
 		p.wantsNotices, p.noticed, p.noticedQueue = true, make(map[string]syncproto.Notice), make(map[string]bool)
+		s.noteReceivers()
 		s.askForNotices()
 	}
 }
