@@ -26,18 +26,13 @@ func auditCommand() command {
 		operands: "[list] [PATH] [-since T] [-json] | verify",
 		verbs:    []string{"list", "verify"},
 		short:    "list who changed which files, or verify that log",
-		example: `resonate audit report.txt -since 7d
-resonate audit verify`,
-		long: `Each node keeps its own audit log: local changes, changes received from each peer, and their authors as
-the peer reported them. Versions are not signed, so a peer can name any member as the author.
-
-"list" prints the log, or the records about PATH, newest last. "verify" checks the log's hash chain, and reports the
-first record that was changed or removed. Both work without a daemon. For a file named list or verify, use "resonate
-audit list verify".`,
-		takes: dirFromPaths,
+		page:     "events",
+		example:  "resonate audit report.txt -since 7d",
+		long:     `Each machine keeps its own log. "verify" reports the first record that was altered or removed.`,
+		takes:    dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			since := set.String("since", "", "list records newer than this `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")
+			since := set.String("since", "", "list the records since this `time`")
 			return func(ctx context.Context, operands []string) error {
 				verb, operands := c.verb(operands)
 				from, err := c.parseTime("since", *since)

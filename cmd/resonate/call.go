@@ -42,7 +42,7 @@ func (c *call) jsonFlag(set *flag.FlagSet) { set.BoolVar(&c.asJSON, "json", fals
 
 // verboseFlag adds -v, for a command that says less on a terminal.
 func (c *call) verboseFlag(set *flag.FlagSet) {
-	set.BoolVar(&c.verbose, "v", false, "on a terminal, print all details, as into a pipe")
+	set.BoolVar(&c.verbose, "v", false, "print all details, also on a terminal")
 }
 
 // brief reports whether the output is for a person who has not asked for details.

@@ -23,12 +23,11 @@ func checkCommand() command {
 	return command{
 		name:     "check",
 		operands: "[-read] [-repair] [-json]",
-		short:    "verify the index against the folder, and optionally repair it",
+		short:    "compare the folder with resonate's index of it",
+		page:     "advanced/history",
 		example:  "resonate check -read",
-		long: `Compares the index with the folder, and checks that the index is consistent. A running daemon keeps
-syncing during the check, and changes in transit do not count as differences. If no daemon is running,
-none can start until the check is done. Nothing is changed without -repair. Exits with 1 if there are
-differences.`,
+		long: `Exits with 1 if there are differences. It changes nothing without -repair. A running folder keeps
+syncing meanwhile.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

@@ -20,11 +20,10 @@ func clientsCommand() command {
 		operands: "[list|add NAME|revoke NAME] [-rights RIGHTS] [-json]",
 		verbs:    []string{"list", "add", "revoke"},
 		short:    "manage HTTP access for scripts on other machines",
-		example: `resonate clients add build-7 -rights locks
-resonate clients revoke build-7`,
-		long: `"add" prints a token with which a client can call a daemon that runs with -http. The token is shown only
-once. "revoke" invalidates it immediately. Tokens apply to this folder's node, and to nodes that share its
--http-keys.`,
+		page:     "advanced/api",
+		example:  "resonate clients add build-7 -rights locks",
+		long: `"add" prints a token for a daemon that runs with -http. The token is shown only once. "revoke" ends its
+access immediately.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			rights := control.RightBoth

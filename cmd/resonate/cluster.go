@@ -23,25 +23,21 @@ func clusterCommand() command {
 		operands: "[status|take-over|run] [-yes] [-json] [-nodes N] [-http HOST:PORT]",
 		verbs:    []string{"status", "take-over", "run"},
 		short:    "show the lock service, take it over, or run a local test cluster",
-		example: `resonate cluster status
-resonate cluster run -nodes 3`,
-		long: `"status" lists the voters (the nodes that run the lock service), and shows whether a majority of them is
+		page:     "advanced/locks",
+		example:  "resonate cluster status",
+		long: `"status" lists the voters, which are the machines that grant locks. A majority of them must be
 connected.
 
-"take-over" makes this machine the only voter, for when the others are permanently lost. It releases all locks, and
-starts a new generation of fencing tokens. A node that returns later rejoins as an ordinary node, and changes that
-it made under an old lock do not overwrite newer ones. Never take over while the others are merely unreachable: both
-sides would grant locks. It asks for confirmation unless -yes is given.
+"take-over" releases all locks, and makes this machine the only voter. Use it only if the others are lost for good, or
+both sides will grant locks.
 
-"run" starts a cluster on this machine, in ./resonate-cluster or -dir, until Ctrl-C. Use it for scripts and
-experiments. Each node has a folder (1, 2 and so on) and serves the HTTP API. Files and tokens are kept for the next
-run.`,
+"run" starts several daemons with the HTTP API in ./resonate-cluster, for experiments.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			yes := set.Bool("yes", false, "take over without asking")
-			nodes := set.Int("nodes", localnodes.DefaultCount, "with run: the `number` of nodes")
+			nodes := set.Int("nodes", localnodes.DefaultCount, "with run: the `number` of daemons")
 			http := config.HTTPAddress(localnodes.DefaultHTTP)
-			set.Var(&http, "http", "with run: the first node's HTTP address, `host:port` or https://ADDRESS:PORT; the others use the following ports. Port 0: any free port")
+			set.Var(&http, "http", "with run: the first daemon's HTTP address, as `host:port`")
 			return func(ctx context.Context, operands []string) error {
 				verb, rest := c.verb(operands)
 				if len(rest) > 0 {

@@ -21,6 +21,7 @@ type command struct {
 	operands string   // as help shows them
 	verbs    []string // what the first operand may be, for completion
 	short    string   // one line
+	page     string   // the manual's page on its subject: a path in docs, without .md
 	example  string   // one command line per line
 	long     string   // for help: paragraphs are wrapped, and indented lines are kept
 	settings bool     // it takes the daemon's flags, too, which help does not list again

@@ -17,7 +17,6 @@ func completionCommand() command {
 		verbs:    []string{"bash", "zsh", "fish"},
 		short:    "print completions for a shell",
 		example: `source <(resonate completion bash)
-source <(resonate completion zsh)
 resonate completion fish | source`,
 		define: func(set *flag.FlagSet, c *call) action {
 			return func(_ context.Context, operands []string) error {

@@ -23,20 +23,10 @@ func configCommand() command {
 		operands: "[show|check] [NAME...] [-json] | set [-machine] KEY=VALUE...",
 		verbs:    []string{"show", "check", "set"},
 		short:    "show, check or change the settings of your folders",
-		example: `resonate config check
-resonate config set mode=receive history-age=365d -dir ~/backup
-resonate config set -machine name=desktop max-send=2MB`,
-		long: `A daemon started with -config NAME reads ~/.config/resonate/NAME.toml. Flags and environment variables
-override the file. "show" prints the settings that a daemon started now would use, and the source of each.
-"check" lists all errors, and exits with 2 if there are any. Both use all configuration files, unless you
-give names or paths, or one folder with -dir.
-
-"set" changes the configuration of one folder, and applies it to its daemon if that is running. The keys are the daemon's
-flags. An empty value restores the default; repeat peer or exclude to set a list.
-
-With -machine, "show" and "set" act on the settings of this machine. They are its name; the host's port and listen; web, the
-port of the host's page; max-send and max-recv, for all folders of the host together; relay and discover, for those that
-have none of their own; and proxy, through which S3 stores are reached.`,
+		page:     "settings",
+		example:  "resonate config set mode=receive -dir ~/backup",
+		long: `"show" prints each setting and its source. "check" lists errors, and then exits with 2. "set" saves and
+applies settings. The keys are the daemon's flags, and an empty value restores the default.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)

@@ -26,34 +26,15 @@ func conflictsCommand() command {
 		verbs:    []string{"list", "show", "diff", "resolve"},
 		alone:    true,
 		short:    "list and resolve conflicts",
-		example: `resonate conflicts diff report.txt
-resonate conflicts resolve report.txt -keep both
-resonate conflicts resolve . -keep newer`,
-		long: `If two machines change a file before either has seen the other's change, one version keeps the name. The other is
-saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the file or a copy.
+		page:     "advanced/conflicts",
+		example:  "resonate conflicts resolve report.txt -keep both",
+		long: `If two machines change a file and the changes cannot be merged, one version is saved beside it as a
+conflict copy. "show" and "diff" compare the versions. "resolve" settles the conflict on all machines, and moves
+discarded versions to the history. With -keep, PATH may be a directory.
 
-"list" lists all conflicts, or those at and below PATH, with the time of each edit. "show" prints the details of one.
-"diff" prints a unified diff from the file to its copy. "resolve" resolves it on all machines:
-
-    -keep mine      keep the version that this machine wrote
-    -keep theirs    keep the version that another machine wrote
-    -keep newer     keep the version that was modified last
-    -keep both      keep both; the copy gets a name such as NAME-MACHINE.EXT
-    -merge-cmd CMD  the shell runs CMD with the two versions at $MINE and
-                    $THEIRS, and their common ancestor, or an empty file, at
-                    $BASE; if CMD saves $MERGED and exits with 0, that is kept
-
-With -keep, PATH may be a directory, or . for the whole folder: every conflict in it is resolved.
-Versions that are not kept go to the history, where "resonate restore" finds them. If this machine wrote neither
-version, mine is the current file and theirs is the copy. With several copies, "theirs" and CMD need a copy's path.
-
-A git repository that was changed on two machines is one conflict, listed with the commands that join the two sides.
-Resolving it never discards a commit: a branch that is not kept gets another name.
-
-A file or directory that a rename has left under two names is listed as split. The version that you keep gets the new
-name, and the old name is removed. In a directory, files that only the old name has are moved. -keep both leaves both.
-
-A file that was removed on one machine, and changed on another, is a split too. Delete it, or use -keep both.`,
+CMD finds the two versions in the files $MINE and $THEIRS, and their ancestor in $BASE. It must write $MERGED and exit
+with 0. If this machine wrote neither version, mine is the file and theirs is the copy. If there are several copies,
+name one as PATH.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

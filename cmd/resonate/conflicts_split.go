@@ -13,15 +13,15 @@ import (
 func renderSplit(c control.Conflict, zone *time.Location) string {
 	old, other := display.Name(c.Path), display.Name(c.Split.To)
 	if c.Split.To == "" {
-		return old + "\n    split: it was deleted or renamed on one machine, but changes from another have brought it back\n" +
-			fmt.Sprintf("    If it has a new name, bring what you need there. Then delete %s.\n", old) +
+		return old + "\n    it was deleted or renamed on one machine, but it is back, because another machine has changed it\n" +
+			fmt.Sprintf("    If it was renamed, copy what you need to the new name. Then delete %s.\n", old) +
 			fmt.Sprintf("    To keep it: resonate conflicts resolve %s -keep both\n", display.ShellPath(c.Path))
 	}
-	cause := fmt.Sprintf("it was renamed to %s, but changes from another machine have kept the old name", other)
+	cause := fmt.Sprintf("it was renamed to %s, but another machine has changed it under the old name, so both exist", other)
 	if c.Split.From != c.Path {
 		cause = fmt.Sprintf("%s was renamed to %s on one machine, and to %s on another", display.Name(c.Split.From), old, other)
 	}
-	text, resolve := fmt.Sprintf("%s\n    split: %s\n", old, cause), "resonate conflicts resolve "+display.ShellPath(c.Path)
+	text, resolve := fmt.Sprintf("%s\n    %s\n", old, cause), "resonate conflicts resolve "+display.ShellPath(c.Path)
 	if versions := control.SplitAsCopy(c); versions.Mine != nil {
 		choices := "newer, mine or theirs"
 		if conflicts.BothAreOwn(c) {

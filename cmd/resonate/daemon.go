@@ -18,16 +18,14 @@ func daemonCommand() command {
 		name:     daemonName,
 		operands: "-dir DIR [-port N] [-peer HOST:PORT]...",
 		short:    "sync a folder with its peers, in the foreground",
-		example: `resonate -dir ~/shared
-resonate -dir ~/shared -peer ssh://you@desktop/~/shared`,
-		long: `DIR may already contain files, here and on the peers. The first sync merges the folders: nothing is
-deleted, and if a file differs, both versions are kept. The daemon keeps trying to reach peers that are
-offline, and they catch up when they return. Daemons of the same user on one machine trust each other
-automatically; all others must be paired first (resonate invite). SIGINT or SIGTERM stops the daemon
-cleanly; a second signal kills it.`,
+		page:     "settings",
+		example:  "resonate -dir ~/shared -peer you@desktop:shared",
+		long: `The first sync merges the folders, and deletes nothing. Folders of one user on one machine trust each
+other. Others need an SSH login or resonate invite. Ctrl-C or SIGTERM stops the daemon cleanly, and a second signal
+kills it.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
-			set.StringVar(&s.Config, "config", "", "read settings from this `file`: NAME for ~/.config/resonate/NAME.toml, or a path. Flags and environment variables override it")
+			set.StringVar(&s.Config, "config", "", "read settings from this `file`; a plain NAME means ~/.config/resonate/NAME.toml")
 			yes := yesFlag(set)
 			c.gitignoreFlag(set)
 			c.way.define(set)

@@ -23,10 +23,9 @@ func desktopCommand() command {
 		operands: "install|uninstall",
 		verbs:    []string{"install", "uninstall"},
 		short:    "set up the tray and the file manager's extension",
+		page:     "advanced/desktop",
 		example:  "resonate desktop install",
-		long: `"install" starts the tray, now and at each login at which you have a folder. On Linux it also adds emblems and a menu to
-Nautilus, Nemo and Caja. Run it again if you move the program. "uninstall" undoes that. Both concern only your user. If
-resonate is installed as a Linux package, you need neither.`,
+		long:     `The Linux packages do this for you. Run it again if you move the program.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			return func(ctx context.Context, operands []string) error {
 				verb, rest := c.verb(operands)

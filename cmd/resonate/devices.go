@@ -23,20 +23,14 @@ func devicesCommand() command {
 		operands: "[list|add NAME|remove NAME] [-read-only] [-key FILE] [-json]",
 		verbs:    []string{"list", "add", "remove"},
 		short:    "let a phone, or any SFTP client, use a folder",
-		example: `resonate devices add phone -dir ~/shared
-resonate devices remove phone`,
-		long: `A device is one login to one folder, which it sees as "/". "add" prints all that an SFTP app needs. The password is
-shown only once. From then on the folder listens on all addresses of this machine, unless you set -listen.
-
-A device reaches the folder's synced files, and nothing else. What it replaces or deletes is in the history. If it saves
-over a version that it has not read, both are kept. Add one device for each app.
-
-"list" shows the devices of all folders on this machine. "remove" also ends the device's connections.`,
+		page:     "advanced/devices",
+		example:  "resonate devices add phone -dir ~/shared",
+		long:     `"add" prints the address and password for an SFTP app. The password is shown only once.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.gitignoreFlag(set)
 			readOnly := set.Bool("read-only", false, "the new device can change nothing")
-			keyFile := set.String("key", "", "the new device logs in with the OpenSSH public key in this `file`, and has no password")
+			keyFile := set.String("key", "", "log in with the OpenSSH public key in this `file`, instead of a password")
 			return func(ctx context.Context, operands []string) error {
 				verb, names := c.verb(operands)
 				switch {

@@ -1,9 +1,10 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"os"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,6 +39,18 @@ func TestExitCodesAreDocumented(t *testing.T) {
 		number, meaning, _ := strings.Cut(code, " ")
 		if row := "| " + number + " | " + meaning; !strings.Contains(text, row) {
 			t.Errorf("no row that begins with %q", row)
+		}
+	}
+}
+
+// commonFlags are explained once, before the commands.
+var commonFlags = []string{"dir", "json", "v", "gitignore", "via", "disposable"}
+
+func TestCommonFlagsAreDocumented(t *testing.T) {
+	text, _, _ := readReference(t)
+	for _, name := range commonFlags {
+		if !strings.Contains(text, "\n- `-"+name+"`") && !strings.Contains(text, "\n- `-"+name+" ") {
+			t.Errorf("-%s is not explained", name)
 		}
 	}
 }
@@ -85,27 +98,50 @@ func writeReferenceSection(b *strings.Builder, cmd command) {
 		}
 		b.WriteString(line)
 	}
-	if cmd.settings {
-		b.WriteString("\nIt also takes [the daemon's flags](#daemon).\n")
-	}
 	b.WriteString("\n")
 	for line := range strings.Lines(cmd.example) {
 		b.WriteString("    " + strings.TrimSpace(line) + "\n")
 	}
-	header := "\n| flag | default | meaning |\n|---|---|---|\n"
+	var list strings.Builder
+	var common, settings []string
+	daemons := config.New().Flags
 	for _, f := range cmd.ownFlags() {
-		inConventions := f.Name == "dir" || f.Name == "json" && strings.Contains(cmd.operands, "-json")
-		if !inConventions {
-			b.WriteString(header + flagRow(f))
-			header = ""
+		switch same := daemons.Lookup(f.Name); {
+		case f.Name == "dir", slices.Contains(commonFlags, f.Name) && strings.Contains(cmd.operands, "[-"+f.Name+"]"):
+		case slices.Contains(commonFlags, f.Name):
+			common = append(common, "`-"+f.Name+"`")
+		case cmd.name != daemonName && same != nil && strings.HasSuffix(f.Usage, same.Usage):
+			settings = append(settings, "`-"+f.Name+"`")
+		default:
+			usage, text := describeFlag(f)
+			fmt.Fprintf(&list, "- `%s`: %s\n", usage, escapeMarkdown(strings.ReplaceAll(text, string(unbroken), " ")))
 		}
+	}
+	if list.Len() > 0 {
+		b.WriteString("\n" + list.String())
+	}
+	if cmd.settings {
+		common = append(common, "[the daemon's flags](#daemon)")
+	} else if len(settings) > 0 {
+		common = append(common, "the [settings](#daemon) "+enumerate(settings))
+	}
+	var last []string
+	if len(common) > 0 {
+		last = append(last, "It also takes "+enumerate(common)+".")
+	}
+	if cmd.page != "" {
+		last = append(last, fmt.Sprintf("See [%s.md](%s.md).", path.Base(cmd.page), cmd.page))
+	}
+	if len(last) > 0 {
+		b.WriteString("\n" + strings.Join(last, " ") + "\n")
 	}
 }
 
-func flagRow(f *flag.Flag) string {
-	argument, text := flag.UnquoteUsage(f)
-	if config.IsSwitch(f) {
-		return fmt.Sprintf("| `-%s` | | %s |\n", f.Name, escapeMarkdown(text))
+// enumerate joins words as in "a, b and c".
+func enumerate(words []string) string {
+	last := len(words) - 1
+	if last == 0 {
+		return words[0]
 	}
-	return fmt.Sprintf("| `-%s %s` | %s | %s |\n", f.Name, strings.ToUpper(argument), f.DefValue, escapeMarkdown(text))
+	return strings.Join(words[:last], ", ") + " and " + words[last]
 }

@@ -17,15 +17,13 @@ func electCommand() command {
 		name:     "elect",
 		operands: "NAME [-ttl T] [-why TEXT] -- CMD...",
 		short:    "run a command on one machine at a time, with failover",
+		page:     "advanced/locks",
 		example:  "resonate elect mailer -- ./send-mail",
-		long: `Waits until this machine holds the lock NAME, and runs CMD for as long as it does. If the lock is lost,
-because the machine was disconnected or NAME was unlocked by force, CMD gets SIGTERM, and SIGKILL a third
-of -ttl later. Then elect waits for the lock again. If CMD exits by itself, elect exits with its exit
-code, and another machine takes over.
+		long: `Runs CMD while this machine holds the lock NAME. If the lock is lost, elect stops CMD and waits again.
+If CMD exits, elect exits with its code, and another machine takes over.
 
-CMD stops here before it starts elsewhere, with two exceptions: after unlock -force the next machine starts
-immediately, and a suspended machine notices the loss only when it wakes. So the resource that CMD uses should check
-the fencing token in RESONATE_LOCK_TOKEN, which increases with each grant.`,
+After resonate unlock -force, or when a machine is suspended, CMD may briefly run on two machines. To detect that, use
+the token in RESONATE_LOCK_TOKEN.`,
 		runs: true,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)

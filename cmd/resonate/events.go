@@ -17,15 +17,13 @@ func eventsCommand() command {
 		name:     "events",
 		operands: "[-since T]",
 		short:    "print events as they happen, one JSON object per line",
+		page:     "events",
 		example:  "resonate events | grep conflict",
-		long: `Prints a line for each change that is sent or received, and for conflicts, peer connections, locks, held
-changes and pauses. The first line is the event "listening". It runs until a signal (exit code 0) or until
-the daemon stops (5). A slow reader loses events, and gets an event with their number. docs/events.md
-lists the kinds and their fields.`,
-		takes: folderOperand,
+		long:     `It exits with 5 when the daemon stops.`,
+		takes:    folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
-			since := set.String("since", "", "first print the events since this `time`: the time of the last event you read, or 2h for two hours ago")
+			since := set.String("since", "", "first print the events since this `time`")
 			return func(ctx context.Context, operands []string) error {
 				from, err := c.parseTime("since", *since)
 				if err != nil {

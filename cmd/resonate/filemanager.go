@@ -16,11 +16,10 @@ import (
 func fileManagerCommand() command {
 	return command{
 		name:    "file-manager",
-		short:   "answer the file manager's extension (started by it)",
+		short:   "answer the file manager's extension, which starts this command",
+		page:    "advanced/file-manager",
 		example: "resonate file-manager",
-		long: `Reads from standard input which directories Nautilus, Nemo or Caja shows, and writes the emblems and menus of their
-files to standard output, until the input ends. It also carries out what you choose in those menus.`,
-		takes: noOperands,
+		takes:   noOperands,
 		define: func(_ *flag.FlagSet, c *call) action {
 			return func(ctx context.Context, _ []string) error {
 				h, err := config.FindHomes(c.Env)

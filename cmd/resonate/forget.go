@@ -23,15 +23,10 @@ func forgetFolderCommand() command {
 	return command{
 		name:     "forget-folder",
 		operands: "[FOLDER] [-yes] [-json]",
-		short:    "stop syncing a folder permanently, and keep its files",
+		short:    "delete a stopped folder's key and sync state, and keep its files",
+		page:     "service",
 		example:  "resonate forget-folder ~/shared",
-		long: `Removes the folder's marker, and this node's key and state. All files stay, and so does the history in
-FOLDER/.resonate. The folder can then be inside another synced folder, or contain one. It must be stopped;
-resonate remove sees to that too, and notifies the other machines.
-FOLDER need not exist any more. Its configuration file stays, but resonate status -all no longer lists it.
-
-A stopped folder cannot ask its peers for their copies. So for a shared one it warns, and asks on a terminal. To see
-what only this machine stores, run resonate leave before you stop the daemon.`,
+		long:     `Usually you want resonate remove, which also notifies the other machines.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			yes := set.Bool("yes", false, "do not ask")

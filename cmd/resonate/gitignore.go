@@ -25,8 +25,7 @@ import (
 
 // gitignoreFlag adds -gitignore, which answers the question.
 func (c *call) gitignoreFlag(set *flag.FlagSet) {
-	set.BoolFunc("gitignore", "leave out what .gitignore files list, on all machines; -gitignore=false syncs it. "+
-		"Without this flag, the first sharing of a folder asks at a terminal", func(value string) error {
+	set.BoolFunc("gitignore", "do not sync what .gitignore files list, on any machine; -gitignore=false syncs it", func(value string) error {
 		count, err := strconv.ParseBool(value)
 		c.gitignore = &count
 		return err

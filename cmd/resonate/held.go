@@ -23,17 +23,10 @@ func heldCommand() command {
 		verbs:    []string{"list", "approve", "revert"},
 		alone:    true,
 		short:    "list, approve or revert changes that need approval",
-		example: `resonate held
-resonate held revert photos`,
-		long: `The daemon holds back a burst that deletes or rewrites a large part of the folder (see its flag -hold),
-files that may come from a backup, and files that a crash may have damaged. The list says why, and what
-each command would do. "approve" sends them to the peers. "revert" fetches the previous versions from a
-peer, also for the part of a burst that was sent; "resonate wait" returns when that is done. Without
-paths, both apply to all held changes. A path in a git directory or of an SQLite database stands for all
-of its held files. The changes that are held on a disposable peer are included.
-
-On a receive-only node all local changes are held, and cannot be approved. "revert" undoes them, and moves new files
-to the history.`,
+		page:     "advanced/history",
+		example:  "resonate held revert photos",
+		long: `resonate does not send changes that may be an accident, such as deleting most of the folder. "approve"
+sends them. "revert" gets the previous files back from another machine. Without paths, both apply to all held changes.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
@@ -61,14 +54,22 @@ to the history.`,
 					if n += len(there); n == 0 && len(rest) > 0 {
 						return failure.New(display.Name(strings.Join(rest, " ")), errors.New("no changes are held at that path"), "list the held changes with: resonate held")
 					}
-					if st, err := client.Status(ctx); err == nil && st.Temporary && n > 0 && !c.asJSON {
-						defer fmt.Fprintf(c.Out, "the next pass completes that: %s\n", passAdvice(ctx, c))
+					if st, err := client.Status(ctx); err == nil && awaitsSync(st) && n > 0 && !c.asJSON {
+						defer fmt.Fprintf(c.Out, "%s: %s\n", untilNextSync, passAdvice(ctx, c))
 					}
 					return c.printCount(done, n, "change")
 				})
 			}
 		},
 	}
+}
+
+// untilNextSync says that a command has run in a folder without a daemon.
+const untilNextSync = "this takes effect when the folder next syncs"
+
+// awaitsSync reports whether a node runs only for a command. That of a login with a connected peer syncs live.
+func awaitsSync(st control.Status) bool {
+	return st.Temporary && !slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return p.State == "connected" })
 }
 
 // passAdvice says how to make a pass with the folder c.dir.

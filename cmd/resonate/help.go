@@ -57,7 +57,7 @@ func helpCommand() command {
 		name:     "help",
 		operands: "[COMMAND|all]",
 		short:    "explain a command, or list all",
-		example:  "resonate help restore\nresonate help all",
+		example:  "resonate help restore",
 		define: func(set *flag.FlagSet, c *call) action {
 			return func(_ context.Context, operands []string) error {
 				if len(operands) == 0 {
@@ -118,6 +118,9 @@ func printCommand(w io.Writer, cmd command) error {
 	}
 	if cmd.settings {
 		b.WriteString("    and the daemon's flags (see: resonate help daemon)\n")
+	}
+	if cmd.page != "" {
+		b.WriteString("\nIn the manual: docs/" + cmd.page + ".md\n")
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -180,13 +183,20 @@ func usageOf(cmd command) string {
 
 // writeFlag writes a flag's name and argument, and its description below.
 func writeFlag(b *strings.Builder, f *flag.Flag) {
+	usage, text := describeFlag(f)
+	fmt.Fprintf(b, "    %s\n%s", usage, fill(text, "        ", "        "))
+}
+
+// describeFlag returns a flag's name with its argument, and its description with its default, unless that is zero.
+func describeFlag(f *flag.Flag) (usage, text string) {
 	argument, text := flag.UnquoteUsage(f)
 	if config.IsSwitch(f) {
-		argument = ""
-	} else if f.DefValue != "" {
+		return "-" + f.Name, text
+	}
+	if f.DefValue != "" && f.DefValue != "0" && f.DefValue != "0s" {
 		text += fmt.Sprintf(" (default%c%s)", unbroken, f.DefValue)
 	}
-	fmt.Fprintf(b, "    %s\n%s", strings.TrimSpace("-"+f.Name+" "+strings.ToUpper(argument)), fill(text, "        ", "        "))
+	return "-" + f.Name + " " + strings.ToUpper(argument), text
 }
 
 func sentence(s string) string { return strings.ToUpper(s[:1]) + s[1:] + "." }

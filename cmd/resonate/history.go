@@ -21,11 +21,10 @@ func historyCommand() command {
 		verbs:    []string{"list"},
 		alone:    true,
 		short:    "list earlier versions of all files, or of PATH",
+		page:     "advanced/history",
 		example:  "resonate history report.txt",
-		long: `Files that resonate replaced or deleted in this folder are kept in its .resonate directory, within the
-daemon's limits -history-age and -history-size. Files that you changed here yourself are in the peers'
-histories or the store, and are listed as such. To bring a version back, run "resonate restore PATH -at
-TIME" with the time in its line. For a file named list, use "resonate history list list".`,
+		long: `Each machine keeps the files that resonate has replaced or deleted there. To get a version back, give
+its time to resonate restore -at. For a file named list, run resonate history list list.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

@@ -27,21 +27,17 @@ func hooksCommand() command {
 		operands: "[list|add NAME [-path PATH] [-timeout T] -- CMD...|remove NAME] [-json]",
 		verbs:    []string{"list", "add", "remove"},
 		short:    "have the daemon run a command when files change",
-		example: `resonate hooks add reload -path conf -- sudo nginx -s reload
-resonate hooks remove reload`,
-		long: `The daemon runs CMD in the folder whenever what is synced at or below PATH differs from what it was at the
-hook's last success: after a change from any machine, after a start, and when the hook is new. It waits until the changes
-have been complete for a second, and never runs a hook twice at once. "add" replaces a hook of the same name.
+		page:     "advanced/web-servers",
+		example:  "resonate hooks add reload -path conf -- nginx -s reload",
+		long: `CMD runs in the folder, on this machine only, a second after changes from any machine have ended. It
+also runs when the hook is new, and after a start if files have changed. It never runs twice at once, and must not
+write below PATH. If it fails, it is retried, and resonate status shows its output.
 
-A failure stops no syncing. resonate status shows it with the end of its output, and the hook runs again after the next
-change, and at intervals that grow from ten seconds to ten minutes.
-
-Hooks belong to this machine, and are never synced. CMD has the daemon's environment and umask. It must not write below
-PATH, or it sets itself off. If it is a script in the folder, every member can change it.`,
+CMD has the daemon's environment. If it is a script in the folder, every member can change it.`,
 		runs: true,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			path := set.String("path", "", "run for changes at or below this `path`; by default for the whole folder")
+			path := set.String("path", "", "run only for changes at or below this `path`")
 			timeout := config.Duration(time.Minute)
 			set.Var(&timeout, "timeout", "stop the command after this `time`, which counts as a failure")
 			return func(ctx context.Context, operands []string) error {

@@ -14,14 +14,14 @@ func hostCommand() command {
 	return command{
 		name:     "host",
 		operands: "[-supervise]",
-		short:    "run all started folders and the page, in the foreground",
+		short:    "run all started folders and the web page, in the foreground",
+		page:     "service",
 		example:  "resonate host",
-		long: `The host is one process for all folders that you have started, with one port and one bandwidth limit. It also serves the
-page of resonate web. A folder that is missing, stuck or failing does not stop the others. resonate start runs the host
-for you; use this command for a service manager other than systemd. SIGHUP reloads the settings.`,
+		long: `resonate start does this for you. Use this command with a service manager other than systemd. SIGHUP
+reloads the settings.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
-			supervise := set.Bool(service.SupervisorFlag, false, "run the host as a child: restart it after a failure, and write its log to host.log")
+			supervise := set.Bool(service.SupervisorFlag, false, "restart after a failure, and log to host.log")
 			return func(ctx context.Context, _ []string) error {
 				manager := service.FromEnvironment()
 				h, err := config.FindHomes(c.Env)

@@ -24,24 +24,13 @@ func ignoreCommand() command {
 		operands: "[list|add|remove] [PATTERN...] [-remove] [-json]",
 		verbs:    []string{"list", "add", "remove"},
 		short:    "list, add or remove this machine's ignore patterns",
-		example: `resonate ignore '*.iso' /build ./private
-resonate ignore remove /build`,
-		long: `Files that match a pattern are neither sent nor received on this machine. Nothing is deleted anywhere. Patterns
-have gitignore's syntax, take effect at once, and are not synced; for all machines, write them to a .resonateignore file.
-Quote them for the shell, and put one that begins with a dash after --.
+		page:     "advanced/ignore",
+		example:  "resonate ignore '*.iso' ./private",
+		long: `Files that match a pattern are neither sent nor received here, and nothing is deleted. Patterns have
+gitignore's syntax. To ignore files on all machines, write the patterns to a .resonateignore file instead.
 
-A path such as ./private, src/out or ~/shared/secret means that one path, seen from the working directory.
-The daemon need not be running, so you can add patterns before the first start.
-
-This machine's patterns win over the rule files. Among them the later one wins, so adding one again moves it to the
-end. If a rule overrides a pattern, the command names that rule, and exits with 1.
-
-A pattern matches in any letter case, and an exception with ! only as it is written.
-
-A file that was ignored stays ignored if another machine or a checkout removes its pattern, if it or its directory is
-renamed, or if its rule file vanishes. Only a file that a wildcard has matched, such as film.part, syncs under a new
-name. To sync a file that stays ignored, give "remove" its path, or that of the missing rule file. To get another
-machine's file of that name instead, first move yours out of the folder.`,
+A path such as ./private means only that path. You can add patterns before the folder first starts. If a later pattern
+overrides yours, the command names it and exits with 1.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

@@ -30,23 +30,13 @@ func inviteCommand() command {
 		operands: "[-read-only] [-reusable [-ephemeral T]] [-ttl T] [-cancel] [-v] [-json]",
 		settings: true,
 		short:    "create a code with which another machine can join",
+		page:     "guide",
 		example:  "resonate invite -dir ~/shared",
-		long: `Prints the command to run on the other machine. The code is valid once, for the time set by -ttl. It
-contains a secret, and this node's fingerprint, by which the other machine verifies it. A new code
-replaces the previous one. resonate status shows that it is open, and -cancel revokes it.
+		long: `Prints the command to run on the other machine. That machine can then change and delete everything,
+read the history, and invite or remove machines. A new code replaces the previous one, unless it is reusable.
 
-With -reusable, any number of machines can join with the code, at any member, also while this one is off. Such a code
-replaces no other. It ends with -ttl, with -cancel on any member, or when this machine is removed. With -ephemeral, the
-machines that join with it never vote on locks, and are forgotten after that absence. Their synced files stay.
-
-The other machine becomes a full member, like one of your own: it can change and delete everything, read the history,
-and invite or remove machines. With -read-only it becomes a guest, which gets the current files and changes nothing.
-
-After the first invitation the daemon listens on all addresses of this machine, unless you set -listen. If the
-folder has no daemon, one is started in the foreground, with the folder's settings and the daemon's flags. But at a
-terminal, without such flags, the folder is started in the background instead. With -relay, the other machine
-joins through that relay, and both keep using it. A running folder keeps its settings, and other flags of the daemon are
-refused: use resonate config set.`,
+At a terminal, a stopped folder is started in the background. In a script, or with the daemon's flags, it runs in the
+foreground.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
@@ -55,10 +45,10 @@ refused: use resonate config set.`,
 			c.gitignoreFlag(set)
 			ttl := config.Duration(members.DefaultTTL)
 			set.Var(&ttl, "ttl", "the code is valid for this `time`")
-			readOnly := set.Bool("read-only", false, "admit a guest, which gets the files and can change nothing")
-			reusable := set.Bool("reusable", false, "admit any number of machines, at any member")
+			readOnly := set.Bool("read-only", false, "make the other machine a guest, which can change nothing")
+			reusable := set.Bool("reusable", false, "let any number of machines join, at any member")
 			var absence config.Duration
-			set.Var(&absence, "ephemeral", "with -reusable: forget a machine that is absent for this `time`")
+			set.Var(&absence, "ephemeral", "with -reusable: remove a machine that is away for this `time`")
 			cancel := set.Bool("cancel", false, "cancel the open invitation, and all reusable codes of the folder")
 			return func(ctx context.Context, operands []string) error {
 				if ttl <= 0 {
@@ -181,7 +171,7 @@ func (i inviting) invite(ctx context.Context, cluster inviter) error {
 		fmt.Fprintln(i.Out, "The address of any other member works too. In a script, list several with commas, and give the code with -code-file.")
 	}
 	if made.Ephemeral() > 0 {
-		fmt.Fprintf(i.Out, "Such a machine never votes, and is forgotten after an absence of %s.\n", display.Duration(made.Ephemeral()))
+		fmt.Fprintf(i.Out, "Such a machine is forgotten after an absence of %s.\n", display.Duration(made.Ephemeral()))
 	}
 	fmt.Fprint(i.Out, rightsLine(made.ReadOnly))
 	return nil

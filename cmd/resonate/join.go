@@ -32,22 +32,14 @@ func joinCommand() command {
 		operands: "HOST:PORT[,HOST:PORT...] CODE|-code-file FILE -dir DIR [-yes] [-no-daemon]",
 		settings: true,
 		short:    "join another machine's folder with an invitation code",
+		page:     "advanced/machines",
 		example:  "resonate join desktop.local:7373 7J3K-... -dir ~/shared",
-		long: `The code contains the inviting node's fingerprint; nothing is sent to a node that does not match it. DIR
-is created if it does not exist, with the mode of the inviter's folder. If it is not empty, join shows how the
-folders differ, and asks before it merges them. Nothing is deleted. If a file differs, the folder's version keeps
-the name, and the one in DIR becomes a conflict copy; with -conflict latest, the newer one wins. The new node then
-syncs with all members, not only the inviter.
+		long: `Creates DIR if necessary. If DIR has files, join shows the differences and asks before it merges the
+folders. Nothing is deleted: if a file differs, yours is kept as a conflict copy. If DIR has joined already, nothing
+changes.
 
-A reusable code works at any member, which first has to prove that it knows the code. Several addresses are tried in
-turn. If DIR has joined already, and was not forgotten since, join changes nothing. So a start script may run it at each
-boot. With -code-file, the code is in no process list.
-
-DIR may be running, removed, on a new disk, or left from an earlier installation. It then takes the place that this
-machine had in the folder.
-
-Typed at a terminal without the daemon's flags, or if DIR was running, join leaves the folder syncing in the background.
-Otherwise it runs as the folder's daemon, like resonate -dir DIR, or exits with -no-daemon.`,
+At a terminal, the folder then syncs in the background. In a script, or with the daemon's flags, it runs in the
+foreground.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			j := &joining{call: c}
@@ -252,7 +244,7 @@ func renderPreview(p node.Preview) string {
 	if p.ReadOnly {
 		onlyHere, differing = "only here: will stay here, because the folder is read-only", "different: the version here becomes a conflict copy, which is not sent"
 	} else if p.Yields {
-		differing = "different: the version there keeps the name, and the one here becomes a conflict copy"
+		differing = "different: will be replaced by the other machine's file, and yours is kept beside it as a conflict copy"
 	}
 	fmt.Fprintf(&b, "%s has %s, %s. This folder is not empty:\n", display.Text(p.Inviter), display.Count(p.Files, "file", "files"), display.Bytes(p.Bytes))
 	for _, part := range []struct {

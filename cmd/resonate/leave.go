@@ -14,17 +14,11 @@ func leaveCommand() command {
 	return command{
 		name:     "leave",
 		operands: "[-yes] [-json]",
-		short:    "remove this node from the folder's members",
+		short:    "take this machine out of the folder's members",
+		page:     "service",
 		example:  "resonate leave -dir ~/shared",
-		long: `The files stay, but changes are no longer synced. Members that are offline learn of it from the others. If
-no member is connected, run "resonate peers forget" on another node instead. To return, join again. resonate remove does this too,
-and also stops the folder.
-
-It first names the files that only this machine stores. If there are any, it asks on a terminal.
-
-This node's vote on locks moves to another node first. If that is impossible, and the others need a take-over, the
-command says so.`,
-		takes: noOperands,
+		long:     `The files stay. Usually you want resonate remove, which also stops the folder.`,
+		takes:    noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			yes := set.Bool("yes", false, "do not ask")
@@ -56,13 +50,13 @@ func leave(ctx context.Context, c *call, client *control.Client, yes bool) error
 	}
 	q, _ := client.Quorum(ctx) // the node has left, even if its daemon has stopped since
 	text := "left: the files stay, and are no longer synced\n"
-	remedy := "check on another node that it was removed: resonate peers"
+	remedy := "to check that it was removed, run on another machine: resonate peers"
 	if q.NeedsTakeOver {
-		const advice = "the other machines have no locks without this one's vote: run resonate cluster take-over on one of them"
+		const advice = "the other machines cannot lock files or merge edits until you run resonate cluster take-over on one of them"
 		text, remedy = text+advice+"\n", remedy+"; "+advice
 	}
 	if unanswered {
-		return failure.New("leave", errors.New("this node has left, but not all connected members have answered"), remedy)
+		return failure.New("leave", errors.New("this machine has left, but not all connected members have answered"), remedy)
 	}
 	return c.print(leaveResult{true, q.NeedsTakeOver, last}, text)
 }

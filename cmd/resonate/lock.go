@@ -24,19 +24,16 @@ func lockCommand() command {
 	return command{
 		name:     "lock",
 		operands: "PATH|-name NAME [-ttl T] [-wait T] [-shared] [-permits N] [-offline T] [-why TEXT] [-json] [-rollback] [-- CMD...]",
-		short:    "lock a path or a name on all nodes, for a time or for a command",
-		example: `resonate lock report.txt -ttl 1h -why "final edits"
+		short:    "lock a path or a name on all machines, for a time or for a command",
+		page:     "advanced/locks",
+		example: `resonate lock report.txt -why "final edits"
 resonate lock -name deploy -wait 5m -- ./deploy.sh`,
-		long: `Nobody else in the cluster can lock PATH until it is unlocked or the lock expires. Changes that others
-still make there are not synced. A directory is locked with everything in it. -name locks an arbitrary
-name instead, for scripts to coordinate on. If someone else holds the lock, the command shows who, and
-exits with 4.
+		long: `While you hold the lock, other machines cannot lock PATH or anything in it, and their changes there do
+not replace yours. If someone else holds it, lock shows who, and exits with 4.
 
-With CMD, the lock is held and renewed while CMD runs. Changes in PATH are sent when CMD exits, as one operation.
-With -rollback they are undone unless CMD exits with 0: no other node sees them, and the files that CMD wrote go to
-the history. CMD gets the fencing token in RESONATE_LOCK_TOKEN. If the lock is lost, CMD gets SIGTERM, and SIGKILL a
-third of -ttl later (10 seconds at most). The exit code is then CMD's, or 124 (lock not acquired), 125 (lock lost,
-or another failure), 126 (CMD cannot be run) or 127 (CMD not found).`,
+With CMD, the lock is held while CMD runs, and the changes in PATH are sent when it exits. If the lock is lost, CMD
+gets SIGTERM, and SIGKILL at most ten seconds later. The exit code is CMD's, or 124 (not locked), 125 (lock lost, or
+another failure), 126 (CMD cannot run) or 127 (CMD not found).`,
 		runs:  true,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
@@ -44,11 +41,11 @@ or another failure), 126 (CMD cannot be run) or 127 (CMD not found).`,
 			l := &lockCall{call: c, ttl: config.Duration(time.Hour)}
 			set.StringVar(&l.name, "name", "", "lock this `name` instead of a path")
 			set.BoolVar(&l.shared, "shared", false, "take a shared lock, which others can hold at the same time")
-			set.IntVar(&l.permits, "permits", 0, "take one of `n` permits, so that up to n holders run at a time; 0: an exclusive lock")
+			set.IntVar(&l.permits, "permits", 0, "allow up to `n` holders at a time")
 			set.StringVar(&l.why, "why", "", "show this `text` to anyone whom the lock blocks")
-			set.Var(&l.ttl, "ttl", "hold the lock for this `time`; with CMD: renew it for this long each time, 30s at most")
-			set.Var(&l.wait, "wait", "wait up to this `time` for the lock; 0: do not wait")
-			set.Var(&l.offline, "offline", "keep the lock for this `time`, even if this machine is off or disconnected; 0: do not")
+			set.Var(&l.ttl, "ttl", "hold the lock for this `time`; with CMD it lasts as long as CMD runs")
+			set.Var(&l.wait, "wait", "wait up to this `time` for the lock")
+			set.Var(&l.offline, "offline", "keep the lock for this `time`, even while this machine is off")
 			set.BoolVar(&l.undo, "rollback", false, "undo CMD's changes in PATH unless it exits with 0")
 			return func(ctx context.Context, operands []string) error {
 				operands, argv, err := splitRun(c, operands)

@@ -17,10 +17,10 @@ func locksCommand() command {
 		operands: "[list] [PATH] [-json]",
 		verbs:    []string{"list"},
 		short:    "list locks, their holders, and who is waiting",
+		page:     "advanced/locks",
 		example:  "resonate locks",
-		long: `Lists all locks in the cluster, or those that cover PATH or are below it. Nodes cache locks after use, and
-release them on request. Cached locks are only counted, unless their node does not release them; -json lists all,
-marked "delegated".`,
+		long: `A machine keeps a lock after use until another one asks for it. Only -json lists these locks, as
+"delegated".`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

@@ -35,15 +35,14 @@ type wayFlags struct {
 }
 
 func (w *wayFlags) define(set *flag.FlagSet) {
-	set.Func("via", "reach -peer exec:PATH through this `command`, such as 'docker exec -i app', to which sh -c SCRIPT is appended; it is remembered", func(value string) (err error) {
+	set.Func("via", "reach -peer exec:PATH through this `command`, such as 'docker exec -i app'", func(value string) (err error) {
 		parser := shellwords.NewParser()
 		if w.via, err = parser.Parse(value); err == nil && (len(w.via) == 0 || parser.Position >= 0) {
 			err = errors.New("want one command, without pipes or redirections: no shell runs it")
 		}
 		return err
 	})
-	set.BoolFunc("disposable", "the machine of -peer may be thrown away: it never votes, takes this machine's ignore patterns, "+
-		"and is set up again without a question; it is remembered", func(value string) error {
+	set.BoolFunc("disposable", "the machine of -peer may be thrown away, and is then set up again without asking", func(value string) error {
 		is, err := strconv.ParseBool(value)
 		w.disposable = &is
 		return err

@@ -21,15 +21,15 @@ func lostCommand() command {
 		verbs:    []string{"list", "accept"},
 		alone:    true,
 		short:    "list or give up versions whose content no machine has",
-		example: `resonate lost
-resonate lost accept plan.odt`,
-		long: `A version is lost if every member has answered that it does not have the content, and unavailable if some
-have not answered. "accept" ends the wait for lost versions: all machines keep the last good version of each file. A
-file that has none is deleted. Without paths, it applies to all lost versions.`,
+		page:     "advanced/history",
+		example:  "resonate lost accept plan.odt",
+		long: `A version is lost if every member has answered that it lacks the content. After "accept", all machines
+keep the last good version of each file. A file that has none is deleted. Without paths, it applies to all lost
+versions.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			force := set.Bool("force", false, "also give up unavailable versions; a machine that has one moves it to its history")
+			force := set.Bool("force", false, "do not wait for machines that have not answered")
 			return func(ctx context.Context, operands []string) error {
 				verb, rest := c.verb(operands)
 				switch {
@@ -81,9 +81,9 @@ type acceptResult struct {
 func printAccepted(ctx context.Context, c *call, client *control.Client, n int, list []control.LostFile) error {
 	result := acceptResult{Accepted: n}
 	label, advice := "deleted", ""
-	if st, err := client.Status(ctx); err == nil && st.Temporary {
+	if st, err := client.Status(ctx); err == nil && awaitsSync(st) {
 		label = "to be deleted, unless a peer has an earlier version"
-		advice = fmt.Sprintf("the next pass completes that: %s\n", passAdvice(ctx, c))
+		advice = fmt.Sprintf("%s: %s\n", untilNextSync, passAdvice(ctx, c))
 	}
 	lines := []string{"accepted " + display.Count(n, "lost version", "lost versions")}
 	for _, f := range list {

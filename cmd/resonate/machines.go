@@ -26,24 +26,12 @@ func machinesCommand() command {
 		name:     "machines",
 		operands: "[list | rename MACHINE NAME | address MACHINE HOST:PORT | remove MACHINE | keep MACHINE] [-json]",
 		verbs:    []string{"list", "rename", "address", "remove", "keep"},
-		short:    "list, rename, re-address or remove other machines, for all folders",
-		example: `resonate machines
-resonate machines address server home.example.net:7373
-resonate machines remove old-laptop`,
-		long: `Lists the machines that your folders are shared with. MACHINE is a name or an ID from that list.
-
-"rename" and "address" apply on this machine only. Each folder then dials the machine at that address first; "none"
-removes it.
-
-"remove" lists the machine's folders and offers, and asks. It then forgets the machine's node in each folder,
-permanently, and cancels the offers. That holds for all members of these folders, and ends the machine's locks. The
-members are told at once, also those of a paused, stopped or missing folder, and the command names those that it has
-not reached. The machine keeps the files that it has. The command names those that no other machine stores. To take
-only this machine out of a folder, use resonate remove DIR.
-
-Each machine that hears of the removal refuses the removed one in its other folders too, until you run "keep" or
-"remove" there. If a machine is forgotten in only one folder, resonate status warns that it still has the others.
-"keep" also ends that warning.`,
+		short:    "list, rename or remove other machines, for all folders",
+		page:     "advanced/machines",
+		example:  "resonate machines remove old-laptop",
+		long: `"rename" and "address" change how this machine calls and reaches another one; the address "none"
+restores the default. "remove" permanently takes a machine out of all your folders; it keeps the files that it has.
+"keep" lets a machine that was removed elsewhere stay in your remaining folders.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.jsonFlag(set)
 			yes := set.Bool("yes", false, "with remove: do not ask")

@@ -20,7 +20,7 @@ func TestRemovalNamesOtherMachines(t *testing.T) {
 func TestPreviewSaysWhoKeepsTheName(t *testing.T) {
 	for _, yields := range []bool{false, true} {
 		got := renderPreview(node.Preview{Yields: yields, Compared: node.Comparison{Differing: node.Paths{Count: 1}}})
-		for _, words := range []string{"the version there keeps the name", "-keep newer"} {
+		for _, words := range []string{"yours is kept beside it", "-keep newer"} {
 			if strings.Contains(got, words) != yields {
 				t.Errorf("got %q, want %q in it: %v", got, words, yields)
 			}

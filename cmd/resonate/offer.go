@@ -26,21 +26,16 @@ func offerCommand() command {
 	return command{
 		name:     "offer",
 		operands: "MACHINE [-read-only | -full] [-all] [-json]",
-		short:    "offer this folder to a machine that another folder is paired with",
-		example: `resonate offer desktop -dir ~/photos
-resonate offer laptop -all`,
-		long: `MACHINE is a name from resonate machines, or the name or ID of one of its nodes. No code is needed. Nothing is shared
-until the offer is accepted there, with resonate offers accept. An offer is valid for 30 days, and is delivered when the
-machine is next connected. The offered folder must be running, and so must one that the two machines already share.
-At a terminal, the offered folder is started if necessary.
-
-The machine becomes a full member, or with -read-only a guest: see resonate help invite. If it is only a guest in your
-other folders, the offer is read-only unless you add -full. -all leaves out the folders that it was removed from.`,
+		short:    "offer this folder to a machine that is paired already",
+		page:     "advanced/machines",
+		example:  "resonate offer desktop -dir ~/photos",
+		long: `No code is needed. Nothing is shared until somebody runs resonate offers accept on that machine, within
+30 days. That machine becomes a full member, unless it is only a guest in your other folders.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.gitignoreFlag(set)
 			all := set.Bool("all", false, "offer each folder that the machine does not have yet")
-			readOnly := set.Bool("read-only", false, "admit a guest, which gets the files and can change nothing")
+			readOnly := set.Bool("read-only", false, "make the other machine a guest, which can change nothing")
 			full := set.Bool("full", false, "admit a full member, also if the machine is only a guest so far")
 			return func(ctx context.Context, operands []string) error {
 				var access web.Access
@@ -161,13 +156,10 @@ func offersCommand() command {
 		operands: "[list | accept OFFER|-all -dir DIR | decline OFFER | withdraw OFFER]",
 		verbs:    []string{"list", "accept", "decline", "withdraw"},
 		short:    "list, accept or decline the folders that paired machines offer",
-		example: `resonate offers
-resonate offers accept photos -dir ~/photos
-resonate offers accept -all -dir ~/Backup -mode receive`,
-		long: `Lists the offers that you have received and made. OFFER is an ID from the list, or the folder's name. "accept" joins
-the folder as resonate join does, with a preview if DIR is not empty. It then starts the folder, as resonate start does.
-At a terminal, DIR defaults to a directory of the folder's name in your home.
-With -all, each offered folder becomes a directory of its name in DIR. "withdraw" cancels an offer of yours.`,
+		page:     "advanced/machines",
+		example:  "resonate offers accept photos -dir ~/photos",
+		long: `OFFER is an ID or a folder's name from the list. "accept" joins the folder and starts it. "withdraw"
+cancels an offer of yours.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			o := &offersOptions{call: c, settings: web.Settings{}}
 			set.StringVar(&o.dir, "dir", "", "with accept: the `folder` on this machine; it is created if it is missing")
@@ -199,7 +191,7 @@ func (o *offersOptions) settingFlags(set *flag.FlagSet) {
 	for _, key := range []string{"mode", "history-age", "history-size", "lazy", "mount", "cache-size"} {
 		f, define := checked.Flags.Lookup(key), set.Func
 		if key == "lazy" {
-			f.Usage, define = "download a file only when a program reads it in the mount, which is at DIR-resonate unless -mount is set", set.BoolFunc
+			f.Usage, define = "download a file only when it is read in the mount, by default DIR-resonate", set.BoolFunc
 		}
 		define(key, "with accept: "+f.Usage, func(value string) error {
 			o.settings[key] = value

@@ -24,11 +24,9 @@ func onChangeCommand() command {
 		operands: "[PATH] -- CMD...",
 		short:    "run a command when changes arrive from other machines",
 		example:  "resonate on-change site -- make publish",
-		long: `Runs CMD one second after the last change from another machine has arrived in the folder, or at or below
-PATH. Local changes do not count. CMD never runs twice at once: changes that arrive during a run cause one
-more run. If CMD fails, the error is printed, and the next change runs it again. on-change continues until
-a signal, which also stops CMD, or until the daemon has been stopped for ten seconds. If the daemon returns, as after
-a changed setting, CMD runs once, since changes may have arrived meanwhile. See also: resonate help hooks.`,
+		long: `Stays in the foreground, and runs CMD a second after the last change has arrived. Local changes do not
+count. CMD never runs twice at once, and a failure does not end on-change. It exits when the daemon has been stopped
+for ten seconds. For a permanent setup, use resonate hooks.`,
 		runs:  true,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {

@@ -16,14 +16,14 @@ func pauseCommand() command {
 		name:     "pause",
 		operands: "[-all] [-for T] [-json]",
 		short:    "pause syncing, until resume or for a time",
+		page:     "service",
 		example:  "resonate pause -for 2h",
-		long: `Disconnects this folder's daemon from its peers, and refuses new connections. Local changes are still
-detected, and are merged with the peers' changes when syncing resumes. A pause persists across restarts.`,
-		takes: folderOperand,
+		long:     `Changes are synced after the pause. A restart does not end it.`,
+		takes:    folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			var length config.Duration
-			set.Var(&length, "for", "resume automatically after this `time`; 0: stay paused until resonate resume")
+			set.Var(&length, "for", "resume after this `time`")
 			all := set.Bool("all", false, "pause all your running folders")
 			return func(ctx context.Context, operands []string) error {
 				if *all {
@@ -59,10 +59,10 @@ func resumeCommand() command {
 		name:     "resume",
 		operands: "[-all] [-json]",
 		short:    "resume syncing after a pause",
+		page:     "service",
 		example:  "resonate resume",
-		long: `Reconnects to the peers, within half a minute. Changes made on either side during the pause are merged.
-Paused or not, the daemon gets this shell's ssh agent and PATH, and tries its logins again at once.`,
-		takes: folderOperand,
+		long:     `It also retries failed SSH logins, with this shell's ssh agent.`,
+		takes:    folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			all := set.Bool("all", false, "resume all your running folders")

@@ -26,22 +26,12 @@ func peersCommand() command {
 		operands: "[list|forget NODE|rename NODE NAME|id|trust KEYFILE] [-json]",
 		verbs:    []string{"list", "forget", "rename", "id", "trust"},
 		alone:    true,
-		short:    "list, remove or rename the folder's members",
-		example: `resonate peers
-resonate peers rename laptop-2 travel`,
-		long: `Lists the members with name, ID, addresses, connection state, and the changes that each is missing. NODE
-is a name, an ID, or at least the first four characters of one.
-
-"forget" removes a node permanently. Members disconnect it and refuse its key, and deletions no longer wait for it.
-It keeps its files, but no longer syncs. To come back, it must join again. Its vote on locks
-moves to another node first. If that is impossible, and the others need a take-over, the command says so. It also
-names the other folders that the node's machine still has: resonate machines remove covers them all. It first names
-the files that only that node stores. If there are any, it asks on a terminal. It tells the members also if the
-folder is paused or stopped, and names those that it has not reached.
-
-"rename" changes a node's name on all nodes. "id" prints this node's public key in OpenSSH format. "trust" adds the
-keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way, run it on both, and give one of
-them a -peer.`,
+		short:    "list, remove or rename the machines that share this folder",
+		page:     "advanced/machines",
+		example:  "resonate peers rename laptop-2 travel",
+		long: `NODE is a name or an ID from the list. "forget" permanently takes that machine out of this folder; it
+keeps its files. To pair two machines without a code, run "id" on each, and give the printed key to "trust" on the
+other.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.gitignoreFlag(set)

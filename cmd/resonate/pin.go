@@ -15,11 +15,11 @@ func pinCommand() command {
 	return command{
 		name:     "pin",
 		operands: "[PATH...] [-json]",
-		short:    "always keep PATH downloaded on a -lazy node",
+		short:    "always keep PATH downloaded, in a folder that runs with -lazy",
+		page:     "advanced/on-demand",
 		example:  "resonate pin music/favourites",
-		long: `Downloads PATH and everything in it now, and never evicts it from the cache. Without a path, lists the
-pinned paths. This applies only to a daemon that runs with -lazy; any other keeps all files.`,
-		takes: dirFromPaths,
+		long:     `Without a path, it lists the pinned paths.`,
+		takes:    dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
@@ -43,8 +43,9 @@ func unpinCommand() command {
 		name:     "unpin",
 		operands: "PATH... [-json]",
 		short:    "remove a pin",
+		page:     "advanced/on-demand",
 		example:  "resonate unpin music/favourites",
-		long:     `Unpinned files stay on this disk until the cache needs the space.`,
+		long:     `The files stay until the cache needs the space.`,
 		takes:    dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

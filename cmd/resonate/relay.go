@@ -20,20 +20,20 @@ func relayCommand() command {
 		name:     "relay",
 		operands: "[-listen ADDRESS] [-host NAME]",
 		short:    "connect machines that cannot reach each other, such as two behind NAT",
+		page:     "advanced/relay",
 		example:  "resonate relay -host relay.example.net",
-		long: `Run it on a host that all machines can reach, and give the address that it prints to resonate invite -relay. The address
-contains a secret: whoever has it can use the relay, for any number of folders. The relay stores no files, and sees only encrypted
-data. Machines connect directly where their routers allow it.`,
+		long: `Run it on a server that all machines can reach, and give the printed address to resonate invite -relay.
+Anybody who has that address can use the relay.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			var s runner.RelaySettings
 			set.StringVar(&s.Listen, "listen", ":7300", "listen on this `address`, as HOST:PORT or :PORT")
-			set.StringVar(&s.Host, "host", "", "the `name` or IP address by which nodes reach this host, with :PORT if that differs; by default an address of this machine")
-			set.StringVar(&s.State, "state", "", "keep the relay's key and secret in this `directory`; by default ~/.local/state/resonate/relay")
+			set.StringVar(&s.Host, "host", "", "the `name` or address by which machines reach this server")
+			set.StringVar(&s.State, "state", "", "keep the relay's key and secret in this `directory`")
 			set.StringVar(&s.Metrics, "metrics", "", "serve /metrics for Prometheus at this `host:port`, without authentication")
-			set.IntVar(&s.Limits.Nodes, "max-nodes", relay.DefaultLimits.Nodes, "admit at most this `number` of nodes")
-			set.IntVar(&s.Limits.Pairs, "max-connections", relay.DefaultLimits.Pairs, "relay at most this `number` of connections; two nodes need 2 to 5")
-			config.SizeVar(set, &s.Limits.Rate, "max-rate", "relay at most this `size` a second in total, at least 64KiB; 0 means no limit")
+			set.IntVar(&s.Limits.Nodes, "max-nodes", relay.DefaultLimits.Nodes, "admit at most this `number` of daemons")
+			set.IntVar(&s.Limits.Pairs, "max-connections", relay.DefaultLimits.Pairs, "relay at most this `number` of connections")
+			config.SizeVar(set, &s.Limits.Rate, "max-rate", "relay at most this `size` per second")
 			set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "the minimum log `level`: debug, info, warn or error")
 			set.BoolVar(&s.LogJSON, "log-json", false, "log as JSON lines")
 			return func(ctx context.Context, operands []string) error {

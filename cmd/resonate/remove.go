@@ -23,12 +23,9 @@ func removeCommand() command {
 		name:     "remove",
 		operands: "FOLDER [-yes] [-json]",
 		short:    "stop syncing a folder for good, and keep its files",
+		page:     "guide",
 		example:  "resonate remove ~/shared",
-		long: `Makes FOLDER an ordinary directory, as Remove does on the page. All files stay, here and on the other machines, and so
-does the history in FOLDER/.resonate. FOLDER may be running, paused, stopped or missing. To sync it again, join it again.
-
-It first names the files that only this machine stores. If there are any, or that is not known, it asks on a terminal. The
-other machines are notified if one is connected; otherwise remove prints what to run there.`,
+		long:     `The files stay on all machines. To sync the folder again, join it again.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			set.Lookup("dir").Usage = "the synced `folder`, in place of the operand"

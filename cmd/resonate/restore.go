@@ -21,21 +21,16 @@ func restoreCommand() command {
 		operands: "PATH... [-at TIME] [-json]",
 		alone:    true,
 		short:    "restore an earlier version of PATH",
+		page:     "advanced/history",
 		example: `resonate restore report.txt
 resonate restore . -at "2026-12-21 18:00"`,
-		long: `Undoes the last deletion or change of PATH, or with -at restores the version from that time. The replaced
-file goes to the history, so a restore can be undone too. A file that you deleted or overwrote here
-yourself is fetched from a peer's history, or from the store. If the right version is unavailable, restore
-never substitutes an older one.
-
-For a directory, restore undoes the latest deletion in it; run it again to undo the one before. With -at it restores
-everything that the directory contained at that time, including earlier versions of existing files. Use "." at the
-top of the folder for the whole folder. If anything cannot be restored, it is listed, and the exit code is 1. The swap
-and lock files of editors are restored only if you name them. With -json, each PATH gets an object of its own.`,
+		long: `Undoes the last change or deletion of a file, or the last deletion in a directory. Run it again to undo
+the deletion before that. The replaced files go to the history. If something cannot be restored, the exit code is 1;
+an older version is never used instead.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			at := set.String("at", "", "the `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" or 14:30 in local time, yesterday, or 2h for two hours ago")
+			at := set.String("at", "", "restore the state at this `time`, such as 14:30, yesterday or 2h")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) == 0 {
 					return c.usage("want one path or more")

@@ -21,19 +21,17 @@ func runOnceCommand() command {
 		name:     "run-once",
 		operands: "NAME [-for T] [-wait T] [-why TEXT] -- CMD...",
 		short:    "run a command on only one of several machines",
+		page:     "advanced/locks",
 		example:  "resonate run-once nightly -for 1h -- ./backup.sh",
-		long: `For a cron job on several machines: the first machine runs CMD, and the others exit with 0. A run counts
-for all machines until -for after its start, or until it finishes if that is later. Set -for above the
-difference between the machines' clocks, and below the interval between runs.
-
-If CMD fails or its machine dies, the run does not count: a machine that is waiting with -wait runs CMD, or else the
-next one that calls run-once. The machine that runs CMD exits with CMD's exit code.`,
+		long: `The first machine runs CMD, and the others exit with 0. A failed run does not count, so the next
+machine tries again. Make -for longer than the difference between the machines' clocks, and shorter than the interval
+between runs.`,
 		runs: true,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			length, wait := config.Duration(runOnceFor), config.Duration(0)
 			set.Var(&length, "for", "a successful run counts for this `time` from its start")
-			set.Var(&wait, "wait", "wait up to this `time` to take over if the other machine's run fails; less than -for; 0: do not wait")
+			set.Var(&wait, "wait", "wait up to this `time` to take over if the other machine's run fails")
 			why := set.String("why", "", "show this `text` in resonate locks")
 			return func(ctx context.Context, operands []string) error {
 				name, argv, err := nameAndCommand(c, operands)

@@ -21,18 +21,11 @@ func selectCommand() command {
 		operands: "[list|only|add|remove|all|none] [DIR...] [-json]",
 		verbs:    []string{"list", "only", "add", "remove", "all", "none"},
 		short:    "keep only some directories on this machine",
-		example: `resonate select current photos/2026
-resonate select add photos/2025
-resonate select remove photos/2025
-resonate select all`,
-		long: `With directories and no verb, this machine keeps only those. Without either, the command lists the choice. "none"
-keeps only the files at the top of the folder, and "all" returns to everything.
-
-An unselected directory is removed from this disk once another machine has confirmed that it stores the files. Nothing is
-deleted elsewhere. Ignored files stay, and so do files that no other machine has. The choice follows renames. What
-you later put into an unselected directory is sent, and stays on this disk.
-
-The daemon need not be running, so you can choose before "resonate join" downloads anything.`,
+		page:     "advanced/select",
+		example:  "resonate select current photos/2026",
+		long: `Other directories are removed from this disk once another machine has their files. Nothing is deleted
+elsewhere. You can select before you join a folder. "add" and "remove" change the selection, "none" keeps only the
+top-level files, and "all" selects everything again.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

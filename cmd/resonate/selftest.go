@@ -22,20 +22,16 @@ func selftestCommand() command {
 	return command{
 		name:     "selftest",
 		operands: "[-for TIME] [-json]",
-		short:    "test the running cluster: edits, locks, and equal folders",
+		short:    "test edits and locks with the connected machines",
 		example:  "resonate selftest -for 1m",
-		long: `Tests the cluster while it is in use. It measures how long an edit takes to reach all connected peers, and how
-long locks take. It has 14 workers contend for 10 locks, checks that no lock has two holders, and compares the folders.
-It uses its own directory, ` + selftest.DirPrefix + `..., and its own lock names, and removes both even if it is interrupted.
-Versions of its files remain in the peers' histories. It can run on several nodes at once.
-
-error_flags=0x000000 means success. The low byte reports lock errors, the middle byte errors of the test itself, and
-the high byte sync errors; docs/commands.md lists the bits. If any bit is set, the exit code is 1.`,
+		long: `Measures how long edits and locks take, and checks the results. It works in a temporary directory in
+the folder, whose files stay in the peers' histories. If error_flags is not zero, it exits with 1; docs/commands.md
+lists the bits.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			length := config.Duration(20 * time.Second)
-			set.Var(&length, "for", "test for this `time`, plus the time to create and compare the files")
+			set.Var(&length, "for", "test for this `time`")
 			return func(ctx context.Context, operands []string) error {
 				if time.Duration(length) < minSelftest {
 					return c.usage(fmt.Sprintf("-for must be at least %s", display.Duration(minSelftest)))

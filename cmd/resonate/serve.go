@@ -29,17 +29,17 @@ func serveCommand() command {
 	return command{
 		name:     "serve",
 		operands: "-stdio -dir DIR",
-		short:    "serve a connection from an ssh:// peer (started by ssh)",
-		example:  "resonate -dir ~/shared -peer ssh://you@desktop/~/shared",
-		long: `Connects standard input and output to the daemon of DIR. If no daemon is running, serve runs a temporary node
-with the folder's settings, until the connection closes or a daemon starts. The SSH login replaces an invitation: the connecting node becomes a member.`,
-		takes: noOperands,
+		short:    "answer a peer that has logged in over SSH",
+		page:     "advanced/ssh",
+		example:  "resonate serve -stdio -dir shared",
+		long:     `The peer runs this command for you, and becomes a member of the folder.`,
+		takes:    noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			stdio := set.Bool("stdio", false, "use standard input and output")
-			list := set.Bool("list", false, "print the folder's files for a preview instead, and change nothing")
-			streams := set.Bool("streams", false, "serve several such requests over standard input and output, so that one login is enough")
-			onePass := set.Bool("one-pass", false, "the peer makes one pass, so a temporary node need not watch the folder")
+			list := set.Bool("list", false, "only list the files, for a preview")
+			streams := set.Bool("streams", false, "serve several requests over one login")
+			onePass := set.Bool("one-pass", false, "the peer syncs only once")
 			return func(ctx context.Context, operands []string) error {
 				switch {
 				case *list:

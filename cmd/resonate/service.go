@@ -27,18 +27,11 @@ func serviceCommand() command {
 		operands: "install|uninstall|status|logs [-dir DIR] [-name NAME] [-all]",
 		verbs:    []string{"install", "uninstall", "status", "logs"},
 		short:    "show or remove the service of a folder, or install one of its own",
-		example: `resonate service status -dir ~/shared
-resonate service logs -all -follow`,
-		long: `"install" creates a systemd user service for this folder alone, outside the host, and starts it now and at every login. If the
-folder has no configuration file, it writes NAME.toml from the flags of its last daemon, and those given here. The
-service takes over from a daemon that is running in a terminal. On Windows and macOS, "install" starts the folder in the host
-instead, and restarts that with this program; -all does only the latter, as after an upgrade.
-
-"uninstall" undoes install or resonate start: it stops the folder for good, and removes only the files that these created.
-The folder and its state stay, but only a command that names it starts it again. With the host's last folder, resonate.service is removed too.
-
-"status" shows the state of the service and the daemon. "logs" shows its log. NAME defaults to the name of the
-folder's configuration, or else the name of the folder.`,
+		page:     "service",
+		example:  "resonate service logs -all -follow",
+		long: `resonate start installs one service for all folders. "install" gives this folder a separate systemd
+service instead. On Windows and macOS it reinstalls the common one, as after an upgrade. "uninstall" stops the folder
+until you start it again, and keeps its files.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c *call) action {
 			o := serviceOptions{settings: config.Define(set), call: c}
@@ -46,7 +39,7 @@ folder's configuration, or else the name of the folder.`,
 			set.Lookup("dir").Usage = "the `folder`; by default the one that contains the working directory"
 			set.StringVar(&o.name, "name", "", "`name` of the service and of its configuration")
 			set.BoolVar(&o.follow, "follow", false, "with logs: keep printing new lines")
-			all := set.Bool("all", false, "with status, logs and uninstall, and on Windows and macOS with install: the host and all its folders")
+			all := set.Bool("all", false, "act on the service for all folders")
 			set.BoolVar(&o.asJSON, "json", false, "with status: print JSON")
 			return func(ctx context.Context, operands []string) error {
 				verbs := map[string]func(context.Context) error{

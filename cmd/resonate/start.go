@@ -24,22 +24,17 @@ func startCommand() command {
 		operands: "[FOLDER [USER@HOST:PATH]] [-all] [-yes]",
 		settings: true,
 		short:    "sync a folder in the background, and keep its settings",
+		page:     "service",
 		example: `resonate start ~/shared
-resonate start ~/code you@build:code -disposable
-resonate start ~/backup -mode receive -history-age 365d`,
-		long: `Runs the folder in the host from now on, with the settings that it had before, and the flags that you add. These are
-written to the folder's configuration file, so they also apply to later starts, to passes and to SSH logins. With systemd the
-host is the user service resonate.service. On Windows and macOS it starts at each login, too; elsewhere it runs until the machine restarts. If the folder is running, start
-applies changed settings to it. After you have moved a folder, also to another disk, start it at its new path.
+resonate start ~/code you@build:code`,
+		long: `Saves the flags as the folder's settings, and installs a service that starts at each login. If there
+can be no service, it says why. If an SSH login fails, start exits with 3, and the folder keeps trying.
 
-The folder logs in to its peers with this shell's ssh agent and PATH. If a login fails, start exits with 3, and the folder keeps trying.
-
-The host takes over from a daemon in a terminal, and from a resonate@NAME service. A folder with a mount, or whose service you
-have changed, keeps a process of its own.`,
+Run it again to apply changed settings, or at the new path after you have moved the folder.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			set.Lookup("dir").Usage = "the `folder` to sync; by default the one that contains the working directory"
-			all := set.Bool("all", false, "start all your folders, except removed ones, and those that only passes and logins use")
+			all := set.Bool("all", false, "start all your folders, except those that only resonate sync or SSH logins use")
 			yes := yesFlag(set)
 			c.gitignoreFlag(set)
 			c.way.define(set)
@@ -66,7 +61,7 @@ have changed, keeps a process of its own.`,
 }
 
 // freshOnce is why a command that stores settings refuses -fresh.
-const freshOnce = "-fresh would reset the node at every start: leave it out; to begin again, join the folder again, or remove it first"
+const freshOnce = "-fresh would discard the sync state at every start: leave it out; to begin again, join the folder again, or remove it first"
 
 // startNamed starts one folder, and says so if it is alone. A removed folder is, like any new one.
 func startNamed(ctx context.Context, c *call, flags *config.Settings, yes bool) error {
@@ -139,7 +134,7 @@ func startFolder(ctx context.Context, c *call, dir string, flags *config.Setting
 	printChanges(c, started.Saved)
 	c.warn(started.Warnings...)
 	if started.Replaced != "" {
-		fmt.Fprintf(c.Out, "removed the service %s: the host takes over\n", started.Replaced)
+		fmt.Fprintf(c.Out, "removed the service %s: the folder now runs with your other folders\n", started.Replaced)
 	}
 	if err = logins.deliver(ctx); err == nil && check != nil { // the folder may only now have a node
 		err = check(ctx, top)
@@ -178,7 +173,7 @@ func whereStarted(s admin.Started) string {
 		where = "in the daemon that was running"
 	}
 	if s.Apart != "" {
-		where += " (outside the host: " + s.Apart + ")"
+		where += " (in a process of its own: " + s.Apart + ")"
 	}
 	return where
 }

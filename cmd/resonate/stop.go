@@ -20,13 +20,12 @@ func stopCommand() command {
 		name:     "stop",
 		operands: "[FOLDER] [-all]",
 		short:    "stop a folder temporarily",
+		page:     "service",
 		example:  "resonate stop ~/shared",
-		long: `Stops the folder cleanly, as Ctrl-C stops a daemon, and waits until it is released. The host's other folders go on.
-Changes that are not sent yet are sent after the next start. A started folder stays stopped until resonate start, or until
-the host or its service restarts, as at your next login. resonate pause and resonate remove outlast a restart.`,
+		long:     `The folder stays stopped until you run resonate start, or its service restarts.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
-			all := set.Bool("all", false, "stop all your folders, and the host")
+			all := set.Bool("all", false, "stop all your folders")
 			return func(ctx context.Context, operands []string) error {
 				if *all {
 					return withAll(c, operands, func(m *admin.Manager) error { return stopAll(ctx, c, m) })
@@ -73,7 +72,7 @@ func warnMountUsers(c *call, top string, programs []string) {
 	}
 }
 
-const stopIsTemporary = "this is temporary: started folders sync again when the host restarts, as a service does at login; pause and remove outlast that"
+const stopIsTemporary = "this is temporary: started folders sync again when their service restarts, as at your next login; to stop for longer, use resonate pause or resonate remove"
 
 func printStopped(c *call, top string) error {
 	_, err := fmt.Fprintf(c.Out, "stopped %s; start it with: %s\n%s\n", display.Name(top), startAdvice(top), stopIsTemporary)

@@ -25,12 +25,11 @@ func syncCommand() command {
 		operands: "[FOLDER [USER@HOST:PATH]] [-peer ADDRESS]... [-dry-run] [-yes] [-timeout T]",
 		settings: true,
 		short:    "sync a folder once, in both directions, and exit",
+		page:     "advanced/ssh",
 		example: `resonate sync ~/shared you@desktop:shared
-resonate sync ~/shared -peer /media/usb/shared
-resonate sync ~/shared -dry-run`,
-		long: `Syncs with the peers that -peer names, or else with all that the folder remembers. If the folder's daemon is running,
-it does the work, with its own settings. Otherwise the folder's settings apply, and flags only to this pass. At a terminal, sync shows a preview and asks
-before it merges two folders that both have files. It exits with 3 if a peer cannot be reached or is not in sync, as when changes are held.`,
+resonate sync ~/shared -peer /media/usb/shared`,
+		long: `Syncs with the peers that you name, or else with all that the folder remembers. It exits with 3 if one
+cannot be reached or is not in sync. If the folder is running, its daemon does the work with its own settings.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			s.LogLevel = slog.LevelWarn
@@ -41,7 +40,7 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 			c.way.define(set)
 			c.jsonFlag(set)
 			var timeout config.Duration
-			set.Var(&timeout, "timeout", "give up after this `time`, even while files are being transferred; 0: never")
+			set.Var(&timeout, "timeout", "give up after this `time`")
 			return func(ctx context.Context, operands []string) error {
 				operands, err := s.TakeOperands(operands)
 				if err != nil {
@@ -82,7 +81,7 @@ before it merges two folders that both have files. It exits with 3 if a peer can
 
 // yesFlag adds the -yes that answers the questions of firstContact.
 func yesFlag(set *flag.FlagSet) *bool {
-	return set.Bool("yes", false, "merge two folders that both have files, copy this program to an ssh peer that lacks it, and accept a new node at a known address, without asking")
+	return set.Bool("yes", false, "do not ask before merging folders, copying resonate to an SSH peer, or accepting a reinstalled peer")
 }
 
 func firstContact(s *config.Settings, h config.Homes, made *topdir.New, yes bool, c console) preview.Contact {

@@ -222,7 +222,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 	u.want(5, "resonate status my+notes", "start it with: resonate start .*my[+]notes'?$")
 	u.put(".config/systemd/user/"+unit+".d/own.conf", "[Service]\nNice=1\n") // so it does not move into the host
 	u.want(0, "systemctl --user daemon-reload")
-	u.want(0, "resonate start my+notes", "syncs as the service "+unit+" .outside the host: you have changed its unit")
+	u.want(0, "resonate start my+notes", "syncs as the service "+unit+" .in a process of its own: you have changed its unit")
 	u.changesSettings(unit, config, good)
 
 	u.restarts(unit)

@@ -17,13 +17,11 @@ func trayCommand() command {
 		name:     "tray",
 		operands: "[-if-folders]",
 		short:    "show the state of all folders as an icon in the panel",
+		page:     "advanced/desktop",
 		example:  "resonate tray &",
-		long: `Shows one icon for all your folders, on Linux and Windows. Its menu opens a folder or the page, pauses and resumes, and leads
-to what needs you. While it runs, a click on a notification opens its place on the page. It replaces a tray that is running.
-Folders sync with or without it.`,
-		takes: noOperands,
+		takes:    noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
-			ifFolders := set.Bool(service.TrayFlag, false, "exit at once if you have no folder; for the start at login")
+			ifFolders := set.Bool(service.TrayFlag, false, "exit at once if you have no folder")
 			return func(ctx context.Context, _ []string) error {
 				h, err := config.FindHomes(c.Env)
 				if err != nil {

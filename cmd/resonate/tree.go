@@ -21,15 +21,13 @@ func treeCommand() command {
 		operands: "[PATH] [-depth N] [-deleted] [-json]",
 		short:    "list the synced files, in the whole folder or below PATH",
 		example:  "resonate tree photos -depth 1",
-		long: `Lists every synced path with its kind, mode, size, modification time and a short hash. A file's hash is
-that of its content. A directory has two hashes over everything in it: equal "content" means the same
-files, and equal "state" means that nothing is left to sync. Changes made during the listing may not
-appear.`,
+		long: `Shows the kind, mode, size, modification time and hash of each path. Directories with the same
+"content" hash have the same files.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
-			deleted := set.Bool("deleted", false, "also list deleted paths that are still in the index")
-			depth := set.Uint("depth", 0, "list `n` levels below PATH; 0: all")
+			deleted := set.Bool("deleted", false, "also list deleted paths")
+			depth := set.Uint("depth", 0, "list only `n` levels below PATH")
 			return func(ctx context.Context, operands []string) error {
 				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
 					q := control.TreeQuery{Path: path, Depth: int(min(*depth, 1<<20)), Deleted: *deleted}

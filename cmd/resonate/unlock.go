@@ -19,11 +19,9 @@ func unlockCommand() command {
 		name:     "unlock",
 		operands: "PATH|-name NAME [-force] [-why TEXT] [-json]",
 		short:    "release your lock, or break someone else's",
+		page:     "advanced/locks",
 		example:  "resonate unlock report.txt",
-		long: `Releases a lock that you took on this machine. With -force it breaks every lock that overlaps PATH or
-holds NAME, whoever holds it. The former holder is notified. Its later changes under the old lock do not
-overwrite other nodes' changes, but are kept as conflict copies.`,
-		takes: dirFromPaths,
+		takes:    dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			name := set.String("name", "", "unlock this `name` instead of a path")

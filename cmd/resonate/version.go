@@ -14,7 +14,7 @@ func versionCommand() command {
 		name:     "version",
 		operands: "[-json]",
 		short:    "print the version",
-		example:  "resonate version -json",
+		example:  "resonate version",
 		takes:    noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.jsonFlag(set)

@@ -22,23 +22,16 @@ func waitCommand() command {
 		name:     "wait",
 		operands: "[PATH] [-majority] [-timeout T]",
 		short:    "wait until all connected peers have the whole folder, or PATH",
-		example:  "resonate wait report.txt -timeout 30s && ssh desktop make",
-		long: `Returns when all connected peers have the current state of the folder, or of PATH and everything in it. If
-the node has peers, at least one must be connected. With -majority, it returns when more than half of all
-nodes, including this one, store it: a node that ignores a file, cannot store its name or has not downloaded it
-does not count.
-
-Without -majority, each connected peer must also confirm that this node has its changes. A peer that is blocked, or
-holds changes for approval, does not. If the service is still opening the folder, wait waits for that, too.
-
-On timeout it lists the missing changes and peers, and exits with 3; on a paused node it does so immediately. If
-PATH is unknown or not synced, it exits with 1.`,
+		page:     "advanced/guarantees",
+		example:  "resonate wait report.txt && ssh desktop make",
+		long: `If the folder has peers, at least one must be connected. After the timeout, or at once if the folder is
+paused, wait lists what is missing and exits with 3. It exits with 1 if PATH is unknown or is not synced.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
-			majority := set.Bool("majority", false, "wait for more than half of all nodes, instead of all connected peers")
+			majority := set.Bool("majority", false, "wait for more than half of all machines instead")
 			timeout := config.Duration(time.Minute)
-			set.Var(&timeout, "timeout", "give up after this `time`; 0: never")
+			set.Var(&timeout, "timeout", "give up after this `time`; 0 means never")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) > 1 {
 					return c.usage("one path at most")

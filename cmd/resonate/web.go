@@ -30,17 +30,17 @@ func webCommand() command {
 		name:     "web",
 		operands: "[-open] [-at PLACE] [-port N] [-sign-out]",
 		short:    "show all your folders on a page in the browser",
-		example:  "resonate web",
-		long: `Prints a link, which opens the page once, in one browser on this machine. The page shows all your synced folders,
-stopped and missing ones too. If the host is running, the page is the host's, at http://127.0.0.1:7372. Otherwise, or
-with -port, this command serves the page until it exits. The browser stays signed in at that port for 30 days.`,
+		page:     "advanced/web",
+		example:  "resonate web -open",
+		long: `Prints a link that signs one browser on this machine in, for 30 days. If no folder runs in the
+background, the command serves the page until you stop it.`,
 		takes: noOperands,
 		define: func(set *flag.FlagSet, c *call) action {
-			open := set.Bool("open", false, "open the page in the browser; if this command serves it, exit two minutes after it is closed")
-			place := set.String("at", "", "lead to this `place`: what follows # in the page's address there, such as /settings")
+			open := set.Bool("open", false, "open the page in the browser")
+			place := set.String("at", "", "open this `place` on the page, such as /settings")
 			signOut := set.Bool("sign-out", false, "sign all browsers out, and exit")
 			var port config.Port
-			set.Var(&port, "port", "serve the page from this command, at this loopback `port`; 0 picks a free one")
+			set.Var(&port, "port", "serve the page from this command, at this loopback `port`")
 			return func(ctx context.Context, operands []string) error {
 				if *place != "" && !strings.HasPrefix(*place, "/") {
 					return c.usage("-at takes a place that begins with /, such as /settings")

@@ -22,12 +22,10 @@ func whyCommand() command {
 		operands: "PATH [-v] [-json]",
 		alone:    true,
 		short:    "explain the sync state of a path",
+		page:     "trouble",
 		example:  "resonate why report.txt",
-		long: `On a terminal, says who has last changed PATH, and which machines have it.
-
-With -v or into a pipe, it shows the synced version of PATH and its author, the recorded and the current state on disk, incoming
-changes, the node's next step, whether the path is held, and which peers store this version. If the path is
-not synced, it shows the reason. Exits with 1 if the path is unknown.`,
+		long: `Says who last changed PATH and which machines have it, or why it is not synced. It exits with 1 if PATH
+is unknown.`,
 		takes: dirFromPaths,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)

@@ -17,18 +17,18 @@ func witnessCommand() command {
 	return command{
 		name:     "witness",
 		operands: "[HOST:PORT CODE] [-port N] [-peer HOST:PORT]...",
-		short:    "vote on locks, without storing any files",
+		short:    "keep locks available as a third machine, without storing files",
+		page:     "advanced/locks",
 		example:  "resonate witness desktop.local:7373 7J3K-...",
-		long: `With two machines and a witness, locks stay available when any one of the three is offline. A witness
-stores no files, only a little state in the user's state directory. On a separate machine, start it once
-with the address and code that resonate invite prints; later starts need neither.`,
+		long: `With two machines and a witness, locks work while any one of the three is off. Only the first start
+needs an address and a code from resonate invite.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.New()
 			for _, name := range []string{"port", "listen", "peer", "relay", "discover", "session", "fresh", "log-level", "log-json"} {
 				f := s.Flags.Lookup(name)
 				set.Var(f.Value, f.Name, f.Usage)
 			}
-			set.Lookup("fresh").Usage = "start as a new node, to join a different cluster"
+			set.Lookup("fresh").Usage = "discard the state, to join another folder"
 			return func(ctx context.Context, operands []string) error {
 				return runWitness(ctx, s, operands, c)
 			}

@@ -39,7 +39,7 @@ func (d Devices) refusal() error {
 	case o.Folder.Lazy:
 		return errors.New("a folder with -lazy lacks files that a device would ask for: use a machine that stores all of them")
 	case o.Passive || o.Folder.OnePass:
-		return fmt.Errorf("the folder runs only for a pass or a login: %w", control.ErrNoDaemon)
+		return fmt.Errorf("the folder runs only for resonate sync or an SSH login: %w", control.ErrNoDaemon)
 	}
 	return nil
 }

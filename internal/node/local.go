@@ -203,7 +203,7 @@ func (n *Node) mayDial(key sshconn.PublicKey) error {
 func (n *Node) warnOfLocalPeers() {
 	for _, addr := range n.o.Peers {
 		if IsLocal(addr) {
-			n.o.Folder.Log.Info("a local folder is synced only during a pass, so that its disk can be removed", "addr", addr, "remedy", "run resonate sync")
+			n.o.Folder.Log.Info("a local folder is synced only by resonate sync, so that its disk can be removed", "addr", addr, "remedy", "run resonate sync")
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (n *Node) network() (string, []control.Peer) {
 			p.Paused = pausedReason.MatchString(p.Error)
 		}
 		if m, _ := n.replica.Members().Member(members.ID(shortID(s.ID))); m.Portable && p.Error != "" && len(s.Addresses) == 0 {
-			p.Error = "a carried folder is connected only during a pass: run resonate sync"
+			p.Error = "a folder on a removable disk is not synced live: run resonate sync on this machine"
 		}
 		out = append(out, p)
 	}

@@ -153,7 +153,7 @@ func (m *Machines) forget(ctx context.Context, a *folderAnswer, f *machine.Remov
 		return
 	}
 	// A folder that stops hands its vote to a peer.
-	f.Locks = "the machine may have the vote on locks: once the folder runs, resonate cluster says whether a take-over is needed"
+	f.Locks = "if locks are unavailable once the folder runs, run resonate cluster take-over in it"
 	s := config.New()
 	if a != nil && a.Err == nil { // otherwise its disk may hang
 		s = m.homes.RecordedSettings(f.Folder, m.env("HOME"))

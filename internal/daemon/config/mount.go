@@ -30,13 +30,13 @@ type mountSettings struct {
 
 func (m *mountSettings) define(set *flag.FlagSet) {
 	m.Wait = Duration(10 * time.Second)
-	set.StringVar(&m.Path, "mount", "", "also mount the folder at this `path`, where files are locked before they are changed; auto: at DIR-resonate")
+	set.StringVar(&m.Path, "mount", "", "also mount the folder at this `path`, where flock works across machines; auto means DIR-resonate")
 	set.BoolVar(&m.ReadOnly, "mount-readonly", false, "make the mount read-only")
 	set.BoolVar(&m.AllowOther, "allow-other", false, "let other users of this machine access the mount")
 	set.Var(&m.Wait, "lock-timeout", "a write in the mount waits up to this `time` for another machine's lock")
 	set.BoolVar(&m.Lazy, "lazy", false, "download a file only when a program reads it in the mount; needs -mount")
 	m.Cache = 10 << 30
-	set.Var(&m.Cache, "cache-size", "with -lazy, the maximum `size` of cached files that another machine also has; 0: no limit")
+	set.Var(&m.Cache, "cache-size", "with -lazy, the maximum `size` of the cache; 0 means no limit")
 	set.TextVar(&m.Publish, "publish", publishLevel(replica.ReachPeer), "`where` a file must be stored before fsync returns in the mount: local, peer or majority")
 }
 

@@ -101,7 +101,7 @@ func (ip *inspector) copyState(ctx context.Context, s *dryscan.Scan) (err error)
 		meta.Reserved = ip.catalog.Stamps.Last()
 		s.Resume(*meta, ip.lineage.Clone(), ip.tick)
 		if ip.pause.On() {
-			s.Note("the folder is paused; the list shows the pass after resonate resume")
+			s.Note("the folder is paused; the list shows what would be synced after resonate resume")
 		}
 	})
 }

@@ -51,7 +51,7 @@ func (ld *ledger) checkMarker() bool {
 		ld.stop(&stopError{fmt.Sprintf("folder %s was reset with -fresh while this daemon was running, and now belongs to another node. Restart the daemon", ld.root.Name()), err})
 	default:
 		ld.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder "+
-			"emptied or replaced? That does not count as deleting its files. Restore the folder, and restart the daemon", ld.root.Name(), err), err})
+			"emptied or replaced? Nothing is deleted on the other machines. Mount the disk or put the folder back, and start it again", ld.root.Name(), err), err})
 	}
 	return false
 }

@@ -70,7 +70,7 @@ func (pb *publisher) publishNotices() {
 		}
 		e, err := pb.splits.TakeUnsent(op.by)
 		if err != nil {
-			pb.log.Warn("a split is listed only on this machine", "cause", err)
+			pb.log.Warn("a conflict between a rename and an edit is listed only on this machine", "cause", err)
 			continue
 		}
 		op.entered()

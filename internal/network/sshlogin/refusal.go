@@ -29,7 +29,9 @@ func (t Target) Explain(err error) error {
 	if t.Port != "" {
 		target = "-p " + t.Port + " " + target
 	}
-	return explained{fmt.Sprintf("%s. Run \"ssh %s\" once: it must log in without a prompt", strings.TrimSuffix(err.Error(), "."), target), err}
+	const remedy = `%s. On this machine, "ssh %s" must log in without a prompt. If it does, and the folder runs in the ` +
+		"background, run resonate resume in that shell, which gives the folder your ssh agent"
+	return explained{fmt.Sprintf(remedy, strings.TrimSuffix(err.Error(), "."), target), err}
 }
 
 // explained is an error with another text.

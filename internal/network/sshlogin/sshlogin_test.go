@@ -65,7 +65,8 @@ func TestRefusedLoginWaits(t *testing.T) {
 		var settings Settings
 		var logins atomic.Int32
 		ctx := WithSettings(t.Context(), func() (Settings, error) { return settings, nil })
-		const remedy = `Permission denied (publickey). Run "ssh -p 22 me@host" once: it must log in without a prompt`
+		const remedy = `Permission denied (publickey). On this machine, "ssh -p 22 me@host" must log in without a prompt. If it does, ` +
+			"and the folder runs in the background, run resonate resume in that shell, which gives the folder your ssh agent"
 		tryFolders := func(when string, want int32) {
 			t.Helper()
 			var folders sync.WaitGroup

@@ -52,7 +52,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	case q.Majority:
 		q.Line = "locks are available; " + called(s.Leads) + " leads"
 	case len(outdated) > 0:
-		q.Line = "locks are unavailable: no majority of the voters is reachable; " + l.meanwhile() +
+		q.Line = "locks are unavailable: a machine that they depend on is not connected; " + l.meanwhile() +
 			". Upgrade resonate on " + strings.Join(outdated, ", ") + ", where it is too old to connect"
 	case q.NeedsTakeOver:
 		q.Line = "locks are unavailable: they depend on a machine that was removed; " + l.meanwhile() +
@@ -61,13 +61,13 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		q.Line = "locks are unavailable: this node's state was restored from a backup, or copied; " + l.meanwhile() + ". " +
 			recoveryWords(s.Awaited, called)
 	default:
-		q.Line = "locks are unavailable: no majority of the voters is reachable; " + l.meanwhile() +
-			". Wait for the voters, or, if they are permanently lost, run resonate cluster take-over"
+		q.Line = "locks are unavailable: a machine that they depend on is not connected; " + l.meanwhile() +
+			". Wait for it, or, if it is lost for good, run resonate cluster take-over on this machine"
 		if len(q.Voters) == 0 {
-			q.Line += "; none of them has connected since this daemon started"
+			q.Line += "; it has not connected since this daemon started"
 		}
 		if len(q.Voters) <= 1 {
-			q.Line += ". With a third voter, locks survive the loss of one machine: resonate witness"
+			q.Line += ". To keep locks while one machine is off, run resonate witness on a third one"
 		}
 	}
 	if s.Problem != nil {

@@ -236,7 +236,7 @@ func ofNetwork(st control.Status, peers []Peer, now time.Time) (list []Problem) 
 	}
 	if st.Locks != "" && settled {
 		list = append(list, Problem{Kind: "locks", Level: Warn, Title: "Locks are unavailable", Cause: strings.TrimPrefix(st.Locks, "unavailable: "),
-			Remedy: "run resonate cluster in the folder: it lists the voters, and says whether a take-over is needed"})
+			Remedy: "run resonate cluster in the folder: it says which machines are missing, and what to do"})
 	}
 	return list
 }

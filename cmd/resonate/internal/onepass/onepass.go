@@ -95,7 +95,7 @@ const idleTime = 2 * time.Minute
 
 // awaitExit waits until a temporary node that cannot make this pass has gone.
 func (p Pass) awaitExit(ctx context.Context, other control.Status) error {
-	busy := fmt.Sprintf("another pass or a login (pid %d) is using %s with -mode %s", other.PID, display.Name(p.Settings.Dir), display.Text(other.Mode))
+	busy := fmt.Sprintf("another resonate sync or an SSH login (pid %d) is using %s with -mode %s", other.PID, display.Name(p.Settings.Dir), display.Text(other.Mode))
 	if terminal.Is(p.Console.Err) {
 		fmt.Fprintf(p.Console.Err, "waiting: %s\n", busy)
 	}

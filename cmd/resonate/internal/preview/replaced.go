@@ -63,8 +63,7 @@ func (c Contact) accept(l *local, addr, id string) error {
 	out := c.screen().Out
 	fmt.Fprintf(out, "accepted the new node at %s\n", display.Name(addr))
 	if old, known := l.contacts.Member(l.contacts.Met(addr)); known && !old.Forgotten {
-		fmt.Fprintf(out, "the old one is still a member; if it is gone for good: resonate peers forget %s -dir %s\n", old.ID, display.ShellPath(c.Settings.Dir))
-		fmt.Fprintf(out, "if it was the only voter, edits are not merged until you also run: resonate cluster take-over -dir %s\n", display.ShellPath(c.Settings.Dir))
+		fmt.Fprintf(out, "the old one is still a member; if it is gone for good, run on this machine: resonate peers forget %s -dir %s\n", old.ID, display.ShellPath(c.Settings.Dir))
 	}
 	return nil
 }

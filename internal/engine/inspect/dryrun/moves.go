@@ -11,7 +11,7 @@ import (
 
 // This file lets each side repeat the other's moves before any versions are exchanged. reconcile.Follow decides.
 
-const bothRenamedText = "both sides have renamed it; the rename that the pass finds later wins"
+const bothRenamedText = "both sides have renamed it; the rename that the sync finds later wins"
 
 // A follower is a side while it takes the notes of its peer. Its tree has the entries of the rows.
 type follower struct {

@@ -174,7 +174,7 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 		s.catalog.Stamps.Above(now())
 	}
 	if !meta.Clean {
-		s.Note("resonate did not exit cleanly; the pass first recovers its last changes, which this list may lack")
+		s.Note("resonate did not exit cleanly; the sync first recovers its last changes, which this list may lack")
 	}
 	members := make(map[merkle.NodeID]merkle.Vector)
 	for _, k := range meta.Members {
@@ -249,7 +249,7 @@ func (s *Scan) header(root []safefs.Stat) dryrun.Header {
 	}}
 	for _, dir := range s.Folder.Rules.Freeing() {
 		if s.Folder.DiskAt(dir).Kind == merkle.Dir {
-			h.Notes = append(h.Notes, dir+" is not selected, so the pass may also free its space")
+			h.Notes = append(h.Notes, dir+" is not selected, so the sync may also free its space")
 		}
 	}
 	for _, k := range s.meta.Members {
@@ -262,7 +262,7 @@ func (s *Scan) header(root []safefs.Stat) dryrun.Header {
 		h.Folder = fmt.Sprintf("%x", s.Folder.Marker.Folder.ID)
 	}
 	if h.Node.Folds {
-		h.Notes = append(h.Notes, "the file system may refuse further names, which only the pass can try")
+		h.Notes = append(h.Notes, "the file system may refuse further names, which only a real sync can try")
 	}
 	return h
 }

@@ -157,7 +157,7 @@ func (pm *Manager) Warning() string {
 	if pm.Locks == nil || !pm.o.Host.SharesLocks() || pm.Locks.Sure() {
 		return ""
 	}
-	text := "unavailable: no majority of the voters is reachable; "
+	text := "unavailable: a machine that they depend on is not connected; "
 	if pm.o.ReadOnly {
 		return text + "local changes wait"
 	}

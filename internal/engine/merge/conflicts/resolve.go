@@ -29,7 +29,7 @@ func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) 
 		err = oneCopy(c)
 	}
 	if err == nil && keep == control.KeepNewer && c.Split == nil {
-		err = fmt.Errorf("%s is no split: name the version to keep: %w", c.Path, control.ErrBadArgument)
+		err = fmt.Errorf("%s is not a conflict of a rename: name the version to keep: %w", c.Path, control.ErrBadArgument)
 	}
 	done := control.Resolved{Path: c.Path, Keep: string(keep), Copies: []control.ResolvedCopy{}}
 	if err != nil {

@@ -60,7 +60,7 @@ export function facts({ status: st, verdict }) {
   const names = [...new Set([...verdict.peers, ...verdict.guests || []].map(p => visible(p.machine) + (p.guest ? ' (guest)' : '')))].sort()
   return [count(st.files, 'file'), size(st.bytes), st.only_here > 0 && names.length > 0 && `${count(st.only_here, 'change')} only here`,
     st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
-    st.read_only ? 'read-only: this machine is a guest' : { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for a pass, a login or a command',
+    st.read_only ? 'read-only: this machine is a guest' : { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for resonate sync, an SSH login or a command',
     names.length > 0 && (st.read_only ? 'shared by ' : 'shared with ') + some(names), st.store?.running && (st.store.uploaded ? 'uploaded to the store' : 'not uploaded yet')].filter(Boolean).join(' · ')
 }
 
