@@ -61,7 +61,7 @@ func (p *parted) part(follows string) (mend func()) {
 	p.t.Helper()
 	off, a, b := slices.Index(p.daemons, p.off), slices.Index(p.daemons, p.two[0]), slices.Index(p.daemons, p.two[1])
 	mends := []func(){p.net.cut(off, a, b), p.net.cut(a, off), p.net.cut(b, off)}
-	want := "unavailable: a machine that they depend on is not connected; " + follows + "\n"
+	want := "unavailable: too few of the machines that grant them are connected; " + follows + "\n"
 	p.until(time.Minute, func() error {
 		out, err := p.off.command("status", "-dir", p.off.dir).CombinedOutput()
 		if strings.Count(string(out), want) != 1 {

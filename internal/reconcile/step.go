@@ -163,7 +163,7 @@ var reasonTexts = [...]string{
 	ForFence:          "it was changed under a lost lock: it waits for the lock, or for a peer's later version",
 	ForLock:           "it is waiting for its lock",
 	ForNewest:         "it has its lock, and waits for the peers to report their newest version",
-	ForMajority:       "it waits for locks to become available: a machine that they depend on is not connected",
+	ForMajority:       "it waits for locks to become available: too few of the machines that grant them are connected",
 	ForBurst:          "it is waiting for a burst of deletions and rewrites to finish",
 	ForDeletions:      "the deletions below it are sent first",
 	ForContent:        "its content is being fetched",

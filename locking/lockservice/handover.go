@@ -84,13 +84,13 @@ func (d *Service) resign(ctx context.Context) {
 	s := d.quorum.Status()
 	if !s.Leading || len(s.Voters) != 1 {
 		if err := d.quorum.HandOver(ctx); err != nil {
-			d.log.Info("cannot notify the other nodes that this node is no longer the leader", "cause", err)
+			d.log.Debug("cannot notify the other nodes that this node is no longer the leader", "cause", err)
 		}
 		return
 	}
 	recipient := d.chooseRecipient()
 	if recipient == nil && s.Shared {
-		d.log.Info("this node keeps the vote on locks: no other eligible node is connected")
+		d.log.Debug("this node keeps the vote on locks: no other eligible node is connected")
 	}
 	if recipient == nil || !d.handOver(recipient) {
 		return
@@ -173,7 +173,7 @@ func (d *Service) handOver(recipient *line) bool {
 		d.log.Warn("the vote on locks was not handed over: this node remains the voter", "peer", nameOf(recipient.id), "cause", err)
 		return false
 	}
-	d.log.Info("the vote on locks was handed over", "peer", nameOf(recipient.id))
+	d.log.Debug("the vote on locks was handed over", "peer", nameOf(recipient.id))
 	return true
 }
 

@@ -186,7 +186,7 @@ func (d *Service) helpRetire(s quorum.Status) {
 		if err != nil {
 			d.log.Warn("cannot undo the last change of the voters", "cause", err)
 		} else if undone {
-			d.log.Info("the last change of the voters is undone, because it depended on a node that is no longer a member")
+			d.log.Debug("the last change of the voters is undone, because it depended on a node that is no longer a member")
 		}
 	}
 }

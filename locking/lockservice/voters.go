@@ -66,13 +66,13 @@ func (d *Service) adjustVoters(now []quorum.NodeID, away absences) {
 		}
 		err := d.setVoters(now, want)
 		if err == nil {
-			d.log.Info("voters of the lock table changed", "voters", want)
+			d.log.Debug("voters of the lock table changed", "voters", want)
 			return
 		}
 		var silent *quorum.Unreachable
 		if !errors.As(err, &silent) || !markDown(members, silent.Node) {
 			if d.ctx.Err() == nil {
-				d.log.Info("cannot change the voters of the lock table yet", "cause", err)
+				d.log.Debug("cannot change the voters of the lock table yet", "cause", err)
 			}
 			return
 		}

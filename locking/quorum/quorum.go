@@ -315,7 +315,7 @@ func (q *Quorum) stopEnded(i *instance) {
 	case endForgotten:
 		q.log.Warn("the lock log is an old copy: this node votes again when the leader has re-added it", "dir", q.config.Dir)
 	case endRemoved:
-		q.log.Info("this node is no longer a voter", "table", q.record.table)
+		q.log.Debug("this node is no longer a voter", "table", q.record.table)
 	case endUnfilled:
 		q.log.Debug("no leader has sent entries for the new lock log: this node is a client again", "table", q.record.table)
 	}

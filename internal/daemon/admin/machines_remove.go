@@ -153,7 +153,7 @@ func (m *Machines) forget(ctx context.Context, a *folderAnswer, f *machine.Remov
 		return
 	}
 	// A folder that stops hands its vote to a peer.
-	f.Locks = "if locks are unavailable once the folder runs, run resonate cluster take-over in it"
+	f.Locks = "once it runs, run resonate cluster in it, which says whether locks need a take-over"
 	s := config.New()
 	if a != nil && a.Err == nil { // otherwise its disk may hang
 		s = m.homes.RecordedSettings(f.Folder, m.env("HOME"))

@@ -52,7 +52,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	case q.Majority:
 		q.Line = "locks are available; " + called(s.Leads) + " leads"
 	case len(outdated) > 0:
-		q.Line = "locks are unavailable: a machine that they depend on is not connected; " + l.meanwhile() +
+		q.Line = "locks are unavailable: too few of the machines that grant them are connected; " + l.meanwhile() +
 			". Upgrade resonate on " + strings.Join(outdated, ", ") + ", where it is too old to connect"
 	case q.NeedsTakeOver:
 		q.Line = "locks are unavailable: they depend on a machine that was removed; " + l.meanwhile() +
@@ -61,10 +61,10 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		q.Line = "locks are unavailable: this node's state was restored from a backup, or copied; " + l.meanwhile() + ". " +
 			recoveryWords(s.Awaited, called)
 	default:
-		q.Line = "locks are unavailable: a machine that they depend on is not connected; " + l.meanwhile() +
-			". Wait for it, or, if it is lost for good, run resonate cluster take-over on this machine"
+		q.Line = "locks are unavailable: too few of the machines that grant them are connected; " + l.meanwhile() +
+			". Wait for the others, or, if they are all lost for good, run resonate cluster take-over on this machine"
 		if len(q.Voters) == 0 {
-			q.Line += "; it has not connected since this daemon started"
+			q.Line += "; none of them has connected since this daemon started"
 		}
 		if len(q.Voters) <= 1 {
 			q.Line += ". To keep locks while one machine is off, run resonate witness on a third one"

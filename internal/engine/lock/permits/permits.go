@@ -157,7 +157,7 @@ func (pm *Manager) Warning() string {
 	if pm.Locks == nil || !pm.o.Host.SharesLocks() || pm.Locks.Sure() {
 		return ""
 	}
-	text := "unavailable: a machine that they depend on is not connected; "
+	text := "unavailable: too few of the machines that grant them are connected; "
 	if pm.o.ReadOnly {
 		return text + "local changes wait"
 	}
