@@ -124,7 +124,7 @@ func TestRenderModes(t *testing.T) {
 	s.Untaken[0] = control.UnappliedChange{Path: "a\x1b", Peer: "nas"}
 	text := renderStatus(s, noon)
 	for _, want := range []string{
-		"mode       send-only", "not applied (12)", "12 changes from peers are not applied: this node is send-only", "\"a\\x1b\"  (nas)",
+		"mode       send-only", "not applied (12)", "12 changes from peers are not applied: this machine is send-only", "\"a\\x1b\"  (nas)",
 		"and 2 more (see: resonate status -json)", "differs: its changes are not applied here, send-only",
 	} {
 		if !strings.Contains(text, want) {

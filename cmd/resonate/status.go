@@ -22,26 +22,17 @@ func statusCommand() command {
 	return command{
 		name:     "status",
 		operands: "[-all] [-check] [-v] [-json]",
-		short:    "show the daemon's state, its peers, and what cannot be synced",
-		example: `resonate status
-resonate status -all -check`,
-		long: `On a terminal, says what is wrong and what to do, how many changes are only on this machine, and who is away.
-It lists the open invitations and offers, with the commands that cancel them.
-
-With -v or into a pipe, it shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
-changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
-and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
-of your folders, stopped and missing ones too, and one for each machine that is not connected; so it does outside a
-folder, but then exits with 2.
-
-With -check it exits with 3 unless the folder is in sync with all its members, or only busy. So it does if the folder is
-stopped or not shared, a member is not connected, locks are unavailable, or a hook has failed.`,
+		short:    "show whether the folder is in sync, and what to do if not",
+		page:     "trouble",
+		example:  "resonate status",
+		long: `Shows which machines are connected, and lists each problem with its remedy. Outside a folder, it lists
+all your folders and exits with 2.`,
 		takes: folderOperand,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.verboseFlag(set)
 			all := set.Bool("all", false, "show all your folders, one per line")
-			check := set.Bool("check", false, "exit with 3 unless the folder, or each with -all, is in sync with all members or only busy")
+			check := set.Bool("check", false, "exit with 3 unless the folder is in sync with all members, or only busy")
 			return func(ctx context.Context, operands []string) error {
 				defer warnOfSettings(c, *all)
 				if *all {
@@ -150,7 +141,7 @@ func daemonLines(s control.Status, line lineWriter) {
 		start = carriedAdvice(s.Folder.Path)
 	}
 	if s.Temporary {
-		line("daemon", "temporary: it runs only for a pass, a login or a command; to keep syncing: %s", start)
+		line("daemon", "temporary: it runs only for resonate sync, an SSH login or another command; to keep syncing: %s", start)
 	}
 	if s.ConfigError != "" {
 		line("config", "not applied: %s; correct it, then: %s", display.Text(s.ConfigError), start)
@@ -424,7 +415,7 @@ func renderUntaken(b *strings.Builder, untaken []control.UnappliedChange, more i
 	}
 	all := len(untaken) + more
 	fmt.Fprintf(b, "\nnot applied (%s)\n", display.Number(all))
-	fmt.Fprintf(b, "  %s not applied: this node is send-only; to apply them: resonate config set mode=both\n",
+	fmt.Fprintf(b, "  %s not applied: this machine is send-only; to apply them, run here: resonate config set mode=both\n",
 		display.Count(all, "change from peers is", "changes from peers are"))
 	more += max(0, len(untaken)-heldShown)
 	for _, u := range untaken[:min(len(untaken), heldShown)] {

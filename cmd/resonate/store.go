@@ -28,25 +28,19 @@ func storeCommand() command {
 		verbs:    []string{"show", "create", "join", "check", "resume", "remove"},
 		settings: true,
 		short:    "sync through an encrypted store: an S3 bucket, an SFTP account or a disk",
-		example: `resonate store create /media/usb/notes -dir ~/notes
-resonate store join s3://s3.example.com/bucket/notes -dir ~/notes
-resonate store`,
-		long: `A store lets machines sync that are never on together. Its provider cannot read a name or a byte. Without an operand,
-the command shows whether everything is uploaded, and when each machine last wrote. ADDRESS is a directory,
-sftp://USER@HOST/PATH or s3://HOST/BUCKET/PREFIX. S3 keys are asked for, or read from ` + accessKeyVariable + ` and
-` + secretKeyVariable + `.
+		page:     "advanced/store",
+		example:  "resonate store create /media/usb/notes -dir ~/notes",
+		long: `ADDRESS is a directory, sftp://USER@HOST/PATH or s3://HOST/BUCKET/PREFIX. "create" uploads the folder,
+and shows a recovery phrase once. "join" asks for that phrase on another machine.
 
-"create" shows a recovery phrase once, asks for it back, and uploads the folder. "join" asks for that phrase, or reads it from
-standard input. If the folder has files, it shows how they differ, and asks before it merges them. Join again to change the
-address or the keys, which needs no phrase. Flags of the daemon, such as -mode, are kept for later syncs.
-
-"check" reads and verifies every object, and deletes unused ones. "resume" keeps a store that has stopped because a machine was removed. "remove" ends
-the use of the store on all machines, for good; its objects are not deleted.`,
+"check" verifies the store, and deletes unused data. "resume" continues after a machine was removed. "remove" makes
+all machines stop using the store, and deletes nothing in it. Without an operand, the command shows whether everything
+is uploaded.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := &storing{call: c, flags: config.Define(set)}
 			s.flags.LogLevel = slog.LevelError // the command reports what matters
 			set.Lookup("dir").Usage = "the `folder`; by default the one around the working directory"
-			set.BoolVar(&s.yes, "yes", false, "create without asking for the phrase back, and merge or remove without asking")
+			set.BoolVar(&s.yes, "yes", false, "do not ask")
 			c.jsonFlag(set)
 			c.gitignoreFlag(set)
 			return s.run
