@@ -87,7 +87,8 @@ func explainNoService(ctx context.Context, c *call) {
 	if err != nil {
 		return
 	}
-	if why := admin.New(h, c.Env).WhyNoService(ctx); why != nil {
+	starter, _ := admin.New(h, c.Env).Starter()
+	if why := admin.WhyNoService(ctx, starter); why != nil {
 		c.warn("no service was installed: "+display.Text(why.Error()),
 			"without a service, run resonate start -all after each restart of this machine; "+
 				"to install it once that is fixed, run resonate stop -all, and then resonate start -all")

@@ -44,9 +44,8 @@ func programFor(ctx context.Context, s service.Starter) (string, error) {
 	return config.Installable()
 }
 
-// WhyNoService returns why the host cannot be installed as a service, or nil if it can or is.
-func (m *Manager) WhyNoService(ctx context.Context) error {
-	s, _ := m.Starter()
+// WhyNoService returns why a service cannot be installed, or nil if it can or is.
+func WhyNoService(ctx context.Context, s service.Starter) error {
 	if s.Enabled() {
 		return nil
 	}
