@@ -74,6 +74,9 @@ func (d *device) renameAside(from, to string) error {
 func (d *device) renameFile(from, to string) error {
 	var target safefs.Info
 	err := d.change(from, safefs.File, "", func() (err error) {
+		if err := d.Host.CheckClosed(from); err != nil { // an open database would part from its log
+			return err
+		}
 		target, err = d.replaceable(to)
 		return err
 	})
