@@ -30,7 +30,10 @@ func Find(ctx context.Context, config string) (*Systemd, error) {
 			"or resonate -config NAME for one folder")
 	}
 	runtime := os.Getenv("XDG_RUNTIME_DIR")
-	again := fmt.Sprintf("log in as this user (sudo and su are not enough), or run: export XDG_RUNTIME_DIR=/run/user/%d", os.Getuid())
+	again := "log in as this user (sudo and su are not enough)"
+	if usual := fmt.Sprint("/run/user/", os.Getuid()); runtime != usual {
+		again += ", or run: export XDG_RUNTIME_DIR=" + usual
+	}
 	if runtime == "" {
 		return nil, fmt.Errorf("this shell is not in a systemd session: XDG_RUNTIME_DIR is not set: %s", again)
 	}
