@@ -39,6 +39,7 @@ func (n *node) remove(request *fuse.Context, name string, dir bool, do func(d di
 			return err
 		}
 		defer hold.Release()
+		n.m.invalidator.ownChanges.Add(1)
 		return n.inAt(path.Dir(p), do)
 	})
 }

@@ -15,6 +15,7 @@ import (
 // A flush waits until the reader has received everything that was known when its sentinel file was seen.
 type flush struct {
 	quick  bool   // it is of Sync
+	waited bool   // events have gathered while it waited: see awaitRush
 	seen   bool   // its file's event arrived, so all earlier events are handled
 	epoch  uint64 // work of this and earlier epochs must finish
 	ended  bool   // that work has finished, and its results are in a batch
@@ -156,14 +157,7 @@ func (w *Watcher) reachedAll() {
 
 // flushing reports whether a flush has seen its sentinel file and is still waiting.
 func (w *Watcher) flushing() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, f := range w.flushes {
-		if f.seen && !f.quick {
-			return true
-		}
-	}
-	return false
+	return w.anyWaiting(func(f *flush) bool { return f.seen && !f.quick })
 }
 
 // Gather lets events accumulate for d, unless Flush is called, so that a series of changes needs fewer checks. It
@@ -174,17 +168,14 @@ func (w *Watcher) Gather(d time.Duration) {
 	}
 }
 
-// gather waits for the period that Gather set. It then handles the events of that period, so that they make one batch.
+// gather lets events accumulate, in a rush or for the period that Gather set. It then handles them, so that they make
+// one batch.
 func (w *Watcher) gather(ctx context.Context) (err error) {
-	wait := time.Until(time.Unix(0, w.gathers.Load()))
-	if wait <= 0 || w.anyFlush() {
-		return nil
+	await := w.awaitPeriod
+	if w.Rushing() {
+		await = w.awaitRush
 	}
-	select {
-	case <-time.After(wait):
-	case <-w.asked:
-		signal(w.asked) // pass the signal on to Run
-	case <-ctx.Done():
+	if !await(ctx) {
 		return nil
 	}
 	for left := len(w.feed.events); left > 0 && len(w.feed.events) > 0 && err == nil; left -= drainMax {
@@ -193,12 +184,30 @@ func (w *Watcher) gather(ctx context.Context) (err error) {
 	return err
 }
 
+// awaitPeriod waits for the period that Gather set, and reports whether there was one.
+func (w *Watcher) awaitPeriod(ctx context.Context) bool {
+	wait := time.Until(time.Unix(0, w.gathers.Load()))
+	if wait <= 0 || w.anyFlush() {
+		return false
+	}
+	select {
+	case <-time.After(wait):
+	case <-w.asked:
+		signal(w.asked) // pass the signal on to Run
+	case <-ctx.Done():
+	}
+	return true
+}
+
 // anyFlush reports whether a call of Flush is waiting.
-func (w *Watcher) anyFlush() bool {
+func (w *Watcher) anyFlush() bool { return w.anyWaiting(func(f *flush) bool { return !f.quick }) }
+
+// anyWaiting reports whether is matches a waiting call of Flush or Sync.
+func (w *Watcher) anyWaiting(is func(*flush) bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, f := range w.flushes {
-		if !f.quick {
+		if is(f) {
 			return true
 		}
 	}

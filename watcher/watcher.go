@@ -139,6 +139,7 @@ type Watcher struct {
 	after    []rescan  // to be reported when todo is empty
 	settling settling
 	paces    paces
+	rush     rush
 	renamed  map[identity]bool // the directories that were renamed away, and not found again
 	leftTree leftTree
 	epochs   epochs
@@ -317,6 +318,7 @@ func (w *Watcher) offer() error {
 		w.publishClosed()
 		b := w.pending.take()
 		w.out = &b
+		w.rush.note(b.Paths, time.Now())
 		w.built++
 		if len(w.todo) == 0 {
 			w.moves = 0

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"resonate/internal/engine/history"
-	"resonate/internal/engine/mount/mountlock"
 	"resonate/internal/engine/peers/joining"
 	"resonate/internal/engine/peers/progress"
 	"resonate/internal/engine/peers/session"
@@ -23,6 +22,7 @@ import (
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 	"resonate/syncproto"
+	"resonate/watcher"
 )
 
 // This file connects package session to the replica.
@@ -221,10 +221,11 @@ func (h sessionHost) Unpublished() (c progress.Count) {
 	return c
 }
 
-// BurstPause returns, after many changes, a longer pause than a mount gathers files for, unless a caller waits.
+// BurstPause returns, after many changes, a longer pause than events gather for in a rush, unless a caller waits.
 func (h sessionHost) BurstPause(changes int) time.Duration {
-	if changes > mountlock.RushFiles && h.r.waiters == 0 && !h.r.endsSoon() {
-		return mountlock.RushPause * 3 / 2
+	const many = 16
+	if changes > many && h.r.waiters == 0 && !h.r.endsSoon() {
+		return watcher.RushPause * 3 / 2
 	}
 	return 0
 }

@@ -89,6 +89,16 @@ func (s *Source) Pausing() []string {
 	}
 }
 
+// Rushing reports whether many files are being changed, so that their events gather.
+func (s *Source) Rushing() bool {
+	select {
+	case <-s.started:
+		return s.watcher.Rushing()
+	default:
+		return false
+	}
+}
+
 // Gather lets events accumulate for d, unless Flush is called.
 func (s *Source) Gather(d time.Duration) {
 	select {

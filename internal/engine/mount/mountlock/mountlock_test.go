@@ -1,57 +1,32 @@
 package mountlock
 
 import (
-	"fmt"
 	"testing"
-	"time"
 
-	"resonate/internal/engine/disk/events"
+	"resonate/internal/engine/state/loop"
 	"resonate/internal/test/fakepeer"
 	"resonate/locking"
 )
 
-// TestRushOfFiles changes many files at once through a mount, and one file again and again.
-func TestRushOfFiles(t *testing.T) {
-	now := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
-	var q released
-	for i := range 100 {
-		if got, want := q.rushes(fmt.Sprint(i), now), i >= RushFiles; got != want {
-			t.Fatalf("file %d: got %v, want %v", i, got, want)
-		}
-	}
-	if now = now.Add(rushTime + 1); !q.rushes("more", now) {
-		t.Error("the rush ends although it goes on")
-	}
-	for range 100 {
-		now = now.Add(rushTime / 50)
-		q.rushes("one", now)
-	}
-	if q.rushes("one", now) {
-		t.Error("one file is taken for many")
-	}
-}
-
-// TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node
-// may wait.
+// TestLocksEndInRush releases what was changed, and a file that a program has locked, for which another node may wait.
 func TestLocksEndInRush(t *testing.T) {
-	m := &Manager{Events: events.New(nil), released: released{more: make(chan struct{}, 1)}}
-	end := func(path string, sure bool) {
-		h := &Hold{m: m, o: Options{Sure: sure}, grant: &locking.Grant{}}
-		h.scopes = []locking.Scope{{Kind: locking.OnePath, Path: path}}
-		h.End()
+	var q released
+	changed, locked := &Hold{path: "changed"}, &Hold{path: "locked", o: Options{Sure: true}}
+	if got := q.pauseFor(changed, false); got != 0 {
+		t.Errorf("a single change waits for %v", got)
 	}
-	for i := range 2 * RushFiles {
-		if end(fmt.Sprint(i), false); i == RushFiles-1 {
-			<-m.released.more // of the first
-		}
+	if got := q.pauseFor(changed, true); got != rushPause {
+		t.Errorf("a change in a rush waits for %v, want %v", got, rushPause)
 	}
-	select {
-	case <-m.released.more: // of those that have gathered
-	case <-time.After(time.Minute):
-		t.Fatal("what has gathered is never ended")
+	if got := q.pauseFor(locked, true); got != 0 {
+		t.Errorf("the end of a lock waits for %v", got)
 	}
-	if end("locked", true); len(m.released.more) == 0 {
-		t.Error("the end of a lock waits for others")
+	m := &Manager{ending: []*Hold{changed}}
+	if got := m.checkInterval(100_000); got != longestRest {
+		t.Errorf("many changes are checked every %v, want %v", got, longestRest)
+	}
+	if m.ending = append(m.ending, locked); m.checkInterval(100_000) != loop.PollInterval {
+		t.Error("the end of a lock is checked as rarely as the others")
 	}
 }
 

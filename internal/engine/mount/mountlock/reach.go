@@ -42,7 +42,7 @@ func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, s
 		return nil
 	}
 	if m.released.unreported(paths...) {
-		short, cancel := context.WithTimeout(ctx, RushPause) // it also waits for files that other programs are writing
+		short, cancel := context.WithTimeout(ctx, rushPause) // it also waits for files that other programs are writing
 		_ = m.Events.Flush(short)
 		cancel()
 	}

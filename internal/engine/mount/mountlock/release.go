@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/state/loop"
+	"resonate/watcher"
 )
 
 // This file ends a Hold when the changes that were made under it are published.
@@ -21,34 +22,15 @@ type released struct {
 	flushing []*Hold // those that were taken from list, and whose events are awaited
 
 	scanned string // the file that Wrote has last passed to the loop, until its hold is released
-
-	since   time.Time       // the start of the window in which files are counted
-	files   map[string]bool // changed since
-	rushing bool            // the previous window had many
 }
 
-// While a program changes many files at once, their changes gather and are published together. That takes a third less
-// processor time, which the program needs.
-const (
-	RushPause = 100 * time.Millisecond
-	rushTime  = 100 * time.Millisecond
-	RushFiles = 16 // in that time
-)
+// rushPause is how long released holds gather in a rush, as its events do.
+const rushPause = watcher.RushPause
 
 // WritePause is how long events gather after a write in the mount, so that a series of writes needs one check. The
 // mount itself reports when the file is closed. The watcher's report then makes the loop read the file again, and must
 // not delay sending it. So the end of its hold, which needs that report, waits as long, unless something else changes.
 const WritePause = 4 * time.Millisecond
-
-// rushes counts a file that was changed, and reports whether many are. The caller holds the mutex.
-func (q *released) rushes(path string, now time.Time) bool {
-	if past := now.Sub(q.since); past > rushTime {
-		q.rushing = len(q.files) > RushFiles && past < 2*rushTime
-		q.since, q.files = now, make(map[string]bool)
-	}
-	q.files[path] = true
-	return q.rushing || len(q.files) > RushFiles
-}
 
 // unreported reports whether the watcher may not have reported the change under a released hold yet. A later change
 // must not be scanned before it. An earlier change of the one file that is to be scanned does not count.
@@ -63,12 +45,11 @@ func (q *released) unreported(scanned ...string) bool {
 
 // scansNow reports whether a closed file is to be scanned before the watcher reports it.
 func (q *released) scansNow(path string) bool {
-	unreported := q.unreported(path)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.rushes(path, time.Now()) || unreported {
+	if q.unreported(path) {
 		return false
 	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	q.scanned = path
 	return true
 }
@@ -96,26 +77,26 @@ func (h *Hold) End() {
 	q := &h.m.released
 	q.mu.Lock()
 	q.list = append(q.list, h)
-	pause, gathers := q.pauseFor(h), q.gathers
-	q.gathers = gathers || pause == RushPause
+	pause, gathers := q.pauseFor(h, h.m.Events.Rushing()), q.gathers
+	q.gathers = gathers || pause == rushPause
 	q.mu.Unlock()
 	if pause == 0 {
 		q.wake()
 	} else if !gathers {
-		h.m.Events.Gather(pause)
+		h.m.Events.Gather(WritePause)
 		time.AfterFunc(pause, q.wake)
 	}
 }
 
 // pauseFor returns how long the end of a released hold may wait. The caller holds the mutex.
-func (q *released) pauseFor(h *Hold) time.Duration {
-	rushes, scanned := q.rushes(h.path, time.Now()), q.scanned == h.path
+func (q *released) pauseFor(h *Hold, rushes bool) time.Duration {
+	scanned := q.scanned == h.path
 	q.scanned = ""
 	switch {
-	case h.o.Sure || h.section.Load() != nil: // another node may wait for what a program has locked
+	case h.isAwaited():
 		return 0
 	case rushes:
-		return RushPause
+		return rushPause
 	case scanned:
 		return WritePause
 	}
@@ -162,14 +143,36 @@ func (m *Manager) endWhenPublished(ctx context.Context, holds ...*Hold) error {
 	return m.Loop.Do(ctx, func() { m.ending = append(m.ending, holds...) })
 }
 
-// Up to fewChanges changes are examined after each turn of the loop; more are examined at intervals.
-const fewChanges = 100
+// Up to fewChanges changes are examined after each turn of the loop; more are examined at intervals. These grow by
+// restPerChange for each change and hold, so that a large archive costs no more for each file than a small one.
+const (
+	fewChanges    = 100
+	restPerChange = 50 * time.Microsecond
+	longestRest   = 250 * time.Millisecond
+)
+
+// isAwaited reports whether a program has locked what the hold covers, so that another node may wait for it.
+func (h *Hold) isAwaited() bool { return h.o.Sure || h.section.Load() != nil }
+
+// checkInterval returns the time between two checks of the holds that are to end, with so many unsent changes.
+func (m *Manager) checkInterval(unsent int) time.Duration {
+	if unsent <= fewChanges || slices.ContainsFunc(m.ending, (*Hold).isAwaited) {
+		return loop.PollInterval
+	}
+	return min(time.Duration(unsent+len(m.ending))*restPerChange, longestRest)
+}
 
 // EndPublished ends the holds whose changes are all published. A change that is held back delays the end only until
 // Hold.until.
 func (m *Manager) EndPublished(now time.Time) {
 	m.allowFastHolds(false)
-	if len(m.ending) == 0 || m.Host.CountUnsent() > fewChanges && now.Sub(m.endedLast) < loop.PollInterval {
+	if len(m.ending) == 0 {
+		return
+	}
+	unsent := m.Host.CountUnsent()
+	interval := m.checkInterval(unsent)
+	if wait := interval - now.Sub(m.endedLast); unsent > fewChanges && wait > 0 {
+		m.Loop.WakeIn(wait)
 		return
 	}
 	m.endedLast = now
@@ -183,7 +186,7 @@ func (m *Manager) EndPublished(now time.Time) {
 		m.Loop.WakeIn(0)
 		return true
 	})
-	m.Loop.WakeIn(loop.PollInterval)
+	m.Loop.WakeIn(interval)
 }
 
 // awaitsPublication reports whether a released hold waits for one of the unsent paths, which are sorted. The time that
@@ -195,7 +198,7 @@ func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (wa
 			if !h.covers(unsent[i]) {
 				continue
 			}
-			if h.o.Sure || h.section.Load() != nil { // a program's lock, which an archiver does not take
+			if h.isAwaited() { // a program's lock, which an archiver does not take
 				m.Host.SkipWait(unsent[i])
 			}
 			if waits = true; m.Host.Work(unsent[i]).progresses() && InScopes(h.scopes, unsent[i]) {
@@ -209,7 +212,7 @@ func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (wa
 
 // Wrote makes the loop scan a file that a mount has closed. The watcher reports it too, but only after a delay.
 func (m *Manager) Wrote(path string) {
-	if !m.released.scansNow(path) {
+	if m.Events.Rushing() || !m.released.scansNow(path) {
 		return // the watcher reports them all at once, and in order
 	}
 	// If the queue is full, the loop has enough to do until the watcher reports the file.

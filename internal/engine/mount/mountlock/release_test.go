@@ -21,10 +21,10 @@ func TestOnlyTheHoldOfAScannedFileEndsLater(t *testing.T) {
 		if !q.scansNow("f") {
 			t.Fatal("a single file is not scanned at once")
 		}
-		if got := q.pauseFor(c.hold); got != c.want {
+		if got := q.pauseFor(c.hold, false); got != c.want {
 			t.Errorf("%s: waits %v, want %v", c.name, got, c.want)
 		}
-		if got := q.pauseFor(&Hold{path: "f"}); got != 0 {
+		if got := q.pauseFor(&Hold{path: "f"}, false); got != 0 {
 			t.Errorf("after %s: the next hold waits %v, want 0", c.name, got)
 		}
 	}
