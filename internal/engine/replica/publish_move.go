@@ -24,7 +24,7 @@ func (pb *publisher) isMovable(p *renames.Pair) bool {
 	if was.Kind == merkle.Dir {
 		alike = pb.scanner.hasChildOf(p.From, p.To, merkle.Dir)
 	}
-	return pb.folder.Same(was, p.To, folder.DiskOf(now)).Or(alike) && pb.checkMarker()
+	return pb.folder.Same(was, p.To, folder.DiskOf(now)).Or(alike)
 }
 
 // hasLeftName reports whether the old name of a pair is synced, and waits to be published as deleted or replaced.

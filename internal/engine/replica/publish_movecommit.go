@@ -46,11 +46,11 @@ func (pb *publisher) commitMove(from, to string, token merkle.Token) {
 	if m != nil && m.Trigger == changecheck.ByScan && pb.isLargeTree(from) && len(pb.peers) > 0 { // a large tree is worth a flush of its own
 		pb.flushRenames()
 	}
-	if !pb.unflushed.late {
-		for _, p := range pb.peers {
+	for _, p := range pb.peers {
+		if !pb.unflushed.late && (!p.GathersMoves() || pb.isLargeTree(from)) {
 			pb.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
+			runtime.Gosched()   // the connection's writer would wait for this goroutine
 		}
-		runtime.Gosched() // the connections' writers would wait for this goroutine
 	}
 	pb.dropDeletions(from, whole == nil)
 	pb.endOwnMove(op)

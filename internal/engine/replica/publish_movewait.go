@@ -128,7 +128,7 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 		return moveWaits
 	}
 	switch {
-	case !pb.isMovable(m):
+	case !pb.isMovable(m), !pb.checkMarker():
 		return moveOutdated
 	case pb.publishMove(m.From, m.To):
 		if pb.tree.Get(m.From).Live() { // it could not be logged

@@ -104,9 +104,12 @@ func (rc *receiver) scanMoved(op *treeOp) {
 // isCaseRename reports whether a move only changes the spelling of a name, on a file system that treats both spellings
 // as one. A rename that must not replace anything would fail there: the file itself occupies the new name.
 func (rc *receiver) isCaseRename(op *treeOp) bool {
+	if !rc.unstorable.Folds() {
+		return false
+	}
 	var other *safefs.OtherSpelling
 	_, err := rc.root.Lstat(op.to)
-	return rc.unstorable.Folds() && errors.As(err, &other) && other.Asked == op.to && other.Found == op.from
+	return errors.As(err, &other) && other.Asked == op.to && other.Found == op.from
 }
 
 // movesInTreeOnly reports whether a peer's move is that of a file which is not downloaded, to a directory that is here.

@@ -113,10 +113,15 @@ func (h movesHost) MakeParent(dir reconcile.NewPath, from *session.Peer) {
 }
 
 func (h movesHost) Prepare(notes []*reconcile.Note) error {
-	for _, n := range notes {
-		if err := h.rc.placer.Intend(h.rc.intentOf(treeOpOfNote(n))); err != nil {
-			return err
-		}
+	if h.rc.flusher == nil {
+		return nil
+	}
+	intents := make([]index.Intent, len(notes))
+	for i, n := range notes {
+		intents[i] = h.rc.intentOf(treeOpOfNote(n))
+	}
+	if err := h.rc.placer.Intend(intents...); err != nil {
+		return err
 	}
 	return h.rc.flusher.Now()
 }

@@ -18,6 +18,7 @@ import (
 type noting struct {
 	openNotes map[string]bool // the paths of those that the peer has yet to acknowledge
 	lastNote  string          // the path of the last one that was queued
+	moves     []groupedMove   // see pushOperation
 
 	postponed   time.Time // since when something of the peer's tree is left for later; zero: nothing is
 	comparesDue bool      // a note was dealt with since the last comparison began

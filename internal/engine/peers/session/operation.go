@@ -3,6 +3,7 @@ package session
 import (
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/internal/reconcile"
@@ -24,10 +25,57 @@ func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
 	edit := s.isEdit(op.From, Changed)
 	s.forward(from, func(p *Peer) {
 		if !p.SendOnly && !p.arrival.Follows(merkle.Component{Node: op.By.Node, Stamp: op.By.Stamp}) {
-			p.push(outgoing{op: op, urgent: edit})
+			p.pushOperation(outgoing{op: op, urgent: edit})
 		}
 	})
 }
+
+// maxMoveGroup is how many moves are sent ahead of their notes.
+const maxMoveGroup = 128
+
+// A groupedMove is a move whose note is at the end of the queue, with those of the others of its group.
+type groupedMove struct{ note, from, to string }
+
+// pushOperation queues an operation. A peer applies moves that follow each other in one turn and with one flush, but
+// a note between them ends that. So a move goes ahead of the notes of the moves just before it.
+func (a *outbox) pushOperation(o outgoing) {
+	if !a.joinsMoves(o.op) {
+		a.moves = nil
+	}
+	a.push(o)
+	tail := a.out[len(a.out)-1-len(a.moves):]
+	copy(tail[1:], tail)
+	if tail[0] = o; o.op.Noted {
+		a.moves = append(a.moves, groupedMove{reconcile.NotePath(o.op.By), o.op.From, o.op.To})
+	}
+}
+
+// joinsMoves reports whether op is a move that may go ahead of the notes of the group: nothing else was queued since,
+// and it depends on none of those moves.
+func (a *outbox) joinsMoves(op *Operation) bool {
+	first := len(a.out) - len(a.moves)
+	if !op.Noted || first < 0 || len(a.moves) == maxMoveGroup {
+		return false
+	}
+	concerns := func(name string) bool { return nested(name, op.From) || nested(name, op.To) }
+	for i, m := range a.moves {
+		if a.out[first+i].path != m.note || concerns(m.from) || concerns(m.to) {
+			return false
+		}
+	}
+	return true
+}
+
+// nested reports whether two paths are equal, or one is below the other.
+func nested(a, b string) bool {
+	if len(a) > len(b) {
+		a, b = b, a
+	}
+	return strings.HasPrefix(b, a) && (len(a) == len(b) || b[len(a)] == '/')
+}
+
+// GathersMoves reports whether the last move has joined others. More are likely to follow in this turn.
+func (a *outbox) GathersMoves() bool { return len(a.moves) > 1 }
 
 func (o *Operation) message(seq uint64) syncproto.Message {
 	by, state := o.By, o.State
