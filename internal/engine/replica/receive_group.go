@@ -57,7 +57,7 @@ type groupPath struct {
 	temp  string
 	data  []byte // its inline content
 
-	displaces bool // a file is at its path
+	displaces bool // it replaces or deletes a file
 
 	disk     index.Disk
 	blocks   merkle.BlockList
@@ -137,7 +137,7 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 			w.temp = transfer.HashedName(rc.folder.TempName(), w.entry.Content)
 		case w.bundle != nil || w.data != nil:
 			w.temp = rc.folder.TempName() + folder.Partial
-		default: // a deletion, or its content is fetched
+		default: // it needs no content, or that is fetched
 			continue
 		}
 		switch w.err = rc.writeGroupPath(w, b.inPlace() || w == b.paths[0], dir); {

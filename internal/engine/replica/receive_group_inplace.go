@@ -18,8 +18,8 @@ import (
 )
 
 // The creations, replacements and deletions of files that are ready in one turn form groups, however they were
-// announced. A group saves work, and decides nothing: at its commit, reconcile.Next is asked about each version again,
-// and the placer makes all of its checks.
+// announced. So do the changes of their modes and dates. A group saves work, and decides nothing: at its commit,
+// reconcile.Next is asked about each version again, and the placer makes all of its checks.
 
 const (
 	minForGroups = 4   // incoming paths
@@ -32,7 +32,7 @@ func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Fact
 	if !writes && s.Do != reconcile.DoPut || !rc.suitsGroup(in, s.Plan, f) {
 		return false
 	}
-	w := &groupPath{in: in, entry: in.theirs, displaces: f.Place.LastWritten == merkle.File}
+	w := &groupPath{in: in, entry: in.theirs, displaces: f.Place.LastWritten == merkle.File && !keepsFile(in, f)}
 	if w.data = in.want.Data; !writes {
 		w.data = nil
 	} else if w.data == nil {
@@ -50,7 +50,10 @@ func (rc *receiver) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.F
 	return firstTry && isBulk && rc.isPlainChange(in, plan, f)
 }
 
-// isPlainChange reports whether a plan only creates, replaces or deletes a small file that nothing else depends on.
+// keepsFile reports whether the file at the path of a version has its content already.
+func keepsFile(in *incoming, f *reconcile.Facts) bool { return in.theirs.Live() && f.Place.Content }
+
+// isPlainChange reports whether a plan only creates, changes or deletes a small file that nothing else depends on.
 func (rc *receiver) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
 	plain := func(e *merkle.Entry) bool {
 		return !e.Live() || e.Kind == merkle.File && e.Link.IsZero() && e.Size <= maxStagedFile
@@ -61,7 +64,11 @@ func (rc *receiver) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcil
 		return false
 	case !plain(mine) || !plain(in.theirs) || p.LastWritten != 0 && p.LastWritten != merkle.File || p.Unstorable:
 		return false
-	case in.theirs.Live() && p.Content, !in.theirs.Live() && p.LastWritten == 0: // no file comes or goes
+	case p.LastWritten == 0 && (keepsFile(in, f) || !in.theirs.Live()): // no file comes or goes
+		return false
+	case keepsFile(in, f) && (!mine.Live() || mine.Mode == in.theirs.Mode && mine.MTime == in.theirs.MTime):
+		return false
+	case keepsFile(in, f) && rc.readOnly.Len() > 0: // the file may be marked as locked, and get its mode back first
 		return false
 	}
 	return !rc.affectsOthers(in.path) && !rc.at(dirOf(in.path)).is(noRenames) && rc.allows(groupInPlace, in.path)
@@ -136,7 +143,7 @@ func (rc *receiver) intendAhead(in *incoming) error {
 	case placer.Remove:
 		in.away = cmp.Or(in.away, rc.applier.tempAt(in.path))
 		put.Away = in.away
-	case placer.Create, placer.Swap:
+	case placer.Create, placer.Swap, placer.SetMetadata:
 	default:
 		return errChangedHere
 	}
@@ -193,6 +200,9 @@ func (rc *receiver) putAll(versions []*incoming, dirs *safefs.Survey) {
 		if err != nil || p.Does == placer.Nothing || at.first() != in || at.is(unpublished) {
 			continue
 		}
+		if p.Does == placer.SetMetadata && !rc.isUntouched(in.path, dirs, nil) { // unlike a swap, it cannot be undone
+			continue
+		}
 		in.away = ""
 		if err = rc.applier.commitVersion(in, p, nil); err != nil { // what it has scanned may concern the others
 			rc.applier.blocked(in, err, now)
@@ -203,11 +213,11 @@ func (rc *receiver) putAll(versions []*incoming, dirs *safefs.Survey) {
 	}
 }
 
-// filesAt returns the path of each version that has a file there, and "" for the others.
+// filesAt returns the path of each version that may displace a file there, and "" for the others.
 func (rc *receiver) filesAt(versions []*incoming) []string {
 	paths := make([]string, len(versions))
 	for i, in := range versions {
-		if rc.catalog.LastDisk(in.path).Kind == merkle.File {
+		if rc.catalog.LastDisk(in.path).Kind == merkle.File && (!in.theirs.Live() || in.content.Ready()) {
 			paths[i] = in.path
 		}
 	}
@@ -228,7 +238,7 @@ func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.Survey, closed *sa
 		return none
 	}
 	put := rc.applier.newPut(in.path, in.theirs, &in.content, nil)
-	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, closed != nil; put.InPlace {
+	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, closed != nil; put.InPlace != keepsFile(in, &f) {
 		return none
 	}
 	if p, ready, _ := rc.applier.preparePut(put, noFlush); ready {

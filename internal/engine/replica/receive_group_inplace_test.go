@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
@@ -66,6 +67,44 @@ func TestKilledWhileManyFilesAreReplaced(t *testing.T) {
 				t.Errorf("the history has %q, want %q", got, want)
 			}
 		})
+	}
+}
+
+// A user writes to a file while its group is being committed. The peer's date must not be put on the new content.
+func TestEditAmongManyDatesChanged(t *testing.T) {
+	t.Parallel()
+	texts := manyTexts("")
+	a, b := startNode(t, "a", texts), startNode(t, "b", nil)
+	w := connect(a, b)
+	holds(t, texts, a, b)
+	w.cut()
+	a.isAlone()
+	date := time.Date(2020, 1, 2, 3, 4, 6, 0, time.UTC)
+	for path := range texts {
+		if err := os.Chtimes(a.path(path), date, date); err != nil {
+			t.Fatal(err)
+		}
+		until(t, path+" is published", func() bool { return a.entry(path).MTime == date.UnixNano() })
+	}
+	const edited = "d2/f8" // the last one
+	texts[edited] = "9\n"
+	var written atomic.Int64
+	b.once("apply.mtime", func() {
+		b.write(edited, texts[edited])
+		if info, err := os.Stat(b.path(edited)); err == nil {
+			written.Store(info.ModTime().UnixNano())
+		}
+	})
+	w.restore()
+	holds(t, texts, a, b)
+	for path := range texts {
+		want := date.UnixNano()
+		if path == edited {
+			want = written.Load()
+		}
+		if got := b.entry(path).MTime; got != want {
+			t.Errorf("%s has the date %v, want %v", path, time.Unix(0, got), time.Unix(0, want))
+		}
 	}
 }
 
