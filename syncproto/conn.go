@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,7 @@ type Conn struct {
 	ready    sync.Cond // signals a change of chunks or err
 	chunks   [][]byte  // frames waiting to be written, concatenated
 	queued   int       // bytes in chunks or being written
+	contents int       // of those, the bytes up to the end of the last message that has contents of files
 	paused   bool      // the writer is to see whether its burst has ended
 	rootsOut rootHistory
 	begun    bool  // something was sent
@@ -126,9 +128,14 @@ func (c *Conn) Send(m Message) error {
 	}
 	c.begun = true
 	c.enqueue(frame)
+	if list, ok := m.(*Announcements); ok && slices.ContainsFunc(list.List, hasContents) {
+		c.contents = c.queued
+	}
 	c.messagesSent.Add(1)
 	return nil
 }
+
+func hasContents(a Announcement) bool { return len(a.Data)+len(a.Contents) > 0 }
 
 // enqueue appends frame to the queue, and takes over its buffer. Small frames share a chunk, and so a single write.
 func (c *Conn) enqueue(frame []byte) {
@@ -155,14 +162,14 @@ func (c *Conn) write() {
 	pause := time.AfterFunc(burstPause, c.pause)
 	defer pause.Stop()
 	for {
-		chunk, more := c.nextChunk()
+		chunk, bare, more := c.nextChunk()
 		if !more {
 			return
 		}
 		var err error
 		switch {
 		case chunk != nil:
-			p.line = c.Line
+			p.line, p.bare = c.Line, bare
 			err = p.write(chunk, len(chunk) >= minPacked && c.packs.Load() && (c.Plain == nil || !c.Plain()))
 		case p.open && time.Since(p.last) >= burstPause:
 			p.rest()
@@ -190,30 +197,31 @@ func (c *Conn) pause() {
 }
 
 // nextChunk waits for something to write. It returns nil after a call of pause, and false when there will be nothing
-// more.
-func (c *Conn) nextChunk() (chunk []byte, more bool) {
+// more. bare says that the chunk has no contents of files.
+func (c *Conn) nextChunk() (chunk []byte, bare, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.chunks) == 0 {
 		if c.err != nil {
-			return nil, false
+			return nil, false, false
 		}
 		if c.paused {
 			c.paused = false
-			return nil, true
+			return nil, false, true
 		}
 		c.ready.Wait()
 	}
 	chunk = c.chunks[0]
 	c.chunks[0] = nil
 	c.chunks = c.chunks[1:]
-	return chunk, true
+	return chunk, c.contents == 0, true
 }
 
 func (c *Conn) wrote(n int) {
 	c.mu.Lock()
 	before := c.queued
 	c.queued -= n
+	c.contents = max(0, c.contents-n)
 	after := c.queued
 	c.mu.Unlock()
 	if before >= lowQueued && after < lowQueued {

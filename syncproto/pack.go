@@ -96,6 +96,7 @@ type packer struct {
 	w      io.Writer
 	line   Line // may be nil
 	limit  int  // of a frame
+	bare   bool // the next write has no contents of files
 	effort effort
 	burst  int       // bytes since the last pause, up to minBurst
 	last   time.Time // when the last of them was written
@@ -117,6 +118,9 @@ func (p *packer) level(n int) level {
 	p.last, p.counts = time.Now(), true
 	if p.burst = min(p.burst+n, minBurst); p.burst < minBurst {
 		return levelOff
+	}
+	if p.bare { // an announcement takes a hundred times longer to apply than to compress, however fast the line
+		return max(p.effort.level, levelFastest)
 	}
 	return p.effort.next(n)
 }

@@ -2,7 +2,9 @@ package syncproto
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
+	"io"
 	"net"
 	"reflect"
 	"sync/atomic"
@@ -160,6 +162,40 @@ func TestEncodersAreLimited(t *testing.T) {
 	}
 	if n := encodersUsed.Load(); n > maxContexts {
 		t.Errorf("%d encoders are kept, want at most %d", n, maxContexts)
+	}
+}
+
+// TestBareAnnouncementsAreAlwaysCompressed sends many of them over a line that is too fast for compressing contents.
+func TestBareAnnouncementsAreAlwaysCompressed(t *testing.T) {
+	sent := func(data []byte) (percent int) {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := net.Pipe()
+			c := NewConn(a)
+			c.Line = &bufferedLine{perByte: time.Nanosecond}
+			c.packs.Store(true)
+			c.begun = true
+			defer b.Close()
+			defer c.Close()
+			go io.Copy(io.Discard, b)
+			size := 0
+			for round := range 1000 {
+				m := new(Announcements)
+				for i := range 100 {
+					path := fmt.Sprint(round, "/", i)
+					m.List = append(m.List, Announcement{Path: path, Entry: fileEntry(sha256.Sum256([]byte(path)), 1, 1), Data: data})
+				}
+				frame, _ := appendFrame(nil, m, MaxFrame)
+				if size += len(frame); c.Send(m) != nil {
+					t.Fatal("not sent")
+				}
+				synctest.Wait()
+			}
+			percent = int(c.Counts().BytesSent) * 100 / size
+		})
+		return percent
+	}
+	if bare, full := sent(nil), sent([]byte("x")); bare > 60 || full < 80 {
+		t.Errorf("%d%% of the bytes were sent without contents, and %d%% with them", bare, full)
 	}
 }
 
