@@ -18,9 +18,9 @@ func stat(name string, follow bool) (fs.FileInfo, error) {
 	return os.Lstat(name)
 }
 
-// openDir opens a directory for listing, and describes it.
+// openDir opens a directory for listing, and describes it. O_NONBLOCK saves system calls, as in touch.
 func openDir(name string, follow bool) (*os.File, fs.FileInfo, error) {
-	flags := os.O_RDONLY | syscall.O_DIRECTORY
+	flags := os.O_RDONLY | syscall.O_DIRECTORY | syscall.O_NONBLOCK
 	if !follow {
 		flags |= syscall.O_NOFOLLOW
 	}

@@ -36,18 +36,20 @@ func WithAttributes(d, from index.Disk) index.Disk {
 // AttributesAt reads the attributes of the file at path. It reads the owner too, because the caller's may be stale.
 func (fo *Folder) AttributesAt(path string) (a Attributes, err error) {
 	a.ReadAt = time.Now().UnixNano()
+	list, over, listErr := fo.Root.Xattrs(path)
+	if a.Xattrs, a.Over = EntryXattrs(list), over; listErr == nil && !fo.o.KeepOwner {
+		return a, nil
+	}
 	info, err := fo.Root.Lstat(path)
 	if err != nil {
 		return a, err
 	}
 	a.Name = fo.OwnerName(info)
 	a.Owner = fo.OwnerOnDisk(info)
-	if info.Kind == safefs.Symlink {
+	if info.Kind == safefs.Symlink { // it cannot be opened
 		return a, nil
 	}
-	list, over, err := fo.Root.Xattrs(path)
-	a.Xattrs, a.Over = EntryXattrs(list), over
-	return a, err
+	return a, listErr
 }
 
 // AttributesOf is AttributesAt for an open file. It calls xattrs for the extended attributes.

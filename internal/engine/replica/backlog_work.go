@@ -56,6 +56,9 @@ func (bl *backlog) pending(kinds reconcile.Work, covers func(string) bool) iter.
 				if covers != nil && !p.coveredBy(covers) {
 					continue
 				}
+				if kinds&x.work == reconcile.Publishing && p.change.awaitsQuiet() { // thousands do, for many turns
+					continue
+				}
 				if s := reconcile.Next(bl.facts(path, p, now)); s.Left&kinds&x.work != 0 && !yield(p, s) {
 					return
 				}

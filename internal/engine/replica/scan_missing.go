@@ -99,12 +99,23 @@ func (sc *scanner) missing(path string, trigger changecheck.Trigger) {
 
 // foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
 func (sc *scanner) foundGoneIn(dir string, trigger changecheck.Trigger) {
+	if !sc.hasEntriesIn(dir) {
+		return
+	}
 	entries, _ := sc.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
 	for _, path := range sc.unlisted(dir, entries) {
 		if _, err := sc.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			sc.foundMissing(path, sc.withoutOwnEvent(path, trigger))
 		}
 	}
+}
+
+// hasEntriesIn reports whether the tree has anything below a directory.
+func (sc *scanner) hasEntriesIn(dir string) bool {
+	for range sc.tree.Names(dir) {
+		return true
+	}
+	return false
 }
 
 // unlisted returns the recorded paths in a directory that are not among its entries.

@@ -40,11 +40,7 @@ func (i Inode) SetXattrs(l Label, want []Xattr) (refused []RefusedXattr, err err
 }
 
 func (i Inode) onOpen(do func(fd int) error) error {
-	return i.root.onOpen(i.path, func(fd int) error {
-		info, err := fstat(fd)
-		if err != nil {
-			return err
-		}
+	return i.root.onOpen(i.path, func(fd int, info Info) error {
 		if info.Inode != i.number {
 			return ErrOtherInode
 		}

@@ -53,7 +53,7 @@ func OwnXattr(name string) bool {
 // beyond MaxXattrs are omitted, and named in over. The list is empty on file systems without such attributes, and
 // on systems other than Linux and macOS. Package macattr says how those of macOS are named.
 func (r *Root) Xattrs(path string) (list []Xattr, over []string, err error) {
-	err = r.onOpen(path, func(fd int) (err error) {
+	err = r.onOpen(path, func(fd int, _ Info) (err error) {
 		list, over, err = readXattrs(fd)
 		return err
 	})
@@ -64,7 +64,7 @@ func (r *Root) Xattrs(path string) (list []Xattr, over []string, err error) {
 // omits are kept. Those that cannot be set are returned in refused, and are not an error. Setting an access ACL may
 // change the permission bits. The fault hook runs before each attribute is set or removed.
 func (r *Root) SetXattrs(l Label, path string, want []Xattr) (refused []RefusedXattr, err error) {
-	err = r.onOpen(path, func(fd int) (err error) {
+	err = r.onOpen(path, func(fd int, _ Info) (err error) {
 		defer r.unsynced.add(path)
 		refused, err = r.writeXattrs(l, fd, want)
 		return err
@@ -86,8 +86,8 @@ func (r *Root) FSetXattrs(l Label, f *os.File, want []Xattr) (refused []RefusedX
 	return refused, pathError("set the extended attributes of", f.Name(), err)
 }
 
-// onOpen calls do with a descriptor of the file or directory at path, open for its metadata.
-func (r *Root) onOpen(path string, do func(fd int) error) error {
+// onOpen calls do with a descriptor of the file or directory at path, open for its metadata, and with its stat.
+func (r *Root) onOpen(path string, do func(fd int, info Info) error) error {
 	if err := validDir(path); err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (r *Root) onOpen(path string, do func(fd int) error) error {
 	if info.Kind != File && info.Kind != Dir {
 		return ErrNotRegular
 	}
-	return do(fd)
+	return do(fd, info)
 }
 
 func readXattrs(fd int) (list []Xattr, over []string, err error) {
