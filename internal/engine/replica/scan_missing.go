@@ -99,7 +99,7 @@ func (sc *scanner) missing(path string, trigger changecheck.Trigger) {
 
 // foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
 func (sc *scanner) foundGoneIn(dir string, trigger changecheck.Trigger) {
-	if !sc.hasEntriesIn(dir) {
+	if !hasEntriesIn(sc.tree, dir) {
 		return
 	}
 	entries, _ := sc.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
@@ -110,9 +110,9 @@ func (sc *scanner) foundGoneIn(dir string, trigger changecheck.Trigger) {
 	}
 }
 
-// hasEntriesIn reports whether the tree has anything below a directory.
-func (sc *scanner) hasEntriesIn(dir string) bool {
-	for range sc.tree.Names(dir) {
+// hasEntriesIn reports whether a tree has anything below a directory.
+func hasEntriesIn(t *merkle.Tree, dir string) bool {
+	for range t.Names(dir) {
 		return true
 	}
 	return false

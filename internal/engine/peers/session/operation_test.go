@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-// queueOf queues moves such as "a>b", each with its note, and other paths. It returns the queue, with "(a>b)" for a note.
+// queueOf queues moves such as "a>b", each with its note, and other paths. In the result, "(a>b)" is a note.
 func queueOf(changes ...string) []string {
 	a, notes := newAnnouncing(), make(map[string]string)
 	for i, c := range changes {
