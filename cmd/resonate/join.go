@@ -243,6 +243,8 @@ func renderPreview(p node.Preview) string {
 	onlyHere, differing := "only here: will be sent", "different: both versions will be kept, one as a conflict copy"
 	if p.ReadOnly {
 		onlyHere, differing = "only here: will stay here, because the folder is read-only", "different: the version here becomes a conflict copy, which is not sent"
+	} else if p.Returns {
+		onlyHere, differing = "only here: will be sent, unless the others have deleted it", "different: the changed version will be used; if both sides have changed a file, both changes are kept"
 	} else if p.Yields {
 		differing = "different: will be replaced by the other machine's file, and yours is kept beside it as a conflict copy"
 	}
@@ -266,7 +268,10 @@ func renderPreview(p node.Preview) string {
 	if p.Held > 0 {
 		fmt.Fprintf(&b, "  %6d here, but held: not sent, and not compared\n", p.Held)
 	}
-	fmt.Fprintf(&b, "  %6d identical\nNothing is deleted.\n", p.Compared.Same)
+	fmt.Fprintf(&b, "  %6d identical\n", p.Compared.Same)
+	if !p.Returns {
+		b.WriteString("Nothing is deleted.\n")
+	}
 	if p.Yields && p.Compared.Differing.Count > 0 {
 		b.WriteString("To keep the newer versions instead, run after the first sync: resonate conflicts resolve PATH -keep newer\n")
 	}

@@ -17,6 +17,13 @@ func TestRemovalNamesOtherMachines(t *testing.T) {
 	}
 }
 
+func TestPreviewOfAReturningMachine(t *testing.T) {
+	got := renderPreview(node.Preview{Returns: true, Compared: node.Comparison{Differing: node.Paths{Count: 1}}})
+	if !strings.Contains(got, "the changed version will be used") || strings.Contains(got, "conflict copy") || strings.Contains(got, "Nothing is deleted") {
+		t.Errorf("got %q, want that it catches up like any member", got)
+	}
+}
+
 func TestPreviewSaysWhoKeepsTheName(t *testing.T) {
 	for _, yields := range []bool{false, true} {
 		got := renderPreview(node.Preview{Yields: yields, Compared: node.Comparison{Differing: node.Paths{Count: 1}}})

@@ -116,7 +116,7 @@ func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
 	case len(shared) > 0:
 		addresses = n.named(shared)
 	case n.sharesPort(): // on loopback
-		addresses = []string{n.o.Shared.Addr().String()}
+		addresses = []string{onThisMachine(n.o.Shared.Addr())}
 	default:
 		return own, 0
 	}
@@ -124,6 +124,14 @@ func (n *Node) invitationAddresses() (addresses []string, ownPort int) {
 		addresses = append(addresses, own[0])
 	}
 	return addresses, ownPort
+}
+
+// onThisMachine returns the HOST:PORT at which a program on this machine reaches a listener.
+func onThisMachine(listener net.Addr) string {
+	if tcp, ok := listener.(*net.TCPAddr); ok && tcp.IP.IsUnspecified() {
+		return (&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: tcp.Port}).String()
+	}
+	return listener.String()
 }
 
 // CancelInvitation implements control.Cluster.
@@ -192,8 +200,8 @@ const nameTime = 300 * time.Millisecond
 
 // named returns addresses of this node, with a host name before them if one leads there.
 func (n *Node) named(own []string) []string {
-	if len(own) == 0 { // -listen is a loopback address, for nodes on this machine
-		return []string{n.Addr().String()}
+	if len(own) == 0 { // -listen is a loopback address, or the machine has no other
+		return []string{onThisMachine(n.Addr())}
 	}
 	_, port, _ := net.SplitHostPort(own[0])
 	host, err := os.Hostname()

@@ -35,7 +35,9 @@ type Preview struct {
 	Compared Comparison
 	// Yields says that the inviter's files keep their names, and those that differ here become conflict copies.
 	// Otherwise they are ordinary conflicts.
-	Yields   bool
+	Yields bool
+	// Returns says that this node has the index of an earlier member, so it knows which side has changed a file.
+	Returns  bool
 	ReadOnly bool // this node becomes a guest: it sends nothing, and files that differ here go to its history
 }
 
@@ -186,7 +188,9 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 		return w, nil
 	}
 	p := Preview{Inviter: w.machine(), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, ReadOnly: w.ReadOnly}
-	p.Yields = !p.ReadOnly && n.replica.IsNewcomer()
+	set := n.replica.Members()
+	p.Returns = !p.ReadOnly && set.Inherited(set.Key().ID(), nil)
+	p.Yields = !p.ReadOnly && !p.Returns && n.replica.IsNewcomer()
 	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
 	if p.Compared, err = compareTrees(treePages(ctx, n.replica), theirs); err != nil {
 		return w, err

@@ -313,7 +313,11 @@ func (n *Node) dialledLocked() []sshconn.Address {
 	if !n.dials() {
 		return nil
 	}
-	all := slices.Concat(n.peers, n.reach.joined)
+	all := slices.Clone(n.peers)
+	// A node that replaces a forgotten one has its addresses, but the members there refuse it until it has joined.
+	if set := n.replica.Members(); !n.o.Joining || n.mayBeMember.Load() || len(set.List()) > 1 || isGuest(set) {
+		all = append(all, n.reach.joined...)
+	}
 	if !n.o.OverSSH || n.syncs.Load() > 0 {
 		all = append(all, n.reach.logins...)
 	}

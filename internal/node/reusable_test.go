@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/folder/index"
 	"resonate/internal/network/members"
+	"resonate/internal/node/clone"
 	"resonate/internal/test/level"
 	"resonate/merkle"
 )
@@ -93,6 +96,46 @@ func TestEphemeralIsForgottenAndTold(t *testing.T) {
 	})
 	a.comes("upload", "photo")
 	e.comes("upload", "photo")
+}
+
+// TestEphemeralJoinsAgain has a forgotten node come back with an edit that it has not sent.
+func TestEphemeralJoinsAgain(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	a, e := newMachine(t, "a", map[string]string{"page": "old"}), newMachine(t, "e", nil)
+	code := a.inviteMany(control.Terms{Ephemeral: time.Hour})
+	if _, err := e.Join(t.Context(), a.address(), code, yes); err != nil {
+		t.Fatal(err)
+	}
+	e.comes("page", "old")
+	e.end()
+	e.write("page", "edited")
+	if err := clone.NoteRefused(e.replica.State(), clone.Expired); err != nil {
+		t.Fatal(err)
+	}
+	e.tune = append(e.tune, func(o *Options) { o.Joining = true })
+	e.start()
+	if got := e.dialled(); len(got) > 0 {
+		t.Errorf("before the join: got %v to dial, want nothing", got)
+	}
+	_, err := e.Join(t.Context(), a.address(), code, func(p Preview) (bool, error) {
+		if !p.Returns || p.Yields {
+			t.Errorf("got the preview %+v, want that of a returning node", p)
+		}
+		return true, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.comes("page", "edited")
+}
+
+func TestWildcardIsNoAddressToDial(t *testing.T) {
+	for bound, want := range map[string]string{"[::]:7001": "127.0.0.1:7001", "0.0.0.0:7001": "127.0.0.1:7001", "[::1]:7001": "[::1]:7001"} {
+		if got := onThisMachine(net.TCPAddrFromAddrPort(netip.MustParseAddrPort(bound))); got != want {
+			t.Errorf("%s: got %s, want %s", bound, got, want)
+		}
+	}
 }
 
 // age restarts machines with the traces of so many further nodes that have changed the folder, and have left.

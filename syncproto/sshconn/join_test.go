@@ -129,8 +129,8 @@ func TestJoinWithoutInvitation(t *testing.T) {
 	i := listenInviter(t)
 	i.open.Store(false)
 	i.run(t)
-	if _, err := joinAt(t, i, newTestIdentity(t), sesame); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "no invitation is open") {
-		t.Errorf("got %v, want ErrRefused, and that no invitation is open", err)
+	if _, err := joinAt(t, i, newTestIdentity(t), sesame); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "no invitation is open") || !strings.Contains(err.Error(), "cancelled") {
+		t.Errorf("got %v, want ErrRefused, and that no invitation is open, as after it was cancelled", err)
 	}
 	var seen [2]string
 	for n, user := range []string{joinUser, memberUser} {

@@ -134,7 +134,7 @@ func explainJoin(ctx context.Context, host *hostCheck, err error) error {
 	case forgottenRefusal:
 		return fmt.Errorf("%w: this %w there, and its key is no longer valid", ErrRefused, ErrForgotten)
 	case trustRefusal:
-		return fmt.Errorf("%w: %w", ErrRefused, uninvited("no invitation is open there: the code has expired, or was used"))
+		return fmt.Errorf("%w: %w", ErrRefused, uninvited("no invitation is open there: the code has expired, or was used or cancelled"))
 	case crowdRefusal:
 		return fmt.Errorf("%w: %w", ErrRefused, errCrowd)
 	case guessRefusal:
