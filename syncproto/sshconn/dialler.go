@@ -212,7 +212,8 @@ func (m *Mesh) setState(d *dialler, p PeerState) {
 		p.Since = d.state.Since
 	}
 	_, served := errors.AsType[serveError](p.Err) // the peer's reason may have reached serve before its farewell did
-	if p.State == Connecting || p.State == Refused && isExplainedRefusal(d.state.Err) && !isExplainedRefusal(p.Err) && !served {
+	hasReason := isExplainedRefusal(p.Err) || served || errors.Is(p.Err, ErrForgotten)
+	if p.State == Connecting || p.State == Refused && isExplainedRefusal(d.state.Err) && !hasReason {
 		p.Err = d.state.Err // keep the earlier error: a refused handshake says less than a farewell did
 	}
 	d.state = p

@@ -2,11 +2,12 @@ package sshconn
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 )
 
 // A peer that refuses a session may give its reason in a farewell, or to the function that serves the session, which
-// returns it. Either replaces an earlier reason; a refusal in the handshake, which has none, does not.
+// returns it. Either replaces an earlier reason; a refusal in the handshake does so only for a removal.
 func TestNewestReasonIsShown(t *testing.T) {
 	earlier := &FarewellError{Reason: "paused", refused: true}
 	for _, row := range []struct {
@@ -17,6 +18,7 @@ func TestNewestReasonIsShown(t *testing.T) {
 		{"farewell", &FarewellError{Reason: "paused until noon", refused: true}, true},
 		{"returned by serve", serveError{errors.New("paused until noon")}, true},
 		{"handshake", ErrRefused, false},
+		{"removal", fmt.Errorf("%w: this %w", ErrRefused, ErrForgotten), true},
 	} {
 		m, d := new(Mesh), new(dialler)
 		for _, p := range []PeerState{{State: Refused, Err: earlier}, {State: Connecting}, {State: Refused, Err: row.later}} {
