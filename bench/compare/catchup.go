@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 )
@@ -112,7 +113,7 @@ func (c *catchUp) joinsEqual(ctx context.Context) error {
 
 // movesEach times files that are moved one by one, while the daemons run.
 func (c *catchUp) movesEach(ctx context.Context) error {
-	n := 20_000 * c.o.scale / c.size.shrink
+	n := c.many(20_000)
 	const target = "sorted"
 	err := errors.Join(makeFiles(filepath.Join(c.p.a, c.top), n), os.Mkdir(filepath.Join(c.p.a, target), 0o755))
 	if err != nil {
@@ -213,7 +214,7 @@ func (c *catchUp) row(ctx context.Context, title string, act func() error, want 
 	if c.p.line != nil && c.p.line.rate > 0 {
 		title += fmt.Sprintf(", %d Mbit/s", c.p.line.rate)
 	}
-	if err := c.readyMachine(min(warmedForTree*int64(c.o.scale), warmedForAny)); err != nil {
+	if err := c.readyMachine(min(warmedForTree*int64(math.Ceil(c.o.scale)), warmedForAny)); err != nil {
 		return err
 	}
 	traffic := c.meterOf(c.p)

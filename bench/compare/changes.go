@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,9 +17,9 @@ type change func() ([]condition, error)
 
 func unchanged() ([]condition, error) { return nil, nil }
 
-// plant makes the tree in folder a, of as many copies of the sources as -scale says.
+// plant makes the tree in folder a, of as many copies of the sources as -scale says, rounded up.
 func (c *catchUp) plant(ctx context.Context) error {
-	for i := range c.o.scale {
+	for i := range int(math.Ceil(c.o.scale)) {
 		if err := copySources(ctx, c.series, filepath.Join(c.p.a, c.top, strconv.Itoa(i))); err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -148,16 +147,13 @@ func makeChain(top string, n int) error {
 
 // reportPeak reports the highest resident set sizes that the tool's processes have had: the largest, and their sum.
 func reportPeak(s *series, p *pair, title string) {
-	var most, sum int64
+	var most, sum float64
 	for _, process := range p.procs.family() {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", process.pid)) // it may have ended
-		_, rest, _ := bytes.Cut(text, []byte("VmHWM:"))
-		var kib int64
-		_, _ = fmt.Sscan(string(rest), &kib)
-		most, sum = max(most, kib), sum+kib
+		peak := statusMiB(process.pid, "VmHWM")
+		most, sum = max(most, peak), sum+peak
 	}
 	if most > 0 {
-		s.report.add(title+", peak memory of the largest process (RSS), MiB", p.tool.name, float64(most)/(1<<10))
-		s.report.add(title+", peak memory of all processes (RSS), MiB", p.tool.name, float64(sum)/(1<<10))
+		s.report.add(title+", peak memory of the largest process (RSS), MiB", p.tool.name, most)
+		s.report.add(title+", peak memory of all processes (RSS), MiB", p.tool.name, sum)
 	}
 }

@@ -156,14 +156,14 @@ func overLine(name, title string, fill func(ctx context.Context, s *series, dir 
 	}}
 }
 
-// makeJSON writes 50,000 JSON files of 70 to 1,300 bytes that resemble each other.
-func makeJSON(_ context.Context, s *series, top string) error {
+// makeJSON writes n JSON files of 70 to 1,300 bytes that resemble each other.
+func makeJSON(top string, n int) error {
 	type item struct {
 		Name  string   `json:"name"`
 		Price int      `json:"price"`
 		Tags  []string `json:"tags"`
 	}
-	for i := range 50_000 / s.size.shrink {
+	for i := range n {
 		dir := filepath.Join(top, strconv.Itoa(i/filesPerDirectory))
 		if i%filesPerDirectory == 0 {
 			if err := os.Mkdir(dir, 0o755); err != nil {

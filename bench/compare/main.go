@@ -10,7 +10,7 @@
 // interface are the tool's. The workloads line-* put the second folder behind a rate-limited line, and -delay puts it
 // behind a line with a round-trip time. The workloads save-* time the saves of a document while something else goes on,
 // with a disk for each side. The workloads of catching up are in catchup.go. A pass is timed until it exits, and where
-// the folders begin equal, resonate is asked.
+// the folders begin equal, resonate is asked. The workloads day-* count the CPU time of everyday work (day.go).
 //
 //	go run ./bench/compare -work /dev/shm -runs 3
 package main
@@ -57,7 +57,8 @@ type options struct {
 	before           string // another binary of resonate; "": none
 	tools, workloads []string
 	tree             string // "": the sources of Go
-	runs, scale      int
+	runs             int
+	scale            float64
 	files, nodes     []int
 	rates            []int // Mbit/s
 	quick, brief     bool
@@ -76,11 +77,11 @@ func parse(args []string, errors io.Writer) (options, error) {
 	flags.BoolVar(&o.quick, "quick", false, "a fraction of every size, to see that all of it works")
 	flags.BoolVar(&o.brief, "brief", false, "end the workloads source, small and flat after the first sync")
 	flags.StringVar(&o.tree, "tree", "", "use the files in `DIR` instead of the sources of Go")
-	flags.IntVar(&o.scale, "scale", 1, "so many times the files in the workloads return, equal, moves and pass-*")
+	flags.Float64Var(&o.scale, "scale", 1, "so many times the files in the workloads return, equal, moves, pass-* and day-*")
 	flags.BoolVar(&o.slow, "slow", false, "run the workloads return, equal, moves and pass-ssh over a line of 20 Mbit/s")
 	flags.DurationVar(&o.delay, "delay", 0, "join the two sides by a line with this round-trip `TIME`, such as 5ms for Wi-Fi")
 	tools := flags.String("tools", strings.Join(titles(toolbox), ","), "the `TOOLS`, with commas between")
-	cases := flags.String("cases", strings.Join(titles(workloads), ","), "the `WORKLOADS`, with commas between")
+	cases := flags.String("cases", strings.Join(titles(workloads), ","), "the `WORKLOADS`, with commas between; day-* names several")
 	files := flags.String("files", "100000", "the `NUMBERS` of files of the workloads small and flat, with commas between")
 	nodes := flags.String("nodes", "3,10", "the `NUMBERS` of nodes of the workload nodes, with commas between")
 	rates := flags.String("rates", "100,1000", "the `RATES` of the workloads line-*, in Mbit/s, with commas between")
@@ -90,8 +91,8 @@ func parse(args []string, errors io.Writer) (options, error) {
 	if flags.NArg() > 0 {
 		return o, fmt.Errorf("unknown operand %q: there are only flags", flags.Arg(0))
 	}
-	if o.scale < 1 {
-		return o, fmt.Errorf("-scale %d: want at least 1", o.scale)
+	if o.scale <= 0 {
+		return o, fmt.Errorf("-scale %v: want more than 0", o.scale)
 	}
 	if o.delay < 0 {
 		return o, fmt.Errorf("-delay %v: want at least 0", o.delay)
@@ -197,17 +198,23 @@ func measure(ctx context.Context, o options, traffic meter, out, notes io.Writer
 func pick[T interface{ title() string }](all []T, wanted []string) ([]T, error) {
 	var out []T
 	for _, t := range all {
-		if slices.Contains(wanted, t.title()) {
+		if slices.ContainsFunc(wanted, func(w string) bool { return matches(w, t.title()) }) {
 			out = append(out, t)
 		}
 	}
 	known := titles(all)
 	for _, w := range wanted {
-		if !slices.Contains(known, w) {
+		if !slices.ContainsFunc(known, func(title string) bool { return matches(w, title) }) {
 			return nil, fmt.Errorf("%q is unknown: there are %s", w, strings.Join(known, ", "))
 		}
 	}
 	return out, nil
+}
+
+// matches reports whether a name matches a pattern of the shell. A malformed pattern matches nothing.
+func matches(pattern, name string) bool {
+	ok, _ := filepath.Match(pattern, name)
+	return ok
 }
 
 func titles[T interface{ title() string }](all []T) []string {

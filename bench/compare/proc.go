@@ -115,6 +115,14 @@ func parseWritten(text []byte) (n int64) {
 	return n
 }
 
+// statusMiB returns an amount of memory from /proc/PID/status, or 0 if the process has ended: proc_pid_status(5).
+func statusMiB(pid int, field string) (n float64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := bytes.Cut(text, []byte(field+":"))
+	_, _ = fmt.Sscan(string(rest), &n)
+	return n / (1 << 10)
+}
+
 func readPSS(pid int) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {

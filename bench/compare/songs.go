@@ -44,7 +44,7 @@ func (c *catchUp) retagsSongs(ctx context.Context) error {
 // writeSongs writes the same songs each time, and returns the conditions under which folder b has their new size.
 func (c *catchUp) writeSongs(folder, album string) (want []condition, err error) {
 	sound, random := make([]byte, songBytes), noise(7)
-	for i := range max(1, songCount*c.o.scale/c.size.shrink) {
+	for i := range c.many(songCount) {
 		_, _ = random.Read(sound) // it never fails
 		name := filepath.Join(c.top, fmt.Sprintf("%03d.mp3", i))
 		song := slices.Concat(fmt.Appendf(nil, "ID3 title=Song %d album=%s\n", i, album), sound)

@@ -23,6 +23,7 @@ type workload struct {
 	line  bool    // it runs over a line, once for each of -rates
 	slow  bool    // it runs over a line of slowRate
 	disks bool    // each side has a disk of its own
+	own   shape   // the line that it needs, if it is not zero
 	route route   // of a workload of catching up; else 0
 	run   func(ctx context.Context, s *series, p *pair) error
 }
@@ -30,7 +31,7 @@ type workload struct {
 func (w workload) title() string { return w.name }
 
 // workloads holds all of them, in the order in which they are run.
-var workloads = []workload{
+var workloads = append([]workload{
 	{name: "first", needs: updates, run: firstFile},
 	{name: "source", needs: copies, run: sourceTree},
 	{name: "large", needs: copies, run: largeFile},
@@ -52,11 +53,13 @@ var workloads = []workload{
 	passToDisk.workload("pass-disk", (*catchUp).passes),
 	passOverSSH.workload("pass-ssh", (*catchUp).passes),
 	overLine("line-source", "Sources of Go", copySources),
-	overLine("line-json", "JSON files", makeJSON),
+	overLine("line-json", "JSON files", func(_ context.Context, s *series, dir string) error {
+		return makeJSON(dir, 50_000/s.size.shrink)
+	}),
 	overLine("line-log", "A log", makeLog),
 	overLine("line-noise", "Random bytes", makeNoise),
 	saveNotes, savePhotos, saveFilm, saveDisk, saveTrees, saveIdle,
-}
+}, dayWorkloads...)
 
 // small and flat are the workloads that are run once for each number of -files.
 const (
@@ -105,6 +108,9 @@ type series struct {
 	report  *report
 	leftOut []string // tools and workloads already reported as left out
 }
+
+// many returns a number of files, as -scale and -quick change it.
+func (s *series) many(n int) int { return max(1, int(float64(n)*s.o.scale)/s.size.shrink) }
 
 // runAll has one tool do one workload, in all its sizes and over all its lines.
 func (s *series) runAll(ctx context.Context, w workload, t tool) error {
@@ -165,6 +171,8 @@ func (o options) shapes(w workload) (all []shape) {
 			all = append(all, shape{rate, fastBucket, o.delay})
 		}
 		return all
+	case w.own != shape{}:
+		return []shape{{w.own.rate, w.own.bucket, o.delay}}
 	case w.slow || o.slows(w):
 		return []shape{{slowRate, slowBucket, o.delay}}
 	case w.route == passToDisk:
