@@ -11,7 +11,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -177,8 +176,6 @@ func (e *Endpoint) serveDevice(ctx context.Context, g *pendingConn) {
 		return
 	}
 	w.SetDeadline(time.Time{})
-	// The joiner relies on the packet sizes of the nodes' ciphers.
-	w.encrypted.Store(slices.Contains(algorithms().Ciphers, c.Conn.(ssh.AlgorithmsConnMetadata).Algorithms().Write.Cipher))
 	s := &deviceSessions{e, c, c.Permissions.ExtraData[deviceKey{}].(Device)}
 	all.Go(func() { ssh.DiscardRequests(requests) })
 	if release := d.take(deviceUse{name: c.User()}, maxDeviceConnections); release != nil {

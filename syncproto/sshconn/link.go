@@ -49,7 +49,6 @@ type link struct {
 }
 
 func newLink(conn ssh.Conn, w *wire, key ssh.PublicKey, channels <-chan ssh.NewChannel, requests <-chan *ssh.Request) *link {
-	w.encrypted.Store(true)
 	return &link{
 		conn: conn, wire: w, key: key, peer: idOf(key), channels: channels, requests: requests,
 		kick: make(chan struct{}, 1), probed: make(chan struct{}, 1), gone: make(chan struct{}), joined: make(chan struct{}),

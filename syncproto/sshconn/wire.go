@@ -20,9 +20,6 @@ type wire struct {
 
 	byChannel atomic.Bool // the limits apply to its channels instead: see single.go
 
-	encrypted atomic.Bool // the handshake is over
-	joiner    packetJoiner
-
 	began time.Time
 	last  atomic.Int64 // time of the last read, in nanoseconds since began
 	bytes atomic.Int64 // received
@@ -62,13 +59,6 @@ func (r heardReader) Read(p []byte) (int, error) {
 }
 
 func (w *wire) Write(p []byte) (int, error) {
-	if w.encrypted.Load() {
-		return w.joiner.write(p, w.send)
-	}
-	return w.send(p)
-}
-
-func (w *wire) send(p []byte) (int, error) {
 	w.sent.Add(int64(len(p)))
 	return w.limits().write(w.ctx, w.Conn, p, w.bulk.Load())
 }
