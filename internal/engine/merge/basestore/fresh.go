@@ -14,7 +14,8 @@ const (
 	// meanwhile need not be packed at all.
 	Delay = 500 * time.Millisecond
 
-	maxBytes = 32 << 20
+	maxBytes     = 32 << 20
+	crowdedBytes = 4 << 20
 )
 
 // FreshTexts are the texts in memory. The zero value is empty. It is not safe for concurrent use.
@@ -38,9 +39,9 @@ func (t *FreshTexts) Full() bool {
 	return t.size+MaxText > maxBytes || len(t.byHash) >= DefaultMaxTexts
 }
 
-// Crowded reports whether half of the room is used. Texts are then due at once.
+// Crowded reports whether the texts take more memory than edits need. They are then due at once.
 func (t *FreshTexts) Crowded() bool {
-	return t.size > maxBytes/2 || len(t.byHash) > DefaultMaxTexts/2
+	return t.size > crowdedBytes || len(t.byHash) > DefaultMaxTexts/2
 }
 
 // Get returns the text with a hash, or nil.

@@ -176,6 +176,9 @@ func (k *Keeper) isNewText(path string, h merkle.Hash, data []byte) bool {
 	if !k.Enabled() || !k.wants(path) || len(data) == 0 || len(data) > basestore.MaxText || k.fresh.Full() || k.fresh.Use(path, h) {
 		return false
 	}
+	if !k.Hurried && k.fresh.Crowded() && k.rush.Lasts(time.Now()) > 0 && !k.tree.Get(path).Live() {
+		return false // nothing is packed during a rush, so the new file is read after it
+	}
 	if textmerge.Check(data) != nil {
 		k.noteNoText(h)
 		return false
@@ -265,7 +268,7 @@ func (k *Keeper) read(files []file) {
 		k.loop.Post(func() {
 			k.working = false
 			for i, f := range files {
-				k.Keep(f.path, f.content, texts[i])
+				k.Adopt(f.path, f.content, texts[i])
 			}
 		})
 	})

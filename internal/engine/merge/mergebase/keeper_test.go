@@ -1,6 +1,7 @@
 package mergebase
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,21 @@ func TestFinishStoresFreshQueuedAndUnlistedTexts(t *testing.T) {
 	k.KeepLater("text1", texts["text1"])
 	k.Finish(time.Now().Add(time.Hour))
 	wantStored(t, k, texts)
+}
+
+func TestRushKeepsFewNewTextsInMemory(t *testing.T) {
+	f := fixture.New(t)
+	f.Sync("edited", "first\n")
+	k := New(true, f.Folder, f.History, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	defer k.Close()
+	k.CountNew(1000, time.Now().Add(time.Hour))
+	text := bytes.Repeat([]byte("line\n"), basestore.MaxText/5)
+	for i := range 100 {
+		k.Keep(fmt.Sprint("new", i), merkle.Hash{1, byte(i)}, text)
+	}
+	if k.Keep("edited", merkle.Hash{2}, text); k.fresh.Len() > 20 || k.InMemory(merkle.Hash{2}) == nil {
+		t.Errorf("%d texts are in memory, want a few, and the edit among them", k.fresh.Len())
+	}
 }
 
 // A servingHost is sending files to a peer all the time.
