@@ -22,7 +22,7 @@ import (
 func playPatch(t *testing.T, env ...string) string {
 	p := newPair(t, true)
 	a, b := p.publisher, p.receiver
-	first := make([]byte, historydir.MinDeltaSize)
+	first := make([]byte, 8*historydir.MinDeltaSize)
 	rand.NewChaCha8([32]byte{}).Read(first)
 	second, third := slices.Clone(first), slices.Clone(first)
 	second[1<<20]++

@@ -194,6 +194,9 @@ func (ap *applier) commitFile(p *placer.Prepared, keep func(placer.Displaced)) e
 		ap.keepUsersMetadata(res.Displaced.Temp, path)
 	}
 	ap.setDisk(path, res.Disk, p.Blocks)
+	if p.Does == placer.Swap {
+		ap.rereadForPatch(path, res.Disk)
+	}
 	if res.Linked {
 		ap.linkedTo(p.Entry, res.Disk)
 	}

@@ -51,6 +51,15 @@ func (ap *applier) recordPlaced(disk *index.Disk, info safefs.Info) {
 	}
 }
 
+// rereadForPatch schedules a read of a file that has replaced another, if only the doubt of recordPlaced would keep its
+// next version from being a patch.
+func (ap *applier) rereadForPatch(path string, d index.Disk) {
+	if d.Size >= historydir.MinDeltaSize && d.Size < longFile && !ap.tick.IsCoarse() && !ap.o.Lazy {
+		ap.reread.AfterTick(path, time.Now().Add(time.Duration(ap.tick)))
+		ap.loop.WakeIn(time.Duration(ap.tick))
+	}
+}
+
 // rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
 // the directory is watched, a write raises no event, and would leave the times as they are.
 func (ap *applier) rereadStaged(path string, now time.Time) {

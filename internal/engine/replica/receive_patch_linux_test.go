@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/historydir"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 	"resonate/pkg/fs/safefs"
@@ -31,7 +30,7 @@ type patchPair struct {
 func newPatchPair(t *testing.T) *patchPair {
 	p := startPatchPair(t)
 	made := t.TempDir() + "/f"
-	writeFile(t, made, noise(1, historydir.MinDeltaSize+1<<20))
+	writeFile(t, made, noise(1, longFile+1<<20))
 	p.must(os.Rename(made, p.a.path("f")))
 	p.arrives()
 	p.edit(1 << 20)
@@ -140,7 +139,7 @@ func TestPatchedImage(t *testing.T) {
 	p.wantPatches(0)
 	p.edit(3 << 20)
 	grown := t.TempDir() + "/f"
-	p.must(errors.Join(os.WriteFile(grown, []byte(p.read(p.a)), 0o600), os.Truncate(grown, historydir.MinDeltaSize+2<<20), os.Rename(grown, p.a.path("f"))))
+	p.must(errors.Join(os.WriteFile(grown, []byte(p.read(p.a)), 0o600), os.Truncate(grown, longFile+2<<20), os.Rename(grown, p.a.path("f"))))
 	p.arrives()
 	p.edit(0)
 	sameFolders(t, p.a, p.b)
@@ -160,6 +159,26 @@ func TestPatchedImage(t *testing.T) {
 	_, err = p.b.replica().Restore(t.Context(), "f", kept[len(kept)-1].Time.Add(-time.Microsecond))
 	p.must(err)
 	holds(t, tree{"f": p.versions[0]}, p.a, p.b)
+}
+
+// TestPatchOfAShorterFile edits a file whose record is in doubt after each swap, until the receiver has read it.
+func TestPatchOfAShorterFile(t *testing.T) {
+	level.Slow(t)
+	p := startPatchPair(t)
+	made := t.TempDir() + "/f"
+	writeFile(t, made, noise(1, longFile/2))
+	p.must(os.Rename(made, p.a.path("f")))
+	p.arrives()
+	for i := range 3 {
+		p.edit(int64(i))
+		until(t, "b has read the file", func() (known bool) {
+			r := p.b.replica()
+			p.must(r.loop.Do(t.Context(), func() { known = r.knownAt("f") != nil && !r.at("f").is(beingRead) }))
+			return known
+		})
+	}
+	p.wantPatches(2)
+	p.wantKept(p.earlier())
 }
 
 // TestPatchedLog appends to a log. A reader at the receiver has to find a version that was written, each time.

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/folder/historydir"
 	"resonate/internal/test/level"
 )
 
@@ -49,8 +48,8 @@ func TestRestoreADifferenceFromAPeer(t *testing.T) {
 	level.E2E(t)
 	needsLinux(t, "leases")
 	t.Parallel()
-	data := make([]byte, historydir.MinDeltaSize+1<<20)
-	rand.NewChaCha8([32]byte{}).Read(data[:historydir.MinDeltaSize]) // it ends with a hole
+	data := make([]byte, longFile+1<<20)
+	rand.NewChaCha8([32]byte{}).Read(data[:longFile]) // it ends with a hole
 	first := tree{"f": string(data)}
 	a, b, _ := sharing(t, first)
 	then := time.Now()

@@ -29,8 +29,8 @@ type patchedImage struct {
 
 func newPatchedImage(t *testing.T) *patchedImage {
 	h := &patchedImage{keptImage: keepImage(t, 0)}
-	data := make([]byte, MinDeltaSize+2<<20)
-	rand.NewChaCha8([32]byte{}).Read(data[:MinDeltaSize]) // it ends with a hole
+	data := make([]byte, imageSize+2<<20)
+	rand.NewChaCha8([32]byte{}).Read(data[:imageSize]) // it ends with a hole
 	h.keep(time.Now().Add(-time.Hour), data)
 	h.previous, h.now = [][]byte{data}, flipped(data, 1<<20)
 	h.must(errors.Join(os.Mkdir(h.full("d"), 0o755), os.WriteFile(h.full("d/image"), h.now, 0o644)))
@@ -133,7 +133,7 @@ func TestPatches(t *testing.T) {
 	h := newPatchedImage(t)
 	for _, edit := range []func(old []byte) []byte{
 		func(old []byte) []byte { return flipped(old, 0, 5<<20) },
-		func(old []byte) []byte { return flipped(old, MinDeltaSize+1<<20) }, // in the hole
+		func(old []byte) []byte { return flipped(old, imageSize+1<<20) }, // in the hole
 		func(old []byte) []byte { return slices.Concat(old, []byte("one more line\n")) },
 		func(old []byte) []byte { return old[:len(old)-300_000] },
 		func(old []byte) []byte { return slices.Concat(old, make([]byte, 600_000)) },
@@ -247,7 +247,7 @@ func TestPatchThatIsCutShort(t *testing.T) {
 				}
 				return nil
 			}
-			next := flipped(h.now, 3<<20, MinDeltaSize+1<<20)[:len(h.now)-1]
+			next := flipped(h.now, 3<<20, imageSize+1<<20)[:len(h.now)-1]
 			swap := func(string) error { h.fault = kill; return errors.New("refused") }
 			if swapped {
 				h.fault, swap = kill, h.swapIn(next)

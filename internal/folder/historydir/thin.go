@@ -20,7 +20,7 @@ import (
 
 const (
 	// MinDeltaSize is the smallest file size, in bytes, for which versions are stored as differences.
-	MinDeltaSize = 8 << 20
+	MinDeltaSize = 1 << 20
 	// CompactAfter is how long a version stays whole. Until then, a failed put may take it back.
 	CompactAfter = time.Minute
 )

@@ -18,6 +18,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// imageSize is the size of the large files of the tests, in bytes.
+const imageSize = 8 << 20
+
 // A keptImage is a folder whose history has some versions of the large file "d/image", one an hour.
 type keptImage struct {
 	*History
@@ -37,8 +40,8 @@ func keepImage(t *testing.T, n int) *keptImage {
 		Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler), Fault: func(l safefs.Label) error { return h.fault(l) },
 	}
 	h.History = openForTest(t, h.options)
-	data := make([]byte, MinDeltaSize+1<<20)
-	rand.NewChaCha8([32]byte{}).Read(data[:MinDeltaSize]) // it ends with a hole
+	data := make([]byte, imageSize+1<<20)
+	rand.NewChaCha8([32]byte{}).Read(data[:imageSize]) // it ends with a hole
 	for i := range n {
 		data = slices.Insert(slices.Clone(data), 1<<19, []byte("0123456789")...)
 		data[(i+1)<<20]++
@@ -118,7 +121,7 @@ func TestWhatMayStillChangeStaysWhole(t *testing.T) {
 			return thinNow
 		},
 		"other content": func(h *keptImage, newest string) time.Time {
-			h.must(os.WriteFile(newest, bytes.Repeat([]byte("x"), MinDeltaSize), 0o640))
+			h.must(os.WriteFile(newest, bytes.Repeat([]byte("x"), imageSize), 0o640))
 			return thinNow
 		},
 	} {
