@@ -66,10 +66,8 @@ func takeEncoder(l level) *encoder {
 	encodersUsed.Add(1)
 	e, ok := encoders[l].Get().(*encoder)
 	if !ok {
-		window := maxWindow
-		if l == levelFastest {
-			window = merkle.MaxBlock // enough for one block
-		}
+		// An encoder takes twice its window, and a decoder once.
+		window := map[level]int{levelFastest: merkle.MaxBlock, levelDefault: maxWindow / 2, levelBetter: maxWindow}[l]
 		speed := map[level]zstd.EncoderLevel{
 			levelFastest: zstd.SpeedFastest, levelDefault: zstd.SpeedDefault, levelBetter: zstd.SpeedBetterCompression,
 		}[l]
