@@ -52,6 +52,7 @@ type Conn struct {
 	contents int       // of those, the bytes up to the end of the last message that has contents of files
 	paused   bool      // the writer is to see whether its burst has ended
 	rootsOut rootHistory
+	gain     gainMeter
 	begun    bool  // something was sent
 	err      error // why nothing more can be sent
 }
@@ -223,6 +224,7 @@ func (c *Conn) wrote(n int) {
 	c.queued -= n
 	c.contents = max(0, c.contents-n)
 	after := c.queued
+	c.gain.wrote(n, c.bytesSent.Load())
 	c.mu.Unlock()
 	if before >= lowQueued && after < lowQueued {
 		select {

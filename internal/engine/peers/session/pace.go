@@ -210,13 +210,15 @@ type meteredLink interface {
 	ControlBacklog() (bytes, rate int64)
 }
 
-// backlog returns how many bytes wait to be sent over the control stream, and the budget for them.
+// backlog returns how many bytes wait to be sent over the control stream, and the budget for them. The line's
+// figures are of compressed bytes, and the results of the bytes before compression.
 func (p *Peer) backlog() (bytes, budget int) {
 	bytes, budget = p.conn.Queued()+p.loadBytes, maxBudget
 	if link, ok := p.Link.(meteredLink); ok {
 		waiting, rate := link.ControlBacklog()
-		bytes += int(waiting)
-		budget = int(min(max(float64(rate)*budgetTime.Seconds(), minBudget), maxBudget))
+		gain := p.conn.Gain()
+		bytes += int(gain * float64(waiting))
+		budget = int(min(gain*max(float64(rate)*budgetTime.Seconds(), minBudget), maxBudget))
 	}
 	return bytes, budget
 }
