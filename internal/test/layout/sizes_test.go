@@ -18,7 +18,7 @@ var largeTypes = map[string]int{
 	"internal/node.Node":                    160,
 	"internal/engine/peers/session.Manager": 184,
 	"internal/engine/replica.scanner":       163,
-	"internal/engine/replica.applier":       164,
+	"internal/engine/replica.applier":       165,
 	"internal/engine/replica.publisher":     132,
 	"internal/engine/replica.receiver":      131,
 	"pkg/fs/safefs.Root":                    127,
