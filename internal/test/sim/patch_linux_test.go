@@ -29,7 +29,7 @@ var undoPoints = []string{"patch.undo", "patch.restore", "patch.restore +3", "pa
 
 // patchedText returns three versions of a large file. The last differs at both ends.
 var patchedText = sync.OnceValue(func() [3]string {
-	body := countUpTo(8*historydir.MinDeltaSize)
+	body := countUpTo(8 * historydir.MinDeltaSize)
 	return [3]string{"1" + body, "2" + body, "3" + body + "end"}
 })
 
