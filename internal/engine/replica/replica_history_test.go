@@ -296,12 +296,16 @@ func TestClockOfAPeerIsReported(t *testing.T) {
 		if got := p.Skew.Ahead(now); got != 0 || p.Skew == (peer{}).Skew {
 			t.Errorf("skew: got %v, want that the peer has reported a time like ours", got)
 		}
-		p.Skew.Heard(now.Add(-time.Hour).UnixMicro(), now)
-		r.sessions.Tend(now)
 	})
-	if got := a.status().Peers[0].ClockAheadSeconds; got > -3590 || got < -3610 {
-		t.Errorf("clock in the status: got %d s, want -3600", got)
-	}
+	until(t, "a clock that is an hour behind in the status", func() bool { // the peer may report its true time meanwhile
+		a.inLoop(func(r *Replica) {
+			now := time.Now()
+			r.peers[b.replica().self].Skew.Heard(now.Add(-time.Hour).UnixMicro(), now)
+			r.sessions.Tend(now)
+		})
+		ahead := a.status().Peers[0].ClockAheadSeconds
+		return ahead >= -3610 && ahead <= -3590
+	})
 	if !strings.Contains(a.log.String(), "clock differs") {
 		t.Error("the log does not name the clock")
 	}
