@@ -82,6 +82,28 @@ func TestNewestVersionBypassesAFullNode(t *testing.T) {
 	}
 }
 
+// A few changes in each of many directories all count as edits, and some overtake the others.
+func TestChangesOfModesSendNoContents(t *testing.T) {
+	const files = 1000
+	scenario(t, "node A\nnode B\nagree", func(c *cluster) {
+		a, name := c.nodes[0], func(i int) string { return fmt.Sprint("d", i/5, "/f", i) }
+		for i := range files {
+			a.write(name(i), incompressible(i, 8000))
+		}
+		c.awaitFile(name(files-1), incompressible(files-1, 8000), c.nodes[1])
+		c.awaitSync()
+		time.Sleep(10 * time.Second)
+		_, bytes := c.sentDuring(func() {
+			for i := range files {
+				c.must(os.Chmod(filepath.Join(a.dir, name(i)), 0o600))
+			}
+		})
+		if t.Log(bytes); bytes > 200*files {
+			t.Errorf("%d bytes were sent, want at most %d", bytes, 200*files)
+		}
+	})
+}
+
 // One node drops the tombstones of a moved directory before the other. That must not make them compare their trees.
 func TestMoveIsAnnouncedWithoutItsFiles(t *testing.T) {
 	const files = 100

@@ -138,7 +138,7 @@ func (s *Manager) overtake(p *Peer) (sent bool) {
 		for _, dir := range slices.Backward(above) {
 			o.addPath(dir, false)
 		}
-		if o.addPath(path, true); !p.withFiles[path] {
+		if o.addPath(path, p.queued[path]); !p.withFiles[path] {
 			p.unqueueOne(path)
 		}
 	}
