@@ -228,6 +228,7 @@ func TestInvalidRulesAreDeletedByAPeer(t *testing.T) {
 	b.write("d/secret", "b's")
 	a.remove("d/" + rule)
 	until(t, "the rule file is deleted", func() bool { return b.tree()["d/"+rule] == "" })
+	b.inLoop(func(*Replica) {}) // the turn that has deleted it still decides which files stay ignored
 	b.write("d/later", "b's")
 	until(t, "d syncs again", func() bool { return a.tree()["d/later"] != "" })
 	if settled(t, a, b); a.tree()["d/secret"] != "" {
