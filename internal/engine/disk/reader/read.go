@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"time"
 
 	"resonate/internal/engine/disk/changecheck"
@@ -19,10 +18,10 @@ import (
 const LongFile = 8 << 20
 
 // A worker is the state of one goroutine. It uses only those fields of the pool that never change.
-type worker struct{ pool *Pool }
-
-// splitBuffers has the buffers of merkle.Split. An idle worker keeps none.
-var splitBuffers = sync.Pool{New: func() any { return new([]byte) }}
+type worker struct {
+	pool *Pool
+	buf  []byte
+}
 
 // readBatch reads files of one lane. It stores the results of groups, and returns the others.
 func (w *worker) readBatch(batch []task) (single []Result) {
@@ -68,9 +67,7 @@ func (w *worker) read(f *safefs.Reader, res *Result) (err error) {
 	case tracked.IsPartial():
 		res.Blocks, err = tracked.Recut(source, before.Size)
 	case before.Size < LongFile:
-		buf := splitBuffers.Get().(*[]byte)
-		res.Blocks, *buf, err = merkle.Split(source, *buf)
-		splitBuffers.Put(buf)
+		res.Blocks, w.buf, err = merkle.Split(source, w.buf)
 	default:
 		res.Blocks, err = p.long.SplitLong(res.Path, source, before)
 	}
