@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"io/fs"
 	"maps"
 	"time"
 )
@@ -48,6 +49,15 @@ func (ps *paces) set(rel string, p pace) {
 		maps.DeleteFunc(ps.files, func(_ string, old pace) bool { return p.reported.After(old.rested) })
 	}
 	ps.files[rel] = p
+}
+
+// paceOf is paces.of, as far as Options.MayPause allows. A large open file pauses in any case.
+func (w *Watcher) paceOf(rel string, fi fs.FileInfo, now time.Time) pace {
+	p := w.paces.of(rel, now)
+	if p.reports == 0 || w.o.MayPause == nil || w.o.MayPause(rel) || w.t.isLarge(fi) && w.o.Busy(rel) {
+		return p
+	}
+	return pace{}
 }
 
 // unit returns the time of which the pauses of a file are multiples. inFull says that its whole size counts.

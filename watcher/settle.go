@@ -84,7 +84,7 @@ type settler struct {
 func (w *Watcher) newSettler(rel string, fi fs.FileInfo, c Change, now time.Time) settler {
 	return settler{
 		since: now, unchangedSince: now, next: now.Add(w.t.settleMin), delay: w.t.settleMin, size: fi.Size(),
-		mtime: fi.ModTime(), change: c, pace: w.paces.of(rel, now), unit: w.t.unit(allocatedSize(fi), false),
+		mtime: fi.ModTime(), change: c, pace: w.paceOf(rel, fi, now), unit: w.t.unit(allocatedSize(fi), false),
 	}
 }
 

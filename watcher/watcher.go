@@ -71,6 +71,8 @@ type Options struct {
 	Wanted func() bool
 	// Ordered reports whether no change may be reported before a file that was closed earlier. It may be nil.
 	Ordered func() bool
+	// MayPause reports whether a file that changes again may pause. If not, its pace starts over. It may be nil.
+	MayPause func(rel string) bool
 }
 
 // timing holds the durations that tests shorten.

@@ -28,15 +28,18 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"resonate/internal/control"
 	"resonate/internal/engine/device"
 	"resonate/internal/engine/disk/recent"
 	"resonate/internal/engine/lock/fileapi"
+	"resonate/internal/engine/lock/permits"
 	"resonate/internal/engine/safety/undelete"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
+	"resonate/locking/lockservice"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 	"resonate/watcher"
@@ -72,6 +75,8 @@ type Replica struct {
 
 	// Devices serves the folder over SFTP.
 	Devices *device.Server
+
+	watchersLocks atomic.Pointer[lockservice.Service] // locks, for the watcher, which may run before UseLocks
 }
 
 // Identity returns the node's key.
@@ -141,6 +146,8 @@ func (r *Replica) watch() error {
 		Exact: r.unstorable.ExactNames(), Rest: r.scanner.restFromScans, Moved: r.ownWrites.TakeMoved,
 		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver, Recent: edits.Check,
 		Ordered: r.sessions.SendsNotices,
+		// The next holder of a lock must get the newest save, and only a recall ends the pause for it.
+		MayPause: func(path string) bool { return permits.HearsOfRequests(r.watchersLocks.Load(), path) },
 	})
 	if err != nil {
 		return err

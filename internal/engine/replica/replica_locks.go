@@ -121,6 +121,7 @@ func (r *Replica) lockForCommand(ctx context.Context, paths []string, below bool
 // UseLocks makes changes wait for the locks of their paths. Call it before Run.
 func (r *Replica) UseLocks(d *lockservice.Service) {
 	r.locks = d
+	r.watchersLocks.Store(d)
 	r.permits.Locks = d
 	r.copies.Locks = d
 	r.files.Locks = d

@@ -53,7 +53,7 @@ func TestFileThatKeepsChangingIsPaced(t *testing.T) {
 			if l.grow(1) != 1 {
 				l.fail("late", "the first line after a rest has not left at once")
 			}
-			if arrived := l.grow(50); arrived > 8 {
+			if arrived := l.grow(50); arrived > 12 {
 				l.fail("wrong", "%d of 50 lines were sent by themselves", arrived)
 			}
 			if time.Sleep(2500 * time.Millisecond); !l.hasArrived() {
@@ -85,4 +85,17 @@ func TestPauseEndsForWhatNeedsTheFile(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The second request finds the lock at B, where no recall would end a pause at A.
+func TestEachLockGetsAPacedFile(t *testing.T) {
+	withLog(t, 1<<20, func(l *growingLog) {
+		for round := range 4 {
+			l.grow(4)
+			if l.play("B: lock log"); !l.hasArrived() {
+				l.fail("wrong", "round %d: B has the lock, but not the last line", round)
+			}
+			l.play("B: unlock log", "sleep 100ms")
+		}
+	})
 }

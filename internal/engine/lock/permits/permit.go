@@ -101,6 +101,12 @@ func WaitsForOwn(locks *lockservice.Service, b *locking.Claim) bool {
 	return b != nil && !b.Held && len(b.Scopes) > 0 && holds(locks, b.Scopes[0])
 }
 
+// HearsOfRequests reports whether no connected member can get the lock of a path without a recall from this node. Any
+// goroutine may call it. locks may be nil.
+func HearsOfRequests(locks *lockservice.Service, path string) bool {
+	return locks == nil || locks.Alone() || holds(locks, onePath(path))
+}
+
 func holds(locks *lockservice.Service, s locking.Scope) bool {
 	_, ok := locks.Use(s)
 	if ok {
