@@ -14,6 +14,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // This file has the last stage of a wait (inspect_await.go): peers have the changes, and confirm that this
@@ -24,7 +25,7 @@ const deliveryInterval = 20 * time.Millisecond
 
 // Wait implements control.Daemon.
 func (ip *inspector) Wait(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, sends: true})
+	return ip.waitForUnit(ctx, waiter{path: path, sends: true})
 }
 
 // WaitSent is Wait for a caller that asks the peers about their side itself.
@@ -34,7 +35,7 @@ func (ip *inspector) WaitSent(ctx context.Context, path string) error {
 
 // WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
 func (ip *inspector) WaitConnected(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, sends: true, alone: true})
+	return ip.waitForUnit(ctx, waiter{path: path, sends: true, alone: true})
 }
 
 // WaitMajority implements control.Daemon.
@@ -71,6 +72,25 @@ func (ip *inspector) wait(ctx context.Context, w *waiter) error {
 	default:
 		return errors.Join(w.why, waitEnded(ctx, err))
 	}
+}
+
+// waitForUnit is wait, but for a database it goes on to the journals, which may have its last commits. Then it waits
+// for the database again, since a checkpoint may have moved those there.
+func (ip *inspector) waitForUnit(ctx context.Context, w waiter) error {
+	waitAt := func(path string) error {
+		one := w
+		one.path = path
+		return ip.wait(ctx, &one)
+	}
+	if err := waitAt(w.path); err != nil || w.path == "" || !appfiles.IsDatabase(ip.root.OpenFile)(w.path) {
+		return err
+	}
+	for _, path := range append(appfiles.Journals(w.path), w.path) {
+		if err := waitAt(path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func waitEnded(ctx context.Context, err error) error {

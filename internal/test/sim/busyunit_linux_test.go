@@ -25,3 +25,11 @@ func TestBusyUnitDoesNotStarve(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitForADatabaseCoversItsLog(t *testing.T) {
+	for _, waiter := range []string{"A", "B"} {
+		lines := []string{"cluster lag=50ms", "node A", "node B", `A: write db=SQLite\sformat\s3~ db-wal=first`, "rest"}
+		lines = append(lines, "A: write db-wal=second"+strings.Repeat("-", 1<<20), waiter+": wait db", "B: now files db-wal=second* ...", "rest")
+		report(t, simulate(t, 1, *simLogs, func(c *cluster) { c.playFeature(strings.Join(lines, "\n")) }))
+	}
+}
