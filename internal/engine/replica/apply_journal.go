@@ -67,8 +67,11 @@ func (ap *applier) isOwnJournal(journal string, info safefs.Info) bool {
 
 // inOpenDatabase reports whether path belongs to a database that a program has open in the plain folder.
 func (ap *applier) inOpenDatabase(path string) bool {
+	if ap.mountView.probe().CheckEdit(path) == nil {
+		return false
+	}
 	u, _ := appfiles.Of(path, ap.IsDatabase)
-	return u.Kind == appfiles.SQLite && ap.mountView.probe().CheckEdit(path) != nil
+	return u.Kind == appfiles.SQLite
 }
 
 // dropSharedMemory is called when a peer's version e has replaced before. Either may be nil. The shared memory
