@@ -43,12 +43,16 @@ func (sc *scanner) rereadOwnRules(path string) {
 // followRules acts on the result of reading one rule file.
 func (sc *scanner) followRules(dir, name string, changed bool, err error) (unsettled bool) {
 	path := merkle.Join(dir, name)
-	switch unsettled = errors.Is(err, folder.ErrUnsettled); {
-	case unsettled:
+	beingWritten := errors.Is(err, folder.ErrBeingWritten)
+	// A repair that was published before it applied would later pass for a peer's change.
+	beingRepaired := beingWritten && sc.rules.IsUnreadFile(path)
+	if unsettled = beingRepaired || errors.Is(err, folder.ErrUnsettled); unsettled {
 		if sc.paths.setChange(path, nil); sc.at(path).hashing == nil { // else hashed calls this again
 			sc.rest(path, &hashState{}, ruleRest)
 		}
-	case errors.Is(err, folder.ErrBeingWritten) && !sc.rules.IsUnreadFile(path): // the old rules apply until the write ends
+	}
+	switch {
+	case (unsettled || beingWritten) && !beingRepaired: // the old rules apply until the write ends
 	case err != nil:
 		cause, remedy := folder.RulesProblem(err)
 		sc.paths.mark(path, badRules)

@@ -70,6 +70,32 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 	})
 }
 
+// A repair that is published before it applies would then pass for a peer's change, and release nothing.
+func TestRepairOfRulesWaitsForItsClose(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "a", tree{rule: "x\ny\n", "x": "x", "y": "y"})
+	showToAPeer(t, a)
+	a.write(rule, strings.Repeat("# long\n", ignore.MaxSize/7+1))
+	until(t, "it is too long", func() bool { return strings.Contains(a.problemAt(rule), "1 MiB") })
+	if err := a.end(); err != nil {
+		t.Fatal(err)
+	}
+	a.start()
+	settled(t, a)
+	f, err := os.Create(a.path(rule))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteString("x\n"); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "it is open", func() bool { return strings.Contains(a.problemAt(rule), "open for writing") })
+	_ = a.wait(rule, time.Second) // it would publish the open file
+	f.Close()
+	until(t, "y is sent, and x is not", func() bool { return slices.Equal(a.agreed(), []string{rule, "y"}) })
+}
+
 // TestRulesWhileTheyAreSaved stops in the middle of each way to save a rule file. Neither this node nor its peer may
 // send what the earlier rules ignore, and a new pattern applies at once.
 func TestRulesWhileTheyAreSaved(t *testing.T) {
