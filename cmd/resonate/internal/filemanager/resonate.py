@@ -49,20 +49,27 @@ class Directory:
 
     def __init__(self) -> None:
         self.looks: dict[bytes, Look] = {}
-        self.files: dict[bytes, Callable[[], Any]] = {}  # weak references
+        # Weak references. A name can have several: the file manager may still ask about a deleted file of that name.
+        self.files: dict[bytes, list[Callable[[], Any]]] = {}
 
     def is_shown(self) -> bool:
-        return any(file() for file in self.files.values())
+        return any(file() for files in self.files.values() for file in files)
+
+    def files_named(self, name: bytes) -> list[Any]:
+        return [file for reference in self.files.get(name, []) if (file := reference())]
+
+    def remember(self, name: bytes, file: Any) -> None:
+        others = [other for other in self.files_named(name) if other != file]
+        self.files[name] = [each.weak_ref() for each in [*others, file]]
 
     def show(self, name: bytes, look: Look) -> None:
         is_first = name not in self.looks
         self.looks[name] = look
-        if name not in self.files or not (file := self.files[name]()):
-            return
-        if is_first and name and look.emblem:  # there is no emblem to remove, and this is much faster
-            file.add_emblem(look.emblem)
-        else:
-            file.invalidate_extension_info()
+        for file in self.files_named(name):
+            if is_first and name and look.emblem:  # there is no emblem to remove, and this is much faster
+                file.add_emblem(look.emblem)
+            else:
+                file.invalidate_extension_info()
 
 
 class Program:
@@ -171,7 +178,7 @@ class Shown:
         if has_changed and key in directory.files and not self.refresh_is_due:
             self.refresh_is_due = True
             GLib.timeout_add(REFRESH_MILLISECONDS, self.refresh)
-        directory.files[key] = file.weak_ref()
+        directory.remember(key, file)
         return directory.looks.get(key, NOTHING)
 
     def refresh(self) -> None:
