@@ -143,6 +143,27 @@ func newNotes(t *testing.T) (*cluster, []*daemon) {
 	return c, c.daemons
 }
 
+// TestAnotherUsersOpenDatabase has a daemon that may take no lease on the database, which belongs to root.
+func TestAnotherUsersOpenDatabase(t *testing.T) {
+	level.E2E(t)
+	needRoot(t)
+	needsPrograms(t, "sqlite3")
+	c := newCluster(t)
+	server := c.add("server")
+	server.createNotes(t)
+	server.startAsNobody(t)
+	laptop := c.add("laptop", server)
+	laptop.args = []string{"-peer", fmt.Sprint("127.0.0.1:", server.lastPort())}
+	laptop.startAsNobody(t)
+	c.mustAgree()
+	program := server.openNotes(t)
+	laptop.openNotes(t, "laptop").end()
+	server.awaitInUse(notesDB)
+	program.insert("server")
+	program.end()
+	c.mustHaveNotes(t, "laptop", "server")
+}
+
 // TestIdleDatabaseYields leaves sqlite3 open on a desktop, whose commit has been synced, while work goes on at a
 // laptop.
 func TestIdleDatabaseYields(t *testing.T) {

@@ -166,9 +166,10 @@ func (p place) chmodByProc(perm uint32) error {
 }
 
 // BusyWriting reports whether any process has the regular file at path open for writing. It takes a read lease
-// (F_SETLEASE of fcntl(2)) and releases it at once. An error means that the check was impossible: the file does not
-// exist, the caller does not own it (EACCES), or the file system has no usable leases (see TryLeases). On other systems
-// than Linux it guesses.
+// (F_SETLEASE of fcntl(2)) and releases it at once. Only the owner may do that, so another user's file counts as open
+// while a program has locked it. An error means that the check was impossible: the file does not exist, it is another
+// user's and not locked (EACCES), or the file system has no usable leases (see TryLeases). On other systems than Linux
+// it guesses.
 func (r *Root) BusyWriting(path string) (_ bool, err error) {
 	defer wrapError(&err, "lease", path)
 	if err := Valid(path); err != nil {
@@ -191,9 +192,21 @@ func (r *Root) openForWriting(fd int) (bool, error) {
 			return false, err
 		}
 		return true, nil
+	case unix.EACCES: // another user's file
+		if isLocked(fd) {
+			return true, nil
+		}
+		return false, err
 	default: // EINVAL: not a regular file
 		return false, err
 	}
+}
+
+// isLocked reports whether a program holds a lock of fcntl(2) on any part of a file. SQLite holds one during a
+// transaction, and for as long as a database with a write-ahead log is open.
+func isLocked(fd int) bool {
+	lock := unix.Flock_t{Type: unix.F_WRLCK}
+	return unix.FcntlFlock(uintptr(fd), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
 }
 
 // Writers is BusyWritingTo, and also reports whether the answer is certain.

@@ -134,7 +134,8 @@ func (t *Tracker) isDatabase(path string) bool {
 	return appfiles.IsDatabase(t.o.Folder.Root.OpenFile)(path)
 }
 
-// seesPrograms reports whether the system tells if a program has a file open. It does not for another user's file.
+// seesPrograms reports whether the system tells if a program has a file open. It does not for another user's file
+// that is not locked.
 func (t *Tracker) seesPrograms(path string) bool {
 	_, err := t.o.Folder.Root.BusyWriting(path)
 	return t.o.SeesOpenFiles && err == nil

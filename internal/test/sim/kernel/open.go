@@ -257,6 +257,9 @@ func (k *Kernel) fcntl(a args) (int, errno) {
 		return 0, f.setLease(a.int(2))
 	case unix.F_GETLEASE:
 		return f.lease.kind(), 0
+	case unix.F_OFD_GETLK: // no program takes such a lock here
+		pointer[unix.Flock_t](a[2]).Type = unix.F_UNLCK
+		return 0, 0
 	}
 	panic("kernel: fcntl " + strconv.Itoa(a.int(1)) + " is not simulated")
 }
