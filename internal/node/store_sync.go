@@ -105,8 +105,8 @@ type presentPeers struct {
 	ids []string
 }
 
-func (f presentPeers) Status(ctx context.Context) (control.Status, error) {
-	status, err := f.passFolder.Status(ctx)
+func (f presentPeers) BriefStatus(ctx context.Context) (control.Status, error) {
+	status, err := f.passFolder.BriefStatus(ctx)
 	status.Peers = slices.DeleteFunc(status.Peers, func(p control.Peer) bool { return !slices.Contains(f.ids, p.ID) })
 	return status, err
 }

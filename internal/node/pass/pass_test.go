@@ -35,7 +35,7 @@ func (f fake) PassTarget(string) control.PassTarget {
 	}
 }
 
-func (f fake) Status(context.Context) (control.Status, error) {
+func (f fake) BriefStatus(context.Context) (control.Status, error) {
 	s, p := control.Status{}, control.Peer{ID: "id", Address: "addr", State: "connected", InSync: true}
 	if f.status != nil {
 		f.status(time.Since(f.begun), &s, &p)

@@ -16,7 +16,7 @@ import (
 
 // A Folder is the local replica.
 type Folder interface {
-	Status(ctx context.Context) (control.Status, error)
+	BriefStatus(ctx context.Context) (control.Status, error)
 	// Wait returns when all connected peers have what is in the folder now.
 	Wait(ctx context.Context, path string) error
 	// Scan returns when the changes made in the folder so far have been found and read.
@@ -95,7 +95,7 @@ type snapshot struct {
 func (s *side) snapshot(ctx context.Context, f Folder) (now snapshot, err error) {
 	at := s.delivered.Load()
 	now.scanned, now.published, now.delivered = s.scanned.Load(), s.published.Load(), at != nil && time.Since(*at) >= busyTime
-	now.Status, err = f.Status(ctx)
+	now.Status, err = f.BriefStatus(ctx)
 	return now, err
 }
 
