@@ -100,7 +100,7 @@ func (d *day) git() {
 
 // log opens and closes a file of 2 MB for each line, ten times a second.
 func (d *day) log() {
-	d.add(d.at("log"), 2e6)
+	d.add(d.at("log"), d.many(2e6))
 	d.begin()
 	d.stepOfFile("log", d.repeat(100, time.Second/10, func(int) { d.add(d.at("log"), 100) }))
 }
@@ -133,10 +133,10 @@ func (d *day) autosave() {
 
 // sqlite commits once a second to a database of 5 MB, which stays open.
 func (d *day) sqlite() {
-	d.sh(`sqlite3 a/sqlite 'create table t(v); insert into t select hex(randomblob(450)) from generate_series(1, 5000)'`)
+	d.sh(`sqlite3 a/sqlite 'create table t(v); insert into t select hex(randomblob(450)) from generate_series(1, %d)'`, d.many(5000))
 	d.begin()
 	d.stepOfFile("sqlite", d.script(`for i in $(seq 10); do
-		echo "update t set v = hex(randomblob(450)) where rowid = $i * 1999 %% 5000;"; sleep 1; done | sqlite3 a/sqlite`))
+		echo "update t set v = hex(randomblob(450)) where rowid = $i * 1999 %% %d;"; sleep 1; done | sqlite3 a/sqlite`, d.many(5000)))
 }
 
 func (d *day) large() {
@@ -205,7 +205,8 @@ func (d *day) small() {
 func (d *day) memory() {
 	d.measure(d.join)
 	idle := statusMiB(d.daemon(near), "VmRSS")
-	d.measure(func() { d.do(func() error { return copySources(d.ctx, d.series, d.at("src")) }) })
+	c := &catchUp{series: d.series, p: d.p, top: "src"}
+	d.measure(func() { d.do(func() error { return c.plant(d.ctx) }) })
 	_, floor := d.rsync()
 	d.row("memory-idle", "MiB", idle, floor)
 	d.row("memory-peak", "MiB", max(statusMiB(d.daemon(near), "VmHWM"), statusMiB(d.daemon(distant), "VmHWM")), floor)
