@@ -182,7 +182,7 @@ func whereStarted(s admin.Started) string {
 // printChanges shows what a new configuration file has taken from the folder's last daemon.
 func printChanges(c *call, saved admin.Saved) {
 	if len(saved.Taken) > 0 {
-		fmt.Fprintf(c.Out, "kept from the folder's last run: %s\n", display.Text(strings.Join(saved.Taken, ", ")))
+		fmt.Fprintf(c.Out, "the folder keeps these settings: %s\n", display.Text(strings.Join(saved.Taken, ", ")))
 	}
 }
 

@@ -20,8 +20,8 @@ var (
 	ErrNoMajority = errors.New("no majority of the voters is reachable")
 	// ErrQueueFull means that there are too many waiting requests or held locks.
 	ErrQueueFull = errors.New("too many requests are waiting")
-	// ErrNoLocks means that this node has no lock service.
-	ErrNoLocks = errors.New("this node has no lock service")
+	// ErrNoLocks means that this node is a guest, or that its lock service is stopping.
+	ErrNoLocks = errors.New("this machine cannot take or list locks")
 )
 
 // The limits of a request.

@@ -23,6 +23,8 @@ import (
 // deliveryInterval is how often an idle loop checks for a waiter whether they have.
 const deliveryInterval = 20 * time.Millisecond
 
+var errRemoved = errors.New("this machine was removed from the folder; to join again, run on another machine: resonate invite")
+
 // Wait implements control.Daemon.
 func (ip *inspector) Wait(ctx context.Context, path string) error {
 	return ip.waitForUnit(ctx, waiter{path: path, sends: true})
@@ -145,6 +147,8 @@ func (ip *inspector) undelivered(w *waiter) error {
 	}
 	switch {
 	case w.alone:
+	case len(ip.peers) == 0 && ip.wasRemoved():
+		return errRemoved
 	case len(ip.peers) == 0 && (len(ip.members) > 0 || ip.expectsPeers()):
 		text := "no peer is connected"
 		refusals := ip.sessions.Outdated.Refusals()

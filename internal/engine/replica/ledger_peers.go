@@ -68,6 +68,15 @@ func (ld *ledger) otherMembers() []merkle.NodeID {
 	return slices.DeleteFunc(all, func(id merkle.NodeID) bool { return id == ld.self || ld.sessions.IsWitness(id) })
 }
 
+// wasRemoved reports whether this node knows of its removal from the folder, or a peer refuses it for that.
+func (ld *ledger) wasRemoved() bool {
+	if ld.o.Network == nil {
+		return false
+	}
+	_, peers := ld.o.Network()
+	return ld.sessions.Refuses(ld.self) != nil || slices.ContainsFunc(peers, control.Peer.ReportsRemoval)
+}
+
 // expectsPeers reports whether the user has configured any peer. A guest is none.
 func (ld *ledger) expectsPeers() bool {
 	if ld.o.Network == nil {

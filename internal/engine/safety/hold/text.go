@@ -53,7 +53,7 @@ func (h Hold) Describe(path string, e Effect, receiveOnly bool) control.Held {
 	}
 	switch {
 	case receiveOnly:
-		item.Approve = "is refused, because this node is receive-only"
+		item.Approve = "is refused, because this machine sends no changes"
 	case h.NeedsPath():
 		item.Approve = "skips it, unless you name its path: then it " + item.Approve
 	}
