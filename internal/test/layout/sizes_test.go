@@ -24,7 +24,7 @@ var largeTypes = map[string]int{
 	"pkg/fs/safefs.Root":                    127,
 	"internal/folder.Rules":                 122,
 	"internal/engine/state/catalog.Catalog": 115,
-	"internal/engine/replica.ledger":        114,
+	"internal/engine/replica.ledger":        115,
 	"internal/engine/replica.Replica":       112,
 }
 
