@@ -21,8 +21,9 @@ import (
 const (
 	quiet         = 200 * time.Millisecond
 	quietWithGit  = 2 * time.Second
-	longest       = time.Minute      // for a program that never stops creating files
-	longestWaited = 10 * time.Second // the same, from when a user waits for the files
+	soon          = 1500 * time.Millisecond // see MayEndSoon
+	longest       = time.Minute             // for a program that never stops creating files
+	longestWaited = 10 * time.Second        // the same, from when a user waits for the files
 )
 
 // A Host is the replica, as UnpackWaits uses it. All calls but Survey are made on its loop.
@@ -226,11 +227,12 @@ func (u *UnpackWaits) surveyed(waits []*Wait, found []Survey, began time.Time) {
 	u.Loop.WakeIn(0)
 }
 
-// MayEndSoon reports whether a path is in a waiting directory that is not known to have grown since it was found. Such
-// a directory is best read afterwards, and published as a whole.
+// MayEndSoon reports whether a path is in a directory whose wait may still turn out short. Such a directory is best
+// read afterwards, and published as a whole. One that grows for longer is read meanwhile, because locks, deletions and
+// other new directories wait for files that are not read yet.
 func (u *UnpackWaits) MayEndSoon(path string) bool {
 	w := u.covering(path)
-	return w.On() && (!w.surveyed || !w.quietAt().After(w.began.Add(quiet)))
+	return w.On() && (!w.surveyed || !w.quietAt().After(w.began.Add(soon)))
 }
 
 // AnyCompleteAt reports whether a directory waits that was there at a time, and has not grown since.

@@ -132,3 +132,17 @@ func TestAfterAWait(t *testing.T) {
 		t.Error("a directory that is unpacked again under the same name does not wait")
 	}
 }
+
+func TestGrowingDirectoryIsLeftUnreadOnlyBriefly(t *testing.T) {
+	r := newRig()
+	began, w := r.now, r.write("new/")
+	var unread time.Duration
+	r.until(w, func() {
+		if r.lastName["new"] = r.now; r.MayEndSoon("new/deep") {
+			unread = r.now.Sub(began)
+		}
+	})
+	if unread < time.Second || unread > 2*time.Second {
+		t.Errorf("it is left unread for %v, want between one and two seconds", unread)
+	}
+}
