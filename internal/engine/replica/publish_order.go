@@ -98,13 +98,15 @@ func (o *round) awaitsArchive(c *change) bool {
 // archiveAgain is the interval at which deletions check whether they still wait for an archive.
 const archiveAgain = 100 * time.Millisecond
 
-// readsNewFileSince reports whether a new file is being read that was found by a time.
+// readsNewFileSince reports whether a new file is being read that was found by a time. A new directory that
+// waits does not count, because it may go on growing.
 func (o *round) readsNewFileSince(at time.Time) bool {
 	if o.oldestRead == nil {
 		o.oldestRead = new(time.Time)
 		for path, h := range o.pb.paths.hashings() {
 			isNew := !h.since.IsZero() && h.until.IsZero() && (h.dir != nil || !o.pb.tree.Get(path).Live())
-			if isNew && (o.oldestRead.IsZero() || h.since.Before(*o.oldestRead)) {
+			isOldest := isNew && (o.oldestRead.IsZero() || h.since.Before(*o.oldestRead))
+			if isOldest && (h.dir == nil || !o.pb.unpacking.Delays(path)) {
 				*o.oldestRead = h.since
 			}
 		}

@@ -54,14 +54,6 @@ type portion struct {
 	first bool // none came before
 }
 
-// A lane has the new directories that wait to be read. Events have their own, and do not wait behind a scan.
-type lane struct {
-	trigger changecheck.Trigger
-	dirs    []*newDir
-	files   int      // in dirs, and being read
-	reading *subtree // nil: none
-}
-
 // lanes returns all lanes, the most urgent first.
 func (sc *scanner) lanes() [3]*lane { return [...]*lane{&sc.eventLane, &sc.adoptLane, &sc.scanLane} }
 
@@ -89,8 +81,7 @@ func (d *newDir) add(sc *scanner, s statResult) {
 func (sc *scanner) queue(l *lane, d *newDir) {
 	d.found = time.Now()
 	sc.paths.setHashing(d.path, &hashState{since: d.found, trigger: changecheck.ByScan, dir: d})
-	l.dirs, d.lane = append(l.dirs, d), l
-	l.files += len(d.files)
+	l.add(d, sc.unpacking.Covering(d.path))
 }
 
 // listedNew takes over the listing of a new directory. It returns the entries that are left to the scan.
@@ -154,10 +145,11 @@ func (sc *scanner) reportedNew(there []statResult) (left []statResult) {
 // readSubtrees hands the next subtrees to the readers.
 func (sc *scanner) readSubtrees(now time.Time) {
 	for _, l := range sc.lanes() {
+		l.resumePostponed()
 		for len(l.dirs) > 0 && l.dirs[0].taken {
 			l.dirs = l.dirs[1:]
 		}
-		if l.reading != nil || len(l.dirs) == 0 || sc.unpacking.MayEndSoon(l.dirs[0].path) || sc.outruns(now) || sc.yieldsToAdoption(l, now) {
+		if l.reading != nil || len(l.dirs) == 0 || sc.outruns(now) || sc.yieldsToAdoption(l, now) {
 			continue
 		}
 		l.reading = l.begin(sc.readers, sc.reports)
@@ -189,75 +181,6 @@ func (sc *scanner) outruns(now time.Time) bool {
 		return true
 	}
 	return sc.sessions.PeersAreBusy(now)
-}
-
-// begin hands the next subtree to the readers. seen is how often the watcher has reported something.
-func (l *lane) begin(readers *reader.Pool, seen int) *subtree {
-	t := l.next()
-	jobs := make([]reader.Job, 0, t.files)
-	for _, p := range t.portions {
-		for _, s := range p.files[:p.count] {
-			jobs = append(jobs, reader.Job{Path: s.path, Size: s.info.Size, Trigger: l.trigger, Seen: seen})
-		}
-	}
-	t.Group = readers.ReadGroup(jobs)
-	return t
-}
-
-// next takes as much as a peer can stage at once. It splits a directory tree only if it can never fit.
-func (l *lane) next() *subtree {
-	t := &subtree{lane: l}
-	for len(l.dirs) > 0 {
-		n := l.fitting(t)
-		if n == 0 && len(t.portions) > 0 {
-			break
-		}
-		if n == 0 {
-			if t.take(l.dirs[0]) {
-				l.dirs[0], l.dirs = nil, l.dirs[1:]
-			}
-			break
-		}
-		for _, d := range l.dirs[:n] {
-			t.take(d)
-		}
-		clear(l.dirs[:n]) // or their listings would stay in memory until the last is read
-		l.dirs = l.dirs[n:]
-	}
-	if len(l.dirs) == 0 {
-		l.dirs = nil
-	}
-	return t
-}
-
-// fitting returns the number of directories in the first directory's tree, or 0 if t has no room for them all.
-func (l *lane) fitting(t *subtree) (n int) {
-	entries, bytes, below := t.files+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
-	for ; n < len(l.dirs) && below(l.dirs[n].path); n++ {
-		entries += 1 + len(l.dirs[n].files)
-		if bytes += l.dirs[n].bytes; entries > maxStaged || bytes > maxStagedBytes {
-			return 0
-		}
-	}
-	return n
-}
-
-// take adds as many files of a directory as fit, and reports whether that was all of them.
-func (t *subtree) take(d *newDir) bool {
-	if d.taken {
-		return true
-	}
-	p := portion{newDir: d, first: !d.begun}
-	if d.begun = true; p.first { // so that the names of its bundles do not interleave
-		slices.SortFunc(d.files, func(a, b statResult) int { return strings.Compare(a.path, b.path) })
-	}
-	for ; p.count < len(d.files) && t.files < maxStaged && t.bytes+d.files[p.count].info.Size <= maxStagedBytes; p.count++ {
-		t.files++
-		t.bytes += d.files[p.count].info.Size
-		d.bytes -= d.files[p.count].info.Size
-	}
-	t.portions = append(t.portions, p)
-	return p.count == len(d.files)
 }
 
 // unread returns the paths in a new directory that are not read or scanned yet.

@@ -21,7 +21,7 @@ import (
 const (
 	quiet         = 200 * time.Millisecond
 	quietWithGit  = 2 * time.Second
-	soon          = 1500 * time.Millisecond // see MayEndSoon
+	soon          = 1500 * time.Millisecond // see Wait.MayEndSoon
 	longest       = time.Minute             // for a program that never stops creating files
 	longestWaited = 10 * time.Second        // the same, from when a user waits for the files
 )
@@ -71,6 +71,13 @@ type Wait struct {
 // On reports whether a wait goes on. It may be nil.
 func (w *Wait) On() bool { return w != nil && w.ended.IsZero() }
 
+// MayEndSoon reports whether a wait may still turn out short. Its directory is then best read afterwards, and published
+// as a whole. One that waits longer is read meanwhile, because a lock waits for files that are not read yet. The wait
+// may be nil. Once the result is false, it stays so.
+func (w *Wait) MayEndSoon() bool {
+	return w.On() && (!w.surveyed || !w.withGit && w.latest.Sub(w.began) <= soon)
+}
+
 // quietAt returns when the wait ends, unless another name appears.
 func (w *Wait) quietAt() time.Time {
 	if w.withGit && !w.hurried {
@@ -101,7 +108,7 @@ func (u *UnpackWaits) Note(p NewPath, now time.Time) *Wait {
 	if now.Sub(p.CTime) > longest || u.Tree.Get(p.Path).Live() {
 		return nil
 	}
-	w := u.covering(p.Path)
+	w := u.Covering(p.Path)
 	switch {
 	case w.On():
 	case w != nil && !p.CTime.After(w.ended):
@@ -117,8 +124,8 @@ func (u *UnpackWaits) Note(p NewPath, now time.Time) *Wait {
 	return w
 }
 
-// covering returns the wait at or above a path that goes on, or else the one that has ended last, or nil.
-func (u *UnpackWaits) covering(path string) (last *Wait) {
+// Covering returns the wait at or above a path that goes on, or else the one that has ended last, or nil.
+func (u *UnpackWaits) Covering(path string) (last *Wait) {
 	for ; path != "" && len(u.byTop) > 0; path, _ = merkle.SplitPath(path) {
 		switch w := u.byTop[path]; {
 		case w.On():
@@ -227,26 +234,18 @@ func (u *UnpackWaits) surveyed(waits []*Wait, found []Survey, began time.Time) {
 	u.Loop.WakeIn(0)
 }
 
-// MayEndSoon reports whether a path is in a directory whose wait may still turn out short. Such a directory is best
-// read afterwards, and published as a whole. One that grows for longer is read meanwhile, because locks, deletions and
-// other new directories wait for files that are not read yet.
-func (u *UnpackWaits) MayEndSoon(path string) bool {
-	w := u.covering(path)
-	return w.On() && (!w.surveyed || !w.quietAt().After(w.began.Add(soon)))
-}
-
 // AnyCompleteAt reports whether a directory waits that was there at a time, and has not grown since.
 func (u *UnpackWaits) AnyCompleteAt(at time.Time) bool {
 	return slices.ContainsFunc(u.pending, func(w *Wait) bool { return !w.began.After(at) && !w.latest.After(at) })
 }
 
 // Delays reports whether new paths in a directory wait.
-func (u *UnpackWaits) Delays(dir string) bool { return u.covering(dir).On() }
+func (u *UnpackWaits) Delays(dir string) bool { return u.Covering(dir).On() }
 
 // Hurry shortens the waits at, above and below a path, because a user waits for it. A directory that still grows goes
 // on waiting for a while. Hurry reports whether there are such waits.
 func (u *UnpackWaits) Hurry(path string, now time.Time) (waits bool) {
-	covers, around := folder.Below(path), u.covering(path)
+	covers, around := folder.Below(path), u.Covering(path)
 	for _, w := range u.pending {
 		if w != around && !covers(w.top) {
 			continue

@@ -138,7 +138,7 @@ func TestGrowingDirectoryIsLeftUnreadOnlyBriefly(t *testing.T) {
 	began, w := r.now, r.write("new/")
 	var unread time.Duration
 	r.until(w, func() {
-		if r.lastName["new"] = r.now; r.MayEndSoon("new/deep") {
+		if r.lastName["new"] = r.now; w.MayEndSoon() {
 			unread = r.now.Sub(began)
 		}
 	})
