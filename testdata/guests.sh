@@ -34,7 +34,7 @@ has "$G/new" new
 prints guest 'read-only' invite -dir shared
 prints guest 'read-only' held approve -dir shared
 prints guest 'read-only' peers forget desktop:shared -yes -dir shared
-prints guest 'no lock service' lock shared/plan -- true
+prints guest 'cannot take or list locks' lock shared/plan -- true
 on guest resonate restore shared/salary && exit 1
 on guest resonate peers id -dir shared >"$hosts/key"
 prints desktop 'it is a guest' peers trust "$hosts/key" -dir shared

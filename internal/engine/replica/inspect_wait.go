@@ -147,9 +147,10 @@ func (ip *inspector) undelivered(w *waiter) error {
 	}
 	switch {
 	case w.alone:
-	case len(ip.peers) == 0 && ip.wasRemoved():
-		return errRemoved
 	case len(ip.peers) == 0 && (len(ip.members) > 0 || ip.expectsPeers()):
+		if ip.wasRemoved() {
+			return errRemoved
+		}
 		text := "no peer is connected"
 		refusals := ip.sessions.Outdated.Refusals()
 		for _, id := range merkle.SortedNodes(refusals) {
