@@ -167,14 +167,21 @@ func (s *Manager) reportForgotten() {
 	}
 }
 
+// guestHearingTime is how long a guest's session lasts after this node has left, so that the guest can read the news.
+const guestHearingTime = time.Second
+
 // closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
 func (s *Manager) closeForgotten() {
 	self, _ := s.cluster.Member(members.ID(s.self))
+	// A member that leaves must be heard first: its peers then end the sessions.
+	hasLeft := self.Forgotten && self.ForgottenBy == self.ID && !s.o.Guest
 	for p := range s.Receivers() {
-		err := s.refusesPeer(p)
-		// A node that leaves must be heard first: its peers then end the sessions.
-		if left := self.Forgotten && self.ForgottenBy == self.ID; err != nil && (!left || p.Guest || s.o.Guest) {
+		switch err := s.refusesPeer(p); {
+		case err == nil:
+		case !hasLeft:
 			p.Close(err)
+		case p.Guest: // it is not trusted to do so
+			time.AfterFunc(guestHearingTime, func() { p.Close(err) })
 		}
 	}
 	maps.DeleteFunc(s.members, func(id merkle.NodeID, _ merkle.Vector) bool { return s.cluster.Forgotten(members.ID(id)) })
