@@ -247,12 +247,5 @@ func (rc *receiver) dismantleStaged(b *applyGroup) {
 			w.in.content.Take() // it was moved into b, and is fetched again
 		}
 	}
-	rc.removeStagedDir(b.temp)
-}
-
-// removeStagedDir removes a temporary directory, with what is left in it.
-func (rc *receiver) removeStagedDir(temp string) {
-	if err := rc.folder.RemoveTree(temp); err != nil && !folder.Absent(err) {
-		rc.log.Warn("cannot remove a temporary directory: it will be removed at the next start", "path", temp, "cause", err)
-	}
+	rc.temps.RemoveTreeOrRetry(b.temp)
 }

@@ -168,7 +168,7 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 				rc.commitBundle(w)
 			}
 			if dirs.Close(); w.temp != "" {
-				rc.removeStagedDir(w.temp)
+				rc.temps.RemoveTreeOrRetry(w.temp)
 			}
 		case !queued || b.damaged:
 			rc.backlog.discardContent(in)

@@ -20,7 +20,7 @@ var largeTypes = map[string]int{
 	"internal/engine/replica.scanner":       163,
 	"internal/engine/replica.applier":       165,
 	"internal/engine/replica.publisher":     132,
-	"internal/engine/replica.receiver":      131,
+	"internal/engine/replica.receiver":      130,
 	"pkg/fs/safefs.Root":                    127,
 	"internal/folder.Rules":                 122,
 	"internal/engine/state/catalog.Catalog": 115,

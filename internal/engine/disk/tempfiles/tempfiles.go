@@ -66,6 +66,7 @@ func (m *Manager) RetryNext(temp, path string) { m.strays[temp] = stray{path: pa
 
 // A stray is a temporary file that could not be removed or archived.
 type stray struct {
+	tree bool   // it is a directory, which is to be removed
 	path string // the path that it was displaced from, for the history; "": it is to be removed
 	back bool   // it is to be renamed to path instead
 	next time.Time
@@ -78,6 +79,14 @@ const retryInterval = time.Second
 func (m *Manager) RemoveOrRetry(l safefs.Label, temp string) {
 	if err := m.root.Remove(l, temp); err != nil && !folder.Absent(err) {
 		m.Retry(temp, "", err)
+	}
+}
+
+// RemoveTreeOrRetry is RemoveOrRetry for a directory, with all that is in it.
+func (m *Manager) RemoveTreeOrRetry(temp string) {
+	if err := m.folder.RemoveTree(temp); err != nil && !folder.Absent(err) {
+		m.Retry(temp, "", err)
+		m.strays[temp] = stray{tree: true, next: m.strays[temp].next}
 	}
 }
 
@@ -127,6 +136,8 @@ func (m *Manager) Tend(now time.Time) {
 		delete(m.strays, temp)
 		if l.back {
 			m.ReturnOrRetry(temp, l.path)
+		} else if l.tree {
+			m.RemoveTreeOrRetry(temp)
 		} else if l.path == "" {
 			m.RemoveOrRetry("leftover.remove", temp)
 		} else if _, err := m.root.Lstat(temp); !folder.Absent(err) {

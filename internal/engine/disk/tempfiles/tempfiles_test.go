@@ -85,3 +85,19 @@ func TestArchiveBesideEndsWithAllInTheHistory(t *testing.T) {
 		})
 	}
 }
+
+func TestDirectoryIsRemovedAtALaterTry(t *testing.T) {
+	f := fixture.New(t)
+	m, temp := New(f.Folder, f.History, f.Loop, new(fakeHost)), f.Folder.TempName()
+	if err := f.Folder.Root.Mkdir("test", temp, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	f.Write(temp+"/f", "staged")
+	f.FailAt("build.remove", errors.New("input/output error"))
+	f.Do(func() { m.RemoveTreeOrRetry(temp) })
+	f.FailAt("build.remove", nil)
+	f.Do(func() { m.Tend(time.Now().Add(retryInterval)) })
+	if _, err := f.Folder.Root.Lstat(temp); err == nil {
+		t.Error("the directory is left")
+	}
+}
