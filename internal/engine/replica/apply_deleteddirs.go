@@ -245,8 +245,9 @@ func (ap *applier) removeEmptied(dir string) {
 	for ap.at(dir).is(deletePending|deleterAway) && !ap.tree.Get(dir).Live() && !ap.at(dir).is(unpublished) && !ap.hasLive(dir) {
 		switch {
 		case ap.catalog.CurrentDisk(dir).Kind == merkle.Dir:
-			if ap.placer.RemoveDir(dir) != nil {
-				return // something else is in it: finishDirs deals with that
+			if err := ap.placer.RemoveDir(dir); err != nil { // if something else is in it, finishDirs deals with that
+				ap.log.Debug("directory is not removed yet", "path", dir, "cause", err)
+				return
 			}
 			ap.dropDisk(dir)
 			ap.scanner.endLeft(dir)

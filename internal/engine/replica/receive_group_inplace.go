@@ -157,7 +157,11 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 	defer dirs.Close()
 	var singles []*incoming
 	for _, w := range b.paths {
-		in, failed := w.in, b.err != nil || w.err != nil
+		in, err := w.in, cmp.Or(w.err, b.err)
+		failed := err != nil
+		if failed {
+			rc.log.Debug("file was not applied with its group", "path", in.path, "cause", err)
+		}
 		in.phase, in.alone = phaseQueued, true
 		rc.resume(in.path)
 		switch queued := slices.Contains(rc.at(in.path).incoming, in); {
