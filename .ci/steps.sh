@@ -159,7 +159,7 @@ under_wine() {
 }
 
 # The simulator's generators, each with its number of fixed seeds. These begin at 101.
-readonly FIXED_SEEDS=(TestRandomClusters:1000 TestRandomStores:200 TestRandomMoves:200 TestRandomRivals:40 TestRandomMixes:500 TestOneWriter:200
+readonly FIXED_SEEDS=(TestRandomClusters:1000 TestRandomStores:200 TestRandomMoves:200 TestRandomCompetingMoves:40 TestRandomMixes:500 TestOneWriter:200
 	TestRandomEditors:400 TestRandomReaders:200 TestRandomDatabases:200 TestRandomSilences:40 TestRandomPrivate:400 TestRandomGuests:400
 	TestRandomFleets:20)
 

@@ -145,7 +145,7 @@ func (w wait) briefly(request context.Context, brief bool) error {
 	return transferError{w}
 }
 
-// A briefContext ends a patient wait, too.
+// A briefContext ends a wait with a lazyTimeout, too.
 type briefContext struct{ context.Context }
 
 // awaitingHold returns the wait of a claim that has failed with ErrArriving.
@@ -154,7 +154,7 @@ func (m *Mount) awaitingHold(c Claim) wait {
 	return func(request context.Context) error {
 		ctx, cancel, _ := waiting(request, c.Wait)
 		defer cancel()
-		hold, err := m.o.Folder.Hold(ctx, c)
+		hold, err := m.o.Folder.Acquire(ctx, c)
 		if err == nil {
 			hold.Release()
 		}

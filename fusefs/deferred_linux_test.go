@@ -18,11 +18,11 @@ type ignoringCloud struct {
 	fetch func() error
 }
 
-func (c *ignoringCloud) Hold(_ context.Context, claim Claim) (Hold, error) {
+func (c *ignoringCloud) Acquire(_ context.Context, claim Claim) (PathLock, error) {
 	if claim.Brief > 0 {
 		return nil, ErrArriving
 	}
-	return unshared{}, nil
+	return localHold{}, nil
 }
 
 func (c *ignoringCloud) WouldIgnore(string, string) bool     { return true }
@@ -47,6 +47,6 @@ func TestRenameWaitsForLockAndContentWithoutBlocking(t *testing.T) {
 		defer remote.size.Store(0)
 		return os.WriteFile(filepath.Join(store, "f"), []byte("x"), 0o644)
 	}
-	mountedWith(t, Options{Dir: dir, Store: store, Folder: remote, Lazy: true, WriteWait: time.Hour, NameWait: time.Hour})
+	mountedWith(t, Options{Dir: dir, BackingDir: store, Folder: remote, Lazy: true, WriteWait: time.Hour, NameWait: time.Hour})
 	must(t, os.Rename(filepath.Join(dir, "f"), filepath.Join(dir, "ignored")))
 }

@@ -52,59 +52,59 @@ func (l *dirLocks) await(dir *node) {
 	}
 }
 
-// A noting server notes the locks of the requests that change names.
-type noting struct{ preparing }
+// A lockRecorder server notes the locks of the requests that change names.
+type lockRecorder struct{ truncateFlusher }
 
 // Create implements fuse.RawFileSystem.
-func (s noting) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
+func (s lockRecorder) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	defer s.dirLocks.note(s.node(in.NodeId))()
-	return s.preparing.Create(cancel, in, name, out)
+	return s.truncateFlusher.Create(cancel, in, name, out)
 }
 
 // Mkdir implements fuse.RawFileSystem.
-func (s noting) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
+func (s lockRecorder) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
 	defer s.dirLocks.note(s.node(in.NodeId))()
-	return s.preparing.Mkdir(cancel, in, name, out)
+	return s.truncateFlusher.Mkdir(cancel, in, name, out)
 }
 
 // Mknod implements fuse.RawFileSystem.
-func (s noting) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
+func (s lockRecorder) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
 	defer s.dirLocks.note(s.node(in.NodeId))()
-	return s.preparing.Mknod(cancel, in, name, out)
+	return s.truncateFlusher.Mknod(cancel, in, name, out)
 }
 
 // Symlink implements fuse.RawFileSystem.
-func (s noting) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
+func (s lockRecorder) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
 	defer s.dirLocks.note(s.node(in.NodeId))()
-	return s.preparing.Symlink(cancel, in, target, name, out)
+	return s.truncateFlusher.Symlink(cancel, in, target, name, out)
 }
 
 // Link implements fuse.RawFileSystem.
-func (s noting) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
+func (s lockRecorder) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	defer s.dirLocks.note(s.node(in.NodeId))()
-	return s.preparing.Link(cancel, in, name, out)
+	return s.truncateFlusher.Link(cancel, in, name, out)
 }
 
 // Unlink implements fuse.RawFileSystem.
-func (s noting) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+func (s lockRecorder) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	defer s.dirLocks.note(s.node(in.NodeId))()
-	return s.preparing.Unlink(cancel, in, name)
+	return s.truncateFlusher.Unlink(cancel, in, name)
 }
 
 // Rmdir implements fuse.RawFileSystem. The kernel also locks the directory that is removed.
-func (s noting) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+func (s lockRecorder) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	parent := s.node(in.NodeId)
 	defer s.dirLocks.note(parent, parent.child(name))()
-	return s.preparing.Rmdir(cancel, in, name)
+	return s.truncateFlusher.Rmdir(cancel, in, name)
 }
 
 // Rename implements fuse.RawFileSystem. The kernel also locks a directory that is replaced, or gets another parent.
-func (s noting) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName string) fuse.Status {
+func (s lockRecorder) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName string) fuse.Status {
 	from, to := s.node(in.NodeId), s.node(in.Newdir)
 	locked := []*node{from, to, to.child(newName)}
 	if from != to {
 		locked = append(locked, from.child(name))
 	}
 	defer s.dirLocks.note(locked...)()
-	return s.preparing.Rename(cancel, in, name, newName)
+	return s.truncateFlusher.Rename(cancel, in, name, newName)
 }

@@ -20,9 +20,9 @@ type stalling struct {
 	stall func()
 }
 
-func (s stalling) Hold(context.Context, Claim) (Hold, error) {
+func (s stalling) Acquire(context.Context, Claim) (PathLock, error) {
 	s.stall()
-	return unshared{}, nil
+	return localHold{}, nil
 }
 
 // A daemon that is killed while the kernel blocks its invalidation never exits.

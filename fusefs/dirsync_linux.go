@@ -170,8 +170,8 @@ func (d directory) sendChangedNames(request *fuse.Context) error {
 // sendWithoutContents is send for names in d. A peer stores a name only with its content, and the kernel has locked the
 // directory. So it leaves out large files that no program has synced. After lockedWait it leaves out small ones
 // too, if they are many, and whatever else waits for a transfer.
-func (d directory) sendWithoutContents(request *fuse.Context, sections []*writing, paths []string) error {
-	ctx, cancel := patient(request, max(d.m.o.WriteWait, absentWait))
+func (d directory) sendWithoutContents(request *fuse.Context, sections []*writeState, paths []string) error {
+	ctx, cancel := withLazyTimeout(request, max(d.m.o.WriteWait, absentWait))
 	defer cancel()
 	left := slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return d.dirtySize(path.Base(p)) > largeFile })
 	for _, p := range left {

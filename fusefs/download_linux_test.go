@@ -33,7 +33,7 @@ func TestListingHasAFileThatIsDownloadedMeanwhile(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	mountedWith(t, Options{Dir: dir, Store: store, Folder: &landing{store: store}, Lazy: true})
+	mountedWith(t, Options{Dir: dir, BackingDir: store, Folder: &landing{store: store}, Lazy: true})
 	if names, err := os.ReadDir(dir); err != nil || len(names) != 1 {
 		t.Errorf("got %v, %v, want the file f", names, err)
 	}

@@ -14,7 +14,7 @@ import (
 // The folder puts every version from a peer in place by a rename. If the peer has replaced the file, that is all: open
 // handles keep the old inode, as on a disk. If the peer has edited it in place, the folder calls Edit, and the node
 // switches to the new inode. Programs that have opened the file after the peer was done read on in the old one: see
-// keep_linux.go.
+// readersnapshot_linux.go.
 
 // Edit implements View.
 func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {

@@ -23,23 +23,23 @@ const (
 
 // A pace decides when the invalidator's events are read.
 type pace struct {
-	ownChanges atomic.Int64  // through the mount, since events have last gathered or were hurried
-	hurried    chan struct{} // holds a token after hurry
-	ctx        context.Context
-	stop       context.CancelFunc
+	ownChanges    atomic.Int64  // through the mount, since events have last gathered or were read at once
+	readRequested chan struct{} // holds a token after readNow
+	ctx           context.Context
+	stop          context.CancelFunc
 }
 
 func newPace() (p pace) {
-	p.hurried = make(chan struct{}, 1)
+	p.readRequested = make(chan struct{}, 1)
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return
 }
 
-// hurry has events read at once, until the next series of writes.
-func (p *pace) hurry() {
+// readNow has events read at once, until the next series of writes.
+func (p *pace) readNow() {
 	p.ownChanges.Store(0)
 	select {
-	case p.hurried <- struct{}{}:
+	case p.readRequested <- struct{}{}:
 	default:
 	}
 }
@@ -50,7 +50,7 @@ func (p *pace) gather() bool {
 	select {
 	case <-time.After(gatherTime):
 		return p.ownChanges.Load() > 1
-	case <-p.hurried:
+	case <-p.readRequested:
 	case <-p.ctx.Done():
 	}
 	return false
@@ -93,7 +93,7 @@ func (m *Mount) readPromptly() error {
 	err = queue.Read(func(uintptr) bool {
 		failed = m.readQueued(e.ctx)
 		select {
-		case <-e.hurried:
+		case <-e.readRequested:
 			return failed != nil
 		default:
 			return failed != nil || e.ownChanges.Load() >= seriesLength

@@ -25,13 +25,13 @@ type fenced struct {
 }
 
 // section returns the hold as a Section; nil if it is none.
-func (w *writing) section() Section {
+func (w *writeState) section() Section {
 	hold, _ := w.held()
 	s, _ := hold.(Section)
 	return s
 }
 
-func (w *writing) noteLocked() {
+func (w *writeState) noteLocked() {
 	if s := w.section(); s != nil {
 		s.Locked()
 	}
@@ -42,20 +42,20 @@ type lockers struct {
 	any atomic.Bool
 
 	mu        sync.Mutex
-	byProcess map[uint32][]*writing
-	processes map[*writing][]uint32
-	lineages  lineages
+	byProcess map[uint32][]*writeState
+	processes map[*writeState][]uint32
+	ancestry  ancestorCache
 }
 
 // set notes the processes that hold locks under w; none: w is no program's lock any more.
-func (l *lockers) set(w *writing, processes []uint32) {
+func (l *lockers) set(w *writeState, processes []uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byProcess == nil {
-		l.byProcess, l.processes = make(map[uint32][]*writing), make(map[*writing][]uint32)
+		l.byProcess, l.processes = make(map[uint32][]*writeState), make(map[*writeState][]uint32)
 	}
 	for _, pid := range l.processes[w] {
-		if rest := slices.DeleteFunc(l.byProcess[pid], func(o *writing) bool { return o == w }); len(rest) > 0 {
+		if rest := slices.DeleteFunc(l.byProcess[pid], func(o *writeState) bool { return o == w }); len(rest) > 0 {
 			l.byProcess[pid] = rest
 		} else {
 			delete(l.byProcess, pid)
@@ -71,21 +71,21 @@ func (l *lockers) set(w *writing, processes []uint32) {
 }
 
 // all returns the writings under which programs hold locks.
-func (l *lockers) all() []*writing {
+func (l *lockers) all() []*writeState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Keys(l.processes))
 }
 
 // of returns those of a thread's process and of its ancestors.
-func (l *lockers) of(thread uint32) (list []*writing) {
+func (l *lockers) of(thread uint32) (list []*writeState) {
 	if !l.any.Load() {
 		return nil
 	}
-	lineage := l.lineages.of(thread)
+	ancestors := l.ancestry.of(thread)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, pid := range lineage {
+	for _, pid := range ancestors {
 		for _, w := range l.byProcess[pid] {
 			if !slices.Contains(list, w) {
 				list = append(list, w)
@@ -97,7 +97,7 @@ func (l *lockers) of(thread uint32) (list []*writing) {
 
 // sections returns the locks that a thread's change of a file belongs to. n is nil for a name. The error is EIO if one
 // of them was lost.
-func (m *Mount) sections(thread uint32, n *node) ([]*writing, error) {
+func (m *Mount) sections(thread uint32, n *node) ([]*writeState, error) {
 	list := m.lockers.of(thread)
 	if n != nil {
 		if own := n.locks.claim.Load(); own != nil && !slices.Contains(list, own) {
@@ -140,7 +140,7 @@ func (m *Mount) addNamesToSections(thread uint32, paths ...string) error {
 // manyWritten is the number of written files at which those are forgotten that are not open any more.
 const manyWritten = 1024
 
-func (w *writing) add(n *node, names []string, paths ...string) error {
+func (w *writeState) add(n *node, names []string, paths ...string) error {
 	w.mu.Lock()
 	if w.written == nil {
 		w.written = make(map[*node]bool)
@@ -188,9 +188,9 @@ func (n *node) sendNames(request *fuse.Context) error {
 	if w.section() == nil || len(names) == 0 {
 		return nil
 	}
-	ctx, cancel := patient(request, max(n.m.o.WriteWait, absentWait))
+	ctx, cancel := withLazyTimeout(request, max(n.m.o.WriteWait, absentWait))
 	defer cancel()
-	return n.m.send(ctx, []*writing{w}, names...)
+	return n.m.send(ctx, []*writeState{w}, names...)
 }
 
 // isLost reports whether n was used under a lock that was lost.
@@ -199,27 +199,27 @@ func (n *node) isLost() bool {
 	return w != nil && w.state() == lockLost || n.lost.Load()
 }
 
-// isLockedHereAlone reports whether a program has a lock on n that was granted without a majority, or has lapsed.
+// isLockedHereAlone reports whether a program has a lock on n that was granted without a majority, or has expired.
 func (n *node) isLockedHereAlone() bool {
 	w := n.locks.claim.Load()
 	if w == nil {
 		return false
 	}
 	hold, _ := w.held()
-	return !hold.Sure() || w.state() == lockLapsed
+	return !hold.Guaranteed() || w.state() == lockExpired
 }
 
 // A lockState says what has become of a program's lock.
 type lockState int
 
 const (
-	lockHeld   lockState = iota
-	lockLapsed           // see lapse_linux.go
+	lockHeld    lockState = iota
+	lockExpired           // see expiredlocks_linux.go
 	lockLost
 )
 
 // state returns the state of the program's lock, and cuts its files off if it finds it lost. It does not wait.
-func (w *writing) state() lockState {
+func (w *writeState) state() lockState {
 	w.mu.Lock()
 	hold, broken := w.hold, w.broken
 	w.mu.Unlock()
@@ -230,7 +230,7 @@ func (w *writing) state() lockState {
 		return lockHeld
 	}
 	if r, ok := hold.(Section); ok && !r.Lost() {
-		return lockLapsed
+		return lockExpired
 	}
 	if now, _ := w.held(); now != hold { // it was released after a rename
 		return w.state()
@@ -245,7 +245,7 @@ func (n *node) loseLock() {
 	}
 }
 
-func (w *writing) lose() {
+func (w *writeState) lose() {
 	w.mu.Lock()
 	nodes, before := append(slices.Collect(maps.Keys(w.written)), w.n), w.broken
 	w.broken = true
@@ -303,7 +303,7 @@ func (m *Mount) followRenames(renamed ...*node) {
 	}
 }
 
-func (w *writing) follow() {
+func (w *writeState) follow() {
 	n := w.n
 	ctx, cancel, claim := waiting(context.Background(), n.m.o.NameWait)
 	defer cancel()
@@ -322,13 +322,13 @@ func (w *writing) follow() {
 	}
 	defer w.end(0)
 	old, _ := w.held()
-	claim.Sure, claim.Shared = true, !old.Sure()
+	claim.Guaranteed, claim.Shared = true, !old.Guaranteed()
 	hold, path, err := n.hold(ctx, claim)
 	if err != nil {
 		w.lose()
 		return
 	}
-	if w.private.Load() && !hold.Sure() && w.keepPrivate(hold) != nil {
+	if w.private.Load() && !hold.Guaranteed() && w.keepPrivate(hold) != nil {
 		w.lose()
 	}
 	w.replace(hold, path, true)

@@ -29,8 +29,8 @@ type handle struct {
 	since  time.Time
 	cached bool // the kernel has kept its pages at the open
 
-	inode    uint64     // the kernel's inode that it belongs to; guarded by the mutex of n
-	sections []*writing // the locks under which it began a rewrite; guarded by the mutex of that
+	inode    uint64        // the kernel's inode that it belongs to; guarded by the mutex of n
+	sections []*writeState // the locks under which it began a rewrite; guarded by the mutex of that
 
 	readAt   atomic.Int64 // when it last read from the store, in ns since 1970
 	readUpTo atomic.Int64
@@ -424,7 +424,7 @@ func (n *node) sync(request *fuse.Context) error {
 		return n.refuseDisplaced(f)
 	}
 	done := n.syncsName()
-	ctx, cancel := patient(request, max(n.m.o.WriteWait, absentWait))
+	ctx, cancel := withLazyTimeout(request, max(n.m.o.WriteWait, absentWait))
 	defer cancel()
 	if err := n.m.send(ctx, sections, p); err != nil {
 		return err
@@ -435,7 +435,7 @@ func (n *node) sync(request *fuse.Context) error {
 }
 
 // send waits for Folder.Sync of paths, or for Section.Sync under a program's lock.
-func (m *Mount) send(ctx context.Context, sections []*writing, paths ...string) error {
+func (m *Mount) send(ctx context.Context, sections []*writeState, paths ...string) error {
 	ctx = incidents.With(ctx, m.o.Incidents)
 	for some := range slices.Chunk(paths, sentAtOnce) {
 		if err := m.sendTogether(ctx, sections, some); errors.Is(err, context.DeadlineExceeded) {
@@ -450,7 +450,7 @@ func (m *Mount) send(ctx context.Context, sections []*writing, paths ...string) 
 // sentAtOnce is how many paths share one wait for the peers.
 const sentAtOnce = 128
 
-func (m *Mount) sendTogether(ctx context.Context, sections []*writing, paths []string) error {
+func (m *Mount) sendTogether(ctx context.Context, sections []*writeState, paths []string) error {
 	sent := false
 	for _, w := range sections {
 		if s := w.section(); s != nil {

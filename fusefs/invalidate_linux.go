@@ -54,20 +54,20 @@ type invalidator struct {
 	closed    bool
 }
 
-// A kept is what the kernel caches of a directory. The invalidator's mutex guards it.
-type kept struct {
-	watch     int32                // 0: it is not watched, and nothing is cached
-	absent    map[string]bool      // names that the kernel has cached as missing
-	made      map[string]time.Time // names that were made through the mount lately: the kernel may not have the answer yet
-	files     map[string]making    // those of them that are files
-	changed   map[string]bool      // names to invalidate
+// A kernelDirCache is what the kernel caches of a directory. The invalidator's mutex guards it.
+type kernelDirCache struct {
+	watch     int32                    // 0: it is not watched, and nothing is cached
+	absent    map[string]bool          // names that the kernel has cached as missing
+	made      map[string]time.Time     // names that were made through the mount lately: the kernel may not have the answer yet
+	files     map[string]pendingCreate // those of them that are files
+	changed   map[string]bool          // names to invalidate
 	notifying bool
 	shared    time.Time // when a peer last changed something in it
 }
 
-// A making is a file that is being created through the mount. The kernel learns of it from the answer, so its event,
-// which may come before or after the answer, needs no invalidation.
-type making struct{ seen, answered bool }
+// A pendingCreate is a file that is being created through the mount. The kernel learns of it from the answer, so its
+// event, which may come before or after the answer, needs no invalidation.
+type pendingCreate struct{ seen, answered bool }
 
 // fullyWatched lists the file systems without a device number of their own on which inotify sees every change. On
 // others of that kind, another machine may change files.
@@ -119,11 +119,11 @@ func (d directory) watch() bool {
 		return false
 	}
 	if old := e.dirs[int32(wd)]; old != nil { // the kernel has forgotten that one, or is about to
-		old.kept = kept{}
+		old.kept = kernelDirCache{}
 	}
 	e.dirs[int32(wd)] = n
-	n.kept = kept{
-		watch: int32(wd), absent: make(map[string]bool), made: make(map[string]time.Time), files: make(map[string]making),
+	n.kept = kernelDirCache{
+		watch: int32(wd), absent: make(map[string]bool), made: make(map[string]time.Time), files: make(map[string]pendingCreate),
 		changed: make(map[string]bool),
 	}
 	return true
@@ -138,7 +138,7 @@ func (n *node) unwatch() {
 		delete(e.dirs, wd)
 		_, _ = unix.InotifyRmWatch(e.fd, uint32(wd)) // it may be gone with its directory
 	}
-	n.kept = kept{}
+	n.kept = kernelDirCache{}
 }
 
 // isWatched is called before the kernel gets the node's attributes, and reports whether their changes raise events. A
@@ -231,7 +231,7 @@ func (n *node) makesFile(name string) {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
 	if n.kept.watch != 0 {
-		n.kept.files[name] = making{}
+		n.kept.files[name] = pendingCreate{}
 	}
 }
 
@@ -242,11 +242,11 @@ func (n *node) madeFile(name string, made bool) {
 		n.changes(name)
 		return
 	}
-	n.noteCreating(name, making{answered: true})
+	n.noteCreating(name, pendingCreate{answered: true})
 }
 
 // noteCreating notes the event or the answer of a file's creation, and reports whether the mount is creating it.
-func (n *node) noteCreating(name string, now making) bool {
+func (n *node) noteCreating(name string, now pendingCreate) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
 	before, is := n.kept.files[name]
@@ -283,7 +283,7 @@ func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
 	if mask&unix.IN_IGNORED != 0 {
 		if n != nil {
 			delete(e.dirs, wd)
-			n.kept = kept{}
+			n.kept = kernelDirCache{}
 		}
 		e.mu.Unlock()
 		return
@@ -294,7 +294,7 @@ func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
 	case name == "":
 		n.invalidate(false)
 	case mask&namesMask == 0 && n.attributesChanged(name):
-	case mask&namesMask == unix.IN_CREATE && n.noteCreating(name, making{seen: true}):
+	case mask&namesMask == unix.IN_CREATE && n.noteCreating(name, pendingCreate{seen: true}):
 	default:
 		n.changes(name)
 	}
@@ -483,7 +483,7 @@ func (n *node) settled(name string) {
 	n.kept.settled(name)
 }
 
-func (k *kept) settled(name string) {
+func (k *kernelDirCache) settled(name string) {
 	delete(k.made, name)
 	delete(k.files, name)
 	delete(k.absent, name)

@@ -30,10 +30,10 @@ const (
 )
 
 // locks are those that programs of this machine have on a file. While there is one, the file is locked for the whole
-// cluster: exclusively, or shared with other machines (see declare_linux.go).
+// cluster: exclusively, or shared with other machines (see lockinfo_linux.go).
 type locks struct {
-	claim   atomic.Pointer[writing] // while something is held
-	showing sync.Mutex              // held while the kernel's cache is invalidated for a new lock
+	claim   atomic.Pointer[writeState] // while something is held
+	showing sync.Mutex                 // held while the kernel's cache is invalidated for a new lock
 
 	mu      sync.Mutex
 	held    rangeLocks
@@ -83,11 +83,11 @@ func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.S
 		return s.answer(in.NodeId, unsent)
 	}
 	if l.owner.whole { // flock(1) locks a file that its shell has opened
-		l.opener = s.lockers.lineages.processOf(s.handles.get(in.Fh).opener)
+		l.opener = s.lockers.ancestry.processOf(s.handles.get(in.Fh).opener)
 	} else {
 		n.ranged.Store(true)
 	}
-	ctx, claim := context.Context(request), Claim{Sure: true, Shared: !l.exclusive, PID: l.pid}
+	ctx, claim := context.Context(request), Claim{Guaranteed: true, Shared: !l.exclusive, PID: l.pid}
 	if claim.Shared {
 		claim.Owner = l
 	}
@@ -128,7 +128,7 @@ func (n *node) lockBesideOthers(ctx context.Context, l rangeLock, claim Claim, w
 // trying returns the context of a lock that is only tried, and how long it waits for another node.
 func (m *Mount) trying(request *fuse.Context) (context.Context, func(), time.Duration) {
 	wait := max(min(m.o.NameWait, tryWait), time.Nanosecond)
-	ctx, cancel := patient(request, 4*tryWait) // a silence does not count
+	ctx, cancel := withLazyTimeout(request, 4*tryWait) // a silence does not count
 	return ctx, cancel, wait
 }
 
@@ -136,7 +136,7 @@ func (m *Mount) trying(request *fuse.Context) (context.Context, func(), time.Dur
 // too. Two locks may guard the same data, and a program must not write under one while another machine has the other.
 func (n *node) confirmOtherLocks(ctx context.Context, pid uint32, claim Claim) error {
 	for _, w := range n.m.lockers.of(pid) {
-		if hold, _ := w.held(); hold.Sure() || w.n == n {
+		if hold, _ := w.held(); hold.Guaranteed() || w.n == n {
 			continue
 		}
 		if err := w.confirmLocal(ctx, claim); err != nil {
@@ -147,7 +147,7 @@ func (n *node) confirmOtherLocks(ctx context.Context, pid uint32, claim Claim) e
 }
 
 func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
-	var patience <-chan time.Time
+	var maxWait <-chan time.Time
 	for {
 		blocker, changed, err := n.attempt(ctx, l, claim, wait)
 		switch {
@@ -157,15 +157,15 @@ func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) er
 			return nil
 		case !wait && !l.owner.whole:
 			return unix.EAGAIN
-		case !wait && patience == nil:
-			patience = time.After(releaseWait)
+		case !wait && maxWait == nil:
+			maxWait = time.After(releaseWait)
 		}
 		if !n.m.waits(l.owner, blocker.owner) {
 			return unix.EDEADLK
 		}
 		select {
 		case <-changed:
-		case <-patience:
+		case <-maxWait:
 			err = unix.EAGAIN
 		case <-ctx.Done():
 			err = unix.EINTR
@@ -234,10 +234,10 @@ func (k *locks) nextChange() <-chan struct{} {
 // beginLock is begin for a program that locks the file. Under a new hold the kernel forgets what it has cached: another
 // machine may have changed the file, and others with it. That comes after begin, because the kernel first writes back
 // what was stored in maps.
-func (n *node) beginLock(ctx context.Context, sure bool, c Claim) (*writing, error) {
-	w, err := n.begin(ctx, need{sure: sure, exclusive: !c.Shared}, func() (Hold, string, error) {
+func (n *node) beginLock(ctx context.Context, guaranteed bool, c Claim) (*writeState, error) {
+	w, err := n.begin(ctx, need{guaranteed: guaranteed, exclusive: !c.Shared}, func() (PathLock, string, error) {
 		if p, err := n.path(); n.m.o.ReadOnly || err == nil && ours(p) {
-			return unshared{}, p, nil
+			return localHold{}, p, nil
 		}
 		for {
 			hold, path, err := n.hold(ctx, c)
@@ -266,7 +266,7 @@ func (n *node) beginLock(ctx context.Context, sure bool, c Claim) (*writing, err
 
 // writeBackMaps makes the kernel write back the memory maps of a locked file. It runs before the cluster's lock ends,
 // so that the next holder sees those writes.
-func (w *writing) writeBackMaps() {
+func (w *writeState) writeBackMaps() {
 	w.mu.Lock()
 	locked := w.shown
 	w.mu.Unlock()
@@ -277,7 +277,7 @@ func (w *writing) writeBackMaps() {
 
 // tryLock takes a lock if no other is in the way. w is the use of the file that was begun for it. Otherwise changed is
 // closed when that may have changed.
-func (n *node) tryLock(l rangeLock, w *writing) (blocker *rangeLock, changed <-chan struct{}) {
+func (n *node) tryLock(l rangeLock, w *writeState) (blocker *rangeLock, changed <-chan struct{}) {
 	k := &n.locks
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -317,7 +317,7 @@ func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 	k.mu.Lock()
 	long := slices.ContainsFunc(k.held, func(l rangeLock) bool { return time.Since(l.since) > longLock })
 	n.setLocks(f(k.held))
-	var claim *writing
+	var claim *writeState
 	if len(k.held) == 0 {
 		claim = k.claim.Swap(nil)
 	}
@@ -326,7 +326,7 @@ func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 		return
 	}
 	rest := lockRest
-	if hold, _ := claim.held(); long || time.Since(claim.since) > lockTurn || !hold.Sure() || isShared(hold) {
+	if hold, _ := claim.held(); long || time.Since(claim.since) > lockTurn || !hold.Guaranteed() || isShared(hold) {
 		rest = 0
 		claim.writeBackMaps()
 	}

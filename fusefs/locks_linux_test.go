@@ -61,14 +61,14 @@ type countingSection struct {
 	syncs atomic.Int32
 }
 
-func (*countingSection) Valid() bool                  { return true }
-func (*countingSection) Sure() bool                   { return true }
-func (*countingSection) Release()                     {}
-func (*countingSection) Declare(string, time.Time)    {}
-func (*countingSection) Share(string, time.Time) Hold { return nil }
-func (*countingSection) Shared() bool                 { return false }
-func (*countingSection) Locked()                      {}
-func (*countingSection) Add([]string) error           { return nil }
+func (*countingSection) Valid() bool                      { return true }
+func (*countingSection) Guaranteed() bool                 { return true }
+func (*countingSection) Release()                         {}
+func (*countingSection) Declare(string, time.Time)        {}
+func (*countingSection) Share(string, time.Time) PathLock { return nil }
+func (*countingSection) Shared() bool                     { return false }
+func (*countingSection) Locked()                          {}
+func (*countingSection) Add([]string) error               { return nil }
 
 func (s *countingSection) Sync(context.Context, []string) error {
 	s.syncs.Add(1)
@@ -80,7 +80,7 @@ type oneSection struct {
 	section *countingSection
 }
 
-func (f oneSection) Hold(context.Context, Claim) (Hold, error) { return f.section, nil }
+func (f oneSection) Acquire(context.Context, Claim) (PathLock, error) { return f.section, nil }
 
 // TestHolderWaitsForItsRemovals has a reader try to lock a database while its last connection removes the journal.
 func TestHolderWaitsForItsRemovals(t *testing.T) {

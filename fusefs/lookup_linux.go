@@ -91,7 +91,7 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 		}
 	}
 	err := error(unix.ENOENT)
-	if !n.surelyLacks(name) {
+	if !n.isKnownMissing(name) {
 		err = n.in(func(d directory) error {
 			child, err := d.lookup(name, out)
 			if err == nil && s.stale.has(name) {
@@ -107,9 +107,9 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 	return s.answer(in.NodeId, err)
 }
 
-// surelyLacks reports whether a name is missing, if that is known without the directory's path, which is slow to
+// isKnownMissing reports whether a name is missing, if that is known without the directory's path, which is slow to
 // find. The kernel asks so before each creation. Only a directory in which the last lookup has failed is tried.
-func (n *node) surelyLacks(name string) bool {
+func (n *node) isKnownMissing(name string) bool {
 	if !n.lacked.Load() || n.m.o.Lazy || n.m.expects() || !n.isWatched() {
 		return false
 	}

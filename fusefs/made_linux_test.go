@@ -15,21 +15,21 @@ import (
 	"resonate/internal/test/level"
 )
 
-// A rival makes what the mount is about to make.
-type rival struct {
+// A competitor makes what the mount is about to make.
+type competitor struct {
 	fakeFolder
 	store atomic.Value // a string
 }
 
-func (r *rival) Hold(_ context.Context, c Claim) (Hold, error) {
-	return unshared{}, os.Symlink("theirs", filepath.Join(r.store.Load().(string), c.Paths[0]))
+func (r *competitor) Acquire(_ context.Context, c Claim) (PathLock, error) {
+	return localHold{}, os.Symlink("theirs", filepath.Join(r.store.Load().(string), c.Paths[0]))
 }
 
-// TestRivalIsSeen has somebody else make a file in the folder just before the mount does. Of what that makes, the
-// kernel learns by the answer alone.
-func TestRivalIsSeen(t *testing.T) {
+// TestCompetingCreateIsSeen has somebody else make a file in the folder just before the mount does. Of what that makes,
+// the kernel learns by the answer alone.
+func TestCompetingCreateIsSeen(t *testing.T) {
 	level.E2E(t)
-	var r rival
+	var r competitor
 	_, store, dir := mounted(t, &r)
 	r.store.Store(store)
 	for i := range 30 {

@@ -43,7 +43,7 @@ type Mount struct {
 	stale       staleNames
 	deferred    deferred
 	dirLocks    dirLocks
-	steady      steady
+	steady      stableAttrs
 	lockers     lockers
 	former      formerLockers
 	unsynced    unsynced
@@ -92,26 +92,26 @@ func New(o Options) (_ *Mount, err error) {
 		o: o, owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, closed: make(chan struct{}),
 		umask: ownUmask(), mostPinned: mostPinned(), waiting: make(waits),
 	}
-	if err := m.openStore(); err != nil {
+	if err := m.openBackingDir(); err != nil {
 		return nil, err
 	}
 	if o.Lazy && o.Inodes != "" {
 		m.steady.table.load(o.Inodes)
 	}
 	m.loadFormerLockers()
-	m.invalidator = newInvalidator(o.Store)
+	m.invalidator = newInvalidator(o.BackingDir)
 	defer protectMountPoint(o.Dir)()
-	if m.server, err = fuse.NewServer(noting{preparing{&server{fuse.NewDefaultRawFileSystem(), m}}}, o.Dir, mountOptions(o)); err != nil {
-		m.closeStore()
+	if m.server, err = fuse.NewServer(lockRecorder{truncateFlusher{&server{fuse.NewDefaultRawFileSystem(), m}}}, o.Dir, mountOptions(o)); err != nil {
+		m.closeBackingDir()
 		return nil, cannotMount(o.Dir, err)
 	}
 	roomForReaders()
 	m.invalidator.work.Go(m.readEvents)
-	o.Folder.Shown(m)
+	o.Folder.SetView(m)
 	go func() {
 		defer close(m.closed)
 		m.server.Serve()
-		m.closeStore() // not earlier: requests may still be served when Close returns
+		m.closeBackingDir() // not earlier: requests may still be served when Close returns
 	}()
 	if device, err := deviceOf(o.Dir); err == nil {
 		m.former.mu.Lock()
@@ -165,14 +165,14 @@ func mountOptions(o Options) *fuse.MountOptions {
 	return options
 }
 
-// openStore opens the folder, and makes it the root node.
-func (m *Mount) openStore() (err error) {
-	if m.root, err = safefs.Open(m.o.Store); err != nil {
+// openBackingDir opens the folder, and makes it the root node.
+func (m *Mount) openBackingDir() (err error) {
+	if m.root, err = safefs.Open(m.o.BackingDir); err != nil {
 		return err
 	}
 	ref, err := m.root.Ref(".")
 	if err != nil {
-		return errors.Join(fmt.Errorf("open %s through /proc/self/fd, which the mount needs: %w", m.o.Store, err), m.root.Close())
+		return errors.Join(fmt.Errorf("open %s through /proc/self/fd, which the mount needs: %w", m.o.BackingDir, err), m.root.Close())
 	}
 	var st unix.Statx_t
 	if m.prefix, err = ref.Path(); err == nil {
@@ -180,15 +180,15 @@ func (m *Mount) openStore() (err error) {
 	}
 	if err != nil {
 		ref.Close()
-		return errors.Join(fmt.Errorf("inspect %s: %w", m.o.Store, err), m.root.Close())
+		return errors.Join(fmt.Errorf("inspect %s: %w", m.o.BackingDir, err), m.root.Close())
 	}
 	m.prefix = strings.TrimSuffix(m.prefix, "/") + "/"
 	m.nodes.begin(m, identityOf(&st)).file = newFile(ref, false)
 	return nil
 }
 
-// closeStore closes all that is open in the store. The kernel does not release its handles when the mount ends.
-func (m *Mount) closeStore() {
+// closeBackingDir closes all that is open in the store. The kernel does not release its handles when the mount ends.
+func (m *Mount) closeBackingDir() {
 	m.invalidator.close()
 	for _, h := range m.handles.all() {
 		h.release()

@@ -30,7 +30,7 @@ import (
 // A fakeFolder is a folder that nobody else has.
 type fakeFolder struct{ Folder }
 
-func (fakeFolder) Hold(context.Context, Claim) (Hold, error)              { return unshared{}, nil }
+func (fakeFolder) Acquire(context.Context, Claim) (PathLock, error)       { return localHold{}, nil }
 func (fakeFolder) Opens(int)                                              {}
 func (fakeFolder) Written(int, int64, int64)                              {}
 func (fakeFolder) Wrote(string)                                           {}
@@ -39,7 +39,7 @@ func (fakeFolder) Renamed(string, string)                                 {}
 func (fakeFolder) ExpectsNothing() bool                                   { return true }
 func (fakeFolder) WouldIgnore(string, string) bool                        { return false }
 func (fakeFolder) InTransfer(context.Context, []string) ([]string, error) { return nil, nil }
-func (fakeFolder) Shown(View)                                             {}
+func (fakeFolder) SetView(View)                                           {}
 
 // mounted mounts a new folder, and returns both.
 func mounted(t *testing.T, folder Folder, expected ...string) (m *Mount, store, dir string) {
@@ -48,7 +48,7 @@ func mounted(t *testing.T, folder Folder, expected ...string) (m *Mount, store, 
 		level.Unable(t, "needs root and /dev/fuse")
 	}
 	store, dir = t.TempDir(), t.TempDir()
-	o := Options{Dir: dir, Store: store, Folder: folder, AllowOther: true, WriteWait: time.Hour, NameWait: time.Hour}
+	o := Options{Dir: dir, BackingDir: store, Folder: folder, AllowOther: true, WriteWait: time.Hour, NameWait: time.Hour}
 	return mountedWith(t, o, expected...), store, dir
 }
 
@@ -82,7 +82,7 @@ func TestMountingMakesNoRequestToTheMount(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	m, err := New(Options{Dir: dir, Store: store, Folder: fakeFolder{}, Log: m.o.Log, Incidents: m.o.Incidents})
+	m, err := New(Options{Dir: dir, BackingDir: store, Folder: fakeFolder{}, Log: m.o.Log, Incidents: m.o.Incidents})
 	must(t, err)
 	defer m.Close()
 	var st unix.Statx_t
@@ -262,13 +262,13 @@ type fickle struct {
 }
 
 type fickleHold struct {
-	unshared
+	localHold
 	lost atomic.Bool
 }
 
 func (h *fickleHold) Valid() bool { return !h.lost.Load() }
 
-func (f *fickle) Hold(ctx context.Context, c Claim) (Hold, error) {
+func (f *fickle) Acquire(ctx context.Context, c Claim) (PathLock, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.taken {

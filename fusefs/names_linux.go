@@ -16,7 +16,7 @@ import (
 // This file creates, removes and renames names, each under the cluster's lock of its path.
 
 // holdNameIn asks for the right to change a name in the directory n.
-func (n *node) holdNameIn(ctx context.Context, claim Claim, name string) (Hold, string, error) {
+func (n *node) holdNameIn(ctx context.Context, claim Claim, name string) (PathLock, string, error) {
 	hold, paths, err := n.m.hold(ctx, claim, func() ([]string, error) {
 		p, err := n.below(name)
 		return []string{p}, err

@@ -50,12 +50,12 @@ type node struct {
 	opened  int     // handles of a file
 	writers int     // those of them that may write
 	read    version // of which the kernel may have cached pages; zero: not known
-	writes  *writing
+	writes  *writeState
 	handles []*handle
 
 	locks  locks
-	asking turn // held while the cluster's lock of the file is asked for
-	kept   kept // of a directory
+	asking cancellableMutex // held while the cluster's lock of the file is asked for
+	kept   kernelDirCache   // of a directory
 
 	inodes      inodes
 	rewrite     rewrite
@@ -134,7 +134,7 @@ func (t *table) nodeOf(is identity) *node {
 // add creates a node. It shows the wanted inode number, unless another node does.
 func (t *table) add(m *Mount, is identity, wanted uint64) *node {
 	t.last++
-	n := &node{m: m, id: t.last, number: wanted, generation: uint64(is.born), kind: is.kind, is: is, asking: make(turn, 1)}
+	n := &node{m: m, id: t.last, number: wanted, generation: uint64(is.born), kind: is.kind, is: is, asking: make(cancellableMutex, 1)}
 	for try := uint64(1); t.byNumber[n.number] != nil; try++ {
 		n.number = wanted ^ try<<48
 	}

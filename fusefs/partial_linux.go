@@ -20,14 +20,14 @@ import (
 
 // A download is a version of a file that is being fetched.
 type download struct {
-	Coming
+	PartialFile
 	stat    unix.Statx_t
 	failed  atomic.Bool // a read has failed, and no edit has followed
 	emptied bool        // the mount truncates the file, so it becomes whatever is put into the store
 
 	changed atomic.Pointer[unix.Statx_t] // stat with the metadata that a program has set since, or nil
 
-	arrivesAt string // the path of an expected version (arriving_linux.go); "": it was asked for
+	arrivesAt string // the path of an expected version (partialread_linux.go); "": it was asked for
 	placed    bool   // that version is in the store; guarded by the mutex of the node
 }
 
@@ -57,7 +57,7 @@ func (d *download) became(st *unix.Statx_t) bool {
 	return st.Size == d.stat.Size && sameTime || d.emptied
 }
 
-// postponed is the Coming of a version that is fetched when it is first read. Its value is the size.
+// postponed is the PartialFile of a version that is fetched when it is first read. Its value is the size.
 type postponed int64
 
 func (postponed) File() *os.File                                     { return nil }
@@ -68,13 +68,13 @@ func (postponed) Over() bool                                         { return fa
 func (postponed) Close()                                             {}
 
 // postpone returns the download of a version that is not fetched yet.
-func postpone(st unix.Statx_t) *download { return &download{Coming: postponed(st.Size), stat: st} }
+func postpone(st unix.Statx_t) *download { return &download{PartialFile: postponed(st.Size), stat: st} }
 
 func (d *download) isPostponed() bool {
 	if d == nil {
 		return false
 	}
-	_, is := d.Coming.(postponed)
+	_, is := d.PartialFile.(postponed)
 	return is
 }
 
@@ -100,12 +100,12 @@ func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 	if err != nil || !n.m.statRemote(p, &d.stat) {
 		return nil, nil
 	}
-	ctx, cancel := patient(request, openTime)
+	ctx, cancel := withLazyTimeout(request, openTime)
 	defer cancel()
-	if d.Coming, err = n.m.o.Folder.FetchAhead(ctx, p); err != nil {
+	if d.PartialFile, err = n.m.o.Folder.FetchAhead(ctx, p); err != nil {
 		return nil, notSupplied(err)
 	}
-	if d.Coming == nil {
+	if d.PartialFile == nil {
 		return nil, nil
 	}
 	d.stat.Size = uint64(d.Size())
@@ -130,7 +130,7 @@ func (d *download) begins(request *fuse.Context) bool {
 	if d.File() == nil { // a peer has just confirmed that it has the content
 		return true
 	}
-	ctx, cancel := patient(request, openTime)
+	ctx, cancel := withLazyTimeout(request, openTime)
 	defer cancel()
 	return d.Await(ctx, 0, 1) == nil
 }
@@ -298,7 +298,7 @@ func (n *node) readAgain(request *fuse.Context, f *file, edits uint32) bool {
 
 // read waits for a part of a download, and reads it from its descriptor. A part that does not come is read from peers.
 func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (done int, err error) {
-	ctx, cancel := patient(request, openTime)
+	ctx, cancel := withLazyTimeout(request, openTime)
 	defer cancel()
 	if err = d.Await(ctx, off, int64(len(dest))); err == nil {
 		if done, err = readAt(fd, dest, off); err != nil {
@@ -336,7 +336,7 @@ func (n *node) endDownload() error {
 }
 
 // addHole pads a read of a download with zeros beyond the temporary file's end: a final hole is created last.
-func addHole(c Coming, dest []byte, off int64, done int) int {
+func addHole(c PartialFile, dest []byte, off int64, done int) int {
 	end := int(min(int64(len(dest)), c.Size()-off))
 	if done >= end {
 		return done
@@ -346,7 +346,7 @@ func addHole(c Coming, dest []byte, off int64, done int) int {
 }
 
 // seekPartial is Lseek for a download: which holes it has is not known yet.
-func seekPartial(c Coming, off uint64, whence uint32) (uint64, error) {
+func seekPartial(c PartialFile, off uint64, whence uint32) (uint64, error) {
 	switch size := uint64(c.Size()); {
 	case off >= size:
 		return 0, unix.ENXIO

@@ -180,7 +180,7 @@ type forestalled struct {
 	store *atomic.Pointer[string]
 }
 
-func (f forestalled) Hold(_ context.Context, c Claim) (Hold, error) {
+func (f forestalled) Acquire(_ context.Context, c Claim) (PathLock, error) {
 	return nil, errors.Join(ErrHeld, os.WriteFile(filepath.Join(*f.store.Load(), c.Paths[0]), nil, 0o644))
 }
 

@@ -9,10 +9,10 @@ import (
 // A Section is a Hold that can carry the lock of a program. The Hold of a file that no other machine knows of is none.
 //
 // It fences the program's changes: if the lock is lost and another node changes the files, the changes that no peer has
-// received become conflict copies. While it is neither valid nor lost, it has lapsed, and may become valid again if no
+// received become conflict copies. While it is neither valid nor lost, it has expired, and may become valid again if no
 // other machine uses the lock meanwhile. It may be released more than once.
 type Section interface {
-	Hold
+	PathLock
 	// Locked is called when a program has locked the file under the hold.
 	Locked()
 	// Add is called before each change that the program makes.
@@ -24,7 +24,7 @@ type Section interface {
 	// OwnerSeparator, and the program.
 	Declare(owner string, since time.Time)
 	// Share is Declare for a shared lock. It returns a Hold to replace this one, or nil if this one is to stay.
-	Share(owner string, since time.Time) Hold
+	Share(owner string, since time.Time) PathLock
 	// Shared reports whether programs on other machines may hold the lock, too. Then the hold allows no change.
 	Shared() bool
 
@@ -32,7 +32,8 @@ type Section interface {
 	Lost() bool
 	// AwaitRegain returns when the hold is valid or lost, or when neither is to be expected soon.
 	AwaitRegain(ctx context.Context)
-	// Withhold is called before the locked file is changed during a lapse. The change is not sent until that is over.
+	// Withhold is called before the locked file is changed while the lock has expired. The change is not sent until
+	// that is over.
 	Withhold() error
 	// OutlastSilence waits while the leader is silent, and reports whether it was, and the hold is still valid.
 	OutlastSilence(ctx context.Context) bool
@@ -43,11 +44,11 @@ type Section interface {
 	CheckWritable() error
 }
 
-// Circles is a Folder that finds the programs on several machines that wait for each other's locks.
-type Circles interface {
-	// AwaitCircle returns true when the wait for a file's lock has closed a circle, and false when ctx ends.
+// DeadlockDetector is a Folder that finds the programs on several machines that wait for each other's locks.
+type DeadlockDetector interface {
+	// AwaitDeadlock returns true when the wait for a file's lock has caused a deadlock, and false when ctx ends.
 	// describe returns that file, and those that stay locked on this machine until the wait ends.
-	AwaitCircle(ctx context.Context, describe func() (wants string, keeps []string)) bool
+	AwaitDeadlock(ctx context.Context, describe func() (wants string, keeps []string)) bool
 }
 
 // OwnerSeparator is between the user and the program in the owner of a lock.

@@ -33,7 +33,7 @@ func TestRangeLocks(t *testing.T) {
 	}
 }
 
-func TestWhoWaitsInACircle(t *testing.T) {
+func TestDeadlockedWaitersAreFound(t *testing.T) {
 	a, b, c := owner{id: 1}, owner{id: 2}, owner{id: 3}
 	w := waits{a: b, b: c}
 	if !w.closes(c, a) {

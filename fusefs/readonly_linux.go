@@ -144,7 +144,7 @@ func (m *Mount) showLocked(thread uint32, out *fuse.AttrOut) {
 	perm := out.Mode & 0o777
 	out.Mode &^= writeBits
 	out.SetTimeout(0)
-	process := m.lockers.lineages.processOf(thread)
+	process := m.lockers.ancestry.processOf(thread)
 	if process == 0 {
 		return
 	}
@@ -174,7 +174,7 @@ func (m *Mount) unshown(thread, mode uint32) uint32 {
 	if none {
 		return mode
 	}
-	process := m.lockers.lineages.processOf(thread)
+	process := m.lockers.ancestry.processOf(thread)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if real, ok := k.shown[shownMode{process, mode & 0o777}]; ok && time.Since(real.seen) <= shownTime {

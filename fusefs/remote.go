@@ -19,7 +19,7 @@ type RemoteFiles interface {
 	Fetch(ctx context.Context, path string) error
 	// FetchAhead begins to fetch a file for reading, and returns it before it is complete. It returns nil if the file
 	// is in the store, or no longer exists.
-	FetchAhead(ctx context.Context, path string) (Coming, error)
+	FetchAhead(ctx context.Context, path string) (PartialFile, error)
 	// EmptyRemote replaces such a file by an empty one in the store. It may do nothing, and the caller then fetches it.
 	EmptyRemote(path string) error
 	// RemoveRemote deletes such a file.
@@ -48,8 +48,8 @@ type RemoteFile struct {
 	Xattrs         map[string][]byte
 }
 
-// A Coming is a file that is read while it is being fetched.
-type Coming interface {
+// A PartialFile is a file that is read while it is being fetched.
+type PartialFile interface {
 	// File returns the partial file, open for reading until Close. Once complete, it is the file in the store. It
 	// is nil if nothing is stored, as when the file is larger than the cache.
 	File() *os.File

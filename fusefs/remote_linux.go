@@ -78,7 +78,7 @@ func (m *Mount) bring(request context.Context, path string) error {
 	if err := m.awaitExpected(request, path); err != nil || m.remoteAt(path) == nil {
 		return err
 	}
-	ctx, cancel := patient(request, openTime)
+	ctx, cancel := withLazyTimeout(request, openTime)
 	defer cancel()
 	return downloadError(m.o.Folder.Fetch(ctx, path))
 }
@@ -187,7 +187,7 @@ func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error 
 	if err := n.m.addToSections(request.Pid, n, p); err != nil {
 		return err
 	}
-	ctx, cancel := patient(request, openTime)
+	ctx, cancel := withLazyTimeout(request, openTime)
 	defer cancel()
 	return downloadError(n.m.o.Folder.TruncateRemote(ctx, p, size, func() error {
 		_, err := n.giveUpDownload()

@@ -35,7 +35,7 @@ func TestFileGoesAndComes(t *testing.T) {
 	m, store, dir := mounted(t, fakeFolder{}) // which skips, or tells what is lacking
 	must(t, m.Close())
 	remote := new(cloud)
-	mountedWith(t, Options{Dir: dir, Store: store, Folder: remote, Lazy: true, WriteWait: time.Hour, NameWait: time.Hour})
+	mountedWith(t, Options{Dir: dir, BackingDir: store, Folder: remote, Lazy: true, WriteWait: time.Hour, NameWait: time.Hour})
 	shows := func(want int64) {
 		t.Helper()
 		until(t, func() error {

@@ -64,7 +64,7 @@ func (t *truncation) covers(st *unix.Statx_t) bool {
 
 // An output is what a program writes after a truncation, and the peers do not get yet.
 type output struct {
-	lock  *writing
+	lock  *writeState
 	since time.Time
 	timer *time.Timer
 	last  atomic.Int64 // the time of the last write, in ns after since
@@ -110,7 +110,7 @@ func (h *handle) beginRewrite(ctx *fuse.Context, flags uint32) error {
 	if err = errors.Join(err, n.stat(&st)); err != nil {
 		return err
 	}
-	var w *writing
+	var w *writeState
 	small := st.Size <= lockFileSize
 	if small {
 		w, err = n.tryChange(ctx)
@@ -139,19 +139,19 @@ func (h *handle) beginRewrite(ctx *fuse.Context, flags uint32) error {
 }
 
 // beginChange takes the right to empty the file. flags are those that it is open with.
-func (n *node) beginChange(request *fuse.Context, flags uint32) (*writing, error) {
+func (n *node) beginChange(request *fuse.Context, flags uint32) (*writeState, error) {
 	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
 	defer cancel()
-	return n.begin(ctx, need{exclusive: true}, func() (Hold, string, error) { return n.holdEntry(ctx, claim) })
+	return n.begin(ctx, need{exclusive: true}, func() (PathLock, string, error) { return n.holdEntry(ctx, claim) })
 }
 
 // tryChange is beginChange for a caller that goes on without the right if that is not had at once.
-func (n *node) tryChange(request *fuse.Context) (*writing, error) {
+func (n *node) tryChange(request *fuse.Context) (*writeState, error) {
 	ctx, cancel := onceWaited(request, func() (context.Context, context.CancelFunc) {
 		return context.WithTimeout(context.WithoutCancel(request), min(n.m.o.WriteWait, lockFileWait))
 	})
 	defer cancel()
-	return n.begin(ctx, need{exclusive: true}, func() (Hold, string, error) { return n.holdEntry(ctx, Claim{}) })
+	return n.begin(ctx, need{exclusive: true}, func() (PathLock, string, error) { return n.holdEntry(ctx, Claim{}) })
 }
 
 // looksEmpty reports whether a truncation hides the content of f.
@@ -206,7 +206,7 @@ func (n *node) truncatePending(ctx *fuse.Context, flags uint32, always bool) err
 }
 
 // withhold keeps the lock w, and keeps the folder from reading the file. The caller holds the mutex of the rewrite.
-func (n *node) withhold(w *writing) {
+func (n *node) withhold(w *writeState) {
 	if n.rewrite.output.Load() != nil {
 		return
 	}

@@ -131,9 +131,9 @@ type contested struct {
 	free atomic.Bool
 }
 
-func (c *contested) Hold(context.Context, Claim) (Hold, error) {
+func (c *contested) Acquire(context.Context, Claim) (PathLock, error) {
 	if c.free.Load() {
-		return unshared{}, nil
+		return localHold{}, nil
 	}
 	return nil, ErrHeld
 }

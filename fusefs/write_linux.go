@@ -25,8 +25,8 @@ const (
 	absentWait = 10 * time.Second
 )
 
-// A writing is the right to change a file, for all who write to it here and for the programs that have locked it.
-type writing struct {
+// A writeState is the right to change a file, for all who write to it here and for the programs that have locked it.
+type writeState struct {
 	n     *node
 	since time.Time
 	users int // changes that are under way, and locks of programs; guarded by the mutex of n
@@ -35,15 +35,15 @@ type writing struct {
 	private atomic.Bool // see keepPrivate
 
 	mu    sync.Mutex
-	hold  Hold
+	hold  PathLock
 	path  string // that hold is about; "": the file has no name
 	shown bool   // a program has locked the file under hold, and the kernel has no older pages
 	fenced
-	declared declared
+	declared publishedLock
 }
 
-func newWriting(n *node, hold Hold, path string) *writing {
-	w := &writing{n: n, hold: hold, path: path, since: time.Now()}
+func newWriting(n *node, hold PathLock, path string) *writeState {
+	w := &writeState{n: n, hold: hold, path: path, since: time.Now()}
 	w.rest = time.AfterFunc(time.Hour, func() {
 		w.writeBackMaps()
 		w.endIfIdle()
@@ -52,7 +52,7 @@ func newWriting(n *node, hold Hold, path string) *writing {
 	return w
 }
 
-func (w *writing) held() (Hold, string) {
+func (w *writeState) held() (PathLock, string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.hold, w.path
@@ -73,16 +73,16 @@ func (n *node) writtenAt() string {
 	return ""
 }
 
-// unshared is the right to change what no other machine knows of.
-type unshared struct{}
+// localHold is the right to change what no other machine knows of.
+type localHold struct{}
 
-func (unshared) Valid() bool { return true }
-func (unshared) Sure() bool  { return true }
-func (unshared) Release()    {}
+func (localHold) Valid() bool      { return true }
+func (localHold) Guaranteed() bool { return true }
+func (localHold) Release()         {}
 
 // hold asks the folder for the right to change the paths that find returns, and returns these. The newest version that
 // comes with the lock may be a rename, so it asks until they are the same afterwards.
-func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)) (Hold, []string, error) {
+func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)) (PathLock, []string, error) {
 	if m.o.ReadOnly {
 		return nil, nil, unix.EROFS
 	}
@@ -96,10 +96,10 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 			return nil, nil, unix.EPERM
 		}
 		if c.Paths = paths; paths[0] == "." { // the attributes of the folder itself are not synced
-			return unshared{}, paths, nil
+			return localHold{}, paths, nil
 		}
-		var hold Hold
-		if hold, err = m.o.Folder.Hold(ctx, c); errors.Is(err, ErrArriving) {
+		var hold PathLock
+		if hold, err = m.o.Folder.Acquire(ctx, c); errors.Is(err, ErrArriving) {
 			err = transferError{m.awaitingHold(c)}
 		}
 		if errors.Is(err, ErrHeld) || errors.Is(err, ErrCutOff) {
@@ -117,10 +117,10 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 }
 
 // hold asks for the right to change a node. A file without a name needs none.
-func (n *node) hold(ctx context.Context, c Claim) (Hold, string, error) {
+func (n *node) hold(ctx context.Context, c Claim) (PathLock, string, error) {
 	var st unix.Statx_t
 	c.Dir = n.isDir()
-	c.Sure = c.Sure || n.isShared() // a hold without a lock must not replace that of a program
+	c.Guaranteed = c.Guaranteed || n.isShared() // a hold without a lock must not replace that of a program
 	c.Linked = !c.Dir && n.stat(&st) == nil && st.Nlink > 1
 	hold, paths, err := n.m.hold(ctx, c, func() ([]string, error) {
 		p, err := n.path()
@@ -130,7 +130,7 @@ func (n *node) hold(ctx context.Context, c Claim) (Hold, string, error) {
 	case nil:
 		return hold, paths[0], nil
 	case errNameless:
-		return unshared{}, "", nil
+		return localHold{}, "", nil
 	}
 	return nil, "", err
 }
@@ -138,7 +138,7 @@ func (n *node) hold(ctx context.Context, c Claim) (Hold, string, error) {
 // waiting returns the context and the claim of a change that waits for some time for a lock that another node uses.
 func waiting(request context.Context, wait time.Duration) (context.Context, context.CancelFunc, Claim) {
 	claim, most := limits(wait)
-	ctx, cancel := patient(request, most)
+	ctx, cancel := withLazyTimeout(request, most)
 	return ctx, cancel, claim
 }
 
@@ -158,24 +158,24 @@ func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.C
 
 // A need says what a user of a file needs of its hold.
 type need struct {
-	sure      bool // it is not enough that no lock can be had
-	exclusive bool // it must not be shared with other machines
+	guaranteed bool // it is not enough that no lock can be had
+	exclusive  bool // it must not be shared with other machines
 }
 
-func (d need) metBy(hold Hold) bool {
-	return (!d.sure || hold.Sure()) && !(d.exclusive && isShared(hold))
+func (d need) metBy(hold PathLock) bool {
+	return (!d.guaranteed || hold.Guaranteed()) && !(d.exclusive && isShared(hold))
 }
 
 // begin adds a user who changes or locks the file. Users who come while the lock is asked for wait for the same answer.
-func (n *node) begin(ctx context.Context, d need, acquire func() (Hold, string, error)) (*writing, error) {
+func (n *node) begin(ctx context.Context, d need, acquire func() (PathLock, string, error)) (*writeState, error) {
 	if err := n.asking.lock(ctx); err != nil {
 		return nil, err
 	}
 	defer n.asking.unlock()
-	lapse := n.confirmLock(ctx)
-	readsOn := lapse == errLapsed && d == need{} // a shared lock needs no majority
-	if lapse != nil && !readsOn {
-		return nil, lapse
+	expiry := n.confirmLock(ctx)
+	readsOn := expiry == errLockExpired && d == need{} // a shared lock needs no majority
+	if expiry != nil && !readsOn {
+		return nil, expiry
 	}
 	n.mu.Lock()
 	w := n.writes
@@ -184,7 +184,7 @@ func (n *node) begin(ctx context.Context, d need, acquire func() (Hold, string, 
 		w.rest.Stop()
 	}
 	n.mu.Unlock()
-	var before Hold
+	var before PathLock
 	if w != nil {
 		if before, _ = w.held(); readsOn || before.Valid() && d.metBy(before) {
 			return w, nil
@@ -211,7 +211,7 @@ func (n *node) begin(ctx context.Context, d need, acquire func() (Hold, string, 
 }
 
 // replace switches to another hold. same says that no other machine can have changed the file in between.
-func (w *writing) replace(hold Hold, path string, same bool) {
+func (w *writeState) replace(hold PathLock, path string, same bool) {
 	w.mu.Lock()
 	old := w.hold
 	w.hold, w.path, w.shown = hold, path, w.shown && same
@@ -226,7 +226,7 @@ func (w *writing) replace(hold Hold, path string, same bool) {
 }
 
 // writeUnder lets a new file be written under the hold that it was created under.
-func (n *node) writeUnder(hold Hold, path string) {
+func (n *node) writeUnder(hold PathLock, path string) {
 	if !n.asking.try() {
 		hold.Release()
 		return
@@ -243,7 +243,7 @@ func (n *node) writeUnder(hold Hold, path string) {
 }
 
 // end removes a user. The lock is released when it has had no user for the time rest.
-func (w *writing) end(rest time.Duration) {
+func (w *writeState) end(rest time.Duration) {
 	w.n.mu.Lock()
 	w.users--
 	idle := w.users == 0
@@ -266,7 +266,7 @@ func (n *node) endRest() {
 	}
 }
 
-func (w *writing) endIfIdle() {
+func (w *writeState) endIfIdle() {
 	n := w.n
 	n.mu.Lock()
 	if w.users > 0 || n.writes != w {
@@ -309,7 +309,7 @@ func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	}
 	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
 	defer cancel()
-	w, err := n.begin(ctx, need{exclusive: true}, func() (Hold, string, error) {
+	w, err := n.begin(ctx, need{exclusive: true}, func() (PathLock, string, error) {
 		if awaitsDownload {
 			return n.holdEntry(ctx, claim)
 		}
@@ -419,10 +419,10 @@ func (s *server) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	}))
 }
 
-// A turn is a mutex whose wait can be cancelled.
-type turn chan struct{}
+// A cancellableMutex is a mutex whose wait can be cancelled.
+type cancellableMutex chan struct{}
 
-func (t turn) try() bool {
+func (t cancellableMutex) try() bool {
 	select {
 	case t <- struct{}{}:
 		return true
@@ -431,7 +431,7 @@ func (t turn) try() bool {
 	}
 }
 
-func (t turn) lock(ctx context.Context) error {
+func (t cancellableMutex) lock(ctx context.Context) error {
 	if t.try() { // a context that nobody waits for costs less
 		return nil
 	}
@@ -443,4 +443,4 @@ func (t turn) lock(ctx context.Context) error {
 	}
 }
 
-func (t turn) unlock() { <-t }
+func (t cancellableMutex) unlock() { <-t }

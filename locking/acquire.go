@@ -243,7 +243,7 @@ func (c *Narrow) apply(t *Table) Result {
 	if !ok || len(except) > 0 && !k.Delegation {
 		return deny(NoRoom)
 	}
-	t.leave(k, slices.DeleteFunc(c.Left, func(l Left) bool { return !anyCovers(c.Except, l.Scope) }), c.Seen)
+	t.leave(k, slices.DeleteFunc(c.Left, func(l LastVersion) bool { return !anyCovers(c.Except, l.Scope) }), c.Seen)
 	t.places.remove(k)
 	t.resize(k, len(scopes)-len(k.Scopes))
 	k.Scopes, k.Except, k.changed = scopes, except, true

@@ -34,12 +34,12 @@ type app struct {
 
 // A section is one time in which a path is changed.
 type section struct {
-	path  string
-	token Token
-	begin time.Duration
-	sure  time.Duration // when it was last seen to be covered
-	id    RequestID     // of a lock
-	over  bool
+	path       string
+	token      Token
+	begin      time.Duration
+	guaranteed time.Duration // when it was last seen to be covered
+	id         RequestID     // of a lock
+	over       bool
 }
 
 func newApp(s *simNode) *app {
@@ -87,7 +87,7 @@ func (a *app) act() {
 // open begins a section: a while later the path is changed, and then it ends.
 func (a *app) open(path string, token Token, id RequestID) {
 	w := a.s.w
-	c := &section{path: path, token: token, begin: w.now, sure: w.now, id: id}
+	c := &section{path: path, token: token, begin: w.now, guaranteed: w.now, id: id}
 	if !a.covered(c) { // the grant has already expired, or the leader has been silent for too long
 		c.over = true
 	}
@@ -113,7 +113,7 @@ func (a *app) covered(c *section) bool {
 	h, now := a.s.holder, a.s.clock()
 	ok := !c.over && h.Check(now, onePath(c.path), c.token) && !a.s.w.judge.forced[c.token] // the former holder does not know yet, and is fenced
 	if ok {
-		c.sure = a.s.w.now
+		c.guaranteed = a.s.w.now
 	}
 	return ok
 }
@@ -156,8 +156,8 @@ func (a *app) die() {
 }
 
 // left returns the versions that a knows in scopes.
-func (a *app) left(scopes []Scope) []Left {
-	var out []Left
+func (a *app) left(scopes []Scope) []LastVersion {
+	var out []LastVersion
 	for _, s := range scopes {
 		known := map[string]int{}
 		for p, v := range a.known {
@@ -310,7 +310,7 @@ func (j *judge) section(a *app, c *section) {
 	o := op{kind: opEnter, node: a.s.n, life: a.s.life, token: c.token}
 	j.add(c.path, o, c.begin, c.begin)
 	o.kind = opLeave
-	j.add(c.path, o, c.sure, j.w.now)
+	j.add(c.path, o, c.guaranteed, j.w.now)
 }
 
 // simState is the state of one path: its holders, its newest version, and that version's author and token.

@@ -45,9 +45,9 @@ type claim struct {
 	owner   *owner
 	seq     uint64 // request order
 	desired Scope
-	changed bool     // Scopes differ from the requested scopes
-	places  []*place // one for each of Scopes
-	marked  uint64   // the last search that visited it
+	changed bool        // Scopes differ from the requested scopes
+	places  []*lockNode // one for each of Scopes
+	marked  uint64      // the last search that visited it
 }
 
 func bySeq(a, b *claim) int { return cmp.Compare(a.seq, b.seq) }

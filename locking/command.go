@@ -73,8 +73,8 @@ type End struct {
 // An Ending ends one claim.
 type Ending struct {
 	Request RequestID
-	Token   Token  // end the claim only if it is held under this token; zero for unconditionally
-	Left    []Left // the versions that the next holder needs
+	Token   Token         // end the claim only if it is held under this token; zero for unconditionally
+	Left    []LastVersion // the versions that the next holder needs
 }
 
 // A Narrow removes scopes from a claim. A holder sends it after a recall, or for the first part of a batch with too
@@ -83,8 +83,8 @@ type Narrow struct {
 	Request RequestID
 	Session Session // must be the holder's
 	Except  []Scope
-	Left    []Left // entries outside Except are ignored
-	Seen    uint64 // a log index from before Left was computed; Left does not cover versions lost after it
+	Left    []LastVersion // entries outside Except are ignored
+	Seen    uint64        // a log index from before Left was computed; Left does not cover versions lost after it
 }
 
 // An Age records the remaining TTL of claims, so that TTLs do not restart with each new leader. The remaining time is
@@ -107,8 +107,9 @@ type Extend struct {
 	TTL     time.Duration
 }
 
-// A Left is the version that a holder left in a scope. The next holder must have that version before it proceeds.
-type Left struct {
+// A LastVersion is the version that a holder left in a scope. The next holder must have that version before it
+// proceeds.
+type LastVersion struct {
 	Scope   Scope
 	Version string // opaque: a version, or a tree's state hash; if empty, the next holder asks every member
 	Token   Token  // of the holder that left it; set in a grant, ignored in a command
@@ -282,7 +283,7 @@ func checkText(s string) error {
 	return nil
 }
 
-func checkLeft(left []Left) error {
+func checkLeft(left []LastVersion) error {
 	for _, l := range left {
 		if err := l.Scope.check(); err != nil {
 			return err

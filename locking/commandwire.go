@@ -48,13 +48,13 @@ func (c *End) fields(w *wire.Codec) {
 func (e *Ending) fields(c *wire.Codec) {
 	wire.Array(c, 1, e.Request[:])
 	wire.Message(c, 2, e.Token.fields)
-	wire.List(c, 3, &e.Left, maxScopes, (*Left).fields)
+	wire.List(c, 3, &e.Left, maxScopes, (*LastVersion).fields)
 }
 
 func (c *Narrow) fields(w *wire.Codec) {
 	wire.Array(w, 1, c.Request[:])
 	wire.Always(w, 2, c.Session.fields)
-	wire.List(w, 3, &c.Left, maxScopes, (*Left).fields)
+	wire.List(w, 3, &c.Left, maxScopes, (*LastVersion).fields)
 	scopesField(w, 4, &c.Except, maxScopes)
 	wire.Uint(w, 7, &c.Seen)
 }

@@ -15,7 +15,7 @@ import (
 // commands are commands of every kind, with next to nothing in them, and with everything.
 func commands() []Command {
 	s := Session{nodeID(1), math.MaxUint64}
-	left := []Left{leftAt(onePath("a/b"), "v"), leftAt(tree(""), "s"), leftAt(named("n"), "x")}
+	left := []LastVersion{leftAt(onePath("a/b"), "v"), leftAt(tree(""), "s"), leftAt(named("n"), "x")}
 	scopes := []Scope{tree(""), onePath("a"), tree("a"), onePath("a/b"), named("n"), named("o")}
 	return []Command{
 		&Open{Request: id(1), Node: nodeID(1), Length: minLength},
@@ -107,7 +107,7 @@ func FuzzRestore(f *testing.F) {
 	g := newRig(f)
 	a, b := g.session(1), g.session(2)
 	g.apply(delegate(1, a, onePath("x")))
-	g.apply(&Narrow{Request: id(1), Session: a, Except: []Scope{tree("docs")}, Left: []Left{leftAt(tree("docs"), "v")}})
+	g.apply(&Narrow{Request: id(1), Session: a, Except: []Scope{tree("docs")}, Left: []LastVersion{leftAt(tree("docs"), "v")}})
 	g.apply(lock(2, b, onePath("x")))
 	f.Add(g.table.Snapshot())
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -159,7 +159,7 @@ func TestMessagesAreWhatTheyWere(t *testing.T) {
 	}
 }
 
-// FuzzMessage also passes each message to a holder and a keeper.
+// FuzzMessage also passes each message to a holder and a server.
 func FuzzMessage(f *testing.F) {
 	for _, m := range messages() {
 		f.Add(EncodeMessage(m))
@@ -179,7 +179,7 @@ func FuzzMessage(f *testing.F) {
 		h := NewHolder(nodeID(1), "h", time.Second, 0, func() RequestID { return id(1) })
 		h.Receive(0, m)
 		h.Tick(0)
-		k := NewKeeper(NewTable(nil), 0)
+		k := NewServer(NewTable(nil), 0)
 		k.Receive(0, nodeID(1), m)
 		k.Tick(0)
 	})

@@ -28,7 +28,7 @@ func TestFormatsAreWhatTheyWere(t *testing.T) {
 	a, o := g.session(1), g.session(2)
 	for _, c := range []Command{
 		delegate(1, a, onePath("x")), lock(2, o, onePath("docs/y")), try(3, o, onePath("z")),
-		&Narrow{Request: id(1), Session: a, Except: []Scope{tree("docs")}, Left: []Left{leftAt(tree("docs"), "v")}, Seen: 9},
+		&Narrow{Request: id(1), Session: a, Except: []Scope{tree("docs")}, Left: []LastVersion{leftAt(tree("docs"), "v")}, Seen: 9},
 		lock(2, o, onePath("docs/y")), share(4, o, onePath("x")), &Close{a, Expired},
 	} {
 		g.index++

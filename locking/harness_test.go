@@ -109,11 +109,11 @@ func delegate(n int, s Session, needed ...Scope) *Acquire {
 	return &Acquire{Request: id(n), Session: s, Scopes: needed, Wait: time.Minute, Delegation: true, Desired: tree("")}
 }
 
-func release(n int, left ...Left) *End {
+func release(n int, left ...LastVersion) *End {
 	return &End{Endings: []Ending{{Request: id(n), Left: left}}, Seen: 1 << 40}
 }
 
-func leftAt(s Scope, version string) Left { return Left{Scope: s, Version: version} }
+func leftAt(s Scope, version string) LastVersion { return LastVersion{Scope: s, Version: version} }
 
 // holds reports whether the n-th request is granted.
 func (g *rig) holds(n int) bool {

@@ -112,15 +112,15 @@ type EventKind uint8
 
 // The kinds of events.
 const (
-	Got         EventKind = iota // granted (see Valid and Check); after Ask, call EndUse for each scope
-	Waiting                      // queued
-	Refusal                      // neither held nor queued any more
-	Lost                         // no longer held: changes made under it are fenced
-	Give                         // recalled scopes are out of use: call Give with their versions
-	SessionSure                  // the leader answered: held claims are valid
-	SessionLost                  // the session ended, with the claims bound to it
-	Ended                        // an End was answered; if the claim had already ended, Result says how
-	Extended                     // a Renew restarted the TTL, also of another node's free claim; otherwise Lost
+	Got          EventKind = iota // granted (see Valid and Check); after Ask, call EndUse for each scope
+	Waiting                       // queued
+	Refusal                       // neither held nor queued any more
+	Lost                          // no longer held: changes made under it are fenced
+	Give                          // recalled scopes are out of use: call Give with their versions
+	SessionValid                  // the leader answered: held claims are valid
+	SessionLost                   // the session ended, with the claims bound to it
+	Ended                         // an End was answered; if the claim had already ended, Result says how
+	Extended                      // a Renew restarted the TTL, also of another node's free claim; otherwise Lost
 )
 
 // NewHolder returns a holder without a session. newID must return globally unique IDs.
@@ -267,7 +267,7 @@ func (h *Holder) HighestIndex() uint64 { return h.heard }
 
 // Unlock releases or cancels a claim of this node, or a free claim of any node. seen is what HighestIndex returned
 // before left was computed. An empty left means that nothing was changed under the claim.
-func (h *Holder) Unlock(now time.Duration, id RequestID, left []Left, seen uint64) error {
+func (h *Holder) Unlock(now time.Duration, id RequestID, left []LastVersion, seen uint64) error {
 	h.now = now
 	e := &End{Endings: []Ending{{Request: id, Left: h.trustedLeft(left)}}, Seen: seen}
 	if _, err := Encode(e); err != nil {

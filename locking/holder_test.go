@@ -86,7 +86,7 @@ func (q *quiet) endUse(n int, path string) {
 func (q *quiet) give(n int, version string) []Scope {
 	q.t.Helper()
 	e := q.need(n, Give)
-	var left []Left
+	var left []LastVersion
 	for _, s := range e.Scopes {
 		left = append(left, leftAt(s, version))
 	}
@@ -314,7 +314,7 @@ func TestAHolderThatIsNotHeardHoldsNothing(t *testing.T) {
 	}
 	q.nodes[1].cut = 0
 	q.run(5 * time.Second)
-	if e := q.need(1, SessionSure); e == nil || q.valid(1, id) {
+	if e := q.need(1, SessionValid); e == nil || q.valid(1, id) {
 		t.Error("the old session's lock came back")
 	}
 }
@@ -417,7 +417,7 @@ func TestForceTellsTheHolder(t *testing.T) {
 }
 
 func TestANodeMayNotSpeakForAnother(t *testing.T) {
-	k := NewKeeper(NewTable(nil), 0)
+	k := NewServer(NewTable(nil), 0)
 	a := Session{nodeID(1), 1}
 	for _, c := range []Command{
 		&Open{Request: id(1), Node: nodeID(1), Length: minLength}, &Close{a, Closed}, &Close{Session{nodeID(2), 1}, Expired},
@@ -442,7 +442,7 @@ func messages() []Message {
 		&Recall{}, &Recall{id(1), Token{1, 2}, []Scope{tree(""), onePath("a")}},
 		&State{}, &State{s, 9, []ClaimState{{Request: id(1), Token: Token{1, 2}}, {Request: id(2), Free: []Scope{named("n")}}}},
 		&State{s, 9, []ClaimState{{Request: id(3), Token: Token{1, 2}, Free: []Scope{tree("d")}, Mode: Shared}}},
-		&Stuck{}, &Stuck{id(1), onePath("a"), []Scope{onePath("b"), onePath("c")}},
+		&WaitReport{}, &WaitReport{id(1), onePath("a"), []Scope{onePath("b"), onePath("c")}},
 	}
 }
 
@@ -531,7 +531,7 @@ func TestADelegationOfManyPathsIsGivenUp(t *testing.T) {
 	t.Parallel()
 	s := newStraight(t)
 	var paths []Scope
-	var left []Left
+	var left []LastVersion
 	for i := range 3900 {
 		paths = append(paths, onePath(fmt.Sprintf("%0128d", i)))
 		left = append(left, leftAt(paths[i], "version"))

@@ -230,7 +230,7 @@ func (h *Holder) handleAlive(m *Alive) {
 	}
 	h.until = until
 	if !was {
-		h.emit(Event{What: SessionSure})
+		h.emit(Event{What: SessionValid})
 	}
 }
 
@@ -313,7 +313,7 @@ func (h *Holder) handleClaimUpdate(m *ClaimUpdate) {
 func (h *Holder) handleGone(m *Gone) {
 	k := h.claims[m.Request]
 	switch {
-	case k == nil && m.By == Deadlock && m.Cause == TimedOut: // it answers a Stuck
+	case k == nil && m.By == Deadlock && m.Cause == TimedOut: // it answers a WaitReport
 		h.emit(Event{What: Refusal, Request: m.Request, Result: &Result{Status: Denied, Reason: Over}, Cause: m.Cause, By: m.By})
 	case k == nil:
 	case k.token != (Token{}) && k.token == m.Token:

@@ -23,7 +23,7 @@ type outgoing struct {
 	number      uint64
 	first, last time.Duration // when it was sent
 	command     Command
-	left        []Left // the versions that the command reports
+	left        []LastVersion // the versions that the command reports
 	sent        bool
 }
 
@@ -65,7 +65,7 @@ func (h *Holder) mustWait(r *outgoing) bool {
 		return (k == nil || !k.ofUse) && slices.ContainsFunc(c.Scopes, h.lent)
 	}
 	for _, own := range r.left {
-		overlaps := func(l Left) bool { return own.Scope.Overlaps(l.Scope) }
+		overlaps := func(l LastVersion) bool { return own.Scope.Overlaps(l.Scope) }
 		for _, o := range h.requests {
 			if o.number < r.number && slices.ContainsFunc(o.left, overlaps) {
 				return true
@@ -102,7 +102,7 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 	}
 	h.unheard += h.stalled(now)
 	h.ticked = now
-	h.lapseLoans()
+	h.expireLoans()
 	h.unstick()
 	h.shrinkIdle()
 	if h.session.Epoch == 0 && h.opening == 0 && !h.closed {

@@ -49,7 +49,7 @@ func TestAFreeLockIsNotHeldInATableThatLacksIt(t *testing.T) {
 	}
 }
 
-func TestADoubtfulSessionIsAskedForAtOnce(t *testing.T) {
+func TestUncertainSessionIsRenewedAtOnce(t *testing.T) {
 	s := newStraight(t)
 	s.now += time.Millisecond
 	s.DropLease()
@@ -210,7 +210,7 @@ func TestASharedLockIsSharedAfterARestart(t *testing.T) {
 }
 
 // Each new leader restarts all TTLs. A lock of several days still expires.
-func TestALongTTLDoesNotBeginAnewWithEachLeader(t *testing.T) {
+func TestLongTTLDoesNotRestartWithEachLeader(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	q := newQuiet(t)
@@ -244,7 +244,7 @@ func TestANewLeaderKnowsWhoIsThere(t *testing.T) {
 		}
 	}
 	s := q.nodes[1]
-	if err := s.holder.Unlock(s.clock(), id, []Left{leftAt(onePath("a"), "v")}, s.holder.HighestIndex()); err != nil {
+	if err := s.holder.Unlock(s.clock(), id, []LastVersion{leftAt(onePath("a"), "v")}, s.holder.HighestIndex()); err != nil {
 		t.Fatal(err)
 	}
 	s.flush()
@@ -255,14 +255,14 @@ func TestANewLeaderKnowsWhoIsThere(t *testing.T) {
 }
 
 // When two tables merge, all sessions end. A node learns that at its next request, without waiting for a KeepAlive.
-func TestASessionThatIsGoneIsOpenedAnewByWhoAsks(t *testing.T) {
+func TestRequestReopensALostSession(t *testing.T) {
 	q := newQuiet(t)
 	b, err := Encode(&Raise{7})
 	if err != nil {
 		t.Fatal(err)
 	}
 	leader := q.nodes[q.leader]
-	leader.commit(leader.keeper, Proposal{Command: b})
+	leader.commit(leader.server, Proposal{Command: b})
 	for n := range simVoters {
 		id := q.lock(n, &Acquire{Scopes: []Scope{onePath(string(rune('a' + n)))}})
 		q.need(n, SessionLost)

@@ -114,7 +114,7 @@ func (h *Holder) retire(k *holding) {
 const maxCramped = 8
 
 // noteRemnants is called with each claim that is held. It recalls the remnants that are in the way of a busy node.
-func (k *Keeper) noteRemnants(c *claim) {
+func (k *Server) noteRemnants(c *claim) {
 	if c.Delegation && c.Why == whyIdle {
 		k.remnants[c.Request] = 0
 	}

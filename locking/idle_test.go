@@ -79,7 +79,7 @@ func TestAnUnansweredRecallIsOverdue(t *testing.T) {
 			Scopes: []Scope{onePath("a"), onePath("b")}[n-1:], Delegation: true, Wait: MaxWait,
 		})
 	}
-	k := NewKeeper(table, 0)
+	k := NewServer(table, 0)
 	k.Tick(0)
 	overdue := func(now time.Duration) []Claim {
 		claims := table.Claims(tree(""))

@@ -74,9 +74,9 @@ func (h *Holder) EndLoan(l *Loan) {
 	}
 }
 
-// lapseLoans releases the scopes of overdue loans to the table, so that the next change there gets a higher token,
+// expireLoans releases the scopes of overdue loans to the table, so that the next change there gets a higher token,
 // which fences the borrower. The borrower's versions are unknown here, so for a while the next holders ask all peers.
-func (h *Holder) lapseLoans() {
+func (h *Holder) expireLoans() {
 	for len(h.loans) > 0 && h.now >= h.loans[0].until {
 		l := h.loans[0]
 		h.unknownUntil = h.now + h.length
@@ -93,11 +93,11 @@ func (h *Holder) lapseLoans() {
 }
 
 // trustedLeft returns left, with the versions blanked if a loan expired recently and they may not be the newest.
-func (h *Holder) trustedLeft(left []Left) []Left {
+func (h *Holder) trustedLeft(left []LastVersion) []LastVersion {
 	if h.now >= h.unknownUntil {
 		return left
 	}
-	unknown := make([]Left, len(left))
+	unknown := make([]LastVersion, len(left))
 	for i, l := range left {
 		unknown[i].Scope = l.Scope
 	}

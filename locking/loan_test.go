@@ -46,8 +46,8 @@ func TestLoanIsExclusive(t *testing.T) {
 	}
 }
 
-// TestLapsedLoanIsFenced has a loan never come back.
-func TestLapsedLoanIsFenced(t *testing.T) {
+// TestExpiredLoanIsFenced has a loan never come back.
+func TestExpiredLoanIsFenced(t *testing.T) {
 	for asker := range 2 {
 		q := newQuiet(t)
 		s, l := q.lends()
@@ -95,8 +95,8 @@ func TestCrashEndsDelegationsAlone(t *testing.T) {
 	q.ask(1, "f")
 	q.run(time.Second)
 	for _, n := range q.nodes {
-		if n.keeper != nil {
-			n.keeper.Crashed(n.clock(), s.holder.node)
+		if n.server != nil {
+			n.server.Crashed(n.clock(), s.holder.node)
 		}
 	}
 	q.run(time.Second)

@@ -1,18 +1,18 @@
 // Package locking implements the logic of the cluster's locks: the Table, which is replicated on every voter; the
-// Keeper, which tracks expiry on the leader; and the Holder, which is each node's client. The package reads no clock,
+// Server, which tracks expiry on the leader; and the Holder, which is each node's client. The package reads no clock,
 // starts no goroutine and touches no file. Callers pass in commands, messages and the time, and get the output back.
 //
 // Only commands from a log change the table. It stores sessions, claims (held or queued locks), the versions that
 // holders left for their successors, and durations, but no timestamps. The expiry of a session, a lock or a wait is a
-// command too, which the keeper proposes.
+// command too, which the server proposes.
 //
 // Each of these rules has one place:
 //
-//   - When a use gets a claim of its own: uses.go. Whose wait ends for it: overtake.go.
+//   - When a use gets a claim of its own: uses.go. Whose wait ends for it: queuejump.go.
 //   - When an idle delegation shrinks: idle.go. When one is overdue: overdue.go.
 //   - Whether a claim is a program's, explicit, or released on request: program.go.
-//   - Who has taken a lock since it expired: lapse.go.
-//   - Whose wait closes a circle of programs: circle.go.
+//   - Who has taken a lock since it expired: reacquire.go.
+//   - Whose wait causes a deadlock of programs: deadlock.go.
 package locking
 
 import (

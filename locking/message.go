@@ -9,7 +9,7 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
-// A Message is sent between a node's Holder and the leader's Keeper. It is a pointer to one of the structs below, and
+// A Message is sent between a node's Holder and the leader's Server. It is a pointer to one of the structs below, and
 // is encoded as a protobuf message with a single field, whose number is the message's kind. Messages may be lost,
 // duplicated or delayed; those that must arrive are resent until they are answered.
 type Message interface {
@@ -79,8 +79,8 @@ type Renewed struct {
 	TTL     time.Duration // counted from when the Renew was sent; 0 if the claim is not held
 }
 
-// A Stuck says that a program waits for a lock, and holds others: see circle.go. A Gone for Wait refuses it.
-type Stuck struct {
+// A WaitReport says that a program waits for a lock, and holds others: see deadlock.go. A Gone for Wait refuses it.
+type WaitReport struct {
 	Wait  RequestID // of the wait, not of a claim
 	Wants Scope
 	Keeps []Scope // the locks of its node that stay until the wait ends
@@ -134,7 +134,7 @@ var newMessage = map[messageKind]func() Message{
 	kindRequest:     func() Message { return new(Request) },
 	kindKeepAlive:   func() Message { return new(KeepAlive) },
 	kindRenew:       func() Message { return new(Renew) },
-	kindStuck:       func() Message { return new(Stuck) },
+	kindStuck:       func() Message { return new(WaitReport) },
 	kindAnswer:      func() Message { return new(Answer) },
 	kindAlive:       func() Message { return new(Alive) },
 	kindRenewed:     func() Message { return new(Renewed) },
@@ -166,7 +166,7 @@ func DecodeMessage(b []byte) (Message, error) {
 func (m *Request) messageKind() messageKind     { return kindRequest }
 func (m *KeepAlive) messageKind() messageKind   { return kindKeepAlive }
 func (m *Renew) messageKind() messageKind       { return kindRenew }
-func (m *Stuck) messageKind() messageKind       { return kindStuck }
+func (m *WaitReport) messageKind() messageKind  { return kindStuck }
 func (m *Answer) messageKind() messageKind      { return kindAnswer }
 func (m *Alive) messageKind() messageKind       { return kindAlive }
 func (m *Renewed) messageKind() messageKind     { return kindRenewed }
@@ -206,7 +206,7 @@ func (m *Renew) fields(c *wire.Codec) {
 
 func (m *Renewed) fields(c *wire.Codec) { (*Renew)(m).fields(c) }
 
-func (m *Stuck) fields(c *wire.Codec) {
+func (m *WaitReport) fields(c *wire.Codec) {
 	wire.Array(c, 2, m.Wait[:])
 	if !c.Writing() || m.Wants != (Scope{}) {
 		scopeField(c, 3, &m.Wants)

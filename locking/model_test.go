@@ -163,11 +163,11 @@ func (p *play) closeSession(node byte) {
 	p.model.settle()
 }
 
-func (p *play) lefts(c *modelClaim) []Left {
+func (p *play) lefts(c *modelClaim) []LastVersion {
 	if p.r.IntN(2) == 0 {
 		return nil
 	}
-	return []Left{leftAt(c.scopes[0], fmt.Sprint(p.n))}
+	return []LastVersion{leftAt(c.scopes[0], fmt.Sprint(p.n))}
 }
 
 func (p *play) narrowOne(c *modelClaim) {

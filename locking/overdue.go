@@ -20,7 +20,7 @@ func (s *sessionState) noteRecall(now time.Duration, id RequestID, needed []Scop
 }
 
 // MarkOverdue sets Overdue in a list of the table's claims. It moves a recalled scope to the front of such a claim.
-func (k *Keeper) MarkOverdue(now time.Duration, claims []Claim) {
+func (k *Server) MarkOverdue(now time.Duration, claims []Claim) {
 	for i := range claims {
 		c := &claims[i]
 		s := k.sessions[c.Session.Node]

@@ -96,7 +96,7 @@ func (h *Holder) scopeToGive(k *holding, n Scope) Scope {
 
 // Give releases the scopes of a Give event. left must cover all changes since this node has held any of them, including
 // changes under other claims. seen is what HighestIndex returned before left was computed.
-func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64) error {
+func (h *Holder) Give(now time.Duration, id RequestID, left []LastVersion, seen uint64) error {
 	h.now = now
 	k := h.claims[id]
 	if k == nil || k.give == nil {

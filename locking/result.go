@@ -58,9 +58,9 @@ func (r Reason) String() string { return nameIn(reasonNames[:], "reason", uint8(
 // A Grant describes a granted claim. While the claim is held, repeating the request returns the grant again.
 type Grant struct {
 	Token  Token
-	Scopes []Scope // replaces the requested scopes, unless it is nil
-	Except []Scope // exclusions from the scopes
-	Left   []Left  // the versions that earlier holders left there
+	Scopes []Scope       // replaces the requested scopes, unless it is nil
+	Except []Scope       // exclusions from the scopes
+	Left   []LastVersion // the versions that earlier holders left there
 	// Unknown means that Left is incomplete. The newest version may be on any member, so the holder must ask all that
 	// it can reach.
 	Unknown bool
@@ -104,7 +104,7 @@ func DecodeResult(b []byte) (*Result, error) {
 func (g *Grant) fields(c *wire.Codec) {
 	wire.Message(c, 1, g.Token.fields)
 	wire.Bool(c, 2, &g.Unknown)
-	wire.List(c, 3, &g.Left, maxScopes, (*Left).fields)
+	wire.List(c, 3, &g.Left, maxScopes, (*LastVersion).fields)
 	scopesField(c, 4, &g.Scopes, maxScopes)
 	scopesField(c, 7, &g.Except, MaxExcept)
 	wire.Bool(c, 10, &g.Again)

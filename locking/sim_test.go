@@ -66,7 +66,7 @@ type simNode struct {
 	holder  *Holder
 	table   *Table // of a voter
 	applied int
-	keeper  *Keeper
+	server  *Server
 	term    int // in which it leads
 	app     *app
 }
@@ -83,8 +83,8 @@ func newWorld(t testing.TB, seed uint64, nodes int, rough bool) *world {
 		}
 		if n < simVoters {
 			s.table = NewTable(func(c Change) {
-				if s.keeper != nil {
-					s.keeper.Changed(c)
+				if s.server != nil {
+					s.server.Changed(c)
 				}
 				w.judge.changed(c)
 			})
@@ -154,7 +154,7 @@ func (s *simNode) start() {
 	s.life++
 	s.dead = false
 	s.holder = NewHolder(s.id, fmt.Sprint("host", s.n), 10*time.Second, s.clock(), s.w.newID)
-	s.keeper = nil
+	s.server = nil
 	s.app = newApp(s)
 	s.on(0, s.tickHolder)
 }
@@ -208,15 +208,15 @@ func (w *world) carry(from, to *simNode, do func()) {
 }
 
 func (s *simNode) fromHolder(from NodeID, b []byte) {
-	if s.keeper == nil {
+	if s.server == nil {
 		return
 	}
 	m, err := DecodeMessage(b)
 	if err != nil {
 		s.w.t.Fatal(err)
 	}
-	s.keeper.Receive(s.clock(), from, m)
-	s.tickKeeper()
+	s.server.Receive(s.clock(), from, m)
+	s.tickServer()
 }
 
 // lead makes a voter the leader. The one before does not know it yet.
@@ -228,20 +228,20 @@ func (w *world) lead(n int) {
 		if w.term != term {
 			return
 		}
-		s.keeper, s.term = nil, term
+		s.server, s.term = nil, term
 		s.catchUp(len(w.log))
-		s.keeper = NewKeeper(s.table, s.clock())
-		s.keeperLoop(s.keeper)
+		s.server = NewServer(s.table, s.clock())
+		s.serverLoop(s.server)
 	})
 }
 
-func (s *simNode) keeperLoop(k *Keeper) {
-	if s.keeper != k {
+func (s *simNode) serverLoop(k *Server) {
+	if s.server != k {
 		return
 	}
-	s.tickKeeper()
+	s.tickServer()
 	next := min(max(k.Next()-s.clock(), time.Millisecond), time.Second) // a message that arrives meanwhile may be due sooner
-	s.on(next, func() { s.keeperLoop(k) })
+	s.on(next, func() { s.serverLoop(k) })
 }
 
 // reaches reports whether what one machine sends now comes to another.
@@ -250,9 +250,9 @@ func (s *simNode) reaches(to *simNode) bool {
 	return s == to || now >= s.cut && now >= to.cut && (now >= s.w.split || s.side == to.side)
 }
 
-// leads reports whether the others would confirm that s leads, and k is its keeper.
-func (s *simNode) leads(k *Keeper) bool {
-	return s.keeper == k && s.term == s.w.term && s.majority()
+// leads reports whether the others would confirm that s leads, and k is its server.
+func (s *simNode) leads(k *Server) bool {
+	return s.server == k && s.term == s.w.term && s.majority()
 }
 
 // majority reports whether s reaches most voters, itself among them.
@@ -266,8 +266,8 @@ func (s *simNode) majority() bool {
 	return n > simVoters/2
 }
 
-func (s *simNode) tickKeeper() {
-	k := s.keeper
+func (s *simNode) tickServer() {
+	k := s.server
 	out := k.Tick(s.clock())
 	for _, p := range out.Propose {
 		s.on(s.w.upTo(3*time.Millisecond), func() { s.commit(k, p) })
@@ -283,13 +283,13 @@ func (s *simNode) tickKeeper() {
 			if l.Verify && !s.leads(k) {
 				return
 			}
-			s.w.carry(s, to, func() { to.fromKeeper(b) })
+			s.w.carry(s, to, func() { to.fromServer(b) })
 		})
 	}
 }
 
 // commit has the log take p, if s leads still; sometimes it does though s never learns of it.
-func (s *simNode) commit(k *Keeper, p Proposal) {
+func (s *simNode) commit(k *Server, p Proposal) {
 	if !s.leads(k) {
 		k.Done(s.clock(), p, nil)
 		return
@@ -305,9 +305,9 @@ func (s *simNode) commit(k *Keeper, p Proposal) {
 		s.w.elect()
 	}
 	result := s.catchUp(index)
-	if s.keeper == k {
+	if s.server == k {
 		k.Done(s.clock(), p, result)
-		s.tickKeeper()
+		s.tickServer()
 	}
 }
 
@@ -316,7 +316,7 @@ func (s *simNode) catchUp(index int) (result []byte) {
 	for s.applied < index {
 		s.applied++
 		result = s.table.Apply(uint64(s.applied), s.w.log[s.applied-1])
-		if s.w.rough && s.w.r.IntN(200) == 0 && s.keeper == nil {
+		if s.w.rough && s.w.r.IntN(200) == 0 && s.server == nil {
 			if err := s.table.Restore(s.table.Snapshot()); err != nil {
 				s.w.t.Fatal(err)
 			}
@@ -325,7 +325,7 @@ func (s *simNode) catchUp(index int) (result []byte) {
 	return result
 }
 
-func (s *simNode) fromKeeper(b []byte) {
+func (s *simNode) fromServer(b []byte) {
 	m, err := DecodeMessage(b)
 	if err != nil {
 		s.w.t.Fatal(err)
@@ -358,7 +358,7 @@ func (w *world) trouble() {
 		if !s.dead {
 			s.app.die()
 			s.life++
-			s.dead, s.keeper = true, nil
+			s.dead, s.server = true, nil
 			w.after(w.upTo(20*time.Second), s.start)
 		}
 	case 1: // stopped, or asleep
@@ -380,7 +380,7 @@ func (w *world) trouble() {
 			s.side = w.r.IntN(2) == 0
 		}
 	}
-	if l := w.nodes[w.leader]; !l.majority() || w.now < l.paused || l.keeper == nil {
+	if l := w.nodes[w.leader]; !l.majority() || w.now < l.paused || l.server == nil {
 		w.after(time.Second, w.elect)
 	}
 	w.after(w.upTo(15*time.Second), w.trouble)

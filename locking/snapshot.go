@@ -91,23 +91,23 @@ func (s *snapshot) takeClaim(c *claim) error {
 
 // A storedLeft is the snapshot form of a left record.
 type storedLeft struct {
-	left   []Left // exactly one
+	left   []LastVersion // exactly one
 	except []Scope
 	index  uint64
 }
 
 func (l *storedLeft) fields(c *wire.Codec) {
-	wire.List(c, 1, &l.left, 1, (*Left).fields)
+	wire.List(c, 1, &l.left, 1, (*LastVersion).fields)
 	scopesField(c, 2, &l.except, MaxExcept)
 	wire.Uint(c, 5, &l.index)
 }
 
 // allLefts yields the left records, oldest first.
 func (s *snapshot) allLefts(yield func(*storedLeft) bool) {
-	stored := storedLeft{left: make([]Left, 1)}
+	stored := storedLeft{left: make([]LastVersion, 1)}
 	for at := s.lefts.order.Front(); at != nil; at = at.Next() {
-		l := at.Value.(*left)
-		if stored.left[0], stored.except, stored.index = l.Left, l.except, l.index; !yield(&stored) {
+		l := at.Value.(*lastVersion)
+		if stored.left[0], stored.except, stored.index = l.LastVersion, l.except, l.index; !yield(&stored) {
 			return
 		}
 	}

@@ -23,8 +23,8 @@ type Table struct {
 
 	owners   map[NodeID]*owner
 	claims   map[RequestID]*claim
-	places   *places
-	lefts    *lefts
+	places   *lockTree
+	lefts    *lastVersions
 	finished *finished
 	waiting  int // number of queued claims
 	scopes   int // total of all claims
@@ -58,10 +58,10 @@ const (
 // NewTable returns an empty table. If watch is not nil, Apply and Restore call it for each change. It may read the
 // table, which is consistent during the call for the last change of a command.
 func NewTable(watch func(Change)) *Table {
-	at := &places{names: make(map[string]*place)}
+	at := &lockTree{names: make(map[string]*lockNode)}
 	return &Table{
 		watch: watch, owners: make(map[NodeID]*owner), claims: make(map[RequestID]*claim), places: at,
-		lefts: &lefts{places: at, order: list.New()}, finished: &finished{reasons: make(map[RequestID]Reason)},
+		lefts: &lastVersions{places: at, order: list.New()}, finished: &finished{reasons: make(map[RequestID]Reason)},
 	}
 }
 
@@ -110,7 +110,7 @@ func (c *Raise) apply(t *Table) Result {
 		}
 	}
 	for at := t.lefts.order.Front(); at != nil; at = t.lefts.order.Front() {
-		t.lefts.forget(at.Value.(*left))
+		t.lefts.forget(at.Value.(*lastVersion))
 	}
 	return Result{Status: Done}
 }
@@ -220,7 +220,7 @@ func (c *End) apply(t *Table) Result {
 }
 
 // leave records the versions that the holder of c left, which it computed after the log index seen.
-func (t *Table) leave(c *claim, left []Left, seen uint64) {
+func (t *Table) leave(c *claim, left []LastVersion, seen uint64) {
 	if !c.Held || c.Mode != Exclusive {
 		return
 	}
@@ -261,7 +261,7 @@ func (t *Table) finish(c *claim, cause Cause, by string) {
 	}
 	if c.Held && c.Mode == Exclusive && cause != Released {
 		for _, s := range c.Scopes {
-			t.lefts.note(Left{Scope: s, Token: c.Token}, within(c.Except, s), t.index, t.index)
+			t.lefts.note(LastVersion{Scope: s, Token: c.Token}, within(c.Except, s), t.index, t.index)
 		}
 	}
 	// A claim that was queued when its session ended is not recorded as finished: it may be requested again in another

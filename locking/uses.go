@@ -9,7 +9,7 @@ import (
 // A use normally lasts for milliseconds, and a recalled delegation is released when its uses have ended. A use that
 // lasts must not keep a wide delegation from the other nodes. So it gets a claim of its own: a delegation on its scope
 // alone. That claim is requested while the wide one is still held, takes over the tokens of the use, and is released
-// when the use ends. If other nodes already wait for the scope, the leader makes way for it: see overtake.go.
+// when the use ends. If other nodes already wait for the scope, the leader makes way for it: see queuejump.go.
 
 const (
 	// stuckAfter is how long a recall waits for the uses inside its scopes until these get claims of their own.

@@ -95,7 +95,7 @@ func (s *Session) fields(c *wire.Codec) {
 	wire.Uint(c, 2, &s.Epoch)
 }
 
-func (l *Left) fields(c *wire.Codec) {
+func (l *LastVersion) fields(c *wire.Codec) {
 	scopeField(c, 1, &l.Scope)
 	wire.String(c, 4, &l.Version)
 	wire.Message(c, 5, l.Token.fields)

@@ -155,7 +155,7 @@ func BenchmarkDiff(b *testing.B) {
 			theirs.Root()
 			b.ReportAllocs()
 			for b.Loop() {
-				for ask := []Place{{}}; len(ask) > 0; ask = ask[1:] {
+				for ask := []BucketID{{}}; len(ask) > 0; ask = ask[1:] {
 					ask = append(ask, mine.Compare(theirs.Level(ask[0])).Ask...)
 				}
 			}

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// A Place names a bucket of a tree: a directory, and the nibbles (0 to 15) on the way into its trie, none for the
+// A BucketID names a bucket of a tree: a directory, and the nibbles (0 to 15) on the way into its trie, none for the
 // directory itself.
-type Place struct {
+type BucketID struct {
 	Dir    string
 	Prefix string // one byte a nibble
 }
@@ -20,9 +20,9 @@ type Item struct {
 	Entry, Below Hash
 }
 
-// A Level is the bucket at a Place, as sent to a peer: a list of items, or the hashes of sixteen branches.
+// A Level is the bucket at a BucketID, as sent to a peer: a list of items, or the hashes of sixteen branches.
 type Level struct {
-	Place
+	BucketID
 	Items    []Item    // at most bucketSize
 	Branches *[16]Hash // nil for a list
 }
@@ -32,7 +32,7 @@ const MaxItems = bucketSize
 
 // bucketAt returns the bucket at p. If the trie is not that deep, it returns the list that contains p's names among
 // others, and exact is false. It returns nil for an unknown directory or an invalid prefix.
-func (t *Tree) bucketAt(p Place) (b *bucket, exact bool) {
+func (t *Tree) bucketAt(p BucketID) (b *bucket, exact bool) {
 	n := t.at(p.Dir)
 	if n == nil || p.check() != nil {
 		return nil, false
@@ -49,8 +49,8 @@ func (t *Tree) bucketAt(p Place) (b *bucket, exact bool) {
 
 // Level returns the bucket at p. The trie may no longer be that deep, if the tree has changed since the peer learned of
 // p. Level then lists the names that would be in that bucket, so a known name never looks absent.
-func (t *Tree) Level(p Place) Level {
-	l := Level{Place: p}
+func (t *Tree) Level(p BucketID) Level {
+	l := Level{BucketID: p}
 	if b, exact := t.bucketAt(p); exact && b.split != nil {
 		l.Branches = new([16]Hash)
 		for i := range b.split {
@@ -70,10 +70,10 @@ func (n *node) item() Item {
 
 // A Step is the result of comparing one Level of a peer with the local tree.
 type Step struct {
-	Ask      []Place  // levels to ask the peer for
-	Entries  []string // paths whose entries differ; request them from the peer
-	Subtrees []string // directories unknown here; request everything below them
-	Absent   []string // paths with an entry here, where the peer has none
+	Ask      []BucketID // levels to ask the peer for
+	Entries  []string   // paths whose entries differ; request them from the peer
+	Subtrees []string   // directories unknown here; request everything below them
+	Absent   []string   // paths with an entry here, where the peer has none
 }
 
 // Compare compares a level of a peer's tree with t. Starting at the folder's root and following every Step.Ask finds
@@ -84,17 +84,17 @@ func (t *Tree) Compare(theirs Level) Step {
 		t.compareList(theirs, &s)
 		return s
 	}
-	mine := t.Level(theirs.Place)
+	mine := t.Level(theirs.BucketID)
 	for i, h := range theirs.Branches {
 		if mine.Branches == nil || h != mine.Branches[i] { // a list here is compared with each of their branches
-			t.branch(Place{theirs.Dir, theirs.Prefix + string(rune(i))}, h, &s)
+			t.branch(BucketID{theirs.Dir, theirs.Prefix + string(rune(i))}, h, &s)
 		}
 	}
 	return s
 }
 
 // branch follows a branch of the peer's trie that differs from what is here.
-func (t *Tree) branch(p Place, theirs Hash, s *Step) {
+func (t *Tree) branch(p BucketID, theirs Hash, s *Step) {
 	if !theirs.IsZero() {
 		s.Ask = append(s.Ask, p)
 		return
@@ -105,7 +105,7 @@ func (t *Tree) branch(p Place, theirs Hash, s *Step) {
 }
 
 // within yields the children whose place in the trie begins with the prefix of p, however deep the local trie is.
-func (t *Tree) within(p Place) iter.Seq[*node] {
+func (t *Tree) within(p BucketID) iter.Seq[*node] {
 	return func(yield func(*node) bool) {
 		if b, exact := t.bucketAt(p); b != nil {
 			b.each(func(c *node) bool { return !exact && !c.under(p.Prefix) || yield(c) })
@@ -151,10 +151,10 @@ func (t *Tree) compareList(theirs Level, s *Step) {
 		case below.IsZero():
 			s.Subtrees = append(s.Subtrees, path)
 		default:
-			s.Ask = append(s.Ask, Place{Dir: path})
+			s.Ask = append(s.Ask, BucketID{Dir: path})
 		}
 	}
-	for n := range t.within(theirs.Place) {
+	for n := range t.within(theirs.BucketID) {
 		if !known[n.name] {
 			t.absent(n, Join(theirs.Dir, n.name), s)
 		}
@@ -180,7 +180,7 @@ func (t *Tree) absent(n *node, path string, s *Step) {
 }
 
 // check validates the prefix of p. The last nibble of a hash never leads to branches.
-func (p Place) check() error {
+func (p BucketID) check() error {
 	if len(p.Prefix) >= 2*HashSize || strings.ContainsFunc(p.Prefix, func(r rune) bool { return r > 15 }) {
 		return fmt.Errorf("trie prefix %q: %w", p.Prefix, ErrFormat)
 	}
@@ -189,7 +189,7 @@ func (p Place) check() error {
 
 // Check validates a level from a peer.
 func (l Level) Check() error {
-	if err := l.Place.check(); err != nil {
+	if err := l.BucketID.check(); err != nil {
 		return err
 	}
 	if len(l.Items) > MaxItems || (len(l.Items) > 0 && l.Branches != nil) {

@@ -12,19 +12,19 @@ import (
 
 // A found is what a diff brought, driven to its end.
 type found struct {
-	asked                     []Place
+	asked                     []BucketID
 	entries, subtrees, absent []string
 }
 
 // drive compares theirs with mine as two nodes do: level after level, until nothing is left to ask.
 func drive(t *testing.T, mine, theirs *Tree) (f found) {
 	t.Helper()
-	ask := []Place{{}}
+	ask := []BucketID{{}}
 	for len(ask) > 0 {
 		level := theirs.Level(ask[0])
 		f.asked, ask = append(f.asked, ask[0]), ask[1:]
 		if err := level.Check(); err != nil {
-			t.Fatalf("level of %+v: %v", level.Place, err)
+			t.Fatalf("level of %+v: %v", level.BucketID, err)
 		}
 		s := mine.Compare(level)
 		ask = append(ask, s.Ask...)
@@ -67,13 +67,13 @@ func checkDiffOfTrees(t *testing.T, mine, theirs model, m, o *Tree) found {
 	}
 	same(t, "entries that differ", got, entries)
 	same(t, "absent", slices.Clone(f.absent), absent)
-	places := make(map[Place]bool)
+	places := make(map[BucketID]bool)
 	for _, p := range f.asked {
 		if places[p] {
 			t.Errorf("%+v was asked for twice", p)
 		}
 		places[p] = true
-		if p != (Place{}) && p.Prefix == "" && m.Below(p.Dir).State == o.Below(p.Dir).State {
+		if p != (BucketID{}) && p.Prefix == "" && m.Below(p.Dir).State == o.Below(p.Dir).State {
 			t.Errorf("%q was asked for, though it is the same on both sides", p.Dir)
 		}
 	}
@@ -204,7 +204,7 @@ func TestLevelOfWhatIsNoTrieNow(t *testing.T) {
 	m := names("", 0, bucketSize+1)
 	mine, theirs := m.tree(), m.tree()
 	mine.Put("n3", fileEntry(2, 2))
-	s := mine.Compare(theirs.Level(Place{}))
+	s := mine.Compare(theirs.Level(BucketID{}))
 	theirs.Remove("n0")
 	var absent, entries []string
 	for _, p := range s.Ask {
@@ -225,7 +225,7 @@ func TestLevelOfWhatIsNoTrieNow(t *testing.T) {
 
 func TestLevelOfUnknownPlaces(t *testing.T) {
 	tree := names("d", 0, 200).tree()
-	for name, p := range map[string]Place{
+	for name, p := range map[string]BucketID{
 		"no such directory": {Dir: "none", Prefix: "\x01"},
 		"below a file":      {Dir: "d/n1"},
 		"no nibble":         {Dir: "d", Prefix: "\x10"},
@@ -243,11 +243,11 @@ func TestLevelOfUnknownPlaces(t *testing.T) {
 func TestCompareHostileLevels(t *testing.T) {
 	deepest := strings.Repeat("\x01", 2*HashSize-1)
 	for name, l := range map[string]Level{
-		"branches far down":      {Place: Place{Dir: "d", Prefix: deepest}, Branches: &[16]Hash{1: {1}}},
-		"empty branches":         {Place: Place{Dir: "d", Prefix: deepest}, Branches: &[16]Hash{}},
-		"branches below a file":  {Place: Place{Dir: "d/n1"}, Branches: &[16]Hash{5: {1}}},
-		"branches of nothing":    {Place: Place{Dir: "none"}, Branches: &[16]Hash{5: {1}}},
-		"item of another bucket": {Place: Place{Dir: "d", Prefix: "\x01"}, Items: []Item{{Name: "n1"}, {Name: "n2", Below: Hash{1}}}},
+		"branches far down":      {BucketID: BucketID{Dir: "d", Prefix: deepest}, Branches: &[16]Hash{1: {1}}},
+		"empty branches":         {BucketID: BucketID{Dir: "d", Prefix: deepest}, Branches: &[16]Hash{}},
+		"branches below a file":  {BucketID: BucketID{Dir: "d/n1"}, Branches: &[16]Hash{5: {1}}},
+		"branches of nothing":    {BucketID: BucketID{Dir: "none"}, Branches: &[16]Hash{5: {1}}},
+		"item of another bucket": {BucketID: BucketID{Dir: "d", Prefix: "\x01"}, Items: []Item{{Name: "n1"}, {Name: "n2", Below: Hash{1}}}},
 	} {
 		if err := l.Check(); err != nil {
 			t.Errorf("%s: Check: %v", name, err)
@@ -277,9 +277,9 @@ func TestLevelCheckRefuses(t *testing.T) {
 		"the directory":       {Items: []Item{{Name: "."}}},
 		"the parent":          {Items: []Item{{Name: ".."}}},
 		"both":                {Items: []Item{{Name: "a"}}, Branches: new([16]Hash)},
-		"no nibble":           {Place: Place{Prefix: "\x10"}},
-		"no nibble, no UTF-8": {Place: Place{Prefix: "\xff"}},
-		"prefix too long":     {Place: Place{Prefix: strings.Repeat("\x00", 2*HashSize)}},
+		"no nibble":           {BucketID: BucketID{Prefix: "\x10"}},
+		"no nibble, no UTF-8": {BucketID: BucketID{Prefix: "\xff"}},
+		"prefix too long":     {BucketID: BucketID{Prefix: strings.Repeat("\x00", 2*HashSize)}},
 	} {
 		if err := l.Check(); !errors.Is(err, ErrFormat) {
 			t.Errorf("%s: Check = %v, want ErrFormat", name, err)

@@ -6,7 +6,7 @@ import "iter"
 // tree may change meanwhile.
 func (t *Tree) Differences(other *Tree) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for places := []Place{{}}; len(places) > 0; places = places[1:] {
+		for places := []BucketID{{}}; len(places) > 0; places = places[1:] {
 			step := t.Compare(other.Level(places[0]))
 			places = append(places, step.Ask...)
 			for _, path := range append(step.Entries, step.Absent...) {

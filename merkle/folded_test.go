@@ -31,7 +31,7 @@ func foldedNames(t *Tree, path string) int {
 func viewsOf(t *Tree, dir string) map[string]any {
 	count, oldest := t.UnseenTombstones(nil)
 	return map[string]any{
-		"Root": t.Root(), "Below": t.Below(dir), "Level": t.Level(Place{Dir: dir}), "Level of a branch": t.Level(Place{dir, "\x03"}),
+		"Root": t.Root(), "Below": t.Below(dir), "Level": t.Level(BucketID{Dir: dir}), "Level of a branch": t.Level(BucketID{dir, "\x03"}),
 		"Names": slices.Sorted(t.Names(dir)), "All": maps.Collect(t.All("")), "UnseenTombstones": [2]any{count, oldest},
 		"List": maps.Collect(t.List(Listing{Path: dir, After: dir + "/3", Deleted: true})),
 	}

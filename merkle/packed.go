@@ -36,9 +36,9 @@ type sharedFields struct {
 type rareFields struct {
 	content, replaced, created Component
 
-	doubt *Doubt
-	whole *Entry // this and page are nil for a plain entry
-	page  *page
+	uncertainty *Uncertainty
+	whole       *Entry // this and page are nil for a plain entry
+	page        *page
 }
 
 // noRareFields is never modified.
@@ -54,7 +54,7 @@ func newShared(e *Entry) *sharedFields {
 	if v.Vector.Equal(r.by[:]) {
 		r.vector = r.by[:]
 	}
-	if rare := (rareFields{content: v.Content, replaced: v.Replaced, created: v.Created.Component, doubt: v.Doubt}); rare != noRareFields {
+	if rare := (rareFields{content: v.Content, replaced: v.Replaced, created: v.Created.Component, uncertainty: v.Uncertainty}); rare != noRareFields {
 		r.rare = new(rare)
 	}
 	return r
@@ -67,7 +67,7 @@ func (r *sharedFields) version() Version {
 	}
 	return Version{
 		Vector: r.vector, Author: r.by[0].Node, Stamp: r.by[0].Stamp, Token: r.token,
-		Content: r.rare.content, Doubt: r.rare.doubt, Replaced: r.rare.replaced, Locked: r.locked, Created: Creation{r.rare.created, r.uncertain},
+		Content: r.rare.content, Uncertainty: r.rare.uncertainty, Replaced: r.rare.replaced, Locked: r.locked, Created: Creation{r.rare.created, r.uncertain},
 	}
 }
 
@@ -186,7 +186,7 @@ const maxShared = 1024
 
 // pack returns e in compact form. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
-	if e.Kind == Tombstone && (e.raw != nil || e.Version.Doubt != nil) {
+	if e.Kind == Tombstone && (e.raw != nil || e.Version.Uncertainty != nil) {
 		if p, ok := k.inPage(e); ok {
 			return p
 		}
@@ -255,5 +255,5 @@ func (r *sharedFields) fits(e *Entry) bool {
 	v, w := r.version(), &e.Version
 	return v.Stamp == w.Stamp && v.Author == w.Author && v.Token == w.Token && v.Content == w.Content &&
 		v.Replaced == w.Replaced && v.Locked == w.Locked && v.Created == w.Created &&
-		v.Vector.Equal(w.Vector) && v.Doubt.equal(w.Doubt)
+		v.Vector.Equal(w.Vector) && v.Uncertainty.equal(w.Uncertainty)
 }

@@ -23,7 +23,7 @@ func TestTreeKeepsEntries(t *testing.T) {
 			if got := tree.Get("d/e"); !reflect.DeepEqual(got, row.entry) {
 				t.Errorf("Get = %+v, want what was put, %+v", got, row.entry)
 			}
-			items := tree.Level(Place{Dir: "d"}).Items
+			items := tree.Level(BucketID{Dir: "d"}).Items
 			if len(items) != 1 || items[0].Entry != row.entry.Hash() {
 				t.Errorf("Level = %+v, want an item with the entry's hash %v", items, row.entry.Hash())
 			}

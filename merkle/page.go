@@ -24,7 +24,7 @@ type Encoding struct {
 }
 
 // Encoding returns the encoding of the entry at path. ok is false unless the tree keeps the entry in that form, as it
-// does with small tombstones that have further fields or a doubt.
+// does with small tombstones that have further fields or an uncertainty.
 func (t *Tree) Encoding(path string) (_ Encoding, ok bool) {
 	if n := t.at(path); n != nil && n.paged() {
 		return n.encoding(), true

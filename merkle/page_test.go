@@ -88,7 +88,7 @@ func FuzzPages(f *testing.F) {
 func TestTombstonesWithGapsArePaged(t *testing.T) {
 	var tree Tree
 	a := NodeID{1}
-	v := Version{Vector: Vector{{a, 9}}, Author: a, Stamp: 9, Doubt: &Doubt{Gaps: []Gap{{Node: a, After: 3, Last: 8}}}}
+	v := Version{Vector: Vector{{a, 9}}, Author: a, Stamp: 9, Uncertainty: &Uncertainty{Gaps: []Gap{{Node: a, After: 3, Last: 8}}}}
 	e := &Entry{Kind: Tombstone, Version: v}
 	tree.Put("x", e)
 	tree.Put("y", e)

@@ -174,12 +174,12 @@ func (t Token) Compare(u Token) int {
 // that operation changed only metadata, Content names the earlier operation that wrote the content. Otherwise Content
 // is zero.
 type Version struct {
-	Vector  Vector
-	Author  NodeID
-	Stamp   Stamp
-	Token   Token
-	Content Component
-	Doubt   *Doubt // nil for all but the first versions of a path after a crash
+	Vector      Vector
+	Author      NodeID
+	Stamp       Stamp
+	Token       Token
+	Content     Component
+	Uncertainty *Uncertainty // nil for all but the first versions of a path after a crash
 
 	// Replaced names the last operation that replaced the file at this path with another, instead of editing it. It is
 	// zero if there was none, or if every member has seen it.
@@ -190,11 +190,11 @@ type Version struct {
 	// Created is passed on to all later versions of the path, also to its deletion.
 	Created Creation
 
-	Basis *Basis // nil for all but the write-ahead log of a database
+	Basis *WALBase // nil for all but the write-ahead log of a database
 }
 
-// A Basis says what a write-ahead log was written on. It is immutable.
-type Basis struct {
+// A WALBase says what a write-ahead log was written on. It is immutable.
+type WALBase struct {
 	Database Vector // of the database's version on the author's disk
 	Logs     Vector // the origins of the earlier versions of the log that this one extends
 }
@@ -226,19 +226,19 @@ func (v Version) Origin() Component {
 
 // Field numbers of the messages below. They are part of the format.
 const (
-	versionVector     = 1  // repeated message: a component
-	versionAuthor     = 2  // bytes
-	versionStamp      = 3  // varint
-	versionGeneration = 4  // varint, absent when 0
-	versionIndex      = 5  // varint, absent when 0
-	versionContent    = 6  // message: a component, absent when zero
-	versionDoubt      = 7  // message, absent when empty
-	versionReplaced   = 8  // message: a component, absent when zero
-	versionLocked     = 9  // varint, absent when 0
-	versionCreated    = 10 // message: a component, absent when zero
-	versionUncertain  = 11 // varint, absent when 0
-	versionDatabase   = 12 // repeated message: a component
-	versionLogs       = 13 // repeated message: a component
+	versionVector      = 1  // repeated message: a component
+	versionAuthor      = 2  // bytes
+	versionStamp       = 3  // varint
+	versionGeneration  = 4  // varint, absent when 0
+	versionIndex       = 5  // varint, absent when 0
+	versionContent     = 6  // message: a component, absent when zero
+	versionUncertainty = 7  // message, absent when empty
+	versionReplaced    = 8  // message: a component, absent when zero
+	versionLocked      = 9  // varint, absent when 0
+	versionCreated     = 10 // message: a component, absent when zero
+	versionUncertain   = 11 // varint, absent when 0
+	versionDatabase    = 12 // repeated message: a component
+	versionLogs        = 13 // repeated message: a component
 
 	componentNode  = 1 // bytes
 	componentStamp = 2 // varint
@@ -334,9 +334,9 @@ func appendVersion(b []byte, v Version) []byte {
 	if v.Content.Stamp != 0 {
 		b = AppendVector(b, versionContent, Vector{v.Content})
 	}
-	if v.Doubt != nil {
+	if v.Uncertainty != nil {
 		var scratch [128]byte
-		b = wire.AppendBytes(b, versionDoubt, v.Doubt.append(scratch[:0]))
+		b = wire.AppendBytes(b, versionUncertainty, v.Uncertainty.append(scratch[:0]))
 	}
 	if v.Replaced.Stamp != 0 {
 		b = AppendVector(b, versionReplaced, Vector{v.Replaced})
@@ -363,7 +363,7 @@ func decodeComponent(b []byte) (Component, error) {
 }
 
 func decodeVersion(b []byte) (v Version, err error) {
-	var basis Basis
+	var basis WALBase
 	err = Fields(b, func(f wire.Field) (err error) {
 		switch f.Number {
 		case versionVector:
@@ -386,8 +386,8 @@ func decodeVersion(b []byte) (v Version, err error) {
 			v.Created.Component, err = decodeComponent(f.Bytes)
 		case versionUncertain:
 			v.Created.Uncertain = f.Uint != 0
-		case versionDoubt:
-			v.Doubt, err = decodeDoubt(f.Bytes)
+		case versionUncertainty:
+			v.Uncertainty, err = decodeUncertainty(f.Bytes)
 		case versionDatabase:
 			basis.Database, err = addComponent(basis.Database, f.Bytes)
 		case versionLogs:

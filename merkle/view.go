@@ -41,8 +41,8 @@ func (v *View) Root() Summary {
 }
 
 // Level is like Tree.Level.
-func (v *View) Level(p Place) Level {
-	l := Level{Place: p}
+func (v *View) Level(p BucketID) Level {
+	l := Level{BucketID: p}
 	switch b, exact := v.tree.bucketAt(p); {
 	case b == nil:
 	case exact && v.sum(b).count > bucketSize:

@@ -27,7 +27,7 @@ func TestViewEqualsATreeWithoutTheTombstones(t *testing.T) {
 			t.Fatalf("after %d changes: got the root %x, want %x", stamp, got, want)
 		}
 		prefix := string(rune(random.IntN(16)))
-		for _, at := range []Place{{dirs[dir], ""}, {dirs[dir], prefix}, {dirs[dir], prefix + prefix}} {
+		for _, at := range []BucketID{{dirs[dir], ""}, {dirs[dir], prefix}, {dirs[dir], prefix + prefix}} {
 			got, want := view.Level(at), bare.Level(at)
 			if len(got.Items) == 0 {
 				got.Items = nil

@@ -31,7 +31,7 @@ type Announcement struct {
 	Difference *Difference      // optional, for a file whose block list is omitted
 	Edit       bool             // a recent edit and no bulk work, so its content should be fetched first
 	Vacated    bool             // of the note of a move: the sender has nothing left at the old name
-	Supply     Supply           // of a file that is not empty
+	Supply     Availability     // of a file that is not empty
 	Database   merkle.Hash      // of a database or journal: the digest of the sender's versions of all these; may be zero
 
 	// Files are announced together with their directory, if the peer's Hello has Bundles set. The directory's Ack

@@ -37,10 +37,10 @@ type EntryQuery struct {
 // A CopyAnswer answers a CopyQuery or an EntryQuery.
 type CopyAnswer struct {
 	ID       uint64
-	Scanning bool      // the sender does not know its disk yet, and lists nothing
-	Lacking  []Lacking // at most MaxLacking; a directory stands for its contents
-	Next     string    // the last path that was examined; "": none is left
-	Entries  []Queried // for each path of an EntryQuery
+	Scanning bool          // the sender does not know its disk yet, and lists nothing
+	Lacking  []MissingPath // at most MaxLacking; a directory stands for its contents
+	Next     string        // the last path that was examined; "": none is left
+	Entries  []Queried     // for each path of an EntryQuery
 
 	// Exact says that the sender had seen the version in Await, or has set Why in Entries.
 	Exact bool
@@ -94,35 +94,35 @@ func (m Shortfall) Equal(o Shortfall) bool {
 		slices.Equal(m.Places, o.Places) && slices.Equal(m.LeftOut, o.LeftOut)
 }
 
-// A Lacking is a synced path that a node does not store.
-type Lacking struct {
+// A MissingPath is a synced path that a node does not store.
+type MissingPath struct {
 	Path string
-	Why  Lack
+	Why  MissingReason
 }
 
-// A Lack says why a node does not store a synced path. The numbers are part of the format. An unknown one counts as
-// LackMissing.
-type Lack uint8
+// A MissingReason says why a node does not store a synced path. The numbers are part of the format. An unknown one
+// counts as LackMissing.
+type MissingReason uint8
 
-// The values of Lack.
+// The values of MissingReason.
 const (
-	LackNone          Lack = 0
-	LackMissing       Lack = 1 // it is about to be fetched
-	LackIgnored       Lack = 2
-	LackName          Lack = 3 // the disk refuses the name, or treats it as another
-	LackLink          Lack = 4 // the disk has no symbolic links
-	LackNotDownloaded Lack = 5
-	LackChanged       Lack = 6 // the file on disk is damaged, or has a change that is not sent
-	LackUnselected    Lack = 7
-	LackLeaving       Lack = 8  // it is still on the disk, but unselected
-	LackHeld          Lack = 9  // the version in Await is not applied until a user acts, as on a held change or an open file
-	LackWithheld      Lack = 10 // a node that has the content ignores it
+	LackNone          MissingReason = 0
+	LackMissing       MissingReason = 1 // it is about to be fetched
+	LackIgnored       MissingReason = 2
+	LackName          MissingReason = 3 // the disk refuses the name, or treats it as another
+	LackLink          MissingReason = 4 // the disk has no symbolic links
+	LackNotDownloaded MissingReason = 5
+	LackChanged       MissingReason = 6 // the file on disk is damaged, or has a change that is not sent
+	LackUnselected    MissingReason = 7
+	LackLeaving       MissingReason = 8  // it is still on the disk, but unselected
+	LackHeld          MissingReason = 9  // the version in Await is not applied until a user acts, as on a held change or an open file
+	LackWithheld      MissingReason = 10 // a node that has the content ignores it
 )
 
 // A Queried describes the entry of a path.
 type Queried struct {
-	Attributes merkle.Hash // its merkle.Entry.ContentHash; zero if the path has no live entry
-	Why        Lack        // why the sender does not store it
+	Attributes merkle.Hash   // its merkle.Entry.ContentHash; zero if the path has no live entry
+	Why        MissingReason // why the sender does not store it
 }
 
 // Limits of the lists in these messages.
@@ -163,7 +163,7 @@ func (m *CopyAnswer) kind() Kind { return KindCopyAnswer }
 func (m *CopyAnswer) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.ID)
 	wire.Bool(c, 2, &m.Scanning)
-	wire.List(c, 3, &m.Lacking, MaxLacking, func(l *Lacking, c *wire.Codec) {
+	wire.List(c, 3, &m.Lacking, MaxLacking, func(l *MissingPath, c *wire.Codec) {
 		wire.String(c, 1, &l.Path)
 		wire.Uint(c, 2, &l.Why)
 	})
@@ -180,7 +180,7 @@ func (m *CopyAnswer) check() error {
 	if len(m.Lacking) > MaxLacking || len(m.Entries) > MaxQueried {
 		return malformed("answer with more than %d lacking paths or %d entries", MaxLacking, MaxQueried)
 	}
-	if err := checkEach(m.Lacking, func(l *Lacking) error { return checkPath(l.Path) }); err != nil {
+	if err := checkEach(m.Lacking, func(l *MissingPath) error { return checkPath(l.Path) }); err != nil {
 		return err
 	}
 	return checkOptionalPaths(m.Next)

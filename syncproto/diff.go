@@ -15,8 +15,8 @@ import (
 type Diff struct {
 	Filter func(*merkle.Step) // if not nil, it may change the result of each level
 
-	asked   map[merkle.Place]bool // requested and not yet answered
-	pending []merkle.Place        // still to request; a stack, so it grows with the trees' depth, not their size
+	asked   map[merkle.BucketID]bool // requested and not yet answered
+	pending []merkle.BucketID        // still to request; a stack, so it grows with the trees' depth, not their size
 }
 
 // Found is the result of comparing some levels.
@@ -30,7 +30,7 @@ type Found struct {
 
 // NewDiff returns a Diff that has sent no request yet.
 func NewDiff() *Diff {
-	return &Diff{asked: make(map[merkle.Place]bool), pending: []merkle.Place{{}}}
+	return &Diff{asked: make(map[merkle.BucketID]bool), pending: []merkle.BucketID{{}}}
 }
 
 // Start returns the first request, which is for the root of the folder.
@@ -41,13 +41,13 @@ func (d *Diff) Start() *AskLevels { return d.ask() }
 func (d *Diff) Take(t *merkle.Tree, levels *Levels) (Found, error) {
 	var found Found
 	for _, l := range levels.List {
-		if !d.asked[l.Place] {
+		if !d.asked[l.BucketID] {
 			return Found{}, malformed("unrequested level of %.200q %q", l.Dir, l.Prefix)
 		}
 		if err := checkLevel(&l); err != nil {
 			return Found{}, err
 		}
-		delete(d.asked, l.Place)
+		delete(d.asked, l.BucketID)
 		step := t.Compare(l)
 		if d.Filter != nil {
 			d.Filter(&step)
@@ -86,7 +86,7 @@ func (d *Diff) ask() *AskLevels {
 // A Tree is a merkle.Tree, or a view of one.
 type Tree interface {
 	Root() merkle.Summary
-	Level(merkle.Place) merkle.Level
+	Level(merkle.BucketID) merkle.Level
 }
 
 // Answer answers m from t, in messages that are not much longer than FrameTarget.

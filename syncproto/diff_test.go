@@ -230,7 +230,7 @@ func TestDiffEndlessTrie(t *testing.T) {
 	branches[5] = hash(1)
 	ask := d.Start()
 	for range 2 * merkle.HashSize {
-		found, err := d.Take(mine, &Levels{[]merkle.Level{{Place: ask.Places[0], Branches: &branches}}})
+		found, err := d.Take(mine, &Levels{[]merkle.Level{{BucketID: ask.Places[0], Branches: &branches}}})
 		if err != nil {
 			if !errors.Is(err, merkle.ErrFormat) {
 				t.Errorf("got %v, want ErrFormat", err)

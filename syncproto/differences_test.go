@@ -72,7 +72,7 @@ func TestShortLevelsFindTheSameDifferences(t *testing.T) {
 		t.Errorf("got %d bytes, and %d with whole hashes", len(short), len(long))
 	}
 	found, err := d.Take(&mine, levels)
-	if err != nil || !slices.Equal(found.Entries, []string{"edited"}) || !slices.Equal(found.Ask.Places, []merkle.Place{{Dir: "e"}}) {
+	if err != nil || !slices.Equal(found.Entries, []string{"edited"}) || !slices.Equal(found.Ask.Places, []merkle.BucketID{{Dir: "e"}}) {
 		t.Errorf("got %+v, %v", found, err)
 	}
 }

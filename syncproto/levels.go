@@ -6,7 +6,7 @@ import (
 )
 
 // AskLevels requests levels of the peer's tree, for up to maxPlaces places.
-type AskLevels struct{ Places []merkle.Place }
+type AskLevels struct{ Places []merkle.BucketID }
 
 // Levels answers AskLevels, in the order of the request. An answer may span several messages, each with up to maxPlaces
 // levels.
@@ -26,10 +26,10 @@ func (m *AskLevels) check() error {
 	if len(m.Places) > maxPlaces {
 		return malformed("more than %d places", maxPlaces)
 	}
-	return checkEach(m.Places, func(p *merkle.Place) error { return checkLevel(&merkle.Level{Place: *p}) })
+	return checkEach(m.Places, func(p *merkle.BucketID) error { return checkLevel(&merkle.Level{BucketID: *p}) })
 }
 
-func placeFields(p *merkle.Place, c *wire.Codec) {
+func placeFields(p *merkle.BucketID, c *wire.Codec) {
 	wire.String(c, 1, &p.Dir)
 	wire.String(c, 2, &p.Prefix)
 }
@@ -39,7 +39,7 @@ func (m *Levels) kind() Kind { return KindLevels }
 func (m *Levels) fields(c *wire.Codec) { wire.List(c, 1, &m.List, maxPlaces, levelFields) }
 
 func levelFields(l *merkle.Level, c *wire.Codec) {
-	placeFields(&l.Place, c)
+	placeFields(&l.BucketID, c)
 	wire.List(c, 3, &l.Items, merkle.MaxItems, itemFields)
 	if c.Writing() && l.Branches != nil || c.Next() == 4 {
 		branchesField(c, 4, l)

@@ -24,8 +24,8 @@ type Barrier struct {
 
 	// Only means that the requester needs no versions but those of Path, and with Below those below it.
 	Only bool
-	// Patient means that the peer need not hurry the announcements that precede the reply.
-	Patient bool
+	// LowPriority means that the peer need not prioritize the announcements that precede the reply.
+	LowPriority bool
 	// Fence means that the lock's last holder may have vanished without releasing it. The peer first disconnects from
 	// nodes that do not answer, so that changes which they sent under the lock cannot arrive late.
 	Fence bool
@@ -77,7 +77,7 @@ func (m *Barrier) fields(c *wire.Codec) {
 	wire.Bool(c, 11, &m.Only)
 	wire.Bool(c, 12, &m.Confirm)
 	wire.String(c, 13, &m.Obstacle)
-	wire.Bool(c, 14, &m.Patient)
+	wire.Bool(c, 14, &m.LowPriority)
 }
 
 func (m *Barrier) check() error {

@@ -95,7 +95,7 @@ type packer struct {
 	line   Line // may be nil
 	limit  int  // of a frame
 	bare   bool // the next write has no contents of files
-	effort effort
+	effort levelTuner
 	burst  int       // bytes since the last pause, up to minBurst
 	last   time.Time // when the last of them was written
 	counts bool      // the next write is part of the burst

@@ -298,7 +298,7 @@ func TestEffortWhileNothingWaits(t *testing.T) {
 }
 
 func TestEffortCompressesOnlyDuringAnUnmeasuredBacklog(t *testing.T) {
-	e := effort{tried: firstBytes}
+	e := levelTuner{tried: firstBytes}
 	for i, step := range []struct {
 		backlog int64
 		want    level

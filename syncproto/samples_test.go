@@ -159,7 +159,7 @@ func controlSamples() []sample {
 		{"shortfall-blocked", &Shortfall{Blocked: "the disk is full", Scanning: true}},
 		{"barrier-confirm", &Barrier{ID: 1, Passed: true, Confirm: true, Obstacle: "it is scanning"}},
 		{"entry-query", &EntryQuery{ID: 1, Paths: []string{"a", "d/b"}}},
-		{"copy-answer", &CopyAnswer{ID: 1, Lacking: []Lacking{{"d/b", LackIgnored}}, Next: "d/c"}},
+		{"copy-answer", &CopyAnswer{ID: 1, Lacking: []MissingPath{{"d/b", LackIgnored}}, Next: "d/c"}},
 		{"shortfall", &Shortfall{Refused: 1, Held: 300, NotStored: 7}},
 		{"copy-answer-scanning", &CopyAnswer{ID: 1, Scanning: true}},
 		{"copy-answer-entries", &CopyAnswer{ID: 1, Entries: []Queried{{}, {Attributes: hash(1)}}}},
@@ -181,8 +181,8 @@ func treeSamples() []sample {
 	}
 	return []sample{
 		{"asklevels-least", &AskLevels{}},
-		{"asklevels", &AskLevels{[]merkle.Place{{}, {Dir: "a/b", Prefix: "\x00\x0f"}}}},
-		{"asklevels-extreme", &AskLevels{[]merkle.Place{{Dir: longest, Prefix: strings.Repeat("\x0f", 63)}}}},
+		{"asklevels", &AskLevels{[]merkle.BucketID{{}, {Dir: "a/b", Prefix: "\x00\x0f"}}}},
+		{"asklevels-extreme", &AskLevels{[]merkle.BucketID{{Dir: longest, Prefix: strings.Repeat("\x0f", 63)}}}},
 		{"levels-least", &Levels{}},
 		{"levels", &Levels{[]merkle.Level{{}, list, {Branches: &branches}}}},
 		{"levels-short", &Levels{[]merkle.Level{{Items: []merkle.Item{{Name: "a", Entry: shorten(hash(1)), Below: shorten(hash(2))}}}}}},

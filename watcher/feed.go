@@ -10,7 +10,7 @@ import (
 // A feed is one fsnotify instance with its errors read at all times. fsnotify sends some errors with its mutex held, so
 // a goroutine that calls Add or Remove and also reads errors would wait for itself.
 type feed struct {
-	library *library
+	library *backend
 	events  <-chan fsnotify.Event
 	closes  *closes       // the events that fsnotify omits
 	openErr error         // set at the user's limit of inotify instances, or for errNoEvents; the feed is then silent

@@ -122,7 +122,7 @@ func (w *Watcher) reached(name string) {
 	w.rechecks() // their signal may be handled after this event
 	w.collectCloses()
 	w.rescanUncovered()
-	w.settling.hurryLarge(w.t)
+	w.settling.checkLargeNow(w.t)
 	f.seen, f.epoch = true, w.epochs.advance()
 }
 

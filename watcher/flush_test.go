@@ -78,7 +78,7 @@ func (r *rig) flushBegun() chan error {
 	r.t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- r.Flush(r.t.Context()) }()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline) && len(done) == 0; runtime.Gosched() {
+	for deadline := time.Now().Add(maxWait); time.Now().Before(deadline) && len(done) == 0; runtime.Gosched() {
 		r.Watcher.mu.Lock()
 		for _, f := range r.flushes {
 			if f.ended {
@@ -98,7 +98,7 @@ func TestSync(t *testing.T) {
 	r.start()
 	r.write("open", "1")
 	r.write("closed", "1")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), maxWait)
 	defer cancel()
 	if err := r.Sync(ctx); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ func TestRenamesArePaired(t *testing.T) {
 		select {
 		case b := <-r.Batches():
 			got, ended = append(got, b.Renames...), slices.Contains(b.Paths, "last")
-		case <-time.After(patience):
+		case <-time.After(maxWait):
 			t.Fatal("the last name was not reported")
 		}
 	}

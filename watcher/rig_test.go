@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-const patience = 2 * time.Minute // for conditions that come true in milliseconds
+const maxWait = 2 * time.Minute // for conditions that come true in milliseconds
 
 func TestMain(m *testing.M) {
 	level.Parallel(6)
@@ -75,7 +75,7 @@ func (r *rig) start() *rig {
 	go r.read()
 	select {
 	case <-r.Ready():
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		r.t.Fatal("not ready")
 	}
 	return r
@@ -148,7 +148,7 @@ func (r *rig) flush() {
 
 func (r *rig) flushOnly() {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	if err := r.Flush(ctx); err != nil {
 		r.t.Fatalf("%v; status %+v", err, r.Status())
@@ -158,7 +158,7 @@ func (r *rig) flushOnly() {
 // wait returns when the condition holds; it is tried after each batch.
 func (r *rig) wait(what string, cond func() bool) {
 	r.t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(maxWait)
 	for {
 		r.mu.Lock()
 		ok := cond()
@@ -169,7 +169,7 @@ func (r *rig) wait(what string, cond func() bool) {
 		select {
 		case <-r.heard:
 		case <-deadline:
-			r.t.Fatalf("%s: not within %v; paths %v rescan %v", what, patience, keys(r.paths), keys(r.rescan))
+			r.t.Fatalf("%s: not within %v; paths %v rescan %v", what, maxWait, keys(r.paths), keys(r.rescan))
 		}
 	}
 }

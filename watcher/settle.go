@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// settling holds the files that were being written when last checked, and those that pause (pace.go). fsnotify does
+// settling holds the files that were being written when last checked, and those that pause (throttle.go). fsnotify does
 // not report closes, so they are polled at short intervals. A file has settled when nobody has it open for writing,
 // when it has stopped changing though it is open, or when it times out. The last two take longer for larger files.
 type settling struct {
@@ -74,10 +74,10 @@ type settler struct {
 	change         Change
 	epoch          uint64
 
-	pace    pace
-	unit    time.Duration // of its pauses
-	hurried bool          // its pause was ended early
-	closed  bool          // a writer has closed it during the pause
+	pace      pace
+	unit      time.Duration // of its pauses
+	expedited bool          // its pause was ended early
+	closed    bool          // a writer has closed it during the pause
 }
 
 // newSettler returns the state of a file that has just changed.
@@ -100,8 +100,8 @@ func (w *Watcher) settle(rel string, f settler, state waitState) {
 	s.show(rel, &f, state)
 }
 
-// hurryLarge has the files checked now whose checks have become rare.
-func (s *settling) hurryLarge(t timing) {
+// checkLargeNow has the files checked now whose checks have become rare.
+func (s *settling) checkLargeNow(t timing) {
 	for _, f := range s.files {
 		if f.delay > t.settleMax {
 			s.due = time.Now()
@@ -154,7 +154,7 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 		pause, extra = 0, 0
 	case large:
 		state, wanted = writtenLarge, w.o.Wanted()
-	case f.hurried:
+	case f.expedited:
 		pause = 0
 	case pause > 0:
 		state = pausing

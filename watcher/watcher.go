@@ -120,7 +120,7 @@ type Watcher struct {
 	gathers   atomic.Int64 // until when, in Unix nanoseconds; see Gather
 	overflows atomic.Uint64
 	rest      atomic.Int64            // the last result of Options.Rest
-	library   atomic.Pointer[library] // that of the latest feed, for Status
+	library   atomic.Pointer[backend] // that of the latest feed, for Status
 
 	mu        sync.Mutex
 	recheck   map[string]struct{} // the directories passed to Recheck
@@ -140,8 +140,8 @@ type Watcher struct {
 	tally    []tally   // uncovered directories to count, when there is nothing else to do
 	after    []rescan  // to be reported when todo is empty
 	settling settling
-	paces    paces
-	rush     rush
+	paces    throttles
+	rush     burstCounter
 	renamed  map[identity]bool // the directories that were renamed away, and not found again
 	leftTree leftTree
 	epochs   epochs
@@ -204,7 +204,7 @@ func New(o Options) (*Watcher, error) {
 		uncovered: make(map[string]*gap),
 		dirs:      newDirs(),
 		settling:  settling{files: make(map[string]*settler), shown: make(map[string]waitState)},
-		paces:     paces{files: make(map[string]pace)},
+		paces:     throttles{files: make(map[string]pace)},
 		epochs:    epochs{count: make(map[uint64]int)},
 		pending:   newPending(),
 		renamed:   make(map[identity]bool),

@@ -245,7 +245,7 @@ func TestRootGone(t *testing.T) {
 				if !errors.Is(err, errRootGone) {
 					t.Errorf("Run: %v, want ErrRootGone", err)
 				}
-			case <-time.After(patience):
+			case <-time.After(maxWait):
 				t.Fatal("Run goes on")
 			}
 			if err := r.Flush(t.Context()); err == nil {
@@ -269,7 +269,7 @@ func TestRootGoneFoundByPoll(t *testing.T) {
 		if !errors.Is(err, errRootGone) {
 			t.Errorf("Run: %v, want ErrRootGone", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("Run goes on")
 	}
 }

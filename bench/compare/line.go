@@ -21,7 +21,7 @@ import (
 // folder b at the remote end. A nil line is the loopback interface.
 type line struct {
 	shape
-	keeper *exec.Cmd // keeps the remote namespace alive until its input is closed
+	anchor *exec.Cmd // keeps the remote namespace alive until its input is closed
 	hangUp func() error
 	unplug func() error // removes the devices; nil if there are none
 }
@@ -51,10 +51,10 @@ func newLine(ctx context.Context, s shape) (*line, error) {
 	if s == (shape{}) {
 		return nil, nil
 	}
-	l := &line{shape: s, keeper: inNewNetwork("cat")}
-	input, err := l.keeper.StdinPipe()
+	l := &line{shape: s, anchor: inNewNetwork("cat")}
+	input, err := l.anchor.StdinPipe()
 	if err == nil {
-		l.hangUp, err = input.Close, l.keeper.Start()
+		l.hangUp, err = input.Close, l.anchor.Start()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("make a network namespace: %w", err)
@@ -84,7 +84,7 @@ func (l *line) connect(ctx context.Context) (err error) {
 	if l.rate > 0 {
 		setup = append(setup, fmt.Sprintf("tc qdisc add dev %s root tbf rate %dmbit %s", lineDevice, l.rate, l.bucket))
 	}
-	commands := [][]string{{"ip", "link", "set", other, "netns", strconv.Itoa(l.keeper.Process.Pid), "name", lineDevice}}
+	commands := [][]string{{"ip", "link", "set", other, "netns", strconv.Itoa(l.anchor.Process.Pid), "name", lineDevice}}
 	for _, c := range setup {
 		commands = append(commands, strings.Fields(strings.Replace(c, "ADDRESS", nearAddress, 1)),
 			l.atRemoteEnd(strings.Fields(strings.Replace(c, "ADDRESS", remoteAddress, 1))...))
@@ -113,7 +113,7 @@ func (l *line) close() (err error) {
 	if l.unplug != nil { // the kernel would remove a device with the namespace, but too late for the next line
 		err = l.unplug()
 	}
-	return errors.Join(err, l.hangUp(), l.keeper.Wait())
+	return errors.Join(err, l.hangUp(), l.anchor.Wait())
 }
 
 // near returns the address of the near end.
@@ -137,7 +137,7 @@ func (l *line) atRemoteEnd(command ...string) []string {
 	if l == nil {
 		return command
 	}
-	return append([]string{"nsenter", "--net", "--target", strconv.Itoa(l.keeper.Process.Pid)}, command...)
+	return append([]string{"nsenter", "--net", "--target", strconv.Itoa(l.anchor.Process.Pid)}, command...)
 }
 
 // lineTraffic returns the bytes that have crossed the line, in both directions.

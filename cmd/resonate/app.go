@@ -37,7 +37,7 @@ func appOf(table []command, operands []string, c console) *cli.Command {
 			if err := cmd.resolveMount(set, operands, c.Env); err != nil {
 				return err
 			}
-			(&call{console: c}).warn(config.Doubts(set)...)
+			(&call{console: c}).warn(config.UnlikelyValues(set)...)
 			return do(ctx, operands)
 		}))
 	}

@@ -209,7 +209,7 @@ func printSet(c *call, operands []string, file string) error {
 		key, value, _ := strings.Cut(operand, "=")
 		_ = s.Set(key, value) // only the machine has some keys
 	}
-	c.warn(config.Doubts(s.Flags)...)
+	c.warn(config.UnlikelyValues(s.Flags)...)
 	_, err := fmt.Fprintf(c.Out, "set %s in %s\n", display.Text(strings.Join(operands, ", ")), display.Name(file))
 	return err
 }

@@ -130,11 +130,11 @@ func TestWhoCountsAsACopy(t *testing.T) {
 			}
 			for i, user := range copyUsers {
 				o := &copyTrial{node: node, peer: peer, path: paths[i], content: user.name + content}
-				want, patience := state.storesFor != 0 && user.act >= state.storesFor, refusalTime
+				want, maxWait := state.storesFor != 0 && user.act >= state.storesFor, refusalTime
 				if want || user.name == "verdict" || user.name == "leave" {
-					patience = time.Minute
+					maxWait = time.Minute
 				}
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), maxWait)
 				got := user.counts(o, ctx)
 				cancel()
 				if onDisk := o.isAtPeer(); got != want || got && !onDisk {
@@ -179,7 +179,7 @@ func (o *copyTrial) mayLeave(ctx context.Context) bool {
 	if err != nil {
 		o.node.c.t.Errorf("last copies: %v", err)
 	}
-	return !slices.ContainsFunc(last.Places, func(p control.Place) bool { return strings.HasPrefix(o.path, p.Path) })
+	return !slices.ContainsFunc(last.Places, func(p control.FileGroup) bool { return strings.HasPrefix(o.path, p.Path) })
 }
 
 func (o *copyTrial) waitForMajority(ctx context.Context) bool {
@@ -210,9 +210,9 @@ func (o *copyTrial) free(ctx context.Context) bool {
 
 func (o *copyTrial) evict(ctx context.Context) bool {
 	end, _ := ctx.Deadline()
-	patience := time.Until(end) // the restart does not count
+	maxWait := time.Until(end) // the restart does not count
 	o.node.restartWith("-lazy", "-cache-size", "1KB")
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxWait)
 	defer cancel()
 	return comesTrue(ctx, func() bool { return !o.node.hasOnDisk(o.path) })
 }

@@ -58,7 +58,7 @@ foreground.`,
 					return c.usage("-ephemeral needs -reusable, and a time of at least 1s")
 				}
 				c.dir = s.Dir
-				i := inviting{c, control.Terms{TTL: time.Duration(ttl), ReadOnly: *readOnly, Ephemeral: time.Duration(absence)}, string(s.Relay), *reusable}
+				i := inviteRun{c, control.InviteOptions{TTL: time.Duration(ttl), ReadOnly: *readOnly, Ephemeral: time.Duration(absence)}, string(s.Relay), *reusable}
 				if *cancel {
 					return i.cancel(ctx)
 				}
@@ -93,10 +93,10 @@ foreground.`,
 	}
 }
 
-// inviting is one call of invite.
-type inviting struct {
+// inviteRun is one call of invite.
+type inviteRun struct {
 	*call
-	terms    control.Terms
+	terms    control.InviteOptions
 	relay    string // the address of -relay, or ""
 	reusable bool
 }
@@ -105,12 +105,12 @@ type inviting struct {
 type inviter interface {
 	Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error)
 	InviteGuest(ctx context.Context, ttl time.Duration) (control.Invitation, error)
-	InviteReusable(ctx context.Context, t control.Terms) (control.Invitation, error)
+	InviteReusable(ctx context.Context, t control.InviteOptions) (control.Invitation, error)
 	UseRelay(ctx context.Context, address string) error
 }
 
 // startDaemon runs the folder's daemon, and invites with it.
-func (i inviting) startDaemon(ctx context.Context, flags *config.Settings) error {
+func (i inviteRun) startDaemon(ctx context.Context, flags *config.Settings) error {
 	flags.Inviting = true
 	flags.Relay = "" // invite sets it, so that one that does not work is not remembered
 	f, err := runner.Open(i.dir, flags, runner.Pairing, i.Env)
@@ -121,7 +121,7 @@ func (i inviting) startDaemon(ctx context.Context, flags *config.Settings) error
 	return f.Run(ctx, i.console, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
 }
 
-func (i inviting) invite(ctx context.Context, cluster inviter) error {
+func (i inviteRun) invite(ctx context.Context, cluster inviter) error {
 	if i.relay != "" {
 		if err := cluster.UseRelay(ctx, i.relay); err != nil {
 			return failure.New("", err, "check the address, that resonate relay is running there, and that its port is open")
@@ -208,7 +208,7 @@ func storedInvitations(env func(string) string, top string) []control.OpenInvita
 
 // cancelStopped cancels the invitations of a folder without a daemon. It locks the folder, so that none starts
 // meanwhile.
-func (i inviting) cancelStopped() error {
+func (i inviteRun) cancelStopped() error {
 	options, err := stoppedFolder(i.call)
 	if err != nil {
 		return err
@@ -221,7 +221,7 @@ func (i inviting) cancelStopped() error {
 	return node.CancelStored(fo.State)
 }
 
-func (i inviting) cancel(ctx context.Context) error {
+func (i inviteRun) cancel(ctx context.Context) error {
 	var there bool
 	var before control.Status
 	err := i.withDaemon(ctx, func(client *control.Client) (err error) {

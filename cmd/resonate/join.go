@@ -42,7 +42,7 @@ At a terminal, the folder then syncs in the background. In a script, or with the
 foreground.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
-			j := &joining{call: c}
+			j := &joinRun{call: c}
 			c.gitignoreFlag(set)
 			set.BoolVar(&j.yes, "yes", false, "join without asking")
 			set.BoolVar(&j.once, "no-daemon", false, "exit after joining, instead of running the daemon")
@@ -78,8 +78,8 @@ func readCode(path string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// joining is one call of join.
-type joining struct {
+// joinRun is one call of join.
+type joinRun struct {
 	*call
 	addresses []string
 	code      members.Code
@@ -91,7 +91,7 @@ type joining struct {
 }
 
 // parse checks the addresses and the code that resonate invite has printed, and keeps them.
-func (j *joining) parse(addresses, code string) (err error) {
+func (j *joinRun) parse(addresses, code string) (err error) {
 	for address := range strings.SplitSeq(addresses, ",") {
 		address = config.WithPort(strings.TrimSpace(address))
 		if err := config.CheckJoinAddress(address); err != nil {
@@ -105,7 +105,7 @@ func (j *joining) parse(addresses, code string) (err error) {
 	return nil
 }
 
-func (j *joining) run(ctx context.Context, s *config.Settings) error {
+func (j *joinRun) run(ctx context.Context, s *config.Settings) error {
 	if s.Dir == "" {
 		return errNoFolder
 	}
@@ -138,7 +138,7 @@ func (j *joining) run(ctx context.Context, s *config.Settings) error {
 }
 
 // attempt runs the directory's node, and has it join.
-func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
+func (j *joinRun) attempt(ctx context.Context, s *config.Settings) error {
 	f, err := runner.Open("", s, runner.Pairing, j.Env)
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (j *joining) attempt(ctx context.Context, s *config.Settings) error {
 var errNoFolder = failure.Usage{Command: "join", Cause: "no folder was given", Remedy: "specify one with -dir; it is created if necessary"}
 
 // joinAny tries the addresses in turn, until one admits the node, or the next would fail alike.
-func (j *joining) joinAny(ctx context.Context, n *node.Node) (name string, err error) {
+func (j *joinRun) joinAny(ctx context.Context, n *node.Node) (name string, err error) {
 	final := []error{node.ErrDeclined, node.ErrOtherFolder, node.ErrForgotten, terminal.ErrNoTerminal}
 	for _, address := range j.addresses {
 		if err != nil {
@@ -168,7 +168,7 @@ func (j *joining) joinAny(ctx context.Context, n *node.Node) (name string, err e
 	return name, err
 }
 
-func (j *joining) join(ctx context.Context, n *node.Node) error {
+func (j *joinRun) join(ctx context.Context, n *node.Node) error {
 	if j.member {
 		if j.admitted = true; j.once {
 			return runner.ErrDone
@@ -223,7 +223,7 @@ var oneWayNotes = map[replica.Mode]string{
 }
 
 // decide shows the preview of a join, and asks for confirmation.
-func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
+func (j *joinRun) decide(ctx context.Context, p node.Preview) (bool, error) {
 	text := renderPreview(p)
 	if !p.ReadOnly {
 		text += j.oneWay

@@ -98,14 +98,14 @@ func contentsIn(dir string, there map[content]bool) error {
 	})
 }
 
-// A witness keeps the file at a path open, to check afterwards whether an operation removed exactly that file.
-type witness struct {
+// An observation keeps the file at a path open, to check afterwards whether an operation removed exactly that file.
+type observation struct {
 	fd      int
 	content content
 }
 
 // see opens and reads the file at a path. It returns nil if there is nothing to lose.
-func see(path string) (*witness, error) {
+func see(path string) (*observation, error) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	switch {
 	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENOTDIR):
@@ -121,7 +121,7 @@ func see(path string) (*witness, error) {
 		return nil, err
 	}
 	data, err := io.ReadAll(io.NewSectionReader(fdReader(fd), 0, 1<<40))
-	return &witness{fd: fd, content: contentOf(data)}, err
+	return &observation{fd: fd, content: contentOf(data)}, err
 }
 
 // fdReader reads from a descriptor that belongs to somebody else.
@@ -135,7 +135,7 @@ func (f fdReader) ReadAt(p []byte, off int64) (int, error) {
 	return max(n, 0), err
 }
 
-func seeLink(path string) (*witness, error) {
+func seeLink(path string) (*observation, error) {
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
@@ -146,12 +146,12 @@ func seeLink(path string) (*witness, error) {
 		unix.Close(fd)
 		return nil, err
 	}
-	return &witness{fd: fd, content: contentOfLink(string(buf[:n]))}, nil
+	return &observation{fd: fd, content: contentOfLink(string(buf[:n]))}, nil
 }
 
 // gone closes the file, and reports whether it has no name left. If it has one, the operation hit another file, which
 // the user had not seen and which must not be lost.
-func (w *witness) gone() bool {
+func (w *observation) gone() bool {
 	if w == nil {
 		return false
 	}

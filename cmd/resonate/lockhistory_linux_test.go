@@ -250,17 +250,17 @@ func (p *lockPlay) split(side []int, oneWay bool, length time.Duration) {
 		}
 	}
 	p.note("%v %s not hear %v for %v", side, map[bool]string{true: "do", false: "and these do"}[oneWay], others, length.Round(100*time.Millisecond))
-	var mend []func()
+	var reconnect []func()
 	for _, i := range side {
-		mend = append(mend, p.net.cut(i, others...))
+		reconnect = append(reconnect, p.net.cut(i, others...))
 	}
 	for _, i := range others {
 		if !oneWay {
-			mend = append(mend, p.net.cut(i, side...))
+			reconnect = append(reconnect, p.net.cut(i, side...))
 		}
 	}
 	pause(length)
-	for _, m := range mend {
+	for _, m := range reconnect {
 		m()
 	}
 }

@@ -161,8 +161,8 @@ func (c *cluster) answersNow(within time.Duration) error {
 }
 
 const (
-	patience = time.Minute     // the watchdog of daemons that are to be left alone by it
-	strict   = 5 * time.Second // of those that are not; longer than a machine with much to do lets a daemon wait
+	maxWait = time.Minute     // the watchdog of daemons that are to be left alone by it
+	strict  = 5 * time.Second // of those that are not; longer than a machine with much to do lets a daemon wait
 )
 
 func TestReadyWhenItAnswers(t *testing.T) {
@@ -171,7 +171,7 @@ func TestReadyWhenItAnswers(t *testing.T) {
 	c := newCluster(t)
 	a := c.add("a")
 	a.write("f", "f")
-	s := supervise(a, patience)
+	s := supervise(a, maxWait)
 	s.tells("READY=1\nSTATUS=")
 	if err := c.answersNow(10 * time.Second); err != nil {
 		t.Errorf("it has reported that it is ready, and does not answer: %v", err)
@@ -193,7 +193,7 @@ func TestNotReadyBeforeItAnswers(t *testing.T) {
 	c := newCluster(t)
 	a := c.add("a")
 	a.write("f", "f")
-	s := supervise(a, patience, envFault+"=place.move:3:hang")
+	s := supervise(a, maxWait, envFault+"=place.move:3:hang")
 	a.logs("Listening on")
 	s.turn()
 	if err := c.answersNow(time.Second); !errors.Is(err, control.ErrTimeout) && !errors.Is(err, context.DeadlineExceeded) {
@@ -277,7 +277,7 @@ func TestFailureIsReported(t *testing.T) {
 	c := newCluster(t)
 	a := c.add("a")
 	a.bare, a.args = true, []string{"-dir", a.dir, "-config", filepath.Join(c.root, "none.toml")}
-	s := supervise(a, patience)
+	s := supervise(a, maxWait)
 	s.tells("STATUS=failed: ")
 	s.tells("none.toml: it does not exist")
 	s.until(func() error {

@@ -155,7 +155,7 @@ func TestMountSharesLocks(t *testing.T) {
 }
 
 // Two programs take two locks in opposite order. One is refused, and then the other goes on.
-func TestACircleOfLocksInTheMount(t *testing.T) {
+func TestDeadlockInTheMount(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	if level.RanAsUser(t) {

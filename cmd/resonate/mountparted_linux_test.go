@@ -49,7 +49,7 @@ func TestMountsOfThreeMachines(t *testing.T) {
 			return nil
 		})
 	}
-	mend := p.part("changes still sync, without locks")
+	reconnect := p.part("changes still sync, without locks")
 	locks(p.off, unix.ENOLCK)
 	write(p.off, "f", "by who is cut off")
 	for _, d := range p.two {
@@ -66,7 +66,7 @@ func TestMountsOfThreeMachines(t *testing.T) {
 	locks(p.two[0], unix.ENOLCK)
 	write(p.two[0], "g", "by who is left")
 	p.two[1].start(envLocks + "=" + clusterLocks)
-	mend()
+	reconnect()
 	p.mustAgree()
 	var texts []string
 	for _, text := range p.contents(p.off) {

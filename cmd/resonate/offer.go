@@ -250,7 +250,7 @@ func (o *offersOptions) newFolder() (f web.NewFolder, err error) {
 // decide shows the preview for a folder that is not empty, and asks.
 func (o *offersOptions) decide(ctx context.Context, top string, p node.Preview) (bool, error) {
 	o.warn(runner.FirstWarning(top))
-	return (&joining{call: o.call, yes: o.yes, oneWay: oneWayNotes[o.mode()]}).decide(ctx, p)
+	return (&joinRun{call: o.call, yes: o.yes, oneWay: oneWayNotes[o.mode()]}).decide(ctx, p)
 }
 
 func (o *offersOptions) mode() (mode replica.Mode) {

@@ -57,7 +57,7 @@ func newParted(t *testing.T, texts map[string]string, args ...string) *parted {
 
 // part cuts the one off from the two, without a word to anybody, and waits until its status says in one line that there
 // are no locks, and what follows.
-func (p *parted) part(follows string) (mend func()) {
+func (p *parted) part(follows string) (reconnect func()) {
 	p.t.Helper()
 	off, a, b := slices.Index(p.daemons, p.off), slices.Index(p.daemons, p.two[0]), slices.Index(p.daemons, p.two[1])
 	mends := []func(){p.net.cut(off, a, b), p.net.cut(a, off), p.net.cut(b, off)}
@@ -134,7 +134,7 @@ func TestPartitionReadOnly(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"its": "base\n", "theirs": "base\n"}, "-partition", "readonly")
 	before := p.explained(p.off, "its").Synced.Entry
-	mend := p.part("local changes wait")
+	reconnect := p.part("local changes wait")
 
 	p.write(p.off, "its", "edited by the one\n")
 	p.write(p.two[0], "theirs", "edited by the two\n")
@@ -156,15 +156,15 @@ func TestPartitionReadOnly(t *testing.T) {
 		t.Error(err)
 	}
 
-	mend()
+	reconnect()
 	for _, d := range p.daemons {
 		p.gets(d, "its", "edited by the one\n")
 		p.gets(d, "theirs", "edited by the two\n")
 	}
 	p.mustAgree()
-	agreed := p.explained(p.off, "its").Synced
-	if s, err := p.off.status(); err != nil || agreed.Token == "0" || agreed.Author.Node != s.NodeID {
-		t.Errorf("the edit afterwards: got %+v, want it to be by %s, under a token (%v)", agreed, s.NodeID, err)
+	synced := p.explained(p.off, "its").Synced
+	if s, err := p.off.status(); err != nil || synced.Token == "0" || synced.Author.Node != s.NodeID {
+		t.Errorf("the edit afterwards: got %+v, want it to be by %s, under a token (%v)", synced, s.NodeID, err)
 	}
 	if files := p.contents(p.off); len(files) != 2 {
 		t.Errorf("afterwards there are %v, want the two files", files)
@@ -189,7 +189,7 @@ func numbered(others map[int]string) string {
 func TestPartitionWritable(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"apart.txt": numbered(nil), "same.txt": numbered(nil)})
-	mend := p.part("changes still sync, without locks")
+	reconnect := p.part("changes still sync, without locks")
 
 	byTwo, byOne := map[int]string{5: "by the two"}, map[int]string{5: "by the one"}
 	p.write(p.two[0], "apart.txt", numbered(map[int]string{3: "by the two"}))
@@ -211,7 +211,7 @@ func TestPartitionWritable(t *testing.T) {
 		return nil
 	})
 
-	mend()
+	reconnect()
 	for _, d := range p.daemons {
 		p.gets(d, "apart.txt", numbered(map[int]string{3: "by the two", 27: "by the one"}))
 	}

@@ -145,12 +145,12 @@ func (o *outage) cutPower(victims string, stopWork func()) []*computer {
 }
 
 // wantUsersFiles checks that the sender still has the files from before its daemon restarted. After a power loss,
-// debris may have been replaced, and lost files may have come back from the peer.
+// crash remnants may have been replaced, and lost files may have come back from the peer.
 func (o *outage) wantUsersFiles(before map[string][]byte, lostPower bool) {
 	after := o.read(o.sender.dir)
 	for name, was := range before {
-		debris := lostPower && len(bytes.Trim(was, "\x00")) == 0
-		if is, there := after[name]; !debris && (!there || !bytes.Equal(is, was)) {
+		remnant := lostPower && len(bytes.Trim(was, "\x00")) == 0
+		if is, there := after[name]; !remnant && (!there || !bytes.Equal(is, was)) {
 			safety.Errorf(o.t, "%s had %d bytes, %.20q; now it has %d, %.20q", name, len(was), was, len(is), is)
 		}
 	}

@@ -92,14 +92,14 @@ func randomRun(t *testing.T, seed int64) {
 	worked := time.Since(begun)
 	c.mustAgree()
 	c.mustHaveSameAttributes(owns)
-	agreed := time.Since(begun) - worked
+	synced := time.Since(begun) - worked
 	if lost := j.lost(t, c.dirs()); len(lost) > 0 {
 		safety.Errorf(t, "lost %d of %d contents:\n%s", len(lost), len(j.written), strings.Join(lost, "\n"))
 		c.explain()
 	}
 	c.mustStandStill(time.Second)
 	t.Logf("%d contents written, %d kills; %v of work, agreed after %v", len(j.written), kills,
-		worked.Round(time.Millisecond), agreed.Round(time.Millisecond))
+		worked.Round(time.Millisecond), synced.Round(time.Millisecond))
 }
 
 // killAgainAndAgain kills and starts d until done is closed, and at least three times. Each time d gets a moment to

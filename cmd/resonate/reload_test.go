@@ -45,7 +45,7 @@ func TestReload(t *testing.T) {
 	a := c.add("a")
 	a.configure("log-level = \"warn\"\nhistory-age = \"7d\"\n")
 	a.args = append(a.args, "-history-age", "8d")
-	s := supervise(a, patience)
+	s := supervise(a, maxWait)
 	s.tells("READY=1")
 	first := a.cmd.Process.Pid
 

@@ -65,8 +65,8 @@ type serviceOptions struct {
 	follow   bool
 }
 
-// A served is a folder with its configuration and its unit.
-type served struct {
+// A serviceFolder is a folder with its configuration and its unit.
+type serviceFolder struct {
 	folder string
 	config config.File
 	homes  config.Homes
@@ -74,10 +74,10 @@ type served struct {
 	hosted bool // it runs in the host
 }
 
-func (v served) unit() string { return v.template().Unit(v.config.Name) }
+func (v serviceFolder) unit() string { return v.template().Unit(v.config.Name) }
 
 // template returns the unit's template. A mount has its own.
-func (v served) template() service.Template {
+func (v serviceFolder) template() service.Template {
 	switch {
 	case v.hosted:
 		return service.Host
@@ -88,7 +88,7 @@ func (v served) template() service.Template {
 }
 
 // find selects the folder and its configuration: by -dir or the working directory, or by -name.
-func (o serviceOptions) find() (served, error) {
+func (o serviceOptions) find() (serviceFolder, error) {
 	v, err := o.findConfig()
 	if err == nil {
 		s := config.New()
@@ -99,16 +99,16 @@ func (o serviceOptions) find() (served, error) {
 	return v, err
 }
 
-func (o serviceOptions) findConfig() (served, error) {
+func (o serviceOptions) findConfig() (serviceFolder, error) {
 	h, err := config.FindHomes(o.Env)
 	if err != nil {
-		return served{}, err
+		return serviceFolder{}, err
 	}
 	if o.name != "" {
 		if err := service.CheckName(o.name); err != nil {
-			return served{}, o.usage(fmt.Sprintf("invalid value %q for -name: %v", o.name, err))
+			return serviceFolder{}, o.usage(fmt.Sprintf("invalid value %q for -name: %v", o.name, err))
 		}
-		v := served{homes: h, config: config.File{Name: o.name, Path: h.Path(o.name)}}
+		v := serviceFolder{homes: h, config: config.File{Name: o.name, Path: h.Path(o.name)}}
 		if v.folder = v.config.Folder(o.Env("HOME")); v.folder == "" || o.settings.Dir != "" {
 			v.folder, err = locate.Folder(o.settings.Dir)
 		}
@@ -117,9 +117,9 @@ func (o serviceOptions) findConfig() (served, error) {
 	folder, err := locate.Folder(o.settings.Dir)
 	f, configured := h.FileOf(folder, o.Env("HOME"))
 	if err != nil && !(configured && errors.Is(err, locate.ErrMissing)) { // the service of a missing folder can be removed
-		return served{}, err
+		return serviceFolder{}, err
 	}
-	return served{folder: folder, config: f, homes: h}, nil
+	return serviceFolder{folder: folder, config: f, homes: h}, nil
 }
 
 // logs shows the log of a folder.
@@ -155,7 +155,7 @@ func (o serviceOptions) showLogFile(path string) error {
 	return err
 }
 
-func errNotStarted(v served) error {
+func errNotStarted(v serviceFolder) error {
 	return failure.New(display.Name(v.folder), errors.New("the folder does not run in the host"), "start it with: "+startAdvice(v.folder))
 }
 
@@ -205,7 +205,7 @@ func noServiceAdvice(top string) string {
 }
 
 // removeUnit stops and removes the folder's own service.
-func (o serviceOptions) removeUnit(ctx context.Context, v served) error {
+func (o serviceOptions) removeUnit(ctx context.Context, v serviceFolder) error {
 	systemd, err := v.homes.Systemd(ctx)
 	if err != nil {
 		return err
@@ -232,7 +232,7 @@ func (o serviceOptions) removeUnit(ctx context.Context, v served) error {
 }
 
 // unconfigure stores that the folder is removed, and removes its configuration unless the user has edited that.
-func (o serviceOptions) unconfigure(v served) error {
+func (o serviceOptions) unconfigure(v serviceFolder) error {
 	if err := folder.SetRemoved(folder.LastState(v.folder, v.homes.State), true); err != nil {
 		return fmt.Errorf("store that %s is no longer synced: %w", display.Name(v.folder), err)
 	}
@@ -285,7 +285,7 @@ func (o serviceOptions) status(ctx context.Context) error {
 }
 
 // serviceStatus asks the service manager and the host. The host needs no service manager.
-func (v served) serviceStatus(ctx context.Context, env func(string) string) (serviceStatus, error) {
+func (v serviceFolder) serviceStatus(ctx context.Context, env func(string) string) (serviceStatus, error) {
 	starter, native := admin.New(v.homes, env).Starter()
 	if !native {
 		starter = service.UnitStarter(v.homes.Config, v.template(), v.config.Name, v.homes.Systemd)
@@ -322,7 +322,7 @@ func (s serviceStatus) hosted() host.Folder {
 }
 
 // askDaemon returns the status of the folder's daemon, or nil if none runs.
-func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
+func (v serviceFolder) askDaemon(ctx context.Context) (*control.Status, error) {
 	st, err := locate.Status(ctx, v.folder)
 	if locate.IsStopped(err) {
 		return nil, nil
@@ -331,7 +331,7 @@ func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
 }
 
 // remedy explains how to start the daemon.
-func (s serviceStatus) remedy(v served) string {
+func (s serviceStatus) remedy(v serviceFolder) string {
 	if remedy := s.hosted().Remedy; remedy != "" {
 		return remedy
 	}

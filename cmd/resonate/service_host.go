@@ -32,7 +32,7 @@ func (o serviceOptions) onHost(ctx context.Context, verb string) error {
 	case verb == "uninstall":
 		return o.releaseAll(ctx, h)
 	}
-	st, err := served{homes: h, hosted: true, config: config.File{Path: h.Store().SettingsPath()}}.serviceStatus(ctx, o.Env)
+	st, err := serviceFolder{homes: h, hosted: true, config: config.File{Path: h.Store().SettingsPath()}}.serviceStatus(ctx, o.Env)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (o serviceOptions) hostLogs(ctx context.Context, h config.Homes, name strin
 }
 
 // release takes a folder out of the host.
-func (o serviceOptions) release(ctx context.Context, v served) error {
+func (o serviceOptions) release(ctx context.Context, v serviceFolder) error {
 	last, err := admin.New(v.homes, o.Env).Release(ctx, v.config)
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (o serviceOptions) releaseAll(ctx context.Context, h config.Homes) error {
 	}
 	fmt.Fprintln(o.Out, "the host is stopped and disabled")
 	for _, name := range stored.Folders {
-		v := served{homes: h, config: config.File{Name: name, Path: h.Path(name)}}
+		v := serviceFolder{homes: h, config: config.File{Name: name, Path: h.Path(name)}}
 		if _, err := h.SetHosted(name, false); err != nil {
 			return err
 		}

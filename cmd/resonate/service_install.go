@@ -89,7 +89,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 }
 
 // start starts the unit, and prints its state and the next steps.
-func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Systemd) error {
+func (o serviceOptions) start(ctx context.Context, v serviceFolder, systemd *service.Systemd) error {
 	err := systemd.Start(ctx, v.unit())
 	st, stateErr := systemd.State(ctx, v.unit())
 	if err = cmp.Or(err, stateErr); err != nil {
@@ -111,7 +111,7 @@ func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Sy
 
 // draft returns the configuration of the service. An existing one must be valid, belong to this folder, and agree with
 // the flags.
-func (o serviceOptions) draft(v served) (d *config.Draft, isNew bool, err error) {
+func (o serviceOptions) draft(v serviceFolder) (d *config.Draft, isNew bool, err error) {
 	home := o.Env("HOME")
 	o.settings.NoteOrigins(o.Env)
 	given := o.settings.Clone()
@@ -138,7 +138,7 @@ func (o serviceOptions) draft(v served) (d *config.Draft, isNew bool, err error)
 }
 
 // otherDaemon returns the status of a daemon that runs on the folder, but not as its service; or nil.
-func (v served) otherDaemon(ctx context.Context, systemd *service.Systemd) (*control.Status, error) {
+func (v serviceFolder) otherDaemon(ctx context.Context, systemd *service.Systemd) (*control.Status, error) {
 	running := locate.Daemon(ctx, v.folder)
 	if running == nil {
 		return nil, nil

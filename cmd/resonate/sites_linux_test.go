@@ -222,11 +222,11 @@ func siteRun(t *testing.T) {
 	s.until(2*time.Minute, s.represented)
 	s.mustAgree()
 
-	var mend []func()
+	var reconnect []func()
 	for i := range s.daemons {
 		for j := range s.daemons {
 			if siteOf(i) != siteOf(j) && (siteOf(i) == "x" || siteOf(j) == "x") {
-				mend = append(mend, s.net.cut(i, j))
+				reconnect = append(reconnect, s.net.cut(i, j))
 			}
 		}
 	}
@@ -239,7 +239,7 @@ func siteRun(t *testing.T) {
 	s.write(5, "both", []byte("there"))
 	s.gets("both", []byte("here"), 0, 2)
 	s.gets("both", []byte("there"), 3, 4, 6, 7, 8)
-	for _, m := range mend {
+	for _, m := range reconnect {
 		m()
 	}
 	begun = time.Now()

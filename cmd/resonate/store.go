@@ -37,7 +37,7 @@ and shows a recovery phrase once. "join" asks for that phrase on another machine
 all machines stop using the store, and deletes nothing in it. Without an operand, the command shows whether everything
 is uploaded.`,
 		define: func(set *flag.FlagSet, c *call) action {
-			s := &storing{call: c, flags: config.Define(set)}
+			s := &storeRun{call: c, flags: config.Define(set)}
 			s.flags.LogLevel = slog.LevelError // the command reports what matters
 			set.Lookup("dir").Usage = "the `folder`; by default the one around the working directory"
 			set.BoolVar(&s.yes, "yes", false, "do not ask")
@@ -48,8 +48,8 @@ is uploaded.`,
 	}
 }
 
-// storing is one call of store.
-type storing struct {
+// storeRun is one call of store.
+type storeRun struct {
 	*call
 	flags  *config.Settings
 	yes    bool
@@ -57,7 +57,7 @@ type storing struct {
 	state  string // the state directory of the last temporary node; "" if a daemon has done the work
 }
 
-func (s *storing) run(ctx context.Context, operands []string) error {
+func (s *storeRun) run(ctx context.Context, operands []string) error {
 	verb, rest := s.verb(operands)
 	begins := verb == "create" || verb == "join"
 	switch { // an operand is not repeated, because it may be a secret
@@ -84,7 +84,7 @@ func (s *storing) run(ctx context.Context, operands []string) error {
 }
 
 // openSynced opens a folder that is already synced.
-func (s *storing) openSynced() (err error) {
+func (s *storeRun) openSynced() (err error) {
 	s.dir = s.flags.Dir
 	if err := s.findFolder(); err != nil {
 		return withoutMkdir(err)
@@ -98,7 +98,7 @@ func (s *storing) openSynced() (err error) {
 
 // withNode calls do with the folder's daemon, or with a temporary node. Unless that has a status line of its own, it
 // shows the progress.
-func (s *storing) withNode(ctx context.Context, hasLine bool, do func(*control.Client) error) error {
+func (s *storeRun) withNode(ctx context.Context, hasLine bool, do func(*control.Client) error) error {
 	shown := func(client *control.Client) error {
 		defer terminal.ShowProgress(ctx, s.Err, client.Status)()
 		return do(client)
@@ -123,7 +123,7 @@ type judgedStore struct {
 	Verdict health.Verdict `json:"verdict"`
 }
 
-func (s *storing) show(ctx context.Context) error {
+func (s *storeRun) show(ctx context.Context) error {
 	return s.folder.WithNode(ctx, s.console, func(client *control.Client) error {
 		store, err := client.Store(ctx)
 		if err != nil {
@@ -200,7 +200,7 @@ func storeLines(s control.Store, v health.Verdict, now time.Time, line lineWrite
 	}
 }
 
-func (s *storing) check(ctx context.Context) error {
+func (s *storeRun) check(ctx context.Context) error {
 	var r control.StoreCheck
 	err := s.withNode(ctx, false, func(client *control.Client) (err error) {
 		r, err = client.CheckStore(ctx)
@@ -220,14 +220,14 @@ func (s *storing) check(ctx context.Context) error {
 	return errors.New("the store has " + display.Count(len(r.Problems), "problem", "problems"))
 }
 
-func (s *storing) resume(ctx context.Context) error {
+func (s *storeRun) resume(ctx context.Context) error {
 	if err := s.withNode(ctx, false, func(client *control.Client) error { return client.ResumeStore(ctx) }); err != nil {
 		return fmt.Errorf("resume the store: %w", err)
 	}
 	return s.print(nil, "resumed: this machine uses the store again\n")
 }
 
-func (s *storing) remove(ctx context.Context) error {
+func (s *storeRun) remove(ctx context.Context) error {
 	if !s.yes {
 		yes, err := terminal.Confirm(ctx, s.console, "No machine will use this store again. Remove it? [y/N] ")
 		if errors.Is(err, terminal.ErrNoTerminal) {

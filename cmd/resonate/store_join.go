@@ -28,9 +28,9 @@ const (
 	secretKeyVariable = "RESONATE_S3_SECRET_KEY"
 )
 
-// A beginning is one call of store create or store join.
-type beginning struct {
-	*storing
+// A storeSetup is one call of store create or store join.
+type storeSetup struct {
+	*storeRun
 	access control.StoreAccess
 	joined bool // the node is a member of the store, so it must be kept
 	moved  bool // it has used the store at another address before
@@ -39,8 +39,8 @@ type beginning struct {
 }
 
 // begin creates or joins a store, and syncs with it. If it fails before that, a new folder is not left behind.
-func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
-	b := &beginning{storing: s}
+func (s *storeRun) begin(ctx context.Context, verb, address string) (err error) {
+	b := &storeSetup{storeRun: s}
 	at, err := backend.ParseAddress(address)
 	if err != nil {
 		return s.usage(err.Error())
@@ -76,7 +76,7 @@ func (s *storing) begin(ctx context.Context, verb, address string) (err error) {
 	return b.report(done, do(ctx))
 }
 
-func (b *beginning) open(ctx context.Context, verb string) (err error) {
+func (b *storeSetup) open(ctx context.Context, verb string) (err error) {
 	if b.folder, err = runner.Open(b.dir, b.flags, runner.Pass, b.Env); err != nil {
 		return err
 	}
@@ -101,13 +101,13 @@ func (b *beginning) open(ctx context.Context, verb string) (err error) {
 }
 
 // step does one step in the folder's node. Questions are asked between steps, where no status line is in their way.
-func (b *beginning) step(ctx context.Context, do func(*control.Client) error) error {
+func (b *storeSetup) step(ctx context.Context, do func(*control.Client) error) error {
 	defer func() { b.folder.Settings.Fresh = false }() // the next step has the same node
 	return b.withNode(ctx, true, do)
 }
 
 // sync makes the first rounds with a store that the node has just joined.
-func (b *beginning) sync(ctx context.Context, client *control.Client) (err error) {
+func (b *storeSetup) sync(ctx context.Context, client *control.Client) (err error) {
 	if b.joined = true; b.state != "" {
 		if err := b.folder.RememberAsJoined(b.state); err != nil {
 			return fmt.Errorf("store the flags: %w", err)
@@ -120,7 +120,7 @@ func (b *beginning) sync(ctx context.Context, client *control.Client) (err error
 }
 
 // report prints the outcome. done says what was done with the store.
-func (b *beginning) report(done string, err error) error {
+func (b *storeSetup) report(done string, err error) error {
 	if !b.joined {
 		return err
 	}
@@ -150,7 +150,7 @@ func (b *beginning) report(done string, err error) error {
 }
 
 // askKeys gets the keys of an S3 store.
-func (b *beginning) askKeys(ctx context.Context) (err error) {
+func (b *storeSetup) askKeys(ctx context.Context) (err error) {
 	a := &b.access
 	a.AccessKey, a.SecretKey = b.Env(accessKeyVariable), b.Env(secretKeyVariable)
 	if (a.AccessKey == "" || a.SecretKey == "") && !terminal.Is(b.In) {
@@ -175,7 +175,7 @@ const (
 var errNoPhrase = errors.New("standard input has ended before the recovery phrase")
 
 // askPhrase reads lines until they have a recovery phrase. If shown is not empty, it has to be that one.
-func (b *beginning) askPhrase(ctx context.Context, question, shown string) error {
+func (b *storeSetup) askPhrase(ctx context.Context, question, shown string) error {
 	text, mistake, typed := "", errNoPhrase, terminal.Is(b.In)
 	for try := 1; len(text) < maxSavedText; try++ {
 		line, err := terminal.Ask(ctx, b.console, question, shown == "")
@@ -208,7 +208,7 @@ func (b *beginning) askPhrase(ctx context.Context, question, shown string) error
 }
 
 // warnOfEmptiedFile is called if no phrase is printed. The shell may have emptied the file that had the last one.
-func (b *beginning) warnOfEmptiedFile(ctx context.Context, client *control.Client) {
+func (b *storeSetup) warnOfEmptiedFile(ctx context.Context, client *control.Client) {
 	out, ok := b.Out.(*os.File)
 	if !ok || storeAddress(ctx, client) == "" {
 		return
@@ -230,7 +230,7 @@ const phraseWarning = `This is the store's recovery phrase. Write it down, and k
 Another machine needs it to join. Whoever has it, and access to the store, can read and change all files.
 `
 
-func (b *beginning) create(ctx context.Context) error {
+func (b *storeSetup) create(ctx context.Context) error {
 	err := b.step(ctx, func(client *control.Client) (err error) {
 		if b.access.Phrase, err = client.PrepareStore(ctx, b.access); err != nil {
 			b.warnOfEmptiedFile(ctx, client)
@@ -257,7 +257,7 @@ func (b *beginning) create(ctx context.Context) error {
 	})
 }
 
-func (b *beginning) join(ctx context.Context) error {
+func (b *storeSetup) join(ctx context.Context) error {
 	mayHaveKey := locate.HasMarker(b.dir) && !b.folder.Settings.Fresh
 	if mayHaveKey && terminal.Is(b.In) { // a person is asked only if the phrase is needed
 		err := b.joinOrMerge(ctx)
@@ -279,12 +279,12 @@ func (b *beginning) join(ctx context.Context) error {
 }
 
 // joinOrMerge joins the store. It asks before it merges a folder that has files.
-func (b *beginning) joinOrMerge(ctx context.Context) error {
+func (b *storeSetup) joinOrMerge(ctx context.Context) error {
 	preview, err := b.tryJoin(ctx, false)
 	if preview == nil || err != nil {
 		return err
 	}
-	asking := joining{call: b.call, yes: b.yes, oneWay: oneWayNotes[b.folder.Settings.Mode]}
+	asking := joinRun{call: b.call, yes: b.yes, oneWay: oneWayNotes[b.folder.Settings.Mode]}
 	if yes, err := asking.decide(ctx, node.PreviewOf(*preview)); !yes || err != nil {
 		return cmp.Or(err, node.ErrDeclined)
 	}
@@ -293,7 +293,7 @@ func (b *beginning) joinOrMerge(ctx context.Context) error {
 }
 
 // tryJoin joins and syncs, or returns the preview of a merge.
-func (b *beginning) tryJoin(ctx context.Context, merge bool) (*control.StorePreview, error) {
+func (b *storeSetup) tryJoin(ctx context.Context, merge bool) (*control.StorePreview, error) {
 	var j control.StoreJoin
 	err := b.step(ctx, func(client *control.Client) (err error) {
 		before := storeAddress(ctx, client)

@@ -65,7 +65,7 @@ func (w *network) sh(script string) {
 }
 
 // cut silently drops the packets from others to a machine, until mend is called.
-func (w *network) cut(a int, others ...int) (mend func()) {
+func (w *network) cut(a int, others ...int) (reconnect func()) {
 	change := func(by int) {
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -76,9 +76,9 @@ func checkSynced(ctx context.Context, client *control.Client, path string) error
 	if err != nil {
 		return err
 	}
-	agreed := w.Synced != nil && w.Synced.Kind != "deleted" || len(w.Incoming) > 0
+	synced := w.Synced != nil && w.Synced.Kind != "deleted" || len(w.Incoming) > 0
 	switch {
-	case w.State == "ignored" || w.State == "own" || w.State == "not synced" && !agreed:
+	case w.State == "ignored" || w.State == "own" || w.State == "not synced" && !synced:
 		return failure.New(display.Name(path), errors.New("it is not sent to peers: "+display.Text(w.Cause)), display.Text(w.Remedy))
 	case w.Held != nil && w.Held.Kind == "local":
 		return failure.New(display.Name(path), errors.New("it is not sent to peers: "+display.Text(w.Held.Cause)), display.Text(w.Held.Remedy))

@@ -103,7 +103,7 @@ func renderWhy(w control.Why, zone *time.Location) string {
 		line("locked", "by %s", display.Holder(l, time.Now(), zone))
 	}
 	if w.Synced != nil {
-		renderAgreed(line, *w.Synced, zone)
+		renderSynced(line, *w.Synced, zone)
 	}
 	if w.Recorded != nil {
 		line("recorded", "%s", describeSeen(*w.Recorded, zone))
@@ -160,8 +160,8 @@ func renderWhyConflicts(path, operand string, list []control.Conflict) string {
 
 var hasWords = map[string]string{"yes": "has this version", "no": "does not have this version"}
 
-// renderAgreed formats the synced version of a path.
-func renderAgreed(line func(label, format string, args ...any), a control.SyncedEntry, zone *time.Location) {
+// renderSynced formats the synced version of a path.
+func renderSynced(line func(label, format string, args ...any), a control.SyncedEntry, zone *time.Location) {
 	parts := []string{a.Kind}
 	if a.Mode != "" {
 		parts = append(parts, "mode "+a.Mode)

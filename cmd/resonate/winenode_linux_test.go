@@ -199,7 +199,7 @@ func (w *wineNode) reports(text string) {
 // mustAgree waits until all nodes have settled. Then Windows must have all that it can represent, and nothing else.
 func (w *wineNode) mustAgree() {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), settle.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), settle.Timeout)
 	defer cancel()
 	if err := settle.Await(ctx, append(w.c.nodes(), w.settling)...); err != nil {
 		s, _ := w.status()

@@ -137,15 +137,15 @@ func (u *windowsUser) Status(_ *windowsCall, s *control.Status) error {
 
 func (u *windowsUser) Settling(_ *windowsCall, s *settle.State) error {
 	return u.ask(func(ctx context.Context, client *control.Client) (err error) {
-		*s, err = settle.Daemon("windows", patient{client})(ctx)
+		*s, err = settle.Daemon("windows", retrying{client})(ctx)
 		return err
 	})
 }
 
-// patient lets a wait take longer than package settle does. Each begins with a scan, which is slow under Wine.
-type patient struct{ *control.Client }
+// retrying lets a wait take longer than package settle does. Each begins with a scan, which is slow under Wine.
+type retrying struct{ *control.Client }
 
-func (p patient) Wait(ctx context.Context, path string) error {
+func (p retrying) Wait(ctx context.Context, path string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	return p.Client.Wait(ctx, path)

@@ -39,7 +39,7 @@ needs an address and a code from resonate invite.`,
 func runWitness(ctx context.Context, s *config.Settings, operands []string, c *call) error {
 	var begin func(context.Context, *node.Node) error
 	if len(operands) == 2 {
-		j := &joining{call: c, yes: true}
+		j := &joinRun{call: c, yes: true}
 		if err := j.parse(operands[0], operands[1]); err != nil {
 			return err
 		}

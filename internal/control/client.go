@@ -99,8 +99,8 @@ func passDeadline(ctx context.Context, form url.Values, grace time.Duration) (co
 }
 
 // History calls [Daemon.History].
-func (c *Client) History(ctx context.Context, path string) ([]Kept, error) {
-	return get[[]Kept](ctx, c, routeHistory, url.Values{"path": {path}})
+func (c *Client) History(ctx context.Context, path string) ([]HistoryVersion, error) {
+	return get[[]HistoryVersion](ctx, c, routeHistory, url.Values{"path": {path}})
 }
 
 // Held calls [Daemon.Held].

@@ -55,7 +55,7 @@ type Daemon interface {
 	// knows. The result is a hash of what is synced there, or "" if nothing is.
 	AwaitWhole(ctx context.Context, path string) (state string, err error)
 	// History lists this node's earlier versions at and below path, sorted by path and then newest first.
-	History(ctx context.Context, path string) ([]Kept, error)
+	History(ctx context.Context, path string) ([]HistoryVersion, error)
 	// Held lists the changes that need approval.
 	Held(ctx context.Context) ([]Held, error)
 	// Approve sends the held changes of the given paths, or all if none is given, and returns their number.

@@ -34,7 +34,7 @@ type fake struct {
 	StoreUser
 
 	status   Status
-	kept     []Kept
+	kept     []HistoryVersion
 	held     []Held
 	page     TreePage
 	why      Why
@@ -82,7 +82,7 @@ func (f *fake) WaitMajority(_ context.Context, path string) error {
 	return f.err
 }
 
-func (f *fake) History(_ context.Context, path string) ([]Kept, error) {
+func (f *fake) History(_ context.Context, path string) ([]HistoryVersion, error) {
 	f.note("history %q", path)
 	return f.kept, f.err
 }
@@ -92,7 +92,7 @@ func (f *fake) Restore(_ context.Context, path string, at time.Time) (Version, e
 	if f.err != nil {
 		return Version{}, f.err
 	}
-	return Version{Kept: f.kept[0]}, nil
+	return Version{HistoryVersion: f.kept[0]}, nil
 }
 
 func (f *fake) Held(context.Context) ([]Held, error) { return f.held, f.err }
@@ -218,7 +218,7 @@ func TestRoundTrip(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
 	f := &fake{
 		status: fullStatus(),
-		kept:   []Kept{{"n\xc3.txt", at, 7, at, "deleted", ".resonate/history/n\xc3.txt"}},
+		kept:   []HistoryVersion{{"n\xc3.txt", at, 7, at, "deleted", ".resonate/history/n\xc3.txt"}},
 		held:   []Held{{Path: "a", Kind: "rewritten", Cause: "c", Remedy: "r", Since: at}},
 
 		patterns: []Pattern{{"*.log"}, {"\xff/"}},
@@ -233,7 +233,7 @@ func TestRoundTrip(t *testing.T) {
 	if got, err := c.History(ctx, "n\xc3.txt"); err != nil || !reflect.DeepEqual(got, f.kept) {
 		t.Errorf("History: got %+v, %v, want %+v", got, err, f.kept)
 	}
-	if got, err := c.Restore(ctx, "n\xc3.txt", at); err != nil || got.Kept != f.kept[0] {
+	if got, err := c.Restore(ctx, "n\xc3.txt", at); err != nil || got.HistoryVersion != f.kept[0] {
 		t.Errorf("Restore: got %+v, %v, want %+v", got, err, f.kept[0])
 	}
 	if _, err := c.Restore(ctx, "a b/&=?", time.Time{}); err != nil {

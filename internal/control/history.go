@@ -27,7 +27,7 @@ type Restorer interface {
 	// deleted together count as one, and the swap files of editors as none.
 	LastDeleted(ctx context.Context, dir string, deletions int) (DeletedFiles, error)
 	// ConflictCopies lists this node's versions of the conflict copies of a file, as History does.
-	ConflictCopies(ctx context.Context, file string) ([]Kept, error)
+	ConflictCopies(ctx context.Context, file string) ([]HistoryVersion, error)
 	// ReadVersion writes the content of a file that AllHistory has listed to w. The version is identified by its Path,
 	// Time and Peer. The error wraps ErrNotFound if it is no longer kept.
 	ReadVersion(ctx context.Context, v Version, w io.Writer) error
@@ -61,7 +61,7 @@ type StoreHistory struct {
 
 // A Version is a version that this node or a peer keeps. Its JSON is that of Kept with further members.
 type Version struct {
-	Kept
+	HistoryVersion
 	Peer string // the name of the peer that keeps it, and File is ""; "": this node does
 	Note string // for a restored version: which peers could not be asked, and why
 	// StoredAs is the path that the file had when this version was kept, if it was renamed; "": Path.
@@ -82,11 +82,11 @@ type versionJSON struct {
 	Ended    string `json:"ended,omitempty"`
 }
 
-type plainKept Kept
+type plainKept HistoryVersion
 
 // MarshalJSON adds "path_base64", "file_base64", "stored_as_base64" and "only_base64" for paths that are not UTF-8.
 func (v Version) MarshalJSON() ([]byte, error) {
-	j := versionJSON{plainKept(v.Kept), v.Peer, v.Note, v.StoredAs, v.Only, v.Ended}
+	j := versionJSON{plainKept(v.HistoryVersion), v.Peer, v.Note, v.StoredAs, v.Only, v.Ended}
 	return marshalNames(j, named{"path", &v.Path}, named{"file", &v.File}, named{"stored_as", &v.StoredAs}, named{"only", &v.Only})
 }
 
@@ -94,7 +94,7 @@ func (v Version) MarshalJSON() ([]byte, error) {
 func (v *Version) UnmarshalJSON(data []byte) error {
 	var j versionJSON
 	err := unmarshalNames(data, &j, named{"path", &j.Path}, named{"file", &j.File}, named{"stored_as", &j.StoredAs}, named{"only", &j.Only})
-	*v = Version{Kept(j.plainKept), j.Peer, j.Note, j.StoredAs, j.Only, j.Ended}
+	*v = Version{HistoryVersion(j.plainKept), j.Peer, j.Note, j.StoredAs, j.Only, j.Ended}
 	return err
 }
 

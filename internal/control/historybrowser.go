@@ -25,8 +25,8 @@ func (c *Client) LastDeleted(ctx context.Context, dir string, deletions int) (De
 }
 
 // ConflictCopies calls [Restorer.ConflictCopies].
-func (c *Client) ConflictCopies(ctx context.Context, file string) ([]Kept, error) {
-	return get[[]Kept](ctx, c, routeConflictCopies, url.Values{"path": {file}})
+func (c *Client) ConflictCopies(ctx context.Context, file string) ([]HistoryVersion, error) {
+	return get[[]HistoryVersion](ctx, c, routeConflictCopies, url.Values{"path": {file}})
 }
 
 func (s *server) historyBrowserRoutes(d Restorer) {

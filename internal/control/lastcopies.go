@@ -7,9 +7,9 @@ import (
 
 // LastCopies describes what the other members would lack without one node.
 type LastCopies struct {
-	Files  int     `json:"files"` // synced files and symbolic links that no other member is known to store
-	Bytes  int64   `json:"bytes"`
-	Places []Place `json:"places,omitempty"` // where they are; truncated
+	Files  int         `json:"files"` // synced files and symbolic links that no other member is known to store
+	Bytes  int64       `json:"bytes"`
+	Places []FileGroup `json:"places,omitempty"` // where they are; truncated
 
 	Unsent      int      `json:"unsent,omitempty"`       // paths with changes that the node has not sent
 	UnsentPaths []string `json:"unsent_paths,omitempty"` // the first of them, if it is this node
@@ -20,8 +20,8 @@ type LastCopies struct {
 	Warning  string   `json:"warning,omitempty"`  // all this in words; set by the commands, not by the daemon
 }
 
-// A Place is one file, or the innermost directory that contains several.
-type Place struct {
+// A FileGroup is one file, or the innermost directory that contains several.
+type FileGroup struct {
 	Path  string `json:"path"`
 	Files int    `json:"files"`
 }

@@ -20,7 +20,7 @@ type Cluster interface {
 	// InviteGuest is Invite for a code that admits a guest, which may only read the folder.
 	InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error)
 	// InviteReusable creates a code with which any number of machines can join, at any member.
-	InviteReusable(ctx context.Context, t Terms) (Invitation, error)
+	InviteReusable(ctx context.Context, t InviteOptions) (Invitation, error)
 	// CancelInvitation cancels the open invitation and all reusable codes, and reports whether there was one.
 	CancelInvitation(ctx context.Context) (bool, error)
 	// Forget removes a member permanently, tells the others, and returns it.
@@ -83,8 +83,8 @@ type Member struct {
 	Unreached []string `json:"unreached,omitempty"`
 }
 
-// Terms are those of a reusable code.
-type Terms struct {
+// InviteOptions are those of a reusable code.
+type InviteOptions struct {
 	TTL       time.Duration
 	ReadOnly  bool          // it admits guests
 	Ephemeral time.Duration // see Reuse
@@ -162,7 +162,7 @@ func (s *server) clusterRoutes(c Cluster) {
 			return nil, fmt.Errorf("read ephemeral %q: want 0s, or a time of at least 1s: %w", r.Form.Get("ephemeral"), ErrBadArgument)
 		}
 		return withTTL(func(ctx context.Context, ttl time.Duration) (Invitation, error) {
-			return c.InviteReusable(ctx, Terms{ttl, r.Form.Get("read_only") == "true", absence})
+			return c.InviteReusable(ctx, InviteOptions{ttl, r.Form.Get("read_only") == "true", absence})
 		})(r)
 	})
 	s.post(routeCancel, func(r *http.Request) (any, error) {
@@ -204,7 +204,7 @@ func (c *Client) InviteGuest(ctx context.Context, ttl time.Duration) (Invitation
 }
 
 // InviteReusable calls [Cluster.InviteReusable].
-func (c *Client) InviteReusable(ctx context.Context, t Terms) (Invitation, error) {
+func (c *Client) InviteReusable(ctx context.Context, t InviteOptions) (Invitation, error) {
 	form := url.Values{"ttl": {t.TTL.String()}, "read_only": {strconv.FormatBool(t.ReadOnly)}, "ephemeral": {t.Ephemeral.String()}}
 	return post[Invitation](ctx, c, routeReusable, form)
 }

@@ -116,14 +116,14 @@ func (p *Pattern) UnmarshalJSON(data []byte) error {
 }
 
 // MarshalJSON adds "path_base64" and "file_base64" for text that is not UTF-8.
-func (k Kept) MarshalJSON() ([]byte, error) {
-	type plain Kept
+func (k HistoryVersion) MarshalJSON() ([]byte, error) {
+	type plain HistoryVersion
 	return marshalNames(plain(k), named{"path", &k.Path}, named{"file", &k.File})
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (k *Kept) UnmarshalJSON(data []byte) error {
-	type plain Kept
+func (k *HistoryVersion) UnmarshalJSON(data []byte) error {
+	type plain HistoryVersion
 	return unmarshalNames(data, (*plain)(k), named{"path", &k.Path}, named{"file", &k.File})
 }
 

@@ -264,8 +264,8 @@ type Pattern struct {
 	Pattern string `json:"pattern"`
 }
 
-// Kept is an earlier version of a file in the history.
-type Kept struct {
+// HistoryVersion is an earlier version of a file in the history.
+type HistoryVersion struct {
 	Path  string    `json:"path"`
 	Time  time.Time `json:"time"` // when it was replaced or deleted
 	Size  int64     `json:"size"`

@@ -9,7 +9,8 @@
 //   - Every file that resonate keeps, here and in the state directory: doc_files.go.
 //   - A record says what the disk did, not what was asked of it: readback.go. Which bits of a mode the disk stores:
 //     [Folder.StoredMode].
-//   - Which patterns outlast a conflict or a peer's rename: ruleskept.go. Which directories are left out: selection.go.
+//   - Which patterns outlast a conflict or a peer's rename: rules_missingfile.go. Which directories are left out:
+//     selection.go.
 package folder
 
 import (

@@ -78,10 +78,10 @@ type Rules struct {
 	binds        *bindMounts
 	seen         *ignoredPaths
 	inodes       *ignoredInodes
-	kept         bool            // a path was kept since the last SaveKept: see rulesstay.go
+	kept         bool            // a path was kept since the last SaveKept: see rules_sticky.go
 	otherCase    map[string]bool // paths that a pattern has matched in another letter case, whether they exist or not
 	spared       *sparedNames
-	spareInstead ignore.Spares // if not nil, it stands in for spares during one question
+	spareInstead ignore.ExemptFunc // if not nil, it stands in for spares during one question
 
 	choice      choice // the selected directories: see selection.go
 	choicePath  string
@@ -371,7 +371,7 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 			return ruleVersion{absent: true}, errKeptInvalid
 		}
 		justGone := s.files[dir].Source() == path && !s.isMissing(dir) // editors and git remove it before they write it
-		return ruleVersion{absent: true, doubtful: justGone}, nil
+		return ruleVersion{absent: true, maybePartial: justGone}, nil
 	}
 	if err != nil {
 		return v, err
@@ -387,7 +387,7 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 	if err != nil {
 		return v, err
 	}
-	busy, sure := s.root.Writers(f)
+	busy, certain := s.root.Writers(f)
 	after, err := f.Stat()
 	busy = busy || err != nil || after != v.info
 	file, badLine := ignore.Read(path, text)
@@ -397,7 +397,7 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 	if v.file, err = s.withCopies(dir, file); err != nil {
 		return v, err
 	}
-	if v.doubtful = busy || !sure; busy {
+	if v.maybePartial = busy || !certain; busy {
 		return v, ErrBeingWritten
 	}
 	return v, badLine
@@ -440,7 +440,7 @@ func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 
 // A change is the occasion for reading rules again.
 type change struct {
-	stays
+	stickyRules
 	written string // the file that resonate itself has just replaced or removed, or ""
 }
 
@@ -479,7 +479,7 @@ func (s *ruleFiles) refresh(dir string, c change) (changed bool, err error) {
 	defer func() { s.pinned = nil }()
 	v, err := s.read(dir)
 	if _, name := merkle.SplitPath(c.written); isVersionOf(s.name, name) {
-		v.doubtful = false
+		v.maybePartial = false
 	}
 	if meanwhile := s.unsettled(dir, v); meanwhile != nil {
 		return s.use(dir, meanwhile), ErrUnsettled

@@ -23,16 +23,16 @@ var ErrUnsettled = errors.New("it may not be completely saved")
 
 // A ruleVersion is the result of reading a rule file.
 type ruleVersion struct {
-	file     *ignore.File // nil: there is none, or it is unusable
-	info     safefs.Info  // zero: there is none
-	absent   bool         // the directory has no rule file
-	invalid  bool         // the file itself is no valid text
-	doubtful bool         // a program may not have finished saving it
+	file         *ignore.File // nil: there is none, or it is unusable
+	info         safefs.Info  // zero: there is none
+	absent       bool         // the directory has no rule file
+	invalid      bool         // the file itself is no valid text
+	maybePartial bool         // a program may not have finished saving it
 }
 
 // risks reports whether v may be unfinished, and ignores less than the known rules.
 func (v ruleVersion) risks(known *ignore.File) bool {
-	return v.doubtful && known != nil && !v.file.Keeps(known)
+	return v.maybePartial && known != nil && !v.file.Keeps(known)
 }
 
 // A ruleSave is a change of a rule file that may be unfinished.

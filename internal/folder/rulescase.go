@@ -13,8 +13,8 @@ import (
 
 // A pattern also ignores a name in another letter case. Users of Linux may not expect that, so such paths are named.
 
-// spares is the ignore.Spares of all matchers. The caller holds the mutex.
-func (s *Rules) spares(path string, by ignore.Rule, how ignore.Reading) bool {
+// spares is the ignore.ExemptFunc of all matchers. The caller holds the mutex.
+func (s *Rules) spares(path string, by ignore.Rule, how ignore.Leniency) bool {
 	if s.spareInstead != nil {
 		return s.spareInstead(path, by, how)
 	}
@@ -34,7 +34,7 @@ func (s *Rules) ignoredByCase(path string, isDir bool) (by ignore.Rule, ok bool)
 	if !ignored || by == stayRule {
 		return by, false
 	}
-	s.spareInstead = func(path string, by ignore.Rule, how ignore.Reading) bool {
+	s.spareInstead = func(path string, by ignore.Rule, how ignore.Leniency) bool {
 		return how == ignore.OtherCase || s.spared.covers(path, by)
 	}
 	defer func() { s.spareInstead = nil }()

@@ -71,7 +71,7 @@ func (s *Rules) Refresh(dir, name, written string, known RuleRecords) (changed b
 	if s.ownErr != nil { // nothing shows what a rule file protects
 		return false, nil
 	}
-	c := change{stays{s, known}, written}
+	c := change{stickyRules{s, known}, written}
 	if name == ignore.Name {
 		return s.shared.refresh(dir, c)
 	}
@@ -99,7 +99,7 @@ func (s *Rules) refreshGit(dir string, c change) (changed bool, err error) {
 	}
 	for _, file := range news.Sparse {
 		home, _ := merkle.SplitPath(file)
-		_, _ = s.git.refresh(home, change{c.stays, cmp.Or(c.written, index)}) // a scan of that directory reports an error
+		_, _ = s.git.refresh(home, change{c.stickyRules, cmp.Or(c.written, index)}) // a scan of that directory reports an error
 	}
 	s.reload(dir)
 	c.followIndex(news, local, c.written != "" || !c.known.IsMadeHere(index))

@@ -12,7 +12,7 @@ import (
 // A rule file can vanish although nobody wants its files sent, as in a checkout of an older commit. If it alone ignored
 // something on this disk, its last known rules are kept until it returns, or until the user removes them. Each node
 // decides that for its own disk, and the deletion of the file is synced like any other. These rules also cover
-// the files that are made meanwhile, which rulesstay.go cannot.
+// the files that are made meanwhile, which rules_sticky.go cannot.
 
 // lastRulesFile, in the state directory, holds the last known rules.
 const lastRulesFile = "rule-files"

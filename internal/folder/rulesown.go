@@ -160,7 +160,7 @@ var unescapePattern = strings.NewReplacer(`\\`, `\`, `\`, "")
 func (s *Rules) noteOutermost(path string) {
 	dir, _ := merkle.SplitPath(path)
 	if info, err := s.root.Lstat(path); err == nil && (dir == "" || !s.ignored(dir, true)) {
-		stays{s, noRecords{}}.note(path, info.Kind == safefs.Dir)
+		stickyRules{s, noRecords{}}.note(path, info.Kind == safefs.Dir)
 	}
 }
 

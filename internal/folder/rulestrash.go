@@ -6,7 +6,7 @@ import (
 )
 
 // A file that is moved to a program's trash directory, which is synced, leaves its pattern behind. It stays ignored:
-// see rulesstay.go. For the trash of a desktop, see desktoptrash.go.
+// see rules_sticky.go. For the trash of a desktop, see desktoptrash.go.
 
 // NoteTrashed keeps a path in a trash directory ignored if hidden says that it was ignored before. hidden is asked
 // once for a file, and only if the folder has patterns. known tells it that an ignored path had that name.

@@ -19,7 +19,7 @@ import (
 const ownFirstFile = "ignore-first"
 
 // Upgrade must be called before the first scan. It does its work once for a folder of an earlier release, whose synced
-// paths are in tree. See also rulesspared.go.
+// paths are in tree. See also rules_exempt.go.
 func (s *Rules) Upgrade(tree *merkle.Tree, known RuleRecords) error {
 	defer s.updateCopy()
 	if s.ownErr != nil { // nothing is synced before a later start
@@ -38,7 +38,7 @@ func (s *Rules) putOwnFirst(tree *merkle.Tree, known RuleRecords) error {
 		return nil
 	}
 	if s.HasOwn() && tree.HasLive("") {
-		if _, err := s.AddOwn(stays{s, known}.exceptions()); err != nil {
+		if _, err := s.AddOwn(stickyRules{s, known}.exceptions()); err != nil {
 			return err
 		}
 	}
@@ -57,7 +57,7 @@ func (s *Rules) SparesNames() bool {
 
 // exceptions returns a negated pattern for each synced path that only a rule file includes. It keeps the paths that
 // only a rule file ignores. It takes the mutex.
-func (s stays) exceptions() (patterns []string) {
+func (s stickyRules) exceptions() (patterns []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.spareInstead = ignore.ExactCase // as in those releases

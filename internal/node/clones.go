@@ -37,8 +37,8 @@ func splitClone(o Options) error {
 type clones struct{ n *Node }
 
 const (
-	cloneInterval = 500 * time.Millisecond // between two looks, at first
-	cloneHurry    = time.Minute            // after that, it is addressInterval
+	cloneInterval   = 500 * time.Millisecond // between two looks, at first
+	cloneSearchTime = time.Minute            // after that, it is addressInterval
 )
 
 // run introduces the node to the members, and has it opened again as a new one if they refuse its key as a copy.
@@ -65,7 +65,7 @@ func (c clones) run(ctx context.Context) error {
 			n.o.Folder.Log.Warn("cannot make this clone a member of its own", "cause", err, "remedy", "join it with a code")
 			break
 		}
-		if time.Since(began) > cloneHurry {
+		if time.Since(began) > cloneSearchTime {
 			interval = addressInterval
 		}
 		if timers.Sleep(ctx, timers.UntilTick(interval)) != nil {
@@ -87,7 +87,7 @@ func (c clones) introduce(ctx context.Context) (done bool, err error) {
 	n.mu.Lock()
 	peers := n.peers
 	n.mu.Unlock()
-	visitor, err := newCourier(n.machines.store, n.replica.Node().String(), Ways{Peers: peers})
+	visitor, err := newMemberSender(n.machines.store, n.replica.Node().String(), Routes{Peers: peers})
 	if err != nil {
 		return false, err
 	}

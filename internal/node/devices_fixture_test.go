@@ -149,7 +149,7 @@ func (m *testNode) awaitListed(want string) {
 // keeps reports whether the history of a path has a content.
 func (m *testNode) keeps(path, content string) bool {
 	list, _ := m.replica.History(m.t.Context(), path)
-	return slices.ContainsFunc(list, func(k control.Kept) bool {
+	return slices.ContainsFunc(list, func(k control.HistoryVersion) bool {
 		got, _ := os.ReadFile(filepath.Join(m.dir, k.File))
 		return string(got) == content
 	})

@@ -11,7 +11,7 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// An exchanger is a running node's part in the exchanges of members: see courier.go. Guests take no part.
+// An exchanger is a running node's part in the exchanges of members: see memberexchange.go. Guests take no part.
 type exchanger struct{ n *Node }
 
 // mayExchange reports whether this node and the owner of a key are both full members.
@@ -48,7 +48,7 @@ func (x exchanger) merge(ctx context.Context, key sshconn.PublicKey, theirs []*m
 		changed, err = set.Merge(theirs)
 		return changed, err
 	})
-	if x.n.hearMachines(ctx); err == nil && changed {
+	if x.n.learnAndPropagate(ctx); err == nil && changed {
 		x.n.mesh.Load().DialNow() // a paused node passes it on at its next attempts
 	}
 	return err
@@ -81,7 +81,7 @@ func (x exchanger) deliver(ctx context.Context) (unreached []string, err error) 
 	n.mu.Lock()
 	peers := n.peers
 	n.mu.Unlock()
-	c, err := newCourier(n.machines.store, n.replica.Node().String(), Ways{peers, cmp.Or(n.relayAddress(), n.o.Relay), n.o.MachineRelay})
+	c, err := newMemberSender(n.machines.store, n.replica.Node().String(), Routes{peers, cmp.Or(n.relayAddress(), n.o.Relay), n.o.MachineRelay})
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func (f *MountedFolder) ExpectedAt(path string) *fusefs.Expected {
 	if e == nil {
 		return nil
 	}
-	return &fusefs.Expected{Kind: expectedKind(e.Kind), Replaces: e.Replaces, RemoteFile: *remoteFile(&e.Elsewhere)}
+	return &fusefs.Expected{Kind: expectedKind(e.Kind), Replaces: e.Replaces, RemoteFile: *remoteFile(&e.Placeholder)}
 }
 
 // ExpectedIn implements fusefs.Arrivals.
@@ -37,7 +37,7 @@ func (f *MountedFolder) AwaitExpected(ctx context.Context, path string) error {
 }
 
 // ReadArriving implements fusefs.Arrivals.
-func (f *MountedFolder) ReadArriving(ctx context.Context, path string, placed func(string)) (fusefs.Coming, *fusefs.RemoteFile, error) {
+func (f *MountedFolder) ReadArriving(ctx context.Context, path string, placed func(string)) (fusefs.PartialFile, *fusefs.RemoteFile, error) {
 	c, e, err := f.n.replica.Expectations().Read(ctx, path, placed)
 	if c == nil {
 		return nil, nil, err

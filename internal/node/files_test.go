@@ -29,7 +29,7 @@ func (m *testNode) put(q control.FilePut, content string) (control.FileVersion, 
 	return m.Files().Put(m.t.Context(), q, strings.NewReader(content))
 }
 
-// get returns what m says is agreed at a path.
+// get returns what m says is synced at a path.
 func (m *testNode) get(path string) (content string, v control.FileVersion, err error) {
 	f, err := m.Files().Open(m.t.Context(), path)
 	if err != nil {
@@ -60,7 +60,7 @@ func trio(t *testing.T, tune ...func(*testNode)) []*testNode {
 	settled(t, ms...)
 	eventually(t, "all keep the locks", func() string {
 		for _, m := range ms {
-			if reached, all := m.lockService.Voters(); len(reached) != 3 || all != 3 || !m.lockService.Sure() {
+			if reached, all := m.lockService.Voters(); len(reached) != 3 || all != 3 || !m.lockService.Guaranteed() {
 				return fmt.Sprintf("%s knows %d of %d", m.name, len(reached), all)
 			}
 		}
@@ -203,7 +203,7 @@ func TestPutMeetsTheUser(t *testing.T) {
 	}
 }
 
-// comesToBe waits until a content is what m has agreed at a path.
+// comesToBe waits until a content is what m has synced at a path.
 func (m *testNode) comesToBe(path, want string) {
 	m.t.Helper()
 	eventually(m.t, path+" is agreed", func() string {

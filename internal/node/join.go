@@ -106,7 +106,7 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 // awaitGreeting waits until an inviter without a release number is connected, or is refused for its age. Only the hello
 // of a session shows which.
 func awaitGreeting(ctx context.Context, r *replica.Replica, inviter merkle.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, greetingPatience)
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
 	greeted := func(p control.Peer) bool { return p.ID == inviter.String() && (p.State == "connected" || p.Outdated) }
 	for timers.Sleep(ctx, dialInterval) == nil {
@@ -337,20 +337,20 @@ const (
 
 	// How long an inviter lets a joiner wait for its scan. Files that are not read by then are missing from the
 	// preview.
-	scanPatience = 10 * time.Minute
+	scanTimeout = 10 * time.Minute
 
-	// greetingPatience is how long a joiner waits to learn whether the inviter is too old to sync with.
-	greetingPatience = 10 * time.Second
+	// greetingTimeout is how long a joiner waits to learn whether the inviter is too old to sync with.
+	greetingTimeout = 10 * time.Second
 )
 
 // scanFor waits for the scan, sends a joiner the progress, and reports whether the scan has ended. A joiner that wants
 // no list of files waits only briefly.
 func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) bool {
-	patience, show := scanInterval/2, func(control.Progress) error { return nil }
+	maxWait, show := scanInterval/2, func(control.Progress) error { return nil }
 	if hello.List {
-		patience, show = scanPatience, func(p control.Progress) error { return t.send(joinWelcome{Scanning: &p}) }
+		maxWait, show = scanTimeout, func(p control.Progress) error { return t.send(joinWelcome{Scanning: &p}) }
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	return scanShown(ctx, n.replica, show) == nil // if the joiner has gone, the next write fails, too
 }

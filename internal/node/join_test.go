@@ -352,7 +352,7 @@ func TestRename(t *testing.T) {
 
 func TestReach(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "reach")
-	want := reach{open: true, joined: []string{"a.example:1", "[::1]:2"}}
+	want := listenState{open: true, joined: []string{"a.example:1", "[::1]:2"}}
 	if err := want.save(path); err != nil {
 		t.Fatal(err)
 	}

@@ -12,9 +12,9 @@ import (
 
 // This file has the steps that a join takes in this folder, whether it joins a peer or a store.
 
-// publishPatience is how long a preview waits for files that are read, but not in the tree yet. It outlasts the wait of
+// publishTimeout is how long a preview waits for files that are read, but not in the tree yet. It outlasts the wait of
 // a new directory for its .gitignore.
-const publishPatience = 3 * time.Second
+const publishTimeout = 3 * time.Second
 
 // scanShown returns when the folder has been scanned and is in the tree, except for files that are written all the
 // time. It calls show now and then until that.
@@ -22,7 +22,7 @@ func scanShown(ctx context.Context, r *replica.Replica, show func(control.Progre
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan error)
-	go func() { done <- cmp.Or(passFolder{r}.Scan(ctx), r.AwaitOwnChanges(ctx, publishPatience)) }()
+	go func() { done <- cmp.Or(passFolder{r}.Scan(ctx), r.AwaitOwnChanges(ctx, publishTimeout)) }()
 	for {
 		select {
 		case <-done:

@@ -139,7 +139,7 @@ func (n *Node) sharesPort() bool { return n.ports.use != ownPort }
 // listenPublicly makes this node listen on all addresses from now on, unless -listen is set. After a join it also
 // stores the address, and the node that answered there.
 func (n *Node) listenPublicly(joined string, inviter members.Key) error {
-	err := n.remember(func(r *reach) {
+	err := n.remember(func(r *listenState) {
 		r.open = true
 		if joined == "" {
 			return

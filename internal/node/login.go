@@ -21,7 +21,7 @@ import (
 
 // A peer at ssh://[USER@]HOST[:PORT]/PATH is reached with the ssh program and the user's configuration, and one at
 // exec:PATH with a command of the user's. Either runs `resonate serve` there, and a connection is a stream of that
-// login: see package sshlogin. First each side sends its node's key (greeting.go). The first login replaces an
+// login: see package sshlogin. First each side sends its node's key (loginhello.go). The first login replaces an
 // invitation; afterwards only a member, or a node that the user accepts, may answer at that address.
 
 // IsLogin reports whether an address is reached by a login.
@@ -145,7 +145,7 @@ func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 	if err := n.admit(ctx, key, ""); err != nil {
 		return err
 	}
-	err := n.remember(func(r *reach) {
+	err := n.remember(func(r *listenState) {
 		r.met[addr] = id
 		if slices.Contains(n.peers, addr) || slices.Contains(r.logins, addr) { // else a reload has just removed it
 			r.logins = append(slices.DeleteFunc(r.logins, func(old string) bool { return r.met[old] == id }), addr)

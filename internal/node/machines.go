@@ -90,8 +90,8 @@ func (n *Node) learnMachines() *machine.Known {
 	return known
 }
 
-// hearMachines is learnMachines that also has the other folders act on a removal that this one has heard of.
-func (n *Node) hearMachines(ctx context.Context) *machine.Known {
+// learnAndPropagate is learnMachines that also has the other folders act on a removal that this one has heard of.
+func (n *Node) learnAndPropagate(ctx context.Context) *machine.Known {
 	m, known := &n.machines, n.learnMachines()
 	m.mu.Lock()
 	heard := m.heard
@@ -223,7 +223,7 @@ func (n *Node) runMesh(ctx context.Context) error {
 
 // followMachines updates the list of machines, refuses suspended ones, and forgets the nodes of removed ones.
 func (n *Node) followMachines(ctx context.Context) {
-	known := n.hearMachines(ctx)
+	known := n.learnAndPropagate(ctx)
 	if n.machines.refuseSuspended(n.replica.Members(), n.mesh.Load(), n.o.Folder.Log) {
 		n.resumed()
 	}

@@ -82,7 +82,7 @@ func TestMarkLocked(t *testing.T) {
 	before := make(map[string]control.SyncedEntry)
 	var held []control.Lock
 	for _, path := range paths {
-		before[path] = *b.agreed(path)
+		before[path] = *b.synced(path)
 	}
 	for _, path := range []string{"f", "run", "ro", "dir/"} {
 		held = append(held, a.locks(path, 0))
@@ -93,7 +93,7 @@ func TestMarkLocked(t *testing.T) {
 	b.checks()
 	a.modes("the holder's own", map[string]fs.FileMode{"f": 0o644, "run": 0o755, "dir/in": 0o644})
 	for _, path := range paths {
-		if got := *b.agreed(path); got.Mode != before[path].Mode || got.Token != before[path].Token || got.Hash != before[path].Hash {
+		if got := *b.synced(path); got.Mode != before[path].Mode || got.Token != before[path].Token || got.Hash != before[path].Hash {
 			t.Errorf("%s: agreed is %+v, and was %+v", path, got, before[path])
 		}
 	}
@@ -121,7 +121,7 @@ func TestMarkLocked(t *testing.T) {
 	settled(t, a, b)
 	b.checks()
 	a.modes("as it was", free)
-	if got := b.agreed("f").Mode; got != "0600" {
+	if got := b.synced("f").Mode; got != "0600" {
 		t.Errorf("the mode of f is agreed to be %s", got)
 	}
 }

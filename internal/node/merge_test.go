@@ -57,7 +57,7 @@ func (m *testNode) kept(path, content string) bool {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	return slices.ContainsFunc(list, func(k control.Kept) bool {
+	return slices.ContainsFunc(list, func(k control.HistoryVersion) bool {
 		b, err := os.ReadFile(filepath.Join(m.dir, k.File))
 		return err == nil && string(b) == content
 	})
@@ -66,10 +66,10 @@ func (m *testNode) kept(path, content string) bool {
 // letsOut has m write a content, and waits until it has let that out.
 func (m *testNode) letsOut(path, content string) {
 	m.t.Helper()
-	before := m.agreed(path)
+	before := m.synced(path)
 	m.write(path, content)
 	eventually(m.t, m.name+" lets it out", func() string {
-		if m.agreed(path).Entry == before.Entry {
+		if m.synced(path).Entry == before.Entry {
 			return "it has not yet"
 		}
 		return ""
@@ -133,7 +133,7 @@ func TestChangesOfOneTextAreMerged(t *testing.T) {
 				if got := m.names(); !slices.Equal(got, []string{"f"}) {
 					safety.Errorf(t, "%s has %q", m.name, got)
 				}
-				if m.agreed("f").Token == "0" {
+				if m.synced("f").Token == "0" {
 					t.Errorf("%s: what was merged has no token", m.name)
 				}
 			}

@@ -18,7 +18,7 @@ import (
 // A MountedFolder is the folder as its mount sees it.
 type MountedFolder struct {
 	n     *Node
-	reach replica.Reach // how far fsync waits
+	reach replica.SyncLevel // how far fsync waits
 
 	marker fusefs.View // nil: the mount does not show other nodes' locks
 }
@@ -26,7 +26,9 @@ type MountedFolder struct {
 var _ fusefs.Folder = (*MountedFolder)(nil)
 
 // Mounted returns the folder for a mount.
-func (n *Node) Mounted(reach replica.Reach) *MountedFolder { return &MountedFolder{n: n, reach: reach} }
+func (n *Node) Mounted(reach replica.SyncLevel) *MountedFolder {
+	return &MountedFolder{n: n, reach: reach}
+}
 
 // Run releases the locks that the mount no longer uses, and shows it those of other nodes, until ctx is done.
 func (f *MountedFolder) Run(ctx context.Context) {
@@ -49,8 +51,8 @@ func (f *MountedFolder) Run(ctx context.Context) {
 // valid, so most of it should be left when one begins.
 const renewEvery = 5 * time.Second
 
-// Hold implements fusefs.Folder.
-func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, error) {
+// Acquire implements fusefs.Folder.
+func (f *MountedFolder) Acquire(ctx context.Context, c fusefs.Claim) (fusefs.PathLock, error) {
 	kind := locking.OnePath
 	if c.Below {
 		kind = locking.Tree
@@ -60,8 +62,8 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 		scopes = append(scopes, locking.Scope{Kind: kind, Path: p})
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
-	h, err := f.n.replica.Hold(ctx, slices.Compact(scopes), replica.HoldOptions{
-		Sure: c.Sure, Shared: c.Shared, Linked: c.Linked, Dir: c.Dir, Wait: c.Wait, Owner: c.Owner,
+	h, err := f.n.replica.Acquire(ctx, slices.Compact(scopes), replica.HoldOptions{
+		Guaranteed: c.Guaranteed, Shared: c.Shared, Linked: c.Linked, Dir: c.Dir, Wait: c.Wait, Owner: c.Owner,
 		Entry: c.Entry, Removes: c.Removes, Shallow: c.Shallow, Brief: c.Brief,
 	})
 	if err != nil {
@@ -70,11 +72,11 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 	return mountHold{h, f}, nil
 }
 
-var _ fusefs.Circles = (*MountedFolder)(nil)
+var _ fusefs.DeadlockDetector = (*MountedFolder)(nil)
 
-// AwaitCircle implements fusefs.Circles.
-func (f *MountedFolder) AwaitCircle(ctx context.Context, describe func() (string, []string)) bool {
-	return f.n.replica.AwaitCircle(ctx, describe)
+// AwaitDeadlock implements fusefs.DeadlockDetector.
+func (f *MountedFolder) AwaitDeadlock(ctx context.Context, describe func() (string, []string)) bool {
+	return f.n.replica.AwaitDeadlock(ctx, describe)
 }
 
 // holdError returns the mount's error for one of the replica.
@@ -106,7 +108,7 @@ func (f *MountedFolder) Sync(ctx context.Context, paths []string) error {
 	if paths = f.sendable(ctx, paths, f.n.replica.AwaitsCommand); len(paths) == 0 {
 		return nil
 	}
-	return f.n.replica.AwaitReach(ctx, paths, f.reach)
+	return f.n.replica.AwaitSyncLevel(ctx, paths, f.reach)
 }
 
 // sendable returns paths without those that must not be sent yet.
@@ -117,8 +119,8 @@ func (f *MountedFolder) sendable(ctx context.Context, paths []string, waits func
 	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return waits(ctx, path) })
 }
 
-// Shown implements fusefs.Folder.
-func (f *MountedFolder) Shown(in fusefs.View) {
+// SetView implements fusefs.Folder.
+func (f *MountedFolder) SetView(in fusefs.View) {
 	f.n.replica.ShowIn(in)
 	if f.n.locks != nil {
 		f.n.locks.UseMount(in)
@@ -128,7 +130,7 @@ func (f *MountedFolder) Shown(in fusefs.View) {
 
 // A mountHold is a fusefs.Section.
 type mountHold struct {
-	*replica.Hold
+	*replica.PathLock
 	folder *MountedFolder
 }
 
@@ -137,13 +139,13 @@ var _ fusefs.Section = mountHold{}
 func (h mountHold) Release() { h.End() }
 
 func (h mountHold) KeepPrivate(created time.Time) error {
-	return holdError(h.Hold.KeepPrivate(created))
+	return holdError(h.PathLock.KeepPrivate(created))
 }
 
-func (h mountHold) CheckWritable() error { return holdError(h.Hold.CheckWritable()) }
+func (h mountHold) CheckWritable() error { return holdError(h.PathLock.CheckWritable()) }
 
-func (h mountHold) Share(owner string, since time.Time) fusefs.Hold {
-	if shared := h.Hold.Share(owner, since); shared != nil {
+func (h mountHold) Share(owner string, since time.Time) fusefs.PathLock {
+	if shared := h.PathLock.Share(owner, since); shared != nil {
 		return mountHold{shared, h.folder}
 	}
 	return nil
@@ -153,7 +155,7 @@ func (h mountHold) Sync(ctx context.Context, paths []string) error {
 	if paths = h.folder.sendable(ctx, paths, h.folder.n.replica.Withheld); len(paths) == 0 {
 		return nil
 	}
-	return h.Hold.Sync(ctx, paths, h.folder.reach)
+	return h.PathLock.Sync(ctx, paths, h.folder.reach)
 }
 
 // InodesFile returns the path for fusefs.Options.Inodes.
@@ -173,7 +175,7 @@ func (f *MountedFolder) RemoteAt(path string) *fusefs.RemoteFile {
 	return remoteFile(e)
 }
 
-func remoteFile(e *replica.Elsewhere) *fusefs.RemoteFile {
+func remoteFile(e *replica.Placeholder) *fusefs.RemoteFile {
 	remote := &fusefs.RemoteFile{Mode: e.Mode, UID: e.UID, GID: e.GID, Size: e.Size, MTime: e.MTime, Xattrs: make(map[string][]byte, len(e.Xattrs))}
 	for _, x := range e.Xattrs {
 		remote.Xattrs[x.Name] = x.Value
@@ -209,7 +211,7 @@ func (f *MountedFolder) Fetch(ctx context.Context, path string) error {
 }
 
 // FetchAhead implements fusefs.RemoteFiles. The File of its result is nil if the file does not fit here.
-func (f *MountedFolder) FetchAhead(ctx context.Context, path string) (fusefs.Coming, error) {
+func (f *MountedFolder) FetchAhead(ctx context.Context, path string) (fusefs.PartialFile, error) {
 	c, err := f.n.replica.FetchAhead(ctx, path)
 	if c == nil {
 		return nil, err

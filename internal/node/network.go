@@ -39,7 +39,7 @@ func (n *Node) network() (string, []control.Peer) {
 		} else {
 			// The replica reports the peer as connected once the two have exchanged hellos. A paused peer never does.
 			p.State, p.Route = string(sshconn.Connecting), string(s.Session.Route())
-			if addr := s.Session.Rival(); addr != "" {
+			if addr := s.Session.DuplicateAddress(); addr != "" {
 				p.Blocked = "two machines use its key, and the one at " + addr + " is locked out; start the clone with -fresh, and join it"
 			}
 		}

@@ -9,7 +9,8 @@
 //   - Which node gets an incoming connection: router.go, and allows in listen.go.
 //   - Whether a folder has a port of its own, and which: port.go. The host's port: sharedport.go.
 //   - What a node does before a sleep: sleep.go. How it applies the removal of a machine: machines.go.
-//   - How a removal reaches the members: courier.go and exchange.go. What their other folders do then: suspended.go.
+//   - How a removal reaches the members: memberexchange.go and exchange.go. What their other folders do then:
+//     suspended.go.
 //   - What a guest may do: guests.go. What a disposable node is: disposable.go.
 //   - Codes for many machines: reusable.go. When an ephemeral one is forgotten: ephemerals.go.
 //   - What becomes of a folder whose machine was cloned: clones.go.
@@ -101,15 +102,15 @@ type Node struct {
 	endpoint    *sshconn.Endpoint
 	ports       ports
 	mesh        atomic.Pointer[sshconn.Mesh]
-	relay       relaying
+	relay       relayState
 	invitation  members.Invitation
-	seen        *seen
+	seen        *lastSeen
 	remote      remoteNodes
 	tickets     tickets
 	reusables   reusables
 	ephemerals  ephemerals
 	recreated   recreatedPeer
-	offers      offering
+	offers      offerState
 	store       folderStore
 	machines    machines
 	local       localPeers
@@ -127,7 +128,7 @@ type Node struct {
 	mayBeMember atomic.Bool // see MayHaveJoined
 
 	mu    sync.Mutex
-	reach reach
+	reach listenState
 	peers []string                  // as configured
 	found map[discover.Key][]string // addresses found on the local network; not stored
 
@@ -410,8 +411,8 @@ func (n *Node) maintain(ctx context.Context) error {
 		case <-ctx.Done():
 			n.noteSeen(true)
 			n.noteForgotten()
-			n.hearMachines(context.WithoutCancel(ctx)) // a pass may end right after it has heard of a removal
-			_ = n.publishLoopbacks(nil)                // a stale address only causes a failed dial
+			n.learnAndPropagate(context.WithoutCancel(ctx)) // a pass may end right after it has heard of a removal
+			_ = n.publishLoopbacks(nil)                     // a stale address only causes a failed dial
 			return nil
 		case <-n.changed:
 		case <-time.After(timers.UntilTick(addressInterval)):

@@ -188,7 +188,7 @@ func (m *testNode) knows() string {
 // eventually waits until cond returns "".
 func eventually(t testing.TB, what string, cond func() string) {
 	t.Helper()
-	deadline := time.Now().Add(settle.Patience)
+	deadline := time.Now().Add(settle.Timeout)
 	for {
 		problem := cond()
 		if problem == "" {

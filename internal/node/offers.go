@@ -20,8 +20,8 @@ import (
 // ErrUninvited is wrapped by the error of a Join whose code is wrong, used or expired.
 var ErrUninvited = sshconn.ErrUninvited
 
-// offering is the node's part in the user's offers.
-type offering struct {
+// offerState is the node's part in the user's offers.
+type offerState struct {
 	agent offers.Agent
 
 	mu         sync.Mutex

@@ -77,7 +77,7 @@ func (n *Node) openOwnPort() error {
 	if port == r.port {
 		return nil
 	}
-	return n.remember(func(r *reach) { r.port = port })
+	return n.remember(func(r *listenState) { r.port = port })
 }
 
 // openForPass opens the folder's port if that is free, and otherwise any. It stores neither, because a pass dials its
@@ -155,9 +155,9 @@ func keptPorts(states string) map[int]bool {
 }
 
 // reaches returns what the user's nodes and Port have stored, by state directory.
-func reaches(states string) map[string]reach {
+func reaches(states string) map[string]listenState {
 	dirs, _ := os.ReadDir(states) // at worst a stopped folder has to take another port
-	all := map[string]reach{}
+	all := map[string]listenState{}
 	for _, dir := range dirs {
 		state := filepath.Join(states, dir.Name())
 		if r, err := loadReach(filepath.Join(state, reachFile)); err == nil {

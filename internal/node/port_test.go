@@ -54,7 +54,7 @@ func TestDefaultPortOfAStoppedFolder(t *testing.T) {
 	wanted, home := freePort(t), t.TempDir()
 	want := tuned(func(o *Options) { o.Port, o.AnyPort, o.Folder.StateHome = wanted, true, home })
 	a := newMachine(t, "a", nil, want)
-	if err := a.remember(func(r *reach) { r.open = true }); err != nil {
+	if err := a.remember(func(r *listenState) { r.open = true }); err != nil {
 		t.Fatal(err)
 	}
 	a.end()

@@ -15,8 +15,8 @@ import (
 	"resonate/internal/test/safety"
 )
 
-// agreed returns what m has agreed of a path.
-func (m *testNode) agreed(path string) *control.SyncedEntry {
+// synced returns what m has synced of a path.
+func (m *testNode) synced(path string) *control.SyncedEntry {
 	m.t.Helper()
 	w, err := m.Replica().Why(m.t.Context(), control.WhyQuery{Path: path})
 	if err != nil {
@@ -58,8 +58,8 @@ func lockable(t testing.TB, ms ...*testNode) {
 		first := ms[0].lockService.Status()
 		for _, m := range ms {
 			s := m.lockService.Status()
-			if !m.lockService.Sure() || s.Table != first.Table {
-				return fmt.Sprintf("%s: sure %v, %+v", m.name, m.lockService.Sure(), s)
+			if !m.lockService.Guaranteed() || s.Table != first.Table {
+				return fmt.Sprintf("%s: sure %v, %+v", m.name, m.lockService.Guaranteed(), s)
 			}
 		}
 		return ""
@@ -86,7 +86,7 @@ func TestChangesCarryTokens(t *testing.T) {
 			return ""
 		})
 		settled(t, a, b)
-		token := m.agreed("f").Token
+		token := m.synced("f").Token
 		if token == "0" || token == last {
 			safety.Errorf(t, "change %d: token %q after %q", i, token, last)
 		}
@@ -126,7 +126,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 		if found["a's "+path]+found["b's "+path] == 0 || found["a's "+path] > 1 || found["b's "+path] > 1 {
 			safety.Errorf(t, "%s: kept %d times as a's, %d times as b's", path, found["a's "+path], found["b's "+path])
 		}
-		locked = locked || a.agreed(path).Token != "0"
+		locked = locked || a.synced(path).Token != "0"
 	}
 	if !locked { // not each: on a busy machine nobody may grant locks in time
 		t.Error("no file has a token")

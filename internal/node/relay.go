@@ -18,8 +18,8 @@ import (
 // RelayOff, in place of a relay's address, makes a node stop using its relay and forget it.
 const RelayOff = "off"
 
-// relaying holds the node's connection to its relay.
-type relaying struct {
+// relayState holds the node's connection to its relay.
+type relayState struct {
 	client atomic.Pointer[relay.Client] // nil: none
 
 	mu     sync.Mutex // held while the client is replaced
@@ -43,7 +43,7 @@ func (n *Node) ConfigureRelay(address string) error {
 	if err := n.switchRelay(address); err != nil {
 		return err
 	}
-	return n.remember(func(r *reach) { r.relay = "" })
+	return n.remember(func(r *listenState) { r.relay = "" })
 }
 
 // UseRelay implements control.Cluster.
@@ -145,7 +145,7 @@ func (n *Node) relayAddress() string {
 }
 
 func (n *Node) rememberRelay() error {
-	return n.remember(func(r *reach) { r.relay = n.relayAddress() })
+	return n.remember(func(r *listenState) { r.relay = n.relayAddress() })
 }
 
 func (n *Node) isMember(id sshconn.NodeID) bool {

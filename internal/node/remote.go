@@ -40,7 +40,7 @@ func (n *Node) remoteContacts() (list []discover.Contact) {
 // answers reports whether a peer is connected, or its last session was refused, as during a pause.
 func answers(p sshconn.PeerState) bool {
 	return p.Session != nil || errors.Is(p.Err, sshconn.ErrForgotten) || errors.Is(p.Err, replica.ErrPaused) ||
-		errors.As(p.Err, new(*replica.ByeError)) || errors.As(p.Err, new(*sshconn.FarewellError))
+		errors.As(p.Err, new(*replica.ByeError)) || errors.As(p.Err, new(*sshconn.DisconnectError))
 }
 
 // noteRemote records whether the peer of a session is on another machine. Behind a relay or a login, the addresses

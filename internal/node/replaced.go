@@ -64,7 +64,7 @@ func (n *Node) takeAccepted() error {
 	if err != nil || len(accepted.met) == 0 {
 		return err
 	}
-	if err := n.remember(func(r *reach) { maps.Copy(r.met, accepted.met) }); err != nil {
+	if err := n.remember(func(r *listenState) { maps.Copy(r.met, accepted.met) }); err != nil {
 		return err
 	}
 	if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {

@@ -35,7 +35,7 @@ type presenter struct {
 }
 
 // InviteReusable implements control.Cluster.
-func (n *Node) InviteReusable(ctx context.Context, t control.Terms) (control.Invitation, error) {
+func (n *Node) InviteReusable(ctx context.Context, t control.InviteOptions) (control.Invitation, error) {
 	terms := members.Terms{Until: time.Now().Add(t.TTL), ReadOnly: t.ReadOnly, Ephemeral: t.Ephemeral}
 	set := n.replica.Members()
 	if err := cmp.Or(n.replica.Refuses(set.Key().ID()), refuseGuest(set, "invite another machine")); err != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 // inviteMany returns a reusable code, once the other members know it.
-func (m *testNode) inviteMany(terms control.Terms, others ...*testNode) members.Code {
+func (m *testNode) inviteMany(terms control.InviteOptions, others ...*testNode) members.Code {
 	m.t.Helper()
 	terms.TTL = time.Hour
 	made, err := m.InviteReusable(m.t.Context(), terms)
@@ -46,7 +46,7 @@ func TestReusableCode(t *testing.T) {
 	t.Parallel()
 	a, b, stranger := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "x", nil)
 	b.joins(a)
-	code, forGuests := a.inviteMany(control.Terms{}, b), a.inviteMany(control.Terms{ReadOnly: true}, b)
+	code, forGuests := a.inviteMany(control.InviteOptions{}, b), a.inviteMany(control.InviteOptions{ReadOnly: true}, b)
 	a.end()
 	var boots sync.WaitGroup
 	for i := range 6 {
@@ -79,7 +79,7 @@ func TestEphemeralIsForgottenAndTold(t *testing.T) {
 	t.Parallel()
 	a, b, e := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "e", nil)
 	b.joins(a)
-	if _, err := e.Join(t.Context(), b.address(), a.inviteMany(control.Terms{Ephemeral: 3 * time.Second}, b), yes); err != nil {
+	if _, err := e.Join(t.Context(), b.address(), a.inviteMany(control.InviteOptions{Ephemeral: 3 * time.Second}, b), yes); err != nil {
 		t.Fatal(err)
 	}
 	e.write("upload", "photo")
@@ -103,7 +103,7 @@ func TestEphemeralJoinsAgain(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	a, e := newMachine(t, "a", map[string]string{"page": "old"}), newMachine(t, "e", nil)
-	code := a.inviteMany(control.Terms{Ephemeral: time.Hour})
+	code := a.inviteMany(control.InviteOptions{Ephemeral: time.Hour})
 	if _, err := e.Join(t.Context(), a.address(), code, yes); err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestReusableCodeEndsBeforeVectorsAreFull(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	a, last, late := newMachine(t, "a", nil), newMachine(t, "last", nil), newMachine(t, "late", nil)
-	code, forGuests := a.inviteMany(control.Terms{}), a.inviteMany(control.Terms{ReadOnly: true})
+	code, forGuests := a.inviteMany(control.InviteOptions{}), a.inviteMany(control.InviteOptions{ReadOnly: true})
 	age(t, maxAuthors-1, a)
 	if _, err := last.Join(t.Context(), a.address(), code, yes); err != nil {
 		t.Fatal(err)

@@ -87,7 +87,7 @@ func (p *Port) listen() error {
 	if taken := cmp.Or(r.port, p.o.Port); p.number() != taken {
 		p.o.Log.Warn(fmt.Sprintf("port %d is in use: this machine uses port %d from now on, unless port is set", taken, p.number()))
 	}
-	return reach{port: p.number()}.save(path)
+	return listenState{port: p.number()}.save(path)
 }
 
 func (p *Port) listenOn(host string, port int) error {

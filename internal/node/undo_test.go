@@ -70,7 +70,7 @@ func TestUndoAfterARestart(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "a", map[string]string{"f": "before"})
 	eventually(t, "there are locks", func() string {
-		if !a.lockService.Sure() {
+		if !a.lockService.Guaranteed() {
 			return "none yet"
 		}
 		return ""

@@ -3,13 +3,13 @@ package reconcile
 import "resonate/merkle"
 
 // SQLite applies a write-ahead log to whatever file has the name of its database. So each version of a log says what it
-// was written on: merkle.Basis. A log without a basis may still fit, but nothing shows that.
+// was written on: merkle.WALBase. A log without a basis may still fit, but nothing shows that.
 
 // WithBasis returns log, a new version of a write-ahead log, with its basis. before is the previous version, or nil,
 // and database the version on the same disk.
 func WithBasis(log, before, database *merkle.Entry) *merkle.Entry {
 	v := log.Version
-	v.Basis = &merkle.Basis{Database: database.Version.Vector}
+	v.Basis = &merkle.WALBase{Database: database.Version.Vector}
 	switch isNewFile := v.Replaced == (merkle.Component{Node: v.Author, Stamp: v.Stamp}); {
 	case !before.Live():
 	case merkle.SameContent(before, log):

@@ -18,38 +18,39 @@ func Missed(a, b *merkle.Entry) bool {
 // isLostTo reports whether e is in a gap of the later version, and has content that would vanish without a copy.
 func isLostTo(e, later *merkle.Entry) bool { return Missed(later, e) && needsCopy(later, e) }
 
-// Outranks reports whether e is a real file, and debris is what a crash has left in its place: an empty or zeroed file
-// that is not newer. The real file then keeps the name, whatever the vectors say, and there is no conflict copy.
-func Outranks(e, debris *merkle.Entry) bool {
-	return isDebris(debris) && e != nil && e.Kind == merkle.File && e.Size > 0 && !isDebris(e) &&
-		debris.MTime <= e.MTime && e.Content != debris.Content
+// Outranks reports whether e is a real file, and crash remnants is what a crash has left in its place: an empty or
+// zeroed file that is not newer. The real file then keeps the name, whatever the vectors say, and there is no conflict
+// copy.
+func Outranks(e, remnant *merkle.Entry) bool {
+	return isCrashRemnant(remnant) && e != nil && e.Kind == merkle.File && e.Size > 0 && !isCrashRemnant(e) &&
+		remnant.MTime <= e.MTime && e.Content != remnant.Content
 }
 
-func isDebris(e *merkle.Entry) bool {
-	return e != nil && e.Version.Doubt != nil && e.Version.Doubt.Debris
+func isCrashRemnant(e *merkle.Entry) bool {
+	return e != nil && e.Version.Uncertainty != nil && e.Version.Uncertainty.CrashRemnant
 }
 
-// WithDoubt returns e with the given doubt, or e itself if that is empty. If there are too many gaps, the first ones
-// are dropped.
-func WithDoubt(e *merkle.Entry, d merkle.Doubt) *merkle.Entry {
-	if len(d.Gaps) == 0 && !d.Debris {
+// WithUncertainty returns e with the given uncertainty, or e itself if that is empty. If there are too many gaps, the
+// first ones are dropped.
+func WithUncertainty(e *merkle.Entry, d merkle.Uncertainty) *merkle.Entry {
+	if len(d.Gaps) == 0 && !d.CrashRemnant {
 		return e
 	}
 	v := e.Version
-	v.Doubt = &merkle.Doubt{Gaps: slices.Clone(d.Gaps[max(0, len(d.Gaps)-merkle.MaxGaps):]), Debris: d.Debris}
+	v.Uncertainty = &merkle.Uncertainty{Gaps: slices.Clone(d.Gaps[max(0, len(d.Gaps)-merkle.MaxGaps):]), CrashRemnant: d.CrashRemnant}
 	return e.WithVersion(v)
 }
 
-// joinDoubts returns the doubt of a joined version: the winner's, and what the winner has not seen of the loser's gaps.
-// Without those, the joined vector would claim operations that neither version includes.
-func joinDoubts(winner, loser merkle.Version) (d merkle.Doubt) {
-	if winner.Doubt != nil {
-		d = *winner.Doubt
+// joinUncertainties returns the uncertainty of a joined version: the winner's, and what the winner has not seen of the
+// loser's gaps. Without those, the joined vector would claim operations that neither version includes.
+func joinUncertainties(winner, loser merkle.Version) (d merkle.Uncertainty) {
+	if winner.Uncertainty != nil {
+		d = *winner.Uncertainty
 	}
-	if loser.Doubt == nil {
+	if loser.Uncertainty == nil {
 		return d
 	}
-	for _, g := range loser.Doubt.Gaps {
+	for _, g := range loser.Uncertainty.Gaps {
 		if g.After = max(g.After, winner.Vector.Of(g.Node)); g.After < g.Last {
 			d.Gaps = append(slices.Clip(d.Gaps), g)
 		}
@@ -69,5 +70,5 @@ func Keep(mine, theirs *merkle.Entry, by Author) *merkle.Entry {
 		e.Version.Content = mine.Version.Origin()
 	}
 	e.Version.Vector = e.Version.Vector.Join(seen).With(by.Node, by.Stamp)
-	return WithDoubt(e, joinDoubts(merkle.Version{Vector: seen}, theirs.Version))
+	return WithUncertainty(e, joinUncertainties(merkle.Version{Vector: seen}, theirs.Version))
 }

@@ -8,7 +8,7 @@ import (
 
 // TestGapKeepsALostSave has A publish a version after a crash in which it lost its stamps 2 to 5.
 func TestGapKeepsALostSave(t *testing.T) {
-	gap := merkle.Doubt{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}}
+	gap := merkle.Uncertainty{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}}
 	for _, row := range []struct {
 		mine, theirs string
 		copied       bool
@@ -20,7 +20,7 @@ func TestGapKeepsALostSave(t *testing.T) {
 		{"b A1", "c A6", false},
 		{"gone A3", "c A6", false},
 	} {
-		mine, theirs := entry(t, row.mine), WithDoubt(entry(t, row.theirs), gap)
+		mine, theirs := entry(t, row.mine), WithUncertainty(entry(t, row.theirs), gap)
 		plan := Merge(path, mine, theirs)
 		if plan.Entry.ContentHash() != theirs.ContentHash() || (plan.Copy == mine) != row.copied {
 			t.Errorf("%q meets %q: got %+v, want theirs at the path, and a copy: %v", row.mine, row.theirs, plan, row.copied)
@@ -31,7 +31,7 @@ func TestGapKeepsALostSave(t *testing.T) {
 // TestJoinKeepsTheLosersGap has A delete a file after it lost its stamps 2 to 5. The deletion loses against B's edit,
 // and the joined version then meets one of the lost saves.
 func TestJoinKeepsTheLosersGap(t *testing.T) {
-	deleted := WithDoubt(entry(t, "gone A6"), merkle.Doubt{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}})
+	deleted := WithUncertainty(entry(t, "gone A6"), merkle.Uncertainty{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}})
 	for edited, copied := range map[string]bool{"c B1": true, "c B1 A2": true, "c B1 A3": false} {
 		joined := Merge(path, deleted, entry(t, edited)).Entry
 		if plan := Merge(path, entry(t, "b A3"), joined); (plan.Copy != nil) != copied {
@@ -42,7 +42,7 @@ func TestJoinKeepsTheLosersGap(t *testing.T) {
 
 // TestOwnVersionKeepsThePeersGap has O make a version on top of one from A, which had lost its stamps 2 to 5.
 func TestOwnVersionKeepsThePeersGap(t *testing.T) {
-	theirs := WithDoubt(entry(t, "c A6"), merkle.Doubt{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}})
+	theirs := WithUncertainty(entry(t, "c A6"), merkle.Uncertainty{Gaps: []merkle.Gap{{Node: node('A'), After: 1, Last: 5}}})
 	by := Author{Node: node('O'), Stamp: 7}
 	for synced, copied := range map[string]bool{"a A1": true, "b A3": false} {
 		mine := entry(t, synced)
@@ -56,15 +56,15 @@ func TestOwnVersionKeepsThePeersGap(t *testing.T) {
 	}
 }
 
-func TestDebrisNeverTakesTheName(t *testing.T) {
+func TestCrashRemnantNeverTakesTheName(t *testing.T) {
 	file := entry(t, "b A3")
-	debris := func(version string, later int64) *merkle.Entry {
+	remnant := func(version string, later int64) *merkle.Entry {
 		e := entry(t, version)
 		e.Size, e.MTime = 0, file.MTime+later
-		return WithDoubt(e, merkle.Doubt{Debris: true})
+		return WithUncertainty(e, merkle.Uncertainty{CrashRemnant: true})
 	}
 	for _, version := range []string{"c A6", "c B6"} {
-		d := debris(version, 0)
+		d := remnant(version, 0)
 		if plan := Merge(path, d, file); plan != (Plan{Entry: file}) {
 			t.Errorf("debris %q meets the file: got %+v, want the file and no copy", version, plan)
 		}
@@ -76,7 +76,7 @@ func TestDebrisNeverTakesTheName(t *testing.T) {
 		if kept.ContentHash() != file.ContentHash() || kept.Version.Vector.Compare(d.Version.Vector) != merkle.After {
 			t.Errorf("kept against %q: got %+v, want the file in a version that replaces the debris", version, kept)
 		}
-		if Outranks(file, debris(version, 1)) {
+		if Outranks(file, remnant(version, 1)) {
 			t.Errorf("an empty file %q that is dated later counts as debris", version)
 		}
 	}

@@ -135,7 +135,7 @@ func TestAnotherFileIsNoSplit(t *testing.T) {
 		e := b.Tree.Get("f")
 		e.Version.Created.Uncertain = uncertain
 		a.Tree.Put("f", Merge("f", a.Tree.Get("f"), e).Entry)
-		splits := a.Notes.Splits(a.Tree, func(*Note) bool { return true })
+		splits := a.Notes.Splits(a.Tree, func(*MoveNote) bool { return true })
 		if listed := slices.ContainsFunc(splits, func(s Split) bool { return s.In(a.Tree) }); listed != uncertain {
 			t.Errorf("uncertain: %v: got %v", uncertain, splits)
 		}

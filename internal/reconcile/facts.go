@@ -9,8 +9,8 @@ import (
 
 // Facts are everything that Next knows about a path. The zero value is a path with nothing to do.
 //
-// Most facts cost nothing to gather. Those in Place, Change.Lock, Change.Order and Rival need a lookup in the tree, on
-// the disk or in the locks. So the caller omits them until a step asks for them.
+// Most facts cost nothing to gather. Those in LocalState, Change.Lock, Change.Order and Concurrent need a lookup in the
+// tree, on the disk or in the locks. So the caller omits them until a step asks for them.
 type Facts struct {
 	Path string
 	Node Node
@@ -24,9 +24,9 @@ type Facts struct {
 	DeletedButNotEmpty bool // a peer has deleted this directory, but it is not empty
 	MetadataDiffers    bool // the record lacks some of the synced metadata
 
-	Examined bool // Place is filled in
-	Place    Place
-	Rival    Rival
+	Examined   bool // Place is filled in
+	LocalState LocalState
+	Concurrent ConcurrentVersion
 }
 
 // Node has the facts that are the same for all paths.
@@ -102,7 +102,7 @@ type Cause uint8
 const (
 	Edited      Cause = iota // a user or program made it
 	Implied                  // a directory that nobody created, but that its contents need
-	LockedMerge              // nothing changed, but a conflict with a rival needs the lock
+	LockedMerge              // nothing changed, but a conflict with a concurrent version needs the lock
 )
 
 // Lock is the result of DoTakeLock.
@@ -177,8 +177,8 @@ const (
 	BatchPacked // it has all that it needs
 )
 
-// Place describes the synced version of a path, and what the disk and the ignore rules say about it.
-type Place struct {
+// LocalState describes the synced version of a path, and what the disk and the ignore rules say about it.
+type LocalState struct {
 	Synced      *merkle.Entry
 	OnDisk      merkle.Kind // kind of the synced version, or zero if that is not on disk
 	LastWritten merkle.Kind // kind of what this node last wrote there, which may be an earlier version
@@ -228,19 +228,20 @@ type Place struct {
 
 // Conflict has what a node needs to know before it asks for a lock to merge two texts.
 type Conflict struct {
-	Base    *merkle.Entry // their common base; nil if it is unknown or missing, or this node made neither
-	Binary  bool          // one of them is not text
-	Authors Inquiry       // whether their authors will merge them, if this node cannot
+	Base    *merkle.Entry   // their common base; nil if it is unknown or missing, or this node made neither
+	Binary  bool            // one of them is not text
+	Authors MergeQueryState // whether their authors will merge them, if this node cannot
 }
 
-// An Inquiry is the state of the question whether another node merges two versions. The zero value says that none does.
-type Inquiry struct {
+// A MergeQueryState is the state of the question whether another node merges two versions. The zero value says that
+// none does.
+type MergeQueryState struct {
 	Due  bool          // some node is still to be asked
 	Wait time.Duration // how much longer to wait for a node that has not answered
 }
 
-// A Rival is a peer's version that a local change has not seen, found once the change has its lock.
-type Rival struct {
+// A ConcurrentVersion is a peer's version that a local change has not seen, found once the change has its lock.
+type ConcurrentVersion struct {
 	Entry *merkle.Entry // nil: there is none
 	Base  *merkle.Entry // their common base, or nil if unknown
 	Loses bool          // without a merge, it would become the conflict copy
@@ -253,7 +254,7 @@ type Rival struct {
 	Text     Text
 }
 
-// Text is the state of merging a change with its rival.
+// Text is the state of merging a change with its concurrent version.
 type Text uint8
 
 // The states of a merge.
@@ -261,32 +262,32 @@ const (
 	TextUntried Text = iota
 	TextMerging
 	TextMerged  // into a new text
-	TextAsFound // the change already contains all the rival's changes
+	TextAsFound // the change already contains all the concurrent version's changes
 	TextClashes // the two touch the same lines, or are not text
 	TextFailed  // a content was unavailable, or the result could not be written
 )
 
-// Destroys reports whether have deletes or rewrites the content of agreed, the synced version. Too many such changes at
+// Destroys reports whether have deletes or rewrites the content of the synced version. Too many such changes at
 // once are held, unless they only fill empty files.
-func Destroys(agreed *merkle.Entry, have *merkle.Attributes) bool {
-	if !agreed.Live() || agreed.Kind == merkle.Dir {
+func Destroys(synced *merkle.Entry, have *merkle.Attributes) bool {
+	if !synced.Live() || synced.Kind == merkle.Dir {
 		return false
 	}
-	return have == nil || have.Kind != agreed.Kind || have.Content != agreed.Content || have.Target != agreed.Target
+	return have == nil || have.Kind != synced.Kind || have.Content != synced.Content || have.Target != synced.Target
 }
 
 // Fills reports whether have is a file that replaces an empty one. That loses nothing, so it is no part of a burst.
-func Fills(agreed *merkle.Entry, have *merkle.Attributes) bool {
-	return isEmptyFile(agreed) && have != nil && have.Kind == merkle.File
+func Fills(synced *merkle.Entry, have *merkle.Attributes) bool {
+	return isEmptyFile(synced) && have != nil && have.Kind == merkle.File
 }
 
-// Unseen reports whether have was made without seeing agreed, the synced version, because that was not on disk. The two
+// Unseen reports whether have was made without seeing the synced version, because that was not on disk. The two
 // are then treated like concurrent versions of two nodes.
-func Unseen(agreed *merkle.Entry, onDisk merkle.Kind, have *merkle.Attributes) bool {
-	if have == nil || !agreed.Live() || onDisk != 0 {
+func Unseen(synced *merkle.Entry, onDisk merkle.Kind, have *merkle.Attributes) bool {
+	if have == nil || !synced.Live() || onDisk != 0 {
 		return false
 	}
-	return have.Kind != agreed.Kind || Destroys(agreed, have)
+	return have.Kind != synced.Kind || Destroys(synced, have)
 }
 
 // IsLocalWork reports whether have, a change on a receive-only node, is content that no peer's version may displace to

@@ -10,7 +10,7 @@ import (
 type Follower struct {
 	Self  merkle.NodeID
 	Tree  *merkle.Tree
-	Notes *Notes        // those in Tree
+	Notes *MoveNotes    // those in Tree
 	Seen  merkle.Vector // Tree includes all changes up to here
 }
 
@@ -23,7 +23,7 @@ const (
 	MergeInParts MoveVerdict = iota
 	// Rename renames the source. Carry gives the versions.
 	Rename
-	// GiveWay renames the target of a rival move, as a new move: see contest.go.
+	// GiveWay renames the target of a competing move, as a new move: see moveconflict.go.
 	GiveWay
 )
 
@@ -35,7 +35,7 @@ type MovePlan struct {
 	Parents []NewPath // the directories that have to be created first, the outermost first
 
 	Loses bool          // of MergeInParts: those who have made the move are to give way
-	First merkle.NodeID // of GiveWay: the author of the rival move, whose giving way others can follow
+	First merkle.NodeID // of GiveWay: the author of the competing move, whose giving way others can follow
 
 	Changed  bool // the source has changes that the mover had not seen
 	Complete bool // it has all that the mover had
@@ -49,7 +49,7 @@ type NewPath struct {
 
 // Follow decides whether a follower repeats a move whose note it does not have yet. It does so once, before it merges
 // any entry of the two names. Merge is the same with and without notes, so nodes converge whatever each one decides.
-func Follow(n *Note, f Follower) MovePlan {
+func Follow(n *MoveNote, f Follower) MovePlan {
 	source, target := f.Tree.Get(n.From), f.Tree.Get(n.To)
 	parents, reachable := f.parentsFor(n)
 	switch {
@@ -60,11 +60,11 @@ func Follow(n *Note, f Follower) MovePlan {
 	case !reachable:
 		return MovePlan{Cause: "the directory of the new name is gone"}
 	}
-	switch rival := f.rivalOf(n); {
-	case rival != nil && compareRanks(rival, n) > 0:
+	switch competing := f.competingMove(n); {
+	case competing != nil && compareRanks(competing, n) > 0:
 		return MovePlan{Loses: true}
-	case rival != nil && !isBelow(n.To, rival.To):
-		return MovePlan{Verdict: GiveWay, From: rival.To, Parents: parents, First: rival.By.Node}
+	case competing != nil && !isBelow(n.To, competing.To):
+		return MovePlan{Verdict: GiveWay, From: competing.To, Parents: parents, First: competing.By.Node}
 	case !source.Live():
 		return MovePlan{}
 	}
@@ -85,7 +85,7 @@ func Follow(n *Note, f Follower) MovePlan {
 }
 
 // parentsFor returns the missing directories that lead to the target. ok is false if one was deleted or moved here.
-func (f Follower) parentsFor(n *Note) (missing []NewPath, ok bool) {
+func (f Follower) parentsFor(n *MoveNote) (missing []NewPath, ok bool) {
 	for dir := range upwards(parentOf(n.To)) {
 		mine := f.Tree.Get(dir)
 		if mine.IsDir() {
@@ -169,7 +169,7 @@ func (c *SubtreeMover) obstacle(path string, relation merkle.Order, v, m, stood 
 // FollowAll makes in the follower's tree the moves whose notes it lacks, as its node will when it hears of them. put
 // has to set an entry in that tree. It returns the notes that were followed. Giving way takes a new stamp, and is left
 // to the node.
-func FollowAll(notes []*Note, f Follower, put func(path string, e *merkle.Entry)) (followed []*Note) {
+func FollowAll(notes []*MoveNote, f Follower, put func(path string, e *merkle.Entry)) (followed []*MoveNote) {
 	for _, n := range notes {
 		if f.Notes.Get(n.Path) != nil {
 			continue

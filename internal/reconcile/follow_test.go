@@ -18,8 +18,8 @@ type movingNode struct {
 // movingPair returns two nodes that have both seen D/a, D/b and f.
 func movingPair() (a, b *movingNode) {
 	clock := new(merkle.Stamp(10))
-	a = &movingNode{Follower{Self: merkle.NodeID{1}, Tree: new(merkle.Tree), Notes: new(Notes)}, clock}
-	b = &movingNode{Follower{Self: merkle.NodeID{2}, Tree: new(merkle.Tree), Notes: new(Notes)}, clock}
+	a = &movingNode{Follower{Self: merkle.NodeID{1}, Tree: new(merkle.Tree), Notes: new(MoveNotes)}, clock}
+	b = &movingNode{Follower{Self: merkle.NodeID{2}, Tree: new(merkle.Tree), Notes: new(MoveNotes)}, clock}
 	a.do("put D; put D/a; put D/b; put f")
 	for path, e := range a.Tree.All("") {
 		b.Tree.Put(path, e)
@@ -29,7 +29,7 @@ func movingPair() (a, b *movingNode) {
 	return a, b
 }
 
-func (n *movingNode) do(steps string) (last *Note) {
+func (n *movingNode) do(steps string) (last *MoveNote) {
 	for step := range strings.SplitSeq(steps, ";") {
 		*n.clock++
 		by := Author{Node: n.Self, Stamp: *n.clock}
@@ -170,8 +170,8 @@ func TestCarriedEditHidesNoOtherPartOfAnOperation(t *testing.T) {
 func TestCarriedDeletionHasSeenWhatWasAtItsNewName(t *testing.T) {
 	a, b := movingPair()
 	a.do("put E; put E/a; rm D/a; rm D/b; rm D; rm E/a")
-	afterRestart := merkle.Doubt{Gaps: []merkle.Gap{{Node: a.Self, After: 1, Last: *a.clock - 2}}}
-	a.Tree.Put("E/a", WithDoubt(a.Tree.Get("E/a"), afterRestart))
+	afterRestart := merkle.Uncertainty{Gaps: []merkle.Gap{{Node: a.Self, After: 1, Last: *a.clock - 2}}}
+	a.Tree.Put("E/a", WithUncertainty(a.Tree.Get("E/a"), afterRestart))
 	a.do("mv E D")
 	if plan := Merge("D/a", b.Tree.Get("D/a"), a.Tree.Get("D/a")); plan.Copy != nil {
 		t.Errorf("a file that the mover has deleted is kept as %s", plan.CopyPath)
@@ -184,7 +184,7 @@ func TestDeletedFileIsNotCarriedOverALaterTombstone(t *testing.T) {
 	a.Tree.Put("D/a", b.Tree.Get("D/a"))
 	a.do("rm D/a; put N; put N/a; rm N/a; rm N")
 	b.Tree.Put("N/a", a.Tree.Get("N/a"))
-	FollowAll([]*Note{a.do("mv D N")}, b.Follower, b.Tree.Put)
+	FollowAll([]*MoveNote{a.do("mv D N")}, b.Follower, b.Tree.Put)
 	if b.Tree.Get("N/a").Live() {
 		t.Error("the file is at N/a, where it has all stamps of the mover's deletion")
 	}
@@ -194,7 +194,7 @@ func TestDeletedFileDoesNotStopAMoveToAFreedName(t *testing.T) {
 	a, b := movingPair()
 	a.do("put N; put N/a; rm N/a; rm N")
 	b.Tree.Put("N/a", a.Tree.Get("N/a"))
-	if len(FollowAll([]*Note{a.do("rm D/a; mv D N")}, b.Follower, b.Tree.Put)) == 0 {
+	if len(FollowAll([]*MoveNote{a.do("rm D/a; mv D N")}, b.Follower, b.Tree.Put)) == 0 {
 		t.Fatal("the move is not followed")
 	}
 	if plan := Merge("N/a", b.Tree.Get("N/a"), a.Tree.Get("N/a")); plan.Entry == nil || plan.Entry.Live() || plan.Copy != nil {
@@ -258,7 +258,7 @@ func FuzzNote(f *testing.F) {
 		_, b := movingPair()
 		b.do("put D/a")
 		before := contentsOf(b.Tree)
-		FollowAll([]*Note{NoteIn(e)}, b.Follower, b.Tree.Put)
+		FollowAll([]*MoveNote{NoteIn(e)}, b.Follower, b.Tree.Put)
 		if after := contentsOf(b.Tree); !slices.Equal(before, after) {
 			t.Errorf("the contents were %v, and are %v", before, after)
 		}

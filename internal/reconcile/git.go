@@ -8,12 +8,12 @@ import (
 // The files of a git repository depend on each other. These rules leave Merge as it is: they only choose which versions
 // a node makes, so nodes of all releases converge.
 
-// Refreshed returns the new version e of a git index that stages the same as agreed, and differs only in the inodes and
-// times that it caches. Like a change of metadata, it names the content of agreed as its own, and it has no token. So
+// Refreshed returns the new version e of a git index that stages the same as synced, and differs only in the inodes and
+// times that it caches. Like a change of metadata, it names the content of synced as its own, and it has no token. So
 // Merge lets any real change win against it, without a conflict copy.
-func Refreshed(e, agreed *merkle.Entry) *merkle.Entry {
+func Refreshed(e, synced *merkle.Entry) *merkle.Entry {
 	v := e.Version
-	v.Content, v.Token = agreed.Version.Origin(), merkle.Token{}
+	v.Content, v.Token = synced.Version.Origin(), merkle.Token{}
 	return e.WithVersion(v)
 }
 
@@ -61,7 +61,7 @@ func IsGitData(path string) bool {
 	return !isCopy
 }
 
-// DeletesGitData reports whether theirs deletes such a file. Only then does Next need Place.GitNeeds.
+// DeletesGitData reports whether theirs deletes such a file. Only then does Next need LocalState.GitNeeds.
 func DeletesGitData(path string, mine, theirs *merkle.Entry) bool {
 	return mine.Live() && !mine.IsDir() && !theirs.Live() && IsGitData(path) && theirs.Version.Vector.Covers(mine.Version.Vector)
 }

@@ -7,9 +7,9 @@ import (
 )
 
 // gitVersion returns a node's version with new content, under a lock and at a time that grow with the node's number.
-func gitVersion(agreed *merkle.Entry, node byte) *merkle.Entry {
+func gitVersion(synced *merkle.Entry, node byte) *merkle.Entry {
 	attrs := merkle.Attributes{Kind: merkle.File, Size: 1, MTime: int64(node), Content: merkle.Hash{node}}
-	return Publish(agreed, &attrs, Author{Node: merkle.NodeID{node}, Stamp: 1, Token: merkle.Token{Generation: uint64(node)}})
+	return Publish(synced, &attrs, Author{Node: merkle.NodeID{node}, Stamp: 1, Token: merkle.Token{Generation: uint64(node)}})
 }
 
 func TestRefreshedIndexYieldsInAnyOrder(t *testing.T) {
@@ -21,7 +21,7 @@ func TestRefreshedIndexYieldsInAnyOrder(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
 		mine := base
 		for _, i := range order {
-			f := Facts{Path: "r/.git/index", Place: Place{Synced: mine}, Incoming: Incoming{Entry: versions[i]}}
+			f := Facts{Path: "r/.git/index", LocalState: LocalState{Synced: mine}, Incoming: Incoming{Entry: versions[i]}}
 			plan := f.Plan()
 			if mine = plan.Entry; plan.Copy != nil {
 				t.Errorf("order %v: got a conflict copy, want none", order)
@@ -44,7 +44,7 @@ func TestGitFilesKeepTheirCopies(t *testing.T) {
 	} {
 		f := Facts{
 			Path: path, Node: Node{Policy: KeepLatest}, Incoming: Incoming{Entry: gitVersion(base, 3)},
-			Place: Place{Synced: gitVersion(base, 2), OnDisk: merkle.File, Merges: true},
+			LocalState: LocalState{Synced: gitVersion(base, 2), OnDisk: merkle.File, Merges: true},
 		}
 		if plan := f.Plan(); (plan.Copy != nil) != want.copied || f.MayMerge(plan) != want.merged {
 			t.Errorf("%s: got copied %v, merged %v, want %+v", path, plan.Copy != nil, f.MayMerge(plan), want)

@@ -41,13 +41,13 @@ func (f *Facts) receive() Step {
 	case !f.Examined:
 		return do(DoExamine)
 	}
-	mine := f.Place.Synced
+	mine := f.LocalState.Synced
 	switch {
 	case f.ruleFileDelay() > 0: // the files that it ignored would look new, and bring the directory back
 		return waitUpTo(ForRules, f.ruleFileDelay())
 	case t.Entry.Kind > merkle.Tombstone:
 		return do(DoRefuse)
-	case f.Place.DeletedEverywhere:
+	case f.LocalState.DeletedEverywhere:
 		return do(DoDrop)
 	case (t.Forgotten || t.Own) && !merkle.SameEntry(mine, t.Entry): // another version has been synced since
 		return do(DoDrop)
@@ -55,11 +55,11 @@ func (f *Facts) receive() Step {
 		return do(DoDelete)
 	case t.Own && !f.lacksSynced():
 		return do(DoDrop)
-	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
+	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.LocalState.OnDisk == 0:
 		return do(DoDelete) // no node has it any more, so only the next queued version is left
-	case f.Place.OldDatabase != "":
-		return waitAt(f.Place.OldDatabase)
-	case f.Place.GitUnread:
+	case f.LocalState.OldDatabase != "":
+		return waitAt(f.LocalState.OldDatabase)
+	case f.LocalState.GitUnread:
 		return waitUpTo(ForRepository, mergePollInterval)
 	case f.keepsSynced(), t.Sourceless && f.Held == NotHeld:
 		return do(DoRepublish)
@@ -90,13 +90,13 @@ func (f *Facts) inTurn(s Step) Step {
 }
 
 // keepsSynced reports whether the path should stay as it is on the disk, although the announced version may be newer.
-// That version is then a save that the disk has lost, crash debris, or the deletion of what is still needed.
+// That version is then a save that the disk has lost, crash crash remnants, or the deletion of what is still needed.
 func (f *Facts) keepsSynced() bool {
-	p, theirs := &f.Place, f.Incoming.Entry
+	p, theirs := &f.LocalState, f.Incoming.Entry
 	if f.Incoming.Own || f.Held != NotHeld || p.Yields || p.Ignored || p.Synced.Live() && p.OnDisk == 0 {
 		return false
 	}
-	undoesDeletion := isDebris(theirs) && p.Synced != nil && !p.Synced.Live() && Concurrent(p.Synced, theirs)
+	undoesDeletion := isCrashRemnant(theirs) && p.Synced != nil && !p.Synced.Live() && Concurrent(p.Synced, theirs)
 	outranks := Outranks(p.Synced, theirs) && !p.Synced.Version.Vector.Covers(theirs.Version.Vector)
 	return p.LostSave || p.GitNeeds || p.RulesNeeded || undoesDeletion || outranks
 }
@@ -104,7 +104,7 @@ func (f *Facts) keepsSynced() bool {
 // ruleFileDelay returns how much longer the deletion of a rule file must wait.
 func (f *Facts) ruleFileDelay() time.Duration {
 	t := &f.Incoming
-	if t.Entry.Live() || !t.RuleFile || f.Place.OnDisk == 0 {
+	if t.Entry.Live() || !t.RuleFile || f.LocalState.OnDisk == 0 {
 		return 0
 	}
 	return min(rulesLinger-min(t.Age, f.Node.Quiet), rulesWait-t.Age)
@@ -112,7 +112,7 @@ func (f *Facts) ruleFileDelay() time.Duration {
 
 // lacksSynced reports whether the disk lacks all or part of the synced version, and should have it.
 func (f *Facts) lacksSynced() bool {
-	switch p := &f.Place; {
+	switch p := &f.LocalState; {
 	case f.Held == Undoing:
 		return true
 	case p.OnDisk == 0:
@@ -124,39 +124,40 @@ func (f *Facts) lacksSynced() bool {
 
 // restores reports whether the announced version is the synced one, and must be written to disk again.
 func (f *Facts) restores() bool {
-	return f.Incoming.Own || f.Held == Undoing && merkle.SameEntry(f.Place.Synced, f.Incoming.Entry)
+	return f.Incoming.Own || f.Held == Undoing && merkle.SameEntry(f.LocalState.Synced, f.Incoming.Entry)
 }
 
-// Plan returns the result of merging the synced version and the announced one. It needs Place.Synced and Place.Put.
+// Plan returns the result of merging the synced version and the announced one. It needs LocalState.Synced and
+// LocalState.Put.
 func (f *Facts) Plan() Plan {
 	if f.restores() {
-		return Plan{Entry: f.Place.Synced}
+		return Plan{Entry: f.LocalState.Synced}
 	}
-	switch mine, theirs := f.Place.Synced, f.Incoming.Entry; f.Place.Superseded {
+	switch mine, theirs := f.LocalState.Synced, f.Incoming.Entry; f.LocalState.Superseded {
 	case nil:
 	case theirs:
 		return Plan{Entry: join(mine, theirs)}
 	default:
 		return Plan{Entry: join(theirs, mine)}
 	}
-	plan := joinEqual(Merge(f.Path, f.Place.Synced, f.Incoming.Entry), f.Place.Synced, f.Incoming.Entry, f.Place.AuthorAway)
-	if mine, theirs := f.Place.Synced, f.Incoming.Entry; f.Place.FromJoiningNode && theirs.Live() && !Related(mine, theirs) {
+	plan := joinEqual(Merge(f.Path, f.LocalState.Synced, f.Incoming.Entry), f.LocalState.Synced, f.Incoming.Entry, f.LocalState.AuthorAway)
+	if mine, theirs := f.LocalState.Synced, f.Incoming.Entry; f.LocalState.FromJoiningNode && theirs.Live() && !Related(mine, theirs) {
 		plan = giveWay(f.Path, mine, theirs)
 	}
-	if f.Place.Yields || f.Place.Resolved && plan.Copy != nil {
+	if f.LocalState.Yields || f.LocalState.Resolved && plan.Copy != nil {
 		return Plan{Entry: f.Incoming.Entry}
 	}
-	if mine := f.Place.Synced; f.Place.Forked && f.Held == NotHeld && plan == (Plan{Entry: f.Incoming.Entry}) &&
+	if mine := f.LocalState.Synced; f.LocalState.Forked && f.Held == NotHeld && plan == (Plan{Entry: f.Incoming.Entry}) &&
 		!mine.IsDir() && !merkle.SameContent(mine, plan.Entry) {
 		plan.Copy, plan.CopyPath = mine, ConflictPath(f.Path, mine)
 	}
-	if theirs := f.Incoming.Entry; f.Place.FromStore && plan == (Plan{}) && isLostTo(theirs, f.Place.Synced) {
+	if theirs := f.Incoming.Entry; f.LocalState.FromStore && plan == (Plan{}) && isLostTo(theirs, f.LocalState.Synced) {
 		plan.Copy, plan.CopyPath = theirs, ConflictPath(f.Path, theirs)
 	}
-	if a, b := f.Place.Synced, f.Incoming.Entry; plan.Copy != nil && (gitNeedsNoCopy(f.Path, a, b) || desktopNeedsNoCopy(f.Path, a, b)) {
+	if a, b := f.LocalState.Synced, f.Incoming.Entry; plan.Copy != nil && (gitNeedsNoCopy(f.Path, a, b) || desktopNeedsNoCopy(f.Path, a, b)) {
 		return Plan{Entry: plan.Entry}
 	}
-	put := f.Place.Put != nil && merkle.SameEntry(f.Place.Put, plan.Copy)
+	put := f.LocalState.Put != nil && merkle.SameEntry(f.LocalState.Put, plan.Copy)
 	if put && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
 		return Plan{Entry: plan.Entry} // the script got no answer, and a later lock has put something else
 	}
@@ -165,7 +166,7 @@ func (f *Facts) Plan() Plan {
 
 // follow continues receive for a version that is wanted, and chooses the next step towards plan.
 func (f *Facts) follow(plan Plan) Step {
-	p := &f.Place
+	p := &f.LocalState
 	needed := f.Incoming.Own && f.Incoming.Followed // by the conflict queued behind it
 	lazy := p.MayLack && !needed && p.LastWritten == 0 && f.Held == NotHeld && !p.Unstorable && !p.Refused
 	switch {
@@ -212,7 +213,7 @@ func (f *Facts) storeOffDisk(plan Plan) Step {
 	switch {
 	case e == nil:
 		return do(DoDrop)
-	case e.Kind != merkle.File || e.Size == 0 || e.Content != t.Entry.Content || f.Place.ContentSetAside || t.Fetched:
+	case e.Kind != merkle.File || e.Size == 0 || e.Content != t.Entry.Content || f.LocalState.ContentSetAside || t.Fetched:
 	case !t.Own || f.Held == Undoing || f.Node.Connected:
 		return Step{Do: DoFetch, For: ForUnstorableName}
 	}
@@ -222,7 +223,7 @@ func (f *Facts) storeOffDisk(plan Plan) Step {
 // needsSynced reports whether a plan needs the synced content, under its name or as a conflict copy, and the disk lacks
 // it because it was ignored until just now.
 func (f *Facts) needsSynced(plan Plan) bool {
-	p, mine := &f.Place, f.Place.Synced
+	p, mine := &f.LocalState, f.LocalState.Synced
 	if f.Incoming.Own || !mine.Live() || mine.IsDir() || p.OnDisk != 0 || f.Held != NotHeld || p.Unwanted {
 		return false
 	}
@@ -232,17 +233,17 @@ func (f *Facts) needsSynced(plan Plan) bool {
 
 // Conflicts reports whether a plan makes a conflict copy, or joins two versions and may drop a change of metadata.
 func (f *Facts) Conflicts(plan Plan) bool {
-	return plan.Copy != nil || plan.Entry != nil && plan.Entry != f.Incoming.Entry && mayCombine(f.Place.Synced, f.Incoming.Entry)
+	return plan.Copy != nil || plan.Entry != nil && plan.Entry != f.Incoming.Entry && mayCombine(f.LocalState.Synced, f.Incoming.Entry)
 }
 
 // MayMerge reports whether a plan is a conflict that a node may resolve under a lock. Only then does Next need
 // Place.Conflict, and a current Node.Locks.
 func (f *Facts) MayMerge(plan Plan) bool {
-	mine, theirs := f.Place.Synced, f.Incoming.Entry
+	mine, theirs := f.LocalState.Synced, f.Incoming.Entry
 	switch {
-	case !f.Conflicts(plan) || f.Incoming.Unmerged || !f.Place.Merges || f.Held != NotHeld:
+	case !f.Conflicts(plan) || f.Incoming.Unmerged || !f.LocalState.Merges || f.Held != NotHeld:
 		return false
-	case f.Place.OnDisk != mine.Kind || mine.IsDir() || theirs.IsDir():
+	case f.LocalState.OnDisk != mine.Kind || mine.IsDir() || theirs.IsDir():
 		return false
 	case Missed(mine, theirs) || Missed(theirs, mine): // the file that the disk had after a crash stays as it is
 		return false
@@ -256,19 +257,19 @@ func (f *Facts) MayMerge(plan Plan) bool {
 // node cannot merge the two versions, it asks their authors. waits is false if the conflict should be resolved now,
 // without a merge.
 func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
-	c, t := &f.Place.Conflict, &f.Incoming
+	c, t := &f.LocalState.Conflict, &f.Incoming
 	if !f.MayMerge(plan) {
 		return s, false
 	}
-	latest, combines := f.policy() == KeepLatest && plan.Copy != nil, mayCombine(f.Place.Synced, t.Entry)
+	latest, combines := f.policy() == KeepLatest && plan.Copy != nil, mayCombine(f.LocalState.Synced, t.Entry)
 	// The author of a version in a store is expected to be off, so it neither votes nor merges the same two meanwhile.
-	lockless := f.Place.FromStore && f.Node.Locks == NoLocks
+	lockless := f.LocalState.FromStore && f.Node.Locks == NoLocks
 	switch {
 	case f.Node.Locks != LocksGranted && !lockless: // a node that was alone until now has no locks yet
 		delay := min(mergePollInterval, mergeTimeout-t.Age)
 		return waitUpTo(ForMajority, delay), delay > 0
 	case latest && !combines:
-	case c.Base != nil && (c.Base.Content == f.Place.Synced.Content || c.Base.Content == t.Entry.Content):
+	case c.Base != nil && (c.Base.Content == f.LocalState.Synced.Content || c.Base.Content == t.Entry.Content):
 	case c.Binary && !combines: // no node has kept the content of a base
 		return s, false
 	case c.Base == nil && c.Authors.Due:
@@ -282,7 +283,7 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 
 // put continues follow for a plan that changes the disk: with its batch, with its directory, or alone.
 func (f *Facts) put(plan Plan) Step {
-	p, t := &f.Place, &f.Incoming
+	p, t := &f.LocalState, &f.Incoming
 	lacks := !p.Content && !t.Fetched
 	joins := p.Vacant && plan.Entry.Live() && plan.Copy == nil && !t.Alone && !t.Early && !t.Own && f.Held == NotHeld
 	switch {
@@ -312,8 +313,8 @@ func (f *Facts) put(plan Plan) Step {
 }
 
 // KeepsContent reports whether the plan changes only the version of the synced entry.
-func (p Plan) KeepsContent(agreed *merkle.Entry) bool {
-	return agreed != nil && p.Entry != nil && p.Entry.ContentHash() == agreed.ContentHash()
+func (p Plan) KeepsContent(synced *merkle.Entry) bool {
+	return synced != nil && p.Entry != nil && p.Entry.ContentHash() == synced.ContentHash()
 }
 
 // LeftToOthers returns what remains of a plan if none of it is written to this disk. Only a node that has both contents

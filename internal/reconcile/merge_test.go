@@ -186,9 +186,9 @@ func TestMakeWay(t *testing.T) {
 // A directory is deleted here while the peer puts a file into it. The deletion holds until the file recreates the
 // directory, alike on both sides.
 func TestDirectoryDeletedAgainstNewFileInside(t *testing.T) {
-	agreed, dir := entry(t, "dir O1"), attributes(t, "dir")
-	deleted := Publish(agreed, nil, Author{Node: node('A'), Stamp: 10})
-	if out := meet(t, deleted, agreed); word(out.Entry) != "gone" {
+	synced, dir := entry(t, "dir O1"), attributes(t, "dir")
+	deleted := Publish(synced, nil, Author{Node: node('A'), Stamp: 10})
+	if out := meet(t, deleted, synced); word(out.Entry) != "gone" {
 		t.Fatalf("stands at the directory's path: got %s, want gone", word(out.Entry))
 	}
 	here := Publish(deleted, dir, Author{Node: node('A'), Stamp: 11})
@@ -208,7 +208,7 @@ func TestDirectoryDeletedAgainstNewFileInside(t *testing.T) {
 
 func TestPublishVersion(t *testing.T) {
 	by := Author{Node: node('A'), Stamp: 10, Token: merkle.Token{Generation: 1, Index: 2}}
-	for _, tt := range []struct{ name, agreed, have, want string }{
+	for _, tt := range []struct{ name, synced, have, want string }{
 		{"new", "-", "b", "b A10"},
 		{"on top of what was agreed", "b B3 O1", "c", "c A10 B3 O1"},
 		{"on top of one's own", "b A9 O1", "c", "c A10 O1"},
@@ -217,7 +217,7 @@ func TestPublishVersion(t *testing.T) {
 		{"no change", "b B3 O1", "b", "- "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := Publish(entry(t, tt.agreed), attributes(t, tt.have), by)
+			e := Publish(entry(t, tt.synced), attributes(t, tt.have), by)
 			if got := word(e) + " " + version(e); got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}

@@ -46,7 +46,7 @@ func (f *Facts) next() Step {
 		return f.inTurn(f.receive())
 	case f.Held == Undoing && !f.Examined:
 		return do(DoExamine)
-	case f.Held == Undoing && f.Place.Synced.Live():
+	case f.Held == Undoing && f.LocalState.Synced.Live():
 		return do(DoRestore)
 	case f.Held == Undoing:
 		return wait(ForApproval)

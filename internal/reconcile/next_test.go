@@ -17,8 +17,8 @@ var factWords = map[string]func(*Facts){
 	"unexamined": func(f *Facts) { f.Examined = false },
 	"copy":       func(f *Facts) { f.Node.Policy = KeepCopy },
 	"latest":     func(f *Facts) { f.Node.Policy = KeepLatest },
-	"locks":      func(f *Facts) { f.Node.Locks, f.Place.Merges = LocksGranted, true },
-	"locks-soon": func(f *Facts) { f.Node.Locks, f.Place.Merges = LocksSoon, true },
+	"locks":      func(f *Facts) { f.Node.Locks, f.LocalState.Merges = LocksGranted, true },
+	"locks-soon": func(f *Facts) { f.Node.Locks, f.LocalState.Merges = LocksSoon, true },
 	"cut-off":    func(f *Facts) { f.Node.Locks = LocksCutOff },
 	"no-verdict": func(f *Facts) { f.Node.Burst = Unchecked },
 	"burst-open": func(f *Facts) { f.Node.Burst = Wait },
@@ -53,20 +53,20 @@ var factWords = map[string]func(*Facts){
 	"dir-stuck":      func(f *Facts) { f.Change.Order.Dir, f.Change.Order.DirStuck = "docs", time.Second },
 	"below-file":     func(f *Facts) { f.Change.Order.BelowFile = true },
 	"deletions":      func(f *Facts) { f.Change.Order.DeletionsBelow = true },
-	"below-unjudged": func(f *Facts) { f.Place.ParentUnchecked = true },
+	"below-unjudged": func(f *Facts) { f.LocalState.ParentUnchecked = true },
 
 	"own":       func(f *Facts) { f.Incoming.Own = true },
 	"forgotten": func(f *Facts) { f.Incoming.Forgotten = true },
 	"rules":     func(f *Facts) { f.Incoming.RuleFile = true },
-	"10s":       func(f *Facts) { f.Incoming.Age, f.Rival.Age = 10*time.Second, 10*time.Second },
+	"10s":       func(f *Facts) { f.Incoming.Age, f.Concurrent.Age = 10*time.Second, 10*time.Second },
 	"15s":       func(f *Facts) { f.Incoming.Age = 15 * time.Second },
-	"1m":        func(f *Facts) { f.Incoming.Age, f.Rival.Age = time.Minute, time.Minute },
+	"1m":        func(f *Facts) { f.Incoming.Age, f.Concurrent.Age = time.Minute, time.Minute },
 	"followed":  func(f *Facts) { f.Incoming.Followed = true },
 	"overtaken": func(f *Facts) { f.Incoming.Overtaken = true },
 	"doubled":   func(f *Facts) { f.Incoming.Duplicate = true },
 	"orphaned":  func(f *Facts) { f.Incoming.Orphaned = true },
-	"fetching":  func(f *Facts) { f.Incoming.Fetching, f.Rival.Fetching = true, true },
-	"fetched":   func(f *Facts) { f.Incoming.Fetched, f.Rival.Fetched = true, true },
+	"fetching":  func(f *Facts) { f.Incoming.Fetching, f.Concurrent.Fetching = true, true },
+	"fetched":   func(f *Facts) { f.Incoming.Fetched, f.Concurrent.Fetched = true, true },
 	"along":     func(f *Facts) { f.Incoming.Inline = true },
 	"batch":     func(f *Facts) { f.Incoming.Batch = BatchOpen },
 	"packed":    func(f *Facts) { f.Incoming.Batch = BatchPacked },
@@ -74,51 +74,51 @@ var factWords = map[string]func(*Facts){
 	"unmerged":  func(f *Facts) { f.Incoming.Unmerged = true },
 	"awaits":    func(f *Facts) { f.Incoming.Awaits = "other" },
 	"pause": func(f *Facts) {
-		f.Incoming.Pause, f.Incoming.PauseReason, f.Rival.Pause = time.Second, ForRetry, time.Second
+		f.Incoming.Pause, f.Incoming.PauseReason, f.Concurrent.Pause = time.Second, ForRetry, time.Second
 	},
 	"no-lock":     func(f *Facts) { f.Incoming.PauseReason = ForMajority },
-	"failed":      func(f *Facts) { f.Incoming.Failed, f.Rival.Tries = true, rebaseTries-1 },
-	"in-vain":     func(f *Facts) { f.Incoming.Failed, f.Rival.Tries = true, rebaseTries },
+	"failed":      func(f *Facts) { f.Incoming.Failed, f.Concurrent.Tries = true, rebaseTries-1 },
+	"in-vain":     func(f *Facts) { f.Incoming.Failed, f.Concurrent.Tries = true, rebaseTries },
 	"lost":        func(f *Facts) { f.Incoming.Lost = true },
 	"unannounced": func(f *Facts) { f.Incoming.Unannounced = true },
 	"complete":    func(f *Facts) { f.Node.Complete = true },
 	"due":         func(f *Facts) { f.Incoming.Due = true },
 	"problem":     func(f *Facts) { f.Incoming.Reported = true },
 
-	"absent":     func(f *Facts) { f.Place.OnDisk, f.Place.LastWritten = 0, 0 },
-	"bygone":     func(f *Facts) { f.Place.DeletedEverywhere = true },
-	"unanswered": func(f *Facts) { f.Place.Put = f.Place.Synced },
-	"unwanted":   func(f *Facts) { f.Place.Unwanted = true },
-	"lost-save":  func(f *Facts) { f.Place.LostSave = true },
+	"absent":     func(f *Facts) { f.LocalState.OnDisk, f.LocalState.LastWritten = 0, 0 },
+	"bygone":     func(f *Facts) { f.LocalState.DeletedEverywhere = true },
+	"unanswered": func(f *Facts) { f.LocalState.Put = f.LocalState.Synced },
+	"unwanted":   func(f *Facts) { f.LocalState.Unwanted = true },
+	"lost-save":  func(f *Facts) { f.LocalState.LostSave = true },
 	"sourceless": func(f *Facts) { f.Incoming.Sourceless = true },
-	"fits":       func(f *Facts) { f.Place.Fits = true },
-	"ignored":    func(f *Facts) { f.Place.Ignored = true },
-	"lazy":       func(f *Facts) { f.Place.MayLack = true },
+	"fits":       func(f *Facts) { f.LocalState.Fits = true },
+	"ignored":    func(f *Facts) { f.LocalState.Ignored = true },
+	"lazy":       func(f *Facts) { f.LocalState.MayLack = true },
 	"uploading":  func(f *Facts) { f.Incoming.Uploading = true },
-	"refused":    func(f *Facts) { f.Place.Refused = true },
-	"set-aside":  func(f *Facts) { f.Place.ContentSetAside = true },
-	"stale-link": func(f *Facts) { f.Place.StaleLink = true },
-	"copy-known": func(f *Facts) { f.Place.CopyKnown = true },
-	"replaced":   func(f *Facts) { f.Place.Replaced = true },
-	"olddb":      func(f *Facts) { f.Place.OldDatabase = "db" },
+	"refused":    func(f *Facts) { f.LocalState.Refused = true },
+	"set-aside":  func(f *Facts) { f.LocalState.ContentSetAside = true },
+	"stale-link": func(f *Facts) { f.LocalState.StaleLink = true },
+	"copy-known": func(f *Facts) { f.LocalState.CopyKnown = true },
+	"replaced":   func(f *Facts) { f.LocalState.Replaced = true },
+	"olddb":      func(f *Facts) { f.LocalState.OldDatabase = "db" },
 	"behind":     func(f *Facts) { f.Incoming.BehindNewFiles = true },
-	"twin":       func(f *Facts) { f.Place.ContentMovesTo = "other" },
-	"content":    func(f *Facts) { f.Place.Content = true },
-	"no-dir":     func(f *Facts) { f.Place.DirReady = false },
-	"in-build":   func(f *Facts) { f.Place.DirStaged = true },
-	"vacant":     func(f *Facts) { f.Place.Vacant = true },
-	"few-inside": func(f *Facts) { f.Place.SmallEnoughToStage = true },
+	"twin":       func(f *Facts) { f.LocalState.ContentMovesTo = "other" },
+	"content":    func(f *Facts) { f.LocalState.Content = true },
+	"no-dir":     func(f *Facts) { f.LocalState.DirReady = false },
+	"in-build":   func(f *Facts) { f.LocalState.DirStaged = true },
+	"vacant":     func(f *Facts) { f.LocalState.Vacant = true },
+	"few-inside": func(f *Facts) { f.LocalState.SmallEnoughToStage = true },
 
-	"base":             func(f *Facts) { f.Place.Conflict.Base, f.Rival.Base = baseA, baseA },
-	"unasked":          func(f *Facts) { f.Place.Conflict.Authors.Due = true },
-	"unanswered-query": func(f *Facts) { f.Place.Conflict.Authors.Wait = time.Second },
-	"binary":           func(f *Facts) { f.Place.Conflict.Binary = true },
-	"loses":            func(f *Facts) { f.Rival.Loses = true },
-	"merging":          func(f *Facts) { f.Rival.Text = TextMerging },
-	"merged":           func(f *Facts) { f.Rival.Text = TextMerged },
-	"as-found":         func(f *Facts) { f.Rival.Text = TextAsFound },
-	"clashes":          func(f *Facts) { f.Rival.Text = TextClashes },
-	"unreadable":       func(f *Facts) { f.Rival.Text = TextFailed },
+	"base":             func(f *Facts) { f.LocalState.Conflict.Base, f.Concurrent.Base = baseA, baseA },
+	"unasked":          func(f *Facts) { f.LocalState.Conflict.Authors.Due = true },
+	"unanswered-query": func(f *Facts) { f.LocalState.Conflict.Authors.Wait = time.Second },
+	"binary":           func(f *Facts) { f.LocalState.Conflict.Binary = true },
+	"loses":            func(f *Facts) { f.Concurrent.Loses = true },
+	"merging":          func(f *Facts) { f.Concurrent.Text = TextMerging },
+	"merged":           func(f *Facts) { f.Concurrent.Text = TextMerged },
+	"as-found":         func(f *Facts) { f.Concurrent.Text = TextAsFound },
+	"clashes":          func(f *Facts) { f.Concurrent.Text = TextClashes },
+	"unreadable":       func(f *Facts) { f.Concurrent.Text = TextFailed },
 }
 
 // baseA is the file "a", of which both sides of a conflict were made.
@@ -127,19 +127,19 @@ var baseA = &merkle.Entry{
 
 // factsOf returns the facts of a row. By default the path is examined, the synced version is on disk, its directory
 // exists, and there are no locks and no burst.
-func factsOf(t *testing.T, agreed, found, incoming, words string) Facts {
+func factsOf(t *testing.T, synced, found, incoming, words string) Facts {
 	t.Helper()
-	f := Facts{Path: path, Node: Node{Burst: Go}, Examined: true, Place: Place{Synced: entry(t, agreed), DirReady: true}}
-	if f.Place.Synced.Live() {
-		f.Place.OnDisk, f.Place.LastWritten = f.Place.Synced.Kind, f.Place.Synced.Kind
+	f := Facts{Path: path, Node: Node{Burst: Go}, Examined: true, LocalState: LocalState{Synced: entry(t, synced), DirReady: true}}
+	if f.LocalState.Synced.Live() {
+		f.LocalState.OnDisk, f.LocalState.LastWritten = f.LocalState.Synced.Kind, f.LocalState.Synced.Kind
 	}
 	if found != "-" {
 		f.Change = Change{Found: true, Attrs: attributes(t, found)}
 	}
 	if f.Incoming.Entry = entry(t, incoming); f.Change.Attrs != nil {
-		f.Rival.Entry = f.Incoming.Entry
+		f.Concurrent.Entry = f.Incoming.Entry
 	}
-	f.Place.Content = f.Incoming.Entry != nil && f.Incoming.Entry.Kind != merkle.File
+	f.LocalState.Content = f.Incoming.Entry != nil && f.Incoming.Entry.Kind != merkle.File
 	for word := range strings.FieldsSeq(words) {
 		if factWords[word] == nil {
 			t.Fatalf("%q is no word for a fact", word)
@@ -151,10 +151,10 @@ func factsOf(t *testing.T, agreed, found, incoming, words string) Facts {
 
 func TestNext(t *testing.T) {
 	for _, row := range nextTable {
-		got := Next(factsOf(t, row.agreed, row.found, row.incoming, row.facts))
+		got := Next(factsOf(t, row.synced, row.found, row.incoming, row.facts))
 		if want := row.want; got.Do != want.Do || got.For != want.For || got.Outcome != want.Outcome || got.Unlocked != want.Unlocked {
 			t.Errorf("agreed %q, found %q, reported %q, %s:\ngot  %q (outcome %d, unlocked %t)\nwant %q (outcome %d, unlocked %t)",
-				row.agreed, row.found, row.incoming, row.facts, got, got.Outcome, got.Unlocked, want, want.Outcome, want.Unlocked)
+				row.synced, row.found, row.incoming, row.facts, got, got.Outcome, got.Unlocked, want, want.Outcome, want.Unlocked)
 		}
 	}
 }
@@ -200,16 +200,16 @@ func TestNextKeepsItsInvariants(t *testing.T) {
 	chance, words := rand.New(rand.NewPCG(1, 1)), slices.Sorted(maps.Keys(factWords))
 	pick := func(of ...string) string { return of[chance.IntN(len(of))] }
 	for range 200_000 {
-		agreed := pick("-", "gone O1", "a O1", "b A2 O1", "dir O1", "->a O1")
+		synced := pick("-", "gone O1", "a O1", "b A2 O1", "dir O1", "->a O1")
 		found := pick("-", "-", "-", "gone", "a", "a!", "b", "dir")
-		incoming := pick("-", agreed, "gone B2 O1", "c B2 O1", "a! B2 O1", "dir B2 O1", "c B1")
+		incoming := pick("-", synced, "gone B2 O1", "c B2 O1", "a! B2 O1", "dir B2 O1", "c B1")
 		var some []string
 		for range chance.IntN(8) {
 			some = append(some, pick(words...))
 		}
-		f := factsOf(t, agreed, found, incoming, strings.Join(some, " "))
+		f := factsOf(t, synced, found, incoming, strings.Join(some, " "))
 		if broken := brokenInvariant(f, Next(f)); broken != "" {
-			t.Fatalf("agreed %q, found %q, reported %q, %s: %q: %s", agreed, found, incoming, some, Next(f), broken)
+			t.Fatalf("agreed %q, found %q, reported %q, %s: %q: %s", synced, found, incoming, some, Next(f), broken)
 		}
 	}
 }
@@ -217,7 +217,7 @@ func TestNextKeepsItsInvariants(t *testing.T) {
 func brokenInvariant(f Facts, s Step) string {
 	takesIn := s.Do >= DoRefuse || s.Do == DoFetch && !f.Change.Found
 	edited := f.Change.Found && f.Change.Cause == Edited
-	destroys := edited && !f.Change.BurstChecked && Destroys(f.Place.Synced, f.Change.Attrs)
+	destroys := edited && !f.Change.BurstChecked && Destroys(f.LocalState.Synced, f.Change.Attrs)
 	switch {
 	case (s.Do == DoNothing) != (s.Left == 0):
 		return "a path rests when nothing is left to do, and only then"
@@ -227,16 +227,16 @@ func brokenInvariant(f Facts, s Step) string {
 		return "no step asks for what is known"
 	case takesIn && (f.Change.Found || f.Reading != NotRead || f.Held == HeldForApproval):
 		return "no version comes in over what no peer knows"
-	case s.Do == DoPut && (f.Place.Ignored || f.Undoable || f.Node.Recovering && !f.undoes()):
+	case s.Do == DoPut && (f.LocalState.Ignored || f.Undoable || f.Node.Recovering && !f.undoes()):
 		return "the disk stays as it is where it is ignored, may be undone, or is not scanned after a crash"
-	case s.Do == DoPut && !f.Place.Content && !f.Incoming.Fetched:
+	case s.Do == DoPut && !f.LocalState.Content && !f.Incoming.Fetched:
 		return "nothing is put without its content"
 	case s.Do != DoPublish:
 	case destroys && f.Node.Burst != Go:
 		return "no content is destroyed at the peers before that is judged"
 	case f.Change.Old:
 		return "nothing is published that may be out of date"
-	case edited && differs(f.Place.Synced, f.Change.Attrs) && f.Node.Locks != NoLocks && f.Change.Lock != LockHad && !f.Change.LockSkipped:
+	case edited && differs(f.LocalState.Synced, f.Change.Attrs) && f.Node.Locks != NoLocks && f.Change.Lock != LockHad && !f.Change.LockSkipped:
 		return "no edit is published without its lock"
 	}
 	return ""

@@ -9,7 +9,7 @@ var publishUnlocked = Step{Do: DoPublish, Unlocked: true}
 // nextTable has the cases of Next: the synced version, the local change ("-": none), the announced version, further
 // facts (factWords), and the resulting step.
 var nextTable = []struct {
-	agreed, found, incoming, facts string
+	synced, found, incoming, facts string
 	want                           Step
 }{
 	// Nothing has changed, and nothing is announced.
@@ -63,7 +63,7 @@ var nextTable = []struct {
 	{"-", "b", "-", "below-file", do(DoRescan)},
 	{"dir O1", "gone", "-", "deletions", wait(ForDeletions)},
 
-	// A change has its lock, and a rival.
+	// A change has its lock, and a concurrent version.
 	{"a O1", "b", "c B2 O1", "had", publishAs(AsFound)}, // no base, no merge
 	{"a O1", "b", "c B2 O1", "had base copy", publishAs(AsFound)},
 	{"a O1", "b", "->c B2 O1", "had base", publishAs(AsFound)},

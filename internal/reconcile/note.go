@@ -15,10 +15,10 @@ import (
 // NotesDir is where the notes are in the tree. It does not exist on any disk.
 const NotesDir = ".resonate-moves"
 
-// A Note records a move, so that a node can repeat it whenever it hears of it: see Follow. In the tree it is a
+// A MoveNote records a move, so that a node can repeat it whenever it hears of it: see Follow. In the tree it is a
 // tombstone with one more field. So it is stored and relayed like any entry, also by releases that do not read it, and
-// it expires when every member has seen the move. A Note is immutable.
-type Note struct {
+// it expires when every member has seen the move. A MoveNote is immutable.
+type MoveNote struct {
 	Path  string        // in the tree
 	Entry *merkle.Entry // the same
 
@@ -68,7 +68,7 @@ const (
 )
 
 // NewNote returns the note of a move that is about to be made in t.
-func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Vector) *Note {
+func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Vector) *MoveNote {
 	floor := horizon.Meet(seen) // a new or restored node may lack what the others have
 	n := ExactNote(from, to, by)
 	n.State, n.TargetState = t.State(from), t.State(to)
@@ -94,17 +94,17 @@ func NewNote(t *merkle.Tree, from, to string, by Author, seen, horizon merkle.Ve
 }
 
 // AsEdited returns the note of a move of a file that is published together with an edit.
-func (n *Note) AsEdited() *Note {
-	return n.changed(func(n *Note) { n.Edited = true })
+func (n *MoveNote) AsEdited() *MoveNote {
+	return n.changed(func(n *MoveNote) { n.Edited = true })
 }
 
 // AsGivingWay returns the note of a move that gives way to winner.
-func (n *Note) AsGivingWay(winner *Note) *Note {
-	return n.changed(func(n *Note) { n.GivesWayTo = winner.rank() })
+func (n *MoveNote) AsGivingWay(winner *MoveNote) *MoveNote {
+	return n.changed(func(n *MoveNote) { n.GivesWayTo = winner.rank() })
 }
 
 // changed returns a copy of n with a change, or n if that would be too large.
-func (n *Note) changed(change func(*Note)) *Note {
+func (n *MoveNote) changed(change func(*MoveNote)) *MoveNote {
 	c := *n
 	if change(&c); !c.encode(n.Entry.Version) {
 		return n
@@ -113,8 +113,8 @@ func (n *Note) changed(change func(*Note)) *Note {
 }
 
 // ExactNote returns a note without an entry: of a move whose source is the same here as it was for the mover.
-func ExactNote(from, to string, by Author) *Note {
-	return &Note{Path: NotePath(by), From: from, To: to, By: by, Exact: true}
+func ExactNote(from, to string, by Author) *MoveNote {
+	return &MoveNote{Path: NotePath(by), From: from, To: to, By: by, Exact: true}
 }
 
 // NotePath returns the path of the note of a move.
@@ -158,7 +158,7 @@ func inTrash(path string) bool {
 }
 
 // encode sets the entry of n. It returns false if n is too large.
-func (n *Note) encode(v merkle.Version) bool {
+func (n *MoveNote) encode(v merkle.Version) bool {
 	if len(n.recent) > maxRecent || len(n.parents) > maxParents {
 		return false
 	}
@@ -173,7 +173,7 @@ var noteFormat = wire.Format{Err: merkle.ErrFormat}
 
 // ParseNote returns the note in the entry of a path, or nil if that is no valid note. The caller checks whether From
 // and To are allowed in a folder.
-func ParseNote(path string, e *merkle.Entry) *Note {
+func ParseNote(path string, e *merkle.Entry) *MoveNote {
 	if e == nil || e.Live() || !IsNotePath(path) {
 		return nil
 	}
@@ -184,8 +184,8 @@ func ParseNote(path string, e *merkle.Entry) *Note {
 }
 
 // NoteIn is ParseNote for an entry whose path is not known.
-func NoteIn(e *merkle.Entry) *Note {
-	n := &Note{Entry: e}
+func NoteIn(e *merkle.Entry) *MoveNote {
+	n := &MoveNote{Entry: e}
 	err := merkle.Fields(e.Append(nil), func(f wire.Field) error {
 		if f.Number == noteField {
 			return noteFormat.Decode(f.Bytes, n.fields)
@@ -213,13 +213,13 @@ func lastField(message []byte, number wire.Number) (value []byte) {
 	return value
 }
 
-func (n *Note) isEncodedIn(c merkle.Encoding) bool {
+func (n *MoveNote) isEncodedIn(c merkle.Encoding) bool {
 	var a, b [512]byte
 	return bytes.Equal(n.Entry.Append(a[:0]), c.Append(b[:0]))
 }
 
 // fields encodes or decodes a note. The numbers are part of the format.
-func (n *Note) fields(c *wire.Codec) {
+func (n *MoveNote) fields(c *wire.Codec) {
 	wire.String(c, sourceField, &n.From)
 	wire.String(c, 2, &n.To)
 	wire.Array(c, 3, n.By.Node[:])
@@ -248,7 +248,7 @@ func (n *Note) fields(c *wire.Codec) {
 	wire.Uint(c, 21, &n.GivesWayTo.Stamp)
 }
 
-func (n *Note) check() error {
+func (n *MoveNote) check() error {
 	badVersion := func(r recentVersion) bool { return r.entry == nil || len(r.paths)%len(pathKey{}) != 0 }
 	badParent := func(p parent) bool {
 		return !p.entry.IsDir() || uint64(p.length) >= uint64(len(n.To)) || n.To[p.length] != '/'
@@ -275,16 +275,16 @@ func isMovable(path string) bool {
 
 // Withdrawn reports whether nobody is to follow the move any more: a user has saved a file by way of a backup name, or
 // has deleted the new name. Such a note no longer describes its source.
-func (n *Note) Withdrawn() bool { return n.overtaken() && n.State.IsZero() }
+func (n *MoveNote) Withdrawn() bool { return n.overtaken() && n.State.IsZero() }
 
 // overtaken reports whether a user has used the old name again, or has deleted the new one. What is at the old name is
 // then not what was moved. The move is still followed, unless the note is also withdrawn.
-func (n *Note) overtaken() bool {
+func (n *MoveNote) overtaken() bool {
 	return n.Entry != nil && (n.Entry.Version.Author != n.By.Node || n.Entry.Version.Stamp != n.By.Stamp)
 }
 
 // Withdraw returns the note that replaces n because of the version v.
-func (n *Note) Withdraw(v merkle.Version) *Note {
+func (n *MoveNote) Withdraw(v merkle.Version) *MoveNote {
 	w := ExactNote(n.From, n.To, n.By)
 	w.Kind = n.Kind
 	w.encode(tombstoneAfter(n.Entry.Version.Vector, Author{Node: v.Author, Stamp: v.Stamp}).Version)
@@ -293,7 +293,7 @@ func (n *Note) Withdraw(v merkle.Version) *Note {
 
 // Awaiting returns n so that it does not expire before every member has seen a later move of the same source. The
 // author of n needs it to give way.
-func (n *Note) Awaiting(later *Note) *Note {
+func (n *MoveNote) Awaiting(later *MoveNote) *MoveNote {
 	kept, v := *n, n.Entry.Version
 	v.Vector = v.Vector.With(later.By.Node, later.By.Stamp)
 	kept.Entry = n.Entry.WithVersion(v)
@@ -301,19 +301,19 @@ func (n *Note) Awaiting(later *Note) *Note {
 }
 
 // SeenBy reports whether the version e, which may be nil, has seen the move.
-func (n *Note) SeenBy(e *merkle.Entry) bool { return e != nil && n.In(e.Version.Vector) }
+func (n *MoveNote) SeenBy(e *merkle.Entry) bool { return e != nil && n.In(e.Version.Vector) }
 
 // In reports whether a vector includes the move.
-func (n *Note) In(v merkle.Vector) bool { return v.Of(n.By.Node) >= n.By.Stamp }
+func (n *MoveNote) In(v merkle.Vector) bool { return v.Of(n.By.Node) >= n.By.Stamp }
 
 // Vacated reports whether nothing is left at the old name in a tree.
-func (n *Note) Vacated(t *merkle.Tree) bool { return !t.Get(n.From).Live() && !t.HasLive(n.From) }
+func (n *MoveNote) Vacated(t *merkle.Tree) bool { return !t.Get(n.From).Live() && !t.HasLive(n.From) }
 
 // NewName returns the name after the move of a path at or below From.
-func (n *Note) NewName(path string) string { return n.To + path[len(n.From):] }
+func (n *MoveNote) NewName(path string) string { return n.To + path[len(n.From):] }
 
 // CompareNotes orders notes as they are followed.
-func CompareNotes(a, b *Note) int {
+func CompareNotes(a, b *MoveNote) int {
 	return cmp.Or(cmp.Compare(a.By.Stamp, b.By.Stamp), bytes.Compare(a.By.Node[:], b.By.Node[:]))
 }
 

@@ -18,7 +18,7 @@ const (
 )
 
 // PlainNote returns a note of any kind but Whole, or nil if a note cannot have these names.
-func PlainNote(kind NoteKind, from, to string, by Author) *Note {
+func PlainNote(kind NoteKind, from, to string, by Author) *MoveNote {
 	n := ExactNote(from, to, Author{Node: by.Node, Stamp: by.Stamp, Token: by.Token})
 	n.Kind = kind
 	if !n.encode(tombstoneAfter(nil, Author{Node: by.Node, Stamp: by.Stamp}).Version) || n.check() != nil {

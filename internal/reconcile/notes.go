@@ -9,19 +9,19 @@ import (
 	"resonate/merkle"
 )
 
-// Notes is a set of notes, indexed by their names. The zero value is empty.
+// MoveNotes is a set of notes, indexed by their names. The zero value is empty.
 //
 // A member that stays away keeps every note from expiring. So the set stores no names, only their hashes, and after
 // PutShared not even the note: it is parsed from the tree's memory when it is asked for. Two results may therefore be
 // different pointers to one note, and such a set is not safe for concurrent reads.
-type Notes struct {
+type MoveNotes struct {
 	rows  []noteRow
 	count int
 	free  rowID // the first unused row
 
-	last         map[uint32]rowID // by the key of a list, its latest row
-	leadToTarget map[string]int   // the directories above the targets of the notes that are not withdrawn
-	parsed       map[rowID]*Note  // at most maxParsed, of rows without a note
+	last         map[uint32]rowID    // by the key of a list, its latest row
+	leadToTarget map[string]int      // the directories above the targets of the notes that are not withdrawn
+	parsed       map[rowID]*MoveNote // at most maxParsed, of rows without a note
 }
 
 // A rowID is an index of Notes.rows, plus one. Zero is no row.
@@ -29,7 +29,7 @@ type rowID int32
 
 // A noteRow holds one note, or is unused and zero but for before[byPath], the next unused one.
 type noteRow struct {
-	note      *Note // nil: it has to be parsed from encoding
+	note      *MoveNote // nil: it has to be parsed from encoding
 	encoding  merkle.Encoding
 	before    [3]rowID // the previous rows of its lists, by listKind.link
 	used      bool
@@ -63,7 +63,7 @@ func (k listKind) link() listKind {
 	return k
 }
 
-func (k listKind) nameOf(n *Note) string {
+func (k listKind) nameOf(n *MoveNote) string {
 	switch k {
 	case byPath:
 		return n.Path
@@ -81,8 +81,8 @@ func (r *noteRow) lists() []listKind {
 }
 
 // NotesOf returns the notes in a tree.
-func NotesOf(t *merkle.Tree) *Notes {
-	s := new(Notes)
+func NotesOf(t *merkle.Tree) *MoveNotes {
+	s := new(MoveNotes)
 	for path, e := range t.All(NotesDir) {
 		if n := ParseNote(path, e); n != nil {
 			s.Put(n)
@@ -91,10 +91,10 @@ func NotesOf(t *merkle.Tree) *Notes {
 	return s
 }
 
-func (s *Notes) row(id rowID) *noteRow { return &s.rows[id-1] }
+func (s *MoveNotes) row(id rowID) *noteRow { return &s.rows[id-1] }
 
 // note returns the note of a row that is in use.
-func (s *Notes) note(id rowID) *Note {
+func (s *MoveNotes) note(id rowID) *MoveNote {
 	r := s.row(id)
 	if r.note != nil {
 		return r.note
@@ -107,7 +107,7 @@ func (s *Notes) note(id rowID) *Note {
 	return n
 }
 
-func (s *Notes) keepParsed(id rowID, n *Note) {
+func (s *MoveNotes) keepParsed(id rowID, n *MoveNote) {
 	if len(s.parsed) >= maxParsed {
 		clear(s.parsed)
 	}
@@ -115,8 +115,8 @@ func (s *Notes) keepParsed(id rowID, n *Note) {
 }
 
 // listed yields the notes of the list of a name, the latest first.
-func (s *Notes) listed(k listKind, name string) iter.Seq2[rowID, *Note] {
-	return func(yield func(rowID, *Note) bool) {
+func (s *MoveNotes) listed(k listKind, name string) iter.Seq2[rowID, *MoveNote] {
+	return func(yield func(rowID, *MoveNote) bool) {
 		if s.count == 0 {
 			return
 		}
@@ -133,7 +133,7 @@ func (s *Notes) listed(k listKind, name string) iter.Seq2[rowID, *Note] {
 }
 
 // list returns them in the order in which they were put.
-func (s *Notes) list(k listKind, name string) (notes []*Note) {
+func (s *MoveNotes) list(k listKind, name string) (notes []*MoveNote) {
 	for _, n := range s.listed(k, name) {
 		notes = append(notes, n)
 	}
@@ -142,10 +142,10 @@ func (s *Notes) list(k listKind, name string) (notes []*Note) {
 }
 
 // Len returns the number of notes.
-func (s *Notes) Len() int { return s.count }
+func (s *MoveNotes) Len() int { return s.count }
 
 // Get returns the note with a path, or nil.
-func (s *Notes) Get(path string) *Note {
+func (s *MoveNotes) Get(path string) *MoveNote {
 	for _, n := range s.listed(byPath, path) {
 		return n
 	}
@@ -153,8 +153,8 @@ func (s *Notes) Get(path string) *Note {
 }
 
 // All yields the notes in no order. The caller may remove them meanwhile.
-func (s *Notes) All() iter.Seq[*Note] {
-	return func(yield func(*Note) bool) {
+func (s *MoveNotes) All() iter.Seq[*MoveNote] {
+	return func(yield func(*MoveNote) bool) {
 		for id := rowID(1); int(id) <= len(s.rows); id++ {
 			if s.row(id).used && !yield(s.note(id)) {
 				return
@@ -164,10 +164,10 @@ func (s *Notes) All() iter.Seq[*Note] {
 }
 
 // Sorted returns the notes in the order in which they are followed.
-func (s *Notes) Sorted() []*Note { return slices.SortedFunc(s.All(), CompareNotes) }
+func (s *MoveNotes) Sorted() []*MoveNote { return slices.SortedFunc(s.All(), CompareNotes) }
 
 // Unseen is Sorted for the notes whose entries in t are not covered by seen. It parses no other.
-func (s *Notes) Unseen(t *merkle.Tree, seen merkle.Vector) (notes []*Note) {
+func (s *MoveNotes) Unseen(t *merkle.Tree, seen merkle.Vector) (notes []*MoveNote) {
 	for name := range t.UnseenIn(NotesDir, seen) {
 		if n := s.Get(merkle.Join(NotesDir, name)); n != nil {
 			notes = append(notes, n)
@@ -178,10 +178,10 @@ func (s *Notes) Unseen(t *merkle.Tree, seen merkle.Vector) (notes []*Note) {
 }
 
 // Put adds a note, or replaces its earlier version.
-func (s *Notes) Put(n *Note) { s.put(n) }
+func (s *MoveNotes) Put(n *MoveNote) { s.put(n) }
 
 // PutShared is Put for a note whose entry is in t. The set then takes a small part of the memory.
-func (s *Notes) PutShared(t *merkle.Tree, n *Note) {
+func (s *MoveNotes) PutShared(t *merkle.Tree, n *MoveNote) {
 	id := s.put(n)
 	if encoding, ok := t.Encoding(n.Path); ok && n.check() == nil && n.isEncodedIn(encoding) {
 		r := s.row(id)
@@ -190,9 +190,9 @@ func (s *Notes) PutShared(t *merkle.Tree, n *Note) {
 	}
 }
 
-func (s *Notes) put(n *Note) rowID {
+func (s *MoveNotes) put(n *MoveNote) rowID {
 	if s.Remove(n.Path); s.count == 0 {
-		*s = Notes{last: make(map[uint32]rowID), leadToTarget: make(map[string]int), parsed: make(map[rowID]*Note)}
+		*s = MoveNotes{last: make(map[uint32]rowID), leadToTarget: make(map[string]int), parsed: make(map[rowID]*MoveNote)}
 	}
 	id := s.free
 	if id != 0 {
@@ -217,16 +217,16 @@ func (s *Notes) put(n *Note) rowID {
 }
 
 // Remove removes the note with a path, if there is one.
-func (s *Notes) Remove(path string) {
+func (s *MoveNotes) Remove(path string) {
 	for id, n := range s.listed(byPath, path) {
 		s.remove(id, n)
 		return
 	}
 }
 
-func (s *Notes) remove(id rowID, n *Note) {
+func (s *MoveNotes) remove(id rowID, n *MoveNote) {
 	if s.count--; s.count == 0 {
-		*s = Notes{} // a map never shrinks by itself
+		*s = MoveNotes{} // a map never shrinks by itself
 		return
 	}
 	r := s.row(id)
@@ -245,7 +245,7 @@ func (s *Notes) remove(id rowID, n *Note) {
 	r.before[byPath], s.free = s.free, id
 }
 
-func (s *Notes) unlist(k listKind, key uint32, id rowID) {
+func (s *MoveNotes) unlist(k listKind, key uint32, id rowID) {
 	link := k.link()
 	switch later, before := s.last[key], s.row(id).before[link]; {
 	case later != id:
@@ -261,27 +261,27 @@ func (s *Notes) unlist(k listKind, key uint32, id rowID) {
 }
 
 // WithdrawnAbove yields the withdrawn notes whose source is path, or a directory above it.
-func (s *Notes) WithdrawnAbove(path string) iter.Seq[*Note] {
+func (s *MoveNotes) WithdrawnAbove(path string) iter.Seq[*MoveNote] {
 	return s.listedAbove(withdrawnBySource, path)
 }
 
 // The following methods leave out withdrawn notes.
 
 // From returns the notes whose source is path.
-func (s *Notes) From(path string) []*Note { return s.list(bySource, path) }
+func (s *MoveNotes) From(path string) []*MoveNote { return s.list(bySource, path) }
 
 // To returns the notes whose target is path.
-func (s *Notes) To(path string) []*Note { return s.list(byTarget, path) }
+func (s *MoveNotes) To(path string) []*MoveNote { return s.list(byTarget, path) }
 
 // FromAbove yields the notes whose source is path, or a directory above it.
-func (s *Notes) FromAbove(path string) iter.Seq[*Note] { return s.listedAbove(bySource, path) }
+func (s *MoveNotes) FromAbove(path string) iter.Seq[*MoveNote] { return s.listedAbove(bySource, path) }
 
 // ToAbove yields the notes whose target is path, or a directory above it.
-func (s *Notes) ToAbove(path string) iter.Seq[*Note] { return s.listedAbove(byTarget, path) }
+func (s *MoveNotes) ToAbove(path string) iter.Seq[*MoveNote] { return s.listedAbove(byTarget, path) }
 
 // BeforeMoves returns the version that the file at path had before the moves that have led to v, or else v. It has only
 // a vector if every member had it.
-func (s *Notes) BeforeMoves(path string, v merkle.Version) merkle.Version {
+func (s *MoveNotes) BeforeMoves(path string, v merkle.Version) merkle.Version {
 	for n := range s.ToAbove(path) {
 		if n.By.Node != v.Author || n.By.Stamp != v.Stamp || n.Exact || n.Edited {
 			continue
@@ -295,10 +295,10 @@ func (s *Notes) BeforeMoves(path string, v merkle.Version) merkle.Version {
 }
 
 // HasTargetBelow reports whether the target of a note is below a directory.
-func (s *Notes) HasTargetBelow(dir string) bool { return s.leadToTarget[dir] > 0 }
+func (s *MoveNotes) HasTargetBelow(dir string) bool { return s.leadToTarget[dir] > 0 }
 
-func (s *Notes) listedAbove(k listKind, path string) iter.Seq[*Note] {
-	return func(yield func(*Note) bool) {
+func (s *MoveNotes) listedAbove(k listKind, path string) iter.Seq[*MoveNote] {
+	return func(yield func(*MoveNote) bool) {
 		for at := path; at != "" && s.count > 0; at = parentOf(at) {
 			for _, n := range s.list(k, at) {
 				if !yield(n) {
@@ -310,7 +310,7 @@ func (s *Notes) listedAbove(k listKind, path string) iter.Seq[*Note] {
 }
 
 // sources yields the source of each note that is not withdrawn. It parses no note.
-func (s *Notes) sources() iter.Seq2[rowID, string] {
+func (s *MoveNotes) sources() iter.Seq2[rowID, string] {
 	return func(yield func(rowID, string) bool) {
 		var encoded []byte
 		for id := rowID(1); int(id) <= len(s.rows); id++ {
@@ -332,7 +332,7 @@ func (s *Notes) sources() iter.Seq2[rowID, string] {
 }
 
 // isAlone reports whether no other note has the source of a row, or a directory above it. An equal hash counts as one.
-func (s *Notes) isAlone(id rowID, source string) bool {
+func (s *MoveNotes) isAlone(id rowID, source string) bool {
 	for dir := range upwards(parentOf(source)) {
 		if s.last[bySource.key(dir)] != 0 {
 			return false

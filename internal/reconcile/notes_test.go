@@ -21,15 +21,15 @@ func TestNotesAgainstAList(t *testing.T) {
 		return fmt.Sprintf("d%d/%d", random.IntN(3), random.IntN(400))
 	}
 	var tree merkle.Tree
-	var set Notes
-	var list []*Note // in the order in which they were put
-	check := func(what string, got []*Note, match func(*Note) bool) {
+	var set MoveNotes
+	var list []*MoveNote // in the order in which they were put
+	check := func(what string, got []*MoveNote, match func(*MoveNote) bool) {
 		t.Helper()
-		want := slices.DeleteFunc(slices.Clone(list), func(n *Note) bool { return !match(n) })
+		want := slices.DeleteFunc(slices.Clone(list), func(n *MoveNote) bool { return !match(n) })
 		if what == "All" || what == "Unseen" {
 			slices.SortFunc(want, CompareNotes)
 		}
-		if !slices.EqualFunc(got, want, func(a, b *Note) bool { return a.To == b.To && merkle.SameEntry(a.Entry, b.Entry) }) {
+		if !slices.EqualFunc(got, want, func(a, b *MoveNote) bool { return a.To == b.To && merkle.SameEntry(a.Entry, b.Entry) }) {
 			t.Fatalf("%s returns %d notes, want %d, or others", what, len(got), len(want))
 		}
 	}
@@ -56,13 +56,13 @@ func TestNotesAgainstAList(t *testing.T) {
 		}
 		n = list[random.IntN(len(list))]
 		seen := merkle.Vector{{Node: by.Node, Stamp: stamp / 2}}
-		check("Get", []*Note{set.Get(n.Path)}, func(k *Note) bool { return k == n })
-		check("From", set.From(n.From), func(k *Note) bool { return k.From == n.From && !k.Withdrawn() })
-		check("To", set.To(n.To), func(k *Note) bool { return k.To == n.To && !k.Withdrawn() })
-		check("WithdrawnAbove", slices.Collect(set.WithdrawnAbove(n.From+"/f")), func(k *Note) bool { return k.From == n.From && k.Withdrawn() })
+		check("Get", []*MoveNote{set.Get(n.Path)}, func(k *MoveNote) bool { return k == n })
+		check("From", set.From(n.From), func(k *MoveNote) bool { return k.From == n.From && !k.Withdrawn() })
+		check("To", set.To(n.To), func(k *MoveNote) bool { return k.To == n.To && !k.Withdrawn() })
+		check("WithdrawnAbove", slices.Collect(set.WithdrawnAbove(n.From+"/f")), func(k *MoveNote) bool { return k.From == n.From && k.Withdrawn() })
 		if stamp%500 == 0 {
-			check("All", set.Sorted(), func(*Note) bool { return true })
-			check("Unseen", set.Unseen(&tree, seen), func(k *Note) bool { return !seen.Covers(k.Entry.Version.Vector) })
+			check("All", set.Sorted(), func(*MoveNote) bool { return true })
+			check("Unseen", set.Unseen(&tree, seen), func(k *MoveNote) bool { return !seen.Covers(k.Entry.Version.Vector) })
 		}
 	}
 	for n := range set.All() {
@@ -74,8 +74,8 @@ func TestNotesAgainstAList(t *testing.T) {
 }
 
 // renameMails has a node rename files one by one, as a mail program does.
-func renameMails(count int) (*merkle.Tree, *Notes) {
-	tree, set, self := new(merkle.Tree), new(Notes), merkle.NodeID{0xa1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
+func renameMails(count int) (*merkle.Tree, *MoveNotes) {
+	tree, set, self := new(merkle.Tree), new(MoveNotes), merkle.NodeID{0xa1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 	floor := merkle.Vector{{Node: merkle.NodeID{1}, Stamp: 1 << 50}, {Node: merkle.NodeID{2}, Stamp: 1 << 50}, {Node: self, Stamp: 1 << 50}}
 	for i := range count {
 		made, by := Author{Node: self, Stamp: 1<<50 + merkle.Stamp(i+1)*1e6}, Author{Node: self, Stamp: 1<<50 + merkle.Stamp(i+1)*1e6 + 4321}
@@ -117,7 +117,7 @@ func TestOrdinaryRenamesAreNotParsed(t *testing.T) {
 	tree, set := renameMails(500)
 	last := set.Sorted()[499]
 	clear(set.parsed)
-	splits, unseen := set.SplitsIn(tree, func(*Note) bool { return true }), set.Unseen(tree, last.Seen)
+	splits, unseen := set.SplitsIn(tree, func(*MoveNote) bool { return true }), set.Unseen(tree, last.Seen)
 	if len(splits) != 0 || len(unseen) != 1 || len(set.parsed) > 5 { // the hashes of two names may be equal
 		t.Errorf("%d splits, %d unseen and %d parsed notes, want 0, 1 and 1", len(splits), len(unseen), len(set.parsed))
 	}

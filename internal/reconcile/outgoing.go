@@ -31,7 +31,7 @@ func (f *Facts) publish() Step {
 	case !f.Examined:
 		return do(DoExamine)
 	}
-	destroys := !c.BurstChecked && Destroys(f.Place.Synced, c.Attrs) && !Fills(f.Place.Synced, c.Attrs)
+	destroys := !c.BurstChecked && Destroys(f.LocalState.Synced, c.Attrs) && !Fills(f.LocalState.Synced, c.Attrs)
 	switch {
 	case destroys && burst == Unchecked:
 		return do(DoCheckBurst)
@@ -40,7 +40,7 @@ func (f *Facts) publish() Step {
 	case burst == Wait && (destroys || !c.BurstChecked && c.Attrs == nil):
 		return wait(ForBurst)
 	// A peer would remove the file to make room for the directory's contents.
-	case burst == Wait && f.Place.ParentUnchecked:
+	case burst == Wait && f.LocalState.ParentUnchecked:
 		return wait(ForBurst)
 	case burst == Wait && c.Together: // some of its batch may be among those that wait
 		return wait(ForBurst)
@@ -65,7 +65,7 @@ func (f *Facts) lock() Step {
 		return do(DoPublish)
 	case locks == LocksGranted && c.Lock == LockUntried:
 		return do(DoTakeLock)
-	case c.Lock == LockHad && f.Rival.Entry != nil:
+	case c.Lock == LockHad && f.Concurrent.Entry != nil:
 		return f.rebase()
 	case c.Lock == LockHad:
 		return do(DoPublish)
@@ -77,10 +77,11 @@ func (f *Facts) lock() Step {
 	return wait(ForMajority)
 }
 
-// withoutLock continues publish for a change that gets no lock. It has a rival only if that is from a store.
+// withoutLock continues publish for a change that gets no lock. It has a concurrent version only if that is from a
+// store.
 func (f *Facts) withoutLock() Step {
 	s := do(DoPublish)
-	if f.Rival.Entry != nil {
+	if f.Concurrent.Entry != nil {
 		s = f.rebase()
 	}
 	s.Unlocked = s.Do == DoPublish
@@ -89,7 +90,7 @@ func (f *Facts) withoutLock() Step {
 
 // needsLock reports whether a change really changes something, and is not merely implied by peers' versions.
 func (f *Facts) needsLock() bool {
-	c, p := &f.Change, &f.Place
+	c, p := &f.Change, &f.LocalState
 	return c.Cause == LockedMerge || c.Cause == Edited && (Unseen(p.Synced, p.OnDisk, c.Attrs) || differs(p.Synced, c.Attrs))
 }
 
@@ -107,36 +108,37 @@ func (f *Facts) inOrder(s Step) Step {
 	return s
 }
 
-// An Outcome is the result of combining a change with its rival. Every outcome but AsFound has seen both.
+// An Outcome is the result of combining a change with its concurrent version. Every outcome but AsFound has seen both.
 type Outcome uint8
 
 // The outcomes.
 const (
 	AsFound        Outcome = iota // the change alone; the conflict is resolved without a merge
 	OnTop                         // the change, with the metadata of both if the texts were merged
-	MergedMetadata                // the change, with the metadata that the rival has changed
-	Beside                        // the change, and the rival becomes a conflict copy
+	MergedMetadata                // the change, with the metadata that the concurrent version has changed
+	Beside                        // the change, and the concurrent version becomes a conflict copy
 	Merged                        // a merge of both texts
-	Theirs                        // the rival
-	TheirContent                  // the rival's content, with the metadata that was changed here
+	Theirs                        // the concurrent version
+	TheirContent                  // the concurrent version's content, with the metadata that was changed here
 )
 
 const (
-	// RebaseTime is how long a change waits under its lock for the content of a rival that it would merge with.
+	// RebaseTime is how long a change waits under its lock for the content of a concurrent version that it would merge
+	// with.
 	RebaseTime = 10 * time.Second
-	// rebaseTries is how often fetching a rival's content may fail under the lock. A failure means that its author has
-	// changed it again. That node is waiting for the lock, and will merge the two itself.
+	// rebaseTries is how often fetching a concurrent version's content may fail under the lock. A failure means that
+	// its author has changed it again. That node is waiting for the lock, and will merge the two itself.
 	rebaseTries = 1
 )
 
-// rebase continues publish for a change that has its lock, and a rival.
+// rebase continues publish for a change that has its lock, and a concurrent version.
 func (f *Facts) rebase() Step {
-	v, goal := &f.Rival, f.goal()
+	v, goal := &f.Concurrent, f.goal()
 	publish := func(o Outcome) Step { return Step{Do: DoPublish, Outcome: o} }
 	switch {
 	case goal != Merged && goal != TheirContent && (goal != Theirs || v.Entry.Kind != merkle.File):
 		return publish(goal)
-	// From here on, the goal needs the rival's content.
+	// From here on, the goal needs the concurrent version's content.
 	case v.Text == TextMerged:
 		return publish(Merged)
 	case v.Text == TextAsFound:
@@ -164,7 +166,7 @@ func (f *Facts) rebase() Step {
 // goal returns the outcome of a rebase if all goes well. If one side has changed only metadata, the two are combined,
 // whatever the content. Otherwise the policy decides.
 func (f *Facts) goal() Outcome {
-	mine, v, base := f.Change.Attrs, f.Rival.Entry, f.Rival.Base
+	mine, v, base := f.Change.Attrs, f.Concurrent.Entry, f.Concurrent.Base
 	files := base != nil && mine.Kind == merkle.File && v.Kind == merkle.File && mine.Link.IsZero() && v.Link.IsZero()
 	switch {
 	case files && v.Content == base.Content:
@@ -181,8 +183,8 @@ func (f *Facts) goal() Outcome {
 
 // latest is goal for KeepLatest: the content that was changed last wins, whichever had the lock first.
 func (f *Facts) latest() Outcome {
-	mine, v := f.Change.Attrs, f.Rival.Entry
-	last := f.Change.Cause != LockedMerge || f.Rival.Loses
+	mine, v := f.Change.Attrs, f.Concurrent.Entry
+	last := f.Change.Cause != LockedMerge || f.Concurrent.Loses
 	if v.Kind == merkle.File && mine.Kind == merkle.File && v.MTime != mine.MTime {
 		last = mine.MTime > v.MTime
 	}

@@ -11,7 +11,7 @@ import (
 	"resonate/merkle"
 )
 
-// A replica is a node of the model: what it has agreed, path by path, and what it has seen.
+// A replica is a node of the model: what it has synced, path by path, and what it has seen.
 type replica struct {
 	at   map[string]*merkle.Entry
 	seen merkle.Vector

@@ -95,7 +95,7 @@ func Rebase(mine, theirs *merkle.Entry, have *merkle.Attributes, by Author) *mer
 	case merkle.SameContent(mine, e):
 		e.Version.Content = mine.Version.Origin()
 	}
-	return WithDoubt(e, joinDoubts(merkle.Version{Vector: mine.Version.Vector}, theirs.Version))
+	return WithUncertainty(e, joinUncertainties(merkle.Version{Vector: mine.Version.Vector}, theirs.Version))
 }
 
 // MergeMetadata returns mine, but takes the mode, owner and extended attributes from theirs where mine has not changed

@@ -1,6 +1,6 @@
 // Package reconcile decides what to do when the local file, the synced version and a peer's version of a path differ.
-// It is pure: its functions turn values into a plan, and the caller acts on it. In the names of this package, "agreed"
-// means synced, and "incoming" means announced by a peer.
+// It is pure: its functions turn values into a plan, and the caller acts on it. In the names of this package,
+// "incoming" means announced by a peer.
 //
 // Next is the entry point: from the Facts of a path it returns the one Step to take there now. A replica calls it
 // before it publishes, fetches or applies anything, and to show the user what a path is waiting for.
@@ -18,9 +18,9 @@
 //   - Whether a file is another one than the last of its name, and when an empty file yields: created.go.
 //   - Which changes do not revive a deleted directory: [IsByProduct].
 //   - Which files make no conflict copies: desktop.go, git.go.
-//   - How attributes that one disk cannot store survive a first contact: plain.go.
-//   - What becomes of the files that a joining node brings: brought.go.
-//   - The base of edits after two equal merges: joint.go.
+//   - How attributes that one disk cannot store survive a first contact: equalcontent.go.
+//   - What becomes of the files that a joining node brings: joinfiles.go.
+//   - The base of edits after two equal merges: mergedbase.go.
 package reconcile
 
 import (
@@ -49,11 +49,11 @@ type Uncertainty struct {
 	First merkle.Stamp // the first stamp of its current run
 }
 
-// Publish returns the new entry for a path that now has the attributes have, and whose synced version is agreed. It
-// returns nil if nothing has changed. have is nil if the path does not exist, and agreed is nil if it never had an
+// Publish returns the new entry for a path that now has the attributes have, and whose synced version is synced. It
+// returns nil if nothing has changed. have is nil if the path does not exist, and synced is nil if it never had an
 // entry. Pass a directory that is implied by its contents as if it had been found.
-func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.Entry {
-	if !differs(agreed, have) {
+func Publish(synced *merkle.Entry, have *merkle.Attributes, by Author) *merkle.Entry {
+	if !differs(synced, have) {
 		return nil
 	}
 	e := &merkle.Entry{Kind: merkle.Tombstone}
@@ -61,14 +61,14 @@ func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 		e.Attributes = *have
 	}
 	var seen merkle.Vector
-	if agreed != nil {
-		seen = agreed.Version.Vector
+	if synced != nil {
+		seen = synced.Version.Vector
 	}
 	e.Version = merkle.Version{Vector: seen.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token}
-	if agreed.Live() && merkle.SameContent(agreed, e) {
-		e.Version.Content = agreed.Version.Origin()
+	if synced.Live() && merkle.SameContent(synced, e) {
+		e.Version.Content = synced.Version.Origin()
 	}
-	if e.Version.Created = createdOf(agreed); agreed != nil && !agreed.Live() && e.Kind == merkle.File {
+	if e.Version.Created = createdOf(synced); synced != nil && !synced.Live() && e.Kind == merkle.File {
 		e.Version.Created = merkle.Creation{Component: e.Version.Origin()}
 	}
 	return e
@@ -95,7 +95,7 @@ func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 		Vector: e.Version.Vector.Join(target).With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token,
 		Created: createdOf(stood),
 	})
-	return WithDoubt(moved, merkle.Doubt{Gaps: gapsOfMove(e.Version.Vector, target, by)})
+	return WithUncertainty(moved, merkle.Uncertainty{Gaps: gapsOfMove(e.Version.Vector, target, by)})
 }
 
 // MovedOver is Moved for a rename that peers receive as a new version of the destination. The source's stamps belong to
@@ -109,12 +109,12 @@ func MovedOver(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	return Moved(e.WithVersion(merkle.Version{Vector: authors}), stood, by)
 }
 
-// differs reports whether have (nil if the path does not exist) differs from agreed, the synced version.
-func differs(agreed *merkle.Entry, have *merkle.Attributes) bool {
-	if have == nil || !agreed.Live() {
-		return have != nil || agreed.Live()
+// differs reports whether have (nil if the path does not exist) differs from the synced version.
+func differs(synced *merkle.Entry, have *merkle.Attributes) bool {
+	if have == nil || !synced.Live() {
+		return have != nil || synced.Live()
 	}
-	return !same(&agreed.Attributes, have)
+	return !same(&synced.Attributes, have)
 }
 
 // same reports whether two sets of attributes are equal. For metadata that a node cannot read or set, it passes the
@@ -178,7 +178,7 @@ func join(winner, loser *merkle.Entry) *merkle.Entry {
 	if v.Locked != 0 && !loser.Live() {
 		v.Locked = merkle.LockedAndKept
 	}
-	return WithDoubt(winner.WithVersion(v), joinDoubts(winner.Version, loser.Version))
+	return WithUncertainty(winner.WithVersion(v), joinUncertainties(winner.Version, loser.Version))
 }
 
 // needsCopy reports whether the loser has content that the winner neither has nor has seen. Equal content or a metadata
@@ -278,16 +278,16 @@ func OwnCopyPath(path string, self merkle.NodeID, stamp merkle.Stamp) string {
 	return ConflictPath(path, &merkle.Entry{Version: merkle.Version{Author: self, Stamp: stamp}})
 }
 
-// MarkReplaced returns the new version e of a file with Version.Replaced set. agreed is the previous version, and other
+// MarkReplaced returns the new version e of a file with Version.Replaced set. synced is the previous version, and other
 // says that e is a different file, not an edit of it. An earlier replacement is passed on until every member has seen
 // it.
-func MarkReplaced(e, agreed *merkle.Entry, other bool, horizon merkle.Vector) *merkle.Entry {
-	if e == nil || e.Kind != merkle.File || agreed == nil {
+func MarkReplaced(e, synced *merkle.Entry, other bool, horizon merkle.Vector) *merkle.Entry {
+	if e == nil || e.Kind != merkle.File || synced == nil {
 		return e
 	}
 	v := e.Version
-	switch last := agreed.Version.Replaced; {
-	case other || agreed.Kind != merkle.File:
+	switch last := synced.Version.Replaced; {
+	case other || synced.Kind != merkle.File:
 		v.Replaced = merkle.Component{Node: v.Author, Stamp: v.Stamp}
 	case horizon.Of(last.Node) < last.Stamp:
 		v.Replaced = last
@@ -297,8 +297,8 @@ func MarkReplaced(e, agreed *merkle.Entry, other bool, horizon merkle.Vector) *m
 	return e.WithVersion(v)
 }
 
-// EditsInPlace reports whether the version e is the same file as agreed, with different content.
-func EditsInPlace(agreed, e *merkle.Entry) bool {
+// EditsInPlace reports whether the version e is the same file as synced, with different content.
+func EditsInPlace(synced, e *merkle.Entry) bool {
 	last := e.Version.Replaced
-	return agreed.Live() && agreed.Kind == merkle.File && e.Kind == merkle.File && agreed.Version.Vector.Of(last.Node) >= last.Stamp
+	return synced.Live() && synced.Kind == merkle.File && e.Kind == merkle.File && synced.Version.Vector.Of(last.Node) >= last.Stamp
 }

@@ -10,9 +10,9 @@ import (
 // version for an edit.
 func TestEditsInPlace(t *testing.T) {
 	node := merkle.NodeID{1}
-	next := func(agreed *merkle.Entry, stamp merkle.Stamp, other bool, horizon merkle.Vector) *merkle.Entry {
+	next := func(synced *merkle.Entry, stamp merkle.Stamp, other bool, horizon merkle.Vector) *merkle.Entry {
 		have := &merkle.Attributes{Kind: merkle.File, Size: 1, Content: merkle.Hash{byte(stamp)}}
-		e := MarkReplaced(Publish(agreed, have, Author{Node: node, Stamp: stamp}), agreed, other, horizon)
+		e := MarkReplaced(Publish(synced, have, Author{Node: node, Stamp: stamp}), synced, other, horizon)
 		decoded, err := merkle.DecodeEntry(e.Append(nil))
 		if err != nil {
 			t.Fatal(err)

@@ -20,7 +20,7 @@ func (s Split) In(t *merkle.Tree) bool {
 }
 
 // EndedBy reports whether a note says that a user wants both names.
-func (s Split) EndedBy(n *Note) bool {
+func (s Split) EndedBy(n *MoveNote) bool {
 	reused := n.overtaken() && s.Old == n.From
 	return (n.Withdrawn() || reused) && slices.Contains(s.Notes[:], n.Path) ||
 		n.Kind == KeptBoth && pairOf(n.From, n.To) == pairOf(s.Old, s.New)
@@ -40,7 +40,7 @@ func kindAt(t *merkle.Tree, path string) merkle.Kind {
 func pairOf(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
 
 // Splits returns the splits that the moves can cause whose notes match. The caller checks which are In the tree.
-func (s *Notes) Splits(t *merkle.Tree, match func(*Note) bool) (list []Split) {
+func (s *MoveNotes) Splits(t *merkle.Tree, match func(*MoveNote) bool) (list []Split) {
 	for id := range s.sources() {
 		list = s.appendSplits(list, t, s.note(id), match)
 	}
@@ -49,7 +49,7 @@ func (s *Notes) Splits(t *merkle.Tree, match func(*Note) bool) (list []Split) {
 
 // SplitsIn returns those of Splits that are In the tree. It does not parse the note of an ordinary rename, whose old
 // name is free, and which no other move concerns.
-func (s *Notes) SplitsIn(t *merkle.Tree, match func(*Note) bool) (list []Split) {
+func (s *MoveNotes) SplitsIn(t *merkle.Tree, match func(*MoveNote) bool) (list []Split) {
 	for id, source := range s.sources() {
 		if !s.isAlone(id, source) || kindAt(t, source) != 0 {
 			list = s.appendSplits(list, t, s.note(id), match)
@@ -58,9 +58,10 @@ func (s *Notes) SplitsIn(t *merkle.Tree, match func(*Note) bool) (list []Split) 
 	return slices.DeleteFunc(list, func(split Split) bool { return !split.In(t) })
 }
 
-// appendSplits appends the splits of n alone, with the moves of directories above it, and with its earlier rivals.
-func (s *Notes) appendSplits(list []Split, t *merkle.Tree, n *Note, match func(*Note) bool) []Split {
-	add := func(split Split, since *Note) {
+// appendSplits appends the splits of n alone, with the moves of directories above it, and with its earlier competing
+// moves.
+func (s *MoveNotes) appendSplits(list []Split, t *merkle.Tree, n *MoveNote, match func(*MoveNote) bool) []Split {
+	add := func(split Split, since *MoveNote) {
 		nested := isBelow(split.Old, split.New) || isBelow(split.New, split.Old)
 		overtaken := s.hasMoveAfter(since, split.Old, split.New) || s.hasMoveAfter(since, split.New, split.Old) // as by a rename back
 		if !overtaken && !nested && !inTrash(split.Old) && !inTrash(split.New) {
@@ -77,7 +78,7 @@ func (s *Notes) appendSplits(list []Split, t *merkle.Tree, n *Note, match func(*
 		}
 	}
 	for _, earlier := range s.listed(bySource, source) {
-		if !earlier.isRivalOf(n) || !match(n) && !match(earlier) {
+		if !earlier.competesWith(n) || !match(n) && !match(earlier) {
 			continue
 		}
 		if name := s.lastName(t, n); !madeApart(earlier, n, kindAt(t, name) == merkle.Dir) {
@@ -89,7 +90,7 @@ func (s *Notes) appendSplits(list []Split, t *merkle.Tree, n *Note, match func(*
 
 // isCrossedBy reports whether a node that had not heard of n has taken its source along in the move of a directory.
 // That node cannot follow n any more.
-func (n *Note) isCrossedBy(dir *Note) bool {
+func (n *MoveNote) isCrossedBy(dir *MoveNote) bool {
 	if n.Kind != Whole || dir.Kind != Whole || dir.Exact || dir.By.Node == n.By.Node || n.In(dir.Floor) {
 		return false
 	}
@@ -105,7 +106,7 @@ func (n *Note) isCrossedBy(dir *Note) bool {
 }
 
 // splitBelow returns the split of n after the move of a directory has crossed it.
-func (s *Notes) splitBelow(t *merkle.Tree, n, dir *Note) Split {
+func (s *MoveNotes) splitBelow(t *merkle.Tree, n, dir *MoveNote) Split {
 	old, to := s.nameAfter(t, dir, dir.NewName(n.From)), s.lastName(t, n)
 	if isBelow(to, dir.From) {
 		to = dir.NewName(to)
@@ -114,7 +115,7 @@ func (s *Notes) splitBelow(t *merkle.Tree, n, dir *Note) Split {
 }
 
 // hasMoveAfter reports whether a note that is later than n, withdrawn or not, leads from one name to another.
-func (s *Notes) hasMoveAfter(n *Note, from, to string) bool {
+func (s *MoveNotes) hasMoveAfter(n *MoveNote, from, to string) bool {
 	for _, kind := range [...]listKind{bySource, withdrawnBySource} {
 		for _, k := range s.listed(kind, from) {
 			if k.To == to && CompareNotes(k, n) > 0 {
@@ -127,26 +128,26 @@ func (s *Notes) hasMoveAfter(n *Note, from, to string) bool {
 
 // hasVacated reports whether the mover has deleted the old name. After a move in parts that may be yet to come. For a
 // file it may never come, because a program has saved a new one there.
-func (n *Note) hasVacated(t *merkle.Tree) bool {
+func (n *MoveNote) hasVacated(t *merkle.Tree) bool {
 	source := t.Get(n.From)
 	return n.Kind == Whole || n.Kind == Over ||
 		n.Kind == InParts && kindAt(t, n.To) == merkle.Dir && (!source.Live() || n.SeenBy(source))
 }
 
 // isOldNameReused reports whether what is at the old name is certainly not what was moved.
-func (n *Note) isOldNameReused(t *merkle.Tree) bool {
+func (n *MoveNote) isOldNameReused(t *merkle.Tree) bool {
 	source := t.Get(n.From)
 	return n.overtaken() || !n.Exact && source.Live() && certainlyCreatedSince(source, n.versionAt(n.From))
 }
 
-// isRivalOf reports whether n is an earlier move of the same source by another node.
-func (n *Note) isRivalOf(later *Note) bool {
+// competesWith reports whether n is an earlier move of the same source by another node.
+func (n *MoveNote) competesWith(later *MoveNote) bool {
 	return n.Kind == Whole && later.Kind == Whole && n.By.Node != later.By.Node && CompareNotes(n, later) < 0
 }
 
 // madeApart reports whether the authors of two moves from one name had each made their own file or directory there.
 // Where neither this nor haveOneSource is certain, both names stay and are a split.
-func madeApart(k, n *Note, isDir bool) bool {
+func madeApart(k, n *MoveNote, isDir bool) bool {
 	a, b := k.versionAt(k.From), n.versionAt(n.From)
 	if n.movesSuccessorOf(k) || !k.Exact && !n.Exact && (certainlyCreatedSince(a, b) || certainlyCreatedSince(b, a)) {
 		return true
@@ -155,14 +156,14 @@ func madeApart(k, n *Note, isDir bool) bool {
 }
 
 // lastName returns the name that the target of n has after the other moves.
-func (s *Notes) lastName(t *merkle.Tree, n *Note) string { return s.nameAfter(t, n, n.To) }
+func (s *MoveNotes) lastName(t *merkle.Tree, n *MoveNote) string { return s.nameAfter(t, n, n.To) }
 
 // nameAfter follows a name that n has given: through the later moves, and those of its directories that n had not seen.
-func (s *Notes) nameAfter(t *merkle.Tree, n *Note, name string) string {
+func (s *MoveNotes) nameAfter(t *merkle.Tree, n *MoveNote, name string) string {
 	followed := make(map[string]bool)
 	for kindAt(t, name) == 0 {
 		followed[n.Path] = true
-		next := slices.DeleteFunc(slices.Collect(s.FromAbove(name)), func(k *Note) bool {
+		next := slices.DeleteFunc(slices.Collect(s.FromAbove(name)), func(k *MoveNote) bool {
 			crosses := k.From != name && k.By.Node != n.By.Node && !k.In(n.Seen)
 			return k.Kind == KeptBoth || followed[k.Path] || CompareNotes(k, n) < 0 && !crosses
 		})

@@ -22,7 +22,7 @@ func TestSplits(t *testing.T) {
 		{"one has given way", "A a x, B a y, A x y withdrawn", "x y", ""},
 	} {
 		var tree merkle.Tree
-		var notes Notes
+		var notes MoveNotes
 		for i, move := range strings.Split(row.moves, ", ") {
 			words := strings.Fields(move)
 			n := NewNote(&tree, words[1], words[2], Author{Node: merkle.NodeID{move[0]}, Stamp: merkle.Stamp(i + 1)}, nil, nil)
@@ -36,12 +36,12 @@ func TestSplits(t *testing.T) {
 			tree.Put(path, Publish(nil, &merkle.Attributes{Kind: merkle.Dir}, Author{Node: merkle.NodeID{1}, Stamp: 1}))
 		}
 		var got []string
-		for _, s := range notes.Splits(&tree, func(*Note) bool { return true }) {
+		for _, s := range notes.Splits(&tree, func(*MoveNote) bool { return true }) {
 			if s.In(&tree) {
 				got = append(got, s.Old+"="+s.New)
 			}
 		}
-		if in := notes.SplitsIn(&tree, func(*Note) bool { return true }); len(in) != len(got) {
+		if in := notes.SplitsIn(&tree, func(*MoveNote) bool { return true }); len(in) != len(got) {
 			t.Errorf("%s: SplitsIn returns %v, want %q", row.name, in, got)
 		}
 		if !slices.Equal(got, strings.Fields(row.want)) {

@@ -26,7 +26,7 @@ type Action uint8
 const (
 	DoNothing Action = iota
 	DoWait           // see Step.For
-	DoExamine        // fill in Facts.Place, and ask again
+	DoExamine        // fill in Facts.LocalState, and ask again
 
 	// For local changes.
 	DoRead       // the file is being read
@@ -36,11 +36,11 @@ const (
 	DoRescan     // forget it, and scan the path again
 	DoTakeLock   // use a lock that the node has, and ask again
 	DoAskLock    // request the lock from the cluster
-	DoMerge      // merge it with the text of its rival
+	DoMerge      // merge it with the text of its concurrent version
 	DoPublish    // make it the synced version, and announce it
 
 	// For announced versions.
-	DoFetch        // get the content of the version, or of the rival
+	DoFetch        // get the content of the version, or of the concurrent version
 	DoDrop         // drop it; there is nothing to do
 	DoAskAgain     // drop it, and request the path from the peers again
 	DoRefuse       // this node does not know its kind

@@ -6,7 +6,7 @@ import (
 	"resonate/merkle"
 )
 
-// The table says what follows from what was agreed at a path, what is found there here, and what a peer has found or
+// The table says what follows from what was synced at a path, what is found there here, and what a peer has found or
 // made of it meanwhile without knowing of it. Its rows can be read from both ends: the peer comes to the same outcome.
 //
 // It holds, as its heart, the two tables of the first design:
@@ -20,7 +20,7 @@ import (
 // and its three cases of a first meeting: only on one side, on both and identical, on both and different.
 var table = []struct {
 	name   string
-	agreed string // the synced version
+	synced string // the synced version
 	have   string // the local file
 	peer   string // the peer's file
 
@@ -28,7 +28,7 @@ var table = []struct {
 	beside  string // the conflict copy, and its author
 	publish bool   // whether the local file is a change that is published
 }{
-	// name                                     agreed  have    peer      stands  beside    publish
+	// name                                     synced  have    peer      stands  beside    publish
 	{"nothing anywhere", "-", "-", "-", "-", "", false},
 	{"no change, no change", "a", "a", "a", "a", "", false},
 	{"no change of a symlink", "->a", "->a", "->a", "->a", "", false},
@@ -106,12 +106,12 @@ var table = []struct {
 func TestTable(t *testing.T) {
 	for _, row := range table {
 		t.Run(row.name, func(t *testing.T) {
-			var agreed *merkle.Entry
-			if row.agreed != "-" {
-				agreed = entry(t, row.agreed+" O1")
+			var synced *merkle.Entry
+			if row.synced != "-" {
+				synced = entry(t, row.synced+" O1")
 			}
-			mine, change := publish(agreed, attributes(t, row.have), Author{Node: node('A'), Stamp: 10})
-			theirs, _ := publish(agreed, attributes(t, row.peer), Author{Node: node('B'), Stamp: 20})
+			mine, change := publish(synced, attributes(t, row.have), Author{Node: node('A'), Stamp: 10})
+			theirs, _ := publish(synced, attributes(t, row.peer), Author{Node: node('B'), Stamp: 20})
 			if change != row.publish {
 				t.Errorf("published: got %v, want %v", change, row.publish)
 			}
@@ -135,11 +135,11 @@ func TestTable(t *testing.T) {
 }
 
 // publish returns a path's synced version after the local file is published, and whether that is a change.
-func publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) (*merkle.Entry, bool) {
-	if e := Publish(agreed, have, by); e != nil {
+func publish(synced *merkle.Entry, have *merkle.Attributes, by Author) (*merkle.Entry, bool) {
+	if e := Publish(synced, have, by); e != nil {
 		return e, true
 	}
-	return agreed, false
+	return synced, false
 }
 
 // meet merges theirs into mine, as this node does, and mine into theirs, as the peer does. Both must come to the same
@@ -184,7 +184,7 @@ func checkCopy(t *testing.T, p Plan) {
 func TestPublishAttributes(t *testing.T) {
 	base := merkle.Attributes{Kind: merkle.File, Mode: 0o644, Size: 1, Content: merkle.HashBlock([]byte("x"))}
 	by := func(stamp merkle.Stamp) Author { return Author{Node: merkle.NodeID{1}, Stamp: stamp} }
-	agreed := Publish(nil, &base, by(1))
+	synced := Publish(nil, &base, by(1))
 	for name, change := range map[string]func(a *merkle.Attributes){
 		"extended attribute": func(a *merkle.Attributes) { a.Xattrs = []merkle.Xattr{{Name: "user.a", Value: []byte("1")}} },
 		"owner":              func(a *merkle.Attributes) { a.Owner = "root:root" },
@@ -193,12 +193,12 @@ func TestPublishAttributes(t *testing.T) {
 	} {
 		have := base
 		change(&have)
-		e := Publish(agreed, &have, by(2))
+		e := Publish(synced, &have, by(2))
 		if e == nil {
 			t.Errorf("%s: no change, want one", name)
 			continue
 		}
-		if got, want := e.Version.Origin(), agreed.Version.Origin(); got != want {
+		if got, want := e.Version.Origin(), synced.Version.Origin(); got != want {
 			t.Errorf("%s: origin of the content %v, want %v", name, got, want)
 		}
 		if again := Publish(e, &have, by(3)); again != nil {

@@ -56,7 +56,7 @@ func benchServices(b *testing.B) []*Service {
 	for end := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		voters, leader := 0, -1
 		for i, d := range services {
-			if s := d.Status(); s.Sure && s.Leading {
+			if s := d.Status(); s.Guaranteed && s.Leading {
 				voters, leader = len(s.Voters), i
 			}
 		}

@@ -45,12 +45,12 @@ const askRequest byte = 0
 
 // ask sends the leader a query, which is a scope or a request ID. If there is no leader, it waits for one for a while.
 func (d *Service) ask(ctx context.Context, question []byte) (answer, error) {
-	return d.askPatiently(ctx, func(ctx context.Context) (answer, error) { return d.askOnce(ctx, question) })
+	return d.askWithRetries(ctx, func(ctx context.Context) (answer, error) { return d.askOnce(ctx, question) })
 }
 
-// askPatiently repeats a query for a while, until it reaches a leader.
-func (d *Service) askPatiently(ctx context.Context, ask func(context.Context) (answer, error)) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// askWithRetries repeats a query for a while, until it reaches a leader.
+func (d *Service) askWithRetries(ctx context.Context, ask func(context.Context) (answer, error)) (answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	for {
 		a, err := ask(ctx)
@@ -74,7 +74,7 @@ func (d *Service) named(c locking.Claim) locking.Claim {
 
 func (d *Service) askOnce(ctx context.Context, question []byte) (answer, error) {
 	d.mu.Lock()
-	leads, l := d.keeper != nil, d.towardsLeader()
+	leads, l := d.server != nil, d.towardsLeader()
 	d.mu.Unlock()
 	switch {
 	case leads:
@@ -101,8 +101,8 @@ func (d *Service) ownClaims(ctx context.Context, question []byte) (answer, error
 	}
 	s := locking.Scope{Kind: locking.ScopeKind(question[0]), Path: string(question[1:])}
 	claims := d.table.Claims(s)
-	if d.keeper != nil {
-		d.keeper.MarkOverdue(d.now(), claims)
+	if d.server != nil {
+		d.server.MarkOverdue(d.now(), claims)
 	}
 	return answer{claims: listed(claims, s)}, nil
 }
@@ -132,7 +132,7 @@ func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 }
 
 // claimsOf sends a query over l and waits for the answer.
-func (d *Service) claimsOf(ctx context.Context, l *line, question []byte) (answer, error) {
+func (d *Service) claimsOf(ctx context.Context, l *link, question []byte) (answer, error) {
 	return d.awaitAnswer(ctx, l, func(number uint64) {
 		l.send(frameAsk, append(binary.BigEndian.AppendUint64(nil, number), question...))
 	})
@@ -140,7 +140,7 @@ func (d *Service) claimsOf(ctx context.Context, l *line, question []byte) (answe
 
 // awaitAnswer numbers a query, and has send repeat it until it is answered. It gives up when l, which may be nil, is no
 // longer the line towards the leader.
-func (d *Service) awaitAnswer(ctx context.Context, l *line, send func(number uint64)) (answer, error) {
+func (d *Service) awaitAnswer(ctx context.Context, l *link, send func(number uint64)) (answer, error) {
 	came := make(chan answer, 1)
 	d.mu.Lock()
 	d.asked++
@@ -243,7 +243,7 @@ func (d *Service) handleClaims(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	sought := d.keeper == nil && d.towardsLeader() == nil && d.sharesTable(id)
+	sought := d.server == nil && d.towardsLeader() == nil && d.sharesTable(id)
 	if came := d.queries[number]; came != nil && (d.speaksFor(id) || sought) {
 		trySend(came, answer{claims, locking.Reason(rest[0])})
 	}

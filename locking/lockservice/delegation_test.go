@@ -10,8 +10,8 @@ import (
 // ask asks for a delegation, and waits for it.
 func (n *node) ask(s locking.Scope) *locking.Grant {
 	n.t.Helper()
-	got := make(chan Asked, 1)
-	onAnswer := func(a Asked) {
+	got := make(chan RequestUpdate, 1)
+	onAnswer := func(a RequestUpdate) {
 		if a.Over() {
 			got <- a
 		}
@@ -32,9 +32,9 @@ func TestDelegationIsRecalled(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
-		a.left = func(scopes []locking.Scope) (out []locking.Left) {
+		a.left = func(scopes []locking.Scope) (out []locking.LastVersion) {
 			for _, s := range scopes {
-				out = append(out, locking.Left{Scope: s, Version: "version 7"})
+				out = append(out, locking.LastVersion{Scope: s, Version: "version 7"})
 			}
 			return out
 		}
@@ -65,8 +65,8 @@ func TestDelegationIsRecalled(t *testing.T) {
 // delegated has a delegation, uses it, and leaves it.
 func (n *node) delegated(s locking.Scope) {
 	n.t.Helper()
-	got := make(chan Asked, 1)
-	if _, err := n.d.Ask([]locking.Scope{s}, 20*time.Second, func(a Asked) {
+	got := make(chan RequestUpdate, 1)
+	if _, err := n.d.Ask([]locking.Scope{s}, 20*time.Second, func(a RequestUpdate) {
 		if a.Over() {
 			got <- a
 		}

@@ -21,7 +21,7 @@ func (d *Service) handleEvent(e locking.Event) {
 	case locking.Got:
 		d.granted(e)
 	case locking.Refusal:
-		d.answered(e.Request, Asked{Err: refusalOf(e)})
+		d.answered(e.Request, RequestUpdate{Err: refusalOf(e)})
 	case locking.Waiting:
 		d.waits(e)
 	case locking.Lost:
@@ -31,13 +31,13 @@ func (d *Service) handleEvent(e locking.Event) {
 	case locking.Extended:
 		d.extended(e.Request)
 	case locking.Give:
-		d.note(Note{Holding: e.Holding, What: NoteRecalled, Given: e.Scopes})
+		d.note(LockEvent{Holding: e.Holding, What: NoteRecalled, Given: e.Scopes})
 		d.wg.Go(func() { d.give(e) })
 	}
 }
 
 // ErrDeadlock refuses a locking.Upgrade: another node that shares the lock already waits for this one to release it.
-// It also ends AwaitCircle.
+// It also ends AwaitDeadlock.
 var ErrDeadlock = errors.New("another node that shares the lock is waiting to change the file, too")
 
 func refusalOf(e locking.Event) error {
@@ -54,13 +54,13 @@ func (d *Service) granted(e locking.Event) {
 	known := d.waiters[e.Request] != nil
 	d.mu.Unlock()
 	if known {
-		d.note(Note{Holding: e.Holding, What: NoteGranted})
+		d.note(LockEvent{Holding: e.Holding, What: NoteGranted})
 	}
-	d.answered(e.Request, Asked{Grant: e.Result.Grant})
+	d.answered(e.Request, RequestUpdate{Grant: e.Result.Grant})
 }
 
 // answered delivers the outcome of a claim to its waiter.
-func (d *Service) answered(id locking.RequestID, o Asked) {
+func (d *Service) answered(id locking.RequestID, o RequestUpdate) {
 	d.mu.Lock()
 	w := d.waiters[id]
 	if w != nil && (w.notify != nil || o.Err != nil) {
@@ -81,7 +81,7 @@ func (d *Service) waits(e locking.Event) {
 	}
 	d.mu.Unlock()
 	if w != nil && w.notify != nil {
-		w.notify(Asked{Blocker: e.Result.Blocker})
+		w.notify(RequestUpdate{Blocker: e.Result.Blocker})
 	}
 }
 
@@ -92,7 +92,7 @@ func (d *Service) lost(e locking.Event) {
 	closed := d.closed
 	d.mu.Unlock()
 	if !closed { // otherwise ReleaseAll reports it
-		n := Note{Holding: e.Holding, What: NoteEnded, Cause: e.Cause, By: e.By}
+		n := LockEvent{Holding: e.Holding, What: NoteEnded, Cause: e.Cause, By: e.By}
 		if n.Cause == locking.Closed { // the table has started a new generation
 			n.Cause = locking.Expired
 		}
@@ -149,7 +149,7 @@ func (d *Service) give(e locking.Event) {
 	d.mu.Lock()
 	seen := d.holder.HighestIndex()
 	d.mu.Unlock()
-	var left []locking.Left
+	var left []locking.LastVersion
 	if d.c.Leave != nil {
 		left = d.c.Leave(e.Scopes)
 	}

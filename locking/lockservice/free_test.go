@@ -15,8 +15,8 @@ func TestALockIsLetGoThroughAnotherNode(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
 		for _, n := range []*node{a, b} {
-			n.left = func(scopes []locking.Scope) []locking.Left {
-				return []locking.Left{{Scope: scopes[0], Version: "version of " + n.d.c.Host}}
+			n.left = func(scopes []locking.Scope) []locking.LastVersion {
+				return []locking.LastVersion{{Scope: scopes[0], Version: "version of " + n.d.c.Host}}
 			}
 		}
 		connect(a, b)

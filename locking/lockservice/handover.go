@@ -36,7 +36,7 @@ var (
 func (d *Service) Suspend() (paused func()) {
 	d.setLeaving(+1)
 	d.mu.Lock()
-	heard := d.keeper != nil && len(d.lines) > 0 || d.towardsLeader() != nil
+	heard := d.server != nil && len(d.links) > 0 || d.towardsLeader() != nil
 	d.mu.Unlock()
 	if heard {
 		ctx, cancel := context.WithTimeout(d.ctx, maxLettingGo)
@@ -97,7 +97,7 @@ func (d *Service) resign(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
-	d.settle(ctx, func() bool { return recipient.announced.leads || d.lines[recipient.id] != recipient })
+	d.settle(ctx, func() bool { return recipient.announced.leads || d.links[recipient.id] != recipient })
 }
 
 // votesBesideServer reports whether this node is a laptop, and one of several voters, while a node that is always on is
@@ -109,7 +109,7 @@ func (d *Service) votesBesideServer() bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, l := range d.lines {
+	for _, l := range d.links {
 		if p := l.announced; p.Table == s.Table && !p.leaving && (!p.mobile || p.witness) {
 			return true
 		}
@@ -118,11 +118,11 @@ func (d *Service) votesBesideServer() bool {
 }
 
 // chooseRecipient returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
-func (d *Service) chooseRecipient() (recipient *line) {
+func (d *Service) chooseRecipient() (recipient *link) {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, l := range d.lines {
+	for _, l := range d.links {
 		switch p := l.announced; {
 		case p.leaving || p.witness || p.Restored || p.Table != d.status.Table || d.mayNotVote(now, l.id):
 		case recipient == nil, recipient.announced.mobile && !p.mobile:
@@ -135,17 +135,17 @@ func (d *Service) chooseRecipient() (recipient *line) {
 }
 
 // recipientLine returns the line to a node, or nil if it cannot accept a hand-over, so that Raft has to move the vote.
-func (d *Service) recipientLine(id locking.NodeID) *line {
+func (d *Service) recipientLine(id locking.NodeID) *link {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l := d.lines[id]; l != nil && l.announced.Node != "" && !l.announced.witness {
+	if l := d.links[id]; l != nil && l.announced.Node != "" && !l.announced.witness {
 		return l
 	}
 	return nil
 }
 
 // passVote hands the only vote to a better suited node, and reports whether it has.
-func (d *Service) passVote(recipient *line) bool {
+func (d *Service) passVote(recipient *link) bool {
 	now := d.now()
 	d.mu.Lock()
 	due := !recipient.announced.leaving && !recipient.announced.Restored && (now >= recipient.nextOffer || d.goes(now, d.c.Node))
@@ -161,12 +161,12 @@ func (d *Service) passVote(recipient *line) bool {
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
-	d.settle(ctx, func() bool { return d.keeper != nil }) // the log restarts, and only then can another node be tried
+	d.settle(ctx, func() bool { return d.server != nil }) // the log restarts, and only then can another node be tried
 	return false
 }
 
 // handOver gives the vote to the node at the other end of a line, and reports whether it has.
-func (d *Service) handOver(recipient *line) bool {
+func (d *Service) handOver(recipient *link) bool {
 	err := d.offerVote(recipient)
 	d.statusChanged() // the announcement lets the recipient take the vote
 	if err != nil {
@@ -177,7 +177,7 @@ func (d *Service) handOver(recipient *line) bool {
 	return true
 }
 
-func (d *Service) offerVote(recipient *line) error {
+func (d *Service) offerVote(recipient *link) error {
 	offer, err := d.quorum.Seal()
 	if err != nil {
 		return err
@@ -188,9 +188,9 @@ func (d *Service) offerVote(recipient *line) error {
 	defer cancel()
 	recipient.send(frameCopy, offer.Encode())
 	caughtUp := d.caughtUp(ctx, recipient.id)
-	d.settle(ctx, func() bool { return recipient.stored == offer.Offer || d.lines[recipient.id] != recipient })
+	d.settle(ctx, func() bool { return recipient.stored == offer.Offer || d.links[recipient.id] != recipient })
 	d.mu.Lock()
-	stored := recipient.stored == offer.Offer && d.lines[recipient.id] == recipient
+	stored := recipient.stored == offer.Offer && d.links[recipient.id] == recipient
 	d.mu.Unlock()
 	switch {
 	case !stored:
@@ -222,7 +222,7 @@ func (d *Service) offered(id locking.NodeID, offer quorum.Copy) {
 	theirs := l.announced
 	d.mu.Unlock()
 	if theirs.Offer == offer.Offer {
-		d.queueMeeting(meeting{id, theirs})
+		d.queueMeeting(tableAnnouncement{id, theirs})
 	}
 }
 
@@ -233,7 +233,7 @@ func (d *Service) offerStored(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l := d.lines[id]; l != nil {
+	if l := d.links[id]; l != nil {
 		l.stored = quorum.LogID(content)
 	}
 	d.wake()
@@ -242,7 +242,7 @@ func (d *Service) offerStored(id locking.NodeID, content []byte) error {
 
 // repeatOffer sends the offer again to a recipient that has not taken the vote, in case it has lost its copy.
 func (d *Service) repeatOffer() {
-	own := d.quorum.Standing()
+	own := d.quorum.TableState()
 	recipient := d.lineTo(nodeOf(own.Recipient))
 	if own.Offer == (quorum.LogID{}) || recipient == nil {
 		return

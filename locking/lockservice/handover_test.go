@@ -27,18 +27,18 @@ func TestLaptopReturnsTheVote(t *testing.T) {
 		})
 		desktop.kill()
 		laptop.mustLock(name("y"), 0)
-		turn := laptop.d.quorum.Standing().Turn
+		turn := laptop.d.quorum.TableState().Turn
 		desktop.run()
 		connect(desktop, laptop)
 		until(t, "the desktop leads again", func() bool {
 			laptop.d.mu.Lock()
-			if l := laptop.d.lines[desktop.id]; l != nil {
+			if l := laptop.d.links[desktop.id]; l != nil {
 				l.nextOffer = 0
 			}
 			laptop.d.mu.Unlock()
 			return oneTable(t, desktop, laptop) == desktop
 		})
-		if got := desktop.d.quorum.Standing().Turn; got <= turn {
+		if got := desktop.d.quorum.TableState().Turn; got <= turn {
 			t.Errorf("turn %d, want it above %d: the vote was not handed over", got, turn)
 		}
 		if !laptop.d.Check(name("x"), held.Grant.Token) {
@@ -71,7 +71,7 @@ func TestRolledBackVoterIsFoundOut(t *testing.T) {
 		connect(a, b)
 		oneTable(t, a, b)
 		for range 30 { // more entries than a start adds
-			client.unlock(client.mustLock(name("x"), patience), name("x"))
+			client.unlock(client.mustLock(name("x"), maxWait), name("x"))
 		}
 		voter.kill()
 		if err := os.WriteFile(segments[0], old, 0o600); err != nil {
@@ -79,6 +79,6 @@ func TestRolledBackVoterIsFoundOut(t *testing.T) {
 		}
 		voter.run()
 		connect(a, b)
-		until(t, "the voter has withdrawn", func() bool { s := voter.d.Status(); return s.Restored && !s.Sure && s.Role == quorum.Client })
+		until(t, "the voter has withdrawn", func() bool { s := voter.d.Status(); return s.Restored && !s.Guaranteed && s.Role == quorum.Client })
 	})
 }

@@ -1,7 +1,7 @@
 // Package lockservice runs the cluster's lock service on one node. It connects the lock table (package locking), the
 // replicated log (package locking/quorum) and the streams to the other members.
 //
-// Every node has a locking.Holder, and the leader also has a locking.Keeper. The holder's messages go to the leader
+// Every node has a locking.Holder, and the leader also has a locking.Server. The holder's messages go to the leader
 // over a stream, or directly if this node leads, and answers return the same way. Nodes also announce which table they
 // use, so that when two tables meet, all nodes converge on one by a fixed rule. The decisions are made in those two
 // packages; this one has the goroutines, the clock and the streams. Messages may be lost, and those that must arrive
@@ -42,7 +42,7 @@ type Config struct {
 	Lends   bool          // the node has a site, and may lend its delegations to nodes there
 	// Leave returns the versions that the next holder needs for scopes that are being released. If Leave is nil, no
 	// versions are recorded. It is called without any lock, and must return quickly.
-	Leave func(scopes []locking.Scope) []locking.Left
+	Leave func(scopes []locking.Scope) []locking.LastVersion
 	// BeforeRecall returns the work that needs a delegation which is being recalled, or nil. The recall takes effect
 	// when that has returned. BeforeRecall may be nil. It must neither block nor call the Service; the work may.
 	BeforeRecall func(scopes []locking.Scope) func(context.Context)
@@ -60,7 +60,7 @@ type Config struct {
 	HandBack func(ctx context.Context, id locking.RequestID)
 	// Note, if not nil, receives the events of this node's locks and delegations, in order for each of them. It is
 	// called without any lock, and must not block.
-	Note func(Note)
+	Note func(LockEvent)
 	// OnEvents receives the lock events of all nodes, in order, while there is a listener (see Listen). It may be nil
 	// if Listen is never called. It is called without any lock, and must not block.
 	OnEvents func(EventBatch)
@@ -82,7 +82,7 @@ type Service struct {
 	wg       sync.WaitGroup
 	turns    chan struct{} // wakes the loop
 	quick    quickClock
-	meetings chan meeting
+	meetings chan tableAnnouncement
 	// cannotFollow is set when joining a member's table failed, until the next review. Only manageTables uses it.
 	cannotFollow bool
 	recovery     recovery
@@ -94,15 +94,15 @@ type Service struct {
 	table        *locking.Table
 	holder       *locking.Holder
 	lead         time.Duration   // wallLead at the last noticeSuspend
-	keeper       *locking.Keeper // nil unless this node is the leader
+	server       *locking.Server // nil unless this node is the leader
 	term         uint64          // the term in which it leads
 	shared       bool            // the table is marked as shared, so other nodes may get grants
 	sharing      bool
 	deferred     []request // messages deferred until the shared mark is stored
-	lines        map[locking.NodeID]*line
-	early        map[locking.NodeID]standing // states that members announced before their line existed
-	carries      map[locking.NodeID]*line    // where the relayed messages of each node have come from
-	way          way
+	links        map[locking.NodeID]*link
+	early        map[locking.NodeID]memberState // states that members announced before their line existed
+	carries      map[locking.NodeID]*link       // where the relayed messages of each node have come from
+	way          leaderRoute
 	waiters      map[locking.RequestID]*waiter
 	status       quorum.Status
 	own          quorum.TableState // read with status; cached because quorum's mutex may be held during a shutdown
@@ -114,18 +114,18 @@ type Service struct {
 	unverified   []pendingReply                    // messages that wait for a leadership check
 	gone         map[locking.NodeID]bool           // removed members
 	missed       map[locking.NodeID]quorum.TableID // nodes that were voters when their line closed, with their table
-	silent       map[locking.NodeID]*silent        // nodes whose line has closed
+	silent       map[locking.NodeID]*disconnected  // nodes whose line has closed
 	processes    map[locking.NodeID]string         // the members' process identities
 	owners       map[locking.NodeID]*owner         // the processes that own the members' sessions
 	hasEnded     func(process string) bool
 	closed       bool // no more requests are accepted
-	settled      []*settling
+	settled      []*condition
 	leaving      int    // number of stops and pauses in progress
 	lastIndex    uint64 // the highest index of this table's log in an answer from another leader
 	copies       copies
 	retirements  retirements
 	reannounce   int // number of further reviews that resend this node's state to all members
-	past         locking.Past
+	past         locking.EventLog
 	subscription subscription
 	subscribers  map[locking.NodeID]*subscriber // on the leader: the subscribers to lock events
 }
@@ -137,12 +137,12 @@ func Open(c Config) (*Service, error) {
 		c.Clock = bootTime
 	}
 	d := &Service{
-		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan meeting, 64), verified: make(chan []pendingReply, 1),
+		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan tableAnnouncement, 64), verified: make(chan []pendingReply, 1),
 		taking: make(chan struct{}, 1), asking: make(chan struct{}, maxRelayedAsks), queries: make(map[uint64]chan answer),
 		// by node
-		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
+		links: make(map[locking.NodeID]*link), early: make(map[locking.NodeID]memberState), carries: make(map[locking.NodeID]*link),
 		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
-		silent: make(map[locking.NodeID]*silent), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
+		silent: make(map[locking.NodeID]*disconnected), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
 		subscribers: make(map[locking.NodeID]*subscriber), owners: make(map[locking.NodeID]*owner), copies: copies{arrived: make(chan struct{}, 1)},
 		// by lock
 		waiters: make(map[locking.RequestID]*waiter), ends: make(map[locking.RequestID][]chan locking.Reason),
@@ -237,17 +237,17 @@ func (d *Service) turn() time.Duration {
 	d.mu.Lock()
 	d.noticeSuspend(now)
 	look := min(d.expireDead(now), d.expireOwners(now))
-	heard, listen := d.hear(now) // before grants are delivered, so that a lock's event precedes changes made under it
+	heard, listen := d.pollEvents(now) // before grants are delivered, so that a lock's event precedes changes made under it
 	extract := d.sendExtracts(now)
 	var proposals []locking.Proposal
 	var events []locking.Event
 	for again := true; again; {
 		replies := []locking.Envelope(nil)
-		if d.keeper != nil {
+		if d.server != nil {
 			for id := range d.gone {
-				d.keeper.Removed(now, id)
+				d.server.Removed(now, id)
 			}
-			out := d.keeper.Tick(now)
+			out := d.server.Tick(now)
 			proposals, replies = append(proposals, out.Propose...), out.Send
 		}
 		messages, happened := d.holder.Tick(now)
@@ -257,18 +257,18 @@ func (d *Service) turn() time.Duration {
 	}
 	d.announceSession()
 	next := min(d.holder.Next()-now, look, listen, extract)
-	keeper := d.keeper
-	if keeper != nil {
-		next = min(next, keeper.Next()-now)
+	server := d.server
+	if server != nil {
+		next = min(next, server.Next()-now)
 	}
-	d.settled = slices.DeleteFunc(d.settled, (*settling).over)
-	owed := keeper == nil && d.holder.AnswerOverdue(now)
+	d.settled = slices.DeleteFunc(d.settled, (*condition).over)
+	owed := server == nil && d.holder.AnswerOverdue(now)
 	d.mu.Unlock()
 	if owed {
 		d.quorum.Suspect() // detect a dead leader now, instead of when its next heartbeat is due
 	}
 	for _, p := range proposals {
-		d.wg.Go(func() { d.propose(keeper, p) })
+		d.wg.Go(func() { d.propose(server, p) })
 	}
 	for _, h := range heard {
 		d.c.OnEvents(h)
@@ -279,15 +279,15 @@ func (d *Service) turn() time.Duration {
 	return timers.UntilLastTick(min(max(next, time.Millisecond), maxIdle), restInterval)
 }
 
-// toLeader delivers the holder's messages to the leader, and reports whether they went to this node's own keeper.
+// toLeader delivers the holder's messages to the leader, and reports whether they went to this node's own server.
 // Without a leader they are dropped, and the holder resends them.
 func (d *Service) toLeader(now time.Duration, messages []locking.Message) bool {
 	if len(messages) == 0 {
 		return false
 	}
-	if d.keeper != nil {
+	if d.server != nil {
 		for _, m := range messages {
-			d.keeper.Receive(now, d.c.Node, m)
+			d.server.Receive(now, d.c.Node, m)
 		}
 		return true
 	}
@@ -303,13 +303,13 @@ func (d *Service) toLeader(now time.Duration, messages []locking.Message) bool {
 	return false
 }
 
-// post sends the keeper's messages, and reports whether any was for this node. Messages with Verify wait for a
+// post sends the server's messages, and reports whether any was for this node. Messages with Verify wait for a
 // leadership check.
 func (d *Service) post(now time.Duration, messages []locking.Envelope) (own bool) {
 	for _, l := range messages {
 		d.checkOwner(now, l)
 		if l.Verify {
-			d.unverified = append(d.unverified, pendingReply{d.keeper, l})
+			d.unverified = append(d.unverified, pendingReply{d.server, l})
 			continue
 		}
 		own = d.deliver(now, l) || own
@@ -325,7 +325,7 @@ func (d *Service) deliver(now time.Duration, l locking.Envelope) (own bool) {
 		d.toHolder(now, l.Message)
 		return true
 	}
-	if line := d.lines[l.To]; line != nil {
+	if line := d.links[l.To]; line != nil {
 		line.send(frameMessage, locking.EncodeMessage(l.Message))
 	} else {
 		d.sendBack(l)
@@ -336,8 +336,8 @@ func (d *Service) deliver(now time.Duration, l locking.Envelope) (own bool) {
 // maxProposing limits the wait for a command to commit. After that, the requester retries.
 const maxProposing = 10 * time.Second
 
-// propose appends a command to the log and passes the result to the keeper.
-func (d *Service) propose(k *locking.Keeper, p locking.Proposal) {
+// propose appends a command to the log and passes the result to the server.
+func (d *Service) propose(k *locking.Server, p locking.Proposal) {
 	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
 	defer cancel()
 	_, reply, err := d.quorum.Propose(ctx, p.Command)
@@ -347,16 +347,16 @@ func (d *Service) propose(k *locking.Keeper, p locking.Proposal) {
 	}
 	now := d.now()
 	d.mu.Lock()
-	if d.keeper == k {
+	if d.server == k {
 		k.Done(now, p, reply)
 	}
 	d.mu.Unlock()
 	d.wake()
 }
 
-// A pendingReply is a keeper's message that waits for a leadership check.
+// A pendingReply is a server's message that waits for a leadership check.
 type pendingReply struct {
-	keeper  *locking.Keeper
+	server  *locking.Server
 	message locking.Envelope
 }
 
@@ -378,7 +378,7 @@ func (d *Service) verify() {
 			now := d.now()
 			d.mu.Lock()
 			for _, v := range messages {
-				if v.keeper == d.keeper {
+				if v.server == d.server {
 					d.deliver(now, v.message)
 				}
 			}
@@ -390,8 +390,8 @@ func (d *Service) verify() {
 
 // watch records a change of the table. It is called inside Apply, with the mutex held.
 func (d *Service) watch(c locking.Change) {
-	if d.keeper != nil {
-		d.keeper.Changed(c)
+	if d.server != nil {
+		d.server.Changed(c)
 	}
 	d.copies.outdated = d.copies.outdated || c.OutdatesExtract()
 	if !c.Claim.Delegation {
@@ -433,7 +433,7 @@ func (m *machine) Restore(snapshot []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if snapshot == nil {
-		m.table, m.keeper, m.past = locking.NewTable((*Service)(m).watch), nil, locking.Past{}
+		m.table, m.server, m.past = locking.NewTable((*Service)(m).watch), nil, locking.EventLog{}
 		return nil
 	}
 	return m.table.Restore(snapshot)
@@ -450,8 +450,8 @@ func (d *Service) dial(ctx context.Context, peer quorum.NodeID) (io.ReadWriteClo
 
 var errNotConnected = errors.New("not connected")
 
-// A Note reports an event of one of this node's locks or delegations, for the audit log.
-type Note struct {
+// A LockEvent reports an event of one of this node's locks or delegations, for the audit log.
+type LockEvent struct {
 	locking.Holding
 	What  NoteKind
 	Given []locking.Scope // for NoteRecalled: the scopes being released
@@ -470,7 +470,7 @@ const (
 )
 
 // note passes n to Config.Note, if that is set. The claims that a node makes for what it is using have no notes.
-func (d *Service) note(n Note) {
+func (d *Service) note(n LockEvent) {
 	if d.c.Note != nil && !n.ForUse() {
 		d.c.Note(n)
 	}

@@ -48,7 +48,7 @@ func TestWaitOverAnElection(t *testing.T) {
 			return err == nil && len(claims) == 2
 		})
 		a.d.mu.Lock()
-		a.d.keeper = locking.NewKeeper(a.d.table, a.d.now()+2*patience) // as if the election were over only then
+		a.d.server = locking.NewServer(a.d.table, a.d.now()+2*maxWait) // as if the election were over only then
 		a.d.mu.Unlock()
 		var refused *RefusedError
 		if err := <-got; !errors.As(err, &refused) || refused.Cause != locking.TimedOut || refused.Blocker == nil || refused.Blocker.Request != l.ID {
@@ -108,7 +108,7 @@ func TestMessagesAreCarried(t *testing.T) {
 		connect(between, c)
 		until(t, "the third has a session", func() bool {
 			s := c.d.Status()
-			return s.Sure && s.Table == leader.d.Status().Table && s.Leads == (locking.NodeID{}) && s.Through == between.id
+			return s.Guaranteed && s.Table == leader.d.Status().Table && s.Leads == (locking.NodeID{}) && s.Through == between.id
 		})
 		l := c.mustLock(name("x"), time.Second)
 		var refused *RefusedError
@@ -132,7 +132,7 @@ func chainOf(t *testing.T, end *node, numbers ...byte) (nodes []*node, cuts []fu
 	for _, number := range numbers {
 		n := start(t, number, t.TempDir())
 		nodes, cuts = append(nodes, n), append(cuts, connect(end, n))
-		until(t, "the new end has a session", func() bool { s := n.d.Status(); return s.Sure && s.Through == end.id })
+		until(t, "the new end has a session", func() bool { s := n.d.Status(); return s.Guaranteed && s.Through == end.id })
 		end = n
 	}
 	return nodes, cuts
@@ -162,7 +162,7 @@ func TestLocksAtAnyDistance(t *testing.T) {
 		}
 		far.d.mu.Lock()
 		far.d.c.HandBack = func(context.Context, locking.RequestID) {
-			time.Sleep(2 * backPatience) // so the confirmations must arrive, too
+			time.Sleep(2 * backTimeout) // so the confirmations must arrive, too
 			far.unlock(l, name("x"))
 		}
 		far.d.mu.Unlock()
@@ -177,7 +177,7 @@ func TestLocksAtAnyDistance(t *testing.T) {
 		until(t, "a longer way", func() bool { return left[0].d.Status().Through == left[1].id })
 		left[0].mustLock(name("y"), time.Second)
 
-		connect(left[0], right[0]) // a circle
+		connect(left[0], right[0]) // a cycle
 		leader.kill()
 		until(t, "no way is left", func() bool {
 			return !slices.ContainsFunc(append(left, right...), func(n *node) bool { return n.d.Status().Through != locking.NodeID{} })
@@ -186,8 +186,10 @@ func TestLocksAtAnyDistance(t *testing.T) {
 }
 
 func TestWayGrowsOnlyAfterAReview(t *testing.T) {
-	at := func(hops uint8) *line { return &line{announced: standing{TableState: quorum.TableState{Hops: hops}}} }
-	var w way
+	at := func(hops uint8) *link {
+		return &link{announced: memberState{TableState: quorum.TableState{Hops: hops}}}
+	}
+	var w leaderRoute
 	for _, row := range []struct {
 		review        bool
 		carrier, want uint8

@@ -42,7 +42,7 @@ type node struct {
 	d      *Service
 	long   time.Duration // of its session; 0: 3 s
 	mobile bool
-	left   func(scopes []locking.Scope) []locking.Left
+	left   func(scopes []locking.Scope) []locking.LastVersion
 	stop   context.CancelFunc
 	seen   notes
 	heard  news
@@ -72,7 +72,7 @@ func (n *node) run() {
 		Dir: n.dir, Node: n.id, Host: string('a' + rune(n.id[0]) - 1), Session: cmp.Or(n.long, 3*time.Second), Log: slog.New(slog.DiscardHandler),
 		Note: n.seen.add, OnEvents: n.heard.add, Mobile: n.mobile, Witness: n.witness, Members: n.members, Clock: testClock,
 		Abstains: func(id locking.NodeID) bool { return id == n.abstain },
-		Leave: func(scopes []locking.Scope) []locking.Left {
+		Leave: func(scopes []locking.Scope) []locking.LastVersion {
 			if n.left == nil {
 				return nil
 			}
@@ -168,7 +168,7 @@ func oneTable(t *testing.T, nodes ...*node) (leader *node) {
 		first := nodes[0].d.Status()
 		for _, n := range nodes {
 			s := n.d.Status()
-			if s.Table != first.Table || !s.Sure || s.Leads == (locking.NodeID{}) || s.Leads != first.Leads {
+			if s.Table != first.Table || !s.Guaranteed || s.Leads == (locking.NodeID{}) || s.Leads != first.Leads {
 				return false
 			}
 		}

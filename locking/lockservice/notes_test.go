@@ -14,11 +14,11 @@ import (
 // notes are those of one node.
 type notes struct {
 	mu   sync.Mutex
-	list []Note
-	hook func(Note)
+	list []LockEvent
+	hook func(LockEvent)
 }
 
-func (s *notes) add(n Note) {
+func (s *notes) add(n LockEvent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.hook != nil {

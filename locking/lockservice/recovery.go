@@ -15,7 +15,8 @@ import (
 //  1. Every member confirms that it does not vote, directly or through one other node. No timeout can replace this:
 //     a member may have been given the vote since the backup, and would keep granting locks behind a partition.
 //  2. While that stays true, the node waits for the longest lease. Then all sessions and short locks have expired.
-//  3. It starts a new generation with the long-lived locks of the latest copy that it or a member has: see copies.go.
+//  3. It starts a new generation with the long-lived locks of the latest copy that it or a member has: see
+//     tablebackup.go.
 
 // A recovery is the progress of a restored node. Only manageTables uses it.
 type recovery struct {
@@ -25,7 +26,7 @@ type recovery struct {
 
 // advanceRecovery takes the next recovery step, if this node was restored.
 func (d *Service) advanceRecovery() {
-	own, now := d.quorum.Standing(), d.now()
+	own, now := d.quorum.TableState(), d.now()
 	d.mu.Lock()
 	led := d.leader() != nil || d.holder.LeaseValid(now)
 	d.mu.Unlock()
@@ -50,7 +51,7 @@ func (d *Service) advanceRecovery() {
 	if err != nil && d.ctx.Err() == nil {
 		d.log.Warn("locks are unavailable: the lock table cannot be recovered", "cause", err)
 	}
-	if d.quorum.Standing() != own {
+	if d.quorum.TableState() != own {
 		d.statusChanged()
 	}
 }
@@ -91,12 +92,12 @@ func (d *Service) awaited(own quorum.TableState) []locking.NodeID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	settled := map[locking.NodeID]bool{d.c.Node: true}
-	for _, l := range d.lines {
+	for _, l := range d.links {
 		for _, id := range l.vouches {
 			settled[id] = true
 		}
 	}
-	for id, l := range d.lines {
+	for id, l := range d.links {
 		if settled[id] = l.leavesTableTo(own); !slices.Contains(members, id) {
 			members = append(members, id)
 		}
@@ -105,7 +106,7 @@ func (d *Service) awaited(own quorum.TableState) []locking.NodeID {
 }
 
 // leavesTableTo reports whether a restored node need not wait for the node at the other end of the line.
-func (l *line) leavesTableTo(restored quorum.TableState) bool {
+func (l *link) leavesTableTo(restored quorum.TableState) bool {
 	return l.announced.Node != "" && !quorum.Awaits(restored, l.announced.TableState)
 }
 
@@ -118,7 +119,7 @@ func (d *Service) helpRestored() {
 	kept.Offer = quorum.LogID{}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, to := range d.lines {
+	for _, to := range d.links {
 		if !to.announced.Restored {
 			continue
 		}
@@ -126,7 +127,7 @@ func (d *Service) helpRestored() {
 			to.sendCopy(kept)
 		}
 		var ids []byte
-		for id, l := range d.lines {
+		for id, l := range d.links {
 			if l != to && l.leavesTableTo(to.announced.TableState) && len(ids) < maxVouches*len(id) {
 				ids = append(ids, id[:]...)
 			}
@@ -146,7 +147,7 @@ func (d *Service) handleVouch(by locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l := d.lines[by]; l != nil {
+	if l := d.links[by]; l != nil {
 		l.vouches = ids
 	}
 	return nil

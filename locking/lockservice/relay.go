@@ -26,14 +26,14 @@ const (
 	maxHops        = 255
 )
 
-// A way is this node's distance from the leader. The lock service's mutex guards it.
-type way struct {
+// A leaderRoute is this node's distance from the leader. The lock service's mutex guards it.
+type leaderRoute struct {
 	hops  uint8 // as announced; 0: it leads, or relays nothing
 	limit uint8 // the least hops since the last review; 0: it has had no way
 }
 
 // measure sets the hops, and reports whether they have changed.
-func (w *way) measure(leader, carrier *line) (changed bool) {
+func (w *leaderRoute) measure(leader, carrier *link) (changed bool) {
 	var hops uint8
 	switch {
 	case leader != nil:
@@ -56,7 +56,7 @@ func (d *Service) measureWay() bool {
 
 // distance ranks a member as a carrier: the lowest is the best, and 0 is none. Release 7 announces no hops, and relays
 // only for its own peers. So it ranks behind the other peers of the leader.
-func (s standing) distance() int {
+func (s memberState) distance() int {
 	if s.Hops == 0 && s.HasLeader {
 		return 3
 	}
@@ -65,11 +65,11 @@ func (s standing) distance() int {
 
 // carrier returns the line to a member that can relay to the leader. It returns nil if this node needs no carrier or
 // knows none. The caller holds the mutex.
-func (d *Service) carrier() (found *line) {
-	if d.keeper != nil || d.leader() != nil || d.status.Table == (quorum.TableID{}) {
+func (d *Service) carrier() (found *link) {
+	if d.server != nil || d.leader() != nil || d.status.Table == (quorum.TableID{}) {
 		return nil
 	}
-	for _, l := range d.lines {
+	for _, l := range d.links {
 		if l.announced.distance() == 0 || l.announced.Table != d.status.Table {
 			continue
 		}
@@ -81,7 +81,7 @@ func (d *Service) carrier() (found *line) {
 }
 
 // upstream returns the line on which this node relays to the leader, or nil. The caller holds the mutex.
-func (d *Service) upstream() *line {
+func (d *Service) upstream() *link {
 	if d.way.hops == 0 {
 		return d.leader()
 	}
@@ -89,15 +89,15 @@ func (d *Service) upstream() *line {
 }
 
 // downstream returns the line on which the messages of a node last came, or nil. The caller holds the mutex.
-func (d *Service) downstream(id locking.NodeID) *line {
-	if by := d.carries[id]; by != nil && d.lines[by.id] == by {
+func (d *Service) downstream(id locking.NodeID) *link {
+	if by := d.carries[id]; by != nil && d.links[by.id] == by {
 		return by
 	}
 	return nil
 }
 
 // towardsLeader returns the line to the leader, or else to a carrier. The caller holds the mutex.
-func (d *Service) towardsLeader() *line {
+func (d *Service) towardsLeader() *link {
 	if l := d.leader(); l != nil {
 		return l
 	}
@@ -134,10 +134,10 @@ func (d *Service) handleRelayed(by locking.NodeID, content []byte) error {
 	if d.carries[id] == nil && len(d.carries) >= maxRelayed {
 		clear(d.carries) // active nodes are added again by their next message
 	}
-	d.carries[id] = d.lines[by]
-	if d.keeper != nil {
+	d.carries[id] = d.links[by]
+	if d.server != nil {
 		delete(d.silent, id)
-		d.toKeeper(now, id, m)
+		d.toServer(now, id, m)
 		d.wake()
 	} else if l := d.upstream(); l != nil && l.id != by {
 		l.send(frameRelayed, content)
@@ -160,7 +160,7 @@ func (d *Service) returned(from locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch up, next := d.upstream(), cmp.Or(d.downstream(id), d.lines[id]); {
+	switch up, next := d.upstream(), cmp.Or(d.downstream(id), d.links[id]); {
 	case up == nil || up.id != from || next == nil || next == up:
 	case next.id == id:
 		next.send(frameMessage, message)
@@ -177,7 +177,7 @@ func (d *Service) route(in locking.NodeID, hopsLeft byte, from, to locking.NodeI
 	defer d.mu.Unlock()
 	next := d.downstream(to)
 	if next == nil || next.id == in {
-		next = cmp.Or(d.lines[to], d.upstream())
+		next = cmp.Or(d.links[to], d.upstream())
 	}
 	switch {
 	case next == nil || next.id == in || hopsLeft == 0:
@@ -212,7 +212,7 @@ func (d *Service) carriesQuestion(id locking.NodeID, number uint64, question []b
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := d.upstream()
-	if d.keeper != nil || l == nil || d.closed {
+	if d.server != nil || l == nil || d.closed {
 		return false
 	}
 	d.relayAnswer(id, number, func(ctx context.Context) (answer, error) { return d.claimsOf(ctx, l, question) })
@@ -226,7 +226,7 @@ func (d *Service) relayAnswer(id locking.NodeID, number uint64, ask func(context
 	}
 	d.wg.Go(func() {
 		defer func() { <-d.asking }()
-		ctx, cancel := context.WithTimeout(d.ctx, patience)
+		ctx, cancel := context.WithTimeout(d.ctx, maxWait)
 		defer cancel()
 		if a, err := ask(ctx); err == nil {
 			d.answerTo(id, number, a)

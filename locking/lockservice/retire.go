@@ -72,21 +72,21 @@ func (d *Service) Retire(ctx context.Context, id locking.NodeID) error {
 func (d *Service) expectsLeader() bool {
 	s := d.Status()
 	reached, all := d.Voters()
-	own := d.quorum.Standing()
+	own := d.quorum.TableState()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	led := s.Leads != locking.NodeID{} || s.Through != locking.NodeID{}
 	sealed := s.Role == quorum.Voter && len(s.Voters) == 0 && s.Problem == nil
-	gave := own.Offer != quorum.LogID{} && d.lines[nodeOf(own.Recipient)] != nil
+	gave := own.Offer != quorum.LogID{} && d.links[nodeOf(own.Recipient)] != nil
 	return led || 2*len(reached) > all || sealed || gave || d.receivesVote()
 }
 
 // receivesVote reports whether a peer has given its vote to this node or another peer, which has yet to take it.
 // The caller holds the mutex.
 func (d *Service) receivesVote() bool {
-	for _, l := range d.lines {
+	for _, l := range d.links {
 		recipient := nodeOf(l.announced.Recipient)
-		if l.announced.Offer != (quorum.LogID{}) && !d.gone[recipient] && (recipient == d.c.Node || d.lines[recipient] != nil) {
+		if l.announced.Offer != (quorum.LogID{}) && !d.gone[recipient] && (recipient == d.c.Node || d.links[recipient] != nil) {
 			return true
 		}
 	}
@@ -99,7 +99,7 @@ func (d *Service) requestRetirement(id locking.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.noteRetirement(now, retireRequest{d.c.Node, id})
-	for _, l := range d.lines {
+	for _, l := range d.links {
 		l.send(frameRetire, slices.Concat(d.c.Node[:], id[:]))
 	}
 }
@@ -128,7 +128,7 @@ func (d *Service) noteRetirement(now time.Duration, r retireRequest) {
 		return
 	}
 	all.until[r.node] = now + retiredFor
-	if d.keeper != nil {
+	if d.server != nil {
 		all.requests[r] = true
 	}
 	trySend(all.due, struct{}{})
@@ -139,7 +139,7 @@ func (d *Service) confirmRetirements() {
 	s, now := d.quorum.Status(), d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	alone := !slices.ContainsFunc(slices.Collect(maps.Keys(d.lines)), func(id locking.NodeID) bool { return !d.goes(now, id) })
+	alone := !slices.ContainsFunc(slices.Collect(maps.Keys(d.links)), func(id locking.NodeID) bool { return !d.goes(now, id) })
 	for r := range d.retirements.requests {
 		votes := slices.Contains(s.Voters, nameOf(r.node))
 		switch {
@@ -241,7 +241,7 @@ func (d *Service) needsTakeOver(s Status, members []locking.NodeID) bool {
 	}
 	voters, possible := len(s.Voters), 0
 	for _, id := range members {
-		switch l := d.lines[id]; {
+		switch l := d.links[id]; {
 		case id == d.c.Node:
 			if s.Role == quorum.Voter {
 				possible++

@@ -95,7 +95,7 @@ func (tm *team) takeLocks() {
 	}
 }
 
-func (tm *team) takeLock(n *node) { tm.held[n] = n.mustLock(n.ownName(), patience) }
+func (tm *team) takeLock(n *node) { tm.held[n] = n.mustLock(n.ownName(), maxWait) }
 
 // remove removes a member by a command on another node, or on itself, as package node does.
 func (tm *team) remove(n, by *node) {
@@ -124,7 +124,7 @@ func (tm *team) check(when string) {
 	awake := tm.awake()
 	for _, n := range awake {
 		until(tm.t, fmt.Sprintf("%s: node %d gets a lock", when, n.id[0]), func() bool {
-			l, err := n.lock(name("free"), patience)
+			l, err := n.lock(name("free"), maxWait)
 			return err == nil && n.d.Unlock(l.ID, []locking.Scope{name("free")}) == nil
 		})
 		if n.d.Status().NeedsTakeOver {
@@ -310,7 +310,7 @@ func TestRemovalThroughACarrier(t *testing.T) {
 		tm.join("desktop")
 		tm.down = nil
 		distant := tm.members[2]
-		until(t, "the third has a session", func() bool { s := distant.d.Status(); return s.Sure && s.Through != locking.NodeID{} })
+		until(t, "the third has a session", func() bool { s := distant.d.Status(); return s.Guaranteed && s.Through != locking.NodeID{} })
 		tm.takeLock(distant)
 		begun := time.Now()
 		tm.remove(voter, distant)

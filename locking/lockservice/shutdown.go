@@ -22,7 +22,7 @@ func (d *Service) ReleaseAll() {
 	d.refuse()
 	d.setLeaving(+1)
 	d.mu.Lock()
-	heard := d.keeper != nil || d.towardsLeader() != nil
+	heard := d.server != nil || d.towardsLeader() != nil
 	d.mu.Unlock()
 	if !heard {
 		return
@@ -64,7 +64,7 @@ func (d *Service) refuse() {
 	d.mu.Unlock()
 	d.wake()
 	for _, w := range ended {
-		w.end(Asked{Err: ErrEnded})
+		w.end(RequestUpdate{Err: ErrEnded})
 		if w.over != nil {
 			w.over.Cause = locking.Closed
 			close(w.over.Done)
@@ -78,7 +78,7 @@ func (d *Service) leaveAll() {
 	held, seen := d.holder.Held(), d.holder.HighestIndex()
 	d.mu.Unlock()
 	for _, h := range held {
-		var left []locking.Left
+		var left []locking.LastVersion
 		if h.Mode == locking.Exclusive {
 			left = d.c.Leave(h.Scopes)
 		}
@@ -96,18 +96,18 @@ func (d *Service) close() {
 	d.holder.Close(now)
 	d.mu.Unlock()
 	for _, h := range held {
-		d.note(Note{Holding: h, What: NoteEnded, Cause: locking.Closed})
+		d.note(LockEvent{Holding: h, What: NoteEnded, Cause: locking.Closed})
 	}
 }
 
-// A settling is a condition that a goroutine waits for.
-type settling struct {
+// A condition is a condition that a goroutine waits for.
+type condition struct {
 	is   func() bool // called with the lock service's mutex held
 	done chan struct{}
 }
 
 // over ends the wait if the condition holds, and reports whether it does.
-func (s *settling) over() bool {
+func (s *condition) over() bool {
 	if !s.is() {
 		return false
 	}
@@ -117,7 +117,7 @@ func (s *settling) over() bool {
 
 // settle waits until a condition holds, or ctx ends.
 func (d *Service) settle(ctx context.Context, is func() bool) {
-	s := &settling{func() bool { return ctx.Err() != nil || is() }, make(chan struct{})}
+	s := &condition{func() bool { return ctx.Err() != nil || is() }, make(chan struct{})}
 	d.mu.Lock()
 	d.settled = append(d.settled, s)
 	d.mu.Unlock()

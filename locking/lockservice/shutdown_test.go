@@ -30,9 +30,9 @@ func TestWhatIsLetGoIsFreeAtOnce(t *testing.T) {
 		if leader == a {
 			other = b
 		}
-		other.left = func(scopes []locking.Scope) (out []locking.Left) {
+		other.left = func(scopes []locking.Scope) (out []locking.LastVersion) {
 			for _, s := range scopes {
-				out = append(out, locking.Left{Scope: s, Version: "version 7"})
+				out = append(out, locking.LastVersion{Scope: s, Version: "version 7"})
 			}
 			return out
 		}

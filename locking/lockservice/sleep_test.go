@@ -10,9 +10,9 @@ import (
 	"resonate/locking/quorum"
 )
 
-func leaveVersions(scopes []locking.Scope) (out []locking.Left) {
+func leaveVersions(scopes []locking.Scope) (out []locking.LastVersion) {
 	for _, s := range scopes {
-		out = append(out, locking.Left{Scope: s, Version: "version"})
+		out = append(out, locking.LastVersion{Scope: s, Version: "version"})
 	}
 	return out
 }
@@ -20,7 +20,7 @@ func leaveVersions(scopes []locking.Scope) (out []locking.Left) {
 // askFor returns the grant for c, or nil if it is refused.
 func (n *node) askFor(c *locking.Acquire) *locking.Grant {
 	got := make(chan *locking.Grant, 1)
-	if _, err := n.d.AskFor(c, func(a Asked) {
+	if _, err := n.d.AskFor(c, func(a RequestUpdate) {
 		if a.Over() {
 			got <- a.Grant
 		}
@@ -30,8 +30,8 @@ func (n *node) askFor(c *locking.Acquire) *locking.Grant {
 	return <-got
 }
 
-// TestLapsedLockIsRegained has a laptop be away for longer than its session, while a program has locked a file.
-func TestLapsedLockIsRegained(t *testing.T) {
+// TestExpiredLockIsReacquired has a laptop be away for longer than its session, while a program has locked a file.
+func TestExpiredLockIsReacquired(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	file, dir := path("books/db"), locking.Scope{Kind: locking.Tree, Path: "books"}
@@ -42,9 +42,9 @@ func TestLapsedLockIsRegained(t *testing.T) {
 		"nothing happens":       {func(*node) {}, true},
 		"other files are saved": {func(n *node) { n.delegated(path("note")); n.delegated(path("books/other")) }, true},
 		"it is used":            {func(n *node) { n.delegated(file) }, false},
-		"it is held":            {func(n *node) { n.mustLock(file, patience) }, false},
-		"it was locked":         {func(n *node) { n.unlock(n.mustLock(file, patience), file) }, false},
-		"its directory was":     {func(n *node) { n.unlock(n.mustLock(dir, patience), dir) }, false},
+		"it is held":            {func(n *node) { n.mustLock(file, maxWait) }, false},
+		"it was locked":         {func(n *node) { n.unlock(n.mustLock(file, maxWait), file) }, false},
+		"its directory was":     {func(n *node) { n.unlock(n.mustLock(dir, maxWait), dir) }, false},
 	} {
 		for _, shared := range []bool{false, true} {
 			t.Run(fmt.Sprint(what, ", shared=", shared), func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestServerKeepsItsLocks(t *testing.T) {
 				}
 			}
 			server, leader := nodes[0], oneTable(t, nodes...)
-			held := server.mustLock(name("nightly"), patience)
+			held := server.mustLock(name("nightly"), maxWait)
 			all := []quorum.NodeID{nameOf(nodes[0].id), nameOf(nodes[1].id), nameOf(nodes[2].id)}
 			if err := leader.d.quorum.SetVoters(t.Context(), all); err != nil { // until the next review
 				t.Fatal(err)

@@ -14,10 +14,10 @@ import (
 	"resonate/pkg/timers"
 )
 
-// A meeting is a member's announcement of its table.
-type meeting struct {
+// A tableAnnouncement is a member's announcement of its table.
+type tableAnnouncement struct {
 	id     locking.NodeID
-	theirs standing
+	theirs memberState
 }
 
 // statusChanged reloads the state of this node's table and announces it to the members.
@@ -27,11 +27,11 @@ func (d *Service) statusChanged() {
 	d.wake()
 }
 
-// takeStatus copies the quorum's status into the lock service, and starts or stops the keeper.
+// takeStatus copies the quorum's status into the lock service, and starts or stops the server.
 func (d *Service) takeStatus() {
 	d.taking <- struct{}{} // keep reads in order, or a stale status could hide that this node leads
 	defer func() { <-d.taking }()
-	s, own := d.quorum.Status(), d.quorum.Standing()
+	s, own := d.quorum.Status(), d.quorum.TableState()
 	now := d.now()
 	d.mu.Lock()
 	before := d.status
@@ -43,11 +43,11 @@ func (d *Service) takeStatus() {
 	d.shared = d.shared && s.Table == before.Table || s.Shared
 	switch {
 	case !s.Leading:
-		if d.keeper = nil; s.Leader != before.Leader {
+		if d.server = nil; s.Leader != before.Leader {
 			d.holder.Repeat()
 		}
-	case d.keeper == nil || d.term != s.Term:
-		d.keeper, d.term = locking.NewKeeper(d.table, now), s.Term
+	case d.server == nil || d.term != s.Term:
+		d.server, d.term = locking.NewServer(d.table, now), s.Term
 		d.holder.Repeat()
 	}
 	d.reannounce = reannouncements
@@ -61,16 +61,16 @@ func (d *Service) takeStatus() {
 // announceAll sends this node's state to all members.
 func (d *Service) announceAll() {
 	d.mu.Lock()
-	lines := slices.Collect(maps.Values(d.lines))
+	lines := slices.Collect(maps.Values(d.links))
 	d.mu.Unlock()
 	for _, l := range lines {
 		d.announceTo(l)
 	}
 }
 
-// ownStanding returns the state that this node announces.
-func (d *Service) ownStanding() standing {
-	s := standing{TableState: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true, retires: true}
+// ownState returns the state that this node announces.
+func (d *Service) ownState() memberState {
+	s := memberState{TableState: d.quorum.TableState(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true, retires: true}
 	leading := d.quorum.Status().Leading
 	if d.c.Abstains != nil && d.c.Abstains(d.c.Node) {
 		s.mobile = true // so a leader of an earlier release prefers others, too
@@ -80,7 +80,7 @@ func (d *Service) ownStanding() standing {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.leads, s.leaving, s.Hops = leading && d.keeper != nil, d.leaving > 0, d.way.hops
+	s.leads, s.leaving, s.Hops = leading && d.server != nil, d.leaving > 0, d.way.hops
 	if l := d.leader(); !s.Voter && l != nil && l.announced.Table == s.Table {
 		s.Index, s.HasLeader = l.announced.Index, true
 	}
@@ -90,19 +90,19 @@ func (d *Service) ownStanding() standing {
 	return s
 }
 
-func (d *Service) announceTo(l *line) {
-	s := d.ownStanding()
+func (d *Service) announceTo(l *link) {
+	s := d.ownState()
 	var flags byte
 	for bit, set := range s.flags() {
 		if *set {
 			flags |= 1 << bit
 		}
 	}
-	l.send(frameStanding, append([]byte{flags}, s.Encode()...))
+	l.send(frameMemberState, append([]byte{flags}, s.Encode()...))
 }
 
-// handleStanding handles a member's announcement of its state.
-func (d *Service) handleStanding(id locking.NodeID, content []byte) error {
+// handleMemberState handles a member's announcement of its state.
+func (d *Service) handleMemberState(id locking.NodeID, content []byte) error {
 	if len(content) == 0 {
 		return fmt.Errorf("standing: %w", locking.ErrFormat)
 	}
@@ -113,13 +113,13 @@ func (d *Service) handleStanding(id locking.NodeID, content []byte) error {
 	if s.Node != nameOf(id) {
 		return fmt.Errorf("invalid lock table status from another node: %w", locking.ErrFormat)
 	}
-	theirs := standing{TableState: s}
+	theirs := memberState{TableState: s}
 	for bit, set := range theirs.flags() {
 		*set = content[0]&(1<<bit) != 0
 	}
 	d.mu.Lock()
 	reached := false
-	if l := d.lines[id]; l != nil {
+	if l := d.links[id]; l != nil {
 		reached = l.announced.leads != theirs.leads // others may want to reach the leader through this node
 		before := d.towardsLeader()
 		if l.announced = theirs; reached || d.towardsLeader() != before {
@@ -134,11 +134,11 @@ func (d *Service) handleStanding(id locking.NodeID, content []byte) error {
 		d.announceAll()
 	}
 	d.wake()
-	d.queueMeeting(meeting{id, theirs})
+	d.queueMeeting(tableAnnouncement{id, theirs})
 	return nil
 }
 
-func (d *Service) queueMeeting(m meeting) {
+func (d *Service) queueMeeting(m tableAnnouncement) {
 	select {
 	case d.meetings <- m:
 	case <-d.ctx.Done():
@@ -190,11 +190,11 @@ func (d *Service) untilReview() time.Duration {
 }
 
 // handleMeeting acts on one member's announcement.
-func (d *Service) handleMeeting(m meeting) {
-	mine := d.ownStanding()
+func (d *Service) handleMeeting(m tableAnnouncement) {
+	mine := d.ownState()
 	v := quorum.Reconcile(mine.TableState, m.theirs.TableState)
 	var err error
-	before := d.quorum.Standing()
+	before := d.quorum.TableState()
 	switch v.Do {
 	case quorum.Found:
 		err = d.quorum.Found()
@@ -215,7 +215,7 @@ func (d *Service) handleMeeting(m meeting) {
 	if err != nil && d.ctx.Err() == nil {
 		d.log.Warn("the lock tables of two nodes cannot be merged yet", "peer", m.theirs.Node, "because", v.Why, "cause", err)
 	}
-	if d.quorum.Standing() != before { // announce only changes, or the two would answer each other forever
+	if d.quorum.TableState() != before { // announce only changes, or the two would answer each other forever
 		d.statusChanged()
 	}
 }
@@ -276,27 +276,27 @@ func (d *Service) review(away absences) {
 }
 
 // apart returns the connected members that have a different table. The caller holds the mutex.
-func (d *Service) apart() (others []meeting) {
-	for id, l := range d.lines {
+func (d *Service) apart() (others []tableAnnouncement) {
+	for id, l := range d.links {
 		if l.announced.Node != "" && l.announced.Table != d.status.Table {
-			others = append(others, meeting{id, l.announced})
+			others = append(others, tableAnnouncement{id, l.announced})
 		}
 	}
 	return others
 }
 
 // ahead returns the members that know of a later hand-over of the vote than this node. The caller holds the mutex.
-func (d *Service) ahead() (others []meeting) {
-	for id, l := range d.lines {
+func (d *Service) ahead() (others []tableAnnouncement) {
+	for id, l := range d.links {
 		if l.announced.Table == d.own.Table && l.announced.Turn > d.own.Turn {
-			others = append(others, meeting{id, l.announced})
+			others = append(others, tableAnnouncement{id, l.announced})
 		}
 	}
 	return others
 }
 
 // yieldsTo reports whether this node will give up its table for a member's. The caller holds the mutex.
-func (d *Service) yieldsTo(m meeting) bool {
+func (d *Service) yieldsTo(m tableAnnouncement) bool {
 	return quorum.Reconcile(d.own, m.theirs.TableState).Do == quorum.Follow
 }
 
@@ -311,14 +311,14 @@ func (d *Service) TakeOver() error {
 func (d *Service) Status() Status {
 	s := Status{Status: d.quorum.Status()}
 	if s.Restored {
-		s.Awaited = d.awaited(d.quorum.Standing())
+		s.Awaited = d.awaited(d.quorum.TableState())
 	}
 	now, members := d.now(), d.membersIfAnyIsGone()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.Sure = d.holder.LeaseValid(now)
+	s.Guaranteed = d.holder.LeaseValid(now)
 	switch l := d.leader(); {
-	case d.keeper != nil:
+	case d.server != nil:
 		s.Leads = d.c.Node
 	case l != nil:
 		s.Leads = l.id
@@ -329,7 +329,7 @@ func (d *Service) Status() Status {
 	}
 	for _, v := range s.Voters {
 		id := nodeOf(v)
-		s.Keepers = append(s.Keepers, VoterState{id, id == d.c.Node || d.lines[id] != nil})
+		s.Keepers = append(s.Keepers, VoterState{id, id == d.c.Node || d.links[id] != nil})
 	}
 	if len(s.Keepers) == 0 {
 		s.Keepers = d.votersMet(s.Table)
@@ -340,17 +340,17 @@ func (d *Service) Status() Status {
 
 // votersMet returns the voters of a table as a client knows them, from their announcements. The caller holds the mutex.
 func (d *Service) votersMet(table quorum.TableID) (out []VoterState) {
-	for id, l := range d.lines {
+	for id, l := range d.links {
 		if l.announced.Voter && l.announced.Table == table {
 			out = append(out, VoterState{id, true})
 		}
 	}
 	for id, of := range d.missed {
-		if d.lines[id] == nil && of == table && !d.gone[id] {
+		if d.links[id] == nil && of == table && !d.gone[id] {
 			out = append(out, VoterState{id, false})
 		}
 	}
-	if recipient := nodeOf(d.own.Recipient); len(out) == 0 && d.own.Recipient != "" && !d.gone[recipient] && d.lines[recipient] == nil {
+	if recipient := nodeOf(d.own.Recipient); len(out) == 0 && d.own.Recipient != "" && !d.gone[recipient] && d.links[recipient] == nil {
 		out = append(out, VoterState{recipient, false})
 	}
 	slices.SortFunc(out, func(a, b VoterState) int { return bytes.Compare(a.Node[:], b.Node[:]) })
@@ -367,10 +367,10 @@ type VoterState struct {
 type Status struct {
 	Keepers []VoterState // the voters that this node knows of
 	quorum.Status
-	Leads   locking.NodeID   // the leader; zero if it is not reachable from here
-	Through locking.NodeID   // the member that relays to the leader; zero if none is needed or available
-	Awaited []locking.NodeID // the members that a restored node has yet to hear from
-	Sure    bool             // this node's lease is valid
+	Leads      locking.NodeID   // the leader; zero if it is not reachable from here
+	Through    locking.NodeID   // the member that relays to the leader; zero if none is needed or available
+	Awaited    []locking.NodeID // the members that a restored node has yet to hear from
+	Guaranteed bool             // this node's lease is valid
 	// NeedsTakeOver means that too many voters were removed from the members for the others to form a majority.
 	NeedsTakeOver bool
 }

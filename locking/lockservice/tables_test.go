@@ -28,7 +28,7 @@ func TestLeadsWhateverTheOrder(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		until(t, "the node has locks", func() bool { s := n.d.Status(); return s.Leads == n.id && s.Sure })
+		until(t, "the node has locks", func() bool { s := n.d.Status(); return s.Leads == n.id && s.Guaranteed })
 		n.kill()
 	}
 }
@@ -38,12 +38,12 @@ func TestATableThatIsGivenUpGrantsNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := start(t, 1, t.TempDir())
-		until(t, "the node has locks", func() bool { return n.d.Sure() })
-		own := n.d.quorum.Standing()
+		until(t, "the node has locks", func() bool { return n.d.Guaranteed() })
+		own := n.d.quorum.TableState()
 		for _, row := range []struct {
-			name   string
-			theirs quorum.TableState
-			sure   bool
+			name       string
+			theirs     quorum.TableState
+			guaranteed bool
 		}{
 			{"later", quorum.TableState{Node: "x", Table: quorum.TableID{0xff}, Generation: own.Generation - 1}, true},
 			{"before", quorum.TableState{Node: "x", Table: quorum.TableID{0xff}, Generation: own.Generation + 1}, false},
@@ -51,13 +51,13 @@ func TestATableThatIsGivenUpGrantsNothing(t *testing.T) {
 		} {
 			id := locking.NodeID{2}
 			n.d.mu.Lock()
-			n.d.lines[id] = &line{id: id, out: make(chan []byte, 16), announced: standing{TableState: row.theirs}}
+			n.d.links[id] = &link{id: id, out: make(chan []byte, 16), announced: memberState{TableState: row.theirs}}
 			n.d.mu.Unlock()
-			if got := n.d.Sure(); got != row.sure {
-				t.Errorf("the other's table comes %s: sure is %v, want %v", row.name, got, row.sure)
+			if got := n.d.Guaranteed(); got != row.guaranteed {
+				t.Errorf("the other's table comes %s: sure is %v, want %v", row.name, got, row.guaranteed)
 			}
 			n.d.mu.Lock()
-			delete(n.d.lines, id)
+			delete(n.d.links, id)
 			n.d.mu.Unlock()
 		}
 	})
@@ -68,11 +68,11 @@ func TestAStandingThatComesEarlyCounts(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := start(t, 1, t.TempDir())
-		until(t, "the node has locks", func() bool { return n.d.Sure() })
-		theirs := n.d.quorum.Standing()
+		until(t, "the node has locks", func() bool { return n.d.Guaranteed() })
+		theirs := n.d.quorum.TableState()
 		id := locking.NodeID{2}
 		theirs.Node, theirs.Table, theirs.Shared = nameOf(id), quorum.TableID{0xff}, true
-		if err := n.d.handleStanding(id, append([]byte{0}, theirs.Encode()...)); err != nil {
+		if err := n.d.handleMemberState(id, append([]byte{0}, theirs.Encode()...)); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -85,7 +85,7 @@ func TestAStandingThatComesEarlyCounts(t *testing.T) {
 		until(t, "the line to it knows", func() bool {
 			n.d.mu.Lock()
 			defer n.d.mu.Unlock()
-			l := n.d.lines[id]
+			l := n.d.links[id]
 			return l != nil && l.announced.Table == theirs.Table
 		})
 	})
@@ -97,11 +97,11 @@ func TestTheFirstLetterCounts(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := start(t, 1, t.TempDir())
-		until(t, "the node has locks", func() bool { return n.d.Sure() })
+		until(t, "the node has locks", func() bool { return n.d.Guaranteed() })
 		id := locking.NodeID{2}
-		l := &line{id: id, out: make(chan []byte, maxOut)}
+		l := &link{id: id, out: make(chan []byte, maxOut)}
 		n.d.mu.Lock()
-		n.d.lines[id] = l
+		n.d.links[id] = l
 		n.d.mu.Unlock()
 		command, err := locking.Encode(&locking.Open{Request: locking.RequestID{1}, Node: id, Host: "b", Length: time.Minute})
 		if err != nil {
@@ -158,7 +158,7 @@ func TestAVoterThatIsAwayForLongIsReplaced(t *testing.T) {
 		for _, other := range rest {
 			connect(away, other)
 		}
-		until(t, "who is back has locks, without a vote", func() bool { s := away.d.Status(); return s.Role == quorum.Client && s.Sure })
+		until(t, "who is back has locks, without a vote", func() bool { s := away.d.Status(); return s.Role == quorum.Client && s.Guaranteed })
 		if got := away.d.Status().Table; got != table {
 			t.Errorf("the table is %s, want %s as before", got, table)
 		}

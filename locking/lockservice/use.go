@@ -51,9 +51,9 @@ func (d *Service) Check(s locking.Scope, token locking.Token) bool {
 	return d.holder.Check(now, s, token)
 }
 
-// Sure reports whether this node's lease is valid, which every lock needs. It is false if this node is about to give up
-// its table for another node's, because a lock in it would not exclude anyone there.
-func (d *Service) Sure() bool {
+// Guaranteed reports whether this node's lease is valid, which every lock needs. It is false if this node is about to
+// give up its table for another node's, because a lock in it would not exclude anyone there.
+func (d *Service) Guaranteed() bool {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -61,19 +61,19 @@ func (d *Service) Sure() bool {
 	return d.holder.LeaseValid(now) && !slices.ContainsFunc(d.apart(), d.yieldsTo)
 }
 
-// Asked is an update on a request for a delegation.
-type Asked struct {
+// RequestUpdate is an update on a request for a delegation.
+type RequestUpdate struct {
 	Grant   *locking.Grant // granted: each scope is in use until EndUse is called for it
 	Err     error          // failed
 	Blocker *locking.Claim // if neither is set: the claim that it waits for, or nil if unknown
 }
 
 // Over reports whether this is the final update.
-func (a Asked) Over() bool { return a.Grant != nil || a.Err != nil }
+func (a RequestUpdate) Over() bool { return a.Grant != nil || a.Err != nil }
 
 // Ask requests the widest possible delegation around the sorted scopes. It calls onAnswer with each update, until one
 // is Over. onAnswer is called without any lock, and must not block.
-func (d *Service) Ask(scopes []locking.Scope, wait time.Duration, onAnswer func(Asked)) (locking.RequestID, error) {
+func (d *Service) Ask(scopes []locking.Scope, wait time.Duration, onAnswer func(RequestUpdate)) (locking.RequestID, error) {
 	return d.request(onAnswer, func(now time.Duration) (locking.RequestID, error) {
 		if d.leaving > 0 { // it could not be recalled during the sleep or pause
 			return d.holder.Lock(now, &locking.Acquire{Scopes: scopes, Delegation: true, Wait: wait})
@@ -84,7 +84,7 @@ func (d *Service) Ask(scopes []locking.Scope, wait time.Duration, onAnswer func(
 
 // AskFor is Ask for a request of locking.Upgrade or locking.SharedByProgram. The grant of the second begins no use, and
 // is released by EndShared.
-func (d *Service) AskFor(c *locking.Acquire, onAnswer func(Asked)) (locking.RequestID, error) {
+func (d *Service) AskFor(c *locking.Acquire, onAnswer func(RequestUpdate)) (locking.RequestID, error) {
 	return d.request(onAnswer, func(now time.Duration) (locking.RequestID, error) { return d.holder.Lock(now, c) })
 }
 
@@ -100,11 +100,11 @@ func (d *Service) Discard(id locking.RequestID) {
 	d.wake()
 }
 
-// Unbroken reports whether no other node has held a lapsed lock until g, the grant for a request of locking.Regain.
-func (d *Service) Unbroken(lapsed locking.Token, g *locking.Grant) bool {
+// Unbroken reports whether no other node has held an expired lock until g, the grant for a request of locking.Regain.
+func (d *Service) Unbroken(expired locking.Token, g *locking.Grant) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.holder.IsContinuous(lapsed, g)
+	return d.holder.IsContinuous(expired, g)
 }
 
 // Declare gives a use a claim of its own, which shows all nodes that a program has locked s. It ends with the use.
@@ -119,7 +119,7 @@ func (d *Service) Declare(s locking.Scope, owner string) {
 }
 
 // request calls send with the mutex held, and passes the updates of its request to onAnswer.
-func (d *Service) request(onAnswer func(Asked), send func(now time.Duration) (locking.RequestID, error)) (locking.RequestID, error) {
+func (d *Service) request(onAnswer func(RequestUpdate), send func(now time.Duration) (locking.RequestID, error)) (locking.RequestID, error) {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -163,12 +163,12 @@ func (d *Service) Cancel(id locking.RequestID) bool {
 
 // A waiter waits for the outcome of a claim.
 type waiter struct {
-	notify  func(Asked)     // for Ask
-	got     chan Asked      // for Lock; capacity 1
-	over    *Ended          // for Lock
-	named   bool            // for Lock: the caller chose the request ID
-	blocker *locking.Claim  // for Lock: the last reported blocker, or nil
-	more    []chan struct{} // for Renew: closed when the TTL has restarted
+	notify  func(RequestUpdate) // for Ask
+	got     chan RequestUpdate  // for Lock; capacity 1
+	over    *Ended              // for Lock
+	named   bool                // for Lock: the caller chose the request ID
+	blocker *locking.Claim      // for Lock: the last reported blocker, or nil
+	more    []chan struct{}     // for Renew: closed when the TTL has restarted
 }
 
 // Ended signals that a lock has ended other than by Unlock, and says why.
@@ -179,7 +179,7 @@ type Ended struct {
 }
 
 // end delivers an outcome, once.
-func (w *waiter) end(o Asked) {
+func (w *waiter) end(o RequestUpdate) {
 	if w.notify != nil {
 		w.notify(o)
 		return
@@ -212,7 +212,7 @@ type Lock struct {
 }
 
 const (
-	patience   = 5 * time.Second       // how long a request waits for a leader, even one that must not queue
+	maxWait    = 5 * time.Second       // how long a request waits for a leader, even one that must not queue
 	retryPause = 50 * time.Millisecond // between its attempts
 )
 
@@ -221,7 +221,7 @@ const (
 // may have repeated the request through another node. Repeating the Request of a held lock returns the same lock. The
 // error is a *RefusedError, ErrNoLeader, the error of ctx, or says why c is invalid.
 func (d *Service) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
-	limit := time.After(c.Wait + patience)
+	limit := time.After(c.Wait + maxWait)
 	named := c.Request != locking.RequestID{}
 	for {
 		id, w, err := d.begin(c, named)
@@ -254,7 +254,7 @@ func (d *Service) timeoutError(w *waiter) error {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if w.blocker == nil || !d.holder.LeaseValid(now) || d.keeper == nil && d.towardsLeader() == nil {
+	if w.blocker == nil || !d.holder.LeaseValid(now) || d.server == nil && d.towardsLeader() == nil {
 		return ErrNoLeader
 	}
 	return &RefusedError{Reason: locking.Over, Cause: locking.TimedOut, Blocker: w.blocker}
@@ -285,14 +285,14 @@ func (d *Service) begin(c *locking.Acquire, named bool) (locking.RequestID, *wai
 		return id, nil, err
 	}
 	before := d.waiters[id]
-	w := &waiter{got: make(chan Asked, 1), over: &Ended{Done: make(chan struct{})}, named: named}
+	w := &waiter{got: make(chan RequestUpdate, 1), over: &Ended{Done: make(chan struct{})}, named: named}
 	if before != nil && before.over != nil { // an earlier request may hold the lock, and waits for its end
 		w.over = before.over
 	}
 	if token, held := d.holder.Valid(now, id); held {
-		w.got <- Asked{Grant: &locking.Grant{Token: token, Again: true}}
+		w.got <- RequestUpdate{Grant: &locking.Grant{Token: token, Again: true}}
 	} else if before != nil && before.notify == nil {
-		before.end(Asked{Err: errors.New("another client used the same request ID")})
+		before.end(RequestUpdate{Err: errors.New("another client used the same request ID")})
 	}
 	d.waiters[id] = w
 	d.wake()
@@ -327,7 +327,7 @@ func (d *Service) Unlock(id locking.RequestID, scopes []locking.Scope) error {
 	seen := d.holder.HighestIndex()
 	_, held := d.holder.Holding(id)
 	d.mu.Unlock()
-	var left []locking.Left
+	var left []locking.LastVersion
 	switch {
 	case !held:
 		left = unknown(scopes)
@@ -365,10 +365,10 @@ func (d *Service) Free(ctx context.Context, id locking.RequestID, scopes []locki
 
 // unknown returns empty versions for scopes that another node held. Only that node knows what it changed, so the next
 // holder has to ask all members.
-func unknown(scopes []locking.Scope) (left []locking.Left) {
+func unknown(scopes []locking.Scope) (left []locking.LastVersion) {
 	for _, s := range scopes {
 		if s.Kind != locking.Name {
-			left = append(left, locking.Left{Scope: s})
+			left = append(left, locking.LastVersion{Scope: s})
 		}
 	}
 	return left
@@ -376,7 +376,7 @@ func unknown(scopes []locking.Scope) (left []locking.Left) {
 
 // release releases a claim, and reports cause to Config.Note. seen is what EventBatch returned before left was
 // computed.
-func (d *Service) release(id locking.RequestID, left []locking.Left, seen uint64, cause locking.Cause) error {
+func (d *Service) release(id locking.RequestID, left []locking.LastVersion, seen uint64, cause locking.Cause) error {
 	now := d.now()
 	d.mu.Lock()
 	h, held := d.holder.Holding(id)
@@ -386,7 +386,7 @@ func (d *Service) release(id locking.RequestID, left []locking.Left, seen uint64
 		return err
 	}
 	if held {
-		d.note(Note{Holding: h, What: NoteEnded, Cause: cause})
+		d.note(LockEvent{Holding: h, What: NoteEnded, Cause: cause})
 	}
 	d.wake()
 	return nil

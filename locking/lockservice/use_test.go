@@ -14,9 +14,9 @@ func TestCancelOfALostGrantLeavesNoUse(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		a := start(t, 1, t.TempDir())
 		oneTable(t, a)
-		cancelled, answered := make(chan bool, 1), make(chan Asked, 4)
+		cancelled, answered := make(chan bool, 1), make(chan RequestUpdate, 4)
 		a.seen.mu.Lock()
-		a.seen.hook = func(n Note) { // it runs before the caller of Ask is notified
+		a.seen.hook = func(n LockEvent) { // it runs before the caller of Ask is notified
 			if n.What == NoteGranted {
 				a.d.mu.Lock()
 				a.d.holder.Receive(a.d.now(), &locking.Gone{Request: n.Holding.Request, Token: n.Holding.Token, Cause: locking.Expired})
@@ -25,7 +25,7 @@ func TestCancelOfALostGrantLeavesNoUse(t *testing.T) {
 			}
 		}
 		a.seen.mu.Unlock()
-		if _, err := a.d.Ask([]locking.Scope{path("x")}, time.Minute, func(a Asked) { answered <- a }); err != nil {
+		if _, err := a.d.Ask([]locking.Scope{path("x")}, time.Minute, func(a RequestUpdate) { answered <- a }); err != nil {
 			t.Fatal(err)
 		}
 		if !<-cancelled && (<-answered).Grant != nil {

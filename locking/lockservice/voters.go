@@ -23,7 +23,7 @@ func (d *Service) Voters() (reached []locking.NodeID, all int) {
 			continue
 		}
 		reached = append(reached, v.Node)
-		if l := d.lines[v.Node]; l != nil && len(s.Voters) == 0 { // a client learns the number from the voters
+		if l := d.links[v.Node]; l != nil && len(s.Voters) == 0 { // a client learns the number from the voters
 			all = max(all, int(min(l.announced.Voters, maxVoters)))
 		}
 	}
@@ -45,7 +45,7 @@ func (d *Service) reviewVoters(away absences) {
 		d.helpRetire(s)
 		return
 	}
-	own := d.quorum.Standing() // it may have seen other tables before it became the leader
+	own := d.quorum.TableState() // it may have seen other tables before it became the leader
 	if err := d.raise(quorum.Reconcile(own, own).Raise); err != nil {
 		d.log.Debug("cannot start a new generation of the lock table yet", "cause", err)
 		return
@@ -113,7 +113,7 @@ func (d *Service) greetNewLeader(s quorum.Status) {
 	var leader quorum.NodeID
 	leftOut := d.isLeftOut(s)
 	d.mu.Lock()
-	for id, l := range d.lines {
+	for id, l := range d.links {
 		if l.announced.leads && l.announced.Table == s.Table && len(s.Voters) > 0 && (leftOut || !slices.Contains(s.Voters, nameOf(id))) {
 			leader = nameOf(id)
 		}
@@ -135,7 +135,7 @@ func (d *Service) members(voters []quorum.NodeID, away absences) []quorum.Member
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true, Gone: d.mayNotVote(now, d.c.Node)}}
-	for id, l := range d.lines {
+	for id, l := range d.links {
 		if l.announced.Table == table {
 			out = append(out, quorum.Member{
 				ID: nameOf(id), AlwaysOn: !l.announced.mobile, Witness: l.announced.witness, Up: true, Gone: d.mayNotVote(now, id),

@@ -57,7 +57,7 @@ func (q *Quorum) Follow(table TableID, generation uint64) error {
 // the others follow if they do return.
 func (q *Quorum) TakeOver() error {
 	q.mu.Lock()
-	voter := q.record.log != LogID{} && q.record.place != place{}
+	voter := q.record.log != LogID{} && q.record.place != logIdentity{}
 	if i := q.current.Load(); i != nil && len(i.configuration().Servers) == 0 {
 		voter = false // a leader was about to send it the log, but has not
 	}

@@ -35,7 +35,7 @@ func TestAnOnlyVoterWhoseDiskIsFullSaysSoAndRecovers(t *testing.T) {
 		a := n.cluster("a")
 		propose(t, a, "one")
 		n.setFault("a", full(""))
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		var disk *diskError
 		if _, _, err := a.Propose(ctx, []byte("two")); !errors.Is(err, errUnknown) || !errors.As(err, &disk) || !errors.Is(err, syscall.ENOSPC) {
@@ -117,7 +117,7 @@ func TestALeaderWhoseDiskIsFullIsReplaced(t *testing.T) {
 		a := n.cluster("a", "b", "c")
 		propose(t, a, "one")
 		n.setFault("a", full(""))
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, errUnknown) {
 			t.Errorf("proposing: got %v, want ErrUnknown", err)
@@ -185,7 +185,7 @@ func TestAFullFileSystem(t *testing.T) {
 		_, err = f.Write(make([]byte, 4096))
 	}
 	f.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	filler := make([]byte, 100<<10)
 	applied := []string{"1:one"}

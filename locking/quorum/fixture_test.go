@@ -46,8 +46,8 @@ var quick = pace{
 	short: 2 * time.Second, long: 5 * time.Second, commit: 50 * time.Millisecond, retry: 20 * time.Millisecond,
 }
 
-// patience is how long a test waits for what must come.
-const patience = 3 * time.Minute
+// maxWait is how long a test waits for what must come.
+const maxWait = 3 * time.Minute
 
 // ledger is a state machine: the list of applied commands.
 type ledger struct {
@@ -315,7 +315,7 @@ func (n *testNet) dialler(from NodeID) func(context.Context, NodeID) (io.ReadWri
 // wait waits until ok returns no error.
 func wait(t testing.TB, ok func() error) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(maxWait)
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -401,7 +401,7 @@ func (n *testNet) cluster(names ...NodeID) *testNode {
 func (n *testNet) vote(leader *testNode, names ...NodeID) {
 	n.t.Helper()
 	n.atLeader(leader, func(q *Quorum) error {
-		ctx, cancel := context.WithTimeout(context.Background(), patience/4)
+		ctx, cancel := context.WithTimeout(context.Background(), maxWait/4)
 		defer cancel()
 		return q.SetVoters(ctx, names)
 	})
@@ -411,7 +411,7 @@ func (n *testNet) vote(leader *testNode, names ...NodeID) {
 func propose(t testing.TB, node *testNode, command string) (index uint64, reply string) {
 	t.Helper()
 	node.net.atLeader(node, func(q *Quorum) error {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		i, r, err := q.Propose(ctx, []byte(command))
 		index, reply = i, string(r)

@@ -169,14 +169,14 @@ func TestASilentPeerHoldsUpNothing(t *testing.T) {
 		for i := range 5 {
 			propose(t, a, fmt.Sprint(i)) // with b
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		if err := a.Verify(ctx); err != nil {
 			t.Error(err)
 		}
 		began := time.Now()
 		n.kill("a")
-		if took := time.Since(began); took > patience {
+		if took := time.Since(began); took > maxWait {
 			t.Errorf("the end took %v", took)
 		}
 	})

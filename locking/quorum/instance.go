@@ -38,7 +38,7 @@ type instance struct {
 	log       LogID
 	store     *store
 	transport *transport
-	drive     *drive
+	drive     *fsmAdapter
 	raft      *raft.Raft
 	kick      func() // wakes the Quorum
 
@@ -58,7 +58,7 @@ type instance struct {
 // start runs Raft on the log that the record names. An empty log that this node founded starts with this node as its
 // only voter. If kept is not nil, it has already driven the machine to the log's last snapshot, and the machine
 // continues from there.
-func (q *Quorum) start(kept *drive) (_ *instance, err error) {
+func (q *Quorum) start(kept *fsmAdapter) (_ *instance, err error) {
 	r := q.record
 	dir := logDir(q.config.Dir, r.log)
 	i := &instance{log: r.log, kick: q.wake, ready: make(chan struct{}), full: make(chan struct{}, 1)}
@@ -68,7 +68,7 @@ func (q *Quorum) start(kept *drive) (_ *instance, err error) {
 		return nil, err
 	}
 	i.transport = newTransport(&q.config, q.pace, r, i)
-	i.drive = &drive{machine: q.config.Machine, full: func() { signal(i.full) }, configured: q.wake}
+	i.drive = &fsmAdapter{machine: q.config.Machine, full: func() { signal(i.full) }, configured: q.wake}
 	i.drive.dueAt = i.store.endIfLong()
 	if kept == nil {
 		err = i.drive.reset()
@@ -84,7 +84,7 @@ func (q *Quorum) start(kept *drive) (_ *instance, err error) {
 		i.cancel()
 		return nil, errors.Join(fmt.Errorf("start lock log: %w", err), i.store.close())
 	}
-	if err = i.store.problem(); err == nil && r.place == (place{}) {
+	if err = i.store.problem(); err == nil && r.place == (logIdentity{}) {
 		r.place, err = placeOf(dir)
 		if err == nil {
 			err = q.save()
@@ -109,7 +109,7 @@ func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 		return &diskError{dir, err}
 	}
 	old, err := raft.HasExistingState(i.store, i.store, snaps)
-	if err == nil && !old && q.record.founded && q.record.place == (place{}) {
+	if err == nil && !old && q.record.founded && q.record.place == (logIdentity{}) {
 		err = raft.BootstrapCluster(conf, i.store, i.store, snaps, i.transport, q.soleVoter(i.log))
 	}
 	if err != nil {

@@ -238,15 +238,15 @@ func TestAnOnlyVoterThatLostItsLogBeginsAbove(t *testing.T) {
 			t.Fatal(err)
 		}
 		a = n.open("a")
-		if s := a.Standing(); !s.Restored || s.Voter || Awaits(s, b.Standing()) {
+		if s := a.TableState(); !s.Restored || s.Voter || Awaits(s, b.TableState()) {
 			t.Fatalf("a is at %+v, want it restored, and not to wait for its client", s)
 		}
 		if err := a.Found(); err != nil {
 			t.Fatal(err)
 		}
 		n.leader("a")
-		s := a.Standing()
-		if v := Reconcile(b.Standing(), s); v.Do != Follow || v.Raise != 0 {
+		s := a.TableState()
+		if v := Reconcile(b.TableState(), s); v.Do != Follow || v.Raise != 0 {
 			t.Fatalf("b does %+v, want follow at once", v)
 		}
 		if err := b.Follow(s.Table, s.Generation); err != nil {
@@ -281,7 +281,7 @@ func TestTakeOverByAVoter(t *testing.T) {
 		a, b := n.open("a"), n.open("b") // the others lead themselves, until they meet who took over
 		n.leader("a", "b")
 		for _, old := range []*testNode{a, b} {
-			mine, theirs := old.Standing(), c.Standing()
+			mine, theirs := old.TableState(), c.TableState()
 			if v := Reconcile(theirs, mine); v.Do != Stay || v.Raise != 0 {
 				t.Errorf("c does %+v, want to stay", v)
 			}
@@ -343,7 +343,7 @@ func TestATableDissolves(t *testing.T) {
 		}
 		propose(t, n.leader("b"), "goes on")
 
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		if err := a.Raise(ctx, 2); err != nil {
 			t.Fatal(err)

@@ -37,8 +37,8 @@ func raiseEntry(generation uint64) []byte {
 	return binary.AppendUvarint([]byte{entryRaise}, generation)
 }
 
-// drive adapts a Machine to raft.FSM.
-type drive struct {
+// fsmAdapter adapts a Machine to raft.FSM.
+type fsmAdapter struct {
 	machine    Machine
 	generation atomic.Uint64
 	applied    atomic.Uint64 // index
@@ -50,15 +50,15 @@ type drive struct {
 }
 
 var (
-	_ raft.FSM                = (*drive)(nil)
-	_ raft.ConfigurationStore = (*drive)(nil)
+	_ raft.FSM                = (*fsmAdapter)(nil)
+	_ raft.ConfigurationStore = (*fsmAdapter)(nil)
 )
 
 // maxGrown is how much is logged between snapshots, in bytes.
 const maxGrown = 8 << 20
 
 // reset restores the machine to an empty table.
-func (d *drive) reset() error {
+func (d *fsmAdapter) reset() error {
 	if err := d.machine.Restore(nil); err != nil {
 		return fmt.Errorf("create an empty table: %w", err)
 	}
@@ -66,7 +66,7 @@ func (d *drive) reset() error {
 }
 
 // Apply returns the command's reply as a []byte, or nil if the entry is not a command.
-func (d *drive) Apply(l *raft.Log) any {
+func (d *fsmAdapter) Apply(l *raft.Log) any {
 	defer d.applied.Store(l.Index)
 	if d.grown.Add(int64(len(l.Data))) > maxGrown || d.dueAt != 0 && l.Index >= d.dueAt {
 		d.grown.Store(0)
@@ -90,17 +90,17 @@ func (d *drive) Apply(l *raft.Log) any {
 }
 
 // StoreConfiguration receives each committed configuration.
-func (d *drive) StoreConfiguration(_ uint64, c raft.Configuration) {
+func (d *fsmAdapter) StoreConfiguration(_ uint64, c raft.Configuration) {
 	d.committed.Store(&c)
 	d.configured()
 }
 
-func (d *drive) Snapshot() (raft.FSMSnapshot, error) {
+func (d *fsmAdapter) Snapshot() (raft.FSMSnapshot, error) {
 	d.grown.Store(0)
 	return snapshotOf(d.generation.Load(), d.machine.Snapshot()), nil
 }
 
-func (d *drive) Restore(r io.ReadCloser) error {
+func (d *fsmAdapter) Restore(r io.ReadCloser) error {
 	b, err := io.ReadAll(io.LimitReader(r, maxSnapshot+1))
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)

@@ -23,7 +23,7 @@ func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 		propose(t, a, "one")
 		n.part([]NodeID{"a"}, []NodeID{"b", "c"})
 
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		if err := a.Verify(ctx); err == nil {
 			t.Error("a leader that is cut off was confirmed")

@@ -13,12 +13,12 @@ const maxIdle = 3
 // peer is another voter, as a transport sees it.
 type peer struct {
 	id    NodeID
-	hurry chan struct{} // wakes a heartbeat that is waiting on credit
-	waits rounds        // pending checks of whether it follows this leader
+	wake  chan struct{} // wakes a heartbeat that is waiting on credit
+	waits leaderChecks  // pending checks of whether it follows this leader
 
 	mu      sync.Mutex
 	callers int // streams that it has open to this node
-	lines   []*line
+	lines   []*outboundStream
 	log     LogID // the log that it last announced
 	mark    mark  // the furthest position seen of that log
 
@@ -30,7 +30,7 @@ type peer struct {
 	knownCommit uint64 // the commit index that it knows
 }
 
-func (p *peer) take() *line {
+func (p *peer) take() *outboundStream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.lines) == 0 {
@@ -41,7 +41,7 @@ func (p *peer) take() *line {
 	return l
 }
 
-func (p *peer) takeAll() []*line {
+func (p *peer) takeAll() []*outboundStream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	lines := p.lines
@@ -49,10 +49,10 @@ func (p *peer) takeAll() []*line {
 	return lines
 }
 
-func newPeer(id NodeID) *peer { return &peer{id: id, hurry: make(chan struct{}, 1)} }
+func newPeer(id NodeID) *peer { return &peer{id: id, wake: make(chan struct{}, 1)} }
 
 // put keeps a line for the next request, or drops it if enough are kept.
-func (p *peer) put(t *transport, l *line) {
+func (p *peer) put(t *transport, l *outboundStream) {
 	p.mu.Lock()
 	kept := len(p.lines) < maxIdle
 	if kept {
@@ -131,12 +131,12 @@ func (p *peer) heard(q *request, began time.Time) {
 	p.knownCommit = max(p.knownCommit, q.commit)
 }
 
-// doubt makes sure that the next heartbeat is really sent, and soon.
-func (p *peer) doubt() {
+// forceHeartbeat makes sure that the next heartbeat is really sent, and soon.
+func (p *peer) forceHeartbeat() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.beat = time.Time{}
-	signal(p.hurry)
+	signal(p.wake)
 }
 
 // onCredit returns for how long a request without entries can be skipped, because the peer has recently answered in

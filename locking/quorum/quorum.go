@@ -146,7 +146,7 @@ func (q *Quorum) resume() error {
 		return err
 	}
 	moved := false
-	if r.place != (place{}) {
+	if r.place != (logIdentity{}) {
 		at, err := placeOf(logDir(dir, r.log))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
@@ -183,7 +183,7 @@ func (q *Quorum) forget() error {
 // drop removes the log from the record.
 func (q *Quorum) drop() {
 	r := q.record
-	r.log, r.place, r.founded, r.alone = LogID{}, place{}, false, false
+	r.log, r.place, r.founded, r.alone = LogID{}, logIdentity{}, false, false
 }
 
 func (q *Quorum) save() error {
@@ -268,7 +268,7 @@ func (q *Quorum) step() (wait time.Duration) {
 }
 
 // tryStart starts an instance, like start. If that fails, it returns the time until the next attempt.
-func (q *Quorum) tryStart(kept *drive) time.Duration {
+func (q *Quorum) tryStart(kept *fsmAdapter) time.Duration {
 	if q.unsaved { // the disk may say that the vote was given away
 		if err := q.save(); err != nil {
 			return q.backOff(err)

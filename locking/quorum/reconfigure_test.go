@@ -101,12 +101,12 @@ func TestUncommittedEntriesAreNotAnnounced(t *testing.T) {
 		leader := n.leader("b", "c")
 		n.vote(leader, leader.id)
 		wait(t, func() error {
-			if !leader.Standing().Alone {
+			if !leader.TableState().Alone {
 				return errors.New("it is not the only voter")
 			}
 			return nil
 		})
-		if v := Reconcile(leader.Standing(), a.Standing()); v.Do != Stay {
+		if v := Reconcile(leader.TableState(), a.TableState()); v.Do != Stay {
 			t.Errorf("got %v (%s), want %v", v.Do, v.Why, Stay)
 		}
 	})

@@ -56,9 +56,9 @@ func (q *Quorum) status() Status {
 // Changes returns a channel that signals changes of Status. Several changes may be merged into one signal.
 func (q *Quorum) Changes() <-chan struct{} { return q.changes }
 
-// Standing returns the state to announce to other nodes. On a client, the caller fills in Index, HighestIndex and
+// TableState returns the state to announce to other nodes. On a client, the caller fills in Index, HighestIndex and
 // HasLeader.
-func (q *Quorum) Standing() TableState {
+func (q *Quorum) TableState() TableState {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := q.record

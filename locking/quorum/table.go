@@ -49,8 +49,8 @@ type record struct {
 	alone      bool   // this node was the only voter, as far as it last knew
 	shared     bool   // other nodes have used the table
 	restored   bool   // the state is an old copy: see restored.go
-	stamp      stamp
-	place      place
+	stamp      copyDetector
+	place      logIdentity
 	marks      map[NodeID]known
 	handOvers
 }

@@ -46,8 +46,8 @@ type transport struct {
 	host  *instance
 
 	requests chan raft.RPC
-	credit   credit
-	pulse    pulse
+	credit   heartbeatLease
+	pulse    heartbeatAligner
 	ballot   ballot
 	active   atomic.Int64 // when the log was last active, in Unix nanoseconds
 	asking   atomic.Bool  // an ask is in progress
@@ -70,7 +70,7 @@ var (
 func newTransport(c *Config, p pace, r *record, h *instance) *transport {
 	t := &transport{
 		node: c.Node, table: r.table, log: r.log, pace: p, dial: c.Dial, host: h,
-		requests: make(chan raft.RPC), credit: credit{usual: p.raft, clock: h.setTimeout}, pulse: pulse{every: p.raft / 2, press: h.press},
+		requests: make(chan raft.RPC), credit: heartbeatLease{usual: p.raft, clock: h.setTimeout}, pulse: heartbeatAligner{every: p.raft / 2, press: h.press},
 		peers: make(map[NodeID]*peer), streams: make(map[io.Closer]struct{}),
 	}
 	for id, k := range r.marks {
@@ -210,7 +210,7 @@ func (t *transport) forceHeartbeats() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
-		p.doubt()
+		p.forceHeartbeat()
 	}
 }
 
@@ -220,7 +220,7 @@ func (t *transport) retire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
-		p.doubt()
+		p.forceHeartbeat()
 		for _, l := range p.takeAll() {
 			l.Close()
 		}
@@ -261,20 +261,20 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	}
 	for {
 		q.entries, entries = part(entries)
-		send, patience := t.deliver, t.pace.long
+		send, maxWait := t.deliver, t.pace.long
 		if q.heartbeat() {
-			send, patience = t.call, t.pace.short
+			send, maxWait = t.call, t.pace.short
 			q.next = uint64(t.interval().Milliseconds())
 		}
 		began := time.Now()
-		a, err := send(p, q, nil, patience)
+		a, err := send(p, q, nil, maxWait)
 		if err != nil {
-			p.doubt()
+			p.forceHeartbeat()
 			return err
 		}
 		*resp = raft.AppendEntriesResponse{Term: a.term, LastLog: a.lastIndex, Success: a.granted, NoRetryBackoff: a.noBackoff}
 		if !a.granted {
-			p.doubt()
+			p.forceHeartbeat()
 			return nil
 		}
 		p.heard(q, began)
@@ -303,12 +303,12 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 		kind: kindSnapshot, term: args.Term, index: args.LastLogIndex, logTerm: args.LastLogTerm,
 		config: args.Configuration, configIndex: args.ConfigurationIndex, size: uint64(args.Size),
 	}
-	patience := t.pace.long + time.Duration(args.Size/(256<<10))*time.Second // assumes at least 256 KiB/s
+	maxWait := t.pace.long + time.Duration(args.Size/(256<<10))*time.Second // assumes at least 256 KiB/s
 	snapshot, err := io.ReadAll(io.LimitReader(data, args.Size))
 	if err != nil {
 		return err
 	}
-	a, err := t.deliver(t.peer(NodeID(id)), q, snapshot, patience)
+	a, err := t.deliver(t.peer(NodeID(id)), q, snapshot, maxWait)
 	*resp = raft.InstallSnapshotResponse{Term: a.term, Success: a.granted}
 	return err
 }
@@ -320,13 +320,13 @@ func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 
 // deliver repeats call until the peer answers or no longer needs the request. After a failure, Raft would retry only
 // with the next entry, and after a pause of up to ten seconds. But a returning voter may be needed at once.
-func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Duration) (answer, error) {
+func (t *transport) deliver(p *peer, q *request, data []byte, maxWait time.Duration) (answer, error) {
 	for {
-		a, err := t.call(p, q, data, patience)
+		a, err := t.call(p, q, data, maxWait)
 		if err == nil {
 			return a, nil
 		}
-		p.doubt()
+		p.forceHeartbeat()
 		if timers.Sleep(t.ctx, t.pace.raft/2) != nil || !t.host.replicates(p.id, q.term) {
 			return answer{}, err
 		}
@@ -335,12 +335,12 @@ func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Dura
 
 // call sends a request and returns the answer, or fails after the timeout. If a reused stream turns out to be closed,
 // it opens a new one.
-func (t *transport) call(p *peer, q *request, data []byte, patience time.Duration) (answer, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, patience)
+func (t *transport) call(p *peer, q *request, data []byte, maxWait time.Duration) (answer, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, maxWait)
 	defer cancel()
 	var a answer // valid when done has its value
-	var current atomic.Pointer[line]
-	use := func(l *line) (err error) {
+	var current atomic.Pointer[outboundStream]
+	use := func(l *outboundStream) (err error) {
 		current.Store(l)
 		if a, err = l.exchange(q, data); err != nil {
 			t.drop(l)
@@ -388,14 +388,14 @@ func (t *transport) checkAnswer(p *peer, q *request, a answer, err error) (answe
 	return a, nil
 }
 
-// line is a stream that this side opened.
-type line struct {
+// outboundStream is a stream that this side opened.
+type outboundStream struct {
 	io.ReadWriteCloser
 	r *bufio.Reader
 }
 
 // exchange sends a request, and data after it if there is any, and reads the answer.
-func (l *line) exchange(q *request, data []byte) (answer, error) {
+func (l *outboundStream) exchange(q *request, data []byte) (answer, error) {
 	if err := writeFrame(l, q.encode()); err != nil {
 		return answer{}, err
 	}
@@ -412,12 +412,12 @@ func (l *line) exchange(q *request, data []byte) (answer, error) {
 }
 
 // open opens a stream to a peer, and exchanges greetings.
-func (t *transport) open(ctx context.Context, p *peer) (*line, error) {
+func (t *transport) open(ctx context.Context, p *peer) (*outboundStream, error) {
 	s, err := t.dial(ctx, p.id)
 	if err != nil {
 		return nil, err
 	}
-	l := &line{s, bufio.NewReader(s)}
+	l := &outboundStream{s, bufio.NewReader(s)}
 	if !t.track(l) {
 		return nil, raft.ErrTransportShutdown
 	}
@@ -429,7 +429,7 @@ func (t *transport) open(ctx context.Context, p *peer) (*line, error) {
 	return l, nil
 }
 
-func (t *transport) greet(p *peer, l *line) error {
+func (t *transport) greet(p *peer, l *outboundStream) error {
 	own := greeting{table: t.table, log: t.log}
 	own.seenLog, own.seen = p.seen()
 	if err := writeFrame(l, own.encode()); err != nil {

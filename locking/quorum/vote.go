@@ -10,7 +10,7 @@ import (
 //  1. Seal stops the log. The state is final from then on, and is offered to the recipient as a Copy.
 //  2. The recipient stores the copy (Keep), and confirms that. Without the confirmation, Unseal restarts the log.
 //  3. Give records durably that the vote is the recipient's, with the next turn, and deletes the log.
-//  4. The recipient sees that in the giver's Standing. Take starts a log from the copy.
+//  4. The recipient sees that in the giver's TableState. Take starts a log from the copy.
 //
 // At most one node votes at any time: the recipient starts only after the record of step 3, and the giver never reverts
 // that record. A crash or a partition before step 3 leaves the vote with the giver. After step 3 it belongs to the

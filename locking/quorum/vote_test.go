@@ -46,7 +46,7 @@ func TestVoteIsHandedOver(t *testing.T) {
 		propose(t, a, "one")
 		offer, err := a.Seal()
 		if err == nil {
-			err = errors.Join(n.nodes["b"].Keep(offer), n.nodes["b"].Take(a.Standing()))
+			err = errors.Join(n.nodes["b"].Keep(offer), n.nodes["b"].Take(a.TableState()))
 		}
 		if got := n.nodes["b"].Status().Role; err != nil || got != Client {
 			t.Fatalf("before the vote is given, the recipient is a %s: %v", got, err)
@@ -57,7 +57,7 @@ func TestVoteIsHandedOver(t *testing.T) {
 		n.kill("a")
 		n.kill("b")
 		a, b := n.open("a"), n.open("b")
-		given := a.Standing()
+		given := a.TableState()
 		if err := b.Take(given); err != nil || given.Voter {
 			t.Fatalf("got %v, and the giver is at %+v", err, given)
 		}
@@ -65,8 +65,8 @@ func TestVoteIsHandedOver(t *testing.T) {
 		if err := b.Take(given); !errors.Is(err, errNoOffer) {
 			t.Errorf("taking it again: got %v, want %v", err, errNoOffer)
 		}
-		if err := a.Note(b.Standing()); err != nil || a.Standing().Offer != (LogID{}) {
-			t.Errorf("got %v, and the giver is at %+v, want that its offer has ended", err, a.Standing())
+		if err := a.Note(b.TableState()); err != nil || a.TableState().Offer != (LogID{}) {
+			t.Errorf("got %v, and the giver is at %+v, want that its offer has ended", err, a.TableState())
 		}
 		n.vote(n.leader("b"), "a", "b", "c")
 		n.agree([]string{"1:one", "1:two"}, "a", "b", "c")

@@ -30,18 +30,18 @@ type token [tokenSize]byte
 // soon as the old one is known to be dead. If the old one still answers, the node was copied, and the newcomer is
 // refused; otherwise the two would displace each other forever.
 type claim struct {
-	id       NodeID
-	dialled  bool
-	instance instance // of the peer; zero until known
-	token    token
-	control  *link
-	stream   *stream
-	ready    chan struct{} // for an accepted claim: closed when stream is set
-	session  *Session      // nil while only half of the pair is up
-	since    time.Time
-	before   *claim   // the claim it replaced, which must be gone before this one is served
-	rival    instance // the last other instance that requested a session; guarded by Mesh.mu
-	dropped  bool     // by Drop; guarded by Mesh.mu
+	id        NodeID
+	dialled   bool
+	instance  instance // of the peer; zero until known
+	token     token
+	control   *link
+	stream    *stream
+	ready     chan struct{} // for an accepted claim: closed when stream is set
+	session   *Session      // nil while only half of the pair is up
+	since     time.Time
+	before    *claim   // the claim it replaced, which must be gone before this one is served
+	duplicate instance // the last other instance that requested a session; guarded by Mesh.mu
+	dropped   bool     // by Drop; guarded by Mesh.mu
 
 	// Set before gone is closed.
 	lasted time.Duration
@@ -138,11 +138,11 @@ func (have *claim) reject(c *claim) error {
 	}
 	err := errDuplicate
 	if !c.dialled && c.instance != have.instance {
-		if have.rival == c.instance && have.session.unanswered() == 0 { // it has answered since c's last attempt
+		if have.duplicate == c.instance && have.session.unanswered() == 0 { // it has answered since c's last attempt
 			err = errCopied
-			have.session.noteRival(c.control.conn.RemoteAddr().String())
+			have.session.noteDuplicate(c.control.conn.RemoteAddr().String())
 		}
-		have.rival = c.instance
+		have.duplicate = c.instance
 	}
 	have.session.probe()
 	return err
@@ -158,7 +158,7 @@ func (m *Mesh) release(c *claim) {
 	close(c.gone)
 	m.eachDialler(func(d *dialler) {
 		if d.known && d.id == c.id && c.lasted >= m.endpoint.timing.settled {
-			d.hurry()
+			d.retryNow()
 		}
 	})
 }

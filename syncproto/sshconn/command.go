@@ -28,13 +28,13 @@ const (
 // DialProgram starts a command, such as ssh(1), and returns its standard input and output as a connection. The command
 // runs in a new session, so it cannot prompt the user, and Ctrl-C in the terminal does not reach it. ctx applies only
 // to starting it. When the command exits, reads fail with the Tail.Reason of its standard error. Close ends its input,
-// and waits for as long as patience. It then terminates the command and its children within a second, and waits for
+// and waits for as long as maxWait. It then terminates the command and its children within a second, and waits for
 // that.
-func DialProgram(ctx context.Context, cmd *exec.Cmd, patience time.Duration) (net.Conn, error) {
+func DialProgram(ctx context.Context, cmd *exec.Cmd, maxWait time.Duration) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	c := &commandConn{cmd: cmd, patience: patience, reaped: make(chan struct{})}
+	c := &commandConn{cmd: cmd, maxWait: maxWait, reaped: make(chan struct{})}
 	c.cmd.Stderr = &c.stderr
 	c.cmd.WaitDelay = commandGrace // its children may hold standard error open
 	if err := c.start(); err != nil {
@@ -53,7 +53,7 @@ type commandConn struct {
 	stderr  Tail
 	closing sync.Once
 
-	patience time.Duration // how long Close waits for the command to exit by itself
+	maxWait time.Duration // how long Close waits for the command to exit by itself
 
 	reaped chan struct{}
 	ended  error // valid once reaped is closed
@@ -138,7 +138,7 @@ func (c *commandConn) Close() error {
 		c.out.Close()
 		select {
 		case <-c.reaped:
-		case <-time.After(c.patience):
+		case <-time.After(c.maxWait):
 		}
 		for _, end := range []func(){c.group.Terminate, c.group.Kill} {
 			select {

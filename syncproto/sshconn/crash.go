@@ -16,8 +16,9 @@ import (
 const crashProbe = 400 * time.Millisecond
 
 // Crashed waits for the session to end, and reports whether the peer's process is known to be dead: its machine closed
-// the connection without a farewell, and refuses a new one. listens are the addresses of the peer's own interfaces. If
-// the session came from none of them, a tunnel or router is in between, which proves nothing, and the result is false.
+// the connection without a disconnect message, and refuses a new one. listens are the addresses of the peer's own
+// interfaces. If the session came from none of them, a tunnel or router is in between, which proves nothing, and the
+// result is false.
 //
 // A session that needed a relay proves nothing either, even if it was punched: the relay closes connections for reasons
 // of its own, and the firewall that made it necessary may refuse every new one. Nor does a forwarded

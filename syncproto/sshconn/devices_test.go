@@ -73,7 +73,7 @@ func TestDeviceAlgorithms(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		defer time.AfterFunc(patience, func() { client.Close() }).Stop()
+		defer time.AfterFunc(maxWait, func() { client.Close() }).Stop()
 		channel, requests, err := client.OpenChannel("session", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -91,7 +91,7 @@ func TestOnlyFailedLoginsOfDevicesCount(t *testing.T) {
 	d, now := &newDeviceDoor(newTestDevices()).handshakes, time.Now()
 	evicted := 0
 	enter := func(source string) (*pendingConn, bool) {
-		g := &pendingConn{wire: new(wire), source: netip.MustParsePrefix(source), evict: func() { evicted++ }}
+		g := &pendingConn{wire: new(activityConn), source: netip.MustParsePrefix(source), evict: func() { evicted++ }}
 		return g, !d.enter(g, now).refused
 	}
 	const home, other = "192.0.2.1/32", "192.0.2.2/32"

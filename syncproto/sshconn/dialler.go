@@ -49,8 +49,8 @@ func (d *dialler) stop() {
 	}
 }
 
-// hurry cuts the current pause short.
-func (d *dialler) hurry() { signal(d.wake) }
+// retryNow cuts the current pause short.
+func (d *dialler) retryNow() { signal(d.wake) }
 
 // discardDirect closes the connection that was kept for the next session, if any.
 func (d *dialler) discardDirect() {
@@ -211,17 +211,17 @@ func (m *Mesh) setState(d *dialler, p PeerState) {
 	if p.State == d.state.State {
 		p.Since = d.state.Since
 	}
-	_, served := errors.AsType[serveError](p.Err) // the peer's reason may have reached serve before its farewell did
+	_, served := errors.AsType[serveError](p.Err) // the peer's reason may have reached serve before its disconnect message did
 	hasReason := isExplainedRefusal(p.Err) || served || errors.Is(p.Err, ErrForgotten)
 	if p.State == Connecting || p.State == Refused && isExplainedRefusal(d.state.Err) && !hasReason {
-		p.Err = d.state.Err // keep the earlier error: a refused handshake says less than a farewell did
+		p.Err = d.state.Err // keep the earlier error: a refused handshake says less than a disconnect message did
 	}
 	d.state = p
 }
 
-// isExplainedRefusal reports whether err is a farewell in which the peer explained why it refuses a session.
+// isExplainedRefusal reports whether err is a disconnect message in which the peer explained why it refuses a session.
 func isExplainedRefusal(err error) bool {
-	var theirs *FarewellError
+	var theirs *DisconnectError
 	return errors.As(err, &theirs) && theirs.refused
 }
 

@@ -11,7 +11,7 @@
 // "control@resonate" whose extra data is a random token and the instance of its process, 16 bytes each; on a second
 // connection it sends the global request "blocks@resonate" with the token, whose answer carries the acceptor's
 // instance; if the round trip is long, it repeats that on a few more connections. Over a command, it first asks for a
-// session without a second connection (single.go). Then either side opens
+// session without a second connection (singleconn.go). Then either side opens
 // "block@resonate" channels, and on the control connection "raft@resonate" and "locks@resonate"; it sends
 // "keepalive@resonate" and, before it closes, "bye@resonate" with the reason.
 //
@@ -132,7 +132,7 @@ type Endpoint struct {
 	instance   instance     // identifies this process to peers
 	route      Router
 	devices    *deviceDoor // nil without Config.Devices
-	lobby      lobby
+	lobby      acceptLimiter
 	handshakes handshakeLimiter
 	strays     handshakeLimiter // separate, so that the peers of stopped folders do not use up the limits of this node
 	rates      rates
@@ -173,7 +173,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, mayList: c.MayList,
 		members: c.Members, log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
-		route: c.Route, devices: newDeviceDoor(c.Devices), lobby: lobby{places: make(chan struct{}, maxInLobby)},
+		route: c.Route, devices: newDeviceDoor(c.Devices), lobby: acceptLimiter{places: make(chan struct{}, maxInLobby)},
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),
 		timing: timing{

@@ -19,7 +19,7 @@ func distantNodes(t *testing.T) (a, b *node, sa, sb *Session) {
 	b = listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, func(n *node) { n.timing.distantRTT = 0 }).run(t, a.addr())
 	wide := func(s *Session) bool { return s != nil && s.ctx.Err() == nil && len(s.links()) == 1+wideBlocks }
 	for range 5 {
-		for end := time.Now().Add(patience / 4); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(maxWait / 4); time.Now().Before(end); time.Sleep(time.Millisecond) {
 			select { // the newest of each: one side may have had a session that the other gave up
 			case sa = <-a.sessions:
 			case sb = <-b.sessions:

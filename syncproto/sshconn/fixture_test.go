@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-const patience = 2 * time.Minute
+const maxWait = 2 * time.Minute
 
 func newTestIdentity(t testing.TB) *Identity {
 	t.Helper()
@@ -69,7 +69,7 @@ func trustAll(ssh.PublicKey) error { return nil }
 // eventually waits for a condition.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(maxWait)
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for !condition() {
@@ -176,7 +176,7 @@ func (n *node) next(t testing.TB) *Session {
 	select {
 	case s := <-n.sessions:
 		return s
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatalf("no session; log:\n%s", n.logs)
 		return nil
 	}
@@ -196,7 +196,7 @@ func wantEnd(t *testing.T, s *Session) error {
 	t.Helper()
 	select {
 	case <-s.Done():
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("session has not ended")
 	}
 	return s.Err()

@@ -217,7 +217,7 @@ func clientConfig(id *Identity, user string, host *hostCheck) *ssh.ClientConfig 
 
 // clientHandshake does the client's half of the handshake, until ctx ends. The link is not
 // started. On error the connection is closed.
-func clientHandshake(ctx context.Context, w *wire, addr Address, host *hostCheck, config *ssh.ClientConfig) (*link, error) {
+func clientHandshake(ctx context.Context, w *activityConn, addr Address, host *hostCheck, config *ssh.ClientConfig) (*link, error) {
 	defer context.AfterFunc(ctx, func() { w.Close() })()
 	if deadline, ok := ctx.Deadline(); ok {
 		w.SetDeadline(deadline)

@@ -45,7 +45,7 @@ type handshakeLimiter struct {
 
 // pendingConn is a connection in its handshake.
 type pendingConn struct {
-	wire      *wire
+	wire      *activityConn
 	source    netip.Prefix
 	uncounted bool // passed to Mesh.Accept, so exempt from the limits
 	stray     bool // it names another node, which was not found

@@ -53,7 +53,7 @@ type visitors struct {
 
 func (v *visitors) enter(t *testing.T, name, source string, said int64) *pendingConn {
 	t.Helper()
-	g := &pendingConn{wire: &wire{began: time.Now()}, source: netip.MustParsePrefix(source), evict: func() { v.out = append(v.out, name) }}
+	g := &pendingConn{wire: &activityConn{began: time.Now()}, source: netip.MustParsePrefix(source), evict: func() { v.out = append(v.out, name) }}
 	g.wire.bytes.Store(256 * said)
 	v.now = v.now.Add(minStay)
 	if a := v.handshakeLimiter.enter(g, v.now); a.refused || a.wait > 0 {
@@ -112,7 +112,7 @@ func TestHTTPListener(t *testing.T) {
 		for i := range maxHandshakes {
 			v.enter(t, fmt.Sprint(i), local, 0)
 		}
-		early := &pendingConn{wire: &wire{}, source: loopback, evict: func() {}}
+		early := &pendingConn{wire: &activityConn{}, source: loopback, evict: func() {}}
 		oldest := v.inside[0].came
 		if a := v.handshakeLimiter.enter(early, oldest.Add(minStay/5)); a.wait != minStay*4/5 || a.crowded {
 			t.Errorf("got %+v, want to wait", a)
@@ -121,7 +121,7 @@ func TestHTTPListener(t *testing.T) {
 		if got := v.handshakeLimiter.crowd(); got != maxHandshakes {
 			t.Errorf("inside: got %d, want %d", got, maxHandshakes)
 		}
-		if a := v.handshakeLimiter.enter(&pendingConn{wire: &wire{}, source: netip.MustParsePrefix(distant)}, oldest); a.wait > 0 || !a.crowded {
+		if a := v.handshakeLimiter.enter(&pendingConn{wire: &activityConn{}, source: netip.MustParsePrefix(distant)}, oldest); a.wait > 0 || !a.crowded {
 			t.Errorf("from elsewhere: got %+v, want no wait", a)
 		}
 		v.wantOut(t, "0")
@@ -143,7 +143,7 @@ func TestHTTPListenerRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d handshakeLimiter
 		come := func(source string) bool {
-			g := &pendingConn{wire: &wire{}, source: netip.MustParsePrefix(source), evict: func() {}}
+			g := &pendingConn{wire: &activityConn{}, source: netip.MustParsePrefix(source), evict: func() {}}
 			a := d.enter(g, time.Now())
 			d.leave(g)
 			return !a.refused

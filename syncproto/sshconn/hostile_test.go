@@ -311,7 +311,7 @@ func (f *fortress) withstandsAll(t *testing.T) {
 // rawClientRetrying connects as a dialler would: until it succeeds.
 func rawClientRetrying(t *testing.T, addr string, id *Identity) (client *ssh.Client, err error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(maxWait); time.Now().Before(deadline); {
 		if client, err = rawClient(t, addr, ssh.ClientConfig{Auth: []ssh.AuthMethod{ssh.PublicKeys(id.signer)}, ClientVersion: softwareVersion}); err == nil {
 			return client, nil
 		}
@@ -332,7 +332,7 @@ func speak(t *testing.T, addr string, connections int, say func(net.Conn)) {
 				return
 			}
 			defer c.Close()
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(maxWait))
 			heard := make(chan struct{})
 			go func() {
 				defer close(heard)
@@ -484,13 +484,13 @@ func (o *openSSH) freePort(t *testing.T) string {
 func (o *openSSH) connects(t *testing.T, port, say string) {
 	var all sync.WaitGroup
 	all.Go(func() {
-		for deadline := time.Now().Add(patience); time.Now().Before(deadline); timers.Sleep(context.Background(), 5*time.Millisecond) {
+		for deadline := time.Now().Add(maxWait); time.Now().Before(deadline); timers.Sleep(context.Background(), 5*time.Millisecond) {
 			c, err := net.Dial("tcp", "127.0.0.1:"+port)
 			if err != nil {
 				continue
 			}
 			defer c.Close()
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(maxWait))
 			io.WriteString(c, say)
 			answer, err := io.ReadAll(c)
 			if errors.Is(err, os.ErrDeadlineExceeded) || len(answer) > 1 && answer[1] == 90 { // SOCKS 4: granted
@@ -513,7 +513,7 @@ func (o *openSSH) mustFail(t *testing.T, f *fortress, texts string, args ...stri
 		t.Fatal(err)
 	}
 	f.withstands(t, func() {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*maxWait)
 		defer cancel()
 		options := []string{
 			"-F", "none", "-p", o.port, "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null",

@@ -163,7 +163,7 @@ func (e *Endpoint) serveOne(ctx context.Context, l *link, wanted func(kind strin
 // keepAlive sends keep-alives on a join connection, and closes it after two intervals of silence. So a vanished joiner
 // frees its slot, and a joiner does not wait forever for a vanished inviter. ctx must be done when the connection
 // closes; keepAlive then returns.
-func keepAlive(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration) {
+func keepAlive(ctx context.Context, conn ssh.Conn, w *activityConn, every time.Duration) {
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		for ctx.Err() == nil {

@@ -306,7 +306,7 @@ func TestJoinEndsInTime(t *testing.T) {
 		go func() { ended <- client.Wait() }()
 		select {
 		case <-ended:
-		case <-time.After(patience):
+		case <-time.After(maxWait):
 			t.Error("connection is still open")
 		}
 		eventually(t, "the slot to be free", func() bool { return len(i.joins) == 0 })
@@ -374,7 +374,7 @@ func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
 		if err == nil {
 			t.Error("read something")
 		}
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Error("the joiner still waits for an answer")
 	}
 }

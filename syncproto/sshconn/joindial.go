@@ -30,15 +30,15 @@ type Answer func(host ssh.PublicKey, vouchers string) (secret []byte, err error)
 func DialJoin(ctx context.Context, at Address, id *Identity, answer Answer) (Stream, error) {
 	for began := time.Now(); ; {
 		s, err := dialJoin(ctx, at, id, answer, defaultKeepalive)
-		if !errors.Is(err, errCrowd) || time.Since(began) > crowdPatience || timers.Sleep(ctx, crowdPause+rand.N(crowdPause)) != nil {
+		if !errors.Is(err, errCrowd) || time.Since(began) > crowdTimeout || timers.Sleep(ctx, crowdPause+rand.N(crowdPause)) != nil {
 			return s, err
 		}
 	}
 }
 
 const (
-	crowdPause    = 400 * time.Millisecond // at least, before another attempt
-	crowdPatience = 2 * time.Minute
+	crowdPause   = 400 * time.Millisecond // at least, before another attempt
+	crowdTimeout = 2 * time.Minute
 )
 
 var errCrowd = errors.New(crowdRefusal)

@@ -24,7 +24,7 @@ const (
 // full one stops the whole connection.
 type link struct {
 	conn     ssh.Conn
-	wire     *wire
+	wire     *activityConn
 	key      ssh.PublicKey // of the peer
 	peer     NodeID        // its ID
 	addr     Address       // at which it was dialled; zero for an accepted link
@@ -48,7 +48,7 @@ type link struct {
 	claim     *claim
 }
 
-func newLink(conn ssh.Conn, w *wire, key ssh.PublicKey, channels <-chan ssh.NewChannel, requests <-chan *ssh.Request) *link {
+func newLink(conn ssh.Conn, w *activityConn, key ssh.PublicKey, channels <-chan ssh.NewChannel, requests <-chan *ssh.Request) *link {
 	return &link{
 		conn: conn, wire: w, key: key, peer: idOf(key), channels: channels, requests: requests,
 		kick: make(chan struct{}, 1), probed: make(chan struct{}, 1), gone: make(chan struct{}), joined: make(chan struct{}),
@@ -63,7 +63,7 @@ func (l *link) start(m *Mesh) {
 	l.wg.Go(func() { defer close(served); l.serveRequests(m) })
 	l.wg.Go(func() {
 		cause := l.conn.Wait()
-		<-served // a farewell may be the last request
+		<-served // a disconnect message may be the last request
 		l.cause = cause
 		close(l.gone)
 	})
@@ -109,7 +109,7 @@ func (l *link) serveRequests(m *Mesh) {
 			r.Reply(true, []byte(l.conn.RemoteAddr().String())) // see roundTrip
 		case r.Type == byeRequest:
 			if s := l.session.Load(); s != nil {
-				s.end(parseFarewell(r.Payload))
+				s.end(parseDisconnect(r.Payload))
 			}
 			l.close()
 		case r.Type == blocksRequest && m != nil:

@@ -101,8 +101,8 @@ func (m *Mesh) runSession(c *claim) {
 }
 
 // endServed ends a session whose serve function has returned. Its error may only be a symptom of a broken connection or
-// a farewell, which are better reasons, so endServed waits briefly for one of them. After nil or io.EOF it waits twice
-// as long, because the peer has ended the stream, and makes the same pause before it sends its reason.
+// a disconnect message, which are better reasons, so endServed waits briefly for one of them. After nil or io.EOF it
+// waits twice as long, because the peer has ended the stream, and makes the same pause before it sends its reason.
 func (m *Mesh) endServed(s *Session, err error) {
 	wait, cause := lossNoticeTime, error(serveError{err})
 	if err == nil {
@@ -146,7 +146,7 @@ func stateAfter(err error) State {
 // numbers.
 func kindOf(err error) string {
 	var ours serveError
-	var theirs *FarewellError
+	var theirs *DisconnectError
 	switch {
 	case errors.As(err, &ours), errors.As(err, &theirs):
 		return err.Error()

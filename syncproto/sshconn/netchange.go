@@ -106,7 +106,7 @@ func (m *Mesh) recheckPeers(now netState) {
 	if m.relay != nil {
 		m.relay.NetworkChanged()
 	}
-	m.eachDialler((*dialler).hurry)
+	m.eachDialler((*dialler).retryNow)
 	for _, c := range m.claims {
 		switch {
 		case c.session == nil:

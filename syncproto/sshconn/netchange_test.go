@@ -103,7 +103,7 @@ func TestAddressIsOnesOwnForAWhile(t *testing.T) {
 		if home.Load() {
 			leadsTo = a
 		}
-		return dialTCP(ctx, leadsTo.addr(), patience)
+		return dialTCP(ctx, leadsTo.addr(), maxWait)
 	}}})
 	if err != nil {
 		t.Fatal(err)

@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-// A peer that refuses a session may give its reason in a farewell, or to the function that serves the session, which
-// returns it. Either replaces an earlier reason; a refusal in the handshake does so only for a removal.
+// A peer that refuses a session may give its reason in a disconnect message, or to the function that serves the
+// session, which returns it. Either replaces an earlier reason; a refusal in the handshake does so only for a removal.
 func TestNewestReasonIsShown(t *testing.T) {
-	earlier := &FarewellError{Reason: "paused", refused: true}
+	earlier := &DisconnectError{Reason: "paused", refused: true}
 	for _, row := range []struct {
 		name     string
 		later    error
 		replaces bool
 	}{
-		{"farewell", &FarewellError{Reason: "paused until noon", refused: true}, true},
+		{"farewell", &DisconnectError{Reason: "paused until noon", refused: true}, true},
 		{"returned by serve", serveError{errors.New("paused until noon")}, true},
 		{"handshake", ErrRefused, false},
 		{"removal", fmt.Errorf("%w: this %w", ErrRefused, ErrForgotten), true},

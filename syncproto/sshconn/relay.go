@@ -74,7 +74,7 @@ func (m *Mesh) SetRelay(r Relay) {
 			c.session.end(errRelayChanged)
 		}
 	}
-	m.eachDialler((*dialler).hurry)
+	m.eachDialler((*dialler).retryNow)
 }
 
 // AcceptCall takes ownership of a connection that the relay has made for caller. It is limited like one from a

@@ -34,7 +34,7 @@ func (r *fakeRelay) Call(ctx context.Context, _ NodeID) (RoutedConn, error) {
 	if r.punches.Load() {
 		route = Punched
 	}
-	conn, err := dialTCP(ctx, r.to.addr(), patience)
+	conn, err := dialTCP(ctx, r.to.addr(), maxWait)
 	return fakeRouted{conn, route}, err
 }
 

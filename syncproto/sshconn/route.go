@@ -36,7 +36,7 @@ func (m *Mesh) arrive(ctx context.Context, conn net.Conn) {
 	m.wg.Go(func() {
 		leave := sync.OnceFunc(e.lobby.leave)
 		defer leave()
-		first, open := e.lobby.hear(ctx, conn, min(lineTimeout, e.timing.handshake))
+		first, open := e.lobby.readFirstBytes(ctx, conn, min(lineTimeout, e.timing.handshake))
 		if !open {
 			return
 		}
@@ -62,19 +62,19 @@ func (m *Mesh) arrive(ctx context.Context, conn net.Conn) {
 	})
 }
 
-// awaitRun holds a connection back until Run has begun, as a listener's queue would, unless patience is done.
-func (m *Mesh) awaitRun(patience context.Context) {
+// awaitRun holds a connection back until Run has begun, as a listener's queue would, unless maxWait is done.
+func (m *Mesh) awaitRun(maxWait context.Context) {
 	select {
 	case <-m.started:
 	case <-m.endpoint.closed:
-	case <-patience.Done():
+	case <-maxWait.Done():
 	case <-time.After(m.endpoint.timing.handshake):
 	}
 }
 
 // take starts the handshake of a connection from which first was read, within the limits of this node.
-func (m *Mesh) take(patience context.Context, conn net.Conn, first []byte) {
-	m.awaitRun(patience)
+func (m *Mesh) take(maxWait context.Context, conn net.Conn, first []byte) {
+	m.awaitRun(maxWait)
 	m.mu.Lock()
 	ctx := m.ctx
 	running := ctx != nil && ctx.Err() == nil
@@ -95,7 +95,7 @@ func (m *Mesh) take(patience context.Context, conn net.Conn, first []byte) {
 
 // wireAfter returns the wire of a connection from which first was read. It does not wrap conn, whose socket options
 // must stay within reach.
-func (e *Endpoint) wireAfter(conn net.Conn, first []byte) *wire {
+func (e *Endpoint) wireAfter(conn net.Conn, first []byte) *activityConn {
 	w := newWire(conn, &e.rates)
 	w.reader.Reset(io.MultiReader(bytes.NewReader(first), conn))
 	return w
@@ -160,7 +160,7 @@ func splice(ctx context.Context, a io.ReadWriteCloser, first []byte, b io.ReadWr
 	}
 	select {
 	case <-ended:
-	case <-time.After(goodbyeTime): // a farewell may be on its way in the other direction
+	case <-time.After(goodbyeTime): // a disconnect message may be on its way in the other direction
 	}
 }
 

@@ -152,7 +152,7 @@ func TestUnknownNamesAreLimitedSeparately(t *testing.T) {
 }
 
 func TestLobbyClosesTheLongestSilent(t *testing.T) {
-	l := lobby{places: make(chan struct{}, 2)}
+	l := acceptLimiter{places: make(chan struct{}, 2)}
 	closed := make(chan int, 3)
 	for i := range 3 {
 		local, remote := net.Pipe()
@@ -160,7 +160,7 @@ func TestLobbyClosesTheLongestSilent(t *testing.T) {
 		l.enter(t.Context(), remote)
 		go func() {
 			defer l.leave()
-			if _, open := l.hear(t.Context(), remote, patience); !open {
+			if _, open := l.readFirstBytes(t.Context(), remote, maxWait); !open {
 				closed <- i
 			}
 		}()

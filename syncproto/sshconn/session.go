@@ -33,19 +33,19 @@ type Stream interface {
 type Session struct {
 	peer      NodeID
 	dialled   bool // by this side
-	single    bool // the control connection is also blocks[0]: see single.go
+	single    bool // the control connection is also blocks[0]: see singleconn.go
 	keepalive time.Duration
 	answer    time.Duration // timeout for the reply to a probe
 	control   *link
 	stream    Stream
 
-	inbound chan Stream
-	slots   chan struct{} // one for each inbound block channel that is not closed
-	sent    atomic.Uint64
-	rival   atomic.Pointer[rival]
-	extras  extras
-	drain   drainMeter
-	flight  flightMeter
+	inbound   chan Stream
+	slots     chan struct{} // one for each inbound block channel that is not closed
+	sent      atomic.Uint64
+	duplicate atomic.Pointer[duplicateKey]
+	extras    extras
+	drain     drainMeter
+	flight    flightMeter
 
 	mu     sync.Mutex
 	blocks []*link // blocks[0] belongs to the pair; none is added once ctx is done
@@ -130,7 +130,7 @@ func (s *Session) Keepalives() (sent, received uint64) {
 // Done is closed when the session has ended or is ending.
 func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 
-// Err returns nil until Done is closed, and then the reason: errGone, a *FarewellError, the error of the serve
+// Err returns nil until Done is closed, and then the reason: errGone, a *DisconnectError, the error of the serve
 // function, context.Canceled if this node is shutting down, or the connection's error.
 func (s *Session) Err() error { return context.Cause(s.ctx) }
 
@@ -313,11 +313,11 @@ func (s *Session) unanswered() (longest time.Duration) {
 	return longest
 }
 
-// finish waits for the session to end. It then sends the farewell, closes the connections, and waits for the
+// finish waits for the session to end. It then sends the disconnect message, closes the connections, and waits for the
 // goroutines.
 func (s *Session) finish() {
 	<-s.ctx.Done()
-	if reason, ok := farewellFor(s.Err()); ok {
+	if reason, ok := disconnectMsgFor(s.Err()); ok {
 		s.sayGoodbye(reason)
 	}
 	links := s.links() // complete, since add now refuses links

@@ -113,7 +113,7 @@ func TestCloseTellsThePeer(t *testing.T) {
 	if !errors.Is(sa.Err(), errClosed) {
 		t.Errorf("own reason: got %v, want %v", sa.Err(), errClosed)
 	}
-	var reported *FarewellError
+	var reported *DisconnectError
 	if err := wantEnd(t, sb); !errors.As(err, &reported) || errors.Is(err, ErrRefused) {
 		t.Errorf("peer's reason: got %v, want a farewell", err)
 	}
@@ -261,7 +261,7 @@ func TestDeadPeerIsNoticed(t *testing.T) {
 		if err == nil {
 			t.Error("a write to a dead peer succeeded")
 		}
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Error("a write to a dead peer blocks")
 	}
 }

@@ -75,7 +75,7 @@ func TestFailedDialCountsForOthers(t *testing.T) {
 	var s sharedDials
 	addr, away := TCP(l.Addr().String()), errors.New("away")
 	open := func(r retry) error {
-		conn, err := s.open(t.Context(), addr, patience, r)
+		conn, err := s.open(t.Context(), addr, maxWait, r)
 		if err == nil {
 			conn.Close()
 		}

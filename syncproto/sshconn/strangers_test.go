@@ -22,7 +22,7 @@ func dialTest(t *testing.T, addr string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(maxWait))
 	return c
 }
 
@@ -104,7 +104,7 @@ func rawClient(t *testing.T, addr string, c ssh.ClientConfig) (*ssh.Client, erro
 	if c.User == "" {
 		c.User = "root"
 	}
-	c.HostKeyCallback, c.Timeout = ssh.InsecureIgnoreHostKey(), patience
+	c.HostKeyCallback, c.Timeout = ssh.InsecureIgnoreHostKey(), maxWait
 	client, err := ssh.Dial("tcp", addr, &c)
 	if err == nil {
 		t.Cleanup(func() { client.Close() })
@@ -316,7 +316,7 @@ func TestHalfPairIsDropped(t *testing.T) {
 	for range 2 {
 		select {
 		case <-ended:
-		case <-time.After(patience):
+		case <-time.After(maxWait):
 			t.Fatal("a connection without a session is still open")
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // TestUnackedLimitIsSet: on both connections, at both ends.
 func TestUnackedLimitIsSet(t *testing.T) {
 	_, _, sa, sb := connected(t)
-	for name, w := range map[string]*wire{
+	for name, w := range map[string]*activityConn{
 		"acceptor's control": sa.control.wire, "acceptor's blocks": sa.blocks[0].wire,
 		"dialler's control": sb.control.wire, "dialler's blocks": sb.blocks[0].wire,
 	} {

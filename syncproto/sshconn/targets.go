@@ -125,7 +125,7 @@ func (m *Mesh) waitsForOther(d *dialler, a Address) bool {
 func (d *dialler) noteMet(met NodeID) {
 	if replaced := d.met != (NodeID{}) && d.met != met; replaced && d.id == d.met {
 		d.id, d.known = met, met != NodeID{}
-		d.hurry()
+		d.retryNow()
 	}
 	d.met = met
 }
@@ -153,11 +153,11 @@ func (m *Mesh) SetMembers(targets []Target) {
 			m.launch(d)
 		case !sameNames(d.addrs, addrs): // ignoring order: see prefer
 			d.addrs = addrs
-			d.hurry()
+			d.retryNow()
 		}
 		if relay := t.announcedRelay(); relay != d.relay {
 			d.relay = relay
-			d.hurry()
+			d.retryNow()
 		}
 		m.members[t.ID] = d
 	}
@@ -199,7 +199,7 @@ func (m *Mesh) Drop(id NodeID, reason error) {
 func (m *Mesh) DialNow() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.eachDialler((*dialler).hurry)
+	m.eachDialler((*dialler).retryNow)
 }
 
 // eachDialler calls f for all diallers. The caller holds the mutex.

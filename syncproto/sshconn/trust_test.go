@@ -101,7 +101,7 @@ func FuzzPeerBytes(f *testing.F) {
 		if h, ok := parseHello(data); ok && string(h.bytes()) != string(data[:tokenSize+instanceSize]) {
 			t.Errorf("hello: got %x, want %x", h.bytes(), data)
 		}
-		for _, r := range parseFarewell(data).Error() {
+		for _, r := range parseDisconnect(data).Error() {
 			if r < ' ' || r == 0x7f {
 				t.Errorf("farewell holds %q", r)
 			}

@@ -11,8 +11,8 @@ import (
 	"resonate/internal/control"
 )
 
-// patience is how long the suite waits for an expected result.
-const patience = 20 * time.Second
+// maxWait is how long the suite waits for an expected result.
+const maxWait = 20 * time.Second
 
 // Test checks a Locker against the contract of control.Locker. It calls open for each subtest. The subtests use
 // distinct names and paths, so open may return the same Locker, or different ones of one cluster.
@@ -35,7 +35,7 @@ func Test(t *testing.T, open func(t *testing.T) control.Locker) {
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), maxWait)
 			defer cancel()
 			part.run(&check{T: t, ctx: ctx, l: open(t), name: strings.ToLower(rand.Text()[:10])})
 		})
@@ -116,7 +116,7 @@ func (c *check) holder() {
 		c.Errorf("got %+v", l)
 	case l.Owner != q.Owner || l.Why != q.Why || l.Host == "" || l.Node == "" || l.Since.IsZero():
 		c.Errorf("got %+v, want owner, why, host, node and since", l)
-	case l.Expires == nil || time.Until(*l.Expires) > q.TTL || time.Until(*l.Expires) < q.TTL-patience:
+	case l.Expires == nil || time.Until(*l.Expires) > q.TTL || time.Until(*l.Expires) < q.TTL-maxWait:
 		c.Errorf("expires: got %v, want in %v", l.Expires, q.TTL)
 	}
 	held := c.refused(c.ask())
@@ -205,7 +205,7 @@ func (c *check) order() {
 		grants[i] = make(chan grant, 1)
 		go func() {
 			q := c.ask()
-			q.Wait = patience
+			q.Wait = maxWait
 			l, err := c.l.Lock(c.ctx, q)
 			grants[i] <- grant{l, err}
 		}()
@@ -256,7 +256,7 @@ func (c *check) withdrawn() {
 	done := make(chan error, 1)
 	go func() {
 		q := c.ask()
-		q.Wait = patience
+		q.Wait = maxWait
 		_, err := c.l.Lock(ctx, q)
 		done <- err
 	}()
@@ -278,7 +278,7 @@ func (c *check) expiry() {
 	l := c.lock(q)
 	begin := time.Now()
 	waits := c.ask()
-	waits.Wait = patience
+	waits.Wait = maxWait
 	c.lock(waits)
 	if took := time.Since(begin); took < q.TTL-100*time.Millisecond {
 		c.Errorf("somebody else had it after %v, want not before %v", took, q.TTL)
@@ -294,7 +294,7 @@ func (c *check) renewed() {
 	q.TTL = control.MinTTL
 	l := c.lock(q)
 	again, err := c.l.Renew(c.ctx, l.ID, time.Minute)
-	if err != nil || again.ID != l.ID || again.Token != l.Token || again.Expires == nil || time.Until(*again.Expires) < time.Minute-patience {
+	if err != nil || again.ID != l.ID || again.Token != l.Token || again.Expires == nil || time.Until(*again.Expires) < time.Minute-maxWait {
 		c.Fatalf("renew: got %+v, %v; want %+v for a minute", again, err, l)
 	}
 	late := c.ask()

@@ -159,7 +159,7 @@ func (m *Machines) forget(ctx context.Context, a *folderAnswer, f *machine.Remov
 		s = m.homes.RecordedSettings(f.Folder, m.env("HOME"))
 	}
 	own, _ := m.homes.Machine() // a file that cannot be read has given no folder a relay
-	ways := node.Ways{Peers: s.Peers, Relay: string(s.Relay), MachineRelay: own.Relay}
+	ways := node.Routes{Peers: s.Peers, Relay: string(s.Relay), MachineRelay: own.Relay}
 	if f.Unreached, err = node.DeliverRemovals(ctx, m.store, f.Via, ways); err != nil {
 		f.Unreached, f.Error = f.Others, cmp.Or(f.Error, err.Error())
 	}

@@ -41,7 +41,7 @@ func (m *mountSettings) define(set *flag.FlagSet) {
 }
 
 // publishLevel is a flag value: where a file must be before fsync returns.
-type publishLevel replica.Reach
+type publishLevel replica.SyncLevel
 
 var reachNames = []string{replica.ReachPeer: "peer", replica.ReachLocal: "local", replica.ReachMost: "majority"}
 

@@ -1,7 +1,7 @@
 // Package config holds the daemon's settings. Each setting is a flag, a RESONATE_ variable and a key of a TOML file, in
 // that order of precedence. The package defines, reads, validates, compares and writes them.
 //
-// lacking.go has the settings that Windows refuses.
+// unsupported.go has the settings that Windows refuses.
 package config
 
 import (

@@ -9,8 +9,8 @@ import (
 // tinySize is the size in bytes below which a limit probably lacks its unit.
 const tinySize = 10_000
 
-// Doubts returns a warning for each size or rate in set that is valid, but hardly meant.
-func Doubts(set *flag.FlagSet) (warnings []string) {
+// UnlikelyValues returns a warning for each size or rate in set that is valid, but hardly meant.
+func UnlikelyValues(set *flag.FlagSet) (warnings []string) {
 	set.VisitAll(func(f *flag.Flag) {
 		var n int64
 		var per, unit string
@@ -30,8 +30,8 @@ func Doubts(set *flag.FlagSet) (warnings []string) {
 // Warnings returns what is wrong or doubtful in the machine's settings, and what is doubtful in these files.
 func (h Homes) Warnings(home string, files ...File) (warnings []string) {
 	add := func(path string, set *flag.FlagSet) {
-		for _, doubt := range Doubts(set) {
-			warnings = append(warnings, position(path, 0)+": "+doubt)
+		for _, warning := range UnlikelyValues(set) {
+			warnings = append(warnings, position(path, 0)+": "+warning)
 		}
 	}
 	stored, err := h.Store().Settings()

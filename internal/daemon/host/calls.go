@@ -70,7 +70,7 @@ func (h *host) startFolder(name string) error {
 	if h.find(name) == nil {
 		return fmt.Errorf("%s does not list %s", display.Name(h.Homes.Store().SettingsPath()), display.Name(name))
 	}
-	h.restart(func(g *guest) bool {
+	h.restart(func(g *hostedFolder) bool {
 		state := g.status().State
 		return g.name == name && (state == Stopped || state == Missing || state == Failed)
 	})

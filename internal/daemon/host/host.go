@@ -2,7 +2,7 @@
 // bandwidth limit, and nothing else: each has its own node and control socket, and fails, waits and is retried by
 // itself. Commands reach the host through a Client.
 //
-// guest.go decides when a folder is retried, or called stuck.
+// folder.go decides when a folder is retried, or called stuck.
 package host
 
 import (
@@ -48,8 +48,8 @@ type host struct {
 	mu      sync.Mutex // writers of the following hold both mutexes
 	port    *port
 	page    *page
-	guests  []*guest // in the order of the settings
-	leaving []*guest // taken out of the settings; they may still be stopping
+	guests  []*hostedFolder // in the order of the settings
+	leaving []*hostedFolder // taken out of the settings; they may still be stopping
 }
 
 // Run runs the host until ctx is done or a client stops it, which is no error.
@@ -164,7 +164,7 @@ func (h *host) apply(next config.Machine) error {
 func (h *host) follow(names []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var guests []*guest
+	var guests []*hostedFolder
 	for i, name := range names {
 		if g := h.find(name); g == nil && !slices.Contains(names[:i], name) {
 			guests = append(guests, h.admit(name, nil))
@@ -175,28 +175,28 @@ func (h *host) follow(names []string) {
 	for _, g := range h.guests {
 		if !slices.Contains(guests, g) {
 			g.cancel()
-			h.leaving = append(slices.DeleteFunc(h.leaving, (*guest).ended), g)
+			h.leaving = append(slices.DeleteFunc(h.leaving, (*hostedFolder).ended), g)
 		}
 	}
 	h.guests = guests
 }
 
 // find returns the folder with that name, or nil. The caller holds a mutex.
-func (h *host) find(name string) *guest {
-	if i := slices.IndexFunc(h.guests, func(g *guest) bool { return g.name == name }); i >= 0 {
+func (h *host) find(name string) *hostedFolder {
+	if i := slices.IndexFunc(h.guests, func(g *hostedFolder) bool { return g.name == name }); i >= 0 {
 		return h.guests[i]
 	}
 	return nil
 }
 
-func (h *host) listed() []*guest {
+func (h *host) listed() []*hostedFolder {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.guests)
 }
 
 // restart starts the wanted folders again, each when its last run has ended. The caller holds h.changing.
-func (h *host) restart(wanted func(*guest) bool) {
+func (h *host) restart(wanted func(*hostedFolder) bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, g := range h.guests {

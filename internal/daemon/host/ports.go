@@ -18,16 +18,16 @@ import (
 	"resonate/pkg/sys/errkind"
 )
 
-// A part is a server of the host that runs until it is closed.
-type part struct {
+// A listener is a server of the host that runs until it is closed.
+type listener struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 }
 
 // begin runs a server. Its failure ends the host.
-func (h *host) begin(run func(context.Context) error) part {
+func (h *host) begin(run func(context.Context) error) listener {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(h.ctx))
-	p := part{cancel, make(chan struct{})}
+	p := listener{cancel, make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		if err := run(ctx); err != nil {
@@ -37,7 +37,7 @@ func (h *host) begin(run func(context.Context) error) part {
 	return p
 }
 
-func (p part) end() {
+func (p listener) end() {
 	p.cancel()
 	<-p.done
 }
@@ -46,7 +46,7 @@ func (p part) end() {
 type port struct {
 	shared  *node.Port
 	network config.Network
-	part
+	listener
 }
 
 func (p *port) close() {
@@ -60,7 +60,7 @@ func (h *host) changePort(next config.Machine) error {
 	if h.port == nil {
 		return h.openPort(next.Network, next.Folders)
 	}
-	stopped := map[*guest]bool{}
+	stopped := map[*hostedFolder]bool{}
 	for _, g := range h.guests {
 		stopped[g] = g.status().State == Stopped
 	}
@@ -73,7 +73,7 @@ func (h *host) changePort(next config.Machine) error {
 		h.stop(fatal{again})
 		return err
 	}
-	h.restart(func(g *guest) bool { return !stopped[g] })
+	h.restart(func(g *hostedFolder) bool { return !stopped[g] })
 	return err
 }
 
@@ -99,7 +99,7 @@ func (h *host) openPort(n config.Network, names []string) error {
 // A page is the web page of the host. Its token ends with it, because another user can take its port afterwards.
 type page struct {
 	server *web.Server
-	part
+	listener
 }
 
 func (p *page) close() {

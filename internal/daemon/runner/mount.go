@@ -28,7 +28,7 @@ type mount struct {
 
 func newMount(s *config.Settings, n *node.Node, log *slog.Logger) *mount {
 	return &mount{
-		MountedFolder: n.Mounted(replica.Reach(s.Mount.Publish)), guest: n.Replica().IsGuest(),
+		MountedFolder: n.Mounted(replica.SyncLevel(s.Mount.Publish)), guest: n.Replica().IsGuest(),
 		settings: s, log: log, incidents: incidents.New(log),
 	}
 }
@@ -41,7 +41,7 @@ func (m *mount) serve(ctx context.Context) error {
 		return err
 	}
 	mounted, err := fusefs.New(fusefs.Options{
-		Dir: at, Store: s.Dir, Folder: m.MountedFolder, Lazy: s.Mount.Lazy, Inodes: m.InodesFile(), Lockers: m.LockersFile(),
+		Dir: at, BackingDir: s.Dir, Folder: m.MountedFolder, Lazy: s.Mount.Lazy, Inodes: m.InodesFile(), Lockers: m.LockersFile(),
 		ReadOnly: s.Mount.ReadOnly || m.guest, AllowOther: s.Mount.AllowOther, Incidents: m.incidents,
 		WriteWait: time.Duration(s.Mount.Wait), NameWait: cmp.Or(min(NameWait, time.Duration(s.Mount.Wait)), NameWait), Log: m.log,
 	})

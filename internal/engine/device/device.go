@@ -37,7 +37,7 @@ func (s *Server) newDevice(l Login) *device {
 	log := s.Log.With("device", l.Name)
 	return &device{
 		Server: s, Login: l, log: log, refusals: rate.Sometimes{First: 20, Interval: 10 * time.Second},
-		versions: versions{root: s.Folder.Root, log: log, known: make(map[string]knowledge)},
+		versions: versions{root: s.Folder.Root, log: log, known: make(map[string]pathRecord)},
 		staged:   make(map[string]*staged), hidden: make(map[string]time.Time),
 	}
 }
@@ -105,7 +105,7 @@ func (d *device) remove(path string, kind safefs.Kind, saving bool) error {
 	}
 	err = d.change(path, kind, "deleted", func() error { return d.Writer.Remove(path, kind) })
 	if err == nil {
-		d.versions.set(path, knowledge{})
+		d.versions.set(path, pathRecord{})
 	}
 	return err
 }

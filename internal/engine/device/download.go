@@ -93,5 +93,5 @@ func (l *download) remember() {
 	}
 	l.d.mu.Lock()
 	defer l.d.mu.Unlock()
-	l.d.versions.set(path, knowledge{content: l.hash, cut: l.d.versions.known[path].cut})
+	l.d.versions.set(path, pathRecord{content: l.hash, cut: l.d.versions.known[path].cut})
 }

@@ -3,11 +3,11 @@
 // A device's change is made as a user's program would make it, and the scan then finds and publishes it. So it needs no
 // peer and no lock service. docs/dev/devices.md has the rules. Each of them has one place:
 //
-//   - What a device sees, and what it may change: reach.go.
-//   - How an upload becomes a whole file: upload.go. How that replaces another, or becomes a conflict: place.go.
+//   - What a device sees, and what it may change: permissions.go.
+//   - How an upload becomes a whole file: upload.go. How that replaces another, or becomes a conflict: commit.go.
 //   - Which versions a device knows: versions.go, and download.go.
 //   - How a save through a temporary name becomes one swap: staging.go, and rename.go.
-//   - The order of requests, and their memory: turns.go.
+//   - The order of requests, and their memory: serialize.go.
 package device
 
 import (
@@ -74,7 +74,7 @@ type Config struct {
 	Folder  *folder.Folder
 	Catalog *catalog.Catalog
 	Loop    *loop.Loop
-	Room    *diskspace.Ledger
+	Room    *diskspace.Reservations
 	// ReceiveOnly lets all devices only read.
 	ReceiveOnly bool
 	// ToHistory moves a file to the history of a path. Any goroutine may call it.

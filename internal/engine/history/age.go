@@ -22,8 +22,8 @@ const (
 	savesPerGap = 8
 )
 
-// A calendar is what is known of the time that has passed. Its JSON is a format.
-type calendar struct {
+// An ageClock is what is known of the time that has passed. Its JSON is a format.
+type ageClock struct {
 	Seen time.Time `json:"seen"` // the last look at the clock
 	Gaps []gap     `json:"gaps"` // the oldest first
 }
@@ -34,15 +34,15 @@ type gap struct {
 }
 
 // loadCalendar reads a calendar. One that is missing or damaged is empty.
-func loadCalendar(file string) (c calendar) {
+func loadCalendar(file string) (c ageClock) {
 	text, err := os.ReadFile(file)
 	if err != nil || json.Unmarshal(text, &c) != nil {
-		return calendar{}
+		return ageClock{}
 	}
 	return c
 }
 
-func (c *calendar) save(file string) error {
+func (c *ageClock) save(file string) error {
 	text, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (c *calendar) save(file string) error {
 }
 
 // look notes the time. It returns the length of the gap that ends now, or 0, and whether the calendar has changed.
-func (c *calendar) look(now time.Time, maxAge time.Duration) (skipped time.Duration, changed bool) {
+func (c *ageClock) look(now time.Time, maxAge time.Duration) (skipped time.Duration, changed bool) {
 	now = now.Round(0)
 	longest := max(maxAge/gapPart, leastGap)
 	switch step := now.Sub(c.Seen); {
@@ -72,7 +72,7 @@ func (c *calendar) look(now time.Time, maxAge time.Duration) (skipped time.Durat
 }
 
 // extend returns how far back from now a version must be dated to have a given age, which gaps do not count for.
-func (c *calendar) extend(now time.Time, age time.Duration) time.Duration {
+func (c *ageClock) extend(now time.Time, age time.Duration) time.Duration {
 	from := now.Add(-age)
 	for _, g := range slices.Backward(c.Gaps) {
 		if g.To.After(from) {

@@ -28,7 +28,7 @@ const cachedFile = "history-cached"
 // A span is the time in which such a version went to the history. The history names each version by its time.
 type span struct{ from, to int64 }
 
-// cached is the Keeper's state of these versions.
+// cached is the Pruner's state of these versions.
 type cached struct {
 	spans []span
 	limit int64 // bytes that they may take; negative: not known yet
@@ -37,7 +37,7 @@ type cached struct {
 }
 
 // Replaced notes that a synced version went to the history between two times.
-func (k *Keeper) Replaced(from, to time.Time) {
+func (k *Pruner) Replaced(from, to time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s := span{from.UnixMicro(), to.UnixMicro()}
@@ -50,19 +50,19 @@ func (k *Keeper) Replaced(from, to time.Time) {
 }
 
 // LimitCached removes some of these versions in the background, until the others take at most bytes.
-func (k *Keeper) LimitCached(bytes int64) {
+func (k *Pruner) LimitCached(bytes int64) {
 	k.signal(func() { k.cached.limit = max(bytes, 0) })
 }
 
 // CachedBytes returns how much these versions took when they were last counted.
-func (k *Keeper) CachedBytes() int64 {
+func (k *Pruner) CachedBytes() int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.cached.bytes
 }
 
 // Spare returns how many bytes of the disk are free beyond the reserve. It is negative if the reserve is not free.
-func (k *Keeper) Spare() int64 {
+func (k *Pruner) Spare() int64 {
 	free, capacity, err := k.space()
 	if err != nil || capacity.Bytes == 0 { // some file systems do not know
 		return math.MaxInt64 / 2
@@ -70,9 +70,9 @@ func (k *Keeper) Spare() int64 {
 	return min(free.Bytes, math.MaxInt64/2) - k.reserve(capacity).Bytes
 }
 
-func (k *Keeper) cachedName() string { return filepath.Join(k.folder.State, cachedFile) }
+func (k *Pruner) cachedName() string { return filepath.Join(k.folder.State, cachedFile) }
 
-func (k *Keeper) loadCached() {
+func (k *Pruner) loadCached() {
 	k.cached.limit = -1
 	var s span
 	_ = folder.ReadPathList(k.cachedName(), "%d %d\n", func() {
@@ -83,7 +83,7 @@ func (k *Keeper) loadCached() {
 }
 
 // trimCached applies the last limit. It reports whether some versions are too young to be removed yet.
-func (k *Keeper) trimCached(ctx context.Context) (again bool) {
+func (k *Pruner) trimCached(ctx context.Context) (again bool) {
 	k.mu.Lock()
 	c := k.cached
 	if c.limit < 0 || !c.due && c.bytes <= c.limit {
@@ -95,7 +95,7 @@ func (k *Keeper) trimCached(ctx context.Context) (again bool) {
 
 	spans := slices.SortedFunc(slices.Values(c.spans), func(a, b span) int { return cmp.Compare(a.to, b.to) })
 	used := make(map[span]bool)
-	bytes, err := k.history.Limit(ctx, time.Now(), c.limit, func(v control.Kept) bool {
+	bytes, err := k.history.Limit(ctx, time.Now(), c.limit, func(v control.HistoryVersion) bool {
 		at := v.Time.UnixMicro()
 		i := sort.Search(len(spans), func(i int) bool { return spans[i].to >= at })
 		if i == len(spans) || spans[i].from > at {
@@ -121,7 +121,7 @@ func (k *Keeper) trimCached(ctx context.Context) (again bool) {
 }
 
 // saveCached writes the file of spans again. The caller holds the mutex.
-func (k *Keeper) saveCached() {
+func (k *Pruner) saveCached() {
 	var text strings.Builder
 	for _, s := range k.cached.spans {
 		fmt.Fprintln(&text, s.from, s.to)

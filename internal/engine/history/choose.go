@@ -24,8 +24,8 @@ const (
 	triesPerNode = 3
 )
 
-// A wish is one path that is to come back.
-type wish struct {
+// A restoreTarget is one path that is to come back.
+type restoreTarget struct {
 	path       string
 	kind       merkle.Kind // 0: not known
 	candidates []version   // the likeliest first
@@ -34,10 +34,10 @@ type wish struct {
 
 	// See journals.go.
 	isDatabase bool
-	journals   []wish // that come back with a database
-	stays      bool   // the candidate is the file in the folder
-	proven     bool   // the audit shows that the journal was there at the time to restore
-	undoesLog  bool   // the journal is not wanted if the database in the folder has just its commits
+	journals   []restoreTarget // that come back with a database
+	stays      bool            // the candidate is the file in the folder
+	proven     bool            // the audit shows that the journal was there at the time to restore
+	undoesLog  bool            // the journal is not wanted if the database in the folder has just its commits
 
 	// Unless states is nil, a candidate has to prove that it is the version: see accepts.
 	states  timeline
@@ -49,7 +49,7 @@ type wish struct {
 // accepts reports whether a candidate with the given content is the wanted version. What was displaced here after that
 // version came, and was never synced, counts as well: it is later work of the user. It does not count for a
 // point in time, because nothing proves when it was written.
-func (w *wish) accepts(v version, content audit.ContentHash) bool {
+func (w *restoreTarget) accepts(v version, content audit.ContentHash) bool {
 	unknown := w.content == audit.ContentHash{}
 	switch {
 	case !unknown && content == w.content:
@@ -123,8 +123,8 @@ func (c *chooser) restorable() []string {
 
 // latest chooses the version before the current one if top is a file. Of a directory it chooses what the last run of
 // deletions has taken.
-func (c *chooser) latest() []wish {
-	var all []wish
+func (c *chooser) latest() []restoreTarget {
+	var all []restoreTarget
 	for _, path := range c.restorable() {
 		there := c.onDisk(path)
 		if there == merkle.Dir || path != c.top && (there != 0 || !c.isDeleted(path)) {
@@ -140,7 +140,7 @@ func (c *chooser) latest() []wish {
 		all = append(all, w)
 	}
 	begun := beginOfLastRun(all)
-	return consistent(slices.DeleteFunc(all, func(w wish) bool { return w.when.Before(begun) }), time.Time.After)
+	return consistent(slices.DeleteFunc(all, func(w restoreTarget) bool { return w.when.Before(begun) }), time.Time.After)
 }
 
 // isDeleted reports whether a path that is absent from the folder is to come back under this name. It is not if it was
@@ -165,10 +165,10 @@ func (c *chooser) onlyHeardOf(path string) bool {
 }
 
 // previousInAudit is previous, as far as this machine has seen the changes.
-func (c *chooser) previousInAudit(path string) wish {
-	states, l := c.past.of(path), c.past.lineageOf(path)
+func (c *chooser) previousInAudit(path string) restoreTarget {
+	states, l := c.past.of(path), c.past.pathHistoryOf(path)
 	last, known := states.last()
-	w := wish{path: path, candidates: c.versions[path], states: c.past.timelineOf(l), when: last.since}
+	w := restoreTarget{path: path, candidates: c.versions[path], states: c.past.timelineOf(l), when: last.since}
 	at, found := c.past.previous(l)
 	if found {
 		w.want(c.past.state(at))
@@ -189,12 +189,12 @@ func (c *chooser) previousInAudit(path string) wish {
 	return w
 }
 
-func (w *wish) want(s state) { w.kind, w.content, w.since = s.kind, s.content, s.since }
+func (w *restoreTarget) want(s state) { w.kind, w.content, w.since = s.kind, s.content, s.since }
 
 // followRenames adds the candidates that are stored under other names to the wish for the state at. If that file is
 // still in the folder under another name, it is copied only where a new one has replaced it, as an editor's backup is.
 // Otherwise the message says where it is.
-func (c *chooser) followRenames(w *wish, at ref) {
+func (c *chooser) followRenames(w *restoreTarget, at ref) {
 	same := c.past.follow(at)
 	var likely, others []version
 	for _, v := range c.renamed[w.path] {
@@ -204,7 +204,7 @@ func (c *chooser) followRenames(w *wish, at ref) {
 			others = append(others, v)
 		}
 	}
-	renamed := wish{kind: w.kind, content: w.content, candidates: append(likely, others...)}
+	renamed := restoreTarget{kind: w.kind, content: w.content, candidates: append(likely, others...)}
 	renamed.narrow()
 	w.kind, w.candidates = renamed.kind, slices.Concat(w.candidates, renamed.candidates)
 
@@ -222,8 +222,8 @@ func (c *chooser) followRenames(w *wish, at ref) {
 }
 
 // beginOfLastRun returns when the last run of deletions began.
-func beginOfLastRun(all []wish) (begun time.Time) {
-	for _, w := range slices.SortedFunc(slices.Values(all), func(a, b wish) int { return b.when.Compare(a.when) }) {
+func beginOfLastRun(all []restoreTarget) (begun time.Time) {
+	for _, w := range slices.SortedFunc(slices.Values(all), func(a, b restoreTarget) int { return b.when.Compare(a.when) }) {
 		if !begun.IsZero() && begun.Sub(w.when) > pauseOfDeletion {
 			break
 		}
@@ -233,8 +233,8 @@ func beginOfLastRun(all []wish) (begun time.Time) {
 }
 
 // asOf chooses what was there at a time, and is not now.
-func (c *chooser) asOf(at time.Time) []wish {
-	var all []wish
+func (c *chooser) asOf(at time.Time) []restoreTarget {
+	var all []restoreTarget
 	for _, path := range c.restorable() {
 		if w, ok := c.presentVersionAt(path, at); ok {
 			all = append(all, w)
@@ -244,20 +244,20 @@ func (c *chooser) asOf(at time.Time) []wish {
 }
 
 // versionAt returns the wish for what a path held at a time, unless there is nothing to restore.
-func (c *chooser) versionAt(path string, at time.Time) (w wish, ok bool) {
+func (c *chooser) versionAt(path string, at time.Time) (w restoreTarget, ok bool) {
 	if w = c.listedAt(path, at); len(w.candidates) > 0 {
 		return w, true
 	}
 	if w, ok, decided := c.storedAt(path, at); decided {
 		return w, ok
 	}
-	states, l := c.past.of(path), c.past.lineageOf(path)
+	states, l := c.past.of(path), c.past.pathHistoryOf(path)
 	i := states.at(at)
 	wasThere := i >= 0 && states[i].live()
 	if former, renamed := c.past.formerState(l, path, at); renamed && !wasThere {
 		return c.underFormerName(path, at, l[former:], c.past.timelineOf(l))
 	}
-	w = wish{path: path, at: at, candidates: c.displacedFrom(path, at)}
+	w = restoreTarget{path: path, at: at, candidates: c.displacedFrom(path, at)}
 	switch {
 	case wasThere && i < len(states)-1:
 		w.states, w.candidates = states, append(w.candidates, c.displacedJustBefore(path, at)...)
@@ -275,7 +275,7 @@ func (c *chooser) versionAt(path string, at time.Time) (w wish, ok bool) {
 }
 
 // unaudited completes the wish for a time before the first state of its path.
-func (c *chooser) unaudited(w wish, states timeline) (_ wish, ok bool) {
+func (c *chooser) unaudited(w restoreTarget, states timeline) (_ restoreTarget, ok bool) {
 	firstIsKnown := c.past.complete && len(states) > 0 && states[0].live()
 	if firstIsKnown && w.at.After(c.past.begins) {
 		return w, false // it was created later
@@ -299,8 +299,8 @@ func (c *chooser) unaudited(w wish, states timeline) (_ wish, ok bool) {
 }
 
 // listedAt returns the wish for the version that history lists with a time. It has no candidates if there is none.
-func (c *chooser) listedAt(path string, at time.Time) wish {
-	w := wish{path: path, candidates: c.displacedFrom(path, at)}
+func (c *chooser) listedAt(path string, at time.Time) restoreTarget {
+	w := restoreTarget{path: path, candidates: c.displacedFrom(path, at)}
 	if len(w.candidates) == 0 || w.candidates[0].Time.Sub(at) >= listedTo {
 		w.candidates = slices.DeleteFunc(slices.Clone(c.renamed[path]), func(v version) bool {
 			return path != c.top || v.Time.Before(at) || v.Time.Sub(at) >= listedTo
@@ -314,7 +314,7 @@ func (c *chooser) listedAt(path string, at time.Time) wish {
 }
 
 // wantEnded completes the wish for a state that is no longer current.
-func (c *chooser) wantEnded(w *wish, at ref) {
+func (c *chooser) wantEnded(w *restoreTarget, at ref) {
 	end, _ := c.past.next(at)
 	w.want(c.past.state(at))
 	w.when = end.since
@@ -323,15 +323,15 @@ func (c *chooser) wantEnded(w *wish, at ref) {
 }
 
 // isBack reports whether the path of a wish has the wanted content now.
-func (c *chooser) isBack(w wish) bool {
+func (c *chooser) isBack(w restoreTarget) bool {
 	now, _ := c.past.of(w.path).last()
 	return now.kind == merkle.File && w.kind == merkle.File && now.content == w.content
 }
 
-// underFormerName is versionAt for a file that had another name at the time. since is its lineage from then on. If top
-// existed then, the file comes back under that name, or not at all. If top has got its name later, the file comes back
-// under the first name that it has had in top.
-func (c *chooser) underFormerName(path string, at time.Time, since lineage, states timeline) (w wish, ok bool) {
+// underFormerName is versionAt for a file that had another name at the time. since is its pathHistory from then on. If
+// top existed then, the file comes back under that name, or not at all. If top has got its name later, the file comes
+// back under the first name that it has had in top.
+func (c *chooser) underFormerName(path string, at time.Time, since pathHistory, states timeline) (w restoreTarget, ok bool) {
 	top := c.past.of(c.top)
 	i := top.at(at)
 	topIsNew := len(top) > 0 && (i < 0 || !top[i].live())
@@ -339,7 +339,7 @@ func (c *chooser) underFormerName(path string, at time.Time, since lineage, stat
 	if !topIsNew || first < 0 || since[first].path != path || c.past.current(since[0]) == path {
 		return w, false
 	}
-	w = wish{path: path, at: at, states: states, candidates: c.displacedFrom(path, at)}
+	w = restoreTarget{path: path, at: at, states: states, candidates: c.displacedFrom(path, at)}
 	c.wantEnded(&w, since[0])
 	return w, !c.isBack(w) && (since[0].i != beforeAudit || len(w.candidates) > 0)
 }
@@ -363,7 +363,7 @@ func (c *chooser) displacedJustBefore(path string, at time.Time) []version {
 
 // narrow keeps the likeliest candidates of each node that are of the wanted kind. If this node seems to keep the
 // likeliest one, too, that comes first.
-func (w *wish) narrow() {
+func (w *restoreTarget) narrow() {
 	if len(w.candidates) == 0 {
 		return
 	}
@@ -391,8 +391,8 @@ func (w *wish) narrow() {
 
 // consistent decides where a path is wanted as a file, and as a directory of other wishes. The side whose time wins
 // stays. A path of unknown kind with wishes below it is a directory. all is sorted by path.
-func consistent(all []wish, wins func(a, b time.Time) bool) []wish {
-	files := make(map[string]*wish)
+func consistent(all []restoreTarget, wins func(a, b time.Time) bool) []restoreTarget {
+	files := make(map[string]*restoreTarget)
 	for i := range all {
 		if all[i].kind != merkle.Dir {
 			files[all[i].path] = &all[i]
@@ -410,7 +410,7 @@ func consistent(all []wish, wins func(a, b time.Time) bool) []wish {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(w wish) bool { return lost[w.path] })
+	return slices.DeleteFunc(all, func(w restoreTarget) bool { return lost[w.path] })
 }
 
 // leavesOut reports whether a path is absent, and stays so because it is not selected. One that was deleted is restored

@@ -13,7 +13,7 @@ import (
 
 // missedAfter returns a peer's versions that followed the one that w wants, and had ended when the next one arrived
 // here, the oldest first. The evidence is that the peer has replaced the wanted version earlier: at outdated.
-func (c *chooser) missedAfter(w wish, arrived time.Time) (missed []version, outdated time.Time) {
+func (c *chooser) missedAfter(w restoreTarget, arrived time.Time) (missed []version, outdated time.Time) {
 	versions := c.versions[w.path]
 	i := slices.IndexFunc(versions, func(v version) bool {
 		return v.from == nil && v.Time.After(w.since) && v.Time.Sub(arrived).Abs() < session.SkewStep
@@ -36,7 +36,7 @@ func (c *chooser) missedAfter(w wish, arrived time.Time) (missed []version, outd
 }
 
 // orLastMissed returns the wish for the last version that this machine has missed after that of w, or else w.
-func (c *chooser) orLastMissed(w wish) wish {
+func (c *chooser) orLastMissed(w restoreTarget) restoreTarget {
 	now, _ := c.past.of(w.path).last()
 	if missed, _ := c.missedAfter(w, now.since); len(missed) > 0 && !now.own {
 		return w.insteadFor(missed[len(missed)-1])
@@ -45,7 +45,7 @@ func (c *chooser) orLastMissed(w wish) wish {
 }
 
 // orMissedAt returns the wish for the missed version that was current at the time of w, or else w.
-func (c *chooser) orMissedAt(w wish) wish {
+func (c *chooser) orMissedAt(w restoreTarget) restoreTarget {
 	missed, outdated := c.missedAfter(w, w.when)
 	i := slices.IndexFunc(missed, func(v version) bool { return v.Time.After(w.at) })
 	if i < 0 || outdated.After(w.at) || missed[i].datedAfter(w.at) {
@@ -54,6 +54,6 @@ func (c *chooser) orMissedAt(w wish) wish {
 	return w.insteadFor(missed[i])
 }
 
-func (w *wish) insteadFor(v version) wish {
-	return wish{path: w.path, kind: v.kind, when: w.when, candidates: []version{v}}
+func (w *restoreTarget) insteadFor(v version) restoreTarget {
+	return restoreTarget{path: w.path, kind: v.kind, when: w.when, candidates: []version{v}}
 }

@@ -40,7 +40,7 @@ func (r *renames) presentName(at ref) string {
 }
 
 // presentVersionAt is versionAt, with the wish moved to the present name of its file.
-func (c *chooser) presentVersionAt(path string, at time.Time) (w wish, ok bool) {
+func (c *chooser) presentVersionAt(path string, at time.Time) (w restoreTarget, ok bool) {
 	if w, ok = c.versionAt(path, at); !ok {
 		return w, false
 	}
@@ -54,7 +54,7 @@ func (c *chooser) presentVersionAt(path string, at time.Time) (w wish, ok bool) 
 // followedName returns where a wish for a time is to be restored. It keeps its path if the user has named that file, if
 // the path is in use again, or if the file has left the directory that is being restored. It also does if the file has
 // got another extension, as from a program that encrypts files: the old content would not open under that name.
-func (c *chooser) followedName(w wish, at time.Time) string {
+func (c *chooser) followedName(w restoreTarget, at time.Time) string {
 	then := ref{w.path, c.past.of(w.path).at(at)}
 	if isFile := w.kind != merkle.Dir; isFile && (w.path == c.top || w.movedTo != "") || c.onDisk(w.path) != 0 {
 		return w.path
@@ -77,7 +77,7 @@ func (c *chooser) followedName(w wish, at time.Time) string {
 }
 
 // existed reports whether the audit has something at a path at a time.
-func (p *past) existed(path string, at time.Time) bool {
+func (p *replayedLog) existed(path string, at time.Time) bool {
 	states := p.of(path)
 	i := states.at(at)
 	return i >= 0 && states[i].live()

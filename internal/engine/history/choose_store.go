@@ -30,7 +30,7 @@ func (s state) isOutdated(news time.Time, ended []version) bool {
 }
 
 // previous returns the wish for what a file held before its last change, under this name or a former one.
-func (c *chooser) previous(path string) wish {
+func (c *chooser) previous(path string) restoreTarget {
 	w := c.previousInAudit(path)
 	now, _ := c.past.of(path).last()
 	stored := c.inStore(path)
@@ -42,7 +42,7 @@ func (c *chooser) previous(path string) wish {
 	}
 	last := stored[len(stored)-1]
 	var audited state
-	if at, found := c.past.previous(c.past.lineageOf(path)); found {
+	if at, found := c.past.previous(c.past.pathHistoryOf(path)); found {
 		audited = c.past.state(at)
 	} else if len(w.candidates) > 0 && w.candidates[0].stored == nil {
 		audited.since = w.candidates[0].Time
@@ -76,7 +76,7 @@ func (c *chooser) listedInStore(path string, at time.Time) []version {
 }
 
 // storedAt is versionAt by the store. decided is false if the audit knows at least as much.
-func (c *chooser) storedAt(path string, at time.Time) (w wish, ok, decided bool) {
+func (c *chooser) storedAt(path string, at time.Time) (w restoreTarget, ok, decided bool) {
 	var audited state
 	if states := c.past.of(path); states.at(at) >= 0 {
 		audited = states[states.at(at)]
@@ -101,12 +101,12 @@ func (c *chooser) storedAt(path string, at time.Time) (w wish, ok, decided bool)
 	}
 	last := ended[len(ended)-1]
 	isUnrecorded := !last.stored.Deleted && len(ended) < len(stored) // else the path was absent, or is unchanged since
-	return wish{path: path, when: at}, isUnrecorded, audited.isOutdated(last.Time, ended)
+	return restoreTarget{path: path, when: at}, isUnrecorded, audited.isOutdated(last.Time, ended)
 }
 
 // wishForStored returns the wish for a version in the store. A copy in another history is tried first.
-func (c *chooser) wishForStored(v version) wish {
-	w := wish{path: v.Path, when: v.Time}
+func (c *chooser) wishForStored(v version) restoreTarget {
+	w := restoreTarget{path: v.Path, when: v.Time}
 	if w.want(v.storedState()); v.StoredAs == "" {
 		if w.movedTo = c.placeAfterMoves(v); w.movedTo != "" {
 			return w
@@ -144,7 +144,7 @@ func (c *chooser) placeAfterMoves(v version) string {
 
 // addStored adds the store's copy of the wanted content to a wish from the audit, whatever time the store has for it.
 // same are the states of that file under all its names.
-func (c *chooser) addStored(w *wish, same []ref) {
+func (c *chooser) addStored(w *restoreTarget, same []ref) {
 	if w.kind != merkle.File || slices.ContainsFunc(w.candidates, func(v version) bool { return v.stored != nil }) {
 		return
 	}

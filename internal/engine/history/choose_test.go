@@ -14,7 +14,7 @@ import (
 func TestNoVersionFromAfterTheTime(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	kept := func(content string, displaced time.Duration) (v version) {
-		v.kind, v.Kept = merkle.File, control.Kept{Path: "f", File: content, Time: start.Add(displaced), MTime: time.Unix(1, 0)}
+		v.kind, v.HistoryVersion = merkle.File, control.HistoryVersion{Path: "f", File: content, Time: start.Add(displaced), MTime: time.Unix(1, 0)}
 		return v
 	}
 	for name, row := range map[string]struct {

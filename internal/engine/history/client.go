@@ -66,11 +66,11 @@ func (c *client) fail(err error) error {
 
 // ask sends a request, and calls each with the messages of the answer, also the last. After an error of each it skips
 // the rest, unless the peer has broken the protocol.
-func (c *client) ask(request message, patience time.Duration, each func(message) error) (failed error) {
+func (c *client) ask(request message, maxWait time.Duration, each func(message) error) (failed error) {
 	if err := context.Cause(c.ctx); err != nil {
 		return err
 	}
-	silent := time.AfterFunc(patience, func() { c.cancel(errSilent) })
+	silent := time.AfterFunc(maxWait, func() { c.cancel(errSilent) })
 	defer silent.Stop()
 	if err := c.conn.send(request); err != nil {
 		return c.fail(err)
@@ -90,7 +90,7 @@ func (c *client) ask(request message, patience time.Duration, each func(message)
 		} else if failed == nil {
 			failed = err
 		}
-		silent.Reset(patience)
+		silent.Reset(maxWait)
 	}
 }
 
@@ -137,7 +137,7 @@ func (c *client) list(l listing) (out []version, cut time.Time, err error) {
 		}
 		listed++
 		v := version{kind: a.Kind, from: c, number: listed}
-		v.Peer, v.Kept = c.peer.Name, control.Kept{
+		v.Peer, v.HistoryVersion = c.peer.Name, control.HistoryVersion{
 			Path: m.path, Time: time.UnixMicro(m.time).Add(-c.peer.Ahead), Size: a.Size, MTime: time.Unix(0, a.MTime),
 			Kind: a.Kind.String(),
 		}
@@ -189,8 +189,8 @@ func (v version) download(fo *folder.Folder, temp string) (*merkle.Attributes, e
 func (c *client) get(v version, w io.Writer) (e *merkle.Entry, err error) {
 	var left int64
 	var failed error // of w
-	patience := answerTime + time.Duration(min(v.Size/slowestDisk, 3600))*time.Second
-	err = c.ask(message{get: v.number}, patience, func(m message) error {
+	maxWait := answerTime + time.Duration(min(v.Size/slowestDisk, 3600))*time.Second
+	err = c.ask(message{get: v.number}, maxWait, func(m message) error {
 		if m.end {
 			return nil
 		}

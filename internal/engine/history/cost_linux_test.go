@@ -59,11 +59,11 @@ func watchAccess(t *testing.T, tops ...string) (accessed func() []string) {
 	return accessed
 }
 
-func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
+func TestPrunerReadsOnlyWhatItConcerns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		o := folder.Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: log}
-		run := func(work func(*folder.Folder, *Keeper)) {
+		run := func(work func(*folder.Folder, *Pruner)) {
 			fo, err := folder.Claim(o)
 			if err != nil {
 				t.Fatal(err)
@@ -75,7 +75,7 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 			}
 			defer h.Close()
 			ctx, stop := context.WithCancel(t.Context())
-			k := NewKeeper(fo, h, Bounds{Age: 30 * day, Size: 1 << 30, Reserve: 1 << 30}, log)
+			k := NewPruner(fo, h, Bounds{Age: 30 * day, Size: 1 << 30, Reserve: 1 << 30}, log)
 			k.space = func() (free, capacity historydir.Space, err error) { // other files have taken the reserve
 				return historydir.Space{Bytes: 1 << 20}, historydir.Space{Bytes: 1 << 40}, nil
 			}
@@ -85,7 +85,7 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 			stop()
 			synctest.Wait()
 		}
-		run(func(_ *folder.Folder, k *Keeper) {
+		run(func(_ *folder.Folder, k *Pruner) {
 			for i := range 20 {
 				kept := historydir.KeptPath(fmt.Sprintf("d%d/f", i), time.Now().Add(-time.Duration(i)*day))
 				if err := errors.Join(k.history.PrepareKept(kept, "f"), os.WriteFile(filepath.Join(o.Dir, kept), nil, 0o600)); err != nil {
@@ -93,9 +93,9 @@ func TestKeeperReadsOnlyWhatItConcerns(t *testing.T) {
 				}
 			}
 		})
-		run(func(*folder.Folder, *Keeper) {}) // it finds those
+		run(func(*folder.Folder, *Pruner) {}) // it finds those
 		accessed := watchAccess(t, filepath.Join(o.Dir, folder.HistoryDir))
-		run(func(fo *folder.Folder, k *Keeper) {
+		run(func(fo *folder.Folder, k *Pruner) {
 			want := func(when string, versions int, dirs ...string) {
 				t.Helper()
 				if size, got := k.Size(), accessed(); size == nil || size.Versions != versions || !slices.Equal(got, dirs) {

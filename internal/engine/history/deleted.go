@@ -18,23 +18,23 @@ import (
 
 // A deletion is the wish for a deleted path.
 type deletion struct {
-	wish
+	restoreTarget
 	with string // the topmost directory below the chooser's top that the same run of deletions has taken, or ""
 }
 
 // deletions returns all that was deleted at and below top, by path.
 func (c *chooser) deletions() (all []deletion) {
-	within := make(map[string][]wish) // by absent directory
+	within := make(map[string][]restoreTarget) // by absent directory
 	absent := make(map[string]string)
 	for _, path := range c.paths() {
 		if !c.isDeleted(path) || c.onDisk(path) != 0 {
 			continue
 		}
-		d := deletion{wish: c.previous(path)}
+		d := deletion{restoreTarget: c.previous(path)}
 		if len(d.candidates) == 0 && c.onlyHeardOf(path) {
 			continue
 		}
-		if c.incomplete && !slices.ContainsFunc(d.candidates, func(v version) bool { return c.mayBe(v, d.wish) }) {
+		if c.incomplete && !slices.ContainsFunc(d.candidates, func(v version) bool { return c.mayBe(v, d.restoreTarget) }) {
 			d.candidates = nil // the last version is in that history
 		}
 		dir := path
@@ -42,7 +42,7 @@ func (c *chooser) deletions() (all []deletion) {
 			dir, _ = merkle.SplitPath(path)
 		}
 		if d.with = c.topmostAbsent(dir, absent); d.with != "" && d.kind != merkle.Dir {
-			within[d.with] = append(within[d.with], d.wish)
+			within[d.with] = append(within[d.with], d.restoreTarget)
 		}
 		all = append(all, d)
 	}
@@ -60,7 +60,7 @@ func (c *chooser) deletions() (all []deletion) {
 }
 
 // mayBe reports whether a candidate may be the wanted version, without reading it. By its time, it may be an older one.
-func (c *chooser) mayBe(v version, w wish) bool {
+func (c *chooser) mayBe(v version, w restoreTarget) bool {
 	if v.stored != nil || v.StoredAs != "" || !identifies(w.content) || v.Time.After(w.since.Add(session.SkewStep)) {
 		return true
 	}
@@ -89,14 +89,14 @@ func (r *Restorer) Deleted(ctx context.Context, dir string) (out control.Deleted
 		return out, err
 	}
 	defer s.close()
-	if err := r.fill(ctx, s, listPatience, true); err != nil {
+	if err := r.fill(ctx, s, listTimeout, true); err != nil {
 		return out, err
 	}
 	return control.DeletedFiles{Files: r.deletedFiles(s), Unasked: s.gaps()}, nil
 }
 
 // deletedFiles returns those of a survey, by path.
-func (r *Restorer) deletedFiles(s *survey) []control.DeletedFile {
+func (r *Restorer) deletedFiles(s *versionQuery) []control.DeletedFile {
 	files := []control.DeletedFile{}
 	for _, d := range r.newChooser(s).deletions() {
 		if hasExpired := len(d.candidates) == 0 && len(s.unasked) == 0; hasExpired || d.kind == merkle.Dir {
@@ -118,7 +118,7 @@ func (r *Restorer) deletedFiles(s *survey) []control.DeletedFile {
 
 // RestoreDeleted implements control.Restorer.
 func (r *Restorer) RestoreDeleted(ctx context.Context, dir string, paths []string) (v control.Version, err error) {
-	err = r.plan(ctx, restorationOfDeleted(dir, paths), func(j *restoring, wishes []wish) error {
+	err = r.plan(ctx, restorationOfDeleted(dir, paths), func(j *restoring, wishes []restoreTarget) error {
 		if len(wishes) == 0 {
 			return fmt.Errorf("nothing to restore: the files are back already, or no longer kept: %w", control.ErrNotFound)
 		}
@@ -141,10 +141,10 @@ func restorationOfDeleted(dir string, paths []string) request {
 			only[path] = true
 		}
 	}
-	return request{top: dir, only: only, choose: func(c *chooser) (wishes []wish) {
+	return request{top: dir, only: only, choose: func(c *chooser) (wishes []restoreTarget) {
 		for _, d := range c.deletions() {
 			if isNamed(d.path) || isNamed(d.with) && !appfiles.IsSwapFile(d.path) {
-				wishes = append(wishes, d.wish)
+				wishes = append(wishes, d.restoreTarget)
 			}
 		}
 		return consistent(wishes, time.Time.After)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestDirectoryComesBackWithoutEarlierDeletions(t *testing.T) {
-	p, now := &past{}, time.Now()
+	p, now := &replayedLog{}, time.Now()
 	for _, rec := range []audit.Record{
 		{Path: "d", What: merkle.Dir}, {Path: "d/empty", What: merkle.Dir},
 		{Path: "d/junk", What: merkle.File}, {Path: "d/work", What: merkle.File},

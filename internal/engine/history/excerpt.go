@@ -42,7 +42,7 @@ func newExcerpt(search *audit.Search, wanted pathSet) (*excerpt, error) {
 }
 
 // timelines returns a past in which the timelines of the wanted paths are right.
-func (e *excerpt) timelines() (*past, error) {
+func (e *excerpt) timelines() (*replayedLog, error) {
 	for {
 		if p, err := e.replay(); err != nil || !e.grown {
 			return p, err
@@ -67,7 +67,7 @@ func (e *excerpt) renames() (*renames, error) {
 func (e *excerpt) isWhole() bool { return e.until[""] == always }
 
 // replay replays the records of the paths and contents that are known to be needed.
-func (e *excerpt) replay() (*past, error) {
+func (e *excerpt) replay() (*replayedLog, error) {
 	if e.budget < 0 {
 		e.need("", always)
 	}
@@ -76,7 +76,7 @@ func (e *excerpt) replay() (*past, error) {
 		q.Below, q.Contents = slices.Collect(maps.Keys(e.until)), slices.Collect(maps.Keys(e.contents))
 		q.Paths = slices.AppendSeq(slices.Clone(q.Below), maps.Keys(e.below))
 	}
-	p := &past{begins: e.extent.Begins, complete: e.extent.Complete}
+	p := &replayedLog{begins: e.extent.Begins, complete: e.extent.Complete}
 	var moves []audit.Item
 	e.grown, e.budget = false, e.budget-len(q.Paths)
 	err := e.search.Read(q, func(it audit.Item) error {
@@ -110,7 +110,7 @@ func (e *excerpt) needOtherNames(r *renames) {
 	for _, root := range e.wanted.roots() {
 		top, _ := r.find(root)
 		top.walk(root, func(path string, _ *node) {
-			for _, own := range r.lineageOf(path) {
+			for _, own := range r.pathHistoryOf(path) {
 				for _, at := range r.followUnseen(own, seen) {
 					e.needState(r, at)
 				}
@@ -164,7 +164,7 @@ func openExcerpt(h Host, wanted pathSet) (*excerpt, error) {
 }
 
 // readPast returns a past in which the timelines of some paths are right.
-func readPast(h Host, wanted pathSet) (*past, error) {
+func readPast(h Host, wanted pathSet) (*replayedLog, error) {
 	e, err := openExcerpt(h, wanted)
 	if err != nil {
 		return nil, err

@@ -55,7 +55,7 @@ func describe(r *renames, top string) string {
 			return
 		}
 		line := fmt.Sprintln(path, r.elsewhere(path))
-		for _, at := range r.lineageOf(path) {
+		for _, at := range r.pathHistoryOf(path) {
 			s := r.state(at)
 			line += fmt.Sprintln(" ", at, s.since.Unix(), s.kind, s.content, s.movedTo(), s.carriedTo, r.current(at))
 		}

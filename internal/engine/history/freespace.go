@@ -14,7 +14,7 @@ import (
 
 // This file decides how much a history gives up when its disk runs out of blocks or inodes.
 
-func (k *Keeper) diskSpace() (free, capacity historydir.Space, err error) {
+func (k *Pruner) diskSpace() (free, capacity historydir.Space, err error) {
 	freeBytes, freeErr := k.folder.Root.Free()
 	allBytes, allErr := k.folder.Root.Capacity()
 	freeInodes, allInodes, inodesErr := k.folder.Root.Inodes()
@@ -23,7 +23,7 @@ func (k *Keeper) diskSpace() (free, capacity historydir.Space, err error) {
 }
 
 // reserve returns how much the history leaves free of a disk, whose size in bytes is known.
-func (k *Keeper) reserve(capacity historydir.Space) historydir.Space {
+func (k *Pruner) reserve(capacity historydir.Space) historydir.Space {
 	bytes := min(k.bounds.Reserve, capacity.Bytes/4)
 	return historydir.Space{Bytes: bytes, Inodes: int64(float64(capacity.Inodes) * float64(bytes) / float64(capacity.Bytes))}
 }
@@ -39,7 +39,7 @@ const (
 
 // giveWay removes versions if the disk is about to be full, or a write has failed. It returns how long the reserve will
 // stay free at least.
-func (k *Keeper) giveWay(ctx context.Context, n need) (pause time.Duration) {
+func (k *Pruner) giveWay(ctx context.Context, n spaceRequest) (pause time.Duration) {
 	if use, known := k.history.Totals.Last(); known && use.Inodes == 0 && n.bytes == 0 {
 		return never
 	}
@@ -56,7 +56,7 @@ func (k *Keeper) giveWay(ctx context.Context, n need) (pause time.Duration) {
 	return diskspace.TimeToFill(spare).Truncate(spaceInterval) + timers.UntilTick(spaceInterval)
 }
 
-func (k *Keeper) makeRoom(ctx context.Context, n need, free, capacity historydir.Space) {
+func (k *Pruner) makeRoom(ctx context.Context, n spaceRequest, free, capacity historydir.Space) {
 	reserve, failed := k.reserve(capacity), n.bytes > 0
 	switch {
 	case n.quota:
@@ -106,7 +106,7 @@ func isLow(free, reserve, enough int64) bool {
 
 // downloading returns the size of the files that are being fetched. One of them may fill the disk and still not fit,
 // and the history must not go for that. If it does fit, Failed makes room.
-func (k *Keeper) downloading() (bytes int64) {
+func (k *Pruner) downloading() (bytes int64) {
 	stats, _ := k.folder.Root.StatDir(folder.TmpDir) // what cannot be listed counts as used
 	for _, s := range stats {
 		if s.Err == nil && strings.HasSuffix(s.Name, folder.Partial) && time.Since(time.Unix(0, s.Info.CTime)) < time.Minute {

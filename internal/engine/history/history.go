@@ -1,5 +1,5 @@
 // Package history lists, restores and expires the old versions of files. A [Restorer] lists and restores them, from
-// this node's history and from its peers', and serves them to peers. A [Keeper] holds the history within its bounds of
+// this node's history and from its peers', and serves them to peers. A [Pruner] holds the history within its bounds of
 // age, size and free space.
 //
 // Package historydir stores the versions. Which version a user means is read from the audit: what a user deletes or
@@ -7,11 +7,11 @@
 // shows under which other names a file's versions are kept (renames.go). An encrypted store has a history too,
 // and knows what happened while this machine was off (store.go, choose_store.go).
 //
-// A request costs what it concerns. It asks the histories for its own paths (survey.go), and replays only their part of
-// the audit (excerpt.go). A screen first finds the paths of its rows (last.go).
+// A request costs what it concerns. It asks the histories for its own paths (versionquery.go), and replays only their
+// part of the audit (excerpt.go). A screen first finds the paths of its rows (newest.go).
 //
 // deleted.go decides which files count as deleted, and which come back with their directory; journals.go, which
-// journals come with a database; asker.go, which versions a peer came too late for. modes.go keeps the modes of
+// journals come with a database; access.go, which versions a peer came too late for. modes.go keeps the modes of
 // versions on a disk that has none.
 package history
 
@@ -31,8 +31,8 @@ import (
 
 // A Host is the running node. Its methods are safe for concurrent use.
 type Host interface {
-	// Settle waits, up to patience, until the connected peers have the changes made here at or below path.
-	Settle(ctx context.Context, path string, patience time.Duration) (Settled, error)
+	// Settle waits, up to maxWait, until the connected peers have the changes made here at or below path.
+	Settle(ctx context.Context, path string, maxWait time.Duration) (Settled, error)
 	// SearchAudit begins a search among all records of the audit so far.
 	SearchAudit() (*audit.Search, error)
 	// Put moves the file temp to path, and what is there to the history. It removes temp if it fails. The

@@ -53,8 +53,8 @@ func (r *Restorer) databaseFor(path string) string {
 }
 
 // withJournals makes the wishes for the files of each database one. undoes is as in a request.
-func (j *restoring) withJournals(ctx context.Context, c *chooser, wishes []wish, undoes bool) []wish {
-	byPath, databases := make(map[string]wish), make(map[string]bool)
+func (j *restoring) withJournals(ctx context.Context, c *chooser, wishes []restoreTarget, undoes bool) []restoreTarget {
+	byPath, databases := make(map[string]restoreTarget), make(map[string]bool)
 	for _, w := range wishes {
 		byPath[w.path] = w
 	}
@@ -79,7 +79,7 @@ func (j *restoring) withJournals(ctx context.Context, c *chooser, wishes []wish,
 }
 
 // unite is withJournals for one file that may be a database. undoes says that its own last change is to be undone.
-func (j *restoring) unite(ctx context.Context, c *chooser, database string, wishes map[string]wish, undoes bool) {
+func (j *restoring) unite(ctx context.Context, c *chooser, database string, wishes map[string]restoreTarget, undoes bool) {
 	w, replaced := wishes[database]
 	at := j.at
 	if commit := c.lastCommit(database); undoes && !commit.IsZero() && j.isDatabase(database) {
@@ -129,17 +129,17 @@ func (c *chooser) knowsJournalOf(database string) bool {
 }
 
 // unchanged returns the wish for a file as it is in the folder, if it is there.
-func (c *chooser) unchanged(path string) (wish, bool) {
+func (c *chooser) unchanged(path string) (restoreTarget, bool) {
 	v, ok := c.inFolder(path)
 	if !ok {
-		return wish{path: path}, false
+		return restoreTarget{path: path}, false
 	}
 	v.Path = path
-	return wish{path: path, kind: merkle.File, candidates: []version{v}, stays: true}, true
+	return restoreTarget{path: path, kind: merkle.File, candidates: []version{v}, stays: true}, true
 }
 
 // wasAsNow reports whether a file that stays had its present content at a time.
-func (c *chooser) wasAsNow(w wish, at time.Time) bool {
+func (c *chooser) wasAsNow(w restoreTarget, at time.Time) bool {
 	states := c.past.of(w.path)
 	if i := states.at(at); i >= 0 && states[i].live() {
 		return states[i].content == states[len(states)-1].content
@@ -158,7 +158,7 @@ func (c *chooser) lastCommit(database string) time.Time {
 }
 
 // journalAt returns the wish for the journal that a database had at a time, if it had one.
-func (c *chooser) journalAt(path, database string, at time.Time, replaced bool) (wish, bool) {
+func (c *chooser) journalAt(path, database string, at time.Time, replaced bool) (restoreTarget, bool) {
 	states, own := c.past.of(path), c.past.of(database)
 	i, k := states.at(at), own.at(at)
 	if i >= 0 && k >= 0 && i+1 < len(states) && own[k].since.After(states[i].since) && states[i+1].since.Sub(own[k].since) < together {
@@ -173,7 +173,7 @@ func (c *chooser) journalAt(path, database string, at time.Time, replaced bool) 
 }
 
 // journalBefore returns the wish for the journal that a database had before the change that its wish undoes.
-func (c *chooser) journalBefore(path string, database wish) (wish, bool) {
+func (c *chooser) journalBefore(path string, database restoreTarget) (restoreTarget, bool) {
 	last, _ := c.past.of(path).last()
 	deleted := c.onDisk(database.path) == 0
 	if w, there := c.unchanged(path); there && (deleted || !last.since.IsZero() && database.when.Sub(last.since) > together) {
@@ -188,7 +188,7 @@ func (c *chooser) journalBefore(path string, database wish) (wish, bool) {
 // isSpent reports whether the wish for a journal is for one that is no newer than its database. SQLite has deleted that
 // after a commit, and would undo the commit if it came back. A log with the same time is not spent: a commit may have
 // followed a checkpoint within one tick of the disk's clock.
-func (w *wish) isSpent(database wish) bool {
+func (w *restoreTarget) isSpent(database restoreTarget) bool {
 	if w.stays || w.proven || len(w.candidates) == 0 {
 		return false
 	}
@@ -206,13 +206,13 @@ func (j *restoring) mayBeDatabase(ctx context.Context, v version) bool {
 	}
 	temp := j.Folder.TempName()                                         // a peer has it, or it may be stored as a difference
 	defer func() { _ = j.Folder.Root.Remove("restore.remove", temp) }() // else the next start does
-	_, _, err := j.fetch(ctx, new(wish), v, temp)
+	_, _, err := j.fetch(ctx, new(restoreTarget), v, temp)
 	return err != nil || j.isDatabase(temp)
 }
 
 // restoreDatabase is restoreFile for a database, which it puts in place together with its journals. If no history has a
 // journal, an earlier version of the database comes back alone, and the journal is listed as missing.
-func (j *restoring) restoreDatabase(ctx context.Context, w wish) error {
+func (j *restoring) restoreDatabase(ctx context.Context, w restoreTarget) error {
 	var files []Fetched
 	var versions []version
 	defer func() {
@@ -220,7 +220,7 @@ func (j *restoring) restoreDatabase(ctx context.Context, w wish) error {
 			_ = j.Folder.Root.Remove("restore.remove", f.Temp) // else the next start does
 		}
 	}()
-	for i, part := range append([]wish{w}, w.journals...) {
+	for i, part := range append([]restoreTarget{w}, w.journals...) {
 		v, f, err := j.fetchWanted(ctx, part)
 		switch {
 		case err != nil && i == 0:

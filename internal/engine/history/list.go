@@ -16,21 +16,21 @@ import (
 	"resonate/merkle"
 )
 
-// listPatience is how long a list waits for peers to take what was just changed here.
-const listPatience = 2 * time.Second
+// listTimeout is how long a list waits for peers to take what was just changed here.
+const listTimeout = 2 * time.Second
 
 // Local lists the files and links that this node keeps of p and below: by path, the newest first of each.
-func (r *Restorer) Local(ctx context.Context, p string) (out []control.Kept, err error) {
+func (r *Restorer) Local(ctx context.Context, p string) (out []control.HistoryVersion, err error) {
 	s := r.newSurvey(ctx, p, nil)
 	err = r.fill(ctx, s, 0, false)
 	for _, v := range s.listed() {
-		out = append(out, v.Kept)
+		out = append(out, v.HistoryVersion)
 	}
 	return out, err
 }
 
 // ConflictCopies implements control.Restorer.
-func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control.Kept, err error) {
+func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control.HistoryVersion, err error) {
 	if err := catalog.CheckPath(file); err != nil {
 		return nil, err
 	}
@@ -39,11 +39,13 @@ func (r *Restorer) ConflictCopies(_ context.Context, file string) (out []control
 		name, ok := reconcile.ParseCopy(path)
 		return ok && name.Of(file)
 	}
-	err = r.History.KeptNamed(dir, isCopy, func(k control.Kept) error {
+	err = r.History.KeptNamed(dir, isCopy, func(k control.HistoryVersion) error {
 		out = append(out, k)
 		return nil
 	})
-	slices.SortFunc(out, func(a, b control.Kept) int { return cmp.Or(strings.Compare(a.Path, b.Path), b.Time.Compare(a.Time)) })
+	slices.SortFunc(out, func(a, b control.HistoryVersion) int {
+		return cmp.Or(strings.Compare(a.Path, b.Path), b.Time.Compare(a.Time))
+	})
 	return out, err
 }
 
@@ -57,11 +59,11 @@ func (r *Restorer) AllHistory(ctx context.Context, p string) (all control.AllHis
 	return r.allHistory(ctx, s)
 }
 
-func (r *Restorer) allHistory(ctx context.Context, s *survey) (all control.AllHistory, err error) {
-	err = r.fill(ctx, s, listPatience, false)
+func (r *Restorer) allHistory(ctx context.Context, s *versionQuery) (all control.AllHistory, err error) {
+	err = r.fill(ctx, s, listTimeout, false)
 	if s.only[""] && len(s.versions) > 0 {
 		if p, err := readPast(r.Host, pathsOf(s.versions, s.only)); err == nil { // else it is unknown how they have ended
-			s.renames = &renames{past: p}
+			s.renames = &renames{replayedLog: p}
 		}
 	}
 	for _, v := range s.listed() {
@@ -103,12 +105,12 @@ func (r *Restorer) local(paths pathSet) (out []version, err error) {
 	unnamed := make(map[string]string) // by file in the history: the path, with its name shortened
 	walk := func() error {
 		out = nil
-		return r.History.KeptTrees(paths.roots(), func(k control.Kept) error {
+		return r.History.KeptTrees(paths.roots(), func(k control.HistoryVersion) error {
 			if short, kept, is := r.History.Unnamed(k); is {
 				unnamed[kept] = short
 			}
 			if kind := kinds[k.Kind]; kind != 0 {
-				out = append(out, version{Kept: k, kind: kind})
+				out = append(out, version{HistoryVersion: k, kind: kind})
 			}
 			return nil
 		})
@@ -133,7 +135,7 @@ func (r *Restorer) local(paths pathSet) (out []version, err error) {
 }
 
 // noteName saves the full name of a version that an earlier release has shortened, if the audit has it.
-func (r *Restorer) noteName(kept, short string, past *past) {
+func (r *Restorer) noteName(kept, short string, past *replayedLog) {
 	dir, base := merkle.SplitPath(short)
 	parent, _ := past.find(dir)
 	for name := range parent.children {
@@ -174,5 +176,5 @@ func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.W
 		_, err = v.from.get(v, w)
 		return err
 	}
-	return r.History.ReadKept(ctx, v.Kept, func(merkle.Attributes) error { return nil }, w)
+	return r.History.ReadKept(ctx, v.HistoryVersion, func(merkle.Attributes) error { return nil }, w)
 }

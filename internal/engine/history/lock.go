@@ -8,7 +8,7 @@ import (
 )
 
 // lock takes the locks of the paths that wishes would change.
-func (r *Restorer) lock(ctx context.Context, wishes []wish) (unlock func(), err error) {
+func (r *Restorer) lock(ctx context.Context, wishes []restoreTarget) (unlock func(), err error) {
 	if r.Lock == nil {
 		return func() {}, nil
 	}

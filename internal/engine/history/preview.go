@@ -22,7 +22,7 @@ func (r *Restorer) PreviewRestoreDeleted(ctx context.Context, dir string, paths 
 }
 
 func (r *Restorer) preview(ctx context.Context, req request) (p control.RestorePreview, err error) {
-	err = r.plan(ctx, req, func(j *restoring, wishes []wish) error {
+	err = r.plan(ctx, req, func(j *restoring, wishes []restoreTarget) error {
 		p.Unasked = j.failed.Unasked
 		for _, w := range wishes {
 			group := &p.Created

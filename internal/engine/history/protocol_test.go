@@ -97,7 +97,7 @@ func TestOnlyWhatWasListedIsServed(t *testing.T) {
 	err := new(Restorer).Serve(t.Context(), struct {
 		io.Reader
 		io.Writer
-	}{bytes.NewReader(encode(message{get: 1}, message{path: "../x"}, message{path: ".resonate"})), &out}, Asker{})
+	}{bytes.NewReader(encode(message{get: 1}, message{path: "../x"}, message{path: ".resonate"})), &out}, Requester{})
 	for _, want := range []string{"not listed", "invalid path", "reserved for resonate"} {
 		if err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("got %q, %v, want a refusal with %q", &out, err, want)

@@ -41,12 +41,12 @@ const beforeAudit = -1
 
 // renames is a past with an index of the contents that were written more than once.
 type renames struct {
-	*past
+	*replayedLog
 	byContent map[audit.ContentHash][]ref
 }
 
-func newRenames(p *past) *renames {
-	r := &renames{past: p, byContent: make(map[audit.ContentHash][]ref)}
+func newRenames(p *replayedLog) *renames {
+	r := &renames{replayedLog: p, byContent: make(map[audit.ContentHash][]ref)}
 	repeated := p.repeatedContents()
 	if len(repeated) == 0 {
 		return r
@@ -70,7 +70,7 @@ func identifies(content audit.ContentHash) bool {
 
 // repeatedContents returns the prefixes of the contents that have appeared more than once, other than by a move. They
 // are few, and sorting finds them much faster than a map of all contents would.
-func (p *past) repeatedContents() map[uint64]bool {
+func (p *replayedLog) repeatedContents() map[uint64]bool {
 	slices.Sort(p.written)
 	repeated := make(map[uint64]bool)
 	for i := 1; i < len(p.written); i++ {
@@ -221,10 +221,11 @@ func (r *renames) first() int {
 	return beforeAudit
 }
 
-// A lineage is the states of a path. Before each that came by a rename are those of the file under its former names.
-type lineage []ref
+// A pathHistory is the states of a path. Before each that came by a rename are those of the file under its former
+// names.
+type pathHistory []ref
 
-func (r *renames) lineageOf(path string) (out lineage) {
+func (r *renames) pathHistoryOf(path string) (out pathHistory) {
 	last := ref{path, len(r.of(path)) - 1}
 	if last.i < 0 {
 		return nil
@@ -248,7 +249,7 @@ func (r *renames) lineageOf(path string) (out lineage) {
 }
 
 // timelineOf returns the states of l, or nil if it has none.
-func (r *renames) timelineOf(l lineage) (out timeline) {
+func (r *renames) timelineOf(l pathHistory) (out timeline) {
 	for _, at := range l {
 		out = append(out, r.state(at))
 	}
@@ -257,7 +258,7 @@ func (r *renames) timelineOf(l lineage) (out timeline) {
 
 // previous returns the last live state that differs from the current one. It passes over the parts of a file that was
 // being written, unless there is nothing before them.
-func (r *renames) previous(l lineage) (at ref, ok bool) {
+func (r *renames) previous(l pathHistory) (at ref, ok bool) {
 	for i := len(l) - 2; i >= 0; i-- {
 		s, now := r.state(l[i]), r.state(l[len(l)-1])
 		sameFile := s.kind == merkle.File && now.kind == merkle.File && s.content == now.content
@@ -275,7 +276,7 @@ func (r *renames) previous(l lineage) (at ref, ok bool) {
 }
 
 // formerState returns the index in l of what the file was at a time, if it had another name than path then.
-func (r *renames) formerState(l lineage, path string, when time.Time) (i int, ok bool) {
+func (r *renames) formerState(l pathHistory, path string, when time.Time) (i int, ok bool) {
 	for i, at := range slices.Backward(l) {
 		s := r.state(at)
 		end, ended := r.next(at)
@@ -290,7 +291,7 @@ func (r *renames) formerState(l lineage, path string, when time.Time) (i int, ok
 // renamed. A deleted file also counts under each later name of its directory: a peer may have renamed that first.
 func (r *renames) elsewhere(path string) (out []ref) {
 	seen := make(refSet)
-	for _, own := range r.lineageOf(path) {
+	for _, own := range r.pathHistoryOf(path) {
 		if s := r.state(own); !s.live() {
 			if s.from != nil && own.path != path {
 				out = append(out, ref{own.path, own.i - 1})

@@ -15,7 +15,7 @@ import (
 // for a move, "undone=CONTENT" for a deletion under another node's lock, or "pause".
 func replayed(complete bool, records string) *renames {
 	now := time.Unix(1e9, 0)
-	p := &past{begins: now, complete: complete}
+	p := &replayedLog{begins: now, complete: complete}
 	for word := range strings.FieldsSeq(records) {
 		now = now.Add(time.Second)
 		rec := audit.Record{Kind: audit.Published, Time: now, What: merkle.File}
@@ -60,7 +60,7 @@ func TestPreviousVersionAcrossRenames(t *testing.T) {
 	} {
 		r := replayed(!row.incomplete, row.records)
 		var got []string
-		if at, ok := r.previous(r.lineageOf(row.path)); ok {
+		if at, ok := r.previous(r.pathHistoryOf(row.path)); ok {
 			for _, one := range r.follow(at) {
 				content := r.state(one).content
 				got = append(got, fmt.Sprintf("%s=%s", one.path, strings.TrimRight(string(content[:]), "\x00")))

@@ -19,9 +19,9 @@ import (
 	"resonate/merkle"
 )
 
-// restorePatience is how long a restore waits for peers to take what was just changed here. A change may wait five
+// restoreTimeout is how long a restore waits for peers to take what was just changed here. A change may wait five
 // seconds for its lock.
-const restorePatience = 8 * time.Second
+const restoreTimeout = 8 * time.Second
 
 // errNotKept says that no history that could be asked has the wanted version.
 var errNotKept = errors.New("not in the history")
@@ -50,7 +50,7 @@ type madeDir struct {
 // Restore implements control.Restorer. It copies versions, so the histories keep them, too. What it puts in
 // place is published like any edit.
 func (r *Restorer) Restore(ctx context.Context, p string, at time.Time) (v control.Version, err error) {
-	err = r.plan(ctx, restoration(p, at), func(j *restoring, wishes []wish) error {
+	err = r.plan(ctx, restoration(p, at), func(j *restoring, wishes []restoreTarget) error {
 		v, err = j.run(ctx, wishes)
 		return err
 	})
@@ -63,7 +63,7 @@ type request struct {
 	only   pathSet   // if set: the paths that it concerns
 	at     time.Time // zero: the versions are chosen otherwise
 	undoes bool      // it is for the last change, whichever that is
-	choose func(*chooser) []wish
+	choose func(*chooser) []restoreTarget
 }
 
 // restoration is the request for p as it was at a time, or else before its last change.
@@ -71,11 +71,11 @@ func restoration(p string, at time.Time) request {
 	if at.IsZero() {
 		return request{top: p, undoes: true, choose: (*chooser).latest}
 	}
-	return request{top: p, at: at, choose: func(c *chooser) []wish { return c.asOf(at) }}
+	return request{top: p, at: at, choose: func(c *chooser) []restoreTarget { return c.asOf(at) }}
 }
 
 // plan finds out what a request would restore, and calls use while the peers' versions can be fetched.
-func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, []wish) error) error {
+func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, []restoreTarget) error) error {
 	if err := catalog.CheckPath(req.top); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	if r.Begin != nil {
 		defer r.Begin(ctx)()
 	}
-	settled, err := r.Host.Settle(ctx, req.top, restorePatience)
+	settled, err := r.Host.Settle(ctx, req.top, restoreTimeout)
 	if err == nil && req.undoes {
 		err = refuseUnsent(req.top, settled.Unsent)
 	}
@@ -99,7 +99,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	}
 	named := s.only
 	s.only = r.withJournalPaths(named)
-	if err := r.fill(ctx, s, listPatience, true); err != nil {
+	if err := r.fill(ctx, s, listTimeout, true); err != nil {
 		return err
 	}
 	c := r.newChooser(s)
@@ -115,7 +115,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	return use(job, job.withJournals(ctx, c, req.choose(c), req.undoes))
 }
 
-func (r *Restorer) newChooser(s *survey) *chooser {
+func (r *Restorer) newChooser(s *versionQuery) *chooser {
 	c := &chooser{
 		top: s.top, only: s.only, past: s.renames, versions: make(map[string][]version), renamed: s.renamed, store: s.store,
 		onDisk: r.onDisk, inFolder: r.inFolder, ignored: r.Folder.Rules.Ignored, selection: r.Folder.Rules.Selection(),
@@ -155,12 +155,12 @@ func (r *Restorer) onDisk(path string) merkle.Kind {
 func (r *Restorer) inFolder(path string) (v version, ok bool) {
 	info, err := r.Folder.Root.Lstat(path)
 	v.kind, v.StoredAs = merkle.File, path
-	v.Kept = control.Kept{Time: time.Now(), Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: v.kind.String(), File: path}
+	v.HistoryVersion = control.HistoryVersion{Time: time.Now(), Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: v.kind.String(), File: path}
 	return v, err == nil && folder.KindOf(info.Kind) == merkle.File
 }
 
 // run restores all that it can, the files first. A failure does not stop the others.
-func (j *restoring) run(ctx context.Context, wishes []wish) (control.Version, error) {
+func (j *restoring) run(ctx context.Context, wishes []restoreTarget) (control.Version, error) {
 	j.failed.NotKept = true
 	if len(wishes) == 0 {
 		return control.Version{}, j.nothingToDo()
@@ -184,7 +184,7 @@ func (j *restoring) run(ctx context.Context, wishes []wish) (control.Version, er
 		}
 	}
 	for _, d := range slices.Backward(j.made) {
-		j.note(wish{path: d.path}, j.Folder.PutAttributes(dirLabels, d.path, &merkle.Entry{Attributes: metadata.WithInherited(j.Folder, d.path, d.attrs)}, new(index.Disk)))
+		j.note(restoreTarget{path: d.path}, j.Folder.PutAttributes(dirLabels, d.path, &merkle.Entry{Attributes: metadata.WithInherited(j.Folder, d.path, d.attrs)}, new(index.Disk)))
 	}
 	if err := context.Cause(ctx); err != nil {
 		return control.Version{}, err
@@ -243,7 +243,7 @@ func (j *restoring) miss(path, cause, remedy string) {
 }
 
 // note lists a wish as missing, unless err is nil.
-func (j *restoring) note(w wish, err error) {
+func (j *restoring) note(w restoreTarget, err error) {
 	if errors.Is(err, errNotKept) {
 		j.notKept[w.path] = true
 	}
@@ -278,7 +278,7 @@ func (e unnamedError) Error() string {
 }
 
 // restoreFile puts the wanted version of a file in place.
-func (j *restoring) restoreFile(ctx context.Context, w wish) error {
+func (j *restoring) restoreFile(ctx context.Context, w restoreTarget) error {
 	v, f, err := j.fetchWanted(ctx, w)
 	if err == nil {
 		err = j.Host.Put(ctx, f.Temp, f.Path, f.Attrs)
@@ -290,9 +290,9 @@ func (j *restoring) restoreFile(ctx context.Context, w wish) error {
 }
 
 // fetchWanted fetches the first candidate that proves to be the wanted version, and makes its directory.
-func (j *restoring) fetchWanted(ctx context.Context, w wish) (_ version, _ Fetched, failed error) {
+func (j *restoring) fetchWanted(ctx context.Context, w restoreTarget) (_ version, _ Fetched, failed error) {
 	for _, v := range w.candidates {
-		if _, _, is := j.History.Unnamed(v.Kept); is && v.Path != j.top {
+		if _, _, is := j.History.Unnamed(v.HistoryVersion); is && v.Path != j.top {
 			return v, Fetched{}, unnamedError(v.File)
 		}
 		temp := j.Folder.TempName()
@@ -313,9 +313,9 @@ func (j *restoring) fetchWanted(ctx context.Context, w wish) (_ version, _ Fetch
 }
 
 // fetch copies a candidate to temp, and reports whether it is the wanted version. attrs is as for Host.Put.
-func (j *restoring) fetch(ctx context.Context, w *wish, v version, temp string) (attrs *merkle.Attributes, accepted bool, err error) {
+func (j *restoring) fetch(ctx context.Context, w *restoreTarget, v version, temp string) (attrs *merkle.Attributes, accepted bool, err error) {
 	if v.from == nil {
-		attrs, err = j.modes.of(v), j.History.CopyKept(ctx, v.Kept, temp)
+		attrs, err = j.modes.of(v), j.History.CopyKept(ctx, v.HistoryVersion, temp)
 	} else if attrs, err = v.download(j.Folder, temp); err != nil {
 		err = fmt.Errorf("fetch it from %s: %w", v.Peer, err)
 	}
@@ -384,12 +384,12 @@ func (j *restoring) dirAttributes(path string) *merkle.Attributes {
 	}
 	switch {
 	case best == nil:
-		gone := control.Kept{Path: path, Time: cmp.Or(j.at, time.Now())}
-		return j.modes.of(version{Kept: gone, kind: merkle.Dir})
+		gone := control.HistoryVersion{Path: path, Time: cmp.Or(j.at, time.Now())}
+		return j.modes.of(version{HistoryVersion: gone, kind: merkle.Dir})
 	case best.from != nil:
 		return best.dir
 	}
-	attrs, err := j.History.KeptAttributes(best.Kept)
+	attrs, err := j.History.KeptAttributes(best.HistoryVersion)
 	if err != nil { // it was trimmed meanwhile
 		return nil
 	}

@@ -16,15 +16,15 @@ import (
 type serving struct {
 	*Restorer
 	conn     *conn
-	asker    Asker
+	asker    Requester
 	withheld bool      // a version was left out because the asker came later
 	listed   []version // a peer can ask only for these
-	past     *past
+	past     *replayedLog
 	modes    notedModes
 }
 
 // Serve answers a peer's requests on a history stream until that ends.
-func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter, asker Asker) error {
+func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter, asker Requester) error {
 	s := &serving{Restorer: r, conn: newConn(stream, stream), asker: asker}
 	for {
 		m, err := s.conn.read()
@@ -109,7 +109,7 @@ func (s *serving) listPaths(paths pathSet) error {
 		}
 		m := message{path: v.Path, time: v.Time.UnixMicro(), attrs: merkle.Attributes{Kind: v.kind, Size: v.Size, MTime: v.MTime.UnixNano()}}
 		if v.kind == merkle.Dir {
-			if m.attrs, err = s.History.KeptAttributes(v.Kept); err != nil {
+			if m.attrs, err = s.History.KeptAttributes(v.HistoryVersion); err != nil {
 				continue // it was trimmed meanwhile
 			}
 			m.attrs = s.modes.complete(v, m.attrs)
@@ -125,7 +125,7 @@ func (s *serving) listPaths(paths pathSet) error {
 // shares reports whether a peer may know of a version. It may not if the path is private or ignored here, or was never
 // synced. Before the audit begins, only what recovery has found counts as never synced.
 func (s *serving) shares(v version) bool {
-	if _, _, unnamed := s.History.Unnamed(v.Kept); unnamed || folder.IsOurs(v.Path) {
+	if _, _, unnamed := s.History.Unnamed(v.HistoryVersion); unnamed || folder.IsOurs(v.Path) {
 		return false // no rule could match its name
 	}
 	if s.Folder.Rules.Ignored(v.Path, v.kind == merkle.Dir) {
@@ -153,7 +153,7 @@ func (s *serving) get(ctx context.Context, number uint64) error {
 		}
 	}
 	begin := func(a merkle.Attributes) error { return s.conn.send(message{attrs: s.modes.complete(v, a)}) }
-	return s.History.ReadKept(ctx, v.Kept, begin, s)
+	return s.History.ReadKept(ctx, v.HistoryVersion, begin, s)
 }
 
 // wasSynced fails unless the audit shows that a path once had the content of a version.
@@ -162,7 +162,7 @@ func (s *serving) wasSynced(ctx context.Context, v version) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.CloseWithError(s.History.ReadKept(ctx, v.Kept, func(merkle.Attributes) error { return nil }, w))
+		w.CloseWithError(s.History.ReadKept(ctx, v.HistoryVersion, func(merkle.Attributes) error { return nil }, w))
 	}()
 	list, _, err := merkle.Split(r, nil)
 	r.Close()

@@ -39,7 +39,7 @@ func (h *storeHistory) open(ctx context.Context, store Peer, ignored func(path s
 			continue
 		}
 		v := version{kind: stored.Entry.Kind, dir: &stored.Entry.Attributes, from: h, stored: &all[i]}
-		v.Peer, v.Kept = store.Name, stored.Kept()
+		v.Peer, v.HistoryVersion = store.Name, stored.Kept()
 		if h.byPath[v.Path] = append(h.byPath[v.Path], v); stored.MovedTo != "" {
 			h.movedTo[stored.MovedTo] = append(h.movedTo[stored.MovedTo], v)
 		}
@@ -143,7 +143,7 @@ func (h *storeHistory) underFormerNames(path string) (out []version) {
 }
 
 // addRenamedInStore adds the versions from before the renames that only the store knows.
-func (s *survey) addRenamedInStore() {
+func (s *versionQuery) addRenamedInStore() {
 	for path := range s.store.movedTo {
 		if !s.covers(path) {
 			continue

@@ -52,8 +52,8 @@ func (s state) movedTo() string {
 // A timeline is the states of a path, the oldest first.
 type timeline []state
 
-// A past is the audit, or an excerpt of it, replayed: a timeline for each path.
-type past struct {
+// A replayedLog is the audit, or an excerpt of it, replayed: a timeline for each path.
+type replayedLog struct {
 	root     node
 	begins   time.Time // of the first record
 	complete bool      // no record is lacking, so a path that is not mentioned did not exist
@@ -82,7 +82,7 @@ const (
 	sweeps
 )
 
-func (p *past) replay(rec *audit.Record) {
+func (p *replayedLog) replay(rec *audit.Record) {
 	s := state{since: rec.Time, kind: rec.What, content: rec.Content, own: rec.Kind == audit.Published, change: changeOf(rec)}
 	s.extends = rec.Extends
 	if author := cmp.Or(rec.Author, rec.Peer); !s.live() && !author.IsZero() {
@@ -108,7 +108,7 @@ func (p *past) replay(rec *audit.Record) {
 }
 
 // move replays a move with all below it. s is the new state of to, without its content.
-func (p *past) move(from, to string, s state) {
+func (p *replayedLog) move(from, to string, s state) {
 	var paths []string
 	p.make(from).sweep(moving, from, func(path string, _ *node) { paths = append(paths, path) })
 	for _, path := range paths {
@@ -126,7 +126,7 @@ func (p *past) move(from, to string, s state) {
 }
 
 // rename replays the move of one path, which gives target the state s.
-func (p *past) rename(path, target string, s state) {
+func (p *replayedLog) rename(path, target string, s state) {
 	source, n := p.make(path), p.make(target)
 	s.from = &ref{path, len(source.states) - 1}
 	p.add(n, s)
@@ -134,7 +134,7 @@ func (p *past) rename(path, target string, s state) {
 }
 
 // carryDeletion makes what was deleted at path count as deleted at target, where its directory has moved.
-func (p *past) carryDeletion(path, target string) {
+func (p *replayedLog) carryDeletion(path, target string) {
 	states := p.make(path).states // the next move carries it, too
 	deleted := &states[len(states)-1]
 	there, known := p.of(target).last()
@@ -147,7 +147,7 @@ func (p *past) carryDeletion(path, target string) {
 }
 
 // add appends a state, unless only metadata have changed. The audit has no targets, so each link is another.
-func (p *past) add(n *node, s state) {
+func (p *replayedLog) add(n *node, s state) {
 	if last, ok := n.states.last(); ok && last.kind == s.kind && last.content == s.content && s.kind != merkle.Symlink {
 		return
 	}
@@ -158,7 +158,7 @@ func (p *past) add(n *node, s state) {
 }
 
 // make returns the node of a path, and adds it if need be. The next sweeps will visit it.
-func (p *past) make(path string) *node {
+func (p *replayedLog) make(path string) *node {
 	n := &p.root
 	for name := range strings.SplitSeq(path, "/") {
 		n = n.mention(name)
@@ -185,7 +185,7 @@ func (n *node) mention(name string) *node {
 }
 
 // find returns the node of a path, or an empty one. whole is set if a directory above it was moved or deleted as one.
-func (p *past) find(path string) (n *node, whole bool) {
+func (p *replayedLog) find(path string) (n *node, whole bool) {
 	if n = &p.root; path == "" {
 		return n, false
 	}
@@ -199,7 +199,7 @@ func (p *past) find(path string) (n *node, whole bool) {
 }
 
 // of returns the timeline of a path.
-func (p *past) of(path string) timeline {
+func (p *replayedLog) of(path string) timeline {
 	n, _ := p.find(path)
 	return n.states
 }

@@ -9,7 +9,7 @@ import (
 // them in place through host.
 func (r *Restorer) Undelete(ctx context.Context, host Host, covers func(path string) bool) (files int, err error) {
 	r = &Restorer{Folder: r.Folder, History: r.History, Host: host, Modes: r.Modes, Log: r.Log}
-	choose := func(c *chooser) (wishes []wish) {
+	choose := func(c *chooser) (wishes []restoreTarget) {
 		for _, path := range c.paths() {
 			if covers(path) && c.onDisk(path) == 0 && c.isDeleted(path) {
 				wishes = append(wishes, c.previous(path))
@@ -17,7 +17,7 @@ func (r *Restorer) Undelete(ctx context.Context, host Host, covers func(path str
 		}
 		return consistent(wishes, time.Time.After)
 	}
-	err = r.plan(ctx, request{choose: choose}, func(j *restoring, wishes []wish) (err error) {
+	err = r.plan(ctx, request{choose: choose}, func(j *restoring, wishes []restoreTarget) (err error) {
 		if len(wishes) > 0 {
 			_, err = j.run(ctx, wishes)
 		}

@@ -3,7 +3,7 @@ package replica
 import (
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/safety/reread"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
@@ -17,7 +17,7 @@ import (
 // nothing and returns errChangedHere: the user's change is published first. done is also false if flush goes on in the
 // background.
 func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
-	if err := ap.asRecorded(in.path, in.theirs); err != nil {
+	if err := ap.verifyUnchanged(in.path, in.theirs); err != nil {
 		return false, err
 	}
 	if plan, err = ap.withDatabaseCopy(in, plan); err != nil {
@@ -150,8 +150,8 @@ func (ap *applier) applyOwn(in *incoming, plan reconcile.Plan, op operation, flu
 // finish makes e, which is now in place, the synced version.
 func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 	h, before := ap.at(in.path).held, ap.tree.Get(in.path)
-	if h != nil && h.Reason == index.HeldDebris && e.Live() || ap.lineage.Replaces(e, before) {
-		ap.lineage.Report(in.path, lineage.Debris)
+	if h != nil && h.Reason == index.HeldCrashRemnant && e.Live() || ap.lostVersions.Replaces(e, before) {
+		ap.lostVersions.Report(in.path, lostversions.CrashRemnant)
 	}
 	if h != nil {
 		ap.endHeld(in.path)
@@ -178,7 +178,7 @@ func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 	ap.scanner.rereadOwnRules(in.path)
 	ap.mountView.noteArrived(in.path, e)
 	if e.IsDir() {
-		ap.scanner.endLeft(in.path)
+		ap.scanner.clearKeptDir(in.path)
 		ap.noteVacated(in.path)
 	}
 	if c, ok := reconcile.ParseCopy(in.path); ok && reconcile.IsCopy(in.path, e) {
@@ -230,8 +230,8 @@ func (ap *applier) applyAsCopy(in *incoming, plan, copyPlan reconcile.Plan, flus
 	return done, err
 }
 
-// asRecorded checks that a path on disk matches its record, before e is put there.
-func (ap *applier) asRecorded(path string, e *merkle.Entry) error {
+// verifyUnchanged checks that a path on disk matches its record, before e is put there.
+func (ap *applier) verifyUnchanged(path string, e *merkle.Entry) error {
 	if ap.at(path).held != nil {
 		return ap.asUndone(path) // the local difference is known, and is to be displaced
 	}
@@ -256,14 +256,14 @@ func (ap *applier) asRecorded(path string, e *merkle.Entry) error {
 	case (folder.SameDisk(have, info) || sameDir) && ap.scanner.attributesAsRecorded(path, info):
 		return nil
 	}
-	if err := ap.whyNotRecorded(path); err != errIgnoredInTheWay || e.Live() || have.Kind != 0 {
+	if err := ap.mismatchError(path); err != errIgnoredInTheWay || e.Live() || have.Kind != 0 {
 		return err
 	}
 	return nil // there is nothing to delete
 }
 
-// whyNotRecorded scans a path that does not match its record, and returns why nothing can be put there.
-func (ap *applier) whyNotRecorded(path string) error {
+// mismatchError scans a path that does not match its record, and returns why nothing can be put there.
+func (ap *applier) mismatchError(path string) error {
 	ap.markForScan(path)
 	if now := ap.folder.DiskAt(path); now.Kind != 0 && ap.ignores(path, now.Kind == merkle.Dir) {
 		return errIgnoredInTheWay

@@ -76,9 +76,9 @@ func (ap *applier) passedBarrier(now time.Time) bool {
 	return s.barrier.Passed()
 }
 
-// moreToCome reports whether peers may still announce something that clears the way for a version. What one peer did in
-// order must not become a conflict on another node.
-func (ap *applier) moreToCome(e *merkle.Entry, came, now time.Time) bool {
+// expectsMoreChanges reports whether peers may still announce something that clears the way for a version. What one
+// peer did in order must not become a conflict on another node.
+func (ap *applier) expectsMoreChanges(e *merkle.Entry, came, now time.Time) bool {
 	return now.Sub(came) < maxArrival && (ap.backlog.busy(comparing) || !ap.passedBarrier(now) || ap.awaitsAuthor(e.Version))
 }
 
@@ -141,12 +141,12 @@ func (ap *applier) finishDelete(dir string) {
 	ap.paths.unmark(dir, deletePending)
 	rec := ap.catalog.Record(dir)
 	if rec == nil || rec.Disk().Kind != merkle.Dir || ap.tree.Get(dir).Live() {
-		ap.scanner.endLeft(dir)
+		ap.scanner.clearKeptDir(dir)
 		ap.announceDeletedDir(dir)
 		return
 	}
 	if ap.stuckDeletion(dir) != "" {
-		ap.leaveDir(dir)
+		ap.keepNonEmptyDir(dir)
 		return
 	}
 	if err := ap.deleteByProducts(dir); errors.Is(err, errChangedHere) {
@@ -154,7 +154,7 @@ func (ap *applier) finishDelete(dir string) {
 		return
 	} else if err != nil {
 		ap.log.Debug("directory is kept", "path", dir, "cause", err)
-		ap.leaveDir(dir)
+		ap.keepNonEmptyDir(dir)
 		return
 	}
 	if ap.hasLive(dir) || ap.lacksContentIn(dir) {
@@ -176,18 +176,18 @@ func (ap *applier) finishDelete(dir string) {
 	}
 	ap.announceDeletedDir(dir)
 	if err := ap.removeLeft(dir); errors.Is(err, safefs.ErrInUse) { // on Windows, a shell may work in it
-		ap.paths.mark(dir, leftBehind)
+		ap.paths.mark(dir, keptNonEmpty)
 		ap.problem(dir, "deleted on another machine, but kept here because a program uses it",
 			"close it in that program, and remove it")
 		return
 	} else if err != nil {
 		ap.log.Debug("directory is kept", "path", dir, "cause", err)
-		ap.leaveDir(dir)
+		ap.keepNonEmptyDir(dir)
 		return
 	}
 	ap.dropDisk(dir)
-	ap.scanner.endLeft(dir)
-	ap.scanner.noteLeftShrank(dir)
+	ap.scanner.clearKeptDir(dir)
+	ap.scanner.recheckKeptDir(dir)
 	ap.resume(dir)
 	ap.removeEmptied(dirOf(dir))
 }
@@ -250,8 +250,8 @@ func (ap *applier) removeEmptied(dir string) {
 				return
 			}
 			ap.dropDisk(dir)
-			ap.scanner.endLeft(dir)
-			ap.scanner.noteLeftShrank(dir)
+			ap.scanner.clearKeptDir(dir)
+			ap.scanner.recheckKeptDir(dir)
 		case ap.catalog.LastDisk(dir).Kind != 0:
 			return
 		}

@@ -26,7 +26,7 @@ func goneLast(t *testing.T, n *node, dir string) {
 	l.tells(syncproto.Announcement{Path: f, Entry: l.entry(file("f")), Data: []byte("f")})
 	until(t, f+" is agreed", func() bool { return n.entry(f).Live() })
 	other := newLiar(n, 2)
-	timer := time.AfterFunc(patience, func() { other.conn.Close() })
+	timer := time.AfterFunc(maxWait, func() { other.conn.Close() })
 	defer timer.Stop()
 	other.meet()
 	until(t, "the other is there", func() bool { return len(n.status().Peers) == 2 })

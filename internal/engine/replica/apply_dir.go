@@ -32,7 +32,7 @@ func (ap *applier) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (do
 		}
 	}
 	now := time.Now()
-	if now.Sub(ap.sessions.LastChange) < quietTime || now.Sub(in.came) < besideDelay || ap.moreToCome(in.theirs, in.came, now) {
+	if now.Sub(ap.sessions.LastChange) < quietTime || now.Sub(in.receivedAt) < besideDelay || ap.expectsMoreChanges(in.theirs, in.receivedAt, now) {
 		ap.retryAt(in.path, now.Add(quietTime), now)
 		return false, waitFor(in.path)
 	}
@@ -42,9 +42,9 @@ func (ap *applier) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (do
 	}
 	disk := ap.folder.DiskAt(in.path) // the record is that of a file if the directory is a held change
 	if disk.Kind != merkle.Dir {
-		return false, ap.whyNotRecorded(in.path)
+		return false, ap.mismatchError(in.path)
 	}
-	plan := op.makeWay(in.path, e, ap.dirAttributes(in.path, &disk))
+	plan := op.prepareParents(in.path, e, ap.dirAttributes(in.path, &disk))
 	if done, err := ap.applyAsCopy(in, plan, reconcile.Plan{Entry: plan.Copy}, flush); !done {
 		return false, err
 	}
@@ -151,9 +151,9 @@ func (ap *applier) scanChildren(dir string) {
 	}
 }
 
-// makeWay ensures that the directory of e, a version of path, exists if e is live. A synced file in its place becomes a
-// conflict copy. came is when e was announced, or zero.
-func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
+// prepareParents ensures that the directory of e, a version of path, exists if e is live. A synced file in its place
+// becomes a conflict copy. came is when e was announced, or zero.
+func (ap *applier) prepareParents(path string, e *merkle.Entry, came time.Time) error {
 	dir := dirOf(path)
 	if dir == "" || !e.Live() {
 		return nil
@@ -169,7 +169,7 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 	}
 	parent := ap.tree.Get(dir)
 	if !parent.Live() { // not announced, or deleted meanwhile: it is implied
-		if err := ap.makeWay(dir, e, came); err != nil {
+		if err := ap.prepareParents(dir, e, came); err != nil {
 			return err
 		}
 		return ap.implyDir(dir)
@@ -185,14 +185,14 @@ func (ap *applier) makeWay(path string, e *merkle.Entry, came time.Time) error {
 		return ap.implyDir(dir)
 	}
 	// Usually the directory's version is on its way. And only a node that has the content can make the conflict copy.
-	if ap.moreToCome(e, came, time.Now()) || ap.isNotDownloaded(dir) {
+	if ap.expectsMoreChanges(e, came, time.Now()) || ap.isNotDownloaded(dir) {
 		return waitFor(dir)
 	}
 	op, err := ap.begin(merkle.Token{})
 	if err != nil {
 		return err
 	}
-	plan := op.makeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode, Owner: ap.folder.OwnOwner()})
+	plan := op.prepareParents(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: placer.DefaultDirMode, Owner: ap.folder.OwnOwner()})
 	return ap.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, op, ap.flushNow)
 }
 

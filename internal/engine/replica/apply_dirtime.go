@@ -71,7 +71,7 @@ func changesName(before, e *merkle.Entry) bool {
 func (ap *applier) isLaterFile(in *incoming, e *merkle.Entry) bool {
 	dir, written := dirOf(in.path), time.Unix(0, e.MTime)
 	published := time.UnixMicro(int64(ap.tree.Get(dir).Version.Stamp))
-	return e.MTime > ap.catalog.Record(dir).DirMTime() && written.After(published) && written.Before(in.came.Add(time.Minute)) &&
+	return e.MTime > ap.catalog.Record(dir).DirMTime() && written.After(published) && written.Before(in.receivedAt.Add(time.Minute)) &&
 		slices.ContainsFunc(in.from, func(p *peer) bool { return written.After(p.Since) })
 }
 

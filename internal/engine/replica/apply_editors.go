@@ -14,8 +14,8 @@ import (
 // useOf returns what shows that a program has the file at path in memory, although it is not open now.
 func (ap *applier) useOf(path string) (use editors.Use) {
 	use.Since, use.Waited = ap.waits.Since(path)
-	if in := ap.at(path).first(); in != nil && (!use.Waited || in.came.Before(use.Since)) {
-		use.Since, use.Waited = in.came, use.Waited || in.metWriter
+	if in := ap.at(path).first(); in != nil && (!use.Waited || in.receivedAt.Before(use.Since)) {
+		use.Since, use.Waited = in.receivedAt, use.Waited || in.metWriter
 	}
 	lock := editors.OfficeLockFile(path)
 	use.Locked = ap.isOwnLock(lock) || ap.editors.WroteLock(lock)
@@ -70,9 +70,9 @@ func (ap *applier) noteRemoved(path string, e *merkle.Entry) {
 	ap.editors.Removed(path, to)
 }
 
-// tendEditors has all nodes list the names that a save has brought back after a peer's rename or deletion.
-func (ap *applier) tendEditors(now time.Time) {
-	for _, split := range ap.editors.Tend(now, ap.mountView.probe().IsOpen) {
+// reportRestoredNames has all nodes list the names that a save has brought back after a peer's rename or deletion.
+func (ap *applier) reportRestoredNames(now time.Time) {
+	for _, split := range ap.editors.CheckFiles(now, ap.mountView.probe().IsOpen) {
 		if split.New == "" || !ap.tree.Get(split.New).Live() {
 			ap.splits.Returned(split.Old)
 			continue

@@ -51,7 +51,7 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 		} else if !ap.paths.undoes(in) && len(ap.backlog.unasked(in)) == 0 {
 			ap.backlog.fetcher.SearchHere(&in.want)
 		}
-	case probe.MayBeName(err) && ap.unstorable.Doubt(in.path): // this disk may refuse the name
+	case probe.MayBeName(err) && ap.unstorable.Suspect(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, safefs.ErrInUse):
 		ap.waitWhileInUse(in, inuse.ReasonOf(err, in.path), now)
@@ -67,7 +67,7 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 			ap.backlog.reportNoRoom(in.path, full, now)
 			break
 		}
-		ap.keeper.Failed(in.theirs.Size, err)
+		ap.pruner.Failed(in.theirs.Size, err)
 		remedy := remedyFor(err)
 		if errkind.Is(err, syscall.ENOSPC) {
 			if free, all, _ := ap.root.Inodes(); free == 0 && all > 0 {

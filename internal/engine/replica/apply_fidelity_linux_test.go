@@ -30,7 +30,7 @@ func TestRsyncFindsNothingToDo(t *testing.T) {
 	a, b := newNode(t, "a", nil), newNode(t, "b", nil)
 	a.o.KeepOwner, b.o.KeepOwner = true, true
 	layOddTree(t, a)
-	limit := patience
+	limit := maxWait
 	if from := os.Getenv("RESONATE_SYSTEM_TREE"); from != "" {
 		limit *= 15
 		if out, err := exec.Command("cp", "-a", from, a.path("system")).CombinedOutput(); err != nil {

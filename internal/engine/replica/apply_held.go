@@ -124,7 +124,7 @@ func (ap *applier) dismiss(path string) bool {
 	}
 	ap.dropHold(path)
 	ap.problem(path, "", "")
-	ap.scanner.noteLeftShrank(path)
+	ap.scanner.recheckKeptDir(path)
 	ap.resume(path)
 	return true
 }

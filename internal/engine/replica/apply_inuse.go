@@ -82,7 +82,7 @@ func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 		if err := ap.mountView.probe().Check(in.path); err != nil {
 			return err
 		}
-		if p := in.announcer(); ap.copies.HasOpen(p, in.path) {
+		if p := in.announcer(); ap.replication.HasOpen(p, in.path) {
 			return inuse.Reason{File: in.path, Peer: p.Label()}
 		}
 	case s.Do == reconcile.DoFetch && reported:

@@ -147,15 +147,15 @@ func (ap *applier) senderWithOther(in *incoming, database string) *peer {
 	switch {
 	case p.SendOnly && !ap.sessions.IsStore(p.ID): // it never gets the change
 	case !changesCommits(ap.tree.Get(in.path), in.theirs):
-	case ap.asRecorded(database, in.theirs) != nil:
+	case ap.verifyUnchanged(database, in.theirs) != nil:
 		lacks = true
 	case reconcile.Fits(in.theirs, db):
-	case ap.copies.HasOpen(p, database):
+	case ap.replication.HasOpen(p, database):
 		lacks = true
 	case !db.Live() || db.Version.Origin().Node != ap.self:
 	case p.SendOnly: // a store leaves such a journal out
 	default:
-		has, _ := ap.copies.Among([]*peer{p}, database)
+		has, _ := ap.replication.Among([]*peer{p}, database)
 		lacks = !has || ap.mayPredate(in, database)
 	}
 	if !lacks {
@@ -174,7 +174,7 @@ func (ap *applier) mayPredate(in *incoming, path string) bool {
 	author := v.Origin().Node
 	authorHas := author == ap.self
 	if p := ap.peers[author]; p != nil && slices.Contains(in.from, p) {
-		authorHas, _ = ap.copies.Among([]*peer{p}, path)
+		authorHas, _ = ap.replication.Among([]*peer{p}, path)
 	}
 	lockedAfter := v.Locked != 0 && v.Token.Compare(database.Token) > 0 // a program's lock has brought the database
 	return !authorHas && !lockedAfter && !ap.members[author].Covers(database.Vector)
@@ -204,7 +204,7 @@ func (ap *applier) hasUnseenJournal(in *incoming) bool {
 		case waited || p.is(inbound):
 			return !slices.ContainsFunc(p.incoming, func(v *incoming) bool { return v.theirs.Version.Vector.Covers(mine.Version.Vector) })
 		}
-		acknowledged, _ := ap.copies.Among(in.from, journal)
+		acknowledged, _ := ap.replication.Among(in.from, journal)
 		return !acknowledged && !slices.ContainsFunc(in.from, func(from *peer) bool { return from.Seen.Covers(mine.Version.Vector) })
 	})
 }

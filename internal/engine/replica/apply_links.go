@@ -47,7 +47,7 @@ func (ap *applier) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 		}
 		mine := ap.tree.Get(path)
 		here := mine.Live() && mine.Content == e.Content && ap.catalog.CurrentDisk(path).Kind == merkle.File && ap.at(path).held == nil
-		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.underWay() || first.content.Ready() || here) {
+		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.inProgress() || first.content.Ready() || here) {
 			return false, waitFor(path)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestLinkThatWaitsIsMadeAnew has a file change through its first name while another name of it, made already, waits
-// for who writes to what it replaces. What is agreed of the two differs from then on, so they are two files.
-func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
+// TestLinkThatWaitsIsRecreated has a file change through its first name while another name of it, made already, waits
+// for who writes to what it replaces. What is synced of the two differs from then on, so they are two files.
+func TestLinkThatWaitsIsRecreated(t *testing.T) {
 	level.Slow(t)
 	needsLinux(t, "leases")
 	t.Parallel()

@@ -84,7 +84,7 @@ func TestLastNameIsKept(t *testing.T) {
 	}
 }
 
-// TestLastNameIsKeptAfterAKill is the same, where the node is killed before it takes that name away: what is agreed of
+// TestLastNameIsKeptAfterAKill is the same, where the node is killed before it takes that name away: what is synced of
 // f was never here again.
 func TestLastNameIsKeptAfterAKill(t *testing.T) {
 	for _, gone := range []bool{false, true} {

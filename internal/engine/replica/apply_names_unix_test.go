@@ -78,7 +78,7 @@ func TestOddNames(t *testing.T) {
 			delete(tr, last)
 			holds(t, tr, a, b)
 			list, err := b.replica().History(t.Context(), last)
-			if err != nil || !slices.ContainsFunc(list, func(k control.Kept) bool { return k.Path == last }) {
+			if err != nil || !slices.ContainsFunc(list, func(k control.HistoryVersion) bool { return k.Path == last }) {
 				t.Fatalf("history of %q = %v, %v, want it", last, list, err)
 			}
 			if _, err := b.replica().Restore(t.Context(), last, time.Time{}); err != nil {

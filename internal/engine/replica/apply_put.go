@@ -80,7 +80,7 @@ func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepare
 	switch path := put.Path; put.Action() {
 	case placer.MakeDir, placer.Create:
 		if put.Entry.Kind != merkle.File && ap.at(path).is(inbound) { // a file has got its room for its download
-			if err := ap.room.Take(needOf(put.Entry, 0)); err != nil {
+			if err := ap.reservations.Take(needOf(put.Entry, 0)); err != nil {
 				return placer.Prepared{Put: put}, false, err
 			}
 		}
@@ -232,7 +232,7 @@ func (ap *applier) commitMetadata(p *placer.Prepared) error {
 		ap.setDisk(path, res.Disk, nil)
 		return nil
 	}
-	res.Disk = catalog.Doubted(res.Disk, catalog.Unread)
+	res.Disk = catalog.WithRereadReason(res.Disk, catalog.Unread)
 	rec := ap.catalog.EnsureRecord(path)
 	rec.SetDisk(res.Disk)
 	if h := ap.at(path).held; h != nil && !h.keepBlocks {
@@ -264,10 +264,10 @@ func (ap *applier) recordHalfway(path string, had, left index.Disk) {
 // putFailed scans what a user has changed while the placer worked at path, and returns the error for the caller.
 func (ap *applier) putFailed(path string, res placer.Result, err error) error {
 	if errors.Is(err, placer.ErrOccupied) {
-		return ap.whyNotRecorded(path)
+		return ap.mismatchError(path)
 	}
 	if res.Rewritten {
-		ap.doubtContent(path)
+		ap.forceRehash(path)
 	}
 	if res.Beside != "" {
 		ap.markForScan(res.Beside)
@@ -283,7 +283,7 @@ func (ap *applier) keepDisplaced(d placer.Displaced) (info safefs.Info, copied b
 	ap.readOnly.UndoAt(d.Temp)
 	info, copied = ap.placer.Keep(d)
 	if d.CopyPath == "" {
-		ap.keeper.Displaced(d.Disk.Size)
+		ap.pruner.Displaced(d.Disk.Size)
 	}
 	return info, copied
 }
@@ -293,7 +293,7 @@ func (ap *applier) keepDisplaced(d placer.Displaced) (info safefs.Info, copied b
 func (ap *applier) keepSuperseded(d placer.Displaced, by *merkle.Entry) {
 	if ap.o.CacheSize > 0 && ap.at(d.Path).held == nil {
 		if mine := ap.tree.Get(d.Path); mine.Live() && by.Version.Vector.Covers(mine.Version.Vector) {
-			defer func(from time.Time) { ap.keeper.Replaced(from, time.Now()) }(time.Now())
+			defer func(from time.Time) { ap.pruner.Replaced(from, time.Now()) }(time.Now())
 		}
 	}
 	ap.keepDisplaced(d)

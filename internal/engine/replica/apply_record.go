@@ -40,19 +40,19 @@ func lookedAfter(then time.Time) int64 {
 func (ap *applier) recordPlaced(disk *index.Disk, info safefs.Info) {
 	*disk = ap.folder.AfterMove(*disk, info)
 	if folder.ChangedSince(*disk, info) {
-		*disk = catalog.Doubted(*disk, catalog.Written) // the event is on its way
+		*disk = catalog.WithRereadReason(*disk, catalog.Written) // the event is on its way
 		return
 	}
 	disk.CTime = info.CTime
 	if !ap.tick.IsCoarse() && info.Size >= longFile {
 		disk.Checked = info.CTime + int64(fsclock.Coarse) // beyond any fine tick: each run measures another
 	} else {
-		*disk = catalog.Doubted(*disk, catalog.Unread)
+		*disk = catalog.WithRereadReason(*disk, catalog.Unread)
 	}
 }
 
-// rereadForPatch schedules a read of a file that has replaced another, if only the doubt of recordPlaced would keep its
-// next version from being a patch.
+// rereadForPatch schedules a read of a file that has replaced another, if only the reread mark of recordPlaced would
+// keep its next version from being a patch.
 func (ap *applier) rereadForPatch(path string, d index.Disk) {
 	if d.Size >= historydir.MinDeltaSize && d.Size < longFile && !ap.tick.IsCoarse() && !ap.o.Lazy {
 		ap.reread.AfterTick(path, time.Now().Add(time.Duration(ap.tick)))

@@ -91,7 +91,7 @@ var errNameReserved = errors.New("another spelling of its name has only just bee
 
 // takesReservedName reports whether an unstorable entry would take a name that a user has only just freed.
 func (ap *applier) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
-	return f.Place.Unstorable && !f.Place.Refused && in.theirs.Live() && ap.unstorable.IsReserved(ap.at(in.path).clashesWith, now)
+	return f.LocalState.Unstorable && !f.LocalState.Refused && in.theirs.Live() && ap.unstorable.IsReserved(ap.at(in.path).clashesWith, now)
 }
 
 // retryClashing queues the unstorable entries for which in has made room. in is acknowledged when they are in place.

@@ -15,6 +15,6 @@ type approvals struct {
 	backlog *backlog
 
 	generationChecked generationCheck
-	heldForDisk       int              // files that tendMissingDisk has yet to report
+	heldForDisk       int              // files that reportMissingDisk has yet to report
 	diskReason        index.HoldReason // of the last of them
 }

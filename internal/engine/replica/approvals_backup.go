@@ -32,7 +32,7 @@ func (av *approvals) watchForRestore(c *change) {
 	if !av.generationChecked.inThisTurn {
 		av.checkGeneration(now)
 	}
-	if c.trigger == changecheck.ByEvent && !c.judged && av.renames.PairTo(c.path) == nil {
+	if c.trigger == changecheck.ByEvent && !c.burstChecked && av.renames.PairTo(c.path) == nil {
 		av.backups.NoteChange(c.path, c.attrs, c.disk, now)
 	}
 }
@@ -51,8 +51,8 @@ func (av *approvals) checkGeneration(now time.Time) {
 	}
 }
 
-// tendBackups does the timed work. It runs after the changes of a turn were published.
-func (av *approvals) tendBackups(now time.Time) {
+// checkForRestoredBackup does the timed work. It runs after the changes of a turn were published.
+func (av *approvals) checkForRestoredBackup(now time.Time) {
 	av.backups.NoteSynced()
 	wait, waits := av.backups.Expire(now)
 	if waits {

@@ -19,18 +19,18 @@ import (
 // A burstGuard decides whether deletions and rewrites are held, once it has seen all their events.
 type burstGuard struct {
 	reconcile.Guard
-	lastFound   time.Time // when the last deletion or rewrite was found
-	judgeAt     time.Time // when to ask the guard again about waiting changes; zero: none waits
-	draining    bool      // a flush of the watcher is running
-	drainedUpTo time.Time // all events up to then have been seen
+	lastFound    time.Time // when the last deletion or rewrite was found
+	checkBurstAt time.Time // when to ask the guard again about waiting changes; zero: none waits
+	draining     bool      // a flush of the watcher is running
+	drainedUpTo  time.Time // all events up to then have been seen
 
 	waits       bool         // the last verdict was to wait
 	began       time.Time    // when the changes began to wait
 	stampBefore merkle.Stamp // the last one that was issued before the changes began to wait
 }
 
-// judgeBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
-func (av *approvals) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
+// checkBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
+func (av *approvals) checkBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
 	if !av.guard.waits {
 		av.guard.began, av.guard.stampBefore = now, av.catalog.Stamps.Last()
 	}
@@ -39,7 +39,7 @@ func (av *approvals) judgeBurst(guarded []*change, now time.Time) (_ reconcile.V
 	verdict, again := av.guard.Judge(waiting, now)
 	mayBeMoved := func(c *change) bool { return c.attrs == nil && av.scanner.awaitsEvents(c.path) }
 	if verdict == reconcile.Hold && slices.ContainsFunc(guarded, mayBeMoved) { // a hold would outlast the proof of a move
-		av.guard.waits, av.guard.judgeAt = true, time.Time{}
+		av.guard.waits, av.guard.checkBurstAt = true, time.Time{}
 		return reconcile.Wait, guarded // the loop takes a turn when explainOrigins has the events
 	}
 	if verdict == reconcile.Hold { // unless the files were only moved, or git has them
@@ -51,8 +51,8 @@ func (av *approvals) judgeBurst(guarded []*change, now time.Time) (_ reconcile.V
 			verdict, again = reconcile.Wait, gitPollInterval
 		}
 	}
-	if av.guard.judgeAt = (time.Time{}); verdict == reconcile.Wait {
-		av.guard.judgeAt = now.Add(again)
+	if av.guard.checkBurstAt = (time.Time{}); verdict == reconcile.Wait {
+		av.guard.checkBurstAt = now.Add(again)
 	}
 	mayGrow := av.guard.Burst != reconcile.Burst{} && waiting.Deletions > waiting.Recreated
 	if verdict == reconcile.Go && mayGrow && !av.drained(av.guard.lastFound) {
@@ -82,7 +82,7 @@ func (av *approvals) notRoutine(guarded []*change) (rest []*change, busy bool) {
 	av.guard.Discount(routine)
 	av.checkSaved(av.sent.List.Discount(routine))
 	for _, c := range guarded {
-		if c.judged = routine[c.path] && !av.catalog.MayMeanFreeing(c.path); !c.judged {
+		if c.burstChecked = routine[c.path] && !av.catalog.MayMeanFreeing(c.path); !c.burstChecked {
 			rest = append(rest, c)
 		}
 	}

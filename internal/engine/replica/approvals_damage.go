@@ -15,12 +15,12 @@ import (
 )
 
 // A disk reports a failed write only once. The next sync(2) succeeds although the data are lost, and reads succeed
-// while the data are in memory. So after an error the node doubts all files that were written since the last good sync.
-// After the next good sync it reads them from the disk itself. A file that differs from its synced entry is then no
-// edit. The node restores the synced content, from memory if it is still there, or else from a peer.
+// while the data are in memory. So after an error the node suspects all files that were written since the last good
+// sync. After the next good sync it reads them from the disk itself. A file that differs from its synced entry is then
+// no edit. The node restores the synced content, from memory if it is still there, or else from a peer.
 
-// doubting is the loop's state of these doubts.
-type doubting struct {
+// rereadState is the loop's state of these suspected files.
+type rereadState struct {
 	unsynced bool // the last sync has failed
 	reading  bool
 }
@@ -36,7 +36,7 @@ func (e *syncError) Unwrap() error { return e.cause }
 
 // synced handles the result of a group's sync.
 func (av *approvals) synced(err error, changes []index.Change) {
-	d := &av.doubts
+	d := &av.rereads
 	if _, ok := errors.AsType[*syncError](err); ok {
 		d.unsynced = true
 	}
@@ -51,19 +51,19 @@ func (av *approvals) synced(err error, changes []index.Change) {
 	}
 	if err == nil {
 		d.unsynced = false
-		av.readDoubted()
+		av.rereadSuspects()
 	}
 }
 
-// readDoubted reads the doubted files on another goroutine.
-func (av *approvals) readDoubted() {
-	d := &av.doubts
+// rereadSuspects reads the suspected files on another goroutine.
+func (av *approvals) rereadSuspects() {
+	d := &av.rereads
 	if d.reading || av.reread.Len(reread.FailedSync) == 0 {
 		return
 	}
-	list := make([]*check.Doubt, 0, av.reread.Len(reread.FailedSync))
+	list := make([]*check.Reread, 0, av.reread.Len(reread.FailedSync))
 	for _, path := range av.reread.Below("", reread.FailedSync) {
-		it := &check.Doubt{Item: check.Recorded(av.catalog, path)}
+		it := &check.Reread{Item: check.Recorded(av.catalog, path)}
 		if it.Ignored || av.at(path).held != nil || !it.Entry.Live() || it.Entry.Kind != merkle.File || it.Disk.Kind != merkle.File {
 			av.trust(path)
 			continue
@@ -85,20 +85,20 @@ func (av *approvals) readDoubted() {
 		av.loop.Post(func() {
 			d.reading = false
 			for _, it := range list {
-				av.judgeDoubt(it)
+				av.checkReread(it)
 			}
 		})
 	})
 }
 
-// trust ends a doubt.
+// trust ends a suspicion.
 func (av *approvals) trust(path string) {
 	av.reread.Remove(path, reread.FailedSync)
 	av.markChanged(path)
 }
 
-// judgeDoubt acts on a doubted file that was read. If it has changed, it is checked again when that is published.
-func (av *approvals) judgeDoubt(it *check.Doubt) {
+// checkReread acts on a suspected file that was read. If it has changed, it is checked again when that is published.
+func (av *approvals) checkReread(it *check.Reread) {
 	rec := av.catalog.Record(it.Path)
 	switch {
 	// an unreadable file is reported when it changes

@@ -90,7 +90,7 @@ func (av *approvals) choose(paths []string) map[string]bool {
 // and holds it again when it next scans the path.
 func (av *approvals) release(path string) *change {
 	c := av.at(path).held.change
-	c.judged = true
+	c.burstChecked = true
 	av.leaveToUser(path)
 	switch rules := av.triage(); {
 	case av.o.Mode == Receive:
@@ -138,7 +138,8 @@ func (av *approvals) undo(paths []string) (n int) {
 }
 
 // undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has
-// new content to keep. If the path was empty or held debris, c then counts as concurrent with the synced version.
+// new content to keep. If the path was empty or held crash remnants, c then counts as concurrent with the synced
+// version.
 func (av *approvals) undoesToo(h *heldChange, c *change) bool {
 	if !av.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
@@ -151,7 +152,7 @@ func (av *approvals) undoesToo(h *heldChange, c *change) bool {
 		av.holdChange(c, hold.New(h.Reason, h.Began()))
 		return true
 	}
-	if h.attrs == nil || h.Reason == index.HeldDebris || h.ofCopy() {
+	if h.attrs == nil || h.Reason == index.HeldCrashRemnant || h.ofCopy() {
 		av.dropDisk(c.path)
 	}
 	return false

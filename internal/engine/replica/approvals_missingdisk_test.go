@@ -119,7 +119,7 @@ func TestDeletionsOnAGrownDiskAreHeld(t *testing.T) {
 }
 
 // The records are made younger than the disk, as they are when a disk of a pool is exchanged.
-func TestChangesWithoutAWitnessAreHeld(t *testing.T) {
+func TestChangesWithoutEvidenceAreHeld(t *testing.T) {
 	t.Parallel()
 	tr := tree{"stays": "1", "films/a": "2", "docs/thesis": "new"}
 	a, b, _ := startOnPool(t, tr)

@@ -103,7 +103,7 @@ func TestUnfitAndHeldIsNoWork(t *testing.T) {
 	t.Parallel()
 	n := startReceiver(t, "n", tree{"f": "f"})
 	n.wantLocals("f")
-	n.inLoop(func(r *Replica) { r.paths.setRepairAt("f", time.Now()) }) // as where the start has found it otherwise than agreed
+	n.inLoop(func(r *Replica) { r.paths.setRepairAt("f", time.Now()) }) // as where the start has found it otherwise than synced
 	until(t, "nothing is under way", func() (quiet bool) {
 		n.inLoop(func(r *Replica) { quiet = !r.backlog.busy(unsettled) })
 		return quiet

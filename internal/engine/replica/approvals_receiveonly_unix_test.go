@@ -33,7 +33,7 @@ func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
 	// It counts for nothing: both are in sync, and nobody is waited for.
 	settled(t, a, b)
 	for _, n := range []*node{a, b} {
-		if err := n.wait("", patience); err != nil {
+		if err := n.wait("", maxWait); err != nil {
 			t.Errorf("wait at %s: %v", n.name, err)
 		}
 		until(t, n.name+" is in sync", func() bool { return n.status().State == "in sync" })

@@ -23,7 +23,7 @@ func (h reviewHost) Candidates() (files []firstscan.File) {
 		return nil
 	}
 	for path, c := range av.paths.changes() {
-		if !c.early || c.judged {
+		if !c.early || c.burstChecked {
 			continue
 		}
 		if av.backlog.isRenamedFile(c) { // so it has not come from a backup
@@ -40,7 +40,7 @@ func (h reviewHost) Reviewed(back []firstscan.File) {
 	av := h.av
 	goneBack := hold.New(index.HeldGoneBack, time.Now())
 	for _, f := range back {
-		if c := av.at(f.Path).change; c != nil && !c.judged && c.attrs != nil && c.attrs.Content == f.Content {
+		if c := av.at(f.Path).change; c != nil && !c.burstChecked && c.attrs != nil && c.attrs.Content == f.Content {
 			av.holdChange(c, goneBack)
 		}
 	}

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/engine/safety/takeback"
+	"resonate/internal/engine/safety/burstundo"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
-// This file tells package takeback what is sent of a burst, and what the user decides.
+// This file tells package burstundo what is sent of a burst, and what the user decides.
 
 // noteSent notes deletions and rewrites that are about to be published. What the first scan has found was judged as a
 // whole, so no later burst includes it.
@@ -19,9 +19,9 @@ func (av *approvals) noteSent(changes []*change, now time.Time) {
 	if len(changes) == 0 || av.guard.Burst == (reconcile.Burst{}) {
 		return
 	}
-	sent, began := make(map[string]takeback.Change, len(changes)), now
+	sent, began := make(map[string]burstundo.Change, len(changes)), now
 	for _, c := range changes {
-		one := takeback.Change{At: now.Add(-time.Microsecond), Deleted: c.attrs == nil} // the audit has microseconds
+		one := burstundo.Change{At: now.Add(-time.Microsecond), Deleted: c.attrs == nil} // the audit has microseconds
 		if c.attrs != nil {
 			one.Left = audit.ContentHash(c.attrs.Content[:])
 		}
@@ -38,7 +38,7 @@ func (av *approvals) noteSent(changes []*change, now time.Time) {
 // deletedDirs returns the deletions of directories among some changes. The guard does not count those.
 func (av *approvals) deletedDirs(changes []*change) (dirs []*change) {
 	for _, c := range changes {
-		if c.attrs == nil && !c.judged && av.tree.Kind(c.path) == merkle.Dir {
+		if c.attrs == nil && !c.burstChecked && av.tree.Kind(c.path) == merkle.Dir {
 			dirs = append(dirs, c)
 		}
 	}
@@ -57,7 +57,7 @@ func (av *approvals) holdsBurst() bool {
 }
 
 // revertSent follows the revert of some paths, and counts the sent changes that are taken back with it: those below the
-// paths, or all if the revert has ended the burst. rewrites is as for takeback.List.Revert.
+// paths, or all if the revert has ended the burst. rewrites is as for burstundo.List.Revert.
 func (av *approvals) revertSent(paths []string, endsBurst, rewrites bool) int {
 	if endsBurst {
 		paths = []string{""}
@@ -78,8 +78,8 @@ func (av *approvals) approveSent(paths []string) int {
 	return n
 }
 
-// tendSent forgets what no revert can concern any more, and takes back what is due.
-func (av *approvals) tendSent(now time.Time) {
+// expireSentChanges forgets what no revert can concern any more, and takes back what is due.
+func (av *approvals) expireSentChanges(now time.Time) {
 	if !av.catalog.Scanned() || av.review.Open() || av.paths.count(onHoldBefore) > 0 {
 		return
 	}
@@ -89,7 +89,7 @@ func (av *approvals) tendSent(now time.Time) {
 	if !av.guard.waits {
 		av.checkSaved(av.sent.List.Expire(now))
 	}
-	av.sent.Tend(now)
+	av.sent.StartWhenDue(now)
 }
 
 // burstAmong reports whether some held paths include a part of a burst, and whether that has a rewrite.

@@ -42,7 +42,7 @@ func (av *approvals) accept(c *change) bool {
 		av.deletions.Found(av.tree.Get(c.path), time.Now())
 	}
 	if av.mountLocks.InSection(c.path) { // the lock's next holder needs it, so it is never held
-		c.judged = true
+		c.burstChecked = true
 		if av.at(c.path).held.ofBurst() {
 			av.leaveToUser(c.path)
 		}
@@ -65,7 +65,7 @@ func (av *approvals) accept(c *change) bool {
 	}
 	if av.at(c.path).is(approved) || c.attrs != nil && av.sent.List.IsDue(c.path) {
 		av.paths.unmark(c.path, approved)
-		c.judged = true
+		c.burstChecked = true
 	}
 	return !av.withhold(c) && !av.adoptFound(c)
 }
@@ -88,13 +88,13 @@ func (av *approvals) triage() triage.Rules {
 	return triage.Rules{
 		ReceiveOnly: av.o.Mode == Receive, Burst: av.guard.Burst,
 		Catalog: av.catalog, Metadata: &av.metadata, Backups: av.backups, Units: &av.heldUnits, Capacity: av.capacity,
-		Witness: &av.witness,
+		CtimeCheck: &av.ctimeCheck,
 	}
 }
 
 func (av *approvals) forTriage(c *change) triage.Change {
 	return triage.Change{
-		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Trigger: c.trigger, Judged: c.judged,
+		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Trigger: c.trigger, Judged: c.burstChecked,
 		Before: av.at(c.path).heldBefore, DirUnclear: av.at(dirOf(c.path)).held.ofCopy(),
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"resonate/merkle"
 )
 
-// This file carries out the rules of catalog/unselected.go and catalog/clash.go.
+// This file carries out the rules of catalog/unselected.go and catalog/unitcollision.go.
 
 // recordAsDownloaded takes what a user has made for the equal version that was left out.
 func (av *approvals) recordAsDownloaded(c *change) {
@@ -37,7 +37,7 @@ func (av *approvals) giveUpName(c *change) {
 	rec := auditlog.RecordOf(audit.Conflict, c.path, av.tree.Get(c.path))
 	rec.Other = copyPath
 	av.audit.Add(rec)
-	if c.judged {
+	if c.burstChecked {
 		av.paths.mark(copyPath, approved)
 	}
 }

@@ -20,7 +20,7 @@ type backlog struct {
 
 	fetcher     *fetcher.Table
 	transfers   *transfer.Receiver
-	parts       *transfer.Parts
+	parts       *transfer.PartialDownloads
 	lastFull    time.Time // when a content last did not fit
 	withheld    withheldFiles
 	unavailable unavailableFiles
@@ -28,7 +28,7 @@ type backlog struct {
 	inbox         *unitorder.Inbox
 	deletionOrder deletionOrder
 	lastDatabase  recordedFile // see hasDatabaseAt
-	unlockedMoves doclocks.Unlocked
+	unlockedMoves doclocks.UnlockedRenames
 
 	bundlesIn       map[*incoming]bool     // the versions that have a bundle
 	bundledContents map[merkle.Hash]string // their directories, by the contents of their files; nil: not built yet

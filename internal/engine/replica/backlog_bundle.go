@@ -12,7 +12,7 @@ import (
 
 // A peer's bundle stays with the version of its directory as long as that can be staged, and the files are written
 // straight from it. Otherwise the bundle is opened: each file becomes a separate incoming version. For a directory with
-// several bundles, see receive_further.go.
+// several bundles, see receive_morebundles.go.
 
 // An inBundle is the files that came with a directory.
 type inBundle struct {
@@ -54,7 +54,7 @@ func (b *inBundle) equals(c *inBundle) bool {
 func (b *inBundle) version(path string) *incoming {
 	_, name := merkle.SplitPath(path)
 	i, _ := b.files.Find(name)
-	in := &incoming{path: path, theirs: new(b.files[i].Entry()), from: slices.Clone(b.from), came: time.Now()}
+	in := &incoming{path: path, theirs: new(b.files[i].Entry()), from: slices.Clone(b.from), receivedAt: time.Now()}
 	if b.contents != nil {
 		in.want.Data = b.contents[i]
 	}
@@ -102,7 +102,7 @@ func (bl *backlog) openBundle(in *incoming) {
 // enqueueEach queues some files of a bundle one by one.
 func (bl *backlog) enqueueEach(b *inBundle, paths []string, acks []ack) {
 	if b.order != nil {
-		bl.inbox.Doubt(b.paths[0])
+		bl.inbox.Invalidate(b.paths[0])
 	}
 	for _, path := range paths {
 		in := b.version(path)

@@ -31,7 +31,7 @@ func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 		return reconcile.ForCommand
 	case bl.mountLocks.Withholds(path):
 		return reconcile.ForFence
-	case bl.permits.IsLent(path), bl.own.Delays(path, bl.locksUnavailable()):
+	case bl.publishLocks.IsLent(path), bl.own.Delays(path, bl.locksUnavailable()):
 		return reconcile.ForLock
 	case bl.awaitsMove(path):
 		return reconcile.ForLock // or the move would be sent in parts
@@ -40,16 +40,16 @@ func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 	case held:
 		return reconcile.ForNewest
 	}
-	return bl.permits.Awaited(path)
+	return bl.publishLocks.Awaited(path)
 }
 
 // locksUnavailable reports whether changes have stopped waiting for the lock service.
-func (bl *backlog) locksUnavailable() bool { return bl.permits.LastState() == reconcile.NoLocks }
+func (bl *backlog) locksUnavailable() bool { return bl.publishLocks.LastState() == reconcile.NoLocks }
 
 // awaitsReview reports whether a change waits for the review, or is in a directory that replaced a file by such a one.
 func (bl *backlog) awaitsReview(c *change) bool {
 	for ; c != nil && bl.review.Open(); c = c.under {
-		if c.early && !c.judged {
+		if c.early && !c.burstChecked {
 			return true
 		}
 	}
@@ -58,7 +58,7 @@ func (bl *backlog) awaitsReview(c *change) bool {
 
 // awaitsRestore reports whether a change waits because a restore may have begun, or its database may come from one.
 func (bl *backlog) awaitsRestore(c *change) bool {
-	return !c.judged && (bl.backups.Delays(c.attrs, c.disk) || bl.readsRestoredDatabase(c.path))
+	return !c.burstChecked && (bl.backups.Delays(c.attrs, c.disk) || bl.readsRestoredDatabase(c.path))
 }
 
 // readsRestoredDatabase reports whether path is the journal of a database that is being read during a restore.
@@ -75,7 +75,7 @@ func (bl *backlog) awaitsNewest(path string) bool {
 	if held, ready := bl.mountLocks.Covers(path); held {
 		return !ready
 	}
-	return bl.at(path).rebase != nil || bl.permits.AwaitsNewest(path)
+	return bl.at(path).rebase != nil || bl.publishLocks.AwaitsNewest(path)
 }
 
 // isRenamedFile reports whether the file of c was recorded at another path. If the disk cannot tell, its content does.

@@ -36,7 +36,7 @@ func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcil
 		Path: path, Held: p.held.fact(),
 		Undoable: bl.rollback.Covers(path), Fenced: bl.mountLocks.Defers(path), DeletedButNotEmpty: p.is(deletePending), MetadataDiffers: p.is(metadataDiffers),
 		Node: reconcile.Node{
-			Policy: bl.o.Policy, Locks: bl.permits.LastState(), Paused: bl.pause.On(),
+			Policy: bl.o.Policy, Locks: bl.publishLocks.LastState(), Paused: bl.pause.On(),
 			Recovering: !bl.catalog.Scanned() && (bl.unclean || bl.judgesBackup()),
 			Connected:  len(bl.peers) > 0, Quiet: now.Sub(bl.sessions.LastChange),
 		},
@@ -49,7 +49,7 @@ func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcil
 	}
 	if c := p.change; c != nil {
 		f.Change = reconcile.Change{
-			Found: true, Attrs: c.attrs, Cause: c.cause, BurstChecked: c.judged, InCommand: bl.batches.Covers(path), Together: c.set != nil || c.early,
+			Found: true, Attrs: c.attrs, Cause: c.cause, BurstChecked: c.burstChecked, InCommand: bl.batches.Covers(path), Together: c.set != nil || c.early,
 			Gathers: c.gathers(), Awaits: bl.lockAwaited(path), Old: c.old, LockSkipped: c.waived,
 			Early: bl.awaitsReview(c), Backdated: bl.awaitsRestore(c), Unpacks: c.awaitsQuiet(),
 		}
@@ -69,11 +69,11 @@ func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reco
 	}
 	isHere := in.content.Ready() || bl.waiting.Has(in.path, in.theirs)
 	t := reconcile.Incoming{
-		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: bl.catalog.HasRules(in.path), Age: now.Sub(in.came),
+		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: bl.catalog.HasRules(in.path), Age: now.Sub(in.receivedAt),
 		Followed: len(p.incoming) > 1, Orphaned: !isHere && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
 		Unannounced: len(in.from) == 0 && !in.givenUp, Lost: lost, Sourceless: lost && !p.held.ofCopy() && bl.hasNoSource(in),
 		Uploading: bl.awaitsUpload(in, now),
-		Fetching:  in.underWay(), Fetched: in.content.Ready(), Inline: int64(len(in.want.Data)) == in.theirs.Size,
+		Fetching:  in.inProgress(), Fetched: in.content.Ready(), Inline: int64(len(in.want.Data)) == in.theirs.Size,
 		Renamed: in.renamed, Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.obstacle.path,
 		Pause: in.obstacle.until.Sub(now), PauseReason: cmp.Or(in.obstacle.why, reconcile.ForRetry), Failed: in.failed(), Reported: p.is(troubled),
 	}

@@ -2,25 +2,25 @@ package replica
 
 import "time"
 
-// This file hurries the downloads that a caller waits for, and drops abandoned ones. apply_fetch.go starts them.
+// This file prioritizes the downloads that a caller waits for, and drops abandoned ones. apply_fetch.go starts them.
 
-// hurry has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
-func (bl *backlog) hurry(covers func(string) bool) {
+// prioritize has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
+func (bl *backlog) prioritize(covers func(string) bool) {
 	for path, p := range bl.paths.with(inbound) {
 		if !covers(path) {
 			continue
 		}
 		if file, _ := bl.deletionOrder.awaited(p.first()); file == "" || !covers(file) {
-			bl.hurryAt(path)
+			bl.prioritizeAt(path)
 		}
 	}
 }
 
-// hurryAt is hurry for one path.
-func (bl *backlog) hurryAt(path string) {
+// prioritizeAt is prioritize for one path.
+func (bl *backlog) prioritizeAt(path string) {
 	bl.deletionOrder.release(path)
 	for _, in := range bl.at(path).incoming {
-		if in.hurry() {
+		if in.prioritize() {
 			bl.resume(path)
 			bl.loop.WakeIn(0)
 		}
@@ -28,10 +28,10 @@ func (bl *backlog) hurryAt(path string) {
 	}
 }
 
-// hurry ends the wait for a nearer peer or for an upload, and reports whether there was one.
-func (in *incoming) hurry() bool {
-	waits := (in.want.AwaitsRelay() || in.uploader != nil) && !in.want.Hurried()
-	in.want.Hurry()
+// prioritize ends the wait for a nearer peer or for an upload, and reports whether there was one.
+func (in *incoming) prioritize() bool {
+	waits := (in.want.AwaitsRelay() || in.uploader != nil) && !in.want.Urgent()
+	in.want.Prioritize()
 	if waits {
 		in.endPause()
 	}

@@ -14,18 +14,18 @@ import (
 // An incoming is a version of a path that is waiting to be applied.
 type incoming struct {
 	// What a peer has announced.
-	path     string
-	theirs   *merkle.Entry
-	dirMTime int64
-	below    uint64    // of a directory: how many entries live below it at the peer
-	edit     bool      // it is a recent edit, and no bulk work
-	came     time.Time // when
-	from     []*peer   // the peers that have announced it, the newest last
-	acks     []ack     // sent when it has been handled
-	inBatch  *inBatch  // its batch; nil: none
-	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
-	bundled  bool      // it is a file that came in the bundle of its directory
-	further  bool      // it repeats the version of a directory, only to hold a further bundle
+	path       string
+	theirs     *merkle.Entry
+	dirMTime   int64
+	below      uint64    // of a directory: how many entries live below it at the peer
+	edit       bool      // it is a recent edit, and no bulk work
+	receivedAt time.Time // when
+	from       []*peer   // the peers that have announced it, the newest last
+	acks       []ack     // sent when it has been handled
+	inBatch    *inBatch  // its batch; nil: none
+	bundle     *inBundle // of a directory: the files that came with it, while they have no states of their own
+	bundled    bool      // it is a file that came in the bundle of its directory
+	further    bool      // it repeats the version of a directory, only to hold a further bundle
 
 	order    *unitorder.Item // its place among the versions of its repository or database, or nil
 	database merkle.Hash     // as announced: see unitorder.Digest
@@ -43,7 +43,7 @@ type incoming struct {
 	isCopy bool
 
 	// Its content.
-	supply
+	availability
 	phase   phase
 	want    fetcher.Want // in the table while the version is queued
 	content placer.Content
@@ -80,8 +80,8 @@ const (
 	phaseFlushed               // they have just been, so it can be applied in this turn
 )
 
-// underWay reports whether a version waits for work that goes on in the background.
-func (in *incoming) underWay() bool {
+// inProgress reports whether a version waits for work that goes on in the background.
+func (in *incoming) inProgress() bool {
 	return in.want.State() != fetcher.Idle || in.phase != phaseQueued && in.phase != phaseFlushed
 }
 

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
-// This file connects package copies to the incoming versions. A content is lost when every member has searched for it
-// in vain (backlog_search.go). If the user accepts that, the last version that can be had replaces it.
+// This file connects package replication to the incoming versions. A content is lost when every member has searched for
+// it in vain (backlog_search.go). If the user accepts that, the last version that can be had replaces it.
 
 const (
 	causeLost  = "its content is lost: no member has it"
@@ -74,7 +74,7 @@ func (bl *backlog) reportMissing(in *incoming) {
 		return
 	}
 	if bl.isOnlyDemanded(in) && (bl.at(in.path).demand.users == 0 || !bl.isLost(in)) {
-		return // tendDemands ends it, and leaves nothing to decide
+		return // updateDownloads ends it, and leaves nothing to decide
 	}
 	if old, ok := bl.search.previous.known[in.path]; ok && in.own && in.earlier == nil && old.synced == in.theirs.Content {
 		in.earlier = &incoming{path: in.path, theirs: old.entry}
@@ -82,14 +82,14 @@ func (bl *backlog) reportMissing(in *incoming) {
 	switch in.reported = true; {
 	case bl.paths.undoes(in):
 		bl.problem(in.path, causeUnavailable, remedyNoUndo)
-	case bl.search.lost.StateOf(in.path, in.theirs) == copies.Accepted:
+	case bl.search.lost.StateOf(in.path, in.theirs) == replication.Accepted:
 		bl.abandonContent(in)
 	case !in.own && len(in.from) == 0 && in.tries > triesToReport: // a local change has replaced it, and it is dropped now
 	case bl.isLost(in):
-		bl.search.lost.Note(in.path, in.theirs, copies.Lost)
+		bl.search.lost.Note(in.path, in.theirs, replication.Lost)
 		bl.problem(in.path, causeLost, bl.remedyForLost(in.path))
 	default:
-		bl.search.lost.Note(in.path, in.theirs, copies.Unavailable)
+		bl.search.lost.Note(in.path, in.theirs, replication.Unavailable)
 		bl.problem(in.path, causeUnavailable, remedyForUnavailable(bl.holdersOf(in), bl.sessions.Outdated.Members()))
 	}
 }
@@ -123,7 +123,7 @@ func (in *incoming) noteEarlier(old *incoming) {
 // abandonContent has a version replaced by the last good one, which may have to be fetched first.
 func (bl *backlog) abandonContent(in *incoming) {
 	if old := in.earlier; old != nil && !in.own && !in.givenUp {
-		old.came = time.Now()
+		old.receivedAt = time.Now()
 		bl.putAhead(old)
 	}
 	if in.order != nil {
@@ -202,7 +202,7 @@ func (bl *backlog) lostAt(covers func(string) bool) error {
 // staysLost reports whether in, which may be nil, is reported as lost, and no news has ended its pause since.
 func (bl *backlog) staysLost(in *incoming) bool {
 	paused := in.awaitsSource() && !in.obstacle.until.IsZero() && in.want.Local == ""
-	return paused && in.reported && bl.search.lost.StateOf(in.path, in.theirs) == copies.Lost
+	return paused && in.reported && bl.search.lost.StateOf(in.path, in.theirs) == replication.Lost
 }
 
 func (bl *backlog) lostError(in *incoming) error {

@@ -16,8 +16,8 @@ import (
 func (bl *backlog) enqueue(in *incoming) {
 	bl.keepDocument(in)
 	in.aboveHorizon = !bl.catalog.Horizon().Covers(in.theirs.Version.Vector)
-	in.came = time.Now()
-	bl.expected.Touch(in.path)
+	in.receivedAt = time.Now()
+	bl.closeToOpen.Touch(in.path)
 	// The implied directory waits for its lock, and may no longer need to be published.
 	if c := bl.at(in.path).change; c != nil && c.cause == reconcile.Implied {
 		bl.paths.setChange(in.path, nil)
@@ -51,7 +51,7 @@ func (bl *backlog) enqueue(in *incoming) {
 			}
 			bl.resume(in.path)
 			return
-		case order == merkle.After && !last.underWay() && !last.content.Ready() && !(unitVersion{bl, last}).stays():
+		case order == merkle.After && !last.inProgress() && !last.content.Ready() && !(unitVersion{bl, last}).stays():
 			bl.openBundle(last)
 			in.acks, in.counted = append(in.acks, last.acks...), last.counted
 			queue[n-1] = in
@@ -99,7 +99,7 @@ func (bl *backlog) fetchFirst(path string, data []byte) {
 func (bl *backlog) syncedVersion(path string) *incoming {
 	e := bl.tree.Get(path)
 	want := fetcher.Want{Blocks: bl.catalog.BlocksOf(path, e.Content)}
-	return &incoming{path: path, theirs: e, want: want, own: true, came: time.Now()}
+	return &incoming{path: path, theirs: e, want: want, own: true, receivedAt: time.Now()}
 }
 
 // withdraw cancels putting the synced version of a path on disk.
@@ -116,7 +116,7 @@ func (bl *backlog) withdraw(path string) {
 
 // drop takes an incoming version out of its queue.
 func (bl *backlog) drop(in *incoming) {
-	bl.expected.Touch(in.path)
+	bl.closeToOpen.Touch(in.path)
 	bl.fetcher.Remove(&in.want)
 	bl.endFutile(in)
 	if in.reported && (len(in.from) == 0 || slices.ContainsFunc(in.from, bl.isConnected)) { // else it comes back
@@ -140,7 +140,7 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 	if bl.o.Lazy && bl.hasSupplier(in) {
 		bl.notePrevious(in.path, in.theirs, bl.tree.Get(in.path))
 	}
-	bl.lineage.Announced(in.path, in.theirs)
+	bl.lostVersions.Announced(in.path, in.theirs)
 	bl.newcomer.Announced(in.path, in.theirs)
 	bl.fetcher.EndPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
 	if bl.catalog.IsWithheld(in.path) && merkle.SameEntry(bl.tree.Get(in.path), in.theirs) {
@@ -149,7 +149,7 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 		}
 	}
 	if bl.o.Lazy && merkle.SameEntry(bl.tree.Get(in.path), in.theirs) {
-		bl.copies.SourceAdded(in.path, in.from[0])
+		bl.replication.SourceAdded(in.path, in.from[0])
 	}
 	bl.enqueueForgotten(in)
 	bl.enqueue(in)
@@ -181,14 +181,14 @@ const fullPeerTime = 10 * time.Second
 // giveUp takes a version out of its queue, with what was fetched of it.
 func (bl *backlog) giveUp(in *incoming) {
 	bl.unfetch(in)
-	bl.expected.GivenUp(in.path)
+	bl.closeToOpen.GivenUp(in.path)
 	bl.drop(in)
 	bl.sessions.AskAgain(in.path)
 }
 
 // unfetch removes the fetched content of a version, unless a worker uses it.
 func (bl *backlog) unfetch(in *incoming) {
-	if in.content.Ready() && !in.underWay() {
+	if in.content.Ready() && !in.inProgress() {
 		bl.discardContent(in)
 	}
 }

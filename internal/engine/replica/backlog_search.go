@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"resonate/internal/engine/peers/blockserver"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -21,8 +21,8 @@ import (
 
 // searchState is the loop's state of these searches.
 type searchState struct {
-	searched map[searchedFor]blockserver.Place // the files that this node has found for its peers
-	lost     *copies.LostList
+	searched map[searchedFor]blockserver.Location // the files that this node has found for its peers
+	lost     *replication.LostList
 	previous previousVersions
 	contents contentCounts
 	missed   map[merkle.Hash]bool // the contents of unavailableFiles
@@ -44,7 +44,7 @@ func (bl *backlog) mayBeNameOnly(in *incoming) bool {
 	if len(in.from) == 0 {
 		return bl.o.Lazy || bl.at(in.path).held.why().IsReverted()
 	}
-	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !bl.lazy[p.ID] && !bl.copies.LeavesOut(p) })
+	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !bl.lazy[p.ID] && !bl.replication.LeavesOut(p) })
 }
 
 // needsSearch reports whether the content of a version is searched for, after a fetch has failed.
@@ -102,7 +102,7 @@ var errChanging = errors.New("the file is being changed")
 
 // findContent returns a file that has a content and may be sent. Else it returns syncproto.ErrGone, or errChanging.
 // hint is the path at which a peer expects it.
-func (bl *backlog) findContent(hint string, content merkle.Hash, size int64) (none blockserver.Place, err error) {
+func (bl *backlog) findContent(hint string, content merkle.Hash, size int64) (none blockserver.Location, err error) {
 	err = syncproto.ErrGone
 	if !bl.catalog.Scanned() {
 		err = errChanging
@@ -116,7 +116,7 @@ func (bl *backlog) findContent(hint string, content merkle.Hash, size int64) (no
 		case bl.at(path).is(unpublished):
 			err = errChanging
 		case here:
-			return blockserver.Place{File: at, Path: path}, nil
+			return blockserver.Location{File: at, Path: path}, nil
 		}
 	}
 	for _, h := range bl.paths.holds() {

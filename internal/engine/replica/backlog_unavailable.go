@@ -4,17 +4,18 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
 
 // unavailableFiles are the reported versions for which no peer is asked any more. All have searched in vain, and each
-// announces the file if it gets it (package copies). That, a new session, and what this file notices end their pause.
+// announces the file if it gets it (package replication). That, a new session, and what this file notices end their
+// pause.
 type unavailableFiles struct {
 	bl      *backlog
 	paused  map[*incoming]bool
-	members int                    // how many there were at the last call of tend
+	members int                    // how many there were at the last call of retryFound
 	polled  map[merkle.NodeID]bool // the peers that do not announce a file when they get it: those before release 8
 }
 
@@ -51,7 +52,7 @@ func (u *unavailableFiles) announced(in *incoming, by []*peer) {
 
 // sources returns the peers that are worth asking again for a version: they may have its content, or get it without
 // announcing it. One that has sought the file here waits for the same version, and announces its arrival.
-func (u *unavailableFiles) sources(in *incoming, found copies.Sources) []*peer {
+func (u *unavailableFiles) sources(in *incoming, found replication.Sources) []*peer {
 	bl, list := u.bl, slices.Concat(found.Serving, found.Lazy)
 	for id, p := range bl.peers {
 		differs := in.own && slices.Contains(found.Differing, p) && !slices.Contains(bl.at(in.path).seekers, p)
@@ -63,13 +64,13 @@ func (u *unavailableFiles) sources(in *incoming, found copies.Sources) []*peer {
 }
 
 // pause stops asking for a version, if the peers' answers allow that.
-func (u *unavailableFiles) pause(in *incoming, found copies.Sources) {
+func (u *unavailableFiles) pause(in *incoming, found replication.Sources) {
 	if !in.awaitsSource() || !in.obstacle.until.After(time.Now()) || in.want.Local != "" {
 		return
 	}
 	bl, sources := u.bl, u.sources(in, found)
 	if in.own && bl.at(in.path).is(sought) {
-		bl.copies.NoteAttempt(in.path, in.theirs.Content, sources)
+		bl.replication.NoteAttempt(in.path, in.theirs.Content, sources)
 	}
 	endsOtherwise := in.givenUp || bl.hasNoSource(in) || len(bl.at(in.path).incoming) > 1 || bl.at(in.path).is(demanded|onHold)
 	if !in.reported || len(sources) > 0 || endsOtherwise {
@@ -82,8 +83,9 @@ func (u *unavailableFiles) pause(in *incoming, found copies.Sources) {
 	in.obstacle.until = time.Now().Add(unavailableTime)
 }
 
-// tend tries a version again when its content has turned up in the folder, or its path or the members have changed.
-func (u *unavailableFiles) tend() {
+// retryFound tries a version again when its content has turned up in the folder, or its path or the members have
+// changed.
+func (u *unavailableFiles) retryFound() {
 	bl := u.bl
 	for _, content := range bl.search.found {
 		for path := range bl.fetcher.Paths(content) {

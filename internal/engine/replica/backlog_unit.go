@@ -111,7 +111,7 @@ func (v unitVersion) stays() bool {
 // provableBy reports whether a peer can be asked for the version's proof. Data is dropped if its peer seems to have the
 // same tree. That peer sends a new root only when the versions that waited for the data are dropped too.
 func (v unitVersion) provableBy(p *peer) bool {
-	lostData := v.in.order.Doubted() && p.NeedsComparison() && p.Root == v.bl.tree.Root().State
+	lostData := v.in.order.Invalidated() && p.NeedsComparison() && p.Root == v.bl.tree.Root().State
 	return v.bl.peers[p.ID] == p && !lostData
 }
 
@@ -134,7 +134,7 @@ func (v unitVersion) amend(t *reconcile.Incoming) {
 		}
 		in = first.in
 		reported := bl.at(in.path).is(troubled | onHold)
-		t.After, t.Failed, t.Reported = in.path, t.Failed || reported || in.missed() && !in.underWay(), t.Reported || reported
+		t.After, t.Failed, t.Reported = in.path, t.Failed || reported || in.missed() && !in.inProgress(), t.Reported || reported
 	}
 }
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"resonate/internal/engine/peers/copies"
 	"resonate/internal/engine/peers/fetcher"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -39,13 +39,13 @@ func (w *withheldFiles) inquire() {
 	bl, peers := w.bl, w.askable()
 	versions := slices.Collect(maps.Keys(w.due))
 	clear(w.due)
-	files, announced := make([]copies.File, len(versions)), make([]int, len(versions))
+	files, announced := make([]replication.File, len(versions)), make([]int, len(versions))
 	for i, in := range versions {
-		files[i], announced[i] = copies.File{Path: in.path, Entry: in.theirs}, len(in.from)+len(in.holders)
+		files[i], announced[i] = replication.File{Path: in.path, Entry: in.theirs}, len(in.from)+len(in.holders)
 	}
 	w.asking = true
 	bl.loop.Go(func() {
-		sources, err := bl.copies.FindSources(bl.ctx, peers, files)
+		sources, err := bl.replication.FindSources(bl.ctx, peers, files)
 		bl.loop.Post(func() {
 			if w.asking = false; err != nil || !slices.Equal(peers, w.askable()) {
 				return // the next failure asks again
@@ -69,7 +69,7 @@ func (w *withheldFiles) askable() (peers []*peer) {
 }
 
 // decide continues with a version about which all peers have answered.
-func (w *withheldFiles) decide(in *incoming, found copies.Sources) {
+func (w *withheldFiles) decide(in *incoming, found replication.Sources) {
 	bl := w.bl
 	for _, p := range found.Serving {
 		w.addHolder(in, p)

@@ -35,7 +35,7 @@ const (
 // workIndexes maps kinds of work to the fact by which their paths are found.
 var workIndexes = [...]struct {
 	work reconcile.Work
-	fact fact
+	fact pathFlag
 }{
 	{reconcile.Hashing, mustScan}, {reconcile.Hashing, beingRead}, {reconcile.AwaitingReread, unsteady},
 	{arriving | reconcile.Expected, inbound},

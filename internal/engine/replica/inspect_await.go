@@ -8,7 +8,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/mount/mountlock"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/synccheck"
 	"resonate/internal/engine/safety/reread"
 	"resonate/internal/engine/state/catalog"
@@ -46,13 +46,13 @@ type waiter struct {
 
 	// Only for stageDelivered.
 	path     string
-	majority *copies.Poll    // if not nil, more than half of the nodes must store the path, instead of the connected peers
-	alone    bool            // it is no failure if no peer is connected that accepts changes
-	oneWay   bool            // the peers are not asked for their changes
-	call     *synccheck.Call // the question to the peers; nil: it is not asked
-	scanned  bool            // the path was compared with the disk
-	asked    time.Time       // when the wait began
-	since    time.Time       // when all its changes were published here; zero: not yet
+	majority *replication.Poll // if not nil, more than half of the nodes must store the path, instead of the connected peers
+	alone    bool              // it is no failure if no peer is connected that accepts changes
+	oneWay   bool              // the peers are not asked for their changes
+	call     *synccheck.Call   // the question to the peers; nil: it is not asked
+	scanned  bool              // the path was compared with the disk
+	asked    time.Time         // when the wait began
+	since    time.Time         // when all its changes were published here; zero: not yet
 }
 
 func (w *waiter) needsUnfinished() bool { return w.sends || w.upTo == stageRead }
@@ -101,9 +101,9 @@ func (ip *inspector) awaitWith(ctx context.Context, w *waiter) error {
 }
 
 // flushEvents gives the loop the events so far, for a wait that must go on whatever programs do. Files that are being
-// written delay it by at most writerPatience.
+// written delay it by at most writerTimeout.
 func (ip *inspector) flushEvents(ctx context.Context) {
-	flushing, cancel := context.WithTimeout(ctx, writerPatience)
+	flushing, cancel := context.WithTimeout(ctx, writerTimeout)
 	defer cancel()
 	if ip.events.Flush(flushing) != nil {
 		_ = ip.events.Sync(ctx) // on a full disk both fail, and the events still arrive
@@ -127,7 +127,7 @@ func (ip *inspector) missingFor(w *waiter) error {
 		ip.scanner.unfinished.sendFor(w)
 	}
 	if w.needsUnfinished() || w.upTo == stagePublished && w.covers != nil {
-		ip.scanner.unfinished.hurryDeletions(w)
+		ip.scanner.unfinished.prioritizeDeletions(w)
 	}
 	switch {
 	case w.upTo == stageRead && ip.reads(w.covers):

@@ -35,7 +35,7 @@ func TestAwaitOwnChangesReadsQueuedEvents(t *testing.T) {
 	n := startNode(t, "n", nil)
 	for name := range strings.FieldsSeq("a b c d e f g h") {
 		n.write(name, name)
-		if err := n.replica().AwaitOwnChanges(t.Context(), patience); err != nil || n.entry(name) == nil {
+		if err := n.replica().AwaitOwnChanges(t.Context(), maxWait); err != nil || n.entry(name) == nil {
 			t.Fatalf("%s: got %v and no entry, want the file that was written before the call", name, err)
 		}
 	}
@@ -45,7 +45,7 @@ func TestOnlyFsyncIgnoresTheFirstScan(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
 	r := n.replica()
-	if err := n.wait("", patience); err != nil {
+	if err := n.wait("", maxWait); err != nil {
 		t.Fatal(err)
 	}
 	n.inLoop(func(r *Replica) { r.catalog.SetScanned(false) })
@@ -54,10 +54,10 @@ func TestOnlyFsyncIgnoresTheFirstScan(t *testing.T) {
 	if err := r.AwaitPublished(short, wholeFolder); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("AwaitPublished: got %v, want a time-out", err)
 	}
-	long, cancel := context.WithTimeout(t.Context(), patience)
+	long, cancel := context.WithTimeout(t.Context(), maxWait)
 	defer cancel()
-	if err := errors.Join(r.AwaitReach(long, []string{"f"}, ReachPeer), long.Err()); err != nil {
-		t.Errorf("AwaitReach: got %v, want no wait", err)
+	if err := errors.Join(r.AwaitSyncLevel(long, []string{"f"}, ReachPeer), long.Err()); err != nil {
+		t.Errorf("AwaitSyncLevel: got %v, want no wait", err)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestIndexDoesNotClearTheProblemOfTheHistory(t *testing.T) {
 func TestWaitAheadOfTheFirstScanNeedsNoSecond(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
-	if err := n.wait("", patience); err != nil {
+	if err := n.wait("", maxWait); err != nil {
 		t.Fatal(err)
 	}
 	for listed, want := range map[int64]bool{0: true, 1: false} {

@@ -25,7 +25,7 @@ func (n *node) isBlocked(cause string) {
 func (n *node) isFree() {
 	n.t.Helper()
 	until(n.t, n.name+" is in sync", func() bool { return n.status().State == "in sync" })
-	if err := n.wait("", patience); err != nil {
+	if err := n.wait("", maxWait); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -38,7 +38,7 @@ func TestRuleFileTooLongBlocks(t *testing.T) {
 	connect(a, b)
 	a.isBlocked("longer than 1 MiB")
 	a.waitsInVain("d/f", "longer than 1 MiB")
-	if err := a.wait("g", patience); err != nil {
+	if err := a.wait("g", maxWait); err != nil {
 		t.Errorf("wait for a path that the rule file is not about: %v", err)
 	}
 	a.write("d/"+ignore.Name, "*.o\n")

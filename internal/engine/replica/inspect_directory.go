@@ -18,7 +18,7 @@ func (ip *inspector) unsettled(res *resolver, report func(string, control.PathSt
 	for path := range conflicts.Paths(res) {
 		report(path, control.PathConflict)
 	}
-	for _, f := range []fact{troubled, partlyRefused, onHold} {
+	for _, f := range []pathFlag{troubled, partlyRefused, onHold} {
 		for path := range ip.paths.with(f) {
 			report(path, control.PathProblem)
 		}

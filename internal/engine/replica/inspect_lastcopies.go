@@ -33,11 +33,11 @@ func (ip *inspector) LastCopies(ctx context.Context, node merkle.NodeID) (last c
 			paths := ip.unsentPaths()
 			last.Unsent, last.UnsentPaths = len(paths), paths[:min(len(paths), maxUnsentPaths)]
 		} else if p := ip.peers[node]; p != nil {
-			last.Unsent = ip.copies.UnsentAt(p) + ip.toReceive(p).Files
+			last.Unsent = ip.replication.UnsentAt(p) + ip.toReceive(p).Files
 			silent = p.Silence.Absent(time.Now())
 		}
 	})
-	sole, askErr := ip.copies.OnlyAt(ctx, node)
+	sole, askErr := ip.replication.OnlyAt(ctx, node)
 	last.Files, last.Bytes, last.Places = sole.Files, sole.Bytes, sole.Places
 	last.Presumed, last.Unasked = hasFolder && (sole.Presumed || silent), sole.Unasked
 	return last, errors.Join(err, askErr)

@@ -92,14 +92,14 @@ func (ip *inspector) copyState(ctx context.Context, s *dryscan.Scan) (err error)
 		}
 	}
 	return ip.loop.Do(ctx, func() {
-		for _, f := range []fact{onHold, leftBehind} { // these may have no entry
+		for _, f := range []pathFlag{onHold, keptNonEmpty} { // these may have no entry
 			for path := range ip.paths.with(f) {
 				load(path, nil)
 			}
 		}
 		meta := ip.meta(false)
 		meta.Reserved = ip.catalog.Stamps.Last()
-		s.Resume(*meta, ip.lineage.Clone(), ip.tick)
+		s.Resume(*meta, ip.lostVersions.Clone(), ip.tick)
 		if ip.pause.On() {
 			s.Note("the folder is paused; the list shows what would be synced after resonate resume")
 		}

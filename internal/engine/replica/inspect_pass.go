@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/merkle"
@@ -26,9 +26,9 @@ func (ip *inspector) AwaitBases(ctx context.Context) error { return ip.bases.Awa
 func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
 	undelivered := ip.deliverRepairs(ctx, id, since)
 	if ip.o.OnePass {
-		ip.keeper.AwaitTrim(ctx)
+		ip.pruner.AwaitTrim(ctx)
 	}
-	census, err := ip.copies.Census(ctx)
+	census, err := ip.replication.Census(ctx)
 	if err != nil {
 		return side, err
 	}
@@ -94,9 +94,9 @@ func (ip *inspector) notApplied(ctx context.Context, id string) (list []control.
 		return nil, 0, nil
 	}
 	p, err := loop.Call(ctx, ip.loop, func() (*peer, error) { return ip.peers[node], nil })
-	var untaken []copies.Untaken
+	var untaken []replication.UnappliedChange
 	if p != nil {
-		untaken, more, err = ip.copies.Untaken(ctx, p)
+		untaken, more, err = ip.replication.Untaken(ctx, p)
 	}
 	for _, u := range untaken {
 		cause := changeWord(u.Here, u.There) + " by the peer, and this node is send-only"

@@ -9,8 +9,8 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/inspect/report"
-	"resonate/internal/engine/peers/copies"
 	"resonate/internal/engine/peers/progress"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/safety/reread"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
@@ -27,7 +27,7 @@ const fullCopyTime = 500 * time.Millisecond
 
 // Status implements control.Daemon.
 func (ip *inspector) Status(ctx context.Context) (s control.Status, err error) {
-	defer func() { s.History = ip.keeper.Size() }()
+	defer func() { s.History = ip.pruner.Size() }()
 	s, settled, err := ip.statusNow(ctx)
 	if err != nil || settled {
 		return s, err
@@ -58,8 +58,8 @@ func (ip *inspector) OnlyHere(ctx context.Context) (control.OnlyHere, error) {
 func (ip *inspector) Ping(ctx context.Context) error { return ip.loop.DoFirst(ctx, func() {}) }
 
 func (ip *inspector) hasFullCopy(ctx context.Context, p *peer) (full, answered bool) {
-	v := ip.copies.Check(ctx, []*peer{p}, "")[0]
-	return v.Has == copies.Yes, v.Has != copies.Unknown
+	v := ip.replication.Check(ctx, []*peer{p}, "")[0]
+	return v.Has == replication.Yes, v.Has != replication.Unknown
 }
 
 // statusNow returns the status, and whether it lacks no answer of a peer.
@@ -83,17 +83,17 @@ func (ip *inspector) statusNow(ctx context.Context) (s control.Status, settled b
 }
 
 func (ip *inspector) status(s *control.Status) {
-	s.Locks, s.Paused, s.Held, s.Recovered = ip.permits.Warning(), ip.pause.Status(), ip.approvals.heldList(), ip.lineage.Notices()
+	s.Locks, s.Paused, s.Held, s.Recovered = ip.publishLocks.Warning(), ip.pause.Status(), ip.approvals.heldList(), ip.lostVersions.Notices()
 	s.Progress, s.Transfers = ip.progress()
 	s.OnDemand = ip.lazyFiles.onDemand()
-	s.NotStored = ip.copies.NotStored(s.Progress != nil || ip.catalog.DirtyCount() > muchWork)
+	s.NotStored = ip.replication.NotStored(s.Progress != nil || ip.catalog.DirtyCount() > muchWork)
 	s.Refused = ip.paths.count(partlyRefused)
 	s.Problems = make([]control.Problem, 0, ip.paths.count(troubled)+s.Refused)
 	for _, path := range ip.paths.sorted(troubled) {
 		s.Problems = ip.problems.Append(s.Problems, path)
 	}
-	for _, dir := range ip.paths.sorted(leftBehind) {
-		if !ip.at(dir).is(troubled) && !ip.at(dirOf(dir)).is(leftBehind) {
+	for _, dir := range ip.paths.sorted(keptNonEmpty) {
+		if !ip.at(dir).is(troubled) && !ip.at(dirOf(dir)).is(keptNonEmpty) {
 			s.Notes = append(s.Notes, control.Problem{Path: dir, Cause: report.LeftBehindCause, Since: s.Started})
 		}
 	}
@@ -106,15 +106,15 @@ func (ip *inspector) status(s *control.Status) {
 	for _, path := range ip.paths.sorted(partlyRefused) {
 		s.Problems = append(s.Problems, *ip.at(path).refusal)
 	}
-	ip.syncCheck.Tend(time.Now()) // after a sleep, this may come before the first turn
-	atPeers := ip.copies.InUseAtPeers()
+	ip.syncCheck.DetectSleep(time.Now()) // after a sleep, this may come before the first turn
+	atPeers := ip.replication.InUseAtPeers()
 	s.Problems = append(s.Problems, atPeers...)
 	watching := ip.watcher.Status()
 	watching.Delayed += len(ip.scanner.unfinished.Waiting())
 	ip.reporter.Complete(s, report.Work{
 		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
 		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.sent.Busy() || ip.backlog.busy(flowing|comparing|reconcile.Unpacking), Withheld: ip.backlog.busy(reconcile.Withheld),
-		Checking: ip.syncCheck.Checking, Woke: ip.syncCheck.Woke(), AddReports: ip.copies.AddShortfalls, StoresTree: ip.copies.StoresTree,
+		Checking: ip.syncCheck.Checking, Woke: ip.syncCheck.Woke(), AddReports: ip.replication.AddShortfalls, StoresTree: ip.replication.StoresTree,
 		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
 		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
 		Local:   ip.localChanges(),
@@ -216,11 +216,11 @@ func (ip *inspector) arrived() (p progress.Partial) {
 			switch {
 			case in.content.Ready():
 				p.Add(in.theirs.Size, in.theirs.Size)
-			case in.underWay() && in.want.Job().IsLong():
+			case in.inProgress() && in.want.Job().IsLong():
 				p.AddJob(in.path, in.theirs.Size, in.want.Job())
-			case in.underWay() && in.bundle != nil:
+			case in.inProgress() && in.bundle != nil:
 				p.AddBundle(in.path, in.bundle.files)
-			case in.underWay() && in.theirs.Kind == merkle.File:
+			case in.inProgress() && in.theirs.Kind == merkle.File:
 				p.Fetching.Add(control.Transfer{Path: in.path, Size: in.theirs.Size})
 			}
 		}
@@ -253,10 +253,10 @@ func (ip *inspector) Why(ctx context.Context, q control.WhyQuery) (w control.Why
 	if err != nil || q.Local {
 		return w, err
 	}
-	if v := ip.copies.CheckSelf(ctx, q.Path); v.Has == copies.No {
+	if v := ip.replication.CheckSelf(ctx, q.Path); v.Has == replication.No {
 		w.NotStored = v.Cause
 	}
-	for i, v := range ip.copies.Check(ctx, ask, q.Path) {
+	for i, v := range ip.replication.Check(ctx, ask, q.Path) {
 		at := slices.IndexFunc(w.Peers, func(h control.PeerHas) bool { return h.ID == ask[i].ID.String() })
 		w.Peers[at].Has, w.Peers[at].Cause = v.Has, v.Cause
 	}
@@ -282,7 +282,7 @@ func (ip *inspector) stateAt(path string) *report.PathState {
 		s.Held = &item
 	}
 	add := func(in *incoming, waits string) {
-		s.Incoming = append(s.Incoming, report.Incoming{Entry: in.theirs, From: in.from, Since: in.came, Waits: waits})
+		s.Incoming = append(s.Incoming, report.Incoming{Entry: in.theirs, From: in.from, Since: in.receivedAt, Waits: waits})
 	}
 	if in := ip.paths.carrier(path); in != nil {
 		add(in.bundle.version(path), "it arrives with its directory")

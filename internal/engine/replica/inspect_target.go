@@ -58,7 +58,7 @@ func (t *passTarget) isAnnounced() bool {
 
 func (t *passTarget) check(fix bool) (a control.Arrivals) {
 	ip := t.ip
-	if p := ip.peers[t.peer]; p != nil && ip.copies.LeftOutAt(p) != nil {
+	if p := ip.peers[t.peer]; p != nil && ip.replication.LeftOutAt(p) != nil {
 		a.Unconcerned = ip.needsUser(p, "") == nil
 	}
 	if ip.peers[t.peer] != t.asked { // what the last session had announced is dropped
@@ -80,7 +80,7 @@ func (t *passTarget) check(fix bool) (a control.Arrivals) {
 	first := ""
 	for path, p := range t.paths {
 		if p.replaced < maxReplaced && !ip.at(path).is(troubled) {
-			a.Left, a.Fetching = a.Left+1, a.Fetching || p.current.underWay()
+			a.Left, a.Fetching = a.Left+1, a.Fetching || p.current.inProgress()
 		} else if first == "" || path < first {
 			first = path
 		}
@@ -116,6 +116,6 @@ func (t *passTarget) update() {
 			}
 			p.current, p.tried = in, false
 		}
-		p.tried = p.tried || in.underWay()
+		p.tried = p.tried || in.inProgress()
 	}
 }

@@ -63,7 +63,7 @@ func (n *node) wantWhy(p, state, cause string, known bool) control.Why {
 	return w
 }
 
-func TestWhyOfWhatIsAgreed(t *testing.T) {
+func TestWhyOfSyncedFiles(t *testing.T) {
 	a, b := startNode(t, "a", tree{"d/f": "one", "l": "-> d"}.storable()), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"d/f": "one", "l": "-> d"}.storable(), a, b)

@@ -45,7 +45,7 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hasStore := ip.o.Store != nil && ip.o.Store() != nil // which may be the only other member
-	return ip.wait(ctx, &waiter{path: path, sends: true, majority: ip.copies.Poll(asking, path), alone: hasStore})
+	return ip.wait(ctx, &waiter{path: path, sends: true, majority: ip.replication.Poll(asking, path), alone: hasStore})
 }
 
 // SendDelayed sends the files that pause, and the new ones that wait for a rule file, to the connected peers, as before
@@ -54,7 +54,7 @@ func (ip *inspector) SendDelayed(ctx context.Context) error {
 	pausing := len(ip.events.Pausing()) > 0
 	_ = ip.events.Sync(ctx) // if it fails, the next start sends what was not seen
 	delayed, err := loop.Call(ctx, ip.loop, func() (bool, error) {
-		return ip.unpacking.Hurry("", time.Now()), nil
+		return ip.unpacking.Prioritize("", time.Now()), nil
 	})
 	if err != nil || !delayed && !pausing {
 		return err
@@ -107,7 +107,7 @@ func (ip *inspector) unsettledFor(w *waiter) error {
 	if !w.scanned && ip.scanner.scanIsDue() {
 		return errComparing
 	}
-	ip.unpacking.Hurry(w.path, time.Now())
+	ip.unpacking.Prioritize(w.path, time.Now())
 	switch {
 	case w.path == "" && ip.reread.Len(reread.Boot) > 0:
 		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", ip.reread.Len(reread.Boot))
@@ -167,10 +167,10 @@ func (ip *inspector) undelivered(w *waiter) error {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
 	if w.majority != nil {
-		return ip.copies.LackingCopies(w.path, w.since, w.lacks)
+		return ip.replication.LackingCopies(w.path, w.since, w.lacks)
 	}
-	err := ip.copies.Lacking(w.path, w.since)
-	for _, p := range ip.copies.InUseAtPeers() {
+	err := ip.replication.Lacking(w.path, w.since)
+	for _, p := range ip.replication.InUseAtPeers() {
 		if err != nil && w.covers(p.Path) {
 			return fmt.Errorf("%w: %s: %s", err, p.Path, p.Cause)
 		}

@@ -23,8 +23,8 @@ func (h syncCheckHost) Send(to *peer, m syncproto.Message) { h.ip.sessions.Send(
 
 func (h syncCheckHost) NewBarrierID() uint64 { return h.ip.barriers.NewID() }
 
-// writerPatience is how long a peer's wait is delayed by files that programs are writing here.
-const writerPatience = 500 * time.Millisecond
+// writerTimeout is how long a peer's wait is delayed by files that programs are writing here.
+const writerTimeout = 500 * time.Millisecond
 
 // AwaitTaken leaves out the changes that wait for a command, or for the holder of a lock: that may be the peer's user.
 func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
@@ -41,7 +41,7 @@ func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) err
 			w.why = errors.New("the connection is lost")
 			return true
 		}
-		if leftOut := ip.copies.LeftOutAt(p); leftOut != nil {
+		if leftOut := ip.replication.LeftOutAt(p); leftOut != nil {
 			w.covers = func(at string) bool { return folder.Below(path)(at) && !leftOut(at) }
 		}
 		if w.why = ip.needsUser(p, path); w.why != nil {
@@ -66,7 +66,7 @@ func (h syncCheckHost) unappliedRules(w *waiter, p *peer) error {
 // needsUser returns what keeps the paths at and below at from being in sync with p until a user acts here, in words for
 // that peer. What it leaves out does not count.
 func (ip *inspector) needsUser(p *peer, at string) error {
-	leftOut, below := ip.copies.LeftOutAt(p), folder.Below(at)
+	leftOut, below := ip.replication.LeftOutAt(p), folder.Below(at)
 	counts := func(path string) bool { return leftOut == nil || !leftOut(path) }
 	if err := ip.firstBlocked(func(path string) bool { return ip.blocksSync(path, at) && counts(path) }); err != nil {
 		return fmt.Errorf("sync is blocked there: %w", err)
@@ -82,7 +82,7 @@ func (ip *inspector) needsUser(p *peer, at string) error {
 
 // isLocking reports whether a covered change waits for a lock that nobody is known to keep, as when the peer has slept.
 func (h syncCheckHost) isLocking(w *waiter) bool {
-	locks := h.ip.permits
+	locks := h.ip.publishLocks
 	for p := range h.ip.backlog.pending(reconcile.Withheld, w.covers) {
 		if locks.Awaited(p.path) != 0 && !locks.AwaitsHolder(p.path) && !locks.IsParked(p.path) {
 			return true
@@ -108,7 +108,7 @@ func (h syncCheckHost) untaken(w *waiter, p *peer) error {
 		ip.sessions.FlushHeld(p)
 		ip.sessions.Pump(p)
 	}
-	if !ip.copies.Has(p, w.path, w.since) {
+	if !ip.replication.Has(p, w.path, w.since) {
 		return errors.New("it is still sending its changes")
 	}
 	return nil

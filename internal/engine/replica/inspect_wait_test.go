@@ -33,13 +33,13 @@ func TestWaitAlone(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", tree{"f": "f"})
 	n.start()
-	if err := n.wait("", patience); err != nil { // at once after the start, too
+	if err := n.wait("", maxWait); err != nil { // at once after the start, too
 		t.Errorf("wait of a lone node: %v", err)
 	}
 	if err := n.end(); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.wait("", patience); !errors.Is(err, ErrStopped) {
+	if err := n.wait("", maxWait); !errors.Is(err, ErrStopped) {
 		t.Errorf("wait of an ended node: got %v, want ErrStopped", err)
 	}
 }

@@ -18,8 +18,8 @@ var errElsewhere = errors.New("its content is only on machines that are unreacha
 // errWithheld is what it returns if those that have it ignore it.
 var errWithheld = errors.New("the machines that have it ignore it")
 
-// peerPatience is how long a program waits for a peer with the file to connect.
-const peerPatience = 2 * time.Second
+// peerTimeout is how long a program waits for a peer with the file to connect.
+const peerTimeout = 2 * time.Second
 
 // Fetch returns when the synced content of a path is on this disk, or can no longer be fetched.
 func (lz *lazyFiles) Fetch(ctx context.Context, path string) error {
@@ -55,9 +55,9 @@ func (lz *lazyFiles) awaitContent(ctx context.Context, path string, ahead int) e
 	}
 }
 
-// tendDemands starts and ends the downloads that programs wait for.
-func (lz *lazyFiles) tendDemands(now time.Time) {
-	lz.mountView.tendPrevious()
+// updateDownloads starts and ends the downloads that programs wait for.
+func (lz *lazyFiles) updateDownloads(now time.Time) {
+	lz.mountView.expirePreviousVersions()
 	started := false
 	for path, p := range lz.paths.with(demanded) {
 		d, queue := p.demand, p.incoming
@@ -80,14 +80,14 @@ func (lz *lazyFiles) tendDemands(now time.Time) {
 			lz.mountView.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
 		case lz.backlog.staysLost(p.first()) && queue[0].own:
 			lz.mountView.endDemand(path, lz.backlog.lostError(queue[0]))
-		case offline && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToReport:
+		case offline && now.Sub(d.since) >= peerTimeout, len(queue) > 0 && queue[0].tries > triesToReport:
 			has := lz.holders(path)
 			if d.users > 0 {
 				lz.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "may_have", has)
 			}
 			lz.mountView.endDemand(path, fmt.Errorf("%s: %w: %s", path, errElsewhere, has))
 		case offline:
-			lz.loop.WakeIn(peerPatience - now.Sub(d.since))
+			lz.loop.WakeIn(peerTimeout - now.Sub(d.since))
 		case len(queue) > 0 && !queue[0].own && lz.backlog.fromAbsent(queue[0], now):
 			lz.backlog.putAhead(lz.backlog.syncedVersion(path))
 		case len(queue) == 0:
@@ -95,13 +95,13 @@ func (lz *lazyFiles) tendDemands(now time.Time) {
 			started = started || lz.at(path).is(inbound)
 			fallthrough
 		default:
-			lz.backlog.hurryAt(path)
+			lz.backlog.prioritizeAt(path)
 		}
 	}
 	if started { // these are requested first
 		lz.loop.WakeIn(0)
 	} else if lz.o.Lazy {
-		lz.tendReadAhead(now)
+		lz.startReadAhead(now)
 	}
 }
 
@@ -112,7 +112,7 @@ func (lz *lazyFiles) isEditedMeanwhile(path string, queue []*incoming) bool {
 		return false
 	}
 	last := queue[len(queue)-1]
-	return !last.own && !last.underWay() && !last.content.Ready() && isLaterEdit(lz.tree.Get(path), last.theirs)
+	return !last.own && !last.inProgress() && !last.content.Ready() && isLaterEdit(lz.tree.Get(path), last.theirs)
 }
 
 // holders names the members that know the synced version of a path, and have not answered that they lack its content.

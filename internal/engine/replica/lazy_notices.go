@@ -48,7 +48,7 @@ func (lz *lazyFiles) waitsForOthers(path string, p *pathState) bool {
 // unannounced yields the notices of the changes that are on their way to p, from this node or through it.
 func (lz *lazyFiles) unannounced(p *peer) iter.Seq[syncproto.Notice] {
 	return func(yield func(syncproto.Notice) bool) {
-		for n := range lz.expected.ToRelay(p) {
+		for n := range lz.closeToOpen.ToRelay(p) {
 			if !lz.at(n.Path).is(unpublished) && !n.In(lz.forwardedTo(p, n.Path)) && !yield(n) {
 				return
 			}
@@ -79,7 +79,7 @@ func (lz *lazyFiles) forwardedTo(p *peer, path string) *merkle.Entry {
 // node's own work. One that waits for a lock has none: the lock's holder would wait for it.
 func (lz *lazyFiles) unpublishedSoon() iter.Seq[syncproto.Notice] {
 	return func(yield func(syncproto.Notice) bool) {
-		if lz.o.Mode == Receive || lz.permits.LastState() == reconcile.LocksCutOff {
+		if lz.o.Mode == Receive || lz.publishLocks.LastState() == reconcile.LocksCutOff {
 			return
 		}
 		for _, p := range lz.paths.with(beingRead) {

@@ -15,13 +15,13 @@ import (
 	"resonate/pkg/timers"
 )
 
-// A Coming is a file that is read while it is being fetched.
-type Coming = partial.Download
+// A PartialFile is a file that is read while it is being fetched.
+type PartialFile = partial.Download
 
 // FetchAhead begins to fetch the synced content of a path, and returns as soon as it can be read. It returns nil if the
-// file is already here, is small, or can no longer be fetched. The caller closes the Coming. Its File is
+// file is already here, is small, or can no longer be fetched. The caller closes the PartialFile. Its File is
 // nil if the file does not fit on the disk or in the cache: ReadAt then reads from the peers.
-func (lz *lazyFiles) FetchAhead(ctx context.Context, path string) (*Coming, error) {
+func (lz *lazyFiles) FetchAhead(ctx context.Context, path string) (*PartialFile, error) {
 	return lz.partialReader(partialHost{lz}).Open(ctx, path)
 }
 
@@ -31,12 +31,12 @@ func (lz *lazyFiles) partialReader(host partial.Host) *partial.Reader {
 
 // Read is Await for a program that only reads. If the transfer takes long, it returns the version as soon as that can
 // be read. The loop then calls placed when it, or an edit of it, is in the folder.
-func (x Expectations) Read(ctx context.Context, path string, placed func(path string)) (*Coming, *Elsewhere, error) {
+func (x Expectations) Read(ctx context.Context, path string, placed func(path string)) (*PartialFile, *Placeholder, error) {
 	lz := x.lz
 	host := &arrivingHost{partialHost: partialHost{lz}}
 	for {
 		var job *transfer.Job
-		err := lz.expected.AwaitOr(ctx, path, func() bool { job = host.readableJob(path); return job != nil })
+		err := lz.closeToOpen.AwaitOr(ctx, path, func() bool { job = host.readableJob(path); return job != nil })
 		if err != nil || job == nil {
 			return nil, nil, err
 		}
@@ -64,9 +64,9 @@ type arrivingHost struct {
 func (h *arrivingHost) readableJob(path string) *transfer.Job {
 	lz, in := h.lz, h.lz.at(path).first()
 	switch {
-	case in == nil || in.want.State() != fetcher.Fetching || !partial.MayJoin(in.want.Job()) || time.Since(in.came) < readAfter:
+	case in == nil || in.want.State() != fetcher.Fetching || !partial.MayJoin(in.want.Job()) || time.Since(in.receivedAt) < readAfter:
 		return nil
-	case !lz.expected.At(path).In(in.theirs), appfiles.Named(path).Kind == appfiles.Git: // its objects come first
+	case !lz.closeToOpen.At(path).In(in.theirs), appfiles.Named(path).Kind == appfiles.Git: // its objects come first
 		return nil
 	case lz.catalog.LastDisk(path).Kind == 0 && !lz.isNotDownloaded(path), len(h.proof.Answered()) > 0:
 		return in.want.Job()
@@ -86,7 +86,7 @@ func (h *arrivingHost) Job(path string, content merkle.Hash) *transfer.Job {
 	if job := h.partialHost.Job(path, content); job.IsLong() && len(h.presentSources(job)) > 0 {
 		return job
 	}
-	h.lz.expected.Touch(path)
+	h.lz.closeToOpen.Touch(path)
 	return nil
 }
 
@@ -134,7 +134,7 @@ func (lz *lazyFiles) fitsDisk(size int64) bool {
 func (lz *lazyFiles) fitsCache(size int64) bool { return lz.o.CacheSize == 0 || size <= lz.o.CacheSize }
 
 func (h partialHost) Job(path string, content merkle.Hash) *transfer.Job {
-	if in := h.lz.at(path).first(); in != nil && in.underWay() && in.theirs.Content == content {
+	if in := h.lz.at(path).first(); in != nil && in.inProgress() && in.theirs.Content == content {
 		return in.want.Job()
 	}
 	return nil

@@ -24,8 +24,8 @@ func (lz *lazyFiles) Used(path string) {
 	}
 }
 
-// tendReadAhead starts the downloads that follow from the last reads.
-func (lz *lazyFiles) tendReadAhead(now time.Time) {
+// startReadAhead starts the downloads that follow from the last reads.
+func (lz *lazyFiles) startReadAhead(now time.Time) {
 	if again := lz.mountView.ahead.Expire(now); again > 0 {
 		lz.loop.WakeIn(again)
 	}

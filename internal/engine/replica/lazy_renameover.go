@@ -18,8 +18,8 @@ import (
 // done in one call of the loop, so a failed rename has changed nothing. A kill in the middle loses no content: at worst
 // a replaced file is already in the history, or a conflict copy or temporary name is left.
 
-// RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source
-// has to be downloaded and renamed on the disk.
+// RenameOver is Rename for a caller with a PathLock. The target may exist. It returns errors.ErrUnsupported if the
+// source has to be downloaded and renamed on the disk.
 func (lz *lazyFiles) RenameOver(ctx context.Context, from, to string) error {
 	return lz.awaitRename(ctx, to, (&renameOver{lz: lz, from: from, to: to}).try)
 }
@@ -64,7 +64,7 @@ func (t *renameOver) try() (bool, error) {
 	if !ok {
 		return false, nil
 	}
-	defer lz.permits.EndUses(locks.uses)
+	defer lz.publishLocks.EndUses(locks.uses)
 	op, err := lz.begin(locks.token)
 	switch {
 	case err != nil:
@@ -225,7 +225,7 @@ func (t *renameOver) exchangeVia() (bool, error) {
 
 // step is a rename that cannot wait.
 func (t *renameOver) step(from, to string) error {
-	t.lz.expected.Update()
+	t.lz.closeToOpen.Update()
 	done, err := t.lz.renameNow(forMount, from, to)
 	if !done && err == nil {
 		return ErrHeld

@@ -92,7 +92,7 @@ func truncated(e *merkle.Entry, size int64) *merkle.Entry {
 // putTruncated puts temp in the place of a file that is not downloaded. It records the synced size and mtime, so that
 // the scan finds an edit. A kill in between leaves neither a deletion nor a new file.
 func (lz *lazyFiles) putTruncated(path, temp string, disk index.Disk) error {
-	defer lz.expected.Update()
+	defer lz.closeToOpen.Update()
 	if err := lz.vacate(path); err != nil {
 		return err
 	}

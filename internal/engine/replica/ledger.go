@@ -19,38 +19,38 @@ import (
 	"resonate/internal/engine/disk/unstorable"
 	"resonate/internal/engine/history"
 	"resonate/internal/engine/lock/doclocks"
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/lock/readonly"
 	"resonate/internal/engine/lock/rollback"
 	"resonate/internal/engine/merge/checkpoint"
 	"resonate/internal/engine/merge/conflicts"
 	"resonate/internal/engine/merge/gitsync"
 	"resonate/internal/engine/merge/mergebase"
-	"resonate/internal/engine/merge/splits"
-	"resonate/internal/engine/mount/expected"
+	"resonate/internal/engine/merge/splitrenames"
+	"resonate/internal/engine/mount/closetoopen"
 	"resonate/internal/engine/mount/mountlock"
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/engine/peers/blockserver"
-	"resonate/internal/engine/peers/copies"
 	"resonate/internal/engine/peers/joining"
 	"resonate/internal/engine/peers/moves"
 	"resonate/internal/engine/peers/pause"
 	"resonate/internal/engine/peers/progress"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/safety/backupguard"
+	"resonate/internal/engine/safety/burstundo"
 	"resonate/internal/engine/safety/capacity"
+	"resonate/internal/engine/safety/ctimecheck"
 	"resonate/internal/engine/safety/firstscan"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/reread"
-	"resonate/internal/engine/safety/takeback"
-	"resonate/internal/engine/safety/undelete"
-	"resonate/internal/engine/safety/witness"
+	"resonate/internal/engine/safety/wipeguard"
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/contents"
 	"resonate/internal/engine/state/hardlinks"
-	"resonate/internal/engine/state/lineage"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/engine/state/problems"
 	"resonate/internal/engine/subset/cache"
 	"resonate/internal/engine/subset/pins"
@@ -104,23 +104,23 @@ type ledger struct {
 	sharedMemory sharedMemoryEntries
 
 	// The disk.
-	folder     *folder.Folder
-	history    *historydir.History
-	root       *safefs.Root
-	nextMarker time.Time // when the marker is checked next
-	watches    markerWatches
-	watcher    *watcher.Watcher // set by watch: only the loop and its workers may use it
-	events     *events.Source   // the watcher, for other goroutines
-	ownWrites  folder.OwnWrites
-	tick       fsclock.Tick // of the clock of the folder's file system
-	metadata   metadata.Rules
-	placer     *placer.Placer
-	flusher    *flush.Flusher // nil: the folder is in memory
-	temps      *tempfiles.Manager
-	room       *diskspace.Ledger
-	unstorable *unstorable.Store
-	keeper     *history.Keeper
-	restorer   *history.Restorer
+	folder       *folder.Folder
+	history      *historydir.History
+	root         *safefs.Root
+	nextMarker   time.Time // when the marker is checked next
+	watches      markerWatches
+	watcher      *watcher.Watcher // set by watch: only the loop and its workers may use it
+	events       *events.Source   // the watcher, for other goroutines
+	ownWrites    folder.OwnWrites
+	tick         fsclock.Tick // of the clock of the folder's file system
+	metadata     metadata.Rules
+	placer       *placer.Placer
+	flusher      *flush.Flusher // nil: the folder is in memory
+	temps        *tempfiles.Manager
+	reservations *diskspace.Reservations
+	unstorable   *unstorable.Store
+	pruner       *history.Pruner
+	restorer     *history.Restorer
 
 	// What belongs on this disk.
 	rules      *folder.Rules
@@ -128,7 +128,7 @@ type ledger struct {
 	withdrawer withdrawer
 	trash      leakguard.Guard
 	unpacking  leakguard.UnpackWaits
-	selection  *selection.Keeper
+	selection  *selection.Manager
 	cache      *cache.Cache
 	pins       *pins.Set
 
@@ -145,47 +145,47 @@ type ledger struct {
 	guard     burstGuard
 	review    firstscan.Review
 	heldUnits hold.Units
-	deletions *undelete.Run
-	sent      *takeback.Worker // of a burst
+	deletions *wipeguard.Run
+	sent      *burstundo.Worker // of a burst
 
 	// After a crash, a failed write or a restored backup.
-	unclean     bool   // after an unclean boot, until the first scan has ended
-	uncleanBoot string // the ID of that boot
-	lineage     *lineage.Lineage
-	reread      reread.Reader
-	doubts      doubting
-	backups     *backupguard.Guard
-	capacity    *capacity.Guard
-	witness     witness.Guard
+	unclean      bool   // after an unclean boot, until the first scan has ended
+	uncleanBoot  string // the ID of that boot
+	lostVersions *lostversions.Tracker
+	reread       reread.Reader
+	rereads      rereadState
+	backups      *backupguard.Guard
+	capacity     *capacity.Guard
+	ctimeCheck   ctimecheck.Guard
 
 	// The peers. The maps belong to sessions.
-	sessions *session.Manager
-	peers    map[merkle.NodeID]*peer
-	members  map[merkle.NodeID]merkle.Vector // what each member says it has seen
-	lazy     map[merkle.NodeID]bool          // the members that fetch files on demand
-	notes    *moves.Keeper
-	newcomer *joining.State
-	barriers *barriers.Set
-	blocks   *blockserver.Server
-	copies   *copies.Tracker
-	expected *expected.Table
-	search   searchState
-	received progress.Incoming // since nothing was last under way
-	pause    pause.Switch
+	sessions    *session.Manager
+	peers       map[merkle.NodeID]*peer
+	members     map[merkle.NodeID]merkle.Vector // what each member says it has seen
+	lazy        map[merkle.NodeID]bool          // the members that fetch files on demand
+	notes       *moves.Manager
+	newcomer    *joining.State
+	barriers    *barriers.Set
+	blocks      *blockserver.Server
+	replication *replication.Tracker
+	closeToOpen *closetoopen.Table
+	search      searchState
+	received    progress.Incoming // since nothing was last under way
+	pause       pause.Switch
 
 	// Locks.
-	locks      *lockservice.Service // nil: no change needs a lock
-	permits    *permits.Manager
-	mountLocks *mountlock.Manager
-	own        doclocks.Own
-	batches    *rollback.Batches
-	rollback   *rollback.Undoer
-	readOnly   *readonly.Protector
+	locks        *lockservice.Service // nil: no change needs a lock
+	publishLocks *publishlock.Manager
+	mountLocks   *mountlock.Manager
+	own          doclocks.LocalLocks
+	batches      *rollback.Batches
+	rollback     *rollback.Undoer
+	readOnly     *readonly.Protector
 
 	// Merges and conflicts.
-	bases       *mergebase.Keeper
+	bases       *mergebase.Manager
 	conflicts   *conflicts.Resolver
-	splits      *splits.List
+	splits      *splitrenames.List
 	git         *gitsync.Guard
 	checkpoints *checkpoint.Tracker
 }

@@ -14,10 +14,10 @@ import (
 //
 // A node that is alone and has no history has no past to keep from anybody. So one that joins a folder restricts none
 // of those that were there before it.
-func (ld *ledger) MemberArrival() members.Arrival {
-	anyVersion := func(control.Kept) error { return fs.ErrExist }
+func (ld *ledger) MemberArrival() members.JoinPoint {
+	anyVersion := func(control.HistoryVersion) error { return fs.ErrExist }
 	if len(ld.Members().List()) == 1 && ld.history.Kept("", anyVersion) == nil {
-		return members.Arrival{}
+		return members.JoinPoint{}
 	}
 	now := time.Now()
 	return members.NewArrival(now, ld.catalog.StampsAfter(merkle.Stamp(now.UnixMicro())))
@@ -27,19 +27,19 @@ func (ld *ledger) MemberArrival() members.Arrival {
 func (ld *ledger) Authors() int { return len(ld.catalog.Seen()) }
 
 // GuestArrival is MemberArrival for a guest.
-func (ld *ledger) GuestArrival() members.Arrival {
+func (ld *ledger) GuestArrival() members.JoinPoint {
 	return members.NewArrival(time.Now(), ld.tree.LastDeletions())
 }
 
 // asker describes a member for package history. Any goroutine may call it.
-func (ld *ledger) asker(p *peer) history.Asker {
+func (ld *ledger) asker(p *peer) history.Requester {
 	set, id := ld.Members(), members.ID(p.ID)
 	arrival, admitted := set.Arrival(id)
 	if !admitted {
 		arrival = members.NewArrival(p.Since, nil)
 	}
 	isOwn := func(node merkle.NodeID) bool { return set.OnOneMachine(id, members.ID(node)) }
-	return history.Asker{Arrival: arrival, IsOwn: isOwn, Self: ld.self}
+	return history.Requester{Arrival: arrival, IsOwn: isOwn, Self: ld.self}
 }
 
 // missedBefore returns the earliest change that may have ended the synced version mine, if this node is catching up and

@@ -27,8 +27,8 @@ func (ld *ledger) hasChanged(w *pathwatch.Watch, path string) bool {
 	return w.Changed(filepath.Join(ld.root.Name(), path))
 }
 
-// tendMarker is checkMarker, unless nothing that it looks at has changed.
-func (ld *ledger) tendMarker() {
+// checkMarkerIfChanged is checkMarker, unless nothing that it looks at has changed.
+func (ld *ledger) checkMarkerIfChanged() {
 	marker, tmp := ld.hasChanged(&ld.watches.marker, folder.MarkerPath), ld.hasChanged(&ld.watches.tmp, folder.TmpDir)
 	if marker || tmp {
 		ld.checkMarker()
@@ -93,4 +93,6 @@ func (ld *ledger) busyWriting(path string) bool {
 func (ld *ledger) ctimesShowWrites() bool { return ld.folder.Volume.StableIDs() && !ld.tick.IsCoarse() }
 
 // uncertain reports whether a failed sync may have lost writes that are not verified yet.
-func (ld *ledger) uncertain() bool { return ld.doubts.unsynced || ld.reread.Len(reread.FailedSync) > 0 }
+func (ld *ledger) uncertain() bool {
+	return ld.rereads.unsynced || ld.reread.Len(reread.FailedSync) > 0
+}

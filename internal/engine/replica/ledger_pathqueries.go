@@ -83,12 +83,12 @@ func (t *pathTable) stagedDirs() (all []*applyGroup) {
 	return all
 }
 
-// comesNow reports whether the incoming version at path arrives by itself. A version that waits for anything else may
+// isInFlight reports whether the incoming version at path arrives by itself. A version that waits for anything else may
 // be waiting for the asker's own lock.
-func (t *pathTable) comesNow(path string) bool {
+func (t *pathTable) isInFlight(path string) bool {
 	p := t.at(path)
 	in := p.first()
-	return in != nil && (in.underWay() || in.packed() || in.want.AwaitsRelay() || p.is(beingRead)) && !p.is(changedHere|onHold|unsteady)
+	return in != nil && (in.inProgress() || in.packed() || in.want.AwaitsRelay() || p.is(beingRead)) && !p.is(changedHere|onHold|unsteady)
 }
 
 // announcedByOthers reports whether path has an incoming version that only peers other than p have announced.

@@ -16,8 +16,8 @@ import (
 // A pathState is the work in progress at a path. Only the methods of pathTable change it: they update the indexes.
 type pathState struct {
 	path     string
-	facts    fact
-	listed   fact        // the facts whose indexes list it
+	facts    pathFlag
+	listed   pathFlag    // the facts whose indexes list it
 	change   *change     // changedHere
 	hashing  *hashState  // beingRead
 	held     *heldChange // onHold
@@ -43,14 +43,14 @@ type pathExtra struct {
 	put         *merkle.Entry       // unansweredPut
 }
 
-// A fact is a flag of a path, or a set of flags.
-type fact uint64
+// A pathFlag is a flag of a path, or a set of flags.
+type pathFlag uint64
 
 const (
 	// Problems that the status shows.
-	troubled      fact = 1 << iota // it cannot be synced
-	partlyRefused                  // this disk cannot store all of it
-	badRules                       // it is a rule file that cannot be used
+	troubled      pathFlag = 1 << iota // it cannot be synced
+	partlyRefused                      // this disk cannot store all of it
+	badRules                           // it is a rule file that cannot be used
 
 	// Marks that other parts leave for the scan.
 	mustScan // it may differ from its record
@@ -79,7 +79,7 @@ const (
 	// Directories.
 	deletePending // a peer has deleted it, but it has live entries
 	deleterAway   // the same, and the node that deleted it is not connected
-	leftBehind    // a peer has deleted it, but it holds files that are not synced
+	keptNonEmpty  // a peer has deleted it, but it holds files that are not synced
 	mtimeDue      // its mtime is set when nothing is in flight
 	mtimeSet      // it was staged with an old mtime
 	noRenames     // nothing can be renamed into it from elsewhere
@@ -102,7 +102,7 @@ const (
 	// Recovery.
 	unansweredPut // an earlier run has put it for a script that got no answer
 
-	factCount = iota
+	flagCount = iota
 )
 
 // unpublished matches a path with a local change that no peer knows yet.
@@ -110,7 +110,7 @@ const unpublished = mustScan | changedHere | beingRead | onHold
 
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
 // directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
-func (ld *ledger) isIdle(path string, except fact) bool {
+func (ld *ledger) isIdle(path string, except pathFlag) bool {
 	return ld.at(path).facts&^except == 0 && !ld.catalog.IsDirty(path) && !ld.readOnly.IsDue(path) && !ld.bases.IsQueued(path) &&
 		!ld.reread.Has(path, reread.Tick|reread.FailedSync)
 }

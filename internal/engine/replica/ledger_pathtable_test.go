@@ -12,11 +12,11 @@ import (
 // TestPathTableIsLikeMaps changes a table and a map for each fact alike, also while it walks the table.
 func TestPathTableIsLikeMaps(t *testing.T) {
 	var table pathTable
-	want := map[fact]map[string]bool{runnable: {}, changedHere: {}, retrying: {}}
+	want := map[pathFlag]map[string]bool{runnable: {}, changedHere: {}, retrying: {}}
 	chance := rand.New(rand.NewPCG(1, 1))
 	flip := func() {
 		path, has := fmt.Sprint(chance.IntN(12)), chance.IntN(3) == 0
-		f := []fact{runnable, changedHere, retrying}[chance.IntN(3)]
+		f := []pathFlag{runnable, changedHere, retrying}[chance.IntN(3)]
 		switch {
 		case f == changedHere && has:
 			table.setChange(path, &change{path: path})

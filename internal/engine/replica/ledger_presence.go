@@ -120,12 +120,12 @@ func isSingleFile(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.Fi
 
 // showsNotDownloaded reports whether the mount shows a synced file at a path whose content is not on this disk.
 func (ld *ledger) showsNotDownloaded(path string) bool {
-	return ld.isNotDownloaded(path) || !ld.expected.Idle() && ld.expected.At(path) != nil && ld.lacksFile(path)
+	return ld.isNotDownloaded(path) || !ld.closeToOpen.Idle() && ld.closeToOpen.At(path) != nil && ld.lacksFile(path)
 }
 
 // lacksOnlyContent reports whether a file is not downloaded, and no later version of it is known.
 func (ld *ledger) lacksOnlyContent(path string) bool {
-	if v := ld.expected.At(path); v != nil && !v.In(ld.tree.Get(path)) {
+	if v := ld.closeToOpen.At(path); v != nil && !v.In(ld.tree.Get(path)) {
 		return false
 	}
 	return ld.showsNotDownloaded(path) && !slices.ContainsFunc(ld.at(path).incoming, func(in *incoming) bool { return !in.own })

@@ -13,7 +13,7 @@ import (
 	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/disk/probe"
 	"resonate/internal/engine/inspect/check"
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/problems"
 	"resonate/internal/folder"
@@ -47,7 +47,7 @@ func (ld *ledger) problem(path, cause, remedy string) {
 		for _, owner := range attemptOwners {
 			ld.problems.Clear(owner, path)
 		}
-		ld.problems.Clear(permits.Owner, path)
+		ld.problems.Clear(publishlock.Owner, path)
 	}
 }
 
@@ -83,8 +83,8 @@ func (ld *ledger) inUse(path string) bool { return ld.problems.Of(openOwner, pat
 func (ld *ledger) reportRefused(path string, d index.Disk) {
 	switch offDisk := catalog.RefusesName(d); {
 	case offDisk && d.Kind == 0:
-		ld.unstorable.Doubt(path) // an earlier run may have found that the disk refuses a name that looks plain
-		return                    // reportUnstorable reports it, with the cause
+		ld.unstorable.Suspect(path) // an earlier run may have found that the disk refuses a name that looks plain
+		return                      // reportUnstorable reports it, with the cause
 	case !offDisk && ld.at(path).is(unstorableName): // it is on disk now, or deleted
 		ld.paths.unmark(path, unstorableName)
 		ld.unstorable.Changed()

@@ -51,7 +51,7 @@ func (ld *ledger) noteRecord(path string) {
 	ld.readOnly.RecordChanged(path)
 	ld.own.RecordChanged(path)
 	ld.checkpoints.Note(path)
-	ld.copies.RecordChanged(path)
+	ld.replication.RecordChanged(path)
 	ld.noteContent(path)
 	ld.worked++
 }
@@ -81,8 +81,10 @@ func (ld *ledger) clearSuspect(path string) {
 	}
 }
 
-// doubtContent makes the next scan read a file whose times hide a change.
-func (ld *ledger) doubtContent(path string) { ld.catalog.EnsureRecord(path).Doubt(catalog.Written) }
+// forceRehash makes the next scan read a file whose times hide a change.
+func (ld *ledger) forceRehash(path string) {
+	ld.catalog.EnsureRecord(path).MarkForReread(catalog.Written)
+}
 
 // rememberList remembers the block list of the synced file at path, which is about to be replaced.
 func (ld *ledger) rememberList(path string) {

@@ -10,11 +10,11 @@ import (
 // A shortcut handles many paths at once, and so skips steps that some features depend on. restrains knows all of these
 // features. Each shortcut names those that it tolerates, so a new one forbids all shortcuts until somebody decides.
 
-// A restraint is a reason to handle paths one by one, or a set of them.
-type restraint uint16
+// An exclusion is a reason to handle paths one by one, or a set of them.
+type exclusion uint16
 
 const (
-	inCommand    restraint = 1 << iota // a command changes the path under a lock
+	inCommand    exclusion = 1 << iota // a command changes the path under a lock
 	undoable                           // a command at or below the path may still be undone
 	fenced                             // the path was changed under a program's lock that is lost
 	heldBelow                          // a change at or below the path is held
@@ -31,36 +31,36 @@ const (
 	recovering = unclean | versionsLost
 )
 
-// A shortcut is the set of restraints that it tolerates.
-type shortcut restraint
+// A fastPath is the set of restraints that it tolerates.
+type fastPath exclusion
 
 // The shortcuts. A move as one operation also decides where a peer's edit goes, so it cannot be switched off.
 const (
-	sendMove         = shortcut(ofThisNode | recovering | lockAwaits | switchedOff)
-	applyTreeOp      = shortcut(ofThisNode | recovering | lockAwaits | inCommand | fenced | switchedOff)
-	bundleMoved      = shortcut(ofThisNode | lockAwaits | heldBelow)
-	moveFromUsedName = shortcut(keepsOwners | foldsNames | lockAwaits | switchedOff)
-	missWhole        = shortcut(keepsOwners | foldsNames)
-	readWhole        = shortcut(ofThisNode | unclean | heldBelow | fenced)
-	publishWhole     = shortcut(ofThisNode&^receiveOnly | recovering | heldBelow | fenced)
-	adoptEqual       = shortcut(ofThisNode&^receiveOnly | heldBelow)
-	stageDir         = shortcut(ofThisNode&^onDemand | recovering | lockAwaits | inCommand | undoable | fenced | heldBelow)
-	groupAside       = shortcut(ofThisNode&^keepsOwners | recovering | lockAwaits | inCommand | heldBelow)
-	groupInPlace     = shortcut(receiveOnly | lockAwaits | heldBelow)
+	sendMove         = fastPath(ofThisNode | recovering | lockAwaits | switchedOff)
+	applyTreeOp      = fastPath(ofThisNode | recovering | lockAwaits | inCommand | fenced | switchedOff)
+	bundleMoved      = fastPath(ofThisNode | lockAwaits | heldBelow)
+	moveFromUsedName = fastPath(keepsOwners | foldsNames | lockAwaits | switchedOff)
+	missWhole        = fastPath(keepsOwners | foldsNames)
+	readWhole        = fastPath(ofThisNode | unclean | heldBelow | fenced)
+	publishWhole     = fastPath(ofThisNode&^receiveOnly | recovering | heldBelow | fenced)
+	adoptEqual       = fastPath(ofThisNode&^receiveOnly | heldBelow)
+	stageDir         = fastPath(ofThisNode&^onDemand | recovering | lockAwaits | inCommand | undoable | fenced | heldBelow)
+	groupAside       = fastPath(ofThisNode&^keepsOwners | recovering | lockAwaits | inCommand | heldBelow)
+	groupInPlace     = fastPath(receiveOnly | lockAwaits | heldBelow)
 )
 
 // allows reports whether nothing forbids a shortcut at some paths.
-func (ld *ledger) allows(s shortcut, paths ...string) bool {
-	for one := restraint(1); one <= switchedOff; one <<= 1 {
-		if restraint(s)&one == 0 && ld.restrains(one, paths) {
+func (ld *ledger) allows(s fastPath, paths ...string) bool {
+	for one := exclusion(1); one <= switchedOff; one <<= 1 {
+		if exclusion(s)&one == 0 && ld.excludes(one, paths) {
 			return false
 		}
 	}
 	return true
 }
 
-// restrains reports whether one restraint applies at any of paths.
-func (ld *ledger) restrains(one restraint, paths []string) bool {
+// excludes reports whether one restraint applies at any of paths.
+func (ld *ledger) excludes(one exclusion, paths []string) bool {
 	switch one {
 	case inCommand:
 		return slices.ContainsFunc(paths, ld.batches.Covers)
@@ -75,7 +75,7 @@ func (ld *ledger) restrains(one restraint, paths []string) bool {
 	case unclean:
 		return ld.unclean
 	case versionsLost:
-		return ld.lineage.Saved() != nil || ld.judgesBackup()
+		return ld.lostVersions.Saved() != nil || ld.judgesBackup()
 	case receiveOnly:
 		return ld.o.Mode == Receive
 	case onDemand:

@@ -57,11 +57,11 @@ func (ld *ledger) meta(clean bool) *index.Meta {
 	}
 	m := &index.Meta{
 		Node: ld.self, Boot: boot, Clean: clean, Reserved: ld.catalog.Stamps.Reserved(),
-		Seen: ld.catalog.Seen(), Horizon: ld.catalog.Horizon(), Written: ld.catalog.Gathered(), Scanned: ld.witness.Scanned,
+		Seen: ld.catalog.Seen(), Horizon: ld.catalog.Horizon(), Written: ld.catalog.Gathered(), Scanned: ld.ctimeCheck.Scanned,
 	}
 	ld.reread.Save(m)
 	ld.metadata.Save(m)
-	ld.lineage.Save(m)
+	ld.lostVersions.Save(m)
 	ld.backups.Save(m)
 	if clean { // no more stamps are issued, so the next run need not skip a minute ahead
 		m.Reserved = ld.catalog.Stamps.Last()

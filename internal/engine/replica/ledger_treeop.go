@@ -23,7 +23,7 @@ type treeOp struct {
 	rescanned bool                // the watcher will ask for a scan of the target, and not report each file
 	noted     bool                // it is a move that leaves a note
 	edited    bool                // an edit of its file is published with it
-	note      *reconcile.Note     // nil: not known yet, and the source is as the mover had it
+	note      *reconcile.MoveNote // nil: not known yet, and the source is as the mover had it
 	carried   []reconcile.NewPath // once it is done: the changes that the mover had not seen, at their old names
 }
 

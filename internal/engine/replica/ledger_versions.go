@@ -2,7 +2,7 @@ package replica
 
 import (
 	"resonate/internal/engine/state/auditlog"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder/audit"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -27,7 +27,7 @@ func (ld *ledger) begin(token merkle.Token) (operation, error) {
 	if err != nil {
 		return operation{}, err
 	}
-	by := ld.lineage.Author(stamp, ld.catalog.Horizon())
+	by := ld.lostVersions.Author(stamp, ld.catalog.Horizon())
 	by.Token = token
 	return operation{ld: ld, by: by}, nil
 }
@@ -42,18 +42,18 @@ func (ld *ledger) beginMove(from string, token merkle.Token) (operation, error) 
 }
 
 // version completes e, which may be nil, with its gaps and its flag Locked. Call it before e is written to an intent.
-func (o operation) version(e *merkle.Entry, from lineage.Source) *merkle.Entry {
+func (o operation) version(e *merkle.Entry, from lostversions.Source) *merkle.Entry {
 	if o.locked && e.Live() {
 		v := e.Version
 		v.Locked = merkle.Locked
 		e = e.WithVersion(v)
 	}
-	return o.ld.lineage.WithGaps(e, o.by, from, o.ld.catalog.Horizon())
+	return o.ld.lostVersions.WithGaps(e, o.by, from, o.ld.catalog.Horizon())
 }
 
 // after is version for an entry that depends only on old, the version that it replaces.
 func (o operation) after(old, e *merkle.Entry) *merkle.Entry {
-	return o.version(e, lineage.Source{Old: old})
+	return o.version(e, lostversions.Source{Old: old})
 }
 
 // deletion returns the version that deletes old.
@@ -61,8 +61,8 @@ func (o operation) deletion(old *merkle.Entry) *merkle.Entry {
 	return o.after(old, reconcile.Publish(old, nil, o.by))
 }
 
-// makeWay is reconcile.MakeWay, with the directory as a version of the operation.
-func (o operation) makeWay(path string, obstacle *merkle.Entry, dir *merkle.Attributes) reconcile.Plan {
+// prepareParents is reconcile.MakeWay, with the directory as a version of the operation.
+func (o operation) prepareParents(path string, obstacle *merkle.Entry, dir *merkle.Attributes) reconcile.Plan {
 	plan := reconcile.MakeWay(path, obstacle, dir, o.by)
 	plan.Entry = o.after(obstacle, plan.Entry)
 	return plan

@@ -4,17 +4,17 @@ import (
 	"maps"
 	"slices"
 
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
 // A withdrawer takes the entries out of the tree that have become ignored before anybody has heard of them: see
-// catalog/unheard.go. While a session is open, each entry counts as heard of, unless a joining node hides it.
+// catalog/unshared.go. While a session is open, each entry counts as heard of, unless a joining node hides it.
 type withdrawer struct {
 	ld    *ledger
-	shown *lineage.SentLimit
+	shown *lostversions.SentLimit
 	due   map[string]bool // the directories whose rules have changed
 	open  bool            // a session has begun since shown was last raised
 
@@ -28,7 +28,7 @@ func (w *withdrawer) load(ld *ledger) {
 	if len(ld.members) > 0 || len(ld.Members().Guests()) > 0 {
 		stamp = ld.catalog.Stamps.Last()
 	}
-	*w = withdrawer{ld: ld, shown: lineage.LoadSentLimit(ld.folder.State, stamp), due: map[string]bool{"": true}}
+	*w = withdrawer{ld: ld, shown: lostversions.LoadSentLimit(ld.folder.State, stamp), due: map[string]bool{"": true}}
 }
 
 // note notes that the rules of a directory have changed.
@@ -63,8 +63,8 @@ func (w *withdrawer) show() error {
 	return w.shown.Raise(w.ld.catalog.Stamps.Last())
 }
 
-// tend withdraws what is due. Each turn calls it, and so does whatever shows the tree.
-func (w *withdrawer) tend() {
+// withdrawDue withdraws what is due. Each turn calls it, and so does whatever shows the tree.
+func (w *withdrawer) withdrawDue() {
 	ld := w.ld
 	defer clear(w.due)
 	for p := range ld.sessions.Receivers() {
@@ -117,7 +117,7 @@ func (w *withdrawer) beforeSession(p *peer) error {
 	if !w.hears(p) {
 		return nil
 	}
-	if w.tend(); w.hides() {
+	if w.withdrawDue(); w.hides() {
 		return nil
 	}
 	return w.show()
@@ -125,13 +125,13 @@ func (w *withdrawer) beforeSession(p *peer) error {
 
 // beforeExport is called before the tree is copied for the store.
 func (w *withdrawer) beforeExport() {
-	w.tend()
+	w.withdrawDue()
 	w.exported, w.outdated = w.ld.catalog.Stamps.Last(), false
 }
 
 // beforeUpload is called before that copy is uploaded. It returns false if the copy has to be made again.
 func (w *withdrawer) beforeUpload() (bool, error) {
-	if w.tend(); w.outdated {
+	if w.withdrawDue(); w.outdated {
 		return false, nil
 	}
 	return true, w.shown.Raise(w.exported)

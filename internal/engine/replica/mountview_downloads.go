@@ -39,7 +39,7 @@ func (mv *mountView) notifyMountOfMove(from, to string, e *merkle.Entry) {
 // followedName returns the name that the change of a path to e waits for, or "". A peer has renamed a file that is open
 // here, and the new name is not downloaded. The open file can only follow to a file on the disk.
 func (mv *mountView) followedName(in *incoming, e *merkle.Entry) string {
-	if !mv.o.Lazy || e == nil || e.Live() || time.Since(in.came) > maxArrival {
+	if !mv.o.Lazy || e == nil || e.Live() || time.Since(in.receivedAt) > maxArrival {
 		return ""
 	}
 	if to := mv.arrivedAs(in.path, e); to != "" && mv.isNotDownloaded(to) && mv.root.InUse(in.path) {

@@ -42,12 +42,12 @@ func (mv *mountView) readsPrevious(path string) bool {
 		return false
 	}
 	mv.search.previous.read[path] = true
-	mv.expected.ReadsOlder(path)
+	mv.closeToOpen.ReadsOlder(path)
 	return true
 }
 
-// tendPrevious tells the mount when a stand-in has ended, so that only its present readers keep it.
-func (mv *mountView) tendPrevious() {
+// expirePreviousVersions tells the mount when a stand-in has ended, so that only its present readers keep it.
+func (mv *mountView) expirePreviousVersions() {
 	maps.DeleteFunc(mv.search.previous.read, func(path string, _ bool) bool {
 		ended := mv.standIn(path) == nil
 		if m := mv.mount(); m != nil && ended {

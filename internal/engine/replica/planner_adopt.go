@@ -11,7 +11,7 @@ func (pl *planner) leader(in *incoming) *peer {
 		dir = dirOf(dir)
 	}
 	i := slices.IndexFunc(in.from, func(p *peer) bool { return p.Leads(dir) })
-	if i < 0 || !in.theirs.Live() || in.underWay() || in.inBatch != nil || !pl.allows(adoptEqual, in.path) {
+	if i < 0 || !in.theirs.Live() || in.inProgress() || in.inBatch != nil || !pl.allows(adoptEqual, in.path) {
 		return nil
 	}
 	return in.from[i]

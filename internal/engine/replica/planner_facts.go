@@ -16,11 +16,11 @@ import (
 
 // examineFor is examine for an incoming version.
 func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
-	p, mine, path := &f.Place, f.Place.Synced, f.Path
+	p, mine, path := &f.LocalState, f.LocalState.Synced, f.Path
 	p.DeletedEverywhere = pl.isObsolete(in, mine)
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!pl.wanted(path) || pl.staysOffDisk(in, mine))
 	p.Fits = in.own && mine != nil && pl.metadata.Matches(pl.catalog.CurrentDisk(path), mine) && !pl.links.MustLeave(path)
-	p.Forked = len(in.from) > 0 && pl.lineage.Forked(mine, in.theirs) && !pl.checkpoints.ClaimsOwnLog(path, mine, in.theirs)
+	p.Forked = len(in.from) > 0 && pl.lostVersions.Forked(mine, in.theirs) && !pl.checkpoints.ClaimsOwnLog(path, mine, in.theirs)
 	p.FromStore, p.LocalWork = pl.isFromStore(in), pl.applier.keepsWork(path)
 	p.AuthorAway = mine.Live() && (pl.isAuthorAway(mine) || pl.isAuthorAway(in.theirs))
 	p.Superseded = pl.notes.Notes.Superseded(path, mine, in.theirs)
@@ -36,7 +36,7 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if p.Ignored = in.withheld || pl.applier.ignoresIncoming(in); p.Ignored {
 		return
 	}
-	p.LostSave = pl.lineage.LostSave(path, mine, in.theirs)
+	p.LostSave = pl.lostVersions.LostSave(path, mine, in.theirs)
 	if from, ok := in.sender(); ok {
 		p.GitUnread, p.GitNeeds = pl.git.Examine(path, in.theirs, from)
 		p.GitNeeds = p.GitNeeds || pl.backlog.withheld.needsData(in)
@@ -65,7 +65,7 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if !f.MayMerge(plan) {
 		return
 	}
-	if f.Node.Locks, p.Conflict = pl.permits.State(now), pl.conflictFacts(in, mine); onlyAsks {
+	if f.Node.Locks, p.Conflict = pl.publishLocks.State(now), pl.conflictFacts(in, mine); onlyAsks {
 		f.Node.Locks, p.Conflict.Base = reconcile.LocksGranted, nil
 	}
 }
@@ -111,10 +111,10 @@ func (pl *planner) wouldCreate(in *incoming) bool {
 		return false
 	}
 	now := time.Now()
-	f := pl.backlog.facts(in.path, &pathState{path: in.path, incoming: []*incoming{in}, pathExtra: atRest.pathExtra}, now)
+	f := pl.backlog.facts(in.path, &pathState{path: in.path, incoming: []*incoming{in}, pathExtra: idlePath.pathExtra}, now)
 	f.Examined, f.Incoming.Awaits = true, ""
 	pl.examineFor(&f, in, now)
-	f.Place.DirReady, f.Place.DirStaged, f.Place.SmallEnoughToStage, f.Place.MayLack, f.Place.Content = true, false, false, false, true
+	f.LocalState.DirReady, f.LocalState.DirStaged, f.LocalState.SmallEnoughToStage, f.LocalState.MayLack, f.LocalState.Content = true, false, false, false, true
 	s := reconcile.Next(f)
 	return s.Do == reconcile.DoPut && s.Plan == reconcile.Plan{Entry: in.theirs}
 }
@@ -171,7 +171,7 @@ func (pl *planner) vacant(path string, e *merkle.Entry) bool {
 	switch {
 	case e == nil || rec != nil && (rec.Kind != 0 || rec.Ignored || rec.Behind):
 		return false
-	case pl.isUnstorable(path) || pl.at(path).is(deletePending|leftBehind|troubled) || pl.paths.carrier(path) != nil:
+	case pl.isUnstorable(path) || pl.at(path).is(deletePending|keptNonEmpty|troubled) || pl.paths.carrier(path) != nil:
 		return false
 	case e.IsDir() && !pl.catalog.Scanned() && pl.folder.DiskAt(path).Kind == merkle.Dir: // it may have the same files
 		return false
@@ -189,7 +189,7 @@ func (pl *planner) mayGather(in *incoming) bool {
 // awaitedCopy returns the path that a deletion waits for, or "". That path is about to get the content of the deleted
 // file, and can take it from there without a fetch.
 func (pl *planner) awaitedCopy(in *incoming, mine *merkle.Entry) string {
-	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.came) > maxArrival || pl.paths.isAwaitedAbove(in.path) {
+	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.receivedAt) > maxArrival || pl.paths.isAwaitedAbove(in.path) {
 		return ""
 	}
 	if mine.Size == 0 {

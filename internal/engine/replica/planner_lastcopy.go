@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -15,9 +15,9 @@ import (
 // may remove the last copy, and so may a new file there. So that waits until another node stores the file.
 
 const (
-	copyPatience = 5 * time.Second // after which that wait is reported
-	copyPollMin  = 20 * time.Millisecond
-	copyPollMax  = 10 * time.Second
+	copyTimeout = 5 * time.Second // after which that wait is reported
+	copyPollMin = 20 * time.Millisecond
+	copyPollMax = 10 * time.Second
 )
 
 const lastCopyRemedy = "connect a machine that keeps the new name, or keep it here: see resonate why"
@@ -35,13 +35,13 @@ func (pl *planner) lastCopyObstacle(in *incoming, now time.Time) (none obstacle)
 	if last == nil || pl.keepsFileAt(to) {
 		return none
 	}
-	e, waited := pl.tree.Get(to), now.Sub(in.came)
+	e, waited := pl.tree.Get(to), now.Sub(in.receivedAt)
 	isComing := !last.SeenBy(e) && waited < maxArrival
-	if !isComing && (!e.Live() || e.Content != mine.Content || pl.copies.StoredOrFetched(copies.Need{Path: to, Since: in.came}, mover)) {
+	if !isComing && (!e.Live() || e.Content != mine.Content || pl.replication.StoredOrFetched(replication.Need{Path: to, Since: in.receivedAt}, mover)) {
 		return none
 	}
 	return obstacle{
-		why: reconcile.ForUpload, until: now.Add(min(max(waited/4, copyPollMin), copyPollMax)), stuck: !isComing && waited > copyPatience,
+		why: reconcile.ForUpload, until: now.Add(min(max(waited/4, copyPollMin), copyPollMax)), stuck: !isComing && waited > copyTimeout,
 		cause: fmt.Errorf("it was renamed to %s, which this machine does not keep, and no connected one stores", to),
 	}
 }

@@ -90,12 +90,12 @@ func (pl *planner) decide(f *reconcile.Facts, now time.Time) reconcile.Step {
 func (pl *planner) examine(f *reconcile.Facts, now time.Time) {
 	p := pl.at(f.Path)
 	f.Examined = true
-	f.Place = reconcile.Place{Synced: pl.tree.Get(f.Path), OnDisk: pl.catalog.CurrentDisk(f.Path).Kind, LastWritten: pl.catalog.LastDisk(f.Path).Kind}
+	f.LocalState = reconcile.LocalState{Synced: pl.tree.Get(f.Path), OnDisk: pl.catalog.CurrentDisk(f.Path).Kind, LastWritten: pl.catalog.LastDisk(f.Path).Kind}
 	switch {
 	case f.Change.Found:
-		f.Place.ParentUnchecked = f.Node.Burst == reconcile.Wait && pl.unjudged(p.change.under)
+		f.LocalState.ParentUnchecked = f.Node.Burst == reconcile.Wait && pl.awaitsBurstCheck(p.change.under)
 	case f.Incoming.Entry != nil:
-		f.Place.Put = p.put
+		f.LocalState.Put = p.put
 		pl.examineFor(f, p.first(), now)
 	}
 }

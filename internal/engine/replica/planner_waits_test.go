@@ -61,7 +61,7 @@ func TestFileTakesThePlaceOfItsDirectory(t *testing.T) {
 				b.inLoop(func(r *Replica) {
 					for _, queue := range r.paths.queues() {
 						if in := queue[0]; !in.theirs.Live() { // it would give up waiting after a time
-							in.came = time.Now()
+							in.receivedAt = time.Now()
 						}
 					}
 				})

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/session"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -102,10 +102,10 @@ func (pb *publisher) publish(c *change, op operation) {
 		return
 	}
 	old := pb.tree.Get(c.path)
-	synced, unseen := old, pb.unseenHere(c)
+	synced, unseen := old, pb.isConcurrentSave(c)
 	var opened *merkle.Entry
 	if unseen {
-		opened, _ = pb.savedOn(c)
+		opened, _ = pb.staleSaveBase(c)
 		pb.editors.SavedUnseen(c.path)
 	}
 	// A gap in its version lets a stale save keep the name, and has the synced content's holders make the copy. Only
@@ -115,7 +115,7 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.editors.NoteLoaded(c.path)
 	}
 	unseen = unseen || stale && old.Version.Origin().Node == pb.self
-	if pb.expected.Saved(c.path); unseen {
+	if pb.closeToOpen.Saved(c.path); unseen {
 		for _, in := range pb.at(c.path).incoming {
 			in.own = false
 		}
@@ -145,7 +145,7 @@ func (pb *publisher) publish(c *change, op operation) {
 		}
 		return
 	}
-	from := lineage.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || stale || c.unseen}
+	from := lostversions.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || stale || c.unseen}
 	from.Log, from.FirstLog = pb.checkpoints.OwnLog(c.path, old)
 	e = op.version(e, from)
 	if stale {

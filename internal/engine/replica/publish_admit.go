@@ -22,28 +22,28 @@ const (
 	forMount                   // like forMove, under a mount's Hold, which has no lock if the leader or holder is away
 )
 
-// A ticket is the right to publish. Its owner passes uses to permits.EndUses afterwards.
-type ticket struct {
+// A lockProof is the right to publish. Its owner passes uses to publishlock.EndUses afterwards.
+type lockProof struct {
 	token merkle.Token    // the highest of its locks; zero: it has none
 	uses  []locking.Scope // the delegations that cannot be recalled meanwhile
 }
 
-func (t *ticket) add(other ticket) {
+func (t *lockProof) add(other lockProof) {
 	t.token, t.uses = mountlock.Higher(t.token, other.token), append(t.uses, other.uses...)
 }
 
 // admit uses the locks that this node has for paths. It requests none. If ok is false, the ticket is empty.
-func (pb *publisher) admit(kind admission, paths ...string) (t ticket, ok bool) {
-	state := pb.permits.LastState() // a round of changes has just asked for it
+func (pb *publisher) admit(kind admission, paths ...string) (t lockProof, ok bool) {
+	state := pb.publishLocks.LastState() // a round of changes has just asked for it
 	if kind != forChange {
-		state = pb.permits.State(time.Now())
+		state = pb.publishLocks.State(time.Now())
 	}
 	delayed := func(dir string) bool { return pb.backlog.lockAwaited(dir) != 0 }
-	if kind == forTrees && (pb.permits.Lends() || slices.ContainsFunc(paths, delayed)) {
-		return ticket{}, false
+	if kind == forTrees && (pb.publishLocks.Lends() || slices.ContainsFunc(paths, delayed)) {
+		return lockProof{}, false
 	}
 	if state != reconcile.LocksGranted {
-		return ticket{}, state == reconcile.NoLocks
+		return lockProof{}, state == reconcile.NoLocks
 	}
 	isMove := kind == forMove || kind == forMount
 	optional := kind == forMount && pb.o.Partition != ReadOnly
@@ -56,8 +56,8 @@ func (pb *publisher) admit(kind admission, paths ...string) (t ticket, ok bool) 
 		}
 		lock, had := pb.useLock(scope, askedFor)
 		if !had && !optional {
-			pb.permits.EndUses(t.uses)
-			return ticket{}, isMove && pb.at(askedFor).is(changedHere) && (pb.at(askedFor).change.waived || pb.permits.Waives())
+			pb.publishLocks.EndUses(t.uses)
+			return lockProof{}, isMove && pb.at(askedFor).is(changedHere) && (pb.at(askedFor).change.waived || pb.publishLocks.Waives())
 		}
 		t.add(lock)
 	}
@@ -65,15 +65,15 @@ func (pb *publisher) admit(kind admission, paths ...string) (t ticket, ok bool) 
 }
 
 // useLock uses the lock on s that was asked for with path: the mount's, a permit or a delegation.
-func (pb *publisher) useLock(s locking.Scope, path string) (t ticket, had bool) {
+func (pb *publisher) useLock(s locking.Scope, path string) (t lockProof, had bool) {
 	if token, inMount, ready := pb.mountLocks.TokenFor(s, path); inMount {
-		return ticket{token: token}, ready
+		return lockProof{token: token}, ready
 	}
-	token, delegated, had := pb.permits.Use(s, path)
+	token, delegated, had := pb.publishLocks.Use(s, path)
 	if delegated {
-		return ticket{token, []locking.Scope{s}}, had
+		return lockProof{token, []locking.Scope{s}}, had
 	}
-	return ticket{token: token}, had
+	return lockProof{token: token}, had
 }
 
 // movedScopes returns the scopes that a move has to lock.

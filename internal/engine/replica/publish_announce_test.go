@@ -56,15 +56,15 @@ func TestSmallFilesKeepALimit(t *testing.T) {
 	t.Parallel()
 	const size = 8000
 	for _, row := range []struct {
-		name     string
-		room     int64 // also for the other messages of the beginning
-		old, new bool  // whether the bytes of these go along
+		name         string
+		reservations int64 // also for the other messages of the beginning
+		old, new     bool  // whether the bytes of these go along
 	}{{"no limit", math.MaxInt, true, true}, {"room for one", size * 3 / 2, true, false}, {"no room", 0, false, false}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, "n", tree{"old": strings.Repeat("o", size)})
 			l := newLiar(n, 0x11)
-			l.end.other.taken.Store(math.MaxInt - row.room)
+			l.end.other.taken.Store(math.MaxInt - row.reservations)
 			h := l.hello()
 			h.Local = true // another peer would get a file that is announced again as a difference
 			l.send(h)

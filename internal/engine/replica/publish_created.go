@@ -49,7 +49,7 @@ func (pb *publisher) reusesName(path string, tombstone *merkle.Entry) bool {
 func (pb *publisher) isLaterState(gone, c *change) bool {
 	recorded := pb.catalog.CurrentDisk(gone.path)
 	same := pb.folder.Same(recorded, c.path, c.disk).Or(recorded.Inode == c.disk.Inode)
-	return !pb.unseenHere(gone) && (same || !pb.looksUnrelated(c, gone.path, pb.tree.Get(gone.path)))
+	return !pb.isConcurrentSave(gone) && (same || !pb.looksUnrelated(c, gone.path, pb.tree.Get(gone.path)))
 }
 
 // mayBeAnotherFile reports whether the file of a change may be no edit of the synced one, as when a scanner or a game

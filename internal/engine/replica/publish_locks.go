@@ -10,8 +10,8 @@ import (
 	"resonate/merkle"
 )
 
-// This file connects package permits to the changes. A change may also have its lock from a Hold of the mount, or wait
-// for a command that runs under a lock.
+// This file connects package publishlock to the changes. A change may also have its lock from a PathLock of the mount,
+// or wait for a command that runs under a lock.
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
@@ -20,7 +20,7 @@ func (pb *publisher) askLocks(need []*change, now time.Time) {
 	if len(need) == 0 {
 		return
 	}
-	if pb.permits.Waives() {
+	if pb.publishLocks.Waives() {
 		for _, c := range need {
 			c.waived = true
 		}
@@ -31,16 +31,16 @@ func (pb *publisher) askLocks(need []*change, now time.Time) {
 	for i, c := range need {
 		paths[i] = c.path
 	}
-	pb.permits.Ask(paths, now)
+	pb.publishLocks.Ask(paths, now)
 }
 
-// A permitsHost is the publisher as package permits needs it. See also publish_refused.go and publish_undo.go.
+// A permitsHost is the publisher as package publishlock needs it. See also publish_refused.go and publish_undo.go.
 type permitsHost struct{ pb *publisher }
 
 func (h permitsHost) SharesLocks() bool         { return h.pb.sharesLocks() }
 func (h permitsHost) Requested()                { h.pb.mountLocks.ExpectVersions() }
 func (h permitsHost) Resume(path string)        { h.pb.resume(path) }
-func (h permitsHost) Arriving(path string) bool { return h.pb.paths.comesNow(path) }
+func (h permitsHost) Arriving(path string) bool { return h.pb.paths.isInFlight(path) }
 
 func (h permitsHost) Busy(path string) bool {
 	return h.pb.anyNameChanges(path) || slices.Contains(h.pb.events.Pausing(), path)
@@ -68,7 +68,7 @@ func (h permitsHost) Waive(covers func(string) bool) {
 	}
 }
 
-// Overtaken implements permits.Host.
+// Overtaken implements publishlock.Host.
 func (h permitsHost) Overtaken(path string) bool {
 	p := h.pb.at(path)
 	return p.change != nil && len(p.incoming) > 0

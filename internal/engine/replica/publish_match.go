@@ -62,7 +62,7 @@ func (pb *publisher) route(p *renames.Pair) {
 		return
 	}
 	if pb.mayHideWrite(p) {
-		pb.doubtContent(p.From)
+		pb.forceRehash(p.From)
 	}
 	keeps, proven := pb.keepsContent(p)
 	if proven { // the file need not be read after the move, although the rename has changed its ctime

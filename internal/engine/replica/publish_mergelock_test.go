@@ -17,7 +17,7 @@ import (
 
 func wantCopies(n int, nodes ...*node) string {
 	for _, o := range nodes {
-		if got := o.tree().copies(); len(got) != n {
+		if got := o.tree().replication(); len(got) != n {
 			return fmt.Sprintf("%s has %d conflict copies, want %d: %v", o.name, len(got), n, got)
 		}
 	}
@@ -122,13 +122,13 @@ func TestMeetsWhereManyHaveWritten(t *testing.T) {
 	}
 }
 
-// TestAgreedSinceTheHello has a file agreed on between the hello to a peer and the session, by a node that does not
+// TestSyncedSinceTheHello has a file synced between the hello to a peer and the session, by a node that does not
 // come to rest: the peer hears of it.
-func TestAgreedSinceTheHello(t *testing.T) {
+func TestSyncedSinceTheHello(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
 	l := newLiar(n, 1)
-	timer := time.AfterFunc(patience, func() { l.conn.Close() })
+	timer := time.AfterFunc(maxWait, func() { l.conn.Close() })
 	defer timer.Stop()
 	h := l.hello()
 	l.send(h)
@@ -148,7 +148,7 @@ func TestAskedThoughItAcknowledgesNothing(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
 	l := newLiar(n, 1)
-	timer := time.AfterFunc(patience, func() { l.conn.Close() })
+	timer := time.AfterFunc(maxWait, func() { l.conn.Close() })
 	defer timer.Stop()
 	l.meet()
 	l.isMet()
@@ -166,7 +166,7 @@ func TestEqualRootsEndAComparison(t *testing.T) {
 	n := startNode(t, "a", nil)
 	settled(t, n)
 	l := newLiar(n, 1)
-	timer := time.AfterFunc(patience, func() { l.conn.Close() })
+	timer := time.AfterFunc(maxWait, func() { l.conn.Close() })
 	defer timer.Stop()
 	l.meet()
 	deleted, theirs := l.entry(merkle.Attributes{Kind: merkle.Tombstone}), new(merkle.Tree)
@@ -213,7 +213,7 @@ func TestUnchangedPeerIsNotComparedAgain(t *testing.T) {
 	until(t, "the edit is published", func() bool { return n.state() != common })
 
 	l = newLiar(n, 1)
-	timer := time.AfterFunc(patience, func() { l.conn.Close() })
+	timer := time.AfterFunc(maxWait, func() { l.conn.Close() })
 	defer timer.Stop()
 	h, theirs := l.hello(), new(merkle.Tree)
 	h.Root = common

@@ -44,7 +44,7 @@ func (pb *publisher) publishMove(from, to string) bool {
 	if !ok {
 		return false
 	}
-	defer pb.permits.EndUses(locks.uses)
+	defer pb.publishLocks.EndUses(locks.uses)
 	pb.commitMove(from, to, locks.token)
 	return true
 }
@@ -71,13 +71,13 @@ func (pb *publisher) mayMove(from, to string) bool {
 func (pb *publisher) receivesAt(to string) bool {
 	covers, earlier := folder.Below(to), slices.Collect(pb.notes.Notes.FromAbove(to))
 	return pb.paths.anyIncoming(func(in *incoming) bool {
-		movedAway := func(n *reconcile.Note) bool {
+		movedAway := func(n *reconcile.MoveNote) bool {
 			return n.By.Node == pb.self && n.From != in.path && !n.SeenBy(in.theirs)
 		}
-		if !covers(in.path) || !in.underWay() && (!in.theirs.Live() || slices.ContainsFunc(earlier, movedAway)) {
+		if !covers(in.path) || !in.inProgress() && (!in.theirs.Live() || slices.ContainsFunc(earlier, movedAway)) {
 			return false
 		}
 		source, _ := pb.notes.Awaited(in.path, in.theirs)
-		return source == "" || len(in.from) == 0 || in.underWay()
+		return source == "" || len(in.from) == 0 || in.inProgress()
 	})
 }

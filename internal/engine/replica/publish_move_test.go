@@ -56,7 +56,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	holds(t, tr, a, b)
 	_, open, pass := fakepeer.OpenBarrier(t)
 	whole := &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}
-	a.inLoop(func(r *Replica) { r.permits.AddGranted(whole, open) })
+	a.inLoop(func(r *Replica) { r.publishLocks.AddGranted(whole, open) })
 	a.write("new", "new")
 	a.rename("d", "e")
 	until(t, "the move is published", func() bool { return strings.Contains(a.log.String(), `msg="published a move" from=d to=e`) })

@@ -7,7 +7,7 @@ import (
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/peers/moves"
 	"resonate/internal/engine/state/intent"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -26,7 +26,7 @@ func (pb *publisher) beginOwnMove(from, to string, token merkle.Token) (_ *treeO
 	if pb.isLargeTree(from) { // a peer with another one would derive other versions, and each would have to be joined
 		op.horizon = new(pb.catalog.Horizon())
 	}
-	moved := lineage.InIntent(reconcile.Moved(pb.tree.Get(from), pb.tree.Get(to), o.by), o.by)
+	moved := lostversions.InIntent(reconcile.Moved(pb.tree.Get(from), pb.tree.Get(to), o.by), o.by)
 	_ = pb.catalog.WriteAhead(intent.AnnouncedMove(from, to, moved, pb.catalog.CurrentDisk(from)))
 	pb.mountLocks.ReserveNewNames(from, to)
 	return op, true

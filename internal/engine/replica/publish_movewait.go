@@ -29,8 +29,8 @@ const (
 	moveInParts  // its deletions and creations are published, each under its own lock
 )
 
-// tendMoves publishes the moves that need not wait any more.
-func (pb *publisher) tendMoves(now time.Time) {
+// publishReadyMoves publishes the moves that need not wait any more.
+func (pb *publisher) publishReadyMoves(now time.Time) {
 	if !pb.renames.AnyMove() {
 		return
 	}
@@ -55,7 +55,7 @@ func (pb *publisher) tendMoves(now time.Time) {
 			ended = append(ended, m)
 		}
 	}
-	pb.permits.AskMoves(lacking, pb.movedScopes, now)
+	pb.publishLocks.AskMoves(lacking, pb.movedScopes, now)
 	if len(ended) > 0 {
 		pb.scanner.scanAfterMoves(ended)
 		pb.matchRenames()
@@ -101,7 +101,7 @@ func (pb *publisher) manyEdited(moves []*renames.Pair) bool {
 
 // tryMove publishes a waiting move if it can.
 func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
-	locks := pb.permits.State(now)
+	locks := pb.publishLocks.State(now)
 	switch {
 	case !pb.hasLeftName(m):
 		return moveOutdated
@@ -110,7 +110,7 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 			return moveOutdated
 		}
 		return moveWaits
-	case pb.permits.MovePending(m.From), pb.permits.MovePending(m.To), pb.own.DelaysMove(m.To, pb.backlog.locksUnavailable()):
+	case pb.publishLocks.MovePending(m.From), pb.publishLocks.MovePending(m.To), pb.own.DelaysMove(m.To, pb.backlog.locksUnavailable()):
 		return moveWaits
 	case m.Trigger == changecheck.ByScan && pb.isLargeTree(m.From) && pb.awaitsPeersScan(now):
 		return moveWaits
@@ -121,7 +121,7 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 	if other := pb.changeBefore(m); other != "" {
 		m.Asked, m.Since = false, cmp.Or(m.Since, now)
 		left := maxMoveWait - now.Sub(m.Since)
-		if left <= 0 || pb.permits.AwaitsHolder(other) || pb.unjudged(pb.at(dirOf(m.To)).change) {
+		if left <= 0 || pb.publishLocks.AwaitsHolder(other) || pb.awaitsBurstCheck(pb.at(dirOf(m.To)).change) {
 			return moveInParts
 		}
 		pb.loop.WakeIn(left)
@@ -144,7 +144,7 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 // changeBefore returns the path of a change that a move has to wait for, or "".
 func (pb *publisher) changeBefore(m *renames.Pair) string {
 	for _, path := range [...]string{m.From, m.To} {
-		if pb.permits.Pending(path) {
+		if pb.publishLocks.Pending(path) {
 			return path
 		}
 	}
@@ -157,7 +157,7 @@ func (pb *publisher) publishParents(moves ...*renames.Pair) {
 	for _, m := range moves {
 		pb.scanQueuedAbove(m.To)
 		for dir := pb.precedingDir(m.To); dir != ""; dir = pb.precedingDir(dir) {
-			if c := pb.at(dir).change; !c.ofCommand && !pb.unjudged(c) {
+			if c := pb.at(dir).change; !c.ofCommand && !pb.awaitsBurstCheck(c) {
 				c.set, c.unpacks, parents[c] = nil, nil, true
 				paths[dir] = pb.at(dir)
 			}
@@ -180,7 +180,7 @@ func (pb *publisher) scanQueuedAbove(path string) {
 
 // movesDueSoon reports whether moves wait, and end by themselves. Until then, what was changed in them is not known.
 func (pb *publisher) movesDueSoon() bool {
-	return pb.renames.AnyMove() && pb.permits.LastState() != reconcile.LocksCutOff
+	return pb.renames.AnyMove() && pb.publishLocks.LastState() != reconcile.LocksCutOff
 }
 
 // awaitsPeersScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at
@@ -204,12 +204,12 @@ func (pb *publisher) peersScanTime() time.Duration {
 	return firstPeerTime + time.Duration(pb.catalog.RecordCount())*perFile
 }
 
-// tendReview judges what the first scan has found, once it is known which of that was only moved.
-func (pb *publisher) tendReview(now time.Time) {
+// reviewFirstScan judges what the first scan has found, once it is known which of that was only moved.
+func (pb *publisher) reviewFirstScan(now time.Time) {
 	if pb.movesDueSoon() {
 		return
 	}
-	pb.review.Tend()
+	pb.review.FinishWhenRead()
 	if pb.catalog.Scanned() && pb.unclean && !pb.backlog.busy(reconcile.Hashing) {
 		pb.unclean = false
 		pb.catalog.CommitAt(now)

@@ -32,7 +32,7 @@ func (pb *publisher) subtreeRead(t *subtree) {
 		if locks, ok := pb.admit(forTrees, paths...); ok {
 			pb.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !pb.isDestructive(c) })
 			plain = pb.graft(t, plain, locks.token)
-			pb.permits.EndUses(locks.uses)
+			pb.publishLocks.EndUses(locks.uses)
 		}
 	}
 	for _, i := range plain {

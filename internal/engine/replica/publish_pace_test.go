@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -124,7 +124,7 @@ func TestAFileIsDeliveredDuringAFirstSync(t *testing.T) {
 		n.inLoop(func(r *Replica) {
 			p := r.peers[l.id]
 			p.Compared, p.WasEqual, p.Root = true, false, merkle.Hash{1}
-			stored, _ = r.copies.Stored(copies.Need{Path: "bulk/7"})
+			stored, _ = r.replication.Stored(replication.Need{Path: "bulk/7"})
 		})
 		return stored
 	}

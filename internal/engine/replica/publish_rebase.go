@@ -9,7 +9,7 @@ import (
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/merge/basestore"
 	"resonate/internal/engine/merge/mergebase"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/locking"
@@ -32,19 +32,19 @@ const (
 	minMerging = maxMerging / 64
 )
 
-// A rebase combines a change with a peer's version, its rival, under a lock.
+// A rebase combines a change with a peer's version, its concurrent version, under a lock.
 type rebase struct {
 	c     *change
 	in    *incoming
 	base  *merkle.Entry // the common ancestor; nil: unknown
 	plan  reconcile.Plan
 	since time.Time
-	tries int  // of the rival, when the rebase began
+	tries int  // of the concurrent version, when the rebase began
 	used  bool // a delegation is in use until it is over
 
 	text    reconcile.Text
 	outcome reconcile.Outcome
-	attrs   merkle.Attributes // of the outcome, unless the rival's content wins
+	attrs   merkle.Attributes // of the outcome, unless the concurrent version's content wins
 	made    placer.Content    // the merged file
 }
 
@@ -53,7 +53,7 @@ func (pb *publisher) beginLockedMerge(in *incoming) {
 	path := in.path
 	pb.paths.setChange(path, &change{
 		path: path, cause: reconcile.LockedMerge, attrs: &pb.tree.Get(path).Attributes, disk: pb.catalog.CurrentDisk(path),
-		keepBlocks: true, judged: true, joined: true, fromStore: pb.planner.isFromStore(in),
+		keepBlocks: true, burstChecked: true, joined: true, fromStore: pb.planner.isFromStore(in),
 	})
 	pb.loop.WakeIn(0)
 }
@@ -107,7 +107,7 @@ func (pb *publisher) rebaseOf(c *change, token merkle.Token, now time.Time) *reb
 // keepLockFor lets an unfinished rebase keep the delegation that was just used for it.
 func (pb *publisher) keepLockFor(b *rebase, used bool, now time.Time) {
 	if used && b.used {
-		pb.permits.EndUses([]locking.Scope{onePath(b.c.path)}) // one is enough
+		pb.publishLocks.EndUses([]locking.Scope{onePath(b.c.path)}) // one is enough
 	}
 	b.used = b.used || used
 	wait := time.Second
@@ -122,7 +122,7 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 	mine := pb.tree.Get(c.path)
 	queue := pb.at(c.path).incoming
 	if len(queue) == 0 || pb.o.Mode != Both || c.attrs == nil || c.links > 1 || !mine.Live() || mine.IsDir() ||
-		pb.at(c.path).held != nil || pb.unseenHere(c) || !c.mayRebase(token) || pb.lineage.IsDebris(c.disk, c.blocks) {
+		pb.at(c.path).held != nil || pb.isConcurrentSave(c) || !c.mayRebase(token) || pb.lostVersions.IsCrashRemnant(c.disk, c.blocks) {
 		return nil
 	}
 	if pb.newcomer.Yields(c.path) || pb.isStale(c) {
@@ -149,7 +149,7 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 		}
 		plan, base := reconcile.Merge(c.path, e, in.theirs), pb.bases.Common(c.path, in.theirs)
 		if plan.Copy != nil || plan.Entry != nil && reconcile.Combines(base, e, in.theirs) {
-			in.hurry()
+			in.prioritize()
 			in.endPause() // others wait for the lock
 			if base != nil && base.Content == c.attrs.Content && pb.replacesFile(c) {
 				base = nil // a different file, which must not count as unchanged
@@ -160,18 +160,18 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 	return nil
 }
 
-// rival returns the facts of a rebase.
-func (b *rebase) rival(now time.Time) reconcile.Rival {
+// concurrentVersion returns the facts of a rebase.
+func (b *rebase) concurrentVersion(now time.Time) reconcile.ConcurrentVersion {
 	in := b.in
-	return reconcile.Rival{
+	return reconcile.ConcurrentVersion{
 		Entry: in.theirs, Base: b.base, Loses: b.plan.Copy == in.theirs, Age: now.Sub(b.since),
-		Fetching: in.underWay(), Fetched: in.content.Ready(), Tries: in.tries - b.tries, Pause: in.obstacle.until.Sub(now), Text: b.text,
+		Fetching: in.inProgress(), Fetched: in.content.Ready(), Tries: in.tries - b.tries, Pause: in.obstacle.until.Sub(now), Text: b.text,
 	}
 }
 
 // advanceRebase takes the next step of a rebase, and returns it.
 func (pb *publisher) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) reconcile.Step {
-	f.Rival = b.rival(now)
+	f.Concurrent = b.concurrentVersion(now)
 	s := reconcile.Next(*f)
 	switch s.Do {
 	case reconcile.DoPublish:
@@ -229,7 +229,7 @@ func (pb *publisher) textsMerged(b *rebase, m mergebase.Merged, err error) {
 		b.text = reconcile.TextClashes
 	case errors.Is(err, errChangedHere):
 		pb.endRebase(b.c.path)
-		pb.doubtContent(b.c.path)
+		pb.forceRehash(b.c.path)
 		pb.markForScan(b.c.path)
 	case err != nil:
 		pb.log.Debug("not merged", "path", b.c.path, "cause", err)
@@ -252,15 +252,15 @@ func (pb *publisher) endRebase(path string) {
 	}
 	pb.paths.setRebase(path, nil)
 	if b.used {
-		pb.permits.EndUses([]locking.Scope{onePath(path)})
+		pb.publishLocks.EndUses([]locking.Scope{onePath(path)})
 	}
 	if b.made.Ready() {
 		pb.temps.RemoveOrRetry("rebase.remove", b.made.Temp())
 	}
 }
 
-// tendRebases ends the rebases whose changes are gone.
-func (pb *publisher) tendRebases() {
+// dropStaleRebases ends the rebases whose changes are gone.
+func (pb *publisher) dropStaleRebases() {
 	for path, p := range pb.paths.with(beingRebased) {
 		if p.change != p.rebase.c {
 			pb.endRebase(path)
@@ -335,9 +335,10 @@ func (pb *publisher) putRebased(b *rebase, op operation) error {
 	return err
 }
 
-// version returns the version with the given attributes that has seen both mine, the synced version, and the rival.
+// version returns the version with the given attributes that has seen both mine, the synced version, and the concurrent
+// version.
 func (b *rebase) version(op operation, mine *merkle.Entry, attrs merkle.Attributes) *merkle.Entry {
-	return op.version(reconcile.Rebase(mine, b.in.theirs, &attrs, op.by), lineage.Source{Old: mine, Rival: b.in.theirs})
+	return op.version(reconcile.Rebase(mine, b.in.theirs, &attrs, op.by), lostversions.Source{Old: mine, Concurrent: b.in.theirs})
 }
 
 // putMetadataOver gives the local file the metadata of e.

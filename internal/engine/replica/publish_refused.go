@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/folder/audit"
@@ -24,7 +24,7 @@ import (
 // back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
 // case the change is published, and is the newest version that the lock brings.
 
-// Refuse implements permits.Host.
+// Refuse implements publishlock.Host.
 func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
 	pb := h.pb
 	if h.UndoRenames(paths, b) {
@@ -53,14 +53,14 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 	return fresh, touched, undecided
 }
 
-// HasSource implements permits.Host.
+// HasSource implements publishlock.Host.
 func (h permitsHost) HasSource(b *locking.Claim) bool {
 	holder, now := h.pb.peers[merkle.NodeID(b.Session.Node)], time.Now()
 	isPresent := func(p *peer) bool { return p != nil && !p.Silence.Absent(now) }
-	return isPresent(holder) || slices.ContainsFunc(h.pb.copies.Keepers(), isPresent)
+	return isPresent(holder) || slices.ContainsFunc(h.pb.replication.Keepers(), isPresent)
 }
 
-// EqualsAnnounced implements permits.Host.
+// EqualsAnnounced implements publishlock.Host.
 func (h permitsHost) EqualsAnnounced(path string) bool {
 	c, queue := h.pb.at(path).change, h.pb.at(path).incoming
 	return len(queue) > 0 && c != nil && c.attrs != nil && c.attrs.Kind == merkle.File &&
@@ -76,7 +76,7 @@ func (c *change) destroysContent(synced *merkle.Entry) bool {
 func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 	mine := pb.tree.Get(c.path)
 	rec := auditlog.RecordOf(audit.Conflict, c.path, mine)
-	rec.Cause = permits.LockedBy(b)
+	rec.Cause = publishlock.LockedBy(b)
 	if pb.holdsNew(c) {
 		if !(permitsHost{pb}).HasSource(b) {
 			return false
@@ -86,13 +86,13 @@ func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 		}
 		copyPath, err := pb.applier.setAside(c.path, mine)
 		if err != nil {
-			pb.problems.Report(permits.Owner, c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.RemedyFor(b))
+			pb.problems.Report(publishlock.Owner, c.path, "not sent to any peer: "+publishlock.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), publishlock.RemedyFor(b))
 			return false
 		}
 		c, rec.Other = &change{path: c.path}, copyPath
 	}
-	pb.approvals.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: permits.LockedBy(b)})
-	pb.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.RemedyFor(b))
+	pb.approvals.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: publishlock.LockedBy(b)})
+	pb.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", publishlock.LockedBy(b), "remedy", publishlock.RemedyFor(b))
 	pb.audit.Add(rec)
 	pb.backlog.reinstate(c.path)
 	return true

@@ -8,7 +8,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/safety/reread"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
@@ -141,7 +141,7 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.SubtreeM
 			pb.scanner.readOnceMore(there, rec.Disk()) // that of the old name finds nothing
 		}
 		if op.rescanned && pb.tick.Racy(rec.Disk()) {
-			rec.Doubt(catalog.Written) // a scan would not find a write whose event names the old path
+			rec.MarkForReread(catalog.Written) // a scan would not find a write whose event names the old path
 		}
 		pb.catalog.SetRecord(there, rec)
 		pb.catalog.SetRecord(path, new(catalog.Record))
@@ -229,7 +229,7 @@ func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.En
 	} else if op.horizon != nil {
 		horizon = *op.horizon
 	}
-	return pb.lineage.WithGaps(e, op.by, lineage.Source{Old: old}, horizon)
+	return pb.lostVersions.WithGaps(e, op.by, lostversions.Source{Old: old}, horizon)
 }
 
 // relocateState moves the state of a path that is not in its record.
@@ -249,7 +249,7 @@ func (pb *publisher) relocateState(path, there string) {
 	if p := pb.at(path); p.is(mustScan) {
 		pb.paths.setMustScan(there, p.trigger)
 	}
-	for _, f := range [...]fact{mustFetch, deletePending, deleterAway, mtimeDue, leftBehind} {
+	for _, f := range [...]pathFlag{mustFetch, deletePending, deleterAway, mtimeDue, keptNonEmpty} {
 		if pb.at(path).is(f) {
 			pb.paths.unmark(path, f)
 			pb.paths.mark(there, f)

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/internal/test/level"
@@ -54,7 +54,7 @@ func TestKilledReleaseHasAnnouncedADeletion(t *testing.T) {
 	a.inLoop(func(r *Replica) {
 		o, err := r.begin(merkle.Token{})
 		if err == nil {
-			tombstone := lineage.InIntent(reconcile.Publish(r.tree.Get("d"), nil, o.by), o.by)
+			tombstone := lostversions.InIntent(reconcile.Publish(r.tree.Get("d"), nil, o.by), o.by)
 			err = r.catalog.WriteAhead(index.Intent{Path: "d", Entry: tombstone, Disk: r.catalog.CurrentDisk("d"), Published: true})
 		}
 		if err != nil {

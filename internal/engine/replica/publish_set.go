@@ -39,7 +39,7 @@ func (pb *publisher) formSets(now time.Time) {
 	if !groups.HasRename() {
 		return
 	}
-	for _, pending := range []fact{changedHere, beingRead} {
+	for _, pending := range []pathFlag{changedHere, beingRead} {
 		for path := range pb.paths.with(pending) {
 			if dir := dirOf(path); pb.reshapes(dir) { // neither can be published without the other: see inOrder
 				groups.Join(path, dir)

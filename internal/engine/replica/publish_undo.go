@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/disk/renames"
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
@@ -24,19 +24,19 @@ import (
 // three ways: the lock of the whole move is refused; the move is published in parts, and a deletion is refused; or it
 // was published without a lock, and the holder's version of the old name arrives.
 
-// UndoMove implements permits.Host. A move is also undone if it would take a lock of this node to a locked name.
+// UndoMove implements publishlock.Host. A move is also undone if it would take a lock of this node to a locked name.
 func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 	pb := h.pb
 	if b.Session.Node == locking.NodeID(pb.self) || len(b.Scopes) == 0 {
 		return
 	}
 	blocked := b.Scopes[0].Overlaps(locking.Scope{Kind: locking.Tree, Path: from}) || pb.own.Watches(from)
-	if blocked && pb.isSurelyRenamed(from, to) {
+	if blocked && pb.isCertainlyRenamed(from, to) {
 		pb.moveBack(from, to, b)
 	}
 }
 
-// UndoRenames implements permits.Host.
+// UndoRenames implements publishlock.Host.
 func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undone bool) {
 	pb := h.pb
 	blocked := make(map[string]bool)
@@ -57,9 +57,9 @@ func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undon
 	return undone
 }
 
-// isSurelyRenamed is isRenamed for a caller that undoes the rename. On a coarse clock, a new file that has reused the
-// inode within the tick has the same times, and must keep its name. So the content decides there.
-func (pb *publisher) isSurelyRenamed(from, to string) bool {
+// isCertainlyRenamed is isRenamed for a caller that undoes the rename. On a coarse clock, a new file that has reused
+// the inode within the tick has the same times, and must keep its name. So the content decides there.
+func (pb *publisher) isCertainlyRenamed(from, to string) bool {
 	was := pb.catalog.CurrentDisk(from)
 	ambiguous := was.Kind != merkle.Dir && pb.tick.IsCoarse() && pb.tick.Within(was.Checked, was.MTime)
 	match := pb.scanner.matchRenamed(from, to, was)
@@ -84,7 +84,7 @@ func (pb *publisher) mayMoveBack(p *renames.Pair) bool {
 	e, there := pb.tree.Get(p.From), pb.catalog.CurrentDisk(p.To)
 	oneName := p.Kind == merkle.Dir || e.Live() && e.Link.IsZero()
 	replaces := there.Kind != 0 && there.Kind != merkle.Dir && there.Inode != p.Inode
-	return oneName && !replaces && pb.isSurelyRenamed(p.From, p.To)
+	return oneName && !replaces && pb.isCertainlyRenamed(p.From, p.To)
 }
 
 // moveBack renames to back to from, and reports success. What was changed there meanwhile is then found as usual.
@@ -93,7 +93,7 @@ func (pb *publisher) moveBack(from, to string, b *locking.Claim) bool {
 		pb.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
 		return false
 	}
-	pb.undoneRename(from, to, permits.LockedBy(b), permits.RemedyFor(b))
+	pb.undoneRename(from, to, publishlock.LockedBy(b), publishlock.RemedyFor(b))
 	return true
 }
 

@@ -16,7 +16,7 @@ import (
 // This file connects unitorder.Outbox to the local changes.
 
 // awaitsRepository reports whether a change waits for others of its git repository.
-func (o *round) awaitsRepository(c *change) bool {
+func (o *publishPass) awaitsRepository(c *change) bool {
 	pb := o.pb
 	u, role := appfiles.InRepository(c.path)
 	rank := role.Rank(c.attrs == nil)
@@ -33,7 +33,7 @@ func (o *round) awaitsRepository(c *change) bool {
 
 // withholdDatabases returns list without the files of databases that have another change left. In the mount, the
 // program's own locks and syncs decide when they are published.
-func (o *round) withholdDatabases(list []cleared) []cleared {
+func (o *publishPass) withholdDatabases(list []cleared) []cleared {
 	pb := o.pb
 	paths := sync.OnceValue(func() map[string]bool {
 		all := make(map[string]bool, len(list))
@@ -58,7 +58,7 @@ func (o *round) withholdDatabases(list []cleared) []cleared {
 }
 
 // wakeForUnits schedules the next round for the changes that wait for their units.
-func (o *round) wakeForUnits(published int) {
+func (o *publishPass) wakeForUnits(published int) {
 	switch {
 	case !o.inUnits:
 	case published > 0:

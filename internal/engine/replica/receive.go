@@ -35,7 +35,7 @@ func (rc *receiver) handleAnnouncements(p *peer, m *syncproto.Announcements) err
 		in := &incoming{
 			path: a.Path, theirs: a.Entry, dirMTime: a.Hint, below: a.Below, edit: a.Edit, database: a.Database,
 			want: fetcher.Want{Data: a.Data, Blocks: a.Blocks, Count: a.BlockCount, Difference: a.Difference},
-			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}}, supply: rc.backlog.supplyOf(p, a),
+			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}}, availability: rc.backlog.supplyOf(p, a),
 		}
 		if files == nil {
 			rc.backlog.enqueueAnnounced(in)
@@ -47,7 +47,7 @@ func (rc *receiver) handleAnnouncements(p *peer, m *syncproto.Announcements) err
 	if m.UploadsEnded {
 		rc.backlog.endUploads(p)
 	}
-	rc.expected.Update() // before any of them is in the folder
+	rc.closeToOpen.Update() // before any of them is in the folder
 	return nil
 }
 
@@ -63,7 +63,7 @@ func (rc *receiver) endIncoming(in *incoming) {
 	}
 	rc.backlog.fetcher.Arrived(in.from)
 	rc.applier.retryClashing(in)
-	rc.copies.Applied(in.path)
+	rc.replication.Applied(in.path)
 	in.acknowledge()
 	rc.backlog.drop(in)
 	if rc.mountLocks.Yields(in.path) && !rc.lacksSynced(in) {

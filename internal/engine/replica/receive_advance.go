@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/disk/inuse"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -44,9 +44,9 @@ func (rc *receiver) advanceAll(now time.Time) {
 		rc.advanceRunnable(now)
 	}
 	rc.closeForming()
-	rc.waits.Tend(now)
+	rc.waits.Expire(now)
 	rc.storeWaiting(now)
-	rc.applier.tendEditors(now)
+	rc.applier.reportRestoredNames(now)
 	if rc.paths.count(inbound) == 0 {
 		rc.received.Idle()
 	}
@@ -73,7 +73,7 @@ func (rc *receiver) advanceRunnable(now time.Time) {
 
 // advance works on the versions in the queue of a path, until one of them has to wait.
 func (rc *receiver) advance(path string, now time.Time) {
-	rc.expected.Touch(path)
+	rc.closeToOpen.Touch(path)
 	for rc.at(path).is(inbound|onHold) && rc.advanceFirst(path, now) {
 	}
 }
@@ -88,7 +88,7 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 	f := rc.backlog.facts(path, rc.at(path), now)
 	for {
 		s, o := rc.planner.step(in, &f, now)
-		if o.why != reconcile.ForScan && in != nil && in.bundle != nil && !in.underWay() && !rc.keepsBundle(in, s) {
+		if o.why != reconcile.ForScan && in != nil && in.bundle != nil && !in.inProgress() && !rc.keepsBundle(in, s) {
 			if s.Do == reconcile.DoUpdateTree && rc.groupFurther(in) {
 				return false
 			}
@@ -100,7 +100,7 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 			return false
 		case s.Do == reconcile.DoAskAgain:
 			rc.sessions.AskAgain(path)
-			rc.expected.GivenUp(path)
+			rc.closeToOpen.GivenUp(path)
 			fallthrough
 		case s.Do == reconcile.DoDrop:
 			if s.Do == reconcile.DoDrop && !f.Incoming.Overtaken && rc.waiting.Has(path, in.theirs) { // else it is queued again
@@ -116,9 +116,9 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 			return true
 		case s.Do == reconcile.DoRelease:
 			rc.problem(path, "", "")
-			rc.lineage.Report(path, lineage.LostContent)
+			rc.lostVersions.Report(path, lostversions.LostContent)
 			rc.approvals.release(path).unseen = true
-			rc.doubtContent(path) // it was read from the disk, and peers are served from the cache
+			rc.forceRehash(path) // it was read from the disk, and peers are served from the cache
 			rc.markForScan(path)
 			return false
 		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
@@ -140,7 +140,7 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 		if err != nil {
 			rc.applier.blocked(in, err, now)
 		}
-		if err != nil || in.underWay() || in.packed() || s.Do == reconcile.DoLockForMerge {
+		if err != nil || in.inProgress() || in.packed() || s.Do == reconcile.DoLockForMerge {
 			return false
 		}
 		rc.endIncoming(in)
@@ -166,13 +166,13 @@ func (rc *receiver) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) 
 	switch s.Do {
 	case reconcile.DoUnlink:
 		rc.backlog.discardContent(in)
-		f.Place.StaleLink, f.Incoming.Fetched = false, false
+		f.LocalState.StaleLink, f.Incoming.Fetched = false, false
 	case reconcile.DoBypass:
 		rc.bypassStaged(in)
-		f.Place.DirStaged = false
+		f.LocalState.DirStaged = false
 	case reconcile.DoCreateParent:
-		err = rc.applier.makeWay(in.path, in.theirs, in.came)
-		f.Place.DirReady = true
+		err = rc.applier.prepareParents(in.path, in.theirs, in.receivedAt)
+		f.LocalState.DirReady = true
 	case reconcile.DoAskAuthors:
 		rc.askAuthors(in, f)
 	case reconcile.DoFetch:
@@ -191,14 +191,14 @@ func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Fact
 	case reconcile.ForBatch:
 		return false, rc.fetchForBatch(in, s.Plan)
 	case reconcile.ForDirectory:
-		if f.Place.DirStaged, err = rc.fetchForStaged(in); !f.Place.DirStaged {
+		if f.LocalState.DirStaged, err = rc.fetchForStaged(in); !f.LocalState.DirStaged {
 			return true, nil
 		}
 		return false, err
 	}
 	// A group checks its paths when it is committed, and the difference from a small file costs little.
-	if checkedLater := f.Place.LastWritten == merkle.File && rc.suitsGroup(in, s.Plan, f); !checkedLater {
-		if err := rc.applier.asRecorded(in.path, in.theirs); err != nil {
+	if checkedLater := f.LocalState.LastWritten == merkle.File && rc.suitsGroup(in, s.Plan, f); !checkedLater {
+		if err := rc.applier.verifyUnchanged(in.path, in.theirs); err != nil {
 			return false, err
 		}
 	}
@@ -210,7 +210,7 @@ func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Fact
 
 // carryOut takes a step that finishes a version, or hands it on.
 func (rc *receiver) carryOut(in *incoming, s reconcile.Step) error {
-	if err := rc.applier.setAsideBrought(in, s); err != nil {
+	if err := rc.applier.setAsideJoinFiles(in, s); err != nil {
 		return err
 	}
 	if err := rc.applier.beforeGitChange(in, s); err != nil {
@@ -260,24 +260,25 @@ func (rc *receiver) deleteForgotten(in *incoming) error {
 	if err != nil {
 		return err
 	}
-	if !in.own && rc.lineage.Unsent(in.theirs) {
+	if !in.own && rc.lostVersions.Unsent(in.theirs) {
 		op.commit(newVersion{path: in.path, entry: op.after(in.theirs, reconcile.Keep(in.theirs, in.theirs, op.by))})
 		return nil
 	}
 	if in.own {
-		rc.lineage.Report(in.path, lineage.LostContent)
+		rc.lostVersions.Report(in.path, lostversions.LostContent)
 	}
 	in.own = false // the deletion is a new version
 	// A scan that finds the file missing publishes the same, so this needs no flush.
 	return rc.applier.applyOwn(in, reconcile.Plan{Entry: op.deletion(in.theirs)}, op, noFlush)
 }
 
-// republishLocal replaces a lost save, debris or a version without content by a new version of what is on this disk.
+// republishLocal replaces a lost save, crash remnants or a version without content by a new version of what is on this
+// disk.
 func (rc *receiver) republishLocal(in *incoming) error {
 	if in.own && in.givenUp {
 		return rc.backlog.replaceSynced(in)
 	}
-	if err := rc.applier.asRecorded(in.path, in.theirs); err != nil {
+	if err := rc.applier.verifyUnchanged(in.path, in.theirs); err != nil {
 		return err
 	}
 	op, err := rc.begin(merkle.Token{})
@@ -285,10 +286,10 @@ func (rc *receiver) republishLocal(in *incoming) error {
 		return err
 	}
 	mine := rc.tree.Get(in.path)
-	if rc.lineage.LostSave(in.path, mine, in.theirs) {
-		rc.lineage.Report(in.path, lineage.LostSave)
+	if rc.lostVersions.LostSave(in.path, mine, in.theirs) {
+		rc.lostVersions.Report(in.path, lostversions.LostSave)
 	} else if rc.backlog.hasNoSource(in) {
-		rc.lineage.Report(in.path, lineage.NoSource)
+		rc.lostVersions.Report(in.path, lostversions.NoSource)
 	}
 	op.commit(newVersion{path: in.path, entry: op.after(mine, reconcile.Keep(mine, in.theirs, op.by))})
 	return nil

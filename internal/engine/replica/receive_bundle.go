@@ -68,7 +68,7 @@ func (rc *receiver) keepsBundle(in *incoming, s reconcile.Step) bool {
 
 // bundleJoins reports whether a bundle can join a group as a whole. Nothing must be known of its paths. Its files then
 // differ only in their versions, so reconcile.Next is asked once for each of these.
-func (rc *receiver) bundleJoins(in *incoming, s shortcut) bool {
+func (rc *receiver) bundleJoins(in *incoming, s fastPath) bool {
 	b := in.bundle
 	if b.contents == nil || !rc.allows(s, b.paths...) || !rc.isNewHere(in) || rc.metadata.HasDefault(b.paths[0]) {
 		return false

@@ -161,7 +161,7 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 		dir := r.at("d").first()
 		dir.from = append(dir.from, asker) // which has announced the directory alone
 		defer func() { dir.from = dir.from[:1] }()
-		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.sessions.LastChange}
+		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), receivedAt: r.sessions.LastChange}
 		receive := r.toReceive(r.peers[l.id])
 		for who, waits := range map[string]bool{
 			"a lock":                         r.backlog.busyAt(arriving, folder.Below("d/a")),
@@ -229,8 +229,8 @@ func TestKilledWithABundleInTheLog(t *testing.T) {
 	}
 }
 
-// TestFailedSyncDoubtsABundle: each of its files may not be on the disk.
-func TestFailedSyncDoubtsABundle(t *testing.T) {
+// TestFailedSyncRereadsABundle: each of its files may not be on the disk.
+func TestFailedSyncRereadsABundle(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	n.on("commit.sync", func() error { return fmt.Errorf("input/output error") })

@@ -46,10 +46,10 @@ func (rc *receiver) fetched(in *incoming, res fetcher.Result, now time.Time) {
 		rc.bases.Adopt(in.path, in.theirs.Content, res.Data)
 	case fetcher.Missing: // usually the peer has another version by now, and will announce it
 		in.tries++
-		in.pause(reconcile.ForSource, now.Add(in.want.RetryAfter(now.Sub(in.came))))
+		in.pause(reconcile.ForSource, now.Add(in.want.RetryAfter(now.Sub(in.receivedAt))))
 		rc.backlog.withheld.missed(in, false)
 		if rc.backlog.needsSearch(in) {
-			rc.backlog.fetcher.Search(&in.want, in.came)
+			rc.backlog.fetcher.Search(&in.want, in.receivedAt)
 		}
 		if in.tries > triesToReport || in.givenUp {
 			rc.backlog.reportMissing(in)
@@ -107,7 +107,7 @@ func (rc *receiver) handOver(in *incoming) bool {
 	}
 	for path := range rc.backlog.fetcher.Paths(in.theirs.Content) {
 		other := rc.at(path).last()
-		if other == nil || other == in || other.underWay() || other.content.Ready() || !hardlinks.SameFile(other.theirs, in.theirs) {
+		if other == nil || other == in || other.inProgress() || other.content.Ready() || !hardlinks.SameFile(other.theirs, in.theirs) {
 			continue
 		}
 		other.content = in.content.Take()

@@ -32,7 +32,7 @@ const (
 type applyGroup struct {
 	top         string // the new directory; "": all directories are in place
 	temp        string // where it is written
-	expected    int    // how many paths the peer has announced for it
+	closeToOpen int    // how many paths the peer has announced for it
 	begun       time.Time
 	lastArrival time.Time
 	paths       []*groupPath    // parents first
@@ -175,7 +175,7 @@ func (rc *receiver) writeGroupPath(w *groupPath, top bool, dir *openDir) (err er
 	case in.further && !top: // its directory is written already
 		return nil
 	case e.Kind != merkle.File:
-		if err := rc.room.Take(needOf(e, 0)); err != nil {
+		if err := rc.reservations.Take(needOf(e, 0)); err != nil {
 			return err
 		}
 		if e.IsDir() {
@@ -214,7 +214,7 @@ func makeStagedDir(root *safefs.Root, w *groupPath, top bool) error {
 
 // writeSmall creates a staged file from its bytes.
 func (rc *receiver) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
-	if err := rc.room.Take(diskspace.Need{Bytes: e.Size}); err != nil {
+	if err := rc.reservations.Take(diskspace.Need{Bytes: e.Size}); err != nil {
 		return index.Disk{}, err
 	}
 	if above := dirOf(temp); rc.folder.IsPlain(e, data) && dir.enter(above) == nil {

@@ -32,7 +32,7 @@ func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Fact
 	if !writes && s.Do != reconcile.DoPut || !rc.suitsGroup(in, s.Plan, f) {
 		return false
 	}
-	w := &groupPath{in: in, entry: in.theirs, displaces: f.Place.LastWritten == merkle.File && !keepsFile(in, f)}
+	w := &groupPath{in: in, entry: in.theirs, displaces: f.LocalState.LastWritten == merkle.File && !keepsFile(in, f)}
 	if w.data = in.want.Data; !writes {
 		w.data = nil
 	} else if w.data == nil {
@@ -51,14 +51,16 @@ func (rc *receiver) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.F
 }
 
 // keepsFile reports whether the file at the path of a version has its content already.
-func keepsFile(in *incoming, f *reconcile.Facts) bool { return in.theirs.Live() && f.Place.Content }
+func keepsFile(in *incoming, f *reconcile.Facts) bool {
+	return in.theirs.Live() && f.LocalState.Content
+}
 
 // isPlainChange reports whether a plan only creates, changes or deletes a small file that nothing else depends on.
 func (rc *receiver) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
 	plain := func(e *merkle.Entry) bool {
 		return !e.Live() || e.Kind == merkle.File && e.Link.IsZero() && e.Size <= maxStagedFile
 	}
-	mine, p := f.Place.Synced, &f.Place
+	mine, p := f.LocalState.Synced, &f.LocalState
 	switch {
 	case plan != reconcile.Plan{Entry: in.theirs}, in.own, in.inBatch != nil, in.order != nil, f.Held != reconcile.NotHeld:
 		return false
@@ -85,7 +87,7 @@ func (rc *receiver) affectsOthers(path string) bool {
 // bundleJoinsInPlace is bundleJoins for a directory that has to be in place.
 func (rc *receiver) bundleJoinsInPlace(in *incoming) bool {
 	inPlace := rc.tree.Kind(in.path) == merkle.Dir && rc.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
-		!rc.at(in.path).is(unpublished|deletePending|leftBehind|noRenames)
+		!rc.at(in.path).is(unpublished|deletePending|keptNonEmpty|noRenames)
 	return inPlace && !slices.ContainsFunc(in.bundle.paths, rc.affectsOthers) && rc.bundleJoins(in, groupInPlace)
 }
 
@@ -188,7 +190,7 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 }
 
 // putAll applies versions whose contents and intents are durable.
-func (rc *receiver) putAll(versions []*incoming, dirs *safefs.Survey) {
+func (rc *receiver) putAll(versions []*incoming, dirs *safefs.DirCache) {
 	now, puts := time.Now(), make([]placer.Prepared, len(versions))
 	rc.bases.CountNew(len(versions), now)
 	err := rc.placer.Together(func() error {
@@ -230,7 +232,7 @@ func (rc *receiver) filesAt(versions []*incoming) []string {
 
 // prepareInGroup prepares the put of a version, if that is still its next step. Otherwise the result does nothing.
 // closed is the stat of its file, if that is known to have no writer.
-func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.Survey, closed *safefs.Info, now time.Time) (none placer.Prepared) {
+func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.DirCache, closed *safefs.Info, now time.Time) (none placer.Prepared) {
 	if rc.at(in.path).first() != in {
 		return none
 	}
@@ -251,9 +253,9 @@ func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.Survey, closed *sa
 	return none
 }
 
-// isUntouched reports whether asRecorded would surely accept a path. Unlike that, it starts no scan. known is the
+// isUntouched reports whether verifyUnchanged would surely accept a path. Unlike that, it starts no scan. known is the
 // path's stat, or nil.
-func (rc *receiver) isUntouched(path string, dirs *safefs.Survey, known *safefs.Info) bool {
+func (rc *receiver) isUntouched(path string, dirs *safefs.DirCache, known *safefs.Info) bool {
 	var info safefs.Info
 	var err error
 	if known != nil {
@@ -269,7 +271,7 @@ func (rc *receiver) isUntouched(path string, dirs *safefs.Survey, known *safefs.
 
 // putBundle renames the written files of a further bundle into their directory. It never replaces a file: those that
 // cannot be renamed continue alone.
-func (rc *receiver) putBundle(w *groupPath, dirs *safefs.Survey) {
+func (rc *receiver) putBundle(w *groupPath, dirs *safefs.DirCache) {
 	written, placed := w.written, newBundled(len(w.written.Files))
 	for i, temp := range written.Files.Paths(w.temp) {
 		path, disk := written.paths[i], written.Disk(i)

@@ -153,7 +153,7 @@ func TestUserMakesTheDirectoryMeanwhile(t *testing.T) {
 	if tree["d/own"] != "own" {
 		t.Errorf("d/own: got %q, want own", tree["d/own"])
 	}
-	if copies := tree.copies(); len(copies) != 1 {
+	if copies := tree.replication(); len(copies) != 1 {
 		t.Errorf("conflict copies: got %v, want one of d/f7", copies)
 	}
 	for p, content := range tr {
@@ -266,7 +266,7 @@ func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	n := startNode(t, "n", nil)
 	_, open, pass := fakepeer.OpenBarrier(t)
 	whole := &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}
-	n.inLoop(func(r *Replica) { r.permits.AddGranted(whole, open) })
+	n.inLoop(func(r *Replica) { r.publishLocks.AddGranted(whole, open) })
 	n.write("d/f", "x")
 	until(t, "both wait", func() (wait bool) {
 		n.inLoop(func(r *Replica) {

@@ -154,7 +154,7 @@ func (h *hostile) message() syncproto.Message {
 		return m
 	case 9:
 		return one[syncproto.Message](c, &syncproto.AskEntries{Paths: []string{h.path(), h.path()}}, &syncproto.AskSubtrees{Paths: []string{h.path()}},
-			&syncproto.AskLevels{Places: []merkle.Place{{Dir: h.path()}, {}, {Dir: h.path(), Prefix: "\x01\x0f"}}})
+			&syncproto.AskLevels{Places: []merkle.BucketID{{Dir: h.path()}, {}, {Dir: h.path(), Prefix: "\x01\x0f"}}})
 	case 10:
 		return &syncproto.Offer{
 			Path: h.path(), Name: merkle.Hash{byte(c.below(3))}, Size: one[int64](c, 1<<20, 1<<45, math.MaxInt64), From: one[uint64](c, 0, 1),
@@ -238,7 +238,7 @@ func (h *hostile) sayRaw() {
 	_, _ = h.l.end.control.Write(raw)
 }
 
-// asks the node for contents, as a fetcher does: what it has agreed, what lies outside, by paths of any sort.
+// asks the node for contents, as a fetcher does: what it has synced, what lies outside, by paths of any sort.
 func (h *hostile) asks() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -132,7 +132,7 @@ func (l *liar) wantEnd(want ...string) {
 				l.t.Errorf("end of the session: got %v, want %q in it", err, w)
 			}
 		}
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		l.t.Fatal("the session goes on")
 	}
 }
@@ -219,7 +219,7 @@ func TestAsksForOneSubtreeManyTimes(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	l.send(&syncproto.AskSubtrees{Paths: slices.Repeat([]string{"d"}, syncproto.MaxPaths)})
-	l.send(&syncproto.AskLevels{Places: []merkle.Place{{Dir: "d"}}})
+	l.send(&syncproto.AskLevels{Places: []merkle.BucketID{{Dir: "d"}}})
 	next[*syncproto.Levels](l)
 	runtime.ReadMemStats(&after)
 	if got := after.Mallocs - before.Mallocs; got > 10*syncproto.MaxPaths { // a walk takes one for each file
@@ -243,7 +243,7 @@ func TestTellsOfNodesThatAreNone(t *testing.T) {
 		}
 		l.send(m)
 	}
-	l.send(&syncproto.AskLevels{Places: []merkle.Place{{}}})
+	l.send(&syncproto.AskLevels{Places: []merkle.BucketID{{}}})
 	next[*syncproto.Levels](l)
 	err := a.replica().ChangeMembers(t.Context(), func(set *members.Set) error {
 		_, err := set.Forget(members.ID(l.id), time.Now())

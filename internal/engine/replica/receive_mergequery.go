@@ -36,10 +36,10 @@ func (rc *receiver) askAuthors(in *incoming, f *reconcile.Facts) {
 	now := time.Now()
 	if in.question == nil {
 		rc.log.Debug("cannot merge here: asking the nodes that changed the file", "path", in.path)
-		in.question = rc.planner.inquiries.Begin(in.path, f.Place.Synced, in.theirs, now)
+		in.question = rc.planner.inquiries.Begin(in.path, f.LocalState.Synced, in.theirs, now)
 	}
 	rc.planner.inquiries.Ask(in.question)
-	f.Place.Conflict.Authors = rc.planner.inquiries.State(in.question, now)
+	f.LocalState.Conflict.Authors = rc.planner.inquiries.State(in.question, now)
 }
 
 // handleMergeQuery handles a peer's query, or its answer to one.
@@ -65,8 +65,8 @@ func (rc *receiver) mayResolve(m *syncproto.MergeQuery, now time.Time) bool {
 	case in == nil:
 		return false
 	case p.is(changedHere | beingRead):
-		return !p.is(unsteady) && !rc.permits.AwaitsHolder(m.Path) && rc.backlog.lockAwaited(m.Path) != reconcile.ForCommand
-	case in.underWay():
+		return !p.is(unsteady) && !rc.publishLocks.AwaitsHolder(m.Path) && rc.backlog.lockAwaited(m.Path) != reconcile.ForCommand
+	case in.inProgress():
 		return true
 	case in.question != nil:
 		return in.question.Delays(m) && rc.planner.inquiries.State(in.question, now).Wait > 0

@@ -28,7 +28,7 @@ func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	n := reconcile.ExactNote(m.From, m.To, op.by)
 	n.State, n.TargetState, n.By.Behind = op.state, m.TargetState, m.Behind
 	rc.selection.RenamedByPeer(n.From, n.To, n.By)
-	rc.notes.HandleMove(p, m.Seq, moves.Move{Note: n, Noted: m.Noted, Horizon: m.Horizon})
+	rc.notes.HandleMove(p, m.Seq, moves.Move{MoveNote: n, Noted: m.Noted, Horizon: m.Horizon})
 	return nil
 }
 
@@ -41,7 +41,7 @@ func (h movesHost) Drop(name string) {
 	h.rc.publisher.dropRenamed(name, false, func(in *incoming) bool { return in.theirs.Live() })
 }
 
-func (h movesHost) PutNote(n *reconcile.Note) {
+func (h movesHost) PutNote(n *reconcile.MoveNote) {
 	rc := h.rc
 	rc.catalog.PutEntry(n.Path, n.Entry)
 	rc.catalog.NoteStamps(n.Entry.Version.Vector)
@@ -82,7 +82,7 @@ func (h movesHost) Delays(n moves.Move) bool {
 	if slices.ContainsFunc(rc.renames.Moves(), func(m *renames.Pair) bool { return inSource(m.From) || inSource(m.To) }) {
 		return true
 	}
-	for _, f := range [...]fact{changedHere, beingRead, inbound} {
+	for _, f := range [...]pathFlag{changedHere, beingRead, inbound} {
 		for path, p := range rc.paths.with(f) {
 			if inSource(path) && h.delaysAt(p, n.Exact) {
 				return true
@@ -99,20 +99,20 @@ func (h movesHost) delaysAt(p *pathState, editsCount bool) bool {
 	case p.is(beingRead):
 		return !p.is(unsteady) && (editsCount || h.rc.review.Open())
 	default:
-		return in != nil && in.underWay() && (len(in.from) == 0 || in.phase == phasePatching)
+		return in != nil && in.inProgress() && (len(in.from) == 0 || in.phase == phasePatching)
 	}
 }
 
-func (h movesHost) Postponed(n *reconcile.Note, from *peer) {
-	h.rc.backlog.inbox.Doubt(n.To)
-	h.rc.expected.AskedToExpand(from, n.To, merkle.Component{Node: n.By.Node, Stamp: n.By.Stamp})
+func (h movesHost) Postponed(n *reconcile.MoveNote, from *peer) {
+	h.rc.backlog.inbox.Invalidate(n.To)
+	h.rc.closeToOpen.AskedToExpand(from, n.To, merkle.Component{Node: n.By.Node, Stamp: n.By.Stamp})
 }
 
 func (h movesHost) MakeParent(dir reconcile.NewPath, from *session.Peer) {
 	h.rc.backlog.enqueue(&incoming{path: dir.Path, theirs: dir.Entry, from: []*peer{from}})
 }
 
-func (h movesHost) Prepare(notes []*reconcile.Note) error {
+func (h movesHost) Prepare(notes []*reconcile.MoveNote) error {
 	if h.rc.flusher == nil {
 		return nil
 	}
@@ -126,15 +126,15 @@ func (h movesHost) Prepare(notes []*reconcile.Note) error {
 	return h.rc.flusher.Now()
 }
 
-func treeOpOfNote(n *reconcile.Note) *treeOp {
+func treeOpOfNote(n *reconcile.MoveNote) *treeOp {
 	return &treeOp{from: n.From, to: n.To, state: n.State, stood: n.TargetState, by: n.By, noted: true, note: n}
 }
 
 func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, from *peer) ([]reconcile.NewPath, error) {
-	op := treeOpOfNote(n.Note)
+	op := treeOpOfNote(n.MoveNote)
 	op.noted, op.horizon = n.Noted, n.Horizon
 	if plan.Verdict == reconcile.GiveWay {
-		return nil, h.giveWay(plan.From, n.Note)
+		return nil, h.giveWay(plan.From, n.MoveNote)
 	}
 	if h.partsDatabase(n.From) {
 		return nil, errors.New("a database would be parted from its journal")
@@ -155,15 +155,15 @@ func (h movesHost) partsDatabase(path string) bool {
 	for _, file := range append(appfiles.Journals(database), database) {
 		notes := append(rc.notes.Due.From(file), rc.notes.Notes.From(file)...)
 		hasJournal = hasJournal || file != database && (rc.isLive(file) || len(notes) > 0)
-		differs = differs || rc.at(file).is(unpublished) || slices.ContainsFunc(notes, func(n *reconcile.Note) bool {
+		differs = differs || rc.at(file).is(unpublished) || slices.ContainsFunc(notes, func(n *reconcile.MoveNote) bool {
 			return n.State != rc.tree.State(file) && (rc.isLive(file) || !n.SeenBy(rc.tree.Get(file)))
 		})
 	}
 	return hasJournal && differs
 }
 
-// giveWay renames the target of a rival move to that of the winner, as a move of this node.
-func (h movesHost) giveWay(from string, winner *reconcile.Note) error {
+// giveWay renames the target of a competing move to that of the winner, as a move of this node.
+func (h movesHost) giveWay(from string, winner *reconcile.MoveNote) error {
 	rc, to := h.rc, winner.To
 	o, err := rc.beginMove(from, merkle.Token{})
 	if err != nil {
@@ -235,7 +235,7 @@ func (h movesHost) Retire(versions []reconcile.NewPath) {
 }
 
 // Heard lets the selection and the pins follow a peer's rename, however its files arrive.
-func (h movesHost) Heard(n *reconcile.Note) {
+func (h movesHost) Heard(n *reconcile.MoveNote) {
 	rc := h.rc
 	rc.selection.RenamedByPeer(n.From, n.To, n.By)
 	source := rc.tree.Get(n.From)

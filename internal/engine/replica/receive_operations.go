@@ -7,7 +7,7 @@ import (
 	"resonate/internal/engine/disk/flush"
 	"resonate/internal/engine/safety/reread"
 	"resonate/internal/engine/state/intent"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
@@ -154,8 +154,8 @@ func (rc *receiver) handleRemoveAll(p *peer, m *syncproto.RemoveAll, flushed *in
 
 // appliedTreeOp audits and forwards an operation that was carried out as one. from is the peer that has sent it.
 func (rc *receiver) appliedTreeOp(op *treeOp, from *peer) {
-	rc.expected.Touch(op.from)
-	rc.expected.Touch(op.to)
+	rc.closeToOpen.Touch(op.from)
+	rc.closeToOpen.Touch(op.to)
 	rc.auditTreeOp(op, from)
 	rc.announceTreeOp(op, from)
 }
@@ -165,14 +165,14 @@ func (rc *receiver) intentOf(o *treeOp) index.Intent {
 	from := rc.tree.Get(o.from)
 	if o.to == "" {
 		away := historydir.KeptPath(o.from, time.Now())
-		tombstone := lineage.InIntent(reconcile.Publish(from, nil, o.by), o.by)
+		tombstone := lostversions.InIntent(reconcile.Publish(from, nil, o.by), o.by)
 		return intent.RemoveTree(o.from, tombstone, rc.catalog.CurrentDisk(o.from), away)
 	}
 	via := ""
 	if rc.isCaseRename(o) {
 		via = rc.folder.TempName()
 	}
-	moved := lineage.InIntent(reconcile.Moved(from, rc.tree.Get(o.to), o.by), o.by)
+	moved := lostversions.InIntent(reconcile.Moved(from, rc.tree.Get(o.to), o.by), o.by)
 	i := intent.Move(o.from, o.to, moved, rc.catalog.LastDisk(o.from), via)
 	if o.note != nil {
 		i.Note = o.note.Entry

@@ -54,7 +54,7 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 	rc.history.AddTree(away)
 	rc.history.ReportTree(away, dir)
 	if at := historydir.KeptTime(away); rc.o.CacheSize > 0 {
-		rc.keeper.Replaced(at, at)
+		rc.pruner.Replaced(at, at)
 	}
 	op.entries = rc.removed(dir, op.by)
 	rc.applier.noteNameChanged(dir)

@@ -229,7 +229,7 @@ func (rc *receiver) rejoin(path, first string, e *merkle.Entry) {
 	var link placer.Content
 	linked, err := rc.applier.linkWith(&link, path, e, first)
 	if linked {
-		if err = rc.applier.asRecorded(path, e); err == nil {
+		if err = rc.applier.verifyUnchanged(path, e); err == nil {
 			put := rc.applier.newPut(path, e, &link, nil)
 			put.InPlace = false
 			err = rc.applier.put(put)

@@ -61,7 +61,7 @@ func TestConflictOfLinkedFiles(t *testing.T) {
 	w.restore()
 	eventually(t, "the copies are one file", func() string {
 		sameFolders(t, a, b)
-		copies := a.tree().copies()
+		copies := a.tree().replication()
 		for _, n := range []*node{a, b} {
 			if got := n.identities(); len(copies) != 2 || !strings.Contains(got, "f=g") || strings.Count(got, "=") != 2 {
 				return fmt.Sprintf("%s has %s", n.name, got)
@@ -71,7 +71,7 @@ func TestConflictOfLinkedFiles(t *testing.T) {
 	})
 }
 
-// Record has what stands at paths of n recorded, as if it was agreed, and long after it was written: the events of
+// Record has what stands at paths of n recorded, as if it was synced, and long after it was written: the events of
 // that are to find it so.
 func recordAt(n *node, r *Replica, paths ...string) {
 	for _, p := range paths {
@@ -91,9 +91,9 @@ func recordAt(n *node, r *Replica, paths ...string) {
 	}
 }
 
-// TestWhatIsNotAsAgreedIsPutInAgain leaves at one of two nodes what is not agreed, recorded as if it was: as it happens
-// where names share an inode and their versions come in one by one.
-func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
+// TestFileThatDiffersFromItsEntryIsAppliedAgain leaves at one of two nodes what is not synced, recorded as if it was:
+// as it happens where names share an inode and their versions come in one by one.
+func TestFileThatDiffersFromItsEntryIsAppliedAgain(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	old := time.Unix(1e9, 0)

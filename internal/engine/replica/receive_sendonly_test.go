@@ -87,7 +87,7 @@ func TestSenderTakesNothing(t *testing.T) {
 	a.write("dir/x", "by a")
 	a.write("more", "more")
 	a.write("both", "by a") // later: it wins, and the other is kept beside it
-	if err := a.wait("", patience); err != nil {
+	if err := a.wait("", maxWait); err != nil {
 		t.Fatalf("wait: %v", err)
 	}
 	got := b.tree()
@@ -96,7 +96,7 @@ func TestSenderTakesNothing(t *testing.T) {
 			t.Errorf("%s at the peer: got %q, want %q", p, got[p], c)
 		}
 	}
-	if copies := got.copies(); len(copies) != 1 || got[copies[0]] != "by b" {
+	if copies := got.replication(); len(copies) != 1 || got[copies[0]] != "by b" {
 		safety.Errorf(t, "conflict copies at the peer: got %q, want one with what the peer had", copies)
 	}
 	standStill(t, a, b)

@@ -43,13 +43,13 @@ func TestVersionGivesWayToOneOfEqualVector(t *testing.T) {
 	eventually(t, "the second version", func() string { return a.tree().diff(tree{"f": "stays"}) })
 }
 
-// TestSuccessorGoesBeforeAConflict has a conflict wait for the agreed content, which the disk lacks and no peer has.
+// TestSuccessorGoesBeforeAConflict has a conflict wait for the synced content, which the disk lacks and no peer has.
 // Then a version comes that replaces the agreed one. The conflict is then one with that version.
 func TestSuccessorGoesBeforeAConflict(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "agreed"})
 	settled(t, a)
-	agreed := a.entry("f")
+	synced := a.entry("f")
 	a.inLoop(func(r *Replica) {
 		a.remove("f")
 		r.dropDisk("f")
@@ -63,7 +63,7 @@ func TestSuccessorGoesBeforeAConflict(t *testing.T) {
 	})
 	next := l.entry(file("successor"))
 	third := merkle.NodeID{3}
-	next.Version = merkle.Version{Vector: agreed.Version.Vector.With(third, 1), Author: third, Stamp: 1}
+	next.Version = merkle.Version{Vector: synced.Version.Vector.With(third, 1), Author: third, Stamp: 1}
 	l.tells(syncproto.Announcement{Path: "f", Entry: next, Data: []byte("successor")})
 	until(t, "both contents are in the folder", func() bool {
 		return slices.Equal(slices.Sorted(maps.Values(a.tree())), []string{"rival", "successor"})

@@ -34,8 +34,8 @@ import (
 	"resonate/internal/engine/device"
 	"resonate/internal/engine/disk/recent"
 	"resonate/internal/engine/lock/fileapi"
-	"resonate/internal/engine/lock/permits"
-	"resonate/internal/engine/safety/undelete"
+	"resonate/internal/engine/lock/publishlock"
+	"resonate/internal/engine/safety/wipeguard"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
@@ -67,8 +67,8 @@ type Replica struct {
 	control.Restorer // the restorer, without its methods for the replica
 	*resolver
 	files      *fileapi.Server
-	undeleter  *undelete.Restorer
-	withdrawal *undelete.Withdrawal // set before the loop ends
+	undeleter  *wipeguard.Restorer
+	withdrawal *wipeguard.Withdrawal // set before the loop ends
 	intents    *index.Intents
 	watching   sync.WaitGroup
 	abandoned  bool // Run ended before all state was saved
@@ -110,11 +110,11 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.loop.Go(r.backlog.transfers.WriteSmall)
 	}
 	r.scanner.startScan("", true)
-	r.loop.Go(func() { r.keeper.Run(r.ctx) })
+	r.loop.Go(func() { r.pruner.Run(r.ctx) })
 	r.loop.WakeIn(markerInterval)
 	r.loop.AfterEach(r.passOnFindings)
 	r.tree.Root() // for the first hello, while the peers are dialled
-	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.turn)
+	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.runTurn)
 	cleaned := folder.RestoreCleaned(r.root.Name(), r.o.StateHome)
 	r.withdrawDeletions() // there are none if the marker is back
 	r.loop.End()          // from now on no caller waits for the loop
@@ -147,7 +147,7 @@ func (r *Replica) watch() error {
 		MovedTrees: r.ctimesShowWrites() && !r.o.Lazy, Wanted: r.sessions.HasReceiver, Recent: edits.Check,
 		Ordered: r.sessions.SendsNotices,
 		// The next holder of a lock must get the newest save, and only a recall ends the pause for it.
-		MayPause: func(path string) bool { return permits.HearsOfRequests(r.watchersLocks.Load(), path) },
+		MayPause: func(path string) bool { return publishlock.WouldBeRecalled(r.watchersLocks.Load(), path) },
 	})
 	if err != nil {
 		return err

@@ -138,8 +138,8 @@ func TestAuditTellsWhoSaidIt(t *testing.T) {
 	n.wantAudit("mine", nodes, "published file mine by victim", kept, "applied file mine < liar by victim: never made", "published file mine by victim")
 }
 
-// TestHonestPeersAreNotDoubted has versions of a node's own come back to it in all the ways in which they do.
-func TestHonestPeersAreNotDoubted(t *testing.T) {
+// TestHonestPeersAreNotSuspected has versions of a node's own come back to it in all the ways in which they do.
+func TestHonestPeersAreNotSuspected(t *testing.T) {
 	t.Parallel()
 	a, b, w := apart(t, tree{"f": "base", "g": "base", "d/x": "x", "d/y": "y", "d/z": "z"})
 	nodes := map[string]string{a.replica().Node().String(): "a", b.replica().Node().String(): "b"}
@@ -155,7 +155,7 @@ func TestHonestPeersAreNotDoubted(t *testing.T) {
 	w.restore()
 	eventually(t, "conflict copies", func() string { return wantCopies(2, a, b) })
 	tr := sameFolders(t, a, b)
-	copies := tr.copies()
+	copies := tr.replication()
 
 	rename(t, b, "d", "moved") // what a made, b moves
 	holdsPath(t, a, "moved/z", "x", "y", "z")
@@ -325,7 +325,7 @@ func TestEvents(t *testing.T) {
 			if got := lines([]control.Audited{{Event: e}}, nodes)[0]; got != want || e.Time.IsZero() {
 				t.Errorf("got %q, want %q", got, want)
 			}
-		case <-time.After(patience):
+		case <-time.After(maxWait):
 			t.Fatalf("no event, want %q", want)
 		}
 	}
@@ -373,7 +373,7 @@ func TestHeldIsAnEvent(t *testing.T) {
 		if e.Kind != control.EventHeld || e.Count == 0 || e.Cause == "" {
 			t.Errorf("got %+v, want that they are held", e)
 		}
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("no event")
 	}
 	cancel()

@@ -42,7 +42,7 @@ func (h barriersHost) StartDiff(p *peer)                         { h.r.sessions.
 func (h barriersHost) Expect()                                   { h.r.mountLocks.ExpectVersions() }
 
 func (h barriersHost) Relays(to *peer, path string) bool {
-	return h.r.paths.announcedByOthers(to, path) && h.r.paths.comesNow(path)
+	return h.r.paths.announcedByOthers(to, path) && h.r.paths.isInFlight(path)
 }
 
 func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
@@ -74,7 +74,7 @@ func (r *Replica) beforeRecall(scopes []locking.Scope) func(context.Context) {
 		return nil
 	}
 	return func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, writerPatience) // a save that takes longer is rebased later
+		ctx, cancel := context.WithTimeout(ctx, writerTimeout) // a save that takes longer is rebased later
 		defer cancel()
 		_ = r.events.Sync(ctx)
 		_ = r.inspector.awaitWith(ctx, &waiter{covers: folder.Below(paths...), upTo: stagePublished, found: true})
@@ -83,7 +83,7 @@ func (r *Replica) beforeRecall(scopes []locking.Scope) func(context.Context) {
 
 // left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier
 // holders left. It may be called at any time, and waits for the loop.
-func (r *Replica) left(scopes []locking.Scope) []locking.Left {
+func (r *Replica) left(scopes []locking.Scope) []locking.LastVersion {
 	var seen merkle.Vector
 	err := r.loop.Do(r.ctx, func() {
 		seen = r.catalog.SeenOrMade().Join(r.barriers.Owed())
@@ -98,10 +98,10 @@ func (r *Replica) left(scopes []locking.Scope) []locking.Left {
 	if len(version) > locking.MaxVersion || len(scopes)*len(version) > locking.MaxCommand/4 {
 		version = nil
 	}
-	out := make([]locking.Left, 0, len(scopes))
+	out := make([]locking.LastVersion, 0, len(scopes))
 	for _, s := range scopes {
 		if s.Kind != locking.Name {
-			out = append(out, locking.Left{Scope: s, Version: string(version)})
+			out = append(out, locking.LastVersion{Scope: s, Version: string(version)})
 		}
 	}
 	return out
@@ -124,9 +124,9 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	comes := func(path string) bool {
 		return inside(path) && !r.at(path).first().undoHasNoSource() && !r.applier.staysInUse(path)
 	}
-	flows := func(in *incoming) bool { return in.underWay() && r.at(in.path).coveredBy(inside) }
+	flows := func(in *incoming) bool { return in.inProgress() && r.at(in.path).coveredBy(inside) }
 	return r.loop.AwaitFirst(ctx, func() bool {
-		if r.backlog.hurry(inside); !b.Passed() || r.paths.anyIncoming(flows) {
+		if r.backlog.prioritize(inside); !b.Passed() || r.paths.anyIncoming(flows) {
 			timers.ResetIdle(ctx)
 		}
 		return b.Passed() && !r.backlog.busyAt(arriving, comes)

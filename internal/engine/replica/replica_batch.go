@@ -33,7 +33,7 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	r.loop.Post(func() {
 		for path, c := range r.paths.changes() {
 			if covers(path) {
-				c.ofCommand, c.judged = true, true // a command's changes under a lock are intended, so no burst
+				c.ofCommand, c.burstChecked = true, true // a command's changes under a lock are intended, so no burst
 			}
 		}
 		r.batches.Drop(id)

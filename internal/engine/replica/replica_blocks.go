@@ -35,7 +35,7 @@ func (h blocksHost) MayOffer(path string, info safefs.Info) bool {
 		!r.contents.HasSize(info.Size)
 }
 
-func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at blockserver.Place, has, evicts bool) {
+func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at blockserver.Location, has, evicts bool) {
 	r := h.r
 	at.Path = path
 	if at.File, _ = r.waiting.Content(path, content); at.File != "" {
@@ -73,7 +73,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at block
 
 // Search implements blockserver.Host.
 func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int64) error {
-	r, at, outcome := h.r, blockserver.Place{}, syncproto.ErrGone
+	r, at, outcome := h.r, blockserver.Location{}, syncproto.ErrGone
 	if r.search.noSearch {
 		return nil
 	}
@@ -92,7 +92,7 @@ func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int6
 	}
 	return r.loop.Do(r.ctx, func() {
 		if r.search.searched == nil || len(r.search.searched) >= maxSearched {
-			r.search.searched = make(map[searchedFor]blockserver.Place)
+			r.search.searched = make(map[searchedFor]blockserver.Location)
 		}
 		r.search.searched[searchedFor{to.ID, content}] = at
 	})

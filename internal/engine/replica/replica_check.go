@@ -42,7 +42,7 @@ func (h checkHost) Settled(path string) bool {
 	return !p.is(unpublished) && !h.r.paths.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(deletePending)
 }
 
-func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
+func (h checkHost) RepairChange(it check.Item) (done string, repaired bool) {
 	h.r.scanner.scanPath(it.Path, changecheck.ByEvent)
 	h.r.approvals.triageFound()
 	p := h.r.at(it.Path)
@@ -54,7 +54,7 @@ func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
 
 // RepairContent fetches the synced content again for a file that changed although no program wrote to it. The damaged
 // content goes to the history. It is never published unless the user approves it.
-func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
+func (h checkHost) RepairContent(it check.Item) (done string, repaired bool) {
 	r := h.r
 	rec := r.catalog.Record(it.Path)
 	if rec == nil || !merkle.SameEntry(r.tree.Get(it.Path), it.Entry) || r.at(it.Path).is(unpublished) {
@@ -75,7 +75,7 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 }
 
 // RepairRecord records a path again from what is on disk. A synced file that is missing is fetched again.
-func (h checkHost) RepairRecord(it check.Item) (done string, mended bool) {
+func (h checkHost) RepairRecord(it check.Item) (done string, repaired bool) {
 	r := h.r
 	if r.at(it.Path).is(unpublished) || len(r.at(it.Path).incoming) > 0 {
 		return "it changed during the check: check again", false

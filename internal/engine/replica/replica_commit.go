@@ -21,7 +21,7 @@ func (r *Replica) finalCommit(clean bool) error {
 	}
 	for path := range r.paths.with(changedHere) { // the times may not show a change of attributes to the next scan
 		if rec := r.catalog.Record(path); rec != nil && rec.Looked > 0 {
-			rec.Doubt(catalog.Attributes)
+			rec.MarkForReread(catalog.Attributes)
 			r.catalog.MarkDirty(path)
 		}
 	}

@@ -52,7 +52,7 @@ func (h conflictsHost) Decided(path string) {
 	r.scanner.scanPath(path, changecheck.ByEvent)
 	r.approvals.triageFound()
 	if c := r.at(path).change; c != nil {
-		c.judged = true
+		c.burstChecked = true
 	}
 	if r.at(path).hashing != nil {
 		r.paths.mark(path, approved)

@@ -104,7 +104,7 @@ func TestEndDoesNotWaitForASlowDisk(t *testing.T) {
 	if err := n.end(); err != nil {
 		t.Error(err)
 	}
-	n.o.EndTime = patience
+	n.o.EndTime = maxWait
 	if err := n.tryStart(); err == nil || !strings.Contains(err.Error(), "in use by another resonate") {
 		t.Errorf("a start while the disk hangs: got %v, want that the folder is in use", err)
 	}

@@ -21,7 +21,7 @@ type DeviceLogin = device.Login
 func newDevices(r *Replica) *device.Server {
 	h := devicesHost{conflictsHost{r}}
 	return device.New(device.Config{
-		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Room: r.room, ReceiveOnly: r.o.Mode == Receive, Host: h, Writer: h, Log: r.log,
+		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Room: r.reservations, ReceiveOnly: r.o.Mode == Receive, Host: h, Writer: h, Log: r.log,
 		ToHistory: func(file, path string) error { return r.placer.Direct.ToHistoryOf(file, path) },
 	})
 }

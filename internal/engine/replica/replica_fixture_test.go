@@ -46,8 +46,8 @@ func skip(t testing.TB, format string, args ...any) {
 	t.Skipf(format, args...)
 }
 
-// patience is how long a test waits for what must come.
-const patience = settle.Patience
+// maxWait is how long a test waits for what must come.
+const maxWait = settle.Timeout
 
 // errKilled is what every file operation gives once a node was killed.
 var errKilled = errors.New("killed")
@@ -83,7 +83,7 @@ func newNode(t testing.TB, name string, tr tree) *node {
 	n.o = Options{
 		Dir: n.dir, Version: "test", Burst: reconcile.DefaultBurst, StateHome: filepath.Join(base, "state"), Fault: n.fault,
 		Log: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelDebug})), BootID: "boot-1",
-		EndTime: patience,
+		EndTime: maxWait,
 	}
 	t.Cleanup(func() {
 		n.end()
@@ -384,8 +384,8 @@ func (tr tree) diff(want tree) string {
 	return strings.Join(out, "\n")
 }
 
-// copies returns the conflict copies in a tree.
-func (tr tree) copies() []string {
+// replication returns the conflict copies in a tree.
+func (tr tree) replication() []string {
 	var out []string
 	for p := range tr {
 		if strings.Contains(p, ".conflict-") {
@@ -399,7 +399,7 @@ func (tr tree) copies() []string {
 // eventually waits until cond returns "", and fails with what it last returned if that takes too long.
 func eventually(t testing.TB, what string, cond func() string) {
 	t.Helper()
-	within(t, patience, what, cond)
+	within(t, maxWait, what, cond)
 }
 
 // within is eventually for what may take longer.
@@ -429,7 +429,7 @@ func until(t testing.TB, what string, cond func() bool) {
 	})
 }
 
-// entry returns what is agreed of a path, nil if nothing is.
+// entry returns what is synced of a path, nil if nothing is.
 func (n *node) entry(p string) (e *merkle.Entry) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) { e = r.tree.Get(p) })

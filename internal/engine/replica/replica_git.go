@@ -30,7 +30,7 @@ func (h gitHost) Early(path string) bool {
 	return len(queue) > 0 && queue[0].order.Waits()
 }
 
-func (h gitHost) Unsent(e *merkle.Entry) bool { return h.r.lineage.Unsent(e) }
+func (h gitHost) Unsent(e *merkle.Entry) bool { return h.r.lostVersions.Unsent(e) }
 
 func (h gitHost) Changes() iter.Seq2[string, *merkle.Attributes] {
 	return func(yield func(string, *merkle.Attributes) bool) {

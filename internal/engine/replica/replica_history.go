@@ -19,7 +19,7 @@ import (
 )
 
 // History implements control.Daemon.
-func (r *Replica) History(ctx context.Context, p string) ([]control.Kept, error) {
+func (r *Replica) History(ctx context.Context, p string) ([]control.HistoryVersion, error) {
 	return r.restorer.Local(ctx, p)
 }
 
@@ -29,16 +29,16 @@ func (r *Replica) UseStoreHistory(open storehistory.Opener) { r.restorer.Store =
 // HistoryLimits returns the limits for the history in a store, whose newest version has the given time: the time before
 // which versions have expired, and the most bytes. Zero is no limit.
 func (r *Replica) HistoryLimits(newest time.Time) (expired time.Time, size int64) {
-	return r.keeper.Limits(newest)
+	return r.pruner.Limits(newest)
 }
 
 // A historyHost is a replica as package history needs it.
 type historyHost struct{ r *Replica }
 
 // Settle implements history.Host.
-func (h historyHost) Settle(ctx context.Context, path string, patience time.Duration) (s history.Settled, err error) {
+func (h historyHost) Settle(ctx context.Context, path string, maxWait time.Duration) (s history.Settled, err error) {
 	r, covers := h.r, folder.Below(path)
-	within, cancel := context.WithTimeout(ctx, patience)
+	within, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	// A timeout is no error: the result lists the remaining work.
 	if r.await(within, covers, stagePublished) == nil {

@@ -276,7 +276,7 @@ func TestHistoryGivesWayToAVersion(t *testing.T) {
 		return syscall.EDQUOT
 	})
 	b.start()
-	until(t, "the history is measured", func() bool { return b.replica().keeper.Size() != nil })
+	until(t, "the history is measured", func() bool { return b.replica().pruner.Size() != nil })
 	if s, err := b.replica().Status(t.Context()); err != nil || s.History.Versions != 1 || s.History.Inodes != 2 || s.History.Bytes < 512 {
 		t.Errorf("size of the history: got %+v, %v, want the blocks of 1 version and its directory", s.History, err)
 	}
@@ -301,7 +301,7 @@ func TestClockOfAPeerIsReported(t *testing.T) {
 		a.inLoop(func(r *Replica) {
 			now := time.Now()
 			r.peers[b.replica().self].Skew.Heard(now.Add(-time.Hour).UnixMicro(), now)
-			r.sessions.Tend(now)
+			r.sessions.CheckMembersAndClocks(now)
 		})
 		ahead := a.status().Peers[0].ClockAheadSeconds
 		return ahead >= -3610 && ahead <= -3590

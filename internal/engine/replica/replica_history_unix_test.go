@@ -28,7 +28,7 @@ func TestRestoreWholeDirectory(t *testing.T) {
 					base[dir+"/"+p] = content
 				}
 				a, b, _ := sharing(t, base)
-				if err := errors.Join(os.Chmod(a.path(dir), 0o700), a.wait("", patience)); err != nil {
+				if err := errors.Join(os.Chmod(a.path(dir), 0o700), a.wait("", maxWait)); err != nil {
 					t.Fatal(err)
 				}
 				a.takeOut(dir)

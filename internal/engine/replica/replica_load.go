@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"resonate/internal/engine/safety/ctimecheck"
 	"resonate/internal/engine/safety/reread"
-	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder/index"
 	"resonate/internal/network/members"
 	"resonate/internal/reconcile"
@@ -32,17 +32,17 @@ func (r *Replica) load() error {
 	r.catalog.NoteStamps(nil) // the records may know higher ones of this node's own
 	r.bases.SetKnownToPeers()
 	r.scanner.interrupted = !meta.Clean
-	r.unclean = lineage.Unclean(meta, r.o.BootID)
+	r.unclean = lostversions.Unclean(meta, r.o.BootID)
 	r.uncleanBoot = meta.Boot
 	if r.unclean {
 		r.catalog.Stamps.AbovePowerLoss()
 	}
 	r.reread.Begin(meta, r.unclean)
 	r.metadata.Begin(meta)
-	r.lineage = lineage.New(r.self, r.root, r.log, meta.Crash)
+	r.lostVersions = lostversions.New(r.self, r.root, r.log, meta.Crash)
 	r.backups = r.newBackupGuard(meta)
-	r.witness = witness.Guard{
-		Lstat: r.root.Lstat, Recorded: r.catalog.CurrentDisk, Crash: r.lineage.Saved, Scanned: meta.Scanned,
+	r.ctimeCheck = ctimecheck.Guard{
+		Lstat: r.root.Lstat, Recorded: r.catalog.CurrentDisk, Crash: r.lostVersions.Saved, Scanned: meta.Scanned,
 		Trusted: func() bool { return r.ctimesShowWrites() && !r.folder.Portable },
 	}
 	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
@@ -51,7 +51,7 @@ func (r *Replica) load() error {
 	// Earlier releases stored all that they found after a crash as suspect, and it is judged again.
 	if (r.unclean || meta.Written == 0 && r.reread.Len(reread.FailedSync) > 0) && r.folder.Marker.Folder.Shared {
 		r.catalog.Stamps.Above(r.catalog.Stamps.Floor)
-		r.lineage.Crashed(meta, r.catalog.Stamps.Last())
+		r.lostVersions.Crashed(meta, r.catalog.Stamps.Last())
 	}
 	r.catalog.CommitAt(time.Now()) // the index counts as unclean until the final commit
 	dir := filepath.Join(r.folder.State, "intents")

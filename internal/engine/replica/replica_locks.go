@@ -16,17 +16,17 @@ import (
 // A LockNote is an event of one of the cluster's locks.
 type LockNote struct {
 	audit.Record
-	Delegated bool      // a node keeps the lock after use, until another asks for it
-	Only      Outlet    // zero: the audit and listeners get it; if Delegated, only listeners do
-	Since     time.Time // of what was missed
+	Delegated bool          // a node keeps the lock after use, until another asks for it
+	Only      LockEventSink // zero: the audit and listeners get it; if Delegated, only listeners do
+	Since     time.Time     // of what was missed
 }
 
-// An Outlet is the only place to which a LockNote goes.
-type Outlet int
+// A LockEventSink is the only place to which a LockNote goes.
+type LockEventSink int
 
 // The outlets.
 const (
-	Anywhere Outlet = iota
+	Anywhere LockEventSink = iota
 	ToAudit
 	ToListeners
 )
@@ -106,7 +106,7 @@ func (r *Replica) awaitPeer(ctx context.Context, id merkle.NodeID) error {
 		}
 		r.sessions.FlushHeld(p)
 		r.sessions.Pump(p)
-		return r.copies.Has(p, "", since)
+		return r.replication.Has(p, "", since)
 	})
 }
 
@@ -122,8 +122,8 @@ func (r *Replica) lockForCommand(ctx context.Context, paths []string, below bool
 func (r *Replica) UseLocks(d *lockservice.Service) {
 	r.locks = d
 	r.watchersLocks.Store(d)
-	r.permits.Locks = d
-	r.copies.Locks = d
+	r.publishLocks.Locks = d
+	r.replication.Locks = d
 	r.files.Locks = d
 	r.mountLocks.Locks = d
 }

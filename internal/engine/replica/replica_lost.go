@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"resonate/internal/control"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/folder"
 )
 
@@ -59,7 +59,7 @@ func (r *Replica) AcceptLost(ctx context.Context, paths []string, force bool) (n
 	covers := folder.Below(paths...)
 	err = r.withLost(ctx, func() error {
 		for _, v := range r.search.lost.All() {
-			if len(paths) > 0 && !covers(v.Path) || v.State == copies.Unavailable && !force {
+			if len(paths) > 0 && !covers(v.Path) || v.State == replication.Unavailable && !force {
 				continue
 			}
 			if err := r.search.lost.Accept(v); err != nil {

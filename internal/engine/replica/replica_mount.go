@@ -17,16 +17,16 @@ import (
 
 // This file connects package mountlock to the mount and to the paths.
 
-// A Hold is the right to change some paths, with the newest version of them in the folder.
-type Hold = mountlock.Hold
+// A PathLock is the right to change some paths, with the newest version of them in the folder.
+type PathLock = mountlock.PathLock
 
-// HoldOptions are the options of a request for a Hold.
+// HoldOptions are the options of a request for a PathLock.
 type HoldOptions = mountlock.Options
 
-// Reach says which nodes must have a write before fsync returns.
-type Reach = mountlock.Reach
+// SyncLevel says which nodes must have a write before fsync returns.
+type SyncLevel = mountlock.SyncLevel
 
-// The values of Reach.
+// The values of SyncLevel.
 const (
 	ReachPeer  = mountlock.ReachPeer  // a peer has it, if one is connected and answers
 	ReachLocal = mountlock.ReachLocal // it is on this disk
@@ -42,16 +42,16 @@ var (
 	ErrArriving = mountlock.ErrArriving // a version is still on its way after HoldOptions.Brief
 )
 
-// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock
-// can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so with o.Sure, nor
-// if the node is cut off and its Partition is ReadOnly.
-func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
-	return r.mountLocks.Hold(ctx, scopes, o)
+// Acquire returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no
+// lock can be had, or the lock holder has gone away, it returns a PathLock without a lock. It does not do so with
+// o.Guaranteed, nor if the node is cut off and its Partition is ReadOnly.
+func (r *Replica) Acquire(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*PathLock, error) {
+	return r.mountLocks.Acquire(ctx, scopes, o)
 }
 
-// AwaitCircle returns true when a program's wait for a Hold has closed a circle, and false when ctx ends.
-func (r *Replica) AwaitCircle(ctx context.Context, describe func() (wants string, keeps []string)) bool {
-	return r.mountLocks.AwaitCircle(ctx, describe)
+// AwaitDeadlock returns true when a program's wait for a PathLock has caused a deadlock, and false when ctx ends.
+func (r *Replica) AwaitDeadlock(ctx context.Context, describe func() (wants string, keeps []string)) bool {
+	return r.mountLocks.AwaitDeadlock(ctx, describe)
 }
 
 // EndHolds ends the released holds, until ctx ends.
@@ -67,13 +67,13 @@ func (r *Replica) ShowIn(m Mount) {
 	r.Expectations().show(m.Refresh)
 }
 
-// AwaitReach returns when the versions of some paths have reached the given nodes. With ReachPeer, a deadline ends the
-// wait for a slow peer without an error: the files are on this disk.
-func (r *Replica) AwaitReach(ctx context.Context, paths []string, reach Reach) error {
-	return r.mountLocks.AwaitReach(ctx, paths, reach)
+// AwaitSyncLevel returns when the versions of some paths have reached the given nodes. With ReachPeer, a deadline ends
+// the wait for a slow peer without an error: the files are on this disk.
+func (r *Replica) AwaitSyncLevel(ctx context.Context, paths []string, reach SyncLevel) error {
+	return r.mountLocks.AwaitSyncLevel(ctx, paths, reach)
 }
 
-// InTransfer returns those of paths for which AwaitReach waits until the content of a file has been transferred.
+// InTransfer returns those of paths for which AwaitSyncLevel waits until the content of a file has been transferred.
 func (r *Replica) InTransfer(ctx context.Context, paths []string) ([]string, error) {
 	return loop.Call(ctx, r.loop, func() ([]string, error) { return r.mountLocks.InTransfer(paths), nil })
 }
@@ -86,10 +86,12 @@ func (r *Replica) AwaitsCommand(ctx context.Context, path string) (awaits bool) 
 // A mountLockHost is a replica as package mountlock needs it.
 type mountLockHost struct{ r *Replica }
 
-func (h mountLockHost) SharesLocks() bool                     { return h.r.sharesLocks() }
-func (h mountLockHost) CountIncoming() int                    { return h.r.paths.count(inbound) + h.r.expected.Notices() }
-func (h mountLockHost) Expects(covers func(string) bool) bool { return h.r.expected.Any(covers) }
-func (h mountLockHost) Hurry(covers func(string) bool)        { h.r.backlog.hurry(covers) }
+func (h mountLockHost) SharesLocks() bool { return h.r.sharesLocks() }
+func (h mountLockHost) CountIncoming() int {
+	return h.r.paths.count(inbound) + h.r.closeToOpen.Notices()
+}
+func (h mountLockHost) Expects(covers func(string) bool) bool { return h.r.closeToOpen.Any(covers) }
+func (h mountLockHost) Prioritize(covers func(string) bool)   { h.r.backlog.prioritize(covers) }
 func (h mountLockHost) Adopt(covers func(string) bool)        { h.r.takeEntries(covers) }
 func (h mountLockHost) LacksOnlyContent(path string) bool     { return h.r.lacksOnlyContent(path) }
 func (h mountLockHost) Resume(path string)                    { h.r.resume(path) }
@@ -107,7 +109,7 @@ func (h mountLockHost) CheckOut(s locking.Scope) (locking.Token, bool) { return 
 func (h mountLockHost) Removable(path string) bool { return h.r.isRemovable(path) }
 
 func (h mountLockHost) Announced(covers func(string) bool) func() bool {
-	return h.r.expected.Announced(covers)
+	return h.r.closeToOpen.Announced(covers)
 }
 
 func (h mountLockHost) SkipWait(paths ...string) {
@@ -154,7 +156,7 @@ func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool
 	r, now := h.r, time.Now()
 	return r.paths.any(inbound, func(path string) bool {
 		p := r.at(path)
-		comes := (r.paths.comesNow(path) || p.first().uploader != nil && p.is(runnable)) && !r.backlog.fromAbsent(p.first(), now)
+		comes := (r.paths.isInFlight(path) || p.first().uploader != nil && p.is(runnable)) && !r.backlog.fromAbsent(p.first(), now)
 		if !p.coveredBy(covers) {
 			return all && comes
 		}

@@ -22,7 +22,7 @@ import (
 	"resonate/internal/engine/history"
 	"resonate/internal/engine/inspect/report"
 	"resonate/internal/engine/lock/fileapi"
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/lock/readonly"
 	"resonate/internal/engine/lock/rollback"
 	"resonate/internal/engine/merge/checkpoint"
@@ -30,26 +30,26 @@ import (
 	"resonate/internal/engine/merge/gitsync"
 	"resonate/internal/engine/merge/mergebase"
 	"resonate/internal/engine/merge/mergequery"
-	"resonate/internal/engine/merge/splits"
-	"resonate/internal/engine/mount/expected"
+	"resonate/internal/engine/merge/splitrenames"
+	"resonate/internal/engine/mount/closetoopen"
 	"resonate/internal/engine/mount/mountlock"
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/engine/peers/blockserver"
-	"resonate/internal/engine/peers/copies"
 	"resonate/internal/engine/peers/fetcher"
 	"resonate/internal/engine/peers/joining"
 	"resonate/internal/engine/peers/moves"
 	"resonate/internal/engine/peers/pause"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/peers/synccheck"
 	"resonate/internal/engine/peers/unitorder"
 	"resonate/internal/engine/safety/backupguard"
+	"resonate/internal/engine/safety/burstundo"
 	"resonate/internal/engine/safety/capacity"
 	"resonate/internal/engine/safety/firstscan"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/recovery"
 	"resonate/internal/engine/safety/reread"
-	"resonate/internal/engine/safety/takeback"
 	"resonate/internal/engine/safety/triage"
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/catalog"
@@ -94,18 +94,18 @@ func Open(o Options) (*Replica, error) {
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
 	r.initState()
-	r.room = diskspace.New(p.Root)
-	r.backlog.transfers = transfer.NewReceiver(diskspace.NewContext(r.ctx, r.room), transfer.Options{
+	r.reservations = diskspace.New(p.Root)
+	r.backlog.transfers = transfer.NewReceiver(diskspace.NewContext(r.ctx, r.reservations), transfer.Options{
 		Folder: p, History: h, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.initSessions()
 	r.initUndelete()
-	r.sent = &takeback.Worker{List: takeback.Load(p.State), Loop: r.loop, Log: r.log, Restore: r.takeBack}
+	r.sent = &burstundo.Worker{List: burstundo.Load(p.State), Loop: r.loop, Log: r.log, Restore: r.undoBurst}
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
 	r.syncCheck = synccheck.New(r.loop, r.sessions, syncCheckHost{r.inspector})
 	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}
-	r.permits = permits.New(permits.Options{
+	r.publishLocks = publishlock.New(publishlock.Options{
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
 		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Problems: r.problems,
 		Host: permitsHost{r.publisher}, Log: r.log,
@@ -115,19 +115,19 @@ func Open(o Options) (*Replica, error) {
 		Host: conflictsHost{r}, Lock: r.lockForCommand, Log: r.log,
 	})
 	r.conflicts = r.resolver
-	r.expected = r.newExpected()
+	r.closeToOpen = r.newExpected()
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
-		Copies: r.copies, Barriers: r.barriers, Permits: r.permits, Events: r.events, Problems: r.problems,
+		Replication: r.replication, Barriers: r.barriers, PublishLocks: r.publishLocks, Events: r.events, Problems: r.problems,
 		Host: mountLockHost{r}, Log: r.log,
 	})
 	r.files = fileapi.New(fileapi.Config{
-		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Copies: r.copies,
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Replication: r.replication,
 		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
 	})
 	r.Devices = newDevices(r)
 	r.selection = r.newSelection()
-	r.splits = splits.New(splits.Config{
+	r.splits = splitrenames.New(splitrenames.Config{
 		Self: r.self, State: p.State, Notes: r.notes.Notes, Members: r.members, Catalog: r.catalog, Loop: r.loop, Log: r.log,
 		ReceiveOnly: o.Mode == Receive,
 	})
@@ -135,7 +135,7 @@ func Open(o Options) (*Replica, error) {
 	r.pause = pause.Switch{State: p.State, Name: r.Label, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
 	r.scanner.readers = reader.New(p, r.loop, &r.scanner.spans, r.blocks)
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
-	r.keeper = history.NewKeeper(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
+	r.pruner = history.NewPruner(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, History: h, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
 	r.restorer.Lock = r.lockForCommand
 	r.Restorer = r.restorer
@@ -178,7 +178,7 @@ func assemble(ld *ledger) *Replica {
 	mv := &mountView{ledger: ld, backlog: bl}
 	sc := &scanner{
 		ledger: ld, mountView: mv, backlog: bl,
-		rescan: make(map[string]bool), scanLane: lane{trigger: changecheck.ByScan}, adoptLane: lane{trigger: changecheck.ByScan},
+		rescan: make(map[string]bool), scanLane: dirQueue{trigger: changecheck.ByScan}, adoptLane: dirQueue{trigger: changecheck.ByScan},
 	}
 	ap := &applier{ledger: ld, scanner: sc, mountView: mv, backlog: bl}
 	pl := &planner{ledger: ld, applier: ap, mountView: mv, backlog: bl}
@@ -214,7 +214,7 @@ func (r *Replica) initState() {
 	r.waits = inuse.NewWaits(inUseHost{r.applier}, r.problems)
 	r.catalog = catalog.New(catalog.Options{
 		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Rules: r.rules, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
-		LeftBehind: func(dir string) bool { return r.at(dir).is(leftBehind) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
+		LeftBehind: func(dir string) bool { return r.at(dir).is(keptNonEmpty) }, Changed: r.noteRecord, Lazy: r.o.Lazy,
 	})
 	r.tree = &r.catalog.Tree
 	r.forRules = catalog.ForRules{Catalog: r.catalog}
@@ -234,7 +234,7 @@ func (r *Replica) initState() {
 	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.paths.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.history, r.catalog, r.loop, basesHost{r}, r.log)
-	r.bases.Hurried = r.endsSoon()
+	r.bases.Urgent = r.endsSoon()
 	r.git = gitsync.New(gitsync.Config{
 		TwoWay: r.o.Mode == Both, Folder: r.folder, Catalog: r.catalog, Temps: r.temps, Bases: r.bases,
 		Host: gitHost{conflictsHost{r}}, Log: r.log,
@@ -250,7 +250,7 @@ func (r *Replica) initState() {
 
 // initSessions makes the manager of sessions and the block server.
 func (r *Replica) initSessions() {
-	o, notes, due := r.o, new(reconcile.Notes), new(reconcile.Notes)
+	o, notes, due := r.o, new(reconcile.MoveNotes), new(reconcile.MoveNotes)
 	r.sessions = session.New(session.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.audit, Receiver: r.backlog.transfers,
 		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
@@ -265,7 +265,7 @@ func (r *Replica) initSessions() {
 	})
 	r.audit.Moved = r.notes.Concerns
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
-	r.copies = copies.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
+	r.replication = replication.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
 	r.reporter = report.New(r.folder, r.history, r.catalog, r.sessions)
 	r.planner.inquiries = mergequery.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
@@ -278,27 +278,27 @@ func (r *Replica) initFetcher() {
 	r.backlog.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.backlog.fetcher = fetcher.New(fetcher.Config{
 		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Receiver: r.backlog.transfers, Contents: r.contents,
-		Unstorable: r.unstorable, Waiting: r.waiting, Parts: r.backlog.parts, History: r.history, Peers: r.peers, Lazy: r.lazy, Room: r.room,
+		Unstorable: r.unstorable, Waiting: r.waiting, Parts: r.backlog.parts, History: r.history, Peers: r.peers, Lazy: r.lazy, Room: r.reservations,
 	})
 }
 
-func (r *Replica) newExpected() *expected.Table {
-	return expected.New(expected.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: expectedHost{r.lazyFiles}})
+func (r *Replica) newExpected() *closetoopen.Table {
+	return closetoopen.New(closetoopen.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: expectedHost{r.lazyFiles}})
 }
 
 func (r *Replica) openCache() (err error) {
 	if !r.o.Lazy { // else the history would list its versions for a cache that is never trimmed
 		r.o.CacheSize = 0
 	}
-	if r.search.lost, err = copies.LoadLost(r.folder.State); err != nil {
+	if r.search.lost, err = replication.LoadLost(r.folder.State); err != nil {
 		return err
 	}
 	r.search.previous = previousVersions{known: make(map[string]previous), read: make(map[string]bool)}
 	r.pins, err = pins.Load(r.folder.State, r.log)
 	r.mountView.ahead.Walker = readahead.New(walkedFolder{r.lazyFiles})
 	r.cache = cache.New(cache.Config{
-		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Copies: r.copies,
-		Pins: r.pins, Parts: r.backlog.parts, History: r.keeper, Host: cacheHost{r.lazyFiles}, Log: r.log,
+		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Replication: r.replication,
+		Pins: r.pins, Parts: r.backlog.parts, History: r.pruner, Host: cacheHost{r.lazyFiles}, Log: r.log,
 	})
 	return err
 }
@@ -311,7 +311,7 @@ func (r *Replica) newFlusher() *flush.Flusher {
 	return flush.New(flush.Options{
 		Disk: r.root, Log: r.intents, Go: r.loop.Go, Post: r.loop.Post,
 		Failed: func() {
-			r.doubts.unsynced = true
+			r.rereads.unsynced = true
 			r.catalog.CommitSoon()
 		},
 	})
@@ -327,7 +327,7 @@ func (r *Replica) newPlacer() *placer.Placer {
 func (r *Replica) newBackupGuard(meta index.Meta) *backupguard.Guard {
 	return backupguard.New(backupguard.Config{
 		SendOnly: r.o.Mode == Send, Lazy: r.o.Lazy,
-		Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, Lineage: r.lineage, Log: r.log,
+		Folder: r.folder, Index: r.index, Catalog: r.catalog, Sessions: r.sessions, LostVersions: r.lostVersions, Log: r.log,
 		Idle: func() bool { return r.paths.count(onHold) == 0 && !r.backlog.busy(scanning|unsent) },
 	}, meta)
 }

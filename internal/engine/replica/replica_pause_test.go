@@ -48,7 +48,7 @@ func TestPauseEndsAllExchange(t *testing.T) {
 	b.pause(0)
 	b.wantPaused(true)
 	until(t, "the peer has left", func() bool { return len(a.status().Peers) == 0 })
-	go func() { waited <- b.wait("", patience) }()
+	go func() { waited <- b.wait("", maxWait) }()
 	a.write("f", "by a")
 	a.write("from-a", "a")
 	b.write("f", "by b")
@@ -69,7 +69,7 @@ func TestPauseEndsAllExchange(t *testing.T) {
 	b.resume()
 	b.wantPaused(false)
 	tr := sameFolders(t, a, b)
-	if tr["from-a"] != "a" || tr["from-b"] != "b" || len(tr.copies()) != 1 {
+	if tr["from-a"] != "a" || tr["from-b"] != "b" || len(tr.replication()) != 1 {
 		t.Errorf("after it was resumed: got %q, want both nodes' files, and one conflict copy", tr)
 	}
 	if was, err := b.replica().Resume(t.Context()); was || err != nil {

@@ -218,8 +218,8 @@ func (w *wire) cutAfter(bytes int64, transfer func()) {
 	transfer()
 	select {
 	case <-w.done:
-	case <-time.After(patience):
-		w.a.t.Fatalf("%d bytes went over block streams in %v, want more than %d", w.blocks.Load(), patience, bytes)
+	case <-time.After(maxWait):
+		w.a.t.Fatalf("%d bytes went over block streams in %v, want more than %d", w.blocks.Load(), maxWait, bytes)
 	}
 	w.limit.Store(0)
 }

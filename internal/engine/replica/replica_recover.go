@@ -12,7 +12,7 @@ import (
 func (r *Replica) recoverFrom(intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
 		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, History: r.history, Catalog: r.catalog, Journal: r.audit,
-		Temps: r.temps, Parts: r.backlog.parts, Sessions: r.sessions, Crash: r.lineage, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
+		Temps: r.temps, Parts: r.backlog.parts, Sessions: r.sessions, Crash: r.lostVersions, Host: recoveryHost{r}, Records: recoveryHost{r}, Log: r.log,
 	}, intents)
 }
 

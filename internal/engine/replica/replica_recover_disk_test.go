@@ -119,7 +119,7 @@ func TestDiskThatKeptAll(t *testing.T) {
 	a.write("touch", "")
 	before := inodeOf(t, a.path("long"))
 	until(t, "all was read again", func() (done bool) {
-		a.inLoop(func(r *Replica) { done = failed.Load() && r.reread.Len(reread.FailedSync) == 0 && !r.doubts.unsynced })
+		a.inLoop(func(r *Replica) { done = failed.Load() && r.reread.Len(reread.FailedSync) == 0 && !r.rereads.unsynced })
 		return done
 	})
 	if inodeOf(t, a.path("long")) != before || strings.Contains(a.log.String(), "the disk lost") {

@@ -52,7 +52,7 @@ func (h rollbackHost) InWritable(path string, do func() error) error {
 
 func (h rollbackHost) Fetching(s locking.Scope) bool {
 	r, inside := h.r, inScopes(s)
-	return r.paths.any(inbound, func(p string) bool { return r.at(p).first().underWay() && r.at(p).coveredBy(inside) })
+	return r.paths.any(inbound, func(p string) bool { return r.at(p).first().inProgress() && r.at(p).coveredBy(inside) })
 }
 
 func (h rollbackHost) Resume(s locking.Scope) {

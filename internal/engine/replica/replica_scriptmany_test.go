@@ -20,9 +20,9 @@ type many map[string]string
 func (n *node) putMany(m many, match map[string]string) error {
 	n.t.Helper()
 	d, tree := n.replica().locks, locking.Scope{Kind: locking.Tree}
-	until(n.t, "there are locks", d.Sure)
-	answered := make(chan lockservice.Asked, 8)
-	if _, err := d.Ask([]locking.Scope{tree}, 0, func(a lockservice.Asked) { answered <- a }); err != nil {
+	until(n.t, "there are locks", d.Guaranteed)
+	answered := make(chan lockservice.RequestUpdate, 8)
+	if _, err := d.Ask([]locking.Scope{tree}, 0, func(a lockservice.RequestUpdate) { answered <- a }); err != nil {
 		n.t.Fatal(err)
 	}
 	a := <-answered

@@ -29,21 +29,21 @@ func (r *Replica) Selection(ctx context.Context, dir string) (control.Selection,
 	})
 }
 
-// selectPatience is how long Select waits for the user's last changes to be published.
-const selectPatience = 2 * time.Second
+// selectTimeout is how long Select waits for the user's last changes to be published.
+const selectTimeout = 2 * time.Second
 
 // Select implements control.Selector.
 func (r *Replica) Select(ctx context.Context, change control.SelectionChange) error {
 	// A deletion in a directory that is being freed would be held.
-	soon, cancel := context.WithTimeout(ctx, selectPatience)
+	soon, cancel := context.WithTimeout(ctx, selectTimeout)
 	defer cancel()
 	_ = r.await(soon, folder.Below(change.Remove...), stagePublished)
 	return r.loop.Try(ctx, func() error { return r.selection.Select(change) })
 }
 
-func (r *Replica) newSelection() *selection.Keeper {
+func (r *Replica) newSelection() *selection.Manager {
 	return selection.New(selection.Config{
-		SendOnly: r.o.Mode == Send, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Copies: r.copies,
+		SendOnly: r.o.Mode == Send, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Replication: r.replication,
 		Temps: r.temps, Placer: func() *placer.Placer { return r.placer }, Host: selectionHost{r}, Log: r.log,
 	})
 }
@@ -82,7 +82,7 @@ func (h selectionHost) LockMove(ctx context.Context, from, to string) (release f
 	r := h.r
 	ctx, cancel := context.WithTimeout(ctx, moveLockTime)
 	defer cancel()
-	hold, err := r.Hold(ctx, []locking.Scope{{Kind: locking.Tree, Path: min(from, to)}, {Kind: locking.Tree, Path: max(from, to)}}, HoldOptions{})
+	hold, err := r.Acquire(ctx, []locking.Scope{{Kind: locking.Tree, Path: min(from, to)}, {Kind: locking.Tree, Path: max(from, to)}}, HoldOptions{})
 	return func() { r.loop.Post(func() { r.mountLocks.Drop(hold) }) }, err
 }
 

@@ -66,7 +66,7 @@ type sessionHost struct{ r *Replica }
 
 func (h sessionHost) Changing() bool          { return h.r.backlog.busy(changing) }
 func (h sessionHost) Unsettled() bool         { return h.r.backlog.busy(unsettled) }
-func (h sessionHost) Returned()               { h.r.expected.Reconsider() }
+func (h sessionHost) Returned()               { h.r.closeToOpen.Reconsider() }
 func (h sessionHost) FlushRenames()           { h.r.publisher.flushRenames() }
 func (h sessionHost) RetryIncoming(p *peer)   { h.r.backlog.unavailable.retryWith(p) }
 func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
@@ -94,13 +94,13 @@ func (h sessionHost) MarkerWritten(err error) {
 }
 
 func (h sessionHost) supplies(path string, e *merkle.Entry) bool {
-	lack := h.r.copies.Lack(path, e)
+	lack := h.r.replication.Lack(path, e)
 	return lack == syncproto.LackNone || lack == syncproto.LackName // the store of unstorable files has the content
 }
 
 func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 
-func (h sessionHost) MemberArrival() members.Arrival { return h.r.MemberArrival() }
+func (h sessionHost) MemberArrival() members.JoinPoint { return h.r.MemberArrival() }
 
 func (h sessionHost) Joining(p *peer) error { return h.r.withdrawer.beforeSession(p) }
 
@@ -113,7 +113,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	}
 	r.received.Expect(p.ID, nil)
 	r.applier.retryDeletes(func(string) bool { return true })
-	r.copies.Joined()
+	r.replication.Joined()
 	r.backlog.withheld.retryAll(p)
 	r.backlog.unavailable.joined(p, hello)
 	r.gitJoined(p, hello)
@@ -136,10 +136,10 @@ func (h sessionHost) Disconnected(p *peer) {
 
 func (h sessionHost) Closed(p *peer) {
 	delete(h.r.receiver.openBatches, p)
-	h.r.copies.Closed(p)
+	h.r.replication.Closed(p)
 	h.r.notes.Closed(p)
 	h.r.undeleter.Start()
-	h.r.expected.Closed(p)
+	h.r.closeToOpen.Closed(p)
 	for path := range h.r.paths.with(sought) {
 		h.r.paths.dropSeekers(path, func(seeker *peer) bool { return seeker == p })
 	}
@@ -156,7 +156,7 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	case *syncproto.RemoveAll:
 		return r.receiver.handleRemoveAll(p, m, nil)
 	case *syncproto.Notices:
-		return r.expected.Handle(p, m)
+		return r.closeToOpen.Handle(p, m)
 	case *syncproto.Undelete:
 		return r.undeleter.Handle(p, m)
 	case *syncproto.Offer:
@@ -166,11 +166,11 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	case *syncproto.MergeQuery:
 		return r.receiver.handleMergeQuery(p, m)
 	case *syncproto.CopyQuery, *syncproto.EntryQuery, *syncproto.CopyAnswer, *syncproto.Shortfall:
-		return r.copies.Handle(p, m)
+		return r.replication.Handle(p, m)
 	case *syncproto.Barrier:
 		r.handleBarrier(p, m)
 	case *syncproto.Loan:
-		r.permits.HandleLoan(p, m)
+		r.publishLocks.HandleLoan(p, m)
 	case *syncproto.Total:
 		r.received.Expect(p.ID, m)
 	default:
@@ -248,7 +248,7 @@ func (h sessionHost) Receiving(p *peer) bool {
 }
 
 func (h sessionHost) Applying(p *peer) bool {
-	return h.r.paths.anyIncoming(func(in *incoming) bool { return in.underWay() && slices.Contains(in.from, p) })
+	return h.r.paths.anyIncoming(func(in *incoming) bool { return in.inProgress() && slices.Contains(in.from, p) })
 }
 
 func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
@@ -269,7 +269,7 @@ func (h sessionHost) RootsEqual() {
 			h.r.checkpoints.NoteEqual(id)
 		}
 	}
-	h.r.lineage.Delivered(h.r.catalog.Stamps.Last())
+	h.r.lostVersions.Delivered(h.r.catalog.Stamps.Last())
 	h.r.backlog.unavailable.review()
 	if h.r.paths.count(inbound) == 0 {
 		h.r.backlog.parts.DropSettled(time.Now())
@@ -281,11 +281,11 @@ func (h sessionHost) RootsEqual() {
 func (h sessionHost) CaughtUp() {
 	r := h.r
 	r.applier.retryDeletes(r.applier.keepsOwnIn)
-	if !r.lineage.Merged() && r.sessions.HasAllOfMembers() {
-		r.lineage.Merge()
+	if !r.lostVersions.Merged() && r.sessions.HasAllOfMembers() {
+		r.lostVersions.Merge()
 	}
-	if r.lineage.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.backlog.busy(scanning|unsent|arriving) &&
-		r.lineage.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
+	if r.lostVersions.Saved() != nil && r.reread.Len(reread.Boot) == 0 && !r.backlog.busy(scanning|unsent|arriving) &&
+		r.lostVersions.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
 		r.catalog.CommitLater()
 	}
 }

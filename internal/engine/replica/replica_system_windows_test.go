@@ -43,7 +43,7 @@ func copyAll(t testing.TB, from, to string) {
 // userRename repeats a rename that is denied. Windows does not replace a file that a node is reading, and Wine lacks
 // the oplocks by which the node would give way.
 func userRename(from, to string) error {
-	for end := time.Now().Add(patience); ; <-time.After(10 * time.Millisecond) {
+	for end := time.Now().Add(maxWait); ; <-time.After(10 * time.Millisecond) {
 		if err := os.Rename(from, to); !os.IsPermission(err) || time.Now().After(end) {
 			return err
 		}

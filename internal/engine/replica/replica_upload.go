@@ -77,9 +77,9 @@ func (c *scriptPart) prepare() error {
 	if c.File != nil {
 		c.content = placer.Written(c.File.Temp, c.File.Disk, c.File.Blocks)
 	}
-	err := r.applier.makeWay(c.Path, c.New, time.Time{})
+	err := r.applier.prepareParents(c.Path, c.New, time.Time{})
 	if err == nil {
-		err = r.applier.asRecorded(c.Path, c.New)
+		err = r.applier.verifyUnchanged(c.Path, c.New)
 	}
 	if err == nil && c.was.Kind == merkle.File {
 		err = r.applier.checkUnused(c.Path, c.New, r.mountView.probe())

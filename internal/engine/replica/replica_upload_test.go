@@ -37,9 +37,9 @@ func withLocks(n *node) {
 func (n *node) put(q control.FilePut, content string) (v control.FileVersion, created bool, err error) {
 	n.t.Helper()
 	d, scope := n.replica().locks, onePath(q.Path)
-	until(n.t, "there are locks", d.Sure)
-	answered := make(chan lockservice.Asked, 8)
-	if _, err := d.Ask([]locking.Scope{scope}, 0, func(a lockservice.Asked) { answered <- a }); err != nil {
+	until(n.t, "there are locks", d.Guaranteed)
+	answered := make(chan lockservice.RequestUpdate, 8)
+	if _, err := d.Ask([]locking.Scope{scope}, 0, func(a lockservice.RequestUpdate) { answered <- a }); err != nil {
 		n.t.Fatal(err)
 	}
 	a := <-answered
@@ -55,7 +55,7 @@ func (n *node) put(q control.FilePut, content string) (v control.FileVersion, cr
 	return n.replica().PutReceived(n.t.Context(), w, q, a.Grant.Token)
 }
 
-// A node is killed the moment that a put was answered: what was put is what is agreed after the restart, and no edit of
+// A node is killed the moment that a put was answered: what was put is what is synced after the restart, and no edit of
 // somebody.
 func TestPutSurvivesAKill(t *testing.T) {
 	t.Parallel()

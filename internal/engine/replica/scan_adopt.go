@@ -17,7 +17,7 @@ func (sc *scanner) readForAdoption(d *newDir) {
 }
 
 // yieldsToAdoption reports whether the next directory of a lane waits for a peer's announcement.
-func (sc *scanner) yieldsToAdoption(l *lane, now time.Time) bool {
+func (sc *scanner) yieldsToAdoption(l *dirQueue, now time.Time) bool {
 	d := l.dirs[0]
 	return l == &sc.scanLane && !d.begun && sc.allows(adoptEqual, d.path) && (sc.awaitsFirstPeer(now) || sc.sessions.AwaitsLeader(d.path, now))
 }

@@ -160,7 +160,7 @@ func (n *node) diskHash(p string) (h merkle.Hash) {
 	return h
 }
 
-// TestRefusedAttributes has a receiver that cannot set attributes: they stay agreed, whatever is done there, and are
+// TestRefusedAttributes has a receiver that cannot set attributes: they stay synced, whatever is done there, and are
 // reported.
 func TestRefusedAttributes(t *testing.T) {
 	level.Slow(t)
@@ -218,7 +218,7 @@ func TestRefusedAttributes(t *testing.T) {
 	}
 }
 
-// sameWhere waits until both have agreed, and returns what a has.
+// sameWhere waits until both have synced, and returns what a has.
 func sameWhere(t testing.TB, p string, a, b *node) string {
 	t.Helper()
 	settled(t, b)
@@ -494,26 +494,26 @@ func TestDirectoryThatWasHalfMade(t *testing.T) {
 	}
 }
 
-// TestXattrsAsTheyWereLeft has what is agreed for one name of a file differ from what was last set, through another
+// TestXattrsAsTheyWereLeft has what is synced for one name of a file differ from what was last set, through another
 // name: that is no user's change.
 func TestXattrsAsTheyWereLeft(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
 	until(t, "f is known", func() bool { return n.entry("f") != nil })
 	n.inLoop(func(r *Replica) {
-		agreed, left := *r.tree.Get("f"), []merkle.Xattr{{Name: "user.a", Value: []byte("left")}}
-		agreed.Xattrs = []merkle.Xattr{{Name: "user.a", Value: []byte("agreed")}}
-		r.tree.Put("f", &agreed)
+		synced, left := *r.tree.Get("f"), []merkle.Xattr{{Name: "user.a", Value: []byte("left")}}
+		synced.Xattrs = []merkle.Xattr{{Name: "user.a", Value: []byte("agreed")}}
+		r.tree.Put("f", &synced)
 		rec := r.catalog.EnsureRecord("f")
 		rec.SetDisk(folder.WithAttributes(rec.Disk(), index.Disk{XattrHash: merkle.XattrHash(left), ReadAt: 1}))
 		found := func(list []merkle.Xattr) []merkle.Xattr {
-			c := &change{path: "f", attrs: &merkle.Attributes{Kind: merkle.File, Content: agreed.Content, Xattrs: list}, disk: rec.Disk()}
+			c := &change{path: "f", attrs: &merkle.Attributes{Kind: merkle.File, Content: synced.Content, Xattrs: list}, disk: rec.Disk()}
 			c.disk.XattrHash = merkle.XattrHash(list)
 			r.completeChange(c)
 			return c.attrs.Xattrs
 		}
-		if got := found(left); !merkle.SameXattrs(got, agreed.Xattrs) {
-			t.Errorf("as they were left: got %q, want %q", got, agreed.Xattrs)
+		if got := found(left); !merkle.SameXattrs(got, synced.Xattrs) {
+			t.Errorf("as they were left: got %q, want %q", got, synced.Xattrs)
 		}
 		changed := []merkle.Xattr{{Name: "user.a", Value: []byte("a user's")}}
 		if got := found(changed); !merkle.SameXattrs(got, changed) {

@@ -11,7 +11,7 @@ import (
 // withoutOwnEvent returns the trigger of a missing path that no event has named. It was found by an event of its
 // directory, or by a peer's version. If a disk may be missing, that proves no more than a scan.
 func (sc *scanner) withoutOwnEvent(path string, trigger changecheck.Trigger) changecheck.Trigger {
-	if trigger == changecheck.ByEvent && (sc.capacity.Resized() || sc.witness.Lacks(path, index.Disk{})) {
+	if trigger == changecheck.ByEvent && (sc.capacity.Resized() || sc.ctimeCheck.Lacks(path, index.Disk{})) {
 		return changecheck.ByScan
 	}
 	return trigger

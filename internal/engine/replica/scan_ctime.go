@@ -41,7 +41,7 @@ func (sc *scanner) rescanStale(c *change) {
 		defer sc.evidence.UseOwn()()
 	}
 	sc.scanPath(c.path, changecheck.ByEvent)
-	if h := sc.at(c.path).hashing; c.judged && h != nil && folder.SameDisk(c.disk, h.info) { // as after a new hard link
+	if h := sc.at(c.path).hashing; c.burstChecked && h != nil && folder.SameDisk(c.disk, h.info) { // as after a new hard link
 		sc.paths.mark(c.path, approved)
 	}
 }

@@ -43,7 +43,7 @@ func TestMappedWritesAreSentOnClose(t *testing.T) {
 
 	mapped, done = mapByte(t, a.path("d/f"))
 	mapped[0] = '2'
-	if err := a.wait("d/f", patience); err != nil {
+	if err := a.wait("d/f", maxWait); err != nil {
 		t.Fatal(err)
 	}
 	holds(t, tree{"d/f": "2"}, a, b)

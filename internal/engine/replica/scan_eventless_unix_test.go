@@ -33,7 +33,7 @@ func TestWaitLooksAtTheDisk(t *testing.T) {
 		} else if err := os.WriteFile(outside, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if err := a.wait(row.wait, patience); err != nil {
+		if err := a.wait(row.wait, maxWait); err != nil {
 			t.Fatalf("wait %q: %v", row.wait, err)
 		}
 		if got := b.tree()["d/"+row.write]; got != want {

@@ -96,7 +96,7 @@ func (sc *scanner) unchanged(path string) {
 	sc.clearSuspect(path)
 	sc.dropHold(path)
 	unlisted := sc.unreadable(path) && sc.catalog.CurrentDisk(path).Kind == merkle.Dir // only a listing ends that problem
-	if !sc.at(path).is(leftBehind) && !unlisted {
+	if !sc.at(path).is(keptNonEmpty) && !unlisted {
 		sc.problem(path, "", "")
 	}
 	sc.resume(path)
@@ -104,7 +104,7 @@ func (sc *scanner) unchanged(path string) {
 
 // isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
 // lead to the new files in it that are not published yet.
-func (sc *scanner) isAsFound(c *change, lost lostDirs, survey *safefs.Survey) bool {
+func (sc *scanner) isAsFound(c *change, lost lostDirs, survey *safefs.DirCache) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
 		return true
 	}

@@ -81,7 +81,7 @@ func (sc *scanner) mayStayWhole(dir string) bool {
 	switch {
 	case sc.paths.count(onHold)+sc.paths.count(onHoldBefore) > 0, u.Kind == appfiles.Git: // a hold spreads from file to file
 		return false
-	case sc.own.Overlaps(dir), sc.permits.LastState() == reconcile.LocksCutOff:
+	case sc.own.Overlaps(dir), sc.publishLocks.LastState() == reconcile.LocksCutOff:
 		return false
 	}
 	return !sc.catalog.IgnoresKnown(dir) && sc.allows(missWhole, dir)

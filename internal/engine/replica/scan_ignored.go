@@ -14,8 +14,8 @@ import (
 // Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
 // the disk. So all trees become equal, whatever each machine ignores, and ignoring a path deletes it nowhere. An entry
 // that is not on disk is fetched once no rule matches it. While a path is ignored, its record has the flag Ignored, so
-// a file that goes missing does not count as deleted. The one exception is mayBeTracked. internal/folder/rulesstay.go
-// decides when a path stops being ignored.
+// a file that goes missing does not count as deleted. The one exception is mayBeTracked.
+// internal/folder/rules_sticky.go decides when a path stops being ignored.
 
 // errIgnoredInTheWay reports that an ignored file is at the path of a peer's version.
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
@@ -70,7 +70,7 @@ func (sc *scanner) recordIgnored(path string) {
 
 // missingIgnored handles a missing path that is left out, or is or was ignored. It returns false if this is a deletion.
 func (sc *scanner) missingIgnored(path string) bool {
-	sc.noteLeftShrank(path)
+	sc.recheckKeptDir(path)
 	sc.selection.NoteMissing(path)
 	sc.leaveToOthers(path)
 	sc.reviewClash(path)
@@ -80,7 +80,7 @@ func (sc *scanner) missingIgnored(path string) bool {
 		sc.resume(path)
 		return true
 	}
-	sc.paths.unmark(path, leftBehind)
+	sc.paths.unmark(path, keptNonEmpty)
 	if rec != nil && (rec.Ignored || rec.Behind) { // whoever has removed it has not seen the synced version
 		sc.dropDisk(path)
 	}

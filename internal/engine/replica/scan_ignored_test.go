@@ -15,8 +15,8 @@ import (
 	"resonate/merkle"
 )
 
-// agreed returns the paths that a node takes for agreed and live.
-func (n *node) agreed() (out []string) {
+// synced returns the paths that a node takes for synced and live.
+func (n *node) synced() (out []string) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) {
 		for path, e := range r.tree.All("") {
@@ -38,7 +38,7 @@ func settledAs(t testing.TB, live []string, want map[*node]tree) {
 			if d := n.tree().diff(tr); d != "" {
 				return n.name + ": " + d
 			}
-			if got := n.agreed(); !slices.Equal(got, live) {
+			if got := n.synced(); !slices.Equal(got, live) {
 				return n.name + " has agreed on " + strings.Join(got, " ")
 			}
 		}
@@ -65,7 +65,7 @@ func TestRulesCountFromTheFirstScan(t *testing.T) {
 	})
 	a.start()
 	b := startNode(t, "b", tree{"y.log": "of b"})
-	until(t, "b has scanned", func() bool { return slices.Contains(b.agreed(), "y.log") })
+	until(t, "b has scanned", func() bool { return slices.Contains(b.synced(), "y.log") })
 	connect(a, b)
 	synced := tree{rule: "*.log\nnode_modules/\n", "f": "f", "d/y.log": "y", "d/" + rule: "!y.log\n", "e/node_modules": "a file of that name"}
 	atA, atB := maps.Clone(synced), maps.Clone(synced)
@@ -90,7 +90,7 @@ func TestRulesGoLast(t *testing.T) {
 	}{{0, time.Hour, true}, {10 * time.Second, time.Second, true}, {10 * time.Second, 10 * time.Second, false}, {time.Minute, 0, false}} {
 		n.inLoop(func(r *Replica) {
 			r.sessions.LastChange = now.Add(-row.changed)
-			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Kind: merkle.Tombstone}, came: now.Add(-row.reported)}
+			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Kind: merkle.Tombstone}, receivedAt: now.Add(-row.reported)}
 			r.paths.setIncoming(in.path, []*incoming{in})
 			defer r.paths.setIncoming(in.path, nil)
 			if got := r.planner.next(in.path, now).For == reconcile.ForRules; got != row.waits {

@@ -60,7 +60,7 @@ func TestRenameWithLateEventsIsNotHeld(t *testing.T) {
 	n.inLoop(func(r *Replica) { // no event arrives meanwhile
 		n.tryRename("d", "e")
 		r.scanner.scanPath("d", changecheck.ByEvent)
-		r.tendOutgoing(time.Now().Add(time.Second)) // after the pause that ends a burst
+		r.publishOutgoing(time.Now().Add(time.Second)) // after the pause that ends a burst
 	})
 	settled(t, n)
 	if held := n.status().Held; len(held) > 0 {

@@ -54,7 +54,7 @@ func (sc *scanner) noteMissing(path string) {
 	}
 	// The first scan goes by ctimes, which the move of a directory leaves as they are.
 	if sc.catalog.Scanned() && sc.evidence.MostAt(path) >= watcher.Content && rec.Kind == merkle.File {
-		rec.Doubt(catalog.Written)
+		rec.MarkForReread(catalog.Written)
 	}
 }
 
@@ -181,14 +181,14 @@ func (sc *scanner) scanProvisional() (scanned bool) {
 		} else if sc.renames.PairTo(path).MayMove() {
 			continue
 		}
-		sc.scanAnew(sc.at(path).change)
+		sc.dropAndRescan(sc.at(path).change)
 		scanned = true
 	}
 	return scanned
 }
 
-// scanAnew drops a change, and scans its path.
-func (sc *scanner) scanAnew(c *change) {
+// dropAndRescan drops a change, and scans its path.
+func (sc *scanner) dropAndRescan(c *change) {
 	sc.paths.setChange(c.path, nil)
 	sc.scanFinding(*cmp.Or(c.provisional, &finding{path: c.path, trigger: c.trigger}))
 	sc.resume(c.path)
@@ -221,7 +221,7 @@ func (sc *scanner) scanAfterMoves(ended []*renames.Pair) {
 	}
 	slices.SortFunc(again, func(a, b *change) int { return strings.Compare(a.path, b.path) })
 	for _, c := range again {
-		sc.scanAnew(c)
+		sc.dropAndRescan(c)
 	}
 }
 

@@ -104,7 +104,7 @@ func TestSubtreesAreCutBetweenDirectories(t *testing.T) {
 		{"a directory never fits", []*newDir{dir("a", 2100, 1), dir("b", 1, 1)}, "[[a:1000] [a:1000] [a:100 b:1]]"},
 		{"its bytes never fit", []*newDir{dir("a", 6, maxStagedFile)}, "[[a:4] [a:2]]"},
 	} {
-		l := lane{dirs: row.dirs}
+		l := dirQueue{dirs: row.dirs}
 		var got [][]string
 		for len(l.dirs) > 0 {
 			var one []string

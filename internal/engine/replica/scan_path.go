@@ -60,7 +60,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 	}
 	for _, s := range sc.reportedNew(there) {
 		if sc.folder.Volume.Positional && s.info.Kind == safefs.File && sc.replacedByProgram(s.path, b) {
-			sc.doubtContent(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
+			sc.forceRehash(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
 		}
 		saved := sc.savedOver(s.path, b)
 		sc.found(s.path, s.info, changecheck.ByEvent)

@@ -38,7 +38,7 @@ func TestReadAndGone(t *testing.T) {
 	holds(t, tree{"f": "f"}, n)
 }
 
-// TestVersionGoesOnAfterARead has the agreed version wait for the read of a file that is gone by then.
+// TestVersionGoesOnAfterARead has the synced version wait for the read of a file that is gone by then.
 func TestVersionGoesOnAfterARead(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)

@@ -61,7 +61,7 @@ func TestOursStaysHere(t *testing.T) {
 			t.Errorf("why %s: got %+v", path, w)
 		}
 	}
-	for _, path := range a.agreed() {
+	for _, path := range a.synced() {
 		if strings.Contains(path, "my/state/") || own[path] != "" {
 			t.Errorf("%s was reported", path)
 		}
@@ -128,7 +128,7 @@ func TestPeerSpeaksOfOurs(t *testing.T) {
 	same("after a recursive deletion", tree{"s/f": "f", "s/g": "g", "r/f": "f"})
 }
 
-// What an earlier version has sent stays agreed, and is given to nobody any more; what becomes of it elsewhere does not
+// What an earlier version has sent stays synced, and is given to nobody any more; what becomes of it elsewhere does not
 // matter here.
 func TestOursWasSentBefore(t *testing.T) {
 	t.Parallel()

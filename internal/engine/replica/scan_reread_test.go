@@ -99,7 +99,7 @@ func TestRereadFindsNewBytesWithOldTimes(t *testing.T) {
 	a.start()
 	w.restore()
 	until(t, "connected", func() bool { return len(a.status().Peers) == 1 })
-	if err := a.waitFor("", patience); err != nil {
+	if err := a.waitFor("", maxWait); err != nil {
 		t.Fatal(err)
 	}
 	if got := b.tree()["db"]; got != "NEW content" {
@@ -117,7 +117,7 @@ func TestWaitDuringReread(t *testing.T) {
 	w.restore()
 	sameFolders(t, a)
 	until(t, "connected", func() bool { return len(a.status().Peers) == 1 })
-	if err := a.waitFor("d", patience); err != nil {
+	if err := a.waitFor("d", maxWait); err != nil {
 		t.Fatal(err)
 	}
 	if got := b.tree()["d/db"]; got != "NEW content" {
@@ -206,8 +206,8 @@ func TestRereadContinuesAfterARestart(t *testing.T) {
 	a.start()
 }
 
-// Zeros that the re-read finds are crash debris, like those that the first scan finds.
-func TestRereadFindsDebris(t *testing.T) {
+// Zeros that the re-read finds are crash crash remnants, like those that the first scan finds.
+func TestRereadFindsCrashRemnants(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "content", "g": "g"}
 	a, b, w := afterPowerLoss(t, base)

@@ -130,7 +130,7 @@ func (sc *scanner) rulesChanged(dir string) {
 	}
 	sc.paths.spoilStaged(dir)
 	sc.withdrawer.note(dir)
-	sc.copies.RulesChanged()
+	sc.replication.RulesChanged()
 	for path := range sc.paths.with(inbound) {
 		if covers(path) {
 			sc.backlog.unavailable.retry(sc.at(path).first()) // its content may no longer be needed

@@ -53,7 +53,7 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 			})
 			a.write("node_modules/x", row.name)
 			settled(t, a)
-			if got := a.agreed(); slices.Contains(got, "node_modules") || slices.Contains(got, "Büro") || !slices.Contains(got, "f") {
+			if got := a.synced(); slices.Contains(got, "node_modules") || slices.Contains(got, "Büro") || !slices.Contains(got, "f") {
 				t.Fatalf("%s: got %q agreed, want f, and not what is left out", row.name, got)
 			}
 			settled(t, a)
@@ -66,7 +66,7 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 	}
 	a.write(rule, "node_modules/\n")
 	until(t, "all else is sent again, and nothing is reported", func() bool {
-		return a.problemAt(rule) == "" && slices.Contains(a.agreed(), "Büro") && !slices.Contains(a.agreed(), "node_modules")
+		return a.problemAt(rule) == "" && slices.Contains(a.synced(), "Büro") && !slices.Contains(a.synced(), "node_modules")
 	})
 }
 
@@ -93,7 +93,7 @@ func TestRepairOfRulesWaitsForItsClose(t *testing.T) {
 	until(t, "it is open", func() bool { return strings.Contains(a.problemAt(rule), "open for writing") })
 	_ = a.wait(rule, time.Second) // it would publish the open file
 	f.Close()
-	until(t, "y is sent, and x is not", func() bool { return slices.Equal(a.agreed(), []string{rule, "y"}) })
+	until(t, "y is sent, and x is not", func() bool { return slices.Equal(a.synced(), []string{rule, "y"}) })
 }
 
 // TestRulesWhileTheyAreSaved stops in the middle of each way to save a rule file. Neither this node nor its peer may
@@ -128,7 +128,7 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 				a.write("f", content)
 				until(t, "b has the edit", func() bool { return b.tree()["f"] == content })
 			}
-			got, rules := a.agreed(), b.tree()[rule]
+			got, rules := a.synced(), b.tree()[rule]
 			if time.Since(began) < time.Second && (!slices.Equal(got, []string{rule, "f"}) || rules != "x\ny\n") {
 				t.Errorf("during the save, %q is synced and b has the rules %q; want no change", got, rules)
 			}
@@ -156,7 +156,7 @@ func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 		a.write("x.tmp", text)
 		a.start()
 		settled(t, a)
-		if got := a.agreed(); !slices.Equal(got, []string{"f"}) {
+		if got := a.synced(); !slices.Equal(got, []string{"f"}) {
 			t.Errorf("%q: got %q agreed, want f alone", text, got)
 		}
 		if got := a.problemAt(path); (got == "") != (reported == "") || !strings.Contains(got, reported) {

@@ -209,7 +209,7 @@ func TestOpenFileIsKnownForNow(t *testing.T) {
 	if _, err := f.WriteString("1"); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.wait("f", patience); err != nil {
+	if err := a.wait("f", maxWait); err != nil {
 		t.Fatal(err)
 	}
 	a.inLoop(func(r *Replica) {

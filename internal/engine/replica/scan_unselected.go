@@ -6,7 +6,7 @@ import (
 	"resonate/merkle"
 )
 
-// This file has the scan's side of catalog/unselected.go and catalog/clash.go.
+// This file has the scan's side of catalog/unselected.go and catalog/unitcollision.go.
 
 // leaveToOthers is called for a directory that is gone from the disk. That is no deletion if it stands for more.
 func (sc *scanner) leaveToOthers(dir string) {

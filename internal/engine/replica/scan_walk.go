@@ -110,7 +110,7 @@ func (s *scan) run(dir string, first bool, begun time.Time) {
 	}
 	sc.loop.Post(func() {
 		if sc.scanEnded(dir, first, begun); dir == "" && sc.ctx.Err() == nil {
-			sc.witness.ScanEnded(begun, s.latest)
+			sc.ctimeCheck.ScanEnded(begun, s.latest)
 		}
 	})
 }

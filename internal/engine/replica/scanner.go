@@ -45,7 +45,7 @@ type scanner struct {
 	readers    *reader.Pool
 	spans      dirtyranges.Tracker
 	unfinished unfinishedFiles
-	eventLane  lane
-	scanLane   lane
-	adoptLane  lane // takes the directories of scanLane that a peer has announced
+	eventLane  dirQueue
+	scanLane   dirQueue
+	adoptLane  dirQueue // takes the directories of scanLane that a peer has announced
 }

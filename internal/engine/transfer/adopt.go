@@ -10,7 +10,7 @@ import (
 )
 
 // begins reports whether list starts with the known blocks of p.
-func (p *Part) begins(list merkle.BlockList) bool {
+func (p *PartialDownload) begins(list merkle.BlockList) bool {
 	return len(p.list) <= len(list) && slices.Equal(p.list, list[:len(p.list)])
 }
 
@@ -21,7 +21,7 @@ func (r *Receiver) openPart(j *Job, have []bool) error {
 	if p := own.Kept; p != nil && p.begins(j.Blocks) {
 		file, err := r.o.Folder.Root.Reopen("fetch.reopen", p.temp+folder.Partial)
 		switch {
-		case err != nil: // its blocks may still be copied, and Parts.Keep removes it
+		case err != nil: // its blocks may still be copied, and PartialDownloads.Keep removes it
 		case r.adoptPart(j, p, file, have):
 			j.Temp, j.file, j.dense, own.Kept = p.temp, file, !p.sparse, nil
 			err := file.Truncate(j.Entry.Size)
@@ -41,7 +41,7 @@ func (r *Receiver) openPart(j *Job, have []bool) error {
 
 // adoptPart marks the blocks of a job that are already at the right offset in a partial download. If a file of unknown
 // content has none, adoptPart splits it into blocks, because it may hold an earlier version.
-func (r *Receiver) adoptPart(j *Job, p *Part, file *os.File, have []bool) bool {
+func (r *Receiver) adoptPart(j *Job, p *PartialDownload, file *os.File, have []bool) bool {
 	if p.list != nil {
 		copy(have, p.have)
 		return true

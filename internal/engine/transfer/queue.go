@@ -30,8 +30,8 @@ func (w *work) nothing() bool { return w.batch == nil && w.long == nil }
 type lane int
 
 const (
-	hurriedLane lane = iota // a program or a lock waits for them
-	editLane                // recent edits of which little has to be fetched, the newest first
+	urgentLane lane = iota // a program or a lock waits for them
+	editLane               // recent edits of which little has to be fetched, the newest first
 	bulkLane
 	lanes
 )
@@ -44,8 +44,8 @@ const (
 // lane returns the lane in which j belongs now.
 func (j *Job) lane() lane {
 	switch {
-	case j.hurried.Load():
-		return hurriedLane
+	case j.urgent.Load():
+		return urgentLane
 	case j.Edit && (j.long == nil || j.unclaimed() <= editBlocks):
 		return editLane
 	}
@@ -135,7 +135,7 @@ func (q *jobQueue) next() (l lane, ok bool) {
 	return l, true
 }
 
-// advance adds a waiting job again, after it was hurried.
+// advance adds a waiting job again, after it was prioritized.
 func (q *jobQueue) advance(j *Job) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

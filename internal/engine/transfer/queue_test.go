@@ -73,7 +73,7 @@ func TestFewLongFilesAreOpen(t *testing.T) {
 	}
 }
 
-func TestHurriedJobsComeFirst(t *testing.T) {
+func TestUrgentJobsComeFirst(t *testing.T) {
 	q := newJobQueue()
 	for range 100 {
 		q.put(&Job{Entry: &merkle.Entry{}})
@@ -82,7 +82,7 @@ func TestHurriedJobsComeFirst(t *testing.T) {
 	small, long := &Job{Entry: &merkle.Entry{}}, &Job{long: &longFetch{sources: []*jobQueue{q}}}
 	for _, j := range []*Job{small, long} {
 		q.put(j)
-		j.Hurry()
+		j.Prioritize()
 		q.advance(j)
 	}
 	if first, second := q.take(true), q.take(true); !slices.Equal(first.batch, []*Job{small}) || second.long != long {
@@ -94,15 +94,15 @@ func smallJob(edit bool) *Job {
 	return &Job{Entry: &merkle.Entry{Size: batchBytes}, Edit: edit}
 }
 
-func TestEditsComeBetweenHurriedJobsAndBulkWork(t *testing.T) {
+func TestEditsComeBetweenUrgentJobsAndBulkWork(t *testing.T) {
 	q := newJobQueue()
-	bulk, older, newer, hurried := smallJob(false), smallJob(true), smallJob(true), smallJob(false)
+	bulk, older, newer, urgent := smallJob(false), smallJob(true), smallJob(true), smallJob(false)
 	film := &Job{Edit: true, long: &longFetch{sources: []*jobQueue{q}, begun: true, todo: make([]int, 10*editBlocks)}}
-	hurried.Hurry()
-	for _, j := range []*Job{bulk, film, hurried, older, newer} {
+	urgent.Prioritize()
+	for _, j := range []*Job{bulk, film, urgent, older, newer} {
 		q.put(j)
 	}
-	for i, want := range []*Job{hurried, newer, older, bulk} {
+	for i, want := range []*Job{urgent, newer, older, bulk} {
 		if w := q.take(true); !slices.Equal(w.batch, []*Job{want}) {
 			t.Errorf("work %d: got %+v, want %+v", i, w, want)
 		}

@@ -13,9 +13,9 @@ import (
 // MinTracked is the size from which a file is worth tracking. Smaller ones count when the peer has acknowledged them.
 const MinTracked = 2 << 20
 
-// Sending tracks the large files that peers are fetching from this node. If several peers fetch one file, it reports
+// Uploads tracks the large files that peers are fetching from this node. If several peers fetch one file, it reports
 // the one that is furthest ahead.
-type Sending struct {
+type Uploads struct {
 	mu     sync.Mutex
 	files  map[string]*SentFile // by path
 	pruned time.Time            // when idle files were last dropped
@@ -33,13 +33,13 @@ type SentFile struct {
 }
 
 // Track wraps a file that a peer requests, so that its reads record the peer's progress.
-func (s *Sending) Track(f *safefs.Reader, path string, content merkle.Hash) syncproto.Content {
+func (s *Uploads) Track(f *safefs.Reader, path string, content merkle.Hash) syncproto.Content {
 	return sentContent{f, s, s.begin(path, content, f.Opened().Size)}
 }
 
 // begin records that a peer requests a large file. When an offered file is announced, its hash replaces the offer's
 // name, and its progress is kept.
-func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile {
+func (s *Uploads) begin(path string, content merkle.Hash, size int64) *SentFile {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,7 +61,7 @@ func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile 
 
 // Underway returns the files that peers are fetching now. It drops those that no peer has read recently, or for which
 // wanted is false.
-func (s *Sending) Underway(now time.Time, wanted func(path string) bool) (out []SentFile) {
+func (s *Uploads) Underway(now time.Time, wanted func(path string) bool) (out []SentFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for path, f := range s.files {
@@ -77,7 +77,7 @@ func (s *Sending) Underway(now time.Time, wanted func(path string) bool) (out []
 // sentContent records how much of a file a peer has read.
 type sentContent struct {
 	*safefs.Reader
-	to *Sending
+	to *Uploads
 	of *SentFile
 }
 

@@ -45,7 +45,7 @@ func NewSource(l Link) *Source {
 // Put queues a job for the source. It returns false if the source is closed.
 func (p *Source) Put(j *Job) bool { return p.jobs.put(j) }
 
-// Advance moves a hurried job to the front of the source's queue, if it waits there.
+// Advance moves an urgent job to the front of the source's queue, if it waits there.
 func (p *Source) Advance(j *Job) { p.jobs.advance(j) }
 
 // OpenAhead makes all streams of the source open before there is work for them.
@@ -65,12 +65,12 @@ func TakeBack(jobs []*Job) {
 }
 
 // connect opens a block stream to a source.
-func (r *Receiver) connect(p *Source) (*syncproto.Fetcher, *patientStream, error) {
+func (r *Receiver) connect(p *Source) (*syncproto.Fetcher, *timeoutStream, error) {
 	stream, err := p.Open()
 	if err != nil {
 		return nil, nil, err
 	}
-	s := &patientStream{ReadWriteCloser: stream, peer: p, limit: r.Silence}
+	s := &timeoutStream{ReadWriteCloser: stream, peer: p, limit: r.Silence}
 	f := syncproto.NewFetcher(s)
 	f.Plain = p.Plain()
 	return f, s, nil
@@ -80,7 +80,7 @@ func (r *Receiver) connect(p *Source) (*syncproto.Fetcher, *patientStream, error
 func (r *Receiver) FetchFrom(p *Source) {
 	q := p.jobs
 	var f *syncproto.Fetcher
-	var s *patientStream // the stream that f uses
+	var s *timeoutStream // the stream that f uses
 	tried := false       // whether opening a stream was attempted
 	for w := q.take(tried); w != nil; w = q.take(tried) {
 		if f == nil {

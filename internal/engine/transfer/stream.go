@@ -18,9 +18,9 @@ const (
 	chunksKept  = 8  // chunks cached in memory
 	chunksAhead = 2  // chunks of read-ahead, when a file is read sequentially
 
-	// streamPatience is how long a Stream looks for a peer that has the content.
-	streamPatience = 3 * time.Second
-	streamRetry    = 100 * time.Millisecond
+	// streamTimeout is how long a Stream looks for a peer that has the content.
+	streamTimeout = 3 * time.Second
+	streamRetry   = 100 * time.Millisecond
 )
 
 // A Location is a peer that may have a content, and the path under which to ask for it.
@@ -157,7 +157,7 @@ func (s *Stream) begin(number int, fetch func(*chunk, string) error) *chunk {
 	return c
 }
 
-// ask tries fetch with one location after another, until it succeeds or streamPatience has passed.
+// ask tries fetch with one location after another, until it succeeds or streamTimeout has passed.
 func (s *Stream) ask(fetch func(path string) error) error {
 	s.asking.Lock()
 	defer s.asking.Unlock()
@@ -179,7 +179,7 @@ func (s *Stream) ask(fetch func(path string) error) error {
 				s.source = nil
 			}
 		}
-		if waited >= streamPatience {
+		if waited >= streamTimeout {
 			return err
 		}
 		if err := timers.Sleep(s.ctx, streamRetry); err != nil {

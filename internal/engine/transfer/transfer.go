@@ -2,16 +2,18 @@
 // verifies its hash, and sets its mode and mtime. For a sending node, the package tracks what peers are fetching, and
 // caches block lists that they may still have.
 //
-// A small file arrives with its announcement (small.go), or is fetched in a batch (batch.go). A large file is a "long"
+// A small file arrives with its announcement (inline.go), or is fetched in a batch (batch.go). A large file is a "long"
 // job. It is assembled from blocks, each verified by its hash:
 //
-//   - Blocks on the local disk are copied (ownblocks.go): from the file at the path, from a file with the same content,
-//     or from a partial download (parts.go). If many are missing, the history is searched too (ownhistory.go).
-//   - On btrfs and XFS, unmoved blocks are cloned from the old version without being read (ownclone.go). On other file
+//   - Blocks on the local disk are copied (localblocks.go): from the file at the path, from a file with the same
+//     content, or from a partial download (resume.go). If many are missing, the history is searched too
+//     (historyblocks.go).
+//   - On btrfs and XFS, unmoved blocks are cloned from the old version without being read (reflink.go). On other file
 //     systems, a small edit becomes a patch (docs/dev/files.md).
-//   - The other blocks are fetched in pieces, by any idle stream, from all Sources that have the content (long.go).
+//   - The other blocks are fetched in pieces, by any idle stream, from all Sources that have the content
+//     (largefile.go).
 //
-// Of a block that resembles a part of the old file, only the difference is fetched (differences.go).
+// Of a block that resembles a part of the old file, only the difference is fetched (delta.go).
 //
 // The package knows nothing of trees or locks. Its owner submits Jobs, and is called back on its own goroutine when a
 // job has ended.
@@ -57,7 +59,7 @@ type Receiver struct {
 
 	o      Options
 	ctx    context.Context
-	room   *diskspace.Ledger
+	room   *diskspace.Reservations
 	limits hiddenLimits
 	local  *jobQueue // jobs with complete content
 }
@@ -98,7 +100,7 @@ type Job struct {
 	// is its record.
 	Ended func(disk index.Disk, err error)
 
-	hurried  atomic.Bool
+	urgent   atomic.Bool
 	file     *os.File
 	room     *diskspace.Claim
 	testTook time.Duration // how long a failed test of its room by writing has taken
@@ -106,8 +108,8 @@ type Job struct {
 	long     *longFetch    // nil: the file is fetched in a batch
 }
 
-// Hurry notes that a caller waits for j, and reports whether that is new. Source.Advance has to follow.
-func (j *Job) Hurry() bool { return !j.hurried.Swap(true) }
+// Prioritize notes that a caller waits for j, and reports whether that is new. Source.Advance has to follow.
+func (j *Job) Prioritize() bool { return !j.urgent.Swap(true) }
 
 // IsLong reports whether j is a long job: a large file that is fetched block by block. j may be nil.
 func (j *Job) IsLong() bool { return j != nil && j.long != nil }

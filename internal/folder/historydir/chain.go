@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -36,10 +36,10 @@ type blockLocation struct {
 // left a version twice, it returns only the whole one.
 func (h *History) versions(file string) (files []string, err error) {
 	dir, name := path.Split(file)
-	base, _, _ := keptname.Parse(name)
+	base, _, _ := historyname.Parse(name)
 	entries, err := h.root.ReadDir(path.Clean(dir))
 	for _, e := range entries {
-		if other, _, ok := keptname.Parse(e.Name); ok && other == base && h.root.KindAt(dir+e.Name, e) == safefs.File {
+		if other, _, ok := historyname.Parse(e.Name); ok && other == base && h.root.KindAt(dir+e.Name, e) == safefs.File {
 			files = append(files, dir+e.Name)
 		}
 	}

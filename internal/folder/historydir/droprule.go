@@ -14,7 +14,7 @@ import (
 
 // A stored is a version in the history, with the space that it takes.
 type stored struct {
-	control.Kept
+	control.HistoryVersion
 	space  Space
 	link   *linkedFile // nil unless it has several names
 	linked bool        // it has another name outside the history, so its removal frees no blocks
@@ -26,7 +26,7 @@ type stored struct {
 
 // A SizedVersion is a version in a history that is not on this disk.
 type SizedVersion struct {
-	control.Kept
+	control.HistoryVersion
 	Bytes      int64
 	Difference bool // Bytes leaves out what it shares with newer versions
 }
@@ -35,7 +35,7 @@ type SizedVersion struct {
 func VersionsToDrop(versions []SizedVersion, now time.Time, bytes int64) (indexes []int) {
 	all := make([]stored, len(versions))
 	for i, v := range versions {
-		all[i] = stored{Kept: v.Kept, space: Space{Bytes: v.Bytes}, index: i, difference: v.Difference}
+		all[i] = stored{HistoryVersion: v.HistoryVersion, space: Space{Bytes: v.Bytes}, index: i, difference: v.Difference}
 	}
 	for _, v := range versionsToDrop(all, now, Space{Bytes: bytes}, func(stored) bool { return true }) {
 		indexes = append(indexes, v.index)

@@ -4,10 +4,11 @@
 //
 // Each of these rules has one place:
 //
-//   - How versions are named: package keptname.
+//   - How versions are named: package historyname.
 //   - Which versions are dropped first: droprule.go. How much space they take: walk.go. Which parts of the history need
 //     to be read: totals.go.
-//   - When a version becomes a difference: thin.go. How an edit of a large file reuses the last version: patch.go.
+//   - When a version becomes a difference: reversedelta.go. How an edit of a large file reuses the last version:
+//     patch.go.
 package historydir
 
 import (

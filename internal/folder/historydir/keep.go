@@ -10,29 +10,29 @@ import (
 	"time"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/errkind"
 )
 
-// KeptPath returns the path in the history for a file that is displaced from p at the time at: see package keptname.
-func KeptPath(p string, at time.Time) string { return keptPath(p, at, keptname.Long) }
+// KeptPath returns the path in the history for a file that is displaced from p at the time at: see package historyname.
+func KeptPath(p string, at time.Time) string { return keptPath(p, at, historyname.Long) }
 
 func keptPath(p string, at time.Time, most int) string {
 	dir, name := merkle.SplitPath(p)
-	return path.Join(MirrorPath(dir), keptname.Shorten(name, most)+keptname.Ending(at))
+	return path.Join(MirrorPath(dir), historyname.Shorten(name, most)+historyname.Ending(at))
 }
 
 // MirrorPath returns the directory in the history that gets the versions of the names in dir.
-func MirrorPath(dir string) string { return path.Join(folder.HistoryDir, keptname.Mirror(dir)) }
+func MirrorPath(dir string) string { return path.Join(folder.HistoryDir, historyname.Mirror(dir)) }
 
 // KeptName returns a name as it is stored in the history, without the time. It shortens a long one.
-func KeptName(name string) string { return keptname.Shorten(name, keptname.Long) }
+func KeptName(name string) string { return historyname.Shorten(name, historyname.Long) }
 
 // keptNames returns the forms that a name can have in the history, without the time.
 func keptNames(name string) []string {
-	return slices.Compact([]string{KeptName(name), keptname.Shorten(name, keptname.Short)})
+	return slices.Compact([]string{KeptName(name), historyname.Shorten(name, historyname.Short)})
 }
 
 // Keep moves the file or directory from to the history, as a former version of the path p.
@@ -49,9 +49,9 @@ func (h *History) archive(from, p string) (string, error) {
 
 // withKeptLimit calls keep with the usual limit for names, and again with the short one if the disk refuses the name.
 func withKeptLimit(keep func(most int) (string, error)) (string, error) {
-	kept, err := keep(keptname.Long)
+	kept, err := keep(historyname.Long)
 	if errkind.Is(err, syscall.ENAMETOOLONG) {
-		return keep(keptname.Short)
+		return keep(historyname.Short)
 	}
 	return kept, err
 }
@@ -61,7 +61,7 @@ func (h *History) archiveAs(from, p string, most int) (string, error) {
 		to := keptPath(p, at, most)
 		var moved safefs.Info
 		err := fs.ErrNotExist
-		if !keptname.NeedsNote(to) { // its directory is usually there
+		if !historyname.NeedsNote(to) { // its directory is usually there
 			moved, err = h.root.MoveAndStat("history.move", from, to)
 		}
 		if folder.Absent(err) {
@@ -91,7 +91,7 @@ func (h *History) archiveAs(from, p string, most int) (string, error) {
 // AddTree completes a directory that was moved to its KeptPath: it renames the contents, and has them counted. If that
 // fails, they are still versions, and the next start renames them.
 func (h *History) AddTree(kept string) {
-	if err := keptname.RenameContents(h.root, "history.rename", kept); err != nil {
+	if err := historyname.RenameContents(h.root, "history.rename", kept); err != nil {
 		h.log.Warn("deleted files keep their names in the history until the next start", "dir", kept, "cause", err)
 		_ = h.root.Remove("history.rename", folder.HistoryFormatPath) // otherwise they keep them until they expire
 	}
@@ -102,7 +102,7 @@ func (h *History) AddTree(kept string) {
 func (h *History) ReportTree(kept, dir string) {
 	stats, _ := h.root.StatDir(kept) // a directory that cannot be listed was not synced
 	for _, s := range stats {
-		name, _, _ := keptname.Parse(s.Name)
+		name, _, _ := historyname.Parse(s.Name)
 		if file, p := kept+"/"+s.Name, merkle.Join(dir, cmp.Or(name, s.Name)); s.Info.Kind == safefs.Dir {
 			h.ReportTree(file, p)
 		} else if s.Err == nil && h.OnKept != nil {

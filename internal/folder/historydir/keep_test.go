@@ -13,7 +13,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 )
 
 func TestKeptNames(t *testing.T) {
@@ -33,7 +33,7 @@ func TestKeptNames(t *testing.T) {
 			t.Errorf("kept name: got %d bytes, want at most 255", len(name))
 		}
 		names[name] = true
-		base, back, ok := keptname.Parse(name)
+		base, back, ok := historyname.Parse(name)
 		if !ok || !back.Equal(at) || KeptName(base) != base {
 			t.Errorf("parse %s: got %s, %v, %t", name, base, back, ok)
 		}
@@ -42,7 +42,7 @@ func TestKeptNames(t *testing.T) {
 		t.Error("two long names that differ at the end are kept under one")
 	}
 	for _, bad := range []string{"", "f", "f~", "f~2026", "~20260304T050607Z"} {
-		if _, _, ok := keptname.Parse(bad); ok {
+		if _, _, ok := historyname.Parse(bad); ok {
 			t.Errorf("parse %q: got a time, want none", bad)
 		}
 	}
@@ -68,7 +68,7 @@ func TestNothingKeepsItsName(t *testing.T) {
 		return err
 	}))
 	listed := func(p string) (paths []string) {
-		h.must(h.Kept(p, func(k control.Kept) error { paths = append(paths, k.Path); return nil }))
+		h.must(h.Kept(p, func(k control.HistoryVersion) error { paths = append(paths, k.Path); return nil }))
 		return slices.Sorted(slices.Values(paths))
 	}
 	for _, p := range files {

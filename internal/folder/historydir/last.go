@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -31,7 +31,7 @@ func (h *History) LastKept(ctx context.Context, top string, most int, absent boo
 		return nil
 	})
 	below := folder.Below(top)
-	mirrors := h.Totals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(keptname.Mirrored(m.dir)) })
+	mirrors := h.Totals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(historyname.Mirrored(m.dir)) })
 	slices.SortStableFunc(mirrors, func(a, b mirrorTotals) int { return cmp.Compare(b.newest, a.newest) })
 	for _, m := range mirrors {
 		if err = cmp.Or(err, ctx.Err()); err != nil || !time.UnixMicro(m.newest).After(last.cut) {
@@ -53,10 +53,10 @@ type lastPaths struct {
 }
 
 func (l *lastPaths) addMirror(stored string) error {
-	dir, mirror, present := keptname.Mirrored(stored), path.Join(folder.HistoryDir, stored), make(map[string]bool)
+	dir, mirror, present := historyname.Mirrored(stored), path.Join(folder.HistoryDir, stored), make(map[string]bool)
 	entries, err := l.h.root.ReadDir(mirror)
 	for _, e := range entries {
-		base, at, isVersion := keptname.Parse(e.Name)
+		base, at, isVersion := historyname.Parse(e.Name)
 		if !isVersion || !at.After(l.cut) {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -16,14 +16,14 @@ import (
 // A keptWalk lists versions in the history. It reads the directories themselves, and never relies on the totals.
 type keptWalk struct {
 	*History
-	each  func(control.Kept) error
-	stats *safefs.Survey
+	each  func(control.HistoryVersion) error
+	stats *safefs.DirCache
 	dirs  bool                   // yield all directories, not only the empty ones
 	skips func(path string) bool // if set: the paths that are left out, with all below them
 }
 
 // Kept yields the files, links and empty directories in the history for p and below. "" means the whole folder.
-func (h *History) Kept(p string, each func(control.Kept) error) error {
+func (h *History) Kept(p string, each func(control.HistoryVersion) error) error {
 	stats := h.root.Survey()
 	defer stats.Close()
 	return keptWalk{History: h, each: each, stats: stats}.keptAt(p)
@@ -31,7 +31,7 @@ func (h *History) Kept(p string, each func(control.Kept) error) error {
 
 // KeptTrees is like Kept for several paths, of which none is below another. It yields all archived directories,
 // including those above the paths, and reads each directory once.
-func (h *History) KeptTrees(paths []string, each func(control.Kept) error) error {
+func (h *History) KeptTrees(paths []string, each func(control.HistoryVersion) error) error {
 	stats := h.root.Survey()
 	defer stats.Close()
 	return keptWalk{History: h, each: each, stats: stats, dirs: true}.keptAt(paths...)
@@ -39,7 +39,7 @@ func (h *History) KeptTrees(paths []string, each func(control.Kept) error) error
 
 // KeptNamed yields the files and links in the history for those paths directly in dir for which wanted is true. It
 // reads only the names of the others.
-func (h *History) KeptNamed(dir string, wanted func(path string) bool, each func(control.Kept) error) error {
+func (h *History) KeptNamed(dir string, wanted func(path string) bool, each func(control.HistoryVersion) error) error {
 	stats := h.root.Survey()
 	defer stats.Close()
 	w := keptWalk{History: h, stats: stats}
@@ -47,7 +47,7 @@ func (h *History) KeptNamed(dir string, wanted func(path string) bool, each func
 		parent, _ := merkle.SplitPath(p)
 		return len(p) > len(dir) && (parent != dir || !wanted(p))
 	}
-	w.each = func(k control.Kept) error {
+	w.each = func(k control.HistoryVersion) error {
 		if k.Path == dir || k.Kind == merkle.Dir.String() {
 			return nil
 		}
@@ -89,8 +89,8 @@ func (w keptWalk) keptAtOrAbove(paths []string, each func(file, above, p string,
 		}
 		names := wanted[dir]
 		for _, e := range entries {
-			for _, one := range names[e.Name[:max(strings.LastIndex(e.Name, keptname.Mark), 0)]] {
-				if _, at, ok := keptname.Parse(e.Name); !ok {
+			for _, one := range names[e.Name[:max(strings.LastIndex(e.Name, historyname.Mark), 0)]] {
+				if _, at, ok := historyname.Parse(e.Name); !ok {
 					break
 				} else if err := each(mirror+"/"+e.Name, one.above, one.p, at); err != nil {
 					return err
@@ -111,7 +111,7 @@ func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
 		if info, err := w.root.Lstat(dir); err != nil || info.Kind != safefs.Dir {
 			break
 		}
-		if err := w.each(control.Kept{Path: p[:end], Time: at, Kind: merkle.Dir.String(), File: dir}); err != nil {
+		if err := w.each(control.HistoryVersion{Path: p[:end], Time: at, Kind: merkle.Dir.String(), File: dir}); err != nil {
 			return err
 		}
 	}
@@ -125,8 +125,8 @@ func (h *History) inTree(tree, below string, at time.Time) (file string) {
 	for _, name := range strings.Split(below, "/")[1:] {
 		found := name // unless it was renamed
 		for _, kept := range keptNames(name) {
-			if _, err := h.root.Lstat(file + "/" + kept + keptname.Ending(at)); err == nil {
-				found = kept + keptname.Ending(at)
+			if _, err := h.root.Lstat(file + "/" + kept + historyname.Ending(at)); err == nil {
+				found = kept + historyname.Ending(at)
 			}
 		}
 		file += "/" + found
@@ -150,7 +150,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 		info.Size = w.versionSize(file)
 	}
 	if info.Kind != safefs.Dir {
-		return w.each(control.Kept{
+		return w.each(control.HistoryVersion{
 			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: folder.KindOf(info.Kind).String(), File: file,
 		})
 	}
@@ -159,13 +159,13 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 		return folder.IgnoreMissing(err)
 	}
 	if len(entries) == 0 || w.dirs {
-		if err := w.each(control.Kept{Path: p, Time: at, Kind: merkle.Dir.String(), File: file}); err != nil {
+		if err := w.each(control.HistoryVersion{Path: p, Time: at, Kind: merkle.Dir.String(), File: file}); err != nil {
 			return err
 		}
 	}
-	ending := keptname.Ending(at)
+	ending := historyname.Ending(at)
 	for _, e := range entries {
-		base, isNote := keptname.InTree(e.Name, ending)
+		base, isNote := historyname.InTree(e.Name, ending)
 		if isNote {
 			continue
 		}
@@ -192,7 +192,7 @@ func (h *History) versionSize(difference string) int64 {
 func (w keptWalk) keptAmong(dir, mirror string) (others []string, _ error) {
 	entries, err := w.root.ReadDir(mirror)
 	for _, e := range entries {
-		base, at, ok := keptname.Parse(e.Name)
+		base, at, ok := historyname.Parse(e.Name)
 		if !ok {
 			others = append(others, e.Name)
 			continue
@@ -208,7 +208,7 @@ func (w keptWalk) keptAmong(dir, mirror string) (others []string, _ error) {
 func (w keptWalk) keptBelow(dir, mirror string) error {
 	others, err := w.keptAmong(dir, mirror)
 	for _, name := range others {
-		sub := merkle.Join(dir, keptname.Mirrored(name))
+		sub := merkle.Join(dir, historyname.Mirrored(name))
 		if w.skips != nil && w.skips(sub) {
 			continue
 		}
@@ -223,8 +223,8 @@ func (w keptWalk) keptBelow(dir, mirror string) error {
 }
 
 // KeptVersions returns up to most whole versions of path from the history, newest first.
-func (h *History) KeptVersions(path string, most int) (kept []control.Kept) {
-	err := h.Kept(path, func(k control.Kept) error {
+func (h *History) KeptVersions(path string, most int) (kept []control.HistoryVersion) {
+	err := h.Kept(path, func(k control.HistoryVersion) error {
 		if k.Path == path && k.Kind == merkle.File.String() && !isDifference(k.File) {
 			kept = append(kept, k)
 		}
@@ -233,6 +233,6 @@ func (h *History) KeptVersions(path string, most int) (kept []control.Kept) {
 	if err != nil {
 		h.log.Debug("history cannot be read", "path", path, "cause", err)
 	}
-	slices.SortFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
+	slices.SortFunc(kept, func(a, b control.HistoryVersion) int { return b.Time.Compare(a.Time) })
 	return kept[:min(len(kept), most)]
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 )
 
@@ -49,11 +49,11 @@ func (m *mirrorTotals) countAdded(ctx context.Context, h *History, added []strin
 	w, dirs := spaceWalk{h: h, visit: m.count}, []keptDir{{file: path.Join(folder.HistoryDir, m.dir)}}
 	slices.Sort(added)
 	for _, name := range slices.Compact(added) {
-		base, at, isVersion := keptname.Parse(name)
+		base, at, isVersion := historyname.Parse(name)
 		if !isVersion || at.UnixMicro() <= m.newestRead {
 			continue
 		}
-		if err := w.walkName(ctx, keptname.Mirrored(m.dir), dirs, []shared{{users: 1}}, []keptName{{name: name, length: int32(len(base))}}); err != nil {
+		if err := w.walkName(ctx, historyname.Mirrored(m.dir), dirs, []shared{{users: 1}}, []keptName{{name: name, length: int32(len(base))}}); err != nil {
 			return err
 		}
 	}

@@ -318,7 +318,7 @@ func TestPatchBesideACommit(t *testing.T) {
 	h := newPatchedImage(t)
 	for i := range 3 {
 		kept, next := h.list(), flipped(h.now, (2+i)<<20)
-		spare := kept[slices.IndexFunc(kept, func(k control.Kept) bool { return !isDifference(k.File) })].File
+		spare := kept[slices.IndexFunc(kept, func(k control.HistoryVersion) bool { return !isDifference(k.File) })].File
 		patched := make(chan error, 1)
 		go func() { patched <- h.patch(next, h.swapIn(next)) }()
 		for len(patched) == 0 && h.exists(spare) {

@@ -11,7 +11,7 @@ import (
 )
 
 // CopyKept copies a file from the history to temp.
-func (h *History) CopyKept(ctx context.Context, k control.Kept, temp string) error {
+func (h *History) CopyKept(ctx context.Context, k control.HistoryVersion, temp string) error {
 	if k.Kind == merkle.Symlink.String() {
 		return h.folder.CopyLink(k.File, temp)
 	}
@@ -30,7 +30,7 @@ func (h *History) CopyKept(ctx context.Context, k control.Kept, temp string) err
 
 // openKept opens a file in the history. It updates k.File, because the version may have been thinned or patched since
 // it was listed.
-func (h *History) openKept(k *control.Kept) (*os.File, error) {
+func (h *History) openKept(k *control.HistoryVersion) (*os.File, error) {
 	f, err := h.root.OpenFile(k.File)
 	if err != nil && isDifference(differencePath(k.File)) {
 		f, k.File, err = h.openVersion(k.File)
@@ -39,7 +39,7 @@ func (h *History) openKept(k *control.Kept) (*os.File, error) {
 }
 
 // KeptAttributes returns the attributes of a file, link or directory in the history, without the hash of its content.
-func (h *History) KeptAttributes(k control.Kept) (a merkle.Attributes, err error) {
+func (h *History) KeptAttributes(k control.HistoryVersion) (a merkle.Attributes, err error) {
 	info, err := h.root.Lstat(k.File)
 	if err != nil {
 		return a, err
@@ -57,7 +57,7 @@ func (h *History) KeptAttributes(k control.Kept) (a merkle.Attributes, err error
 
 // ReadKept calls begin with the attributes of a version, and then writes its content to w. A slow w does not block
 // patches.
-func (h *History) ReadKept(ctx context.Context, k control.Kept, begin func(merkle.Attributes) error, w io.Writer) error {
+func (h *History) ReadKept(ctx context.Context, k control.HistoryVersion, begin func(merkle.Attributes) error, w io.Writer) error {
 	var from *os.File
 	var err error
 	if k.Kind == merkle.File.String() {

@@ -58,7 +58,7 @@ func (s *contentSearch) list(h *History) {
 	s.listings.Add(1)
 	before := s.read
 	s.unread, s.read, s.files = make(map[int64][]version), make(map[string]merkle.Hash), make(map[merkle.Hash]version)
-	_ = h.Kept("", func(k control.Kept) error { // what cannot be listed is not found
+	_ = h.Kept("", func(k control.HistoryVersion) error { // what cannot be listed is not found
 		switch root, known := before[k.File]; {
 		case known && h.folder.Rules.MaySend(k.Path):
 			s.read[k.File], s.files[root] = root, version{k.File, k.Path}

@@ -3,7 +3,7 @@ package historydir
 import (
 	"time"
 
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -37,8 +37,8 @@ func (h *History) spaceOf(file string) (info safefs.Info, space Space) {
 		return info, space
 	}
 	space = Space{max(bytes, inodeBytes), 1}
-	if keptname.NeedsNote(file) {
-		_, note := h.spaceOf(keptname.NotePath(file))
+	if historyname.NeedsNote(file) {
+		_, note := h.spaceOf(historyname.NotePath(file))
 		space = space.plus(note)
 	}
 	return info, space

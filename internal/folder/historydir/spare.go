@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/historyname"
 	"resonate/internal/folder/index"
-	"resonate/internal/folder/keptname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -89,8 +89,8 @@ func (h *History) findSpare(ctx context.Context, p string, size int64) (*spare, 
 	s := h.spares.of(p)
 	if s == nil || !h.spareUnchanged(s) {
 		files, err := h.versions(KeptPath(p, time.Now()))
-		if len(files) == 0 && len(path.Base(p)) > keptname.Short {
-			files, err = h.versions(keptPath(p, time.Now(), keptname.Short))
+		if len(files) == 0 && len(path.Base(p)) > historyname.Short {
+			files, err = h.versions(keptPath(p, time.Now(), historyname.Short))
 		}
 		if len(files) == 0 {
 			return nil, errors.Join(errNoSpare, folder.IgnoreMissing(err))
@@ -101,7 +101,7 @@ func (h *History) findSpare(ctx context.Context, p string, size int64) (*spare, 
 		}
 	}
 	// If the clock was set back, a file displaced now would not sort as the newer version.
-	_, at, _ := keptname.Parse(path.Base(s.file))
+	_, at, _ := historyname.Parse(path.Base(s.file))
 	if isDifference(s.file) || !at.Before(time.Now()) || s.info.Links != 1 || s.info.Mode&folder.Unlocked != folder.Unlocked ||
 		s.info.Size < MinDeltaSize || max(s.info.Size-size, size-s.info.Size) > size/patchedPart {
 		return nil, errNoSpare

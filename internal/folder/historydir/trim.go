@@ -10,7 +10,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 )
 
@@ -73,8 +73,8 @@ func (h *History) Trim(ctx context.Context, now time.Time, maxAge time.Duration,
 
 // Limit removes versions for which counts is true until those take at most some bytes, and returns what they
 // take then.
-func (h *History) Limit(ctx context.Context, now time.Time, most int64, counts func(control.Kept) bool) (bytes int64, err error) {
-	t, may := trimming{h, now}, func(v stored) bool { return counts(v.Kept) }
+func (h *History) Limit(ctx context.Context, now time.Time, most int64, counts func(control.HistoryVersion) bool) (bytes int64, err error) {
+	t, may := trimming{h, now}, func(v stored) bool { return counts(v.HistoryVersion) }
 	for {
 		if bytes, err = t.bytesOf(ctx, may); err != nil {
 			return 0, err
@@ -198,7 +198,7 @@ func (t trimming) drop(ctx context.Context, versions []stored) (freed Space, fai
 		if t.now.Sub(v.Time).Abs() < JustKept {
 			continue
 		}
-		if err := t.h.remove(ctx, v.Kept); err != nil {
+		if err := t.h.remove(ctx, v.HistoryVersion); err != nil {
 			failed = cmp.Or(failed, err)
 			continue
 		}
@@ -209,12 +209,12 @@ func (t trimming) drop(ctx context.Context, versions []stored) (freed Space, fai
 
 // KeptTime returns the time in the name that KeptPath has returned.
 func KeptTime(kept string) time.Time {
-	_, at, _ := keptname.Parse(kept)
+	_, at, _ := historyname.Parse(kept)
 	return at
 }
 
 // remove deletes a version from the history, and the directories that it leaves empty.
-func (h *History) remove(ctx context.Context, k control.Kept) error {
+func (h *History) remove(ctx context.Context, k control.HistoryVersion) error {
 	defer h.Totals.changed(k.File)
 	if k.Size >= MinDeltaSize || isDifference(k.File) {
 		if err := h.bridge(ctx, k.File); err != nil {

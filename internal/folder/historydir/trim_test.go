@@ -54,7 +54,7 @@ func (h testHistory) put(p string, at time.Time, size int) string {
 }
 
 func (h testHistory) paths() (paths []string) {
-	if err := h.Kept("", func(k control.Kept) error { paths = append(paths, k.Path); return nil }); err != nil {
+	if err := h.Kept("", func(k control.HistoryVersion) error { paths = append(paths, k.Path); return nil }); err != nil {
 		h.t.Fatal(err)
 	}
 	slices.Sort(paths)
@@ -70,7 +70,7 @@ func TestEachLimitKeepsTheLetter(t *testing.T) {
 			return err
 		},
 		"cache": func(h testHistory, now time.Time) error {
-			_, err := h.Limit(h.t.Context(), now, film*3/2, func(control.Kept) bool { return true })
+			_, err := h.Limit(h.t.Context(), now, film*3/2, func(control.HistoryVersion) bool { return true })
 			return err
 		},
 	} {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -72,17 +72,17 @@ func (w *spaceWalk) list(dirs []keptDir) (names []keptName, shares []shared, _ e
 		}
 		before := len(names)
 		names = slices.Grow(names, len(entries))
-		ending := keptname.Ending(d.at)
+		ending := historyname.Ending(d.at)
 		for _, e := range entries {
-			base, isNote := keptname.InTree(e.Name, ending)
+			base, isNote := historyname.InTree(e.Name, ending)
 			at, isVersion := d.at, true
 			if d.isMirror() {
-				base, at, isVersion = keptname.Parse(e.Name)
+				base, at, isVersion = historyname.Parse(e.Name)
 			}
 			switch {
 			case isNote:
 			case !isVersion && w.h.root.KindAt(d.file+"/"+e.Name, e) == safefs.Dir:
-				names = append(names, keptName{e.Name, int32(len(keptname.Mirrored(e.Name))), int32(i)})
+				names = append(names, keptName{e.Name, int32(len(historyname.Mirrored(e.Name))), int32(i)})
 			case isVersion && (w.before.IsZero() || at.Before(w.before)):
 				names = append(names, keptName{e.Name, int32(len(base)), int32(i)})
 			}
@@ -164,13 +164,13 @@ func (w *spaceWalk) walkMirror(ctx context.Context, mirror string) error {
 	if w.mirror == nil {
 		w.mirror = func(string) {}
 	}
-	return w.walk(ctx, keptname.Mirrored(mirror), []keptDir{{file: path.Join(folder.HistoryDir, mirror)}})
+	return w.walk(ctx, historyname.Mirrored(mirror), []keptDir{{file: path.Join(folder.HistoryDir, mirror)}})
 }
 
 // mirrorOf returns the mirror that has a file of the history, and the name in it that is or has that file.
 func mirrorOf(file string) (dir, name string) {
 	for name = range strings.SplitSeq(strings.TrimPrefix(file, folder.HistoryDir+"/"), "/") {
-		if _, _, isVersion := keptname.Parse(name); isVersion {
+		if _, _, isVersion := historyname.Parse(name); isVersion {
 			break
 		}
 		dir = merkle.Join(dir, name)

@@ -2,7 +2,7 @@
 // patterns come from rule files in any directory, and from a machine-local list with the highest priority.
 //
 // It matches as git does, quirks included, except that patterns and names are compared in Unicode's composed form
-// (NFC), and except for the wider readings of a pattern (see Reading) and for Windows paths (see ParseText). The tests
+// (NFC), and except for the wider readings of a pattern (see Leniency) and for Windows paths (see ParseText). The tests
 // compare both the verdict and the deciding line with git check-ignore. Each pattern is compiled once into a list of
 // steps, and matching takes at most time proportional to the pattern's length times the path's. A file with many rules
 // is indexed, so that only a few are tried for a path. The package is pure: the caller reads the files.
@@ -61,8 +61,8 @@ type rule struct {
 	suffix  string // for a pattern of the form "*suffix"
 	glob    *glob  // matches what follows the prefix; nil for an exact or suffix rule
 
-	otherSyntax bool    // see othersyntax.go
-	reading     Reading // of the line, by which it matches
+	otherSyntax bool     // see othersyntax.go
+	reading     Leniency // of the line, by which it matches
 }
 
 // matchesNothing is a rule without its line.
@@ -198,9 +198,9 @@ func (r *rule) matches(rel, name string, isDir bool) bool {
 type query struct {
 	rel, name string // as for rule.matches
 	isDir     bool
-	path      string // from the top of the folder, for spares
-	spares    Spares // may be nil
-	first     int    // the rules before this position do not count
+	path      string     // from the top of the folder, for spares
+	spares    ExemptFunc // may be nil
+	first     int        // the rules before this position do not count
 }
 
 // accepts reports whether a rule applies to the path.

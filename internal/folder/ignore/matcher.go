@@ -22,7 +22,7 @@ type Matcher struct {
 	reserved func(path, name string) *Rule       // may be nil
 	fallback func(path string, isDir bool) *Rule // may be nil
 	list     func(dir string) []string           // may be nil
-	spares   Spares                              // may be nil
+	spares   ExemptFunc                          // may be nil
 	dirs     map[string]*directory
 }
 
@@ -70,7 +70,7 @@ func (m *Matcher) SetLastResort(rule func(path string, isDir bool) *Rule) { m.la
 func (m *Matcher) SetLister(list func(dir string) []string) { m.list = list }
 
 // SetSpares sets a function that limits the readings of patterns. Call SetSpares before the first Match.
-func (m *Matcher) SetSpares(spares Spares) { m.spares = spares }
+func (m *Matcher) SetSpares(spares ExemptFunc) { m.spares = spares }
 
 // SetOwn replaces the machine-local rules.
 func (m *Matcher) SetOwn(own *File) {

@@ -8,22 +8,22 @@ import (
 
 // This file handles patterns that look right to their author, and that git would not match.
 
-// A Reading is a way in which a pattern ignores more than it says. A negated pattern has none, so that a reading never
+// A Leniency is a way in which a pattern ignores more than it says. A negated pattern has none, so that a reading never
 // releases a path.
-type Reading int
+type Leniency int
 
 // The readings of a pattern.
 const (
-	OtherCase   Reading = iota + 1 // the path has another letter case
-	OtherSyntax                    // the line was written for another program
-	Companion                      // the path accompanies a file that the pattern ignores: see Matcher.Match
+	OtherCase   Leniency = iota + 1 // the path has another letter case
+	OtherSyntax                     // the line was written for another program
+	Companion                       // the path accompanies a file that the pattern ignores: see Matcher.Match
 )
 
-// Spares reports whether a rule that matches a path only by a reading is passed over.
-type Spares func(path string, by Rule, how Reading) bool
+// ExemptFunc reports whether a rule that matches a path only by a reading is passed over.
+type ExemptFunc func(path string, by Rule, how Leniency) bool
 
-// ExactCase is the Spares that makes letter case count.
-func ExactCase(_ string, _ Rule, how Reading) bool { return how == OtherCase }
+// ExactCase is the ExemptFunc that makes letter case count.
+func ExactCase(_ string, _ Rule, how Leniency) bool { return how == OtherCase }
 
 // windowsRules returns a second rule for each line of a text that is written like a Windows path.
 func windowsRules(source string, text []byte) (rules []rule) {

@@ -264,8 +264,8 @@ func TestCountIsHeld(t *testing.T) {
 	}
 }
 
-// TestCircle makes a directory contain itself, which must end the walk.
-func TestCircle(t *testing.T) {
+// TestCycle makes a directory contain itself, which must end the walk.
+func TestCycle(t *testing.T) {
 	x := open(t, filepath.Join(t.TempDir(), "index"))
 	commitAll(t, x, put("a", merkle.Dir, nil), put("a/b", merkle.Dir, nil), put("a/b/c", merkle.File, nil))
 	err := x.db.Update(func(tx *bbolt.Tx) error {

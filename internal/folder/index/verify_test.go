@@ -61,7 +61,7 @@ func verify(t *testing.T, x *Index) (flaws []Defect, paths map[string]int) {
 	return flaws, paths
 }
 
-func TestVerifyAndMend(t *testing.T) {
+func TestVerifyAndRepair(t *testing.T) {
 	for _, row := range []struct {
 		name   string
 		damage func(t *table) error

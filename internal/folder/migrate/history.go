@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/folder/keptname"
+	"resonate/internal/folder/historyname"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -25,7 +25,7 @@ type History struct {
 	Portable bool
 }
 
-// Convert gives everything in the history its name from package keptname. The caller has finished all patches, whose
+// Convert gives everything in the history its name from package historyname. The caller has finished all patches, whose
 // notes name files in the history. It goes on after a failure, and the next call tries again.
 //
 // Once it is done, it reads only DoneFile. An earlier release can add to that history only as another node, or on a
@@ -76,11 +76,11 @@ func (c *conversion) convertIn(mirror string) error {
 			continue
 		}
 		var err error
-		switch _, _, isTree := keptname.Parse(e.Name); {
+		switch _, _, isTree := historyname.Parse(e.Name); {
 		case isTree:
-			err = keptname.RenameContents(c.root, historyLabel, dir)
-		case keptname.Mirrored(e.Name) == e.Name:
-			err = cmp.Or(c.convertIn(dir), c.merge(dir, mirror+"/"+keptname.Mirror(e.Name)))
+			err = historyname.RenameContents(c.root, historyLabel, dir)
+		case historyname.Mirrored(e.Name) == e.Name:
+			err = cmp.Or(c.convertIn(dir), c.merge(dir, mirror+"/"+historyname.Mirror(e.Name)))
 		case c.thorough:
 			err = c.convertIn(dir)
 		}

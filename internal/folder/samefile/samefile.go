@@ -114,8 +114,8 @@ func Alike(a, b index.Disk) bool { return FingerprintOf(a) == FingerprintOf(b) }
 
 // A Key finds a file among many, for a caller that takes Maybe for Yes if two are alike and have one ID.
 type Key struct {
-	id       uint64
-	likeness Fingerprint
+	id          uint64
+	fingerprint Fingerprint
 }
 
 // KeyOf returns the Key of a record.

@@ -50,7 +50,7 @@ func Run(ctx context.Context, c Config) error { return new(Searcher).Run(ctx, c)
 // A Searcher announces and searches for all nodes of a process. They share its sockets and its queries, and each gets
 // all answers. The zero value is ready, and is safe for concurrent use.
 type Searcher struct {
-	turns   turns
+	turns   rotation
 	network network
 
 	mu    sync.Mutex // taken by the library's goroutines, so it is not held while sockets are closed
@@ -60,7 +60,7 @@ type Searcher struct {
 // A seeker is what one node looks for, and has found.
 type seeker struct {
 	wanted []Key
-	seen   sightings
+	seen   addressCache
 	heard  chan struct{} // has a token if seen has a new address
 }
 
@@ -81,7 +81,7 @@ func (s *Searcher) Run(ctx context.Context, c Config) error {
 		}
 		wanted := c.Wanted()
 		if s.want(n, wanted) {
-			s.network.hurry()
+			s.network.resetBackoff()
 		}
 		if active {
 			s.network.attend(presence{c.Own, c.At(), len(wanted) > 0, c.Log}, s.hear, now)
@@ -107,7 +107,7 @@ func (s *Searcher) add() *seeker {
 	if s.nodes == nil {
 		s.nodes = make(map[*seeker]bool)
 	}
-	n := &seeker{seen: make(sightings), heard: make(chan struct{}, 1)}
+	n := &seeker{seen: make(addressCache), heard: make(chan struct{}, 1)}
 	s.nodes[n] = true
 	return n
 }
@@ -138,7 +138,7 @@ func (s *Searcher) found(n *seeker, now time.Time) map[Key][]string {
 }
 
 // hear records an answer if it has a wanted member's tag, and an address near the place where it was heard.
-func (s *Searcher) hear(e mdns.ServiceEvent, where place, now time.Time) {
+func (s *Searcher) hear(e mdns.ServiceEvent, where interfaces, now time.Time) {
 	at := netip.AddrPortFrom(e.Addr.Unmap(), e.Instance.Port)
 	if e.Instance.Service != service || at.Port() == 0 || !where.near(at.Addr()) {
 		return

@@ -18,7 +18,7 @@ import (
 var (
 	alice = Key{1}
 	bob   = Key{2}
-	home  = place{links: []link{{
+	home  = interfaces{links: []link{{
 		dev: net.Interface{Index: 2, Name: "eth0"},
 		prefixes: []netip.Prefix{
 			netip.MustParsePrefix("192.168.1.20/24"), netip.MustParsePrefix("fd99::1/64"), netip.MustParsePrefix("fe80::1/64"),

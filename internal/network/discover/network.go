@@ -25,8 +25,8 @@ const (
 // A network has the sockets of a Searcher, and decides when they search. It has no goroutine: the nodes attend to it.
 type network struct {
 	// Tests replace these; nil: findPlace and place.open.
-	find func(only netip.Addr) place
-	open func(where place, host string) (sockets, error)
+	find func(only netip.Addr) interfaces
+	open func(where interfaces, host string) (sockets, error)
 
 	mu         sync.Mutex
 	responders map[netip.Addr]*responder // by place.only: there is one, unless nodes listen on different addresses
@@ -45,7 +45,7 @@ type presence struct {
 // A responder announces nodes, and sends queries.
 type responder struct {
 	conn     sockets // nil: not on any network
-	where    place
+	where    interfaces
 	lookedAt time.Time // when that was found
 	tagUntil time.Time
 	nodes    map[Key]mdns.ServiceInstance // with port 0 for one that is not announced
@@ -54,7 +54,7 @@ type responder struct {
 }
 
 // attend announces a node until it leaves, and searches if that is due. hear gets the answers.
-func (w *network) attend(p presence, hear func(mdns.ServiceEvent, place, time.Time), now time.Time) {
+func (w *network) attend(p presence, hear func(mdns.ServiceEvent, interfaces, time.Time), now time.Time) {
 	port, only := announced(p.at)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -65,7 +65,7 @@ func (w *network) attend(p presence, hear func(mdns.ServiceEvent, place, time.Ti
 	if r == nil || r.nodes[p.own].Port != port || r.nodes[p.own].Instance == "" {
 		w.remove(p.own)
 		if r = w.responders[only]; r == nil {
-			r = &responder{where: place{only: only}, nodes: make(map[Key]mdns.ServiceInstance), stop: func() {}}
+			r = &responder{where: interfaces{only: only}, nodes: make(map[Key]mdns.ServiceInstance), stop: func() {}}
 			w.responders[only] = r
 		}
 		r.announce(p.own, port)
@@ -81,8 +81,8 @@ func (w *network) attend(p presence, hear func(mdns.ServiceEvent, place, time.Ti
 	}
 }
 
-// hurry returns to the shortest pause.
-func (w *network) hurry() {
+// resetBackoff returns to the shortest pause.
+func (w *network) resetBackoff() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pause = 0
@@ -108,8 +108,8 @@ func (w *network) remove(own Key) {
 }
 
 // renew opens a responder again, with new tags, if the machine's network has changed or the tags are too old.
-func (w *network) renew(r *responder, p presence, hear func(mdns.ServiceEvent, place, time.Time), now time.Time) {
-	find, open := findPlace, place.open
+func (w *network) renew(r *responder, p presence, hear func(mdns.ServiceEvent, interfaces, time.Time), now time.Time) {
+	find, open := findPlace, interfaces.open
 	if w.find != nil {
 		find, open = w.find, w.open
 	}

@@ -86,10 +86,10 @@ type host struct {
 func (l *lan) start(t *testing.T, own, other byte) *host {
 	addr := netip.AddrFrom4([4]byte{192, 168, 1, own})
 	h, s := new(host), new(Searcher)
-	s.network.find = func(netip.Addr) place {
-		return place{links: []link{{prefixes: []netip.Prefix{netip.PrefixFrom(addr, 24)}}}}
+	s.network.find = func(netip.Addr) interfaces {
+		return interfaces{links: []link{{prefixes: []netip.Prefix{netip.PrefixFrom(addr, 24)}}}}
 	}
-	s.network.open = func(place, string) (sockets, error) {
+	s.network.open = func(interfaces, string) (sockets, error) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.open = append(l.open, &lanSockets{lan: l, addr: addr})

@@ -38,7 +38,7 @@ type sockets interface {
 }
 
 // open opens the multicast DNS sockets on all links of the place. All that they announce is at the host with that name.
-func (p place) open(host string) (sockets, error) {
+func (p interfaces) open(host string) (sockets, error) {
 	var v4 *ipv4.PacketConn // nil if the machine lacks that IP version
 	var v6 *ipv6.PacketConn
 	udp4, err4 := listenMulticast("udp4", mdns.DefaultAddressIPv4)

@@ -23,7 +23,7 @@ func (k *Known) Addresses(via, node string, own []string) []string {
 	if m == nil {
 		return own
 	}
-	shared, spare := spread(m.addresses(func(at place) bool { return at.via != via || at.node.ID != node }))
+	shared, spare := spread(m.addresses(func(at folderNode) bool { return at.via != via || at.node.ID != node }))
 	set := m.setAddress()
 	first := own[:min(len(own), half)]
 	all := distinct(slices.Concat(set, withPorts(set, own), first, shared, withPorts(shared, own), spare, own))
@@ -41,7 +41,7 @@ func isLoopback(addr string) bool {
 
 // Addresses returns the addresses of the machine, the likeliest first.
 func (m *Machine) Addresses() []string {
-	first, spare := spread(m.addresses(func(place) bool { return true }))
+	first, spare := spread(m.addresses(func(folderNode) bool { return true }))
 	return distinct(slices.Concat(m.setAddress(), first, spare))
 }
 
@@ -67,7 +67,7 @@ func (m *Machine) inherit(in *Membership) {
 
 // addresses returns those of some memberships, and the inherited ones. Host names that were joined come first, because
 // they follow the machine. Then come those of the newest profile, those that have worked, and those of older profiles.
-func (m *Machine) addresses(use func(place) bool) []string {
+func (m *Machine) addresses(use func(folderNode) bool) []string {
 	var all []*Membership
 	for at, in := range m.current() {
 		if use(at) {

@@ -120,18 +120,18 @@ func (m *Machine) Label() string {
 	return cmp.Or(name, "node") + ":" + m.ID()[:shortID]
 }
 
-// A place is a node in one local folder.
-type place struct {
+// A folderNode is a node in one local folder.
+type folderNode struct {
 	via  string // the local node
 	node *Node
 }
 
 // memberships yields those of all the machine's nodes, in a fixed order.
-func (m *Machine) memberships() iter.Seq2[place, *Membership] {
-	return func(yield func(place, *Membership) bool) {
+func (m *Machine) memberships() iter.Seq2[folderNode, *Membership] {
+	return func(yield func(folderNode, *Membership) bool) {
 		for _, n := range m.Nodes {
 			for _, via := range slices.Sorted(maps.Keys(n.In)) {
-				if !yield(place{via, n}, n.In[via]) {
+				if !yield(folderNode{via, n}, n.In[via]) {
 					return
 				}
 			}
@@ -140,8 +140,8 @@ func (m *Machine) memberships() iter.Seq2[place, *Membership] {
 }
 
 // current is memberships without the forgotten ones.
-func (m *Machine) current() iter.Seq2[place, *Membership] {
-	return func(yield func(place, *Membership) bool) {
+func (m *Machine) current() iter.Seq2[folderNode, *Membership] {
+	return func(yield func(folderNode, *Membership) bool) {
 		for at, in := range m.memberships() {
 			if !in.Forgotten && !yield(at, in) {
 				return

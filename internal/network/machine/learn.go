@@ -73,7 +73,7 @@ func (k *Known) Learn(reports ...Report) {
 			n.note(r.Node, member, k.of[id].hasKey(key))
 		}
 	}
-	k.drop(func(at place) bool {
+	k.drop(func(at folderNode) bool {
 		return k.Folders[at.via] == "" || listed[at.via] != nil && !listed[at.via][at.node.ID]
 	})
 	k.followNames()
@@ -191,7 +191,7 @@ func (k *Known) link(node, peer string) {
 }
 
 // drop removes memberships, and the nodes that thereby lose their last one.
-func (k *Known) drop(gone func(place) bool) {
+func (k *Known) drop(gone func(folderNode) bool) {
 	for _, m := range k.Machines {
 		for at, in := range m.current() {
 			if gone(at) {
@@ -200,7 +200,7 @@ func (k *Known) drop(gone func(place) bool) {
 		}
 		m.Nodes = slices.DeleteFunc(m.Nodes, func(n *Node) bool {
 			had := len(n.In)
-			maps.DeleteFunc(n.In, func(via string, _ *Membership) bool { return gone(place{via, n}) })
+			maps.DeleteFunc(n.In, func(via string, _ *Membership) bool { return gone(folderNode{via, n}) })
 			if had == 0 || len(n.In) > 0 {
 				return false
 			}

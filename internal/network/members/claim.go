@@ -43,7 +43,7 @@ func (s *Set) Proof(machine ed25519.PrivateKey) []byte {
 // ClaimedProfile is Profile with a claim of the machine that has this key and name.
 func (s *Set) ClaimedProfile(machine ed25519.PrivateKey, machineName, name string, addresses []string, witness bool, now time.Time) (changed bool, err error) {
 	proof := s.Proof(machine)
-	return s.profile(about{name: name, addresses: addresses, witness: witness, claim: claimFields{string(proof), FitName(machineName)}}, now)
+	return s.profile(statementBody{name: name, addresses: addresses, witness: witness, claim: claimFields{string(proof), FitName(machineName)}}, now)
 }
 
 // readClaimFields returns the claim in the content of a profile, unverified. It is empty if it is malformed.

@@ -37,7 +37,7 @@ func proofOf(node byte) []byte {
 // as it is, like earlier releases.
 func claimOfB(t testing.TB, fields []byte) (claim Claim, ok bool, err error) {
 	s := Statement{kind: kindProfile, signer: public('B'), seq: 1, time: 1}
-	inside := append(appendAbout(nil, kindProfile, about{name: "b"}), fields...)
+	inside := append(appendAbout(nil, kindProfile, statementBody{name: "b"}), fields...)
 	body := wire.Append(nil, func(c *wire.Codec) { s.bodyFields(c, &inside) })
 	h := hashOf(body)
 	profile, err := parseStatement(body, ed25519.Sign(keyOf('B'), h[:]))

@@ -10,18 +10,18 @@ import (
 
 // Admit is AdmitFrom for a node that may read as much of the past as this one.
 func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err error) {
-	return s.AdmitFrom(Arrival{}, key, name, now)
+	return s.AdmitFrom(JoinPoint{}, key, name, now)
 }
 
 // AdmitFrom makes the node with the given key a member. name is its current name, and may be empty. It reports whether
 // the set changed, which it does not if this node has admitted that one before. It refuses a forgotten node with
 // ErrForgotten.
-func (s *Set) AdmitFrom(arrival Arrival, key Key, name string, now time.Time) (changed bool, err error) {
+func (s *Set) AdmitFrom(arrival JoinPoint, key Key, name string, now time.Time) (changed bool, err error) {
 	return s.AdmitEphemeral(0, arrival, key, name, now)
 }
 
 // AdmitEphemeral is AdmitFrom for a node that is forgotten after an absence, unless that is 0.
-func (s *Set) AdmitEphemeral(absence time.Duration, arrival Arrival, key Key, name string, now time.Time) (changed bool, err error) {
+func (s *Set) AdmitEphemeral(absence time.Duration, arrival JoinPoint, key Key, name string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
@@ -32,7 +32,7 @@ func (s *Set) AdmitEphemeral(absence time.Duration, arrival Arrival, key Key, na
 	if err := v.mayAdmit(key); err != nil {
 		return false, err
 	}
-	return s.addStatement(kindAdmit, about{key: key, name: name, arrival: arrival, ephemeral: millis(absence)}, now)
+	return s.addStatement(kindAdmit, statementBody{key: key, name: name, arrival: arrival, ephemeral: millis(absence)}, now)
 }
 
 // mayAdmit returns why this node cannot admit a key, as a member or as a guest; or nil.
@@ -65,12 +65,12 @@ func (s *Set) Forget(id ID, now time.Time) (changed bool, err error) {
 		return false, nil
 	}
 	if v.isGuest(id) && id != v.self.ID() {
-		return s.addStatement(kindEndGuest, about{whom: id}, now)
+		return s.addStatement(kindEndGuest, statementBody{whom: id}, now)
 	}
 	if _, ok := v.known[id]; !ok {
 		return false, fmt.Errorf("forget node %s: %w", id, ErrUnknown)
 	}
-	return s.addStatement(kindForget, about{whom: id, brought: v.broughtBy(id)}, now)
+	return s.addStatement(kindForget, statementBody{whom: id, brought: v.broughtBy(id)}, now)
 }
 
 // broughtBy returns the nodes admitted by id, which is not forgotten, as far as some membership depends on those
@@ -131,36 +131,36 @@ func (s *Set) Rename(id ID, name string, now time.Time) (changed bool, err error
 			now = next
 		}
 	}
-	return s.addStatement(kindRename, about{whom: id, name: name}, now)
+	return s.addStatement(kindRename, statementBody{whom: id, name: name}, now)
 }
 
 // Profile states this node's name, the addresses (HOST:PORT) at which it can be dialed, if any, and whether it is a
 // witness, which has no folder. It reports whether the set changed.
 func (s *Set) Profile(name string, addresses []string, witness bool, now time.Time) (changed bool, err error) {
-	return s.profile(about{name: name, addresses: addresses, witness: witness}, now)
+	return s.profile(statementBody{name: name, addresses: addresses, witness: witness}, now)
 }
 
 // CarriedProfile is Profile for a folder on a removable disk, which has no address.
 func (s *Set) CarriedProfile(name string, now time.Time) (changed bool, err error) {
-	return s.profile(about{name: name, carried: true}, now)
+	return s.profile(statementBody{name: name, carried: true}, now)
 }
 
 // StoreProfile is Profile for an encrypted store. Only a holder of its recovery phrase can sign it.
 func (s *Set) StoreProfile(name string, now time.Time) (changed bool, err error) {
-	return s.profile(about{name: name, store: true}, now)
+	return s.profile(statementBody{name: name, store: true}, now)
 }
 
 // MakeDisposable adds to this node's profile, and to all its later ones, that it may be thrown away.
 func (s *Set) MakeDisposable(now time.Time) (changed bool, err error) {
-	var a about
+	var a statementBody
 	if v := s.current.Load(); v.profiles[v.self.ID()] != nil {
-		a = v.profiles[v.self.ID()].about
+		a = v.profiles[v.self.ID()].statementBody
 	}
 	a.disposable = true
 	return s.profile(a, now)
 }
 
-func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
+func (s *Set) profile(a statementBody, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.current.Load()
@@ -168,7 +168,7 @@ func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 	if old != nil {
 		a.disposable, a.inherited = a.disposable || old.disposable, old.inherited
 	}
-	if old != nil && slices.Equal(appendAbout(nil, kindProfile, old.about), appendAbout(nil, kindProfile, a)) {
+	if old != nil && slices.Equal(appendAbout(nil, kindProfile, old.statementBody), appendAbout(nil, kindProfile, a)) {
 		return false, nil
 	}
 	return s.addStatement(kindProfile, a, now)
@@ -179,7 +179,7 @@ func (s *Set) profile(a about, now time.Time) (changed bool, err error) {
 //
 // The statement's number is above all that this node is known to have used. It is also at least the time in
 // microseconds, which puts it above numbers that a restored backup lacks.
-func (s *Set) addStatement(k kind, a about, now time.Time) (changed bool, err error) {
+func (s *Set) addStatement(k kind, a statementBody, now time.Time) (changed bool, err error) {
 	v := s.current.Load()
 	if f := v.removal(v.self.ID()); f != nil {
 		return false, fmt.Errorf("this node is %w by node %s, and is no longer a member: to join again, run on another machine: resonate invite", ErrForgotten, f.by)

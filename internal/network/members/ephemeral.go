@@ -46,9 +46,9 @@ func (s *Set) ShowLife(now time.Time) (changed bool, err error) {
 	defer s.mu.Unlock()
 	v := s.current.Load()
 	if p := v.profiles[v.self.ID()]; p != nil {
-		return s.addStatement(kindProfile, p.about, now)
+		return s.addStatement(kindProfile, p.statementBody, now)
 	}
-	return s.addStatement(kindProfile, about{}, now)
+	return s.addStatement(kindProfile, statementBody{}, now)
 }
 
 // Sweepable returns ephemeral nodes that were forgotten at least their absence ago, and whose statements could be
@@ -78,7 +78,7 @@ func (s *Set) Sweep(now time.Time) (changed bool, err error) {
 	if len(ids) == 0 {
 		return false, nil
 	}
-	return s.addStatement(kindGone, about{brought: ids}, now)
+	return s.addStatement(kindGone, statementBody{brought: ids}, now)
 }
 
 // goneIn returns the first statement that lists each node as gone.

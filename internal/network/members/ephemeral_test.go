@@ -9,7 +9,7 @@ import (
 func (c *cluster) boot(inviter, name byte) {
 	c.t.Helper()
 	c.sets[name] = New(keyOf(name))
-	c.done(c.sets[inviter].AdmitEphemeral(time.Second, Arrival{}, public(name), "", c.tick()))
+	c.done(c.sets[inviter].AdmitEphemeral(time.Second, JoinPoint{}, public(name), "", c.tick()))
 	c.admit(name, inviter)
 	c.done(c.sets[name].Profile("web", nil, false, c.tick()))
 	c.meet(inviter, name)

@@ -90,7 +90,7 @@ func (s *Set) EncodeFor(id ID) []byte {
 // AdmitGuest lets the node with the given key read the folder, and reports whether the set changed. proof is the result
 // of that node's Proof, and machineName is the name of its machine. Both may be empty. The guest is removed after
 // an absence, unless that is 0.
-func (s *Set) AdmitGuest(absence time.Duration, arrival Arrival, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
+func (s *Set) AdmitGuest(absence time.Duration, arrival JoinPoint, key Key, name string, proof []byte, machineName string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, id := s.current.Load(), key.ID()
@@ -103,7 +103,7 @@ func (s *Set) AdmitGuest(absence time.Duration, arrival Arrival, key Key, name s
 	if err := v.mayAdmit(key); err != nil {
 		return false, err
 	}
-	a := about{key: key, name: name, arrival: arrival, ephemeral: millis(absence)}
+	a := statementBody{key: key, name: name, arrival: arrival, ephemeral: millis(absence)}
 	if len(proof) == proofSize {
 		a.claim = claimFields{string(proof), FitName(machineName)}
 	}

@@ -9,7 +9,7 @@ import (
 // host has a member admit a guest, which admits it in turn, as a join does.
 func (c *cluster) host(inviter, guest byte) {
 	c.t.Helper()
-	c.done(c.sets[inviter].AdmitGuest(0, Arrival{}, public(guest), "guest", c.sets[guest].Proof(keyOf('M')), "machine", c.tick()))
+	c.done(c.sets[inviter].AdmitGuest(0, JoinPoint{}, public(guest), "guest", c.sets[guest].Proof(keyOf('M')), "machine", c.tick()))
 	c.admit(guest, inviter)
 	c.meet(inviter, guest)
 }
@@ -27,7 +27,7 @@ func (c *cluster) wantGuests(nodes, guests, removed string) {
 func TestGuestChangesNoMember(t *testing.T) {
 	c := newCluster(t, "ABGX")
 	c.join('A', 'B')
-	c.done(c.sets['A'].AdmitGuest(0, Arrival{}, public('G'), "guest", nil, "", c.tick()))
+	c.done(c.sets['A'].AdmitGuest(0, JoinPoint{}, public('G'), "guest", nil, "", c.tick()))
 	c.meet('A', 'B')
 	before := c.sets['A'].Digest()
 	// It acts before it has read its grant.
@@ -70,11 +70,11 @@ func TestGuestIsRemovedForGood(t *testing.T) {
 	c.host('A', 'G')
 	c.meet('A', 'B')
 	c.forget('B', 'G')
-	c.done(c.sets['C'].AdmitGuest(0, Arrival{}, public('G'), "again", nil, "", c.tick()))
+	c.done(c.sets['C'].AdmitGuest(0, JoinPoint{}, public('G'), "again", nil, "", c.tick()))
 	c.meet('B', 'C')
 	c.meet('A', 'C')
 	c.wantGuests("ABC", "", "G")
-	if _, err := c.sets['A'].AdmitGuest(0, Arrival{}, public('G'), "", nil, "", c.tick()); !errors.Is(err, ErrForgotten) {
+	if _, err := c.sets['A'].AdmitGuest(0, JoinPoint{}, public('G'), "", nil, "", c.tick()); !errors.Is(err, ErrForgotten) {
 		t.Errorf("got %v, want ErrForgotten", err)
 	}
 }
@@ -93,7 +93,7 @@ func TestGuestsOfAForgottenMember(t *testing.T) {
 func TestGrantDemotesNoMember(t *testing.T) {
 	c := newCluster(t, "ABC")
 	c.join('A', 'B')
-	c.done(c.sets['B'].AdmitGuest(0, Arrival{}, public('C'), "", nil, "", c.tick()))
+	c.done(c.sets['B'].AdmitGuest(0, JoinPoint{}, public('C'), "", nil, "", c.tick()))
 	c.forget('B', 'C')
 	c.join('A', 'C')
 	c.meet('A', 'B')
@@ -116,9 +116,9 @@ func TestInvitationKeepsItsKind(t *testing.T) {
 
 // FuzzGuest has a member sign any content as a grant, or as the end of one. That must change no member.
 func FuzzGuest(f *testing.F) {
-	f.Add(true, appendAbout(nil, kindGuest, about{key: public('G'), name: "g", claim: claimFields{string(proofOf('G')), "m"}}))
-	f.Add(true, appendAbout(nil, kindGuest, about{key: public('B')}))
-	f.Add(false, appendAbout(nil, kindEndGuest, about{whom: idOf('B')}))
+	f.Add(true, appendAbout(nil, kindGuest, statementBody{key: public('G'), name: "g", claim: claimFields{string(proofOf('G')), "m"}}))
+	f.Add(true, appendAbout(nil, kindGuest, statementBody{key: public('B')}))
+	f.Add(false, appendAbout(nil, kindEndGuest, statementBody{whom: idOf('B')}))
 	f.Fuzz(func(t *testing.T, grant bool, inside []byte) {
 		k := kindEndGuest
 		if grant {
@@ -160,7 +160,7 @@ func TestGuestHearsOfNoOtherGuest(t *testing.T) {
 	c := newCluster(t, "ABGHI")
 	c.join('A', 'B')
 	for _, guest := range []byte("GHI") {
-		c.done(c.sets['A'].AdmitGuest(0, Arrival{}, public(guest), "", nil, "", c.tick()))
+		c.done(c.sets['A'].AdmitGuest(0, JoinPoint{}, public(guest), "", nil, "", c.tick()))
 	}
 	c.forget('A', 'I')
 	for node, want := range map[byte]int{'B': 6, 'G': 3, 'I': 4} { // two of them are the members' admissions

@@ -46,18 +46,18 @@ func (s *Set) describe(v *view, id ID) Member {
 
 // labels names each node after its machine. Where that fits several current nodes, it adds the folder, or else the ID.
 func (v *view) labels(machines map[ID]string) map[ID]string {
-	type place struct{ machine, folder string }
+	type machineFolder struct{ machine, folder string }
 	all := v.guestList()
 	for id := range v.known {
 		all = append(all, v.member(id))
 	}
-	places, nodesOn, nodesAt := map[ID]place{}, map[string]int{}, map[place]int{}
+	places, nodesOn, nodesAt := map[ID]machineFolder{}, map[string]int{}, map[machineFolder]int{}
 	for _, m := range all {
 		if _, listed := places[m.ID]; listed { // this node, as a guest
 			continue
 		}
 		_, folder, _ := strings.Cut(m.Name, ":")
-		p := place{v.machineOf(m, machines[m.ID]), folder}
+		p := machineFolder{v.machineOf(m, machines[m.ID]), folder}
 		if places[m.ID] = p; !m.Forgotten {
 			nodesOn[p.machine]++
 			nodesAt[p]++

@@ -28,7 +28,7 @@ func TestLabels(t *testing.T) {
 		for _, n := range nodes {
 			public, _, _ := ed25519.GenerateKey(nil)
 			id := Key(public).ID()
-			_, err := set.AdmitFrom(Arrival{}, Key(public), n.name, now)
+			_, err := set.AdmitFrom(JoinPoint{}, Key(public), n.name, now)
 			if err == nil && n.renamed != "" {
 				_, err = set.Rename(id, n.renamed, now)
 			}

@@ -23,7 +23,7 @@
 // that the key is forgotten, and still accepts it. Two nodes that forget each other are both forgotten.
 //
 // A guest may read the folder, and is no member: see guest.go. claim.go decides whether a node's claim to run on a
-// machine is valid, arrival.go how much of the past a node gets, and removal.go whether a machine's removal counts.
+// machine is valid, joinpoint.go how much of the past a node gets, and removal.go whether a machine's removal counts.
 // reusable.go has the codes for many machines, and ephemeral.go drops the statements about those that have gone.
 package members
 

@@ -318,7 +318,7 @@ func TestStolenKeyBringsInNobody(t *testing.T) {
 	c.meet('B', 'C')
 	c.forget('A', 'B')
 	for i, seq := range []uint64{1, uint64(at(0).UnixMicro()), maxNumber} {
-		s, err := newStatement(keyOf('B'), kindAdmit, seq, 1, about{key: public('D')})
+		s, err := newStatement(keyOf('B'), kindAdmit, seq, 1, statementBody{key: public('D')})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -414,7 +414,7 @@ func TestNamesByTheForgotten(t *testing.T) {
 	c := newCluster(t, "ABC")
 	c.join('A', 'B')
 	c.join('A', 'C')
-	s, err := newStatement(keyOf('B'), kindRename, 9, maxNumber, about{whom: idOf('C'), name: "mud"})
+	s, err := newStatement(keyOf('B'), kindRename, 9, maxNumber, statementBody{whom: idOf('C'), name: "mud"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ func (r *randomRun) step() {
 func (r *randomRun) steal(a, b byte) {
 	k := []kind{kindAdmit, kindForget, kindProfile, kindRename, 99}[r.IntN(5)]
 	for range 1 + r.IntN(4) {
-		about := about{key: public(b), whom: idOf(b), name: fmt.Sprint("thief ", r.IntN(9))}
+		about := statementBody{key: public(b), whom: idOf(b), name: fmt.Sprint("thief ", r.IntN(9))}
 		if k == kindForget {
 			about.name = ""
 			for range r.IntN(5) {

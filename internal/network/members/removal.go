@@ -41,7 +41,7 @@ func (s *Set) StateRemoval(id ID, at time.Time) (changed bool, err error) {
 	if !s.LacksRemoval(id) {
 		return false, nil
 	}
-	return s.addStatement(kindRemoval, about{whom: id}, at)
+	return s.addStatement(kindRemoval, statementBody{whom: id}, at)
 }
 
 // StateOnlyHere signs that this node has removed a node from this folder alone, if it has removed it.
@@ -52,7 +52,7 @@ func (s *Set) StateOnlyHere(id ID, now time.Time) (changed bool, err error) {
 	if st := v.removal(id); st == nil || st.signer != v.self || v.isOnlyHere(id) || v.isGuest(st.by) || !v.isMember(st.by) {
 		return false, nil
 	}
-	return s.addStatement(kindOnlyHere, about{whom: id}, now)
+	return s.addStatement(kindOnlyHere, statementBody{whom: id}, now)
 }
 
 // RemovedOnlyHere reports whether another member has removed a node, and has said that its machine keeps its other

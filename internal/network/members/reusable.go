@@ -46,7 +46,7 @@ type codeFields struct {
 }
 
 // termsFields defines the fields that come from a reusable code or from Inherit.
-func (a *about) termsFields(c *wire.Codec) {
+func (a *statementBody) termsFields(c *wire.Codec) {
 	wire.Uint(c, aboutEphemeral, &a.ephemeral)
 	wire.Array(c, aboutCode, a.code.key[:])
 	wire.Uint(c, aboutUntil, &a.code.until)
@@ -55,7 +55,7 @@ func (a *about) termsFields(c *wire.Codec) {
 }
 
 // readTerms sets those fields. Like a claim, malformed ones count as none, and leave the statement valid.
-func (a *about) readTerms(inside []byte) {
+func (a *statementBody) readTerms(inside []byte) {
 	if format.Decode(inside, a.termsFields) != nil || a.code.until > maxNumber || a.ephemeral > maxEphemeral {
 		a.code, a.ephemeral, a.inherited = codeFields{}, 0, 0
 	}
@@ -103,7 +103,7 @@ func (s *Set) NewReusable(t Terms, now time.Time) (Code, error) {
 	if len(s.Vouchers(code.fingerprint, now)) >= maxOpen {
 		return Code{}, fmt.Errorf("this node has %d open reusable codes: end them with resonate invite -cancel", maxOpen)
 	}
-	a := about{whom: codeName(code.public(), "open"), ephemeral: millis(t.Ephemeral)}
+	a := statementBody{whom: codeName(code.public(), "open"), ephemeral: millis(t.Ephemeral)}
 	a.code = codeFields{key: code.public(), until: uint64(max(1, t.Until.UnixMicro()))}
 	if t.ReadOnly {
 		a.code.readOnly = 1
@@ -168,7 +168,7 @@ func (s *Set) CancelReusables(now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.Reusables(now) {
-		_, failed := s.addStatement(kindEndGuest, about{whom: codeName(r.key, "cancel")}, now)
+		_, failed := s.addStatement(kindEndGuest, statementBody{whom: codeName(r.key, "cancel")}, now)
 		changed, err = true, cmp.Or(err, failed)
 	}
 	return changed, err

@@ -53,7 +53,7 @@ func TestReusableCodeStaysSecret(t *testing.T) {
 	c := newCluster(t, "ABCGX")
 	c.join('A', 'B')
 	c.join('A', 'C')
-	c.done(c.sets['A'].AdmitGuest(0, Arrival{}, public('G'), "g", nil, "", c.tick()))
+	c.done(c.sets['A'].AdmitGuest(0, JoinPoint{}, public('G'), "g", nil, "", c.tick()))
 	forGuest := c.sets['A'].EncodeFor(idOf('G'))
 	terms := Terms{Until: at(100), ReadOnly: true, Ephemeral: time.Minute}
 	code := c.reusable('A', terms)
@@ -86,10 +86,10 @@ func TestReusableCodeStaysSecret(t *testing.T) {
 
 // FuzzTerms has a member sign any content as each kind that has terms or lists nodes as gone.
 func FuzzTerms(f *testing.F) {
-	f.Add(appendAbout(nil, kindEndGuest, about{whom: idOf('Z'), ephemeral: 9, code: codeFields{public('Z'), 1 << 52, 1}}), []byte("answer"))
-	f.Add(appendAbout(nil, kindAdmit, about{key: public('Z'), ephemeral: 1 << 63}), make([]byte, 64))
-	f.Add(appendAbout(nil, kindGone, about{brought: []ID{{}, idOf('A'), idOf('B'), idOf('C')}}), make([]byte, secretSize))
-	f.Add(appendAbout(nil, kindProfile, about{inherited: 7}), []byte{})
+	f.Add(appendAbout(nil, kindEndGuest, statementBody{whom: idOf('Z'), ephemeral: 9, code: codeFields{public('Z'), 1 << 52, 1}}), []byte("answer"))
+	f.Add(appendAbout(nil, kindAdmit, statementBody{key: public('Z'), ephemeral: 1 << 63}), make([]byte, 64))
+	f.Add(appendAbout(nil, kindGone, statementBody{brought: []ID{{}, idOf('A'), idOf('B'), idOf('C')}}), make([]byte, secretSize))
+	f.Add(appendAbout(nil, kindProfile, statementBody{inherited: 7}), []byte{})
 	c := newCluster(f, "ABC")
 	c.join('A', 'C')
 	c.join('A', 'B')

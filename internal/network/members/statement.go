@@ -91,11 +91,11 @@ type Statement struct {
 	by     ID     // the signer's
 	seq    uint64 // the signer's sequence number
 	time   uint64 // microseconds since 1970, by the signer's clock
-	about
+	statementBody
 }
 
-// An about is the content of a statement of a known kind.
-type about struct {
+// A statementBody is the content of a statement of a known kind.
+type statementBody struct {
 	key       Key // the admitted key
 	whom      ID  // the ID of key, or the node that is forgotten or renamed
 	name      string
@@ -105,7 +105,7 @@ type about struct {
 	store     bool // it is an encrypted store
 	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew; or those that are gone
 	claim     claimFields
-	arrival   Arrival
+	arrival   JoinPoint
 
 	disposable bool   // the signer may be thrown away
 	ephemeral  uint64 // Member.Ephemeral of whom it admits, in milliseconds
@@ -143,7 +143,7 @@ func (s *Statement) bodyFields(c *wire.Codec, inside *[]byte) {
 }
 
 // fields defines the content fields of a statement of kind k.
-func (a *about) fields(c *wire.Codec, k kind) {
+func (a *statementBody) fields(c *wire.Codec, k kind) {
 	if k == kindAdmit || k == kindGuest {
 		wire.FullArray(c, aboutWhom, a.key[:])
 	} else if aboutFields[k]&(1<<aboutWhom) != 0 || !c.Writing() {
@@ -181,7 +181,7 @@ func (s *Statement) verify() error {
 }
 
 // newStatement creates a statement and signs it with private. It validates a like a received statement.
-func newStatement(private ed25519.PrivateKey, k kind, seq, time uint64, a about) (*Statement, error) {
+func newStatement(private ed25519.PrivateKey, k kind, seq, time uint64, a statementBody) (*Statement, error) {
 	s := Statement{kind: k, signer: Key(private.Public().(ed25519.PublicKey)), seq: seq, time: time}
 	inside := appendAbout(nil, k, a)
 	body := wire.Append(nil, func(c *wire.Codec) { s.bodyFields(c, &inside) })
@@ -189,7 +189,7 @@ func newStatement(private ed25519.PrivateKey, k kind, seq, time uint64, a about)
 	return parseStatement(body, ed25519.Sign(private, h[:]))
 }
 
-func appendAbout(b []byte, k kind, a about) []byte {
+func appendAbout(b []byte, k kind, a statementBody) []byte {
 	return wire.Append(b, func(c *wire.Codec) { a.fields(c, k) })
 }
 
@@ -259,12 +259,12 @@ func parseStatement(body, signature []byte) (*Statement, error) {
 	}
 	s.by = s.signer.ID()
 	if known, ok := aboutFields[s.kind]; ok {
-		s.about, err = parseAbout(s.kind, known, inside)
+		s.statementBody, err = parseAbout(s.kind, known, inside)
 	}
 	return s, err
 }
 
-func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
+func parseAbout(k kind, may uint64, b []byte) (a statementBody, err error) {
 	var seen uint64
 	err = format.Decode(b, func(c *wire.Codec) {
 		a.fields(c, k)

@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "rewrite the golden files: a change of a
 const bodyKind, bodySigner, bodySeq, bodyTime, bodyAbout = 1, 2, 3, 4, 5
 
 // mustSay makes a statement of a node that a test calls by a letter.
-func mustSay(t testing.TB, by byte, k kind, seq uint64, a about) *Statement {
+func mustSay(t testing.TB, by byte, k kind, seq uint64, a statementBody) *Statement {
 	t.Helper()
 	s, err := newStatement(keyOf(by), k, seq, seq, a)
 	if err != nil {
@@ -34,17 +34,17 @@ func mustSay(t testing.TB, by byte, k kind, seq uint64, a about) *Statement {
 // samples are statements of all kinds, by A and B, about A to D.
 func samples(t testing.TB) []*Statement {
 	return []*Statement{
-		mustSay(t, 'A', kindAdmit, 1, about{key: public('B'), name: "laptop"}),
-		mustSay(t, 'B', kindAdmit, 1_800_000_000_000_000, about{key: public('A')}),
-		mustSay(t, 'B', kindAdmit, 1_800_000_000_000_001, about{key: public('C'), name: "büro"}),
-		mustSay(t, 'B', kindAdmit, 1_800_000_000_000_002, about{key: public('D'), name: "Ada's"}),
-		mustSay(t, 'A', kindForget, 2, about{whom: idOf('B'), brought: []ID{idOf('A'), idOf('C')}}),
-		mustSay(t, 'A', kindForget, 3, about{whom: idOf('D')}),
-		mustSay(t, 'A', kindProfile, 4, about{name: "desktop", addresses: []string{"desktop.local:1234", "[fd00::1]:65535"}}),
-		mustSay(t, 'B', kindProfile, 5, about{}),
-		mustSay(t, 'A', kindRename, 6, about{whom: idOf('C'), name: "office"}),
-		mustSay(t, 'B', kindRename, 7, about{whom: idOf('C')}),
-		mustSay(t, 'A', 5, 8, about{name: "of a kind that comes later"}),
+		mustSay(t, 'A', kindAdmit, 1, statementBody{key: public('B'), name: "laptop"}),
+		mustSay(t, 'B', kindAdmit, 1_800_000_000_000_000, statementBody{key: public('A')}),
+		mustSay(t, 'B', kindAdmit, 1_800_000_000_000_001, statementBody{key: public('C'), name: "büro"}),
+		mustSay(t, 'B', kindAdmit, 1_800_000_000_000_002, statementBody{key: public('D'), name: "Ada's"}),
+		mustSay(t, 'A', kindForget, 2, statementBody{whom: idOf('B'), brought: []ID{idOf('A'), idOf('C')}}),
+		mustSay(t, 'A', kindForget, 3, statementBody{whom: idOf('D')}),
+		mustSay(t, 'A', kindProfile, 4, statementBody{name: "desktop", addresses: []string{"desktop.local:1234", "[fd00::1]:65535"}}),
+		mustSay(t, 'B', kindProfile, 5, statementBody{}),
+		mustSay(t, 'A', kindRename, 6, statementBody{whom: idOf('C'), name: "office"}),
+		mustSay(t, 'B', kindRename, 7, statementBody{whom: idOf('C')}),
+		mustSay(t, 'A', 5, 8, statementBody{name: "of a kind that comes later"}),
 	}
 }
 
@@ -158,12 +158,12 @@ func TestStrangersGetNoMemory(t *testing.T) {
 	if _, err := s.Admit(public('A'), "", at(0)); err != nil {
 		t.Fatal(err)
 	}
-	stranger := mustSay(t, 'A', kindForget, 1, about{whom: idOf('Q')})
-	named := mustSay(t, 'A', kindRename, 1, about{whom: idOf('Q'), name: "q"})
+	stranger := mustSay(t, 'A', kindForget, 1, statementBody{whom: idOf('Q')})
+	named := mustSay(t, 'A', kindRename, 1, statementBody{whom: idOf('Q'), name: "q"})
 	if changed, err := s.Merge([]*Statement{stranger, named}); changed || err != nil {
 		t.Errorf("about a stranger: got %v, %v; want no change", changed, err)
 	}
-	admit := mustSay(t, 'A', kindAdmit, 2, about{key: public('Q')})
+	admit := mustSay(t, 'A', kindAdmit, 2, statementBody{key: public('Q')})
 	if _, err := s.Merge([]*Statement{named, stranger, admit}); err != nil || !s.Forgotten(idOf('Q')) {
 		t.Errorf("who is admitted in the same message: got %v, want forgotten", err)
 	}
@@ -175,7 +175,7 @@ func TestMalformedStatements(t *testing.T) {
 		return body(kindRename, wire.AppendBytes(wire.AppendBytes(nil, aboutWhom, whom[:]), aboutName, name))
 	}
 	profile := func(addresses ...string) []byte {
-		return body(kindProfile, appendAbout(nil, kindProfile, about{addresses: addresses}))
+		return body(kindProfile, appendAbout(nil, kindProfile, statementBody{addresses: addresses}))
 	}
 	forget := func(n int) []byte {
 		return body(kindForget, wire.AppendBytes(wire.AppendBytes(nil, aboutWhom, whom[:]), aboutBrought, make([]byte, n)))
@@ -256,7 +256,7 @@ func TestUnknownKindsAreKeptAndRelayed(t *testing.T) {
 	s := New(keyOf('A'))
 	var in []*Statement
 	for i := range 3 * maxUnknown {
-		in = append(in, mustSay(t, 'A', 99, uint64(1+i%(2*maxUnknown)), about{name: strings.Repeat("x", i)}))
+		in = append(in, mustSay(t, 'A', 99, uint64(1+i%(2*maxUnknown)), statementBody{name: strings.Repeat("x", i)}))
 	}
 	other := New(keyOf('A'))
 	if _, err := s.Merge(in); err != nil {
@@ -288,7 +288,7 @@ func TestFullSetStillForgets(t *testing.T) {
 	name := strings.Repeat("n", MaxName)
 	var in []*Statement
 	for i := range 5000 {
-		in = append(in, mustSay(t, 'A', kindAdmit, uint64(1+i), about{key: Key{byte(i), byte(i >> 8), 1}, name: name}))
+		in = append(in, mustSay(t, 'A', kindAdmit, uint64(1+i), statementBody{key: Key{byte(i), byte(i >> 8), 1}, name: name}))
 	}
 	if changed, err := s.Merge(in); changed || !errors.Is(err, errFull) {
 		t.Fatalf("too much at once: got %v, %v; want ErrFull", changed, err)
@@ -306,7 +306,7 @@ func TestFullSetStillForgets(t *testing.T) {
 	if got := len(s.Encode()); got != size {
 		t.Errorf("got %d bytes, want %d", got, size)
 	}
-	forget := mustSay(t, 'A', kindForget, 5000, about{whom: in[7].whom})
+	forget := mustSay(t, 'A', kindForget, 5000, statementBody{whom: in[7].whom})
 	if changed, err := s.Merge(append(in[fits:], forget)); !changed || !errors.Is(err, errFull) || !s.Forgotten(in[7].whom) {
 		t.Errorf("got %v, %v; want ErrFull, and the node forgotten nevertheless", changed, err)
 	}
@@ -338,7 +338,7 @@ func TestNumbersOnlyGrow(t *testing.T) {
 	if _, err := s.Profile("e", nil, false, at(9)); err != nil || seq() != uint64(at(9).UnixMicro()) {
 		t.Errorf("got number %d, %v; want the clock's", seq(), err)
 	}
-	mine := mustSay(t, 'A', kindProfile, seq()+100_000_000, about{name: "by a copy"}) // received from a peer
+	mine := mustSay(t, 'A', kindProfile, seq()+100_000_000, statementBody{name: "by a copy"}) // received from a peer
 	if _, err := s.Merge([]*Statement{mine}); err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ type view struct {
 	admits    map[ID][]*Statement // by signer
 	removals  map[ID][]*Statement // by the removed node
 	claims    func() map[ID]Claim // the valid ones in the profiles and the grants
-	arrivals  func() map[ID]Arrival
+	arrivals  func() map[ID]JoinPoint
 	guests    map[ID]guest
 	gone      map[ID]*Statement    // the first statement that lists each node as gone
 	ephemeral map[ID]time.Duration // see Member.Ephemeral

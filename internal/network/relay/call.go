@@ -92,7 +92,7 @@ func (c *Client) requestTicket(ctx context.Context, called Prefix) (ticket, erro
 }
 
 // answer makes the connection for a call, in the background. It ignores the call if too many are being answered.
-func (c *Client) answer(ctx context.Context, r ring) {
+func (c *Client) answer(ctx context.Context, r callRequestMsg) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n := c.answering[r.caller]; n >= maxAnswersOfCaller || n == 0 && len(c.answering) >= maxCallers {

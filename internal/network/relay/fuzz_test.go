@@ -70,7 +70,7 @@ func FuzzServer(f *testing.F) {
 
 // FuzzMessages reads what a node gets from the relay and from a caller.
 func FuzzMessages(f *testing.F) {
-	f.Add(ring{ticket{1}, sshconn.NodeID{2}}.bytes())
+	f.Add(callRequestMsg{ticket{1}, sshconn.NodeID{2}}.bytes())
 	f.Add(offer{addr: netip.MustParseAddrPort("192.0.2.1:7")}.bytes())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if r, ok := parseRing(data); ok && !bytes.HasPrefix(data, r.bytes()) {

@@ -64,8 +64,8 @@ func (s *Server) call(ctx context.Context, caller sshconn.NodeID, called Prefix)
 		s.tickets[p.tickets[i]] = p.claims[i]
 	}
 	s.usage[p.caller], u.pairs, u.unclaimed, s.pairs = u, u.pairs+1, u.unclaimed+1, s.pairs+1
-	w.rings <- ring{p.tickets[1], caller} // never blocks: all senders hold the mutex
-	s.wg.Go(func() { s.runPair(ctx, p) }) // safe: the caller's goroutine is in s.wg
+	w.rings <- callRequestMsg{p.tickets[1], caller} // never blocks: all senders hold the mutex
+	s.wg.Go(func() { s.runPair(ctx, p) })           // safe: the caller's goroutine is in s.wg
 	return p.tickets[0], nil
 }
 

@@ -47,20 +47,20 @@ func prefixOf(id sshconn.NodeID) Prefix { return Prefix(id[:]) }
 // A ticket admits one connection to a pair. The two sides get different ones.
 type ticket [16]byte
 
-// ring announces a call.
-type ring struct {
+// callRequestMsg announces a call.
+type callRequestMsg struct {
 	ticket ticket
 	caller sshconn.NodeID
 }
 
-func (r ring) bytes() []byte { return append(r.ticket[:], r.caller[:]...) }
+func (r callRequestMsg) bytes() []byte { return append(r.ticket[:], r.caller[:]...) }
 
 // parseRing ignores bytes that a later version may append.
-func parseRing(data []byte) (r ring, ok bool) {
+func parseRing(data []byte) (r callRequestMsg, ok bool) {
 	if len(data) < len(r.ticket)+len(r.caller) {
 		return r, false
 	}
-	return ring{ticket(data), sshconn.NodeID(data[len(r.ticket):])}, true
+	return callRequestMsg{ticket(data), sshconn.NodeID(data[len(r.ticket):])}, true
 }
 
 // opening is the start of a connection to the relay.

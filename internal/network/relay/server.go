@@ -41,7 +41,7 @@ type Server struct {
 	limits Limits
 	log    *slog.Logger
 	rate   *rate.Limiter // nil: no limit
-	gate   gate
+	gate   connLimiter
 	wg     sync.WaitGroup
 
 	calls, refusedCalls, refusedConns, bytes atomic.Uint64

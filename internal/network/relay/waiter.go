@@ -30,7 +30,7 @@ var (
 type waiter struct {
 	id    sshconn.NodeID
 	conn  net.Conn
-	rings chan ring
+	rings chan callRequestMsg
 }
 
 // waiterConn is the server's end of a waiting connection. It limits what a stranger may send, and afterwards how long a
@@ -134,7 +134,7 @@ func (s *Server) register(w *waiter) error {
 	} else if len(s.waiting) >= s.limits.Nodes {
 		return errTooManyNodes
 	}
-	w.rings = make(chan ring, maxRings)
+	w.rings = make(chan callRequestMsg, maxRings)
 	s.waiting[prefixOf(w.id)] = w
 	return nil
 }

@@ -175,6 +175,6 @@ func Introduction(state string, own *members.Set) (*sshconn.Identity, *members.S
 	}
 	set := members.New(id.Private())
 	original, _ := own.Member(set.Key().ID())
-	_, err = set.AdmitEphemeral(original.Ephemeral, members.Arrival{}, own.Key(), "", time.Now())
+	_, err = set.AdmitEphemeral(original.Ephemeral, members.JoinPoint{}, own.Key(), "", time.Now())
 	return id, set, errors.Join(err, merge(set, own))
 }

@@ -63,13 +63,13 @@ func (r *run) finish(pass context.Context, f Folder) {
 
 // finishThere returns a peer's side of the pass, or nil. It waits until the peer has stored its bases.
 func (r *run) finishThere(ctx context.Context, p *peer) (side *control.PassSide) {
-	patience := finishTime
+	maxWait := finishTime
 	if p.cause != "" { // it may have been given up for its silence
-		patience = retryTime
+		maxWait = retryTime
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	unanswered := time.AfterFunc(patience, cancel)
+	unanswered := time.AfterFunc(maxWait, cancel)
 	defer unanswered.Stop()
 	stream, err := r.open(ctx, p.ID)
 	if err != nil {

@@ -228,13 +228,13 @@ func (p *peer) step(s snapshot, arrivals control.Arrivals, now time.Time) {
 		if p.blocked.IsZero() || !p.here.Scanned || !there.Scanned {
 			p.blocked = now
 		}
-		patience := problemTime
+		maxWait := problemTime
 		if p.here.Unsent || there.Unsent {
-			patience, p.unsent = lockTime, now
+			maxWait, p.unsent = lockTime, now
 		}
 		countsRetries := !there.Targets || p.targets.stage < allChanges // as activity
-		idle := now.Sub(p.active) >= patience || countsRetries && now.Sub(p.blocked) >= patience && !p.here.Queued && !there.Queued
-		p.over = idle && (patience == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
+		idle := now.Sub(p.active) >= maxWait || countsRetries && now.Sub(p.blocked) >= maxWait && !p.here.Queued && !there.Queued
+		p.over = idle && (maxWait == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
 	default:
 		p.blocked, p.cause = time.Time{}, p.workLeft(there)
 		if p.over = now.Sub(p.active) >= stallTime; p.over {

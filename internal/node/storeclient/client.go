@@ -260,9 +260,9 @@ func (c *Client) FlushAtStop(ctx context.Context) {
 	}
 }
 
-// TellRemoval writes the head from which the machines that meet only in the store learn that a member was removed. If
-// that fails, a later round does it.
-func (c *Client) TellRemoval(ctx context.Context) {
+// AnnounceRemoval writes the head from which the machines that meet only in the store learn that a member was removed.
+// If that fails, a later round does it.
+func (c *Client) AnnounceRemoval(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lastTime)
 	defer cancel()
 	if s, err := c.rounds(); err == nil {

@@ -68,7 +68,7 @@ func (c *Client) Remove(ctx context.Context) error {
 	if err != nil && !errors.Is(err, members.ErrForgotten) && !errors.Is(err, members.ErrUnknown) {
 		return fmt.Errorf("remove the store from the members: %w", err)
 	}
-	c.TellRemoval(ctx)
+	c.AnnounceRemoval(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.halt()

@@ -79,7 +79,7 @@ func (d *dice) move(tree *merkle.Tree, node merkle.NodeID) (changes []format.Pat
 		tree.Put(path, e)
 		changes = append(changes, format.PathEntry{Path: path, Entry: e})
 	}
-	reconcile.FollowAll([]*reconcile.Note{n}, reconcile.Follower{Self: node, Tree: tree, Notes: reconcile.NotesOf(tree)}, put)
+	reconcile.FollowAll([]*reconcile.MoveNote{n}, reconcile.Follower{Self: node, Tree: tree, Notes: reconcile.NotesOf(tree)}, put)
 	put(n.Path, n.Entry)
 	return changes
 }
@@ -173,13 +173,13 @@ func TestPlayShowsWhatAWalkOfTheWholeTreeWould(t *testing.T) {
 			v, mine := s.views[node], d.vector()
 			d.describe(v, node)
 			before := v.tree.Root()
-			show := func(arrange func(*play) (mayNeedDeleted bool)) string {
-				p := &play{s: s, head: v.head, tree: &v.tree, hidden: make(map[string]*merkle.Entry), feeds: true, knowledge: &knowledge{horizon: horizon}}
+			show := func(arrange func(*replay) (mayNeedDeleted bool)) string {
+				p := &replay{s: s, head: v.head, tree: &v.tree, hidden: make(map[string]*merkle.Entry), feeds: true, knowledge: &knowledge{horizon: horizon}}
 				defer p.restore()
 				return describePlay(p, arrange(p))
 			}
-			got := show(func(p *play) bool { return p.mayNeedDeleted(p.arrange(v), mine) })
-			want := show(func(p *play) bool { return arrangeByWalks(p, v, mine) })
+			got := show(func(p *replay) bool { return p.mayNeedDeleted(p.arrange(v), mine) })
+			want := show(func(p *replay) bool { return arrangeByWalks(p, v, mine) })
 			if got != want || v.tree.Root() != before {
 				safety.Fatalf(t, "run %d, head %d: the play has\n%s\nwant\n%s\nand the view as it was", run, head, got, want)
 			}
@@ -188,7 +188,7 @@ func TestPlayShowsWhatAWalkOfTheWholeTreeWould(t *testing.T) {
 	}
 }
 
-func describePlay(p *play, mayNeedDeleted bool) string {
+func describePlay(p *replay, mayNeedDeleted bool) string {
 	var notes []string
 	for _, n := range p.notes {
 		notes = append(notes, n.Path)
@@ -199,18 +199,18 @@ func describePlay(p *play, mayNeedDeleted bool) string {
 }
 
 // hideByWalk hides all entries that match, and returns their paths.
-func hideByWalk(p *play, match func(string, *merkle.Entry) bool) []string {
+func hideByWalk(p *replay, match func(string, *merkle.Entry) bool) []string {
 	paths := p.matching(slices.Collect(p.tree.Paths()), match)
 	p.hide(paths)
 	return paths
 }
 
 // arrangeByWalks is the model of arrange and mayNeedDeleted. It applies each rule to each entry.
-func arrangeByWalks(p *play, v *view, mine merkle.Vector) (mayNeedDeleted bool) {
+func arrangeByWalks(p *replay, v *view, mine merkle.Vector) (mayNeedDeleted bool) {
 	leaveOutByWalks(p, v)
 	followMovesByWalks(p)
 	p.rules = p.newRules(slices.Collect(p.tree.Paths()))
-	p.notes = slices.DeleteFunc(reconcile.NotesOf(p.tree).Sorted(), func(n *reconcile.Note) bool { return p.s.supersedes(n.Path, n.Entry) })
+	p.notes = slices.DeleteFunc(reconcile.NotesOf(p.tree).Sorted(), func(n *reconcile.MoveNote) bool { return p.s.supersedes(n.Path, n.Entry) })
 	changed, deleted := make(map[string]bool), make(map[string]bool)
 	for path, e := range p.tree.All("") {
 		f, ok := reconcile.GitFile(path)
@@ -225,7 +225,7 @@ func arrangeByWalks(p *play, v *view, mine merkle.Vector) (mayNeedDeleted bool) 
 	return mayNeedDeleted
 }
 
-func leaveOutByWalks(p *play, v *view) {
+func leaveOutByWalks(p *replay, v *view) {
 	s, contents := p.s, make(map[merkle.Hash]bool)
 	for _, e := range s.mirror.All("") {
 		contents[e.Content] = true
@@ -259,7 +259,7 @@ func leaveOutByWalks(p *play, v *view) {
 	})
 }
 
-func followMovesByWalks(p *play) {
+func followMovesByWalks(p *replay) {
 	if notes := p.unheardNotes(); len(notes) > 0 {
 		if p.carry(notes); len(hideByWalk(p, p.isMisfit)) > 0 {
 			p.withheld = "a misfit"

@@ -263,11 +263,11 @@ func (s *Store) sweep(ctx context.Context) error {
 	n := s.needs()
 	s.local.forgetEvicted()
 	onlyHere := func(b merkle.Block) bool { key := keyOf(b); return n.has(key) && !s.index.offers(key) }
-	sure, kept := s.knowsAllHeads(), false
+	certain, kept := s.knowsAllHeads(), false
 	for _, id := range slices.SortedFunc(maps.Keys(s.withdrawn), compareIDs) {
 		p := s.local.loose[id]
 		delete(s.withdrawn, id)
-		if !sure || s.own().names(p.name) || slices.ContainsFunc(p.blocks, onlyHere) {
+		if !certain || s.own().names(p.name) || slices.ContainsFunc(p.blocks, onlyHere) {
 			kept = true
 			continue
 		}

@@ -72,7 +72,7 @@ func (s *Store) endDownloads() {
 }
 
 // read reads a block into p. Its pack is downloaded once, however many streams ask for it.
-func (d *downloads) read(ctx context.Context, at place, p []byte) error {
+func (d *downloads) read(ctx context.Context, at blockLocation, p []byte) error {
 	for ctx.Err() == nil {
 		f := d.use(at.pack)
 		if done, err := d.readFetched(f, int(at.at), p); done {
@@ -81,7 +81,7 @@ func (d *downloads) read(ctx context.Context, at place, p []byte) error {
 		timers.ResetIdle(ctx) // the play does not time out: the backend knows better whether bytes arrive
 		select {
 		case <-f.ready:
-		case <-time.After(patience / 3):
+		case <-time.After(maxWait / 3):
 		case <-ctx.Done():
 		}
 	}

@@ -166,7 +166,7 @@ func (f *feed) run(ctx context.Context, src *source, conn *syncproto.Conn) error
 
 // bundles divides the small files of a directory among announcements. It leaves out those that are not in the store,
 // and those that the replica may acknowledge only after later announcements.
-func (c *conversation) bundles(dir string) (all []merkle.Bundle) {
+func (c *controlStream) bundles(dir string) (all []merkle.Bundle) {
 	if len(dir) > syncproto.MaxBundlePath {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (c *conversation) bundles(dir string) (all []merkle.Bundle) {
 }
 
 // feedSubtree queues everything at and below a path.
-func (c *conversation) feedSubtree(top string) {
+func (c *controlStream) feedSubtree(top string) {
 	var list []syncproto.Announcement
 	bundled := make(map[string]bool)
 	for _, path := range c.subtrees([]string{top}) {

@@ -16,7 +16,7 @@ const ownChangesTime = 5 * time.Second
 // mayNeedDeleted reports whether the head has a new commit in a repository of which the replica has deleted data that
 // the head still has. The head's writer refuses such a deletion, unless it comes from a node that has seen the commit.
 // So the replica must not say that it has. differing is the result of arrange. seen is what it has seen so far.
-func (p *play) mayNeedDeleted(differing []string, seen merkle.Vector) bool {
+func (p *replay) mayNeedDeleted(differing []string, seen merkle.Vector) bool {
 	deleted := make(map[string]bool) // git directories
 	for _, path := range differing {
 		if mine := p.s.mirror.Get(path); mine != nil && reconcile.DeletesGitData(path, p.tree.Get(path), mine) {

@@ -26,10 +26,10 @@ type heads struct {
 	newest   map[merkle.NodeID]format.Name // of each writer
 	departed []merkle.NodeID               // the writers that have left a notice
 
-	views     map[merkle.NodeID]*view        // of the heads that count. This machine's is there even if the store lost it
-	broken    map[merkle.NodeID]*brokenHead  // the newest heads that cannot be read
-	strangers map[merkle.NodeID]*format.Head // the newest heads whose signers are not members
-	formers   map[merkle.NodeID]*former      // the newest heads of removed writers
+	views     map[merkle.NodeID]*view          // of the heads that count. This machine's is there even if the store lost it
+	broken    map[merkle.NodeID]*brokenHead    // the newest heads that cannot be read
+	strangers map[merkle.NodeID]*format.Head   // the newest heads whose signers are not members
+	formers   map[merkle.NodeID]*removedWriter // the newest heads of removed writers
 
 	failed  map[format.Name]error // the packs that could not be read: see forgetFailures
 	damaged map[format.Name]bool  // the objects that this machine names in its head
@@ -45,7 +45,7 @@ type brokenHead struct {
 func newHeads() heads {
 	return heads{
 		views: make(map[merkle.NodeID]*view), broken: make(map[merkle.NodeID]*brokenHead),
-		strangers: make(map[merkle.NodeID]*format.Head), formers: make(map[merkle.NodeID]*former),
+		strangers: make(map[merkle.NodeID]*format.Head), formers: make(map[merkle.NodeID]*removedWriter),
 		failed: make(map[format.Name]error), damaged: make(map[format.Name]bool),
 	}
 }

@@ -87,7 +87,7 @@ func unrecorded(records []format.Earlier, views map[merkle.NodeID]*view) (left [
 }
 
 // recordsLackedBy returns the records of a removed writer that the members lack.
-func (f *former) recordsLackedBy(members map[merkle.NodeID]*view) []format.Earlier {
+func (f *removedWriter) recordsLackedBy(members map[merkle.NodeID]*view) []format.Earlier {
 	if bases := basesOf(maps.Values(members)); !maps.Equal(bases, f.comparedWith) {
 		f.unrecorded, f.comparedWith = f.view.earlier, bases
 	}
@@ -171,8 +171,8 @@ func (s *Store) trimRecords(n needs) {
 // start, or when they have grown by one record in measureAfter, or for MeasureHistory.
 const measureAfter = 100
 
-// measurePatience is how long MeasureHistory waits for the end of a round.
-const measurePatience = time.Second
+// measureTimeout is how long MeasureHistory waits for the end of a round.
+const measureTimeout = time.Second
 
 // MeasureHistory brings Status.History up to date, unless the Store is busy.
 func (s *Store) MeasureHistory(ctx context.Context) {
@@ -180,7 +180,7 @@ func (s *Store) MeasureHistory(ctx context.Context) {
 		return
 	}
 	r := request{func(context.Context) error { s.measureHistory(); return nil }, make(chan error, 1)}
-	for requests, busy := s.requests, time.After(measurePatience); ; requests, busy = nil, nil {
+	for requests, busy := s.requests, time.After(measureTimeout); ; requests, busy = nil, nil {
 		select {
 		case requests <- r:
 			continue

@@ -14,8 +14,8 @@ import (
 // block list.
 func keyOf(b merkle.Block) merkle.Hash { return merkle.BlockList{b}.Root() }
 
-// A place is where a block is stored.
-type place struct {
+// A blockLocation is where a block is stored.
+type blockLocation struct {
 	pack    *pack
 	at      int32
 	suspect bool // some machine could not read the pack, or its writer was removed and is not retired
@@ -23,12 +23,12 @@ type place struct {
 
 // An index finds the blocks that heads offer.
 type index struct {
-	places  map[merkle.Hash]place
+	places  map[merkle.Hash]blockLocation
 	packs   map[format.Name]bool    // the packs in it; true: suspect
 	adopted map[merkle.NodeID]*view // the packs of these writers come last, so no member drops its copy for theirs
 
-	grounds map[ground]bool // on which it was last built
-	loose   []*pack         // at the last reindex
+	grounds map[invalidation]bool // on which it was last built
+	loose   []*pack               // at the last reindex
 
 	gains, losses int // count the updates in which blocks may have come, and gone
 }
@@ -52,7 +52,7 @@ func (x *index) update(packs []*pack, suspects map[format.Name]bool) {
 		}
 	}
 	if kept < len(x.packs) || x.packs == nil {
-		x.places, x.packs = make(map[merkle.Hash]place, len(x.places)), make(map[format.Name]bool)
+		x.places, x.packs = make(map[merkle.Hash]blockLocation, len(x.places)), make(map[format.Name]bool)
 		x.losses++
 	}
 	x.add(packs, suspects)
@@ -68,7 +68,7 @@ func (x *index) add(packs []*pack, suspects map[format.Name]bool) {
 		x.gains++
 		for i, b := range p.blocks {
 			if key := keyOf(b); !x.has(key) || !suspect && !x.offers(key) {
-				x.places[key] = place{p, int32(i), suspect}
+				x.places[key] = blockLocation{p, int32(i), suspect}
 			}
 		}
 	}
@@ -87,8 +87,8 @@ func compareNames(a, b format.Name) int {
 
 func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
 
-// A ground is a fact whose beginning or end may take packs out of the index, or change whether they are suspect.
-type ground struct {
+// An invalidation is a fact whose beginning or end may take packs out of the index, or change whether they are suspect.
+type invalidation struct {
 	kind groundKind
 	base *format.Head // of a view
 	name format.Name  // of another object
@@ -106,27 +106,27 @@ const (
 )
 
 // grounds returns all grounds that hold now.
-func (s *Store) grounds(suspects map[format.Name]bool) map[ground]bool {
-	all := make(map[ground]bool)
+func (s *Store) grounds(suspects map[format.Name]bool) map[invalidation]bool {
+	all := make(map[invalidation]bool)
 	for _, v := range s.views {
-		all[ground{kind: memberView, base: v.base}] = true
+		all[invalidation{kind: memberView, base: v.base}] = true
 	}
 	for _, v := range s.formerViews() {
-		all[ground{kind: formerView, base: v.base}] = true
+		all[invalidation{kind: formerView, base: v.base}] = true
 	}
 	for _, v := range s.adopted() {
-		all[ground{kind: adoptedView, base: v.base}] = true
+		all[invalidation{kind: adoptedView, base: v.base}] = true
 	}
 	for name, suspect := range suspects {
 		if suspect {
-			all[ground{kind: suspectObject, name: name}] = true
+			all[invalidation{kind: suspectObject, name: name}] = true
 		}
 	}
 	for name := range s.failed {
-		all[ground{kind: failedPack, name: name}] = true
+		all[invalidation{kind: failedPack, name: name}] = true
 	}
 	for id := range s.withdrawn {
-		all[ground{kind: withdrawnPack, name: format.PackName(s.self, id)}] = true
+		all[invalidation{kind: withdrawnPack, name: format.PackName(s.self, id)}] = true
 	}
 	return all
 }

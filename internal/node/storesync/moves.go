@@ -12,7 +12,7 @@ import (
 
 // followMoves shows the head as its writer will have it after the moves that it has not heard of. So an edit in the
 // head reaches the new name of its file. restore undoes that. It adds the paths that it changes to differing.
-func (p *play) followMoves(differing []string) []string {
+func (p *replay) followMoves(differing []string) []string {
 	lacksNote := func(path string) bool {
 		return reconcile.IsNotePath(path) && p.s.mirror.Kind(path) != 0 && p.differsAt(path)
 	}
@@ -33,9 +33,9 @@ func (p *play) followMoves(differing []string) []string {
 }
 
 // unheardNotes returns the notes of the mirror that the head's writer will follow.
-func (p *play) unheardNotes() []*reconcile.Note {
+func (p *replay) unheardNotes() []*reconcile.MoveNote {
 	mirror := &p.s.mirror
-	return slices.DeleteFunc(reconcile.NotesOf(mirror).Sorted(), func(n *reconcile.Note) bool {
+	return slices.DeleteFunc(reconcile.NotesOf(mirror).Sorted(), func(n *reconcile.MoveNote) bool {
 		reused := n.Entry.Version.Stamp != n.By.Stamp // a user has given the old name to something else
 		split := !reused && mirror.Get(n.From).Live() && mirror.Get(n.To).Live()
 		return split || n.In(seen(p.head))
@@ -43,7 +43,7 @@ func (p *play) unheardNotes() []*reconcile.Note {
 }
 
 // carry makes the moves of some notes in the tree.
-func (p *play) carry(notes []*reconcile.Note) {
+func (p *replay) carry(notes []*reconcile.MoveNote) {
 	p.unmoved = make(map[string]*merkle.Entry)
 	writer := reconcile.Follower{Self: p.head.Name.Node, Tree: p.tree, Notes: reconcile.NotesOf(p.tree), Seen: seen(p.head)}
 	reconcile.FollowAll(notes, writer, func(path string, e *merkle.Entry) {
@@ -62,7 +62,7 @@ func (p *play) carry(notes []*reconcile.Note) {
 }
 
 // newNotes returns the notes of the tree that the replica lacks.
-func (p *play) newNotes(differing []string) (notes []*reconcile.Note) {
+func (p *replay) newNotes(differing []string) (notes []*reconcile.MoveNote) {
 	for _, path := range differing {
 		if !reconcile.IsNotePath(path) {
 			continue
@@ -72,11 +72,11 @@ func (p *play) newNotes(differing []string) (notes []*reconcile.Note) {
 		}
 	}
 	slices.SortFunc(notes, reconcile.CompareNotes)
-	return slices.CompactFunc(notes, func(a, b *reconcile.Note) bool { return a.Path == b.Path })
+	return slices.CompactFunc(notes, func(a, b *reconcile.MoveNote) bool { return a.Path == b.Path })
 }
 
 // announceNotes announces the notes that the replica lacks. They have to precede the comparison.
-func (c *conversation) announceNotes(ctx context.Context) error {
+func (c *controlStream) announceNotes(ctx context.Context) error {
 	var list []syncproto.Announcement
 	for _, n := range c.notes {
 		a := c.announcement(n.Path, n.Entry)

@@ -53,7 +53,7 @@ func (s *Store) noteRound(ctx context.Context, err error) {
 	case err != nil:
 		s.failure, s.present = err, false
 		s.again.plan(s.o.Poll)
-		if s.hurried() || s.started && s.hasNewChanges(ctx) {
+		if s.isFlushing() || s.started && s.hasNewChanges(ctx) {
 			s.assess(ctx)
 		}
 	case s.reread.at.IsZero():
@@ -109,7 +109,7 @@ func (s *Store) exchange(ctx context.Context, retry bool) error {
 		if introduced {
 			first, retry = s.interrupted, false
 		}
-		switch readsOn := s.interrupted && !s.hurried(); {
+		switch readsOn := s.interrupted && !s.isFlushing(); {
 		case err != nil && readsOn && ctx.Err() == nil && !errors.Is(err, control.ErrPaused):
 			s.failure = err // a failed write does not end a download
 		case err != nil:

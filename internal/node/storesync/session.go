@@ -18,20 +18,20 @@ import (
 	"resonate/syncproto"
 )
 
-// patience is how long a play lasts in which the replica neither applies nor fetches anything. The replica may wait for
+// maxWait is how long a play lasts in which the replica neither applies nor fetches anything. The replica may wait for
 // 30 seconds before it resolves a conflict.
-const patience = 45 * time.Second
+const maxWait = 45 * time.Second
 
 // run serves the play as a session with the replica. It reports whether the replica has applied all of it. The session
 // has the store's ID: under the writer's it would replace a direct session, and answer for a voter.
-func (p *play) run(outer context.Context) (applied bool, _ error) {
+func (p *replay) run(outer context.Context) (applied bool, _ error) {
 	ctx, end := context.WithCancelCause(outer)
 	defer end(nil)
-	ctx, stop := timers.WithIdleTimeout(ctx, patience)
+	ctx, stop := timers.WithIdleTimeout(ctx, maxWait)
 	defer stop()
 	local, remote := net.Pipe()
 	l := &link{ctx: ctx, key: p.s.o.Keys.Member, control: remote, source: &source{ctx, p.s, end}}
-	c := &conversation{play: p, conn: syncproto.NewConn(local), joined: make(chan struct{}), feed: newFeed()}
+	c := &controlStream{replay: p, conn: syncproto.NewConn(local), joined: make(chan struct{}), feed: newFeed()}
 	c.conn.Plain = func() bool { return true }
 	var refusal error
 	var running sync.WaitGroup
@@ -117,10 +117,10 @@ func (l *link) close() {
 	l.streams.Wait()
 }
 
-// A conversation is the control stream of a play. It never waits for the store, so a slow one delays no barrier but
+// A controlStream is the control stream of a play. It never waits for the store, so a slow one delays no barrier but
 // that for a repository.
-type conversation struct {
-	*play
+type controlStream struct {
+	*replay
 	conn   *syncproto.Conn
 	joined chan struct{} // closed when the replica has the session
 	feed   *feed
@@ -128,7 +128,7 @@ type conversation struct {
 }
 
 // awaitEnd waits until the replica has applied all that it can, and reports whether that is everything.
-func (c *conversation) awaitEnd(ctx context.Context) (applied bool, err error) {
+func (c *controlStream) awaitEnd(ctx context.Context) (applied bool, err error) {
 	for {
 		feeding := c.feed.busy()
 		applied, err = c.s.o.Replica.AwaitCaughtUp(ctx, c.s.o.Keys.ID())
@@ -142,7 +142,7 @@ func (c *conversation) awaitEnd(ctx context.Context) (applied bool, err error) {
 }
 
 // answer greets the replica, and answers it until the session ends.
-func (c *conversation) answer(ctx context.Context) error {
+func (c *controlStream) answer(ctx context.Context) error {
 	if err := c.greet(); err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (c *conversation) answer(ctx context.Context) error {
 }
 
 // rows returns what each member has seen, beginning with the store.
-func (c *conversation) rows() []syncproto.Known {
+func (c *controlStream) rows() []syncproto.Known {
 	rows := []syncproto.Known{{Node: c.s.o.Keys.ID(), Seen: c.seen}}
 	for _, node := range merkle.SortedNodes(c.reported) {
 		if node != rows[0].Node {
@@ -195,7 +195,7 @@ func (c *conversation) rows() []syncproto.Known {
 	return rows
 }
 
-func (c *conversation) greet() error {
+func (c *controlStream) greet() error {
 	keys := c.s.o.Keys
 	hello := &syncproto.Hello{
 		Protocol: syncproto.Protocol, Node: keys.ID(), Name: "store", Folder: keys.Folder, Shared: true, SendsOnly: true,
@@ -208,7 +208,7 @@ func (c *conversation) greet() error {
 	return cmp.Or(c.conn.Send(hello), c.conn.Send(&syncproto.Accept{Folder: keys.Folder}), c.sendRoot())
 }
 
-func (c *conversation) sendRoot() error {
+func (c *controlStream) sendRoot() error {
 	root := c.tree.Root()
 	m := &syncproto.Root{State: root.State, Content: root.Content, Members: c.rows(), Horizon: c.horizon}
 	m.Fit()
@@ -241,7 +241,7 @@ func sendAll(ctx context.Context, conn *syncproto.Conn, list []syncproto.Announc
 	return nil
 }
 
-func (c *conversation) announceSubtrees(ctx context.Context, tops []string) error {
+func (c *controlStream) announceSubtrees(ctx context.Context, tops []string) error {
 	if !c.feeds {
 		return c.announce(ctx, c.subtrees(tops))
 	}
@@ -252,7 +252,7 @@ func (c *conversation) announceSubtrees(ctx context.Context, tops []string) erro
 }
 
 // subtrees returns the paths at and below tops.
-func (c *conversation) subtrees(tops []string) (paths []string) {
+func (c *controlStream) subtrees(tops []string) (paths []string) {
 	for _, top := range tops {
 		paths = append(paths, top)
 		for path := range c.tree.All(top) {
@@ -267,7 +267,7 @@ const announceAtOnce = 1024
 
 // announce announces the live paths, and then the deleted ones, a directory after its contents. So the replica never
 // lacks both names of a moved file.
-func (c *conversation) announce(ctx context.Context, paths []string) error {
+func (c *controlStream) announce(ctx context.Context, paths []string) error {
 	var live, gone []string
 	for _, path := range paths {
 		if e := c.tree.Get(path); e.Live() {
@@ -290,7 +290,7 @@ func (c *conversation) announce(ctx context.Context, paths []string) error {
 	return nil
 }
 
-func (c *conversation) announcement(path string, e *merkle.Entry) syncproto.Announcement {
+func (c *controlStream) announcement(path string, e *merkle.Entry) syncproto.Announcement {
 	c.seq++
 	a := syncproto.Announcement{Seq: c.seq, Path: path, Entry: e}
 	if hasContent(e) {
@@ -300,7 +300,7 @@ func (c *conversation) announcement(path string, e *merkle.Entry) syncproto.Anno
 }
 
 // expect adds some announcements to the total of the download.
-func (c *conversation) expect(list []syncproto.Announcement) {
+func (c *controlStream) expect(list []syncproto.Announcement) {
 	var bytes int64
 	for i := range list {
 		e := expectation{list[i].Path, list[i].Entry.Size + list[i].Files.Bytes()}

@@ -41,14 +41,14 @@ type Store struct {
 	requests chan request
 	wake     signal
 	ended    chan struct{} // closed when Run has returned
-	urgency
+	preemption
 
 	local *local
 	heads
 	index   index
 	history history
-	writing
-	playing
+	writeState
+	replayState
 	caughtUp bool      // the replica has applied a whole head since the start
 	readLast bool      // it has stopped, and has then fetched all that the store has
 	retryAt  time.Time // when the next round tries again what has failed
@@ -107,7 +107,7 @@ func (s *Store) Run(ctx context.Context) error {
 		if s.publish(); next.done != nil {
 			next.done <- err
 		}
-		if next = (request{do: s.round}); !errors.Is(err, errInterrupted) || s.hurried() {
+		if next = (request{do: s.round}); !errors.Is(err, errInterrupted) || s.isFlushing() {
 			next = s.awaitWork(ctx)
 		}
 	}

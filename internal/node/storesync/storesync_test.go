@@ -240,7 +240,7 @@ func TestLongUploadIsDividedAmongHeads(t *testing.T) {
 	w.join("b").has(files...)
 }
 
-// A play ends when what is left waits for the user. It would otherwise last as long as the store's patience.
+// A play ends when what is left waits for the user. It would otherwise last as long as the store's timeout.
 func TestRoundEndsWhileAChangeIsHeld(t *testing.T) {
 	w := newWorld(t)
 	a := w.join("a", "keep=one", "dir/gone=one")

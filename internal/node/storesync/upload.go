@@ -29,8 +29,8 @@ var (
 	errNewerFirst = errors.New("newer changes go first")
 )
 
-// hurriedSlice is the length of a slice during a Flush, which may be given up at any time.
-const hurriedSlice = time.Second
+// flushSlice is the length of a slice during a Flush, which may be given up at any time.
+const flushSlice = time.Second
 
 func (s *Store) newUpload(p *packer, lists map[merkle.Hash]merkle.BlockList) *upload {
 	return &upload{s: s, packer: p, files: s.o.Replica.Contents(), lists: lists}
@@ -43,13 +43,13 @@ func (s *Store) upload(ctx context.Context, paths []string, lists map[merkle.Has
 	if s.bulk.err != nil { // beside a play
 		return false, s.bulk.err
 	}
-	brief := s.urgent || s.interrupted && !s.hurried()
+	brief := s.urgent || s.interrupted && !s.isFlushing()
 	long := s.total > longUpload*s.expressSize() && len(s.own().head.Segments) > 0
 	var express []string
 	if brief || long && !s.overtook {
 		express = s.chooseExpress(paths)
 	}
-	if s.urgent && s.hurried() && slices.ContainsFunc(paths, s.hasChanged) {
+	if s.urgent && s.isFlushing() && slices.ContainsFunc(paths, s.hasChanged) {
 		s.restartBulk(ctx)
 	}
 	if s.overtook = false; brief || len(express) > 0 {
@@ -80,8 +80,8 @@ func (s *Store) showUpload(paths []string) (end func()) {
 // slice uploads files for about half a poll. A head follows, so that other machines get what is complete. The small
 // files get one before the large ones begin. It does not update the index.
 func (u *upload) slice(ctx context.Context, paths []string) error {
-	if u.until = time.Now().Add(u.s.o.Poll / 2); u.s.hurried() {
-		u.until = time.Now().Add(hurriedSlice)
+	if u.until = time.Now().Add(u.s.o.Poll / 2); u.s.isFlushing() {
+		u.until = time.Now().Add(flushSlice)
 	}
 	var small, large []string
 	for _, path := range paths {
@@ -124,7 +124,7 @@ func (u *upload) await(ctx context.Context, n int) error {
 		case r := <-p.results:
 			p.receive(r)
 		case <-u.s.interrupt:
-			if u.s.hurried() || u.s.hasNewChanges(ctx) { // else it was raised for the changes of this very upload
+			if u.s.isFlushing() || u.s.hasNewChanges(ctx) { // else it was raised for the changes of this very upload
 				u.s.urgent = true
 				return errNewerFirst
 			}

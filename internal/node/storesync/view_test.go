@@ -120,7 +120,7 @@ func TestUpdatedIndexEqualsANewOne(t *testing.T) {
 			case action == 1:
 				toggle(s.failed, p.name, errCut)
 			case node == removed && action < 5:
-				toggle(s.formers, node, &former{view: newView(h)})
+				toggle(s.formers, node, &removedWriter{view: newView(h)})
 				if f := s.formers[node]; f != nil {
 					f.view.setPack(record)
 				}

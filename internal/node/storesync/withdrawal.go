@@ -13,7 +13,7 @@ import (
 // withdrawalTime limits the last write of a folder that was removed.
 const withdrawalTime = 30 * time.Second
 
-// withdraw takes back the deletions that were uploaded while the folder was being removed: see package undelete. The
+// withdraw takes back the deletions that were uploaded while the folder was being removed: see package wipeguard. The
 // replica has stopped by then, so the head is made from the last one.
 func (s *Store) withdraw(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawalTime)

@@ -17,8 +17,8 @@ import (
 	"resonate/syncproto"
 )
 
-// writing is the state of this machine's side of the store.
-type writing struct {
+// writeState is the state of this machine's side of the store.
+type writeState struct {
 	mirror     merkle.Tree        // a copy of the replica's tree
 	lacking    []string           // the files of the stored tree whose contents are not offered
 	due        []string           // those of them that are not ignored here
@@ -58,7 +58,7 @@ func (s *Store) hasLostChanges(here merkle.Vector) bool {
 // write uploads what the store lacks, and then writes a head if the last one is out of date. Unless first is set, it
 // leaves new changes of the folder to the next round. With retry it tries again to read the files that it could not.
 func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ error) {
-	if s.interrupt.take() && (s.hurried() || s.unfinished && s.overdue()) {
+	if s.interrupt.take() && (s.isFlushing() || s.unfinished && s.overdue()) {
 		s.urgent = true
 	}
 	s.bulk.settle()

@@ -95,16 +95,16 @@ func (l *Locker) undo(ctx context.Context, id locking.RequestID) {
 // the runner stop the command.
 func (l *Locker) endInterrupted(ctx context.Context, id locking.RequestID, s locking.Scope) {
 	err := l.free(ctx, id, []locking.Scope{s})
-	for end := time.Now().Add(resumePatience); err != nil && !errors.Is(err, control.ErrNotHeld) && time.Now().Before(end) && ctx.Err() == nil; {
+	for end := time.Now().Add(resumeTimeout); err != nil && !errors.Is(err, control.ErrNotHeld) && time.Now().Before(end) && ctx.Err() == nil; {
 		_ = timers.Sleep(ctx, undoStep)
 		err = l.free(ctx, id, []locking.Scope{s})
 	}
 	l.undoLater(id, undoGrace)
 }
 
-// resumePatience is how long to wait for a leader that knows about a lock from before a restart. After that, the
+// resumeTimeout is how long to wait for a leader that knows about a lock from before a restart. After that, the
 // command under the lock has been stopped.
-const resumePatience = 30 * time.Second
+const resumeTimeout = 30 * time.Second
 
 // ResumeBatches resumes the locks under which commands were running when this node stopped, and runs until ctx ends.
 // The commands may still be running, and their changes must be published as one batch. Other locks of that time
@@ -130,7 +130,7 @@ func (l *Locker) ResumeBatches(ctx context.Context) error {
 // resumeBatch resumes one lock. It returns false if the lock has ended, or its state cannot be determined.
 func (l *Locker) resumeBatch(ctx context.Context, id locking.RequestID, s locking.Scope) bool {
 	c, _, err := l.lockService.Claim(ctx, id)
-	for end := time.Now().Add(resumePatience); err != nil && time.Now().Before(end) && ctx.Err() == nil; {
+	for end := time.Now().Add(resumeTimeout); err != nil && time.Now().Before(end) && ctx.Err() == nil; {
 		c, _, err = l.lockService.Claim(ctx, id)
 	}
 	if err != nil || c == nil || !c.Held || c.Session.Node != l.self {

@@ -314,7 +314,7 @@ func (d *document) describe(lock control.Lock, name string) control.Lock {
 func (ds *documents) withNewNames(ctx context.Context, s locking.Scope) []locking.Scope {
 	named := func(d *document) bool { return d.name() == s.Path && !d.waits() }
 	if s.Kind != locking.Name && ds.any(nil) && !ds.any(named) {
-		ctx, cancel := context.WithTimeout(ctx, followPatience)
+		ctx, cancel := context.WithTimeout(ctx, followTimeout)
 		defer cancel()
 		_ = ds.l.files.AwaitFound(ctx) // otherwise the list has the old names
 		ds.awaitFollowed(ctx, s.Path)
@@ -355,7 +355,7 @@ func (ds *documents) awaitFollowed(ctx context.Context, path string) {
 		}
 		changes := ds.changes
 		ds.mu.Unlock()
-		if !waits || !ds.l.lockService.Sure() {
+		if !waits || !ds.l.lockService.Guaranteed() {
 			return
 		}
 		select {

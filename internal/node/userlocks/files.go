@@ -84,8 +84,8 @@ func ended(err error) error {
 }
 
 const (
-	surePatience = 8 * time.Second // wait for the lock service; a leader may take 6 s to redial a node
-	sureStep     = 100 * time.Millisecond
+	leaseTimeout      = 8 * time.Second // wait for the lock service; a leader may take 6 s to redial a node
+	leasePollInterval = 100 * time.Millisecond
 )
 
 // hold holds the locks of the sorted scopes until done is called, using this node's delegations or requesting one. A
@@ -111,7 +111,7 @@ func (f *Files) hold(ctx context.Context, scopes []locking.Scope, wait time.Dura
 		}
 		var refused *lockservice.RefusedError
 		if errors.As(a.Err, &refused) && endedEarly(refused) && time.Now().Before(end) {
-			if err := timers.Sleep(ctx, sureStep); err != nil {
+			if err := timers.Sleep(ctx, leasePollInterval); err != nil {
 				return nil, nil, err
 			}
 			continue
@@ -150,20 +150,20 @@ func endedEarly(r *lockservice.RefusedError) bool {
 }
 
 // ask requests a delegation that covers the sorted scopes, and waits for it.
-func (f *Files) ask(ctx context.Context, scopes []locking.Scope, wait time.Duration) lockservice.Asked {
+func (f *Files) ask(ctx context.Context, scopes []locking.Scope, wait time.Duration) lockservice.RequestUpdate {
 	d := f.locks.lockService
-	answered := make(chan lockservice.Asked, 1)
-	id, err := d.Ask(scopes, min(wait, locking.MaxWait), func(a lockservice.Asked) {
+	answered := make(chan lockservice.RequestUpdate, 1)
+	id, err := d.Ask(scopes, min(wait, locking.MaxWait), func(a lockservice.RequestUpdate) {
 		if a.Over() {
 			answered <- a
 		}
 	})
 	if err != nil {
-		return lockservice.Asked{Err: err}
+		return lockservice.RequestUpdate{Err: err}
 	}
-	tick := time.NewTicker(sureStep)
+	tick := time.NewTicker(leasePollInterval)
 	defer tick.Stop()
-	sure, end := time.Now(), time.Now().Add(wait+surePatience)
+	guaranteed, end := time.Now(), time.Now().Add(wait+leaseTimeout)
 	for err == nil {
 		select {
 		case a := <-answered:
@@ -171,10 +171,10 @@ func (f *Files) ask(ctx context.Context, scopes []locking.Scope, wait time.Durat
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		case now := <-tick.C:
-			if d.Sure() {
-				sure = now
+			if d.Guaranteed() {
+				guaranteed = now
 			}
-			if now.Sub(sure) > surePatience || now.After(end) {
+			if now.Sub(guaranteed) > leaseTimeout || now.After(end) {
 				err = lockservice.ErrNoLeader
 			}
 		}
@@ -184,7 +184,7 @@ func (f *Files) ask(ctx context.Context, scopes []locking.Scope, wait time.Durat
 			d.EndUse(scopes...)
 		}
 	}
-	return lockservice.Asked{Err: err}
+	return lockservice.RequestUpdate{Err: err}
 }
 
 // PutAll implements control.Files. It makes several changes atomically.

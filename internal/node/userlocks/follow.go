@@ -20,11 +20,11 @@ const (
 	// saveTime is how long a lock keeps its old name after a rename. If a file has that name again by then, the rename
 	// was a part of an editor's save, and the lock stays.
 	saveTime = time.Second
-	// followPatience is how long a rename waits while its lock is queued for the new name. Later requests queue behind
+	// followTimeout is how long a rename waits while its lock is queued for the new name. Later requests queue behind
 	// that one, so no other node gets the name first.
-	followPatience = recallWait
-	followWait     = time.Minute            // how long a lock is queued for its new name
-	followRetry    = 100 * time.Millisecond // the interval at which it checks whether locks are available
+	followTimeout = recallWait
+	followWait    = time.Minute            // how long a lock is queued for its new name
+	followRetry   = 100 * time.Millisecond // the interval at which it checks whether locks are available
 )
 
 // backupSuffixes mark the name of a backup. A lock keeps both names then, however long the save takes.
@@ -34,7 +34,7 @@ var backupSuffixes = []string{"~", ".bak", ".old", ".orig", ".tmp"}
 // cannot get the new name once the program has been answered.
 func (l *Locker) Renamed(ctx context.Context, from, to string) {
 	if l.documents.any(nil) {
-		ctx, cancel := context.WithTimeout(ctx, followPatience)
+		ctx, cancel := context.WithTimeout(ctx, followTimeout)
 		defer cancel()
 		l.documents.rename(from, to)
 		l.documents.awaitFollowed(ctx, to)
@@ -135,7 +135,7 @@ func (ds *documents) exists(path string) bool {
 // lockNewName tries once to get a claim on a name of d, on the terms of the claim that it has.
 func (ds *documents) lockNewName(ctx context.Context, d, state *document, name string) {
 	locks, last := ds.l.lockService, state.claims[len(state.claims)-1]
-	if !locks.Sure() {
+	if !locks.Guaranteed() {
 		if time.Now().After(state.until) {
 			ds.l.lost(state.id, &lockservice.Ended{Cause: locking.Expired})
 		}
@@ -153,16 +153,16 @@ func (ds *documents) lockNewName(ctx context.Context, d, state *document, name s
 		return
 	}
 	c, asked := successor(old, state, name), time.Now()
-	patience := time.AfterFunc(followPatience, func() { ds.noteQueued(d, state) })
+	maxWait := time.AfterFunc(followTimeout, func() { ds.noteQueued(d, state) })
 	held, err := locks.Lock(ctx, c)
-	patience.Stop()
+	maxWait.Stop()
 	if err == nil {
 		ds.granted(d, state, claim{held.ID, c.Scopes[0], held.Grant.Token}, held.Ended, c.TTL)
 		return
 	}
 	_ = locks.Unlock(c.Request, nil) // it may still be queued, or have been granted
 	refused, ok := errors.AsType[*lockservice.RefusedError](err)
-	madeWay := ok && refused.Cause == locking.TimedOut && time.Since(asked) < followWait // see locking.Keeper
+	madeWay := ok && refused.Cause == locking.TimedOut && time.Since(asked) < followWait // see locking.Server
 	if ok && !madeWay && !endedEarly(refused) {
 		ds.l.log.Warn("a lock cannot follow a rename, and stays at the old name", "path", last.scope.Path, "name", name, "cause", err,
 			"remedy", "lock the new name when it is free")
@@ -187,10 +187,10 @@ func successor(old *locking.Claim, d *document, name string) *locking.Acquire {
 
 // noteQueued lets the rename of d be published, if the table has had its request for a while.
 func (ds *documents) noteQueued(d, state *document) {
-	sure := ds.l.lockService.Sure() && ds.l.lockService.Unheard() == 0
+	guaranteed := ds.l.lockService.Guaranteed() && ds.l.lockService.Unheard() == 0
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	if sure && ds.lists(d) && d.moved == state.moved {
+	if guaranteed && ds.lists(d) && d.moved == state.moved {
 		d.queued = true
 		ds.changed(d)
 	}

@@ -13,8 +13,8 @@ import (
 
 // Timing of WatchOthers.
 const (
-	checkAgain   = 2 * time.Second  // how often it checks that the leader is reachable, while something is locked
-	markPatience = 30 * time.Second // after this long without a leader, nothing counts as locked
+	checkAgain  = 2 * time.Second  // how often it checks that the leader is reachable, while something is locked
+	markTimeout = 30 * time.Second // after this long without a leader, nothing counts as locked
 )
 
 // MarkLocked marks the files in the folder that other nodes have locked, until ctx ends.
@@ -32,10 +32,10 @@ func (l *Locker) WatchOthers(ctx context.Context, show func([]locking.Scope)) {
 	o := others{self: l.self}
 	var shown []locking.Scope
 	for reached := time.Now(); ; {
-		if l.lockService.Sure() {
+		if l.lockService.Guaranteed() {
 			reached = time.Now()
 			o.list(ctx, l.lockService)
-		} else if time.Since(reached) > markPatience {
+		} else if time.Since(reached) > markTimeout {
 			o.held = nil
 		}
 		for _, note := range news.next() {

@@ -23,7 +23,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	led := s.Leads != (locking.NodeID{}) || s.Through != (locking.NodeID{}) // a valid lease is useless without it
 	refusals, outdated := l.outdated()
 	q := control.Quorum{
-		Majority: s.Sure && led && !s.NeedsTakeOver, NeedsTakeOver: s.NeedsTakeOver && len(outdated) == 0,
+		Majority: s.Guaranteed && led && !s.NeedsTakeOver, NeedsTakeOver: s.NeedsTakeOver && len(outdated) == 0,
 		Generation: s.Generation, Voters: []control.Voter{}, Outdated: outdated,
 	}
 	if s.Leads != (locking.NodeID{}) {
@@ -115,7 +115,7 @@ func (l *Locker) TakeOver(ctx context.Context) (control.Quorum, error) {
 	if err := l.lockService.TakeOver(); err != nil {
 		return control.Quorum{}, err
 	}
-	for end := time.Now().Add(takeOverTime); !l.lockService.Sure() && time.Now().Before(end) && ctx.Err() == nil; {
+	for end := time.Now().Add(takeOverTime); !l.lockService.Guaranteed() && time.Now().Before(end) && ctx.Err() == nil; {
 		timers.Sleep(ctx, 10*time.Millisecond)
 	}
 	return l.Quorum(ctx)

@@ -61,7 +61,7 @@ func (l *Locker) release(ctx context.Context, key locking.RequestID, c claim) (l
 		defer ended()
 		if errors.Is(err, replica.ErrReliedOn) { // else the replica has stopped, or no program has such a lock
 			cause := control.ErrNoMajority
-			if l.lockService.Sure() {
+			if l.lockService.Guaranteed() {
 				cause = control.ErrTimeout
 			}
 			return late, fmt.Errorf("%w: %w; close that program, or unlock again once the voters answer", cause, err)

@@ -118,7 +118,7 @@ func (ds *documents) resume(ctx context.Context) {
 		if timers.Sleep(ctx, pause) != nil {
 			return
 		}
-		if !listed && ds.l.lockService.Sure() {
+		if !listed && ds.l.lockService.Guaranteed() {
 			claims, err := ds.l.lockService.Claims(ctx, locking.Scope{Kind: locking.Tree})
 			earlier, listed = append(earlier, ds.adopt(claims)...), err == nil
 		}
@@ -163,9 +163,9 @@ func (ds *documents) hasEnded(ctx context.Context, d *document) bool {
 	if !listed {
 		return true
 	}
-	last, sure := state.claims[len(state.claims)-1], ds.l.lockService.Sure()
-	ended := !sure && time.Now().After(state.until)
-	if sure && !ds.l.lockService.Check(last.scope, last.token) {
+	last, guaranteed := state.claims[len(state.claims)-1], ds.l.lockService.Guaranteed()
+	ended := !guaranteed && time.Now().After(state.until)
+	if guaranteed && !ds.l.lockService.Check(last.scope, last.token) {
 		c, _, err := ds.l.lockService.Claim(ctx, last.id)
 		ended = err == nil && c == nil && slices.Contains(ds.requests(state.id), last.id)
 	}

@@ -58,7 +58,7 @@ func newTestLocker(t *testing.T, number byte) *Locker {
 func (l *Locker) ready(t *testing.T, leader locking.NodeID) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		if s := l.lockService.Status(); s.Sure && (s.Leads == leader || leader == (locking.NodeID{}) && s.Leads != leader) {
+		if s := l.lockService.Status(); s.Guaranteed && (s.Leads == leader || leader == (locking.NodeID{}) && s.Leads != leader) {
 			return
 		}
 		if time.Now().After(end) {
@@ -254,7 +254,7 @@ func leaderAndClient(t *testing.T) (leader, client *Locker) {
 	wg.Go(func() { b.lockService.ServePeer(ctx, a.self, to(b, a)) })
 	for end := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		x, y := a.lockService.Status(), b.lockService.Status()
-		if x.Table == y.Table && x.Leads == y.Leads && x.Sure && y.Sure && x.Leads != (locking.NodeID{}) {
+		if x.Table == y.Table && x.Leads == y.Leads && x.Guaranteed && y.Guaranteed && x.Leads != (locking.NodeID{}) {
 			if x.Leads == a.self {
 				return a, b
 			}

@@ -17,9 +17,9 @@ const (
 )
 
 // Kept describes v for the user.
-func (v *Version) Kept() control.Kept {
+func (v *Version) Kept() control.HistoryVersion {
 	e := v.Entry
-	return control.Kept{Path: v.Path, Time: v.Until, Size: e.Size, MTime: time.Unix(0, e.MTime), Kind: e.Kind.String()}
+	return control.HistoryVersion{Path: v.Path, Time: v.Until, Size: e.Size, MTime: time.Unix(0, e.MTime), Kind: e.Kind.String()}
 }
 
 // A Choice divides versions into those that keep their contents, and the others.
@@ -52,7 +52,7 @@ func newestFirst(a, b Version) int { return b.Until.Compare(a.Until) }
 func (c *Choice) measure() (each []historydir.SizedVersion, bytes int64) {
 	counted := make(map[merkle.Hash]int)
 	for i, v := range c.Kept {
-		sized := historydir.SizedVersion{Kept: v.Kept(), Bytes: recordBytes + listedBytes*int64(len(v.Blocks))}
+		sized := historydir.SizedVersion{HistoryVersion: v.Kept(), Bytes: recordBytes + listedBytes*int64(len(v.Blocks))}
 		for _, b := range v.Blocks {
 			if user, ok := counted[b.Hash]; ok {
 				sized.Difference = sized.Difference || user != i

@@ -90,8 +90,8 @@ func Between(old, next *merkle.Tree, paths []string, now time.Time) (records []f
 	return records
 }
 
-// A likeness is what a rename leaves unchanged.
-type likeness struct {
+// A fingerprint is what a rename leaves unchanged.
+type fingerprint struct {
 	content      merkle.Hash
 	mtime        int64
 	target, name string // the name is empty if it may have changed
@@ -99,19 +99,19 @@ type likeness struct {
 
 // findMoves sets MovedTo for the files that have appeared at other paths, and for the directories that they have left.
 func findMoves(records []format.Earlier, old, next *merkle.Tree, paths []string) {
-	arrived := make(map[likeness]string)
+	arrived := make(map[fingerprint]string)
 	for _, path := range paths {
 		if e := next.Get(path); isRestorable(path, e) && !e.IsDir() && !isSame(old.Get(path), e) {
 			_, name := merkle.SplitPath(path)
-			arrived[likeness{e.Content, e.MTime, e.Target, name}] = path
-			arrived[likeness{e.Content, e.MTime, e.Target, ""}] = path
+			arrived[fingerprint{e.Content, e.MTime, e.Target, name}] = path
+			arrived[fingerprint{e.Content, e.MTime, e.Target, ""}] = path
 		}
 	}
 	moved := make(map[string]string)
 	for _, r := range records {
 		if e := r.Entry; r.Deleted && !e.IsDir() {
 			_, name := merkle.SplitPath(r.Path)
-			to := cmp.Or(arrived[likeness{e.Content, e.MTime, e.Target, name}], arrived[likeness{e.Content, e.MTime, e.Target, ""}])
+			to := cmp.Or(arrived[fingerprint{e.Content, e.MTime, e.Target, name}], arrived[fingerprint{e.Content, e.MTime, e.Target, ""}])
 			for from := r.Path; from != "" && to != "" && !old.Get(to).IsDir(); {
 				moved[from] = to
 				from, _ = merkle.SplitPath(from)

@@ -172,7 +172,7 @@ var scanCallers = map[string]string{
 	"Decided":         "it approves the change that the scan finds",
 	"scanForWaiter":   "a wait begins with what is on the disk now",
 	"isSynced":        "it runs after each turn, so a mark would keep the loop busy",
-	"makeWay":         "a directory is made again only if the scan finds no deletion",
+	"prepareParents":  "a directory is made again only if the scan finds no deletion",
 	"precedingDir":    "a directory must have its change before its contents are published",
 	"noteAccepted":    "the same",
 	"scanQueuedAbove": "the same, for a move into it",

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits for an expected event. It only limits the time that a failure takes.
-const Patience = 3 * time.Minute
+// Timeout is how long a test waits for an expected event. It only limits the time that a failure takes.
+const Timeout = 3 * time.Minute
 
 // State is what one node is doing at one moment.
 type State struct {
@@ -29,13 +29,13 @@ type State struct {
 // A Node returns a node's state, after the node has seen all changes made in its folder before the call.
 type Node func(context.Context) (State, error)
 
-// Wait returns when the nodes have settled. It fails the test with the cause if they have not after Patience.
+// Wait returns when the nodes have settled. It fails the test with the cause if they have not after Timeout.
 func Wait(t testing.TB, nodes ...Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
 	if err := Await(ctx, nodes...); err != nil {
-		t.Fatalf("the nodes have not settled after %v: %v", Patience, err)
+		t.Fatalf("the nodes have not settled after %v: %v", Timeout, err)
 	}
 }
 

@@ -12,13 +12,13 @@ import (
 )
 
 // fsync waits as that call does in the mount, and returns how long it took.
-func (n *node) fsync(t *testing.T, reach replica.Reach, paths ...string) time.Duration {
+func (n *node) fsync(t *testing.T, reach replica.SyncLevel, paths ...string) time.Duration {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(n.c.ctx, time.Minute)
 	defer cancel()
 	begun := time.Now()
 	n.daemon.on(func() {
-		if err := n.daemon.replica.AwaitReach(ctx, paths, reach); err != nil {
+		if err := n.daemon.replica.AwaitSyncLevel(ctx, paths, reach); err != nil {
 			t.Errorf("fsync of %s: %v", paths[0], err)
 		}
 	})
@@ -31,7 +31,7 @@ func TestFsyncTakesOneRoundTrip(t *testing.T) {
 	const trip = 100 * time.Millisecond
 	for _, row := range []struct {
 		name, setup string
-		reach       replica.Reach
+		reach       replica.SyncLevel
 		late        int // round trips for files that the peers have long acknowledged
 	}{
 		{"peer", "rest", replica.ReachPeer, 0},
@@ -69,10 +69,10 @@ func TestFsyncUnderALockOutlastsASlowPeer(t *testing.T) {
 	scenario(t, "cluster locks\nnode A\nnode B", func(c *cluster) {
 		c.playFeature("A: write f=old\nrest\nsleep 20s")
 		a, paths := c.nodes[0], []string{"f"}
-		var hold *replica.Hold
+		var hold *replica.PathLock
 		var err error
 		a.daemon.on(func() {
-			if hold, err = a.daemon.replica.Hold(c.ctx, []locking.Scope{{Kind: locking.OnePath, Path: "f"}}, replica.HoldOptions{Sure: true}); err == nil {
+			if hold, err = a.daemon.replica.Acquire(c.ctx, []locking.Scope{{Kind: locking.OnePath, Path: "f"}}, replica.HoldOptions{Guaranteed: true}); err == nil {
 				err = hold.Add(paths)
 			}
 		})

@@ -90,7 +90,7 @@ func (e *editors) quit(p *program, _ step) {
 
 // mayCommand reports whether a node's daemon runs, and nothing has happened since the last "agree".
 func (e *editors) mayCommand(n *node) bool {
-	return n.daemon.serving && e.agreed != nil && len(e.programs)+len(e.names) == 0
+	return n.daemon.serving && e.synced != nil && len(e.programs)+len(e.names) == 0
 }
 
 // expectRows records that a user has chosen the rows of a database, and given up all others.

@@ -23,7 +23,7 @@ type editors struct {
 	programs []*program
 	lines    map[string]*savedLine
 	names    map[string]*nameUse // since the last "agree"
-	agreed   map[string]string   // the files at the last "agree"
+	synced   map[string]string   // the files at the last "agree"
 
 	removedAt map[string]time.Time // by absolute path
 }
@@ -54,7 +54,7 @@ func newEditors(c *cluster) *editors {
 
 func (e *editors) name(path string) *nameUse {
 	if e.names[path] == nil {
-		e.names[path] = &nameUse{newest: linesOf(path, func(path string) string { return e.agreed[path] })}
+		e.names[path] = &nameUse{newest: linesOf(path, func(path string) string { return e.synced[path] })}
 	}
 	return e.names[path]
 }
@@ -241,7 +241,7 @@ func (e *editors) agree() {
 	e.checkKept(files)
 	e.checkDatabases(files)
 	e.checkCopies(files)
-	e.agreed = files
+	e.synced = files
 	clear(e.names)
 }
 
@@ -293,7 +293,7 @@ func (e *editors) checkDatabases(files map[string]string) {
 func (e *editors) checkCopies(files map[string]string) {
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		original := conflictTag.ReplaceAllString(path, "")
-		_, old := e.agreed[path]
+		_, old := e.synced[path]
 		if path == original || old || isScratch(path) || strings.HasSuffix(path, "-wal") {
 			continue
 		}

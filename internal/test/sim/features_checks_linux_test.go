@@ -37,8 +37,10 @@ var views = map[string]func(n *node, path string) []string{
 		return wordsOf(n.status().Untaken, func(u control.UnappliedChange) string { return u.Path })
 	},
 	"history": func(n *node, _ string) []string {
-		all := query(n, func(r *replica.Replica, ctx context.Context) ([]control.Kept, error) { return r.History(ctx, "") })
-		return wordsOf(all, func(k control.Kept) string { return k.Path + "=" + n.spell(list(n.abs(k.File))[""]) })
+		all := query(n, func(r *replica.Replica, ctx context.Context) ([]control.HistoryVersion, error) {
+			return r.History(ctx, "")
+		})
+		return wordsOf(all, func(k control.HistoryVersion) string { return k.Path + "=" + n.spell(list(n.abs(k.File))[""]) })
 	},
 	"splits": func(n *node, _ string) []string {
 		all := query(n, func(r *replica.Replica, ctx context.Context) ([]control.Conflict, error) { return r.Conflicts(ctx, "") })
@@ -51,7 +53,7 @@ var views = map[string]func(n *node, path string) []string{
 
 // check compares a view with the operands of a step. A patient check lets a second pass, and then up to two minutes
 // until they agree.
-func (n *node) check(s step, patient bool) {
+func (n *node) check(s step, waits bool) {
 	view, want, path := views[s.verb], expand(s.args), ""
 	if s.verb == "why" {
 		path, want = s.arg(0), want[1:]
@@ -60,7 +62,7 @@ func (n *node) check(s step, patient bool) {
 		want = append(want, "...")
 	}
 	for begun := time.Now(); ; {
-		if patient {
+		if waits {
 			time.Sleep(time.Second + time.Since(begun)/2)
 		}
 		wrong := "the daemon does not run"
@@ -71,7 +73,7 @@ func (n *node) check(s step, patient bool) {
 			n.c.note("%s: %s (holds)", n.name, s)
 			return
 		}
-		if !patient || time.Since(begun) > agreeWithin {
+		if !waits || time.Since(begun) > agreeWithin {
 			n.c.fail("unexpected", "%s: %s: %.1500s", n.name, s, wrong)
 			return
 		}

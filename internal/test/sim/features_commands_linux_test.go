@@ -187,7 +187,7 @@ func (n *node) replicaCommand(ctx context.Context, s step) (result any, err erro
 		}
 		return nil, err
 	case "reach": // as fsync in the mount waits for a peer that keeps the content
-		return nil, r.AwaitReach(ctx, []string{path}, replica.ReachPeer)
+		return nil, r.AwaitSyncLevel(ctx, []string{path}, replica.ReachPeer)
 	case "stream": // as the mount reads a file that is not stored
 		c, err := r.FetchAhead(ctx, path)
 		if c == nil {
@@ -259,7 +259,7 @@ func (n *node) lockerCommand(ctx context.Context, s step) (result any, err error
 		locks = slices.DeleteFunc(locks, func(l control.Lock) bool { return l.Delegated || l.State != "held" })
 		return wordsOf(locks, func(l control.Lock) string { return l.Resource.Path }), err
 	case "flock": // as a program in the mount that goes on to change the file
-		h, err := n.daemon.replica.Hold(ctx, []locking.Scope{{Kind: locking.OnePath, Path: path}}, replica.HoldOptions{Sure: true})
+		h, err := n.daemon.replica.Acquire(ctx, []locking.Scope{{Kind: locking.OnePath, Path: path}}, replica.HoldOptions{Guaranteed: true})
 		if err != nil {
 			return nil, err
 		}

@@ -29,7 +29,7 @@ type featureRun struct {
 	inode     os.FileInfo
 	node      merkle.NodeID
 	bytesSent uint64
-	flocked   *replica.Hold
+	flocked   *replica.PathLock
 }
 
 // TestSomeFeatures runs the first script of some files.

@@ -213,7 +213,7 @@ func (f *fleet) boot(host *node, name string) {
 	}
 	key := e.set().Key()
 	admitted := host.changeMembers(func(s *members.Set) (bool, error) {
-		return s.AdmitEphemeral(f.absence, members.Arrival{}, key, name, time.Now())
+		return s.AdmitEphemeral(f.absence, members.JoinPoint{}, key, name, time.Now())
 	})
 	if !admitted {
 		e.kill(forGood)

@@ -14,12 +14,12 @@ import (
 // directory of its own, which only the steps of this file change, so the judge knows what must become of it: whatever
 // other users do, there is one document, it has its holder's name and text, and it is locked.
 type holding struct {
-	node   *node
-	id     string
-	word   string // each text of the document has a word that begins so
-	last   string // the word of the holder's last save
-	path   string
-	unsure bool // there was a disruption, so the lock may have ended
+	node      *node
+	id        string
+	word      string // each text of the document has a word that begins so
+	last      string // the word of the holder's last save
+	path      string
+	uncertain bool // there was a disruption, so the lock may have ended
 }
 
 // hold is "hold PATH WORD": the user locks a document that was created with that word.
@@ -38,7 +38,7 @@ func (n *node) hold(path, word string) {
 		n.c.ledger.noteOrphan(n, path)
 		return
 	}
-	n.c.holding = &holding{node: n, id: lock.ID, word: word, last: word, path: path, unsure: !n.c.lockTablesJoined()}
+	n.c.holding = &holding{node: n, id: lock.ID, word: word, last: word, path: path, uncertain: !n.c.lockTablesJoined()}
 }
 
 // lockTablesJoined reports whether all nodes have been seen with one lock table.
@@ -51,7 +51,7 @@ func (c *cluster) lockTablesJoined() bool {
 func (h *holding) noteDeed(n *node, v verb, s step) (trespasses bool) {
 	switch {
 	case h == nil:
-	case n != h.node || h.unsure:
+	case n != h.node || h.uncertain:
 		return strings.HasPrefix(s.arg(0), h.path[:1])
 	case s.verb == "move" && within(h.path, s.arg(0)):
 		h.path = s.arg(1) + h.path[len(s.arg(0)):]
@@ -67,7 +67,7 @@ func (c *cluster) checkHolding(folder listing) {
 	if h == nil {
 		return
 	}
-	if h.unsure = h.unsure || c.ledger.disturbed; h.unsure {
+	if h.uncertain = h.uncertain || c.ledger.disturbed; h.uncertain {
 		return
 	}
 	for _, p := range folder.differences(nil) {

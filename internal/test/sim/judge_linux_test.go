@@ -204,7 +204,7 @@ func (c *cluster) checkMirror(n *node, got listing, excused func(path string) bo
 func (c *cluster) checkWhole(folder listing) {
 	for _, path := range slices.Sorted(maps.Keys(folder)) {
 		f := folder[path]
-		if _, whole := parseText(f.content); f.mode.IsRegular() && !whole && !c.ledger.debris[f.content] {
+		if _, whole := parseText(f.content); f.mode.IsRegular() && !whole && !c.ledger.remnant[f.content] {
 			c.failAt("torn", path, "%s has %d bytes that nobody wrote: %v", path, len(f.content), f)
 		}
 	}

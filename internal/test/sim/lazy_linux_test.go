@@ -44,8 +44,8 @@ func (n *node) view(top string) listing {
 }
 
 // notDownloaded returns the files at and below a path that a node does not have on its disk.
-func (n *node) notDownloaded(top string) map[string]*replica.Elsewhere {
-	d, found := n.daemon, make(map[string]*replica.Elsewhere)
+func (n *node) notDownloaded(top string) map[string]*replica.Placeholder {
+	d, found := n.daemon, make(map[string]*replica.Placeholder)
 	if !n.lazy || !d.serving {
 		return found
 	}
@@ -162,10 +162,10 @@ func (n *node) changeRemote(v verb, s step, possible func() bool, change func(co
 	for _, path := range slices.Sorted(slices.Values(v.paths(s))) {
 		scopes = append(scopes, locking.Scope{Kind: kind, Path: path})
 	}
-	var hold *replica.Hold
+	var hold *replica.PathLock
 	l, d := n.c.ledger, n.daemon
 	held := n.call(func(ctx context.Context, r *replica.Replica) (err error) {
-		hold, err = r.Hold(ctx, scopes, replica.HoldOptions{})
+		hold, err = r.Acquire(ctx, scopes, replica.HoldOptions{})
 		return err
 	})
 	if !held {
@@ -180,10 +180,10 @@ func (n *node) changeRemote(v verb, s step, possible func() bool, change func(co
 		if n.call(change) && !d.killed {
 			return nil
 		}
-		unsure := l.newDeed(n, v.paths(s))
-		unsure.doubtful = true
-		l.deeds = append(l.deeds, unsure)
-		l.settleDebts(unsure, s, before.lines(), nil)
+		uncertain := l.newDeed(n, v.paths(s))
+		uncertain.mayBeLost = true
+		l.deeds = append(l.deeds, uncertain)
+		l.settleDebts(uncertain, s, before.lines(), nil)
 		return errors.ErrUnsupported
 	})
 }

@@ -26,17 +26,17 @@ type ledger struct {
 	mirror string
 	linked bool // there may be hard links, so a deed can change any path
 
-	agreed  []*node          // at the end of the last round
+	synced  []*node          // at the end of the last round
 	orphans []*deed          // locks that a daemon had, or had asked for, at its end: they last as long as its session
 	owed    map[string]*deed // lines that a user has written, and no user has done away with
-	debris  map[string]bool  // contents that a loss of power or a failing disk has left
+	remnant map[string]bool  // contents that a loss of power or a failing disk has left
 
 	texts map[merkle.Hash]string // for the files that a lazy node has not downloaded
 
 	round
 }
 
-// A round is what has happened since all nodes last agreed.
+// A round is what has happened since all nodes last synced.
 type round struct {
 	deeds      []*deed
 	killed     bool           // a daemon was killed, and may not know which version its user saw
@@ -52,19 +52,19 @@ type round struct {
 
 // A deed is one step of a user that has succeeded.
 type deed struct {
-	node     *node
-	by       *node    // node, or who has gone on from this deed in full knowledge of it
-	paths    []string // in lower case, as some disks fold names
-	at       time.Time
-	spelled  string // its last path, as the user wrote it
-	writes   bool
-	inPlace  string // the text that an edit has left
-	locked   bool   // under an explicit lock
-	doubtful bool   // it may be undone, or meet an older deed
+	node      *node
+	by        *node    // node, or who has gone on from this deed in full knowledge of it
+	paths     []string // in lower case, as some disks fold names
+	at        time.Time
+	spelled   string // its last path, as the user wrote it
+	writes    bool
+	inPlace   string // the text that an edit has left
+	locked    bool   // under an explicit lock
+	mayBeLost bool   // it may be undone, or meet an older deed
 }
 
 func newLedger(c *cluster) *ledger {
-	l := &ledger{c: c, owed: make(map[string]*deed), debris: make(map[string]bool), texts: make(map[merkle.Hash]string)}
+	l := &ledger{c: c, owed: make(map[string]*deed), remnant: make(map[string]bool), texts: make(map[merkle.Hash]string)}
 	l.mirror = filepath.Join(c.kernel.Mount("mirror", kernel.DiskOptions{}).Path(), "folder")
 	c.must(os.Mkdir(l.mirror, 0o755))
 	return l
@@ -105,7 +105,7 @@ func (l *ledger) actBy(n *node, v verb, s step, before listing, do func() error)
 	if s.verb == "edit" {
 		d.inPlace = n.read(last)
 	}
-	d.doubtful = l.c.holding.noteDeed(n, v, s) || d.doubtful || n.folds && hasTwin(paths)
+	d.mayBeLost = l.c.holding.noteDeed(n, v, s) || d.mayBeLost || n.folds && hasTwin(paths)
 	if v.replaces || v.writes {
 		l.settleDebts(d, s, before.lines(), list(filepath.Join(n.dir, last)).lines())
 	}
@@ -134,8 +134,8 @@ func (v verb) doIn(dir string, s step) error {
 }
 
 func (l *ledger) newDeed(n *node, paths []string) *deed {
-	late := l.c.bucket != nil && len(l.agreed) > 0 && !slices.Contains(l.agreed, n) // it may not have read the store yet
-	d := &deed{node: n, by: n, at: time.Now(), doubtful: l.copied || late || slices.Contains(l.distrusted, n)}
+	late := l.c.bucket != nil && len(l.synced) > 0 && !slices.Contains(l.synced, n) // it may not have read the store yet
+	d := &deed{node: n, by: n, at: time.Now(), mayBeLost: l.copied || late || slices.Contains(l.distrusted, n)}
 	for _, path := range paths {
 		d.paths = append(d.paths, strings.ToLower(path))
 	}
@@ -174,7 +174,7 @@ func (l *ledger) takeOver(d *deed, informed bool) {
 		}
 		locked = locked && e.locked
 	}
-	if seen && !d.doubtful && !last.doubtful || locked {
+	if seen && !d.mayBeLost && !last.mayBeLost || locked {
 		for _, e := range earlier {
 			e.by = d.by
 		}
@@ -186,7 +186,7 @@ func (l *ledger) reach(d *deed) []string {
 	if l.linked {
 		return []string{""}
 	}
-	if !d.doubtful {
+	if !d.mayBeLost {
 		return d.paths
 	}
 	var tops []string // the directories above it may come back with it
@@ -214,8 +214,8 @@ var conflictTag = regexp.MustCompile(`\.conflict-[^/.]*`)
 func (l *ledger) contested() func(path string) bool {
 	var open []*deed
 	for _, d := range l.deeds {
-		rival := func(e *deed) bool { return (e.by != d.by || l.killed && e.node != d.node) && l.meet(d, e) }
-		if d.doubtful || l.trespasses(d) || slices.ContainsFunc(l.deeds, rival) {
+		concurrent := func(e *deed) bool { return (e.by != d.by || l.killed && e.node != d.node) && l.meet(d, e) }
+		if d.mayBeLost || l.trespasses(d) || slices.ContainsFunc(l.deeds, concurrent) {
 			open = append(open, d)
 		}
 	}
@@ -271,25 +271,25 @@ func hasTwin(paths []string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool { return within(strings.ToLower(path), twinName) })
 }
 
-// doubtRound is for a node that begins with a copy of a folder. Whatever was under way may come back with it. So may
-// all of a backup that was just restored: the new node knows of no deletion.
-func (l *ledger) doubtRound(n *node) {
+// markRoundUncertain is for a node that begins with a copy of a folder. Whatever was under way may come back with it.
+// So may all of a backup that was just restored: the new node knows of no deletion.
+func (l *ledger) markRoundUncertain(n *node) {
 	if len(l.restored) > 0 {
-		l.doubtAll(n)
+		l.markAllUncertain(n)
 	}
 	for _, d := range l.deeds {
-		d.doubtful = true
+		d.mayBeLost = true
 	}
 	l.copied = true
 }
 
 // noteRestored is for a node that has gone back to a backup. If no node is left that has what all have agreed on, the
-// folder may go back, too. For a copy see doubtRound.
+// folder may go back, too. For a copy see markRoundUncertain.
 func (l *ledger) noteRestored(n *node) {
 	l.restored = append(l.restored, n)
 	remembers := func(n *node) bool { return !n.lazy && !slices.Contains(l.restored, n) }
-	if l.copied || l.rolledBack || len(l.agreed) > 0 && !slices.ContainsFunc(l.agreed, remembers) {
-		l.doubtAll(n)
+	if l.copied || l.rolledBack || len(l.synced) > 0 && !slices.ContainsFunc(l.synced, remembers) {
+		l.markAllUncertain(n)
 	}
 }
 
@@ -297,12 +297,12 @@ func (l *ledger) noteRestored(n *node) {
 // nothing can tell it from the present. Files that were deleted since may come back.
 func (l *ledger) noteRollback() {
 	if l.rolledBack = true; len(l.restored) > 0 {
-		l.doubtAll(l.restored[0])
+		l.markAllUncertain(l.restored[0])
 	}
 }
 
-func (l *ledger) doubtAll(n *node) {
-	l.deeds = append(l.deeds, &deed{node: n, by: n, paths: []string{""}, doubtful: true})
+func (l *ledger) markAllUncertain(n *node) {
+	l.deeds = append(l.deeds, &deed{node: n, by: n, paths: []string{""}, mayBeLost: true})
 }
 
 // distrust is for a disk that has lost what was written to it in this round, or may have. The deeds of its user may be
@@ -311,13 +311,13 @@ func (l *ledger) distrust(n *node, underWay ...*deed) {
 	l.distrusted = append(l.distrusted, n)
 	for _, d := range slices.Concat(l.deeds, underWay) {
 		// Once is enough: a daemon on a full disk may be restarted a hundred times.
-		doubted := func(e *deed) bool { return e.node == n && e.doubtful && slices.Equal(e.paths, d.paths) }
-		if d.node == n && !slices.ContainsFunc(l.deeds, doubted) {
+		marked := func(e *deed) bool { return e.node == n && e.mayBeLost && slices.Equal(e.paths, d.paths) }
+		if d.node == n && !slices.ContainsFunc(l.deeds, marked) {
 			l.deeds = append(l.deeds, l.newDeed(n, d.paths))
 		}
 	}
 	for _, f := range n.onDisk() {
-		l.debris[f.content] = true
+		l.remnant[f.content] = true
 	}
 }
 
@@ -367,12 +367,12 @@ func (l *ledger) keptLines() map[string]bool {
 }
 
 // endRound has the next round begin from what all nodes have agreed on.
-func (l *ledger) endRound(agreed *node, files listing) {
+func (l *ledger) endRound(synced *node, files listing) {
 	l.c.must(os.RemoveAll(l.mirror))
-	l.c.copyTree(agreed.dir, l.mirror)
+	l.c.copyTree(synced.dir, l.mirror)
 	lines := files.lines()
 	maps.DeleteFunc(l.owed, func(line string, _ *deed) bool { return !lines[line] })
-	l.agreed, l.round = slices.Clone(l.c.nodes), round{}
+	l.synced, l.round = slices.Clone(l.c.nodes), round{}
 	l.linked = l.linked && (l.c.hasLazy() || slices.ContainsFunc(l.c.nodes, (*node).hasHardLinks))
 }
 

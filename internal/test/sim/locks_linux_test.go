@@ -93,7 +93,7 @@ func (g *grant) valid() bool {
 	case <-g.lock.Ended.Done:
 		return false
 	default:
-		return g.daemon.serving && g.daemon.lockService.Sure()
+		return g.daemon.serving && g.daemon.lockService.Guaranteed()
 	}
 }
 

@@ -265,7 +265,7 @@ func (n *node) judgeFsync(s step) {
 			voter.demands = true
 		}
 		n.checkMajority(s, len(d.lockService.Status().Voters), func(r *replica.Replica, ctx context.Context) error {
-			return r.AwaitReach(ctx, []string{s.arg(0)}, replica.ReachMost)
+			return r.AwaitSyncLevel(ctx, []string{s.arg(0)}, replica.ReachMost)
 		})
 	}
 }

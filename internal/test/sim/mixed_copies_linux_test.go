@@ -136,9 +136,9 @@ func (m *census) publishLocal(n *node) {
 
 // copies counts the files that have a line.
 type copies struct {
-	all    int
-	synced int // those that their node does not ignore
-	sure   int // those of synced that no user has withdrawn
+	all     int
+	synced  int // those that their node does not ignore
+	certain int // those of synced that no user has withdrawn
 }
 
 // count checks the disks while the daemons work.
@@ -159,7 +159,7 @@ func (m *census) countWith(dirs ...string) {
 	for _, line := range slices.Sorted(maps.Keys(owed)) {
 		f, has := m.fate(line), found[line]
 		switch {
-		case has.sure > 0:
+		case has.certain > 0:
 			f.synced = true
 		case !time.Now().After(f.trusted):
 			f.synced = false
@@ -189,7 +189,7 @@ func (m *census) addCopy(has copies, n *node, path, line string) copies {
 	if !n.ignores(path) {
 		has.synced++
 		if !slices.Contains(f.withdrawn, n) {
-			has.sure++
+			has.certain++
 		}
 	}
 	return has

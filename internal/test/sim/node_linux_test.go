@@ -99,7 +99,7 @@ func (c *cluster) addNode(s step) {
 	n.dir = filepath.Join(n.disk.Path(), "folder")
 	if from := s.option("copy"); from != "" {
 		c.copyTree(c.node(from).dir, n.dir)
-		c.ledger.doubtRound(n)
+		c.ledger.markRoundUncertain(n)
 	} else {
 		c.must(os.Mkdir(n.dir, 0o755))
 	}

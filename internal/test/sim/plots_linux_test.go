@@ -47,8 +47,8 @@ func (a *author) blackout(node string) {
 	})
 }
 
-// relapse has a node go back to before some of its user's work. The user goes on before it meets a peer.
-func (a *author) relapse(node string) {
+// repeatedFailure has a node go back to before some of its user's work. The user goes on before it meets a peer.
+func (a *author) repeatedFailure(node string) {
 	a.takeBackup(node)
 	a.say(node+":", a.deed())
 	a.say("agree")
@@ -219,7 +219,7 @@ func (a *author) underLock(user string) {
 	if len(a.disruptions) > 0 && a.oneIn(3) {
 		a.disruption()
 	}
-	if a.oneIn(40) && a.allows("absence") { // the lock lapses, and another takes it
+	if a.oneIn(40) && a.allows("absence") { // the lock expires, and another takes it
 		a.say(user+":", "cut 45s")
 		a.say("sleep 40s")
 		a.say(pick(a, a.nodes...), "locked:", "save", path, a.word())
@@ -248,7 +248,7 @@ func (a *author) disruption() {
 	case verb == "restore" && len(a.nodes) > 2 && a.oneIn(3):
 		a.meetOutdated(node)
 	case verb == "restore" && a.oneIn(2):
-		a.relapse(node)
+		a.repeatedFailure(node)
 	case verb == "power" && a.oneIn(2):
 		a.blackout(node)
 	case a.oneIn(2):

@@ -45,8 +45,8 @@ type silences struct {
 type committer struct {
 	*silences
 	n       *node
-	hold    *replica.Hold // nil: it has no lock
-	expired bool          // the lease has ended during this transaction
+	hold    *replica.PathLock // nil: it has no lock
+	expired bool              // the lease has ended during this transaction
 }
 
 const committedFile = "ledger"
@@ -92,7 +92,7 @@ func (s *silences) run() {
 func (s *silences) watch() {
 	var holders []string
 	for _, p := range s.programs {
-		p.expired = p.expired || !p.n.daemon.lockService.Sure()
+		p.expired = p.expired || !p.n.daemon.lockService.Guaranteed()
 		if h := p.hold; h != nil && h.Valid() {
 			holders = append(holders, p.n.name)
 		}
@@ -125,7 +125,7 @@ func (p *committer) work(ctx context.Context) {
 func (p *committer) commit(row string) error {
 	ctx, cancel := context.WithTimeout(p.c.ctx, 10*time.Minute)
 	defer cancel()
-	h, err := p.n.daemon.replica.Hold(ctx, []locking.Scope{{Kind: locking.OnePath, Path: committedFile}}, replica.HoldOptions{Sure: true})
+	h, err := p.n.daemon.replica.Acquire(ctx, []locking.Scope{{Kind: locking.OnePath, Path: committedFile}}, replica.HoldOptions{Guaranteed: true})
 	if err != nil {
 		return fmt.Errorf("flock: %w", err)
 	}

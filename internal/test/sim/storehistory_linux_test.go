@@ -60,7 +60,7 @@ func (n *node) restoreListed(d *daemon) error {
 			return r.Path == v.Path && r.Until.Equal(v.Time) && n.hasEntry(v.Path, r.Entry)
 		}
 		if !slices.ContainsFunc(records, isRestored) {
-			return fmt.Errorf("the restore of %+v has brought another version: %+v", v.Kept, restored)
+			return fmt.Errorf("the restore of %+v has brought another version: %+v", v.HistoryVersion, restored)
 		}
 	}
 	return nil

@@ -24,8 +24,8 @@ func TestVoterComesBackToStrangers(t *testing.T) {
 			c.play(n.name+": cut 1h", "sleep 2m")
 		}
 		c.play(voters[0].name+": cut 0s", "sleep 30s")
-		if s := voters[0].daemon.lockService.Status(); s.Role != quorum.Client || !s.Sure {
-			t.Errorf("it is a %s, and has locks: %v; want a client with locks", s.Role, s.Sure)
+		if s := voters[0].daemon.lockService.Status(); s.Role != quorum.Client || !s.Guaranteed {
+			t.Errorf("it is a %s, and has locks: %v; want a client with locks", s.Role, s.Guaranteed)
 		}
 	})
 }

@@ -99,5 +99,5 @@ func DiskFull(st control.Status) string {
 }
 
 func missingRoom(st control.Status) string {
-	return diskspace.Lack{Bytes: st.NoRoom.Bytes, Inodes: st.NoRoomInodes}.For(count(st.NoRoom.Files, "file", "files"))
+	return diskspace.Shortage{Bytes: st.NoRoom.Bytes, Inodes: st.NoRoomInodes}.For(count(st.NoRoom.Files, "file", "files"))
 }

@@ -21,7 +21,7 @@ func (t *Notifier) Watch(ctx context.Context, address string, status func(contex
 		if err != nil || !t.Note(st.Folder.Path, *traystate.AlertsOf(st), time.Now()) || timers.Sleep(ctx, GatherTime) != nil {
 			continue
 		}
-		if err := t.tellWithoutTray(ctx, address); err != nil {
+		if err := t.notifyWithoutTray(ctx, address); err != nil {
 			log.Debug("cannot show a desktop notification", "err", err)
 		}
 	}
@@ -30,7 +30,7 @@ func (t *Notifier) Watch(ctx context.Context, address string, status func(contex
 // Close leaves the session bus, after all calls of Watch have returned. The desktop may withdraw the notifications.
 func (t *Notifier) Close() { t.link.Close() }
 
-func (t *Notifier) tellWithoutTray(ctx context.Context, address string) error {
+func (t *Notifier) notifyWithoutTray(ctx context.Context, address string) error {
 	bus, err := t.link.Bus(ctx, address)
 	if err != nil {
 		t.drop()

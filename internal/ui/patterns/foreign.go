@@ -10,17 +10,17 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
-	"resonate/internal/ui/patterns/former"
+	"resonate/internal/ui/patterns/importer"
 )
 
 // FindForeign returns what dir takes over from other sync programs. That is nothing once it has met a peer, which may
 // have those files already. It fails if a list cannot be read.
-func FindForeign(dir string) (*former.Import, error) {
+func FindForeign(dir string) (*importer.Import, error) {
 	text, _ := os.ReadFile(filepath.Join(dir, folder.MarkerPath)) // a new folder has none
 	if m, err := folder.ParseMarker(string(text)); err == nil && m.Folder.Shared {
-		return new(former.Import), nil
+		return new(importer.Import), nil
 	}
-	found, err := former.Find(dir)
+	found, err := importer.Find(dir)
 	if err != nil {
 		return nil, failure.New("read the exclusions of the program that has synced "+display.Name(dir), err,
 			"make that list a readable file in UTF-8, and check its lines; or remove it, if what it excludes may be sent")
@@ -56,7 +56,7 @@ func Foreign(dir string) string {
 }
 
 // DescribeForeign is Foreign for what FindForeign has returned.
-func DescribeForeign(dir string, found *former.Import) string {
+func DescribeForeign(dir string, found *importer.Import) string {
 	if len(found.Tools) == 0 {
 		return ""
 	}
@@ -71,10 +71,10 @@ func DescribeForeign(dir string, found *former.Import) string {
 		ignored = append(ignored, display.Count(found.Marked, "path", "paths")+" with the attribute com.dropbox.ignored")
 	}
 	text := display.Name(dir) + " was a " + enumerate(found.Tools) + " folder: this machine ignores " + enumerate(ignored)
-	for _, d := range found.Doubts[:min(len(found.Doubts), maxNamed)] {
+	for _, d := range found.InexactLines[:min(len(found.InexactLines), maxNamed)] {
 		text += fmt.Sprintf("; %s, line %d (%.80s) %s", display.Name(d.File), d.Number, display.Text(d.Text), d.Cause)
 	}
-	if more := len(found.Doubts) - maxNamed; more > 0 {
+	if more := len(found.InexactLines) - maxNamed; more > 0 {
 		text += "; " + display.Count(more, "further line has", "further lines have") + " no exact equivalent"
 	}
 	return text + "; review the patterns with: resonate ignore"

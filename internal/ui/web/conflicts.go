@@ -179,7 +179,7 @@ func resolveConflicts(r *http.Request, client *control.Client) (any, error) {
 		return nil, err
 	}
 	list := selected(r, all)
-	if agreed, _ := strconv.Atoi(r.FormValue("count")); len(list) > agreed {
+	if synced, _ := strconv.Atoi(r.FormValue("count")); len(list) > synced {
 		return nil, errors.New("new conflicts have appeared, so nothing was resolved: check the list, and try again")
 	}
 	var done resolution

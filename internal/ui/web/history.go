@@ -14,18 +14,18 @@ const maxFound = 100
 
 // found is the result of such a search.
 type found struct {
-	Kept []control.Kept `json:"kept"` // the newest first
-	More int            `json:"more"`
+	Kept []control.HistoryVersion `json:"kept"` // the newest first
+	More int                      `json:"more"`
 }
 
 // searchHistory searches this machine's history for paths that contain "search".
 func searchHistory(r *http.Request, client *control.Client) (any, error) {
 	kept, err := client.History(r.Context(), "")
 	matches := searcher(r)
-	kept = slices.DeleteFunc(kept, func(k control.Kept) bool { return !matches(k.Path) })
-	slices.SortStableFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
+	kept = slices.DeleteFunc(kept, func(k control.HistoryVersion) bool { return !matches(k.Path) })
+	slices.SortStableFunc(kept, func(a, b control.HistoryVersion) int { return b.Time.Compare(a.Time) })
 	shown := min(len(kept), maxFound)
-	return found{append([]control.Kept{}, kept[:shown]...), len(kept) - shown}, err
+	return found{append([]control.HistoryVersion{}, kept[:shown]...), len(kept) - shown}, err
 }
 
 // lastPaths is how many paths of each history the page sums up, unless the user asks for all.

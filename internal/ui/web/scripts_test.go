@@ -11,7 +11,7 @@ import (
 
 var importedScript = regexp.MustCompile(`\b(?:from|import)\s*\(?['"](\.[^'"]+)['"]`)
 
-func TestScriptsImportInNoCircle(t *testing.T) {
+func TestScriptsHaveNoImportCycle(t *testing.T) {
 	done := map[string]bool{}
 	var visit func(file string, importers []string)
 	visit = func(file string, importers []string) {

@@ -49,7 +49,7 @@ type Need struct {
 // Dir is the Need of a directory.
 var Dir = Need{Bytes: 1}
 
-func (l *Ledger) onDisk(n Need) int64 { return (n.Bytes + l.block - 1) / l.block * l.block }
+func (l *Reservations) onDisk(n Need) int64 { return (n.Bytes + l.block - 1) / l.block * l.block }
 
 // leaves returns how much of the reserve has to stay free.
 func (n Need) leaves(reserve int64) int64 {
@@ -73,8 +73,8 @@ func (*FullError) Error() string { return syscall.ENOSPC.Error() }
 
 func (*FullError) Unwrap() error { return syscall.ENOSPC }
 
-// A Ledger has the claims on a disk. It is safe for concurrent use. A nil Ledger grants all claims.
-type Ledger struct {
+// A Reservations has the claims on a disk. It is safe for concurrent use. A nil Reservations grants all claims.
+type Reservations struct {
 	disk Disk
 
 	mu       sync.Mutex
@@ -105,24 +105,26 @@ func (i inodes) missing(files int64, reserve bool) int64 {
 	return max(files+i.claimed-i.free, 0)
 }
 
-// New returns a Ledger without claims.
-func New(d Disk) *Ledger { return &Ledger{disk: d, block: int64(cmp.Or(d.BlockSize(), usualBlock))} }
+// New returns a Reservations without claims.
+func New(d Disk) *Reservations {
+	return &Reservations{disk: d, block: int64(cmp.Or(d.BlockSize(), usualBlock))}
+}
 
 type contextKey struct{}
 
 // NewContext returns a context whose downloads claim their room in l.
-func NewContext(ctx context.Context, l *Ledger) context.Context {
+func NewContext(ctx context.Context, l *Reservations) context.Context {
 	return context.WithValue(ctx, contextKey{}, l)
 }
 
-// FromContext returns the Ledger of NewContext, or nil.
-func FromContext(ctx context.Context) *Ledger {
-	l, _ := ctx.Value(contextKey{}).(*Ledger)
+// FromContext returns the Reservations of NewContext, or nil.
+func FromContext(ctx context.Context) *Reservations {
+	l, _ := ctx.Value(contextKey{}).(*Reservations)
 	return l
 }
 
 // check fails unless more bytes of a file fit beside those of others. Far from the reserve, it seldom asks the disk.
-func (l *Ledger) check(n Need, more, others int64) error {
+func (l *Reservations) check(n Need, more, others int64) error {
 	missing := func() int64 { return more + others + n.leaves(l.reserve) - (l.free - l.written) }
 	if time.Since(l.measured) > time.Second || l.known && (missing() > 0 || l.written > l.reserve/8) {
 		l.measure()
@@ -135,7 +137,7 @@ func (l *Ledger) check(n Need, more, others int64) error {
 
 // Below reports whether downloads have less room than some bytes. It asks the disk at most once a second, and only if
 // other programs can have taken the rest meanwhile.
-func (l *Ledger) Below(bytes int64) bool {
+func (l *Reservations) Below(bytes int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	spare := func() int64 { return l.free - l.written - l.claimed - l.reserve - bytes }
@@ -145,7 +147,7 @@ func (l *Ledger) Below(bytes int64) bool {
 	return l.known && spare() < 0
 }
 
-func (l *Ledger) measure() {
+func (l *Reservations) measure() {
 	free, freeErr := l.disk.Free()
 	capacity, err := l.disk.Capacity()
 	l.free, l.written, l.reserve = int64(min(free, 1<<62)), 0, reserve(capacity)
@@ -157,7 +159,7 @@ func (l *Ledger) measure() {
 
 // Missing returns what had to be freed, at the last measurement, for some more files to fit beside the whole reserve.
 // It is never nothing, since the caller knows that one was refused.
-func (l *Ledger) Missing(needs []Need) (lack Lack) {
+func (l *Reservations) Missing(needs []Need) (lack Shortage) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	lack.Bytes = l.claimed + l.reserve - (l.free - l.written)
@@ -165,17 +167,17 @@ func (l *Ledger) Missing(needs []Need) (lack Lack) {
 		lack.Bytes += l.onDisk(n)
 	}
 	if lack.Inodes = l.inodes.missing(int64(len(needs)), true); lack.Bytes <= 0 && lack.Inodes == 0 {
-		return Lack{Bytes: l.block}
+		return Shortage{Bytes: l.block}
 	}
 	lack.Bytes = max(lack.Bytes, 0)
 	return lack
 }
 
-// A Lack is what has to be freed on a disk.
-type Lack struct{ Bytes, Inodes int64 }
+// A Shortage is what has to be freed on a disk.
+type Shortage struct{ Bytes, Inodes int64 }
 
 // For says that it is missing for some files, and for the reserve.
-func (l Lack) For(files string) string {
+func (l Shortage) For(files string) string {
 	what, limit := humanize.BytesUp(l.Bytes)+" are", "1% of the disk, at most 1 GiB"
 	if l.Inodes > 0 {
 		inodes := fmt.Sprintf("%d inodes are", l.Inodes)
@@ -190,7 +192,7 @@ func (l Lack) For(files string) string {
 
 // Allocatable returns how much to allocate, to test the room for some claimed bytes and for all other claims. That is
 // at most nine tenths of the free bytes: ZFS, also behind NFS or FUSE, refuses more, although it would fit.
-func (l *Ledger) Allocatable(bytes int64) int64 {
+func (l *Reservations) Allocatable(bytes int64) int64 {
 	if l == nil {
 		return bytes
 	}
@@ -204,14 +206,14 @@ func (l *Ledger) Allocatable(bytes int64) int64 {
 
 // A Claim is the room of one download. Its methods accept nil.
 type Claim struct {
-	ledger   *Ledger
+	ledger   *Reservations
 	need     Need
 	left     int64
 	released bool
 }
 
 // Claim sets room aside until Release, or fails with a FullError.
-func (l *Ledger) Claim(n Need) (*Claim, error) {
+func (l *Reservations) Claim(n Need) (*Claim, error) {
 	if l == nil {
 		return nil, nil
 	}
@@ -232,7 +234,7 @@ func (l *Ledger) Claim(n Need) (*Claim, error) {
 }
 
 // Take is Claim for a file that is written at once.
-func (l *Ledger) Take(n Need) error {
+func (l *Reservations) Take(n Need) error {
 	c, err := l.Claim(n)
 	if c == nil {
 		return err

@@ -34,7 +34,7 @@ func TestWholeBlocksAreMissing(t *testing.T) {
 	if l.Take(Dir) == nil {
 		t.Error("a directory takes the second half of the reserve")
 	}
-	if got, want := l.Missing(append(slices.Repeat([]Need{{Bytes: 1}}, 7), Dir, Need{})), (Lack{Bytes: 6 * mib}); got != want {
+	if got, want := l.Missing(append(slices.Repeat([]Need{{Bytes: 1}}, 7), Dir, Need{})), (Shortage{Bytes: 6 * mib}); got != want {
 		t.Errorf("got %v missing, want %v", got, want)
 	}
 }
@@ -129,7 +129,7 @@ func TestAllocatable(t *testing.T) {
 
 func TestWhatIsMissingIsRoundedUp(t *testing.T) {
 	for bytes, want := range map[int64]string{5: "5 B", 1 << 20: "1 MiB", 1<<20 + 1: "1.1 MiB", 4001792: "3.9 MiB", 1<<20 - 1: "1 MiB"} {
-		if got := (Lack{Bytes: bytes}).For("1 file"); !strings.HasPrefix(got, want+" are missing") {
+		if got := (Shortage{Bytes: bytes}).For("1 file"); !strings.HasPrefix(got, want+" are missing") {
 			t.Errorf("%d bytes: got %q, want %s", bytes, got, want)
 		}
 	}

@@ -26,7 +26,7 @@ func Try(f *os.File) error {
 }
 
 const (
-	patience     = 10 * time.Second // bounds the wait for another process, which may be suspended
+	maxWait      = 10 * time.Second // bounds the wait for another process, which may be suspended
 	pollInterval = 5 * time.Millisecond
 )
 
@@ -37,7 +37,7 @@ func Dir(dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(pollInterval) {
+	for end := time.Now().Add(maxWait); ; time.Sleep(pollInterval) {
 		err := Try(f)
 		if err == nil {
 			return f, nil

@@ -34,22 +34,22 @@ func write(path, text string) error { return os.WriteFile(path, []byte(text), 0o
 
 // Each change is seen by the next call, also while the file is open.
 func TestReadFile(t *testing.T) {
-	anew := func() error { return errors.Join(os.MkdirAll("a/b", 0o700), write("a/b/file", "new")) }
+	recreated := func() error { return errors.Join(os.MkdirAll("a/b", 0o700), write("a/b/file", "new")) }
 	for _, c := range []struct {
 		name, path string
 		change     func() error
 		want       string
 	}{
-		{"written", "a/b/file", anew, "new"},
+		{"written", "a/b/file", recreated, "new"},
 		{"replaced", "a/b/file", func() error { return durable.ReplaceFile("a/b/file", []byte("new")) }, "new"},
 		{"removed", "a/b/file", func() error { return os.Remove("a/b/file") }, ""},
 		{"renamed", "a/b/file", func() error { return os.Rename("a/b/file", "other") }, ""},
 		{"created", "a/b/more", func() error { return write("a/b/more", "new") }, "new"},
 		{"created with its directory", "a/c/file", func() error { return os.Rename("a/b", "a/c") }, "old"},
 		{"created behind a link", "short/more", func() error { return write("a/b/more", "new") }, "new"},
-		{"a directory above is replaced", "a/b/file", func() error { return errors.Join(os.Rename("a", "z"), anew()) }, "new"},
-		{"a link's target is written", "a/link", anew, "new"},
-		{"a directory above a link's target is replaced", "short/file", func() error { return errors.Join(os.Rename("a", "z"), anew()) }, "new"},
+		{"a directory above is replaced", "a/b/file", func() error { return errors.Join(os.Rename("a", "z"), recreated()) }, "new"},
+		{"a link's target is written", "a/link", recreated, "new"},
+		{"a directory above a link's target is replaced", "short/file", func() error { return errors.Join(os.Rename("a", "z"), recreated()) }, "new"},
 		{"a link is removed", "short/file", func() error { return os.Remove("short") }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -80,11 +80,11 @@ func (r *Root) modelACL(l Label, scratch string, parent *windows.SECURITY_DESCRI
 }
 
 func (r *Root) withHandle(path string, do func(fd int) error) error {
-	return r.at(path, func(p place) error { return p.with(changeAttributes, do) })
+	return r.at(path, func(p nameInDir) error { return p.with(changeAttributes, do) })
 }
 
 func (r *Root) aclAt(path string) (sd *windows.SECURITY_DESCRIPTOR, err error) {
-	err = r.at(path, func(p place) error {
+	err = r.at(path, func(p nameInDir) error {
 		return p.with(request{}, func(fd int) (err error) {
 			sd, err = aclOf(fd)
 			return err

@@ -31,7 +31,7 @@ func (r *Root) Create(l Label, path string, perm uint32) (_ *os.File, err error)
 
 // Mkdir creates a new directory with exactly the permission bits perm (07777), as Create does.
 func (r *Root) Mkdir(l Label, path string, perm uint32) error {
-	return pathError("mkdir", path, r.change(l, path, func(p place) error { return p.mkdir(perm) }))
+	return pathError("mkdir", path, r.change(l, path, func(p nameInDir) error { return p.mkdir(perm) }))
 }
 
 // MkdirAll creates the directory path and any missing parents, with the permission bits perm. Existing directories are
@@ -47,7 +47,7 @@ func (r *Root) MkdirAll(l Label, path string, perm uint32) (err error) {
 	if err := r.isDir(path); err != syscall.ENOENT {
 		return err
 	}
-	if r.at(path, func(p place) error { return p.mkdir(perm) }) == nil { // usually only the last one is missing
+	if r.at(path, func(p nameInDir) error { return p.mkdir(perm) }) == nil { // usually only the last one is missing
 		return nil
 	}
 	// Open each directory from its parent: a path may have tens of thousands of elements.
@@ -66,7 +66,7 @@ func (r *Root) MkdirAll(l Label, path string, perm uint32) (err error) {
 		if err != nil {
 			return err
 		}
-		at = place{fd: fd, owned: true}
+		at = nameInDir{fd: fd, owned: true}
 	}
 	at.close()
 	return nil
@@ -83,14 +83,14 @@ func (r *Root) isDir(path string) error {
 // Symlink creates a symbolic link at path, which must not exist. target may be anything: no Root ever follows it.
 // On Windows the error is ErrNoSymlinks.
 func (r *Root) Symlink(l Label, target, path string) error {
-	return pathError("symlink", path, r.change(l, path, func(p place) error {
+	return pathError("symlink", path, r.change(l, path, func(p nameInDir) error {
 		return p.symlink(target)
 	}))
 }
 
 // Link creates to, which must not exist, as a hard link to the file from.
 func (r *Root) Link(l Label, from, to string) error {
-	return linkError("link", from, to, r.on2(l, from, to, func(a, b place) error {
+	return linkError("link", from, to, r.on2(l, from, to, func(a, b nameInDir) error {
 		info, err := a.lstat()
 		if err == nil && info.Kind != File {
 			err = ErrNotRegular
@@ -105,19 +105,19 @@ func (r *Root) Link(l Label, from, to string) error {
 // Move renames from to to. If to exists, the error is fs.ErrExist. If the kernel or the file system cannot do that
 // atomically, see moveByLink. On Windows the error is ErrInUse while a program holds from, or anything below it.
 func (r *Root) Move(l Label, from, to string) error {
-	return linkError("move", from, to, r.onExact(l, from, to, from, func(a, b place) error { return r.move(l, a, b) }))
+	return linkError("move", from, to, r.onExact(l, from, to, from, func(a, b nameInDir) error { return r.move(l, a, b) }))
 }
 
 // Exchange swaps a and b, which must both exist and may be of any kind. If the kernel or the file system cannot do that
 // atomically, see exchangeByMoves: for that case a should be our file, and b the user's. That is always so on
 // Windows, where a also gets b's ACL and hidden attribute, and the error is ErrInUse while a program writes to b.
 func (r *Root) Exchange(l Label, a, b string) error {
-	return linkError("exchange", a, b, r.onExact(l, a, b, b, func(a, b place) error { return r.exchange(l, a, b, nil) }))
+	return linkError("exchange", a, b, r.onExact(l, a, b, b, func(a, b nameInDir) error { return r.exchange(l, a, b, nil) }))
 }
 
 // Remove removes path, which must not be a directory.
 func (r *Root) Remove(l Label, path string) error {
-	return pathError("remove", path, r.on(l, path, func(p place) error {
+	return pathError("remove", path, r.on(l, path, func(p nameInDir) error {
 		if err := r.exact(path); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (r *Root) Remove(l Label, path string) error {
 
 // RemoveDir removes an empty directory.
 func (r *Root) RemoveDir(l Label, path string) error {
-	return pathError("rmdir", path, r.on(l, path, func(p place) error {
+	return pathError("rmdir", path, r.on(l, path, func(p nameInDir) error {
 		if err := r.exact(path); err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (r *Root) SyncDir(path string) error {
 }
 
 // on runs a labelled operation on the parent directory and last element of path.
-func (r *Root) on(l Label, path string, do func(place) error) error {
+func (r *Root) on(l Label, path string, do func(nameInDir) error) error {
 	if err := r.beforeOp(l, path); err != nil {
 		return err
 	}
@@ -154,16 +154,16 @@ func (r *Root) on(l Label, path string, do func(place) error) error {
 }
 
 // change is on for an operation that leaves something at path, which the next SyncPaths is to sync.
-func (r *Root) change(l Label, path string, do func(place) error) error {
-	return r.on(l, path, func(p place) error {
+func (r *Root) change(l Label, path string, do func(nameInDir) error) error {
+	return r.on(l, path, func(p nameInDir) error {
 		defer r.unsynced.add(path)
 		return do(p)
 	})
 }
 
 // onExact is on2, but first checks that the path exact is spelled as on disk.
-func (r *Root) onExact(l Label, a, b, exact string, do func(a, b place) error) error {
-	return r.on2(l, a, b, func(a, b place) error {
+func (r *Root) onExact(l Label, a, b, exact string, do func(a, b nameInDir) error) error {
+	return r.on2(l, a, b, func(a, b nameInDir) error {
 		if err := r.exact(exact); err != nil {
 			return err
 		}
@@ -172,15 +172,15 @@ func (r *Root) onExact(l Label, a, b, exact string, do func(a, b place) error) e
 }
 
 // on2 is on for two paths.
-func (r *Root) on2(l Label, a, b string, do func(a, b place) error) error {
+func (r *Root) on2(l Label, a, b string, do func(a, b nameInDir) error) error {
 	return r.on2With(r.place, l, a, b, do)
 }
 
 // A finder finds the place of a path. The caller closes it.
-type finder func(path string) (place, error)
+type finder func(path string) (nameInDir, error)
 
 // on2With is on2 with a given way to find the places.
-func (r *Root) on2With(find finder, l Label, a, b string, do func(a, b place) error) error {
+func (r *Root) on2With(find finder, l Label, a, b string, do func(a, b nameInDir) error) error {
 	if err := Valid(a); err != nil {
 		return err
 	}

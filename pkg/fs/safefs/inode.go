@@ -21,7 +21,7 @@ func (r *Root) Expect(path string, number uint64) Inode { return Inode{r, path, 
 
 // Chmod is Root.Chmod. A file that cannot be opened is changed by name, without the inode check.
 func (i Inode) Chmod(l Label, perm uint32) error {
-	return pathError("chmod", i.path, i.root.onDir(l, i.path, func(p place) error {
+	return pathError("chmod", i.path, i.root.onDir(l, i.path, func(p nameInDir) error {
 		err := i.onOpen(func(fd int) error { return fchmod(fd, perm) })
 		if errors.Is(err, fs.ErrPermission) {
 			return p.chmod(perm)

@@ -79,7 +79,7 @@ func spellingIn(fd int, name string) (string, error) {
 }
 
 // spelling is spellingIn for the name at p.
-func (p place) spelling() (string, error) {
+func (p nameInDir) spelling() (string, error) {
 	fd, err := ntOpen(p.fd, "", requestFor(oDirectory))
 	if err != nil {
 		return "", err
@@ -102,7 +102,7 @@ func (*Root) probeRename(Label, string) bool { return false }
 
 // checkSpelling is exact for a path that is to be checked. It leaves other errors to the caller's own operation.
 func (r *Root) checkSpelling(path string) error {
-	dir, end := place{fd: r.fd, name: "."}, -1
+	dir, end := nameInDir{fd: r.fd, name: "."}, -1
 	defer func() { dir.close() }()
 	for name := range strings.SplitSeq(path, "/") {
 		end += 1 + len(name)
@@ -111,7 +111,7 @@ func (r *Root) checkSpelling(path string) error {
 			return nil
 		}
 		dir.close()
-		dir = place{fd: fd, name: name, owned: true}
+		dir = nameInDir{fd: fd, name: name, owned: true}
 		found, err := spellingIn(fd, name)
 		if err != nil {
 			return nil

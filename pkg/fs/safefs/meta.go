@@ -8,17 +8,17 @@ import (
 // Chmod sets the permission bits (07777) of a file or directory. It never follows a link. For a link, Linux returns
 // errors.ErrUnsupported, and other systems set the link's own bits.
 func (r *Root) Chmod(l Label, path string, perm uint32) error {
-	return pathError("chmod", path, r.onDir(l, path, func(p place) error { return p.chmod(perm) }))
+	return pathError("chmod", path, r.onDir(l, path, func(p nameInDir) error { return p.chmod(perm) }))
 }
 
 // SetMTime sets the mtime, in nanoseconds since 1970, without following a link. The atime is unchanged.
 func (r *Root) SetMTime(l Label, path string, ns int64) error {
-	return pathError("set the time of", path, r.onDir(l, path, func(p place) error { return p.setMTime(ns) }))
+	return pathError("set the time of", path, r.onDir(l, path, func(p nameInDir) error { return p.setMTime(ns) }))
 }
 
 // Chown sets owner and group, without following a link. It clears a file's setuid and setgid bits and capabilities.
 func (r *Root) Chown(l Label, path string, uid, gid uint32) error {
-	return pathError("chown", path, r.onDir(l, path, func(p place) error { return p.chown(uid, gid) }))
+	return pathError("chown", path, r.onDir(l, path, func(p nameInDir) error { return p.chown(uid, gid) }))
 }
 
 // Hide hides a file or directory whose name starts with a dot from the user's listings. Only Windows needs an attribute
@@ -34,7 +34,7 @@ func Fchown(f *os.File, uid, gid uint32) error {
 }
 
 // onDir is change for an operation that may be on the root itself.
-func (r *Root) onDir(l Label, path string, do func(place) error) error {
+func (r *Root) onDir(l Label, path string, do func(nameInDir) error) error {
 	if path != "." {
 		return r.change(l, path, do)
 	}

@@ -7,12 +7,12 @@ func (r *Root) MoveAndStat(l Label, from, to string) (Info, error) {
 }
 
 // MoveAndStat is Root.MoveAndStat.
-func (s *Survey) MoveAndStat(l Label, from, to string) (Info, error) {
+func (s *DirCache) MoveAndStat(l Label, from, to string) (Info, error) {
 	return s.root.moveAndStat(s.place, l, from, to)
 }
 
 func (r *Root) moveAndStat(find finder, l Label, from, to string) (info Info, err error) {
-	err = linkError("move", from, to, r.on2With(find, l, from, to, func(a, b place) error {
+	err = linkError("move", from, to, r.on2With(find, l, from, to, func(a, b nameInDir) error {
 		err := r.exact(from)
 		if err == nil {
 			err = r.move(l, a, b)
@@ -34,12 +34,12 @@ func (r *Root) ExchangeIf(l Label, a, b string, expected func(Info) bool) (atA, 
 }
 
 // ExchangeIf is Root.ExchangeIf.
-func (s *Survey) ExchangeIf(l Label, a, b string, expected func(Info) bool) (atA, atB Info, err error) {
+func (s *DirCache) ExchangeIf(l Label, a, b string, expected func(Info) bool) (atA, atB Info, err error) {
 	return s.root.exchangeIf(s.place, l, a, b, expected)
 }
 
 func (r *Root) exchangeIf(find finder, l Label, a, b string, expected func(Info) bool) (atA, atB Info, err error) {
-	err = linkError("exchange", a, b, r.on2With(find, l, a, b, func(pa, pb place) error {
+	err = linkError("exchange", a, b, r.on2With(find, l, a, b, func(pa, pb nameInDir) error {
 		err := r.exact(b)
 		if err == nil {
 			err = r.exchange(l, pa, pb, expected)
@@ -52,7 +52,7 @@ func (r *Root) exchangeIf(find finder, l Label, a, b string, expected func(Info)
 	return atA, atB, err
 }
 
-func (r *Root) infoAfterRename(p place) Info {
+func (r *Root) infoAfterRename(p nameInDir) Info {
 	info, err := p.lstat()
 	if err != nil {
 		return Info{}
@@ -63,7 +63,7 @@ func (r *Root) infoAfterRename(p place) Info {
 // BirthTime returns the creation time of the inode at path in nanoseconds since 1970, or 0 if the file system does not
 // report it, or if it can be set, as outside Linux. So it distinguishes two files that had the same inode number.
 func (r *Root) BirthTime(path string) (born int64, err error) {
-	err = r.at(path, func(p place) (err error) {
+	err = r.at(path, func(p nameInDir) (err error) {
 		born, err = p.born()
 		return err
 	})

@@ -69,13 +69,13 @@ func TestChmodByProc(t *testing.T) {
 	r := openTest(t, dir, openBeneath)
 	write(t, dir+"/file", "x")
 	must(t, os.Symlink("file", dir+"/link"))
-	must(t, r.on("t", "file", func(p place) error { return p.chmodByProc(0o4711) }))
+	must(t, r.on("t", "file", func(p nameInDir) error { return p.chmodByProc(0o4711) }))
 	if info, err := r.Lstat("file"); err != nil || info.Mode != 0o4711 {
 		t.Errorf("mode = %o, %v, want 4711", info.Mode, err)
 	}
-	for name, chmod := range map[string]func(p place) error{
-		"fchmodat2": func(p place) error { return p.chmod(0o600) },
-		"proc":      func(p place) error { return p.chmodByProc(0o600) },
+	for name, chmod := range map[string]func(p nameInDir) error{
+		"fchmodat2": func(p nameInDir) error { return p.chmod(0o600) },
+		"proc":      func(p nameInDir) error { return p.chmodByProc(0o600) },
 	} {
 		wantError(t, name+" of a link", r.on("t", "link", chmod), errors.ErrUnsupported)
 	}

@@ -65,7 +65,7 @@ func openAgain(fd int, q request) (int, error) {
 }
 
 // handle opens or creates the name itself, even if it is a link. Every access to a name goes through it.
-func (p place) handle(q request) (int, error) {
+func (p nameInDir) handle(q request) (int, error) {
 	if p.name == "." {
 		return ntOpen(p.fd, "", q)
 	}
@@ -86,7 +86,7 @@ func (p place) handle(q request) (int, error) {
 }
 
 // await is handle, but waits while the file is in use.
-func (p place) await(q request) (fd int, err error) {
+func (p nameInDir) await(q request) (fd int, err error) {
 	err = whileInUse(p.name, func() error {
 		fd, err = p.handle(q)
 		return err
@@ -95,7 +95,7 @@ func (p place) await(q request) (fd int, err error) {
 }
 
 // with calls do with a handle from await.
-func (p place) with(q request, do func(fd int) error) error {
+func (p nameInDir) with(q request, do func(fd int) error) error {
 	fd, err := p.await(q)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (p place) with(q request, do func(fd int) error) error {
 
 // openBeneath is the opener that walks the path element by element, so its length is not limited.
 func openBeneath(root int, path string, flags int, _ uint32) (int, error) {
-	for at := (place{fd: root}); ; {
+	for at := (nameInDir{fd: root}); ; {
 		how, more := flags, false
 		if at.name, path, more = strings.Cut(path, "/"); more {
 			how = dirFlags
@@ -116,7 +116,7 @@ func openBeneath(root int, path string, flags int, _ uint32) (int, error) {
 		if err != nil || !more {
 			return fd, err
 		}
-		at = place{fd: fd, owned: true}
+		at = nameInDir{fd: fd, owned: true}
 	}
 }
 
@@ -141,7 +141,7 @@ func requestFor(flags int) request {
 }
 
 // open is an opener for one element.
-func (p place) open(flags int) (int, error) {
+func (p nameInDir) open(flags int) (int, error) {
 	q, open := requestFor(flags), p.await
 	if flags&oNoWait != 0 {
 		open = p.handle
@@ -177,7 +177,7 @@ func (p place) open(flags int) (int, error) {
 }
 
 // wrongKind explains why a name could not be opened as a directory, or as a file.
-func (p place) wrongKind(err error) error {
+func (p nameInDir) wrongKind(err error) error {
 	if info, e := p.lstat(); e == nil && info.Kind == Symlink {
 		return ErrOutside
 	}

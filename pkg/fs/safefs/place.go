@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// place is where an operation acts: a name in a directory that is held open.
-type place struct {
+// nameInDir is where an operation acts: a name in a directory that is held open.
+type nameInDir struct {
 	fd    int
 	name  string
 	owned bool  // fd is ours to close, not the root's
@@ -15,7 +15,7 @@ type place struct {
 }
 
 // place finds the parent directory of path, which is valid. The caller closes it.
-func (r *Root) place(path string) (place, error) {
+func (r *Root) place(path string) (nameInDir, error) {
 	i := strings.LastIndexByte(path, '/')
 	if i < 0 {
 		return r.borrow(r.fd, path)
@@ -25,21 +25,21 @@ func (r *Root) place(path string) (place, error) {
 	}
 	fd, err := r.open(r.fd, path[:i], dirFlags, 0)
 	if err != nil {
-		return place{}, err
+		return nameInDir{}, err
 	}
-	return place{fd: fd, name: path[i+1:], owned: true}, nil
+	return nameInDir{fd: fd, name: path[i+1:], owned: true}, nil
 }
 
 // borrow returns a place in the root or in a pinned directory.
-func (r *Root) borrow(fd int, name string) (place, error) {
+func (r *Root) borrow(fd int, name string) (nameInDir, error) {
 	if !r.hold() {
-		return place{}, fs.ErrClosed
+		return nameInDir{}, fs.ErrClosed
 	}
-	return place{fd: fd, name: name, held: r}, nil
+	return nameInDir{fd: fd, name: name, held: r}, nil
 }
 
 // at calls do with the place of a path, which is valid or ".".
-func (r *Root) at(path string, do func(place) error) error {
+func (r *Root) at(path string, do func(nameInDir) error) error {
 	p, err := r.place(path)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (r *Root) at(path string, do func(place) error) error {
 	return do(p)
 }
 
-func (p place) close() {
+func (p nameInDir) close() {
 	if p.owned {
 		closeFD(p.fd)
 	}

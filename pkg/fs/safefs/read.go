@@ -47,7 +47,7 @@ func (r *Root) seen(info Info) Info {
 }
 
 // lstatAt describes the file at p, which is the place of path.
-func (r *Root) lstatAt(p place, path string) (Info, error) {
+func (r *Root) lstatAt(p nameInDir, path string) (Info, error) {
 	info, err := p.lstat()
 	if _, refused := err.(*NameError); err == nil || refused { // a short name is another spelling too
 		err = cmp.Or(r.exact(path), err)
@@ -114,7 +114,7 @@ func (r *Root) StatDir(path string) (_ []Stat, err error) {
 	for _, e := range entries {
 		s := Stat{Name: e.Name, Err: CheckName(e.Name)}
 		if s.Err == nil {
-			s.Info, s.Err = place{fd: at, name: e.Name}.lstat()
+			s.Info, s.Err = nameInDir{fd: at, name: e.Name}.lstat()
 		}
 		if s.Err != syscall.ENOENT {
 			s.Info = r.seen(s.Info)

@@ -169,7 +169,7 @@ func (r *Root) BusyWriting(path string) (bool, error) {
 }
 
 // Writers is BusyWritingTo, and also reports whether the answer is certain.
-func (r *Root) Writers(f *Reader) (busy, sure bool) {
+func (r *Root) Writers(f *Reader) (busy, certain bool) {
 	busy, err := f.conflicts(withoutWriters)
 	return busy, err == nil
 }

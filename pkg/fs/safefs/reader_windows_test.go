@@ -60,8 +60,8 @@ func TestWriters(t *testing.T) {
 			release := holdOpen(t, dir+"/f", c.access, c.share)
 			writing, err := r.BusyWriting("f")
 			must(t, err)
-			if busy, sure := r.Writers(f); writing != c.writing || busy != c.writing || !sure || r.InUse("f") != c.inUse {
-				t.Errorf("%+v: BusyWriting = %v, Writers = %v, %v, InUse = %v", c, writing, busy, sure, r.InUse("f"))
+			if busy, certain := r.Writers(f); writing != c.writing || busy != c.writing || !certain || r.InUse("f") != c.inUse {
+				t.Errorf("%+v: BusyWriting = %v, Writers = %v, %v, InUse = %v", c, writing, busy, certain, r.InUse("f"))
 			}
 			if c.inUse {
 				wantError(t, "Exchange", r.Exchange("t", "new", "f"), ErrInUse)

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func (r *Root) move(_ Label, from, to place) error {
+func (r *Root) move(_ Label, from, to nameInDir) error {
 	err := renameNoReplace(from, to)
 	if unsupported(err) {
 		if err = r.moveByLink(from, to); err == nil {
@@ -20,14 +20,14 @@ func (r *Root) move(_ Label, from, to place) error {
 	return err
 }
 
-func (r *Root) moveNoReplace(from, to place) error {
+func (r *Root) moveNoReplace(from, to nameInDir) error {
 	if err := renameNoReplace(from, to); !unsupported(err) {
 		return err
 	}
 	return r.moveByLink(from, to)
 }
 
-func (r *Root) exchange(_ Label, a, b place, _ func(Info) bool) error {
+func (r *Root) exchange(_ Label, a, b nameInDir, _ func(Info) bool) error {
 	err := renameExchange(a, b)
 	if unsupported(err) {
 		if err = r.exchangeByMoves(a, b); err == nil {
@@ -42,7 +42,7 @@ func (r *Root) exchange(_ Label, a, b place, _ func(Info) bool) error {
 // A hard link claims the new name, and fails if that exists. The old name is then moved aside rather than removed: if a
 // program has just put another file there, that is detected and the file is put back. Directories, and files on file
 // systems without hard links that can be recognized, are moved by moveChecked.
-func (r *Root) moveByLink(from, to place) error {
+func (r *Root) moveByLink(from, to nameInDir) error {
 	info, err := from.lstat()
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (r *Root) moveByLink(from, to place) error {
 	if err != nil {
 		return err
 	}
-	hold := place{fd: from.fd, name: holdPrefix + rand.Text()}
+	hold := nameInDir{fd: from.fd, name: holdPrefix + rand.Text()}
 	switch err := unix.Renameat(from.fd, from.name, hold.fd, hold.name); err {
 	case nil:
 	case unix.ENOENT: // the old name was just removed by somebody else; the move is complete
@@ -86,7 +86,7 @@ func (r *Root) moveByLink(from, to place) error {
 
 // reportComplete raises the event that a writer has closed the file at p, if that is a regular one. A new link only
 // raises that of a creation, after which programs such as MiniDLNA wait for the close. It changes nothing.
-func reportComplete(p place) {
+func reportComplete(p nameInDir) {
 	if info, err := p.lstat(); err != nil || info.Kind != File {
 		return
 	}
@@ -97,11 +97,11 @@ func reportComplete(p place) {
 
 // numbersNames reports whether the file system shows two hard links as different files, as sshfs does. It tries that
 // once for each device, with the file at p, which info describes. If the try proves nothing, it reports false.
-func (r *Root) numbersNames(p place, info Info) bool {
+func (r *Root) numbersNames(p nameInDir, info Info) bool {
 	if known, ok := r.inodePerName.Load(info.Device); ok {
 		return known.(bool)
 	}
-	link := place{fd: p.fd, name: holdPrefix + rand.Text()}
+	link := nameInDir{fd: p.fd, name: holdPrefix + rand.Text()}
 	if unix.Linkat(p.fd, p.name, link.fd, link.name, 0) != nil {
 		return false
 	}
@@ -118,7 +118,7 @@ func (r *Root) numbersNames(p place, info Info) bool {
 
 // moveChecked renames after checking that the new name is free. That is safe for a directory, since rename(2) replaces
 // at most an empty directory. A file created between the check and the rename is lost.
-func moveChecked(from, to place) error {
+func moveChecked(from, to nameInDir) error {
 	switch _, err := to.lstat(); err {
 	case nil:
 		return unix.EEXIST
@@ -131,11 +131,11 @@ func moveChecked(from, to place) error {
 
 // exchangeByMoves swaps a and b in three moves, none of which replaces anything. For an instant b is absent, and its
 // file has a temporary name beside a. After a crash it may keep that name, and a's file may already be at b.
-func (r *Root) exchangeByMoves(a, b place) error {
+func (r *Root) exchangeByMoves(a, b nameInDir) error {
 	if _, err := a.lstat(); err != nil {
 		return err
 	}
-	hold := place{fd: a.fd, name: holdPrefix + rand.Text()}
+	hold := nameInDir{fd: a.fd, name: holdPrefix + rand.Text()}
 	if err := unix.Renameat(b.fd, b.name, hold.fd, hold.name); err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (r *Root) exchangeByMoves(a, b place) error {
 }
 
 // moveHeld moves a file from its temporary name to its final one.
-func (r *Root) moveHeld(hold, to place) error {
+func (r *Root) moveHeld(hold, to nameInDir) error {
 	if err := r.moveNoReplace(hold, to); err != nil {
 		return fmt.Errorf("name %q, which is now named %q: %w", to.name, hold.name, err)
 	}

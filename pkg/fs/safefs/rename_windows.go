@@ -16,7 +16,7 @@ const fileLinkInformation = 11
 var toRename = request{access: windows.DELETE}
 
 // setName renames or links an open file, by class. It never replaces another file.
-func setName(fd int, class uint32, to place) error {
+func setName(fd int, class uint32, to nameInDir) error {
 	if err := CheckName(to.name); err != nil {
 		return err
 	}
@@ -35,10 +35,10 @@ func setName(fd int, class uint32, to place) error {
 }
 
 // renameOpen renames a file that was opened with toRename. Tests replace it, because Wine renames any directory.
-var renameOpen = func(fd int, to place) error { return setName(fd, windows.FileRenameInformation, to) }
+var renameOpen = func(fd int, to nameInDir) error { return setName(fd, windows.FileRenameInformation, to) }
 
 // rename is renameOpen, and waits while something is open in a directory, for which Windows denies access.
-func rename(fd int, to place) error {
+func rename(fd int, to nameInDir) error {
 	return whileInUse(to.name, func() error {
 		err := renameOpen(fd, to)
 		if err == syscall.EACCES && isOpenDir(fd) {
@@ -54,7 +54,7 @@ func isOpenDir(fd int) bool {
 }
 
 // isFree returns EEXIST if a lookup of the name finds anything. A rename would succeed if that is the file itself.
-func (p place) isFree() error {
+func (p nameInDir) isFree() error {
 	if err := CheckName(p.name); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (p place) isFree() error {
 	return ignoring(syscall.ENOENT, err)
 }
 
-func link(from, to place) error {
+func link(from, to nameInDir) error {
 	if err := to.isFree(); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func link(from, to place) error {
 }
 
 // move renames without replacing anything.
-func (*Root) move(_ Label, from, to place) error {
+func (*Root) move(_ Label, from, to nameInDir) error {
 	if differInCase(from, to) {
 		return from.with(toRename, func(fd int) error { return changeCase(fd, from, to) })
 	}
@@ -88,7 +88,7 @@ func (*Root) move(_ Label, from, to place) error {
 }
 
 // differInCase reports whether to is only another spelling of the existing name from.
-func differInCase(from, to place) bool {
+func differInCase(from, to nameInDir) bool {
 	if from.name == to.name || !strings.EqualFold(from.name, to.name) {
 		return false
 	}
@@ -100,7 +100,7 @@ func differInCase(from, to place) bool {
 
 // changeCase renames an open file to another spelling. Where that succeeds and changes nothing, as under Wine, it takes
 // two renames.
-func changeCase(fd int, from, to place) error {
+func changeCase(fd int, from, to nameInDir) error {
 	if err := rename(fd, to); err != nil {
 		return err
 	}
@@ -117,10 +117,10 @@ func changeCase(fd int, from, to place) error {
 	return nil
 }
 
-func holdBeside(p place) place { return place{fd: p.fd, name: holdPrefix + rand.Text()} }
+func holdBeside(p nameInDir) nameInDir { return nameInDir{fd: p.fd, name: holdPrefix + rand.Text()} }
 
 // release moves an open file from its temporary name to its final one.
-func release(fd int, hold, to place) error {
+func release(fd int, hold, to nameInDir) error {
 	if err := rename(fd, to); err != nil {
 		return fmt.Errorf("name %q, which is now named %q: %w", to.name, hold.name, err)
 	}
@@ -133,7 +133,7 @@ var toReplace = request{access: windows.DELETE, deny: windows.FILE_SHARE_WRITE |
 // exchange swaps a and b in three renames by handle, none of which replaces anything. It leaves the same states as the
 // emulation on Unix: for an instant b is absent, and its file has a temporary name beside a. The fault hook runs at the
 // labels l+".held" and l+".placed" between the renames.
-func (r *Root) exchange(l Label, a, b place, expected func(Info) bool) error {
+func (r *Root) exchange(l Label, a, b nameInDir, expected func(Info) bool) error {
 	ours, errA := a.lstat()
 	theirs, errB := b.lstat()
 	if err := cmp.Or(errA, errB); err != nil || sameFile(ours, theirs) {
@@ -159,7 +159,7 @@ func (r *Root) exchange(l Label, a, b place, expected func(Info) bool) error {
 }
 
 // swap does the renames of exchange, and undoes them after an error. The file fresh is at a, and old at b.
-func (r *Root) swap(l Label, fresh, old int, a, b place) error {
+func (r *Root) swap(l Label, fresh, old int, a, b nameInDir) error {
 	hold := holdBeside(a)
 	if err := rename(old, hold); err != nil {
 		return err

@@ -110,7 +110,7 @@ func refuseRenames(t *testing.T, r *Root, paths ...string) {
 	for _, path := range paths {
 		refused[lstat(t, r, path).Inode] = true
 	}
-	replace(t, &renameOpen, func(fd int, to place) error {
+	replace(t, &renameOpen, func(fd int, to nameInDir) error {
 		if _, inode, _ := identify(fd); refused[inode] {
 			return syscall.EACCES
 		}

@@ -9,11 +9,11 @@ import (
 // utimeOmit is UTIME_OMIT of sys/stat.h, which x/sys does not name for Darwin.
 const utimeOmit = -2
 
-func renameNoReplace(from, to place) error {
+func renameNoReplace(from, to nameInDir) error {
 	return unix.RenameatxNp(from.fd, from.name, to.fd, to.name, unix.RENAME_EXCL)
 }
 
-func renameExchange(a, b place) error {
+func renameExchange(a, b nameInDir) error {
 	return unix.RenameatxNp(a.fd, a.name, b.fd, b.name, unix.RENAME_SWAP)
 }
 

@@ -10,9 +10,9 @@ const utimeOmit = unix.UTIME_OMIT
 
 // FreeBSD has neither rename: both are emulated.
 
-func renameNoReplace(from, to place) error { return unix.ENOSYS }
+func renameNoReplace(from, to nameInDir) error { return unix.ENOSYS }
 
-func renameExchange(a, b place) error { return unix.ENOSYS }
+func renameExchange(a, b nameInDir) error { return unix.ENOSYS }
 
 func futimens(fd int, ns int64) error {
 	times := mtimeOnly(ns)

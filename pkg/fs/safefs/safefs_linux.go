@@ -121,21 +121,21 @@ func kindOfDirent(t byte) Kind {
 	return kindOf(uint32(t) << 12) // DT_ values are the S_IF values shifted right
 }
 
-func renameNoReplace(from, to place) error {
+func renameNoReplace(from, to nameInDir) error {
 	return kernel.Renameat2(from.fd, from.name, to.fd, to.name, unix.RENAME_NOREPLACE)
 }
 
 // renameExchange names b, the user's file, first. The kernel reports a rename from the first name to the second, and
 // then one back. So programs that watch b hear last that it has arrived, and not that it has gone.
-func renameExchange(a, b place) error {
+func renameExchange(a, b nameInDir) error {
 	return kernel.Renameat2(b.fd, b.name, a.fd, a.name, unix.RENAME_EXCHANGE)
 }
 
-func (p place) unlink() error { return unix.Unlinkat(p.fd, p.name, 0) }
+func (p nameInDir) unlink() error { return unix.Unlinkat(p.fd, p.name, 0) }
 
 // chmod uses fchmodat2(2), from Linux 6.6. If that is unavailable (EOPNOTSUPP from x/sys, EPERM from some container
 // filters), it falls back to chmodByProc, which returns the same error if the error was genuine.
-func (p place) chmod(perm uint32) error {
+func (p nameInDir) chmod(perm uint32) error {
 	err := retryEINTR(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 	if err != unix.EOPNOTSUPP && err != unix.EPERM {
 		return err
@@ -147,7 +147,7 @@ func (p place) chmod(perm uint32) error {
 }
 
 // chmodByProc opens the inode, checks that it is not a link, and changes it through /proc/self/fd.
-func (p place) chmodByProc(perm uint32) error {
+func (p nameInDir) chmodByProc(perm uint32) error {
 	fd, err := retryEINTRInt(func() (int, error) {
 		return unix.Openat(p.fd, p.name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	})
@@ -210,7 +210,7 @@ func isLocked(fd int) bool {
 }
 
 // Writers is BusyWritingTo, and also reports whether the answer is certain.
-func (r *Root) Writers(f *Reader) (busy, sure bool) {
+func (r *Root) Writers(f *Reader) (busy, certain bool) {
 	busy, err := r.openForWriting(f.fd)
 	return busy && err == nil, err == nil
 }

@@ -154,8 +154,8 @@ func TestEmulatedMoveLosesNothing(t *testing.T) {
 	person.Go(func() {
 		defer done.Store(true)
 		for i := range files {
-			p := place{fd: r.fd, name: fmt.Sprint("p", i)}
-			from := place{fd: r.fd, name: "from"}
+			p := nameInDir{fd: r.fd, name: fmt.Sprint("p", i)}
+			from := nameInDir{fd: r.fd, name: "from"}
 			if errors.Is(unix.Renameat2(p.fd, p.name, from.fd, from.name, unix.RENAME_EXCHANGE), unix.ENOENT) {
 				// This fails if it is there again, and p stays.
 				_ = unix.Renameat2(p.fd, p.name, from.fd, from.name, unix.RENAME_NOREPLACE)

@@ -33,7 +33,7 @@ func readEntries(fd int) ([]Entry, error) {
 }
 
 // unlink checks the type first, because some of these systems let the superuser unlink a directory.
-func (p place) unlink() error {
+func (p nameInDir) unlink() error {
 	info, err := p.lstat()
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func (p place) unlink() error {
 	return unix.Unlinkat(p.fd, p.name, 0)
 }
 
-func (p place) chmod(perm uint32) error {
+func (p nameInDir) chmod(perm uint32) error {
 	return retryEINTR(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 }
 
@@ -55,7 +55,7 @@ func (r *Root) BusyWriting(path string) (bool, error) {
 }
 
 // Writers is BusyWritingTo, and also reports whether the answer is certain. On this system it never is.
-func (r *Root) Writers(f *Reader) (busy, sure bool) {
+func (r *Root) Writers(f *Reader) (busy, certain bool) {
 	info, err := fstat(f.fd)
 	return err == nil && justEmptied(info), false
 }

@@ -308,7 +308,7 @@ func TestReadOnlyFiles(t *testing.T) {
 		t.Errorf("the new version has the mode %o, want its own", mode)
 	}
 	must(t, errors.Join(r.Move("t", "new", "history"), r.Remove("t", "history")))
-	must(t, r.at("old", func(p place) error { // as on FAT
+	must(t, r.at("old", func(p nameInDir) error { // as on FAT
 		return p.with(toRename, func(fd int) error { return deleteOnClose(fd, attrReadOnly) })
 	}))
 	if mode := lstat(t, r, "second").Mode; mode != 0o444 {

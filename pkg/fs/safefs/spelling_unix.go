@@ -100,7 +100,7 @@ func (r *Root) listed(dir, name string) (bool, error) {
 		unix.Close(fd)
 		return known.names[name], nil
 	}
-	file, err := place{fd: fd, name: name}.lstat()
+	file, err := nameInDir{fd: fd, name: name}.lstat()
 	if err == unix.ENOENT || err == nil && ok && r.renameSetsCTime && known.names[name] && file.CTime < known.dir.CTime {
 		unix.Close(fd)
 		return err == nil, err
@@ -141,7 +141,7 @@ func (r *Root) findSpelling(dir, path, name string) error {
 	if err != nil {
 		return ignoring(unix.ENOENT, err)
 	}
-	at := place{fd: fd, name: name, owned: true}
+	at := nameInDir{fd: fd, name: name, owned: true}
 	defer at.close()
 	info, err := at.lstat()
 	if err != nil {
@@ -160,7 +160,7 @@ func (r *Root) findSpelling(dir, path, name string) error {
 		if e.Name == name {
 			return nil // it was just created
 		}
-		other, err := (place{fd: at.fd, name: e.Name}).lstat()
+		other, err := (nameInDir{fd: at.fd, name: e.Name}).lstat()
 		switch {
 		case err == unix.ENOENT:
 		case err != nil:
@@ -188,7 +188,7 @@ func (r *Root) findSpelling(dir, path, name string) error {
 // isStale reports whether a name that was found exists only in the kernel's cache, and has the kernel forget it. After
 // a file is removed, FUSE still finds the other spellings that were looked up, for about a second. The kernel asks the
 // driver again before it creates a name. A link to a directory is such an attempt, and always fails.
-func (p place) isStale() bool {
+func (p nameInDir) isStale() bool {
 	_ = unix.Linkat(p.fd, ".", p.fd, p.name, 0)
 	_, err := p.lstat()
 	return err == unix.ENOENT
@@ -212,7 +212,7 @@ func (r *Root) probeRename(l Label, dir string) bool {
 		return false
 	}
 	time.Sleep(probeTick)
-	rename := func(a, b place) error { return unix.Renameat(a.fd, a.name, b.fd, b.name) }
+	rename := func(a, b nameInDir) error { return unix.Renameat(a.fd, a.name, b.fd, b.name) }
 	if r.on2(l, lower, between, rename) != nil || r.on2(l, between, upper, rename) != nil {
 		return false
 	}

@@ -107,7 +107,7 @@ func fstat(fd int) (Info, error) {
 
 // allocated is lstat, and also returns the bytes that the file takes on the disk. It opens the file, because the sizes
 // and times in a directory's listing may be out of date.
-func (p place) allocated() (Info, int64, error) {
+func (p nameInDir) allocated() (Info, int64, error) {
 	fd, err := p.handle(request{})
 	if err != nil {
 		return Info{}, 0, err
@@ -117,12 +117,12 @@ func (p place) allocated() (Info, int64, error) {
 }
 
 // lstat describes the file at p, without following a link.
-func (p place) lstat() (Info, error) {
+func (p nameInDir) lstat() (Info, error) {
 	info, _, err := p.allocated()
 	return info, err
 }
 
-func (p place) readlink() (string, error) {
+func (p nameInDir) readlink() (string, error) {
 	info, err := p.lstat()
 	if err == nil && info.Kind != Symlink {
 		err = syscall.EINVAL

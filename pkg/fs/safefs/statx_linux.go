@@ -44,7 +44,7 @@ func (r *Root) mountRoot(path string) (is, known bool, _ error) {
 
 // mountRootByRename works before Linux 5.8, for a directory. A rename of "." always fails, and changes nothing: with
 // EXDEV if the two directories are in different mounts, and otherwise with EBUSY.
-func (p place) mountRootByRename() (is, known bool) {
+func (p nameInDir) mountRootByRename() (is, known bool) {
 	dir, err := walkBeneath(p.fd, p.name, dirFlags, 0)
 	if err != nil {
 		return false, false
@@ -54,10 +54,10 @@ func (p place) mountRootByRename() (is, known bool) {
 	return err == unix.EXDEV, err == unix.EXDEV || err == unix.EBUSY
 }
 
-func (p place) born() (int64, error) { return birthAt(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW) }
+func (p nameInDir) born() (int64, error) { return birthAt(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW) }
 
 // refresh makes the kernel ask the file system for the stat of p, which it may have cached.
-func (p place) refresh() {
+func (p nameInDir) refresh() {
 	const flags = unix.AT_SYMLINK_NOFOLLOW | unix.AT_STATX_FORCE_SYNC
 	_ = kernel.Statx(p.fd, p.name, flags, unix.STATX_BASIC_STATS, new(unix.Statx_t)) // the cache expires anyway
 }

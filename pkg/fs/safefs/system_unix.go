@@ -72,13 +72,13 @@ func whileInUse(_ string, do func() error) error { return do() }
 // hide has nothing to do: the dot hides the name.
 func (*Root) hide(_ Label, path string) error { return Valid(path) }
 
-func link(from, to place) error { return unix.Linkat(from.fd, from.name, to.fd, to.name, 0) }
+func link(from, to nameInDir) error { return unix.Linkat(from.fd, from.name, to.fd, to.name, 0) }
 
-func (p place) symlink(target string) error { return unix.Symlinkat(target, p.fd, p.name) }
+func (p nameInDir) symlink(target string) error { return unix.Symlinkat(target, p.fd, p.name) }
 
-func (p place) rmdir() error { return unix.Unlinkat(p.fd, p.name, unix.AT_REMOVEDIR) }
+func (p nameInDir) rmdir() error { return unix.Unlinkat(p.fd, p.name, unix.AT_REMOVEDIR) }
 
-func (p place) readlink() (string, error) {
+func (p nameInDir) readlink() (string, error) {
 	for size := 256; ; size *= 4 {
 		b := make([]byte, size)
 		n, err := retryEINTRInt(func() (int, error) { return unix.Readlinkat(p.fd, p.name, b) })
@@ -91,12 +91,12 @@ func (p place) readlink() (string, error) {
 	}
 }
 
-func (p place) chown(uid, gid uint32) error {
+func (p nameInDir) chown(uid, gid uint32) error {
 	return retryEINTR(func() error { return unix.Fchownat(p.fd, p.name, int(uid), int(gid), unix.AT_SYMLINK_NOFOLLOW) })
 }
 
 // lstat describes the file at p, without following a link.
-func (p place) lstat() (Info, error) {
+func (p nameInDir) lstat() (Info, error) {
 	info, _, err := p.allocated()
 	return info, err
 }
@@ -126,7 +126,7 @@ func kindOf(mode uint32) Kind {
 }
 
 // mkdir passes the full mode to the system call, so that a crash leaves no other mode, unless the umask removes bits.
-func (p place) mkdir(perm uint32) error {
+func (p nameInDir) mkdir(perm uint32) error {
 	if err := unix.Mkdirat(p.fd, p.name, perm&0o777); err != nil {
 		return err
 	}

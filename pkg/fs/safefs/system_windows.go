@@ -99,20 +99,20 @@ func futimens(fd int, ns int64) error {
 
 func fchown(int, uint32, uint32) error { return syscall.EOPNOTSUPP }
 
-func (place) chown(uint32, uint32) error { return syscall.EOPNOTSUPP }
+func (nameInDir) chown(uint32, uint32) error { return syscall.EOPNOTSUPP }
 
-func (place) symlink(string) error { return ErrNoSymlinks }
+func (nameInDir) symlink(string) error { return ErrNoSymlinks }
 
-func (p place) chmod(perm uint32) error {
+func (p nameInDir) chmod(perm uint32) error {
 	return p.with(request{}, func(fd int) error { return fchmod(fd, perm) })
 }
 
-func (p place) setMTime(ns int64) error {
+func (p nameInDir) setMTime(ns int64) error {
 	return p.with(changeAttributes, func(fd int) error { return futimens(fd, ns) })
 }
 
 func (r *Root) hide(l Label, path string) error {
-	return r.on(l, path, func(p place) error {
+	return r.on(l, path, func(p nameInDir) error {
 		return p.with(request{}, func(fd int) error {
 			t, _, err := typeOf(fd)
 			if err != nil || t.attributes&windows.FILE_ATTRIBUTE_HIDDEN != 0 {
@@ -123,17 +123,17 @@ func (r *Root) hide(l Label, path string) error {
 	})
 }
 
-func (p place) mkdir(uint32) error {
+func (p nameInDir) mkdir(uint32) error {
 	q := request{access: windows.FILE_LIST_DIRECTORY, options: windows.FILE_DIRECTORY_FILE, create: true}
 	return p.with(q, func(int) error { return nil })
 }
 
-func (p place) unlink() error { return p.remove(false) }
+func (p nameInDir) unlink() error { return p.remove(false) }
 
-func (p place) rmdir() error { return p.remove(true) }
+func (p nameInDir) rmdir() error { return p.remove(true) }
 
 // remove removes an empty directory, or with dir false anything else, such as a junction.
-func (p place) remove(dir bool) error {
+func (p nameInDir) remove(dir bool) error {
 	return whileInUse(p.name, func() error {
 		fd, err := p.handle(request{access: windows.DELETE})
 		if err != nil {

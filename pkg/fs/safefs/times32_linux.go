@@ -10,7 +10,7 @@ import (
 
 // On 32-bit Linux, stat(2) and utimensat(2) cut the seconds to 32 bits, so that 2040 becomes 1903.
 
-func (p place) setMTime(ns int64) error {
+func (p nameInDir) setMTime(ns int64) error {
 	return retryEINTR(func() error { return kernel.SetMTime(p.fd, p.name, ns) })
 }
 
@@ -22,7 +22,7 @@ func statPath(path string) (Info, error) {
 }
 
 // allocated is lstat, and also returns the bytes that the file takes on the disk.
-func (p place) allocated() (Info, int64, error) {
+func (p nameInDir) allocated() (Info, int64, error) {
 	return statAt(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW)
 }
 

@@ -7,7 +7,7 @@ import "golang.org/x/sys/unix"
 // The calls that read or set a file's times. 32-bit Linux needs others: see times32_linux.go.
 
 // setMTime names the present atime too. EncFS, like other users of libfuse 2, silently ignores a call that omits it.
-func (p place) setMTime(ns int64) error {
+func (p nameInDir) setMTime(ns int64) error {
 	times := mtimeOnly(ns)
 	var st unix.Stat_t
 	if unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil {
@@ -30,7 +30,7 @@ func statPath(path string) (Info, error) {
 }
 
 // allocated is lstat, and also returns the bytes that the file takes on the disk.
-func (p place) allocated() (Info, int64, error) {
+func (p nameInDir) allocated() (Info, int64, error) {
 	var st unix.Stat_t
 	if err := retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) }); err != nil {
 		return Info{}, 0, err

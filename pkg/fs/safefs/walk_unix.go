@@ -46,7 +46,7 @@ func walkError(dir int, name string, err error) error {
 	case unix.ELOOP, unix.EMLINK:
 		return ErrOutside
 	case unix.ENOTDIR:
-		if info, e := (place{fd: dir, name: name}).lstat(); e == nil && info.Kind == Symlink {
+		if info, e := (nameInDir{fd: dir, name: name}).lstat(); e == nil && info.Kind == Symlink {
 			return ErrOutside
 		}
 	}

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// patience is how long Retry waits. A virus scanner or an indexer holds a new file for less.
-	patience = 2 * time.Second
-	// shortPatience is how long it waits for a name that stayed in use the last time. A program may hold a file for
+	// maxWait is how long Retry waits. A virus scanner or an indexer holds a new file for less.
+	maxWait = 2 * time.Second
+	// shortTimeout is how long it waits for a name that stayed in use the last time. A program may hold a file for
 	// hours, and other work waits meanwhile.
-	shortPatience = 100 * time.Millisecond
+	shortTimeout = 100 * time.Millisecond
 	// memory is how long a name that stayed in use is remembered, and maxHeld how many are.
 	memory  = 10 * time.Minute
 	maxHeld = 4096
@@ -31,8 +31,8 @@ func Retry(name string, inUse func(error) bool, do func() error) error {
 	if err == nil || !inUse(err) {
 		return err
 	}
-	deadline := time.Now().Add(patienceFor(name))
-	for pause := time.Millisecond; time.Now().Before(deadline); pause = min(2*pause, shortPatience) {
+	deadline := time.Now().Add(maxWaitFor(name))
+	for pause := time.Millisecond; time.Now().Before(deadline); pause = min(2*pause, shortTimeout) {
 		time.Sleep(min(pause, time.Until(deadline)))
 		if err = do(); err == nil || !inUse(err) {
 			return err
@@ -47,13 +47,13 @@ func Retry(name string, inUse func(error) bool, do func() error) error {
 	return err
 }
 
-func patienceFor(name string) time.Duration {
+func maxWaitFor(name string) time.Duration {
 	held.Lock()
 	defer held.Unlock()
 	at, ok := held.at[name]
 	delete(held.at, name)
 	if ok && time.Since(at) < memory {
-		return shortPatience
+		return shortTimeout
 	}
-	return patience
+	return maxWait
 }

@@ -22,7 +22,7 @@ func TestRetry(t *testing.T) {
 		want("a", nil, 0)
 		want("a", broken, 0)
 		want("a", busy, 2*time.Second)
-		want("a", busy, shortPatience)
+		want("a", busy, shortTimeout)
 		want("b", busy, 2*time.Second)
 		time.Sleep(memory)
 		want("a", busy, 2*time.Second)

@@ -16,7 +16,7 @@ import (
 // Limits of the effort, beyond which a good enough path is accepted instead of the shortest.
 const (
 	longSlide   = 20  // a slide of this many lines suggests a good path
-	patience    = 256 // steps before such a path is accepted
+	minSteps    = 256 // steps before such a path is accepted
 	linesAStep  = 4   // lines per step that it must have advanced
 	fewestSteps = 256 // least steps before the farthest path is accepted regardless
 )
@@ -106,7 +106,7 @@ func (s *searcher) middle(in box, exact bool) splitPoint {
 		if exact {
 			continue
 		}
-		if (longMatch || longMatchBack) && step > patience {
+		if (longMatch || longMatchBack) && step > minSteps {
 			if t := s.promising(in, step); t != nil {
 				return *t
 			}

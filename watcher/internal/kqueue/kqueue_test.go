@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const (
 	create, write, remove, chmod = fsnotify.Create, fsnotify.Write, fsnotify.Remove, fsnotify.Chmod
 
-	patience = 2 * time.Minute
+	maxWait = 2 * time.Minute
 )
 
 type events = map[string]fsnotify.Op
@@ -80,7 +80,7 @@ func (r *rig) atOnce(script string) {
 func (r *rig) until(path string) events {
 	r.t.Helper()
 	got := events{}
-	for deadline := time.After(patience); got[path] == 0; {
+	for deadline := time.After(maxWait); got[path] == 0; {
 		select {
 		case ev := <-r.Events:
 			name, _ := filepath.Rel(r.root, ev.Name)

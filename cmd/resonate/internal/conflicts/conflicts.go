@@ -136,7 +136,7 @@ func Archived(ctx context.Context, client *control.Client, file string) ([]contr
 	kept, err := client.ConflictCopies(ctx, file)
 	var copies []control.Version
 	for _, k := range kept {
-		copies = append(copies, control.Version{Kept: k})
+		copies = append(copies, control.Version{HistoryVersion: k})
 	}
 	return copies, err
 }

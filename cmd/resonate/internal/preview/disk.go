@@ -30,12 +30,12 @@ func (absentError) Unwrap() error { return ErrUnreachable }
 
 // A disk is what is at the path of a local peer.
 type disk struct {
-	dir         string
-	marker      folder.Marker
-	missing     bool  // the directory has to be created
-	isNew       bool  // it has no node for this user, and becomes a carried folder
-	doubt       error // why that needs the user's consent; nil: it needs none
-	needsPerson bool  // -yes is not enough for that: a script gives it whether the disk is there or not
+	dir          string
+	marker       folder.Marker
+	missing      bool  // the directory has to be created
+	isNew        bool  // it has no node for this user, and becomes a carried folder
+	needsConsent error // why that needs the user's consent; nil: it needs none
+	needsPerson  bool  // -yes is not enough for that: a script gives it whether the disk is there or not
 }
 
 // prepareLocal prepares the folder at a file:// address. One that is not synced yet becomes a carried folder.
@@ -44,8 +44,8 @@ func (c Contact) prepareLocal(ctx context.Context, l *local, addr string) error 
 	if err != nil {
 		return err
 	}
-	if d.doubt != nil && (d.needsPerson || !c.Yes) {
-		if err := c.confirm(ctx, d.doubt, "Use it anyway?"); err != nil {
+	if d.needsConsent != nil && (d.needsPerson || !c.Yes) {
+		if err := c.confirm(ctx, d.needsConsent, "Use it anyway?"); err != nil {
 			return err
 		}
 	}
@@ -81,8 +81,8 @@ func (l *local) withLocal(ctx context.Context, addr string, use func(dryrun.List
 	switch {
 	case err != nil:
 		return err
-	case errors.As(d.doubt, new(absentError)):
-		return d.doubt
+	case errors.As(d.needsConsent, new(absentError)):
+		return d.needsConsent
 	case d.isEmpty():
 		return use(dryrun.Empty(d.dir))
 	}
@@ -189,7 +189,7 @@ func (l *local) inspectSynced(d *disk) error {
 	case m.Forgotten && !d.isNew:
 		return failure.New(what, errors.New("its node was forgotten"), "to sync it as a new node, first run: "+reset)
 	case d.isNew && (l.folder == nil || d.marker.Node != l.folder.Marker.Node):
-		d.doubt = failure.New(what, errors.New("it is a synced folder of another machine or user, or a copy of one"),
+		d.needsConsent = failure.New(what, errors.New("it is a synced folder of another machine or user, or a copy of one"),
 			"to make it a carried folder, add -yes; a daemon can then no longer run in it")
 	}
 	return nil
@@ -213,11 +213,11 @@ func (l *local) inspectUnsynced(d *disk, addr string) error {
 	d.isNew = true
 	switch unused := d.isEmpty(); {
 	case unused && locate.LacksDisk(d.dir):
-		d.doubt, d.needsPerson = absent("no disk is mounted there", "mount it; to use this directory without a disk, put a file into it"), true
+		d.needsConsent, d.needsPerson = absent("no disk is mounted there", "mount it; to use this directory without a disk, put a file into it"), true
 	case unused && met == "" && folder.WasPortable(d.dir, l.homes.State) && !locate.Apart(d.dir, l.settings.Dir):
-		d.doubt, d.needsPerson = absent(gone, "mount it; to use this directory without a disk, put a file into it"), true
+		d.needsConsent, d.needsPerson = absent(gone, "mount it; to use this directory without a disk, put a file into it"), true
 	case d.missing && locate.IsEmpty(parent) && !locate.IsMountPoint(parent):
-		d.doubt = absent(display.Name(parent)+" is empty, like a mount point without its disk", "mount the disk; or create the folder, or add -yes")
+		d.needsConsent = absent(display.Name(parent)+" is empty, like a mount point without its disk", "mount the disk; or create the folder, or add -yes")
 	}
 	return nil
 }

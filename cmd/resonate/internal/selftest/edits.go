@@ -23,8 +23,8 @@ const (
 	editPause = 200 * time.Millisecond
 	// editPoll is how often the daemon is asked which peers have an edit. It is the resolution of the measurement.
 	editPoll = 500 * time.Microsecond
-	// editPatience is how long an edit may take to arrive.
-	editPatience = 10 * time.Second
+	// editTimeout is how long an edit may take to arrive.
+	editTimeout = 10 * time.Second
 	// draftName is the temporary name of a file that will replace another.
 	draftName = "draft"
 )
@@ -121,7 +121,7 @@ func (t *Tester) edit(name string, rename bool) (began time.Time, err error) {
 // arrives waits until every connected peer has the last edit of a file. A timeout is a finding, not an error.
 func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 	size := int64(len(content(name, t.made[name])))
-	late := time.Now().Add(editPatience)
+	late := time.Now().Add(editTimeout)
 	tick := time.NewTicker(editPoll)
 	defer tick.Stop()
 	for {
@@ -134,7 +134,7 @@ func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 			return true, nil
 		}
 		if time.Now().After(late) {
-			t.found(NotArrived, "an edit of %s did not reach all peers within %v: %s", t.path(name), editPatience, lacking)
+			t.found(NotArrived, "an edit of %s did not reach all peers within %v: %s", t.path(name), editTimeout, lacking)
 			return false, nil
 		}
 		select {

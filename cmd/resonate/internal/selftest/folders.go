@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// rootsPatience is how long to wait for a moment at which a peer's tree equals this node's.
-	rootsPatience = 15 * time.Second
+	// rootsTimeout is how long to wait for a moment at which a peer's tree equals this node's.
+	rootsTimeout = 15 * time.Second
 	// rootsStill is how long this node's tree must be unchanged before a difference counts.
 	rootsStill = 5 * time.Second
 	rootsPoll  = 20 * time.Millisecond
@@ -117,7 +117,7 @@ func (t *Tester) compareRoots(ctx context.Context) (equal, peers int, err error)
 		case now.Sub(still) >= rootsStill:
 			t.found(TreesDiffer, "the trees of %q are not equal to this node's, %v after the last change", different, rootsStill)
 			return equal, peers, nil
-		case now.Sub(begun) >= rootsPatience:
+		case now.Sub(begun) >= rootsTimeout:
 			return equal, peers, nil
 		}
 		if err := timers.Sleep(ctx, rootsPoll); err != nil {

@@ -16,10 +16,10 @@ import (
 const (
 	// lockTTL is the TTL of the tester's locks. Locks left by a killed tester expire after it.
 	lockTTL = 30 * time.Second
-	// lockPatience is how long to wait for a lock. Nobody holds one for more than a few milliseconds.
-	lockPatience = 30 * time.Second
-	// unlockPatience is the timeout for releasing a lock.
-	unlockPatience = 10 * time.Second
+	// lockTimeout is how long to wait for a lock. Nobody holds one for more than a few milliseconds.
+	lockTimeout = 30 * time.Second
+	// unlockTimeout is the timeout for releasing a lock.
+	unlockTimeout = 10 * time.Second
 	// afterFailure is the pause after a failed call.
 	afterFailure = 100 * time.Millisecond
 	gonePoll     = 50 * time.Millisecond
@@ -46,7 +46,7 @@ func (t *Tester) lockName(name string) control.Resource {
 
 // request returns a request for a name. The lock is bound to no session, so that only its TTL may end it early.
 func (t *Tester) request(on control.Resource) control.LockRequest {
-	return control.LockRequest{Resource: on, TTL: lockTTL, Wait: lockPatience, Owner: t.c.Owner, Why: "resonate selftest"}
+	return control.LockRequest{Resource: on, TTL: lockTTL, Wait: lockTimeout, Owner: t.c.Owner, Why: "resonate selftest"}
 }
 
 // A taken is a held lock. It was granted at some time between asked and got.
@@ -84,7 +84,7 @@ func (t *Tester) lock(ctx context.Context, q control.LockRequest) (taken, error)
 
 // unlock releases a lock, even if ctx has ended. A lost lock or any other failure is a finding.
 func (t *Tester) unlock(ctx context.Context, l taken) {
-	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockPatience)
+	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockTimeout)
 	defer cancel()
 	err := t.c.Locker.Unlock(within, l.ID)
 	lost := errors.Is(err, control.ErrNotHeld) || errors.Is(err, control.ErrNotFound)

@@ -183,11 +183,11 @@ func TestTreesAreCompared(t *testing.T) {
 		{"different", func() control.Status { return peers("r", control.Peer{InSync: true}, control.Peer{}) }, 1, TreesDiffer, rootsStill + time.Second},
 		{"something on its way", func() control.Status {
 			return peers("r", control.Peer{InSync: true}, control.Peer{ToSend: control.Work{Files: 1}})
-		}, 1, 0, rootsPatience + time.Second},
+		}, 1, 0, rootsTimeout + time.Second},
 		{"changing all the time", func() control.Status {
 			changes++
 			return peers(string(rune(changes)), control.Peer{InSync: true}, control.Peer{})
-		}, 1, 0, rootsPatience + time.Second},
+		}, 1, 0, rootsTimeout + time.Second},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

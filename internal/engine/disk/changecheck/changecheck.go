@@ -16,11 +16,11 @@ import (
 
 // A Tracker belongs to a replica's loop. The zero value knows of no events.
 type Tracker struct {
-	changeAt func(path string) watcher.Change // while a batch or a listing is handled; nil: nothing is known
-	unseen   map[string]bool                  // directories to be scanned, below which events may be missing
-	doubtful func(path string) bool           // the part of them that the running scan covers
-	fleeting time.Time                        // see UnknownName; zero: never
-	compared time.Time                        // the value of fleeting when the running full scan began
+	changeAt      func(path string) watcher.Change // while a batch or a listing is handled; nil: nothing is known
+	unseen        map[string]bool                  // directories to be scanned, below which events may be missing
+	coveredByScan func(path string) bool           // the part of them that the running scan covers
+	fleeting      time.Time                        // see UnknownName; zero: never
+	compared      time.Time                        // the value of fleeting when the running full scan began
 }
 
 // InUse reports whether a batch of events or a listing is being handled.
@@ -30,7 +30,7 @@ func (t *Tracker) InUse() bool { return t.changeAt != nil }
 // as in the first scan.
 func (t *Tracker) UseScan(first bool) (end func()) {
 	return t.Use(func(path string) watcher.Change {
-		if first || t.doubtful != nil && t.doubtful(path) {
+		if first || t.coveredByScan != nil && t.coveredByScan(path) {
 			return watcher.Content
 		}
 		return watcher.Attributes
@@ -95,7 +95,7 @@ func (t *Tracker) MissingBelow(dir string) {
 
 // EventsMissing reports whether a scan that makes up for lost events is still running.
 func (t *Tracker) EventsMissing(scanning bool) bool {
-	return scanning && (len(t.unseen) > 0 || t.doubtful != nil)
+	return scanning && (len(t.unseen) > 0 || t.coveredByScan != nil)
 }
 
 // AwaitsScan is EventsMissing, and also true before that scan has begun.
@@ -117,9 +117,9 @@ func (t *Tracker) ScanBegins(dir string) {
 	if dir == "" {
 		t.compared = t.fleeting
 	}
-	t.doubtful = nil
+	t.coveredByScan = nil
 	if len(dirs) > 0 {
-		t.doubtful = folder.Below(dirs...)
+		t.coveredByScan = folder.Below(dirs...)
 	}
 }
 

@@ -50,10 +50,10 @@ func TestUnknownNameNeedsALaterFullScan(t *testing.T) {
 	})
 }
 
-func TestScanDoesNotEndADoubt(t *testing.T) {
+func TestScanDoesNotCancelAReread(t *testing.T) {
 	var tr Tracker
 	defer tr.UseScan(false)()
-	rec := catalog.Doubted(index.Disk{Kind: merkle.File, CTime: 1}, catalog.Written)
+	rec := catalog.WithRereadReason(index.Disk{Kind: merkle.File, CTime: 1}, catalog.Written)
 	e := Evidence{Writes: tr.WritesAt("f", rec.CTime, ByScan)}
 	if got := Compare(rec, safefs.Info{Kind: safefs.File, CTime: 1}, e); got != MustRead {
 		t.Errorf("got verdict %d, want MustRead", got)

@@ -36,12 +36,12 @@ func TestCompare(t *testing.T) {
 		{"an event in the tick", with(func(d *index.Disk) { d.ReadAt = ctime }), Evidence{Event: true}, Attributes},
 		{"the clock was set back", with(func(d *index.Disk) { d.ReadAt++ }), Evidence{}, Attributes},
 		{"owners are new", rec, Evidence{KeepOwner: true}, Attributes},
-		{"written", catalog.Doubted(rec, catalog.Written), Evidence{}, MustRead},
-		{"put in place", catalog.Doubted(rec, catalog.Unread), Evidence{Writes: Replaced, Unwatched: true}, Same},
-		{"put in place, and an event", catalog.Doubted(rec, catalog.Unread), Evidence{Writes: Suspected}, MustRead},
-		{"read while open", catalog.Doubted(rec, catalog.ReadWhileOpen), Evidence{Writes: Suspected}, MustRead},
-		{"doubted attributes", catalog.Doubted(rec, catalog.Attributes), Evidence{}, Attributes},
-		{"damaged", catalog.Doubted(rec, catalog.Damaged), Evidence{Writes: Excluded}, Differs},
+		{"written", catalog.WithRereadReason(rec, catalog.Written), Evidence{}, MustRead},
+		{"put in place", catalog.WithRereadReason(rec, catalog.Unread), Evidence{Writes: Replaced, Unwatched: true}, Same},
+		{"put in place, and an event", catalog.WithRereadReason(rec, catalog.Unread), Evidence{Writes: Suspected}, MustRead},
+		{"read while open", catalog.WithRereadReason(rec, catalog.ReadWhileOpen), Evidence{Writes: Suspected}, MustRead},
+		{"doubted attributes", catalog.WithRereadReason(rec, catalog.Attributes), Evidence{}, Attributes},
+		{"damaged", catalog.WithRereadReason(rec, catalog.Damaged), Evidence{Writes: Excluded}, Differs},
 	} {
 		row.e.Tick, row.e.Now = fsclock.Tick(fsclock.Fine), later
 		if got := Compare(row.rec, info, row.e); got != row.want {

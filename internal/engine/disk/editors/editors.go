@@ -60,9 +60,9 @@ func New(c Config) *List {
 	}
 }
 
-// Tend follows the files and the programs, and saves the list. isOpen reports whether a program has a file open for
-// writing. It returns the renames whose old names this node has just published again.
-func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Rename) {
+// CheckFiles follows the files and the programs, and saves the list. isOpen reports whether a program has a file open
+// for writing. It returns the renames whose old names this node has just published again.
+func (l *List) CheckFiles(now time.Time, isOpen func(path string) bool) (split []Rename) {
 	split = l.takeSplit()
 	if now.Before(l.nextLook) || len(l.replaced)+len(l.followed)+len(l.renamed)+len(l.wroteLock) == 0 && !l.changed {
 		return split
@@ -76,7 +76,7 @@ func (l *List) Tend(now time.Time, isOpen func(path string) bool) (split []Renam
 	return split
 }
 
-// Unsaved reports whether Tend has to save the list, and how soon it will.
+// Unsaved reports whether CheckFiles has to save the list, and how soon it will.
 func (l *List) Unsaved(now time.Time) (time.Duration, bool) { return l.nextLook.Sub(now), l.changed }
 
 // Save looks at the files a last time, for the saves whose events have not come, and saves the list.

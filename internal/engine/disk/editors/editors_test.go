@@ -58,14 +58,14 @@ func TestOldNameThatComesBack(t *testing.T) {
 			f.Catalog.PutEntry("last/f", fixture.File("old", peer, 2))
 			l.Save()
 			l = newList(f)
-			l.Tend(now, isOpen)
-			l.Tend(now.Add(time.Hour), isOpen)
+			l.CheckFiles(now, isOpen)
+			l.CheckFiles(now.Add(time.Hour), isOpen)
 			f.Catalog.PutEntry("draft/f", fixture.File("saved", row.author, 3))
-			got := l.Tend(now.Add(time.Hour), isOpen)
+			got := l.CheckFiles(now.Add(time.Hour), isOpen)
 			if listed := len(got) == 1 && got[0].Old == "draft/f" && got[0].New == "last/f"; listed != row.split {
 				t.Errorf("the splits are %v", got)
 			}
-			if again := l.Tend(now.Add(time.Hour), isOpen); len(again) > 0 {
+			if again := l.CheckFiles(now.Add(time.Hour), isOpen); len(again) > 0 {
 				t.Errorf("reported again: %v", again)
 			}
 		})

@@ -34,7 +34,7 @@ type arrival struct {
 	previous Previous
 	wasRead  bool // a program here has read the previous version, or has saved it after a read
 
-	fate    fate
+	fate    arrivalState
 	renamed bool        // a rename has given its name to another file, or taken it away
 	file    *atime.File // nil: it can be found only by its name
 }
@@ -45,14 +45,14 @@ type Previous struct {
 	Size    int64
 }
 
-// A fate is what is known to have happened to an arrival. The values are stored.
-type fate uint8
+// An arrivalState is what is known to have happened to an arrival. The values are stored.
+type arrivalState uint8
 
 const (
-	untouched   fate = iota
-	read             // before any write
-	overwritten      // without a read
-	uncertain        // it was overwritten, and may have been read before that
+	untouched   arrivalState = iota
+	read                     // before any write
+	overwritten              // without a read
+	uncertain                // it was overwritten, and may have been read before that
 )
 
 // arriving returns the arrival of e in the file temp, or nil if no program can have the file that it replaces.

@@ -65,11 +65,11 @@ type Mount interface {
 // A Probe checks the files of one folder.
 type Probe struct {
 	Root  *safefs.Root
-	Mount Mount          // nil: there is none
-	Dirs  *safefs.Survey // if not nil, a faster way to find that a file has no companions
+	Mount Mount            // nil: there is none
+	Dirs  *safefs.DirCache // if not nil, a faster way to find that a file has no companions
 
 	NoDatabase bool // the file that is checked is neither a database nor a journal
-	NoWriter   bool // the system has just been asked about it: see Ahead
+	NoWriter   bool // the system has just been asked about it: see ParallelCheck
 }
 
 // Check returns a Reason if a program has the file at path open for writing, or another file of its database. Where the

@@ -122,8 +122,8 @@ func (ws *Waits) EndIfClosed(path string) bool {
 	return true
 }
 
-// Tend ends the waits that are over.
-func (ws *Waits) Tend(now time.Time) {
+// Expire ends the waits that are over.
+func (ws *Waits) Expire(now time.Time) {
 	for path, w := range ws.byPath {
 		switch {
 		case !ws.host.Awaits(path, w.version):

@@ -35,7 +35,7 @@ func TestWaitOutlastsItsVersion(t *testing.T) {
 		if retry := ws.Note("db-wal", nil, c.why, start.Add(quiet+often)).Sub(start); !reported || retry != quiet+pause {
 			t.Errorf("%s: later reported = %v, retry at %v; want true, %v", c.name, reported, retry, quiet+pause)
 		}
-		ws.Tend(start.Add(time.Hour))
+		ws.Expire(start.Add(time.Hour))
 		if reported != c.stays || (len(ws.Files()) == 1) != c.stays {
 			t.Errorf("%s: after an hour reported = %v with files %v, want %v", c.name, reported, ws.Files(), c.stays)
 		}

@@ -5,8 +5,8 @@
 // sees a problem for as long as the list has any. It also holds the notes of notes.go, such as the one by which acl.go
 // knows an inherited ACL.
 //
-// Complete carries such attributes through an edit, and former.go through a save by rename. Restored gives a version
-// its mode when it is restored from a disk without modes.
+// Complete carries such attributes through an edit, and replacedfiles.go through a save by rename. Restored gives a
+// version its mode when it is restored from a disk without modes.
 package metadata
 
 import (
@@ -35,7 +35,7 @@ type Rules struct {
 	// Unindexed is when a shared folder was opened with an empty index, in nanoseconds since 1970; otherwise 0.
 	Unindexed int64
 
-	formers  formers
+	formers  replacedFiles
 	defaults map[string]knownDefault // by directory, for one turn
 
 	xattrsSince int64 // see index.Meta

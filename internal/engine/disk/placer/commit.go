@@ -140,8 +140,8 @@ func (pl *Placer) swapAgain(temp, path string) error {
 // differsUnseen reports whether a small file that was briefly in place differs from its entry, although info matches.
 func (p *Prepared) differsUnseen(info safefs.Info) bool {
 	c := p.Content
-	unsure := p.pl.Tick.Within(time.Now().UnixNano(), c.disk.MTime) || p.pl.MayHideChange(c.disk, info)
-	return p.Entry.Kind == merkle.File && unsure && p.pl.HasOtherContent(c.temp, c.disk.Size, p.Entry.Content)
+	uncertain := p.pl.Tick.Within(time.Now().UnixNano(), c.disk.MTime) || p.pl.MayHideChange(c.disk, info)
+	return p.Entry.Kind == merkle.File && uncertain && p.pl.HasOtherContent(c.temp, c.disk.Size, p.Entry.Content)
 }
 
 // checkDisplaced checks that a displaced file is the expected one, and that no program has it open for writing.

@@ -90,7 +90,7 @@ func TestWriteThatCannotReturnStaysInTheFolder(t *testing.T) {
 					return catalog.ErrChanged
 				})
 				f.FailAt("apply.beside", nil)
-				pl.Temps.Tend(time.Now().Add(time.Minute))
+				pl.Temps.RetryDue(time.Now().Add(time.Minute))
 			})
 			found, _ := filepath.Glob(f.Path(row.want))
 			if err == nil || len(found) != 1 {

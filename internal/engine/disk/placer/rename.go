@@ -45,7 +45,7 @@ func (pl *Placer) Add(l safefs.Label, temp, path string) error {
 }
 
 // AddIn is Add with the open directories of a group. It returns the stat of the file.
-func (pl *Placer) AddIn(dirs *safefs.Survey, l safefs.Label, temp, path string) (now safefs.Info, err error) {
+func (pl *Placer) AddIn(dirs *safefs.DirCache, l safefs.Label, temp, path string) (now safefs.Info, err error) {
 	err = pl.InWritable(path, func() (err error) {
 		now, err = dirs.MoveAndStat(l, temp, path)
 		return err

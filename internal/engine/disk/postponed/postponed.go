@@ -166,7 +166,7 @@ func (s *Store) Paths() (paths []string) {
 // Rest returns how long the next set has to wait.
 func (s *Store) Rest(now time.Time) time.Duration { return s.next.Sub(now) }
 
-// PutContent moves a temporary file into the store. Unless a set with that content follows, Tend removes it.
+// PutContent moves a temporary file into the store. Unless a set with that content follows, PruneAndSave removes it.
 func (s *Store) PutContent(temp string, content merkle.Hash, now time.Time) error {
 	s.changed, s.next = true, now.Add(rest)
 	if err := s.folder.Root.MkdirAll("waiting.mkdir", contentDir, 0o700); err != nil {
@@ -194,8 +194,8 @@ func (s *Store) Drop(path string) {
 	s.changed = true
 }
 
-// Tend drops the sets that are no longer due, with their contents, and saves the list.
-func (s *Store) Tend() {
+// PruneAndSave drops the sets that are no longer due, with their contents, and saves the list.
+func (s *Store) PruneAndSave() {
 	for name, set := range s.sets {
 		if !s.isDue(set) {
 			s.Drop(name)

@@ -24,7 +24,7 @@ func storeDatabase(t testing.TB) (*fixture.Fixture, *Store, *merkle.Entry) {
 		t.Fatal(err)
 	}
 	s.Put(Set{{Path: "x.db-journal"}, {Path: "x.db-wal"}, {Path: "x.db", Entry: e, Blocks: merkle.BlocksIn([]byte("second"))}}, time.Now())
-	s.Tend()
+	s.PruneAndSave()
 	return f, s, e
 }
 
@@ -44,10 +44,10 @@ func TestSetEndsWithAChangeOfAnyOfItsFiles(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			f, s, e := storeDatabase(t)
 			f.Catalog.PutEntry(row.path, row.entry)
-			if got := s.Has("x.db", e); got != row.stays { // before Tend, since a peer may ask at any time
+			if got := s.Has("x.db", e); got != row.stays { // before PruneAndSave, since a peer may ask at any time
 				t.Errorf("Has = %v, want %v", got, row.stays)
 			}
-			s.Tend()
+			s.PruneAndSave()
 			if _, err := os.Stat(f.Path(contentDir)); (err == nil) != row.stays {
 				t.Errorf("the directory of the contents: %v", err)
 			}
@@ -69,7 +69,7 @@ func TestLoad(t *testing.T) {
 			f.Write(fileOf(e.Content), row.content)
 			s := New(f.Folder, &f.Catalog.Tree, f.Log)
 			s.Load(row.unclean)
-			s.Tend()
+			s.PruneAndSave()
 			if got := slices.Equal(s.Paths(), []string{"x.db"}); got != row.want {
 				t.Errorf("the paths are %v", s.Paths())
 			}

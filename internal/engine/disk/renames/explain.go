@@ -3,8 +3,8 @@ package renames
 // A stat can be ahead of the watcher's events. So an inode that has left its path is unexplained until all events up to
 // that moment are handled: one of them may show it under another name.
 
-// A Moment orders the times at which inodes were found gone.
-type Moment uint64
+// A Sequence orders the times at which inodes were found gone.
+type Sequence uint64
 
 // Unexplained reports whether an inode has left its path, and events may yet show where it has gone.
 func (m *Matcher) Unexplained(inode uint64) bool {
@@ -12,7 +12,7 @@ func (m *Matcher) Unexplained(inode uint64) bool {
 }
 
 // LastUnexplained returns the moment of the latest such inode, if there is one.
-func (m *Matcher) LastUnexplained() (last Moment, ok bool) {
+func (m *Matcher) LastUnexplained() (last Sequence, ok bool) {
 	if m.last == m.explained {
 		return 0, false
 	}
@@ -30,4 +30,4 @@ func (m *Matcher) Explain(inode uint64) {
 }
 
 // ExplainUpTo is Explain for all inodes up to a moment.
-func (m *Matcher) ExplainUpTo(upTo Moment) { m.explained = max(m.explained, upTo) }
+func (m *Matcher) ExplainUpTo(upTo Sequence) { m.explained = max(m.explained, upTo) }

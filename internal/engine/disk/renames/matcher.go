@@ -44,8 +44,8 @@ type Matcher struct {
 	sorted  []*Pair               // nil: it has to be built
 	dirs    int                   // see MayHaveMovedDir
 
-	last      Moment // of the latest inode
-	explained Moment // the inodes up to this one are explained
+	last      Sequence // of the latest inode
+	explained Sequence // the inodes up to this one are explained
 
 	leaving, reaching map[string]*Pair // the moves, by their names
 	reported          names
@@ -55,9 +55,9 @@ type Matcher struct {
 type origin struct {
 	path     string
 	was      index.Disk
-	missed   Moment // 0: it is explained
-	replaced bool   // the path has another inode now
-	givenUp  bool   // see GiveUp
+	missed   Sequence // 0: it is explained
+	replaced bool     // the path has another inode now
+	givenUp  bool     // see GiveUp
 }
 
 // mayFillDir reports whether a new directory has to be searched for the inode before it is published.

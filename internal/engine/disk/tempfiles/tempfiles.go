@@ -61,7 +61,7 @@ func (m *Manager) IsPending(temp string) bool {
 	return ok
 }
 
-// RetryNext is Retry for the next call of Tend, and reports no cause.
+// RetryNext is Retry for the next call of RetryDue, and reports no cause.
 func (m *Manager) RetryNext(temp, path string) { m.strays[temp] = stray{path: path} }
 
 // A stray is a temporary file that could not be removed or archived.
@@ -126,8 +126,8 @@ func (m *Manager) Retry(temp, path string, cause error) {
 	m.loop.WakeIn(retryInterval)
 }
 
-// Tend tries again what is due. The loop calls it in each turn.
-func (m *Manager) Tend(now time.Time) {
+// RetryDue tries again what is due. The loop calls it in each turn.
+func (m *Manager) RetryDue(now time.Time) {
 	for temp, l := range m.strays {
 		if wait := l.next.Sub(now); wait > 0 {
 			m.loop.WakeIn(wait)

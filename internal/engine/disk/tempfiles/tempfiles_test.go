@@ -26,10 +26,10 @@ func TestStrayIsArchivedWhenItIsDue(t *testing.T) {
 	f.Do(func() {
 		begun := time.Now()
 		m.Retry(temp, "f", full)
-		if m.Tend(begun); !m.IsPending(temp) || host.cause != full {
+		if m.RetryDue(begun); !m.IsPending(temp) || host.cause != full {
 			t.Errorf("before it is due: pending = %v, cause = %v, want true, %v", m.IsPending(temp), host.cause, full)
 		}
-		if m.Tend(time.Now().Add(retryInterval)); m.IsPending(temp) || host.cause != nil {
+		if m.RetryDue(time.Now().Add(retryInterval)); m.IsPending(temp) || host.cause != nil {
 			t.Errorf("when it is due: pending = %v, cause = %v, want false, nil", m.IsPending(temp), host.cause)
 		}
 	})
@@ -96,7 +96,7 @@ func TestDirectoryIsRemovedAtALaterTry(t *testing.T) {
 	f.FailAt("build.remove", errors.New("input/output error"))
 	f.Do(func() { m.RemoveTreeOrRetry(temp) })
 	f.FailAt("build.remove", nil)
-	f.Do(func() { m.Tend(time.Now().Add(retryInterval)) })
+	f.Do(func() { m.RetryDue(time.Now().Add(retryInterval)) })
 	if _, err := f.Folder.Root.Lstat(temp); err == nil {
 		t.Error("the directory is left")
 	}

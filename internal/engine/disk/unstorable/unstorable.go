@@ -45,7 +45,7 @@ type Store struct {
 	refuses        bool                 // it refuses some names
 	noLinks        bool                 // it has no symbolic links
 	noOutwardLinks bool                 // see probe.Limits
-	doubted        map[string]bool      // names that it may refuse although they look plain
+	suspected      map[string]bool      // names that it may refuse although they look plain
 	reserved       map[string]time.Time // until when: see IsReserved
 	contents       map[merkle.Hash]bool // what is set aside
 	cluttered      bool                 // some of that may not be needed any more
@@ -55,7 +55,7 @@ type Store struct {
 func New(f *folder.Folder, cat *catalog.Catalog, t *tempfiles.Manager, offDisk func(path string) bool) *Store {
 	return &Store{
 		folder: f, root: f.Root, catalog: cat, temps: t, offDisk: offDisk,
-		doubted: make(map[string]bool), reserved: make(map[string]time.Time), contents: make(map[merkle.Hash]bool),
+		suspected: make(map[string]bool), reserved: make(map[string]time.Time), contents: make(map[merkle.Hash]bool),
 	}
 }
 
@@ -64,7 +64,7 @@ func (s *Store) Folds() bool { return s.folds }
 
 // MayRefuse reports whether only a try can tell if the file system accepts a name.
 func (s *Store) MayRefuse(name string) bool {
-	return s.refuses && (!plainName(name) || s.doubted[name])
+	return s.refuses && (!plainName(name) || s.suspected[name])
 }
 
 // LacksSymlinks reports whether this node cannot create symbolic links on the file system.
@@ -176,12 +176,12 @@ func plainName(name string) bool {
 		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) }) && safefs.CheckName(name) == nil
 }
 
-// Doubt notes that a path could not be put in place, perhaps because of its name. It returns false if that was
+// Suspect notes that a path could not be put in place, perhaps because of its name. It returns false if that was
 // noted before.
-func (s *Store) Doubt(path string) (news bool) {
+func (s *Store) Suspect(path string) (news bool) {
 	for name := range strings.SplitSeq(path, "/") {
-		news = news || !s.doubted[name]
-		s.doubted[name] = true
+		news = news || !s.suspected[name]
+		s.suspected[name] = true
 	}
 	s.refuses = true
 	return news

@@ -56,8 +56,8 @@ func TestObstacleIsTheRefusedDirectory(t *testing.T) {
 	f := fixture.New(t)
 	s := newStore(f)
 	f.FailAt("unstorable.probe", syscall.EINVAL) // of the names below, only one is ever probed
-	if !s.Doubt("CON") || s.Doubt("CON") {
-		t.Error("Doubt does not report a path exactly once")
+	if !s.Suspect("CON") || s.Suspect("CON") {
+		t.Error("Suspect does not report a path exactly once")
 	}
 	if o := s.NameConflict("d/CON/f"); o == nil || o.Path != "d/CON" || !probe.MayBeName(o.Err) {
 		t.Errorf("below a refused name: got %+v", o)
@@ -71,7 +71,7 @@ func TestNameRefusedAsIfItDidNotExist(t *testing.T) {
 	f := fixture.New(t)
 	s := newStore(f)
 	f.FailAt("unstorable.probe", syscall.ENOENT)
-	s.Doubt("why?.md")
+	s.Suspect("why?.md")
 	if o := s.NameConflict("why?.md"); o == nil || o.Cause() != probe.ErrRefused.Error()+`: it contains "?"` {
 		t.Errorf("got %+v, want a refused name", o)
 	}

@@ -66,12 +66,12 @@ func (c *checker) flaws(flaws []index.Defect) error {
 	if len(flaws) == 0 {
 		return nil
 	}
-	done, mended := "", false
+	done, repaired := "", false
 	if c.Options.Repair {
 		if _, err := c.index.Repair(); err != nil {
 			return err
 		}
-		done, mended = "dropped: the next start scans the path again", true
+		done, repaired = "dropped: the next start scans the path again", true
 		if c.daemon != nil {
 			done = "rewritten from the daemon's memory"
 			if err := c.loop(c.rewriteAll); err != nil {
@@ -82,7 +82,7 @@ func (c *checker) flaws(flaws []index.Defect) error {
 	for _, f := range flaws {
 		d := &control.Difference{
 			Path: f.Path, What: "index", Expected: "an index without damaged values", Found: f.Cause.Error(),
-			Repair: done, Repaired: mended,
+			Repair: done, Repaired: repaired,
 		}
 		if err := c.reportDifference(d); err != nil {
 			return err

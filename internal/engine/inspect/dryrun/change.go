@@ -101,7 +101,7 @@ func (p *pass) changes() (all []Change) {
 
 // changesMode reports whether a directory stays on one side, and gets another mode there.
 func (r *row) changesMode() bool {
-	return slices.ContainsFunc(r.at[:], func(me place) bool { return isDir(me.before) && isDir(me.Found) && !alike(me.before, me.Found) })
+	return slices.ContainsFunc(r.at[:], func(me folderPath) bool { return isDir(me.before) && isDir(me.Found) && !alike(me.before, me.Found) })
 }
 
 // changesOf returns what has become of a path.

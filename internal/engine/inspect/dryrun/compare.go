@@ -99,7 +99,7 @@ type row struct {
 	path     string
 	parent   *row
 	children []*row
-	at       [2]place
+	at       [2]folderPath
 
 	keeps    bool   // it is a directory with a file that has no row
 	conflict bool   // a conflict copy is made
@@ -107,8 +107,8 @@ type row struct {
 	unknown  string // why the outcome is not known
 }
 
-// A place is a path in one folder. Its Item changes as the pass goes on.
-type place struct {
+// A folderPath is a path in one folder. Its Item changes as the pass goes on.
+type folderPath struct {
 	Item
 	before    *merkle.Attributes // what was on disk
 	oldRules  []byte             // Rules before the pass
@@ -168,7 +168,7 @@ func (p *pass) add(a, b Item) bool {
 		if e := it.Entry; e != nil && !e.Live() && p.sides[i].views.Horizon.Covers(e.Version.Vector) {
 			it.Entry = nil // the peer's horizon drops it
 		}
-		r.at[i] = place{Item: it, before: it.Found, oldRules: it.Rules}
+		r.at[i] = folderPath{Item: it, before: it.Found, oldRules: it.Rules}
 	}
 	return true
 }

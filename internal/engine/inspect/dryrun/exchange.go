@@ -49,7 +49,7 @@ func (p *pass) receive(r *row, s *side, asks bool) {
 		return
 	}
 	f := p.facts(r, s, incoming)
-	f.Place.Conflict.Authors.Due = asks
+	f.LocalState.Conflict.Authors.Due = asks
 	if rebasesMetadata(r, s, f) && p.rebase(r, s, f, f.Plan()) {
 		return
 	}
@@ -65,8 +65,8 @@ func (p *pass) receive(r *row, s *side, asks bool) {
 // lockOrderDecides reports whether a change of metadata meets another content, and the pass is about to publish one of
 // them. Its fencing token may then make it win, and no listing has that token.
 func lockOrderDecides(r *row, f reconcile.Facts) bool {
-	mine, theirs := f.Place.Synced, f.Incoming.Entry
-	if !isFile(attributesOf(mine)) || !isFile(attributesOf(theirs)) || f.Place.Ignored || f.Held != reconcile.NotHeld {
+	mine, theirs := f.LocalState.Synced, f.Incoming.Entry
+	if !isFile(attributesOf(mine)) || !isFile(attributesOf(theirs)) || f.LocalState.Ignored || f.Held != reconcile.NotHeld {
 		return false
 	}
 	published := r.at[0].Edited && r.at[0].Held == "" || r.at[1].Edited && r.at[1].Held == ""
@@ -76,8 +76,8 @@ func lockOrderDecides(r *row, f reconcile.Facts) bool {
 // rebasesMetadata reports whether a local change meets a peer's version under its lock, and one of the two changes only
 // metadata. The result then has both changes.
 func rebasesMetadata(r *row, s *side, f reconcile.Facts) bool {
-	me, theirs, base := &r.at[s.index], f.Incoming.Entry, f.Place.Conflict.Base
-	if !me.Edited || me.Held != "" || base == nil || !f.Place.Merges || f.Place.Ignored || !reconcile.Concurrent(me.Entry, theirs) {
+	me, theirs, base := &r.at[s.index], f.Incoming.Entry, f.LocalState.Conflict.Base
+	if !me.Edited || me.Held != "" || base == nil || !f.LocalState.Merges || f.LocalState.Ignored || !reconcile.Concurrent(me.Entry, theirs) {
 		return false
 	}
 	return reconcile.ChangesOnlyMetadata(base, theirs) || reconcile.ChangesOnlyMetadata(base, me.Entry) && s.canGet(r, theirs)
@@ -92,12 +92,12 @@ func (p *pass) facts(r *row, s *side, incoming reconcile.Incoming) reconcile.Fac
 	f := reconcile.Facts{
 		Path: r.path, Held: me.Held.fact(), Incoming: incoming, Examined: true,
 		Node: reconcile.Node{Policy: s.Node.Policy, Locks: reconcile.LocksGranted, Burst: reconcile.Go, Connected: true},
-		Place: reconcile.Place{
+		LocalState: reconcile.LocalState{
 			Synced: mine, DirReady: true, Merges: s.isTwoWay(),
 			Ignored: s.ignores(r, theirs), Refused: s.refuses(r), Unstorable: me.Refused,
 		},
 	}
-	place := &f.Place
+	place := &f.LocalState
 	if mine.Live() && !me.Lacking && !me.Refused {
 		place.OnDisk = mine.Kind
 	}
@@ -139,9 +139,9 @@ func (p *pass) advance(r *row, s *side, f reconcile.Facts) {
 			p.advance(r, s, p.facts(r, s, f.Incoming))
 		}
 	case reconcile.DoLockForMerge:
-		// A version that only a clone's stamps put in conflict is no rival under the lock.
-		rivals := reconcile.Merge(r.path, me.Entry, theirs).Copy != nil || reconcile.Combines(f.Place.Conflict.Base, me.Entry, theirs)
-		if !rivals || !p.rebase(r, s, f, step.Plan) {
+		// A version that only a clone's stamps put in conflict is no concurrent version under the lock.
+		competing := reconcile.Merge(r.path, me.Entry, theirs).Copy != nil || reconcile.Combines(f.LocalState.Conflict.Base, me.Entry, theirs)
+		if !competing || !p.rebase(r, s, f, step.Plan) {
 			f.Incoming.Unmerged = true
 			p.advance(r, s, f)
 		}
@@ -151,7 +151,7 @@ func (p *pass) advance(r *row, s *side, f reconcile.Facts) {
 }
 
 // enter makes e the entry of a place, unless it is nil.
-func (p *pass) enter(me *place, e *merkle.Entry) {
+func (p *pass) enter(me *folderPath, e *merkle.Entry) {
 	if e == nil || merkle.SameEntry(e, me.Entry) {
 		return
 	}
@@ -266,14 +266,14 @@ const notListedText = "changed on both sides, and may be merged instead: the lis
 
 // rebase resolves a conflict as a node does that has its lock. It returns false if the conflict needs a copy after all.
 func (p *pass) rebase(r *row, s *side, f reconcile.Facts, plan reconcile.Plan) (handled bool) {
-	me, theirs, base := &r.at[s.index], f.Incoming.Entry, f.Place.Conflict.Base
+	me, theirs, base := &r.at[s.index], f.Incoming.Entry, f.LocalState.Conflict.Base
 	attrs := me.Entry.Attributes
 	f.Change = reconcile.Change{Found: true, Attrs: &attrs, Cause: reconcile.LockedMerge, BurstChecked: true, Lock: reconcile.LockHad}
-	f.Rival = reconcile.Rival{Entry: theirs, Base: base, Loses: plan.Copy == theirs, Fetched: true}
+	f.Concurrent = reconcile.ConcurrentVersion{Entry: theirs, Base: base, Loses: plan.Copy == theirs, Fetched: true}
 	step := reconcile.Next(f)
 	var text []byte
 	if step.Do == reconcile.DoMerge {
-		if text, f.Rival.Text = s.mergeTexts(r, base); f.Rival.Text == reconcile.TextFailed && f.Place.Conflict.Authors.Due {
+		if text, f.Concurrent.Text = s.mergeTexts(r, base); f.Concurrent.Text == reconcile.TextFailed && f.LocalState.Conflict.Authors.Due {
 			return true // the peer may have the base
 		}
 		step = reconcile.Next(f)
@@ -310,7 +310,7 @@ func (s *side) mergeTexts(r *row, base *merkle.Entry) ([]byte, reconcile.Text) {
 	var texts [3][]byte
 	me, other := &r.at[s.index], &r.at[s.peer.index]
 	for i, of := range []struct {
-		at *place
+		at *folderPath
 		e  *merkle.Entry
 	}{{me, me.Entry}, {other, other.Entry}, {me, base}} {
 		if texts[i] = of.at.text(of.e); texts[i] != nil || of.e.Size == 0 {

@@ -46,10 +46,10 @@ func (p *pass) examineRepositories() {
 	}
 }
 
-// gitNeeds is Place.GitNeeds for the facts of a path.
+// gitNeeds is LocalState.GitNeeds for the facts of a path.
 func (s *side) gitNeeds(f reconcile.Facts) bool {
 	file, _ := reconcile.GitFile(f.Path)
-	return s.isTwoWay() && s.gitChanged[file.Dir] && reconcile.DeletesGitData(f.Path, f.Place.Synced, f.Incoming.Entry)
+	return s.isTwoWay() && s.gitChanged[file.Dir] && reconcile.DeletesGitData(f.Path, f.LocalState.Synced, f.Incoming.Entry)
 }
 
 func (s *side) isTwoWay() bool { return s.Mode != modeSend && s.Mode != modeReceive }

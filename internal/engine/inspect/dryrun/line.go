@@ -16,9 +16,9 @@ import (
 	"resonate/pkg/text/textmerge"
 )
 
-// A line is one line of JSON in a listing that is sent: see docs/dev/protocol.md. It has the header, an item, the end,
-// an error, or nothing as a sign of life.
-type line struct {
+// A listingLine is one line of JSON in a listing that is sent: see docs/dev/protocol.md. It has the header, an item,
+// the end, an error, or nothing as a sign of life.
+type listingLine struct {
 	Header *Header `json:"listing,omitempty"`
 
 	// These describe the file on disk, or else the synced version.
@@ -69,9 +69,9 @@ func (v *Vector) UnmarshalText(text []byte) error {
 }
 
 // lineOf returns the line of an item. It sends texts while they fit into budget, which it reduces.
-func lineOf(it Item, budget *int) line {
+func lineOf(it Item, budget *int) listingLine {
 	it.complete()
-	l := line{
+	l := listingLine{
 		Path: []byte(it.Path), Version: merkle.EncodeVector(it.Synced), Edited: it.Edited, Held: it.Held,
 		Lacking: it.Lacking, Ignored: it.Ignored, Refused: it.Refused, Unsent: it.Unsent, Problem: it.Problem,
 		Unlisted: it.Unlisted, Aside: it.Aside,
@@ -101,7 +101,7 @@ func lineOf(it Item, budget *int) line {
 	return l
 }
 
-func (l *line) describe(a *merkle.Attributes) {
+func (l *listingLine) describe(a *merkle.Attributes) {
 	l.Kind = a.Kind.String()
 	switch a.Kind {
 	case merkle.File:
@@ -114,7 +114,7 @@ func (l *line) describe(a *merkle.Attributes) {
 }
 
 // addBases adds what a merge needs: the newest versions first, as far as the line has room.
-func (l *line) addBases(it Item, budget *int) {
+func (l *listingLine) addBases(it Item, budget *int) {
 	room := maxLineTexts - len(l.Rules)
 	for _, e := range it.Bases {
 		l.Bases = append(l.Bases, e.Append(nil))
@@ -138,7 +138,7 @@ func (l *line) addBases(it Item, budget *int) {
 }
 
 // item is the reverse of lineOf. It drops texts beyond the budget.
-func (l *line) item(budget *int) (it Item, err error) {
+func (l *listingLine) item(budget *int) (it Item, err error) {
 	it = Item{
 		Path: string(l.Path), Edited: l.Edited, Held: l.Held, Lacking: l.Lacking, Ignored: l.Ignored, Refused: l.Refused,
 		Unsent: l.Unsent, Problem: l.Problem, Rules: l.Rules, Unlisted: l.Unlisted, Aside: l.Aside,

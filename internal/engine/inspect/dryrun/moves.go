@@ -27,11 +27,11 @@ func (p *pass) followMoves() {
 		return
 	}
 	followers := [2]*follower{p.newFollower(p.sides[0]), p.newFollower(p.sides[1])}
-	notes := [2][]*reconcile.Note{followers[0].Notes.Sorted(), followers[1].Notes.Sorted()}
+	notes := [2][]*reconcile.MoveNote{followers[0].Notes.Sorted(), followers[1].Notes.Sorted()}
 	for _, f := range followers {
 		for _, n := range notes[f.peer.index] {
 			if f.Mode != modeSend && f.Notes.Get(n.Path) == nil {
-				f.noteRivals(n)
+				f.noteCompetingMoves(n)
 				f.followSelection(n)
 				f.follow(n)
 				f.Notes.Put(n)
@@ -52,7 +52,7 @@ func (p *pass) newFollower(s *side) *follower {
 	return &follower{side: s, p: p, Self: s.Node.ID, Tree: tree, Notes: reconcile.NotesOf(tree), Seen: s.views.Seen}
 }
 
-func (f *follower) follow(n *reconcile.Note) {
+func (f *follower) follow(n *reconcile.MoveNote) {
 	plan := reconcile.Follow(n, f.Follower)
 	if plan.Verdict == reconcile.MergeInParts || !f.mayRename(plan.From, n.To) {
 		return
@@ -73,9 +73,10 @@ func (f *follower) follow(n *reconcile.Note) {
 	f.rename(n)
 }
 
-// noteRivals marks the names of a move and of this side's own move of the same path, if the pass has yet to stamp both.
-func (f *follower) noteRivals(n *reconcile.Note) {
-	isNew := func(n *reconcile.Note, s *side) bool { return f.p.row(n.Path).at[s.index].Edited }
+// noteCompetingMoves marks the names of a move and of this side's own move of the same path, if the pass has yet to
+// stamp both.
+func (f *follower) noteCompetingMoves(n *reconcile.MoveNote) {
+	isNew := func(n *reconcile.MoveNote, s *side) bool { return f.p.row(n.Path).at[s.index].Edited }
 	for _, own := range f.Notes.From(n.From) {
 		if own.To != n.To && isNew(own, f.side) && isNew(n, f.peer) {
 			f.p.row(own.To).unknown, f.p.row(n.To).unknown = bothRenamedText, bothRenamedText
@@ -124,7 +125,7 @@ func (r *row) subtree(list []*row) []*row {
 }
 
 // rename moves the places of a subtree, and gives both names their versions.
-func (f *follower) rename(n *reconcile.Note) {
+func (f *follower) rename(n *reconcile.MoveNote) {
 	f.p.renamed = append(f.p.renamed, Change{Path: n.From, To: n.To, Dir: f.Tree.Get(n.From).IsDir(), Action: renames[f.index]})
 	carrier := f.Carrier(n)
 	for _, r := range f.p.row(n.From).subtree(nil) {
@@ -134,7 +135,7 @@ func (f *follower) rename(n *reconcile.Note) {
 			f.carried = append(f.carried, reconcile.NewPath{Path: r.path, Entry: was.Entry})
 		}
 		f.setPlace(target, was, cmp.Or(carried.New, stood))
-		f.setPlace(r, place{}, cmp.Or(carried.Old, was.Entry))
+		f.setPlace(r, folderPath{}, cmp.Or(carried.Old, was.Entry))
 	}
 	for _, dir := range []string{n.From, n.To} {
 		f.rules.Forget(dir)
@@ -142,7 +143,7 @@ func (f *follower) rename(n *reconcile.Note) {
 	}
 }
 
-func (f *follower) setPlace(r *row, me place, e *merkle.Entry) {
+func (f *follower) setPlace(r *row, me folderPath, e *merkle.Entry) {
 	me.Path, me.Entry = r.path, e
 	if r.at[f.index] = me; e != nil {
 		f.Tree.Put(r.path, e)

@@ -24,7 +24,7 @@ const (
 func Write(w io.Writer, list func() (Listing, error)) error {
 	var mu sync.Mutex
 	out := bufio.NewWriter(w)
-	send := func(l line, flush bool) error {
+	send := func(l listingLine, flush bool) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if err := json.NewEncoder(out).Encode(l); err != nil || !flush {
@@ -42,27 +42,27 @@ func Write(w io.Writer, list func() (Listing, error)) error {
 			case <-done:
 				return
 			case <-time.After(aliveTime):
-				_ = send(line{}, true) // out keeps the error
+				_ = send(listingLine{}, true) // out keeps the error
 			}
 		}
 	})
 	l, err := list()
 	if err != nil {
-		return send(line{Error: err.Error()}, true)
+		return send(listingLine{Error: err.Error()}, true)
 	}
-	if err := send(line{Header: &l.Header}, true); err != nil {
+	if err := send(listingLine{Header: &l.Header}, true); err != nil {
 		return err
 	}
 	budget := maxTexts
 	for it, err := range l.Items {
 		if err != nil {
-			return send(line{Error: err.Error()}, true)
+			return send(listingLine{Error: err.Error()}, true)
 		}
 		if err := send(lineOf(it, &budget), false); err != nil {
 			return err
 		}
 	}
-	return send(line{End: true}, true)
+	return send(listingLine{End: true}, true)
 }
 
 // Read reads the header of a listing. Its items are read as they are used, once. Read closes r only to give up on a
@@ -110,11 +110,11 @@ type reader struct {
 }
 
 // next returns the next line that is more than a sign of life.
-func (r *reader) next() (line, error) {
+func (r *reader) next() (listingLine, error) {
 	for {
 		silent := time.AfterFunc(silenceTime, func() { r.from.Close() })
 		ok := r.lines.Scan()
-		var l line
+		var l listingLine
 		switch {
 		case !silent.Stop():
 			return l, fmt.Errorf("no answer for %v", silenceTime)

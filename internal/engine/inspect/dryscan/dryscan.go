@@ -25,11 +25,11 @@ import (
 	"resonate/internal/engine/merge/mergebase"
 	"resonate/internal/engine/safety/backupguard"
 	"resonate/internal/engine/safety/capacity"
+	"resonate/internal/engine/safety/ctimecheck"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/triage"
-	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
 	"resonate/internal/folder/index"
@@ -63,7 +63,7 @@ type Scan struct {
 	meta           index.Meta
 	tick           fsclock.Tick
 	rules          triage.Rules
-	bases          *mergebase.Keeper
+	bases          *mergebase.Manager
 	indexes        gitsync.Indexes
 	inMemory       map[merkle.Hash][]byte // merge bases that a running node has not stored yet
 	held           map[string]hold.Hold   // as stored
@@ -76,7 +76,7 @@ type Scan struct {
 	changes []*change
 	reused  []string              // the recorded directories whose names something else has taken
 	names   map[samefile.Key]bool // the files on disk that may have been moved, and whether their names are new
-	moves   *reconcile.Notes      // those in the tree
+	moves   *reconcile.MoveNotes  // those in the tree
 	buf     []byte
 }
 
@@ -115,12 +115,12 @@ func (s *Scan) use(meta index.Meta) {
 		Metadata: &metadata.Rules{Folder: s.Folder, Catalog: s.catalog, Tick: &s.tick, KeepOwner: s.KeepOwner},
 		Backups: backupguard.New(backupguard.Config{
 			SendOnly: s.SendOnly, Lazy: s.Lazy, Folder: s.Folder, Catalog: s.catalog, Log: discard,
-			Lineage: lineage.New(s.Folder.Marker.Node, s.Folder.Root, discard, meta.Crash),
+			LostVersions: lostversions.New(s.Folder.Marker.Node, s.Folder.Root, discard, meta.Crash),
 		}, meta),
 	}
-	s.rules.Witness = &witness.Guard{
+	s.rules.CtimeCheck = &ctimecheck.Guard{
 		Lstat: s.Folder.Root.Lstat, Recorded: s.catalog.CurrentDisk, Scanned: meta.Scanned,
-		Crash:   func() *index.Crash { return s.rules.Backups.Lineage.Saved() },
+		Crash:   func() *index.Crash { return s.rules.Backups.LostVersions.Saved() },
 		Trusted: func() bool { return s.Folder.Volume.StableIDs() && !s.tick.IsCoarse() && !s.Folder.Portable },
 	}
 }
@@ -141,9 +141,9 @@ func (s *Scan) KeepText(content merkle.Hash, text []byte) {
 }
 
 // Resume continues from the state of a running node, which has judged its folder at its start.
-func (s *Scan) Resume(meta index.Meta, l *lineage.Lineage, tick fsclock.Tick) {
+func (s *Scan) Resume(meta index.Meta, l *lostversions.Tracker, tick fsclock.Tick) {
 	s.use(meta)
-	s.rules.Backups.Lineage, s.tick = l, tick
+	s.rules.Backups.LostVersions, s.tick = l, tick
 }
 
 // Note adds a reason why the pass may differ from the listing.
@@ -168,9 +168,9 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 		return err
 	}
 	s.use(meta)
-	unclean := lineage.Unclean(meta, boot)
+	unclean := lostversions.Unclean(meta, boot)
 	if unclean && s.Folder.Marker.Folder.Shared {
-		s.rules.Backups.Lineage.Crashed(meta, max(s.catalog.Stamps.Last(), now()))
+		s.rules.Backups.LostVersions.Crashed(meta, max(s.catalog.Stamps.Last(), now()))
 		s.catalog.Stamps.Above(now())
 	}
 	if !meta.Clean {
@@ -193,7 +193,7 @@ func (s *Scan) dropUnheard(members map[merkle.NodeID]merkle.Vector) {
 		shown = s.catalog.Stamps.Last()
 	}
 	s.catalog.LoadLifetimes(s.Folder.State)
-	heard := lineage.LoadSentLimit(s.Folder.State, shown).Heard(s.Folder.Marker.Node, members)
+	heard := lostversions.LoadSentLimit(s.Folder.State, shown).Heard(s.Folder.Marker.Node, members)
 	for _, path := range s.catalog.Withdrawable([]string{""}, heard, reconcile.NotesOf(s.tree)) {
 		s.catalog.PutEntry(path, nil)
 		s.catalog.SetRecord(path, nil)
@@ -205,7 +205,7 @@ func now() merkle.Stamp { return merkle.Stamp(time.Now().UnixMicro()) }
 // List scans the folder. It reads the directories and the changed files at once, and new files and texts when they are
 // needed. The folder must stay open until then.
 func (s *Scan) List(ctx context.Context) (dryrun.Listing, error) {
-	s.by = s.rules.Backups.Lineage.Author(max(s.catalog.Stamps.Last()+1, now()), s.catalog.Horizon())
+	s.by = s.rules.Backups.LostVersions.Author(max(s.catalog.Stamps.Last()+1, now()), s.catalog.Horizon())
 	if s.Folder.NewNode {
 		rand.Read(s.by.Node[:])
 	}
@@ -220,7 +220,7 @@ func (s *Scan) List(ctx context.Context) (dryrun.Listing, error) {
 		s.items, s.changes, s.reused = nil, nil, nil
 		clear(s.holds)
 		clear(s.names)
-		if err := s.directory(ctx, place{}, root); err != nil {
+		if err := s.directory(ctx, walkedPath{}, root); err != nil {
 			return dryrun.Listing{}, err
 		}
 	}
@@ -241,7 +241,7 @@ func (s *Scan) List(ctx context.Context) (dryrun.Listing, error) {
 // header describes the folder, whose root has the given entries.
 func (s *Scan) header(root []safefs.Stat) dryrun.Header {
 	h := dryrun.Header{Name: s.Name, Mode: s.Mode, Notes: s.notes, Node: &dryrun.Node{
-		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.Lineage.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
+		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.LostVersions.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
 		Seen: dryrun.Vector(s.meta.Seen), Horizon: dryrun.Vector(s.meta.Horizon), Members: make(map[string]dryrun.Vector),
 		GitSeen: make(map[string]dryrun.Vector), Moves: true,
 		Patterns:  []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
@@ -281,7 +281,7 @@ func (s *Scan) foldsNames(root []safefs.Stat) bool {
 
 // finished adds to an item what follows from its entry.
 func (s *Scan) finished(it dryrun.Item) dryrun.Item {
-	it.Unsent = s.rules.Backups.Lineage.Unsent(it.Entry)
+	it.Unsent = s.rules.Backups.LostVersions.Unsent(it.Entry)
 	if !it.Entry.Live() || it.Entry.Kind != merkle.File || !s.Folder.Rules.MaySend(it.Path) {
 		return it
 	}

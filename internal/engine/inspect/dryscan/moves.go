@@ -139,7 +139,7 @@ func (s *Scan) enterMove(from, to string) {
 }
 
 // enter puts a version into the tree, unless it is nil. It is a part of the move of, if that is not nil.
-func (s *Scan) enter(path string, e *merkle.Entry, of *reconcile.Note) {
+func (s *Scan) enter(path string, e *merkle.Entry, of *reconcile.MoveNote) {
 	if e != nil {
 		s.withdraw(path, e, of)
 		s.catalog.PutEntry(path, e)
@@ -147,13 +147,13 @@ func (s *Scan) enter(path string, e *merkle.Entry, of *reconcile.Note) {
 }
 
 // withdraw updates the notes that a new version overtakes.
-func (s *Scan) withdraw(path string, e *merkle.Entry, of *reconcile.Note) {
+func (s *Scan) withdraw(path string, e *merkle.Entry, of *reconcile.MoveNote) {
 	for _, n := range moves.Overtaken(s.moves, s.tree, path, e, of) {
 		s.putNote(n)
 	}
 }
 
-func (s *Scan) putNote(n *reconcile.Note) {
+func (s *Scan) putNote(n *reconcile.MoveNote) {
 	s.moves.Put(n)
 	s.catalog.PutEntry(n.Path, n.Entry)
 }

@@ -10,7 +10,7 @@ import (
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/triage"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder/index"
 	"resonate/internal/folder/samefile"
 	"resonate/internal/reconcile"
@@ -25,7 +25,7 @@ type change struct {
 }
 
 // changed judges what was found at a path that differs from its record.
-func (s *Scan) changed(it *dryrun.Item, at place, c triage.Change) {
+func (s *Scan) changed(it *dryrun.Item, at walkedPath, c triage.Change) {
 	c.Path, c.Trigger, c.Before, c.DirUnclear = at.path, changecheck.ByScan, s.held[at.path], at.dirUnclear
 	verdict := s.rules.Judge(c)
 	c.Attrs = s.rules.Metadata.Complete(c.Path, c.Attrs, &c.Disk)
@@ -145,7 +145,7 @@ func (s *Scan) holdBurst() {
 	verdict := s.judgeBurst(routine)
 	for _, c := range s.changes {
 		f := reconcile.Facts{
-			Path: c.Path, Examined: true, Node: reconcile.Node{Burst: verdict}, Place: reconcile.Place{Synced: c.item.Entry},
+			Path: c.Path, Examined: true, Node: reconcile.Node{Burst: verdict}, LocalState: reconcile.LocalState{Synced: c.item.Entry},
 			Change: reconcile.Change{Found: true, Attrs: c.Attrs, BurstChecked: routine[c.Path] || s.isMove(c)},
 		}
 		if c.item.Held == "" && reconcile.Next(f).Do == reconcile.DoHold {
@@ -198,8 +198,8 @@ func (s *Scan) setEntry(it *dryrun.Item, c triage.Change) {
 		return
 	}
 	old, basis := s.tree.Get(c.Path), s.basis(c)
-	from := lineage.Source{Old: old, Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
-	it.Entry = s.rules.Backups.Lineage.WithGaps(reconcile.Publish(basis, c.Attrs, s.by), s.by, from, s.catalog.Horizon())
+	from := lostversions.Source{Old: old, Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
+	it.Entry = s.rules.Backups.LostVersions.WithGaps(reconcile.Publish(basis, c.Attrs, s.by), s.by, from, s.catalog.Horizon())
 	if basis.Live() && basis.Kind == merkle.File {
 		it.Entry = s.indexes.Annotate(c.Path, it.Entry, basis)
 		it.Bases = []*merkle.Entry{basis}

@@ -22,15 +22,15 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A place is a path that the walk has reached.
-type place struct {
+// A walkedPath is a path that the walk has reached.
+type walkedPath struct {
 	path       string
 	dirUnclear bool // as in triage.Change
 }
 
 // directory adds the paths in a directory that the disk or the tree has. list is its content on disk.
 // at is the place of those paths, without their names.
-func (s *Scan) directory(ctx context.Context, at place, list []safefs.Stat) error {
+func (s *Scan) directory(ctx context.Context, at walkedPath, list []safefs.Stat) error {
 	dir, positions := at.path, make(map[string]int, len(list))
 	for name := range s.tree.Names(dir) {
 		positions[name] = -1
@@ -71,7 +71,7 @@ func (s *Scan) directory(ctx context.Context, at place, list []safefs.Stat) erro
 }
 
 // found adds a path that is on disk, and all below it.
-func (s *Scan) found(ctx context.Context, at place, info safefs.Info) error {
+func (s *Scan) found(ctx context.Context, at walkedPath, info safefs.Info) error {
 	isDir := info.Kind == safefs.Dir
 	if s.Folder.Rules.IsBind(at.path, info) {
 		s.catalog.NoteBind(at.path, info.Inode)
@@ -103,7 +103,7 @@ func (s *Scan) found(ctx context.Context, at place, info safefs.Info) error {
 		s.keepBelow(at.path)
 		return nil
 	}
-	return s.directory(ctx, place{path: at.path, dirUnclear: it.Held == dryrun.HeldOldCopy || it.Held == dryrun.HeldUndo}, list)
+	return s.directory(ctx, walkedPath{path: at.path, dirUnclear: it.Held == dryrun.HeldOldCopy || it.Held == dryrun.HeldUndo}, list)
 }
 
 func (s *Scan) add(it dryrun.Item) *dryrun.Item {
@@ -131,14 +131,14 @@ func (s *Scan) keepBelow(dir string) {
 }
 
 // missingBelow adds the entries below a path that is not a directory on disk, or is ignored.
-func (s *Scan) missingBelow(at place) {
+func (s *Scan) missingBelow(at walkedPath) {
 	for at.path = range s.tree.List(merkle.Listing{Path: at.path, Deleted: true}) {
 		s.missing(at)
 	}
 }
 
 // missing adds a path that the scan does not find.
-func (s *Scan) missing(at place) *dryrun.Item {
+func (s *Scan) missing(at walkedPath) *dryrun.Item {
 	s.leaveToOthers(at.path)
 	it, rec := s.add(s.synced(at.path)), s.catalog.Record(at.path)
 	switch presence := s.catalog.Presence(at.path); {
@@ -164,7 +164,7 @@ func (s *Scan) leaveToOthers(path string) {
 }
 
 // present adds a path that is on disk, and is not ignored.
-func (s *Scan) present(ctx context.Context, at place, info safefs.Info) *dryrun.Item {
+func (s *Scan) present(ctx context.Context, at walkedPath, info safefs.Info) *dryrun.Item {
 	it, rec := s.add(s.synced(at.path)), s.catalog.Record(at.path)
 	if rec != nil && rec.Kind == merkle.Dir && rec.Inode != info.Inode && s.Folder.Volume.StableIDs() {
 		s.reused = append(s.reused, at.path)
@@ -181,7 +181,7 @@ func (s *Scan) present(ctx context.Context, at place, info safefs.Info) *dryrun.
 		}
 		return it
 	}
-	judgedByContent := s.rules.Backups.Lineage.Saved() != nil || firstscan.Overrides(at.path)
+	judgedByContent := s.rules.Backups.LostVersions.Saved() != nil || firstscan.Overrides(at.path)
 	c, err := s.examine(ctx, at.path, info, it.Entry.Live() || judgedByContent)
 	switch {
 	case err != nil:
@@ -198,7 +198,7 @@ func (s *Scan) present(ctx context.Context, at place, info safefs.Info) *dryrun.
 
 // keepsRefresh reports whether a file only refreshes the synced git index e, so that it is not sent.
 func (s *Scan) keepsRefresh(path string, e *merkle.Entry, found *merkle.Attributes) bool {
-	return s.indexes.IsRefresh(path, e, found) && found.Content != e.Content && !s.rules.Backups.Lineage.Unsent(e)
+	return s.indexes.IsRefresh(path, e, found) && found.Content != e.Content && !s.rules.Backups.LostVersions.Unsent(e)
 }
 
 // isAsRecorded reports whether the stat of a path proves that it has not changed.

@@ -36,9 +36,9 @@ type unseen struct {
 	valid  time.Time // until when it need not be counted again
 }
 
-// worthTelling reports whether the status names the member. since is when that was last connected, or zero. A member
+// worthReporting reports whether the status names the member. since is when that was last connected, or zero. A member
 // that is reached through others is never connected, but it has seen all old tombstones.
-func (u unseen) worthTelling(since, now time.Time) bool {
+func (u unseen) worthReporting(since, now time.Time) bool {
 	away := min(now.Sub(u.oldest), now.Sub(since))
 	return u.count >= manyTombstones && away >= shortAbsence || u.count > 0 && away >= longAbsence
 }
@@ -64,7 +64,7 @@ func (r *Reporter) addAbsence(p *control.Peer, now time.Time) {
 	}
 	p.Tombstones, p.Renames = u.count-u.notes, u.notes
 	p.KeptBytes = int64(p.Tombstones)*tombstoneBytes + int64(p.Renames)*noteBytes
-	if u.worthTelling(p.Since, now) {
+	if u.worthReporting(p.Since, now) {
 		p.Remedy = remedyForAbsence(id, p.Outdated)
 	}
 }

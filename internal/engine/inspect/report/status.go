@@ -207,9 +207,9 @@ func (r *Reporter) peerList(network []control.Peer, w Work) []control.Peer {
 		c.ClockAheadSeconds = int64(p.Skew.Much(time.Now()).Round(time.Second).Seconds())
 		c.ToSend, c.ToReceive = r.sessions.ToSend(p), w.ToReceive(p)
 		c.SendsOnly, c.Witness, c.RootSent = p.SendOnly, r.sessions.IsWitness(p.ID), p.RootSent
-		rival := c.Blocked // only the network knows of that
+		concurrent := c.Blocked // only the network knows of that
 		w.AddReports(out[at : at+1])
-		c.Blocked = cmp.Or(rival, c.Blocked)
+		c.Blocked = cmp.Or(concurrent, c.Blocked)
 		c.Checking = c.Scanning || w.Checking(p)
 		c.InSync = !c.Checking && c.Blocked == "" && r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
 		c.Differs = c.InSync && p.SendOnly && r.sessions.Compares(p) && !r.sessions.SameFiles(p)

@@ -72,7 +72,7 @@ func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session
 func (r *Reporter) CountKept(w *control.Why) error {
 	dir, name := merkle.SplitPath(w.Path)
 	short := merkle.Join(dir, historydir.KeptName(name))
-	return r.history.KeptNamed(dir, func(path string) bool { return path == w.Path || path == short }, func(control.Kept) error {
+	return r.history.KeptNamed(dir, func(path string) bool { return path == w.Path || path == short }, func(control.HistoryVersion) error {
 		w.Kept++
 		return nil
 	})

@@ -25,9 +25,9 @@ type Lock struct {
 	Until      time.Time
 }
 
-// Own has the locks of this node's users. The zero value is empty. Any goroutine may call Set, Any and CheckOut;
+// LocalLocks has the locks of this node's users. The zero value is empty. Any goroutine may call Set, Any and CheckOut;
 // the other methods belong to the replica's loop.
-type Own struct {
+type LocalLocks struct {
 	count atomic.Int64
 
 	mu      sync.Mutex
@@ -51,7 +51,7 @@ type Trace struct {
 }
 
 // Set adds or replaces a lock. A Lock without scopes removes it.
-func (o *Own) Set(id locking.RequestID, l Lock) {
+func (o *LocalLocks) Set(id locking.RequestID, l Lock) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.byID == nil {
@@ -71,7 +71,7 @@ func (o *Own) Set(id locking.RequestID, l Lock) {
 	o.count.Store(int64(len(o.byID)))
 }
 
-func (o *Own) add(l *Lock) {
+func (o *LocalLocks) add(l *Lock) {
 	if l.Waits {
 		o.waiting = append(o.waiting, l)
 	}
@@ -86,7 +86,7 @@ func (o *Own) add(l *Lock) {
 	}
 }
 
-func (o *Own) remove(l *Lock) {
+func (o *LocalLocks) remove(l *Lock) {
 	same := func(other *Lock) bool { return other == l }
 	o.waiting = slices.DeleteFunc(o.waiting, same)
 	for _, s := range l.Scopes {
@@ -102,7 +102,7 @@ func (o *Own) remove(l *Lock) {
 }
 
 // CheckOut returns the token of the check-out that covers s.
-func (o *Own) CheckOut(s locking.Scope) (_ locking.Token, ok bool) {
+func (o *LocalLocks) CheckOut(s locking.Scope) (_ locking.Token, ok bool) {
 	if !o.Any() {
 		return locking.Token{}, false
 	}
@@ -120,10 +120,10 @@ func (o *Own) CheckOut(s locking.Scope) (_ locking.Token, ok bool) {
 }
 
 // Any reports whether there is a lock.
-func (o *Own) Any() bool { return o.count.Load() > 0 }
+func (o *LocalLocks) Any() bool { return o.count.Load() > 0 }
 
 // Covering returns a lock that covers a path, or nil.
-func (o *Own) Covering(path string) *Lock {
+func (o *LocalLocks) Covering(path string) *Lock {
 	if !o.Any() {
 		return nil
 	}
@@ -143,17 +143,17 @@ func (o *Own) Covering(path string) *Lock {
 }
 
 // Overlaps reports whether a lock covers a path, or something below it.
-func (o *Own) Overlaps(path string) bool { return o.Covering(path) != nil || o.Watches(path) }
+func (o *LocalLocks) Overlaps(path string) bool { return o.Covering(path) != nil || o.Watches(path) }
 
 // Watches reports whether a rename of path takes a lock along.
-func (o *Own) Watches(path string) bool {
+func (o *LocalLocks) Watches(path string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.watched[path] != nil
 }
 
 // Saw notes what was found at a path.
-func (o *Own) Saw(path string, d index.Disk) {
+func (o *LocalLocks) Saw(path string, d index.Disk) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if w := o.watched[path]; w != nil && (w.seen.Inode != d.Inode || d.Kind != merkle.Dir) {
@@ -162,7 +162,7 @@ func (o *Own) Saw(path string, d index.Disk) {
 }
 
 // Traces returns the watched paths at which an inode was recorded or last seen. recorded returns the record of a path.
-func (o *Own) Traces(inode uint64, recorded func(string) index.Disk) []Trace {
+func (o *LocalLocks) Traces(inode uint64, recorded func(string) index.Disk) []Trace {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.byInode == nil {
@@ -179,7 +179,7 @@ func (o *Own) Traces(inode uint64, recorded func(string) index.Disk) []Trace {
 }
 
 // RecordChanged is called when the record of a path has changed.
-func (o *Own) RecordChanged(path string) {
+func (o *LocalLocks) RecordChanged(path string) {
 	if !o.Any() {
 		return
 	}
@@ -192,7 +192,7 @@ func (o *Own) RecordChanged(path string) {
 
 // follows reports whether a lock that overlaps s waits for its new name. If locks are unavailable, only a free lock
 // does: any other ends with the session.
-func (o *Own) follows(s locking.Scope, unavailable bool) bool {
+func (o *LocalLocks) follows(s locking.Scope, unavailable bool) bool {
 	if !o.Any() {
 		return false
 	}
@@ -204,11 +204,11 @@ func (o *Own) follows(s locking.Scope, unavailable bool) bool {
 }
 
 // Delays reports whether the change of a path waits until a lock has followed a rename.
-func (o *Own) Delays(path string, unavailable bool) bool {
+func (o *LocalLocks) Delays(path string, unavailable bool) bool {
 	return o.follows(locking.Scope{Kind: locking.OnePath, Path: path}, unavailable)
 }
 
 // DelaysMove reports whether a move has to wait until a lock has followed it to its new name.
-func (o *Own) DelaysMove(to string, unavailable bool) bool {
+func (o *LocalLocks) DelaysMove(to string, unavailable bool) bool {
 	return o.follows(locking.Scope{Kind: locking.Tree, Path: to}, unavailable)
 }

@@ -9,17 +9,17 @@ import (
 	"resonate/merkle"
 )
 
-// Unlocked finds the renames that this node has made without their locks, as when it was cut off, while another node
-// held a lock on what was renamed. It belongs to the replica's loop.
-type Unlocked struct {
-	Own func() []*reconcile.Note // the notes of this node's renames
+// UnlockedRenames finds the renames that this node has made without their locks, as when it was cut off, while another
+// node held a lock on what was renamed. It belongs to the replica's loop.
+type UnlockedRenames struct {
+	Own func() []*reconcile.MoveNote // the notes of this node's renames
 
-	kept  map[string]bool   // the old names that a lock's holder has kept
-	last  time.Time         // when the last of those was announced
-	notes []*reconcile.Note // when the first was: they may expire meanwhile
+	kept  map[string]bool       // the old names that a lock's holder has kept
+	last  time.Time             // when the last of those was announced
+	notes []*reconcile.MoveNote // when the first was: they may expire meanwhile
 }
 
-func nameAfter(n *reconcile.Note, path string) string {
+func nameAfter(n *reconcile.MoveNote, path string) string {
 	if folder.Below(n.From)(path) {
 		return n.NewName(path)
 	}
@@ -27,7 +27,7 @@ func nameAfter(n *reconcile.Note, path string) string {
 }
 
 // Kept notes that the holder of a lock has kept a path that this node has deleted, perhaps by a rename.
-func (u *Unlocked) Kept(path string, now time.Time) {
+func (u *UnlockedRenames) Kept(path string, now time.Time) {
 	if u.kept == nil {
 		u.kept, u.notes = make(map[string]bool), u.Own()
 	}
@@ -35,20 +35,20 @@ func (u *Unlocked) Kept(path string, now time.Time) {
 }
 
 // renames returns the renames that were made without a lock, the oldest first.
-func (u *Unlocked) renames() []*reconcile.Note {
-	list := slices.DeleteFunc(slices.Concat(u.notes, u.Own()), func(n *reconcile.Note) bool {
+func (u *UnlockedRenames) renames() []*reconcile.MoveNote {
+	list := slices.DeleteFunc(slices.Concat(u.notes, u.Own()), func(n *reconcile.MoveNote) bool {
 		return n.By.Token != (merkle.Token{}) || n.Kind == reconcile.FormerName
 	})
 	slices.SortFunc(list, reconcile.CompareNotes)
-	return slices.CompactFunc(list, func(a, b *reconcile.Note) bool { return a.Path == b.Path })
+	return slices.CompactFunc(list, func(a, b *reconcile.MoveNote) bool { return a.Path == b.Path })
 }
 
 // KeptSince returns when the last path was kept; zero if none waits.
-func (u *Unlocked) KeptSince() time.Time { return u.last }
+func (u *UnlockedRenames) KeptSince() time.Time { return u.last }
 
 // TakeKept returns the renames that have moved the kept paths, each as the old name and the name that it has now. A
 // path that came back may have been renamed again, so it can have several. Directories come before their contents.
-func (u *Unlocked) TakeKept() (moved [][2]string) {
+func (u *UnlockedRenames) TakeKept() (moved [][2]string) {
 	renames := u.renames()
 	for path := range u.kept {
 		for i, r := range renames {

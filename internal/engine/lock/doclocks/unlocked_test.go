@@ -18,12 +18,12 @@ func TestTakeKept(t *testing.T) {
 		"its directory":    {pairs{{"d", "e"}, {"e/doc", "e/x"}}, pairs{{"d", "e"}, {"d/doc", "e/x"}}},
 		"again, once back": {pairs{{"d", "e"}, {"d", "f"}}, pairs{{"d", "e"}, {"d", "f"}, {"d/doc", "e/doc"}, {"d/doc", "f/doc"}}},
 	} {
-		var notes []*reconcile.Note
+		var notes []*reconcile.MoveNote
 		for i, r := range c.renames {
 			notes = append(notes, reconcile.ExactNote(r[0], r[1], reconcile.Author{Stamp: merkle.Stamp(i + 1)}))
 		}
 		notes = append(notes, reconcile.ExactNote("d", "locked", reconcile.Author{Stamp: 9, Token: merkle.Token{Index: 1}}))
-		u := Unlocked{Own: func() []*reconcile.Note { return notes }}
+		u := UnlockedRenames{Own: func() []*reconcile.MoveNote { return notes }}
 		u.Kept("d/doc", time.Now())
 		notes = nil // they expire
 		if got := u.TakeKept(); !slices.Equal(got, c.want) {

@@ -25,7 +25,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/disk/tempfiles"
 	"resonate/internal/engine/peers/barriers"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
@@ -67,16 +67,16 @@ type Writer interface {
 
 // Config has the dependencies of a Server.
 type Config struct {
-	Folder   *folder.Folder
-	Catalog  *catalog.Catalog
-	Loop     *loop.Loop
-	Temps    *tempfiles.Manager
-	Sessions *session.Manager
-	Copies   *copies.Tracker
-	Locks    *lockservice.Service // only puts need it. It may be set until the loop runs
-	Host     Host
-	Writer   Writer
-	Log      *slog.Logger
+	Folder      *folder.Folder
+	Catalog     *catalog.Catalog
+	Loop        *loop.Loop
+	Temps       *tempfiles.Manager
+	Sessions    *session.Manager
+	Replication *replication.Tracker
+	Locks       *lockservice.Service // only puts need it. It may be set until the loop runs
+	Host        Host
+	Writer      Writer
+	Log         *slog.Logger
 }
 
 // A Server handles the requests of scripts for one replica. Any goroutine but the loop may call its methods.

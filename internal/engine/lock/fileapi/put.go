@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/reconcile"
 	"resonate/locking"
 	"resonate/merkle"
@@ -60,7 +60,7 @@ func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]c
 
 // putWhenFree makes all changes as soon as none of them has to wait.
 // recipients are the peers that they are announced to.
-func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, recipients copies.Recipients, err error) {
+func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, recipients replication.Recipients, err error) {
 	err = retry(ctx, func() error {
 		err := s.Loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
 		for _, c := range changes {
@@ -75,7 +75,7 @@ func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bo
 			if err := s.putNow(changes, together); err != nil {
 				return err
 			}
-			versions, recipients = s.versions(changes), s.Copies.Recipients()
+			versions, recipients = s.versions(changes), s.Replication.Recipients()
 			return nil
 		})
 	})
@@ -112,7 +112,7 @@ func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error)
 			compared = append(compared, id)
 		}
 	}
-	if err := s.Copies.NeedMajority(compared); err != nil {
+	if err := s.Replication.NeedMajority(compared); err != nil {
 		return nil, err
 	}
 	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
@@ -194,7 +194,7 @@ func (s *Server) askMajority(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err = s.Copies.NeedMajority(heard); err == nil || time.Now().After(end) {
+		if err = s.Replication.NeedMajority(heard); err == nil || time.Now().After(end) {
 			return err
 		}
 		if timers.Sleep(ctx, askAgain) != nil {
@@ -205,13 +205,13 @@ func (s *Server) askMajority(ctx context.Context) error {
 
 // awaitMajority waits until a majority of the voters stores the synced versions of the changes' paths. It fails if a
 // lock is lost first. recipients holds the peers to which those versions were announced.
-func (s *Server) awaitMajority(ctx context.Context, recipients copies.Recipients, changes ...*Change) error {
+func (s *Server) awaitMajority(ctx context.Context, recipients replication.Recipients, changes ...*Change) error {
 	lost, since := false, time.Now()
 	err := s.Loop.Await(ctx, func() bool {
 		all := true
 		for _, c := range changes {
 			lost = lost || !s.hasLock(c)
-			all = s.Copies.MajorityStores(copies.Need{Path: c.Path, Since: since, To: recipients}) && all
+			all = s.Replication.MajorityStores(replication.Need{Path: c.Path, Since: since, To: recipients}) && all
 		}
 		return lost || all
 	})
@@ -230,10 +230,10 @@ func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) erro
 		return err
 	}
 	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
-	var recipients copies.Recipients // nil: a majority has it
+	var recipients replication.Recipients // nil: a majority has it
 	reachErr := s.Loop.Do(ctx, func() {
-		if s.Catalog.Tree.Get(c.Path) != nil && !s.Copies.MajorityStores(copies.Need{Path: c.Path, Since: time.Now()}) {
-			recipients = s.Copies.AnnounceToVoters(c.Path)
+		if s.Catalog.Tree.Get(c.Path) != nil && !s.Replication.MajorityStores(replication.Need{Path: c.Path, Since: time.Now()}) {
+			recipients = s.Replication.AnnounceToVoters(c.Path)
 		}
 	})
 	if reachErr == nil && recipients != nil {

@@ -225,8 +225,8 @@ func (pr *Protector) moveTo(m *protection, path string) {
 	}
 }
 
-// Tend undoes protections and makes new ones, PerTurn of each at most. The loop calls it in each turn.
-func (pr *Protector) Tend(now time.Time) {
+// UpdateProtections undoes protections and makes new ones, PerTurn of each at most. The loop calls it in each turn.
+func (pr *Protector) UpdateProtections(now time.Time) {
 	pr.undoDue(now)
 	pr.writeUndone()
 	if pr.due.Len() == 0 || pr.writing || !pr.catalog.Scanned() {

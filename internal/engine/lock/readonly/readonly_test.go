@@ -28,7 +28,7 @@ func TestFilesAreReadOnlyWhileLocked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Do(pr.Close)
-	f.EachTurn(pr.Tend)
+	f.EachTurn(pr.UpdateProtections)
 	f.Do(func() { pr.SetLocked([]locking.Scope{{Kind: locking.Tree}}) })
 	f.Until(func() bool { return pr.Len() > 0 })
 	if writable("plain") || !writable("changed") {

@@ -85,14 +85,14 @@ type command struct {
 	err    error         // what could not be put back; valid once undone is closed
 }
 
-// undoPatience is how long a command waits for another undo in its scope, and for incoming files there.
-const undoPatience = 30 * time.Second
+// undoTimeout is how long a command waits for another undo in its scope, and for incoming files there.
+const undoTimeout = 30 * time.Second
 
 // Begin returns when a copy of all files in s is on the disk. id is the command's lock. If a path cannot be copied, the
 // error names it.
 func (un *Undoer) Begin(ctx context.Context, id locking.RequestID, s locking.Scope) error {
 	u := &command{scope: s, dir: path.Join(beforeDir, hex.EncodeToString(id[:]))}
-	within, cancel := context.WithTimeoutCause(ctx, undoPatience, errors.New("the folder is still being scanned, "+
+	within, cancel := context.WithTimeoutCause(ctx, undoTimeout, errors.New("the folder is still being scanned, "+
 		"or the path has incoming changes or is being rolled back: see resonate status, and try again later"))
 	defer cancel()
 	err := un.loop.Await(within, func() bool {

@@ -162,10 +162,10 @@ func (t *Tracker) Annotate(path string, e, before *merkle.Entry, c Change) *merk
 			}
 		}
 	}
-	if v.Doubt != nil {
-		gaps = append(gaps, v.Doubt.Gaps...)
+	if v.Uncertainty != nil {
+		gaps = append(gaps, v.Uncertainty.Gaps...)
 	}
-	return reconcile.WithDoubt(e.WithVersion(v), merkle.Doubt{Gaps: gaps})
+	return reconcile.WithUncertainty(e.WithVersion(v), merkle.Uncertainty{Gaps: gaps})
 }
 
 // isResult reports whether e, which is on the disk, has the pages that a checkpoint gives the database.
@@ -192,7 +192,7 @@ func (t *Tracker) differsInPadding(d *database, e, theirs *merkle.Entry) bool {
 	if theirs.Kind != merkle.File || v.Content != d.Log || theirs.Content == e.Content {
 		return false
 	}
-	hasLost := v.Doubt != nil && slices.ContainsFunc(v.Doubt.Gaps, func(g merkle.Gap) bool { return g.Node == v.Author })
+	hasLost := v.Uncertainty != nil && slices.ContainsFunc(v.Uncertainty.Gaps, func(g merkle.Gap) bool { return g.Node == v.Author })
 	return !hasLost && (theirs.Content == d.Result || d.Log.Node == t.self && d.Size > 0 && theirs.Size > d.Size)
 }
 

@@ -86,7 +86,7 @@ func TestMark(t *testing.T) {
 			r.putLog()
 			r.Do(func() {
 				r.Catalog.AddSeen(merkle.Vector{{Node: peer, Stamp: logStamp}})
-				r.Tend(time.Now())
+				r.ProcessChanges(time.Now())
 			})
 		}, true, true},
 		{"a version of the database may be missing", func(r *rig) { r.putLog(); r.equal(third) }, true, true},
@@ -149,8 +149,8 @@ func TestChangeOfTheDateClaimsNothing(t *testing.T) {
 func TestClaimSparesVersionsThatTheAuthorHasLost(t *testing.T) {
 	r := newRig(t)
 	r.putBy("db", synced, peer, 10)
-	doubt := merkle.Doubt{Gaps: []merkle.Gap{{Node: peer, After: 18, Last: 19}}}
-	r.put("db-wal", logOfOneRow, reconcile.WithDoubt(fixture.File(logOfOneRow, peer, logStamp), doubt))
+	uncertainty := merkle.Uncertainty{Gaps: []merkle.Gap{{Node: peer, After: 18, Last: 19}}}
+	r.put("db-wal", logOfOneRow, reconcile.WithUncertainty(fixture.File(logOfOneRow, peer, logStamp), uncertainty))
 	r.equal(peer)
 	lost := fixture.File(synced+page("lost"), peer, 15)
 	if plan := reconcile.Merge("db", lost, r.publish(withOwnRow, false)); plan.Copy != lost {

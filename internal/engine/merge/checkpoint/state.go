@@ -24,9 +24,9 @@ type facts struct {
 	Size    int64            `json:"size"`    // of Result; 0 if an earlier release has predicted it
 	First   merkle.Stamp     `json:"first"`   // of this node's first log for Content; 0: none
 
-	Had     merkle.Vector `json:"had"`     // the origins of the peers' logs that this disk has had
-	Claims  merkle.Vector `json:"claims"`  // those of Had that cover no other version of the database
-	Doubted bool          `json:"doubted"` // the author of one of them may have lost versions
+	Had       merkle.Vector `json:"had"`     // the origins of the peers' logs that this disk has had
+	Claims    merkle.Vector `json:"claims"`  // those of Had that cover no other version of the database
+	Uncertain bool          `json:"doubted"` // the author of one of them may have lost versions
 }
 
 // A database is a file that has or had a log beside it.
@@ -56,7 +56,7 @@ func (d *database) prove(known merkle.Vector) {
 func (d *database) gapsOfClaims(seen merkle.Vector) (gaps []merkle.Gap) {
 	for _, c := range d.Had {
 		after := seen.Of(c.Node)
-		if !d.Doubted {
+		if !d.Uncertain {
 			after = max(after, d.Claims.Of(c.Node))
 		}
 		if after < c.Stamp-1 {

@@ -7,7 +7,7 @@
 // changes, and a crash half-way leaves both versions where a user finds them.
 //
 // The conflict copies in a git directory are one conflict (repository.go). So are the two names that a rename has left
-// (splits.go, unite.go), and the versions of a database with their journals (database.go).
+// (splits.go, mergedirs.go), and the versions of a database with their journals (database.go).
 package conflicts
 
 import (
@@ -59,7 +59,7 @@ type Config struct {
 	Catalog *catalog.Catalog
 	Loop    *loop.Loop
 	Temps   *tempfiles.Manager
-	Bases   *mergebase.Keeper
+	Bases   *mergebase.Manager
 	Git     *gitsync.Guard
 	Lazy    bool // users work in the mount, since the folder lacks files
 	Host    Host

@@ -5,14 +5,15 @@
 //   - A peer's deletion of objects is refused if it was made without a change of the repository (this file).
 //   - A branch that one side has packed and the other has moved gets a conflict copy, and two versions of packed-refs
 //     are merged ref by ref (refs.go).
-//   - Those copies are decided when the repository is at rest (hidden.go), and so is whose index stays (sides.go).
+//   - Those copies are decided when the repository is at rest (shadowedrefs.go), and so is whose index stays
+//     (indexconflicts.go).
 //   - A table that a list names stays, and two lists are joined when the user resolves them (tables.go).
 //   - The entry of a linked work tree stays while that tree is on this machine (worktrees.go).
 //
 // All of it is published as ordinary versions, so a peer needs to know none of these rules. Waits and passes do not
 // end before that (repairs.go).
 //
-// routine.go recognises git's own deletions and rewrites, which are no burst.
+// maintenance.go recognises git's own deletions and rewrites, which are no burst.
 package gitsync
 
 import (
@@ -44,7 +45,8 @@ type Host interface {
 	Deleting(path string) bool
 	// Early reports whether the incoming version of a path has to wait for others of its repository.
 	Early(path string) bool
-	// Unsent reports whether this node has made e, and no peer is known to have got it. See lineage.Lineage.Unsent.
+	// Unsent reports whether this node has made e, and no peer is known to have got it. See
+	// lostversions.Tracker.Unsent.
 	Unsent(e *merkle.Entry) bool
 	// UndoHeld undoes the selected deletions that wait for the user's approval.
 	UndoHeld(deletes func(path string) bool)
@@ -60,7 +62,7 @@ type Config struct {
 	Folder  *folder.Folder
 	Catalog *catalog.Catalog
 	Temps   *tempfiles.Manager
-	Bases   *mergebase.Keeper
+	Bases   *mergebase.Manager
 	Host    Host
 	Log     *slog.Logger
 }
@@ -77,8 +79,8 @@ type Guard struct {
 	changed map[string]bool // git directories in which a peer has changed refs or an index
 	answers map[question]answer
 
-	hidden      []hiddenTip     // see hidden.go
-	indexCopies map[string]bool // conflict copies of indexes, and whether they are to be judged: see sides.go
+	hidden      []hiddenTip     // see shadowedrefs.go
+	indexCopies map[string]bool // conflict copies of indexes, and whether they are to be judged: see indexconflicts.go
 
 	repaired map[string]time.Time // by git directory: see repairs.go
 	pruned   map[string]time.Time // by git directory and by entry: see worktrees.go
@@ -131,8 +133,8 @@ func (g *Guard) Note(path string) {
 	}
 }
 
-// Tend does the work that Note has found. The loop calls it in each turn.
-func (g *Guard) Tend() {
+// ProcessChanges does the work that Note has found. The loop calls it in each turn.
+func (g *Guard) ProcessChanges() {
 	clear(g.answers)
 	g.logOwnChanges()
 	for path := range g.indexes {
@@ -204,7 +206,7 @@ func (g *Guard) mergeSettled() {
 	}
 }
 
-// Examine returns the facts Place.GitUnread and Place.GitNeeds for a peer's version theirs.
+// Examine returns the facts LocalState.GitUnread and LocalState.GitNeeds for a peer's version theirs.
 func (g *Guard) Examine(path string, theirs *merkle.Entry, from reconcile.Sender) (unread, needs bool) {
 	f, ok := reconcile.GitFile(path)
 	if !ok || !g.o.TwoWay {

@@ -27,30 +27,30 @@ type Indexes struct {
 	wanted  map[string]bool          // the indexes whose refresh has to be published, until it is
 }
 
-// Annotate returns e, the new version of path after agreed. If it only refreshes a git index, it gets a flag that says
+// Annotate returns e, the new version of path after synced. If it only refreshes a git index, it gets a flag that says
 // so. One that was a conflict copy keeps the origin of that, which tells whose side it is.
-func (x *Indexes) Annotate(path string, e, agreed *merkle.Entry) *merkle.Entry {
+func (x *Indexes) Annotate(path string, e, synced *merkle.Entry) *merkle.Entry {
 	delete(x.wanted, path)
 	if was := x.adopted[path]; was != nil {
 		if delete(x.adopted, path); e.Live() && merkle.SameContent(e, was) {
 			return reconcile.Refreshed(e, was)
 		}
 	}
-	if e.Live() && x.IsRefresh(path, agreed, &e.Attributes) {
-		return reconcile.Refreshed(e, agreed)
+	if e.Live() && x.IsRefresh(path, synced, &e.Attributes) {
+		return reconcile.Refreshed(e, synced)
 	}
 	return e
 }
 
-// IsRefresh reports whether path is a git index, and its file, which have describes, stages the same as agreed.
-func (x *Indexes) IsRefresh(path string, agreed *merkle.Entry, have *merkle.Attributes) bool {
-	if !agreed.Live() || agreed.Kind != merkle.File || have.Kind != merkle.File || gitrepo.RoleOf(path) != gitrepo.Index {
+// IsRefresh reports whether path is a git index, and its file, which have describes, stages the same as synced.
+func (x *Indexes) IsRefresh(path string, synced *merkle.Entry, have *merkle.Attributes) bool {
+	if !synced.Live() || synced.Kind != merkle.File || have.Kind != merkle.File || gitrepo.RoleOf(path) != gitrepo.Index {
 		return false
 	}
-	if have.Content == agreed.Content {
+	if have.Content == synced.Content {
 		return true
 	}
-	before, known := x.stored(path, agreed.Content)
+	before, known := x.stored(path, synced.Content)
 	now, valid := x.parse(path, have.Content)
 	return known && valid && before == now
 }

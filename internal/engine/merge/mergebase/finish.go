@@ -14,7 +14,7 @@ import (
 // A base that is not stored when the node exits is lost if the file is edited before the next start.
 
 // Await stores all bases without the usual delays, and returns when that is done. The loop must not call it.
-func (k *Keeper) Await(ctx context.Context) error {
+func (k *Manager) Await(ctx context.Context) error {
 	if err := k.loop.Do(ctx, func() { k.awaited++ }); err != nil {
 		return err
 	}
@@ -27,13 +27,13 @@ func (k *Keeper) Await(ctx context.Context) error {
 
 // Finish stores the bases that are left, as far as it gets until the deadline. Call it when the loop and its workers
 // have ended.
-func (k *Keeper) Finish(deadline time.Time) {
+func (k *Manager) Finish(deadline time.Time) {
 	var err error
 	switch {
 	case !k.Enabled():
 	case !k.Done():
 		err = k.storeRest(func() bool { return time.Now().After(deadline) })
-	case k.Hurried:
+	case k.Urgent:
 		err = k.writeComplete()
 	}
 	if err != nil {
@@ -46,7 +46,7 @@ func (k *Keeper) Finish(deadline time.Time) {
 const completeFile = "complete"
 
 // readComplete reads completeFile, and reports whether there is one.
-func (k *Keeper) readComplete() bool {
+func (k *Manager) readComplete() bool {
 	data, err := os.ReadFile(filepath.Join(k.Store.Dir, completeFile))
 	if err != nil || len(data) != len(k.completeAt) {
 		return false
@@ -56,7 +56,7 @@ func (k *Keeper) readComplete() bool {
 }
 
 // writeComplete writes completeFile, unless it is up to date. Like the store, it need not survive a loss of power.
-func (k *Keeper) writeComplete() error {
+func (k *Manager) writeComplete() error {
 	root := k.tree.Root().State
 	if root == k.completeAt {
 		return nil
@@ -66,7 +66,7 @@ func (k *Keeper) writeComplete() error {
 
 // storeRest stores the texts in memory, the queued files, and then all others. It stops between two steps if it is
 // late.
-func (k *Keeper) storeRest(late func() bool) error {
+func (k *Manager) storeRest(late func() bool) error {
 	if !k.Store.Opened() {
 		if err := k.Store.Open(); err != nil {
 			return err

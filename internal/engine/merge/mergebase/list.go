@@ -76,7 +76,7 @@ func (l *listing) missingIn(store *basestore.Store) (paths []string) {
 }
 
 // list finds the files whose contents are to be kept. It runs on a worker.
-func (k *Keeper) list() {
+func (k *Manager) list() {
 	var found listing
 	part := merkle.Listing{}
 	add := func(path string, e *merkle.Entry) {

@@ -20,7 +20,7 @@ import (
 
 // Text returns the content of a base: inMemory if that is not nil, else from the store or the history. Any
 // goroutine may call it. It waits until the store is open.
-func (k *Keeper) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte, error) {
+func (k *Manager) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte, error) {
 	if inMemory != nil {
 		return inMemory, nil
 	}
@@ -42,14 +42,14 @@ func (k *Keeper) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte,
 }
 
 // AnyText returns a small text that a path has now or has had, or nil.
-func (k *Keeper) AnyText(path string, content merkle.Hash, size int64) []byte {
+func (k *Manager) AnyText(path string, content merkle.Hash, size int64) []byte {
 	if size > basestore.MaxText {
 		return nil
 	}
 	text, err := k.ReadText(path, content, size)
 	if errors.Is(err, catalog.ErrChanged) {
 		if k.Enabled() {
-			_ = k.openOnce() // Tend reports an error
+			_ = k.openOnce() // StartNextJob reports an error
 		}
 		text, err = k.Text(path, &merkle.Entry{Attributes: merkle.Attributes{Content: content, Size: size}}, k.InMemory(content))
 	}
@@ -61,7 +61,7 @@ func (k *Keeper) AnyText(path string, content merkle.Hash, size int64) []byte {
 
 // ReadText reads a file in the folder. It fails unless the file has this content and is text. Any goroutine may call
 // it.
-func (k *Keeper) ReadText(path string, content merkle.Hash, size int64) ([]byte, error) {
+func (k *Manager) ReadText(path string, content merkle.Hash, size int64) ([]byte, error) {
 	f, err := k.folder.Root.Open(path)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ type Merged struct {
 
 // Merge merges the file at a path, which attrs describes, with the peer's version v in the temporary file theirs.
 // common is their base, and fresh its text if that is in memory. Merge runs outside the loop.
-func (k *Keeper) Merge(path string, attrs *merkle.Attributes, v *merkle.Entry, theirs string, common *merkle.Entry, fresh []byte) (m Merged, err error) {
+func (k *Manager) Merge(path string, attrs *merkle.Attributes, v *merkle.Entry, theirs string, common *merkle.Entry, fresh []byte) (m Merged, err error) {
 	base, err := k.Text(path, common, fresh)
 	if err != nil {
 		return m, err

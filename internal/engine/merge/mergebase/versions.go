@@ -9,10 +9,10 @@ import (
 )
 
 // SetKnownToPeers notes that peers may know all versions that this node has made so far.
-func (k *Keeper) SetKnownToPeers() { k.othersKnow = k.catalog.Stamps.Last() }
+func (k *Manager) SetKnownToPeers() { k.othersKnow = k.catalog.Stamps.Last() }
 
 // IsUnknownToPeers reports whether path is a file of which no peer can have any version.
-func (k *Keeper) IsUnknownToPeers(path string) bool {
+func (k *Manager) IsUnknownToPeers(path string) bool {
 	e := k.tree.Get(path)
 	if !e.Live() || e.Kind != merkle.File || k.host.HasPeers() || k.branched[path] {
 		return false
@@ -22,21 +22,21 @@ func (k *Keeper) IsUnknownToPeers(path string) bool {
 }
 
 // Track notes that the record of a path, which was just loaded, lists earlier versions.
-func (k *Keeper) Track(path string) { k.branched[path] = true }
+func (k *Manager) Track(path string) { k.branched[path] = true }
 
 // MaxDeleted is how many deleted paths keep their earlier versions. They are the base if the file is created again, as
 // by a checkout. While a member is away, nothing else would drop them.
 const MaxDeleted = 1024
 
 // NoteDeleted notes that the synced version of a path is a tombstone.
-func (k *Keeper) NoteDeleted(path string) {
+func (k *Manager) NoteDeleted(path string) {
 	if k.branched[path] {
 		k.deleted = append(k.deleted, path)
 	}
 }
 
 // forgetDeleted drops the earlier versions of all but the last deleted paths.
-func (k *Keeper) forgetDeleted() {
+func (k *Manager) forgetDeleted() {
 	for ; len(k.deleted) > MaxDeleted; k.deleted = k.deleted[1:] {
 		if path := k.deleted[0]; !k.tree.Get(path).Live() {
 			k.forget(path)
@@ -45,7 +45,7 @@ func (k *Keeper) forgetDeleted() {
 }
 
 // forget drops the earlier versions of a path.
-func (k *Keeper) forget(path string) {
+func (k *Manager) forget(path string) {
 	delete(k.branched, path)
 	if rec := k.catalog.Record(path); rec != nil && rec.Before() != nil {
 		rec.SetBefore(nil)
@@ -55,10 +55,10 @@ func (k *Keeper) forget(path string) {
 }
 
 // Untrack undoes Track, before the record is replaced.
-func (k *Keeper) Untrack(path string) { delete(k.branched, path) }
+func (k *Manager) Untrack(path string) { delete(k.branched, path) }
 
 // Moved notes that a record has moved to another path.
-func (k *Keeper) Moved(from, to string) {
+func (k *Manager) Moved(from, to string) {
 	if k.branched[from] {
 		delete(k.branched, from)
 		k.branched[to] = true
@@ -67,7 +67,7 @@ func (k *Keeper) Moved(from, to string) {
 
 // NoteReplaced remembers the synced version old, which the local change now is about to replace. It skips a version
 // that no peer ever had: that is no peer's base, and would only displace one that is.
-func (k *Keeper) NoteReplaced(path string, old, now *merkle.Entry) {
+func (k *Manager) NoteReplaced(path string, old, now *merkle.Entry) {
 	if !k.host.HasMembers() || !old.Live() || old.Kind != merkle.File {
 		return
 	}
@@ -81,7 +81,7 @@ func (k *Keeper) NoteReplaced(path string, old, now *merkle.Entry) {
 }
 
 // NoteBase remembers a base for later merges of a path. It does nothing for nil.
-func (k *Keeper) NoteBase(path string, base *merkle.Entry) {
+func (k *Manager) NoteBase(path string, base *merkle.Entry) {
 	if base == nil {
 		return
 	}
@@ -95,7 +95,7 @@ func (k *Keeper) NoteBase(path string, base *merkle.Entry) {
 }
 
 // DropSeen forgets the earlier versions of entries that all members have seen.
-func (k *Keeper) DropSeen(horizon merkle.Vector) {
+func (k *Manager) DropSeen(horizon merkle.Vector) {
 	for path := range k.branched {
 		rec, e := k.catalog.Record(path), k.tree.Get(path)
 		if rec != nil && e != nil && !horizon.Covers(e.Version.Vector) {
@@ -110,13 +110,13 @@ func (k *Keeper) DropSeen(horizon merkle.Vector) {
 }
 
 // Common returns the common base of the local change at path and theirs, or nil if none is known.
-func (k *Keeper) Common(path string, theirs *merkle.Entry) *merkle.Entry {
+func (k *Manager) Common(path string, theirs *merkle.Entry) *merkle.Entry {
 	before := k.catalog.EnsureRecord(path).Before()
 	return reconcile.Base(append(before[:len(before):len(before)], k.tree.Get(path)), theirs)
 }
 
 // NoteConflict remembers the common base of a conflict copy and the file at path, if it is known.
-func (k *Keeper) NoteConflict(copyPath, path string, loser *merkle.Entry) {
+func (k *Manager) NoteConflict(copyPath, path string, loser *merkle.Entry) {
 	rec, mine := k.catalog.Record(copyPath), k.tree.Get(path)
 	if rec == nil || rec.Before() != nil || !mine.Live() {
 		return

@@ -17,9 +17,9 @@ const (
 	// answerTime is the wait for a connected author. That answers as soon as it has a result or gives up, but may first
 	// wait for a majority, for the lock and for the other text.
 	answerTime = 45 * time.Second
-	// patience is the wait for an author whose session was lost. When a network is back, some peers are heard up to 4
+	// maxWait is the wait for an author whose session was lost. When a network is back, some peers are heard up to 4
 	// seconds before others.
-	patience = 5 * time.Second
+	maxWait = 5 * time.Second
 	// grace is the wait for an author that answers no queries, and for one that this node has no direct session with.
 	// If such a node can merge, it does so at once.
 	grace = 400 * time.Millisecond
@@ -98,9 +98,9 @@ func (s *Sessions) unasked(a *author) bool {
 }
 
 // State returns how far q has come.
-func (s *Sessions) State(q *Question, now time.Time) (state reconcile.Inquiry) {
+func (s *Sessions) State(q *Question, now time.Time) (state reconcile.MergeQueryState) {
 	if q == nil {
-		return reconcile.Inquiry{Due: true}
+		return reconcile.MergeQueryState{Due: true}
 	}
 	for _, a := range q.authors {
 		if a.answered {
@@ -110,7 +110,7 @@ func (s *Sessions) State(q *Question, now time.Time) (state reconcile.Inquiry) {
 		switch peer := s.byNode[a.node]; {
 		case peer == nil:
 		case peer.ended:
-			limit = patience
+			limit = maxWait
 		case peer.send != nil:
 			limit = answerTime
 		}

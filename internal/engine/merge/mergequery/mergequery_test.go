@@ -23,15 +23,15 @@ func TestWaitForAnAuthor(t *testing.T) {
 	for _, step := range []struct {
 		name string
 		do   func()
-		want reconcile.Inquiry
+		want reconcile.MergeQueryState
 	}{
-		{"it was never connected", func() {}, reconcile.Inquiry{Wait: grace}},
-		{"it answers no queries", func() { s.Joined(other, nil) }, reconcile.Inquiry{Wait: grace}},
-		{"it can be asked", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: answerTime}},
-		{"it was asked", func() { s.Ask(q) }, reconcile.Inquiry{Wait: answerTime}},
-		{"its session was lost", func() { s.Parted(other) }, reconcile.Inquiry{Wait: patience}},
-		{"it is back", func() { s.Joined(other, send) }, reconcile.Inquiry{Due: true, Wait: answerTime}},
-		{"it has answered", func() { s.Ask(q); q.Answered(other, sent[1]) }, reconcile.Inquiry{}},
+		{"it was never connected", func() {}, reconcile.MergeQueryState{Wait: grace}},
+		{"it answers no queries", func() { s.Joined(other, nil) }, reconcile.MergeQueryState{Wait: grace}},
+		{"it can be asked", func() { s.Joined(other, send) }, reconcile.MergeQueryState{Due: true, Wait: answerTime}},
+		{"it was asked", func() { s.Ask(q) }, reconcile.MergeQueryState{Wait: answerTime}},
+		{"its session was lost", func() { s.Parted(other) }, reconcile.MergeQueryState{Wait: maxWait}},
+		{"it is back", func() { s.Joined(other, send) }, reconcile.MergeQueryState{Due: true, Wait: answerTime}},
+		{"it has answered", func() { s.Ask(q); q.Answered(other, sent[1]) }, reconcile.MergeQueryState{}},
 	} {
 		step.do()
 		if got := s.State(q, now); got != step.want {

@@ -26,8 +26,8 @@ const (
 	Overtaken              // and another node has changed one of the paths since
 )
 
-// A Hold is a use of the lock.
-type Hold interface{ Valid() bool }
+// A PathLock is a use of the lock.
+type PathLock interface{ Valid() bool }
 
 // A Section is the changes under the lock of one file. Its fields are guarded by the mutex of the table.
 type Section struct {
@@ -35,7 +35,7 @@ type Section struct {
 
 	token merkle.Token // of the last hold
 	state State
-	holds map[Hold]bool
+	holds map[PathLock]bool
 	paths map[string]time.Time // when each was last changed; Lock is among them
 }
 
@@ -79,7 +79,7 @@ func (t *Table) Close() error {
 func (t *Table) section(lock string) *Section {
 	s := t.sections[lock]
 	if s == nil {
-		s = &Section{Lock: lock, state: Held, holds: make(map[Hold]bool), paths: make(map[string]time.Time)}
+		s = &Section{Lock: lock, state: Held, holds: make(map[PathLock]bool), paths: make(map[string]time.Time)}
 		t.sections[lock] = s
 		t.list(s, lock, time.Time{})
 		t.any.Store(true)
@@ -123,7 +123,7 @@ func (s *Section) check() State {
 
 // Add notes that paths are about to be changed under a hold of the lock of a file. When it returns, that survives a
 // kill of the daemon. It returns nil if the lock is lost.
-func (t *Table) Add(h Hold, lock string, token merkle.Token, paths []string, now time.Time) (*Section, error) {
+func (t *Table) Add(h PathLock, lock string, token merkle.Token, paths []string, now time.Time) (*Section, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.section(lock)
@@ -131,10 +131,10 @@ func (t *Table) Add(h Hold, lock string, token merkle.Token, paths []string, now
 		return nil, nil
 	}
 	s.token = token
-	lines := []line{{kind: tokenLine, lock: lock, token: token}}
+	lines := []logRecord{{kind: tokenLine, lock: lock, token: token}}
 	for _, path := range paths {
 		t.list(s, path, now)
-		lines = append(lines, line{kind: pathLine, lock: lock, path: path})
+		lines = append(lines, logRecord{kind: pathLine, lock: lock, path: path})
 	}
 	return s, t.log.append(lines, now)
 }
@@ -145,14 +145,14 @@ func (t *Table) Withhold(lock string, token merkle.Token, now time.Time) (*Secti
 	defer t.mu.Unlock()
 	s := t.section(lock)
 	s.state, s.token = max(s.state, Lost), token
-	return s, t.log.append([]line{{kind: tokenLine, lock: lock, token: token}}, now)
+	return s, t.log.append([]logRecord{{kind: tokenLine, lock: lock, token: token}}, now)
 }
 
 // Revive continues a section that is not overtaken under h, which has regained the lock.
-func (t *Table) Revive(s *Section, h Hold) {
+func (t *Table) Revive(s *Section, h PathLock) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(s.holds, func(other Hold, _ bool) bool { return !other.Valid() })
+	maps.DeleteFunc(s.holds, func(other PathLock, _ bool) bool { return !other.Valid() })
 	s.state, s.holds[h] = Held, true
 }
 
@@ -222,7 +222,7 @@ func (t *Table) Unresolved() (list []Snapshot) {
 }
 
 // Release ends a hold. With the last one a section ends, unless its lock was lost.
-func (t *Table) Release(s *Section, h Hold) {
+func (t *Table) Release(s *Section, h PathLock) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.check()
@@ -235,7 +235,7 @@ func (t *Table) Release(s *Section, h Hold) {
 func (t *Table) Overtake(s *Section, now time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err := t.log.append([]line{{kind: overtakenLine, lock: s.Lock}}, now); err != nil {
+	if err := t.log.append([]logRecord{{kind: overtakenLine, lock: s.Lock}}, now); err != nil {
 		return err
 	}
 	if err := t.log.sync(); err != nil {
@@ -294,14 +294,14 @@ func (t *Table) Tidy(now time.Time, delivered func(path string) bool) (more bool
 }
 
 // lines returns the lines that the file must have.
-func (t *Table) lines() (lines []line) {
+func (t *Table) lines() (lines []logRecord) {
 	for _, s := range t.sections {
-		lines = append(lines, line{kind: tokenLine, lock: s.Lock, token: s.token})
+		lines = append(lines, logRecord{kind: tokenLine, lock: s.Lock, token: s.token})
 		for path := range s.paths {
-			lines = append(lines, line{kind: pathLine, lock: s.Lock, path: path})
+			lines = append(lines, logRecord{kind: pathLine, lock: s.Lock, path: path})
 		}
 		if s.state == Overtaken {
-			lines = append(lines, line{kind: overtakenLine, lock: s.Lock})
+			lines = append(lines, logRecord{kind: overtakenLine, lock: s.Lock})
 		}
 	}
 	return lines

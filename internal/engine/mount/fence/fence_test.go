@@ -92,8 +92,8 @@ func TestTidyForgetsOnlyWhatIsDelivered(t *testing.T) {
 func FuzzLines(f *testing.F) {
 	f.Add("a \"b\"\nc", "path \"db\" \"cut sho")
 	f.Fuzz(func(t *testing.T, path, rest string) {
-		want := line{kind: pathLine, lock: "db", path: path, token: token}
-		if got := decode(string(encode([]line{want})) + rest); len(got) == 0 || got[0] != want {
+		want := logRecord{kind: pathLine, lock: "db", path: path, token: token}
+		if got := decode(string(encode([]logRecord{want})) + rest); len(got) == 0 || got[0] != want {
 			t.Errorf("got %v, want %v first", got, want)
 		}
 	})

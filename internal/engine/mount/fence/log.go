@@ -22,15 +22,15 @@ const (
 	overtakenLine = "overtaken"
 )
 
-// A line says one thing about the section of a lock.
-type line struct {
+// A logRecord says one thing about the section of a lock.
+type logRecord struct {
 	kind, lock, path string
 	token            merkle.Token
 }
 
 const lineFormat = "%s %q %q %d %d\n"
 
-func encode(lines []line) (text []byte) {
+func encode(lines []logRecord) (text []byte) {
 	for _, l := range lines {
 		text = fmt.Appendf(text, lineFormat, l.kind, l.lock, l.path, l.token.Generation, l.token.Index)
 	}
@@ -38,9 +38,9 @@ func encode(lines []line) (text []byte) {
 }
 
 // decode skips what it cannot read: a line that was being written.
-func decode(text string) (lines []line) {
+func decode(text string) (lines []logRecord) {
 	for text := range strings.Lines(text) {
-		var l line
+		var l logRecord
 		_, err := fmt.Sscanf(text, lineFormat, &l.kind, &l.lock, &l.path, &l.token.Generation, &l.token.Index)
 		if err == nil && strings.HasSuffix(text, "\n") {
 			lines = append(lines, l)
@@ -52,15 +52,15 @@ func decode(text string) (lines []line) {
 // A log is the file of a table. It may say more than the table, and never less.
 type log struct {
 	name     string
-	file     *os.File           // nil: not open
-	has      map[line]time.Time // when each line was last needed
+	file     *os.File                // nil: not open
+	has      map[logRecord]time.Time // when each line was last needed
 	unsynced bool
 	unnamed  bool // the name of the file may not be on the disk
 	tidied   time.Time
 }
 
-func (g *log) read() ([]line, error) {
-	g.has = make(map[line]time.Time)
+func (g *log) read() ([]logRecord, error) {
+	g.has = make(map[logRecord]time.Time)
 	text, err := os.ReadFile(g.name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -80,8 +80,8 @@ func (g *log) close() {
 }
 
 // append adds the lines that the file lacks.
-func (g *log) append(lines []line, now time.Time) (err error) {
-	lines = slices.DeleteFunc(lines, func(l line) bool {
+func (g *log) append(lines []logRecord, now time.Time) (err error) {
+	lines = slices.DeleteFunc(lines, func(l logRecord) bool {
 		_, has := g.has[l]
 		if has {
 			g.has[l] = now
@@ -128,14 +128,14 @@ func (g *log) isDue(now time.Time) bool { return len(g.has) > 0 && now.Sub(g.tid
 const manyTokens = 10000
 
 // tidy drops the lines that are neither needed now, nor were a moment ago.
-func (g *log) tidy(needed []line, now time.Time) error {
+func (g *log) tidy(needed []logRecord, now time.Time) error {
 	g.tidied = now
 	for _, l := range needed {
 		if _, has := g.has[l]; has {
 			g.has[l] = now
 		}
 	}
-	var kept []line
+	var kept []logRecord
 	tokens := 0
 	for l, used := range g.has {
 		if now.Sub(used) < keepTime {
@@ -147,12 +147,12 @@ func (g *log) tidy(needed []line, now time.Time) error {
 	if len(kept) > 0 && len(kept)+tokens == len(g.has) && tokens < manyTokens {
 		return nil
 	}
-	slices.SortFunc(kept, func(a, b line) int { return a.token.Compare(b.token) }) // the last token counts
+	slices.SortFunc(kept, func(a, b logRecord) int { return a.token.Compare(b.token) }) // the last token counts
 	return g.compact(kept)
 }
 
 // compact replaces the file by one with these lines.
-func (g *log) compact(lines []line) (err error) {
+func (g *log) compact(lines []logRecord) (err error) {
 	if len(g.has) == 0 {
 		return nil
 	}

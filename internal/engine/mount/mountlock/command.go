@@ -18,10 +18,10 @@ import (
 // lock, or wait for it, so does the change of a command.
 
 const (
-	// programPatience is how long a command waits for a program's lock, which may be that of one transaction.
-	programPatience = time.Second
-	// commandPatience is how long it waits for any answer.
-	commandPatience = 6 * time.Second
+	// programTimeout is how long a command waits for a program's lock, which may be that of one transaction.
+	programTimeout = time.Second
+	// commandTimeout is how long it waits for any answer.
+	commandTimeout = 6 * time.Second
 	// maxCommandPaths is how many locks a command keeps. More would keep a wide delegation from the other nodes while
 	// it runs, so they are only checked.
 	maxCommandPaths = 256
@@ -34,13 +34,13 @@ func (m *Manager) LockForCommand(ctx context.Context, paths []string, below bool
 	if len(scopes) == 0 || m.Locks == nil {
 		return func() {}, nil
 	}
-	within, cancel := context.WithTimeout(ctx, commandPatience)
+	within, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	var h *Hold
+	var h *PathLock
 	if len(scopes) > maxCommandPaths || len(locking.SplitScopes(scopes)) > 1 {
 		err = m.checkUnlocked(within, scopes)
 	} else {
-		h, err = m.Hold(within, scopes, Options{command: true})
+		h, err = m.Acquire(within, scopes, Options{command: true})
 	}
 	switch {
 	case errors.Is(err, control.ErrHeldElsewhere):
@@ -83,7 +83,7 @@ func scopesOf(paths []string, below bool) (scopes []locking.Scope) {
 // checkUnlocked fails if another node has a firm claim on one of scopes.
 func (m *Manager) checkUnlocked(ctx context.Context, scopes []locking.Scope) error {
 	var state reconcile.Locks
-	err := m.Loop.Do(ctx, func() { state = m.Permits.State(time.Now()) })
+	err := m.Loop.Do(ctx, func() { state = m.PublishLocks.State(time.Now()) })
 	if err != nil || state == reconcile.NoLocks || state == reconcile.LocksCutOff {
 		return err
 	}
@@ -105,7 +105,7 @@ func judgeCommand(scopes []locking.Scope, b *locking.Claim, absent bool, waited 
 	case absent:
 		return errUnlocked
 	case b == nil:
-	case b.Held && b.Explicit(), (b.Firm() || b.Explicit()) && waited >= programPatience:
+	case b.Held && b.Explicit(), (b.Firm() || b.Explicit()) && waited >= programTimeout:
 		return refusalBy(b, scopes)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/mount/fence"
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/reconcile"
@@ -40,8 +40,8 @@ type Arrivals interface {
 	Announced(covers func(string) bool) func() bool
 }
 
-// A Hold is the right to change some paths, with the newest version of them in the folder.
-type Hold struct {
+// A PathLock is the right to change some paths, with the newest version of them in the folder.
+type PathLock struct {
 	m       *Manager
 	o       Options
 	path    string // of the first scope that was asked for
@@ -61,20 +61,20 @@ type Hold struct {
 
 	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
 
-	dropped  atomic.Bool                   // it has ended, though a program may still rely on it
-	section  atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
-	delivery deliveryWait                  // for the changes in section
-	lapse    lapse
+	dropped       atomic.Bool                   // it has ended, though a program may still rely on it
+	section       atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
+	delivery      deliveryWait                  // for the changes in section
+	reacquisition reacquireState
 }
 
 // Options are the options of a request for a Hold.
 type Options struct {
-	Sure   bool          // for a program's lock, which needs a majority unless this node is alone
-	Shared bool          // with Sure: without a majority it is granted on this node alone
-	Linked bool          // the other hard links of the file are held, too
-	Dir    bool          // the paths are directories
-	Wait   time.Duration // how long to wait while another node uses the lock; 0: until the context ends
-	Owner  fmt.Stringer  // with Shared: the program, which may join the shared lock of another node; nil: it does not
+	Guaranteed bool          // for a program's lock, which needs a majority unless this node is alone
+	Shared     bool          // with Guaranteed: without a majority it is granted on this node alone
+	Linked     bool          // the other hard links of the file are held, too
+	Dir        bool          // the paths are directories
+	Wait       time.Duration // how long to wait while another node uses the lock; 0: until the context ends
+	Owner      fmt.Stringer  // with Shared: the program, which may join the shared lock of another node; nil: it does not
 
 	Entry   bool          // the newest versions have to be in the tree, and need not be downloaded
 	Removes bool          // with Entry: the paths are deleted, so it is enough that the newest versions are announced
@@ -90,8 +90,8 @@ const (
 	publishMost = 5 * time.Second       // how long the end of a hold waits for changes that are read, and not published
 )
 
-// holdOn returns the hold under which a path is changed; nil: there is none.
-func (m *Manager) holdOn(path string) *Hold {
+// lockAt returns the hold under which a path is changed; nil: there is none.
+func (m *Manager) lockAt(path string) *PathLock {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if of := m.byPath[path]; len(of) > 0 {
@@ -105,12 +105,13 @@ func (m *Manager) holdOn(path string) *Hold {
 	return nil
 }
 
-func (h *Hold) ready() bool { return h.barrier.Passed() }
+func (h *PathLock) ready() bool { return h.barrier.Passed() }
 
-// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If locks
-// are unavailable, or the lock holder has gone away, it returns a Hold without a lock where o and ReadOnly allow that.
-func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (*Hold, error) {
-	h := &Hold{m: m, o: o, path: scopes[0].Path, scopes: scopes}
+// Acquire returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If
+// locks are unavailable, or the lock holder has gone away, it returns a Hold without a lock where o and ReadOnly allow
+// that.
+func (m *Manager) Acquire(ctx context.Context, scopes []locking.Scope, o Options) (*PathLock, error) {
+	h := &PathLock{m: m, o: o, path: scopes[0].Path, scopes: scopes}
 	if !o.resolves && (h.dropIgnored() || !o.Linked && h.useNow()) {
 		return h, nil
 	}
@@ -122,12 +123,12 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 			if renamed = first && h.mayBeRenamed(); renamed {
 				return
 			}
-			if first && !o.Sure && !o.resolves && !o.command {
+			if first && !o.Guaranteed && !o.resolves && !o.command {
 				if announced = m.Host.Announced(h.covers); announced != nil {
 					return
 				}
 			}
-			state = m.Permits.State(time.Now())
+			state = m.PublishLocks.State(time.Now())
 			h.alone = m.Locks == nil || !m.Host.SharesLocks()
 			h.addOtherNames()
 			if state == reconcile.LocksGranted {
@@ -135,7 +136,7 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 			} else {
 				had = h.useCheckOut()
 			}
-			here = had && h.here()
+			here = had && h.isCurrent()
 			m.allowFastHolds(here)
 		})
 		if err == nil && renamed {
@@ -158,11 +159,11 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 		case here:
 			return h, nil
 		case had:
-			return h, h.arrived(ctx)
-		case cutOff && !o.Shared, state == reconcile.NoLocks && !h.alone && o.Sure && !o.Shared:
+			return h, h.awaitCurrent(ctx)
+		case cutOff && !o.Shared, state == reconcile.NoLocks && !h.alone && o.Guaranteed && !o.Shared:
 			return nil, ErrCutOff
 		case cutOff, state == reconcile.NoLocks:
-			return h, h.arrived(ctx)
+			return h, h.awaitCurrent(ctx)
 		}
 		if state == reconcile.LocksSoon {
 			timers.ResetIdle(ctx)
@@ -175,12 +176,12 @@ func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (
 
 // mayBeRenamed reports whether a program locks a file with an unknown name. The file may just have been renamed in the
 // plain folder, and another node may have locked it under its old name.
-func (h *Hold) mayBeRenamed() bool {
-	return h.o.Sure && !h.o.resolves && h.m.Catalog.CurrentDisk(h.path).Kind == 0
+func (h *PathLock) mayBeRenamed() bool {
+	return h.o.Guaranteed && !h.o.resolves && h.m.Catalog.CurrentDisk(h.path).Kind == 0
 }
 
 // awaitRename waits for the watcher to report such a rename.
-func (h *Hold) awaitRename(ctx context.Context) {
+func (h *PathLock) awaitRename(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_ = h.m.Events.Flush(ctx) // without all events, the lock covers the names that are known
@@ -188,9 +189,9 @@ func (h *Hold) awaitRename(ctx context.Context) {
 
 // addOtherNames extends the hold of a file to the names that other nodes may know it by: its hard links, and its name
 // before an unpublished rename.
-func (h *Hold) addOtherNames() {
+func (h *PathLock) addOtherNames() {
 	m := h.m
-	if !h.o.Linked && !h.o.Sure || h.scopes[0].Kind != locking.OnePath {
+	if !h.o.Linked && !h.o.Guaranteed || h.scopes[0].Kind != locking.OnePath {
 		return
 	}
 	scopes := slices.Clone(h.scopes)
@@ -198,22 +199,22 @@ func (h *Hold) addOtherNames() {
 		scopes = append(scopes, onePath(name))
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
-	if scopes = slices.Compact(scopes); !permits.TooMany(scopes) {
+	if scopes = slices.Compact(scopes); !publishlock.TooMany(scopes) {
 		h.scopes = scopes
 	}
 }
 
 // covers reports whether the hold waits for the versions of a path: those at and below its own. A program's lock also
 // waits for the names that begin with its file's, since a journal belongs to the file that it is named after.
-func (h *Hold) covers(path string) bool {
+func (h *PathLock) covers(path string) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
 		rest, ok := strings.CutPrefix(path, s.Path)
-		return ok && (h.o.Sure || rest == "" || rest[0] == '/' && !h.o.Shallow)
+		return ok && (h.o.Guaranteed || rest == "" || rest[0] == '/' && !h.o.Shallow)
 	})
 }
 
 // needs is covers without the files of which the hold has all that it needs.
-func (h *Hold) needs(path string) bool {
+func (h *PathLock) needs(path string) bool {
 	if !h.covers(path) || h.o.Entry && h.m.Host.LacksOnlyContent(path) {
 		return false
 	}
@@ -222,29 +223,29 @@ func (h *Hold) needs(path string) bool {
 
 // skipsRelays reports whether the peers may answer the hold's barrier before their own downloads of its path have
 // ended. This node has been notified of the version, and needs no content.
-func (h *Hold) skipsRelays() bool {
+func (h *PathLock) skipsRelays() bool {
 	return h.o.Entry && (h.m.Host.Expects(h.covers) || h.m.Host.LacksOnlyContent(h.path))
 }
 
-// here reports whether the newest version is in the folder.
-func (h *Hold) here() bool {
+// isCurrent reports whether the newest version is in the folder.
+func (h *PathLock) isCurrent() bool {
 	if h.o.resolves || h.o.command {
 		return h.o.command || h.ready()
 	}
 	if h.o.Entry && h.ready() {
 		h.m.Host.Adopt(h.covers)
 	}
-	h.m.Host.Hurry(h.needs)
+	h.m.Host.Prioritize(h.needs)
 	// If the last holder has gone without releasing the lock, nothing says which files it has changed. So a program's
 	// lock then waits some seconds for all.
-	all := h.o.Sure && h.barrier.FencedWithin(2*barriers.AnswerTime)
+	all := h.o.Guaranteed && h.barrier.FencedWithin(2*barriers.AnswerTime)
 	return h.ready() && !h.m.blocks(h) && !h.m.Host.Expects(h.needs) &&
-		(h.grant == nil || !h.m.Host.AwaitsVersion(h.needs, h.o.Sure, all))
+		(h.grant == nil || !h.m.Host.AwaitsVersion(h.needs, h.o.Guaranteed, all))
 }
 
-// arrived returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
-func (h *Hold) arrived(ctx context.Context) error {
-	err := h.awaitArrival(ctx, h.here, func() bool {
+// awaitCurrent returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
+func (h *PathLock) awaitCurrent(ctx context.Context) error {
+	err := h.awaitArrival(ctx, h.isCurrent, func() bool {
 		return h.m.Host.AwaitsVersion(h.needs, false, false) || h.m.Host.Expects(h.needs)
 	})
 	if err != nil {
@@ -254,7 +255,7 @@ func (h *Hold) arrived(ctx context.Context) error {
 }
 
 // awaitArrival returns when done holds. It waits as long as something is underWay, or for Options.Brief.
-func (h *Hold) awaitArrival(ctx context.Context, done, underWay func() bool) error {
+func (h *PathLock) awaitArrival(ctx context.Context, done, underWay func() bool) error {
 	var w deliveryWait
 	begun, late := time.Now(), false
 	err := h.m.Loop.Await(ctx, func() bool {
@@ -278,36 +279,37 @@ func (h *Hold) awaitArrival(ctx context.Context, done, underWay func() bool) err
 }
 
 // Valid reports whether the lock is still held.
-func (h *Hold) Valid() bool {
+func (h *PathLock) Valid() bool {
 	s := h.section.Load()
-	return h.hasLock() && h.lapse.since.Load() == nil && (s == nil || h.m.fences.State(s) == fence.Held)
+	return h.hasLock() && h.reacquisition.since.Load() == nil && (s == nil || h.m.fences.State(s) == fence.Held)
 }
 
-func (h *Hold) hasLock() bool {
+func (h *PathLock) hasLock() bool {
 	return h.grant == nil || !h.dropped.Load() && (h.hasClaims() || h.isCheckedOut())
 }
 
 // hasClaims reports whether the claims under which h was granted are valid.
-func (h *Hold) hasClaims() bool {
+func (h *PathLock) hasClaims() bool {
 	return !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
 }
 
 // check reports whether one of the hold's locks is still held, and covers s.
-func (h *Hold) check(s locking.Scope) bool {
+func (h *PathLock) check(s locking.Scope) bool {
 	holds := func(t locking.Token) bool { return h.m.Locks.Check(s, t) }
 	return holds(h.token()) || slices.ContainsFunc(h.tokens, holds)
 }
 
-// Sure reports whether no other node can have the lock.
-func (h *Hold) Sure() bool { return h.grant != nil || h.alone }
+// Guaranteed reports whether no other node can have the lock.
+func (h *PathLock) Guaranteed() bool { return h.grant != nil || h.alone }
 
 // errUnlocked ends the wait of a hold that continues without its lock.
 var errUnlocked = errors.New("the lock is not needed")
 
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
-// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has Options.Sure.
-func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
-	if !h.o.Sure && !h.m.ReadOnly && h.m.Permits.LeaderAbsent() {
+// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has
+// Options.Guaranteed.
+func (h *PathLock) ask(ctx context.Context, begun time.Time) (had bool, err error) {
+	if !h.o.Guaranteed && !h.m.ReadOnly && h.m.PublishLocks.LeaderAbsent() {
 		return true, nil
 	}
 	borrowed, others := h.borrowAll()
@@ -315,7 +317,7 @@ func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 		err = h.await(ctx, others, begun)
 	}
 	if h.grant == nil {
-		h.m.Permits.EndUses(borrowed)
+		h.m.PublishLocks.EndUses(borrowed)
 	}
 	switch {
 	case err == errUnlocked:
@@ -326,26 +328,26 @@ func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 	return h.grant != nil, err // without a grant the caller asks again: there may be a new leader
 }
 
-// queuedPatience is how long a rename waits behind another node's request, by when a delegation would be recalled.
-const queuedPatience = 300 * time.Millisecond
+// queuedTimeout is how long a rename waits behind another node's request, by when a delegation would be recalled.
+const queuedTimeout = 300 * time.Millisecond
 
 // judgeWait returns an error if a hold that waits behind b continues without its lock, or has waited long enough. The
 // time counts only while another node is known to use the lock: detecting an absent node takes longer.
-func (h *Hold) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
+func (h *PathLock) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
 	m, now := h.m, time.Now()
 	if h.o.command {
 		return judgeCommand(h.scopes, b, absent, now.Sub(begun))
 	}
-	if absent && !h.o.Sure {
+	if absent && !h.o.Guaranteed {
 		return errUnlocked
 	}
-	if renames := len(h.scopes) > 1 && !h.o.Sure && !h.o.Linked; renames && now.Sub(begun) >= queuedPatience && permits.WaitsForOwn(m.Locks, b) {
+	if renames := len(h.scopes) > 1 && !h.o.Guaranteed && !h.o.Linked; renames && now.Sub(begun) >= queuedTimeout && publishlock.WaitsForOwn(m.Locks, b) {
 		return errUnlocked // it is then published as a rename in the plain folder is
 	}
-	busy := !h.o.Sure && m.ReadOnly
+	busy := !h.o.Guaranteed && m.ReadOnly
 	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {
 		holder := m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
-		busy = h.o.Sure || answers(holder) || b.Explicit() || b.Firm() && holder == nil && !absent || m.ReadOnly
+		busy = h.o.Guaranteed || answers(holder) || b.Explicit() || b.Firm() && holder == nil && !absent || m.ReadOnly
 	}
 	if !busy || h.o.Wait == 0 || now.Sub(begun) < h.o.Wait || now.Sub(h.advanced) < h.o.Wait {
 		return nil

@@ -11,7 +11,7 @@ import (
 // synced database does: SQLite locks that in order to write the log.
 
 // dropIgnored takes the ignored paths out of h, and reports whether none is left. Then h needs no lock.
-func (h *Hold) dropIgnored() bool {
+func (h *PathLock) dropIgnored() bool {
 	ignored := func(s locking.Scope) bool {
 		rules := h.m.Folder.Rules
 		return rules.Ignored(s.Path, h.o.Dir) && (!h.m.isSharedMemory(s.Path) || rules.Ignored(appfiles.Named(s.Path).Root, false))

@@ -17,18 +17,18 @@ import (
 
 // awaitsLeader reports whether the leader's answer is late, and the lease still valid. No time-out counts meanwhile.
 func (m *Manager) awaitsLeader() bool {
-	return m.Locks != nil && m.Locks.Unheard() > barriers.ProbeAfter && m.Locks.Sure()
+	return m.Locks != nil && m.Locks.Unheard() > barriers.ProbeAfter && m.Locks.Guaranteed()
 }
 
 // lacksMajority reports whether the lease has ended, and no new one is to be expected.
 func (m *Manager) lacksMajority() bool {
-	state := m.Permits.State(time.Now())
-	return !m.Locks.Sure() && (state == reconcile.NoLocks || state == reconcile.LocksCutOff)
+	state := m.PublishLocks.State(time.Now())
+	return !m.Locks.Guaranteed() && (state == reconcile.NoLocks || state == reconcile.LocksCutOff)
 }
 
 // OutlastSilence waits while the leader is silent, and reports whether it was, and h is still valid. What has failed
 // for lack of a peer may then be tried again.
-func (h *Hold) OutlastSilence(ctx context.Context) (outlasted bool) {
+func (h *PathLock) OutlastSilence(ctx context.Context) (outlasted bool) {
 	if h.grant == nil {
 		return false
 	}
@@ -39,11 +39,11 @@ func (h *Hold) OutlastSilence(ctx context.Context) (outlasted bool) {
 	return outlasted && ctx.Err() == nil && h.Valid()
 }
 
-// Sync is AwaitReach for paths that were added. Without a peer it succeeds only if no other node can take the lock
+// Sync is AwaitSyncLevel for paths that were added. Without a peer it succeeds only if no other node can take the lock
 // over.
-func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
+func (h *PathLock) Sync(ctx context.Context, paths []string, reach SyncLevel) error {
 	if h.grant == nil {
-		return h.m.awaitReach(ctx, paths, reach, nil)
+		return h.m.awaitSyncLevel(ctx, paths, reach, nil)
 	}
 	if err := h.m.fences.Sync(); err != nil || reach == ReachLocal {
 		return err
@@ -65,16 +65,16 @@ func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
 // isInterrupted reports whether ctx has ended other than by its time-out.
 func isInterrupted(ctx context.Context) bool { return errors.Is(context.Cause(ctx), context.Canceled) }
 
-// deliver is Sync until the lock lapses. Then the error is errUndelivered.
-func (h *Hold) deliver(ctx context.Context, paths []string, reach Reach) error {
+// deliver is Sync until the lock expires. Then the error is errUndelivered.
+func (h *PathLock) deliver(ctx context.Context, paths []string, reach SyncLevel) error {
 	for confirmed := false; ; confirmed = true {
-		var reached, lapsed bool
-		err := h.m.awaitReach(ctx, paths, reach, func(peerHas bool) bool {
-			reached, lapsed = peerHas, !h.Valid()
-			return lapsed
+		var reached, expired bool
+		err := h.m.awaitSyncLevel(ctx, paths, reach, func(peerHas bool) bool {
+			reached, expired = peerHas, !h.Valid()
+			return expired
 		})
 		switch {
-		case lapsed, !h.Valid():
+		case expired, !h.Valid():
 			return errUndelivered
 		case err != nil, reached, confirmed && !h.m.awaitsLeader(), h.isCheckedOut():
 			return err
@@ -88,7 +88,7 @@ func (h *Hold) deliver(ctx context.Context, paths []string, reach Reach) error {
 
 // confirm returns when the lock table has shown that this node is not cut off, or peers store the paths after all. late
 // says that the leader was absent meanwhile.
-func (h *Hold) confirm(ctx context.Context, paths []string) (late bool, err error) {
+func (h *PathLock) confirm(ctx context.Context, paths []string) (late bool, err error) {
 	m := h.m
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -107,7 +107,7 @@ func (h *Hold) confirm(ctx context.Context, paths []string) (late bool, err erro
 	ended := m.Loop.Await(unanswered, func() bool {
 		timers.ResetIdle(ctx)
 		w.probe(m, time.Now())
-		switch late = late || m.Permits.LeaderAbsent(); {
+		switch late = late || m.PublishLocks.LeaderAbsent(); {
 		case isInterrupted(ctx):
 			err = context.Canceled
 		case !h.Valid():

@@ -34,7 +34,7 @@ const askAgainTime = 200 * time.Millisecond
 // A resolution is the state of one lost section.
 type resolution struct {
 	locking bool              // the lock is being asked for
-	hold    *Hold             // nil: it is not held
+	hold    *PathLock         // nil: it is not held
 	asking  bool              // the peers were asked for their versions
 	asked   *barriers.Barrier // the barrier that follows those requests; nil: there is no peer
 	after   time.Time
@@ -58,17 +58,17 @@ func (m *Manager) Defers(path string) bool {
 }
 
 // blocks reports whether a hold has to wait for a resolution.
-func (m *Manager) blocks(h *Hold) bool {
+func (m *Manager) blocks(h *PathLock) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
 		state := m.fences.StateOf(s.Path)
-		return state == fence.Overtaken || state == fence.Lost && h.o.Sure && h.Sure() && h.hasLock()
+		return state == fence.Overtaken || state == fence.Lost && h.o.Guaranteed && h.Guaranteed() && h.hasLock()
 	})
 }
 
-// Tend continues to resolve the lost sections, and removes the finished ones from the table.
-func (m *Manager) Tend(now time.Time) {
+// RecoverLostLocks continues to resolve the lost sections, and removes the finished ones from the table.
+func (m *Manager) RecoverLostLocks(now time.Time) {
 	m.noteContact()
-	m.tendLapses(now)
+	m.reacquireExpired(now)
 	for _, s := range m.fences.Unresolved() {
 		if m.lost[s.Section] == nil {
 			m.lost[s.Section] = new(resolution)
@@ -113,7 +113,7 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 	}
 	switch {
 	case s.State == fence.Lost && m.regains(s.Section):
-	case s.State == fence.Lost && m.hasCheckedOut(onePath(s.Lock)) && !m.Locks.Sure(): // it was lost only by a restart
+	case s.State == fence.Lost && m.hasCheckedOut(onePath(s.Lock)) && !m.Locks.Guaranteed(): // it was lost only by a restart
 		m.resolve(s.Section, s.Paths...)
 	case o.asking && !o.asked.Passed(), now.Before(o.after):
 	case o.asking:
@@ -167,7 +167,7 @@ func (m *Manager) isYielding(s fence.Snapshot) bool {
 func (m *Manager) lock(s fence.Snapshot, o *resolution) {
 	o.locking = true
 	m.Loop.Go(func() {
-		h, err := m.Hold(m.Loop.Context(), []locking.Scope{onePath(s.Lock)}, Options{Sure: true, Wait: time.Second, resolves: true})
+		h, err := m.Acquire(m.Loop.Context(), []locking.Scope{onePath(s.Lock)}, Options{Guaranteed: true, Wait: time.Second, resolves: true})
 		m.Loop.Post(func() {
 			switch o.locking = false; {
 			case err != nil:
@@ -280,12 +280,12 @@ func (m *Manager) isRecorded(path string, now index.Disk) bool {
 var errUndelivered = errors.New("the lock was lost before a peer had the changes")
 
 // Add notes that a program which has locked the file of h is about to change paths.
-func (h *Hold) Add(paths []string) error {
+func (h *PathLock) Add(paths []string) error {
 	if h.grant == nil || h.isAwayWithCheckOut() {
 		return nil
 	}
 	paths = h.m.synced(paths)
-	h.lapse.noteWritten(paths)
+	h.reacquisition.noteWritten(paths)
 	s, err := h.m.fences.Add(validity{h}, h.path, merkle.Token(h.token()), paths, time.Now())
 	if s == nil {
 		return errUndelivered
@@ -294,8 +294,8 @@ func (h *Hold) Add(paths []string) error {
 	return err
 }
 
-// Withhold is Add for the locked file itself, while the lock has lapsed.
-func (h *Hold) Withhold() error {
+// Withhold is Add for the locked file itself, while the lock has expired.
+func (h *PathLock) Withhold() error {
 	if h.m.isSharedMemory(h.path) { // it is never sent
 		return nil
 	}
@@ -305,7 +305,7 @@ func (h *Hold) Withhold() error {
 }
 
 // validity is a Hold as its section sees it.
-type validity struct{ h *Hold }
+type validity struct{ h *PathLock }
 
 func (v validity) Valid() bool { return v.h.hasLock() }
 
@@ -313,7 +313,7 @@ func (v validity) Valid() bool { return v.h.hasLock() }
 const deliverMost = 10 * time.Second
 
 // mayEnd reports whether the peers have the changes of a released hold, or waiting for that is useless.
-func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
+func (m *Manager) mayEnd(h *PathLock, now time.Time) bool {
 	section := h.section.Load()
 	if section == nil || h.isAwayWithCheckOut() {
 		return true
@@ -332,7 +332,7 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 	}
 	waited := now.Sub(h.delivery.progressed)
 	mayStore := func(path string) bool {
-		_, may := m.Copies.Stored(m.need(path, time.Time{}))
+		_, may := m.Replication.Stored(m.need(path, time.Time{}))
 		return may
 	}
 	useless := waited > deliverMost || waited > session.SilentTime && !slices.ContainsFunc(lacking, mayStore)
@@ -341,11 +341,11 @@ func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
 // for the paths that its hold covers. A peer with -lazy has to know of the version, and fetches it when it is read.
-func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
+func (m *Manager) isDelivered(h *PathLock, path string, now time.Time) bool {
 	if m.Host.Work(path).unsent() {
 		return false
 	}
-	peers := m.Copies.Present(now)
-	_, all := m.Copies.Among(peers, path)
+	peers := m.Replication.Present(now)
+	_, all := m.Replication.Among(peers, path)
 	return all && len(peers) > 0 || !h.Shared() && h.covers(path) && m.isStored(path)
 }

@@ -6,11 +6,11 @@
 //
 // A Hold uses a delegation that this node already has (use.go), or asks the lock table (hold.go). It ends when the
 // changes made under it are published (release.go). A program's own lock, from flock or fcntl, also waits until peers
-// have the changes (reach.go). If such a lock is lost, its changes are withheld until it is known whether another node
+// have the changes (fsync.go). If such a lock is lost, its changes are withheld until it is known whether another node
 // has changed the same files (lost.go). One that lasts is shown to all nodes, and may be shared with them (program.go).
-// One that has expired returns to its program if no other node has used it meanwhile (lapse.go).
+// One that has expired returns to its program if no other node has used it meanwhile (reacquire.go).
 //
-// How long a program waits in a silence is in lease.go, and which locks it gets without a majority in away.go. A
+// How long a program waits in a silence is in lease.go, and which locks it gets without a majority in offline.go. A
 // command that changes files, such as a restore, takes a Hold too (command.go).
 package mountlock
 
@@ -24,10 +24,10 @@ import (
 	"time"
 
 	"resonate/internal/engine/disk/events"
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/mount/fence"
 	"resonate/internal/engine/peers/barriers"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
@@ -49,8 +49,8 @@ type Host interface {
 	CheckOut(s locking.Scope) (_ locking.Token, ok bool)
 	// CountIncoming returns how many paths have a peer's version waiting.
 	CountIncoming() int
-	// Hurry fetches the incoming versions of the covered paths first.
-	Hurry(covers func(string) bool)
+	// Prioritize fetches the incoming versions of the covered paths first.
+	Prioritize(covers func(string) bool)
 	// SkipWait has new paths sent without waiting for a rule file, because a program waits for them.
 	SkipWait(paths ...string)
 	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
@@ -105,20 +105,20 @@ func (w Work) progresses() bool { return w.Reading && !w.Resting }
 
 // Config has the dependencies of a Manager.
 type Config struct {
-	Self     merkle.NodeID
-	ReadOnly bool // without a majority of the voters, no change is allowed
-	Folder   *folder.Folder
-	Catalog  *catalog.Catalog
-	Loop     *loop.Loop
-	Events   *events.Source
-	Problems *problems.Set
-	Sessions *session.Manager
-	Copies   *copies.Tracker
-	Barriers *barriers.Set
-	Permits  *permits.Manager
-	Locks    *lockservice.Service // nil: no change needs a lock. It may be set until the loop runs
-	Host     Host
-	Log      *slog.Logger
+	Self         merkle.NodeID
+	ReadOnly     bool // without a majority of the voters, no change is allowed
+	Folder       *folder.Folder
+	Catalog      *catalog.Catalog
+	Loop         *loop.Loop
+	Events       *events.Source
+	Problems     *problems.Set
+	Sessions     *session.Manager
+	Replication  *replication.Tracker
+	Barriers     *barriers.Set
+	PublishLocks *publishlock.Manager
+	Locks        *lockservice.Service // nil: no change needs a lock. It may be set until the loop runs
+	Host         Host
+	Log          *slog.Logger
 }
 
 // A Manager has the holds of one replica. Any goroutine but the loop may call the methods that take a context, and
@@ -132,25 +132,25 @@ type Manager struct {
 	private  private
 
 	mu       sync.Mutex
-	byPath   map[string][]*Hold // by each of their paths
-	trees    []*Hold            // those that cover a whole directory
-	programs []*Hold            // those of the locks that programs have now
-	atRest   bool               // see useNow
+	byPath   map[string][]*PathLock // by each of their paths
+	trees    []*PathLock            // those that cover a whole directory
+	programs []*PathLock            // those of the locks that programs have now
+	atRest   bool                   // see useNow
 
 	checkingIn []locking.Scope // see EndCheckOut; guarded by mu
 
 	// The loop owns the rest.
-	ending    []*Hold // they end when their changes are published
-	endedLast time.Time
-	lapsesAt  time.Time // when tendLapses is due
-	lost      map[*fence.Section]*resolution
-	yielding  map[string]*fence.Section // the paths that are to get a peer's version, whatever is synced here
+	ending        []*PathLock // they end when their changes are published
+	endedLast     time.Time
+	expiryCheckAt time.Time // when reacquireExpired is due
+	lost          map[*fence.Section]*resolution
+	yielding      map[string]*fence.Section // the paths that are to get a peer's version, whatever is synced here
 }
 
 // New returns a Manager without holds. Call Load next.
 func New(c Config) *Manager {
 	return &Manager{
-		Config: c, released: released{more: make(chan struct{}, 1)}, byPath: make(map[string][]*Hold),
+		Config: c, released: released{more: make(chan struct{}, 1)}, byPath: make(map[string][]*PathLock),
 		lost: make(map[*fence.Section]*resolution), yielding: make(map[string]*fence.Section),
 	}
 }
@@ -180,7 +180,7 @@ func (m *Manager) Settle(ctx context.Context) {
 
 // StartBarrier is called with each new grant of a lock. See barriers.Set.AfterGrant.
 func (m *Manager) StartBarrier(g *locking.Grant, about locking.Scope, only bool) *barriers.Barrier {
-	m.lapsesAt = time.Time{} // a lapsed hold would keep this lock in use
+	m.expiryCheckAt = time.Time{} // an expired hold would keep this lock in use
 	return m.Barriers.AfterGrant(g, about, only, m.settle.Load() != nil)
 }
 
@@ -194,7 +194,7 @@ func (m *Manager) Any() bool {
 // Covers reports whether a path is changed under a hold, and whether the peers have announced their versions since.
 // Once they have, the change of a command waits for whatever one in the plain folder does.
 func (m *Manager) Covers(path string) (held, ready bool) {
-	h := m.holdOn(path)
+	h := m.lockAt(path)
 	if h == nil || h.o.command && h.ready() {
 		return false, false
 	}
@@ -204,14 +204,14 @@ func (m *Manager) Covers(path string) (held, ready bool) {
 // TokenFor returns the token of the hold under which path is changed, and whether that hold is ready. held is false if
 // there is none, or if its lock is lost or does not cover s.
 func (m *Manager) TokenFor(s locking.Scope, path string) (token merkle.Token, held, ready bool) {
-	if h := m.holdOn(path); h != nil && (!h.ready() || h.check(s)) {
+	if h := m.lockAt(path); h != nil && (!h.ready() || h.check(s)) {
 		return merkle.Token(h.token()), true, h.ready()
 	}
 	return token, false, false
 }
 
 // Drop ends a hold at once. Its changes must be published already.
-func (m *Manager) Drop(h *Hold) {
+func (m *Manager) Drop(h *PathLock) {
 	if h.grant != nil {
 		h.drop()
 	}

@@ -11,7 +11,7 @@ import (
 // TestLocksEndInRush releases what was changed, and a file that a program has locked, for which another node may wait.
 func TestLocksEndInRush(t *testing.T) {
 	var q released
-	changed, locked := &Hold{path: "changed"}, &Hold{path: "locked", o: Options{Sure: true}}
+	changed, locked := &PathLock{path: "changed"}, &PathLock{path: "locked", o: Options{Guaranteed: true}}
 	if got := q.pauseFor(changed, false); got != 0 {
 		t.Errorf("a single change waits for %v", got)
 	}
@@ -21,7 +21,7 @@ func TestLocksEndInRush(t *testing.T) {
 	if got := q.pauseFor(locked, true); got != 0 {
 		t.Errorf("the end of a lock waits for %v", got)
 	}
-	m := &Manager{ending: []*Hold{changed}}
+	m := &Manager{ending: []*PathLock{changed}}
 	if got := m.checkInterval(100_000); got != longestRest {
 		t.Errorf("many changes are checked every %v, want %v", got, longestRest)
 	}
@@ -34,10 +34,10 @@ func TestLocksEndInRush(t *testing.T) {
 // first one, of which the newest version is still asked for.
 func TestLockIsUsedWhenItsNewestIsHere(t *testing.T) {
 	set, open, pass := fakepeer.OpenBarrier(t)
-	first := &Hold{scopes: []locking.Scope{onePath("d/a")}, barrier: open}
+	first := &PathLock{scopes: []locking.Scope{onePath("d/a")}, barrier: open}
 	first.grant = &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree, Path: "d"}}}
 	m := &Manager{}
-	m.byPath = map[string][]*Hold{"d/a": {first}}
+	m.byPath = map[string][]*PathLock{"d/a": {first}}
 	m.Barriers = set
 	if got := m.pendingBarrier([]locking.Scope{onePath("d/b")}); got != first.barrier {
 		t.Errorf("below the directory: got %v, want to wait", got)

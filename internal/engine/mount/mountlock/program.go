@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/engine/peers/session"
 	"resonate/locking"
@@ -41,7 +41,7 @@ const (
 )
 
 // Declare shows all nodes that a program has locked the file of h, by a claim on that file alone. It does not wait.
-func (h *Hold) Declare(owner string, since time.Time) {
+func (h *PathLock) Declare(owner string, since time.Time) {
 	if h.grant == nil {
 		return
 	}
@@ -51,25 +51,25 @@ func (h *Hold) Declare(owner string, since time.Time) {
 	h.noteDeclared(owner)
 }
 
-func (h *Hold) declare(owner string) {
+func (h *PathLock) declare(owner string) {
 	for _, s := range h.scopes {
 		h.m.Locks.Declare(s, owner)
 	}
 }
 
 // Shared reports whether programs on other nodes may hold the lock, too. Then h allows no change.
-func (h *Hold) Shared() bool { return h.claim != locking.RequestID{} }
+func (h *PathLock) Shared() bool { return h.claim != locking.RequestID{} }
 
 // Share returns a shared Hold to replace h, which the caller then ends. It returns nil if h is to stay.
-func (h *Hold) Share(owner string, since time.Time) *Hold {
+func (h *PathLock) Share(owner string, since time.Time) *PathLock {
 	if h.grant == nil || h.Shared() && h.owner == owner || h.isCheckedOut() {
 		return nil
 	}
 	m := h.m
 	ctx, cancel := context.WithTimeout(m.Loop.Context(), shareWait)
 	defer cancel()
-	shared := &Hold{m: m, o: Options{Sure: true}, path: h.path, scopes: h.scopes, owner: owner}
-	err := m.Permits.Await(ctx, permits.Request{
+	shared := &PathLock{m: m, o: Options{Guaranteed: true}, path: h.path, scopes: h.scopes, owner: owner}
+	err := m.PublishLocks.Await(ctx, publishlock.Request{
 		Scopes: h.scopes, Claim: locking.SharedByProgram(h.scopes, locking.StampOwner(since, owner)),
 		Keep:  func(id locking.RequestID, g *locking.Grant) { shared.claim, shared.grant = id, g },
 		Judge: func(*locking.Claim, bool) error { return nil },
@@ -88,11 +88,11 @@ func (h *Hold) Share(owner string, since time.Time) *Hold {
 var wholeFolder = []locking.Scope{{Kind: locking.Tree}}
 
 // await asks the lock table for scopes. It returns nil without a grant if the caller is to ask again.
-func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Time) error {
+func (h *PathLock) await(ctx context.Context, scopes []locking.Scope, begun time.Time) error {
 	var blocker *locking.Claim
 	asked := time.Now()
-	r := permits.Request{Scopes: scopes, Keep: func(_ locking.RequestID, g *locking.Grant) { h.keep(g) }}
-	if h.m.sharesAny(scopes) && !h.o.Shared || !h.o.Sure && h.m.locksAny(scopes) {
+	r := publishlock.Request{Scopes: scopes, Keep: func(_ locking.RequestID, g *locking.Grant) { h.keep(g) }}
+	if h.m.sharesAny(scopes) && !h.o.Shared || !h.o.Guaranteed && h.m.locksAny(scopes) {
 		r.Claim = locking.Upgrade(scopes)
 	}
 	r.Judge = func(b *locking.Claim, absent bool) error {
@@ -100,10 +100,10 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 			h.blocker, h.advanced = b.Request, time.Now()
 			timers.ResetIdle(ctx)
 		}
-		if h.o.Sure && h.m.lacksMajority() {
+		if h.o.Guaranteed && h.m.lacksMajority() {
 			return errAgain // Hold decides what is possible without one
 		}
-		if (h.o.Sure || h.m.ReadOnly && h.m.locksAny(wholeFolder)) && h.m.awaitsLeader() {
+		if (h.o.Guaranteed || h.m.ReadOnly && h.m.locksAny(wholeFolder)) && h.m.awaitsLeader() {
 			h.advanced = time.Now()
 			timers.ResetIdle(ctx)
 			return nil
@@ -113,12 +113,12 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 		}
 		return h.judgeRequest(r.Claim, b, time.Since(asked))
 	}
-	err := h.m.Permits.Await(ctx, r)
+	err := h.m.PublishLocks.Await(ctx, r)
 	if err == errJoin {
 		h.owner = h.o.Owner.String()
 		r.Claim = locking.SharedByProgram(scopes, locking.StampOwner(time.Now(), h.owner))
 		r.Keep = func(id locking.RequestID, g *locking.Grant) { h.claim = id; h.keep(g) }
-		err = h.m.Permits.Await(ctx, r)
+		err = h.m.PublishLocks.Await(ctx, r)
 	}
 	switch {
 	case err == errAgain:
@@ -126,8 +126,8 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 		return nil
 	case errors.Is(err, lockservice.ErrDeadlock):
 		return ErrDeadlock
-	case !h.o.Sure && (errors.Is(err, ErrHeld) || errors.Is(err, context.DeadlineExceeded)):
-		h.m.Permits.LogBusy(h.path, blocker)
+	case !h.o.Guaranteed && (errors.Is(err, ErrHeld) || errors.Is(err, context.DeadlineExceeded)):
+		h.m.PublishLocks.LogBusy(h.path, blocker)
 	}
 	return err
 }
@@ -135,11 +135,11 @@ func (h *Hold) await(ctx context.Context, scopes []locking.Scope, begun time.Tim
 // advances reports whether a wait behind b is work that goes on, and does not count against its time-out. For a change,
 // that is a queue which moves. For a program's lock, it is a node that has no such lock: one that lasts is declared.
 // That node still delivers its data, or is silent until its lease ends.
-func (h *Hold) advances(b *locking.Claim) bool {
+func (h *PathLock) advances(b *locking.Claim) bool {
 	if b == nil || b.Firm() {
 		return false
 	}
-	if !h.o.Sure {
+	if !h.o.Guaranteed {
 		return b.Request != h.blocker
 	}
 	holder := h.m.Sessions.Peers()[merkle.NodeID(b.Session.Node)]
@@ -152,7 +152,7 @@ func answers(p *session.Peer) bool {
 }
 
 // judgeRequest returns an error if a request that has waited behind b is to be replaced. c is nil for a delegation.
-func (h *Hold) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Duration) error {
+func (h *PathLock) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Duration) error {
 	switch {
 	case b == nil, c != nil:
 	case h.joins(b):
@@ -164,7 +164,7 @@ func (h *Hold) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Du
 }
 
 // joins reports whether h may share the lock b.
-func (h *Hold) joins(b *locking.Claim) bool {
+func (h *PathLock) joins(b *locking.Claim) bool {
 	return b != nil && b.Held && b.Mode == locking.Shared && h.o.Shared && h.o.Owner != nil
 }
 
@@ -172,16 +172,16 @@ func (h *Hold) joins(b *locking.Claim) bool {
 func (m *Manager) sharesAny(scopes []locking.Scope) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.programs, func(h *Hold) bool { return h.Shared() && h.overlaps(scopes) })
+	return slices.ContainsFunc(m.programs, func(h *PathLock) bool { return h.Shared() && h.overlaps(scopes) })
 }
 
 // locksAny reports whether a program of this node has a lock in scopes.
 func (m *Manager) locksAny(scopes []locking.Scope) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.programs, func(h *Hold) bool { return h.overlaps(scopes) })
+	return slices.ContainsFunc(m.programs, func(h *PathLock) bool { return h.overlaps(scopes) })
 }
 
-func (h *Hold) overlaps(scopes []locking.Scope) bool {
+func (h *PathLock) overlaps(scopes []locking.Scope) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return slices.ContainsFunc(scopes, s.Overlaps) })
 }

@@ -16,10 +16,10 @@ import (
 // released is the queue of holds that are to end. Any goroutine may add to it.
 type released struct {
 	mu       sync.Mutex
-	list     []*Hold
+	list     []*PathLock
 	more     chan struct{}
-	gathers  bool    // a timer will call wake
-	flushing []*Hold // those that were taken from list, and whose events are awaited
+	gathers  bool        // a timer will call wake
+	flushing []*PathLock // those that were taken from list, and whose events are awaited
 
 	scanned string // the file that Wrote has last passed to the loop, until its hold is released
 }
@@ -37,7 +37,7 @@ const WritePause = 4 * time.Millisecond
 func (q *released) unreported(scanned ...string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	other := func(h *Hold) bool {
+	other := func(h *PathLock) bool {
 		return len(scanned) != 1 || len(h.scopes) != 1 || h.scopes[0] != onePath(scanned[0])
 	}
 	return slices.ContainsFunc(q.list, other) || slices.ContainsFunc(q.flushing, other)
@@ -66,13 +66,13 @@ func (q *released) wake() {
 }
 
 // End releases the lock once all changes made under it are published. It does not wait for that.
-func (h *Hold) End() {
+func (h *PathLock) End() {
 	if h.grant == nil {
 		h.endPrivacy()
 		return
 	}
 	h.m.mu.Lock()
-	h.m.programs = slices.DeleteFunc(h.m.programs, func(o *Hold) bool { return o == h })
+	h.m.programs = slices.DeleteFunc(h.m.programs, func(o *PathLock) bool { return o == h })
 	h.m.mu.Unlock()
 	q := &h.m.released
 	q.mu.Lock()
@@ -89,7 +89,7 @@ func (h *Hold) End() {
 }
 
 // pauseFor returns how long the end of a released hold may wait. The caller holds the mutex.
-func (q *released) pauseFor(h *Hold, rushes bool) time.Duration {
+func (q *released) pauseFor(h *PathLock, rushes bool) time.Duration {
 	scanned := q.scanned == h.path
 	q.scanned = ""
 	switch {
@@ -136,7 +136,7 @@ func (m *Manager) awaitEvents(ctx context.Context) {
 }
 
 // endWhenPublished passes holds to EndPublished.
-func (m *Manager) endWhenPublished(ctx context.Context, holds ...*Hold) error {
+func (m *Manager) endWhenPublished(ctx context.Context, holds ...*PathLock) error {
 	for _, h := range holds {
 		h.until = time.Now().Add(publishMost)
 	}
@@ -152,11 +152,11 @@ const (
 )
 
 // isAwaited reports whether a program has locked what the hold covers, so that another node may wait for it.
-func (h *Hold) isAwaited() bool { return h.o.Sure || h.section.Load() != nil }
+func (h *PathLock) isAwaited() bool { return h.o.Guaranteed || h.section.Load() != nil }
 
 // checkInterval returns the time between two checks of the holds that are to end, with so many unsent changes.
 func (m *Manager) checkInterval(unsent int) time.Duration {
-	if unsent <= fewChanges || slices.ContainsFunc(m.ending, (*Hold).isAwaited) {
+	if unsent <= fewChanges || slices.ContainsFunc(m.ending, (*PathLock).isAwaited) {
 		return loop.PollInterval
 	}
 	return min(time.Duration(unsent+len(m.ending))*restPerChange, longestRest)
@@ -178,7 +178,7 @@ func (m *Manager) EndPublished(now time.Time) {
 	m.endedLast = now
 	under := slices.DeleteFunc(m.Host.Unsent(), m.Withholds)
 	slices.Sort(under)
-	m.ending = slices.DeleteFunc(m.ending, func(h *Hold) bool {
+	m.ending = slices.DeleteFunc(m.ending, func(h *PathLock) bool {
 		if !h.Shared() && m.awaitsPublication(h, under, now) || !m.mayEnd(h, now) {
 			return false
 		}
@@ -191,7 +191,7 @@ func (m *Manager) EndPublished(now time.Time) {
 
 // awaitsPublication reports whether a released hold waits for one of the unsent paths, which are sorted. The time that
 // a file takes to be read does not count.
-func (m *Manager) awaitsPublication(h *Hold, unsent []string, now time.Time) (waits bool) {
+func (m *Manager) awaitsPublication(h *PathLock, unsent []string, now time.Time) (waits bool) {
 	for _, s := range h.scopes {
 		i, _ := slices.BinarySearch(unsent, s.Path)
 		for ; i < len(unsent) && strings.HasPrefix(unsent[i], s.Path); i++ {

@@ -10,12 +10,12 @@ import (
 func TestOnlyTheHoldOfAScannedFileEndsLater(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		hold *Hold
+		hold *PathLock
 		want time.Duration
 	}{
-		{"the file", &Hold{path: "f"}, WritePause},
-		{"another file", &Hold{path: "g"}, 0},
-		{"a program's lock", &Hold{path: "f", o: Options{Sure: true}}, 0},
+		{"the file", &PathLock{path: "f"}, WritePause},
+		{"another file", &PathLock{path: "g"}, 0},
+		{"a program's lock", &PathLock{path: "f", o: Options{Guaranteed: true}}, 0},
 	} {
 		var q released
 		if !q.scansNow("f") {
@@ -24,20 +24,20 @@ func TestOnlyTheHoldOfAScannedFileEndsLater(t *testing.T) {
 		if got := q.pauseFor(c.hold, false); got != c.want {
 			t.Errorf("%s: waits %v, want %v", c.name, got, c.want)
 		}
-		if got := q.pauseFor(&Hold{path: "f"}, false); got != 0 {
+		if got := q.pauseFor(&PathLock{path: "f"}, false); got != 0 {
 			t.Errorf("after %s: the next hold waits %v, want 0", c.name, got)
 		}
 	}
 }
 
 func TestOnlyChangesOfOtherFilesAreReportedFirst(t *testing.T) {
-	file, rename := &Hold{scopes: []locking.Scope{onePath("f")}}, &Hold{scopes: []locking.Scope{onePath("f"), onePath("g")}}
+	file, rename := &PathLock{scopes: []locking.Scope{onePath("f")}}, &PathLock{scopes: []locking.Scope{onePath("f"), onePath("g")}}
 	for _, c := range []struct {
-		hold    *Hold
+		hold    *PathLock
 		scanned []string
 		want    bool
 	}{{file, []string{"f"}, false}, {file, []string{"g"}, true}, {file, []string{"f", "g"}, true}, {rename, []string{"f"}, true}} {
-		waiting, flushing := released{list: []*Hold{c.hold}}, released{flushing: []*Hold{c.hold}}
+		waiting, flushing := released{list: []*PathLock{c.hold}}, released{flushing: []*PathLock{c.hold}}
 		if waiting.unreported(c.scanned...) != c.want || flushing.unreported(c.scanned...) != c.want {
 			t.Errorf("a scan of %q after a change of %v: want unreported %v", c.scanned, c.hold.scopes, c.want)
 		}

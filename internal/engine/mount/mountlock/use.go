@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"resonate/internal/engine/lock/permits"
+	"resonate/internal/engine/lock/publishlock"
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/folder"
 	"resonate/locking"
@@ -16,21 +16,21 @@ import (
 
 // useNow is the fast form of use, for when neither a version nor a lock is on its way to this node. It does not ask the
 // loop, which may be busy: a program that makes many files would wait for it each time.
-func (h *Hold) useNow() bool {
+func (h *PathLock) useNow() bool {
 	m := h.m
 	if slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return m.Withholds(s.Path) }) {
 		return false
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.atRest && m.Loop.Context().Err() == nil && m.Locks.Sure() && h.useAll()
+	return m.atRest && m.Loop.Context().Err() == nil && m.Locks.Guaranteed() && h.useAll()
 }
 
 // allowFastHolds enables useNow if a hold has just succeeded, until a lock is requested or a version arrives.
 func (m *Manager) allowFastHolds(had bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.atRest = (had || m.atRest) && m.Permits.Len()+m.Barriers.Len()+m.Host.CountIncoming() == 0
+	m.atRest = (had || m.atRest) && m.PublishLocks.Len()+m.Barriers.Len()+m.Host.CountIncoming() == 0
 }
 
 // ExpectVersions makes the next hold ask the loop, because a lock may soon bring versions.
@@ -41,14 +41,14 @@ func (m *Manager) ExpectVersions() {
 }
 
 // use takes the lock under a delegation that this node has, and the newest version with it.
-func (h *Hold) use() bool {
+func (h *PathLock) use() bool {
 	m := h.m
-	if slices.ContainsFunc(h.scopes, m.Permits.AwaitsNewestIn) {
+	if slices.ContainsFunc(h.scopes, m.PublishLocks.AwaitsNewestIn) {
 		return false // the newest version may not be here yet
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if h.barrier = m.pendingBarrier(h.scopes); h.o.Sure {
+	if h.barrier = m.pendingBarrier(h.scopes); h.o.Guaranteed {
 		h.barrier.Persist()
 	}
 	return h.useAll()
@@ -63,7 +63,7 @@ func (m *Manager) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier
 	for _, holds := range m.byPath {
 		for _, o := range holds {
 			about := func(s locking.Scope) bool {
-				return slices.ContainsFunc(permits.GrantedScopes(o.grant, o.scopes), s.Overlaps)
+				return slices.ContainsFunc(publishlock.GrantedScopes(o.grant, o.scopes), s.Overlaps)
 			}
 			if !o.ready() && (last == nil || last.ID() < o.barrier.ID()) && slices.ContainsFunc(scopes, about) {
 				last = o.barrier
@@ -75,7 +75,7 @@ func (m *Manager) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier
 
 // useAll takes the delegations that cover the scopes, to publish changes under them. The caller holds the mutex, as for
 // keepUnder.
-func (h *Hold) useAll() bool {
+func (h *PathLock) useAll() bool {
 	m := h.m
 	var token merkle.Token
 	for i, s := range h.scopes {
@@ -84,7 +84,7 @@ func (h *Hold) useAll() bool {
 			t, ok = h.borrow(s)
 		}
 		if !ok {
-			m.Permits.EndUses(h.scopes[:i])
+			m.PublishLocks.EndUses(h.scopes[:i])
 			return false
 		}
 		if token = Higher(token, merkle.Token(t)); len(h.scopes) > 1 {
@@ -96,7 +96,7 @@ func (h *Hold) useAll() bool {
 }
 
 // Locked notes that a program has locked the file under h.
-func (h *Hold) Locked() {
+func (h *PathLock) Locked() {
 	m := h.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,13 +108,13 @@ func (h *Hold) Locked() {
 // borrow begins a use of a scope that a program of this node has locked, although another node has asked for it. That
 // node waits for the program, and the program may have to rename or delete the file first. After a rename, its lock
 // keeps the former name in this way. The caller holds the mutex.
-func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {
+func (h *PathLock) borrow(s locking.Scope) (locking.Token, bool) {
 	for _, lender := range h.m.programs {
 		if t, ok := lender.reserved[s]; ok && h.m.Locks.Check(s, t) {
 			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return t, true
 		}
-		if (!h.o.Sure || s.Path != h.path) && !lender.Shared() && slices.Contains(lender.scopes, s) && lender.Valid() {
+		if (!h.o.Guaranteed || s.Path != h.path) && !lender.Shared() && slices.Contains(lender.scopes, s) && lender.Valid() {
 			h.m.Locks.NarrowUse(nil, []locking.Scope{s})
 			return lender.token(), true
 		}
@@ -145,7 +145,7 @@ func (m *Manager) ReserveNewNames(from, to string) {
 }
 
 // borrowAll borrows what it can, and returns that and the other scopes.
-func (h *Hold) borrowAll() (borrowed, others []locking.Scope) {
+func (h *PathLock) borrowAll() (borrowed, others []locking.Scope) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
 	for _, s := range h.scopes {
@@ -159,13 +159,13 @@ func (h *Hold) borrowAll() (borrowed, others []locking.Scope) {
 }
 
 // keep registers the hold, so that its changes are published under g until it ends.
-func (h *Hold) keep(g *locking.Grant) {
+func (h *PathLock) keep(g *locking.Grant) {
 	m := h.m
 	var about locking.Scope // this node may hear of the author only through other nodes
 	if len(h.scopes) == 1 && !h.skipsRelays() {
 		about = h.scopes[0]
 	}
-	if h.barrier = m.StartBarrier(g, about, false); h.o.Sure {
+	if h.barrier = m.StartBarrier(g, about, false); h.o.Guaranteed {
 		h.barrier.Persist()
 	}
 	m.mu.Lock()
@@ -173,7 +173,7 @@ func (h *Hold) keep(g *locking.Grant) {
 	h.keepUnder(g)
 }
 
-func (h *Hold) keepUnder(g *locking.Grant) {
+func (h *PathLock) keepUnder(g *locking.Grant) {
 	m := h.m
 	if h.grant = g; h.Shared() { // no change is published under it
 		return
@@ -187,22 +187,22 @@ func (h *Hold) keepUnder(g *locking.Grant) {
 }
 
 // drop ends what keep began, once. The caller is the loop.
-func (h *Hold) drop() {
+func (h *PathLock) drop() {
 	if h.dropped.Load() {
 		return
 	}
-	m, same := h.m, func(o *Hold) bool { return o == h }
+	m, same := h.m, func(o *PathLock) bool { return o == h }
 	if s := h.section.Load(); s != nil {
 		m.fences.Release(s, validity{h})
 	}
 	h.dropped.Store(true)
 	if h.Shared() {
-		m.Locks.EndShared(cmp.Or(h.lapse.claim, h.claim))
+		m.Locks.EndShared(cmp.Or(h.reacquisition.claim, h.claim))
 	} else {
-		m.Permits.EndUses(h.scopes)
+		m.PublishLocks.EndUses(h.scopes)
 	}
 	m.mu.Lock()
-	m.Permits.EndUses(slices.Collect(maps.Keys(h.reserved)))
+	m.PublishLocks.EndUses(slices.Collect(maps.Keys(h.reserved)))
 	m.programs = slices.DeleteFunc(m.programs, same)
 	m.trees = slices.DeleteFunc(m.trees, same)
 	for _, s := range h.scopes {

@@ -144,9 +144,9 @@ type Barrier struct {
 	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
 	hasty bool            // a change waits for it, so it does not wait for absent peers
 
-	patient    bool      // see syncproto.Barrier
-	persistent bool      // see Persist
-	repeated   time.Time // when the peers were last asked again
+	lowPriority bool      // see syncproto.Barrier
+	persistent  bool      // see Persist
+	repeated    time.Time // when the peers were last asked again
 
 	fence  bool         // the connections to peers that do not answer are closed: see syncproto.Barrier
 	passOn bool         // and the peers are asked to do the same
@@ -200,7 +200,7 @@ func (bs *Set) askOn(b Barrier, asked []merkle.NodeID) *Barrier {
 // AskBehindAll begins a persistent barrier that one peer answers when it has announced all that it has, at its usual
 // pace. It returns nil if the peer has nothing.
 func (bs *Set) AskBehindAll(p *session.Peer) *Barrier {
-	b := bs.begin(Barrier{patient: true}, p)
+	b := bs.begin(Barrier{lowPriority: true}, p)
 	b.Persist()
 	return b
 }
@@ -231,7 +231,7 @@ func (bs *Set) begin(b Barrier, peers ...*session.Peer) *Barrier {
 		}
 	}
 	bs.askCompared(&b)
-	bs.loop.WakeIn(ProbeAfter) // Tend finds out when it ends
+	bs.loop.WakeIn(ProbeAfter) // Expire finds out when it ends
 	return &b
 }
 
@@ -258,14 +258,14 @@ func (bs *Set) askCompared(b *Barrier) {
 			p.Silence.Asked(time.Now())
 			bs.host.Send(p, &syncproto.Barrier{
 				ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked, Fence: b.passOn, Lost: b.lost,
-				Only: b.only, Patient: b.patient,
+				Only: b.only, LowPriority: b.lowPriority,
 			})
 		}
 	}
 }
 
-// Tend stops waiting for peers that have gone or take too long.
-func (bs *Set) Tend(now time.Time) {
+// Expire stops waiting for peers that have gone or take too long.
+func (bs *Set) Expire(now time.Time) {
 	for id, b := range bs.open {
 		if b.persistent {
 			b.prolong(now)

@@ -48,7 +48,7 @@ func TestPeerIsAskedOnceItIsCompared(t *testing.T) {
 		t.Fatalf("before the comparison: %d barriers sent, passed = %v, want 0 and false", len(h.sent[p]), b.Passed())
 	}
 	p.Compared = true
-	bs.Tend(b.since)
+	bs.Expire(b.since)
 	bs.TakeAnswer(p, &syncproto.Barrier{ID: b.ID(), Passed: true})
 	if len(h.sent[p]) != 1 || !b.Passed() || len(b.Answered()) != 1 {
 		t.Errorf("%d barriers sent, passed = %v, answered by %v, want 1, true and the peer", len(h.sent[p]), b.Passed(), b.Answered())
@@ -66,10 +66,10 @@ func TestWitnessThatIsNeverComparedHoldsNothingUp(t *testing.T) {
 func TestSilentPeerIsGivenUp(t *testing.T) {
 	bs, _ := newSet(t, &session.Peer{ID: merkle.NodeID{1}, Compared: true})
 	b := bs.AskAll(locking.Scope{})
-	if bs.Tend(b.since.Add(AnswerTime - 1)); b.Passed() {
+	if bs.Expire(b.since.Add(AnswerTime - 1)); b.Passed() {
 		t.Error("the barrier has passed before its time")
 	}
-	if bs.Tend(b.since.Add(AnswerTime)); !b.Passed() || len(b.Answered()) > 0 || bs.Len() > 0 {
+	if bs.Expire(b.since.Add(AnswerTime)); !b.Passed() || len(b.Answered()) > 0 || bs.Len() > 0 {
 		t.Errorf("passed = %v, answered by %v, %d open, want true, nobody and 0", b.Passed(), b.Answered(), bs.Len())
 	}
 }
@@ -99,9 +99,9 @@ func TestPersistentBarrierWaitsForAPeerThatStillReceives(t *testing.T) {
 			}
 			bs.TakeAnswer(p, &syncproto.Barrier{ID: b.ID(), Comes: true})
 			time.Sleep(askAgain)
-			bs.Tend(time.Now())
+			bs.Expire(time.Now())
 		}
-		if bs.Tend(time.Now().Add(ContentTime)); !b.Passed() {
+		if bs.Expire(time.Now().Add(ContentTime)); !b.Passed() {
 			t.Error("the barrier still waits for a peer that has fallen silent")
 		}
 	})

@@ -25,7 +25,7 @@ import (
 type Host interface {
 	// Locate returns the place of the content that a peer has asked for, and whether there is one. flush is true if the
 	// peer may be about to evict its own copy, so that the file must be durable first.
-	Locate(to *session.Peer, path string, content merkle.Hash) (at Place, found, flush bool)
+	Locate(to *session.Peer, path string, content merkle.Hash) (at Location, found, flush bool)
 	// GivesUp reports whether a located file only stands for its synced content. It is then published as it is.
 	GivesUp(to *session.Peer, file string) bool
 	// Search looks for a content under any name, for a peer that needs it at path. Locate finds it afterwards.
@@ -42,8 +42,8 @@ type Host interface {
 	Watch()
 }
 
-// A Place is where a content is stored.
-type Place struct {
+// A Location is where a content is stored.
+type Location struct {
 	File string // in the folder, or among resonate's own files
 	Path string // whose version it is
 }
@@ -100,8 +100,8 @@ func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content
 		c = s.server.offers.sending.Track(f.Reader, path, content)
 	}
 	c = ruledContent{c, s.server.o.Folder.Rules, f.path}
-	if f.doubted != "" {
-		c = doubtedContent{c, s.server, f.doubted, content}
+	if f.unverified != "" {
+		c = unverifiedContent{c, s.server, f.unverified, content}
 	}
 	return c, nil
 }
@@ -123,8 +123,8 @@ func (c ruledContent) ReadAt(p []byte, offset int64) (int, error) {
 // A file is open to be served.
 type file struct {
 	*safefs.Reader
-	path    string // as in Place
-	doubted string // its path, if it may have been written to since the scan of a pass
+	path       string // as in Location
+	unverified string // its path, if it may have been written to since the scan of a pass
 }
 
 // find opens a file that has the given content. An offered content is found under the path of its offer.
@@ -133,10 +133,10 @@ func (s source) find(path string, content merkle.Hash) (file, error) {
 		return file{}, syncproto.ErrGone
 	}
 	if s.server.offers.has(path, content) {
-		return s.open(Place{path, path})
+		return s.open(Location{path, path})
 	}
 	var has, evicts bool
-	var at Place
+	var at Location
 	var scanned scannedFile
 	err := s.server.o.Loop.Do(s.server.o.Context, func() {
 		at, has, evicts = s.server.o.Host.Locate(s.to, path, content)
@@ -163,7 +163,7 @@ func (s source) find(path string, content merkle.Hash) (file, error) {
 
 var errIgnored = fmt.Errorf("its path is ignored: %w", syncproto.ErrGone)
 
-func (s source) open(at Place) (file, error) {
+func (s source) open(at Location) (file, error) {
 	if !s.server.o.Folder.Rules.MaySend(at.Path) {
 		return file{}, errIgnored
 	}

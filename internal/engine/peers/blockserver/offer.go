@@ -38,7 +38,7 @@ type offer struct {
 // offers are the offers that peers may fetch from: the open one, whose file is being read, and the one before it, which
 // peers may still be fetching. It is safe for concurrent use.
 type offers struct {
-	sending transfer.Sending // of these, and of what is announced
+	sending transfer.Uploads // of these, and of what is announced
 
 	mu            sync.Mutex
 	open, earlier *offer

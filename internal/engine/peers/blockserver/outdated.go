@@ -27,12 +27,12 @@ func (s *Server) compare(f *file, was scannedFile) {
 	case f.Reader == nil || f.Opened().Inode != was.disk.Inode:
 		s.o.Host.Watch() // a scan of the one path would take a rename for a deletion
 	case was.open || !folder.SameDisk(was.disk, f.Opened()):
-		f.doubted = was.path
+		f.unverified = was.path
 	}
 }
 
-// A doubtedContent is verified while it is served. A file that was only appended to still has all its blocks.
-type doubtedContent struct {
+// An unverifiedContent is verified while it is served. A file that was only appended to still has all its blocks.
+type unverifiedContent struct {
 	syncproto.Content
 	server  *Server
 	path    string
@@ -40,7 +40,7 @@ type doubtedContent struct {
 }
 
 // Changed has the file read again. syncproto.Serve calls it if a block is not what the peer has asked for.
-func (c doubtedContent) Changed() {
+func (c unverifiedContent) Changed() {
 	s := c.server
 	s.o.Loop.Post(func() {
 		e := s.o.Catalog.Tree.Get(c.path)

@@ -42,13 +42,13 @@ type Config struct {
 	Loop     *loop.Loop
 	Temps    *tempfiles.Manager
 	Receiver *transfer.Receiver
-	Room     *diskspace.Ledger // that of Receiver
+	Room     *diskspace.Reservations // that of Receiver
 
 	// The contents on this disk.
 	Contents   *contents.Index
 	Unstorable *unstorable.Store
 	Waiting    *postponed.Store
-	Parts      *transfer.Parts
+	Parts      *transfer.PartialDownloads
 	History    *historydir.History
 
 	// Package session keeps these up to date.
@@ -100,7 +100,7 @@ type Want struct {
 	state    State
 	listed   bool // between Add and Remove
 	viaRelay bool
-	hurried  bool
+	urgent   bool
 }
 
 // A State says what is being done for a Want. It returns to Idle when the result is collected.

@@ -195,7 +195,7 @@ func TestIndirectPeerIsAskedLate(t *testing.T) {
 	if _, err := r.Choose(w, req, req.Since.Add(fetchAfter)); err != nil {
 		t.Errorf("later: got %v", err)
 	}
-	w.Hurry()
+	w.Prioritize()
 	if _, err := r.Choose(w, req, req.Since); err != nil {
 		t.Errorf("in a hurry: got %v", err)
 	}

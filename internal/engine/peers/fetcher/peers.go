@@ -107,7 +107,7 @@ const (
 
 // awaitsRelay reports whether a fetch waits for a nearer peer than those that it would ask.
 func (t *Table) awaitsRelay(w *Want, req Request, peers []*session.Peer, now time.Time) bool {
-	if w.hurried || req.AnyPeer || len(req.Announcers) == 0 || slices.ContainsFunc(peers, isDirect) {
+	if w.urgent || req.AnyPeer || len(req.Announcers) == 0 || slices.ContainsFunc(peers, isDirect) {
 		return false
 	}
 	limit := fetchAfter + time.Duration(w.entry.Size/slowLine)*time.Second
@@ -125,15 +125,15 @@ func (t *Table) Arrived(announcers []*session.Peer) {
 // AwaitsRelay reports whether w has waited for a nearer peer, and its fetch has not begun since.
 func (w *Want) AwaitsRelay() bool { return w.viaRelay }
 
-// Hurry records that a caller waits for the content, so that any peer will do.
-func (w *Want) Hurry() { w.hurried = true }
+// Prioritize records that a caller waits for the content, so that any peer will do.
+func (w *Want) Prioritize() { w.urgent = true }
 
-// Hurried reports whether Hurry was called.
-func (w *Want) Hurried() bool { return w.hurried }
+// Urgent reports whether Prioritize was called.
+func (w *Want) Urgent() bool { return w.urgent }
 
 // Advance moves a fetch that waits for a stream to the front of the peers' queues.
 func (t *Table) Advance(w *Want) {
-	if w.state == Fetching && w.job.Hurry() {
+	if w.state == Fetching && w.job.Prioritize() {
 		for _, p := range t.c.Peers {
 			p.Source.Advance(w.job)
 		}

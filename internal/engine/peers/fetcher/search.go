@@ -20,8 +20,8 @@ const (
 	searchAgain = 16 // and again after each so many
 	walkRest    = 20 // the pause between walks of the tree, as a multiple of the last one's duration
 
-	// dialPatience is how long a node with the content may take to connect, before a lazy one is made to download it.
-	dialPatience = time.Second
+	// dialTimeout is how long a node with the content may take to connect, before a lazy one is made to download it.
+	dialTimeout = time.Second
 )
 
 // Search looks for a content that has been wanted since a time. A Result follows.
@@ -59,7 +59,7 @@ func (t *Table) SearchHere(w *Want) {
 		if f.file == "" {
 			return NotHere
 		}
-		_ = t.Start(w, Plan{Source: Copy, Own: transfer.Own{Twin: f.file}, name: w.path, blocks: f.blocks}) // a copy always starts
+		_ = t.Start(w, Plan{Source: Copy, Own: transfer.LocalSources{Twin: f.file}, name: w.path, blocks: f.blocks}) // a copy always starts
 		return OtherSource
 	})
 }
@@ -68,7 +68,7 @@ func (t *Table) SearchHere(w *Want) {
 func (t *Table) searchers(w *Want, since time.Time) []*session.Peer {
 	return slices.DeleteFunc(t.LikelyPeers(), func(p *session.Peer) bool {
 		due := w.failures >= searchTries && !slices.Contains(w.lacking, p.ID) || w.failures%searchAgain == 0
-		return !due || t.c.Lazy[p.ID] && time.Since(since) < dialPatience
+		return !due || t.c.Lazy[p.ID] && time.Since(since) < dialTimeout
 	})
 }
 

@@ -38,7 +38,7 @@ const (
 	Inline Source = iota // the bytes that came with the announcement
 	Copy                 // a file on this disk, without a peer
 	Whole                // one request to one peer, which may send its difference from the file at the path
-	Blocks               // the blocks that are on this disk (see transfer.Own), and the others, or their differences, from all suppliers
+	Blocks               // the blocks that are on this disk (see transfer.LocalSources), and the others, or their differences, from all suppliers
 )
 
 // A Plan says how a content is fetched.
@@ -47,7 +47,7 @@ type Plan struct {
 	Peers  []*session.Peer
 
 	// For Blocks, the caller adds what it knows of the path. Own.Twin and Own.Kept are set by the table.
-	Own      transfer.Own
+	Own      transfer.LocalSources
 	Demanded bool // a program waits for a part of the file
 
 	name       string

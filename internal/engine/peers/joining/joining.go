@@ -2,7 +2,7 @@
 //
 // The node announces none of its own versions until it has read its disk, has then compared its tree with that of a
 // member, and has the folder's rule files (rules.go). A path that both have is contested. The node's version of it
-// stays withheld until the folder's has replaced it (internal/reconcile/brought.go). So does what depends on it: the
+// stays withheld until the folder's has replaced it (internal/reconcile/joinfiles.go). So does what depends on it: the
 // paths below it, and the rest of its git repository or database. The join is over when no path is contested.
 //
 // The members know nothing of this, so they may be of any release. If a version reaches them anyway, it is an ordinary
@@ -277,8 +277,8 @@ func (s *State) settle(path string) {
 	}
 }
 
-// Tend takes the join as far as it can go. Call it in each turn.
-func (s *State) Tend() {
+// Advance takes the join as far as it can go. Call it in each turn.
+func (s *State) Advance() {
 	switch {
 	case s.first == nil || s.c.Host.Reading():
 	case !s.first.early && s.awaitsRules():

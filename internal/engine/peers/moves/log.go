@@ -11,7 +11,7 @@ import (
 // This node's own notes are its log of the renames that a member may not have seen.
 
 // AddPlain writes a note that no node follows: see reconcile.PlainNote.
-func (k *Keeper) AddPlain(kind reconcile.NoteKind, from, to string, by reconcile.Author) {
+func (k *Manager) AddPlain(kind reconcile.NoteKind, from, to string, by reconcile.Author) {
 	if n := reconcile.PlainNote(kind, from, to, by); n != nil && folder.Allowed(from) == nil && folder.Allowed(to) == nil {
 		k.Add(n)
 		k.Catalog.Stamped(by)
@@ -19,7 +19,7 @@ func (k *Keeper) AddPlain(kind reconcile.NoteKind, from, to string, by reconcile
 }
 
 // Record is AddPlain as an operation of its own, without a lock.
-func (k *Keeper) Record(kind reconcile.NoteKind, from, to string) error {
+func (k *Manager) Record(kind reconcile.NoteKind, from, to string) error {
 	stamp, err := k.Catalog.Stamps.Next()
 	if err == nil {
 		k.AddPlain(kind, from, to, reconcile.Author{Node: k.Self, Stamp: stamp})
@@ -28,7 +28,7 @@ func (k *Keeper) Record(kind reconcile.NoteKind, from, to string) error {
 }
 
 // InParts records a move that is published as deletions and creations, unless it is a part of a recorded one.
-func (k *Keeper) InParts(from, to string) {
+func (k *Manager) InParts(from, to string) {
 	for n := range k.Notes.FromAbove(from) {
 		if n.Kind == reconcile.InParts && n.By.Node == k.Self && n.NewName(from) == to && !n.SeenBy(k.Catalog.Tree.Get(from)) {
 			return
@@ -40,7 +40,7 @@ func (k *Keeper) InParts(from, to string) {
 }
 
 // KeepBoth ends a split on all nodes.
-func (k *Keeper) KeepBoth(s reconcile.Split) error {
+func (k *Manager) KeepBoth(s reconcile.Split) error {
 	if err := k.Record(reconcile.KeptBoth, s.Old, s.New); err != nil {
 		return err
 	}
@@ -51,11 +51,11 @@ func (k *Keeper) KeepBoth(s reconcile.Split) error {
 }
 
 // Own returns the notes of this node's renames, withdrawn or not, the oldest first.
-func (k *Keeper) Own() []*reconcile.Note { return k.ownUnseen(nil) }
+func (k *Manager) Own() []*reconcile.MoveNote { return k.ownUnseen(nil) }
 
 // ownUnseen is Own without the notes that seen covers.
-func (k *Keeper) ownUnseen(seen merkle.Vector) []*reconcile.Note {
-	return slices.DeleteFunc(k.Notes.Unseen(&k.Catalog.Tree, seen), func(n *reconcile.Note) bool {
+func (k *Manager) ownUnseen(seen merkle.Vector) []*reconcile.MoveNote {
+	return slices.DeleteFunc(k.Notes.Unseen(&k.Catalog.Tree, seen), func(n *reconcile.MoveNote) bool {
 		return n.By.Node != k.Self || n.Kind == reconcile.KeptBoth || n.Kind == reconcile.Over
 	})
 }
@@ -64,11 +64,11 @@ func (k *Keeper) ownUnseen(seen merkle.Vector) []*reconcile.Note {
 type unseenRenames struct {
 	valid bool
 	after merkle.Stamp
-	notes []*reconcile.Note
+	notes []*reconcile.MoveNote
 }
 
 // FormerNames returns path, and the names by which connected peers may still know that file, the last one first.
-func (k *Keeper) FormerNames(path string) []string {
+func (k *Manager) FormerNames(path string) []string {
 	seenByAll := k.Catalog.Stamps.Last()
 	for _, p := range k.Sessions.Peers() {
 		seenByAll = min(seenByAll, p.Seen.Of(k.Self))

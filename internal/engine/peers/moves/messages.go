@@ -15,7 +15,7 @@ import (
 
 // A Move is a queued move.
 type Move struct {
-	*reconcile.Note
+	*reconcile.MoveNote
 	Noted   bool           // it has a note, or that is on its way
 	Horizon *merkle.Vector // the mover's, if its message has that
 }
@@ -61,7 +61,7 @@ func (c *completeMoves) add(by reconcile.Author, seen merkle.Vector) {
 }
 
 // HandleMove takes a peer's message of a move, whose number is seq.
-func (k *Keeper) HandleMove(p *session.Peer, seq uint64, m Move) {
+func (k *Manager) HandleMove(p *session.Peer, seq uint64, m Move) {
 	q := k.queue[m.Path]
 	switch {
 	case q == nil && (k.complete.has(m.By) || m.Noted && m.In(k.Catalog.Seen())):
@@ -78,21 +78,21 @@ func (k *Keeper) HandleMove(p *session.Peer, seq uint64, m Move) {
 	k.untried = append(k.untried, message{q, p})
 }
 
-// TriedMessages reports whether Tend has run since the last message came.
-func (k *Keeper) TriedMessages() bool { return len(k.untried) == 0 }
+// TriedMessages reports whether ApplyQueued has run since the last message came.
+func (k *Manager) TriedMessages() bool { return len(k.untried) == 0 }
 
 // fitsMessage reports whether a message may be tried. It tells the result only if both names are as the mover had them.
-func (k *Keeper) fitsMessage(q *queued) bool {
+func (k *Manager) fitsMessage(q *queued) bool {
 	tree := &k.Catalog.Tree
 	return q.retry.IsZero() && tree.State(q.From) == q.State && tree.State(q.To) == q.TargetState
 }
 
 // tryMessage is try for a message.
-func (k *Keeper) tryMessage(q *queued, prepared func() bool) obstacle {
+func (k *Manager) tryMessage(q *queued, prepared func() bool) obstacle {
 	if !k.fitsMessage(q) || k.Host.Delays(q.Move) {
 		return itsNote
 	}
-	plan := reconcile.Follow(q.Note, k.follower())
+	plan := reconcile.Follow(q.MoveNote, k.follower())
 	if plan.Verdict != reconcile.Rename {
 		return itsNote
 	}
@@ -101,7 +101,7 @@ func (k *Keeper) tryMessage(q *queued, prepared func() bool) obstacle {
 		return itsNote
 	}
 	if q.Noted && k.Notes.Get(q.Path) == nil {
-		k.unnoted.Put(q.Note)
+		k.unnoted.Put(q.MoveNote)
 		k.unnoted.until = time.Now().Add(noteTime)
 	}
 	return nothing
@@ -110,17 +110,17 @@ func (k *Keeper) tryMessage(q *queued, prepared func() bool) obstacle {
 // unnotedMoves are the messages that were followed, and whose notes are yet to come. Until then nothing shows where
 // the old names have gone.
 type unnotedMoves struct {
-	reconcile.Notes
+	reconcile.MoveNotes
 	until time.Time // when they are given up
 }
 
-// precedes reports whether one of them shares a name with n, so that n may be its rival.
-func (u *unnotedMoves) precedes(n *reconcile.Note) bool {
-	return concerns(&u.Notes, n.From) || concerns(&u.Notes, n.To)
+// precedes reports whether one of them shares a name with n, so that n may compete with it.
+func (u *unnotedMoves) precedes(n *reconcile.MoveNote) bool {
+	return concerns(&u.MoveNotes, n.From) || concerns(&u.MoveNotes, n.To)
 }
 
 // WillMove is session.Manager.WillMove, also for the moves whose notes this node cannot pass on yet.
-func (k *Keeper) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
+func (k *Manager) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
 	for n := range k.unnoted.FromAbove(path) {
 		if !n.SeenBy(e) && time.Now().Before(k.unnoted.until) {
 			k.Sessions.Postpone(p)
@@ -132,10 +132,10 @@ func (k *Keeper) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
 }
 
 // endMessages lets the messages that were not followed wait for their notes, and ends those for which none comes.
-func (k *Keeper) endMessages(now time.Time) {
+func (k *Manager) endMessages(now time.Time) {
 	for _, m := range k.untried {
 		if !m.complete {
-			k.Host.Postponed(m.Note, m.from)
+			k.Host.Postponed(m.MoveNote, m.from)
 		}
 	}
 	if k.untried = nil; !now.Before(k.unnoted.until) {

@@ -1,6 +1,6 @@
 // Package moves makes a rename a rename on each node, whenever that hears of it.
 //
-// A move leaves a note in the tree (reconcile.Note). A Keeper writes the notes of this node's moves, and updates
+// A move leaves a note in the tree (reconcile.MoveNote). A Manager writes the notes of this node's moves, and updates
 // those that a user has overtaken. It queues the notes of peers, and carries each out once, before it enters the tree:
 // reconcile.Follow decides, and the replica renames. Meanwhile the peers' versions of the two names wait.
 //
@@ -19,22 +19,22 @@ import (
 	"resonate/merkle"
 )
 
-// A Host is what a Keeper needs of its replica.
+// A Host is what a Manager needs of its replica.
 type Host interface {
 	// PutNote puts a note into the tree.
-	PutNote(n *reconcile.Note)
+	PutNote(n *reconcile.MoveNote)
 	// Heard is called when a peer announces a rename that this node has not seen, whether it can be followed or not.
-	Heard(n *reconcile.Note)
+	Heard(n *reconcile.MoveNote)
 	// KnowsFolder reports whether the changes from before the start were found.
 	KnowsFolder() bool
 	// Delays reports whether work at the names of a note should end first.
 	Delays(m Move) bool
 	// Postponed is called if a peer's message was not followed at once: its files may come behind later changes.
-	Postponed(n *reconcile.Note, from *session.Peer)
+	Postponed(n *reconcile.MoveNote, from *session.Peer)
 	// MakeParent has a peer's directory created.
 	MakeParent(dir reconcile.NewPath, from *session.Peer)
 	// Prepare makes the intents of some renames durable, with one flush.
-	Prepare(notes []*reconcile.Note) error
+	Prepare(notes []*reconcile.MoveNote) error
 	// Rename carries out a plan, and returns the changes that have followed. safefs.ErrInUse makes the note wait.
 	Rename(m Move, plan reconcile.MovePlan, prepared bool, from *session.Peer) ([]reconcile.NewPath, error)
 	// Publish audits and announces the versions of some paths. Those of stamped first get a new stamp.
@@ -47,11 +47,11 @@ type Host interface {
 	Resume(path string)
 }
 
-// Config has the dependencies of a Keeper.
+// Config has the dependencies of a Manager.
 type Config struct {
 	Self     merkle.NodeID
-	Notes    *reconcile.Notes // for those in the tree; empty
-	Due      *reconcile.Notes // for those that are queued; empty
+	Notes    *reconcile.MoveNotes // for those in the tree; empty
+	Due      *reconcile.MoveNotes // for those that are queued; empty
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
 	Sessions *session.Manager
@@ -60,8 +60,8 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// A Keeper has the notes of one replica.
-type Keeper struct {
+// A Manager has the notes of one replica.
+type Manager struct {
 	Config
 
 	queue    map[string]*queued // by the path of the note, as in Due
@@ -69,21 +69,21 @@ type Keeper struct {
 	unnoted  unnotedMoves
 	complete completeMoves
 	refilled map[string]bool     // the notes below whose old names this node's user has written in this turn
-	carrying *reconcile.Note     // whose versions are entering the tree
+	carrying *reconcile.MoveNote // whose versions are entering the tree
 	carried  []reconcile.NewPath // this node's own changes that have followed, at their old names
 
 	unseen unseenRenames
 }
 
-// New returns a Keeper without notes.
-func New(c Config) *Keeper {
-	return &Keeper{Config: c, queue: make(map[string]*queued), refilled: make(map[string]bool)}
+// New returns a Manager without notes.
+func New(c Config) *Manager {
+	return &Manager{Config: c, queue: make(map[string]*queued), refilled: make(map[string]bool)}
 }
 
 // Load reads the notes in the tree.
-func (k *Keeper) Load() {
+func (k *Manager) Load() {
 	tree := &k.Catalog.Tree
-	*k.Notes, k.unseen = reconcile.Notes{}, unseenRenames{}
+	*k.Notes, k.unseen = reconcile.MoveNotes{}, unseenRenames{}
 	for path, e := range tree.All(reconcile.NotesDir) {
 		if n := reconcile.ParseNote(path, e); n != nil {
 			k.Notes.PutShared(tree, n)
@@ -95,7 +95,7 @@ func (k *Keeper) Load() {
 const manyNotes = 1024
 
 // DropSeen forgets the notes that the tree has dropped at a horizon.
-func (k *Keeper) DropSeen(horizon merkle.Vector) {
+func (k *Manager) DropSeen(horizon merkle.Vector) {
 	dropped := 0
 	for n := range k.Notes.All() {
 		if horizon.Covers(n.Entry.Version.Vector) {
@@ -110,24 +110,24 @@ func (k *Keeper) DropSeen(horizon merkle.Vector) {
 	}
 }
 
-func (k *Keeper) follower() reconcile.Follower {
+func (k *Manager) follower() reconcile.Follower {
 	return reconcile.Follower{Self: k.Self, Tree: &k.Catalog.Tree, Notes: k.Notes, Seen: k.Catalog.Seen()}
 }
 
 // NewNote returns the note of a move that this node is about to make in the tree.
-func (k *Keeper) NewNote(from, to string, by reconcile.Author) *reconcile.Note {
+func (k *Manager) NewNote(from, to string, by reconcile.Author) *reconcile.MoveNote {
 	return reconcile.NewNote(&k.Catalog.Tree, from, to, by, k.Catalog.Seen(), k.Catalog.Horizon())
 }
 
 // Concerns reports whether a path is at or below a name of a move.
-func (k *Keeper) Concerns(path string) bool { return concerns(k.Notes, path) }
+func (k *Manager) Concerns(path string) bool { return concerns(k.Notes, path) }
 
-func concerns(notes *reconcile.Notes, path string) bool {
+func concerns(notes *reconcile.MoveNotes, path string) bool {
 	return len(slices.AppendSeq(slices.Collect(notes.FromAbove(path)), notes.ToAbove(path))) > 0
 }
 
 // Carry calls enter, which has to put the versions of a move into the tree.
-func (k *Keeper) Carry(n *reconcile.Note, enter func(*reconcile.SubtreeMover)) {
+func (k *Manager) Carry(n *reconcile.MoveNote, enter func(*reconcile.SubtreeMover)) {
 	k.carrying = n
 	enter(k.follower().Carrier(n))
 	k.carrying = nil
@@ -136,7 +136,7 @@ func (k *Keeper) Carry(n *reconcile.Note, enter func(*reconcile.SubtreeMover)) {
 // publishCarried publishes the changes that have followed a move, which are given at their old names. This node's own
 // get a new stamp, unless a peer has carried them already: see reconcile.SubtreeMover.
 // byPeers is up to where a peer has taken them to the new name.
-func (k *Keeper) publishCarried(n *reconcile.Note, byPeers merkle.Vector, changes []reconcile.NewPath) {
+func (k *Manager) publishCarried(n *reconcile.MoveNote, byPeers merkle.Vector, changes []reconcile.NewPath) {
 	var plain, stamped []string
 	for _, old := range changes {
 		v, path := old.Entry.Version, n.NewName(old.Path)
@@ -155,20 +155,20 @@ func (k *Keeper) publishCarried(n *reconcile.Note, byPeers merkle.Vector, change
 
 // hasLaterStamp reports whether this node's carried version v has met a later tombstone of this node at its new name.
 // That is so after a rename back. A peer has not carried v then, but only seems to have seen it.
-func (k *Keeper) hasLaterStamp(path string, v merkle.Version) bool {
+func (k *Manager) hasLaterStamp(path string, v merkle.Version) bool {
 	return k.Catalog.Tree.Get(path).Version.Vector.Of(k.Self) > v.Stamp
 }
 
 // Recovered finishes a move that an earlier run has followed on disk, and not logged. changes are as Host.Rename
 // returns them.
-func (k *Keeper) Recovered(n *reconcile.Note, changes []reconcile.NewPath) {
+func (k *Manager) Recovered(n *reconcile.MoveNote, changes []reconcile.NewPath) {
 	k.publishCarried(n, nil, changes)
 	k.retireCarried()
 }
 
 // retireCarried takes this node's carried changes from their old names on all nodes: see reconcile.SubtreeMover. A
 // restart forgets them, so they wait only for the queued notes that concern those names: these may lead back there.
-func (k *Keeper) retireCarried() {
+func (k *Manager) retireCarried() {
 	var due, later []reconcile.NewPath
 	for _, old := range k.carried {
 		switch {
@@ -185,12 +185,12 @@ func (k *Keeper) retireCarried() {
 }
 
 // isDue reports whether a queued note moves a path, or moves something to it or into it.
-func (k *Keeper) isDue(path string) bool {
+func (k *Manager) isDue(path string) bool {
 	return concerns(k.Due, path) || k.Due.HasTargetBelow(path)
 }
 
 // Add merges a note into the tree, and announces it to all peers but those that it came from.
-func (k *Keeper) Add(n *reconcile.Note, from ...*session.Peer) {
+func (k *Manager) Add(n *reconcile.MoveNote, from ...*session.Peer) {
 	k.unnoted.Remove(n.Path)
 	e := reconcile.Merge(n.Path, k.Catalog.Tree.Get(n.Path), n.Entry).Entry
 	if e == nil || k.Catalog.Expired(e) {
@@ -210,17 +210,17 @@ func (k *Keeper) Add(n *reconcile.Note, from ...*session.Peer) {
 	if n.By.Node == k.Self && len(from) == 0 {
 		k.complete.add(n.By, k.Catalog.Seen())
 	}
-	k.keepRivals(n.From)
+	k.keepCompeting(n.From)
 }
 
-// keepRivals keeps the earlier moves of a source from expiring before the latest.
-func (k *Keeper) keepRivals(source string) {
-	rivals := k.Notes.From(source)
-	if len(rivals) < 2 {
+// keepCompeting keeps the earlier moves of a source from expiring before the latest.
+func (k *Manager) keepCompeting(source string) {
+	competing := k.Notes.From(source)
+	if len(competing) < 2 {
 		return
 	}
-	latest := slices.MaxFunc(rivals, reconcile.CompareNotes)
-	for _, n := range rivals {
+	latest := slices.MaxFunc(competing, reconcile.CompareNotes)
+	for _, n := range competing {
 		if n.By.Node != latest.By.Node && !latest.SeenBy(n.Entry) {
 			k.Add(n.Awaiting(latest))
 		}
@@ -229,7 +229,7 @@ func (k *Keeper) keepRivals(source string) {
 
 // Entering is called before the version e of path enters the tree. If this node's user has used the old name of a move
 // again, or has deleted the new one, it updates the note.
-func (k *Keeper) Entering(path string, e *merkle.Entry) {
+func (k *Manager) Entering(path string, e *merkle.Entry) {
 	if k.Notes.Len() == 0 || !k.isBeingMade(e.Version) {
 		return
 	}
@@ -244,7 +244,7 @@ func (k *Keeper) Entering(path string, e *merkle.Entry) {
 }
 
 // withdrawCopiedBack withdraws the notes of the directories that this node's user has copied back to their old names.
-func (k *Keeper) withdrawCopiedBack() {
+func (k *Manager) withdrawCopiedBack() {
 	for path := range k.refilled {
 		n := k.Notes.Get(path)
 		if n == nil || n.Withdrawn() || !isReused(n) || !isCopiedBack(n, &k.Catalog.Tree) {
@@ -261,7 +261,7 @@ func (k *Keeper) withdrawCopiedBack() {
 }
 
 // isBeingMade reports whether v belongs to this node's current operation. A move that is recovered has an old stamp.
-func (k *Keeper) isBeingMade(v merkle.Version) bool {
+func (k *Manager) isBeingMade(v merkle.Version) bool {
 	by := reconcile.Author{Node: k.Self, Stamp: k.Catalog.Stamps.Last()}
 	if k.carrying != nil {
 		by = k.carrying.By

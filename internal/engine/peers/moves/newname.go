@@ -9,15 +9,15 @@ import (
 
 // NewName returns the name that moves have given the version e of a path, and the note of the last one. That is nil
 // unless gone, which deletes or replaces e, has seen a move.
-func (k *Keeper) NewName(path string, e, gone *merkle.Entry) (name string, last *reconcile.Note) {
-	follows := func(n *reconcile.Note) bool {
+func (k *Manager) NewName(path string, e, gone *merkle.Entry) (name string, last *reconcile.MoveNote) {
+	follows := func(n *reconcile.MoveNote) bool {
 		if last == nil {
 			return n.SeenBy(gone) && !n.SeenBy(e)
 		}
 		return reconcile.CompareNotes(last, n) < 0
 	}
 	for {
-		var next *reconcile.Note
+		var next *reconcile.MoveNote
 		for _, n := range slices.AppendSeq(slices.Collect(k.Notes.FromAbove(path)), k.Notes.WithdrawnAbove(path)) {
 			moves := n.Kind != reconcile.KeptBoth && follows(n)
 			if moves && (next == nil || reconcile.CompareNotes(n, next) < 0) {
@@ -33,9 +33,9 @@ func (k *Keeper) NewName(path string, e, gone *merkle.Entry) (name string, last 
 
 // OldName returns the name from which moves have brought the version e to path, or "". It goes back to the first name
 // at which the tree has a file, or else as far as the notes lead.
-func (k *Keeper) OldName(path string, e *merkle.Entry) (name string) {
-	var next *reconcile.Note
-	unrelated := func(n *reconcile.Note) bool {
+func (k *Manager) OldName(path string, e *merkle.Entry) (name string) {
+	var next *reconcile.MoveNote
+	unrelated := func(n *reconcile.MoveNote) bool {
 		return n.Kind == reconcile.KeptBoth || !n.SeenBy(e) || next != nil && reconcile.CompareNotes(n, next) >= 0
 	}
 	for k.Catalog.Tree.Kind(path) != merkle.File {

@@ -20,7 +20,7 @@ func LeavesNote(from, to string) bool {
 
 // Overtaken returns the new versions of the notes that a user's version e of path overtakes, before it enters t: the
 // old name is used again, or the new one is deleted. move is the user's move that e is a part of, or nil.
-func Overtaken(notes *reconcile.Notes, t *merkle.Tree, path string, e *merkle.Entry, move *reconcile.Note) (list []*reconcile.Note) {
+func Overtaken(notes *reconcile.MoveNotes, t *merkle.Tree, path string, e *merkle.Entry, move *reconcile.MoveNote) (list []*reconcile.MoveNote) {
 	kind := t.Kind(path) // Get would allocate, for each file of a moved tree
 	switch wasLive := kind != 0 && kind != merkle.Tombstone; {
 	case wasLive == e.Live():
@@ -43,7 +43,7 @@ func Overtaken(notes *reconcile.Notes, t *merkle.Tree, path string, e *merkle.En
 
 // afterReuse returns what becomes of a note when e takes its old name. A file in the place of a file is a save by way
 // of a backup name, which withdraws the note. Otherwise only its version changes, and it is still followed.
-func afterReuse(n *reconcile.Note, t *merkle.Tree, e *merkle.Entry) *reconcile.Note {
+func afterReuse(n *reconcile.MoveNote, t *merkle.Tree, e *merkle.Entry) *reconcile.MoveNote {
 	withdrawn := n.Withdraw(e.Version)
 	if !e.IsDir() && t.Kind(n.To) != merkle.Dir {
 		return withdrawn
@@ -54,11 +54,11 @@ func afterReuse(n *reconcile.Note, t *merkle.Tree, e *merkle.Entry) *reconcile.N
 }
 
 // isReused reports whether a note that is not withdrawn is a result of afterReuse.
-func isReused(n *reconcile.Note) bool { return n.Entry.Version.Stamp != n.By.Stamp }
+func isReused(n *reconcile.MoveNote) bool { return n.Entry.Version.Stamp != n.By.Stamp }
 
 // isCopiedBack reports whether the old name of a directory has the same files as the new one. That is a directory's
 // save by way of a backup name, as in mv a a.old; cp -a a.old a.
-func isCopiedBack(n *reconcile.Note, t *merkle.Tree) bool {
+func isCopiedBack(n *reconcile.MoveNote, t *merkle.Tree) bool {
 	copied, moved := t.Below(n.From), t.Below(n.To)
 	if moved.Bytes == 0 || copied.Bytes != moved.Bytes || copied.Files != moved.Files {
 		return false

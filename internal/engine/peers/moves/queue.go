@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// patience is how long a note waits for other work at its names. That work may in turn wait for the note.
-	patience = 10 * time.Second
+	// maxWait is how long a note waits for other work at its names. That work may in turn wait for the note.
+	maxWait = 10 * time.Second
 	// saveTime is how long an edit waits before it follows. An editor that saves by way of a backup name
 	// withdraws the note meanwhile.
 	saveTime = 500 * time.Millisecond
-	// giveWayTime is how long a node waits for the author of a rival move to give way. Following that move costs no
+	// giveWayTime is how long a node waits for the author of a competing move to give way. Following that move costs no
 	// message, but versions that many nodes make for themselves have to be joined.
 	giveWayTime = saveTime + 300*time.Millisecond
 )
@@ -68,7 +68,7 @@ const (
 )
 
 // Announced takes a note that a peer has announced in a.
-func (k *Keeper) Announced(p *session.Peer, a *syncproto.Announcement, n *reconcile.Note) error {
+func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *reconcile.MoveNote) error {
 	if err := errors.Join(folder.Allowed(n.From), folder.Allowed(n.To)); err != nil {
 		return err
 	}
@@ -81,11 +81,11 @@ func (k *Keeper) Announced(p *session.Peer, a *syncproto.Announcement, n *reconc
 	}
 	switch {
 	case q == nil:
-		q = &queued{Note: n, Noted: true, came: time.Now()}
+		q = &queued{MoveNote: n, Noted: true, came: time.Now()}
 	case q.IsMessage():
-		*q = queued{Note: n, Noted: true, came: time.Now(), senders: q.senders}
+		*q = queued{MoveNote: n, Noted: true, came: time.Now(), senders: q.senders}
 	case n.Withdrawn(), isReused(n):
-		q.Note = n
+		q.MoveNote = n
 	}
 	q.senders = append(q.senders, sender{peer: p, seq: a.Seq})
 	if a.Vacated {
@@ -100,20 +100,20 @@ func (k *Keeper) Announced(p *session.Peer, a *syncproto.Announcement, n *reconc
 }
 
 // isNews reports whether a note may have to be followed. It is not if the live message has come first.
-func (k *Keeper) isNews(n *reconcile.Note) bool {
+func (k *Manager) isNews(n *reconcile.MoveNote) bool {
 	tree := &k.Catalog.Tree
 	return n.Kind == reconcile.Whole && !n.Withdrawn() && tree.Get(n.Path) == nil && !k.Catalog.Expired(n.Entry) && !n.SeenBy(tree.Get(n.From))
 }
 
 // isUnheard reports whether a note tells of a rename of what this node has, or has had, under the old name.
-func (k *Keeper) isUnheard(n *reconcile.Note) bool {
+func (k *Manager) isUnheard(n *reconcile.MoveNote) bool {
 	source := k.Catalog.Tree.Get(n.From)
 	known := k.Notes.Get(n.Path) != nil || n.In(k.Catalog.Seen()) || source.Live() && n.SeenBy(source)
 	return !known && n.Kind != reconcile.KeptBoth
 }
 
 // Closed drops what only a session that has ended has announced. The next session brings it again.
-func (k *Keeper) Closed(p *session.Peer) {
+func (k *Manager) Closed(p *session.Peer) {
 	k.untried = slices.DeleteFunc(k.untried, func(m message) bool { return m.from == p })
 	for _, q := range k.queue {
 		q.senders = slices.DeleteFunc(q.senders, func(s sender) bool { return s.peer == p })
@@ -123,12 +123,12 @@ func (k *Keeper) Closed(p *session.Peer) {
 	}
 }
 
-func (k *Keeper) enqueue(q *queued) {
+func (k *Manager) enqueue(q *queued) {
 	k.queue[q.Path] = q
-	k.Due.Put(q.Note)
+	k.Due.Put(q.MoveNote)
 }
 
-func (k *Keeper) unqueue(q *queued) {
+func (k *Manager) unqueue(q *queued) {
 	delete(k.queue, q.Path)
 	k.Due.Remove(q.Path)
 	k.Host.Resume(q.From)
@@ -136,10 +136,10 @@ func (k *Keeper) unqueue(q *queued) {
 }
 
 // finish puts a note that was dealt with into the tree, and answers its senders.
-func (k *Keeper) finish(q *queued) {
+func (k *Manager) finish(q *queued) {
 	k.unqueue(q)
 	if !q.IsMessage() {
-		k.Add(q.Note, q.announcers()...)
+		k.Add(q.MoveNote, q.announcers()...)
 	}
 	if q.complete && q.Noted {
 		k.complete.add(q.By, k.Catalog.Seen())
@@ -153,8 +153,8 @@ func (k *Keeper) finish(q *queued) {
 	}
 }
 
-// Tend carries out the queued notes in their order. One that waits delays the later ones of the same names.
-func (k *Keeper) Tend(now time.Time) {
+// ApplyQueued carries out the queued notes in their order. One that waits delays the later ones of the same names.
+func (k *Manager) ApplyQueued(now time.Time) {
 	k.withdrawCopiedBack()
 	if len(k.queue) > 0 && k.Host.KnowsFolder() {
 		due, blocked := k.Due.Sorted(), make(names)
@@ -182,11 +182,11 @@ func (k *Keeper) Tend(now time.Time) {
 
 // prepare reports whether the intent of the first of some notes is durable. The next ones share its flush, up to one
 // that depends on another: recovery needs those in their order. durable has the answers so far, by the notes' paths.
-func (k *Keeper) prepare(due []*reconcile.Note, durable map[string]bool, now time.Time) bool {
+func (k *Manager) prepare(due []*reconcile.MoveNote, durable map[string]bool, now time.Time) bool {
 	if is, known := durable[due[0].Path]; known {
 		return is
 	}
-	var likely []*reconcile.Note
+	var likely []*reconcile.MoveNote
 	used := make(names)
 	for _, n := range due {
 		if max(used.at(n.From), used.at(n.To)) != nothing {
@@ -208,13 +208,13 @@ func (k *Keeper) prepare(due []*reconcile.Note, durable map[string]bool, now tim
 }
 
 // isLikely reports whether a note will probably be followed in this turn.
-func (k *Keeper) isLikely(q *queued, now time.Time) bool {
+func (k *Manager) isLikely(q *queued, now time.Time) bool {
 	ready := !now.Before(q.retry) && q.waitsFor != aProgram
 	return ready && k.Catalog.Tree.Get(q.From).Live() && (!q.IsMessage() || k.fitsMessage(q))
 }
 
 // try carries out a note, or returns what it has to wait for.
-func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
+func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	if q.IsMessage() {
 		return k.tryMessage(q, prepared)
 	}
@@ -222,19 +222,19 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		k.Loop.WakeIn(q.retry.Sub(now))
 		return q.waitsFor
 	}
-	if now.Before(k.unnoted.until) && k.unnoted.precedes(q.Note) {
+	if now.Before(k.unnoted.until) && k.unnoted.precedes(q.MoveNote) {
 		k.Loop.WakeIn(k.unnoted.until.Sub(now))
 		return aMoment
 	}
 	if q.tried.IsZero() {
 		q.tried = now
 	}
-	left := patience - now.Sub(q.tried)
+	left := maxWait - now.Sub(q.tried)
 	if left > 0 && k.Host.Delays(q.Move) {
 		k.Loop.WakeIn(left)
 		return localChanges
 	}
-	plan := reconcile.Follow(q.Note, k.follower())
+	plan := reconcile.Follow(q.MoveNote, k.follower())
 	givesWay := plan.Verdict == reconcile.GiveWay
 	switch saved, due := q.came.Add(saveTime), q.came.Add(giveWayTime); {
 	case plan.Loses, givesWay && k.goesOn(q):
@@ -272,34 +272,34 @@ func (k *Keeper) try(q *queued, prepared func() bool, now time.Time) obstacle {
 }
 
 // goesOn reports whether a later queued note moves the target of q. Giving way to that one saves a move.
-func (k *Keeper) goesOn(q *queued) bool {
-	return slices.ContainsFunc(k.Due.From(q.To), func(n *reconcile.Note) bool { return !n.Exact && reconcile.CompareNotes(q.Note, n) < 0 })
+func (k *Manager) goesOn(q *queued) bool {
+	return slices.ContainsFunc(k.Due.From(q.To), func(n *reconcile.MoveNote) bool { return !n.Exact && reconcile.CompareNotes(q.MoveNote, n) < 0 })
 }
 
 // hasPeerGivenWay reports whether another queued note does what a plan to give way would do.
-func (k *Keeper) hasPeerGivenWay(q *queued, plan reconcile.MovePlan) bool {
-	return slices.ContainsFunc(k.Due.From(plan.From), func(n *reconcile.Note) bool {
+func (k *Manager) hasPeerGivenWay(q *queued, plan reconcile.MovePlan) bool {
+	return slices.ContainsFunc(k.Due.From(plan.From), func(n *reconcile.MoveNote) bool {
 		return n.Path != q.Path && n.To == q.To && n.Entry != nil && reconcile.Follow(n, k.follower()).Verdict == reconcile.Rename
 	})
 }
 
 // from returns the move as if it had another source.
 func (m Move) from(source string) Move {
-	n := *m.Note
-	n.From, m.Note = source, &n
+	n := *m.MoveNote
+	n.From, m.MoveNote = source, &n
 	return m
 }
 
 // follow carries out a plan.
-func (k *Keeper) follow(q *queued, plan reconcile.MovePlan, prepared bool) error {
+func (k *Manager) follow(q *queued, plan reconcile.MovePlan, prepared bool) error {
 	changes, err := k.Host.Rename(q.Move, plan, prepared, q.senders[0].peer)
 	if err != nil {
 		return err
 	}
 	q.complete = plan.Complete
 	if !q.IsMessage() {
-		k.Add(q.Note, q.announcers()...)
-		k.publishCarried(q.Note, q.carried, changes)
+		k.Add(q.MoveNote, q.announcers()...)
+		k.publishCarried(q.MoveNote, q.carried, changes)
 	}
 	k.Log.Debug("followed a move", "from", plan.From, "to", q.To)
 	return nil
@@ -307,27 +307,27 @@ func (k *Keeper) follow(q *queued, plan reconcile.MovePlan, prepared bool) error
 
 // mayBeMidSave reports whether a plan takes work of this node along that should stay if the note is withdrawn in a
 // moment. That is rare for a directory, so it counts only if the mover is connected.
-func (k *Keeper) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
+func (k *Manager) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
 	if !plan.Changed && plan.Verdict != reconcile.GiveWay {
 		return false
 	}
 	return !k.Catalog.Tree.Get(plan.From).IsDir() || slices.ContainsFunc(q.senders, func(s sender) bool { return s.ofMessage })
 }
 
-func (k *Keeper) inParts(q *queued, cause string) {
+func (k *Manager) inParts(q *queued, cause string) {
 	if cause != "" {
 		k.Log.Debug("a move is applied in parts", "from", q.From, "to", q.To, "cause", cause)
 	}
 }
 
-func (k *Keeper) retryAt(q *queued, at, now time.Time) obstacle {
+func (k *Manager) retryAt(q *queued, at, now time.Time) obstacle {
 	q.retry = at
 	k.Loop.WakeIn(at.Sub(now))
 	return aMoment
 }
 
 // awaitProgram makes a note wait, however long, for the program that keeps its source from being renamed.
-func (k *Keeper) awaitProgram(q *queued, plan reconcile.MovePlan, err error, now time.Time) obstacle {
+func (k *Manager) awaitProgram(q *queued, plan reconcile.MovePlan, err error, now time.Time) obstacle {
 	why := inuse.ReasonOf(err, plan.From)
 	why.NewName = q.To
 	k.retryAt(q, k.Waits.Note(q.From, q.Entry.Version.Vector, why, now), now)
@@ -358,7 +358,7 @@ func (s names) at(name string) obstacle {
 
 // Awaited returns the source of the queued move for which a peer's version e of path has to wait, or "". stalled says
 // that the move waits for a program.
-func (k *Keeper) Awaited(path string, e *merkle.Entry) (source string, stalled bool) {
+func (k *Manager) Awaited(path string, e *merkle.Entry) (source string, stalled bool) {
 	if len(k.queue) == 0 {
 		return "", false
 	}
@@ -374,7 +374,7 @@ func (k *Keeper) Awaited(path string, e *merkle.Entry) (source string, stalled b
 }
 
 // Work returns the kinds of work that are left of the moves whose names covers matches. With nil, all count.
-func (k *Keeper) Work(covers func(string) bool) (w reconcile.Work) {
+func (k *Manager) Work(covers func(string) bool) (w reconcile.Work) {
 	for _, q := range k.queue {
 		switch {
 		case covers != nil && !covers(q.From) && !covers(q.To):
@@ -388,7 +388,7 @@ func (k *Keeper) Work(covers func(string) bool) (w reconcile.Work) {
 }
 
 // AwaitsChanges reports whether a note waits for local changes.
-func (k *Keeper) AwaitsChanges() bool {
+func (k *Manager) AwaitsChanges() bool {
 	for _, q := range k.queue {
 		if q.waitsFor == localChanges {
 			return true
@@ -398,7 +398,7 @@ func (k *Keeper) AwaitsChanges() bool {
 }
 
 // Receiving reports whether a note of a peer is queued.
-func (k *Keeper) Receiving(p *session.Peer) bool {
+func (k *Manager) Receiving(p *session.Peer) bool {
 	for _, q := range k.queue {
 		if slices.ContainsFunc(q.senders, func(s sender) bool { return s.peer == p }) {
 			return true

@@ -15,17 +15,17 @@ import (
 // IsReuse reports whether a file that takes the name of a tombstone is a new one. After a deletion it is. After a
 // rename it may be a save by way of a backup name, or the renamed file itself, unless it was born well after this
 // node's own rename. born returns that time in nanoseconds since 1970, or 0 if the disk cannot tell.
-func (k *Keeper) IsReuse(path string, tombstone *merkle.Entry, born func() int64) bool {
+func (k *Manager) IsReuse(path string, tombstone *merkle.Entry, born func() int64) bool {
 	v := tombstone.Version
-	renamed := slices.ContainsFunc(k.Notes.From(path), func(n *reconcile.Note) bool {
+	renamed := slices.ContainsFunc(k.Notes.From(path), func(n *reconcile.MoveNote) bool {
 		return n.Kind != reconcile.KeptBoth && n.By.Node == v.Author
 	})
 	return !renamed || v.Author == k.Self && time.Unix(0, born()).Sub(time.UnixMicro(int64(v.Stamp))) > saveTime
 }
 
 // MayLackNotes reports whether a member is known to have made changes that have not arrived. A tombstone can then have
-// been dropped, although the note of a rival rename is still to come.
-func (k *Keeper) MayLackNotes() bool {
+// been dropped, although the note of a competing rename is still to come.
+func (k *Manager) MayLackNotes() bool {
 	for id, seen := range k.Sessions.SeenByMembers() {
 		if id != k.Self && k.Catalog.Seen().Of(id) < seen.Of(id) {
 			return true

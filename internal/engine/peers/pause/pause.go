@@ -172,8 +172,8 @@ func (s *Switch) ended() {
 	}
 }
 
-// Tend ends a pause that has expired.
-func (s *Switch) Tend(now time.Time) {
+// Expire ends a pause that has expired.
+func (s *Switch) Expire(now time.Time) {
 	switch {
 	case s.paused == nil || s.paused.until.IsZero():
 	case !s.paused.over(now):

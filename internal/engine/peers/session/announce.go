@@ -38,9 +38,9 @@ type outbox struct {
 	deferredAt   time.Time // when the last of it was added
 	sent         progress.Outgoing
 	uploads      uploads
-	noticing
-	noting
-	pacing
+	noticeState
+	moveNoteState
+	priorityState
 }
 
 // A load is announcements whose small files are still to be read, or notices that must not overtake such.
@@ -164,7 +164,7 @@ func (p *Peer) QueuePassed(m *syncproto.Barrier) {
 		return
 	}
 	p.queuedPassed++
-	answer := outgoing{passed: &syncproto.Barrier{ID: m.ID, Passed: true}, urgent: !m.Patient}
+	answer := outgoing{passed: &syncproto.Barrier{ID: m.ID, Passed: true}, urgent: !m.LowPriority}
 	if m.Only && p.mayOvertake() {
 		p.count(answer, 1)
 		p.out, p.deferred = slices.Insert(p.out, p.behind(m.Path, m.Below), answer), false

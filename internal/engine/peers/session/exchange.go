@@ -194,7 +194,7 @@ func (s *Manager) filterStep(p *Peer, step *merkle.Step, byName map[string]bool)
 	}
 	step.Subtrees = slices.DeleteFunc(step.Subtrees, func(dir string) bool {
 		if byName[dir] {
-			step.Ask = append(step.Ask, merkle.Place{Dir: dir})
+			step.Ask = append(step.Ask, merkle.BucketID{Dir: dir})
 		}
 		return byName[dir]
 	})

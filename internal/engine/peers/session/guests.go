@@ -20,14 +20,14 @@ import (
 //
 // A guest is shown the tree without the tombstones and notes from before its arrival, as if all members had seen them.
 
-// A sight is what a peer is shown of the tree.
-type sight struct {
+// A peerView is what a peer is shown of the tree.
+type peerView struct {
 	shown   syncproto.Tree
-	arrival members.Arrival // zero for a member, which has to pass deletions on
+	arrival members.JoinPoint // zero for a member, which has to pass deletions on
 }
 
 // hides reports whether the peer must not hear of an entry.
-func (s *sight) hides(e *merkle.Entry) bool {
+func (s *peerView) hides(e *merkle.Entry) bool {
 	return !e.Live() && s.arrival.Follows(merkle.Component{Node: e.Version.Author, Stamp: e.Version.Stamp})
 }
 
@@ -81,7 +81,7 @@ func (g *guests) prepare(p *Peer) error {
 		return errors.New("that machine has yet to receive the changes from before the invitation")
 	}
 	if !arrival.IsZero() {
-		p.sight = sight{s.tree.Without(arrival.Follows), arrival}
+		p.peerView = peerView{s.tree.Without(arrival.Follows), arrival}
 	}
 	return s.adoptFolder(s.folder.Marker.Folder.ID) // a guest has no say in the folder's ID
 }

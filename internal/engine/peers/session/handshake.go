@@ -149,8 +149,8 @@ func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconci
 	case f.Shared && f.ID == id:
 		return id, nil
 	}
-	for _, agreed := range s.adopting {
-		if agreed != id {
+	for _, negotiated := range s.adopting {
+		if negotiated != id {
 			return id, errRetry
 		}
 	}

@@ -19,8 +19,8 @@ import (
 // fewQueued is how many announcements always fit one message, which the peer takes in at once.
 const fewQueued = announceSize/syncproto.MaxInline - 1
 
-// noticing is what a peer has been sent notices of.
-type noticing struct {
+// noticeState is what a peer has been sent notices of.
+type noticeState struct {
 	wantsNotices bool
 	askedNotices bool     // this node has asked the peer for notices
 	asksFollow   bool     // the peer is in the middle of its requests, and is sent nothing until their end
@@ -72,14 +72,14 @@ func (s *Manager) startNotices(p *Peer) {
 }
 
 // noteQueued notes that a path, or with "" another message, was queued for the peer.
-func (n *noticing) noteQueued(path string) {
+func (n *noticeState) noteQueued(path string) {
 	if n.noticesDue = n.wantsNotices; n.noticesDue && path != "" && len(n.unnoticed) < syncproto.MaxOpenNotices {
 		n.unnoticed = append(n.unnoticed, path)
 	}
 }
 
 // noteDequeued notes that a path has left the queue.
-func (n *noticing) noteDequeued(path string) {
+func (n *noticeState) noteDequeued(path string) {
 	if n.noticedQueue[path] {
 		delete(n.noticedQueue, path)
 		n.noticed[path] = syncproto.Notice{}

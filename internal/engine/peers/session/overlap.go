@@ -22,8 +22,8 @@ const (
 
 // An overlap is where a peer may have this node's files, whatever the trees say.
 type overlap struct {
-	shared []syncproto.DirTag
-	unsure []syncproto.DirTag // this node's unread directories, until a comparison has shown which the peer has
+	shared      []syncproto.DirTag
+	unconfirmed []syncproto.DirTag // this node's unread directories, until a comparison has shown which the peer has
 
 	led     []syncproto.DirTag // those in which the peer publishes first: see Leads
 	lastLed time.Time          // when this node last adopted a version of it
@@ -39,7 +39,7 @@ func topOf(dir string) syncproto.DirTag {
 func overlapOf(mine, theirs *syncproto.Hello) overlap {
 	o := overlap{shared: theirs.Unread}
 	if hasOwnFiles := !theirs.Root.IsZero() && theirs.Highest == 0; hasOwnFiles {
-		o.unsure = mine.Unread
+		o.unconfirmed = mine.Unread
 	}
 	isAhead := compareIDs(theirs.Node, mine.Node) < 0
 	if theirs.Root.IsZero() != mine.Root.IsZero() {
@@ -53,11 +53,11 @@ func overlapOf(mine, theirs *syncproto.Hello) overlap {
 
 // mayHaveFiles reports whether the peer may have the files in dir already.
 func (p *Peer) mayHaveFiles(dir string) bool {
-	if p.WasEqual || len(p.shared)+len(p.unsure) == 0 {
+	if p.WasEqual || len(p.shared)+len(p.unconfirmed) == 0 {
 		return false
 	}
 	top := topOf(dir)
-	return slices.Contains(p.shared, top) || slices.Contains(p.unsure, top)
+	return slices.Contains(p.shared, top) || slices.Contains(p.unconfirmed, top)
 }
 
 // Leads reports whether this node is new, and may have the same files in dir as the peer. It then adopts the peer's
@@ -91,11 +91,11 @@ func (s *Manager) AnnounceAdopted(path string, v *merkle.Version, from []*Peer) 
 
 // findOverlap notes in which unread directories a comparison has found something of the peer.
 func (s *Manager) findOverlap(p *Peer, found syncproto.Found) {
-	if len(p.unsure) == 0 {
+	if len(p.unconfirmed) == 0 {
 		return
 	}
 	share := func(dir string) {
-		if top := topOf(dir); slices.Contains(p.unsure, top) && !slices.Contains(p.shared, top) {
+		if top := topOf(dir); slices.Contains(p.unconfirmed, top) && !slices.Contains(p.shared, top) {
 			p.shared = append(p.shared, top)
 		}
 	}
@@ -108,7 +108,7 @@ func (s *Manager) findOverlap(p *Peer, found syncproto.Found) {
 		}
 	}
 	if found.Done {
-		p.unsure = nil
+		p.unconfirmed = nil
 	}
 }
 

@@ -59,11 +59,11 @@ type Peer struct {
 	Guest   bool // it may only read: see guests.go
 	IsStore bool // it is the encrypted store, which only announces entries and serves blocks: see store.go
 
-	sight
+	peerView
 	Skew     Skew
 	Silence  Silence
-	worked   moment    // when it last fetched content, or reported work
-	reportAt time.Time // when it is next notified of work on its versions; zero: there is none
+	worked   atomicTime // when it last fetched content, or reported work
+	reportAt time.Time  // when it is next notified of work on its versions; zero: there is none
 
 	outbox
 	DrainedAt  time.Time              // when it had last acknowledged everything, with nothing queued
@@ -91,7 +91,7 @@ type Peer struct {
 
 	seenAsks []string // see defersAnswer
 
-	asking
+	diffRequests
 	overlap
 	oneWay
 	audiences
@@ -258,7 +258,7 @@ func (s *Manager) acceptStreams(ctx context.Context, p *Peer) {
 type countingStream struct {
 	io.ReadWriter
 	sent *atomic.Int64
-	last *moment
+	last *atomicTime
 }
 
 func (c countingStream) Write(b []byte) (int, error) {

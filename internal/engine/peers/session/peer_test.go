@@ -16,13 +16,13 @@ func (p parting) Err() error { return p.err }
 
 // TestDisconnectCause checks that a killed peer is not reported to have shut down.
 func TestDisconnectCause(t *testing.T) {
-	farewell, format := errors.New("peer ended the session: it shuts down"), errors.New("nonsense")
+	disconnect, format := errors.New("peer ended the session: it shuts down"), errors.New("nonsense")
 	for _, row := range []struct {
 		link Link
 		read error
 		want string
 	}{
-		{parting{err: farewell}, io.EOF, farewell.Error()}, {parting{err: farewell}, format, format.Error()},
+		{parting{err: disconnect}, io.EOF, disconnect.Error()}, {parting{err: disconnect}, format, format.Error()},
 		{parting{}, io.EOF, "the connection is lost"}, {nil, nil, "the connection is lost"},
 	} {
 		if got := disconnectCause(row.link, row.read); got != row.want {

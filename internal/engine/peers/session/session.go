@@ -4,9 +4,9 @@
 // A session begins with a handshake, in which both sides check that they share the folder (handshake.go). Then:
 //
 //   - Each change of the tree is queued for the peer, announced in order, and acknowledged when the peer has applied
-//     or dropped it (announce.go). Small files, whole directories and moves have cheaper forms (outbundle.go,
+//     or dropped it (announce.go). Small files, whole directories and moves have cheaper forms (sendbundle.go,
 //     operation.go). A peer with a mount first gets notices of the changes that these overtake (notices.go). An edit
-//     does not wait behind bulk work (pace.go). The notes of moves go first (notes.go).
+//     does not wait behind bulk work (flowcontrol.go). The notes of moves go first (movenotes.go).
 //   - When nothing is left to send, each side sends the root hash of its tree (roots.go). If the roots differ, a node
 //     walks the peer's tree and asks for the entries that differ (exchange.go). That repairs whatever was missed.
 //   - Equal roots show that both nodes have seen the same changes. What every member has seen is the horizon, below
@@ -23,9 +23,9 @@
 // Each of these rules has one place:
 //
 //   - Which releases are refused, and how long that is remembered: outdated.go.
-//   - When a peer has a file during a first sync: confirm.go. Which peers supply a version: supply.go.
-//   - Which contents are not sent unasked: overlap.go. How a large new directory is sent: outfurther.go.
-//   - Whether a peer is near: distance.go. When it is absent, or makes progress: silence.go. Its clock: skew.go.
+//   - When a peer has a file during a first sync: confirm.go. Which peers supply a version: availability.go.
+//   - Which contents are not sent unasked: overlap.go. How a large new directory is sent: sendmorebundles.go.
+//   - Whether a peer is near: rtt.go. When it is absent, or makes progress: liveness.go. Its clock: clockskew.go.
 package session
 
 import (
@@ -57,7 +57,7 @@ type Host interface {
 	// Paused returns an error that is ErrPaused while the node accepts no sessions, and otherwise nil.
 	Paused() error
 	// MemberArrival returns the arrival of a member that is admitted now.
-	MemberArrival() members.Arrival
+	MemberArrival() members.JoinPoint
 	// Joining is called before a session with a member or a guest begins. An error refuses it.
 	Joining(p *Peer) error
 	// Joined is called when a session begins. old is the session with the same node that it replaces, or nil.
@@ -150,7 +150,7 @@ type Options struct {
 
 	Waiting *postponed.Store // the versions that are announced in place of the synced ones
 
-	Notes, DueNotes *reconcile.Notes // of moves: those in the tree, and those that are still to be followed
+	Notes, DueNotes *reconcile.MoveNotes // of moves: those in the tree, and those that are still to be followed
 
 	OldLists     *transfer.OldLists                          // the block lists of replaced versions
 	StoredBlocks func(path string) (merkle.BlockList, error) // reads a block list from the index
@@ -186,7 +186,7 @@ type Manager struct {
 	lazy      map[merkle.NodeID]bool          // the members that fetch files on demand
 	met       map[merkle.NodeID]bool          // the nodes that have had a session in this run
 	lastEqual map[merkle.NodeID]merkle.Hash   // the last root that each of them has had in common with this node
-	adopting  map[*Peer]reconcile.FolderID    // the peers with which a folder ID is being agreed; always the same one
+	adopting  map[*Peer]reconcile.FolderID    // the peers with which a folder ID is being synced; always the same one
 	changes   int                             // of the tree, since the root was last sent
 	mounted   bool                            // see WantNotices
 	sites     siteState
@@ -241,8 +241,8 @@ func (s *Manager) NoteChange(path string) {
 	s.Inline.drop(path)
 }
 
-// Tend does the periodic work: it retries saving the members, and checks the peers' clocks.
-func (s *Manager) Tend(now time.Time) {
+// CheckMembersAndClocks does the periodic work: it retries saving the members, and checks the peers' clocks.
+func (s *Manager) CheckMembersAndClocks(now time.Time) {
 	if s.unsaved {
 		s.saveMembers()
 	}

@@ -37,7 +37,7 @@ const (
 type siteState struct {
 	rank           syncproto.Site // as last sent to the peers
 	candidateSince time.Time      // since when this node would be the one to speak
-	elected        time.Time      // when TendSites last chose the speaker
+	elected        time.Time      // when ElectGateway last chose the speaker
 }
 
 // A route says how changes travel between this node and a peer.
@@ -59,8 +59,9 @@ func better(s, t syncproto.Site) int {
 	return cmp.Or(cmp.Compare(s.Sites, t.Sites), cmp.Compare(s.Nodes, t.Nodes), cmp.Compare(t.Away, s.Away))
 }
 
-// TendSites decides whether this node is the speaker of its site, and with which peers it exchanges changes directly.
-func (s *Manager) TendSites(now time.Time) {
+// ElectGateway decides whether this node is the speaker of its site, and with which peers it exchanges changes
+// directly.
+func (s *Manager) ElectGateway(now time.Time) {
 	if s.o.Site == "" {
 		return
 	}
@@ -79,7 +80,7 @@ func (s *Manager) TendSites(now time.Time) {
 	}
 }
 
-// reelect makes TendSites decide again in this turn.
+// reelect makes ElectGateway decide again in this turn.
 func (s *Manager) reelect() { s.sites.elected = time.Time{} }
 
 // sendRank sends this node's rank to a peer that has a site.

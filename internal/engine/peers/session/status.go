@@ -161,7 +161,7 @@ func (s *Manager) HasUnsentAt(p *Peer, covers func(string) bool) bool {
 }
 
 // PeerHas reports whether the tree of a connected peer has the version e of path, and how this node knows. Whether the
-// peer stores the file is a question for package copies.
+// peer stores the file is a question for package replication.
 func (s *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause string) {
 	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.From, o.op.To)(path) }
 	dir, name := merkle.SplitPath(path)

@@ -6,12 +6,12 @@ import (
 	"resonate/internal/engine/peers/session"
 )
 
-// sleepGap is the time between two calls of Tend that counts as a sleep. An idle loop takes a turn every four seconds.
-// A stalled process or a clock that is set forward looks the same, and costs one question to each peer.
+// sleepGap is the time between two calls of DetectSleep that counts as a sleep. An idle loop takes a turn every four
+// seconds. A stalled process or a clock that is set forward looks the same, and costs one question to each peer.
 const sleepGap = 6 * time.Second
 
-// Tend notices that the machine has slept, and then asks all peers. Call it in each turn, and before Checking.
-func (c *Caller) Tend(now time.Time) {
+// DetectSleep notices that the machine has slept, and then asks all peers. Call it in each turn, and before Checking.
+func (c *Caller) DetectSleep(now time.Time) {
 	gap := max(now.Sub(c.awake), now.Round(0).Sub(c.awake.Round(0))) // the monotonic clock may stop during a sleep
 	if !c.awake.IsZero() && gap > sleepGap {
 		c.afterSleep.End()

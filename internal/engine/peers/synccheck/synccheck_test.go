@@ -51,20 +51,20 @@ func TestWhichAnswersConfirm(t *testing.T) {
 func TestPeersAreAskedOnlyAfterASleep(t *testing.T) {
 	c, h, p := newCaller(t)
 	now := time.Now()
-	tendAfter := func(d time.Duration, checking bool, sent int) {
+	detectAfter := func(d time.Duration, checking bool, sent int) {
 		t.Helper()
 		now = now.Add(d)
-		if c.Tend(now); c.Checking(p) != checking || h.sent != sent {
+		if c.DetectSleep(now); c.Checking(p) != checking || h.sent != sent {
 			t.Fatalf("checking: %v after %d questions, want %v after %d", c.Checking(p), h.sent, checking, sent)
 		}
 	}
 	for range 1000 {
-		tendAfter(4500*time.Millisecond, false, 0)
+		detectAfter(4500*time.Millisecond, false, 0)
 	}
-	tendAfter(time.Hour, true, 1)
-	tendAfter(time.Hour, true, 2)
+	detectAfter(time.Hour, true, 1)
+	detectAfter(time.Hour, true, 2)
 	c.TakeAnswer(p, &syncproto.Barrier{ID: 1, Passed: true}) // from before the second sleep
-	tendAfter(time.Second, true, 2)
+	detectAfter(time.Second, true, 2)
 	c.TakeAnswer(p, &syncproto.Barrier{ID: 2, Passed: true})
-	tendAfter(time.Second, false, 2)
+	detectAfter(time.Second, false, 2)
 }

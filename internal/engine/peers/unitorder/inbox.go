@@ -55,39 +55,39 @@ func NewInbox(ask func(appfiles.Unit) Question) *Inbox {
 	return &Inbox{ask: ask, units: make(map[appfiles.Unit]*arrivals)}
 }
 
-// A moment counts the events of one unit. Zero is before all of them.
-type moment uint64
+// A sequence counts the events of one unit. Zero is before all of them.
+type sequence uint64
 
 // arrivals are the incoming versions of one unit.
 type arrivals struct {
 	appfiles.Unit
-	now      moment
+	now      sequence
 	byPath   map[string][]*Item
 	byRank   [appfiles.DeleteData + 1]list.List // of *Item, the oldest first
 	unproven map[*Item]bool
 	proven   [appfiles.DeleteData + 1]map[*Item]bool
-	parked   map[turn]map[*Item]bool // the proven items that wait
+	parked   map[waitGroup]map[*Item]bool // the proven items that wait
 
 	question Question                         // nil: none is open
 	asking   [appfiles.DeleteData + 1][]*Item // that it is to prove
 }
 
-// A turn is shared by items that wait for the same others.
-type turn struct {
+// A waitGroup is shared by items that wait for the same others.
+type waitGroup struct {
 	rank  appfiles.Rank
-	proof moment // when the answer came
+	proof sequence // when the answer came
 }
 
 // An Item is the place of a version in an Inbox. A nil Item is that of a version which needs no order.
 type Item struct {
-	turn
-	version Version
-	of      *arrivals
-	element *list.Element // nil: it was removed
-	came    moment        // or the version that it has replaced
-	ready   bool          // it has once lacked nothing but its turn
-	doubted bool          // something that it may need was dropped
-	exempt  bool          // a lower rank waits for it
+	waitGroup
+	version     Version
+	of          *arrivals
+	element     *list.Element // nil: it was removed
+	came        sequence      // or the version that it has replaced
+	ready       bool          // it has once lacked nothing but its turn
+	invalidated bool          // something that it may need was dropped
+	exempt      bool          // a lower rank waits for it
 }
 
 // Has reports whether versions of u are on their way in.
@@ -101,7 +101,7 @@ func (b *Inbox) Add(u appfiles.Unit, rank appfiles.Rank, v Version) *Item {
 	a := b.units[u]
 	if a == nil {
 		a = &arrivals{
-			Unit: u, byPath: make(map[string][]*Item), unproven: make(map[*Item]bool), parked: make(map[turn]map[*Item]bool),
+			Unit: u, byPath: make(map[string][]*Item), unproven: make(map[*Item]bool), parked: make(map[waitGroup]map[*Item]bool),
 		}
 		b.units[u] = a
 	}
@@ -132,7 +132,7 @@ func (it *Item) Remove(applied bool) {
 	}
 	delete(a.unproven, it)
 	delete(a.proven[it.rank], it)
-	delete(a.parked[it.turn], it)
+	delete(a.parked[it.waitGroup], it)
 	a.resumeDue()
 }
 
@@ -142,14 +142,14 @@ func (it *Item) bequeath() {
 	switch {
 	case a.Kind == appfiles.SQLite && later != nil && later.proof == it.proof:
 	case a.Kind == appfiles.SQLite && it.Proven():
-		a.doubt(appfiles.Unordered)
+		a.invalidate(appfiles.Unordered)
 	case a.Kind == appfiles.SQLite: // the proven versions do not need it
 		clear(a.asking[:])
 	case later != nil && later.rank == it.rank:
 		later.came = it.came
 		a.byRank[it.rank].MoveAfter(later.element, it.element)
 	default:
-		a.doubt(it.rank)
+		a.invalidate(it.rank)
 	}
 }
 
@@ -168,8 +168,8 @@ func (it *Item) Unproven() bool { return it != nil && it.of.unproven[it] }
 // Proven reports whether the version has that answer. It can then be applied even if its peer has gone.
 func (it *Item) Proven() bool { return it != nil && it.proof != 0 }
 
-// Doubted reports whether the version has once lost its proof.
-func (it *Item) Doubted() bool { return it.doubted }
+// Invalidated reports whether the version has once lost its proof.
+func (it *Item) Invalidated() bool { return it.invalidated }
 
 // Needed reports whether the version is data, and versions of a higher rank are on their way in.
 func (it *Item) Needed() bool {
@@ -189,14 +189,14 @@ func (it *Item) Awaited() Version {
 	if !it.Proven() || it.exempt {
 		return nil
 	}
-	if first := it.of.before(it.turn); first != nil {
+	if first := it.of.before(it.waitGroup); first != nil {
 		return first.version
 	}
 	return nil
 }
 
 // before returns an item that a turn waits for, or nil.
-func (a *arrivals) before(t turn) *Item {
+func (a *arrivals) before(t waitGroup) *Item {
 	for rank := appfiles.WriteData; rank < t.rank; rank++ {
 		if oldest := a.byRank[rank].Front(); oldest != nil && oldest.Value.(*Item).came < t.proof {
 			return oldest.Value.(*Item)
@@ -222,7 +222,7 @@ func (it *Item) Stays() bool {
 		next := it.successor()
 		return it.Proven() && (next == nil || !next.Proven())
 	}
-	return it.rank == appfiles.WritePointer && it.ready && !it.doubted
+	return it.rank == appfiles.WritePointer && it.ready && !it.invalidated
 }
 
 // Park notes that the version lacks nothing but its turn. It is resumed when that has come.
@@ -231,10 +231,10 @@ func (it *Item) Park() {
 	if !it.Proven() {
 		return
 	}
-	if it.of.parked[it.turn] == nil {
-		it.of.parked[it.turn] = make(map[*Item]bool)
+	if it.of.parked[it.waitGroup] == nil {
+		it.of.parked[it.waitGroup] = make(map[*Item]bool)
 	}
-	it.of.parked[it.turn][it] = true
+	it.of.parked[it.waitGroup][it] = true
 }
 
 // resumeDue resumes the versions whose turn has come.
@@ -258,9 +258,9 @@ func (a *arrivals) breakCycles() {
 		if first == nil {
 			continue
 		}
-		if it := first.version.Obstacle(); it != nil && it.rank >= t.rank && a.parked[it.turn][it] {
+		if it := first.version.Obstacle(); it != nil && it.rank >= t.rank && a.parked[it.waitGroup][it] {
 			it.exempt = true
-			delete(a.parked[it.turn], it)
+			delete(a.parked[it.waitGroup], it)
 			it.version.Resume()
 		}
 	}
@@ -282,13 +282,13 @@ func (a *arrivals) awaitsNextSet() bool {
 	return false
 }
 
-// Tend asks for proofs, and resumes the versions that can go on. Call it in each turn, when no version is runnable.
-func (b *Inbox) Tend() {
+// Advance asks for proofs, and resumes the versions that can go on. Call it in each turn, when no version is runnable.
+func (b *Inbox) Advance() {
 	for u, a := range b.units {
 		b.poll(a)
 		a.breakCycles()
 		if a.awaitsNextSet() {
-			a.doubt(appfiles.Unordered)
+			a.invalidate(appfiles.Unordered)
 		}
 		a.resumeDue()
 		if len(a.byPath) == 0 && a.question == nil {

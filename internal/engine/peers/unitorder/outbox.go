@@ -31,16 +31,16 @@ type Changes interface {
 	Check(path string)
 }
 
-// patience is how long a change waits for another that is read, and still not published. That one waits for a lock,
+// maxWait is how long a change waits for another that is read, and still not published. That one waits for a lock,
 // whose holder may in turn wait for this node.
-const patience = 10 * time.Second
+const maxWait = 10 * time.Second
 
 // An Outbox orders the local changes of all units. Programs write them in a safe order, but events, scans and reads do
 // not keep it.
 type Outbox struct {
 	tree    *merkle.Tree
 	changes Changes
-	next    *census // that new changes join; nil: none has
+	next    *unpublishedFiles // that new changes join; nil: none has
 	finding bool
 }
 
@@ -49,8 +49,9 @@ func NewOutbox(tree *merkle.Tree, changes Changes) *Outbox {
 	return &Outbox{tree: tree, changes: changes}
 }
 
-// A census lists the unpublished files of repositories, at a time when all that preceded some changes was known.
-type census struct {
+// An unpublishedFiles lists the unpublished files of repositories, at a time when all that preceded some changes was
+// known.
+type unpublishedFiles struct {
 	writes map[group][]write // nil: it is not taken yet
 }
 
@@ -68,16 +69,16 @@ type write struct {
 type Ticket struct {
 	Awaited string // the path that it waits for, if that is known
 
-	census *census
+	census *unpublishedFiles
 	since  time.Time // since when it waits for no read
 }
 
-// waitFor notes that the change waits for a path, unless its patience has ended. It reports whether it waits.
+// waitFor notes that the change waits for a path, unless its time limit has passed. It reports whether it waits.
 func (t *Ticket) waitFor(path string, s State, now time.Time) bool {
 	if s == Reading || t.since.IsZero() {
 		t.since = now
 	}
-	if now.Sub(t.since) < patience {
+	if now.Sub(t.since) < maxWait {
 		t.Awaited = path
 	}
 	return t.Awaited != ""
@@ -108,7 +109,7 @@ func (o *Outbox) AwaitsWrites(t *Ticket, u appfiles.Unit, rank appfiles.Rank, no
 func (o *Outbox) awaitCensus(t *Ticket) bool {
 	if t.census == nil {
 		if o.next == nil {
-			o.next = new(census)
+			o.next = new(unpublishedFiles)
 		}
 		t.census = o.next
 	}
@@ -116,7 +117,7 @@ func (o *Outbox) awaitCensus(t *Ticket) bool {
 }
 
 // firstUnpublished returns a file of a census that has not entered the tree, or "".
-func (o *Outbox) firstUnpublished(c *census, g group) (string, State) {
+func (o *Outbox) firstUnpublished(c *unpublishedFiles, g group) (string, State) {
 	for ; len(c.writes[g]) > 0; c.writes[g] = c.writes[g][1:] {
 		w := c.writes[g][0]
 		e, state := o.tree.Get(w.path), o.changes.State(w.path)
@@ -127,8 +128,8 @@ func (o *Outbox) firstUnpublished(c *census, g group) (string, State) {
 	return "", Settled
 }
 
-// Tend begins the census that changes wait for. Call it in each turn.
-func (o *Outbox) Tend() {
+// ListUnpublished begins the census that changes wait for. Call it in each turn.
+func (o *Outbox) ListUnpublished() {
 	if o.next == nil || o.finding {
 		return
 	}

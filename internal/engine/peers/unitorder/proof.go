@@ -75,22 +75,22 @@ func (a *arrivals) prove(it *Item) {
 	it.version.Resume()
 }
 
-// doubt voids the proofs of the ranks above one, and the answers that these are about to get.
-func (a *arrivals) doubt(above appfiles.Rank) {
+// invalidate voids the proofs of the ranks above one, and the answers that these are about to get.
+func (a *arrivals) invalidate(above appfiles.Rank) {
 	for rank := above + 1; rank <= appfiles.DeleteData; rank++ {
 		for it := range a.proven[rank] {
-			delete(a.parked, it.turn)
-			it.proof, it.doubted, a.unproven[it] = 0, true, true
+			delete(a.parked, it.waitGroup)
+			it.proof, it.invalidated, a.unproven[it] = 0, true, true
 			it.version.Resume()
 		}
 		a.proven[rank], a.asking[rank] = nil, nil
 	}
 }
 
-// Doubt voids the proofs of the repository that contains path: data that they cover is going to be added late.
-func (b *Inbox) Doubt(path string) {
+// Invalidate voids the proofs of the repository that contains path: data that they cover is going to be added late.
+func (b *Inbox) Invalidate(path string) {
 	u, _ := appfiles.InRepository(path)
 	if a := b.units[u]; a != nil {
-		a.doubt(appfiles.WriteData)
+		a.invalidate(appfiles.WriteData)
 	}
 }

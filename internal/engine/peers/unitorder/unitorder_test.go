@@ -55,9 +55,9 @@ func (r *receiver) add(path string, rank appfiles.Rank) *version {
 }
 
 func (r *receiver) answer() {
-	r.Tend()
+	r.Advance()
 	r.answers = true
-	r.Tend()
+	r.Advance()
 }
 
 func wantWaits(t *testing.T, want bool, versions ...*version) {
@@ -83,7 +83,7 @@ func TestRanksGoInOrderWhateverComesFirst(t *testing.T) {
 		v.Remove(true)
 	}
 	later.Remove(true)
-	r.Tend()
+	r.Advance()
 	if r.Has(repository) {
 		t.Error("the empty unit is kept")
 	}
@@ -92,7 +92,7 @@ func TestRanksGoInOrderWhateverComesFirst(t *testing.T) {
 func TestAnswerProvesNoLaterPointer(t *testing.T) {
 	r := newReceiver(repository)
 	first := r.add("a", appfiles.WritePointer)
-	r.Tend()
+	r.Advance()
 	second := r.add("b", appfiles.WritePointer)
 	r.answer()
 	wantWaits(t, false, first)
@@ -104,7 +104,7 @@ func TestDroppedDataVoidsProofsAndOpenQuestions(t *testing.T) {
 	pack, proven := r.add("pack", appfiles.WriteData), r.add("a", appfiles.WritePointer)
 	r.answer()
 	asking := r.add("b", appfiles.WritePointer)
-	r.Tend()
+	r.Advance()
 	pack.Remove(false)
 	r.answer()
 	wantWaits(t, true, proven, asking)
@@ -133,7 +133,7 @@ func TestCycleIsBroken(t *testing.T) {
 	r.answer()
 	below.Park()
 	file.obstacle = below.Item
-	r.Tend()
+	r.Advance()
 	wantWaits(t, false, below)
 }
 
@@ -178,7 +178,7 @@ func TestRefWaitsForThePackThatHasReplacedItsData(t *testing.T) {
 		t.Helper()
 		now = now.Add(after)
 		o.AwaitsWrites(&ref, repository, appfiles.WritePointer, now)
-		o.Tend()
+		o.ListUnpublished()
 		if waits := o.AwaitsWrites(&ref, repository, appfiles.WritePointer, now); ref.Awaited != want || waits != (want != "") {
 			t.Fatalf("waits: %v, for %q; want %q", waits, ref.Awaited, want)
 		}
@@ -188,5 +188,5 @@ func TestRefWaitsForThePackThatHasReplacedItsData(t *testing.T) {
 	delete(pending, first)
 	pending[second] = Written
 	wantAwaited(0, second)
-	wantAwaited(patience, "")
+	wantAwaited(maxWait, "")
 }

@@ -9,7 +9,7 @@ import (
 
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
@@ -18,15 +18,15 @@ import (
 
 // Config has the dependencies of a Guard.
 type Config struct {
-	SendOnly bool
-	Lazy     bool
-	Folder   *folder.Folder
-	Index    *index.Index
-	Catalog  *catalog.Catalog
-	Sessions *session.Manager
-	Lineage  *lineage.Lineage
-	Idle     func() bool // reports that nothing is being scanned, waits to be published, or is held
-	Log      *slog.Logger
+	SendOnly     bool
+	Lazy         bool
+	Folder       *folder.Folder
+	Index        *index.Index
+	Catalog      *catalog.Catalog
+	Sessions     *session.Manager
+	LostVersions *lostversions.Tracker
+	Idle         func() bool // reports that nothing is being scanned, waits to be published, or is held
+	Log          *slog.Logger
 }
 
 // A Guard belongs to a replica's loop, except for Advance.
@@ -71,12 +71,12 @@ func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta
 	return nil
 }
 
-// Assess is the part of Detect that only reads: it sets Mismatch and Lineage, and returns the folder's generation.
+// Assess is the part of Detect that only reads: it sets Mismatch and LostVersions, and returns the folder's generation.
 // members has what each other member has seen. It uses neither Index nor Sessions.
 func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]merkle.Vector) (generation uint64) {
 	if !g.Folder.NewNode {
 		g.loadWithdrawn()
-		g.Lineage.Restarted(g.Catalog.Seen().Of(g.Folder.Marker.Node), meta, members)
+		g.LostVersions.Restarted(g.Catalog.Seen().Of(g.Folder.Marker.Node), meta, members)
 	}
 	found, number := detect(startState{Folder: g.Folder, Meta: meta, Unclean: unclean})
 	switch {
@@ -154,12 +154,12 @@ func (g *Guard) views(p *session.Peer) reconcile.Views {
 func (g *Guard) MayBeOutdated(p *session.Peer, path string, mine *merkle.Entry) bool {
 	views := g.views(p)
 	views.PeerLazy = false
-	return !g.Lineage.Unsent(mine) && views.Outdated(path, mine)
+	return !g.LostVersions.Unsent(mine) && views.Outdated(path, mine)
 }
 
 // ResolvedBefore reports whether the conflict between mine and theirs, which some peers have announced, was resolved
 // before this node was restored.
 func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*session.Peer) bool {
-	return mine.Live() && !g.Lineage.Unsent(mine) &&
+	return mine.Live() && !g.LostVersions.Unsent(mine) &&
 		slices.ContainsFunc(from, func(p *session.Peer) bool { return g.views(p).Resolved(path, mine, theirs) })
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/test/fakepeer"
@@ -24,7 +24,7 @@ func config(t *testing.T, f *fixture.Fixture) Config {
 	t.Cleanup(func() { x.Close() })
 	return Config{
 		Folder: f.Folder, Index: x, Catalog: f.Catalog, Sessions: fakepeer.Sessions(t, f), Log: f.Log,
-		Lineage: lineage.New(f.Folder.Marker.Node, f.Folder.Root, f.Log, nil), Idle: func() bool { return true },
+		LostVersions: lostversions.New(f.Folder.Marker.Node, f.Folder.Root, f.Log, nil), Idle: func() bool { return true },
 	}
 }
 

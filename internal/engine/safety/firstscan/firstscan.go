@@ -82,8 +82,8 @@ func (v *Review) MayHoldUnit(path string) bool {
 	return false
 }
 
-// Tend ends the review when all is read. The loop calls it in each turn, before it publishes.
-func (v *Review) Tend() {
+// FinishWhenRead ends the review when all is read. The loop calls it in each turn, before it publishes.
+func (v *Review) FinishWhenRead() {
 	if !v.open || v.comparing || !v.catalog.Scanned() {
 		return
 	}

@@ -57,7 +57,7 @@ var rules = map[index.HoldReason]rule{
 		Burst | OtherDisk, "", "files were missing when the file system had lost or gained over a tenth of its capacity, or its pool had changed: a disk may have dropped out",
 		"bring the disk back; or resonate held revert to download the files, or resonate held approve if you have deleted them",
 	},
-	index.HeldUnwitnessed: {
+	index.HeldWithoutEvidence: {
 		Burst | OtherDisk, "", "files are missing or older, and the file system shows no sign that a program changed them: a disk may have been replaced, or have returned",
 		"resonate held revert to download the files, or resonate held approve if you have made these changes",
 	},
@@ -74,9 +74,9 @@ var rules = map[index.HoldReason]rule{
 		OldCopy, "old-copy", "several files have gone back to earlier versions, as if from a backup",
 		"resonate held approve if you meant that, or else resonate held revert",
 	},
-	index.HeldDamaged: {Damage, "suspect", "the file is damaged, or a change of it was being undone when the daemon exited" + repaired, awaitPeer},
-	index.HeldDebris:  {Damage, "suspect", "the crash left this file empty or all zeros" + repaired, awaitPeer},
-	index.HeldLocked:  {Refused, "locked", "being undone: ", "wait for a peer that has it"},
+	index.HeldDamaged:      {Damage, "suspect", "the file is damaged, or a change of it was being undone when the daemon exited" + repaired, awaitPeer},
+	index.HeldCrashRemnant: {Damage, "suspect", "the crash left this file empty or all zeros" + repaired, awaitPeer},
+	index.HeldLocked:       {Refused, "locked", "being undone: ", "wait for a peer that has it"},
 }
 
 // Is reports whether the reason has one of the traits in t.

@@ -97,8 +97,8 @@ func (r *run) undoPut(i index.Intent) error {
 
 // lastKept finds the file in the history that was last displaced from path.
 func (r *run) lastKept(path string) (string, error) {
-	var last control.Kept
-	err := r.History.Kept(path, func(k control.Kept) error {
+	var last control.HistoryVersion
+	err := r.History.Kept(path, func(k control.HistoryVersion) error {
 		if k.Path == path && k.Time.After(last.Time) {
 			last = k
 		}

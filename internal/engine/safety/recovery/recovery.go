@@ -17,7 +17,7 @@ import (
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/intent"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
@@ -65,9 +65,9 @@ type Config struct {
 	Catalog  *catalog.Catalog
 	Journal  *auditlog.Writer
 	Temps    *tempfiles.Manager
-	Parts    *transfer.Parts
+	Parts    *transfer.PartialDownloads
 	Sessions *session.Manager
-	Crash    *lineage.Lineage
+	Crash    *lostversions.Tracker
 	Host     Host
 	Records  Records
 	Log      *slog.Logger

@@ -46,7 +46,7 @@ func restart(t *testing.T, f *fixture.Fixture, intents ...index.Intent) (kept []
 		Parts: transfer.NewParts(f.Folder.Root, nil), Host: fakeHost{f: f}, Records: fakeHost{f: f}, Log: f.Log,
 	}, intents)
 	if err == nil {
-		err = f.History.Kept("", func(k control.Kept) error { kept = append(kept, f.Read(k.File)); return nil })
+		err = f.History.Kept("", func(k control.HistoryVersion) error { kept = append(kept, f.Read(k.File)); return nil })
 	}
 	if err != nil {
 		t.Fatal(err)

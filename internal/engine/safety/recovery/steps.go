@@ -95,7 +95,7 @@ func (r *run) makeDir(i index.Intent) (info safefs.Info) {
 // removed it, it would be in neither.
 func (r *run) wasKept(i index.Intent, before index.Disk) bool {
 	found := false
-	err := r.History.Kept(i.Path, func(k control.Kept) error {
+	err := r.History.Kept(i.Path, func(k control.HistoryVersion) error {
 		found = found || k.Path == i.Path && r.isDisplaced(i, before, k.File)
 		return nil
 	})
@@ -185,7 +185,7 @@ func (r *run) recordFile(i index.Intent, info safefs.Info, mine *merkle.Entry) {
 		r.Records.RecordOtherNames(i.Path, before) // the scan checks the names that this skips
 	}
 	if r.Unclean {
-		r.Catalog.Record(i.Path).Doubt(catalog.Damaged) // earlier releases renamed it before it was on the disk
+		r.Catalog.Record(i.Path).MarkForReread(catalog.Damaged) // earlier releases renamed it before it was on the disk
 	}
 }
 

@@ -6,12 +6,12 @@ import (
 
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/intent"
-	"resonate/internal/engine/state/lineage"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
 	"resonate/internal/folder/historydir"
+	"resonate/internal/folder/historyname"
 	"resonate/internal/folder/index"
-	"resonate/internal/folder/keptname"
 	"resonate/internal/folder/samefile"
 	"resonate/internal/reconcile"
 	"resonate/pkg/fs/safefs"
@@ -80,7 +80,7 @@ func (r *run) enterMove(i index.Intent) {
 // moverOf returns the author of a move. After a loss of power the tree may lack versions that this node had sent before
 // its own move, so the entries of that move need gaps.
 func (r *run) moverOf(i index.Intent) reconcile.Author {
-	by := lineage.AuthorOf(i.Entry.Version)
+	by := lostversions.AuthorOf(i.Entry.Version)
 	if r.Unclean && intent.KindOf(i) == intent.KindAnnouncedMove {
 		by.Uncertain = reconcile.Uncertainty{First: by.Stamp}
 	}
@@ -114,7 +114,7 @@ func (r *run) recoverRemoveTree(i index.Intent, info safefs.Info) {
 		return
 	}
 	// A kill may have come before the check that finds a user's write. After a power loss the records prove nothing.
-	unchecked := !r.Unclean && r.tree.Get(i.Path).Live() && !keptname.IsRenaming(r.root, away)
+	unchecked := !r.Unclean && r.tree.Get(i.Path).Live() && !historyname.IsRenaming(r.root, away)
 	written := unchecked && !r.Host.MatchesRecords(i.Path, away)
 	if !written || r.Host.InWritable(i.Path, func() error { return r.place.Rename("recover.back", away, i.Path) }) != nil {
 		r.History.AddTree(away)
@@ -133,7 +133,7 @@ func (r *run) recoverAnnouncedRemoval(i index.Intent) {
 func (r *run) enterRemoval(i index.Intent) {
 	if r.tree.Get(i.Path).Live() && r.isRecorded(i, i.Path) {
 		rec := auditlog.RecordOf(audit.Recovered, i.Path, i.Entry)
-		rec.Count = uint64(r.Host.Removed(i.Path, lineage.AuthorOf(i.Entry.Version))) // so a restore finds its files deleted
+		rec.Count = uint64(r.Host.Removed(i.Path, lostversions.AuthorOf(i.Entry.Version))) // so a restore finds its files deleted
 		r.Journal.Add(rec)
 	}
 }

@@ -39,7 +39,7 @@ func (r *run) recoverUndone(intents []index.Intent) {
 
 // unlinkFromHistory removes the names that the file at path has in its own history, and reports whether it had any.
 func (r *run) unlinkFromHistory(path string, file index.Disk) (found bool) {
-	err := r.History.Kept(path, func(k control.Kept) error {
+	err := r.History.Kept(path, func(k control.HistoryVersion) error {
 		if info, err := r.root.Lstat(k.File); err != nil || r.same(file, info) != samefile.Yes {
 			return nil
 		}

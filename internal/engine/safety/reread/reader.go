@@ -65,9 +65,10 @@ func (x *Reader) Load() {
 	}
 }
 
-// Tend ends the batch that was read, and starts to read the next. Call it once the first scan has ended. It returns the
-// files that differ from the tree. They have left the queue, so the caller must doubt their records before a commit.
-func (x *Reader) Tend(now time.Time) (differing []string) {
+// NextBatch ends the batch that was read, and starts to read the next. Call it once the first scan has ended. It
+// returns the files that differ from the tree. They have left the queue, so the caller must mark their records for
+// rereading before a commit.
+func (x *Reader) NextBatch(now time.Time) (differing []string) {
 	if x.hashes != nil && x.Loop.Context().Err() == nil {
 		for i, path := range x.batch {
 			queued := x.boot.Remove(path)

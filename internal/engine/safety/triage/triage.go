@@ -10,8 +10,8 @@ import (
 	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/safety/backupguard"
 	"resonate/internal/engine/safety/capacity"
+	"resonate/internal/engine/safety/ctimecheck"
 	"resonate/internal/engine/safety/hold"
-	"resonate/internal/engine/safety/witness"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/index"
@@ -71,7 +71,7 @@ type Rules struct {
 	Backups     *backupguard.Guard
 	Units       *hold.Units
 	Capacity    *capacity.Guard
-	Witness     *witness.Guard
+	CtimeCheck  *ctimecheck.Guard
 }
 
 // Judge returns the verdict on a change.
@@ -168,8 +168,8 @@ func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 	if h := r.Joins(c); h.Reason != 0 {
 		return Verdict{Withhold, h}
 	}
-	if r.lacksWitness(c, synced) {
-		return withhold(index.HeldUnwitnessed)
+	if r.lacksEvidence(c, synced) {
+		return withhold(index.HeldWithoutEvidence)
 	}
 	if !r.ReceiveOnly || c.Cause == reconcile.Implied {
 		return Verdict{Do: Publish}
@@ -189,12 +189,12 @@ func (r *Rules) mayBeOnMissingDisk(c Change, synced *merkle.Entry) bool {
 	return c.Attrs == nil && c.Trigger == changecheck.ByScan && synced.Live() && !c.Judged && r.Capacity.Resized()
 }
 
-// lacksWitness reports whether a scan has found a change that no program seems to have made. One that the last run has
+// lacksEvidence reports whether a scan has found a change that no program seems to have made. One that the last run has
 // held for another reason is older than that run's scans.
-func (r *Rules) lacksWitness(c Change, synced *merkle.Entry) bool {
+func (r *Rules) lacksEvidence(c Change, synced *merkle.Entry) bool {
 	isUsers := c.Trigger == changecheck.ByEvent || c.Judged || c.Cause != reconcile.Edited
-	wasJudged := c.Before.Reason != 0 && c.Before.Reason != index.HeldUnwitnessed
-	return !r.ReceiveOnly && !isUsers && !wasJudged && synced.Live() && r.Witness.Lacks(c.Path, c.Disk) && differs(synced, r.completed(c))
+	wasJudged := c.Before.Reason != 0 && c.Before.Reason != index.HeldWithoutEvidence
+	return !r.ReceiveOnly && !isUsers && !wasJudged && synced.Live() && r.CtimeCheck.Lacks(c.Path, c.Disk) && differs(synced, r.completed(c))
 }
 
 // Joins returns the hold that a change shares with another file of its repository or database, or with one in the
@@ -255,9 +255,9 @@ func changesContent(synced *merkle.Entry, have *merkle.Attributes) bool {
 	return synced.Live() != (have != nil) || Replaces(synced, have)
 }
 
-// Files on disk belong to the user, even after a crash. The synced version replaces one only if it is crash debris, or
-// if an earlier run had begun to replace this very content: because a failed write-back or a check proved it damaged,
-// the user asked for a revert, or it was changed under another node's lock.
+// Files on disk belong to the user, even after a crash. The synced version replaces one only if it is crash crash
+// remnants, or if an earlier run had begun to replace this very content: because a failed write-back or a check proved
+// it damaged, the user asked for a revert, or it was changed under another node's lock.
 
 // damage returns the reason to undo a change that is not a user's work, and 0 for any other.
 func (r *Rules) damage(c Change, synced *merkle.Entry) index.HoldReason {
@@ -265,8 +265,8 @@ func (r *Rules) damage(c Change, synced *merkle.Entry) index.HoldReason {
 	switch {
 	case rec == nil || !synced.Live() || c.Judged || c.Attrs != nil && !Replaces(synced, c.Attrs):
 		return 0
-	case rec.Kind == merkle.File && synced.Size > 0 && r.Backups.Lineage.IsDebris(c.Disk, c.Blocks) && c.Attrs.MTime <= synced.MTime:
-		return index.HeldDebris
+	case rec.Kind == merkle.File && synced.Size > 0 && r.Backups.LostVersions.IsCrashRemnant(c.Disk, c.Blocks) && c.Attrs.MTime <= synced.MTime:
+		return index.HeldCrashRemnant
 	case rec.Suspect && isUnwanted(c, rec):
 		return index.HeldDamaged
 	}

@@ -135,7 +135,7 @@ var ErrChanged = errors.New("changed locally in the meantime")
 // published.
 func (rec *Record) Distrust() {
 	rec.Suspect = true
-	rec.Doubt(Damaged)
+	rec.MarkForReread(Damaged)
 }
 
 // HoldsSyncedFile reports whether a record says that the synced version of a file is on disk. rec may be nil.

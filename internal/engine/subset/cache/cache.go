@@ -19,7 +19,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/history"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/intent"
@@ -60,22 +60,22 @@ type Host interface {
 type Tracker interface {
 	Keepers() []*session.Peer
 	Mirrored() bool
-	Prove(context.Context, *session.Peer, *safefs.Root, []copies.File) ([]copies.Answer, error)
+	Prove(context.Context, *session.Peer, *safefs.Root, []replication.File) ([]replication.Answer, error)
 }
 
 // Config has the dependencies and the settings of a Cache.
 type Config struct {
-	Lazy    bool  // if false, nothing is ever evicted
-	Size    int64 // in bytes; 0: any
-	Root    *safefs.Root
-	Catalog *catalog.Catalog
-	Loop    *loop.Loop
-	Copies  Tracker
-	Pins    *pins.Set
-	Parts   *transfer.Parts
-	History *history.Keeper
-	Host    Host
-	Log     *slog.Logger
+	Lazy        bool  // if false, nothing is ever evicted
+	Size        int64 // in bytes; 0: any
+	Root        *safefs.Root
+	Catalog     *catalog.Catalog
+	Loop        *loop.Loop
+	Replication Tracker
+	Pins        *pins.Set
+	Parts       *transfer.PartialDownloads
+	History     *history.Pruner
+	Host        Host
+	Log         *slog.Logger
 }
 
 // A Cache decides which files to evict. It belongs to the replica's loop, except for Used.
@@ -100,7 +100,7 @@ type Cache struct {
 	used map[string]time.Time // when programs have opened files through the mount; zero: it was only read ahead
 }
 
-// New returns a Cache that counts the files at its first Tend.
+// New returns a Cache that counts the files at its first FetchAndEvict.
 func New(c Config) *Cache {
 	return &Cache{Config: c, used: make(map[string]time.Time), unproved: make(map[string]bool)}
 }
@@ -130,7 +130,7 @@ func (c *Cache) Reserve(bytes int64) { c.free, c.unchanged = c.free-bytes, false
 // keeps everything is connected: a lazy one would download the files too.
 func (c *Cache) Room() int64 {
 	switch {
-	case len(c.Copies.Keepers()) == 0:
+	case len(c.Replication.Keepers()) == 0:
 		return 0
 	case c.Size == 0:
 		return c.History.Spare()
@@ -138,7 +138,7 @@ func (c *Cache) Room() int64 {
 	return c.free - c.History.CachedBytes()
 }
 
-// Recount makes the next Tend count the files again.
+// Recount makes the next FetchAndEvict count the files again.
 func (c *Cache) Recount() { c.unchanged = false }
 
 // Usage describes the cache for the status. It leaves out the downloads that are under way.
@@ -163,8 +163,8 @@ type candidate struct {
 	proved bool
 }
 
-// Tend downloads pinned files, and evicts others when they exceed the cache size.
-func (c *Cache) Tend(now time.Time) {
+// FetchAndEvict downloads pinned files, and evicts others when they exceed the cache size.
+func (c *Cache) FetchAndEvict(now time.Time) {
 	c.unchanged = c.unchanged && c.Catalog.DirtyCount() == 0
 	if !c.after.IsZero() && !now.Before(c.after) {
 		c.unchanged, c.after = false, time.Time{}
@@ -172,14 +172,14 @@ func (c *Cache) Tend(now time.Time) {
 		c.Loop.WakeIn(c.after.Sub(now))
 	}
 	c.retryUnproved(now)
-	if c.unchanged && c.roomDue && c.Copies.Mirrored() { // so no peer needs this history
+	if c.unchanged && c.roomDue && c.Replication.Mirrored() { // so no peer needs this history
 		c.History.LimitCached(c.room)
 		c.roomDue = false
 	}
 	if !c.Lazy || c.Size == 0 && c.Pins.Len() == 0 || c.unchanged || c.proving || !c.Catalog.Scanned() {
 		return
 	}
-	keepers := c.Copies.Keepers()
+	keepers := c.Replication.Keepers()
 	if len(keepers) == 0 {
 		c.Parts.Limit(cmp.Or(c.Size, math.MaxInt64))
 		return // until one connects
@@ -301,14 +301,14 @@ func victims(list []candidate, excess, extra int64) []candidate {
 
 // prove asks a keeper to prove that it stores the files that are not proved yet. It runs on a worker.
 func (c *Cache) prove(p *session.Peer, list []candidate) {
-	var files []copies.File
+	var files []replication.File
 	var whose []*candidate
 	for i := range list {
 		if file := &list[i]; !file.proved {
-			files, whose = append(files, copies.File{Path: file.path, Entry: file.entry}), append(whose, file)
+			files, whose = append(files, replication.File{Path: file.path, Entry: file.entry}), append(whose, file)
 		}
 	}
-	answers, err := c.Copies.Prove(c.Loop.Context(), p, c.Root, files)
+	answers, err := c.Replication.Prove(c.Loop.Context(), p, c.Root, files)
 	if err != nil {
 		c.Log.Debug("a peer did not confirm that it has the file", "peer", p.ID.Short(), "cause", err)
 	}

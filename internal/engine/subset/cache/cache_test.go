@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"resonate/internal/engine/history"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/subset/pins"
 	"resonate/internal/engine/transfer"
@@ -60,9 +60,9 @@ func TestEviction(t *testing.T) {
 			}
 			host := &fakeHost{Fixture: f, flushErr: row.flushErr}
 			c := newCache(t, host, 250)
-			c.Copies = row.atPeer
+			c.Replication = row.atPeer
 			c.Used("a")
-			f.EachTurn(c.Tend)
+			f.EachTurn(c.FetchAndEvict)
 			f.Until(func() bool { return !c.after.IsZero() || len(c.unproved) == len(files) || len(host.evicted) > 0 })
 			f.Do(func() {
 				if !slices.Equal(host.evicted, row.want) {
@@ -79,9 +79,9 @@ type fakeTracker []string
 func (fakeTracker) Keepers() []*session.Peer { return []*session.Peer{{}} }
 func (fakeTracker) Mirrored() bool           { return false }
 
-func (t fakeTracker) Prove(_ context.Context, _ *session.Peer, _ *safefs.Root, files []copies.File) (list []copies.Answer, _ error) {
+func (t fakeTracker) Prove(_ context.Context, _ *session.Peer, _ *safefs.Root, files []replication.File) (list []replication.Answer, _ error) {
 	for _, f := range files {
-		list = append(list, copies.Answer{Knows: slices.Contains(t, f.Path)})
+		list = append(list, replication.Answer{Knows: slices.Contains(t, f.Path)})
 	}
 	return list, nil
 }
@@ -97,6 +97,6 @@ func newCache(t *testing.T, h *fakeHost, size int64) *Cache {
 	h.Catalog.UseIntents(intents)
 	return New(Config{
 		Lazy: true, Size: size, Root: h.Folder.Root, Catalog: h.Catalog, Loop: h.Loop, Pins: pinned,
-		Parts: transfer.NewParts(h.Folder.Root, nil), History: history.NewKeeper(h.Folder, h.History, history.Bounds{}, h.Log), Host: h, Log: h.Log,
+		Parts: transfer.NewParts(h.Folder.Root, nil), History: history.NewPruner(h.Folder, h.History, history.Bounds{}, h.Log), Host: h, Log: h.Log,
 	})
 }

@@ -101,8 +101,8 @@ type Download struct {
 	r      *Reader
 	size   int64
 	stream *transfer.Stream
-	job    *transfer.Job                  // nil: it is not fetched
-	ahead  atomic.Pointer[transfer.Ahead] // nil: no stream has begun with it yet
+	job    *transfer.Job                            // nil: it is not fetched
+	ahead  atomic.Pointer[transfer.StreamingReader] // nil: no stream has begun with it yet
 	cancel context.CancelFunc
 	over   chan struct{} // closed when it is not being fetched any more
 }

@@ -78,7 +78,7 @@ func TestReaderThatHasGivenUpLetsTheDownloadEnd(t *testing.T) {
 		Path: "f", Entry: fixture.File(content, merkle.NodeID{1}, 1), Blocks: merkle.BlocksIn([]byte(content)),
 		Temp: f.Folder.TempName(), Ended: func(index.Disk, error) { ended = true },
 	}
-	job.MakeLong([]*transfer.Source{transfer.NewSource(transfer.Link{})}, transfer.Own{}, false)
+	job.MakeLong([]*transfer.Source{transfer.NewSource(transfer.Link{})}, transfer.LocalSources{}, false)
 	r.Receiver.CopyLocal(job) // the block now waits for a stream
 	c := r.newDownload(job.Path, &job.Entry.Attributes, func() {})
 	c.job = job

@@ -28,14 +28,14 @@ func (o order) compare(a, b *item) int {
 	return cmp.Compare(a.rank, b.rank)
 }
 
-// A lean tells which order the last reads have followed: byName if it is positive.
-type lean int
+// An orderScore tells which order the last reads have followed: byName if it is positive.
+type orderScore int
 
 // maxLean is how many reads in another order change the lean.
 const maxLean = 4
 
 // after returns the lean when a program has gone from one name in a directory to another.
-func (l lean) after(from, to string) lean {
+func (l orderScore) after(from, to string) orderScore {
 	if from < to {
 		l++
 	}
@@ -45,7 +45,7 @@ func (l lean) after(from, to string) lean {
 	return min(max(l, -maxLean), maxLean)
 }
 
-func (l lean) order() order {
+func (l orderScore) order() order {
 	if l > 0 {
 		return byName
 	}

@@ -95,7 +95,7 @@ func (p *plan) pick(d *directory, f File) {
 	cost := cost(f.Size)
 	p.release(f.Path) // it was picked before a pause in d
 	p.picked = append(p.picked, f)
-	p.unopened[f.Path], p.flying[f.Path] = pick{d, cost}, cost
+	p.unopened[f.Path], p.flying[f.Path] = prefetched{d, cost}, cost
 	p.room, p.inFlight = p.room-cost, p.inFlight+cost
 	for ; d != nil; d = d.parent {
 		d.unopened += cost

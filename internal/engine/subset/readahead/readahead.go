@@ -32,16 +32,16 @@ type Walker struct {
 	listed   map[string]time.Time // when directories were last listed
 	lastList time.Time
 	due      []string // the last reads since Plan
-	lean     lean
+	lean     orderScore
 
-	unopened map[string]pick  // the files that were picked, and not opened since
-	flying   map[string]int64 // the costs of those that are being downloaded
-	inFlight int64            // their sum
+	unopened map[string]prefetched // the files that were picked, and not opened since
+	flying   map[string]int64      // the costs of those that are being downloaded
+	inFlight int64                 // their sum
 }
 
 // A directory is the state of the walk in one directory.
 type directory struct {
-	evidence
+	accessPattern
 	path     string
 	parent   *directory
 	children map[string]*directory
@@ -54,8 +54,8 @@ type directory struct {
 	files, dirs listing
 }
 
-// A pick is a file that is read ahead.
-type pick struct {
+// A prefetched is a file that is read ahead.
+type prefetched struct {
 	in   *directory
 	cost int64
 }
@@ -122,7 +122,7 @@ func (w *Walker) Read(path string, now time.Time) {
 // enter returns the state of a directory in which a file is read. It starts afresh wherever the walk has paused.
 func (w *Walker) enter(dir string, now time.Time) *directory {
 	if w.top == nil {
-		w.top, w.unopened = new(directory), make(map[string]pick)
+		w.top, w.unopened = new(directory), make(map[string]prefetched)
 	}
 	visit := func(d *directory) {
 		d.last, d.listed = now, d.listed || now.Sub(w.listed[d.path]) < walkPause

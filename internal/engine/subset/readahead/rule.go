@@ -26,8 +26,8 @@ const (
 	maxInFlight   = 4 << 20   // bytes being downloaded: what is still fetched when a program stops
 )
 
-// evidence is what programs have done in a directory since the last pause.
-type evidence struct {
+// accessPattern is what programs have done in a directory since the last pause.
+type accessPattern struct {
 	reads      int  // files read in it
 	readsBelow int  // the same, with its subdirectories
 	finished   bool // after one of those reads, no file in it was left to download
@@ -36,17 +36,17 @@ type evidence struct {
 	listed     bool
 }
 
-// A reach says how many bytes below a directory may have been read ahead and not opened.
-type reach struct {
+// A budget says how many bytes below a directory may have been read ahead and not opened.
+type budget struct {
 	files int64 // for files in it to be picked
 	tree  int64 // for files anywhere below it to be picked
 }
 
 // walked reports whether programs go through the files in a directory, rather than pick one or two.
-func (e evidence) walked() bool { return e.reads >= leastReads || e.finished }
+func (e accessPattern) walked() bool { return e.reads >= leastReads || e.finished }
 
 // allBranches counts the directory's own files as one more branch.
-func (e evidence) allBranches() int {
+func (e accessPattern) allBranches() int {
 	if e.walked() {
 		return e.branches + 1
 	}
@@ -54,7 +54,7 @@ func (e evidence) allBranches() int {
 }
 
 // reach is the rule for where to read ahead, and how much.
-func (e evidence) reach() (r reach) {
+func (e accessPattern) reach() (r budget) {
 	if e.readsBelow < leastReads {
 		return r
 	}

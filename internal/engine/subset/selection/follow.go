@@ -12,8 +12,8 @@ import (
 // This file follows the renames of peers. The new name gets the marks of the old one before anything is downloaded.
 // The old name loses them when it is gone.
 
-// following is the state of the renames.
-type following struct {
+// renameState is the state of the renames.
+type renameState struct {
 	moves    []rename // made here: see moves.go
 	followed []peerRename
 }
@@ -31,7 +31,7 @@ type peerRename struct {
 const partsTime = 10 * time.Minute
 
 // RenamedByPeer is called with a peer's move or its note, before that is applied.
-func (k *Keeper) RenamedByPeer(from, to string, by reconcile.Author) {
+func (k *Manager) RenamedByPeer(from, to string, by reconcile.Author) {
 	m := peerRename{rename: rename{from, to}, by: by}
 	related := folder.Below(from)(to) || folder.Below(to)(from)
 	if related || !k.rules.Selection().Names(from) || !k.isKnown(from) || !k.mayMark(m) || !k.copyMarks(m.rename) {
@@ -47,14 +47,14 @@ func (k *Keeper) RenamedByPeer(from, to string, by reconcile.Author) {
 }
 
 // isKnown reports whether the tree has or had a directory, or is about to get it by a rename.
-func (k *Keeper) isKnown(dir string) bool {
+func (k *Manager) isKnown(dir string) bool {
 	brings := func(m peerRename) bool { return folder.Below(m.to)(dir) || folder.Below(dir)(m.to) }
 	e := k.tree.Get(dir)
 	return k.isDir(dir) || e != nil && !e.Live() || slices.ContainsFunc(k.followed, brings)
 }
 
 // mayMark reports whether the new name of a rename is to get the marks. Another directory of that name keeps its own.
-func (k *Keeper) mayMark(m peerRename) bool {
+func (k *Manager) mayMark(m peerRename) bool {
 	undone := func(earlier peerRename) bool { return earlier.rename == rename{m.to, m.from} }
 	if !k.isDir(m.to) || slices.ContainsFunc(k.followed, undone) {
 		return true
@@ -69,7 +69,7 @@ func (m rename) includes(part rename) bool {
 }
 
 // copyMarks gives the new name of a directory the marks of the old one, and reports whether that has worked.
-func (k *Keeper) copyMarks(m rename) bool {
+func (k *Manager) copyMarks(m rename) bool {
 	changed, err := k.rules.CopySelection(m.from, m.to)
 	if err != nil {
 		k.Log.Warn("the selection cannot follow a rename", "from", m.from, "to", m.to, "cause", err)
@@ -80,7 +80,7 @@ func (k *Keeper) copyMarks(m rename) bool {
 }
 
 // endFollowed drops the marks of the old names that are gone, or those of new names that have never come.
-func (k *Keeper) endFollowed(now time.Time) {
+func (k *Manager) endFollowed(now time.Time) {
 	for i, m := range k.followed {
 		if m.seen.IsZero() && k.Catalog.Seen().Of(m.by.Node) >= m.by.Stamp {
 			k.followed[i].seen = now
@@ -101,12 +101,12 @@ func (k *Keeper) endFollowed(now time.Time) {
 	})
 }
 
-func (k *Keeper) isGone(dir string) bool { return !k.isDir(dir) && !k.isOnDisk(dir) }
+func (k *Manager) isGone(dir string) bool { return !k.isDir(dir) && !k.isOnDisk(dir) }
 
-func (k *Keeper) isOnDisk(dir string) bool { return k.Folder.DiskAt(dir).Kind == merkle.Dir }
+func (k *Manager) isOnDisk(dir string) bool { return k.Folder.DiskAt(dir).Kind == merkle.Dir }
 
 // forget drops the marks at and below a directory.
-func (k *Keeper) forget(dir string) {
+func (k *Manager) forget(dir string) {
 	changed, err := k.rules.ForgetSelection(dir)
 	if err != nil {
 		k.Log.Warn("the selection keeps an outdated name", "path", dir, "cause", err)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/folder"
 	"resonate/merkle"
@@ -17,7 +17,7 @@ import (
 
 // A round takes each remaining directory as far as it can. It runs on a worker.
 type round struct {
-	*Keeper
+	*Manager
 	ctx        context.Context
 	generation int
 	peers      []*session.Peer
@@ -48,8 +48,8 @@ type file struct {
 	stored bool // a peer has confirmed that
 }
 
-// remains says why a directory is still on the disk.
-type remains struct {
+// keepReason says why a directory is still on the disk.
+type keepReason struct {
 	cause      string
 	awaitsPeer bool
 }
@@ -63,7 +63,7 @@ const pageSize = 4096
 // do runs f on the loop, unless the choice has changed.
 func (r *round) do(f func() error) error {
 	return r.Loop.Try(r.ctx, func() error {
-		if r.generation != r.Keeper.generation {
+		if r.generation != r.Manager.generation {
 			return errVoid
 		}
 		return f()
@@ -157,11 +157,11 @@ func (r *round) compare(d *directory, files []*file) {
 
 // ask notes which files a peer stores.
 func (r *round) ask(d *directory, p *session.Peer) {
-	files := make([]copies.File, len(d.files))
+	files := make([]replication.File, len(d.files))
 	for i, f := range d.files {
-		files[i] = copies.File{Path: f.path, Entry: f.entry}
+		files[i] = replication.File{Path: f.path, Entry: f.entry}
 	}
-	answers, err := r.Copies.Prove(r.ctx, p, r.root, files)
+	answers, err := r.Replication.Prove(r.ctx, p, r.root, files)
 	if err != nil {
 		d.lacks = p.Label() + ": " + err.Error()
 		return
@@ -189,11 +189,11 @@ func (r *round) isRewritten(f *file) bool {
 }
 
 // result says why each directory remains. err is the error that has ended the round, or nil.
-func (r *round) result(err error) map[string]remains {
-	left := make(map[string]remains)
+func (r *round) result(err error) map[string]keepReason {
+	left := make(map[string]keepReason)
 	if err != nil {
 		for _, path := range r.rules.Freeing() {
-			left[path] = remains{cause: err.Error()}
+			left[path] = keepReason{cause: err.Error()}
 		}
 		return left
 	}
@@ -205,21 +205,21 @@ func (r *round) result(err error) map[string]remains {
 	return left
 }
 
-func (r *round) whyHere(d *directory) remains {
+func (r *round) whyHere(d *directory) keepReason {
 	unconfirmed := slices.ContainsFunc(d.files, func(f *file) bool { return !f.stored })
 	switch {
 	case r.SendOnly:
-		return remains{cause: "the folder is send-only, so it could not download the files again"}
+		return keepReason{cause: "the folder is send-only, so it could not download the files again"}
 	case d.unsent:
-		return remains{cause: "it has changes that are not sent yet", awaitsPeer: true}
+		return keepReason{cause: "it has changes that are not sent yet", awaitsPeer: true}
 	case len(d.changed) > 0:
-		return remains{cause: "it has files that differ from the synced ones: " + examples(d.changed), awaitsPeer: true}
+		return keepReason{cause: "it has files that differ from the synced ones: " + examples(d.changed), awaitsPeer: true}
 	case unconfirmed && len(r.peers) == 0:
-		return remains{cause: "no machine that stores its files is connected", awaitsPeer: true}
+		return keepReason{cause: "no machine that stores its files is connected", awaitsPeer: true}
 	case unconfirmed || !d.covered:
-		return remains{cause: "no connected machine stores all its files (" + d.lacks + ")", awaitsPeer: true}
+		return keepReason{cause: "no connected machine stores all its files (" + d.lacks + ")", awaitsPeer: true}
 	}
-	return remains{cause: "some files are in use, are hard links, or cannot be removed: " + examples(d.occupied)}
+	return keepReason{cause: "some files are in use, are hard links, or cannot be removed: " + examples(d.occupied)}
 }
 
 // examples names one of some paths, and counts the others.

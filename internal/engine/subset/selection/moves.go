@@ -20,9 +20,9 @@ import (
 // movesFile, in the node's state directory, has a line for each such rename.
 const movesFile, moveFormat = "selection-moves", "%q %q\n"
 
-func (k *Keeper) movesPath() string { return filepath.Join(k.Folder.State, movesFile) }
+func (k *Manager) movesPath() string { return filepath.Join(k.Folder.State, movesFile) }
 
-func (k *Keeper) loadMoves() error {
+func (k *Manager) loadMoves() error {
 	var m rename
 	if err := folder.ReadPathList(k.movesPath(), moveFormat, func() { k.moves = append(k.moves, m) }, &m.from, &m.to); err != nil {
 		return fmt.Errorf("read the renames of selected directories: %w", err)
@@ -30,7 +30,7 @@ func (k *Keeper) loadMoves() error {
 	return nil
 }
 
-func (k *Keeper) saveMoves() {
+func (k *Manager) saveMoves() {
 	var text []byte
 	for _, m := range k.moves {
 		text = fmt.Appendf(text, moveFormat, m.from, m.to)
@@ -41,7 +41,7 @@ func (k *Keeper) saveMoves() {
 }
 
 // RenamedHere is called when the user has renamed a directory, before that is published.
-func (k *Keeper) RenamedHere(from, to string) {
+func (k *Manager) RenamedHere(from, to string) {
 	if bin, ok := appfiles.TrashOf(to); ok && bin.Certain {
 		return // like any deletion, it concerns only what was on this disk
 	}
@@ -64,7 +64,7 @@ func (k *Keeper) RenamedHere(from, to string) {
 }
 
 // wouldDownload reports whether a mark at dir could select files that the user has left out.
-func (k *Keeper) wouldDownload(dir string) bool {
+func (k *Manager) wouldDownload(dir string) bool {
 	for ; k.rules.LeftOut(dir, true); dir, _ = merkle.SplitPath(dir) {
 		if k.Catalog.HasUnselectedContent(dir) {
 			return true
@@ -74,7 +74,7 @@ func (k *Keeper) wouldDownload(dir string) bool {
 }
 
 // equalPeers returns the connected peers that have the same tree as this node.
-func (k *Keeper) equalPeers() (list []*session.Peer) {
+func (k *Manager) equalPeers() (list []*session.Peer) {
 	peers := k.Sessions.Peers()
 	for _, id := range merkle.SortedNodes(peers) {
 		if peers[id].Root == k.tree.Root().State {
@@ -111,7 +111,7 @@ func (r *round) finishMoves() error {
 }
 
 // leftBehind returns the renames of the outermost paths that are left out, and are still below the old name.
-func (k *Keeper) leftBehind(m rename) (steps []rename) {
+func (k *Manager) leftBehind(m rename) (steps []rename) {
 	if !k.tree.Get(m.to).IsDir() {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (k *Keeper) leftBehind(m rename) (steps []rename) {
 	return steps
 }
 
-func (k *Keeper) canMove(m rename) bool {
+func (k *Manager) canMove(m rename) bool {
 	return k.Catalog.IsLeftOut(m.from) && k.Folder.DiskAt(m.from).Kind == 0 && !k.tree.Get(m.to).Live() && !k.tree.HasLive(m.to)
 }
 
@@ -154,7 +154,7 @@ func (r *round) move(m rename, peers []*session.Peer) error {
 
 // findKeeper returns a peer that stores all of a directory, and would also store it under its new name, or nil.
 func (r *round) findKeeper(m rename, peers []*session.Peer) *session.Peer {
-	stores := func(p *session.Peer, path string) bool { return r.Copies.StoresAll(r.ctx, p, path) }
+	stores := func(p *session.Peer, path string) bool { return r.Replication.StoresAll(r.ctx, p, path) }
 	for _, p := range peers {
 		if !p.SendOnly && slices.Contains(r.peers, p) && stores(p, m.from) && stores(p, m.to) {
 			return p
@@ -164,7 +164,7 @@ func (r *round) findKeeper(m rename, peers []*session.Peer) *session.Peer {
 }
 
 // endMove ends a rename that nothing has to follow any more.
-func (k *Keeper) endMove(m rename) {
+func (k *Manager) endMove(m rename) {
 	if k.deleteEmptied(m) || k.removeRevived(m.from) {
 		return // it is examined again when the peers have the deletions
 	}
@@ -177,7 +177,7 @@ func (k *Keeper) endMove(m rename) {
 
 // removeRevived removes the empty directories at and below dir that a peer has brought back, because the unselected
 // ones were still in them. The scan publishes that like a user's deletion. It reports whether it has removed any.
-func (k *Keeper) removeRevived(dir string) (removed bool) {
+func (k *Manager) removeRevived(dir string) (removed bool) {
 	for _, sub := range slices.Collect(k.subdirs(dir)) {
 		removed = k.removeRevived(sub) || removed
 	}
@@ -190,7 +190,7 @@ func (k *Keeper) removeRevived(dir string) (removed bool) {
 
 // deleteEmptied deletes the directories that are left out, and whose contents have followed one by one. It reports
 // whether it has deleted any.
-func (k *Keeper) deleteEmptied(m rename) (deleted bool) {
+func (k *Manager) deleteEmptied(m rename) (deleted bool) {
 	for _, from := range slices.Collect(k.subdirs(m.from)) {
 		step := rename{from, m.to + from[len(m.from):]}
 		if k.tree.HasLive(from) {

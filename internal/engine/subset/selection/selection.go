@@ -25,7 +25,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/disk/placer"
 	"resonate/internal/engine/disk/tempfiles"
-	"resonate/internal/engine/peers/copies"
+	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
@@ -35,7 +35,7 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A Host is what a Keeper needs of its replica. The loop calls it, except where a method says otherwise.
+// A Host is what a Manager needs of its replica. The loop calls it, except where a method says otherwise.
 type Host interface {
 	// RulesChanged applies a changed selection at and below dir.
 	RulesChanged(dir string)
@@ -61,35 +61,35 @@ type Host interface {
 	DeleteUnstored(dir string)
 }
 
-// Config has the dependencies of a Keeper.
+// Config has the dependencies of a Manager.
 type Config struct {
-	SendOnly bool // the node could not download a freed file again
-	Folder   *folder.Folder
-	Catalog  *catalog.Catalog
-	Loop     *loop.Loop
-	Sessions *session.Manager
-	Copies   *copies.Tracker
-	Temps    *tempfiles.Manager
-	Placer   func() *placer.Placer
-	Host     Host
-	Log      *slog.Logger
+	SendOnly    bool // the node could not download a freed file again
+	Folder      *folder.Folder
+	Catalog     *catalog.Catalog
+	Loop        *loop.Loop
+	Sessions    *session.Manager
+	Replication *replication.Tracker
+	Temps       *tempfiles.Manager
+	Placer      func() *placer.Placer
+	Host        Host
+	Log         *slog.Logger
 }
 
-// A Keeper belongs to a replica's loop, except where a method says otherwise.
-type Keeper struct {
+// A Manager belongs to a replica's loop, except where a method says otherwise.
+type Manager struct {
 	Config
 	rules *folder.Rules
 	root  *safefs.Root
 	tree  *merkle.Tree
 
-	generation int                // counts the changes of the choice
-	cancel     context.CancelFunc // ends the running round; nil: none runs
-	due        time.Time          // of the next round; zero: nothing is left to do
-	rest       time.Duration      // the pause after the last round
-	peers      []*session.Peer    // the keepers when it began
-	remaining  map[string]remains // what it has left, by directory
+	generation int                   // counts the changes of the choice
+	cancel     context.CancelFunc    // ends the running round; nil: none runs
+	due        time.Time             // of the next round; zero: nothing is left to do
+	rest       time.Duration         // the pause after the last round
+	peers      []*session.Peer       // the keepers when it began
+	remaining  map[string]keepReason // what it has left, by directory
 
-	following
+	renameState
 }
 
 // The pause between rounds that leave something to do begins with firstRest, and doubles.
@@ -100,13 +100,13 @@ const (
 	lastRest  = 10 * time.Minute // the most otherwise
 )
 
-// New returns the Keeper of a replica.
-func New(c Config) *Keeper {
-	return &Keeper{Config: c, rules: c.Folder.Rules, root: c.Folder.Root, tree: &c.Catalog.Tree}
+// New returns the Manager of a replica.
+func New(c Config) *Manager {
+	return &Manager{Config: c, rules: c.Folder.Rules, root: c.Folder.Root, tree: &c.Catalog.Tree}
 }
 
 // Load reads the saved state, and schedules the work that an earlier run has left.
-func (k *Keeper) Load() error {
+func (k *Manager) Load() error {
 	err := k.loadMoves()
 	if !k.rules.Selection().IsZero() || len(k.moves) > 0 || len(k.rules.LeftUnsent()) > 0 {
 		k.due = time.Now()
@@ -115,7 +115,7 @@ func (k *Keeper) Load() error {
 }
 
 // Select changes the choice as the user asks.
-func (k *Keeper) Select(change control.SelectionChange) error {
+func (k *Manager) Select(change control.SelectionChange) error {
 	if k.SendOnly && len(change.Remove) > 0 {
 		return fmt.Errorf("the folder is send-only, so it could not download a directory again; change its mode first: %w", control.ErrBadArgument)
 	}
@@ -133,7 +133,7 @@ func (k *Keeper) Select(change control.SelectionChange) error {
 }
 
 // checkDir refuses a name that is probably mistyped: with "only this", it would free everything.
-func (k *Keeper) checkDir(dir string) error {
+func (k *Manager) checkDir(dir string) error {
 	if err := catalog.CheckPath(dir); err != nil || dir == "" {
 		return err
 	}
@@ -150,7 +150,7 @@ func (k *Keeper) checkDir(dir string) error {
 }
 
 // choiceChanged voids the running round, and schedules another. rule says whether the selection has changed in dir.
-func (k *Keeper) choiceChanged(rule bool, dir string) {
+func (k *Manager) choiceChanged(rule bool, dir string) {
 	if k.generation++; k.cancel != nil {
 		k.cancel()
 	}
@@ -161,25 +161,25 @@ func (k *Keeper) choiceChanged(rule bool, dir string) {
 }
 
 // restart schedules a round at once.
-func (k *Keeper) restart() {
+func (k *Manager) restart() {
 	k.due, k.rest = time.Now(), 0
 	k.Loop.WakeIn(0)
 }
 
 // NoteMissing notes that a path is not on the disk.
-func (k *Keeper) NoteMissing(path string) {
+func (k *Manager) NoteMissing(path string) {
 	if _, remains := k.remaining[path]; remains {
 		k.restart()
 	}
 }
 
-// Tend starts a round when one is due, and ends the renames of peers.
-func (k *Keeper) Tend(now time.Time) {
+// StartWhenDue starts a round when one is due, and ends the renames of peers.
+func (k *Manager) StartWhenDue(now time.Time) {
 	k.endFollowed(now)
 	if k.due.IsZero() || k.cancel != nil || !k.Catalog.Scanned() {
 		return
 	}
-	if peers := k.Copies.Keepers(); !slices.Equal(peers, k.peers) {
+	if peers := k.Replication.Keepers(); !slices.Equal(peers, k.peers) {
 		k.peers = peers
 		k.restart()
 	}
@@ -189,7 +189,7 @@ func (k *Keeper) Tend(now time.Time) {
 	}
 	ctx, cancel := context.WithCancel(k.Loop.Context())
 	k.cancel, k.due = cancel, time.Time{}
-	r := &round{Keeper: k, ctx: ctx, generation: k.generation, peers: k.peers}
+	r := &round{Manager: k, ctx: ctx, generation: k.generation, peers: k.peers}
 	k.Loop.Go(func() {
 		defer cancel()
 		err := r.run()
@@ -198,7 +198,7 @@ func (k *Keeper) Tend(now time.Time) {
 }
 
 // roundEnded reports what a round has left, and schedules the next one.
-func (k *Keeper) roundEnded(r *round, err error) {
+func (k *Manager) roundEnded(r *round, err error) {
 	if k.cancel = nil; r.generation != k.generation {
 		return // another is due
 	}
@@ -225,7 +225,7 @@ func (k *Keeper) roundEnded(r *round, err error) {
 const keptCause = "it holds ignored files, or what was put there on this machine"
 
 // Describe returns the choice, and lists the directories in dir.
-func (k *Keeper) Describe(dir string) control.Selection {
+func (k *Manager) Describe(dir string) control.Selection {
 	out, sel := k.rules.DescribeSelection(), k.rules.Selection()
 	freeing := k.rules.Freeing()
 	for _, path := range k.rules.Remaining() {
@@ -258,7 +258,7 @@ func (k *Keeper) Describe(dir string) control.Selection {
 }
 
 // subdirs yields the directories that the tree has in dir, with or without an entry of their own.
-func (k *Keeper) subdirs(dir string) func(func(string) bool) {
+func (k *Manager) subdirs(dir string) func(func(string) bool) {
 	return func(yield func(string) bool) {
 		for name := range k.tree.Names(dir) {
 			if path := merkle.Join(dir, name); k.isDir(path) && !yield(path) {
@@ -268,7 +268,7 @@ func (k *Keeper) subdirs(dir string) func(func(string) bool) {
 	}
 }
 
-func (k *Keeper) isDir(path string) bool { return k.tree.Get(path).IsDir() || k.tree.HasLive(path) }
+func (k *Manager) isDir(path string) bool { return k.tree.Get(path).IsDir() || k.tree.HasLive(path) }
 
 func stateOf(sel ignore.Selection, dir string) string {
 	switch {

@@ -27,15 +27,15 @@ var trackedRule = ignore.Rule{Source: "git's index", Pattern: "tracked files", N
 type Layer struct {
 	own, git func(dir string) *ignore.File
 	trees    *worktree.Set
-	spares   ignore.Spares
+	spares   ignore.ExemptFunc
 	top      *directory
 }
 
 // New returns a Layer. own and git return the .resonateignore and the .gitignore of a directory, or nil. They are asked
 // once, and again after Forget. spares is that of the Matcher, and may be nil.
-func New(own, git func(dir string) *ignore.File, trees *worktree.Set, spares ignore.Spares) *Layer {
+func New(own, git func(dir string) *ignore.File, trees *worktree.Set, spares ignore.ExemptFunc) *Layer {
 	if spares == nil {
-		spares = func(string, ignore.Rule, ignore.Reading) bool { return false }
+		spares = func(string, ignore.Rule, ignore.Leniency) bool { return false }
 	}
 	return &Layer{own: own, git: git, trees: trees, spares: spares}
 }
@@ -109,7 +109,7 @@ func (d *directory) tracksIn(dir string) bool { return d.tree != nil && d.tree.T
 func (l *Layer) excludes(d *directory, path string, isDir bool) *ignore.Rule {
 	by := d.excluded
 	if by == nil {
-		by = d.git.find(path, isDir, func(path string, by ignore.Rule, how ignore.Reading) bool {
+		by = d.git.find(path, isDir, func(path string, by ignore.Rule, how ignore.Leniency) bool {
 			return how == ignore.OtherCase && !d.anyCase || l.spares(path, by, how)
 		})
 	}

@@ -16,7 +16,7 @@ type ruleFile struct {
 	dir     string
 	matcher *ignore.Matcher
 	asked   string
-	spares  ignore.Spares // for the path that is asked about
+	spares  ignore.ExemptFunc // for the path that is asked about
 }
 
 // passable keeps a matcher from ignoring a directory on the way to the path in question.
@@ -34,14 +34,14 @@ func (p patterns) with(dir string, file *ignore.File) patterns {
 		}
 		return &passable
 	})
-	f.matcher.SetSpares(func(path string, by ignore.Rule, how ignore.Reading) bool {
+	f.matcher.SetSpares(func(path string, by ignore.Rule, how ignore.Leniency) bool {
 		return f.spares(merkle.Join(dir, path), by, how)
 	})
 	return append(slices.Clip(p), f)
 }
 
 // find returns the rule with the highest priority that matches a path, or nil.
-func (p patterns) find(path string, isDir bool, spares ignore.Spares) *ignore.Rule {
+func (p patterns) find(path string, isDir bool, spares ignore.ExemptFunc) *ignore.Rule {
 	for _, f := range slices.Backward(p) {
 		f.asked, f.spares = strings.TrimPrefix(path[len(f.dir):], "/"), spares
 		if by, _ := f.matcher.Match(f.asked, isDir); by != (ignore.Rule{}) {

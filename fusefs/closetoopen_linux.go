@@ -1,0 +1,241 @@
+//go:build !386 && !arm
+
+package fusefs
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"resonate/pkg/fs/safefs"
+)
+
+// This file gives close-to-open consistency: lookup and open give the newest version that the folder has been notified
+// of.
+//
+// A lookup does not wait for a file's content: it holds the kernel's lock of the directory, and would stop all who work
+// there. So it describes the expected version: a new file like one that is not downloaded (remote_linux.go), and an
+// edit by the old file's node with the new size and time.
+
+// expects reports whether the folder may expect a version anywhere.
+func (m *Mount) expects() bool { return !m.o.Folder.ExpectsNothing() }
+
+// expectedAt returns the version that is expected at a path, or nil.
+func (m *Mount) expectedAt(path string) *Expected {
+	if !m.expects() {
+		return nil
+	}
+	return m.o.Folder.ExpectedAt(path)
+}
+
+// expected returns the version that is expected for a name in the directory n, which may be nil.
+func (n *node) expected(name string) *Expected {
+	if n == nil || !n.m.expects() {
+		return nil
+	}
+	p, err := n.below(name)
+	if err != nil {
+		return nil
+	}
+	return n.m.o.Folder.ExpectedAt(p)
+}
+
+// expectsFileIn reports whether a file is expected in a directory.
+func (m *Mount) expectsFileIn(dir string) bool {
+	return m.expects() && slices.Contains(slices.Collect(maps.Values(m.o.Folder.ExpectedIn(dir))), ExpectedFile)
+}
+
+// isFile reports whether v is a file. It may be nil, as for the other methods.
+func (v *Expected) isFile() bool { return v != nil && v.Kind == ExpectedFile }
+
+func (v *Expected) isOther() bool { return v != nil && v.Kind == ExpectedOther }
+
+// isLarge reports whether v is a file for which no request may wait that blocks its directory.
+func (v *Expected) isLarge() bool { return v.isFile() && v.Size > largeFile }
+
+const largeFile = 64 << 10 // bytes
+
+// takesName reports whether the file that has the name now is about to lose it.
+func (v *Expected) takesName() bool { return v != nil && (v.Kind != ExpectedFile || v.Replaces) }
+
+// statxExpected marks the attributes of an edit that has not arrived. The kernel must not cache them.
+const statxExpected = 1 << 30
+
+// showEdit gives the attributes of a file those of its expected edit.
+func (v *Expected) showEdit(st *unix.Statx_t) {
+	edited := describeRemote(identity{}, "", &v.RemoteFile)
+	st.Mask |= statxExpected
+	st.Mode, st.Size, st.Blocks, st.Mtime = edited.Mode, edited.Size, edited.Blocks, edited.Mtime
+}
+
+// statExpected is statName for a name whose file or deletion is expected.
+func (d directory) statExpected(name string, v *Expected, st *unix.Statx_t) error {
+	if v.Kind == ExpectedDeletion {
+		return unix.ENOENT
+	}
+	if v.Replaces || d.child(name).readsArriving() || d.ref.StatName(name, st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
+		is, _, _ := d.lastSeen()
+		*st = describeRemote(is, name, &v.RemoteFile)
+	} else if n := d.m.nodes.nodeOf(identityOf(st)); n == nil || !n.isOpen() { // its readers go by the size
+		v.showEdit(st)
+	}
+	return nil
+}
+
+// awaitExpected returns when the version that is expected at a path is in the store, or nobody can supply it.
+func (m *Mount) awaitExpected(request context.Context, path string) error {
+	if m.expectedAt(path) == nil {
+		return nil
+	}
+	ctx, cancel := withLazyTimeout(request, openTime)
+	defer cancel()
+	return m.o.Folder.AwaitExpected(ctx, path)
+}
+
+// awaitBriefly makes the lookup of a name wait for a directory or link that is expected there. After an ESTALE it also
+// waits for a small file, which is then kept open: the kernel does not repeat a request twice.
+func (n *node) awaitBriefly(request *fuse.Context, name string) error {
+	if v := n.expected(name); !v.isOther() && !(v.isFile() && !v.isLarge() && n.m.stale.has(name)) {
+		return nil
+	}
+	p, err := n.below(name)
+	if err != nil {
+		return err
+	}
+	return n.m.awaitExpected(request, p)
+}
+
+// listWait is how long a listing waits for the directories and links that are expected in it.
+const listWait = time.Second
+
+// expectedFiles returns the names of the files that are expected in a directory.
+func (d directory) expectedFiles() (names []string) {
+	if !d.m.expects() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), listWait)
+	defer cancel()
+	for name, kind := range d.m.o.Folder.ExpectedIn(d.at) {
+		if kind == ExpectedOther && ctx.Err() == nil {
+			_ = d.m.o.Folder.AwaitExpected(ctx, d.pathOf(name)) // else it is listed when it is there
+		}
+	}
+	for name, kind := range d.m.o.Folder.ExpectedIn(d.at) {
+		if kind == ExpectedFile {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// awaitNewest makes an open wait for the newest version of its file. The error is ESTALE if the kernel has cached the
+// name of a file that has lost it. That can last: a request that waits for a lock blocks the invalidations of its
+// directory. The kernel then looks the name up, and repeats the open once. For h, see awaitArriving.
+func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool, out *fuse.OpenOut) (h *handle, err error) {
+	if !n.m.expects() && !n.isOpen() { // the open itself goes by the name
+		return nil, nil
+	}
+	is, parent, name := n.lastSeen()
+	absent, v := is.number&remoteBit != 0, parent.expected(name)
+	outdated := !absent && (v.takesName() || n.isOpen() && !n.hasName())
+	if outdated && !repeated {
+		n.m.stale.found(request.Pid, n)
+		return nil, n.m.stale.note(name)
+	}
+	if outdated || !n.m.expects() {
+		return nil, nil
+	}
+	p, err := n.path()
+	if err != nil {
+		return nil, nil
+	}
+	if v != nil {
+		if h, err = n.awaitArriving(request, p, v, flags, out); h != nil || err != nil {
+			return h, err
+		}
+	}
+	if flags&unix.O_ACCMODE != unix.O_WRONLY {
+		n.m.o.Folder.Reads(p)
+	}
+	return nil, nil
+}
+
+// hasName reports whether the file is still where it was last seen.
+func (n *node) hasName() bool {
+	var st unix.Statx_t
+	_, parent, name := n.lastSeen()
+	if parent == nil || parent.on(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) != nil {
+		return false
+	}
+	return n.m.nodes.nodeOf(identityOf(&st)) == n
+}
+
+// isRemote reports whether n stands for a file that was not in the store when it was last seen. n may be nil.
+func (n *node) isRemote() bool {
+	if n == nil {
+		return false
+	}
+	is, _, _ := n.lastSeen()
+	return is.number&remoteBit != 0
+}
+
+// isExpected reports whether n, which is not downloaded, stands for a version that is still on its way. If a program
+// has waited for it, any file that has come is good: a later version may be expected by now.
+func (n *node) isExpected(parent *node, name string) bool {
+	return !n.awaited.Load() && parent.expected(name).isFile()
+}
+
+// Refresh implements View.
+func (m *Mount) Refresh(paths []string) {
+	m.invalidator.readNow()
+	dirs := make(map[*node]bool) // whether its listing has changed
+	var files []*node
+	for _, p := range paths {
+		dir, name := m.knownDirectory(path.Dir(p)), path.Base(p)
+		if dir == nil {
+			continue
+		}
+		child, v := dir.child(name), m.expectedAt(p)
+		edited := child != nil && !child.isRemote() && v.isFile() && !v.Replaces
+		if child != nil && (!edited || child.known.Load()) {
+			files = append(files, child)
+		}
+		if child != nil && !edited {
+			dir.changes(name)
+		}
+		dirs[dir] = dirs[dir] || !edited
+	}
+	for dir, changed := range dirs {
+		if dir.forgetAbsent(); !changed {
+			delete(dirs, dir)
+		}
+	}
+	if len(dirs)+len(files) == 0 {
+		return
+	}
+	m.invalidator.later(func() { // these need not wait for the lock of a directory
+		for _, n := range files {
+			n.invalidate(false)
+		}
+		for dir := range dirs {
+			dir.invalidate(true)
+		}
+	})
+}
+
+// knownDirectory returns the node that the kernel may have for a path, or nil.
+func (m *Mount) knownDirectory(p string) *node {
+	n := m.node(fuse.FUSE_ROOT_ID)
+	for name := range strings.SplitSeq(p, "/") {
+		if name != "." && n != nil {
+			n = n.child(name)
+		}
+	}
+	return n
+}

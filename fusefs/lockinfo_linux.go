@@ -1,0 +1,209 @@
+//go:build !386 && !arm
+
+package fusefs
+
+import (
+	"context"
+	"math/rand/v2"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"resonate/pkg/appfiles"
+	"resonate/pkg/sys/process"
+)
+
+// A lock that lasts is declared to the cluster, with its user and program. If the file is only read under it, the lock
+// is shared with other machines. It stays exclusive once a program has locked any part of the file exclusively or has
+// changed it, until the last lock ends. Programs that share memory through a file begin like that, and two machines
+// cannot share memory.
+
+// declareAfter is how long a lock lasts at least until it is declared. Declaring sends waiting machines to the end of
+// the queue, so the time varies: a program whose locks all end at that moment would keep getting its turn first.
+const declareAfter = 150 * time.Millisecond
+
+// publishedLock is the part of a writing that says what the cluster knows of its locks. The mutex of the writing guards
+// it.
+type publishedLock struct {
+	timer     *time.Timer
+	pending   bool   // the timer runs, or declare does
+	pid       uint32 // of the lock that was declared under the current hold
+	known     bool   // one was
+	exclusive bool   // the locks are not to be shared
+}
+
+// noteLocks is called with the locks of the file whenever they or their hold have changed.
+func (w *writeState) noteLocks(held rangeLocks) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d := &w.declared
+	if len(held) == 0 {
+		d.exclusive = false
+		return
+	}
+	d.exclusive = d.exclusive || slices.ContainsFunc(held, func(l rangeLock) bool { return l.exclusive })
+	named := d.known && slices.ContainsFunc(held, func(l rangeLock) bool { return l.pid == d.pid })
+	if _, ok := w.hold.(Section); !ok || named || d.pending {
+		return
+	}
+	d.pending = true
+	d.timer = time.AfterFunc(declareAfter+rand.N(declareAfter), w.declare)
+}
+
+// reviewLocks calls noteLocks, if w is the hold of locks.
+func (w *writeState) reviewLocks() {
+	k := &w.n.locks
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.claim.Load() == w {
+		w.noteLocks(k.held)
+	}
+}
+
+// noteChange is called before the file is changed under w.
+func (w *writeState) noteChange() {
+	if w.n.locks.claim.Load() == w {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.declared.exclusive = true
+	}
+}
+
+// stopDeclaring is called when w ends.
+func (w *writeState) stopDeclaring() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.declared.pending {
+		w.declared.timer.Stop()
+	}
+}
+
+// declare declares the oldest lock of the file.
+func (w *writeState) declare() {
+	l, ok := w.oldestLock()
+	if ok {
+		w.n.m.saveLockers()
+	}
+	hold, _ := w.held()
+	if d, can := hold.(Section); ok && can {
+		hold, ok = w.declareAs(d, l)
+	}
+	w.mu.Lock()
+	d := &w.declared
+	d.pending, d.pid, d.known = false, l.pid, ok && w.hold == hold
+	w.mu.Unlock()
+	w.reviewLocks()
+}
+
+// declareAs declares l under hold, and returns the hold that it has afterwards. done is false if it is to be repeated.
+func (w *writeState) declareAs(hold Section, l rangeLock) (now PathLock, done bool) {
+	owner := l.String()
+	if !w.isExclusive() && !w.n.isWALDatabase() {
+		if shared := hold.Share(owner, l.since); shared != nil {
+			return shared, w.share(hold, shared)
+		}
+	}
+	hold.Declare(owner, l.since)
+	return hold, true
+}
+
+func (w *writeState) oldestLock() (l rangeLock, ok bool) {
+	k := &w.n.locks
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.claim.Load() != w || len(k.held) == 0 {
+		return l, false
+	}
+	return slices.MinFunc(k.held, func(a, b rangeLock) int { return a.since.Compare(b.since) }), true
+}
+
+func (w *writeState) isExclusive() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.declared.exclusive
+}
+
+// share replaces the hold old by shared, unless the file is about to be changed, or has been.
+func (w *writeState) share(old, shared PathLock) bool {
+	n := w.n
+	ctx, cancel := context.WithTimeout(context.Background(), declareAfter)
+	defer cancel()
+	if n.asking.lock(ctx) != nil {
+		shared.Release()
+		return false
+	}
+	defer n.asking.unlock()
+	n.mu.Lock()
+	onlyLocked := n.writes == w && w.users == 1 && n.locks.claim.Load() == w
+	if onlyLocked {
+		w.users++
+	}
+	n.mu.Unlock()
+	if onlyLocked {
+		defer w.end(0)
+	}
+	if hold, path := w.held(); onlyLocked && hold == old && !w.isExclusive() {
+		w.replace(shared, path, true)
+		return true
+	}
+	shared.Release()
+	return false
+}
+
+// isShared reports whether other machines may hold the lock, too.
+func isShared(hold PathLock) bool {
+	d, ok := hold.(Section)
+	return ok && d.Shared()
+}
+
+// isShared reports whether the locks of n are shared with other machines.
+func (n *node) isShared() bool {
+	w := n.locks.claim.Load()
+	if w == nil {
+		return false
+	}
+	hold, _ := w.held()
+	return isShared(hold)
+}
+
+// isWALDatabase reports whether n is an SQLite database in WAL mode. A connection holds only a shared lock on it, and
+// still writes to it. Its exclusive lock on the -shm file keeps other machines out, but they would wait for that with a
+// shared lock on the database, and block the checkpoint.
+func (n *node) isWALDatabase() bool {
+	n.mu.Lock()
+	f := n.file
+	if f != nil {
+		f.use()
+	}
+	n.mu.Unlock()
+	if f == nil { // it was closed meanwhile
+		return false
+	}
+	defer f.release()
+	var header appfiles.Header
+	_, err := readAt(int(f.ref), header[:], 0)
+	return err == nil && header.UsesLog()
+}
+
+// String returns the owner of l, as Section.Declare wants it.
+func (l rangeLock) String() string { return l.user() + OwnerSeparator + l.program() }
+
+func (l rangeLock) program() string {
+	name := process.Describe(strconv.Itoa(int(l.pid)))
+	_, err := readStatus(l.pid)
+	forOpener := err != nil || strings.HasPrefix(name, "flock (") // flock(1) locks a file for its shell, and then exits
+	if forOpener && l.opener != 0 {
+		return process.Describe(strconv.Itoa(int(l.opener)))
+	}
+	return name
+}
+
+func (l rangeLock) user() string {
+	id := strconv.Itoa(int(l.uid))
+	if u, err := user.LookupId(id); err == nil {
+		return u.Username
+	}
+	return id
+}

@@ -1,0 +1,346 @@
+//go:build !386 && !arm
+
+package fusefs
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// A peer's edit in place arrives some time after the writer has closed the file. A program that has opened the file in
+// between would have read only the new content on a disk, so it must not get parts of both. It keeps the old version.
+// A program that had the file open before the edit sees the edit, as on a disk.
+//
+// The kernel has one size and one page cache for each inode. So the node gets a new inode in the kernel, with the same
+// inode number, and the earlier inode shows the old version until its readers are done, lock the file, or meet an edit
+// that was made after their open. From then on both inodes show the current file.
+//
+// Handles that may write are never split between inodes, because their memory maps have to share pages.
+
+const (
+	// nodeBits is how many low bits of an inode's ID in the kernel name the node. The others count its inodes.
+	nodeBits = 44
+	nodeMask = 1<<nodeBits - 1
+
+	keepIdle    = time.Minute            // how long a reader keeps its version without reading from the store
+	keepBriefly = time.Second            // how long one does that may have opened the file before the edit
+	keepLeast   = 20 * time.Millisecond  // Settle ends such a brief keeping after this time
+	clockError  = 100 * time.Millisecond // by which the clocks of two machines are expected to differ at most
+	readAhead   = 128 << 10              // bytes that the kernel may read before a program does
+
+	// The first open within recentEdit of an edit waits until its invalidations are sent, for at most settleMost.
+	recentEdit = time.Second
+	settleMost = 250 * time.Millisecond
+)
+
+// A period is when an edit was finished: not before from, and not after until. It is zero if the content is the same.
+type period struct{ from, until time.Time }
+
+// inodes are the kernel's inodes of a node.
+type inodes struct {
+	count   atomic.Uint64  // of the earlier ones
+	edited  atomic.Int64   // when a peer's edit came, in ns since 1970; 0: an open has refreshed the kernel's size since
+	keeping []*keptVersion // guarded by the mutex of the node
+}
+
+// A keptVersion is an old version that an earlier inode shows.
+type keptVersion struct {
+	inode uint64
+	file  *file
+	stat  unix.Statx_t
+	since time.Time
+	edit  period // of the newest edit
+	timer *time.Timer
+}
+
+// inode returns the ID under which lookups give the node to the kernel.
+func (n *node) inode() uint64 { return n.id | n.inodes.count.Load()<<nodeBits }
+
+// keptBy returns the old version that an inode shows, or nil. The caller holds the mutex.
+func (n *node) keptBy(inode uint64) *keptVersion {
+	for _, k := range n.inodes.keeping {
+		if k.inode == inode {
+			return k
+		}
+	}
+	return nil
+}
+
+// until returns how long a handle keeps the version k. brief reports that it is not known to have come after the edit.
+func (k *keptVersion) until(h *handle) (until time.Time, brief bool) {
+	if h.inode != k.inode || h.locks.Load() || k.edit == (period{}) || h.since.Before(k.edit.from.Add(-clockError)) {
+		return time.Time{}, true
+	}
+	size, read := int64(k.stat.Size), h.readUpTo.Load()
+	midway := size > readAhead && read < size && (read > 0 || h.cached)
+	if h.since.After(k.edit.until) || midway && h.since.After(k.edit.from) {
+		return time.Unix(0, max(k.since.UnixNano(), h.readAt.Load())).Add(keepIdle), false
+	}
+	return k.since.Add(keepBriefly), true
+}
+
+// wanted returns how long any handle keeps k, and whether all do so briefly. The caller holds the mutex.
+func (n *node) wanted(k *keptVersion) (left time.Duration, brief bool) {
+	brief = true
+	for _, h := range n.handles {
+		if until, short := k.until(h); time.Until(until) > 0 {
+			left, brief = max(left, time.Until(until)), brief && short
+		}
+	}
+	return left, brief
+}
+
+// keepForReaders is called before the node switches to a peer's edit. The caller holds the mutex.
+func (n *node) keepForReaders(edit period) {
+	n.inodes.edited.Store(time.Now().UnixNano())
+	if edit == (period{}) || n.file == nil {
+		return
+	}
+	for _, k := range n.inodes.keeping {
+		k.edit = edit
+	}
+	n.reviewKept()
+	k := &keptVersion{inode: n.inode(), since: time.Now(), edit: edit}
+	if n.writers > 0 || n.file.stat(&k.stat) != nil || n.file.download.isPostponed() {
+		return
+	}
+	left, _ := n.wanted(k)
+	if left <= 0 {
+		return
+	}
+	k.file = n.file.use()
+	k.timer = time.AfterFunc(left, func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.reviewKept()
+	})
+	n.inodes.keeping = append(n.inodes.keeping, k)
+	n.inodes.count.Add(1)
+	n.read = version{}
+	n.m.keeping.add(n)
+}
+
+// reviewKept ends the old versions that no handle keeps any more. The caller holds the mutex.
+func (n *node) reviewKept() {
+	n.endKept(func(k *keptVersion) bool {
+		left, _ := n.wanted(k)
+		if left > 0 {
+			k.timer.Reset(left)
+		}
+		return left <= 0
+	})
+}
+
+// endKept lets the earlier inodes that ends selects show the current file. The caller holds the mutex.
+func (n *node) endKept(ends func(*keptVersion) bool) {
+	if len(n.inodes.keeping) == 0 {
+		return
+	}
+	n.inodes.keeping = slices.DeleteFunc(n.inodes.keeping, func(k *keptVersion) bool {
+		if !ends(k) {
+			return false
+		}
+		k.timer.Stop()
+		k.file.release()
+		n.m.invalidator.later(func() { n.m.server.InodeNotify(k.inode, 0, 0) })
+		return true
+	})
+	if len(n.inodes.keeping) == 0 {
+		n.m.keeping.remove(n)
+	}
+}
+
+// endKeptIf is endKept for a caller that does not hold the mutex.
+func (n *node) endKeptIf(ends func(*keptVersion) bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.endKept(ends)
+}
+
+// followAppends ends the old versions that the current file begins with. Their readers cannot get a mixture, and may be
+// waiting for the new lines of a log.
+func (n *node) followAppends() {
+	n.mu.Lock()
+	if len(n.inodes.keeping) == 0 || n.file == nil {
+		n.mu.Unlock()
+		return
+	}
+	newest := n.inodes.keeping[len(n.inodes.keeping)-1]
+	old, now := newest.file.use(), n.file.use()
+	n.mu.Unlock()
+	defer old.release()
+	defer now.release()
+	if old.download == nil && now.download == nil && beginsWith(int(now.ref), int(old.ref), int64(newest.stat.Size)) {
+		n.endKeptIf(func(k *keptVersion) bool { return k == newest && n.file == now })
+	}
+}
+
+// beginsWith reports whether the file whole begins with the size bytes of the file part.
+func beginsWith(whole, part int, size int64) bool {
+	a, b := make([]byte, min(size, readAhead)), make([]byte, min(size, readAhead))
+	for off := int64(0); off < size; off += readAhead {
+		want := int(min(size-off, readAhead))
+		gotA, _ := readAt(whole, a[:want], off)
+		gotB, _ := readAt(part, b[:want], off)
+		if gotA < want || gotB < want || !bytes.Equal(a[:want], b[:want]) {
+			return false
+		}
+	}
+	return true
+}
+
+// endBriefKeeping shows the newest versions to the programs that may have had their files open before the edits.
+func (m *Mount) endBriefKeeping(ctx context.Context) {
+	begun := time.Now()
+	for waits := true; waits && ctx.Err() == nil; {
+		waits = false
+		for _, n := range m.keeping.all() {
+			n.endKeptIf(func(k *keptVersion) bool {
+				_, brief := n.wanted(k)
+				young := time.Since(k.since) < keepLeast
+				waits = waits || brief && young && k.since.Before(begun)
+				return brief && !young
+			})
+		}
+		if waits {
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// showNewestUnderLock is called when a process has locked the file of h. What it reads from now on, of any file, has to
+// be the newest version.
+func (h *handle) showNewestUnderLock(request *fuse.Context) {
+	m, ended := h.n.m, false
+	for _, n := range m.keeping.all() {
+		ancestors := m.lockers.ancestry.of(request.Pid)
+		n.endKeptIf(func(k *keptVersion) bool {
+			ends := slices.ContainsFunc(n.handles, func(o *handle) bool {
+				return o.inode == k.inode && (o == h || slices.Contains(ancestors, m.lockers.ancestry.processOf(o.opener)))
+			})
+			ended = ended || ends
+			return ends
+		})
+	}
+	if ended {
+		m.awaitInvalidations(context.WithoutCancel(request))
+	}
+	if inode := h.inodeNow(); inode != h.n.inode() { // a local program may have written through the other inode
+		m.server.InodeNotify(inode, 0, 0)
+	}
+}
+
+func (h *handle) inodeNow() uint64 {
+	h.n.mu.Lock()
+	defer h.n.mu.Unlock()
+	return h.inode
+}
+
+// invalidateEarlier is invalidate for the earlier inodes that are open, and show the current file.
+func (n *node) invalidateEarlier(from int64) {
+	if n.inodes.count.Load() == 0 {
+		return
+	}
+	var list []uint64
+	n.mu.Lock()
+	for _, h := range n.handles {
+		if h.inode != n.inode() && n.keptBy(h.inode) == nil && !slices.Contains(list, h.inode) {
+			list = append(list, h.inode)
+		}
+	}
+	n.mu.Unlock()
+	for _, inode := range list {
+		n.m.server.InodeNotify(inode, from, 0)
+	}
+}
+
+// outwait ends the old version of an earlier inode that is opened again, as through a bind mount of the file. Its
+// readers get a moment to finish.
+func (n *node) outwait(inode uint64) {
+	for begun, kept := time.Now(), true; kept; {
+		kept = false
+		n.endKeptIf(func(k *keptVersion) bool {
+			kept = kept || k.inode == inode && time.Since(begun) < keepBriefly
+			return k.inode == inode && !kept
+		})
+		if kept {
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// openedAs notes the inode of a new handle, and makes the kernel fetch its size again if a peer has edited the file.
+// The kernel ignores the size in an answer that crosses an invalidation, so those have to be sent before.
+func (h *handle) openedAs(inode uint64, out *fuse.OpenOut) {
+	n := h.n
+	edited := n.inodes.edited.Load()
+	if edited == 0 && n.inodes.count.Load() == 0 {
+		return
+	}
+	earlier := inode != h.inodeNow() // else it may have become an earlier one since, and h is one of its readers
+	if earlier {
+		n.outwait(inode)
+		out.OpenFlags &^= fuse.FOPEN_KEEP_CACHE
+		n.mu.Lock()
+		h.inode, n.read = inode, version{}
+		n.reviewKept()
+		n.mu.Unlock()
+	}
+	if earlier || time.Since(time.Unix(0, edited)) < recentEdit {
+		ctx, cancel := context.WithTimeout(context.Background(), settleMost)
+		defer cancel()
+		n.m.awaitInvalidations(ctx)
+	}
+	if edited != 0 || earlier {
+		n.m.server.InodeNotify(inode, -1, 0)
+	}
+	if !earlier {
+		n.inodes.edited.CompareAndSwap(edited, 0)
+	}
+}
+
+// describeEarlier corrects the answer about the attributes of an inode that is not the node's newest.
+func (n *node) describeEarlier(inode uint64, out *fuse.AttrOut) {
+	if inode == n.inode() {
+		return
+	}
+	out.SetTimeout(0)
+	n.mu.Lock()
+	k := n.keptBy(inode)
+	n.mu.Unlock()
+	if k != nil {
+		n.setAttr(&out.Attr, &k.stat)
+	}
+}
+
+// reachAs is reach for the content that an inode shows. old reports that it is not the current file.
+func (n *node) reachAs(inode uint64) (f *file, old bool, err error) {
+	f, err = n.reach()
+	if inode == n.inode() { // after reach: the count changes before the file does
+		return f, false, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	k := n.keptBy(inode)
+	if k == nil {
+		return f, false, err
+	}
+	if err == nil {
+		f.release()
+	}
+	return k.file.use(), true, nil
+}
+
+// noteRead notes how far a handle has read from the store.
+func (h *handle) noteRead(end int64) {
+	h.readAt.Store(time.Now().UnixNano())
+	if end > h.readUpTo.Load() {
+		h.readUpTo.Store(end)
+	}
+}

@@ -1,0 +1,81 @@
+package publishlock
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/internal/engine/state/loop"
+	"resonate/locking"
+	"resonate/locking/lockservice"
+)
+
+// A Request is what Await asks for. The loop calls its functions.
+type Request struct {
+	Scopes []locking.Scope
+	Claim  *locking.Acquire // see lockservice.AskFor; nil: a delegation around Scopes
+	// Keep gets the grant, and must end its uses, or a shared claim, later.
+	Keep func(locking.RequestID, *locking.Grant)
+	// Judge is called until then with what the request waits for, and whether that is a node which has gone away. An
+	// error cancels the request.
+	Judge func(blocker *locking.Claim, absent bool) error
+}
+
+// A caller is a goroutine in Await. Its permit covers no change, delays no other request, and is never repeated.
+type caller struct {
+	Request
+	done chan error
+}
+
+// Await asks for a lock, and returns when the lock table has answered, or ctx has ended. Of the table's refusals, only
+// lockservice.ErrDeadlock is an error. Any goroutine but the loop may call it.
+func (pm *Manager) Await(ctx context.Context, r Request) error {
+	p := &lockRequest{scopes: r.Scopes, caller: &caller{r, make(chan error, 1)}}
+	if err := pm.o.Loop.Try(ctx, func() error { return pm.send(p, time.Now()) }); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { pm.o.Loop.Post(func() { pm.giveUp(p, context.Cause(ctx)) }) })()
+	select {
+	case err := <-p.caller.done:
+		return err
+	case <-pm.o.Loop.Ended():
+		return loop.ErrStopped
+	}
+}
+
+// answer passes the table's last word to the caller.
+func (c *caller) answer(id locking.RequestID, a lockservice.RequestUpdate) {
+	var err error
+	if a.Grant != nil {
+		c.Keep(id, a.Grant)
+	} else if errors.Is(a.Err, lockservice.ErrDeadlock) {
+		err = a.Err
+	}
+	c.done <- err
+}
+
+// LogBusy logs that a program in the mount has given up waiting for b, which may be nil. It logs each lock once in a
+// row. Any goroutine may call it.
+func (pm *Manager) LogBusy(path string, b *locking.Claim) {
+	if b == nil || len(b.Scopes) == 0 {
+		return
+	}
+	if last := pm.busy.Swap(b); last == nil || last.Request != b.Request {
+		pm.o.Log.Info("a program in the mount cannot change a file that another machine has locked", "path", path, "cause", LockedBy(b))
+	}
+}
+
+// checkCaller asks a caller whether it continues to wait.
+func (pm *Manager) checkCaller(p *lockRequest, now time.Time) {
+	if pm.o.Loop.WakeIn(absentStep); p.queued || now.Sub(p.since) >= absentStep {
+		pm.giveUp(p, p.caller.Judge(p.blocker, pm.awaitsAbsentNode(p, now)))
+	}
+}
+
+// giveUp ends a caller's wait with err, unless that is nil. If the answer is on its way, the caller gets that instead.
+func (pm *Manager) giveUp(p *lockRequest, err error) {
+	if err != nil && pm.Locks.Cancel(p.id) {
+		pm.drop(p)
+		p.caller.done <- err
+	}
+}

@@ -1,0 +1,187 @@
+package publishlock
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A node asks for the lock of a change in its own site first. The node there that has the delegation lends the paths,
+// and gets them back with the change. So the delegation stays in the site, and its nodes take turns without asking the
+// lock table, which may be far away. Grant and return are sent behind the announcements, so each brings the newest
+// version. Package locking keeps a loan exclusive.
+
+// Lends reports whether any path is lent to another node.
+func (pm *Manager) Lends() bool { return len(pm.lent) > 0 }
+
+const (
+	loanTimeout = locking.LoanLength / 2 // how long a node waits for its site before it asks the table
+	loanLook    = 50 * time.Millisecond  // between checks of whether a loan has expired
+	maxLent     = 64                     // loans of one lender at a time
+
+	// After this many loans of paths that no other node has changed, a node asks the table. It works alone there, and
+	// under a delegation of its own it needs no message.
+	maxLoneLoans = 4
+)
+
+// lentPaths are a loan as its lender knows it.
+type lentPaths struct {
+	*locking.Loan
+	to       *session.Peer
+	id       uint64
+	paths    []string
+	returned bool // it ends when the borrower's versions are in
+}
+
+// A borrowedLock is a loan as its borrower knows it.
+type borrowedLock struct {
+	id     uint64
+	valid  func() bool
+	silent map[*session.Peer]bool // peers that have not answered
+	lender *session.Peer          // nil: none yet
+}
+
+// borrow asks the nodes of this site for the paths of p. It returns false if the table is to be asked instead.
+func (pm *Manager) borrow(p *lockRequest, now time.Time) bool {
+	near := make(map[*session.Peer]bool)
+	for _, other := range pm.o.Sessions.Peers() {
+		if pm.sharesLoans(other) && !other.Silence.Absent(now) {
+			near[other] = true
+		}
+	}
+	if len(near) == 0 || len(p.paths) > syncproto.MaxLoanPaths {
+		return false
+	}
+	if pm.loneLoans++; anyPath(p.paths, pm.changedByOther) {
+		pm.loneLoans = 0
+	}
+	if pm.loneLoans > maxLoneLoans {
+		pm.loneLoans = 0
+		return false
+	}
+	pm.lastLoan++
+	p.loan = &borrowedLock{id: pm.lastLoan, valid: pm.Locks.Borrow(), silent: near}
+	p.since, pm.asked = now, now
+	pm.permits = append(pm.permits, p)
+	ask := &syncproto.Loan{ID: p.loan.id, Step: syncproto.LoanAsked, Paths: slices.Sorted(maps.Keys(p.paths))}
+	for other := range near {
+		pm.o.Sessions.Send(other, ask)
+		other.Silence.Asked(now)
+	}
+	pm.o.Loop.WakeIn(loanTimeout)
+	return true
+}
+
+// sharesLoans reports whether a peer is of this node's site, and each of the two gets all changes of the other.
+func (pm *Manager) sharesLoans(p *session.Peer) bool {
+	return pm.o.Site != "" && p.Site == pm.o.Site && pm.o.TwoWay && p.Compared && !p.SendOnly
+}
+
+// changedByOther reports whether another node has made the version that is synced at a path.
+func (pm *Manager) changedByOther(path string) bool {
+	e := pm.o.Catalog.Tree.Get(path)
+	return e != nil && e.Version.Author != pm.o.Self
+}
+
+// awaitLoan asks the table for p if no node of the site has lent its paths in time.
+func (pm *Manager) awaitLoan(p *lockRequest, now time.Time) {
+	if wait := loanTimeout - now.Sub(p.since); wait > 0 && len(p.loan.silent) > 0 {
+		pm.o.Loop.WakeIn(wait)
+		return
+	}
+	pm.drop(p)
+	p.loan = nil
+	pm.askTable(p, now)
+}
+
+// HandleLoan handles a peer's message about a loan.
+func (pm *Manager) HandleLoan(p *session.Peer, m *syncproto.Loan) {
+	switch m.Step {
+	case syncproto.LoanAsked:
+		pm.lend(p, m)
+	case syncproto.LoanGranted, syncproto.LoanRefused:
+		pm.loanAnswered(p, m)
+	case syncproto.LoanReturned:
+		for _, l := range pm.lent {
+			if l.to == p && l.id == m.ID {
+				l.returned = true
+				pm.o.Barriers.Owe(merkle.Vector{}.With(p.ID, m.Stamp))
+			}
+		}
+	}
+}
+
+// loanAnswered handles what a node of the site has answered.
+func (pm *Manager) loanAnswered(from *session.Peer, m *syncproto.Loan) {
+	granted := m.Step == syncproto.LoanGranted
+	for _, p := range pm.permits {
+		if p.loan == nil || p.loan.id != m.ID || !p.loan.silent[from] {
+			continue
+		}
+		if delete(p.loan.silent, from); granted {
+			clear(p.loan.silent)
+			p.loan.lender, p.grant = from, &locking.Grant{Token: locking.Token(m.Token)}
+			pm.o.Log.Debug("borrowed", "scope", p.scopes[0].String(), "paths", len(p.paths), "from", from.ID.Short())
+		}
+		return
+	}
+	if granted { // too late: nothing was changed under it, so its return waits for nothing
+		pm.o.Sessions.Send(from, &syncproto.Loan{ID: m.ID, Step: syncproto.LoanReturned})
+	}
+}
+
+// returnLoan gives a loan back, behind the changes that were made under it.
+func (pm *Manager) returnLoan(b *borrowedLock) {
+	b.lender.QueueMessage(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: pm.o.Catalog.Highest(pm.o.Self)})
+}
+
+// lend answers a node that asks for a loan.
+func (pm *Manager) lend(p *session.Peer, m *syncproto.Loan) {
+	var loan *locking.Loan
+	if pm.sharesLoans(p) && len(pm.lent) < maxLent && !p.Backlogged() && pm.hasNewest(m.Paths) {
+		scopes := make([]locking.Scope, len(m.Paths))
+		for i, path := range m.Paths {
+			scopes[i] = onePath(path)
+		}
+		loan = pm.Locks.Lend(scopes)
+	}
+	if loan == nil {
+		pm.o.Sessions.Send(p, &syncproto.Loan{ID: m.ID, Step: syncproto.LoanRefused})
+		return
+	}
+	pm.lent = append(pm.lent, &lentPaths{Loan: loan, to: p, id: m.ID, paths: m.Paths})
+	p.QueueMessage(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
+}
+
+// hasNewest reports whether this node has the newest versions of paths, given that it has their lock. That is so if it
+// waits neither for a lock nor for the versions that a lock brings.
+func (pm *Manager) hasNewest(paths []string) bool {
+	awaited := len(pm.permits) + pm.o.Barriers.Len()
+	return awaited == 0 && pm.State(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, pm.o.Host.Busy)
+}
+
+// IsLent reports whether another node has borrowed the lock of a path from this one.
+func (pm *Manager) IsLent(path string) bool {
+	return slices.ContainsFunc(pm.lent, func(l *lentPaths) bool { return slices.Contains(l.paths, path) })
+}
+
+// EndReturnedLoans ends the loans that have come back with their versions, and forgets those that have expired.
+func (pm *Manager) EndReturnedLoans() {
+	pm.lent = slices.DeleteFunc(pm.lent, func(l *lentPaths) bool {
+		if l.returned && !slices.ContainsFunc(l.paths, pm.o.Host.Arriving) {
+			pm.Locks.EndLoan(l.Loan)
+		}
+		if pm.Locks.Lends(l.Loan) {
+			pm.o.Loop.WakeIn(loanLook)
+			return false
+		}
+		pm.o.Loop.WakeIn(0) // changes here may have waited for it
+		return true
+	})
+}

@@ -1,0 +1,102 @@
+package publishlock
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/locking"
+)
+
+// A change in the plain folder waits for the lock of a program in another node's mount. The program may only read the
+// file, or hold the lock for one transaction, so nothing is undone at once. But if it saves the file, its version keeps
+// the name, as under an explicit lock.
+
+const (
+	// moveTimeout is how long a rename waits for a program's lock until it is undone. Its request blocks others.
+	moveTimeout = time.Second
+	// splitAfter is how long a request waits for one path that another node uses, until its other paths go first.
+	splitAfter = 400 * time.Millisecond
+	// narrowTime is how long requests name only their paths, after one for a tree has met a lock that lasts.
+	narrowTime = 30 * time.Second
+)
+
+// yieldToProgram sets aside the changes of p whose files a program has saved under the lock that p has waited for. It
+// reports whether there were any.
+func (pm *Manager) yieldToProgram(p *lockRequest) bool {
+	if p.program == nil || p.program.Mode != locking.Exclusive {
+		return false
+	}
+	saved := maps.Clone(p.paths)
+	maps.DeleteFunc(saved, func(path string, _ bool) bool { return !pm.o.Host.Overtaken(path) })
+	if len(saved) == 0 {
+		return false
+	}
+	_, touched, _ := pm.o.Host.Refuse(saved, p.program)
+	return touched
+}
+
+// advanceBehindProgram advances p, which is parked behind a program's lock. Unlike an explicit lock, that is not waited
+// for once its node has gone away.
+func (pm *Manager) advanceBehindProgram(p *lockRequest, now time.Time) {
+	switch {
+	case pm.yieldToProgram(p), p.blocker != nil && p.blocker.Held && p.blocker.Explicit(), !pm.Locks.Guaranteed() && now.Sub(p.since) >= lockTimeout:
+		pm.cancel(p)
+	case pm.awaitsAbsentNode(p, now):
+		pm.waive(p)
+	case p.traced:
+	case now.Sub(p.since) < moveTimeout:
+		pm.o.Loop.WakeIn(moveTimeout - now.Sub(p.since))
+	default:
+		if p.traced = true; pm.o.Host.UndoRenames(p.paths, p.program) {
+			pm.cancel(p)
+		}
+	}
+}
+
+// refusesMove reports whether p is for a move that another node's lock does not allow.
+func (p *lockRequest) refusesMove(now time.Time) bool {
+	b := p.blocker
+	return p.moves() && p.grant == nil && b != nil && b.Firm() && (b.Explicit() || now.Sub(p.since) >= moveTimeout)
+}
+
+// split lets the other paths of p go first, if it has waited long for one that another node uses. It reports whether p
+// was replaced.
+func (pm *Manager) split(p *lockRequest, now time.Time) bool {
+	b := p.blocker
+	if b == nil || !b.Held || len(b.Scopes) == 0 || b.Scopes[0].Kind != locking.OnePath {
+		return false
+	}
+	if p.moves() || p.parked || now.Sub(p.since) < splitAfter {
+		return false
+	}
+	if p.apart = len(p.paths) < 2; p.apart {
+		return false
+	}
+	path := b.Scopes[0].Path
+	if !p.paths[path] {
+		return pm.narrow(p, now)
+	}
+	pm.cancel(p)
+	alone := permitFor([]string{path})
+	alone.apart = true
+	pm.ask(alone, now)
+	pm.askOthers(p, []string{path}, now)
+	return true
+}
+
+// askOthers asks again for the paths of p but those that are blocked. The table names one blocker at a time, and there
+// may be many more. So it asks in two halves, which finds all of them in few round trips.
+func (pm *Manager) askOthers(p *lockRequest, blocked []string, now time.Time) {
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(p.paths)), func(path string) bool { return slices.Contains(blocked, path) })
+	for half := range slices.Chunk(others, max((len(others)+1)/2, 1)) {
+		if part := permitFor(half); !TooMany(part.scopes) { // otherwise their changes ask again
+			pm.ask(part, now)
+		}
+	}
+}
+
+// lockedBy returns the paths of p that b covers.
+func (p *lockRequest) lockedBy(b *locking.Claim) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.paths)), func(path string) bool { return !b.Scopes[0].Covers(onePath(path)) })
+}

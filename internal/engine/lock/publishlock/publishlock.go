@@ -1,0 +1,172 @@
+// Package publishlock gets the locks that a node's changes need before they are published.
+//
+// To publish is to lock, rebase and commit. Usually the lock costs nothing, because an earlier delegation covers the
+// path. Otherwise the changes wait, and one request asks for all their locks: that is a permit. A node that gets a lock
+// first gets the newest versions in its scope (package barriers). A change made here without having seen such a version
+// conflicts with it as any two versions do, and has the higher token. If locks are unavailable, as when no majority can
+// be reached, the node publishes without a token.
+//
+// A permit may also be borrowed from another node of the site (loans.go), be given up because the lock's holder is
+// absent (absentholder.go), or wait for the end of another user's explicit lock (parked.go), or of a program's lock
+// (programs.go). The mount asks for its locks before it changes anything (await.go).
+package publishlock
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/problems"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/locking/lockservice"
+	"resonate/merkle"
+)
+
+// A Host is what a Manager needs of its replica.
+type Host interface {
+	// SharesLocks reports whether the cluster has another member, which locks must keep out.
+	SharesLocks() bool
+	// Requested is called when a lock is requested.
+	Requested()
+	// Granted is called with each grant, and returns the barrier that brings the newest versions, or nil.
+	Granted(g *locking.Grant) *barriers.Barrier
+	// Resume makes the replica decide the next step of a path again.
+	Resume(path string)
+	// Busy reports whether the file at path is changing, under this name or another.
+	Busy(path string) bool
+	// Arriving reports whether a peer's version of path is on its way in, and arrives by itself.
+	Arriving(path string) bool
+	// Overtaken reports whether a peer's version of path waits behind an unpublished change.
+	Overtaken(path string) bool
+	// Rebasing returns the covered paths whose changes are being rebased, or wait for one that is.
+	Rebasing(covers func(path string) bool) []string
+	// Waive lets the covered changes be published without a lock.
+	Waive(covers func(path string) bool)
+	// UndoMove reverts a rename, if the lock b of another node covers any part of what was renamed.
+	UndoMove(from, to string, b *locking.Claim)
+	// UndoRenames is UndoMove for a rename that is published in parts, of which paths has a deletion. It reports
+	// whether there was one.
+	UndoRenames(paths map[string]bool, b *locking.Claim) bool
+	// Refuse handles the changes of those paths that b, another node's explicit lock, blocks. It returns the paths that
+	// are to wait for the end of b. touched is true if a change no longer needs its lock. undecided is true if one has
+	// to wait for a message of the holder.
+	Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool)
+	// EqualsAnnounced reports whether the change of path has the content of the newest version that waits behind it.
+	EqualsAnnounced(path string) bool
+	// HasSource reports whether a peer is present that can supply the files under b.
+	HasSource(b *locking.Claim) bool
+}
+
+// Options are the dependencies and settings of a Manager.
+type Options struct {
+	Self     merkle.NodeID
+	Started  time.Time // of the node
+	ReadOnly bool      // without a majority, changes wait rather than being published without a lock
+	Site     string    // "": none
+	TwoWay   bool      // the node both sends and receives changes
+	Catalog  *catalog.Catalog
+	Barriers *barriers.Set
+	Loop     *loop.Loop
+	Sessions *session.Manager
+	Problems *problems.Set
+	Host     Host
+	Log      *slog.Logger
+}
+
+// A Manager has the permits of one replica, and the loans that it has given. It belongs to the replica's loop, except
+// where a method says otherwise.
+type Manager struct {
+	Locks *lockservice.Service // nil: no change needs a lock. It may be set until the loop runs
+
+	o                Options
+	permits          []*lockRequest
+	granting         reconcile.Locks              // the last result of State
+	unavailableSince time.Time                    // since when locks are unavailable; zero: they work
+	lockFree         time.Time                    // until then changes need no locks, because no node has answered
+	asked            time.Time                    // when a lock was last requested
+	denied           bool                         // the last request was refused
+	streak           int                          // how many requests have followed each other closely
+	away             map[locking.NodeID]time.Time // holders that do not answer: since when changes have waited
+
+	narrowUntil time.Time                     // see narrowTime
+	busy        atomic.Pointer[locking.Claim] // the last that LogBusy was called with
+
+	lent      []*lentPaths
+	lastLoan  uint64 // the ID of the last loan that this node has asked for
+	loneLoans int    // in a row: see maxLoneLoans
+}
+
+// New returns a Manager that needs no locks until Locks is set.
+func New(o Options) *Manager { return &Manager{o: o, away: make(map[locking.NodeID]time.Time)} }
+
+func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
+
+// Times and limits of lock requests.
+const (
+	// How long to wait for a node that grants locks. An election is over by then, even on a busy machine.
+	lockTimeout = 5 * time.Second
+	// How long to wait for members after the start: one may have a lock on what was changed meanwhile.
+	connectTimeout = 2 * time.Second
+	lockGather     = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
+	maxGather      = 5                     // how often lockGather is doubled at most
+	// After this, a waiting request is made again: another lock may block it by now.
+	lockAgain    = 5 * time.Second
+	maxPermits   = 16   // requests under way
+	maxLockPaths = 1000 // in one request: beyond that, the tree around them is asked for
+	// After this many requests in a row, the node asks for the tree around the paths.
+	maxStreak  = 4
+	streakEnds = 500 * time.Millisecond
+	// After this, a request that waits for another node's use of a path delays no further requests. And a lock that was
+	// granted is kept only for the paths that are still being rebased.
+	shrinkAfter = 100 * time.Millisecond
+)
+
+// State finds out whether changes need locks now, and whether these are available.
+func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
+	defer func() { pm.granting = state }()
+	switch {
+	case pm.Locks == nil, !pm.o.Host.SharesLocks():
+		return reconcile.NoLocks
+	case pm.Locks.Guaranteed() && !pm.lockFree.After(now):
+		pm.unavailableSince = time.Time{}
+		return reconcile.LocksGranted
+	case pm.unavailableSince.IsZero():
+		pm.unavailableSince = now
+	}
+	alone := len(pm.o.Sessions.Peers()) == 0 && now.Sub(pm.o.Started) > connectTimeout
+	// No peer would hear of a change now, or no node grants locks.
+	over := alone || pm.LeaderAbsent() || now.Sub(pm.unavailableSince) >= lockTimeout || pm.lockFree.After(now)
+	switch {
+	case over && pm.o.ReadOnly:
+		pm.o.Loop.WakeIn(time.Second)
+		return reconcile.LocksCutOff
+	case over:
+		return reconcile.NoLocks
+	}
+	pm.o.Loop.WakeIn(50 * time.Millisecond)
+	return reconcile.LocksSoon
+}
+
+// Warning returns the status text that says that locks are unavailable, and what follows. It is "" if locks work.
+func (pm *Manager) Warning() string {
+	if pm.Locks == nil || !pm.o.Host.SharesLocks() || pm.Locks.Guaranteed() {
+		return ""
+	}
+	text := "unavailable: too few of the machines that grant them are connected; "
+	if pm.o.ReadOnly {
+		return text + "local changes wait"
+	}
+	return text + "changes still sync, without locks"
+}
+
+// EndUses tells the lock service that the changes under these scopes are published. Any goroutine may call it.
+func (pm *Manager) EndUses(uses []locking.Scope) {
+	if len(uses) > 0 {
+		pm.Locks.EndUse(uses...)
+	}
+}

@@ -1,0 +1,94 @@
+package publishlock
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/reconcile"
+	"resonate/locking"
+	"resonate/merkle"
+)
+
+// Len returns the number of permits.
+func (pm *Manager) Len() int { return len(pm.permits) }
+
+// AnyReady reports whether a lock that was requested can be used now.
+func (pm *Manager) AnyReady() bool { return slices.ContainsFunc(pm.permits, (*lockRequest).ready) }
+
+// LastState returns the last result of State.
+func (pm *Manager) LastState() reconcile.Locks { return pm.granting }
+
+// LastAsked returns when a lock was last requested.
+func (pm *Manager) LastAsked() time.Time { return pm.asked }
+
+// Awaited returns what the change of a path waits for, or zero. A change in a scope that was granted for other changes
+// waits with them for the newest versions.
+func (pm *Manager) Awaited(path string) reconcile.Reason {
+	for _, p := range pm.permits {
+		switch {
+		case p.ready():
+		case p.grant == nil && p.covers(path):
+			return reconcile.ForLock
+		case p.covers(path), p.granted(onePath(path)):
+			return reconcile.ForNewest
+		}
+	}
+	return 0
+}
+
+// Pending reports whether a lock was requested for the change of a path, and cannot be used yet.
+func (pm *Manager) Pending(path string) bool {
+	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool { return !p.ready() && p.covers(path) })
+}
+
+// MovePending is Pending for the locks of moves alone.
+func (pm *Manager) MovePending(path string) bool {
+	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool { return (p.moves() || p.manyMoves) && !p.ready() && p.covers(path) })
+}
+
+// AwaitsNewest reports whether the lock of a path is granted, and the peers' versions are not here yet.
+func (pm *Manager) AwaitsNewest(path string) bool {
+	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool {
+		return p.grant != nil && !p.ready() && (p.covers(path) || p.granted(onePath(path)))
+	})
+}
+
+// AwaitsNewestIn is AwaitsNewest for a granted lock that overlaps s.
+func (pm *Manager) AwaitsNewestIn(s locking.Scope) bool {
+	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool { return p.grant != nil && !p.ready() && p.granted(s) })
+}
+
+// AwaitsHolder reports whether the change of a path waits for the end of a firm claim.
+func (pm *Manager) AwaitsHolder(path string) bool {
+	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool {
+		return p.covers(path) && (p.parked || p.grant == nil && p.blocker != nil && p.blocker.Firm())
+	})
+}
+
+// Queued reports whether the request for a path has been waiting for some time behind another request.
+func (pm *Manager) Queued(path string, now time.Time) bool {
+	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool { return p.covers(path) && p.blocked(now) && !p.blocker.Held })
+}
+
+// Use returns the token under which s may be changed, for the change of path. ok is false if this node lacks the lock.
+// If used is true, the lock is a delegation, and the caller must pass s to EndUses.
+func (pm *Manager) Use(s locking.Scope, path string) (token merkle.Token, used, ok bool) {
+	for _, p := range pm.permits {
+		switch {
+		case p.ready() && p.covers(path) && p.loan != nil:
+			return merkle.Token(p.grant.Token), false, slices.Contains(p.scopes, s) && p.loan.valid()
+		case p.ready() && p.covers(path):
+			return merkle.Token(p.grant.Token), false, pm.Locks.Check(s, p.grant.Token)
+		case p.grant != nil && !p.ready() && p.granted(s):
+			return token, false, false // the newest version of it may not be here yet
+		}
+	}
+	t, ok := pm.Locks.Use(s)
+	return merkle.Token(t), ok, ok
+}
+
+// AddGranted adds a permit without paths, which is granted and waits for b. It is for tests.
+func (pm *Manager) AddGranted(g *locking.Grant, b *barriers.Barrier) {
+	pm.permits = append(pm.permits, &lockRequest{grant: g, barrier: b})
+}

@@ -1,0 +1,94 @@
+package closetoopen
+
+import (
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A program may read the old version of a file because nobody could supply the new one. If the new one arrives before
+// the program saves, the save would replace a version that its user has never seen, and without a trace. So this file
+// remembers such reads, until the file is read again or saved.
+
+// A miss is a version that this node was notified of, and could not get.
+type miss struct {
+	*Version
+	arrived bool // since then
+	read    bool // a program has read the old version instead
+}
+
+// misses are by path. The mutex of the table guards them.
+type misses map[string]miss
+
+// maxMisses limits their number.
+const maxMisses = 8192
+
+// GivenUp is Touch for a path whose expected version is dropped with the session of its peer.
+func (t *Table) GivenUp(path string) {
+	t.noteMissed(path, t.At(path))
+	t.Touch(path)
+}
+
+// noteMissed notes that v cannot be had at a path. With nil it only checks whether an earlier one has arrived.
+func (t *Table) noteMissed(path string, v *Version) {
+	if v == nil && t.Idle() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m, has := t.misses[path]
+	if v != nil && v.Kind == merkle.File && !m.read && (has || len(t.misses) < maxMisses) {
+		m, has = miss{Version: v}, true
+	}
+	if !has {
+		return
+	}
+	if m.arrived = t.has(m.Version); m.arrived && !m.read {
+		delete(t.misses, path)
+	} else {
+		t.misses[path] = m
+	}
+	t.any.Store(len(t.dirs)+len(t.misses) > 0)
+}
+
+// Reads notes that a program opens a file for reading. Any goroutine may call it.
+func (t *Table) Reads(path string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch m, has := t.misses[path]; {
+	case m.arrived:
+		delete(t.misses, path)
+	case has:
+		m.read = true
+		t.misses[path] = m
+	}
+}
+
+// ReadsOlder notes that a program gets an earlier version of a file than the synced one.
+func (t *Table) ReadsOlder(path string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.misses[path] = miss{Version: new(syncproto.NoticeOf(path, t.Tree.Get(path))), arrived: true, read: true}
+	t.any.Store(true)
+}
+
+// Unseen reports whether programs have read a file only before its synced version arrived, which they had to miss.
+func (t *Table) Unseen(path string) bool {
+	if t.Idle() {
+		return false
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	m := t.misses[path]
+	return m.read && m.In(t.Tree.Get(path))
+}
+
+// Saved notes that a change of a path is published.
+func (t *Table) Saved(path string) {
+	if t.Idle() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.misses, path)
+	t.any.Store(len(t.dirs)+len(t.misses) > 0)
+}

@@ -1,0 +1,145 @@
+package closetoopen
+
+import (
+	"iter"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/internal/folder"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// notices are those of one session. A node without a mount keeps them, too, to pass them on.
+type notices struct {
+	open  map[string]notice
+	group []syncproto.Notice // received so far of a list that goes on
+
+	withdrawn map[string]notice // see unannounced.go
+}
+
+type notice struct {
+	syncproto.Notice
+	until time.Time // zero: until the peer ends it
+}
+
+func (t *Table) noticesOf(p *session.Peer) *notices {
+	if t.notices[p] == nil {
+		t.notices[p] = &notices{open: make(map[string]notice), withdrawn: make(map[string]notice)}
+	}
+	return t.notices[p]
+}
+
+// Handle takes in a peer's notices. An error is a violation of the protocol.
+func (t *Table) Handle(p *session.Peer, m *syncproto.Notices) error {
+	if len(m.List) == 0 {
+		return nil
+	}
+	of := t.noticesOf(p)
+	for _, n := range m.List {
+		if err := folder.Allowed(n.Path); err != nil {
+			return err
+		}
+		if len(of.group) < 2*syncproto.MaxOpenNotices { // a path may be listed as queued, and again as changed since
+			of.group = append(of.group, n)
+		}
+	}
+	if m.More {
+		return nil
+	}
+	for _, n := range of.group {
+		t.put(of, notice{Notice: n})
+	}
+	of.group = nil
+	t.Update()
+	return nil
+}
+
+func (t *Table) put(of *notices, n notice) {
+	if n.Kind == 0 {
+		t.noteWithdrawn(of, of.open[n.Path])
+	}
+	if delete(of.open, n.Path); n.Kind != 0 && len(of.open) < syncproto.MaxOpenNotices {
+		of.open[n.Path] = n
+	}
+	t.Touch(n.Path)
+}
+
+// AskedToExpand notes that a peer's move to a path cannot be applied as a whole. Its single versions come a round trip
+// later, and so behind those of later changes. Meanwhile the path counts as a directory, for which a lookup waits.
+func (t *Table) AskedToExpand(p *session.Peer, to string, change merkle.Component) {
+	if t.changed == nil {
+		return
+	}
+	of, now := t.noticesOf(p), time.Now()
+	if _, has := of.open[to]; !has {
+		t.put(of, notice{syncproto.Notice{Path: to, Kind: merkle.Dir, Change: change, Relayed: true}, now.Add(stallTime)})
+		t.Update()
+	}
+}
+
+// ExpireNotices ends the notices of AskedToExpand whose time is over.
+func (t *Table) ExpireNotices(now time.Time) {
+	for _, of := range t.notices {
+		of.forgetWithdrawn(now)
+		for path, n := range of.open {
+			if !n.until.IsZero() && now.After(n.until) {
+				t.put(of, notice{Path: path})
+			}
+		}
+	}
+}
+
+// Closed drops the notices of a session that has ended.
+func (t *Table) Closed(p *session.Peer) {
+	if of := t.notices[p]; of != nil {
+		for path := range of.open {
+			t.GivenUp(path)
+		}
+		delete(t.notices, p)
+	}
+}
+
+// Notices returns how many notices hold, or were just withdrawn.
+func (t *Table) Notices() (n int) {
+	for _, of := range t.notices {
+		n += len(of.open) + len(of.withdrawn)
+	}
+	return n
+}
+
+// noticeOf returns a notice of a path whose change is in neither of two versions, and whether its peer is present.
+func (t *Table) noticeOf(path string, synced, incoming *merkle.Entry, now time.Time) (v *Version, present bool) {
+	for p, of := range t.notices {
+		n, ok := of.open[path]
+		if !ok || n.In(synced) || n.In(incoming) {
+			continue
+		}
+		here := !p.Silence.Absent(now)
+		if v == nil || here && !present || here == present && n.Change.Stamp > v.Change.Stamp {
+			v, present = &n.Notice, here
+		}
+	}
+	return v, present
+}
+
+// ToRelay yields the notices that a peer may hear of only through this node. None is relayed twice, or it could go
+// round for ever.
+func (t *Table) ToRelay(to *session.Peer) iter.Seq[syncproto.Notice] {
+	return func(yield func(syncproto.Notice) bool) {
+		now := time.Now()
+		for p, of := range t.notices {
+			if p == to || p.Silence.Absent(now) {
+				continue
+			}
+			for path, n := range of.open {
+				if n.Relayed || n.In(t.Tree.Get(path)) {
+					continue
+				}
+				if n.Relayed = true; !yield(n.Notice) {
+					return
+				}
+			}
+		}
+	}
+}

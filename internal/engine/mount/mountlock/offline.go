@@ -1,0 +1,201 @@
+package mountlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/locking"
+	"resonate/pkg/appfiles"
+)
+
+// Without a majority, a program gets an exclusive lock only where no other node can have one: under this node's
+// check-out (resonate lock -offline), and on a new file that no peer has heard of.
+
+// checkOutOf returns the token of the check-out that covers s. That of a database covers its shared memory, which
+// SQLite locks only under a lock on the database.
+func (m *Manager) checkOutOf(s locking.Scope) (locking.Token, bool) {
+	token, ok := m.Host.CheckOut(s)
+	if database := appfiles.Named(s.Path).Root; !ok && s == onePath(appfiles.SharedMemory(database)) {
+		token, ok = m.Host.CheckOut(onePath(database))
+		return token, ok && appfiles.IsDatabase(m.Folder.Root.OpenFile)(database)
+	}
+	return token, ok
+}
+
+func (m *Manager) hasCheckedOut(scopes ...locking.Scope) bool {
+	return !slices.ContainsFunc(scopes, func(s locking.Scope) bool {
+		_, ok := m.checkOutOf(s)
+		return !ok
+	})
+}
+
+// isCheckedOut reports whether a check-out keeps h valid. One that follows an expiry says nothing of the time between.
+func (h *PathLock) isCheckedOut() bool {
+	return h.reacquisition.since.Load() == nil && h.m.hasCheckedOut(h.scopes...)
+}
+
+// isAwayWithCheckOut reports whether there is no lease besides. The changes then need no section: the next holder gets
+// them with the end of the check-out.
+func (h *PathLock) isAwayWithCheckOut() bool { return h.isCheckedOut() && !h.m.Locks.Guaranteed() }
+
+// useCheckOut is use while locks are unavailable, for a hold that cannot do without one.
+func (h *PathLock) useCheckOut() bool {
+	m := h.m
+	if h.alone || !h.o.Guaranteed && !m.ReadOnly || h.isCheckingIn() || !h.isCheckedOut() {
+		return false
+	}
+	token, _ := m.checkOutOf(h.scopes[0])
+	h.reacquisition.away = true
+	m.Locks.NarrowUse(nil, h.scopes)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h.keepUnder(&locking.Grant{Token: token})
+	return true
+}
+
+// claimCheckedOut requests a claim for a program's lock when the majority is back, so that it outlasts the check-out.
+func (h *PathLock) claimCheckedOut() {
+	switch l := &h.reacquisition; {
+	case !h.m.Locks.Guaranteed():
+		l.away = true
+	case !l.locking && (l.away || !h.hasClaims()):
+		h.requestAgain()
+	}
+}
+
+// claimTimeout limits the wait of EndCheckOut.
+const claimTimeout = 5 * time.Second
+
+// ErrReliedOn is the error of EndCheckOut.
+var ErrReliedOn = errors.New("only the check-out protects its lock")
+
+// EndCheckOut prepares the release of a lock on s, which may be a check-out. It waits until the programs' locks in s
+// have claims of their own, which they lack without a majority and just after its return. If it fails, the check-out
+// has to stay. No further lock is granted under it until the caller calls done, which it must do in either case.
+func (m *Manager) EndCheckOut(ctx context.Context, s locking.Scope) (done func(), err error) {
+	if !m.hasCheckedOut(s) {
+		return func() {}, nil
+	}
+	m.mu.Lock()
+	m.checkingIn = append(m.checkingIn, s)
+	m.mu.Unlock()
+	done = func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		i := slices.Index(m.checkingIn, s)
+		m.checkingIn = slices.Delete(m.checkingIn, i, i+1)
+	}
+	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	defer cancel()
+	var path string
+	err = m.Loop.AwaitEvery(ctx, holdStep, func() bool {
+		path = m.claimAll(s)
+		return path == ""
+	})
+	if errors.Is(err, context.DeadlineExceeded) && path != "" {
+		err = fmt.Errorf("a program in the mount has locked %s, and %w", path, ErrReliedOn)
+	}
+	return done, err
+}
+
+// claimAll requests the claims that the programs' locks in s lack, and returns the path of such a lock, or "".
+func (m *Manager) claimAll(s locking.Scope) (path string) {
+	m.mu.Lock()
+	holds := slices.Concat(append(slices.Collect(maps.Values(m.byPath)), m.programs)...)
+	m.mu.Unlock()
+	for _, h := range holds {
+		if !h.overlaps([]locking.Scope{s}) || !h.isCheckedOut() {
+			continue
+		}
+		locked := h.isLocked()
+		if locked {
+			h.claimCheckedOut()
+		}
+		begins := h.o.Guaranteed && !slices.Contains(m.ending, h) // its program is about to get the lock
+		if (locked || begins) && (h.reacquisition.locking || h.reacquisition.away) {
+			path = max(path, h.path)
+		}
+	}
+	return path
+}
+
+// isCheckingIn reports whether a check-out that h needs is being released.
+func (h *PathLock) isCheckingIn() bool {
+	h.m.mu.Lock()
+	defer h.m.mu.Unlock()
+	return h.overlaps(h.m.checkingIn)
+}
+
+// private has the holds of new files that are locked on this node alone.
+type private struct {
+	any atomic.Bool
+
+	mu    sync.Mutex
+	holds []*PathLock
+
+	contact time.Time // when a peer was last heard; the loop owns it
+}
+
+func (p *private) has(path string) bool {
+	if !p.any.Load() {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.holds, func(h *PathLock) bool { return h.path == path })
+}
+
+// set adds or removes h, and reports whether it was there.
+func (p *private) set(h *PathLock, is bool) (was bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	was = slices.Contains(p.holds, h)
+	p.holds = slices.DeleteFunc(p.holds, func(o *PathLock) bool { return o == h })
+	if is {
+		p.holds = append(p.holds, h)
+	}
+	p.any.Store(len(p.holds) > 0)
+	return was
+}
+
+func (m *Manager) noteContact() {
+	for _, p := range m.Sessions.Peers() {
+		if heard := p.Silence.Heard(); heard.After(m.private.contact) {
+			m.private.contact = heard
+		}
+	}
+}
+
+// KeepPrivate withholds the file of h, which has no lock, until h ends. The error is ErrCutOff if a peer may have got
+// the file since it was created.
+func (h *PathLock) KeepPrivate(created time.Time) error {
+	m := h.m
+	return m.Loop.Try(m.Loop.Context(), func() error {
+		m.noteContact()
+		if m.ReadOnly || !m.private.has(h.path) && m.private.contact.After(created) {
+			return ErrCutOff
+		}
+		m.private.set(h, true)
+		return nil
+	})
+}
+
+func (h *PathLock) endPrivacy() {
+	if m := h.m; m.private.any.Load() && m.private.set(h, false) {
+		go m.Loop.Post(func() { m.resume([]string{h.path}) }) // the caller may be the loop
+	}
+}
+
+// CheckWritable returns ErrCutOff if the mount is read-only while h has no valid lock.
+func (h *PathLock) CheckWritable() error {
+	if h.m.ReadOnly {
+		return ErrCutOff
+	}
+	return nil
+}

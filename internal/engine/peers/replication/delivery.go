@@ -1,0 +1,193 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// This file tells the catalog which of this node's files are on another disk. That costs nothing while a peer promises
+// to store its whole tree (answer.go). Otherwise the peers are asked about each file, in the background.
+
+// deliveryShare is how many times as long as the work of a search the pause after it is.
+const deliveryShare = 20
+
+// The limits of the pause between searches, which doubles while the peers report nothing.
+const (
+	shortestDeliveryRest = shortfallInterval / 4
+	longestDeliveryRest  = 10 * time.Minute
+)
+
+// delivery is the state of this file.
+type delivery struct {
+	asked    map[*session.Peer]peerState // at the start of the last search
+	running  bool
+	arriving bool      // the last search has found files that a peer is about to fetch
+	news     time.Time // when a peerState last changed
+	again    time.Time // when the search is repeated without news
+	next     time.Time
+}
+
+// A peerState changes when a peer may store other files of this node than before.
+type peerState struct {
+	knows     merkle.Stamp
+	root      merkle.Hash // a conflict copy has an old stamp
+	shortfall syncproto.Shortfall
+	own       syncproto.Shortfall // this node frees a file when a peer has proved its copy
+}
+
+func (s peerState) equal(o peerState) bool {
+	return s.knows == o.knows && s.root == o.root && s.shortfall.Equal(o.shortfall) && s.own.Equal(o.own)
+}
+
+// StoresTree reports whether a peer stores all that it acknowledges. The store cannot be asked, and counts.
+func (t *Tracker) StoresTree(p *session.Peer) bool {
+	r := t.receipts[p]
+	return t.isKeeper(p) && (p.IsStore || r != nil && r.complete)
+}
+
+func (t *Tracker) stateOf(p *session.Peer) peerState {
+	knows := p.Had
+	if !p.SendOnly { // such a peer has also seen the changes that it has discarded
+		knows = max(knows, p.Seen.Of(t.self))
+	}
+	return peerState{knows, p.Root, t.shortfalls.received[p], t.shortfalls.sent[p]}
+}
+
+// CountUndelivered brings the catalog's count of undelivered changes up to date. A search ends with ctx.
+func (t *Tracker) CountUndelivered(ctx context.Context, now time.Time) {
+	defer t.catalog.SaveUndelivered(now)
+	d, due, whole := &t.delivery, false, merkle.Stamp(0)
+	for id, seen := range t.sessions.SeenByMembers() {
+		p := t.peers[id]
+		if p != nil {
+			t.catalog.NoteHolder(id)
+		}
+		switch {
+		case t.sessions.IsStore(id):
+			whole = max(whole, seen.Of(t.self))
+		case p == nil || t.sessions.IsWitness(id):
+		case t.StoresTree(p):
+			whole = max(whole, t.stateOf(p).knows)
+		case t.catalog.Undelivered() > 0 || t.LeavesOut(p) || t.UnsentAt(p) > 0:
+			if !d.asked[p].equal(t.stateOf(p)) {
+				due, d.news, d.again = true, now, now
+			}
+			due = due || d.arriving && t.shortfalls.received[p].Blocked == "" // a peer does not report each download
+		}
+	}
+	t.catalog.NoteStored(whole)
+	switch last := t.catalog.Known(); {
+	case !due || whole >= last || d.running || !t.catalog.Scanned():
+	case now.Before(d.next):
+		t.loop.WakeIn(d.next.Sub(now))
+	case now.Before(d.again):
+		t.loop.WakeIn(d.again.Sub(now))
+	default:
+		d.again = now.Add(min(max(now.Sub(d.news), firstRest), longestDeliveryRest))
+		s := &soleSearch{Tracker: t, node: t.self, failed: make(map[*session.Peer]bool)}
+		s.begin()
+		d.running, d.asked = true, make(map[*session.Peer]peerState)
+		for _, p := range s.others {
+			d.asked[p] = t.stateOf(p)
+		}
+		t.loop.Go(func() {
+			switch {
+			case s.getPromise(ctx, last):
+			case s.anyAnswers():
+				s.findLeftOut(ctx, last)
+			default: // as while a returning peer scans its folder
+				t.loop.Post(func() { d.next = time.Now().Add(shortestDeliveryRest) })
+			}
+			t.loop.Post(func() { d.running = false })
+		})
+	}
+}
+
+// getPromise asks the peers for their promises, and reports whether one covers this node's changes up to last.
+func (s *soleSearch) getPromise(ctx context.Context, last merkle.Stamp) bool {
+	return slices.ContainsFunc(s.others, func(p *session.Peer) (covers bool) {
+		limited, cancel := context.WithTimeout(ctx, soleTimeout)
+		defer cancel()
+		_, err := s.confirm(limited, p, nil)
+		s.failed[p] = err != nil
+		return s.loop.Do(ctx, func() { covers = s.StoresTree(p) && s.stateOf(p).knows >= last }) == nil && covers
+	})
+}
+
+// anyAnswers reports whether a peer has answered getPromise. If none has, a search would learn nothing.
+func (s *soleSearch) anyAnswers() bool {
+	return slices.ContainsFunc(s.others, func(p *session.Peer) bool { return !s.failed[p] })
+}
+
+// findLeftOut tells the catalog which files of this node, up to last, no peer stores. A file that was on another disk
+// counts again only if all members that may keep it deny it.
+func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
+	var left []File
+	var part merkle.Listing
+	var work time.Duration
+	arriving := false
+	has := func(a Answer) bool {
+		arriving = arriving || a.Knows && a.why == syncproto.LackMissing
+		return a.Knows && hasContent(a.why)
+	}
+	for more := true; more; {
+		var files []File
+		var err error
+		begun := time.Now()
+		more, err = s.catalog.ListPage(ctx, &part, pageSize, func(path string, e *merkle.Entry) {
+			if s.catalog.IsOwnChange(path, e) && e.Live() && e.Version.Stamp <= last && s.mayBeOnlyHere(path, e) {
+				files = append(files, File{path, e})
+			}
+		})
+		if err != nil {
+			return
+		}
+		for _, some := range perQuery(files) {
+			for _, p := range s.others {
+				some = s.without(ctx, p, some, has)
+			}
+			left = append(left, some...)
+		}
+		if more {
+			work += time.Since(begun)
+		}
+	}
+	s.loop.Post(func() {
+		entries := make(map[string]*merkle.Entry)
+		for _, f := range left {
+			if merkle.SameEntry(s.tree.Get(f.Path), f.Entry) && s.mayBeOnlyHere(f.Path, f.Entry) {
+				entries[f.Path] = f.Entry
+			}
+		}
+		s.catalog.NoteStoredExcept(last, entries)
+		s.delivery.arriving = arriving
+		s.delivery.next = time.Now().Add(max(shortestDeliveryRest, deliveryShare*work))
+	})
+}
+
+func (s *soleSearch) mayBeOnlyHere(path string, e *merkle.Entry) bool {
+	if s.catalog.IsUndelivered(path, e) {
+		return s.Lack(path, e) != syncproto.LackNotDownloaded && s.Lack(path, e) != syncproto.LackUnselected
+	}
+	return s.isCandidate(path, e) && !s.unaskedMayKeep()
+}
+
+// unaskedMayKeep reports whether a member has given no answer that may have confirmed a copy earlier.
+func (s *soleSearch) unaskedMayKeep() bool {
+	if slices.ContainsFunc(s.others, func(p *session.Peer) bool { return s.failed[p] }) {
+		return true
+	}
+	for id := range s.sessions.SeenByMembers() {
+		isAsked := id == s.self || slices.ContainsFunc(s.others, func(p *session.Peer) bool { return p.ID == id })
+		mayKeep := !s.sessions.IsWitness(id) && !s.sessions.IsStore(id) && s.catalog.MayHold(id)
+		if mayKeep && !isAsked {
+			return true
+		}
+	}
+	return false
+}

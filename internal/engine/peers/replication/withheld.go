@@ -1,0 +1,153 @@
+package replication
+
+import (
+	"context"
+	"time"
+
+	"resonate/internal/engine/peers/session"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A node that cannot get a content asks its peers about it. If one withholds it and none serves it, the node stops
+// waiting (catalog/withheld.go). Either way it need not poll: each peer remembers the question for the rest of the
+// session, and announces the file when it can serve it.
+
+// wantedFiles is the state of the answering side.
+type wantedFiles struct {
+	wanted   map[*session.Peer]map[string]bool // the synced or incoming files that each peer has asked for in vain
+	changed  []string                          // those whose records have changed
+	newRules bool
+	attempts map[string]attempt // by path: see forward.go
+
+	replaced   map[string]bool // those that a local change has replaced. It may be undone without a new record
+	nextReview time.Time       // of these
+}
+
+// answerWanted answers an EntryQuery with Wanted.
+func (t *Tracker) answerWanted(p *session.Peer, q *syncproto.EntryQuery) {
+	a := &syncproto.CopyAnswer{ID: q.ID, Exact: true}
+	for _, path := range q.Paths {
+		file := t.describe(path)
+		if file.Why == syncproto.LackIgnored && t.catalog.Withholds(path) {
+			file.Why = syncproto.LackWithheld
+		}
+		if file.Why == syncproto.LackNotDownloaded && !t.mayDownloadFor(p, path) {
+			file.Why = syncproto.LackMissing
+		}
+		a.Entries = append(a.Entries, file)
+		if hasContent(file.Why) && !t.host.Awaits(path) { // or the tree has no such file
+			continue
+		}
+		if t.wanted[p] == nil {
+			t.wanted[p] = make(map[string]bool)
+		}
+		if t.wanted[p][path] = true; file.Why == syncproto.LackChanged {
+			t.replaced[path] = true
+		}
+	}
+	t.sessions.Send(p, a)
+}
+
+// RecordChanged notes that this node may be able to serve a path now.
+func (w *wantedFiles) RecordChanged(path string) {
+	delete(w.attempts, path)
+	for _, paths := range w.wanted {
+		if paths[path] {
+			w.changed = append(w.changed, path)
+			return
+		}
+	}
+}
+
+// RulesChanged is RecordChanged for all paths.
+func (w *wantedFiles) RulesChanged() { w.newRules = true }
+
+// reviewReplaced notes which of the replaced files are so no longer. It takes at most a hundredth of the time.
+func (t *Tracker) reviewReplaced(now time.Time) {
+	if len(t.replaced) == 0 || now.Before(t.nextReview) {
+		return
+	}
+	begun := time.Now()
+	for path := range t.replaced {
+		if t.Lack(path, t.tree.Get(path)) != syncproto.LackChanged {
+			delete(t.replaced, path)
+			t.changed = append(t.changed, path)
+		}
+	}
+	t.nextReview = now.Add(100 * time.Since(begun))
+}
+
+// announceWanted announces the wanted files that this node can serve by now.
+func (t *Tracker) announceWanted() {
+	for p, paths := range t.wanted {
+		review := func(path string) {
+			e := t.tree.Get(path)
+			if !paths[path] || !hasContent(t.Lack(path, e)) {
+				return
+			}
+			if !t.host.Awaits(path) {
+				delete(paths, path)
+			}
+			if e != nil {
+				t.sessions.Reannounce(p, path, false)
+			}
+		}
+		for _, path := range t.changed {
+			review(path)
+		}
+		if t.newRules {
+			for path := range paths {
+				review(path)
+			}
+		}
+	}
+	t.changed, t.newRules = nil, false
+}
+
+// Sources is what some peers have said about a file.
+type Sources struct {
+	Serving   []*session.Peer
+	Withheld  bool            // one of the others withholds it, or knows that a further node does
+	Differing []*session.Peer // they have another version in their trees, or none
+	Lazy      []*session.Peer // they have not downloaded it, and try to if they are asked again
+}
+
+// FindSources asks peers about files. It fails unless all of them answer. The loop must not call it.
+func (t *Tracker) FindSources(ctx context.Context, peers []*session.Peer, files []File) ([]Sources, error) {
+	var all []Sources
+	for _, some := range perQuery(files) {
+		found, paths := make([]Sources, len(some)), make([]string, len(some))
+		for i, f := range some {
+			paths[i] = f.Path
+		}
+		for _, p := range peers {
+			limited, cancel := context.WithTimeoutCause(ctx, proofTime, errSilent)
+			a, err := t.ask(limited, p, func(id uint64) syncproto.Message {
+				return &syncproto.EntryQuery{ID: id, Paths: paths, Wanted: true}
+			})
+			if cancel(); err != nil {
+				return nil, err
+			}
+			for i, file := range a.Entries[:min(len(a.Entries), len(some))] {
+				found[i].add(p, file, some[i].Entry)
+			}
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// add adds what a peer has said about the path of e.
+func (s *Sources) add(p *session.Peer, file syncproto.Queried, e *merkle.Entry) {
+	switch {
+	case file.Attributes != e.ContentHash():
+		s.Differing = append(s.Differing, p)
+	case file.Why == syncproto.LackNotDownloaded:
+		s.Lazy = append(s.Lazy, p)
+	case hasContent(file.Why):
+		s.Serving = append(s.Serving, p)
+	case file.Why == syncproto.LackWithheld:
+		s.Withheld = true
+	}
+}

@@ -1,0 +1,278 @@
+package session
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+)
+
+// This file decides what may be sent to a peer now, so that an edit never waits behind bulk work.
+//
+// Bulk work is announced in order, and no faster than the line carries it. The contents of new small files go with
+// their announcements, which is the cheapest way. So the queue can be long. When something in the queue is urgent:
+//
+//   - An edit (package session) overtakes the queue, with its content. A plain folder gets each file when its content
+//     is there, in no order. A mount keeps the order by the notices of what is overtaken.
+//   - Nothing overtakes a move, a batch, or what a mount has no notice of, and the answer to a barrier overtakes
+//     nothing that the peer has asked for. Then all that is ahead is announced at once, without the contents for which
+//     the line has no room. The peer fetches these.
+
+// Limits of the announcements that a peer has not acknowledged yet.
+const (
+	maxUnacked = 4096
+	// maxHeardOf applies on another machine, so that announcements need not wait for the contents that it fetches. It
+	// bounds the peer's memory, at about a kilobyte for each.
+	maxHeardOf = 32768
+)
+
+// maxInline limits the bytes of small files in announcements that a peer has not acknowledged. It bounds the peer's
+// memory. How many of them may wait for the line follows from its rate and round trip: see backlog.
+const maxInline = 8 << 20
+
+// A round of announcements begins when less than a budget of bytes waits for the line, and adds about as much.
+const (
+	budgetTime = 30 * time.Millisecond // the budget is what the line carries in this time
+	minBudget  = 16 << 10
+	maxBudget  = 512 << 10
+	budgetPoll = 2 * time.Millisecond
+
+	maxQueued = 1 << 20 // bytes in the queue to the peer above which not even urgent announcements are added
+)
+
+// Limits of the edits that get ahead of bulk work. Beyond them, an edit is sent like any other change.
+const (
+	maxQueuedEdits  = 32 // the newest are kept
+	maxUnackedEdits = 256
+	maxEditBytes    = 256 << 10       // of contents in flight
+	maxEditDebt     = time.Second / 2 // by which their contents may run ahead of a rate limit
+)
+
+// priorityState is what is urgent among the announcements to a peer.
+type priorityState struct {
+	edits        []queuedEdit // the queued paths that are edits, the newest last
+	urgent       int          // queued items that somebody waits for, other than edits
+	ordered      int          // queued operations and boundaries of batches, which no edit overtakes
+	unackedEdits int
+	editBytes    int // of their contents
+	loadBytes    int // of the rounds that are being loaded
+}
+
+// count adds an item that enters the queue, or with by = -1 subtracts one that leaves it.
+func (a *priorityState) count(o outgoing, by int) {
+	if o.urgent {
+		a.urgent += by
+	}
+	if o.op != nil || o.batch != nil {
+		a.ordered += by
+	}
+}
+
+// isEdit counts a change that is about to be announced, and reports whether it is an edit.
+func (s *Manager) isEdit(path string, kind ChangeKind) bool {
+	return len(s.peers)+len(s.guests.open) > 0 && s.recent.Note(path, kind, time.Now())
+}
+
+// A queuedEdit is a queued path that is an edit.
+type queuedEdit struct {
+	path       string
+	difference bool // as bulk work, the peer would fetch it as a difference
+}
+
+// noteEdit notes that a queued path is an edit. The oldest of too many becomes bulk work.
+func (a *outbox) noteEdit(e queuedEdit) {
+	if a.takeEdit(e.path); len(a.edits) == maxQueuedEdits {
+		if oldest := a.edits[0]; oldest.difference && a.IsQueued(oldest.path) {
+			a.queued[oldest.path] = false
+		}
+		a.edits = a.edits[1:]
+	}
+	a.edits = append(a.edits, e)
+}
+
+// editAt returns the index of a path in edits, or -1.
+func (a *priorityState) editAt(path string) int {
+	return slices.IndexFunc(a.edits, func(e queuedEdit) bool { return e.path == path })
+}
+
+// takeEdit reports whether a path was noted as an edit, and forgets that.
+func (a *priorityState) takeEdit(path string) bool {
+	i := a.editAt(path)
+	if i >= 0 {
+		a.edits = slices.Delete(a.edits, i, i+1)
+	}
+	return i >= 0
+}
+
+// admitsEdits reports whether the peer has acknowledged enough edits for more.
+func (a *priorityState) admitsEdits() bool { return a.unackedEdits < maxUnackedEdits }
+
+// mayOvertake reports whether something may be sent before the rest of the queue. The files of a bundle have no
+// notices.
+func (p *Peer) mayOvertake() bool {
+	allNoticed := !p.noticesDue && len(p.noticedQueue) >= len(p.queued) && len(p.withFiles) == 0
+	return p.ordered == 0 && !p.inBatch && !p.IsQueued(p.lastNote) && (!p.wantsNotices || allNoticed)
+}
+
+// hasUrgent reports whether something urgent waits behind the head of the queue.
+func (p *Peer) hasUrgent() bool {
+	return p.urgent > 0 || len(p.edits) > 0 && p.admitsEdits() && !p.mayOvertake()
+}
+
+// overtake sends the queued edits ahead of the rest. A directory that the peer has not heard of precedes its file, and
+// stays queued for its other files.
+func (s *Manager) overtake(p *Peer) (sent bool) {
+	if len(p.edits) == 0 || !p.mayOvertake() || !p.admitsEdits() || p.loading >= maxLoading {
+		return false
+	}
+	o := s.beginRound(p, 0)
+	for _, edit := range slices.Clone(p.edits) {
+		path := edit.path
+		var above []string
+		for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+			if p.IsQueued(dir) {
+				above = append(above, dir)
+			}
+		}
+		for _, dir := range slices.Backward(above) {
+			o.addPath(dir, false)
+		}
+		if o.addPath(path, p.queued[path]); !p.withFiles[path] {
+			p.unqueueOne(path)
+		}
+	}
+	o.send()
+	return true
+}
+
+// unqueueOne removes the queued announcement of a path, which is probably near the end.
+func (a *outbox) unqueueOne(path string) {
+	for i, o := range slices.Backward(a.out) {
+		if !o.single() && o.path == path {
+			a.out = slices.Delete(a.out, i, i+1)
+			break
+		}
+	}
+	delete(a.queued, path)
+	a.noteDequeued(path)
+}
+
+// pause returns how long the head of the queue has to wait, or 0. budget is how many bytes the next round may add.
+func (p *Peer) pause(now time.Time) (wait time.Duration, budget int) {
+	if head := p.out[0]; head.passed != nil || head.other != nil { // the peer does not acknowledge these
+		return 0, 0
+	}
+	if wait := p.awaitAcks(now); wait > 0 {
+		return wait, 0
+	}
+	backlog, budget := p.backlog()
+	switch full := p.full(); {
+	case !full && backlog < budget:
+		return 0, budget
+	case p.out[0].single() || p.hasUrgent():
+		return 0, 0
+	case full:
+		return AckTime, 0
+	}
+	return budgetPoll, 0
+}
+
+// stuckTime is how long a peer may acknowledge nothing before it counts as stuck, as when its disk is full, or the
+// paths wait for a lock. This node then sends further announcements: other paths must not wait for those, and one of
+// them may be the deletion that makes room.
+const stuckTime = 500 * time.Millisecond
+
+// awaitAcks returns 0 if the peer may be sent more announcements before it acknowledges earlier ones, and otherwise
+// when to ask again. Announcements in a batch do not count.
+func (p *Peer) awaitAcks(now time.Time) time.Duration {
+	most := maxUnacked
+	if p.hasUrgent() || !p.isLocal() && !p.isLimited() {
+		most = maxHeardOf
+	}
+	if len(p.unacked) < most+p.batched+p.stuck {
+		return 0
+	}
+	last := p.lastSent
+	if p.lastAck.After(last) {
+		last = p.lastAck
+	}
+	if wait := stuckTime - now.Sub(last); wait > 0 {
+		return wait
+	}
+	p.stuck = len(p.unacked) - most - p.batched + maxUnacked
+	return 0
+}
+
+// A meteredLink is a Link that can tell how many bytes of its control stream wait for the line, and the bytes a second
+// that this carries.
+type meteredLink interface {
+	ControlBacklog() (bytes, rate int64)
+}
+
+// backlog returns how many bytes wait to be sent over the control stream, and the budget for them. The line's
+// figures are of compressed bytes, and the results of the bytes before compression.
+func (p *Peer) backlog() (bytes, budget int) {
+	bytes, budget = p.conn.Queued()+p.loadBytes, maxBudget
+	if link, ok := p.Link.(meteredLink); ok {
+		waiting, rate := link.ControlBacklog()
+		gain := p.conn.Gain()
+		bytes += int(gain * float64(waiting))
+		budget = int(min(gain*max(float64(rate)*budgetTime.Seconds(), minBudget), maxBudget))
+	}
+	return bytes, budget
+}
+
+// Congested reports whether so many bytes wait in the connection that nothing should be added.
+func (p *Peer) Congested() bool { return p.conn.Queued() >= maxQueued }
+
+// AckTime is how long a peer may acknowledge nothing and still count as keeping up.
+const AckTime = 200 * time.Millisecond
+
+// full reports whether a peer has its limit of small files in flight, and is still acknowledging them. It is then
+// better to wait for the peer than to make it fetch.
+func (p *Peer) full() bool {
+	return p.inlineBytes >= maxInline && !p.Indirect && time.Since(p.lastAck) < AckTime
+}
+
+// hasFastLine reports whether the line carries the limit of small files within a second.
+func (p *Peer) hasFastLine() bool {
+	link, ok := p.Link.(meteredLink)
+	if !ok {
+		return true
+	}
+	_, rate := link.ControlBacklog()
+	return rate >= maxInline
+}
+
+// RoomForInline is the free space below which a node wants only the contents of edits with their announcements.
+const RoomForInline = 3 * maxInline
+
+// takesInline reports whether bulk work may send p more small files with their announcements. Other peers bring an
+// indirect one the bytes, and one that is nearly full asks for what fits.
+func (p *Peer) takesInline() bool { return p.inlineBytes < maxInline && !p.Indirect && !p.NearlyFull }
+
+// RecvLimited reports whether a rate limit applies to what is received. Only block streams wait for that.
+func (p *Peer) RecvLimited() bool {
+	link, ok := p.Link.(interface{ RecvLimited() bool })
+	return ok && link.RecvLimited()
+}
+
+// isLimited reports whether a rate limit applies to what is sent.
+func (p *Peer) isLimited() bool { return p.Link.Room() < math.MaxInt }
+
+// room returns how many bytes of small files the rate limit allows to be added to announcements. Messages never wait
+// for the limit. The peer fetches the rest over its block streams, which do.
+func (p *Peer) room() int { return max(0, p.Link.Room()-p.conn.Queued()-p.inlineBytes) }
+
+// editRoom is room for the content of an edit. Bulk work uses up a rate limit, so an edit borrows from the future.
+func (p *Peer) editRoom() int {
+	if p.isLimited() {
+		debt, rate, _ := p.Backlog()
+		if debt > 0 && rate > 0 {
+			return min(maxEditBytes, int(float64(rate)*maxEditDebt.Seconds())-int(debt)) - p.editBytes
+		}
+		return p.room()
+	}
+	return maxEditBytes - p.editBytes
+}

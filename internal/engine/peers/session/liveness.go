@@ -1,0 +1,139 @@
+package session
+
+import (
+	"io"
+	"sync/atomic"
+	"time"
+
+	"resonate/syncproto"
+)
+
+// SilentTime is how long a node may owe an answer until it counts as absent. An election is over by then.
+const SilentTime = 2500 * time.Millisecond
+
+// A Silence measures how long a peer has owed an answer and sent nothing at all. TCP may take half a minute to notice a
+// dead connection. Every byte counts, on any stream: on a slow line a whole message can take seconds.
+type Silence struct {
+	since  time.Time // zero: the peer has sent a message since it was last asked
+	Shared bool      // the other peers were asked to probe it, too
+
+	heard atomicTime
+
+	asked   atomicTime // since, for watch
+	check   atomicTime // when watch is to run next; zero: it is not
+	resumed atomicTime // when it last found that this process had stalled
+}
+
+// stallStep is the interval at which a Silence checks that this process runs. A check that is as much overdue shows a
+// stall, during which the peer's answer could not be read.
+const stallStep = SilentTime / 5
+
+// watch looks for a stall, for as long as the latest question may take.
+func (s *Silence) watch() {
+	if s.stalled() {
+		s.resumed.note()
+	}
+	if min(time.Since(s.asked.get()), time.Since(s.resumed.get())) >= SilentTime {
+		s.check.at.Store(nil)
+		return
+	}
+	s.check.at.Store(new(time.Now().Add(stallStep)))
+	time.AfterFunc(stallStep, s.watch)
+}
+
+func (s *Silence) stalled() bool {
+	due := s.check.get()
+	return !due.IsZero() && time.Since(due) > stallStep
+}
+
+// An atomicTime is a time that any goroutine may set.
+type atomicTime struct{ at atomic.Pointer[time.Time] }
+
+func (m *atomicTime) note() { m.at.Store(new(time.Now())) }
+
+func (m *atomicTime) get() time.Time {
+	if at := m.at.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
+// Asked notes that the peer was sent something that it answers at once.
+func (s *Silence) Asked(now time.Time) {
+	if s.since.IsZero() {
+		s.since = now
+		s.asked.note()
+		if s.check.get().IsZero() {
+			s.watch()
+		}
+	}
+}
+
+// answered notes a message from the peer, and reports whether the peer may have counted as absent.
+func (s *Silence) answered() (late bool) {
+	late = s.Waiting() && time.Since(s.since) >= SilentTime
+	s.since, s.Shared = time.Time{}, false
+	return late
+}
+
+// Waiting reports whether the peer owes an answer.
+func (s *Silence) Waiting() bool { return !s.since.IsZero() }
+
+// Heard returns when the last byte came from the peer.
+func (s *Silence) Heard() time.Time { return s.heard.get() }
+
+// Left returns the time left until the peer counts as absent, if it stays silent.
+func (s *Silence) Left(now time.Time) time.Duration {
+	if s.since.IsZero() || s.stalled() {
+		return SilentTime
+	}
+	return SilentTime - max(0, min(now.Sub(s.since), now.Sub(s.Heard()), now.Sub(s.resumed.get())))
+}
+
+// Absent reports whether the peer has been silent for so long that nothing waits for it any more.
+func (s *Silence) Absent(now time.Time) bool { return s.Left(now) <= 0 }
+
+// A heardStream is a stream of a session. It notes when bytes arrive.
+type heardStream struct {
+	io.ReadWriteCloser
+	heard *atomicTime
+}
+
+func (h heardStream) Read(b []byte) (int, error) {
+	n, err := h.ReadWriteCloser.Read(b)
+	if n > 0 {
+		h.heard.note()
+	}
+	return n, err
+}
+
+// A node that waits for a peer to take its changes cannot see the transfer: buffers on the way hold megabytes, the peer
+// may fetch from a third node, and then it flushes. So the peer sends an empty acknowledgement at intervals while it is
+// at work. The bytes that it is served count as such a report too.
+
+// workingEvery is that interval.
+const workingEvery = 2 * time.Second
+
+// reportWork tells a peer that its versions are being fetched or applied, once that has gone on for a while.
+func (s *Manager) reportWork(p *Peer, now time.Time) {
+	if now.Before(p.reportAt) {
+		s.loop.WakeIn(p.reportAt.Sub(now))
+		return
+	}
+	switch first := p.reportAt.IsZero(); {
+	case first && s.work.Receiving(p): // Applying may walk all that waits, which is too slow for each turn
+	case !first && s.work.Applying(p):
+		s.Send(p, &syncproto.Ack{})
+	default:
+		p.reportAt = time.Time{}
+		return
+	}
+	p.reportAt = now.Add(workingEvery)
+	s.loop.WakeIn(workingEvery)
+}
+
+// Progressing reports whether the peer has lately been seen to work on changes that it was announced.
+func (p *Peer) Progressing(now time.Time) bool {
+	const lately = workingEvery + time.Second
+	return now.Sub(p.worked.get()) < lately || len(p.out) > 0 && now.Sub(p.lastAck) < lately
+}

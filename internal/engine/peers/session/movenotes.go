@@ -1,0 +1,222 @@
+package session
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A peer must get the note of a move before any entry of its two names, and must have dealt with it before these are
+// compared. So notes are the first announcements of a session, and nothing overtakes them. Until a note is
+// acknowledged, both sides leave its names out of their comparisons, and compare again afterwards.
+
+// moveNoteState is the state of the notes between this node and a peer.
+type moveNoteState struct {
+	openNotes map[string]bool // the paths of those that the peer has yet to acknowledge
+	lastNote  string          // the path of the last one that was queued
+	moves     []groupedMove   // see pushOperation
+
+	postponed   time.Time // since when something of the peer's tree is left for later; zero: nothing is
+	comparesDue bool      // a note was dealt with since the last comparison began
+	noteAwaited time.Time // until then, a comparison would find the same unless a note arrives
+}
+
+// AwaitNote says that what was postponed waits for a note that has not arrived, at most until some time.
+func (p *Peer) AwaitNote(until time.Time) { p.noteAwaited = until }
+
+// postponeTime is how long barriers wait for the comparison of postponed names.
+const postponeTime = time.Second
+
+// announceNotes queues the notes that a new peer may lack.
+func (s *Manager) announceNotes(p *Peer) {
+	if p.IsStore || p.Root == s.tree.Root().State {
+		return
+	}
+	for _, n := range s.o.Notes.Unseen(s.tree, p.Seen) {
+		p.announceNote(n)
+	}
+}
+
+// AnnounceNote queues a note for all peers except those that it came from.
+func (s *Manager) AnnounceNote(n *reconcile.MoveNote, from []*Peer) {
+	var first *Peer
+	if len(from) > 0 {
+		first = from[0]
+	}
+	s.forward(first, func(p *Peer) {
+		if !slices.Contains(from, p) {
+			p.announceNote(n)
+		}
+	})
+}
+
+func (p *Peer) announceNote(n *reconcile.MoveNote) {
+	if p.hides(n.Entry) {
+		return
+	}
+	if p.Announce(n.Path, false); p.IsStore || p.SendOnly || n.In(p.Seen) {
+		return
+	}
+	if p.openNotes == nil {
+		p.openNotes = make(map[string]bool)
+	}
+	p.openNotes[n.Path], p.lastNote = true, n.Path
+}
+
+// HasNote notes that the peer has dealt with the note at a path, if that is one.
+func (a *moveNoteState) HasNote(path string) {
+	if a.openNotes[path] {
+		delete(a.openNotes, path)
+		a.comparesDue = true
+	}
+}
+
+// sendsNotes reports whether notes have yet to leave for the peer.
+func (a *outbox) sendsNotes() bool {
+	return len(a.openNotes) > 0 && (a.IsQueued(a.lastNote) || a.loading > 0)
+}
+
+// sendLevels answers a peer's comparison, behind the notes.
+func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
+	for _, answer := range syncproto.Answer(p.shown, m) {
+		for i, l := range answer.List {
+			answer.List[i].Items = slices.DeleteFunc(l.Items, func(item merkle.Item) bool { return s.work.Hides(merkle.Join(l.Dir, item.Name)) })
+		}
+		if !p.IsStore {
+			answer.Shorten()
+		}
+		if p.sendsNotes() && p.urgent < MaxUnanswered {
+			p.QueueMessage(answer)
+			s.FlushHeld(p)
+		} else {
+			s.Send(p, answer)
+		}
+	}
+}
+
+// WillMove reports whether the peer is about to move its version e of path, because of a note that it was sent. The
+// caller then drops the version. If the peer does not follow, the next comparison finds it again.
+func (s *Manager) WillMove(p *Peer, path string, e *merkle.Entry) bool {
+	if len(p.openNotes) == 0 {
+		return false
+	}
+	moves := e.Live() && s.mayGiveWay(p, path)
+	for n := range s.o.Notes.FromAbove(path) {
+		moves = moves || p.openNotes[n.Path] && !n.SeenBy(e)
+	}
+	if moves {
+		s.Postpone(p)
+	}
+	return moves
+}
+
+// mayGiveWay reports whether a path is at or below a name that a move has given only on other nodes, and the peer has
+// yet to deal with a move that competes with that one.
+func (s *Manager) mayGiveWay(p *Peer, path string) bool {
+	for n := range s.o.Notes.ToAbove(path) {
+		isOpen := func(k *reconcile.MoveNote) bool { return k.To != n.To && p.openNotes[k.Path] }
+		if !s.tree.Get(n.To).Live() && slices.ContainsFunc(s.o.Notes.Nearby(n), isOpen) {
+			return true
+		}
+	}
+	return false
+}
+
+// Postpone notes that something of a peer's tree was left out because of a move.
+func (s *Manager) Postpone(p *Peer) {
+	if s.FlushHeld(p); p.postponed.IsZero() {
+		p.postponed = time.Now()
+	}
+}
+
+// CompareAfterNote has the postponed names compared. Call it when this node has dealt with a note.
+func (s *Manager) CompareAfterNote() {
+	for _, p := range s.peers {
+		p.comparesDue = true
+	}
+}
+
+// isMoving reports whether a path is at or below a name of a note that this node or the peer has yet to deal with.
+func (s *Manager) isMoving(p *Peer, path string) bool {
+	isOpen := func(n *reconcile.MoveNote) bool { return p.openNotes[n.Path] }
+	for range s.o.DueNotes.FromAbove(path) {
+		return true
+	}
+	for range s.o.DueNotes.ToAbove(path) {
+		return true
+	}
+	for n := range s.o.Notes.FromAbove(path) {
+		if isOpen(n) {
+			return true
+		}
+	}
+	for n := range s.o.Notes.ToAbove(path) {
+		if slices.ContainsFunc(s.o.Notes.From(n.From), isOpen) { // this one, or one to which it may give way
+			return true
+		}
+	}
+	return s.mayGiveWay(p, path) || reconcile.IsNotePath(path) && s.o.DueNotes.Len() > 0
+}
+
+// withoutMoving takes such paths out of a step of the comparison with a peer.
+func (s *Manager) withoutMoving(p *Peer, step *merkle.Step) {
+	if len(p.openNotes)+s.o.DueNotes.Len() == 0 {
+		return
+	}
+	skip := func(path string) bool {
+		moving := s.isMoving(p, path)
+		if moving {
+			s.Postpone(p)
+		}
+		return moving
+	}
+	step.Subtrees = slices.DeleteFunc(step.Subtrees, func(dir string) bool {
+		inParts := s.o.DueNotes.HasTargetBelow(dir)
+		if inParts {
+			step.Ask = append(step.Ask, merkle.BucketID{Dir: dir})
+		}
+		return inParts || skip(dir)
+	})
+	step.Ask = slices.DeleteFunc(step.Ask, func(at merkle.BucketID) bool { return skip(at.Dir) })
+	step.Entries, step.Absent = slices.DeleteFunc(step.Entries, skip), slices.DeleteFunc(step.Absent, skip)
+}
+
+// comparePostponed compares the trees again when notes were dealt with.
+func (s *Manager) comparePostponed(p *Peer, now time.Time) {
+	if p.openNotes != nil && p.Idle() { // it may have needed no announcement
+		p.openNotes, p.comparesDue = nil, true
+	}
+	if p.postponed.IsZero() || p.diff != nil {
+		return
+	}
+	wait := postponeTime - now.Sub(p.postponed)
+	awaitsNote := !p.comparesDue && now.Before(p.noteAwaited)
+	if awaitsNote {
+		s.loop.WakeIn(p.noteAwaited.Sub(now))
+	}
+	if allDone := len(p.openNotes)+s.o.DueNotes.Len() == 0 && !awaitsNote; allDone || p.comparesDue && wait <= 0 {
+		p.diffed, p.caughtUp, p.noteAwaited = diffKey{}, noRoot, time.Time{}
+		s.StartDiff(p)
+		return
+	}
+	if wait > 0 {
+		s.loop.WakeIn(wait)
+	}
+	p.Compared = p.Compared || !p.NeedsComparison() && (wait <= 0 || s.work.NotesAwaitChanges())
+}
+
+// UnqueueMoved removes the queued announcements of paths that are being moved. They would go out as deletions, ahead of
+// the move. A peer that lacks their versions asks for the parts of the move.
+func (s *Manager) UnqueueMoved(paths iter.Seq[string]) {
+	for p := range s.Receivers() {
+		if !p.IsStore && len(p.queued) > 0 {
+			for _, path := range p.Unqueue(paths) {
+				delete(p.withFiles, path)
+			}
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"resonate/internal/engine/peers/progress"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A sendBatch collects the announcements that are sent to a peer together.
+type sendBatch struct {
+	s      *Manager
+	p      *Peer
+	list   []syncproto.Announcement
+	bytes  int  // about as many as list takes
+	budget int  // bytes after which it takes no more contents, except those of edits
+	room   int  // bytes of files that the rate limit still allows
+	loads  bool // some files are still to be read
+}
+
+func (s *Manager) beginRound(p *Peer, budget int) *sendBatch {
+	_ = s.catalog.WriteAhead()
+	return &sendBatch{s: s, p: p, budget: budget, room: p.room()}
+}
+
+// sendRound announces the next paths, up to an operation.
+func (s *Manager) sendRound(p *Peer, budget int) {
+	o := s.beginRound(p, budget)
+	paths := 0 // often one, between the moves of many files
+	for paths < min(len(p.out), maxRound) && !p.out[paths].single() {
+		paths++
+	}
+	o.list = make([]syncproto.Announcement, 0, paths)
+	for n := 0; n == 0 || n < maxRound && len(p.out) > 0 && !p.out[0].single() && !o.ends(); {
+		if files := o.addFurther(); files > 0 {
+			n += files
+		} else if path, inline, withFiles := p.dequeue(); withFiles {
+			n += o.addDirectory(path)
+		} else {
+			o.addPath(path, inline)
+			n++
+		}
+	}
+	o.send()
+}
+
+// ends reports whether further paths should wait for another round, which has room for their contents.
+func (o *sendBatch) ends() bool { return (o.bytes >= o.budget || o.p.full()) && !o.p.hasUrgent() }
+
+// send sends the announcements of a round, behind those of earlier rounds.
+func (o *sendBatch) send() {
+	p := o.p
+	p.lastSent = time.Now()
+	if o.loads || p.loading > 0 {
+		p.loading++
+		p.loadBytes += o.bytes
+		p.loads <- load{list: o.list, bytes: o.bytes}
+		return
+	}
+	for m := range syncproto.SplitAnnouncements(o.list, announceSize) {
+		p.transmit(m)
+	}
+}
+
+// addPath adds the synced version of a path to a round, or the one that waits to replace it. It returns the
+// announcement, which is valid until the next call; nil if the peer needs none.
+func (o *sendBatch) addPath(path string, inline bool) *syncproto.Announcement {
+	a := o.addVersion(path, inline)
+	if v, waits := o.s.o.Waiting.Get(path); a != nil && waits {
+		a.SetBlocks(v.Blocks)
+	} else if a != nil && o.s.catalog.Record(path) != nil {
+		o.s.describe(o.p, a)
+	}
+	return a
+}
+
+// addVersion is addPath without the details that describe adds.
+func (o *sendBatch) addVersion(path string, inline bool) *syncproto.Announcement {
+	s, p := o.s, o.p
+	e, edit := s.o.Waiting.Newest(path), p.takeEdit(path) && p.admitsEdits()
+	if announced, ok := p.theirs[path]; e == nil || p.hides(e) || ok && announced == e.Hash() || s.work.Withholds(path, e) {
+		return nil
+	}
+	p.seq++
+	o.list = append(o.list, syncproto.Announcement{Seq: p.seq, Path: path, Entry: e, Edit: edit})
+	a, u := &o.list[len(o.list)-1], unacked{path: path, edit: edit, batched: p.inBatch}
+	if n := s.o.Notes.Get(path); n != nil {
+		a.Vacated = n.Vacated(s.tree)
+	}
+	if a.Database = s.work.DatabaseDigest(path, e); !s.o.Waiting.Has(path, e) { // else the peer asks for its content
+		a.Supply = s.supplyOf(p, a)
+		u.inlineBytes = o.addContent(a, inline)
+	}
+	if u.batched {
+		p.batched++
+	}
+	if edit {
+		p.unackedEdits++
+		p.editBytes += u.inlineBytes
+	}
+	o.count(u.inlineBytes)
+	o.bytes += announceCost
+	p.unacked[p.seq] = u
+	p.sent.Announce(path, progress.Of(e))
+	return a
+}
+
+// count counts bytes of contents that were added to a round.
+func (o *sendBatch) count(bytes int) {
+	o.p.inlineBytes += bytes
+	o.room -= bytes
+	o.bytes += bytes
+}
+
+// addContent adds the content of a small file to its announcement, if there is room, and returns its size. Unless read
+// is true, only a content that is in memory is added.
+func (o *sendBatch) addContent(a *syncproto.Announcement, read bool) int {
+	s, p, e := o.s, o.p, a.Entry
+	room := 0
+	if dir, _ := merkle.SplitPath(a.Path); p.takesInline() && o.bytes < o.budget && !p.mayHaveFiles(dir) {
+		room = o.room
+	}
+	if a.Edit && !p.Indirect && e.Size > int64(room) {
+		room = p.editRoom()
+	}
+	switch data := s.Inline.data[a.Path]; {
+	case e.Kind != merkle.File || !s.folder.Rules.MaySend(a.Path):
+	case s.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0: // it keeps what it uses: only files that it once wrote are sent unasked
+	case !a.Edit && !read && p.fetchesDifference(e):
+	case !a.Edit && room > 0 && s.hasCopy(p, a.Path, e):
+	case len(data) > 0 && len(data) <= room:
+		a.Data = data
+		return len(data)
+	case read && fitsInline(e) && e.Size <= int64(room) && s.catalog.CurrentDisk(a.Path).Kind == merkle.File:
+		a.Data, o.loads = toLoad, true
+		return int(e.Size)
+	}
+	return 0
+}
+
+// fitsInline reports whether a file is small enough for its bytes to go with its announcement.
+func fitsInline(e *merkle.Entry) bool {
+	return e.Kind == merkle.File && e.Size > 0 && e.Size <= syncproto.MaxInline
+}
+
+// toLoad is a placeholder for the bytes of a file that are still to be read.
+var toLoad = make([]byte, 0, 1)
+
+// loadAndSend reads the small files that go with their announcements, and sends these.
+func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case next := <-p.loads:
+			p.transmitNotices(next.notices)
+			sendWithContents(s.folder, p, next.list)
+			s.loop.Post(func() {
+				p.loading--
+				p.loadBytes -= next.bytes
+				s.Pump(p)
+			})
+		}
+	}
+}
+
+// describe adds to an announcement what spares the peer a round trip.
+func (s *Manager) describe(p *Peer, a *syncproto.Announcement) {
+	switch e := a.Entry; {
+	case e.Kind == merkle.Dir:
+		below := s.tree.Below(a.Path)
+		a.Below = uint64(below.Files + below.Dirs + below.Symlinks)
+		if info, err := s.folder.Root.Lstat(a.Path); err == nil {
+			a.Hint = info.MTime
+		}
+	case e.Kind == merkle.File && e.Size <= merkle.MinBlock && !p.IsStore: // one block, which the file's hash verifies
+	case e.Kind == merkle.File:
+		list := s.catalog.UnsavedBlocks(a.Path, s.catalog.Record(a.Path), e)
+		if list == nil && a.Data == nil { // the peer hashes inline bytes anyway
+			if known, err := s.o.StoredBlocks(a.Path); err == nil && known.Root() == e.Content {
+				list = known
+			}
+		}
+		if a.SetBlocks(list); len(a.Blocks) < len(list) {
+			if content, old := s.o.OldLists.Of(a.Path); old != nil {
+				a.SetDifference(content, old, list)
+			}
+		}
+	}
+}

@@ -1,0 +1,195 @@
+package session
+
+import (
+	"slices"
+
+	"resonate/internal/engine/peers/progress"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// bundledCost is how many bytes a file in a bundle counts beside its content, among those in flight.
+const bundledCost = 64
+
+// bareCost is what it counts without its content. The peer then keeps a state for each file, which maxHeardOf bounds.
+const bareCost = maxInline / maxHeardOf
+
+// announceWithFiles queues a directory for announcement, and all files in it that fit a bundle.
+func (a *outbox) announceWithFiles(dir string) {
+	if a.Announce(dir, true); !a.SendOnly {
+		a.withFiles[dir] = true
+	}
+}
+
+// AnnounceBundle queues a directory with its first or a further bundle for all peers but those that it came from. The
+// contents stay in memory for that.
+func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, further bool, from []*Peer) {
+	var last *Peer
+	if len(from) > 0 {
+		last = from[len(from)-1]
+	}
+	for _, path := range paths[max(0, len(paths)-fewChanges):] {
+		s.isEdit(path, NewFile) // they count as neighbours of later changes
+	}
+	queued := false
+	s.forward(last, func(p *Peer) {
+		if slices.Contains(from, p) {
+			return
+		}
+		if queued = true; further {
+			p.announceFurther(paths)
+		} else {
+			p.announceWithFiles(dir)
+		}
+	})
+	for i := 0; queued && i < len(paths); i++ {
+		s.Inline.Put(paths[i], contents[i])
+	}
+}
+
+// AnnounceWithheld announces paths that the peers lack, and that Work.Withholds has kept from them. They are sorted.
+func (s *Manager) AnnounceWithheld(paths []string) {
+	s.forward(nil, func(p *Peer) {
+		announce := bundling(s, p)
+		for _, path := range paths {
+			announce(path, s.tree.Get(path))
+		}
+	})
+}
+
+// bundling returns a function that announces entries which a peer lacks, parents first. Small files go with their
+// directories.
+func bundling(s *Manager, p *Peer) func(path string, e *merkle.Entry) {
+	withFiles := make(map[string]bool)
+	return func(path string, e *merkle.Entry) {
+		if dir, _ := merkle.SplitPath(path); withFiles[dir] && e.FitsBundle() {
+			delete(p.theirs, path)
+			return
+		}
+		s.Reannounce(p, path, true)
+		if !e.IsDir() {
+			return
+		}
+		if len(s.tree.Bundle(path)) > 0 {
+			withFiles[path] = true
+			p.announceWithFiles(path)
+		}
+	}
+}
+
+// announceSubtree announces all at and below a path, where the peer has nothing.
+func (s *Manager) announceSubtree(p *Peer, top string) {
+	ask := bundling(s, p)
+	if e := s.tree.Get(top); e != nil {
+		ask(top, e)
+	}
+	if !p.mayHaveFiles(top) {
+		for path, e := range s.tree.All(top) {
+			ask(path, e)
+		}
+		return
+	}
+	for dir := range s.tree.Parents(top) { // the peer reads a directory when it hears of it, and then needs all its files
+		if e := s.tree.Get(dir); e != nil {
+			ask(dir, e)
+		}
+		for name, e := range s.tree.Children(dir) {
+			if path := merkle.Join(dir, name); e != nil && s.tree.Below(path).State.IsZero() {
+				ask(path, e)
+			}
+		}
+	}
+}
+
+// addDirectory adds a directory to a round, with its small files: in its announcement if the peer can take them so,
+// and else behind it. It returns how many entries these are.
+func (o *sendBatch) addDirectory(dir string) int {
+	s, p := o.s, o.p
+	files := s.tree.Bundle(dir)
+	paths := files.Paths(dir)
+	room, a := o.bundleRoom(dir), o.addPath(dir, true)
+	var alone []string
+	for i, path := range paths {
+		_, queued := p.queued[path]
+		f := files[i]
+		switch data, atHand := o.contentOf(path, &f); {
+		case queued: // it has changed since, or has come later
+		case a == nil || !a.Entry.IsDir() || !atHand || len(a.Files) == merkle.MaxBundle || int(f.Size)+bundledCost > room:
+			alone = append(alone, path)
+		default:
+			if a.Files == nil {
+				a.Files, a.Contents = files[:0], make([][]byte, 0, len(files)-i)
+			}
+			a.Files, a.Contents = append(a.Files, f), append(a.Contents, data)
+			room -= int(f.Size) + bundledCost
+		}
+	}
+	if a != nil && len(a.Files) > 0 {
+		o.countBundle(a, dir)
+		if p.takesFurther() && len(alone) >= minFurther {
+			p.queueFirst(alone)
+			return 1 + len(a.Files)
+		}
+	}
+	for ; len(alone) > 0 && !o.ends(); alone = alone[1:] {
+		o.addPath(alone[0], true)
+	}
+	p.queueFirst(alone)
+	return 1 + len(paths)
+}
+
+// queueFirst puts paths that are not queued at the head of the queue.
+func (a *outbox) queueFirst(paths []string) {
+	items := make([]outgoing, len(paths))
+	for i, path := range paths {
+		items[i], a.queued[path] = outgoing{path: path, further: true}, true
+		a.noteQueued(path)
+	}
+	a.out = slices.Insert(a.out, 0, items...)
+}
+
+// countBundle notes that the files of an announcement are in flight. The progress counts them under the given path.
+func (o *sendBatch) countBundle(a *syncproto.Announcement, counted string) {
+	u := o.p.unacked[a.Seq]
+	u.files, u.inlineBytes, u.counted = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost, counted
+	if o.s.mayHaveBundle(o.p, a.Path, a.Files) {
+		a.Contents, u.inlineBytes = nil, len(a.Files)*bareCost
+	}
+	o.p.unacked[a.Seq] = u
+	o.p.sent.Announce(counted, progress.OfBundle(a.Files))
+	o.count(u.inlineBytes)
+	for i, data := range a.Contents {
+		o.loads = o.loads || len(data) < int(a.Files[i].Size)
+	}
+}
+
+// bundleRoom returns how many bytes of files may go with a directory.
+func (o *sendBatch) bundleRoom(dir string) int {
+	p := o.p
+	if p.IsStore || p.inBatch || o.s.lazy[p.ID] || !p.takesInline() || len(dir) > syncproto.MaxBundlePath {
+		return 0
+	}
+	// This may be more than is left of the budget and of maxInline: a whole bundle is cheaper than its parts.
+	return min(syncproto.MaxBundleBytes, o.room, 2*o.budget)
+}
+
+// contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file must be
+// announced by itself, if at all.
+func (o *sendBatch) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
+	if _, announced := o.p.theirs[path]; announced || o.s.work.Withholds(path, nil) || !o.s.folder.Rules.MaySend(path) {
+		return nil, false
+	}
+	data = o.s.Inline.data[path]
+	return data, int64(len(data)) == f.Size || o.s.catalog.CurrentDisk(path).Kind == merkle.File
+}
+
+// filesOwed returns the files that go, or went, with the announcement of a directory and are not acknowledged.
+func (s *Manager) filesOwed(p *Peer) (paths []string) {
+	for dir := range p.withFiles {
+		paths = append(paths, s.tree.Bundle(dir).Paths(dir)...)
+	}
+	for _, u := range p.unacked {
+		paths = append(paths, u.files.Paths(u.path)...)
+	}
+	return paths
+}

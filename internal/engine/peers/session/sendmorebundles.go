@@ -1,0 +1,70 @@
+package session
+
+import (
+	"resonate/merkle"
+)
+
+// The files of a new directory that do not fit its first bundle are queued one by one, so that they keep their place
+// among later changes. When a run of them is at the head of the queue, the directory is announced again, with the run
+// as a further bundle.
+
+// minFurther is the fewest files for which a directory is announced again.
+const minFurther = 8
+
+// announceFurther queues new files of one directory, in the order of their names.
+func (a *outbox) announceFurther(paths []string) {
+	for _, path := range paths {
+		queued := len(a.out)
+		if a.Announce(path, true); len(a.out) > queued {
+			a.out[queued].further = true
+		}
+	}
+}
+
+// takesFurther reports whether further bundles are of use to a peer. One with a mount needs a state for each file.
+func (p *Peer) takesFurther() bool { return !p.IsStore && !p.wantsNotices }
+
+// addFurther adds the run of files at the head of the queue to a round, and returns how many they are. It returns 0 if
+// the head is to be announced by itself.
+func (o *sendBatch) addFurther() int {
+	p := o.p
+	if !p.out[0].further || !p.takesFurther() {
+		return 0
+	}
+	dir, _ := merkle.SplitPath(p.out[0].path)
+	files, contents := o.run(dir)
+	if len(files) < minFurther || p.IsQueued(dir) || !o.s.tree.Get(dir).IsDir() { // a queued version must not overtake
+		return 0
+	}
+	a := o.addVersion(dir, false) // counting what is below it would hash the whole directory again
+	if a == nil {
+		return 0
+	}
+	a.Files, a.Contents = files, contents
+	o.countBundle(a, p.out[0].path)
+	for range files {
+		p.dequeue()
+	}
+	return len(files)
+}
+
+// run returns as many files from the head of the queue as can be a further bundle of dir, and their contents.
+func (o *sendBatch) run(dir string) (files merkle.Bundle, contents [][]byte) {
+	room, bundler := o.bundleRoom(dir), o.s.tree.Bundler()
+	for _, item := range o.p.out[:min(len(o.p.out), merkle.MaxBundle)] {
+		above, _ := merkle.SplitPath(item.path)
+		f, fits := bundler.File(item.path)
+		if !item.further || above != dir || !fits || len(files) > 0 && f.Name <= files[len(files)-1].Name {
+			break
+		}
+		data, atHand := o.contentOf(item.path, &f)
+		if room -= int(f.Size) + bundledCost; !atHand || room < 0 || o.p.editAt(item.path) >= 0 {
+			break
+		}
+		files, contents = append(files, f), append(contents, data)
+	}
+	return files, contents
+}
+
+// UsesNotices reports whether this node has a mount, or passes notices on to a peer that has one.
+func (s *Manager) UsesNotices() bool { return s.mounted || s.SendsNotices() }

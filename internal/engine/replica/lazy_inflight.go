@@ -1,0 +1,158 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/engine/peers/fetcher"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// An operation on names needs the newest entry, and not its content. So the mount takes a version that is still being
+// transferred: the entry goes into the tree, and the file is then one that is not downloaded (lazy_placeholders.go), on
+// any node. Its download goes on as that of a synced version that the disk lacks, also after a restart. An older
+// version stays in the plain folder meanwhile, with a record that is catalog.Behind.
+
+// takeEntryAfter is how long a version has to be on its way before its entry is taken. Most arrive sooner.
+const takeEntryAfter = 250 * time.Millisecond
+
+// maySupply reports whether a peer can be expected to send a content that none has announced.
+func (lz *lazyFiles) maySupply(e *merkle.Entry, now time.Time) bool {
+	if writer := lz.peers[e.Version.Origin().Node]; writer != nil {
+		return !writer.Silence.Absent(now)
+	}
+	return anyKey(lz.peers, func(id merkle.NodeID) bool { return !lz.peers[id].Silence.Absent(now) })
+}
+
+// takeEntries takes the entries of the covered paths that wait for nothing but their transfers.
+func (lz *lazyFiles) takeEntries(covers func(string) bool) {
+	now := time.Now()
+	var paths []string
+	for path, p := range lz.paths.with(inbound) {
+		if covers(path) && now.Sub(p.first().receivedAt) >= takeEntryAfter && !p.is(unpublished) && lz.closeToOpen.At(path) != nil {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	for _, path := range paths {
+		lz.tryTakeEntry(lz.at(path).first(), now)
+	}
+	lz.closeToOpen.Update()
+}
+
+// tryTakeEntry is takeEntry for the first version of a path, if that is allowed. It drops one that is overtaken.
+func (lz *lazyFiles) tryTakeEntry(in *incoming, now time.Time) {
+	if lz.o.Mode != Both || !in.awaitsBytes() || !in.standsAlone() {
+		return
+	}
+	f := lz.backlog.facts(in.path, lz.at(in.path), now)
+	f.Incoming.Fetching, f.Incoming.Pause, f.Incoming.Awaits = false, 0, ""
+	switch s := lz.planner.decide(&f, now); {
+	case f.Incoming.Overtaken:
+		lz.receiver.endIncoming(in)
+	case s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && lz.mayTakeEntry(in, &f, now):
+		lz.takeEntry(in)
+		lz.backlog.fetchAbsent(in.path)
+	default:
+		return
+	}
+	lz.loop.WakeIn(0)
+}
+
+// takeEntry puts a version into the tree without its content.
+func (lz *lazyFiles) takeEntry(in *incoming) {
+	lz.backlog.unfetch(in)
+	lz.applier.applyIgnored(in, reconcile.Plan{Entry: in.theirs})
+	if rec := lz.catalog.Record(in.path); rec != nil {
+		rec.Ignored = false
+	}
+	if b := in.inBatch; b != nil {
+		delete(b.parts, in)
+		in.inBatch = nil
+	}
+	lz.receiver.endIncoming(in)
+}
+
+// isRemovable reports whether the file that is expected at a path can enter the tree in the moment of its deletion.
+// That also holds for a file of a batch, or one with hard links, which must not enter early: the others end as if it
+// had been deleted after its arrival. It does not hold in a unit. The database on this disk needs its journal until it
+// is replaced, and a peer restores the git objects that a node deletes before it has seen the refs.
+func (lz *lazyFiles) isRemovable(path string) bool {
+	p, v, now := lz.at(path), lz.closeToOpen.At(path), time.Now()
+	in := p.first()
+	switch {
+	case lz.o.Mode != Both, in == nil, v == nil, p.is(unpublished):
+		return false
+	case in.theirs.Kind != merkle.File, !v.In(in.theirs), now.Sub(in.receivedAt) < takeEntryAfter:
+		return false
+	case in.phase != phaseQueued, in.want.State() == fetcher.Searching, in.order != nil:
+		return false
+	case in.inBatch != nil && (!in.inBatch.announced || in.inBatch.flushing):
+		return false
+	}
+	f := lz.backlog.facts(path, p, now)
+	f.Incoming.Fetching, f.Incoming.Pause, f.Incoming.Awaits, f.Incoming.Batch = false, 0, "", 0
+	s := lz.planner.decide(&f, now)
+	replaces := (s.Do == reconcile.DoFetch || s.Do == reconcile.DoPut) && s.Plan == reconcile.Plan{Entry: in.theirs}
+	return replaces && lz.mayTakeEntry(in, &f, now)
+}
+
+// awaitsBytes reports whether in, which may be nil, is a file whose content has yet to come from a peer.
+func (in *incoming) awaitsBytes() bool {
+	return in != nil && isSingleFile(in.theirs) && int64(len(in.want.Data)) < in.theirs.Size && !in.content.Ready() &&
+		in.phase == phaseQueued && in.want.State() != fetcher.Searching
+}
+
+// standsAlone reports whether no other file has to be put in place together with a version, or in order with it.
+func (in *incoming) standsAlone() bool {
+	otherFile := func(part *incoming) bool { return part != in && part.theirs.Live() }
+	return in.order == nil && (in.inBatch == nil || in.inBatch.announced && !anyKey(in.inBatch.parts, otherFile))
+}
+
+// mayTakeEntry reports whether a peer's version, whose next step is its fetch, may enter the tree before that.
+func (lz *lazyFiles) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Time) bool {
+	p := &f.LocalState
+	movedFirst, _ := lz.notes.Awaited(in.path, in.theirs)
+	switch {
+	case in.own, f.Incoming.Followed, movedFirst != "", lz.catalog.AffectsRules(in.path), !lz.maySupply(in.theirs, now):
+		return false
+	case !p.DirReady, p.DirStaged, p.Refused, p.Unstorable, p.Yields, !lz.wanted(in.path):
+		return false
+	case p.LastWritten == 0:
+		return !p.Synced.IsDir()
+	case !isSingleFile(p.Synced), p.OnDisk != 0 && merkle.SameContent(p.Synced, in.theirs): // that needs no transfer
+		return false
+	}
+	// Programs that have the older file open must see an edit of it.
+	if m := lz.mountView.mount(); m != nil && reconcile.EditsInPlace(p.Synced, in.theirs) && m.IsOpen(in.path) {
+		return false
+	}
+	return lz.applier.checkUnused(in.path, in.theirs, lz.mountView.probe()) == nil && lz.applier.verifyUnchanged(in.path, in.theirs) == nil
+}
+
+// vacate prepares the path of a file that is not downloaded for another file, or for none: its download ends, and an
+// older version goes to the history.
+func (lz *lazyFiles) vacate(path string) error {
+	if err := lz.archiveOlder(path); err != nil {
+		return err
+	}
+	lz.mountView.endDownload(path)
+	return nil
+}
+
+// archiveOlder moves the file that a version which is not downloaded is to replace to the history, if there is one.
+func (lz *lazyFiles) archiveOlder(path string) error {
+	if lz.catalog.LastDisk(path).Kind == 0 {
+		return nil
+	}
+	if err := lz.applier.verifyUnchanged(path, lz.tree.Get(path)); err != nil {
+		return err
+	}
+	lz.readOnly.UndoAt(path)
+	if err := lz.placer.Direct.ToHistory(path); err != nil {
+		return err
+	}
+	lz.dropDisk(path)
+	return nil
+}

@@ -1,0 +1,269 @@
+// Package burstundo remembers the part of a burst that was sent, so that a revert undoes that too.
+//
+// A burst is held only once it is large, and a slow one is sent again when its rate drops. So the deletions and
+// rewrites that pass are grouped. Those that follow each other without a pause are a series. A series of a few changes
+// is ordinary work, and is forgotten. The others form a run, as long as the guard would count them together. If a
+// change is held during a run, the run is kept until the user decides. Nothing is taken back before that.
+package burstundo
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"os"
+	"path/filepath"
+	"time"
+
+	"resonate/internal/folder"
+	"resonate/internal/folder/audit"
+	"resonate/internal/reconcile"
+	"resonate/pkg/fs/durable"
+)
+
+const (
+	pause = 2 * time.Second // ends a series
+	few   = 12              // changes in a series that is ordinary work
+)
+
+// A Change is what a burst has done to a path.
+type Change struct {
+	At      time.Time         // just before its first change was published
+	Deleted bool              // or else it was rewritten
+	Left    audit.ContentHash // the content after its last rewrite
+
+	stage stage
+}
+
+// A stage says how far a change is from being taken back. The values are stored.
+type stage int
+
+const (
+	sent stage = iota // in a run without a hold
+	held              // in a run with one
+	due               // the user has reverted it
+)
+
+// A List has the changes of bursts. It belongs to a replica's loop.
+type List struct {
+	file    string
+	changes map[string]Change
+	due     int
+	awaits  bool
+
+	series map[string]Change // while it has few changes
+	large  bool              // the series is part of the run
+	last   time.Time         // when the series last went on
+	runEnd time.Time         // when the run did; zero: there is none
+	isHeld bool              // the run has a hold
+}
+
+const lineFormat = "%d %d %t %x %q\n"
+
+// Load reads the list in a node's state directory. What cannot be read is left to resonate restore.
+func Load(state string) *List {
+	l := &List{file: filepath.Join(state, "burst"), changes: make(map[string]Change), series: make(map[string]Change)}
+	var c Change
+	var at int64
+	var left []byte
+	var path string
+	_ = folder.ReadPathList(l.file, lineFormat, func() {
+		if len(left) == len(c.Left) && folder.Allowed(path) == nil {
+			c.At, c.Left = time.UnixMicro(at), audit.ContentHash(left)
+			l.changes[path] = c
+		}
+	}, &c.stage, &at, &c.Deleted, &left, &path)
+	for _, c := range l.changes {
+		if l.awaits = l.awaits || c.stage == held; c.stage == due {
+			l.due++
+		} else if c.At.After(l.runEnd) {
+			l.runEnd, l.isHeld = c.At, c.stage == held
+		}
+	}
+	return l
+}
+
+func appendLine(b []byte, path string, c Change) []byte {
+	return fmt.Appendf(b, lineFormat, c.stage, c.At.UnixMicro(), c.Deleted, c.Left[:], path)
+}
+
+// save replaces the stored list.
+func (l *List) save() error {
+	var text []byte
+	l.due = 0
+	for path, c := range l.changes {
+		if text = appendLine(text, path, c); c.stage == due {
+			l.due++
+		}
+	}
+	if len(text) == 0 {
+		return folder.IgnoreMissing(os.Remove(l.file))
+	}
+	return durable.ReplaceFile(l.file, text)
+}
+
+// extend adds lines to the stored list. They outlast a kill.
+func (l *List) extend(lines []byte) error {
+	if len(lines) == 0 {
+		return nil
+	}
+	f, err := os.OpenFile(l.file, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(lines)
+	return errors.Join(err, f.Close())
+}
+
+// Sent adds changes that are being published, and have waited since began. Only the first change of a path prolongs a
+// series, or a program that keeps saving one file would keep it from ever ending.
+func (l *List) Sent(changes map[string]Change, began, now time.Time) error {
+	err := l.Expire(began)
+	for path, c := range changes {
+		if first, known := l.series[path]; known {
+			c.At = first.At
+		} else if !l.large || !l.isInRun(path) {
+			l.last = now
+		}
+		l.series[path] = c
+	}
+	if l.large = l.large || len(l.series) > few; l.large {
+		err = errors.Join(err, l.extend(l.joinRun()))
+	}
+	return err
+}
+
+func (l *List) isInRun(path string) bool {
+	c, known := l.changes[path]
+	return known && c.stage != due
+}
+
+// joinRun moves the series to the run, and returns its lines.
+func (l *List) joinRun() (lines []byte) {
+	for path, c := range l.series {
+		if l.isInRun(path) {
+			c.At, c.stage = l.changes[path].At, l.changes[path].stage
+		} else if l.IsDue(path) {
+			continue
+		}
+		if l.isHeld {
+			c.stage = held
+		}
+		l.changes[path], lines = c, appendLine(lines, path, c)
+	}
+	clear(l.series)
+	l.runEnd = l.last
+	return lines
+}
+
+// Held notes that changes which have waited since began are held as a burst.
+func (l *List) Held(began, now time.Time) error {
+	err, isFirst := l.Expire(began), !l.isHeld
+	l.isHeld, l.awaits, l.large, l.last = true, true, true, now
+	if lines := l.joinRun(); !isFirst {
+		return errors.Join(err, l.extend(lines))
+	}
+	for path, c := range l.changes {
+		c.stage = max(c.stage, held)
+		l.changes[path] = c
+	}
+	return errors.Join(err, l.save())
+}
+
+// Expire ends the series and the run, if their pauses have passed.
+func (l *List) Expire(now time.Time) error {
+	if now.Sub(l.last) > pause {
+		l.large = false
+		clear(l.series)
+	}
+	if l.runEnd.IsZero() || now.Sub(l.runEnd) <= reconcile.BurstMemory {
+		return nil
+	}
+	l.runEnd, l.isHeld = time.Time{}, false
+	return l.drop(func(_ string, c Change) bool { return c.stage == sent })
+}
+
+// drop removes the chosen changes.
+func (l *List) drop(chosen func(string, Change) bool) error {
+	before := len(l.changes)
+	if maps.DeleteFunc(l.changes, chosen); len(l.changes) == before {
+		return nil
+	}
+	l.changes = maps.Collect(maps.All(l.changes)) // a map does not shrink
+	return l.save()
+}
+
+// Discount forgets changes that have turned out to be harmless.
+func (l *List) Discount(harmless map[string]bool) error {
+	if len(harmless) == 0 {
+		return nil
+	}
+	maps.DeleteFunc(l.series, func(path string, _ Change) bool { return harmless[path] })
+	return l.drop(func(path string, c Change) bool { return harmless[path] && c.stage != due })
+}
+
+// Awaits reports whether a run has had a hold since the last call of Decided.
+func (l *List) Awaits() bool { return l.awaits }
+
+// Revert makes the covered changes of held runs due, and counts them. rewrites says that the held part of the burst has
+// rewrites. If it has none, a few sent ones are a user's saves, and stay.
+func (l *List) Revert(covers func(path string) bool, rewrites bool) (n int, err error) {
+	rewritten := 0
+	for _, c := range l.changes {
+		if c.stage != sent && !c.Deleted {
+			rewritten++
+		}
+	}
+	for path, c := range l.changes {
+		if c.stage == held && covers(path) && (c.Deleted || rewrites || rewritten > few) {
+			c.stage = due
+			l.changes[path] = c
+			n++
+		}
+	}
+	if n > 0 {
+		err = l.save()
+	}
+	return n, err
+}
+
+// Keep leaves the covered changes as they are, also those that are due. It counts these.
+func (l *List) Keep(covers func(path string) bool) (n int, err error) {
+	before := l.due
+	err = l.drop(func(path string, _ Change) bool { return covers(path) })
+	return before - l.due, err
+}
+
+// Decided forgets all that is not due. Call it when no change of a burst needs approval any more.
+func (l *List) Decided() error {
+	clear(l.series)
+	l.large, l.runEnd, l.isHeld, l.awaits = false, time.Time{}, false, false
+	return l.drop(func(_ string, c Change) bool { return c.stage != due })
+}
+
+// IsDue reports whether the change of a path is to be taken back.
+func (l *List) IsDue(path string) bool { return l.due > 0 && l.changes[path].stage == due }
+
+// Due yields the changes that are to be taken back.
+func (l *List) Due() iter.Seq2[string, Change] {
+	return func(yield func(string, Change) bool) {
+		if l.due == 0 {
+			return
+		}
+		for path, c := range l.changes {
+			if c.stage == due && !yield(path, c) {
+				return
+			}
+		}
+	}
+}
+
+// AnyDue reports whether a covered change is to be taken back. If covers is nil, all count.
+func (l *List) AnyDue(covers func(path string) bool) bool {
+	for path := range l.Due() {
+		if covers == nil || covers(path) {
+			return true
+		}
+	}
+	return false
+}

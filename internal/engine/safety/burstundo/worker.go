@@ -1,0 +1,63 @@
+package burstundo
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"time"
+
+	"resonate/internal/engine/state/loop"
+)
+
+// The pause after a try that has left something doubles from firstRetry up to lastRetry.
+const (
+	firstRetry = 2 * time.Second
+	lastRetry  = time.Hour
+)
+
+// A Worker takes back the changes that are due. It belongs to a replica's loop.
+type Worker struct {
+	List *List
+	Loop *loop.Loop
+	Log  *slog.Logger
+	// Restore publishes the earlier versions, and returns the paths that need no further try. It runs on a worker.
+	Restore func(ctx context.Context, changes map[string]Change) (done map[string]bool, err error)
+
+	running bool
+	retry   time.Duration // 0: the next try is made at once
+	retryAt time.Time
+}
+
+// Wake has the next try made at once. Call it after a revert, and when a peer connects.
+func (w *Worker) Wake() { w.retry, w.retryAt = 0, time.Time{} }
+
+// Busy reports whether a try is running, or is about to.
+func (w *Worker) Busy() bool { return w.running || w.retry == 0 && w.List.due > 0 }
+
+// StartWhenDue begins a try when it is time.
+func (w *Worker) StartWhenDue(now time.Time) {
+	if w.running || w.List.due == 0 {
+		return
+	}
+	if now.Before(w.retryAt) {
+		w.Loop.WakeIn(w.retryAt.Sub(now))
+		return
+	}
+	changes := maps.Collect(w.List.Due())
+	w.running, w.retry = true, min(max(2*w.retry, firstRetry), lastRetry)
+	w.Loop.Go(func() {
+		done, err := w.Restore(w.Loop.Context(), changes)
+		w.Loop.Post(func() { w.ended(done, err) })
+	})
+}
+
+func (w *Worker) ended(done map[string]bool, err error) {
+	w.running, w.retryAt = false, time.Now().Add(w.retry)
+	if failed := w.List.drop(func(path string, c Change) bool { return done[path] && c.stage == due }); failed != nil {
+		w.Log.Debug("the next start examines the reverted files again", "cause", failed)
+	}
+	if err != nil && w.retry == firstRetry && w.Loop.Context().Err() == nil {
+		w.Log.Warn("some changes that were sent before the hold are not reverted yet", "cause", err,
+			"remedy", "connect a machine that had the files; resonate held lists them")
+	}
+}

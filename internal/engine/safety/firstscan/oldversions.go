@@ -1,0 +1,132 @@
+package firstscan
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"resonate/internal/engine/safety/backupguard"
+	"resonate/internal/engine/state/auditlog"
+	"resonate/internal/engine/state/catalog"
+	"resonate/internal/folder"
+	"resonate/internal/folder/audit"
+	"resonate/internal/folder/index"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
+)
+
+// A backup without resonate's own files leaves the generation as it is. Only its files can reveal it: they have both
+// the content and the date of an earlier version, which the audit log knows. That is a suspicion, so it holds these
+// files, and does nothing else. An earlier content with another date is an edit, such as an undo or a checkout.
+
+// several is how many files must have gone back. Users put single files back on purpose.
+const several = 2
+
+// A File is a changed file that may be an earlier version.
+type File struct {
+	Path    string
+	Content merkle.Hash
+	mtime   int64
+	synced  merkle.Hash // zero: the file is not synced
+}
+
+// Candidate returns the File of a change. ok is false if it cannot have gone back. After a loss of power (unclean), a
+// file with an old ctime has lost a write, which is package lostversions's concern.
+func Candidate(cat *catalog.Catalog, path string, have *merkle.Attributes, disk index.Disk, unclean bool) (f File, ok bool) {
+	if have == nil || have.Kind != merkle.File || have.Size == 0 { // all empty files are equal
+		return f, false
+	}
+	f = File{Path: path, Content: have.Content, mtime: have.MTime}
+	synced, recorded := cat.Tree.Get(path), cat.CurrentDisk(path)
+	if !synced.Live() { // an old journal would change its database
+		_, role := appfiles.Of(path, appfiles.ByName)
+		return f, role == appfiles.Journal
+	}
+	f.synced = synced.Content
+	lostWrite := unclean && disk.CTime <= recorded.CTime
+	return f, recorded.Kind == merkle.File && f.Content != f.synced && !lostWrite
+}
+
+// GoneBack returns those of the files that have gone back to an earlier version of their own, if several have. It reads
+// the audit log, and may run on any goroutine. A log that cannot be read reveals nothing.
+func GoneBack(fo *folder.Folder, files []File) (back []File) {
+	if len(files) < several {
+		return nil
+	}
+	p := past{wanted: make(map[audit.ContentHash]bool), versions: make(map[string][]version)}
+	for _, f := range files {
+		p.wanted[short(f.Content)], p.wanted[short(f.synced)] = true, true
+	}
+	if search, err := audit.NewSearch(auditlog.Dir(fo.State)); err == nil {
+		_ = search.Read(audit.Query{Contents: slices.Collect(maps.Keys(p.wanted)), Moves: true}, p.add)
+	}
+	for _, f := range files {
+		if f.predatesSynced(p.versions[f.Path]) {
+			back = append(back, f)
+		}
+	}
+	if len(back) < several {
+		return nil
+	}
+	return back
+}
+
+// predatesSynced reports whether f is one of the versions that its path has had before it got the synced content.
+func (f File) predatesSynced(had []version) bool {
+	isSynced := func(v version) bool { return v.content == short(f.synced) }
+	first := slices.IndexFunc(had, f.is)
+	return first >= 0 && (f.synced.IsZero() || slices.ContainsFunc(had[first:], isSynced))
+}
+
+// is reports whether f has the content and the date of v. An archive may have rounded the date.
+func (f File) is(v version) bool {
+	switch {
+	case v.content != short(f.Content):
+		return false
+	case v.mtime == 0: // an earlier release has logged it, without its date
+		return f.mtime <= v.logged
+	}
+	return f.mtime == v.mtime || backupguard.IsRounded(f.mtime, v.mtime)
+}
+
+func short(h merkle.Hash) audit.ContentHash { return audit.ContentHash(h[:]) }
+
+// A version is a file as the audit log has it. Times are in nanoseconds since 1970.
+type version struct {
+	content       audit.ContentHash
+	mtime, logged int64
+}
+
+// A past has each file's versions with a wanted content, oldest first. They follow the file through moves.
+type past struct {
+	wanted   map[audit.ContentHash]bool
+	versions map[string][]version
+}
+
+func (p *past) add(it audit.Item) error {
+	moved := it.Other != "" && it.Content == audit.ContentHash{}
+	switch {
+	case it.Kind != audit.Published && it.Kind != audit.Applied && it.Kind != audit.Recovered:
+	case moved && it.What == merkle.Dir:
+		prefix := it.Other + "/"
+		for _, path := range slices.Collect(maps.Keys(p.versions)) {
+			if rest, below := strings.CutPrefix(path, prefix); below {
+				p.move(path, merkle.Join(it.Path, rest))
+			}
+		}
+	case moved:
+		p.move(it.Other, it.Path)
+	case it.What == merkle.File && p.wanted[it.Content]:
+		p.versions[it.Path] = append(p.versions[it.Path], version{it.Content, it.MTime, it.Time.UnixNano()})
+	}
+	return nil
+}
+
+// move gives the versions of one path to another. The old path keeps them: editors save by moving the old file away.
+func (p *past) move(from, to string) {
+	for _, v := range p.versions[from] {
+		if !slices.Contains(p.versions[to], v) {
+			p.versions[to] = append(p.versions[to], v)
+		}
+	}
+}

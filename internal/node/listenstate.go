@@ -1,0 +1,138 @@
+package node
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"resonate/internal/network/relay"
+	"resonate/internal/network/sshlogin"
+	"resonate/pkg/fs/durable"
+)
+
+// listenState is the node's stored connection state: whether it listens on all addresses because it has invited or
+// joined, its port, the addresses through which it joined, and the nodes that it has met through logins.
+type listenState struct {
+	open   bool
+	port   int               // the port that was picked for it; 0: none yet
+	joined []string          // HOST:PORT
+	logins []string          // ssh:// and file:// addresses that are dialled even without -peer; one for each node
+	relay  string            // the address of its relay, with the secret; "": none
+	met    map[string]string // for these, the ID of the node that is expected there
+}
+
+const reachFile = "reach"
+
+func (n *Node) reachPath() string { return filepath.Join(n.replica.State(), reachFile) }
+
+// RememberedRelay returns the relay that the node with this state directory remembers, or "".
+func RememberedRelay(state string) string {
+	r, _ := loadReach(filepath.Join(state, reachFile)) // the node's next start reports the error
+	return r.relay
+}
+
+func loadReach(path string) (listenState, error) {
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return listenState{}, fmt.Errorf("read this node's saved addresses: %w", err)
+	}
+	return parseReach(text)
+}
+
+// parseReach ignores unknown lines, which another version may have written.
+func parseReach(text []byte) (r listenState, err error) {
+	r.met = map[string]string{}
+	lines := bufio.NewScanner(bytes.NewReader(text))
+	for lines.Scan() {
+		switch word, rest, hasRest := strings.Cut(lines.Text(), " "); word {
+		case "open":
+			r.open = r.open || !hasRest
+		case "port":
+			r.port = parsePort(rest, r.port)
+		case "relay":
+			if _, err := relay.ParseAddress(rest); err == nil {
+				r.relay = rest
+			}
+		case "joined":
+			if _, _, err := net.SplitHostPort(rest); err == nil && !slices.Contains(r.joined, rest) {
+				r.joined = append(r.joined, rest)
+			}
+		case "login":
+			if isCommandAddress(rest) && !slices.Contains(r.logins, rest) {
+				r.logins = append(r.logins, rest)
+			}
+		case "met":
+			if id, addr, ok := strings.Cut(rest, " "); ok {
+				r.met[addr] = id
+			}
+		}
+	}
+	return r, lines.Err()
+}
+
+func parsePort(text string, fallback int) int {
+	if p, err := strconv.ParseUint(text, 10, 16); err == nil {
+		return int(p)
+	}
+	return fallback
+}
+
+// isCommandAddress reports whether addr is a valid ssh://, exec: or file:// address.
+func isCommandAddress(addr string) bool {
+	_, err := LocalPath(addr)
+	return err == nil || IsLogin(addr) && sshlogin.Check(addr) == nil
+}
+
+func (r listenState) text() []byte {
+	var b bytes.Buffer
+	if r.open {
+		fmt.Fprintln(&b, "open")
+	}
+	if r.port != 0 {
+		fmt.Fprintln(&b, "port", r.port)
+	}
+	if r.relay != "" {
+		fmt.Fprintln(&b, "relay", r.relay)
+	}
+	for _, addr := range r.joined {
+		fmt.Fprintln(&b, "joined", addr)
+	}
+	for _, addr := range r.logins {
+		fmt.Fprintln(&b, "login", addr)
+	}
+	for _, addr := range slices.Sorted(maps.Keys(r.met)) {
+		fmt.Fprintln(&b, "met", r.met[addr], addr)
+	}
+	return b.Bytes()
+}
+
+// save replaces the file atomically.
+func (r listenState) save(path string) error {
+	if err := durable.ReplaceFile(path, r.text()); err != nil {
+		return fmt.Errorf("save this node's addresses: %w", err)
+	}
+	return nil
+}
+
+// remember changes the reach, and saves it.
+func (n *Node) remember(change func(*listenState)) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := n.reach
+	r.joined, r.logins, r.met = slices.Clone(r.joined), slices.Clone(r.logins), maps.Clone(r.met)
+	change(&r)
+	if err := r.save(n.reachPath()); err != nil {
+		return err
+	}
+	n.reach = r
+	return nil
+}

@@ -1,0 +1,182 @@
+package storesync
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/merkle"
+)
+
+// Long work gives way to this machine's changes. A play or an upload is interrupted for a head, while the packs that
+// are under way go on. So an interruption wastes no traffic, except for a Flush, which clears the line.
+
+// errInterrupted ends work that is to be continued.
+var errInterrupted = errors.New("interrupted for more urgent work")
+
+// preemption is how other goroutines ask the goroutine of Run for a head.
+type preemption struct {
+	interrupt signal        // ends long work
+	edited    signal        // ends the rest between two rounds
+	wanted    atomic.Uint64 // the stamp of this node's last change that is due for upload
+	exported  atomic.Uint64 // and of the last one that a write has begun with
+	flushes   atomic.Int32  // calls of Flush in progress
+	slept     atomic.Bool   // the machine has slept since the last round began
+
+	thisRound, thisMaintenance canceller
+}
+
+// A signal is a flag for which a goroutine can wait. Its capacity is 1.
+type signal chan struct{}
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// take clears the signal, and reports whether it was raised.
+func (s signal) take() bool {
+	select {
+	case <-s:
+		return true
+	default:
+		return false
+	}
+}
+
+// A canceller lets any goroutine cancel the work that it runs.
+type canceller struct {
+	cancel atomic.Pointer[context.CancelCauseFunc]
+}
+
+// run returns errInterrupted if trip has made do fail.
+func (b *canceller) run(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer b.cancel.Store(b.cancel.Swap(&cancel))
+	err := do(ctx)
+	if err != nil && context.Cause(ctx) == errInterrupted {
+		return errInterrupted
+	}
+	return err
+}
+
+func (b *canceller) trip() {
+	if cancel := b.cancel.Load(); cancel != nil {
+		(*cancel)(errInterrupted)
+	}
+}
+
+// isFlushing reports whether the machine is about to stop or to sleep.
+func (u *preemption) isFlushing() bool { return u.flushes.Load() > 0 }
+
+// overdue reports whether a change is due that no write has begun with.
+func (u *preemption) overdue() bool { return u.wanted.Load() > u.exported.Load() }
+
+// want makes this node's changes up to a stamp due.
+func (u *preemption) want(stamp merkle.Stamp) {
+	if u.wanted.Store(uint64(stamp)); u.overdue() {
+		u.interrupt.raise()
+	}
+}
+
+// maintain runs work that a Flush cancels.
+func (u *preemption) maintain(ctx context.Context, do func(context.Context) error) error {
+	return u.thisMaintenance.run(ctx, func(ctx context.Context) error {
+		if u.isFlushing() {
+			return errInterrupted
+		}
+		return do(ctx)
+	})
+}
+
+// hasNewChanges reports whether this node has made changes since the last write began.
+func (s *Store) hasNewChanges(ctx context.Context) bool {
+	stamp, err := s.o.Replica.LastOwnChange(ctx)
+	return err == nil && uint64(stamp) > s.exported.Load()
+}
+
+// watchChanges makes this node's changes due whenever it has made none for a while. The changes of direct peers wait
+// for the poll: their authors are probably uploading them.
+//
+// A machine may lose its network without warning, so a single save is due after a short pause. If more changes follow,
+// that upload was needless. Work is then gathered, until it is a single save again or has rested for a poll.
+func (s *Store) watchChanges(ctx context.Context) {
+	short := s.o.Quiet / 10
+	stamp, err := s.o.Replica.AwaitQuiet(ctx, 0, short) // those of an earlier run, and of the first scan
+	for steady := false; err == nil; {
+		s.makeDue(stamp)
+		var first, last merkle.Stamp
+		rested := time.Now().Add(s.o.Poll)
+		if first, err = s.o.Replica.AwaitQuiet(ctx, stamp, short); err != nil {
+			return
+		}
+		if !steady || time.Now().After(rested) {
+			s.makeDue(first)
+		}
+		last, err = s.o.Replica.AwaitQuiet(ctx, stamp, s.o.Quiet)
+		stamp, steady = last, last != first
+	}
+}
+
+// makeDue has this node's changes up to a stamp uploaded now.
+func (s *Store) makeDue(stamp merkle.Stamp) {
+	s.want(stamp)
+	s.edited.raise()
+}
+
+// watchSleeps begins a round after each sleep. It ends the old one, whose requests would wait for their time-out. But a
+// process that was only stalled, so that its monotonic clock went on, keeps its transfers.
+func (s *Store) watchSleeps(ctx context.Context) {
+	for since := time.Now(); s.o.Replica.AwaitWaking(ctx) == nil; since = time.Now() {
+		now := time.Now()
+		if suspended := now.Round(0).Sub(since.Round(0)) - now.Sub(since); suspended > time.Second {
+			s.slept.Store(true)
+			s.thisRound.trip()
+		}
+		s.Wake()
+	}
+}
+
+// wantNext makes the next change due at once, until the result is called. On a busy machine, the last save may be
+// published only after a Flush has begun.
+func (s *Store) wantNext(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	last, _ := s.o.Replica.LastOwnChange(ctx) // else the wait fails, too
+	watching.Go(func() {
+		if stamp, err := s.o.Replica.AwaitQuiet(ctx, last, shortPlay); err == nil {
+			s.want(stamp)
+		}
+	})
+	return func() { cancel(); watching.Wait() }
+}
+
+// A backoff says when something that has failed is tried again.
+type backoff struct {
+	at    time.Time // zero: no try is planned
+	pause time.Duration
+}
+
+// plan plans a try, unless one is still to come. The pauses double from a second, if a poll is a minute.
+func (b *backoff) plan(poll time.Duration) {
+	if !b.waits() {
+		b.pause = min(max(2*b.pause, poll/60), retryPolls*poll)
+		b.at = time.Now().Add(b.pause)
+	}
+}
+
+func (b *backoff) waits() bool { return time.Now().Before(b.at) }
+func (b *backoff) isDue() bool { return !b.at.IsZero() && !b.waits() }
+
+// timer returns a channel that is ready when the try is due, or nil.
+func (b *backoff) timer() <-chan time.Time {
+	if b.at.IsZero() {
+		return nil
+	}
+	return time.After(time.Until(b.at))
+}

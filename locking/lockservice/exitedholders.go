@@ -1,0 +1,138 @@
+package lockservice
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"resonate/locking"
+)
+
+// A silent node keeps its claims until its session expires, because it may be alive behind a partition. For a process
+// on the same machine, the kernel can confirm that it exited, and the leader then ends its session early. For a remote
+// process, the network may give a hint: see Crashed.
+
+const (
+	deathTime = 2 * time.Second       // how long after a disconnect to watch for the process to exit
+	crashTime = 5 * time.Second       // how long a crash is remembered; the others may have to elect a leader
+	deathStep = 20 * time.Millisecond // polling interval for the exit
+)
+
+// A disconnected is a node whose line has closed.
+type disconnected struct {
+	process string        // its ownProcess string
+	since   time.Duration // when the line closed, or when it was found dead or crashed
+	dead    bool          // according to the kernel
+	crashed bool          // according to the network
+}
+
+// setProcess records a node's process identity.
+func (d *Service) setProcess(id locking.NodeID, content []byte) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.processes[id] = string(content)
+	return nil
+}
+
+// Crashed reports that a member's machine closed the connection without a clean shutdown, and refuses a new one. The
+// leader then ends the member's delegations, unless it reconnects first.
+func (d *Service) Crashed(id locking.NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s := d.silent[id]; s != nil && !s.dead {
+		s.crashed, s.since = true, d.now()
+		d.wake()
+	}
+}
+
+// expireDead ends the sessions of exited processes if this node is the leader. It returns the time until the next
+// check. The caller holds the mutex.
+func (d *Service) expireDead(now time.Duration) (next time.Duration) {
+	next = maxIdle
+	for id, s := range d.silent {
+		if !s.dead && d.hasEnded(s.process) {
+			s.dead, s.since = true, now
+		}
+		switch past := now - s.since; {
+		case past < locking.LoanLength: // its loans may still be in use
+			next = deathStep
+		case s.dead && d.server != nil:
+			d.server.Died(now, id)
+		case s.dead:
+		case s.crashed && d.server != nil:
+			d.server.Crashed(now, id)
+			delete(d.silent, id)
+		case past > crashTime, past > deathTime && !s.crashed: // a network failure, or another node leads
+			delete(d.silent, id)
+		default:
+			next = deathStep
+		}
+	}
+	return next
+}
+
+// A closed line does not always reveal that a process died: the line may have broken earlier, or the close may not have
+// arrived yet. So each node announces which process owns its session. When the leader recalls a delegation, it checks
+// whether that process has exited, whatever the state of the line.
+
+// An owner is the process that has opened a node's session.
+type owner struct {
+	epoch   uint64 // of the session
+	process string // see ownProcess
+
+	ended    time.Duration     // when the process was found to have exited, or 0
+	recalled locking.RequestID // the delegation that was being recalled then
+}
+
+// maxProcess bounds the name of a process, in bytes.
+const maxProcess = 256
+
+// announceSession sends this node's session epoch to each peer that lacks it. The caller holds the mutex.
+func (d *Service) announceSession() {
+	epoch := d.holder.Session().Epoch
+	for _, l := range d.links {
+		if l.epoch != epoch {
+			l.epoch = epoch
+			l.send(frameOwner, append(binary.BigEndian.AppendUint64(nil, epoch), ownProcess()...))
+		}
+	}
+}
+
+// handleOwner records which process owns a member's session.
+func (d *Service) handleOwner(id locking.NodeID, content []byte) error {
+	if len(content) < 8 || len(content) > 8+maxProcess {
+		return fmt.Errorf("owner of a session in %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.owners[id] = &owner{epoch: binary.BigEndian.Uint64(content), process: string(content[8:])}
+	return nil
+}
+
+// checkOwner checks whether the recipient of a recall has exited. The caller holds the mutex.
+func (d *Service) checkOwner(now time.Duration, l locking.Envelope) {
+	recall, ok := l.Message.(*locking.Recall)
+	if o := d.owners[l.To]; ok && o != nil && o.ended == 0 && d.hasEnded(o.process) {
+		o.ended, o.recalled = now, recall.Request
+		d.wake()
+	}
+}
+
+// expireOwners ends the sessions whose owners have exited, and returns the time until the next call. It does not touch
+// a later session of the same node. The caller holds the mutex.
+func (d *Service) expireOwners(now time.Duration) (next time.Duration) {
+	next = maxIdle
+	for id, o := range d.owners {
+		switch {
+		case o.ended == 0:
+		case now-o.ended < locking.LoanLength: // its loans may still be in use
+			next = deathStep
+		default:
+			if c, ok := d.table.Claim(o.recalled); ok && d.server != nil && c.Session.Epoch == o.epoch {
+				d.server.Died(now, id)
+			}
+			o.ended = 0
+		}
+	}
+	return next
+}

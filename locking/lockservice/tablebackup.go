@@ -1,0 +1,110 @@
+package lockservice
+
+import (
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+	"resonate/pkg/timers"
+)
+
+// A sole voter sends an extract of its table to the connected nodes whenever its long-lived locks change, and they
+// store it. The voter can thus recover those locks if it is restored from a backup: see recovery.go.
+
+const (
+	// extractByteTime paces extracts: after each, the next waits this long for each of its bytes.
+	extractByteTime = time.Microsecond
+	// storePause is the minimum time between two writes of extracts.
+	storePause = 250 * time.Millisecond
+)
+
+// copies is the state of the extracts that a node sends and receives. The lock service's mutex guards it.
+type copies struct {
+	sent     quorum.Copy   // the latest extract of this node's table
+	outdated bool          // the table has changed since
+	next     time.Duration // when the next extract may be made
+
+	received quorum.Copy   // the latest extract received
+	arrived  chan struct{} // signals that received needs to be stored
+}
+
+// sendExtracts sends the extract to the nodes that lack it, and returns the time until the next call. It is called
+// before the server's answers are sent, so a node gets the extract with a lock before it gets the lock. The caller
+// holds the mutex.
+func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
+	if d.server == nil || len(d.status.Voters) != 1 {
+		return maxIdle
+	}
+	c := &d.copies
+	for _, l := range d.links {
+		if l.announced.Table != d.status.Table {
+			continue
+		}
+		if c.outdated || c.sent.Table != d.status.Table {
+			if now < c.next {
+				return c.next - now
+			}
+			c.sent = quorum.Copy{Table: d.status.Table, Generation: d.table.Generation(), Index: d.table.Index(), State: d.table.Extract()}
+			c.outdated, c.next = false, now+time.Duration(len(c.sent.State))*extractByteTime
+		}
+		l.sendCopy(c.sent)
+	}
+	return maxIdle
+}
+
+// sendCopy sends a copy, unless the same or a later one was sent. The caller holds the lock service's mutex.
+func (l *link) sendCopy(c quorum.Copy) {
+	if len(c.State) > 0 && c.After(l.copied) && l.send(frameCopy, c.Encode()) {
+		c.State = nil
+		l.copied = c
+	}
+}
+
+// handleCopy handles an extract, or an offer of the vote.
+func (d *Service) handleCopy(id locking.NodeID, content []byte) error {
+	c, err := quorum.DecodeCopy(content)
+	if err == nil {
+		err = locking.NewTable(nil).Restore(c.State)
+	}
+	if err != nil {
+		return err
+	}
+	if c.Offer != (quorum.LogID{}) {
+		d.offered(id, c)
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c.After(d.copies.received) {
+		d.copies.received = c
+		trySend(d.copies.arrived, struct{}{})
+	}
+	return nil
+}
+
+// storeExtracts stores received extracts until the lock service stops. Of several in quick succession, it stores the
+// last.
+func (d *Service) storeExtracts() {
+	for d.ctx.Err() == nil {
+		select {
+		case <-d.copies.arrived:
+			d.storeExtract()
+		case <-d.ctx.Done():
+		}
+		timers.Sleep(d.ctx, storePause)
+	}
+	d.storeExtract()
+}
+
+// storeExtract stores the latest extract, unless that is done already.
+func (d *Service) storeExtract() {
+	d.mu.Lock()
+	c := d.copies.received
+	d.mu.Unlock()
+	if len(c.State) == 0 {
+		return
+	}
+	if err := d.quorum.Keep(c); err != nil {
+		d.log.Warn("cannot store the copy of the long-lived locks", "cause", err)
+	}
+}

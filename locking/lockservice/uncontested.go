@@ -1,0 +1,8 @@
+package lockservice
+
+// Uncontested reports whether this node is the only voter, no member is connected, and no lock is held or requested.
+func (d *Service) Uncontested() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.server != nil && len(d.status.Voters) == 1 && len(d.links) == 0 && d.table.Vacant()
+}

@@ -1,8 +1,0 @@
-package lockservice
-
-// Uncontested reports whether this node is the only voter, no member is connected, and no lock is held or requested.
-func (d *Service) Uncontested() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.keeper != nil && len(d.status.Voters) == 1 && len(d.lines) == 0 && d.table.Vacant()
-}

@@ -1,0 +1,138 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"resonate/pkg/timers"
+)
+
+// Raft adds one voter at a time. Going from one voter to three thus passes through two, when the death of either stops
+// the table. So a sole voter goes to three in one step: it fills the others' logs, stops Raft, and calls
+// raft.RecoverCluster to write the new configuration. That function is unsafe in general for two reasons, neither of
+// which applies here:
+//
+//   - It commits all entries. Those on a sole voter's disk are already committed.
+//   - A majority of the new voters need not overlap with one of the old. But the old majority is this node alone, and
+//     its disk has the new configuration before any other node learns of it.
+
+// votesAlone reports whether this node is the only voter.
+func (i *instance) votesAlone() bool { return slices.Equal(i.voters(), []NodeID{i.transport.node}) }
+
+// expand gives a vote to all wanted nodes at once, if this node votes alone and two or more are to join it. It returns
+// the instance that leads then.
+func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID, reached reached) (*instance, error) {
+	joining := without(want, q.config.Node)
+	if len(joining) < 2 || !i.votesAlone() {
+		return i, nil
+	}
+	for _, id := range joining {
+		if err := i.stage(ctx, id, reached[id]); err != nil {
+			return nil, fmt.Errorf("send the log to node %s: %w", id, err)
+		}
+	}
+	if err := q.restartWith(i, joining); err != nil {
+		return nil, err
+	}
+	for {
+		var other *notLeader
+		if next, err := q.leader(); err == nil || errors.As(err, &other) && other.Leader != "" {
+			return next, err
+		}
+		if err := timers.Sleep(ctx, catchUp); err != nil {
+			return nil, fmt.Errorf("wait for the election: %w", err)
+		}
+	}
+}
+
+// restartWith replaces the instance of a sole voter by one in which some of the listed nodes vote, too.
+func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.current.Load() != i {
+		return errStopped
+	}
+	defer q.wake() // after a failure, step restarts the log from disk
+	if err := errors.Join(q.halt(i), i.store.problem()); err != nil {
+		return err
+	}
+	if !i.votesAlone() {
+		return errors.New("the voters changed during the operation")
+	}
+	c := raft.Configuration{Servers: slices.Clone(i.configuration().Servers)}
+	for n, s := range c.Servers {
+		if slices.Contains(joining, NodeID(s.ID)) {
+			c.Servers[n].Suffrage = raft.Voter
+		}
+	}
+	if err := q.force(resumed{i.drive}, c); err != nil {
+		return err
+	}
+	q.tryStart(i.drive)
+	q.follow()
+	return q.problem
+}
+
+// resumed drives a machine that has already applied part of the log, and applies only the rest. The machine thus keeps
+// state that is not in a snapshot, such as events that its listeners have not received yet.
+type resumed struct{ *fsmAdapter }
+
+func (resumed) Restore(io.ReadCloser) error { return nil }
+
+func (r resumed) Apply(l *raft.Log) any {
+	if l.Index <= r.applied.Load() {
+		return nil
+	}
+	return r.fsmAdapter.Apply(l)
+}
+
+// announceVoters appends the configuration to the log if this leader has it only from a snapshot, because up-to-date
+// followers are not sent snapshots. Adding an existing voter has exactly that effect.
+func (i *instance) announceVoters() error {
+	if c := i.drive.committed.Load(); c != nil && slices.Equal(votersOf(*c), i.voters()) {
+		return nil
+	}
+	return i.raft.AddVoter(raft.ServerID(i.transport.node), i.transport.LocalAddr(), 0, 0).Error()
+}
+
+// recover makes this node the only voter of its log, whatever the configuration was. Raft must not be running.
+func (q *Quorum) recover() error {
+	d := &fsmAdapter{machine: q.config.Machine, full: func() {}, configured: func() {}}
+	if err := d.reset(); err != nil {
+		return err
+	}
+	return q.force(d, q.soleVoter(q.record.log))
+}
+
+// force replaces the log by a snapshot of all its entries, with another configuration. Raft must not be running.
+func (q *Quorum) force(fsm raft.FSM, c raft.Configuration) error {
+	dir := logDir(q.config.Dir, q.record.log)
+	s, err := openStore(dir, q.hclog, q.fault, func() {})
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	s.release() // Raft's loop does not run, so no failure has to wait
+	snaps, err := q.snapshots(dir)
+	if err != nil {
+		return err
+	}
+	t := &transport{log: q.record.log} // for its address
+	if err := raft.RecoverCluster(q.raftConfig(), fsm, strictStore{s}, s, snaps, t, c); err != nil {
+		return fmt.Errorf("write the voters into the lock log: %w", cmp.Or(s.problem(), err))
+	}
+	return s.problem()
+}
+
+// A strictStore fails where an entry cannot be read. A snapshot would otherwise lack that entry.
+type strictStore struct{ *store }
+
+func (s strictStore) GetLog(index uint64, l *raft.Log) error {
+	return cmp.Or(s.store.GetLog(index, l), s.problem())
+}

@@ -1,0 +1,87 @@
+package quorum
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"resonate/pkg/encoding/wire"
+	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/safefs"
+)
+
+// A copyDetector is an empty file whose name, inode and ctime are stored in the record. A copy of a file never has the
+// original's ctime, so a record restored from a backup does not match its stamp. Each start and stop creates a new
+// stamp, so that a tool which restores only the files that differ has to recreate it.
+type copyDetector struct {
+	id    [idSize]byte // zero if there is no stamp
+	inode uint64
+	ctime int64
+}
+
+const stampPrefix = "stamp-"
+
+func (s *copyDetector) fields(c *wire.Codec) {
+	wire.Array(c, 1, s.id[:])
+	wire.Uint(c, 2, &s.inode)
+	wire.Uint(c, 3, &s.ctime)
+}
+
+func (s copyDetector) name() string { return stampPrefix + hex.EncodeToString(s.id[:]) }
+
+// stat returns s with the current inode and ctime of its file in dir.
+func (s copyDetector) stat(dir string) (copyDetector, error) {
+	info, err := safefs.StatPath(filepath.Join(dir, s.name()))
+	if err != nil {
+		return copyDetector{}, err
+	}
+	return copyDetector{s.id, info.Inode, info.CTime}, nil
+}
+
+// copied reports whether dir is a copy of the directory in which s was made.
+func (s copyDetector) copied(dir string) (bool, error) {
+	if s == (copyDetector{}) {
+		return false, nil
+	}
+	now, err := s.stat(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return now != s, err
+}
+
+// newStamp creates a stamp in dir, durably.
+func newStamp(dir string) (copyDetector, error) {
+	s := copyDetector{id: newID()}
+	f, err := os.OpenFile(filepath.Join(dir, s.name()), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return copyDetector{}, err
+	}
+	if err := cmp.Or(f.Sync(), f.Close(), durable.SyncDir(dir)); err != nil {
+		return copyDetector{}, err
+	}
+	return s.stat(dir)
+}
+
+// saveWithNewStamp saves the record with a new stamp, or with the old one if none can be created. The caller holds the
+// mutex, or has exclusive access.
+func (q *Quorum) saveWithNewStamp() error {
+	dir := q.config.Dir
+	if s, err := newStamp(dir); err == nil {
+		q.record.stamp = s
+	}
+	if err := q.save(); err != nil {
+		return err
+	}
+	entries, _ := os.ReadDir(dir) // leftovers are removed the next time
+	for _, e := range entries {
+		if name := e.Name(); strings.HasPrefix(name, stampPrefix) && name != q.record.stamp.name() {
+			_ = os.Remove(filepath.Join(dir, name))
+		}
+	}
+	return nil
+}

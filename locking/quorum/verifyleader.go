@@ -1,0 +1,69 @@
+package quorum
+
+import (
+	"sync"
+	"time"
+)
+
+// leaderChecks merges concurrent checks of whether a peer follows this leader into one request. Streams to a peer are
+// limited, and failing to get one would look as if the peer did not follow.
+type leaderChecks struct {
+	mu      sync.Mutex
+	running bool
+	next    *round // for callers that arrived since the last round began, or nil
+}
+
+// A round checks whether the peer follows the leader of term, at some moment after the round began.
+type round struct {
+	term    uint64
+	done    chan struct{}
+	follows bool // valid when done is closed
+}
+
+// join returns a round that has not begun yet, and whether the caller must run it. The round's term is the highest of
+// those who joined.
+func (c *leaderChecks) join(term uint64) (r *round, run bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.next == nil {
+		c.next = &round{done: make(chan struct{})}
+	}
+	c.next.term = max(c.next.term, term)
+	run, c.running = !c.running, true
+	return c.next, run
+}
+
+// take returns the next round to run. If nobody waits for one, it returns nil and clears running.
+func (c *leaderChecks) take() *round {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.next
+	c.next, c.running = nil, r != nil
+	return r
+}
+
+// heartbeatNow sends a heartbeat at once to a node that has lost its leader, if this node leads. The node may have been
+// unreachable, and Raft backs off between retries.
+func (t *transport) heartbeatNow(id NodeID) {
+	term := t.host.leading()
+	if term == 0 {
+		return
+	}
+	p := t.peer(id)
+	if _, run := p.waits.join(term); run {
+		t.spawn(func() { t.runRounds(p) })
+	}
+}
+
+// runRounds runs rounds with p for as long as callers keep joining.
+func (t *transport) runRounds(p *peer) {
+	for r := p.waits.take(); r != nil; r = p.waits.take() {
+		q := &request{kind: kindAppend, term: r.term, next: uint64(t.interval().Milliseconds())}
+		began := time.Now()
+		a, err := t.call(p, q, nil, t.pace.short)
+		if r.follows = err == nil && a.granted && a.term == r.term; r.follows {
+			p.heard(q, began)
+		}
+		close(r.done)
+	}
+}
