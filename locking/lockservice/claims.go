@@ -18,11 +18,9 @@ const maxListed = 1000
 // Claims asks the leader for the held and queued claims in s; the name "" selects all named claims. It returns at most
 // maxListed claims, and only one scope of each delegation. The error is ErrNoLeader if no majority is reachable.
 func (d *Service) Claims(ctx context.Context, s locking.Scope) ([]locking.Claim, error) {
-	a, err := d.ask(ctx, questionOf(s))
+	a, err := d.ask(ctx, append([]byte{byte(s.Kind)}, s.Path...))
 	return a.claims, err
 }
-
-func questionOf(s locking.Scope) []byte { return append([]byte{byte(s.Kind)}, s.Path...) }
 
 // Claim returns the claim of a request, whichever node made it. If there is none, it returns nil and, if known, how the
 // request ended. The error is ErrNoLeader if no majority is reachable.
@@ -45,15 +43,10 @@ const askRequest byte = 0
 
 // ask sends the leader a query, which is a scope or a request ID. If there is no leader, it waits for one for a while.
 func (d *Service) ask(ctx context.Context, question []byte) (answer, error) {
-	return d.askWithRetries(ctx, func(ctx context.Context) (answer, error) { return d.askOnce(ctx, question) })
-}
-
-// askWithRetries repeats a query for a while, until it reaches a leader.
-func (d *Service) askWithRetries(ctx context.Context, ask func(context.Context) (answer, error)) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	for {
-		a, err := ask(ctx)
+		a, err := d.askOnce(ctx, question)
 		if !errors.Is(err, ErrNoLeader) || !d.pause(ctx, retryPause) {
 			a.claims = slices.Clone(a.claims)
 			for i, c := range a.claims {
@@ -131,16 +124,9 @@ func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 	return claims[:min(len(claims), maxListed)]
 }
 
-// claimsOf sends a query over l and waits for the answer.
+// claimsOf sends a query over l, and repeats it until it is answered. It gives up when l is no longer the line towards
+// the leader.
 func (d *Service) claimsOf(ctx context.Context, l *link, question []byte) (answer, error) {
-	return d.awaitAnswer(ctx, l, func(number uint64) {
-		l.send(frameAsk, append(binary.BigEndian.AppendUint64(nil, number), question...))
-	})
-}
-
-// awaitAnswer numbers a query, and has send repeat it until it is answered. It gives up when l, which may be nil, is no
-// longer the line towards the leader.
-func (d *Service) awaitAnswer(ctx context.Context, l *link, send func(number uint64)) (answer, error) {
 	came := make(chan answer, 1)
 	d.mu.Lock()
 	d.asked++
@@ -156,7 +142,7 @@ func (d *Service) awaitAnswer(ctx context.Context, l *link, send func(number uin
 	defer look.Stop()
 	for n := 0; ; n++ {
 		if n%looksToAskAgain == 0 {
-			send(number)
+			l.send(frameAsk, append(binary.BigEndian.AppendUint64(nil, number), question...))
 		}
 		select {
 		case a := <-came:
@@ -243,8 +229,7 @@ func (d *Service) handleClaims(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	sought := d.server == nil && d.towardsLeader() == nil && d.sharesTable(id)
-	if came := d.queries[number]; came != nil && (d.speaksFor(id) || sought) {
+	if came := d.queries[number]; came != nil && d.speaksFor(id) {
 		trySend(came, answer{claims, locking.Reason(rest[0])})
 	}
 	return nil

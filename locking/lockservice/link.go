@@ -49,15 +49,11 @@ type memberState struct {
 	mobile  bool // it is often offline
 	witness bool // it only votes
 	leaving bool // it is about to stop or pause
-
-	// These are always sent, because releases 6 and 7 read them.
-	inherits bool // it stores copies of the table, and can accept a hand-over of the vote
-	retires  bool // as the leader, it answers frameRetire
 }
 
-// flags returns the fields in the first byte of a frameMemberState, lowest bit first.
+// flags returns the fields in the first byte of a frameMemberState, lowest bit first. The fourth is retired.
 func (s *memberState) flags() []*bool {
-	return []*bool{&s.leads, &s.mobile, &s.witness, &s.inherits, &s.leaving, &s.retires}
+	return []*bool{&s.leads, &s.mobile, &s.witness, new(bool), &s.leaving}
 }
 
 // A frame is the length of the rest (4 bytes, big-endian), a kind (1 byte) and the content. Unknown kinds are skipped.
@@ -89,7 +85,7 @@ const (
 	frameRetire  byte = 19 // the requester (16 bytes), the node that it is about to remove from the members (16 bytes)
 	frameRetired byte = 20 // from the leader: a node (16 bytes) whose removal need not wait any longer
 
-	frameSeek byte = 21 // number (8 bytes), count (1 byte), the nodes that have the query, the query as in frameAsk
+	// Kind 21 is retired.
 
 	frameRouted byte = 22 // between relays: sender and recipient (16 bytes each), hops left (1 byte), kind, content
 
@@ -275,7 +271,6 @@ var handlers = map[byte]func(*Service, locking.NodeID, []byte) error{
 	frameVouch:       (*Service).handleVouch,
 	frameRetire:      (*Service).handleRetire,
 	frameRetired:     (*Service).handleRetired,
-	frameSeek:        (*Service).handleSeek,
 	frameRouted:      (*Service).handleRouted,
 }
 

@@ -54,15 +54,6 @@ func (d *Service) measureWay() bool {
 	return changed
 }
 
-// distance ranks a member as a carrier: the lowest is the best, and 0 is none. Release 7 announces no hops, and relays
-// only for its own peers. So it ranks behind the other peers of the leader.
-func (s memberState) distance() int {
-	if s.Hops == 0 && s.HasLeader {
-		return 3
-	}
-	return 2 * int(s.Hops)
-}
-
 // carrier returns the line to a member that can relay to the leader. It returns nil if this node needs no carrier or
 // knows none. The caller holds the mutex.
 func (d *Service) carrier() (found *link) {
@@ -70,10 +61,10 @@ func (d *Service) carrier() (found *link) {
 		return nil
 	}
 	for _, l := range d.links {
-		if l.announced.distance() == 0 || l.announced.Table != d.status.Table {
+		if l.announced.Hops == 0 || l.announced.Table != d.status.Table {
 			continue
 		}
-		if found == nil || cmp.Or(l.announced.distance()-found.announced.distance(), bytes.Compare(l.id[:], found.id[:])) < 0 {
+		if found == nil || cmp.Or(cmp.Compare(l.announced.Hops, found.announced.Hops), bytes.Compare(l.id[:], found.id[:])) < 0 {
 			found = l
 		}
 	}
@@ -215,21 +206,16 @@ func (d *Service) carriesQuestion(id locking.NodeID, number uint64, question []b
 	if d.server != nil || l == nil || d.closed {
 		return false
 	}
-	d.relayAnswer(id, number, func(ctx context.Context) (answer, error) { return d.claimsOf(ctx, l, question) })
-	return true
-}
-
-// relayAnswer runs ask in the background, and sends its answer to a member. The caller holds the mutex.
-func (d *Service) relayAnswer(id locking.NodeID, number uint64, ask func(context.Context) (answer, error)) {
 	if !trySend(d.asking, struct{}{}) {
-		return // the member will retry
+		return true // the member will retry
 	}
 	d.wg.Go(func() {
 		defer func() { <-d.asking }()
 		ctx, cancel := context.WithTimeout(d.ctx, maxWait)
 		defer cancel()
-		if a, err := ask(ctx); err == nil {
+		if a, err := d.claimsOf(ctx, l, question); err == nil {
 			d.answerTo(id, number, a)
 		}
 	})
+	return true
 }

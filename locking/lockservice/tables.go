@@ -70,10 +70,10 @@ func (d *Service) announceAll() {
 
 // ownState returns the state that this node announces.
 func (d *Service) ownState() memberState {
-	s := memberState{TableState: d.quorum.TableState(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true, retires: true}
+	s := memberState{TableState: d.quorum.TableState(), mobile: d.c.Mobile, witness: d.c.Witness}
 	leading := d.quorum.Status().Leading
 	if d.c.Abstains != nil && d.c.Abstains(d.c.Node) {
-		s.mobile = true // so a leader of an earlier release prefers others, too
+		s.mobile = true // so a leader that does not know this yet prefers others, too
 		if !s.Shared {  // a table that only this node has used must give way to any other
 			s.TableState, leading = quorum.TableState{Node: s.Node, Seen: max(s.Seen, s.Generation)}, false
 		}

@@ -22,7 +22,7 @@ func (l *Locker) Locks(ctx context.Context, r control.Resource) ([]control.Lock,
 	}
 	out := append([]control.Lock{}, l.inMount(r)...)
 	for _, s := range scopes {
-		claims, err := l.lockService.List(ctx, s)
+		claims, err := l.lockService.Claims(ctx, s)
 		if err != nil {
 			return nil, control.ErrNoMajority
 		}
