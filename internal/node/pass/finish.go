@@ -23,7 +23,7 @@ const (
 
 // A request asks a peer to fix a target, or else to finish the pass. It is sent as a line of JSON.
 type request struct {
-	Target int   `json:"target,omitempty"` // its number; only for a peer whose reports have Targets
+	Target int   `json:"target,omitempty"` // its number
 	Millis int64 `json:"millis,omitempty"` // how long ago the pass began
 }
 

@@ -91,7 +91,6 @@ type peer struct {
 	root     string
 	activity string
 	active   time.Time // when activity last changed
-	asked    time.Time // when its reports were last asked for
 	blocked  time.Time // since when there is a problem; zero: there is none
 	unsent   time.Time // when a side last had changes to publish, while there was a problem
 	settled  time.Time // since when a silent peer is in sync; zero: it is not
@@ -113,9 +112,8 @@ func (r *run) step(ctx context.Context, f Folder, s snapshot) bool {
 	}
 	waiting, synced := 0, 0
 	for _, p := range r.peers {
-		if !p.over && p.State == "connected" && !p.silent.Load() && p.needsReports(now) && !p.listening.Swap(true) {
+		if !p.over && p.State == "connected" && !p.silent.Load() && !p.listening.Swap(true) {
 			id := p.ID
-			p.asked = now
 			r.wg.Go(func() { r.listen(ctx, p, id) })
 		}
 		if !p.over {
@@ -155,12 +153,6 @@ func (p *peer) isReplaced(listed []control.Peer) bool {
 	return p.ID != "" && p.Address != "" && !slices.ContainsFunc(listed, hasID) && slices.ContainsFunc(listed, hasAddress)
 }
 
-// needsReports reports whether to ask for the peer's reports. Those of release 7 end once its changes have arrived,
-// which may be before it gets a file that it cannot apply. So it is asked again whenever the pass has come to a halt.
-func (p *peer) needsReports(now time.Time) bool {
-	return !p.remote().Synced || p.remote().Targets || now.Sub(p.active) >= problemTime && !p.asked.After(p.active)
-}
-
 // listen reads the reports of one session. A peer that was in sync stays so.
 func (r *run) listen(ctx context.Context, p *peer, id string) {
 	defer p.listening.Store(false)
@@ -173,20 +165,11 @@ func (r *run) listen(ctx context.Context, p *peer, id string) {
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	listening, stop := context.WithCancel(ctx)
 	defer stop()
-	sendTargets := sync.OnceFunc(func() { r.wg.Go(func() { p.targets.send(listening, stream) }) })
+	r.wg.Go(func() { p.targets.send(listening, stream) })
 	readReports(stream, func(there report) {
-		known, isSynced := p.remote(), there.Synced
-		if there.Targets {
-			sendTargets()
-		} else if known.Synced {
-			known.Problem = there.Problem
-			there = known
-		}
-		there.Synced = there.Synced || known.Synced
-		if p.there.Store(&there); isSynced && !there.Targets {
-			stream.Close()
-		}
-		if isSynced && !known.Synced {
+		wasSynced := p.remote().Synced
+		there.Synced = there.Synced || wasSynced
+		if p.there.Store(&there); there.Synced && !wasSynced {
 			r.side.wake()
 		}
 	})
@@ -232,7 +215,7 @@ func (p *peer) step(s snapshot, arrivals control.Arrivals, now time.Time) {
 		if p.here.Unsent || there.Unsent {
 			maxWait, p.unsent = lockTime, now
 		}
-		countsRetries := !there.Targets || p.targets.stage < allChanges // as activity
+		countsRetries := p.targets.stage < allChanges // as activity
 		idle := now.Sub(p.active) >= maxWait || countsRetries && now.Sub(p.blocked) >= maxWait && !p.here.Queued && !there.Queued
 		p.over = idle && (maxWait == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
 	default:
@@ -270,7 +253,7 @@ func (p *peer) guess(now time.Time) report {
 	}
 	return report{
 		Scanned: true, Unsent: !p.RootSent, Synced: !p.settled.IsZero() && now.Sub(p.settled) >= guessTime,
-		Targets: true, Arrived: p.targets.current(), // it receives nothing from a guest
+		Arrived: p.targets.current(), // it receives nothing from a guest
 	}
 }
 

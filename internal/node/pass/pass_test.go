@@ -241,33 +241,6 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// Release 7 reads any line as the request to finish, and counts the work in both directions itself.
-func TestPeerWithoutTargets(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := fake{begun: time.Now(), arrivals: func(time.Duration) control.Arrivals { return control.Arrivals{Fixed: true, Busy: true} }}
-		const takes = 3 * stallTime
-		open := func(ctx context.Context, _ string) (io.ReadWriteCloser, error) {
-			local, remote := net.Pipe()
-			go func() {
-				if n, _ := remote.Read(make([]byte, maxRequest)); n > 0 && time.Since(f.begun) < takes {
-					t.Error("it was sent a line before the end")
-				}
-				remote.Close()
-			}()
-			go func() {
-				for d := time.Duration(0); d <= takes; d += time.Second {
-					fmt.Fprintf(remote, `{"scanned":true,"synced":%v,"queued":true,"activity":"%v"}`+"\n", d == takes, d)
-					timers.Sleep(ctx, time.Second)
-				}
-			}()
-			return local, nil
-		}
-		if list, err := Run(t.Context(), f, open, nil); err != nil || !list[0].InSync || time.Since(f.begun) < takes {
-			t.Errorf("got %+v, %v after %v", list, err, time.Since(f.begun))
-		}
-	})
-}
-
 func FuzzReadReports(f *testing.F) {
 	f.Add(`{"scanned":true,"synced":false,"problem":"x"}` + "\n")
 	f.Add(`{"side":{"differences":[{"path":"a","path_base64":"/w=="}],"merged":[{"path":"b"}]}}` + "\n")

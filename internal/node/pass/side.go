@@ -40,8 +40,7 @@ type report struct {
 	Problem  string `json:"problem,omitempty"` // what keeps the folder from being in sync until a user acts
 	Activity string `json:"activity"`          // changes whenever work is done
 
-	// Release 7 sends none of these. Its Queued and Activity concern all files, in both directions.
-	Targets bool `json:"targets,omitempty"` // it fixes targets when it is asked to
+	Targets bool `json:"targets,omitempty"` // always set, because release 0.8 asks for no target otherwise
 	Arrived int  `json:"arrived,omitempty"` // the number of its target, if all of that has arrived or is reported
 	Busy    bool `json:"busy,omitempty"`    // the folder has changed since that was fixed
 
