@@ -34,8 +34,7 @@ type Announcement struct {
 	Supply     Availability     // of a file that is not empty
 	Database   merkle.Hash      // of a database or journal: the digest of the sender's versions of all these; may be zero
 
-	// Files are announced together with their directory, if the peer's Hello has Bundles set. The directory's Ack
-	// covers them too.
+	// Files are announced together with their directory. The directory's Ack covers them too.
 	Files    merkle.Bundle
 	Contents [][]byte // the content of each of Files, or nil if no contents are sent
 }

@@ -6,7 +6,7 @@ type Availability uint8
 
 // The values of Supply.
 const (
-	// SupplyUsual says that it can. From a lazy node, which then runs an earlier release, it says nothing.
+	// SupplyUsual says that it can.
 	SupplyUsual Availability = 0
 	// SupplyNone says that it only knows of the version.
 	SupplyNone Availability = 1

@@ -53,9 +53,8 @@ type Edit struct {
 // A BlockRequest asks for at most maxWants blocks. It is answered by one BlockReply for each, in order.
 type BlockRequest struct {
 	Wants []Want
-	Codec uint32 // a codec that the replies may use, besides 0
 
-	Packed  bool // the replies may be in packed messages; that replaces Codec
+	Packed  bool // the replies may be in packed messages
 	Restart bool // the requester has no context, so the next packed message must begin one
 }
 
@@ -67,7 +66,7 @@ type Want struct {
 	Offset  int64       // bytes into the file
 	Block   merkle.Block
 
-	// For a peer whose hello has Differences.
+	// For Fetcher.Differences.
 	omitsHash bool   // only the size of Block is sent
 	signature string // of the requester's old bytes, to which the reply may refer: see package delta
 }
@@ -76,7 +75,7 @@ type Want struct {
 type BlockReply struct {
 	Status Status
 	Data   []byte
-	Codec  uint32 // of Data: 0 is uncompressed, 1 is zstd, 2 is a difference
+	Codec  uint32 // of Data: 0 is uncompressed, 2 is a difference
 }
 
 func (m *ListRequest) kind() Kind { return KindListRequest }
@@ -125,7 +124,6 @@ func (m *BlockRequest) kind() Kind { return KindBlockRequest }
 
 func (m *BlockRequest) fields(c *wire.Codec) {
 	wire.List(c, 1, &m.Wants, maxWants, (*Want).fields)
-	wire.Uint(c, 2, &m.Codec)
 	wire.Bool(c, 3, &m.Packed)
 	wire.Bool(c, 4, &m.Restart)
 }

@@ -9,7 +9,7 @@ import (
 	"resonate/pkg/encoding/delta"
 )
 
-// Differences is Blocks for a peer whose hello has Differences. old returns the bytes that the block of a want probably
+// Differences is Blocks with differences within a block. old returns the bytes that the block of a want probably
 // resembles, at most 1 MiB, or nil. The peer then sends only what differs from them. old is called on another goroutine
 // than got, just before the request.
 //

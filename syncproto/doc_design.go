@@ -10,7 +10,7 @@ package syncproto
 // Its small plain files go along as a bundle, up to merkle.MaxBundle files and MaxBundleBytes bytes. The sender builds
 // the bundle from its tree, so a peer that asks later, or is reached through another node, gets one too. Files beyond
 // these limits, or beyond the peer's allowance of bytes in flight, are announced one by one. So are all files for a
-// lazy peer, and for a peer whose Hello does not have Bundles set.
+// lazy peer.
 //
 // A batch is applied as a whole only by the peers that are connected when it is sent. A peer that catches up later does
 // so by a Diff, which knows nothing of batches.

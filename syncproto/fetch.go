@@ -226,7 +226,7 @@ func (f *Fetcher) requestBlocks(wants []Want, old *oldData, w *window, restart b
 		}
 		m := &BlockRequest{Wants: old.sign(wants[:n], first)}
 		if !f.Plain {
-			m.Codec, m.Packed, m.Restart = codecZstd, true, restart
+			m.Packed, m.Restart = true, restart
 		}
 		if err := f.send(m); err != nil {
 			return err

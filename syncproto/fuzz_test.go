@@ -61,7 +61,7 @@ func FuzzDecodeBlockStream(f *testing.F) {
 	}
 	seed(f, blockSamples())
 	f.Add(frames(&BlockReply{Status: OK, Data: []byte("the truth")}, &BlockReply{Status: Gone}))
-	f.Add(frames(&BlockReply{Status: OK, Data: zstdOf(f, []byte("the truth")), Codec: codecZstd}, &BlockReply{Status: Gone}))
+	f.Add(frames(&BlockReply{Status: OK, Data: zstdOf(f, []byte("the truth")), Codec: 1}, &BlockReply{Status: Gone}))
 	f.Add(frames(&ListRequest{Path: "a"}, &BlockRequest{Wants: []Want{{Path: "a", Block: merkle.Block{Size: 1}}}}))
 	f.Add(frames(&ListReply{Status: OK, Total: 3, Edits: []Edit{{Index: 1, Count: 3}}, Last: true}))
 	data := []byte("the truth")

@@ -90,7 +90,7 @@ func shorten(h merkle.Hash) merkle.Hash {
 	return h
 }
 
-// Shorten cuts the hashes of the items, for a peer whose hello has Differences.
+// Shorten cuts the hashes of the items.
 func (m *Levels) Shorten() {
 	for _, l := range m.List {
 		for i, item := range l.Items {

@@ -14,7 +14,7 @@ type FolderID [16]byte
 // A Hello is the first message of either side.
 type Hello struct {
 	Protocol uint32
-	Release  uint32 // the sender's; 0 up to release 7
+	Release  uint32 // the sender's; 0 before release 0.8
 	Node     merkle.NodeID
 	Instance [16]byte // random per start; tells apart two running processes with the same key
 	Name     string   // for display, at most MaxText bytes
@@ -30,14 +30,9 @@ type Hello struct {
 	SendsOnly bool // the sender accepts no changes, so none need be announced to it
 	Lazy      bool // the sender fetches contents on demand, and may evict them again
 
-	// Every supported release has these features, and the store has none. Releases 6 and 7 use one only if it is set.
-	Bundles      bool // the sender understands Announcement.Files
-	History      bool // the sender serves history streams
+	// The store sets neither of these, and a member sets MergeQueries for no guest.
 	MergeQueries bool // the sender answers a MergeQuery
 	Packed       bool // the sender understands packed messages
-	CopyQueries  bool // the sender answers a CopyQuery and an EntryQuery
-	MoveNotes    bool // the sender follows the notes of moves
-	Differences  bool // the sender sends differences within a block, and understands short hashes in levels
 
 	Time int64 // the sender's clock, in microseconds since 1970; 0 if not sent
 
@@ -50,10 +45,6 @@ type Hello struct {
 
 	ShortRoots bool // the sender understands Root.Changes
 }
-
-// TooOld reports whether the sender's release is one that this one refuses. Releases 6 and 7 are supported. They send
-// no number, but they are the first to set Differences.
-func (m *Hello) TooOld() bool { return m.Release == 0 && !m.Differences }
 
 // MaxUnread is the most directories that a hello names.
 const MaxUnread = 256
@@ -137,6 +128,7 @@ const helloMember, rootMember = 10, 3
 
 func (m *Hello) kind() Kind { return KindHello }
 
+// Fields 16, 17, 21, 22 and 25 are retired.
 func (m *Hello) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &m.Protocol)
 	wire.Array(c, 2, m.Node[:])
@@ -153,16 +145,11 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 13, &m.SendsOnly)
 	wire.Bool(c, 14, &m.Lazy)
 	wire.String(c, 15, &m.Site)
-	wire.Bool(c, 16, &m.Bundles)
-	wire.Bool(c, 17, &m.History)
 	wire.Fixed(c, 18, &m.Time)
 	wire.Bool(c, 19, &m.MergeQueries)
 	wire.Bool(c, 20, &m.Packed)
-	wire.Bool(c, 21, &m.CopyQueries)
-	wire.Bool(c, 22, &m.MoveNotes)
 	wire.Bool(c, 23, &m.Local)
 	wire.List(c, 24, &m.Unread, MaxUnread, func(t *DirTag, c *wire.Codec) { wire.Uint(c, 1, t) })
-	wire.Bool(c, 25, &m.Differences)
 	wire.Bool(c, 26, &m.Guest)
 	wire.Uint(c, 27, &m.Release)
 	wire.Bool(c, 28, &m.ShortRoots)

@@ -21,8 +21,14 @@ import (
 // Protocol is the protocol version that this package implements. It is sent in Hello.
 const Protocol = 1
 
-// Release is the number of this release of resonate. It is sent in Hello, so that later ones can refuse it.
-const Release = 8
+// Releases of resonate are counted from 1. Hello has the sender's, so that later ones can refuse it.
+const (
+	Release       = 9 // this one
+	OldestRelease = 8 // the oldest that this one connects to
+)
+
+// ReleaseName returns the version by which users know a release.
+func ReleaseName(release int) string { return fmt.Sprint("0.", release) }
 
 // Limits of the protocol, in bytes unless noted otherwise.
 const (

@@ -12,7 +12,6 @@ import (
 // The codecs of blocks. Part of the format.
 const (
 	codecNone       = 0
-	codecZstd       = 1 // only in requests: the replies are then in packed messages
 	codecDifference = 2
 )
 

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -29,23 +28,17 @@ type Login struct {
 	Patterns    []string // with Disposable: its own ignore patterns
 }
 
-// DialNow calls [Logins.DialNow]. A daemon that was not restarted after an upgrade keeps to its back-off.
+// DialNow calls [Logins.DialNow].
 func (c *Client) DialNow(ctx context.Context) error {
-	if err := c.call(ctx, http.MethodPost, routeLogIn, nil, nil); !errors.Is(err, errNoCall) {
-		return err
-	}
-	return nil
+	return c.call(ctx, http.MethodPost, routeLogIn, nil, nil)
 }
 
-// Meet calls [Logins.Meet]. Such a daemon fails only if it is to be disposable.
+// Meet calls [Logins.Meet].
 func (c *Client) Meet(ctx context.Context, l Login) error {
 	form := url.Values{
 		"key": {l.Key}, "established": {strconv.FormatBool(l.Established)}, "disposable": {strconv.FormatBool(l.Disposable)}, "pattern": l.Patterns,
 	}
-	if err := c.call(ctx, http.MethodPost, routeMeetLogin, form, nil); l.Disposable || !errors.Is(err, errNoCall) {
-		return err
-	}
-	return nil
+	return c.call(ctx, http.MethodPost, routeMeetLogin, form, nil)
 }
 
 func (s *server) loginRoutes(l Logins) {

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
-	"resonate/internal/control"
 	"resonate/internal/network/members"
 	"resonate/syncproto/sshconn"
 )
@@ -85,13 +83,6 @@ func (x exchanger) deliver(ctx context.Context) (unreached []string, err error) 
 	if err != nil {
 		return nil, err
 	}
-	st, err := n.replica.BriefStatus(ctx)
-	if err != nil {
-		return nil, err
-	}
 	c.set, c.relayClient, c.peers = n.replica.Members(), n.relay.client.Load(), n.mesh.Load().Peers()
-	c.syncs = func(m members.Member) bool {
-		return slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return p.ID == m.ID.String() && p.State == "connected" })
-	}
 	return c.deliver(ctx), nil
 }

@@ -7,20 +7,16 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"syscall"
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
 	"resonate/internal/network/relay"
-	"resonate/merkle"
 	"resonate/pkg/sys/errkind"
-	"resonate/pkg/timers"
 	"resonate/syncproto"
 	"resonate/syncproto/sshconn"
 )
@@ -96,24 +92,9 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	if err != nil {
 		return "", fmt.Errorf("join at %s: %w", addr, err)
 	}
-	if err = n.joined(ctx, at, inviter, welcome.Name, admitted.Members); err == nil && welcome.Release == 0 {
-		awaitGreeting(ctx, n.replica, merkle.NodeID(inviter.ID()))
-	}
+	err = n.joined(ctx, at, inviter, welcome.Name, admitted.Members)
 	n.learnMachines()
 	return cmp.Or(n.replica.Members().Label(inviter.ID()), welcome.machine()), err
-}
-
-// awaitGreeting waits until an inviter without a release number is connected, or is refused for its age. Only the hello
-// of a session shows which.
-func awaitGreeting(ctx context.Context, r *replica.Replica, inviter merkle.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
-	defer cancel()
-	greeted := func(p control.Peer) bool { return p.ID == inviter.String() && (p.State == "connected" || p.Outdated) }
-	for timers.Sleep(ctx, dialInterval) == nil {
-		if status, err := r.BriefStatus(ctx); err != nil || slices.ContainsFunc(status.Peers, greeted) {
-			return
-		}
-	}
 }
 
 // MayHaveJoined reports whether a call of Join got far enough for the inviter to admit this node. If so, the code may
@@ -167,10 +148,13 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	here, held := status.Files+status.Symlinks, len(status.Held)+status.HeldMore
 	err = t.send(joinHello{
 		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here+held > 0,
-		Release: syncproto.Release, Progress: true, Guest: true,
+		Release: syncproto.Release,
 	})
 	if err == nil {
 		w, err = n.readWelcome(t)
+	}
+	if err == nil {
+		err = checkRelease(w.machine(), w.Release)
 	}
 	switch {
 	case err != nil:
@@ -299,9 +283,8 @@ func (n *Node) welcome(ctx context.Context, t *joinConn, readOnly bool) (hello j
 	if err := t.receive(&hello); err != nil {
 		return hello, err
 	}
-	if hello.tooOld() {
-		refusal := members.HostOf(hello.Name) + " runs a resonate that is too old to join: upgrade resonate on that machine, and use the same code"
-		return hello, errors.Join(errors.New(refusal), t.send(joinWelcome{Refused: refusal}))
+	if err := checkRelease(members.HostOf(hello.Name), hello.Release); err != nil {
+		return hello, errors.Join(err, t.send(joinWelcome{Release: syncproto.Release, Refused: err.Error()}))
 	}
 	scanned := n.scanFor(ctx, t, hello)
 	status, err := n.replica.Status(ctx)
@@ -338,9 +321,6 @@ const (
 	// How long an inviter lets a joiner wait for its scan. Files that are not read by then are missing from the
 	// preview.
 	scanTimeout = 10 * time.Minute
-
-	// greetingTimeout is how long a joiner waits to learn whether the inviter is too old to sync with.
-	greetingTimeout = 10 * time.Second
 )
 
 // scanFor waits for the scan, sends a joiner the progress, and reports whether the scan has ended. A joiner that wants

@@ -11,6 +11,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
+	"resonate/syncproto"
 )
 
 // A "join@resonate" channel carries JSON objects, one per line, in alternating directions (docs/formats.md). Unknown
@@ -28,15 +29,19 @@ type joinHello struct {
 	Release  int    `json:"release,omitempty"` // as in syncproto.Hello
 	Software string `json:"software"`
 	Name     string `json:"name"`
-	Folder   string `json:"folder"`             // ID
-	Shared   bool   `json:"shared"`             // the ID is final
-	List     bool   `json:"list"`               // the inviter's tree is to be listed
-	Progress bool   `json:"progress,omitempty"` // the joiner understands joinWelcome.Scanning
-	Guest    bool   `json:"guest,omitempty"`    // the joiner understands joinWelcome.ReadOnly
+	Folder   string `json:"folder"` // ID
+	Shared   bool   `json:"shared"` // the ID is final
+	List     bool   `json:"list"`   // the inviter's tree is to be listed
 }
 
-// tooOld reports whether the joiner is refused for its age. Release 7 sends no number, but is the first to set Guest.
-func (h joinHello) tooOld() bool { return h.Release == 0 && !h.Guest }
+// checkRelease refuses the other side of a join if its release is too old. Both sides show the text.
+func checkRelease(machine string, release int) error {
+	if release >= syncproto.OldestRelease {
+		return nil
+	}
+	return fmt.Errorf("%s runs a resonate that is too old to join: upgrade resonate on that machine to %s or later, and use the same code",
+		machine, syncproto.ReleaseName(syncproto.OldestRelease))
+}
 
 // A joinWelcome answers it.
 type joinWelcome struct {

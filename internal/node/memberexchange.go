@@ -52,8 +52,7 @@ func exchangeInSession(ctx context.Context, s *sshconn.Session, set *members.Set
 		if err == nil {
 			return exchangeMembers(ctx, stream, set)
 		}
-		notReady := errors.Is(err, sshconn.ErrRefused) && !errors.Is(err, errors.ErrUnsupported)
-		if !notReady || timers.Sleep(ctx, addressStep) != nil {
+		if notReady := errors.Is(err, sshconn.ErrRefused); !notReady || timers.Sleep(ctx, addressStep) != nil {
 			return nil, err
 		}
 	}
@@ -62,9 +61,8 @@ func exchangeInSession(ctx context.Context, s *sshconn.Session, set *members.Set
 // A memberSender takes a set of members to each member that it has.
 type memberSender struct {
 	*Contacts
-	configured []string                  // further addresses, at which any member may answer
-	peers      []sshconn.PeerState       // of the running node, if any
-	syncs      func(members.Member) bool // reports whether that node syncs with a member now
+	configured []string            // further addresses, at which any member may answer
+	peers      []sshconn.PeerState // of the running node, if any
 }
 
 // deliver returns the names of the machines that have not confirmed the set.
@@ -106,8 +104,7 @@ func (c memberSender) reaches(ctx context.Context, m members.Member, addresses [
 			continue
 		}
 		if others = slices.Concat(p.Addresses, others); p.Session != nil {
-			// A peer that does not know the stream has answered, and its session has brought it the set.
-			if _, err := exchangeInSession(ctx, p.Session, c.set); err == nil || errors.Is(err, errors.ErrUnsupported) && c.syncs(m) {
+			if _, err := exchangeInSession(ctx, p.Session, c.set); err == nil {
 				return true
 			}
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -14,7 +15,7 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// runAsOldRelease dials a node under the key of m, which is stopped, and greets it as release 5 would. It returns the
+// runAsOldRelease dials a node under the key of m, which is stopped, and greets it as release 0.7 would. It returns the
 // reason of the refusal.
 func (m *testNode) runAsOldRelease(to *testNode) string {
 	m.t.Helper()
@@ -30,7 +31,7 @@ func (m *testNode) runAsOldRelease(to *testNode) string {
 	mesh, err := sshconn.NewMesh(endpoint, []sshconn.Address{sshconn.TCP(to.address())}, func(_ context.Context, s *sshconn.Session) error {
 		conn := syncproto.NewConn(s.Control())
 		defer conn.Close()
-		err := conn.Send(&syncproto.Hello{Protocol: syncproto.Protocol, Node: m.replica.Node(), Name: m.replica.Name(), MoveNotes: true})
+		err := conn.Send(&syncproto.Hello{Protocol: syncproto.Protocol, Node: m.replica.Node(), Name: m.replica.Name(), Packed: true})
 		for err == nil {
 			var got syncproto.Message
 			switch got, err = conn.Receive(); got := got.(type) {
@@ -92,7 +93,7 @@ func withOldVoter(t *testing.T) (client, voter *testNode) {
 	client.end() // first, so that the voter keeps its vote
 	voter.end()
 	client.start()
-	want := " runs a resonate that is too old: upgrade resonate on that machine"
+	want := " runs a resonate that is too old: upgrade resonate on that machine to 0.8 or later"
 	if got := voter.runAsOldRelease(client); !strings.Contains(got, want) {
 		t.Fatalf("got the reason %q, want %q", got, want)
 	}
@@ -136,7 +137,7 @@ func TestOldJoinerIsRefused(t *testing.T) {
 	}
 	defer stream.Close()
 	conn, w := newJoinConn(stream), joinWelcome{}
-	if err = conn.send(joinHello{Protocol: joinProtocol, Name: "laptop:docs", Progress: true}); err == nil {
+	if err = conn.send(joinHello{Protocol: joinProtocol, Name: "laptop:docs"}); err == nil {
 		err = conn.receive(&w)
 	}
 	if want := "laptop runs a resonate that is too old to join"; err != nil || !strings.HasPrefix(w.Refused, want) {
@@ -149,6 +150,18 @@ func TestOldJoinerIsRefused(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+func TestOldInviterIsRefused(t *testing.T) {
+	m := newMachine(t, "a", nil)
+	conn := newJoinConn(new(bytes.Buffer)) // the joiner reads this welcome before its own hello
+	if err := conn.send(joinWelcome{Name: "desktop:docs"}); err != nil {
+		t.Fatal(err)
+	}
+	_, err := m.previewJoin(t.Context(), conn, yes)
+	if want := "desktop runs a resonate that is too old to join"; err == nil || !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
 }
 
 func TestLoginNamesItsProgram(t *testing.T) {

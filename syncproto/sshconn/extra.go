@@ -46,7 +46,6 @@ func (s *Session) Handle(kind Kind, h Handler) {
 }
 
 // Open opens a stream of a kind to the peer. If the peer refuses, the error wraps ErrRefused and includes its reason.
-// It also wraps errors.ErrUnsupported if the peer does not know the kind.
 func (s *Session) Open(ctx context.Context, kind Kind) (Stream, error) {
 	c, err := s.control.open(ctx, string(kind), nil)
 	if err == nil {
@@ -56,8 +55,6 @@ func (s *Session) Open(ctx context.Context, kind Kind) (Stream, error) {
 	switch {
 	case s.ctx.Err() != nil:
 		err = s.Err()
-	case isUnknown(err):
-		err = fmt.Errorf("%w: %w", ErrRefused, errors.ErrUnsupported)
 	case errors.As(err, &rejected):
 		err = fmt.Errorf("%w: %s", ErrRefused, printable(rejected.Message, maxReasonSize))
 	}

@@ -11,8 +11,8 @@ import (
 // process, and its data would still wait in that stream. So the control connection then carries the block channels
 // too. The rate limits apply to its channels, because a throttled connection would delay the messages.
 
-// errNeedsPair means that the peer wants a second connection. Release 6 does, and older ones need it to exchange the
-// hellos after which both sides report that they are too old.
+// errNeedsPair means that the peer is older than release 0.8. It sends its hello only after a second connection, and
+// the node needs that hello to refuse the peer, and to remember that it is not lost.
 var errNeedsPair = errors.New("peer refused to use one connection")
 
 // singleMark follows the hello of a dialler that wants no second connection. A peer that understands it starts the
@@ -24,8 +24,7 @@ func wantsSingle(extra []byte) bool {
 	return len(extra) > tokenSize+instanceSize && extra[tokenSize+instanceSize] == singleMark
 }
 
-// useSingle opens the control stream, and completes a session on its connection. That takes one round trip, or two with
-// release 7.
+// useSingle opens the control stream, and completes a session on its connection. That takes one round trip.
 func (m *Mesh) useSingle(soon context.Context, c *claim, greeting []byte) error {
 	s := m.newSession(m.ctx, c, c.control)
 	stop := context.AfterFunc(soon, c.control.close)
@@ -36,9 +35,7 @@ func (m *Mesh) useSingle(soon context.Context, c *claim, greeting []byte) error 
 		opened <- err
 	}()
 	ok, answer, err := c.control.conn.SendRequest(singleRequest, true, nil)
-	if err = cmp.Or(<-opened, err); err == nil && !ok {
-		ok, answer, err = c.control.conn.SendRequest(blocksRequest, true, c.token[:])
-	}
+	err = cmp.Or(<-opened, err)
 	stop()
 	switch {
 	case err != nil:

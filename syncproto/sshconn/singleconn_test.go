@@ -39,8 +39,8 @@ type unmarked struct{ ssh.NewChannel }
 
 func (c unmarked) ExtraData() []byte { return c.NewChannel.ExtraData()[:tokenSize+instanceSize] }
 
-// acceptAsEarlier accepts a connection as release 7 does, or as release 6, which needs a second one.
-func acceptAsEarlier(t *testing.T, m *Mesh, conn net.Conn, release7 bool) {
+// acceptAsEarlier accepts a connection as the releases before 0.8 do, which refuse singleRequest.
+func acceptAsEarlier(t *testing.T, m *Mesh, conn net.Conn) {
 	m.awaitRun(t.Context())
 	l, _, err := m.endpoint.accept(t.Context(), &pendingConn{wire: newWire(conn, &m.endpoint.rates), uncounted: true})
 	if err != nil {
@@ -57,7 +57,7 @@ func acceptAsEarlier(t *testing.T, m *Mesh, conn net.Conn, release7 bool) {
 	go func() {
 		defer close(passed)
 		for r := range all {
-			if r.Type == singleRequest || r.Type == blocksRequest && !release7 {
+			if r.Type == singleRequest {
 				r.Reply(false, nil)
 			} else {
 				passed <- r
@@ -66,23 +66,6 @@ func acceptAsEarlier(t *testing.T, m *Mesh, conn net.Conn, release7 bool) {
 	}()
 	l.channels, l.requests = stripped, passed
 	l.start(m)
-}
-
-func TestRelease7NeedsOneLogin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var sessions, logins atomic.Int32
-		there := startMesh(t, &sessions)
-		startMesh(t, &sessions, Address{Name: "ssh://there", Dial: func(context.Context) (net.Conn, error) {
-			local, remote := relayedPipe()
-			logins.Add(1)
-			go acceptAsEarlier(t, there, remote, true)
-			return local, nil
-		}})
-		time.Sleep(commandTimeout)
-		if sessions.Load() != 2 || logins.Load() != 1 {
-			t.Errorf("got %d ends of a session after %d logins, want 2 after 1", sessions.Load(), logins.Load())
-		}
-	})
 }
 
 // The key exchange signs the version line, so the handshake fails unless both sides have the same.
@@ -103,7 +86,7 @@ func TestEarlyVersionIsSentOnce(t *testing.T) {
 	l.dismiss()
 }
 
-// An earlier release needs a second login. That may be slow: its user has to touch a key, or its disk is busy.
+// An earlier release is refused after a second login. That may be slow, as when its user has to touch a key.
 func TestSlowSecondLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sessions, logins atomic.Int32
@@ -114,7 +97,7 @@ func TestSlowSecondLogin(t *testing.T) {
 				time.Sleep(commandTimeout - time.Second)
 				return local, there.Accept(remote)
 			}
-			go acceptAsEarlier(t, there, remote, false)
+			go acceptAsEarlier(t, there, remote)
 			return local, nil
 		}})
 		time.Sleep(commandTimeout)

@@ -31,7 +31,7 @@ var format = wire.Format{Err: merkle.ErrFormat, Once: true}
 type message struct {
 	get uint64 // request: the number of a version in the last list, from 1; 0: list path
 
-	// Of a list request. Earlier releases ignore them, and list all at and below path.
+	// Of a list request.
 	only   []string // the paths at or below path that are wanted
 	last   uint32   // only so many paths are wanted: those whose versions came last
 	absent bool     // with last: not the files that are in the folder

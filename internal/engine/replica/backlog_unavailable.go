@@ -6,7 +6,6 @@ import (
 
 	"resonate/internal/engine/peers/replication"
 	"resonate/merkle"
-	"resonate/syncproto"
 )
 
 // unavailableFiles are the reported versions for which no peer is asked any more. All have searched in vain, and each
@@ -15,17 +14,11 @@ import (
 type unavailableFiles struct {
 	bl      *backlog
 	paused  map[*incoming]bool
-	members int                    // how many there were at the last call of retryFound
-	polled  map[merkle.NodeID]bool // the peers that do not announce a file when they get it: those before release 8
+	members int // how many there were at the last call of retryFound
 }
 
 // unavailableTime is the pause of such a version. A peer may get the content under a name that this node leaves out.
 const unavailableTime = time.Hour
-
-// joined is called when a session begins.
-func (u *unavailableFiles) joined(p *peer, hello *syncproto.Hello) {
-	u.polled[p.ID] = hello.Release == 0 && !p.IsStore // the store has a new session when it has news
-}
 
 // retryWith has all versions tried again, because a peer has connected or is asked directly from now on. The store
 // connects again and again. It ends no pause of a version that it has searched for, unless it has the content by now.
@@ -56,7 +49,7 @@ func (u *unavailableFiles) sources(in *incoming, found replication.Sources) []*p
 	bl, list := u.bl, slices.Concat(found.Serving, found.Lazy)
 	for id, p := range bl.peers {
 		differs := in.own && slices.Contains(found.Differing, p) && !slices.Contains(bl.at(in.path).seekers, p)
-		if differs || u.polled[id] || !slices.Contains(in.want.Lacking(), id) {
+		if differs || !slices.Contains(in.want.Lacking(), id) {
 			list = append(list, p)
 		}
 	}

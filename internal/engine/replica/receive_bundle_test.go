@@ -178,14 +178,13 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 	})
 }
 
-// TestWaitForABundledFile has a peer that takes bundles, and does not acknowledge.
+// TestWaitForABundledFile has a peer that does not acknowledge.
 func TestWaitForABundledFile(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	settled(t, n) // a directory that appears during the start may be published apart from its file
 	l := newLiar(n, 0x11)
 	h := l.hello()
-	h.Bundles = true
 	l.send(h)
 	l.send(&syncproto.Accept{Folder: h.Folder})
 	next[*syncproto.Accept](l)

@@ -174,7 +174,7 @@ func Open(o Options) (*Replica, error) {
 func assemble(ld *ledger) *Replica {
 	bl := &backlog{ledger: ld, bundlesIn: make(map[*incoming]bool)}
 	bl.withheld = withheldFiles{bl: bl, due: make(map[*incoming]bool)}
-	bl.unavailable = unavailableFiles{bl: bl, paused: make(map[*incoming]bool), polled: make(map[merkle.NodeID]bool)}
+	bl.unavailable = unavailableFiles{bl: bl, paused: make(map[*incoming]bool)}
 	mv := &mountView{ledger: ld, backlog: bl}
 	sc := &scanner{
 		ledger: ld, mountView: mv, backlog: bl,

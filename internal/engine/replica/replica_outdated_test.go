@@ -9,19 +9,19 @@ import (
 
 func TestReleasesThatAreRefused(t *testing.T) {
 	for _, row := range []struct {
-		name                 string
-		release              uint32
-		differences, refused bool
+		name    string
+		release uint32
+		refused bool
 	}{
-		{"release 5", 0, false, true},
-		{"releases 6 and 7", 0, true, false},
-		{"a later release", syncproto.Release + 1, false, false},
+		{"0.7 and earlier, which send no number", 0, true},
+		{"0.8", 8, false},
+		{"a later release", syncproto.Release + 1, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			n := startNode(t, "n", nil)
 			l := newLiar(n, 1)
 			h := l.hello()
-			h.Release, h.Differences = row.release, row.differences
+			h.Release = row.release
 			l.send(h)
 			if !row.refused {
 				l.send(&syncproto.Accept{Folder: h.Folder})

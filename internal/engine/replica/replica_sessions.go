@@ -115,7 +115,6 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r.applier.retryDeletes(func(string) bool { return true })
 	r.replication.Joined()
 	r.backlog.withheld.retryAll(p)
-	r.backlog.unavailable.joined(p, hello)
 	r.gitJoined(p, hello)
 	r.planner.inquiries.Joined(p.ID, r.receiver.querySender(p, hello))
 }

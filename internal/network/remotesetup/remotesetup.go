@@ -139,9 +139,6 @@ func MakeFolder(ctx context.Context, addr string, sender topdir.Mode) error {
 		Address: addr, Kind: sshlogin.MakeWithMode, Argument: binary.BigEndian.AppendUint16(nil, uint16(sender)), Script: mkdirScript(sender),
 	}
 	_, err := ask(ctx, r)
-	if err != nil && strings.Contains(err.Error(), unknownRequest) { // the script needs no program there
-		_, err = ask(sshlogin.NewContext(ctx, nil), r)
-	}
 	return err
 }
 
@@ -149,16 +146,12 @@ func mkdirScript(sender topdir.Mode) string {
 	return fmt.Sprintf(`mkdir -m %o -- "$1"`, sender.ForNew())
 }
 
-const unknownRequest = "unknown request"
-
 // Answer is the remote side of Probe and MakeFolder, for the folder dir.
 func Answer(ctx context.Context, kind sshlogin.Kind, dir string, stream io.ReadWriter) error {
 	var script string
 	switch kind {
 	case sshlogin.Probe:
 		script = probeScript
-	case sshlogin.MakeFolder:
-		script = mkdirScript(0)
 	case sshlogin.MakeWithMode:
 		var sender uint16
 		if err := binary.Read(stream, binary.BigEndian, &sender); err != nil {
@@ -166,7 +159,7 @@ func Answer(ctx context.Context, kind sshlogin.Kind, dir string, stream io.ReadW
 		}
 		script = mkdirScript(topdir.Mode(sender))
 	default:
-		return fmt.Errorf(unknownRequest+" %q: upgrade resonate on this machine", kind)
+		return fmt.Errorf("unknown request %q: upgrade resonate on the machine with the older version", kind)
 	}
 	var words sshconn.Tail
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir)

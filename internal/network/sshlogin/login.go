@@ -26,14 +26,14 @@ const (
 // streamsScript serves streams, if resonate there has the flag.
 const streamsScript = `echo; exec resonate serve -streams -dir "$1"`
 
-// chooseScript returns what precedes the script of a request. An earlier release would refuse the flags, or do more
-// than is asked.
+// chooseScript returns what precedes the script of a request. It serves streams instead, unless resonate is missing
+// there, does not run, or is too old for the flags. The scripts then install it, or report the cause.
 func chooseScript(onePass bool) string {
-	choices := `*-streams*) ` + streamsScript + `;;`
+	choice := `*-streams*) ` + streamsScript
 	if onePass {
-		choices = `*-one-pass*) echo; exec resonate serve -streams -one-pass -dir "$1";; ` + choices
+		choice = `*-one-pass*) echo; exec resonate serve -streams -one-pass -dir "$1"`
 	}
-	return `case $(resonate serve -h 2>&1) in ` + choices + ` esac; echo; echo ` + scriptLine + `; `
+	return `case $(resonate serve -h 2>&1) in ` + choice + `;; esac; echo; echo ` + scriptLine + `; `
 }
 
 // maxOutput bounds what login scripts may print before one of those lines.

@@ -24,8 +24,7 @@ const (
 	Node         Kind = 'n' // a connection to the folder's node. Closing it ends the login, as it ends the session
 	List         Kind = 'l' // the listing of the folder
 	Probe        Kind = 'p' // what is on that machine
-	MakeFolder   Kind = 'm' // a private one
-	MakeWithMode Kind = 'd' // the argument is the sender's mode
+	MakeWithMode Kind = 'd' // creates the folder; the argument is the sender's mode
 )
 
 // A Request is one thing that is wanted from another machine.

@@ -218,7 +218,7 @@ func (g *guest) tamper(l *link) io.ReadWriteCloser {
 		relay(member, rogue, func(m syncproto.Message) bool {
 			switch m := m.(type) {
 			case *syncproto.Hello:
-				m.Guest, m.SendsOnly, m.History, m.MergeQueries = false, false, true, true
+				m.Guest, m.SendsOnly, m.MergeQueries = false, false, true
 				root.Members = m.Members
 			case *syncproto.Members:
 				return false

@@ -96,7 +96,7 @@ func (g *guests) hasDeletions(last merkle.Vector) bool {
 // hello takes out of a hello what concerns only members.
 func (g *guests) hello(h *syncproto.Hello) {
 	h.Members, h.Horizon = g.known()
-	h.Guest, h.SendsOnly, h.History, h.MergeQueries = true, true, false, false
+	h.Guest, h.SendsOnly, h.MergeQueries = true, true, false
 	h.Highest, h.Site, h.Unread = 0, "", nil
 }
 

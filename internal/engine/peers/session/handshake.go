@@ -78,8 +78,8 @@ func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 		Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
 		Members: s.known(), Horizon: s.catalog.Horizon(), Root: p.shown.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
-		Bundles: true, History: true, MergeQueries: true, Packed: true, CopyQueries: true, MoveNotes: true, Differences: true,
-		Time: time.Now().UnixMicro(), Local: p.onDisk.Load(), Unread: unread, Guest: s.o.Guest, ShortRoots: true,
+		MergeQueries: true, Packed: true, ShortRoots: true,
+		Time: time.Now().UnixMicro(), Local: p.onDisk.Load(), Unread: unread, Guest: s.o.Guest,
 	}
 	if p.Guest {
 		s.guests.hello(h)

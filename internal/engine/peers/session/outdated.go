@@ -43,13 +43,13 @@ func (e *OutdatedError) Error() string {
 	if e.Program != "" {
 		program = " (" + e.Program + ")"
 	}
-	return e.Name + " runs a resonate that is too old" + program +
-		": upgrade resonate on that machine and restart it; until then, do not take over the locks"
+	return e.Name + " runs a resonate that is too old" + program + ": upgrade resonate on that machine to " +
+		syncproto.ReleaseName(syncproto.OldestRelease) + " or later, and restart it; until then, do not take over the locks"
 }
 
 // check refuses a peer that is too old, and records the outcome.
 func (o *OutdatedPeers) check(p *Peer, h *syncproto.Hello) error {
-	if p.IsStore || !h.TooOld() {
+	if p.IsStore || h.Release >= syncproto.OldestRelease {
 		o.note(p.ID, "")
 		return nil
 	}
