@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # Stores what a release leaves on the disk, for TestStateOfEachRelease. Run it once for each release, as root on Linux:
-#   testdata/make-fixture.sh /tmp/released cmd/resonate/testdata/releases/R8.tar.gz
+#   testdata/make-fixture.sh PROGRAM cmd/resonate/testdata/releases/0.8.tar.gz
 #
 # The archive is the home directory of one user. Its keys were made for it, and protect nothing.
 #
-#   docs       was stopped in good order. It has a history, held deletions, a lock, a configuration and a selection
+#   docs       was stopped in good order. It has a history, held deletions, a lock, a configuration, a selection,
+#              a device, a hook and a reusable code
 #   mirror     its receive-only peer, which was killed while its last changes were only in the log of intents
 #   usb        a portable disk that was synced with docs
 #   expected   what the release has printed of each folder: FOLDER.COMMAND.json
 #
-# A release without selections or portable disks leaves those out.
+# A release leaves out the features that it lacks.
 set -euo pipefail
 if [ -z "${INSIDE:-}" ]; then
 	program=$(realpath "${1:?name the released program}") archive=$(realpath "${2:?name the archive}")
@@ -85,6 +86,13 @@ if has_command select; then
 	resonate select remove archive -dir docs >/dev/null
 	eventually test ! -e docs/archive
 	synced
+fi
+
+if has_command hooks; then
+	resonate devices add phone -dir docs -json >expected/docs.devices.json
+	expect docs invite -reusable -ttl 36500d
+	resonate hooks add copy -dir docs -path notes -- cp notes ../copy-of-notes >/dev/null
+	eventually cmp docs/notes copy-of-notes
 fi
 
 stop $mirror

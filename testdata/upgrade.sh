@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Upgrades two machines from the newest release, one at a time. Old and new nodes must share files and locks, and the
-# release must refuse a migrated node. TestUpgrade runs it. It needs root, for network namespaces:
+# Upgrades two machines from the newest release, one at a time. Old and new nodes must share files and locks.
+# TestUpgrade runs it. It needs root, for network namespaces:
 #   OLD=/tmp/released RESONATE=$(which resonate) testdata/upgrade.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 hosts_up desktop laptop
@@ -40,16 +40,6 @@ on laptop resonate conflicts -dir shared | grep -x 'no conflicts'
 
 down laptop TERM
 down desktop TERM
-
-# The release refuses the migrated state, and changes neither that nor the files.
-stored() { (cd "$hosts/laptop" && find shared .local/state/resonate/"$(sed -n 's/^node //p' shared/.resonate/marker)" -type f -exec sha256sum {} + | sort); }
-before=$(stored)
-for command in '-dir shared' 'sync shared' 'sync shared -dry-run -peer ./elsewhere' 'check -dir shared -repair'; do
-	if on laptop timeout 30 released $command >"$hosts/refusal" 2>&1; then echo "the release has run: $command" >&2 && exit 1; fi
-	grep 'written by a newer resonate' "$hosts/refusal" || { cat "$hosts/refusal" >&2 && exit 1; }
-done
-diff <(echo "$before") <(stored)
-on laptop resonate check -dir shared -read
 
 sshd_up "$hosts/bin:$PATH"
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -30,12 +31,15 @@ type storedHome struct {
 // storedBoot is the boot in which the archives were made. So the kill of the mirror was no loss of power.
 const storedBoot = envBoot + "=00000000-0000-4000-8000-000000000000"
 
+// onLoopback keeps a folder off the network, although it has invited or joined.
+var onLoopback = []string{"-listen", "127.0.0.1", "-discover=false"}
+
 func unpackRelease(t *testing.T, release string) *storedHome {
 	h := &storedHome{cluster: newCluster(t)}
 	h.docs = h.add("docs")
 	h.mirror = h.add("mirror", h.docs)
 	h.usb = &daemon{c: h.cluster, name: "usb", dir: filepath.Join(h.root, "usb"), env: []string{"RESONATE_HISTORY_AGE=36500d"}}
-	h.docs.bare, h.docs.args = true, []string{"-config", "docs", "-port", "0", "-log-level", "debug"}
+	h.docs.bare, h.docs.args = true, append([]string{"-config", "docs", "-port", "0", "-log-level", "debug"}, onLoopback...)
 	h.mirror.args = []string{"-mode", "receive", "-history-age", "36500d"}
 
 	file, err := os.Open("testdata/releases/" + release + ".tar.gz")
@@ -51,6 +55,10 @@ func unpackRelease(t *testing.T, release string) *storedHome {
 func (h *storedHome) unpack(archive *tar.Reader) error {
 	names := strings.NewReplacer("./.local/state", "state", "./.config", "config")
 	paths := strings.NewReplacer("/home/user/.local/state", h.root+"/state", "/home/user", h.root)
+	host, err := os.Hostname()
+	if err != nil {
+		return err
+	}
 	var headers []*tar.Header
 	for {
 		header, err := archive.Next()
@@ -71,6 +79,9 @@ func (h *storedHome) unpack(archive *tar.Reader) error {
 			text, err = io.ReadAll(archive)
 			if slices.Contains([]string{"place", "control", "state", "reach", "loopback"}, filepath.Base(header.Name)) {
 				text = []byte(paths.Replace(string(text)))
+			}
+			if filepath.Base(header.Name) == "systems" { // with another machine ID and host name, the node would be a clone
+				text = bytes.ReplaceAll(text, []byte(`"laptop"`), []byte(strconv.Quote(host)))
 			}
 			if strings.HasSuffix(header.Name, "/locks/table") {
 				text = withoutInodes(text)

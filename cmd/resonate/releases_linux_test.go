@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/control"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/test/level"
@@ -21,7 +23,7 @@ import (
 // eachRelease runs a test for each archive that testdata/make-fixture.sh has made.
 func eachRelease(t *testing.T, test func(t *testing.T, release string)) {
 	t.Parallel()
-	archives, err := filepath.Glob("testdata/releases/R*.tar.gz")
+	archives, err := filepath.Glob("testdata/releases/*.tar.gz")
 	if len(archives) == 0 {
 		t.Fatalf("found no archives (%v)", err)
 	}
@@ -45,10 +47,34 @@ func TestStateOfEachRelease(t *testing.T) {
 			h.mustPrint(h.usb, "history", "-local")
 			h.mustPrint(h.usb, "peers")
 			if h.meta(h.usb).IsCurrent() {
-				t.Error("the portable disk has a format that the previous release refuses")
+				t.Error("the portable disk has a format that 0.7 refuses")
 			}
 		}
 	})
+}
+
+// TestStoredDeviceHookAndCode uses the device, the hook and the reusable code that a release has stored.
+func TestStoredDeviceHookAndCode(t *testing.T) {
+	t.Parallel()
+	h := unpackRelease(t, "0.8")
+	p, invitation := &phone{d: h.docs}, control.Invitation{}
+	for name, into := range map[string]any{"docs.devices": &p.login, "docs.invite": &invitation} {
+		text, err := os.ReadFile(h.expected(name))
+		h.must(errors.Join(err, json.Unmarshal(text, into)))
+	}
+	h.docs.start(storedBoot)
+
+	p.connect()
+	h.must(errors.Join(p.read("notes"), p.put("notes", "from the phone")))
+	h.docs.holds("notes", "from the phone")
+	h.docs.holds("../copy-of-notes", "from the phone") // the hook writes it
+
+	joiner := h.add("joiner", h.docs)
+	joiner.state, joiner.args = filepath.Join(h.root, "state-of-joiner"), onLoopback
+	address := fmt.Sprint("127.0.0.1:", h.docs.lastPort())
+	joiner.mustRun("join", append([]string{address, invitation.Code, "-no-daemon", "-port", "0"}, onLoopback...)...)
+	joiner.start()
+	joiner.holds("notes", "from the phone")
 }
 
 // TestReadersLeaveOldStateAlone runs the commands that must not write, on state that is not migrated.
@@ -60,8 +86,8 @@ func TestReadersLeaveOldStateAlone(t *testing.T) {
 		if got := bytes.Count(listing, []byte(`"held":"burst"`)); got != 5 {
 			t.Errorf("the listing of a dry run has %d held deletions, want 5:\n%s", got, listing)
 		}
-		// R1 and R2 have recorded no flags.
-		if listing := h.run("serve", "-list", "-dir", h.mirror.dir); release != "R1" && release != "R2" && !bytes.Contains(listing, []byte(`"mode":"receive"`)) {
+		// 0.1 and 0.2 have recorded no flags.
+		if listing := h.run("serve", "-list", "-dir", h.mirror.dir); release != "0.1" && release != "0.2" && !bytes.Contains(listing, []byte(`"mode":"receive"`)) {
 			t.Errorf("the listing of a dry run does not have the recorded mode:\n%s", listing)
 		}
 		if h.has("docs.select") {
@@ -81,8 +107,8 @@ func TestReadersLeaveOldStateAlone(t *testing.T) {
 // A command that changes the rules of a stopped folder migrates it first. The old file would else undo the change.
 func TestChangeOfRulesMigrates(t *testing.T) {
 	t.Parallel()
-	h := unpackRelease(t, "R6")
-	h.must(os.WriteFile(filepath.Join(h.stateOf(h.docs), "git-exposed"), []byte(rareFiles["R6"]["git-exposed"]), 0o600))
+	h := unpackRelease(t, "0.6")
+	h.must(os.WriteFile(filepath.Join(h.stateOf(h.docs), "git-exposed"), []byte(rareFiles["0.6"]["git-exposed"]), 0o600))
 	h.must(os.WriteFile(filepath.Join(h.docs.dir, ".env"), nil, 0o600))
 	h.run("ignore", "-dir", h.docs.dir, "-remove", "/.env")
 	h.mustBeMigrated(h.docs)
@@ -93,9 +119,9 @@ func TestChangeOfRulesMigrates(t *testing.T) {
 
 // rareFiles are what releases have stored in cases that their archives lack.
 var rareFiles = map[string]map[string]string{
-	"R3": {"origins": "0123456789abcdef0123 456789abcdef01234567\n", "renamed": `"old-name" "new-name"` + "\n"},
-	"R4": {"renamed": `"old-name" "new-name"` + "\n", "renamed-unlocked": `7 "albums" "photos"` + "\n"},
-	"R6": {"git-exposed": `".env" false 1 0 true` + "\n"},
+	"0.3": {"origins": "0123456789abcdef0123 456789abcdef01234567\n", "renamed": `"old-name" "new-name"` + "\n"},
+	"0.4": {"renamed": `"old-name" "new-name"` + "\n", "renamed-unlocked": `7 "albums" "photos"` + "\n"},
+	"0.6": {"git-exposed": `".env" false 1 0 true` + "\n"},
 }
 
 // TestMigrationSurvivesACrash kills a daemon before each write of the migration in turn.
@@ -111,13 +137,13 @@ func TestMigrationSurvivesAnError(t *testing.T) {
 }
 
 func strikeMigration(t *testing.T, how string) {
-	// The writes of each step. In R3 they concern the mirror, whose settings are in no configuration file.
+	// The writes of each step. In 0.3 they concern the mirror, whose settings are in no configuration file.
 	writes := map[string]map[string]int{
-		"R1": {"index": 1},
-		"R3": {"index": 1, "renames": 2, "settings": 2, "origins": 1},
-		"R4": {"index": 1, "renames": 3, "selection": 1},
-		"R6": {"ignored": 2},
-		"R7": {"index": 1, "selection": 1, "history": 2},
+		"0.1": {"index": 1},
+		"0.3": {"index": 1, "renames": 2, "settings": 2, "origins": 1},
+		"0.4": {"index": 1, "renames": 3, "selection": 1},
+		"0.6": {"ignored": 2},
+		"0.7": {"index": 1, "selection": 1, "history": 2},
 	}
 	eachRelease(t, func(t *testing.T, release string) {
 		for step, count := range writes[release] {
@@ -127,7 +153,7 @@ func strikeMigration(t *testing.T, how string) {
 					t.Parallel()
 					h := unpackRelease(t, release)
 					d := h.docs
-					if release == "R3" {
+					if release == "0.3" {
 						d = h.mirror
 					}
 					for name, text := range rareFiles[release] {
@@ -181,7 +207,7 @@ func (h *storedHome) mustBeWhole() {
 	h.docs.stop()
 }
 
-// mustBeMigrated checks that a stopped node has no old forms, and that earlier releases refuse it.
+// mustBeMigrated checks that a stopped node has no old forms, and that the releases before 0.8 refuse it.
 func (h *storedHome) mustBeMigrated(d *daemon) {
 	h.t.Helper()
 	if !h.meta(d).IsCurrent() {
