@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -117,10 +116,9 @@ func (r *release) copyExtension() error {
 
 // changelog returns the changelog that Debian requires, with one entry for this version.
 func (r *release) changelog() []byte {
-	version := strings.Replace(r.version, "-", "~", 1) // as in the package: a prerelease sorts before its release
 	return fmt.Appendf(nil, "resonate (%s) unstable; urgency=medium\n\n"+
 		"  * Build of this version. CHANGELOG.md lists the changes, and\n    docs/upgrade.md describes how to upgrade.\n\n -- %s  %s\n",
-		version, r.maintainer, r.time.Format(time.RFC1123Z))
+		r.version, r.maintainer, r.time.Format(time.RFC1123Z))
 }
 
 // docs are the pages for users, and what they show and link to.
@@ -275,9 +273,6 @@ func (r *release) writePackage(out, kind string, contents files.Contents) error 
 			RPM: nfpm.RPM{BuildHost: "localhost", Summary: "Keeps a folder the same on several machines"},
 		},
 	})
-	if kind == "apk" {
-		info.Version, info.Prerelease = alpineVersion(r.version), ""
-	}
 	if err := nfpm.PrepareForPackager(info, kind); err != nil {
 		return err
 	}
@@ -285,15 +280,5 @@ func (r *release) writePackage(out, kind string, contents files.Contents) error 
 	if err := packager.Package(info, &b); err != nil {
 		return err
 	}
-	// Some web servers and shells treat "~" specially.
-	name := strings.ReplaceAll(packager.ConventionalFileName(info), "~", "-")
-	return os.WriteFile(filepath.Join(out, name), b.Bytes(), 0o644)
-}
-
-// commitVersion matches Go's pseudo-version of a commit, with its time and hash.
-var commitVersion = regexp.MustCompile(`^(\d+\.\d+\.\d+)-(?:.*\.)?(\d{14})-[0-9a-f]{12}.*$`)
-
-// alpineVersion converts a version to the only format that Alpine's packages accept.
-func alpineVersion(version string) string {
-	return strings.ReplaceAll(commitVersion.ReplaceAllString(version, "${1}_git$2"), "-", "_")
+	return os.WriteFile(filepath.Join(out, packager.ConventionalFileName(info)), b.Bytes(), 0o644)
 }

@@ -94,7 +94,7 @@ func build(out, maintainer string, names []string) error {
 // A release is what is built for one target.
 type release struct {
 	target
-	version string    // as "resonate version" prints it, without the v
+	version string    // the number of the release and the time of the commit, so that a later build is an upgrade
 	time    time.Time // of the commit: all files have it
 	binary  string
 	modules []module
@@ -113,17 +113,30 @@ func compile(t target, path string) (*release, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &release{target: t, binary: path, version: strings.TrimPrefix(info.Main.Version, "v")}
+	r := &release{target: t, binary: path}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.time" {
 			r.time, err = time.Parse(time.RFC3339, s.Value)
 		}
 	}
 	if err != nil || r.time.IsZero() {
-		return nil, errors.Join(errors.New("the program has no version: build in a clone (not a linked worktree), with git in the PATH"), err)
+		return nil, errors.Join(errors.New("the program has no commit: build in a clone (not a linked worktree), with git in the PATH"), err)
 	}
+	number, err := releaseNumber()
+	if err != nil {
+		return nil, err
+	}
+	r.version = number + "." + r.time.UTC().Format("20060102150405")
 	r.modules, err = modulesOf(t, info)
 	return r, err
+}
+
+// releaseNumber returns the first heading of the changelog. A test keeps it equal to what "resonate version" prints.
+func releaseNumber() (string, error) {
+	text, err := os.ReadFile("CHANGELOG.md")
+	_, sections, _ := strings.Cut(string(text), "\n## ")
+	number, _, _ := strings.Cut(sections, "\n")
+	return number, err
 }
 
 // run runs a command with the settings that all builds have, and returns what it prints.

@@ -4,6 +4,8 @@ package buildinfo
 import (
 	"runtime"
 	"runtime/debug"
+
+	"resonate/syncproto"
 )
 
 // Info is what "resonate version -json" prints.
@@ -15,10 +17,10 @@ type Info struct {
 	Platform string `json:"platform"`
 }
 
-// Describe reads what the go command recorded in the binary; info may be nil. A build without a release version is
-// named after its revision.
+// Describe reads what the go command recorded in the binary; info may be nil. The version is the number of the
+// release, and then the commit if that is known, as in 0.9+0123456789ab.
 func Describe(info *debug.BuildInfo) Info {
-	b := Info{Version: "devel", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := Info{Version: syncproto.ReleaseName(syncproto.Release), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if info == nil {
 		return b
 	}
@@ -30,14 +32,11 @@ func Describe(info *debug.BuildInfo) Info {
 			b.Modified = s.Value == "true"
 		}
 	}
-	switch {
-	case info.Main.Version != "" && info.Main.Version != "(devel)":
-		b.Version = info.Main.Version
-	case b.Revision != "":
-		b.Version = "devel-" + b.Revision[:min(12, len(b.Revision))]
-		if b.Modified {
-			b.Version += "+dirty"
-		}
+	if b.Revision != "" {
+		b.Version += "+" + b.Revision[:min(12, len(b.Revision))]
+	}
+	if b.Modified {
+		b.Version += ".dirty"
 	}
 	return b
 }
