@@ -14,7 +14,7 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// Patterns ignore more than they did up to R7: see ignore.Leniency. What was synced at the upgrade is *spared* those
+// Patterns ignore more than they did up to 0.7: see ignore.Leniency. What was synced at the upgrade is *spared* those
 // readings of the patterns of that time. It is recognised by its last name, so that it goes on syncing on all machines
 // when its directory is renamed. That ends at a start when the folder has no such name.
 
@@ -23,7 +23,7 @@ const (
 	sparedLine = "%q %q %t\n"
 )
 
-// newCompanions matches the names of the lock, swap and backup files that R7 did not ignore with their owners.
+// newCompanions matches the names of the lock, swap and backup files that 0.7 did not ignore with their owners.
 var newCompanions = regexp.MustCompile(`^(?:\.~lock\.|~\$|\.#)|(?:\.~[^~]+~|\.save(?:\.[0-9]+)?|___jb_...___|\.sw[a-m])$`)
 
 // A sparedName is a name that one pattern ignores only as it is written.

@@ -10,7 +10,7 @@ import (
 	"resonate/internal/folder/ignore"
 )
 
-// legacyRecord is what release 8901454c has stored of a rule file in Latin-1 at the top of a folder.
+// legacyRecord is what release 0.7 has stored of a rule file in Latin-1 at the top of a folder.
 const legacyRecord = `"" 1 0 "B\xfcro\r\n" false true` + "\n"
 
 func TestInvalidRulesIgnoreEverything(t *testing.T) {

@@ -47,7 +47,7 @@ func TestEmptyNewFileYields(t *testing.T) {
 	}
 }
 
-// releasedTake is replica.take as release 03d62c479226 has it, whose joins also lose Version.Created.
+// releasedTake is replica.take as release 0.5 has it, whose joins also lose Version.Created.
 func (r *replica) releasedTake(path string, theirs *merkle.Entry) {
 	mine := r.at[path]
 	if mine == nil || theirs.Version.Vector.Compare(mine.Version.Vector) == merkle.After {

@@ -43,7 +43,7 @@ func TestLargeDirectoryIsDeletedWithOneRename(t *testing.T) {
 	holds(t, tree{"stays": "1", "d/f1": "changed meanwhile"}, a, b)
 }
 
-// Releases up to d36271a7471c announce the deletion of a large directory before their tree has it, under one intent.
+// Releases up to 0.6 announce the deletion of a large directory before their tree has it, under one intent.
 // One is killed just then, and a user brings the same files back before the upgrade. They are new.
 func TestKilledReleaseHasAnnouncedADeletion(t *testing.T) {
 	t.Parallel()

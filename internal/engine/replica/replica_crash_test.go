@@ -113,7 +113,7 @@ func TestEndDoesNotWaitForASlowDisk(t *testing.T) {
 	holds(t, tree{"f": "x"}, n)
 }
 
-// TestSuspectsOfEarlierReleases opens an index as deaa920 and 291c22e leave it when they are killed after a crash. They
+// TestSuspectsOfEarlierReleases opens an index as 0.2 and 0.1 leave it when they are killed after a crash. They
 // mark all that differs as suspect, and a record loses its inode if the file is known to be damaged or newly put.
 func TestSuspectsOfEarlierReleases(t *testing.T) {
 	t.Parallel()

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// flagsFile is where R3 recorded the flags of the last daemon or pass, a line each. Only those about the folder's files
-// were applied again, so only they go to settingsFile.
+// flagsFile is where 0.3 recorded the flags of the last daemon or pass, a line each. Only those about the folder's
+// files were applied again, so only they go to settingsFile.
 const flagsFile, settingsFile = "flags.toml", "settings.toml"
 
 var keptFlags = []string{"mode", "history-age", "history-size", "hold", "conflict", "exclude", "keep-owner", "lazy", "cache-size"}
@@ -39,7 +39,7 @@ func Settings(state string) (text []byte, _ error) {
 	return text, err
 }
 
-// exposedFile is where R6 kept those lines of ignoredFile that were about the patterns of git.
+// exposedFile is where 0.6 kept those lines of ignoredFile that were about the patterns of git.
 const exposedFile, ignoredFile = "git-exposed", "ignored-paths"
 
 // mergeExposedPaths appends exposedFile to ignoredFile. A line that is there twice counts once.
@@ -52,6 +52,6 @@ func mergeExposedPaths(p *Plan) ([]write, error) {
 	return []write{{name: ignoredFile, text: append(ignored, exposed...)}, {name: exposedFile, remove: true}}, err
 }
 
-// removeOrigins removes the file in which R3 noted which nodes an offer had paired. It showed which nodes of R1 to R3
-// are on one machine. Such nodes cannot connect any more, and each names its machine itself once it is upgraded.
+// removeOrigins removes the file in which 0.3 noted which nodes an offer had paired. It showed which nodes of 0.1 to
+// 0.3 are on one machine. Such nodes cannot connect any more, and each names its machine itself once it is upgraded.
 func removeOrigins(p *Plan) ([]write, error) { return p.removals("origins") }

@@ -12,7 +12,7 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// Up to R7, mirrors and the contents of deleted directories had the same names in the history as in the folder.
+// Up to 0.7, mirrors and the contents of deleted directories had the same names in the history as in the folder.
 
 const historyLabel = "migrate.history"
 

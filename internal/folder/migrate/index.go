@@ -44,7 +44,7 @@ func Load(x *index.Index, each func(path string, rec index.Record) error) (index
 	})
 }
 
-// lacksReason reports whether a record is held as R1 to R4 store that.
+// lacksReason reports whether a record is held as 0.1 to 0.4 store that.
 func lacksReason(rec index.Record) bool { return rec.Held && rec.Hold.Reason == 0 }
 
 // withReason returns a copy of such a record with the reason of its hold.
@@ -59,7 +59,7 @@ func withReason(rec index.Record, stored index.Meta) index.Record {
 	return rec
 }
 
-// The kinds of mismatches that R3 and R4 have guessed from the user's files alone.
+// The kinds of mismatches that 0.3 and 0.4 have guessed from the user's files alone.
 const (
 	guessedOldFiles    index.MismatchKind = 2
 	guessedOverwritten index.MismatchKind = 6

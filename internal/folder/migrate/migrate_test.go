@@ -71,14 +71,14 @@ func TestFilesAreConverted(t *testing.T) {
 		"flags beside settings": {files{"flags.toml": "mode = \"send\"\n", "settings.toml": ""}, files{"settings.toml": ""}},
 		"origins":               {files{"origins": "a b\n"}, files{}},
 		"exposed paths":         {files{"ignored-paths": "a\n", "git-exposed": "b\n"}, files{"ignored-paths": "a\nb\n"}},
-		"a selection of R7": {
+		"a selection of 0.7": {
 			files{"selection": "free \"a\"\nsync \"\"\nunselect \"a\"\nskip \"a\"\nselect \"a/b\"\nsync \"a/b\"\nfree \"a\"\n"},
 			files{"selection": "free \"a\"\nsync \"\"\nunselect \"a\"\nselect \"a/b\"\nfree \"a\"\n"},
 		},
-		"R4 has ignored a directory": {
+		"0.4 has ignored a directory": {
 			files{"selection": "unselect \"a\"\nskip \"a\"\nfree \"a\"\n"}, files{"selection": "unselect \"a\"\nfree \"a\"\nsync \"\"\nfree \"a\"\n"},
 		},
-		"R4 has yet to free what is beside the choice": {
+		"0.4 has yet to free what is beside the choice": {
 			files{"selection": "unselect \"\"\nselect \"a/b\"\n"},
 			files{"selection": "unselect \"\"\nselect \"a/b\"\nsync \"\"\nfree \"a/c\"\n"},
 		},

@@ -10,7 +10,7 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// R2 to R4 logged some renames in files. Those are now notes in the index.
+// Releases 0.2 to 0.4 logged some renames in files. Those are now notes in the index.
 const (
 	unlockedLog = "renamed-unlocked" // moves that were made without a lock: a stamp and both names
 	renamedLog  = "renamed"          // renames of files that are not downloaded: both names

@@ -13,29 +13,29 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// R4 stored two selections: the user's choice in the lines "select" and "unselect", and what it had stopped syncing in
-// "sync" and "skip". It ignored the directories of its lines "free". R5 to R7 repeated the choice in "sync" and "skip",
-// and wrote unsentEnd, which R4 never did.
+// Release 0.4 stored two selections: the user's choice in the lines "select" and "unselect", and what it had stopped
+// syncing in "sync" and "skip". It ignored the directories of its lines "free". Releases 0.5 to 0.7 repeated the choice
+// in "sync" and "skip", and wrote unsentEnd, which 0.4 never did.
 const (
 	selectionFile = "selection"
 	unsentEnd     = "sync \"\"\n" // the directories to free that come before it may have unsent changes
 )
 
-// convertSelection drops the second selection. For R4, it goes on freeing what that had begun to free. It keeps invalid
-// lines, which the reader of the file reports.
+// convertSelection drops the second selection. For 0.4, it goes on freeing what that had begun to free. It keeps
+// invalid lines, which the reader of the file reports.
 func convertSelection(p *Plan) ([]write, error) {
 	stored, exists, err := readStored(p.State, selectionFile)
 	if !exists {
 		return nil, err
 	}
 	var text, free []byte
-	wanted, synced, fromR4 := make(map[string]bool), make(map[string]bool), true
+	wanted, synced, fromRelease4 := make(map[string]bool), make(map[string]bool), true
 	for line := range strings.Lines(string(stored)) {
 		word, quoted, _ := strings.Cut(strings.TrimSpace(line), " ")
 		dir, err := strconv.Unquote(quoted)
 		switch {
-		case line == unsentEnd && fromR4:
-			fromR4 = false
+		case line == unsentEnd && fromRelease4:
+			fromRelease4 = false
 		case err == nil && (word == "sync" || word == "skip"):
 			synced[dir] = word == "sync"
 			continue
@@ -46,7 +46,7 @@ func convertSelection(p *Plan) ([]write, error) {
 		}
 		text = fmt.Appendf(text, "%s\n", strings.TrimSuffix(line, "\n"))
 	}
-	if fromR4 {
+	if fromRelease4 {
 		text = slices.Concat(text, []byte(unsentEnd), free)
 		for _, dir := range p.stillSynced(ignore.NewSelection(wanted), ignore.NewSelection(synced)) {
 			text = fmt.Appendf(text, "free %q\n", dir)
@@ -58,7 +58,7 @@ func convertSelection(p *Plan) ([]write, error) {
 	return []write{{name: selectionFile, text: text}}, nil
 }
 
-// stillSynced returns the directories that the user has unselected, and that R4 had not stopped syncing.
+// stillSynced returns the directories that the user has unselected, and that 0.4 had not stopped syncing.
 func (p *Plan) stillSynced(wanted, synced ignore.Selection) []string {
 	return slices.DeleteFunc(slices.Concat(p.leftOutOnDisk(wanted, ""), wanted.Marks(), synced.Marks()), func(dir string) bool {
 		return p.Allowed(dir) != nil || !wanted.LeavesOut(dir, true) || synced.LeavesOut(dir, true)

@@ -50,7 +50,7 @@ func (r *run) loadLogged(i index.Intent) {
 	r.Catalog.RecordChanged(i.Path)
 }
 
-// recoverPublished handles the intent of a published change, as releases up to 291c22e4a154 wrote it. It restores the
+// recoverPublished handles the intent of a published change, as releases up to 0.1 wrote it. It restores the
 // entry if info shows that the file is unchanged. Otherwise the file counts as any change made while no daemon ran.
 // After a loss of power it does nothing, and the peers announce what they have.
 func (r *run) recoverPublished(i index.Intent, info safefs.Info) {

@@ -39,7 +39,7 @@ const (
 	KindSeen
 	KindAnnouncedMove
 	KindAnnouncedRemoval // only earlier releases log it
-	KindPublished        // a local change of one path, as releases up to 291c22e4a154 logged it; it has no constructor
+	KindPublished        // a local change of one path, as releases up to 0.1 logged it; it has no constructor
 
 	KindBundle // readers of the log get a Put or a Record for each of its files instead
 )

@@ -19,9 +19,9 @@ var received = []string{
 func TestLogsOfReleases(t *testing.T) {
 	writtenAhead := map[string][]string{"sender": {"record edited", "record deleted", "seen ", "announced-move moved-here"}, "receiver": received}
 	want := map[string]map[string][]string{
-		"291c22e4a154": {"sender": {"published edited", "move moved-here"}, "receiver": received},
-		"deaa920096fd": writtenAhead,
-		"f2447abb598b": writtenAhead,
+		"0.1": {"sender": {"published edited", "move moved-here"}, "receiver": received},
+		"0.2": writtenAhead,
+		"0.3": writtenAhead,
 	}
 	releases, err := os.ReadDir("testdata")
 	if err != nil || len(releases) != len(want) {
