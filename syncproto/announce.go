@@ -100,8 +100,7 @@ type RemoveAll struct {
 }
 
 // An Uncertain says that the author of a Move or RemoveAll may have lost versions, so that the derived entries need
-// gaps. It holds the hash of the subtree, and the message's own State is zero. An earlier release, which would derive
-// no gaps, therefore replies with Expand.
+// gaps. It holds the hash of the subtree, and the message's own State is zero.
 type Uncertain struct {
 	State merkle.Hash
 	Since merkle.Stamp // where the gap begins if the replaced entry has no stamp of the author

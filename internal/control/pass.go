@@ -32,7 +32,7 @@ type PeerSync struct {
 // PassDetails say what a pass has left different on its two sides, and what it has merged.
 type PassDetails struct {
 	Here  *PassSide `json:"here"`
-	There *PassSide `json:"there"` // nil if the peer did not report it, as an earlier release cannot
+	There *PassSide `json:"there"` // nil if the peer did not report it
 }
 
 // MaxPassList is the most items in a list of a PassSide.

@@ -16,8 +16,8 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// Before their session, the two sides of a login each send a line with the node's key. The key's comment has words,
-// which earlier releases ignore.
+// Before their session, the two sides of a login each send a line with the node's key. The key's comment has words.
+// Unknown ones are ignored.
 
 // greetingWord starts that line.
 const greetingWord = "resonate-stdio-1 "

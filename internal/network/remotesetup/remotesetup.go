@@ -139,12 +139,17 @@ func MakeFolder(ctx context.Context, addr string, sender topdir.Mode) error {
 		Address: addr, Kind: sshlogin.MakeWithMode, Argument: binary.BigEndian.AppendUint16(nil, uint16(sender)), Script: mkdirScript(sender),
 	}
 	_, err := ask(ctx, r)
+	if err != nil && strings.Contains(err.Error(), unknownRequest) { // it is too old, which only a session says clearly
+		_, err = ask(sshlogin.NewContext(ctx, nil), r)
+	}
 	return err
 }
 
 func mkdirScript(sender topdir.Mode) string {
 	return fmt.Sprintf(`mkdir -m %o -- "$1"`, sender.ForNew())
 }
+
+const unknownRequest = "unknown request"
 
 // Answer is the remote side of Probe and MakeFolder, for the folder dir.
 func Answer(ctx context.Context, kind sshlogin.Kind, dir string, stream io.ReadWriter) error {
@@ -159,7 +164,7 @@ func Answer(ctx context.Context, kind sshlogin.Kind, dir string, stream io.ReadW
 		}
 		script = mkdirScript(topdir.Mode(sender))
 	default:
-		return fmt.Errorf("unknown request %q: upgrade resonate on the machine with the older version", kind)
+		return fmt.Errorf(unknownRequest+" %q: upgrade resonate on the machine with the older version", kind)
 	}
 	var words sshconn.Tail
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir)
