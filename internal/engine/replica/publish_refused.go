@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,9 +17,10 @@ import (
 
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
 // conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
-// (publish_undo.go). A new path is in nobody's way, so it stays and waits until the lock ends. If it has the locked
-// content, as in a copy of the folder, it changes nothing, and needs no lock. An edit waits, too, while
-// no peer can supply the synced version: setting it aside would leave no file under its name.
+// (publish_undo.go). A new path stays and waits until the lock ends, unless a peer announces a version of that name. If
+// that has the same content, as in a copy of the folder, the path changes nothing, and needs no lock. Otherwise the new
+// file is set aside like an edit. An edit waits, too, while no peer can supply the synced version: setting it aside
+// would leave no file under its name.
 //
 // One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
 // back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
@@ -46,6 +48,8 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 			touched = true
 		} else if h.EqualsAnnounced(path) {
 			c.waived, touched = true, true
+		} else if b.Explicit() && h.BlocksAnnounced(path) && pb.setAsideLocked(c, b) {
+			touched = true
 		} else {
 			fresh = append(fresh, path)
 		}
@@ -67,6 +71,13 @@ func (h permitsHost) EqualsAnnounced(path string) bool {
 		merkle.SameContent(queue[len(queue)-1].theirs, &merkle.Entry{Attributes: *c.attrs})
 }
 
+// BlocksAnnounced implements publishlock.Host.
+func (h permitsHost) BlocksAnnounced(path string) bool {
+	c, in := h.pb.at(path).change, h.pb.at(path).last()
+	isNewFile := c != nil && c.attrs != nil && c.attrs.Kind != merkle.Dir && !h.pb.tree.Get(path).Live()
+	return isNewFile && !c.immovable && in != nil && in.theirs.Live() && len(in.from) > 0 && h.pb.mountView.probe().Check(path) == nil
+}
+
 // destroysContent reports whether the content of the synced file is no longer at the path of c.
 func (c *change) destroysContent(synced *merkle.Entry) bool {
 	return synced.Live() && synced.Kind == merkle.File && synced.Size > 0 && !c.sameContentAs(&change{attrs: &synced.Attributes})
@@ -74,26 +85,41 @@ func (c *change) destroysContent(synced *merkle.Entry) bool {
 
 // undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
 func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
-	mine := pb.tree.Get(c.path)
-	rec := auditlog.RecordOf(audit.Conflict, c.path, mine)
-	rec.Cause = publishlock.LockedBy(b)
 	if pb.holdsNew(c) {
-		if !(permitsHost{pb}).HasSource(b) {
+		isOpen := pb.mountView.probe().Check(c.path) != nil // it stays with its program, and waits until the lock ends
+		if !(permitsHost{pb}).HasSource(b) || isOpen || !pb.setAsideLocked(c, b) {
 			return false
 		}
-		if pb.mountView.probe().Check(c.path) != nil { // it stays with its program, and waits until the lock ends
-			return false
-		}
-		copyPath, err := pb.applier.setAside(c.path, mine)
-		if err != nil {
-			pb.problems.Report(publishlock.Owner, c.path, "not sent to any peer: "+publishlock.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), publishlock.RemedyFor(b))
-			return false
-		}
-		c, rec.Other = &change{path: c.path}, copyPath
+		c = &change{path: c.path}
+	} else {
+		pb.reportUndone(c.path, "", b)
 	}
 	pb.approvals.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: publishlock.LockedBy(b)})
-	pb.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", publishlock.LockedBy(b), "remedy", publishlock.RemedyFor(b))
-	pb.audit.Add(rec)
 	pb.backlog.reinstate(c.path)
 	return true
+}
+
+// setAsideLocked makes the file of c, which another node's lock blocks, a conflict copy. It reports success.
+func (pb *publisher) setAsideLocked(c *change, b *locking.Claim) bool {
+	mine := pb.tree.Get(c.path)
+	if !mine.Live() {
+		mine = nil
+	}
+	copyPath, err := pb.applier.setAside(c.path, mine)
+	if c.immovable = err != nil; c.immovable {
+		pb.problems.Report(publishlock.Owner, c.path, "not sent to any peer: "+publishlock.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), publishlock.RemedyFor(b))
+		return false
+	}
+	pb.paths.setChange(c.path, nil)
+	pb.reportUndone(c.path, copyPath, b)
+	pb.resume(c.path)
+	return true
+}
+
+// reportUndone logs that a lock has undone the change of a path. copyPath is its conflict copy, or "".
+func (pb *publisher) reportUndone(path, copyPath string, b *locking.Claim) {
+	rec := auditlog.RecordOf(audit.Conflict, path, cmp.Or(pb.tree.Get(path), pb.backlog.lastHeardOf(path)))
+	rec.Cause, rec.Other = publishlock.LockedBy(b), copyPath
+	pb.log.Warn("changed here while another node holds a lock on it: undone", "path", path, "kept", copyPath, "cause", rec.Cause, "remedy", publishlock.RemedyFor(b))
+	pb.audit.Add(rec)
 }

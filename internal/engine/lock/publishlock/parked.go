@@ -41,7 +41,7 @@ func LockedBy(b *locking.Claim) string {
 // more now: p was replaced, or p is parked and the lock table can report the end of the lock.
 func (pm *Manager) refusesUnder(p *lockRequest, now time.Time) bool {
 	b := p.blocker
-	if p.parked && pm.hasBecomeEqual(p) { // its paths ask again, and Refuse waives the lock
+	if p.parked && pm.needsNoLock(p) { // its paths ask again, and Refuse waives the lock or sets the file aside
 		pm.cancel(p)
 		return true
 	}
@@ -73,10 +73,10 @@ func (pm *Manager) refusesUnder(p *lockRequest, now time.Time) bool {
 	return true
 }
 
-// hasBecomeEqual reports whether a version has arrived that has the content of one of the changes of p.
-func (pm *Manager) hasBecomeEqual(p *lockRequest) bool {
+// needsNoLock reports whether a version has arrived that has the content of one of the changes of p, or its new name.
+func (pm *Manager) needsNoLock(p *lockRequest) bool {
 	for path := range p.paths {
-		if pm.o.Host.EqualsAnnounced(path) {
+		if pm.o.Host.EqualsAnnounced(path) || p.program == nil && pm.o.Host.BlocksAnnounced(path) {
 			return true
 		}
 	}

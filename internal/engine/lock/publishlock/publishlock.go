@@ -58,6 +58,8 @@ type Host interface {
 	Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool)
 	// EqualsAnnounced reports whether the change of path has the content of the newest version that waits behind it.
 	EqualsAnnounced(path string) bool
+	// BlocksAnnounced reports whether path is a new file that can be set aside, and a peer's version waits behind it.
+	BlocksAnnounced(path string) bool
 	// HasSource reports whether a peer is present that can supply the files under b.
 	HasSource(b *locking.Claim) bool
 }
