@@ -8,17 +8,17 @@ import (
 
 // Obsolete reports whether theirs was deleted so long ago that every member knows, and its tombstone is dropped. mine,
 // the synced version, may have been made since. seen is what this node has seen, and holders yields the same for each
-// peer that has announced theirs: all of them must have missed the deletion.
-func Obsolete(path string, mine, theirs *merkle.Entry, seen, horizon merkle.Vector, holders iter.Seq[merkle.Vector]) bool {
+// peer that has announced theirs: all of them must have missed the deletion. dirGone is as for Forgotten.
+func Obsolete(path string, mine, theirs *merkle.Entry, dirGone bool, seen, horizon merkle.Vector, holders iter.Seq[merkle.Vector]) bool {
 	if mine == nil && theirs.Kind == merkle.Tombstone && horizon.Covers(theirs.Version.Vector) {
 		return true
 	}
-	if mine != nil && !Concurrent(mine, theirs) || !Forgotten(path, theirs, nil, seen, horizon) {
+	if mine != nil && !Concurrent(mine, theirs) || !Forgotten(path, theirs, dirGone, nil, seen, horizon) {
 		return false
 	}
 	announced := false
 	for holder := range holders {
-		if announced = true; !Forgotten(path, theirs, holder, seen, horizon) {
+		if announced = true; !Forgotten(path, theirs, dirGone, holder, seen, horizon) {
 			return false
 		}
 	}
@@ -37,7 +37,7 @@ type Views struct {
 // Outdated reports whether mine comes from an old copy of this node, and every member has long had it. What the peer
 // has at the path is then all that is left of it. The caller rules out a version that was never sent.
 func (m Views) Outdated(path string, mine *merkle.Entry) bool {
-	return mine.Live() && !m.PeerLazy && Forgotten(path, mine, m.Seen, m.PeerSeen, m.Horizon)
+	return mine.Live() && !m.PeerLazy && Forgotten(path, mine, false, m.Seen, m.PeerSeen, m.Horizon)
 }
 
 // Resolved reports whether the conflict between mine and theirs was resolved before this node was restored. A conflict

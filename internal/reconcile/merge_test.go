@@ -252,11 +252,14 @@ func TestForgotten(t *testing.T) {
 				return nil
 			}
 			e := entry(t, tt.entry)
-			if got := Forgotten(path, e, vector(tt.holder), vector(tt.seen), vector(tt.horizon)); got != tt.want {
+			if got := Forgotten(path, e, false, vector(tt.holder), vector(tt.seen), vector(tt.horizon)); got != tt.want {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
-			if Forgotten(ConflictPath(path, e), e, vector(tt.holder), vector(tt.seen), vector(tt.horizon)) {
+			if Forgotten(ConflictPath(path, e), e, false, vector(tt.holder), vector(tt.seen), vector(tt.horizon)) {
 				t.Error("a conflict copy: got true, want false")
+			}
+			if got := Forgotten(ConflictPath(path, e), e, true, vector(tt.holder), vector(tt.seen), vector(tt.horizon)); got != tt.want {
+				t.Errorf("a conflict copy in a deleted directory: got %v, want %v", got, tt.want)
 			}
 		})
 	}

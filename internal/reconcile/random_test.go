@@ -133,7 +133,7 @@ func (m *model) tell(i, j int, path string) {
 	from, to := m.nodes[i], m.nodes[j]
 	e := from.at[path]
 	switch {
-	case to.at[path] != nil || !Forgotten(path, e, from.seen, to.seen, m.horizon):
+	case to.at[path] != nil || !Forgotten(path, e, false, from.seen, to.seen, m.horizon):
 		to.take(path, e)
 	case !e.Live():
 		delete(from.at, path)

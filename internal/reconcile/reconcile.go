@@ -253,11 +253,13 @@ func Concurrent(a, b *merkle.Entry) bool {
 // Both seen and the horizon, up to which tombstones are dropped, must cover e. A new or restored node has seen little,
 // so what it lacks does not count as deleted. But once a restored node has met a peer with the same tree, it claims all
 // its own stamps, including the lost ones. So holder must not cover the horizon: if it did, that node would know of the
-// deletion. The result is always false for a conflict copy (IsCopy). That has no stamp of its own, so a node may have
-// seen its version and not know the copy yet.
-func Forgotten(path string, e *merkle.Entry, holder, seen, horizon merkle.Vector) bool {
+// deletion.
+//
+// A conflict copy (IsCopy) has no stamp of its own, so a node may have seen its version and not know the copy yet. It
+// counts only if dirGone says that the node has also deleted its directory, and so that version under either name.
+func Forgotten(path string, e *merkle.Entry, dirGone bool, holder, seen, horizon merkle.Vector) bool {
 	v := e.Version.Vector
-	return len(v) > 0 && seen.Covers(v) && horizon.Covers(v) && !holder.Covers(horizon) && !IsCopy(path, e)
+	return len(v) > 0 && seen.Covers(v) && horizon.Covers(v) && !holder.Covers(horizon) && (dirGone || !IsCopy(path, e))
 }
 
 // Counted reports whether the horizon can speak for a node that has e. reported is what the members know that node to

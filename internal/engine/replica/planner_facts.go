@@ -144,7 +144,8 @@ func (pl *planner) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	if pl.o.guest && (in.theirs.Live() || mine != nil) || in.theirs.Live() && (in.aboveHorizon || slices.ContainsFunc(in.from, uncounted)) {
 		return false
 	}
-	return reconcile.Obsolete(in.path, mine, in.theirs, pl.catalog.Seen(), pl.catalog.Horizon(), func(yield func(merkle.Vector) bool) {
+	dirGone := dirOf(in.path) != "" && !pl.tree.Get(dirOf(in.path)).IsDir()
+	return reconcile.Obsolete(in.path, mine, in.theirs, dirGone, pl.catalog.Seen(), pl.catalog.Horizon(), func(yield func(merkle.Vector) bool) {
 		for _, p := range in.from {
 			if !yield(p.Seen) {
 				return

@@ -43,7 +43,7 @@ func (p *pass) receive(r *row, s *side, asks bool) {
 	case s.Mode == modeSend, merkle.SameEntry(mine, theirs):
 		return
 	case theirs != nil:
-	case mine.Live() && reconcile.Forgotten(r.path, mine, v.Seen, v.PeerSeen, v.Horizon):
+	case mine.Live() && reconcile.Forgotten(r.path, mine, r.parent != nil && !r.parent.at[s.peer.index].Entry.Live(), v.Seen, v.PeerSeen, v.Horizon):
 		incoming = reconcile.Incoming{Entry: mine, Forgotten: true}
 	default:
 		return
@@ -105,7 +105,7 @@ func (p *pass) facts(r *row, s *side, incoming reconcile.Incoming) reconcile.Fac
 	orphan := r.parent != nil && !r.parent.at[s.index].Entry.Live()
 	place.Unwanted = mine.Live() && place.OnDisk == 0 && (orphan || s.ignores(r, mine))
 	if !incoming.Own && !incoming.Forgotten {
-		place.DeletedEverywhere = reconcile.Obsolete(r.path, mine, theirs, v.Seen, v.Horizon, slices.Values([]merkle.Vector{v.PeerSeen}))
+		place.DeletedEverywhere = reconcile.Obsolete(r.path, mine, theirs, orphan, v.Seen, v.Horizon, slices.Values([]merkle.Vector{v.PeerSeen}))
 		place.Forked = me.Unsent && mine.Live() && reconcile.Forked(s.Node.ID, mine, theirs, s.Node.Lost)
 		place.GitNeeds = s.gitNeeds(f)
 		place.Resolved = !me.Unsent && v.Resolved(r.path, mine, theirs)

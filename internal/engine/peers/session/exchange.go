@@ -241,8 +241,13 @@ func (s *Manager) askFor(p *Peer, found syncproto.Found) {
 	if p.seenAtDiff.Covers(s.catalog.Horizon()) { // this node knows of all deletions that the peer may have forgotten
 		return
 	}
+	deletedDirs := make(map[string]bool) // each is listed before its contents
 	for _, path := range found.Absent {
-		if e := s.tree.Get(path); e.Live() && s.wasDeleted(p, path, e) {
+		dir, _ := merkle.SplitPath(path)
+		if e := s.tree.Get(path); e.Live() && s.wasDeleted(p, path, e, deletedDirs[dir]) {
+			if e.IsDir() {
+				deletedDirs[path] = true
+			}
 			s.work.TakeDeleted(p, path, e)
 		}
 	}
@@ -335,9 +340,9 @@ func (s *Manager) AskAgain(path string) {
 }
 
 // wasDeleted reports whether a peer lacks e because every member has seen its deletion.
-func (s *Manager) wasDeleted(p *Peer, path string, e *merkle.Entry) bool {
+func (s *Manager) wasDeleted(p *Peer, path string, e *merkle.Entry, dirGone bool) bool {
 	horizon := s.catalog.Horizon()
 	counted := reconcile.Counted(e, p.Reported(s.self), horizon) || s.cameFromStore(p, e) ||
 		s.cluster.Inherited(members.ID(s.self), e.Version.Vector)
-	return counted && reconcile.Forgotten(path, e, p.seenAtDiff, p.Seen, horizon)
+	return counted && reconcile.Forgotten(path, e, dirGone, p.seenAtDiff, p.Seen, horizon)
 }
