@@ -12,6 +12,11 @@ type Burst struct {
 	Share float64 // 0 to 1
 }
 
+// ExceededBy reports whether the changes of n files of total are a burst.
+func (b Burst) ExceededBy(n, total int) bool {
+	return n > b.Files && float64(n) > b.Share*float64(total)
+}
+
 // DefaultBurst holds back more than 100 files and half of the folder.
 var DefaultBurst = Burst{Files: 100, Share: 0.5}
 
@@ -107,7 +112,7 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	if waiting > g.few() {
 		sum += w.HeldEarlier
 	}
-	burst := sum > g.Burst.Files && float64(sum) > g.Burst.Share*float64(w.Total+g.gone)
+	burst := g.Burst.ExceededBy(sum, w.Total+g.gone)
 	burst = burst || w.Unselected > 0 // the user may only want the space, and believe that syncing has ended there
 	switch {
 	case waiting == 0:

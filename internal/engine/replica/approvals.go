@@ -14,6 +14,7 @@ type approvals struct {
 	scanner *scanner
 	backlog *backlog
 
+	bursts            heldBursts
 	generationChecked generationCheck
 	heldForDisk       int              // files that reportMissingDisk has yet to report
 	diskReason        index.HoldReason // of the last of them

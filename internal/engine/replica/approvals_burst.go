@@ -145,6 +145,7 @@ func (av *approvals) holdBurst(burst []*change, now time.Time) {
 		}
 	}
 	av.holdUnits()
+	av.noteBurst()
 	av.checkSaved(av.sent.List.Held(began, now))
 	av.reportHeld(why, files)
 }

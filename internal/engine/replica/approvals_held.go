@@ -115,6 +115,7 @@ func (av *approvals) revert(paths []string) int {
 	n += av.revertSent(paths, ofBurst && !av.holdsBurst(), rewrites)
 	if n > 0 {
 		av.guard.Decided()
+		av.measureBursts()
 		_ = av.catalog.WriteAhead() // so that a kill does not cancel it
 	}
 	return n

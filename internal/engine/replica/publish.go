@@ -197,6 +197,7 @@ func (pb *publisher) approve(paths []string) (n int, err error) {
 	}
 	if len(approved) > 0 {
 		pb.guard.Decided()
+		pb.approvals.measureBursts()
 	}
 	pb.publishChanges(reconcile.Go, func(c *change) bool { return approved[c] })
 	return len(approved) + pb.approvals.approveSent(paths), nil

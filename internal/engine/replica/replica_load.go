@@ -85,6 +85,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.catalog.DropTombstones(r.catalog.Horizon())
+	r.approvals.measureBursts()
 	if len(left) > 0 || r.tree.Below(reconcile.NotesDir).Tombstones != noted {
 		r.notes.Load()
 	}

@@ -136,6 +136,7 @@ func (r *Replica) applyIncoming(now time.Time) {
 func (r *Replica) cleanUp(now time.Time) {
 	r.approvals.checkForRestoredBackup(now)
 	r.approvals.reportMissingDisk()
+	r.approvals.judgeShrunkBursts(now)
 	r.approvals.expireSentChanges(now)
 	r.deletions.EndAfterPause(now)
 	r.temps.RetryDue(now)

@@ -205,6 +205,19 @@ func (l *List) Discount(harmless map[string]bool) error {
 // Awaits reports whether a run has had a hold since the last call of Decided.
 func (l *List) Awaits() bool { return l.awaits }
 
+// CountHeld counts the changes of held runs, and those of them that are rewrites, or deletions of a path that is gone.
+func (l *List) CountHeld(isGone func(path string) bool) (all, inEffect int) {
+	for path, c := range l.changes {
+		if c.stage != held {
+			continue
+		}
+		if all++; !c.Deleted || isGone(path) {
+			inEffect++
+		}
+	}
+	return all, inEffect
+}
+
 // Revert makes the covered changes of held runs due, and counts them. rewrites says that the held part of the burst has
 // rewrites. If it has none, a few sent ones are a user's saves, and stay.
 func (l *List) Revert(covers func(path string) bool, rewrites bool) (n int, err error) {
