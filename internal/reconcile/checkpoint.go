@@ -40,3 +40,8 @@ func Continues(log, database *merkle.Entry) bool {
 	basis, copied := log.Version.Basis, database.Version.Content
 	return basis.Database.Of(copied.Node) < copied.Stamp && copied.Stamp <= basis.Logs.Of(copied.Node)
 }
+
+// HasOnlyCommitsOf reports whether all the commits in a version of a log, which may be nil, were made on one node.
+func HasOnlyCommitsOf(node merkle.NodeID, log *merkle.Entry) bool {
+	return !log.Live() || log.Size == 0 || log.Version.Origin().Node == node
+}

@@ -74,7 +74,7 @@ func (ip *inspector) blocksSync(path, at string) bool {
 	case ip.scanner.hasClash(path):
 		return overlaps(dirOf(path))
 	case p.is(inbound), ip.isWaiting(path):
-		return overlaps(path)
+		return overlaps(path) && !ip.wasOnlyRead(path)
 	case !ip.unreadable(path) && !ip.inUse(path) || !overlaps(path):
 		return false
 	case path == lostAndFound:

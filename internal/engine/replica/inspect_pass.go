@@ -115,7 +115,7 @@ func (ip *inspector) notSent() (list []control.PassDifference) {
 		list = append(list, control.PassDifference{Path: path, Kind: "held", Cause: cause})
 	}
 	for path := range ip.paths.with(troubled) {
-		if !filepath.IsAbs(path) && !folder.IsOurs(path) && path != lostAndFound {
+		if !filepath.IsAbs(path) && !folder.IsOurs(path) && path != lostAndFound && !ip.wasOnlyRead(path) {
 			list = append(list, control.PassDifference{Path: path, Kind: "problem", Cause: ip.problems.First(path).Cause})
 		}
 	}

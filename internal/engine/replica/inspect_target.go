@@ -99,12 +99,12 @@ func (t *passTarget) update() {
 	ip := t.ip
 	maps.DeleteFunc(t.paths, func(path string, p *targetPath) bool {
 		in, synced := ip.at(path).first(), ip.tree.Get(path)
-		return in == nil || in != p.current && !in.own && synced != nil && synced.Version.Vector.Covers(p.first)
+		return in == nil || ip.wasOnlyRead(path) || in != p.current && !in.own && synced != nil && synced.Version.Vector.Covers(p.first)
 	})
 	for path, state := range ip.paths.with(inbound) {
 		in, p := state.first(), t.paths[path]
 		if p == nil {
-			if !t.stamps.Covers(in.theirs.Version.Vector) || ip.backlog.isOnlyDemanded(in) {
+			if !t.stamps.Covers(in.theirs.Version.Vector) || ip.backlog.isOnlyDemanded(in) || ip.wasOnlyRead(path) {
 				continue
 			}
 			p = &targetPath{first: in.theirs.Version.Vector, current: in}

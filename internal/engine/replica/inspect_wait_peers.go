@@ -108,7 +108,7 @@ func (h syncCheckHost) untaken(w *waiter, p *peer) error {
 		ip.sessions.FlushHeld(p)
 		ip.sessions.Pump(p)
 	}
-	if !ip.replication.Has(p, w.path, w.since) {
+	if !ip.replication.HasChanges(p, w.path, w.since) {
 		return errors.New("it is still sending its changes")
 	}
 	return nil

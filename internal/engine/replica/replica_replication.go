@@ -57,6 +57,8 @@ func (h copiesHost) NearlyFull() bool { return h.r.reservations.Below(session.Ro
 
 func (h copiesHost) InUse() []string { return h.r.waits.Files() }
 
+func (h copiesHost) WasOnlyRead(path string) bool { return h.r.wasOnlyRead(path) }
+
 func (h copiesHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len(reread.Boot) > 0 }
 
 func (h copiesHost) Download(path string) {

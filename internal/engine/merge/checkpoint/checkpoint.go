@@ -117,6 +117,21 @@ func (t *Tracker) ClaimsOwnLog(path string, mine, theirs *merkle.Entry) bool {
 	return log != nil && theirs.Version.Author != t.self && first != 0 && first <= stamp && stamp <= log.Version.Vector.Of(t.self)
 }
 
+// AddsNothing reports whether the database mine and this node's log already have all the commits of a peer's version
+// of the database, which is nil if there is none. That is so if a reader has checkpointed this log.
+func (t *Tracker) AddsNothing(path string, mine, theirs *merkle.Entry) bool {
+	log, first := t.OwnLog(path, mine)
+	if !log.Live() || first == 0 {
+		return false
+	}
+	if theirs == nil {
+		return log.Size == 0 || t.databases[path].Result == mine.Content
+	}
+	copied := theirs.Version.Content
+	isCheckpoint := copied.Node == t.self && first <= copied.Stamp && copied.Stamp <= log.Version.Vector.Of(t.self)
+	return theirs.Kind == merkle.File && isCheckpoint && reconcile.SameMetadata(&mine.Attributes, &theirs.Attributes)
+}
+
 // A Change has what Annotate needs to know about a local change, besides its version.
 type Change struct {
 	Blocks   merkle.BlockList // of the file; nil if its content is as before

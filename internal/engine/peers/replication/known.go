@@ -9,7 +9,9 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/folder"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // This file tells from the state of the sessions which peers know a version: their trees have it. Asking also sends a
@@ -27,6 +29,30 @@ func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 		return p.DrainedAt.After(since)
 	}
 	return !t.sessions.HasUnsentAt(p, folder.Below(path))
+}
+
+// HasChanges is Has for a user's wait. It leaves out the checkpoint of a database that was only read, while that waits
+// for the writer's program on either side. The trees differ until then, but both sides have the same commits.
+func (t *Tracker) HasChanges(p *session.Peer, path string, since time.Time) bool {
+	if t.Has(p, path, since) {
+		return true
+	}
+	var read []string
+	if short := t.shortfalls.received[p]; short.Blocked == "" { // so the peer knows that it lacks nothing of them
+		for _, file := range short.InUse {
+			database := appfiles.Named(file).Root
+			e, log := t.tree.Get(database), appfiles.Log(database)
+			if e.Live() && (e.Version.Origin().Node == p.ID || !t.sessions.HasUnsentAt(p, folder.Below(database))) &&
+				reconcile.HasOnlyCommitsOf(p.ID, t.tree.Get(log)) {
+				read = append(read, database, log)
+			}
+		}
+	}
+	if len(read) == 0 && !slices.ContainsFunc(t.host.InUse(), t.host.WasOnlyRead) {
+		return false
+	}
+	below, hasAsked := folder.Below(path), p.WasEqual || p.AskedAll && !t.host.Joining()
+	return hasAsked && !t.sessions.HasUnsentAt(p, func(at string) bool { return below(at) && !slices.Contains(read, at) })
 }
 
 // hasFile is Has for a path that a program waits for. It does not wait for the end of a first sync.
@@ -107,7 +133,7 @@ func isMajority(n, all int) bool { return all > 0 && 2*n > all }
 func (t *Tracker) Lacking(path string, since time.Time) error {
 	var lack []string
 	for _, id := range merkle.SortedNodes(t.peers) {
-		if p := t.peers[id]; !p.SendOnly && !t.Has(p, path, since) {
+		if p := t.peers[id]; !p.SendOnly && !t.HasChanges(p, path, since) {
 			lack = append(lack, fmt.Sprintf("%s (%s)", p.Label(), id.Short()))
 		}
 	}
@@ -137,7 +163,7 @@ func (t *Tracker) LackingCopies(path string, since time.Time, lacks func(*sessio
 		p := t.peers[id]
 		switch name := fmt.Sprintf("%s (%s)", p.Label(), id.Short()); {
 		case p.SendOnly || t.sessions.IsWitness(id):
-		case t.Has(p, path, since):
+		case t.HasChanges(p, path, since):
 			count(name, lacks(p))
 		default:
 			count(name, "not up to date yet")

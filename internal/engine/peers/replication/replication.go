@@ -50,6 +50,8 @@ type Host interface {
 	NearlyFull() bool
 	// InUse returns the open files for which versions wait, sorted.
 	InUse() []string
+	// WasOnlyRead reports whether the versions that wait for an open database only come from a reader's checkpoint.
+	WasOnlyRead(path string) bool
 	// Verifying reports whether files are being read again, because a crash or a failed write may have damaged them.
 	Verifying() bool
 	// Joining reports whether this node is joining, and may not announce all that a peer asks for.

@@ -1,0 +1,25 @@
+package replica
+
+import (
+	"slices"
+
+	"resonate/internal/reconcile"
+	"resonate/pkg/appfiles"
+)
+
+// wasOnlyRead reports whether path belongs to a database that a program here has open, and the versions that wait for
+// that program come from a reader's checkpoint. They have no commit that is not here, so nothing waits for them. See
+// replication.Tracker.HasChanges for the reader's side.
+func (ld *ledger) wasOnlyRead(path string) bool {
+	database := appfiles.Named(path).Root
+	log, mine := appfiles.Log(database), ld.tree.Get(database)
+	if path != database && path != log || !ld.isWaiting(database) && !ld.isWaiting(log) {
+		return false
+	}
+	queue := ld.at(database).incoming
+	hasCommits := func(in *incoming) bool { return !ld.checkpoints.AddsNothing(database, mine, in.theirs) }
+	if slices.ContainsFunc(queue, hasCommits) || len(queue) == 0 && !ld.checkpoints.AddsNothing(database, mine, nil) {
+		return false
+	}
+	return !slices.ContainsFunc(ld.at(log).incoming, func(in *incoming) bool { return !reconcile.HasOnlyCommitsOf(ld.self, in.theirs) })
+}
