@@ -22,7 +22,8 @@ func stopCommand() command {
 		short:    "stop a folder temporarily",
 		page:     "service",
 		example:  "resonate stop ~/shared",
-		long:     `The folder stays stopped until you run resonate start, or its service restarts.`,
+		long: `The folder stays stopped until you run resonate start, or its service restarts. If changes are
+still only on this machine, stop says how many.`,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			all := set.Bool("all", false, "stop all your folders")
@@ -38,18 +39,16 @@ func stopCommand() command {
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					answered := c.warnIfSilent()
-					lacking := admin.UploadLast(ctx, client, func() {
+					left := admin.PrepareStop(ctx, client, func() {
 						answered()
 						c.warn("uploading the last changes to the store")
 					})
 					answered()
 					defer c.warnIfSilent()()
-					programs := admin.MountUsers(ctx, client)
 					if err := client.Stop(ctx); err != nil {
 						return failure.New("stop the daemon", err, admin.StopAdvice)
 					}
-					defer warnLacking(c, c.dir, lacking)
-					defer warnMountUsers(c, c.dir, programs)
+					defer warnLeftovers(c, c.dir, left)
 					return printStopped(c, c.dir)
 				})
 			}
@@ -57,18 +56,17 @@ func stopCommand() command {
 	}
 }
 
-// warnLacking warns if the store of a stopped folder lacks something.
-func warnLacking(c *call, top, lacking string) {
-	if lacking != "" {
-		c.warn(display.Name(top)+": "+display.Text(lacking), "to upload it, start the folder again, or run resonate sync; if it is paused, also resume it")
-	}
-}
-
-// warnMountUsers names the programs that were using the mount of a stopped folder.
-func warnMountUsers(c *call, top string, programs []string) {
-	if len(programs) > 0 {
-		c.warn(display.Name(top)+": the mount was in use by "+display.Text(strings.Join(programs, ", ")),
+// warnLeftovers says what a stopped folder has not sent or uploaded, and which programs were using its mount.
+func warnLeftovers(c *call, top string, left admin.Leftovers) {
+	if len(left.Programs) > 0 {
+		c.warn(display.Name(top)+": the mount was in use by "+display.Text(strings.Join(left.Programs, ", ")),
 			"what they have written is in the folder; they get errors until they open their files again after the next start")
+	}
+	if left.Unsent != "" {
+		c.warn(display.Name(top) + ": " + left.Unsent + "; nothing is sent until the folder syncs again")
+	}
+	if left.Lacking != "" {
+		c.warn(display.Name(top)+": "+display.Text(left.Lacking), "to upload it, start the folder again, or run resonate sync; if it is paused, also resume it")
 	}
 }
 
@@ -96,9 +94,8 @@ func stopWaiting(ctx context.Context, c *call, operands []string) (bool, error) 
 }
 
 func stopAll(ctx context.Context, c *call, m *admin.Manager) error {
-	for _, o := range m.UploadAll(ctx) {
-		defer warnLacking(c, o.Path, o.Lacking)
-		defer warnMountUsers(c, o.Path, o.Programs)
+	for _, o := range m.PrepareStopAll(ctx) {
+		defer warnLeftovers(c, o.Path, o.Left)
 	}
 	others, hostRan, err := m.StopAll(ctx)
 	if hostRan {

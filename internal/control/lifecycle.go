@@ -10,9 +10,10 @@ import (
 
 // The calls by which one process changes what another does with a folder.
 const (
-	routeStop   = "/v1/stop"
-	routeYield  = "/v1/yield"
-	routeReload = "/v1/reload"
+	routeStop     = "/v1/stop"
+	routeSendLast = "/v1/send-last"
+	routeYield    = "/v1/yield"
+	routeReload   = "/v1/reload"
 )
 
 // A Process is what runs a node. A daemon has a Reloader and Mount. A temporary node, which runs only for a pass, a
@@ -20,6 +21,8 @@ const (
 type Process struct {
 	// Stop begins a clean shutdown. The channel is closed when the folder is released.
 	Stop func() (stopped <-chan struct{})
+	// SendLast prepares for a stop: it sends the last changes to the connected peers, for about a second at most.
+	SendLast func(context.Context)
 	// Yield stops the node, so that a daemon can claim the folder.
 	Yield    func()
 	Reloader Reloader
@@ -60,6 +63,11 @@ func (c *Client) Reload(ctx context.Context, keys []string) (reopens bool, err e
 	return a.Reopens, err
 }
 
+// SendLast calls [Process.SendLast].
+func (c *Client) SendLast(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, routeSendLast, nil, nil)
+}
+
 // Stop stops the daemon as SIGTERM does, and waits until it has released the folder.
 func (c *Client) Stop(ctx context.Context) error {
 	return c.copyFrom(ctx, http.MethodPost, routeStop, nil, io.Discard)
@@ -67,6 +75,12 @@ func (c *Client) Stop(ctx context.Context) error {
 
 func (s *server) processRoutes(p Process) {
 	s.stopRoute(p.Stop)
+	s.post(routeSendLast, func(r *http.Request) (any, error) {
+		if p.SendLast != nil {
+			p.SendLast(r.Context())
+		}
+		return struct{}{}, nil
+	})
 	if p.Yield != nil {
 		s.post(routeYield, func(*http.Request) (any, error) {
 			p.Yield()

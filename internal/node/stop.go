@@ -10,13 +10,20 @@ import (
 // afterwards, and Ubuntu kills a user's services five seconds into a shutdown.
 const stopTime = 2500 * time.Millisecond
 
+// SendLast implements control.Process.SendLast.
+func (n *Node) SendLast(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stopTime/2)
+	defer cancel()
+	_ = n.replica.SendDelayed(ctx, true) // the status counts the rest
+}
+
 // prepareForStop sends the delayed new files, gives back the node's locks, and uploads its last changes to the store.
 func (n *Node) prepareForStop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
 	sending, sent := context.WithTimeout(ctx, stopTime/2)
 	defer sent()
-	_ = n.replica.SendDelayed(sending) // the next start sends the rest
+	_ = n.replica.SendDelayed(sending, false) // the next start sends the rest
 	n.store.publish(ctx)
 	var upload sync.WaitGroup
 	defer upload.Wait()

@@ -15,8 +15,7 @@ type Outcome struct {
 	Path      string
 	Paused    *control.Paused // by PauseAll
 	WasPaused bool            // before ResumeAll
-	Lacking   string          // by UploadAll
-	Programs  []string        // by UploadAll: those that use the mount
+	Left      Leftovers       // by PrepareStopAll
 	Err       error
 }
 

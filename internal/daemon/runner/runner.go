@@ -193,10 +193,10 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	daemon := withHooks{r, hooks.New(s.Dir, r.State(), r, p.log)}
 	services := control.Services{
 		Daemon: daemon, Cluster: n, Logins: node.Logins{Node: n}, Devices: node.Devices{Node: n}, Store: n.Store(), Locker: p.lockerFor(n), Files: n.Files(),
-		Process: control.Process{Stop: stop.stop, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile()},
+		Process: control.Process{Stop: stop.stop, SendLast: n.SendLast, Reloader: reload, Mount: mount.status, Hosted: p.hosting != nil, LogFile: p.logFile()},
 	}
 	if p.role.temporary() {
-		services.Process = control.Process{Stop: stop.stop, Yield: func() { cancel(ErrYielded) }}
+		services.Process = control.Process{Stop: stop.stop, SendLast: n.SendLast, Yield: func() { cancel(ErrYielded) }}
 	}
 	if !p.role.temporary() && !p.Portless && !folder.IsPortable(s.Dir) { // anybody may have written to a carried disk
 		services.Process.ReloadHooks = daemon.hooks.Reload

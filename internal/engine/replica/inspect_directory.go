@@ -23,7 +23,8 @@ func (ip *inspector) unsettled(res *resolver, report func(string, control.PathSt
 			report(path, control.PathProblem)
 		}
 	}
-	for path := range ip.localChanges() { // also a file that is open
+	local, _ := ip.localChanges()
+	for path := range local { // also a file that is open
 		report(path, control.PathSyncing)
 	}
 	for p := range ip.backlog.pending(unsent|arriving, nil) {

@@ -51,7 +51,10 @@ func (ip *inspector) OnlyHere(ctx context.Context) (control.OnlyHere, error) {
 	if err != nil {
 		return control.OnlyHere{}, err
 	}
-	return loop.Call(ctx, ip.loop, func() (control.OnlyHere, error) { return ip.reporter.OnlyHere(&s, ip.localChanges()), nil })
+	return loop.Call(ctx, ip.loop, func() (control.OnlyHere, error) {
+		local, more := ip.localChanges()
+		return ip.reporter.OnlyHere(&s, local, more), nil
+	})
 }
 
 // Ping returns when the replica's loop has answered, or has ended. It does nothing else.
@@ -111,13 +114,14 @@ func (ip *inspector) status(s *control.Status) {
 	s.Problems = append(s.Problems, atPeers...)
 	watching := ip.watcher.Status()
 	watching.Delayed += len(ip.scanner.unfinished.Waiting())
+	local, more := ip.localChanges()
 	ip.reporter.Complete(s, report.Work{
 		Blocked: ip.blockedAt(""), Watcher: watching, ToReceive: ip.toReceive, Scanned: ip.catalog.Scanned(),
 		Holding: ip.backlog.busy(reconcile.Holding), Moving: ip.sent.Busy() || ip.backlog.busy(flowing|comparing|reconcile.Unpacking), Withheld: ip.backlog.busy(reconcile.Withheld),
 		Checking: ip.syncCheck.Checking, Woke: ip.syncCheck.Woke(), AddReports: ip.replication.AddShortfalls, StoresTree: ip.replication.StoresTree,
 		Stuck:           ip.stuck() || len(atPeers) > 0 && ip.awaitsOnly(atPeers),
 		BlockedOutbound: ip.blockedOutbound, Unpublished: func() []string { return ip.paths.sorted(unpublished) },
-		Local:   ip.localChanges(),
+		Local: local, MoreLocal: more,
 		Unsent:  ip.backlog.busy(unsent|reconcile.Settling) || watching.Delayed > 0 || ip.sent.Busy(),
 		Syncing: ip.uncertain() || ip.reread.Len(reread.Boot) > 0 || ip.backlog.busy(unsettled|mergingRefs|reconcile.AnyWork&^reconcile.Withheld),
 	})

@@ -5,11 +5,14 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// maxUnreadListed keeps a status quick during a large first scan.
+const maxUnreadListed = 10_000
+
 // localChanges returns the files, links and deletions that are not in the tree yet, and whether each is a deletion. It
-// includes the changed files that are unread: because they are open, wait for their turn, or cannot be read. A new
-// directory stands for its files until they are read.
-func (ip *inspector) localChanges() map[string]bool {
-	deleted := make(map[string]bool)
+// includes the changed files that are unread: because they are open, wait for their turn, or cannot be read. more
+// counts the unread files of new directories that it leaves out, beyond maxUnreadListed.
+func (ip *inspector) localChanges() (deleted map[string]bool, more int) {
+	deleted = make(map[string]bool)
 	add := func(path string, c *change) {
 		if c.attrs == nil || c.attrs.Kind != merkle.Dir {
 			deleted[path] = c.attrs == nil
@@ -28,8 +31,15 @@ func (ip *inspector) localChanges() map[string]bool {
 		add(path, p.change)
 	}
 	for path, p := range ip.paths.with(beingRead) {
-		if addUnread(path, p.hashing.info); p.hashing.dir != nil {
-			deleted[path] = false
+		addUnread(path, p.hashing.info)
+		if d := p.hashing.dir; d != nil && len(deleted) >= maxUnreadListed {
+			more += len(d.files) + len(d.others)
+			continue
+		}
+		for _, file := range p.hashing.unread() {
+			if !ip.catalog.Ignores(file.path, false) {
+				deleted[file.path] = false
+			}
 		}
 	}
 	unread := append(ip.watcher.Delayed(), ip.scanner.unfinished.Waiting()...)
@@ -43,5 +53,5 @@ func (ip *inspector) localChanges() map[string]bool {
 			addUnread(path, info)
 		}
 	}
-	return deleted
+	return deleted, more
 }

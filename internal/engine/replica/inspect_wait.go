@@ -49,14 +49,14 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 }
 
 // SendDelayed sends the files that pause, and the new ones that wait for a rule file, to the connected peers, as before
-// a stop. It returns at once if there are none.
-func (ip *inspector) SendDelayed(ctx context.Context) error {
+// a stop. It returns at once if there are none, unless all says to wait for the other changes too.
+func (ip *inspector) SendDelayed(ctx context.Context, all bool) error {
 	pausing := len(ip.events.Pausing()) > 0
 	_ = ip.events.Sync(ctx) // if it fails, the next start sends what was not seen
 	delayed, err := loop.Call(ctx, ip.loop, func() (bool, error) {
 		return ip.unpacking.Prioritize("", time.Now()), nil
 	})
-	if err != nil || !delayed && !pausing {
+	if err != nil || !delayed && !pausing && !all {
 		return err
 	}
 	return ip.wait(ctx, &waiter{oneWay: true, alone: true, scanned: true})

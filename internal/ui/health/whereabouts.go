@@ -18,9 +18,14 @@ type unsent struct {
 	atMost  bool // a peer may have some, and acknowledges them together with others
 }
 
+// hasOthers reports whether a folder has a store, or a peer that takes files.
+func hasOthers(st control.Status) bool {
+	return st.Store != nil || slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return p.State != "self" && !p.Witness })
+}
+
 // unsentOf returns none for a folder that is not shared.
 func unsentOf(st control.Status) unsent {
-	if st.Store == nil && !slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return p.State != "self" && !p.Witness }) {
+	if !hasOthers(st) {
 		return unsent{}
 	}
 	receives := func(p control.Peer) bool { return p.State == "connected" && p.ToSend.Files > 0 }
@@ -42,6 +47,18 @@ func (u unsent) String() string {
 
 // OnlyHere says how many changes have not left this machine, or returns "".
 func OnlyHere(st control.Status) string { return unsentOf(st).String() }
+
+// LeftByStop is OnlyHere for a folder that is stopped now. It also says if the count is incomplete.
+func LeftByStop(st control.Status) string {
+	text := OnlyHere(st)
+	switch {
+	case st.State != "scanning" || !hasOthers(st):
+		return text
+	case text == "":
+		return "the scan had not finished, so some changes may be only on this machine"
+	}
+	return text + ", and the scan had not finished"
+}
 
 // LastSeen says when a machine was last connected for any folder. It returns "" if it is now, if it needs an
 // upgrade, or if that is unknown.

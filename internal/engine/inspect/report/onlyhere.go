@@ -19,6 +19,7 @@ func (r *Reporter) addOnlyHere(s *control.Status, w Work) {
 		}
 	}
 	inTree := r.catalog.Undelivered()
+	s.OnlyHere += w.MoreLocal
 	for path, deleted := range w.Local {
 		if r.catalog.CountsAsUndelivered(path, r.catalog.Tree.Get(path)) {
 			inTree-- // what is on disk replaces it
@@ -44,9 +45,9 @@ func (r *Reporter) addOnlyHere(s *control.Status, w Work) {
 // maxOnlyHere is how many such changes OnlyHere lists.
 const maxOnlyHere = 10_000
 
-// OnlyHere lists the changes that a status counts. local is Work.Local. It reads the whole tree.
-func (r *Reporter) OnlyHere(s *control.Status, local map[string]bool) control.OnlyHere {
-	paths, fromTree := []control.Unsent{}, s.OnlyHere
+// OnlyHere lists the changes that a status counts. local and more are as in Work. It reads the whole tree.
+func (r *Reporter) OnlyHere(s *control.Status, local map[string]bool, more int) control.OnlyHere {
+	paths, fromTree := []control.Unsent{}, s.OnlyHere-more
 	for path, deleted := range local {
 		if !deleted || r.catalog.IsKnownElsewhere(path) {
 			paths, fromTree = append(paths, control.Unsent{Path: path, Deleted: deleted}), fromTree-1

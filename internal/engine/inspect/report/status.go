@@ -57,7 +57,8 @@ type Work struct {
 	BlockedOutbound func() error    // why a local change cannot enter the tree, or nil
 	Unpublished     func() []string // the paths of the changes that wait for that
 
-	Local map[string]bool // the paths whose changes are not in the tree yet, and whether each is a deletion
+	Local     map[string]bool // the paths whose changes are not in the tree yet, and whether each is a deletion
+	MoreLocal int             // new files that Local leaves out
 
 	Scanned  bool // the first scan has ended
 	Holding  bool // changes wait for the user's approval
