@@ -13,7 +13,8 @@ import (
 func (ld *ledger) wasOnlyRead(path string) bool {
 	database := appfiles.Named(path).Root
 	log, mine := appfiles.Log(database), ld.tree.Get(database)
-	if path != database && path != log || !ld.isWaiting(database) && !ld.isWaiting(log) {
+	waits := func(file string) bool { return ld.isWaiting(file) && ld.at(file).is(inbound) } // and not for a rename
+	if path != database && path != log || !ld.at(path).is(inbound) || !waits(database) && !waits(log) {
 		return false
 	}
 	queue := ld.at(database).incoming

@@ -118,14 +118,18 @@ func (t *Tracker) ClaimsOwnLog(path string, mine, theirs *merkle.Entry) bool {
 }
 
 // AddsNothing reports whether the database mine and this node's log already have all the commits of a peer's version
-// of the database, which is nil if there is none. That is so if a reader has checkpointed this log.
+// of the database: a reader has checkpointed this log. If the peer has left the database as it is, theirs is nil, and
+// the log must have had nothing to copy.
 func (t *Tracker) AddsNothing(path string, mine, theirs *merkle.Entry) bool {
+	if log := t.o.Catalog.Tree.Get(appfiles.Log(path)); theirs == nil && (!log.Live() || log.Size == 0) {
+		return true
+	}
 	log, first := t.OwnLog(path, mine)
 	if !log.Live() || first == 0 {
 		return false
 	}
 	if theirs == nil {
-		return log.Size == 0 || t.databases[path].Result == mine.Content
+		return t.databases[path].Result == mine.Content
 	}
 	copied := theirs.Version.Content
 	isCheckpoint := copied.Node == t.self && first <= copied.Stamp && copied.Stamp <= log.Version.Vector.Of(t.self)
