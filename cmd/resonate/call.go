@@ -12,13 +12,11 @@ import (
 	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
-	"resonate/internal/daemon/host"
 	"resonate/internal/daemon/runner"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
 	"resonate/internal/ui/terminal"
-	"resonate/pkg/timers"
 )
 
 // A call is one run of a command, with the values of the flags that many commands have.
@@ -28,6 +26,7 @@ type call struct {
 	dir     string
 	asJSON  bool
 	verbose bool
+	began   time.Time // a time limit counts from here, since it includes the wait for the service
 
 	gitignore *bool // nil: the flag is not given
 	way       wayFlags
@@ -136,29 +135,6 @@ func (c *call) withNode(ctx context.Context, temporary func() bool, do func(*con
 
 // redialPause is the time between two tries to reach a daemon that is expected.
 const redialPause = 100 * time.Millisecond
-
-// awaitOpened calls findFolder, and waits while the host is opening the folder.
-func (c *call) awaitOpened(ctx context.Context) error {
-	if err := c.findFolder(); err != nil {
-		return err
-	}
-	opening := func() bool {
-		h, err := config.FindHomes(c.Env)
-		if err != nil {
-			return false
-		}
-		hosted, _ := host.Of(h).Status(ctx) // there may be no host
-		return slices.ContainsFunc(hosted.Folders, func(f host.Folder) bool {
-			return (f.State == host.Starting || f.State == host.Running) && locate.RealPath(f.Path) == locate.RealPath(c.dir)
-		})
-	}
-	for !locate.Running(ctx, c.dir) && opening() {
-		if timers.Sleep(ctx, redialPause) != nil {
-			break
-		}
-	}
-	return ctx.Err()
-}
 
 // usedByPasses reports whether the folder has no daemon of its own, because passes and logins sync it.
 func (c *call) usedByPasses() bool {

@@ -48,7 +48,7 @@ func (cmd command) prepare(c console) (*flag.FlagSet, action) {
 				return err
 			}
 		}
-		return explainAbsence(this, do(ctx, operands))
+		return explainAbsence(this, this.whenOpened(ctx, set, operands, do))
 	}
 }
 

@@ -24,7 +24,7 @@ func (cmd command) resolveInside(ctx context.Context, set *flag.FlagSet, operand
 		return nil
 	}
 	named, replace := dir.Value.String(), dir.Value.Set
-	if named == "" && len(operands) == 1 && strings.HasPrefix(strings.TrimPrefix(cmd.operands, "["), "FOLDER") {
+	if named == "" && len(operands) == 1 && cmd.takesFolder() {
 		named, replace = operands[0], func(top string) error { operands[0] = top; return nil }
 	}
 	top, inside := folderAround(named)
@@ -44,6 +44,11 @@ func (cmd command) resolveInside(ctx context.Context, set *flag.FlagSet, operand
 		return nil // it may be about to become a folder of its own, which needs these rules
 	}
 	return replace(top)
+}
+
+// takesFolder reports whether the command's operand is a folder.
+func (cmd command) takesFolder() bool {
+	return strings.HasPrefix(strings.TrimPrefix(cmd.operands, "["), "FOLDER")
 }
 
 // dirFromPaths sets -dir to the folder that the operands are in, unless that is the one of the working directory.

@@ -21,6 +21,7 @@ const (
 	envLabels = "RESONATE_TEST_LABELS" // a file to which each label is appended once
 	envBoot   = "RESONATE_TEST_BOOT"   // the boot ID
 	envStall  = "RESONATE_TEST_STALL"  // a file: while it exists, the daemon answers no request for contents
+	envClosed = "RESONATE_TEST_CLOSED" // a file: while it exists, no folder gets opened
 	envEnd    = "RESONATE_TEST_END"    // a duration: how long a daemon that stops may take to save its state
 )
 
@@ -39,6 +40,7 @@ func writeOptions(o *replica.Options) error {
 
 // instrumentFromEnv makes a daemon fail, or die, where the test that started it wants it to.
 func instrumentFromEnv(o *replica.Options) error {
+	awaitRemoval(os.Getenv(envClosed))
 	o.BootID = os.Getenv(envBoot)
 	if limit, err := time.ParseDuration(os.Getenv(envEnd)); err == nil {
 		o.EndTime = limit
@@ -48,10 +50,8 @@ func instrumentFromEnv(o *replica.Options) error {
 	}
 	if stall := os.Getenv(envStall); stall != "" {
 		o.Fault = func(l safefs.Label) error {
-			for ; l == "serve"; time.Sleep(20 * time.Millisecond) {
-				if _, err := os.Stat(stall); err != nil {
-					break
-				}
+			if l == "serve" {
+				awaitRemoval(stall)
 			}
 			return nil
 		}
@@ -77,6 +77,13 @@ func instrumentFromEnv(o *replica.Options) error {
 	}
 	o.Fault = f.at
 	return nil
+}
+
+// awaitRemoval returns when there is no such file.
+func awaitRemoval(file string) {
+	for _, err := os.Stat(file); err == nil; _, err = os.Stat(file) {
+		time.Sleep(20 * time.Millisecond)
+	}
 }
 
 // A fault counts the labels that are reached, and acts at one of them.

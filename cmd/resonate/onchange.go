@@ -78,7 +78,11 @@ func runOnChange(ctx context.Context, c *call, client *control.Client, path stri
 	err := client.Events(ctx, trigger.Note)
 	// Any error is retried, because the socket of a node that stops still accepts connections for a moment.
 	end := time.Now().Add(restartTime)
-	for time.Now().Before(end) && timers.Sleep(ctx, redialPause) == nil && c.awaitOpened(ctx) == nil {
+	for time.Now().Before(end) && timers.Sleep(ctx, redialPause) == nil {
+		if c.isOpening(ctx, c.dir) {
+			end = time.Now().Add(restartTime)
+			continue
+		}
 		listened := false
 		err = locate.WithDaemon(ctx, c.dir, func(again *control.Client) error {
 			return again.Events(ctx, func(e control.Event) error {

@@ -39,13 +39,8 @@ paused, wait lists what is missing and exits with 3. It exits with 1 if PATH is 
 				within := ctx
 				if timeout > 0 {
 					var cancel context.CancelFunc
-					within, cancel = context.WithTimeout(ctx, time.Duration(timeout))
+					within, cancel = context.WithDeadline(ctx, c.began.Add(time.Duration(timeout)))
 					defer cancel()
-				}
-				if err := c.awaitOpened(within); errors.Is(err, context.DeadlineExceeded) {
-					return failure.New("wait for the service to open the folder", timedOut(control.ErrTimeout, timeout), "see: resonate service logs")
-				} else if err != nil {
-					return err
 				}
 				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
 					wait := client.Wait
