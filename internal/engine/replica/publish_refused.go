@@ -48,7 +48,7 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 			touched = true
 		} else if h.EqualsAnnounced(path) {
 			c.waived, touched = true, true
-		} else if b.Explicit() && h.BlocksAnnounced(path) && pb.setAsideLocked(c, b) {
+		} else if b.Explicit() && h.BlocksAnnounced(path) && h.setAsideLocked(c, b) {
 			touched = true
 		} else {
 			fresh = append(fresh, path)
@@ -85,14 +85,15 @@ func (c *change) destroysContent(synced *merkle.Entry) bool {
 
 // undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
 func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
+	h := permitsHost{pb}
 	if pb.holdsNew(c) {
 		isOpen := pb.mountView.probe().Check(c.path) != nil // it stays with its program, and waits until the lock ends
-		if !(permitsHost{pb}).HasSource(b) || isOpen || !pb.setAsideLocked(c, b) {
+		if !h.HasSource(b) || isOpen || !h.setAsideLocked(c, b) {
 			return false
 		}
 		c = &change{path: c.path}
 	} else {
-		pb.reportUndone(c.path, "", b)
+		h.reportUndone(c.path, "", b)
 	}
 	pb.approvals.holdChange(c, hold.Hold{Reason: index.HeldLocked, Detail: publishlock.LockedBy(b)})
 	pb.backlog.reinstate(c.path)
@@ -100,7 +101,8 @@ func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 }
 
 // setAsideLocked makes the file of c, which another node's lock blocks, a conflict copy. It reports success.
-func (pb *publisher) setAsideLocked(c *change, b *locking.Claim) bool {
+func (h permitsHost) setAsideLocked(c *change, b *locking.Claim) bool {
+	pb := h.pb
 	mine := pb.tree.Get(c.path)
 	if !mine.Live() {
 		mine = nil
@@ -111,13 +113,14 @@ func (pb *publisher) setAsideLocked(c *change, b *locking.Claim) bool {
 		return false
 	}
 	pb.paths.setChange(c.path, nil)
-	pb.reportUndone(c.path, copyPath, b)
+	h.reportUndone(c.path, copyPath, b)
 	pb.resume(c.path)
 	return true
 }
 
 // reportUndone logs that a lock has undone the change of a path. copyPath is its conflict copy, or "".
-func (pb *publisher) reportUndone(path, copyPath string, b *locking.Claim) {
+func (h permitsHost) reportUndone(path, copyPath string, b *locking.Claim) {
+	pb := h.pb
 	rec := auditlog.RecordOf(audit.Conflict, path, cmp.Or(pb.tree.Get(path), pb.backlog.lastHeardOf(path)))
 	rec.Cause, rec.Other = publishlock.LockedBy(b), copyPath
 	pb.log.Warn("changed here while another node holds a lock on it: undone", "path", path, "kept", copyPath, "cause", rec.Cause, "remedy", publishlock.RemedyFor(b))

@@ -15,7 +15,7 @@ var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         205,
 	"locking/lockservice.Service":           183,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    160,
+	"internal/node.Node":                    161,
 	"internal/engine/peers/session.Manager": 184,
 	"internal/engine/replica.scanner":       163,
 	"internal/engine/replica.applier":       165,

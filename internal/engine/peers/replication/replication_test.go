@@ -53,7 +53,8 @@ type joiningHost struct {
 	joining bool
 }
 
-func (h *joiningHost) Joining() bool { return h.joining }
+func (h *joiningHost) Joining() bool   { return h.joining }
+func (h *joiningHost) InUse() []string { return nil }
 
 func TestPeerThatHasAskedAllHasWhatIsNotQueued(t *testing.T) {
 	f, host := fixture.New(t), new(joiningHost)
@@ -78,7 +79,7 @@ func TestLacking(t *testing.T) {
 	f, since := fixture.New(t), time.Now()
 	f.Sync("f", "content")
 	sessions := fakepeer.Sessions(t, f)
-	tr := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, nil)
+	tr := New(f.Folder.Marker.Node, f.Catalog, f.Loop, sessions, new(joiningHost))
 	lacks := make(map[*session.Peer]string)
 	want := func(when string, most bool, named string) {
 		t.Helper()
