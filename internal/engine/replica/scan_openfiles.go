@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/disk/editors"
 	"resonate/internal/engine/disk/inuse"
 	"resonate/internal/engine/disk/reader"
+	"resonate/internal/engine/peers/deletionorder"
 	"resonate/internal/engine/peers/moves"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -20,8 +20,8 @@ type unfinishedFiles struct {
 	*inuse.Unfinished
 	sc *scanner
 
-	partial  map[string]merkle.Hash // the last content of each file that was open for writing when it was read
-	archives inuse.Archives
+	partial map[string]merkle.Hash // the last content of each file that was open for writing when it was read
+	unsent  deletionorder.Unsent
 }
 
 // observe notes the files that a batch of events shows to be finished.
@@ -32,7 +32,7 @@ func (u *unfinishedFiles) observe(b watcher.Batch) {
 	}
 	for _, m := range b.Renames {
 		u.NoteFinished(m.To, now)
-		u.archives.NoteRename(m.From, m.To)
+		u.unsent.NoteRename(m.From, m.To)
 	}
 }
 
@@ -66,7 +66,7 @@ func (u *unfinishedFiles) withholds(res *reader.Result) bool {
 		return info.Size > recorded.Size && !moves.ShareBlock(before, res.Blocks) && !sc.editors.BeginsWith(path, before)
 	}
 	open := inuse.OpenFile{
-		Path: path, Info: info, Reported: res.Trigger == changecheck.ByEvent, OnUnread: sc.editors.IsUnread(path),
+		Path: path, Info: info, OnUnread: sc.editors.IsUnread(path),
 		IsNew: isNew, IsBinary: func() bool { return sc.looksBinary(path) },
 	}
 	if !u.Waits(open, time.Now()) {
@@ -104,26 +104,10 @@ func (u *unfinishedFiles) sendFor(w *waiter) {
 	}
 }
 
-// lookAtArchives follows the new files that are still open, and that deletions may have to wait for.
-func (u *unfinishedFiles) lookAtArchives(now time.Time) {
-	sc := u.sc
-	u.archives.Look(sc.root, append(sc.watcher.Settling(), u.Waiting()...), func(path string) inuse.Progress {
-		switch synced := sc.tree.Get(path); {
-		case sc.at(path).is(onHold), synced.Live() && synced.Size > 0, sc.catalog.Ignores(path, false), editors.DocumentOf(path) != "":
-			return inuse.Over
-		case sc.at(path).is(beingRead | mustScan | changedHere):
-			return inuse.UnderWay
-		case synced.Live() && !u.Has(path) && !sc.busyWriting(path): // it has stayed empty
-			return inuse.Over
-		}
-		return inuse.Withheld
-	}, now)
-}
-
-// prioritizeDeletions lets the deletions that w covers go ahead of the archives, unless w has those sent.
+// prioritizeDeletions lets the deletions that w covers go ahead of the open files, unless w has those sent.
 func (u *unfinishedFiles) prioritizeDeletions(w *waiter) {
-	staysOpen := func(archive string) bool { return !w.needsUnfinished() || !w.covers(archive) }
-	if !slices.ContainsFunc(u.archives.Paths(), staysOpen) {
+	staysOpen := func(path string) bool { return !w.needsUnfinished() || !w.covers(path) }
+	if !slices.ContainsFunc(append(u.sc.watcher.Settling(), u.Waiting()...), staysOpen) {
 		return
 	}
 	for path, c := range u.sc.paths.changes() {

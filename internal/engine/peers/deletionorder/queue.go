@@ -10,6 +10,7 @@ import (
 	"container/list"
 	"iter"
 	"maps"
+	"time"
 )
 
 // A Queue has the new files and the waiting deletions of one session, by path.
@@ -21,10 +22,14 @@ type Queue struct {
 	displaceable int    // how many deletions in placed may still lose their places
 	awaited      string // the file at which Release has last stopped
 	anyDisplaced bool   // see TakeDisplaced
+	run          *Run   // the latest
+	weakest      *Run   // the smallest that Release has left waiting; nil: not known
 }
 
 type entry struct {
 	path      string
+	size      int64
+	run       *Run // of a deletion that has been placed
 	deletion  bool
 	placed    bool // of a deletion
 	displaced bool // it has lost its place once
@@ -40,14 +45,15 @@ func (l *Queue) IsEmpty() bool { return len(l.files)+len(l.deletions) == 0 }
 
 // AddFile adds a new file, or a directory that may bring some. One that is in the line keeps its place. Otherwise it
 // shares the place of the directory with, if that is in the line.
-func (l *Queue) AddFile(path, with string) {
+func (l *Queue) AddFile(path, with string, size int64) {
 	l.RemoveDeletion(path)
 	switch dir := l.files[with]; {
 	case l.files[path] != nil:
+		l.files[path].Value.(*entry).size = size
 	case dir != nil:
-		l.files[path] = l.placed.InsertAfter(&entry{path: path}, dir)
+		l.files[path] = l.placed.InsertAfter(&entry{path: path, size: size}, dir)
 	default:
-		l.files[path] = l.placed.PushBack(&entry{path: path})
+		l.files[path] = l.placed.PushBack(&entry{path: path, size: size})
 	}
 }
 
@@ -62,7 +68,7 @@ func (l *Queue) RemoveFile(path string, arrived bool) {
 		e := el.Value.(*entry)
 		if el = el.Next(); e.deletion && !e.displaced {
 			l.RemoveDeletion(e.path)
-			l.deletions[e.path] = l.unplaced.PushBack(&entry{path: e.path, deletion: true, displaced: true})
+			l.deletions[e.path] = l.unplaced.PushBack(&entry{path: e.path, run: e.run, deletion: true, displaced: true})
 			l.anyDisplaced = true
 		}
 	}
@@ -79,9 +85,9 @@ func (l *Queue) TakeDisplaced() bool {
 }
 
 // AddDeletion adds a deletion, unless it is in the line. It waits at least until Place is called.
-func (l *Queue) AddDeletion(path string) {
+func (l *Queue) AddDeletion(path string, size int64) {
 	if l.RemoveFile(path, false); l.deletions[path] == nil {
-		l.deletions[path] = l.unplaced.PushBack(&entry{path: path, deletion: true})
+		l.deletions[path] = l.unplaced.PushBack(&entry{path: path, size: size, deletion: true})
 	}
 }
 
@@ -104,30 +110,42 @@ func (l *Queue) RemoveDeletion(path string) bool {
 func (l *Queue) HasUnplaced() bool { return l.unplaced.Len() > 0 }
 
 // Place puts the unplaced deletions behind all files. Call it when the peer has announced all that preceded them.
-func (l *Queue) Place() {
+func (l *Queue) Place(now time.Time) {
 	for l.HasUnplaced() {
 		e := l.unplaced.Remove(l.unplaced.Front()).(*entry)
 		if e.placed = true; !e.displaced {
 			l.displaceable++
 		}
+		if l.weakest = nil; e.run == nil {
+			l.run = l.run.Add(e.size, now)
+			e.run = l.run
+		}
 		l.deletions[e.path] = l.placed.PushBack(e)
 	}
 }
 
-// Release removes the deletions that are behind no file that is coming, and calls resume for each.
+// Release removes the deletions that are behind no coming file that could replace them, and calls resume for each.
 func (l *Queue) Release(isComing func(path string) bool, resume func(path string)) {
-	l.awaited = ""
+	var smallest entry // of the coming files so far
+	var weakest *Run
 	for el := l.placed.Front(); el != nil && len(l.deletions) > l.unplaced.Len(); {
 		e := el.Value.(*entry)
 		switch el = el.Next(); {
-		case e.deletion:
+		case e.deletion && !e.run.mayBecome(smallest.size):
 			l.RemoveDeletion(e.path)
 			resume(e.path)
-		case isComing(e.path):
-			l.awaited = e.path
-			return
+		case e.deletion:
+			if l.awaited = smallest.path; weakest == nil || e.run.bytes < weakest.bytes {
+				weakest = e.run
+			}
+		case e.size > 0 && (smallest.size == 0 || e.size < smallest.size) && isComing(e.path):
+			if smallest = *e; l.weakest != nil && l.weakest.mayBecome(e.size) { // all the rest waits
+				l.awaited = e.path
+				return
+			}
 		}
 	}
+	l.weakest = weakest
 }
 
 // Awaited reports whether a deletion is in the line, and a file that it waits for, if one is known.

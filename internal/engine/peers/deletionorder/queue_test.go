@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestLine plays steps: +f adds a file, +f<d with a directory; -f adds a deletion; =f lets a file arrive; ?f drops it;
@@ -31,15 +32,15 @@ func TestLine(t *testing.T) {
 			path, with, _ := strings.Cut(step[1:], "<")
 			switch step[0] {
 			case '+':
-				l.AddFile(path, with)
+				l.AddFile(path, with, 1)
 			case '-':
-				l.AddDeletion(path)
+				l.AddDeletion(path, 1)
 			case '=', '?':
 				l.RemoveFile(path, step[0] == '=')
 			case '!':
 				blocked[path] = true
 			case '.':
-				l.Place()
+				l.Place(time.Now())
 			}
 			l.Release(func(path string) bool { return !blocked[path] }, func(path string) { released = append(released, path) })
 		}
