@@ -68,6 +68,8 @@ type Shortfall struct {
 	// Places has paths at or below which all its held changes and problems are; none if they are too many. LeftOut has
 	// those of the receiver's Places that the sender leaves out. Each has at most MaxPlaces bytes.
 	Places, LeftOut []string
+
+	Waits []Wait // of the versions that have been announced to it; at most MaxWaits
 }
 
 // MaxPlaces bounds a list of places in a Shortfall, in bytes, with one between two paths.
@@ -91,7 +93,7 @@ const MaxInUse = 16
 func (m Shortfall) Equal(o Shortfall) bool {
 	return m.Refused == o.Refused && m.Held == o.Held && m.NotStored == o.NotStored && m.Blocked == o.Blocked &&
 		m.Scanning == o.Scanning && m.NearlyFull == o.NearlyFull && slices.Equal(m.InUse, o.InUse) &&
-		slices.Equal(m.Places, o.Places) && slices.Equal(m.LeftOut, o.LeftOut)
+		slices.Equal(m.Places, o.Places) && slices.Equal(m.LeftOut, o.LeftOut) && slices.EqualFunc(m.Waits, o.Waits, Wait.equal)
 }
 
 // A MissingPath is a synced path that a node does not store.
@@ -201,6 +203,7 @@ func (m *Shortfall) fields(c *wire.Codec) {
 	wire.Bool(c, 7, &m.NearlyFull)
 	placesField(c, 8, &m.Places)
 	placesField(c, 9, &m.LeftOut)
+	wire.List(c, 10, &m.Waits, MaxWaits, (*Wait).fields)
 }
 
 func (m *Shortfall) check() error {
@@ -209,6 +212,11 @@ func (m *Shortfall) check() error {
 	}
 	if len(m.InUse) > MaxInUse {
 		return malformed("more than %d open files", MaxInUse)
+	}
+	for _, w := range m.Waits {
+		if err := w.check(); err != nil {
+			return err
+		}
 	}
 	return checkPaths(slices.Concat(m.InUse, m.Places, m.LeftOut))
 }

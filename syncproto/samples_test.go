@@ -158,6 +158,7 @@ func controlSamples() []sample {
 		{"barrier-confirm", &Barrier{ID: 1, Passed: true, Confirm: true, Obstacle: "it is scanning"}},
 		{"entry-query", &EntryQuery{ID: 1, Paths: []string{"a", "d/b"}}},
 		{"copy-answer", &CopyAnswer{ID: 1, Lacking: []MissingPath{{"d/b", LackIgnored}}, Next: "d/c"}},
+		{"shortfall-waits", &Shortfall{Waits: []Wait{NewWait("replacement", "it waits", []string{"a", "b/c"})}}},
 		{"shortfall", &Shortfall{Refused: 1, Held: 300, NotStored: 7}},
 		{"copy-answer-scanning", &CopyAnswer{ID: 1, Scanning: true}},
 		{"copy-answer-entries", &CopyAnswer{ID: 1, Entries: []Queried{{}, {Attributes: hash(1)}}}},

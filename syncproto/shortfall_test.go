@@ -31,7 +31,7 @@ func TestShortfallJoinsItsFiles(t *testing.T) {
 }
 
 func TestShortfallsDifferInEachField(t *testing.T) {
-	others := []Shortfall{{Refused: 1}, {Held: 1}, {NotStored: 1}, {Blocked: "x"}, {Scanning: true}, {InUse: []string{"f"}}, {NearlyFull: true}, {Places: []string{"d"}}, {LeftOut: []string{"d"}}}
+	others := []Shortfall{{Refused: 1}, {Held: 1}, {NotStored: 1}, {Blocked: "x"}, {Scanning: true}, {InUse: []string{"f"}}, {NearlyFull: true}, {Places: []string{"d"}}, {LeftOut: []string{"d"}}, {Waits: []Wait{{Count: 1}}}}
 	if n := reflect.TypeFor[Shortfall]().NumField(); n != len(others) {
 		t.Errorf("got %d fields, and rows for %d", n, len(others))
 	}

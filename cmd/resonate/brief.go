@@ -86,6 +86,18 @@ func unsentNames(s control.Status, most int) (lines []string) {
 	return lines
 }
 
+// waitLines returns a line for each of the first waits.
+func waitLines(waits []control.Wait, most int) (lines []string) {
+	for _, w := range waits[:min(len(waits), most)] {
+		w.Path = display.Name(w.Path)
+		lines = append(lines, display.Text(w.String()))
+	}
+	if more := len(waits) - most; more > 0 {
+		lines = append(lines, "and "+display.Count(more, "other wait", "other waits")+" (see: resonate status -v)")
+	}
+	return lines
+}
+
 // briefStatus says what is wrong, what is only here and who is away, and then what goes on.
 func briefStatus(s control.Status, now time.Time) string {
 	var a answer
@@ -107,6 +119,9 @@ func briefStatus(s control.Status, now time.Time) string {
 	a.say(1, f.Whereabouts)
 	for _, name := range unsentNames(s, pathsShown) {
 		a.say(3, name)
+	}
+	for _, line := range waitLines(s.Waits, pathsShown) {
+		a.say(1, line)
 	}
 	for _, p := range f.Peers {
 		switch {

@@ -161,6 +161,9 @@ func sharingLines(s control.Status, now time.Time, line lineWriter) {
 			line("", "%s", name)
 		}
 	}
+	for i, wait := range waitLines(s.Waits, len(s.Waits)) {
+		line([]string{"waiting", ""}[min(i, 1)], "%s", wait)
+	}
 	if way := modeLine(s); way != "" {
 		line("mode", "%s", way)
 	}

@@ -58,6 +58,7 @@ type Why struct {
 	Cause   string `json:"cause"` // in a sentence
 	Remedy  string `json:"remedy,omitempty"`
 	Next    string `json:"next"`              // what the node does next for the path, or waits for
+	Waits   []Wait `json:"waits,omitempty"`   // of the path, here and at the connected peers
 	Ignored string `json:"ignored,omitempty"` // the rule that ignores the path, and its source
 	// NotStored says why this node is no copy of the synced version, or of all that is in a directory; "" if it is one.
 	NotStored string `json:"not_stored,omitempty"`

@@ -84,6 +84,9 @@ type Status struct {
 	Problems     []Problem `json:"problems"`
 	ProblemsMore int       `json:"problems_more"`
 
+	// Waits lists the changes that have been waiting for a second or more, here or at a connected peer.
+	Waits []Wait `json:"waits,omitempty"`
+
 	// Hooks are those that this machine runs for the folder, by name.
 	Hooks []Hook `json:"hooks,omitempty"`
 

@@ -102,7 +102,7 @@ func (f passFolder) Publish(ctx context.Context) error {
 	if err := f.AwaitTakenBack(ctx); err != nil {
 		return err
 	}
-	return f.AwaitPublished(ctx, []locking.Scope{{Kind: locking.Tree}})
+	return f.AwaitAllPublished(ctx)
 }
 
 func (f passFolder) Wait(ctx context.Context, path string) error { return f.WaitSent(ctx, path) }

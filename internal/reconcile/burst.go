@@ -41,7 +41,7 @@ type Verdict int
 const (
 	Unchecked Verdict = iota // no Guard was asked yet
 	Go                       // send them
-	Wait                     // more are coming; ask again
+	Postpone                 // more are coming; ask again
 	Hold                     // too many; they need the user's approval
 )
 
@@ -80,7 +80,7 @@ type Waiting struct {
 	Total               int       // synced files in the folder, before the waiting and held changes
 }
 
-// Judge returns the verdict on the waiting changes. With Wait it also returns when to ask again.
+// Judge returns the verdict on the waiting changes. With Postpone it also returns when to ask again.
 func (g *Guard) Judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	if count := w.Deletions + w.Rewrites; count > g.count {
 		g.count, g.grown = count, w.Last
@@ -89,7 +89,7 @@ func (g *Guard) Judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 		g.since = now
 	}
 	verdict, again := g.judge(w, now)
-	if verdict != Wait {
+	if verdict != Postpone {
 		g.count, g.since = 0, time.Time{}
 	}
 	return verdict, again
@@ -118,15 +118,15 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	case waiting == 0:
 		return Go, 0
 	case burst && quiet < burstQuiet: // the files may yet turn out to be only moved
-		return Wait, burstQuiet - quiet
+		return Postpone, burstQuiet - quiet
 	case burst:
 		return Hold, 0
 	case now.Sub(g.since) >= BurstMemory:
 		return Go, 0
 	case waiting+recent > g.few() && quiet < burstQuiet:
-		return Wait, burstQuiet - quiet
+		return Postpone, burstQuiet - quiet
 	case w.Deletions > w.Recreated && quiet < burstPause:
-		return Wait, burstPause - quiet
+		return Postpone, burstPause - quiet
 	}
 	return Go, 0
 }

@@ -31,15 +31,15 @@ func TestGuard(t *testing.T) {
 		{"nothing waits", DefaultBurst, []moment{{0, 0, 0, 0, 10, Go, 0, ""}}},
 		{"one rewrite goes at once", DefaultBurst, []moment{{0, 0, 0, 1, 1, Go, 0, ""}}},
 		{"one deletion waits for the next one", DefaultBurst, []moment{
-			{0, 0, 1, 0, 1000, Wait, 8, ""},
-			{5, 0, 1, 0, 1000, Wait, 3, ""},
+			{0, 0, 1, 0, 1000, Postpone, 8, ""},
+			{5, 0, 1, 0, 1000, Postpone, 3, ""},
 			{8, 0, 1, 0, 1000, Go, 0, ""},
 		}},
 		{"an eighth of what is too many goes at once", DefaultBurst, []moment{{0, 0, 0, 12, 1000, Go, 0, ""}}},
 		{"more wait until it is quiet, then go", DefaultBurst, []moment{
-			{0, 0, 0, 13, 1000, Wait, 60, ""},
-			{10, 10, 0, 80, 1000, Wait, 60, ""},
-			{40, 10, 0, 80, 1000, Wait, 30, ""},
+			{0, 0, 0, 13, 1000, Postpone, 60, ""},
+			{10, 10, 0, 80, 1000, Postpone, 60, ""},
+			{40, 10, 0, 80, 1000, Postpone, 30, ""},
 			{70, 10, 0, 80, 1000, Go, 0, ""},
 		}},
 		{"the limit of files", DefaultBurst, []moment{{100, 0, 100, 0, 150, Go, 0, ""}}},
@@ -50,8 +50,8 @@ func TestGuard(t *testing.T) {
 		{"more than half of the folder", DefaultBurst, []moment{{100, 0, 501, 0, 1000, Hold, 0, ""}}},
 		{"all of a small folder", DefaultBurst, []moment{{100, 0, 20, 0, 20, Go, 0, ""}}},
 		{"too many, still growing: the files may yet turn up elsewhere", DefaultBurst, []moment{
-			{0, 0, 600, 0, 1000, Wait, 60, ""},
-			{30, 30, 900, 0, 1000, Wait, 60, ""},
+			{0, 0, 600, 0, 1000, Postpone, 60, ""},
+			{30, 30, 900, 0, 1000, Postpone, 60, ""},
 			{90, 30, 900, 0, 1000, Hold, 0, ""},
 		}},
 		{"many small portions are one burst", DefaultBurst, []moment{
@@ -84,16 +84,16 @@ func TestGuard(t *testing.T) {
 			{2100, 2000, 0, 1, 150, Hold, 0, ""},
 		}},
 		{"the same files rewritten without a pause", DefaultBurst, []moment{
-			{0, 0, 0, 20, 1000, Wait, 60, ""},
-			{30, 30, 0, 20, 1000, Wait, 30, ""},
+			{0, 0, 0, 20, 1000, Postpone, 60, ""},
+			{30, 30, 0, 20, 1000, Postpone, 30, ""},
 			{60, 60, 0, 20, 1000, Go, 0, ""},
 		}},
 		{"other files rewritten without a pause, for as long as a burst is remembered", Burst{Files: 100, Share: 1}, []moment{
-			{0, 0, 0, 20, 1000, Wait, 60, ""},
-			{5000, 5000, 0, 50, 1000, Wait, 60, ""},
-			{9999, 9999, 0, 80, 1000, Wait, 60, ""},
+			{0, 0, 0, 20, 1000, Postpone, 60, ""},
+			{5000, 5000, 0, 50, 1000, Postpone, 60, ""},
+			{9999, 9999, 0, 80, 1000, Postpone, 60, ""},
 			{10_000, 10_000, 0, 81, 1000, Go, 0, ""},
-			{10_010, 10_010, 0, 1, 1000, Wait, 60, ""},
+			{10_010, 10_010, 0, 1, 1000, Postpone, 60, ""},
 		}},
 		{"off", Burst{}, []moment{{0, 0, 1000, 1000, 1000, Go, 0, ""}}},
 		{"the share alone", Burst{Share: 0.1}, []moment{{100, 0, 10, 0, 100, Go, 0, ""}, {20_000, 0, 11, 0, 100, Hold, 0, ""}}},
@@ -171,8 +171,8 @@ func TestFleetingFileGoesAtOnce(t *testing.T) {
 		}
 		return g.Judge(w, now)
 	}
-	if verdict, _ := deletion(); verdict != Wait {
-		t.Fatalf("the first deletion: got verdict %d, want %d", verdict, Wait)
+	if verdict, _ := deletion(); verdict != Postpone {
+		t.Fatalf("the first deletion: got verdict %d, want %d", verdict, Postpone)
 	}
 	g.Passed([]string{"journal"}, now)
 	g.NoteSynced("journal", false)
@@ -181,8 +181,8 @@ func TestFleetingFileGoesAtOnce(t *testing.T) {
 	if verdict, _ := deletion(); verdict != Go {
 		t.Errorf("the second deletion: got verdict %d, want %d", verdict, Go)
 	}
-	if verdict, _ := g.Judge(Waiting{Deletions: 2, Recreated: 1, Last: now, Total: 10}, now); verdict != Wait {
-		t.Errorf("another file beside it: got verdict %d, want %d", verdict, Wait)
+	if verdict, _ := g.Judge(Waiting{Deletions: 2, Recreated: 1, Last: now, Total: 10}, now); verdict != Postpone {
+		t.Errorf("another file beside it: got verdict %d, want %d", verdict, Postpone)
 	}
 	now = now.Add(BurstMemory)
 	if g.forget(now); g.IsRecreated("journal") {

@@ -16,6 +16,7 @@ type Facts struct {
 	Node Node
 
 	Reading            Reading
+	Unread             Wait // why the file is not read yet, although it has changed. It is only gathered to be shown
 	Change             Change
 	Held               Held
 	Incoming           Incoming
@@ -24,7 +25,7 @@ type Facts struct {
 	DeletedButNotEmpty bool // a peer has deleted this directory, but it is not empty
 	MetadataDiffers    bool // the record lacks some of the synced metadata
 
-	Examined   bool // Place is filled in
+	Examined   bool // LocalState is filled in
 	LocalState LocalState
 	Concurrent ConcurrentVersion
 }
@@ -85,6 +86,8 @@ type Change struct {
 	Gathers      bool   // it is in a new directory of which some files are still being read
 	Unpacks      bool   // it is in a new directory that is not quiet yet, and may still get a rule file
 	Awaits       Reason // the lock, or the versions that come with it; zero if it waits for nothing
+	Holder       string // the machine that has that lock, if it is known
+	Follows      Wait   // other changes that are published first, or with it
 	Old          bool   // it was found in an earlier turn, and the disk may have changed since
 	LockSkipped  bool   // the holder of its lock has disconnected
 
@@ -156,8 +159,7 @@ type Incoming struct {
 	Early bool   // other changes of its repository or database have to come first
 	After string // one of them, if it is known
 
-	BehindNewFiles bool   // it is a deletion, and new files that its sender has announced have to come first
-	NewFile        string // one of them, if it is known
+	Follows Wait // new files that its sender has announced before it have to come first
 
 	Due         bool          // something has happened since it was last examined
 	Awaits      string        // the path at which something has to happen first, or ""

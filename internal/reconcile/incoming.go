@@ -44,7 +44,7 @@ func (f *Facts) receive() Step {
 	mine := f.LocalState.Synced
 	switch {
 	case f.ruleFileDelay() > 0: // the files that it ignored would look new, and bring the directory back
-		return waitUpTo(ForRules, f.ruleFileDelay())
+		return await(Wait{For: ForRules, Delay: f.ruleFileDelay(), Limit: rulesWait - t.Age})
 	case t.Entry.Kind > merkle.Tombstone:
 		return do(DoRefuse)
 	case f.LocalState.DeletedEverywhere:
@@ -82,15 +82,15 @@ func (f *Facts) inTurn(s Step) Step {
 		}
 		fallthrough
 	case DoAwaitBatch:
-		if f.Incoming.BehindNewFiles {
-			return Step{Do: DoWait, For: ForNewFiles, Path: f.Incoming.NewFile}
+		if f.Incoming.Follows.Exists() {
+			return await(f.Incoming.Follows)
 		}
 	}
 	return s
 }
 
 // keepsSynced reports whether the path should stay as it is on the disk, although the announced version may be newer.
-// That version is then a save that the disk has lost, crash crash remnants, or the deletion of what is still needed.
+// That version is then a save that the disk has lost, a crash remnant, or the deletion of what is still needed.
 func (f *Facts) keepsSynced() bool {
 	p, theirs := &f.LocalState, f.Incoming.Entry
 	if f.Incoming.Own || f.Held != NotHeld || p.Yields || p.Ignored || p.Synced.Live() && p.OnDisk == 0 {
@@ -237,7 +237,7 @@ func (f *Facts) Conflicts(plan Plan) bool {
 }
 
 // MayMerge reports whether a plan is a conflict that a node may resolve under a lock. Only then does Next need
-// Place.Conflict, and a current Node.Locks.
+// LocalState.Conflict, and a current Node.Locks.
 func (f *Facts) MayMerge(plan Plan) bool {
 	mine, theirs := f.LocalState.Synced, f.Incoming.Entry
 	switch {
@@ -267,7 +267,7 @@ func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 	switch {
 	case f.Node.Locks != LocksGranted && !lockless: // a node that was alone until now has no locks yet
 		delay := min(mergePollInterval, mergeTimeout-t.Age)
-		return waitUpTo(ForMajority, delay), delay > 0
+		return await(Wait{For: ForMajority, Delay: delay, Limit: mergeTimeout - t.Age}), delay > 0
 	case latest && !combines:
 	case c.Base != nil && (c.Base.Content == f.LocalState.Synced.Content || c.Base.Content == t.Entry.Content):
 	case c.Binary && !combines: // no node has kept the content of a base

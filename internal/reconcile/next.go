@@ -31,6 +31,8 @@ func (f *Facts) next() Step {
 	}
 	// From here on, any announced version is still wanted.
 	switch {
+	case f.Unread.Exists() && (!f.Change.Found || f.Change.Unpacks):
+		return await(f.Unread)
 	case f.Change.Found:
 		return f.publish()
 	case f.Reading == BeingRead:
@@ -67,7 +69,7 @@ func (f *Facts) remainingWork() (w Work) {
 		}
 	}
 	add(Hashing, f.Reading == BeingRead)
-	add(AwaitingReread, f.Reading == KeepsChanging)
+	add(AwaitingReread, f.Reading == KeepsChanging || f.Unread.Exists() && !c.Found)
 	add(Publishing, c.Found && !withheld && !c.Unpacks)
 	add(Unpacking, c.Found && c.Unpacks)
 	add(Withheld, c.Found && withheld)

@@ -46,6 +46,8 @@ var nextTable = []struct {
 	// Locks.
 	{"-", "b", "-", "in-new-dir", wait(ForDirectory)},
 	{"-", "b", "-", "unpacked", wait(ForQuiet)},
+	{"a O1", "gone", "-", "follows", wait(ForUnsentFiles)},
+	{"-", "-", "-", "open", wait(ForClose)},
 	{"a O1", "b", "-", "locks old", do(DoVerify)},
 	{"a O1", "b", "-", "locks", do(DoTakeLock)},
 	{"a O1", "b", "-", "had", do(DoPublish)},

@@ -22,12 +22,14 @@ func (f *Facts) publish() Step {
 		return wait(ForQuiet)
 	case c.Gathers:
 		return wait(ForDirectory)
+	case c.Follows.Exists():
+		return await(c.Follows)
 	case c.Early:
 		return wait(ForScan)
 	case c.Backdated:
 		return wait(ForRestore)
 	case c.Awaits != 0:
-		return wait(c.Awaits)
+		return await(Wait{For: c.Awaits, Peer: c.Holder})
 	case !f.Examined:
 		return do(DoExamine)
 	}
@@ -37,12 +39,12 @@ func (f *Facts) publish() Step {
 		return do(DoCheckBurst)
 	case destroys && burst == Hold && open:
 		return do(DoHold)
-	case burst == Wait && (destroys || !c.BurstChecked && c.Attrs == nil):
+	case burst == Postpone && (destroys || !c.BurstChecked && c.Attrs == nil):
 		return wait(ForBurst)
 	// A peer would remove the file to make room for the directory's contents.
-	case burst == Wait && f.LocalState.ParentUnchecked:
+	case burst == Postpone && f.LocalState.ParentUnchecked:
 		return wait(ForBurst)
-	case burst == Wait && c.Together: // some of its batch may be among those that wait
+	case burst == Postpone && c.Together: // some of its batch may be among those that wait
 		return wait(ForBurst)
 	case c.Old:
 		return do(DoVerify)

@@ -1,16 +1,11 @@
 package reconcile
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // A Step is the one thing to do for a path now.
 type Step struct {
-	Do    Action
-	For   Reason        // what DoWait waits for, or what DoFetch fetches for
-	Path  string        // for ForPath, and for ForUnit and ForNewFiles if it is known
-	Delay time.Duration // when to ask again after DoWait; zero means when something has happened
+	Do   Action
+	Wait // for DoWait. For DoFetch, Wait.For says what the content is fetched for
 
 	Plan     Plan    // for the actions that change the synced version
 	Outcome  Outcome // for DoPublish
@@ -61,41 +56,6 @@ const (
 	DoPut          // apply the plan to the disk
 	DoRepublish    // make a new version that replaces it and leaves the disk as it is
 	DoAskAuthors   // ask the authors of a conflict whether they merge it, and ask again
-)
-
-// A Reason is what a step waits or fetches for.
-type Reason uint8
-
-// The reasons.
-const (
-	ForPath           Reason = iota + 1 // something has to happen at Step.Path
-	ForWriter                           // a program has the file open for writing
-	ForApproval                         // the user's approval
-	ForParentApproval                   // the user's approval for a parent directory
-	ForDirectory                        // the other files of a new directory
-	ForQuiet                            // no more names to appear in a new directory
-	ForCommand                          // a command runs under a lock
-	ForLock                             // another node has the lock
-	ForNewest                           // the newest versions, after the lock is granted
-	ForMajority                         // locks to become available again
-	ForBurst                            // more deletions and rewrites
-	ForDeletions                        // the deletions below the path
-	ForContent                          // it is being fetched
-	ForSource                           // a peer that has it
-	ForNearer                           // a nearer peer that has it
-	ForMerge                            // a merge, here or on another node
-	ForBatch                            // the rest of its batch
-	ForScan                             // the end of the first scan
-	ForRules                            // the deletion of the rule file's directory
-	ForRetry                            // the next try
-	ForUnstorableName                   // a name that the disk cannot store
-	ForSettling                         // all other incoming versions
-	ForFence                            // whether another node has changed it after a lock was lost
-	ForRepository                       // the refs and the index of its git repository to be read
-	ForRestore                          // whether a backup is being restored
-	ForUnit                             // other changes of its repository or database
-	ForUpload                           // a second machine to have its content
-	ForNewFiles                         // the new files that preceded a deletion
 )
 
 // Work is a set of the kinds of work that remain at a path.
@@ -153,50 +113,17 @@ var actionTexts = [...]string{
 	DoPut:          "it is about to be applied",
 }
 
-var reasonTexts = [...]string{
-	ForWriter:         "a local program has the file open for writing",
-	ForApproval:       "it needs approval: resonate held",
-	ForParentApproval: "its directory was deleted here, and that deletion is held: resonate held",
-	ForDirectory:      "it is sent with its new directory, in which files are still being read",
-	ForQuiet:          "new files are still appearing there: it waits for them, since one may be a rule file that ignores it",
-	ForCommand:        "a command is running there under a lock: its changes are sent when it exits",
-	ForFence:          "it was changed under a lost lock: it waits for the lock, or for a peer's later version",
-	ForLock:           "it is waiting for its lock",
-	ForNewest:         "it has its lock, and waits for the peers to report their newest version",
-	ForMajority:       "it waits for locks to become available: too few of the machines that grant them are connected",
-	ForBurst:          "it is waiting for a burst of deletions and rewrites to finish",
-	ForDeletions:      "the deletions below it are sent first",
-	ForContent:        "its content is being fetched",
-	ForSource:         "no peer that has it is connected",
-	ForNearer:         "it waits for a closer peer to get its content first",
-	ForMerge:          "it is waiting for a merge with another version",
-	ForBatch:          "it will be applied with the rest of its batch, which is being fetched",
-	ForScan:           "the first scan of the folder has to end first",
-	ForRestore:        "files have gone back to earlier dates: it waits briefly, in case a backup is being restored",
-	ForRules:          "its directory may be deleted too: until then its rules apply",
-	ForSettling:       "it waits until all changes from the peers are received and applied",
-	ForUnit:           "it waits for the other changes of its repository or database",
-	ForUpload:         "its writer is still sending it to a machine without -lazy",
-	ForNewFiles:       "it is deleted when the peer's new files have arrived, since they may replace it",
-	ForRepository:     "its git repository is checked for local changes first",
-}
-
 // String describes the next step to a user.
 func (s Step) String() string {
-	switch {
-	case s.Do != DoWait:
-		return actionTexts[s.Do]
-	case s.For == ForPath, s.For == ForUnit && s.Path != "":
-		return "it is waiting for " + s.Path + " to change first"
-	case s.For == ForNewFiles && s.Path != "":
-		return "it is deleted when " + s.Path + " has arrived, since that may replace it"
-	case s.For == ForRetry:
-		return fmt.Sprintf("the next retry is in %v", s.Delay.Round(time.Millisecond))
+	if s.Do == DoWait {
+		return s.Wait.String()
 	}
-	return reasonTexts[s.For]
+	return actionTexts[s.Do]
 }
 
 func do(a Action) Step { return Step{Do: a} }
+
+func await(w Wait) Step { return Step{Do: DoWait, Wait: w} }
 
 func wait(r Reason) Step { return Step{Do: DoWait, For: r} }
 

@@ -40,7 +40,7 @@ func (av *approvals) checkBurst(guarded []*change, now time.Time) (_ reconcile.V
 	mayBeMoved := func(c *change) bool { return c.attrs == nil && av.scanner.awaitsEvents(c.path) }
 	if verdict == reconcile.Hold && slices.ContainsFunc(guarded, mayBeMoved) { // a hold would outlast the proof of a move
 		av.guard.waits, av.guard.checkBurstAt = true, time.Time{}
-		return reconcile.Wait, guarded // the loop takes a turn when explainOrigins has the events
+		return reconcile.Postpone, guarded // the loop takes a turn when explainOrigins has the events
 	}
 	if verdict == reconcile.Hold { // unless the files were only moved, or git has them
 		var busy bool
@@ -48,17 +48,17 @@ func (av *approvals) checkBurst(guarded []*change, now time.Time) (_ reconcile.V
 		waiting = av.toJudge(counted, now)
 		verdict, again = av.guard.Judge(waiting, now)
 		if verdict == reconcile.Hold && busy && av.guard.IsRecentHold(av.guard.lastFound, now) { // its lock file may be stale
-			verdict, again = reconcile.Wait, gitPollInterval
+			verdict, again = reconcile.Postpone, gitPollInterval
 		}
 	}
-	if av.guard.checkBurstAt = (time.Time{}); verdict == reconcile.Wait {
+	if av.guard.checkBurstAt = (time.Time{}); verdict == reconcile.Postpone {
 		av.guard.checkBurstAt = now.Add(again)
 	}
 	mayGrow := av.guard.Burst != reconcile.Burst{} && waiting.Deletions > waiting.Recreated
 	if verdict == reconcile.Go && mayGrow && !av.drained(av.guard.lastFound) {
-		verdict, again = reconcile.Wait, maxDrain
+		verdict, again = reconcile.Postpone, maxDrain
 	}
-	av.guard.waits = verdict == reconcile.Wait
+	av.guard.waits = verdict == reconcile.Postpone
 	if av.guard.waits {
 		av.loop.WakeIn(again)
 	} else if verdict == reconcile.Go {

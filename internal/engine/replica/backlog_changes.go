@@ -23,6 +23,14 @@ func (bl *backlog) provisionalDirAt(path string) string {
 	return ""
 }
 
+// lockHolder returns the name of the other machine that has the lock for which a change waits, or "".
+func (bl *backlog) lockHolder(path string) string {
+	if holder := bl.publishLocks.Holder(path); !holder.IsZero() {
+		return bl.sessions.MemberName(holder)
+	}
+	return ""
+}
+
 // lockAwaited returns why locks delay the change of a path, or zero.
 func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 	held, ready := bl.mountLocks.Covers(path)
@@ -34,7 +42,7 @@ func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 	case bl.publishLocks.IsLent(path), bl.own.Delays(path, bl.locksUnavailable()):
 		return reconcile.ForLock
 	case bl.awaitsMove(path):
-		return reconcile.ForLock // or the move would be sent in parts
+		return reconcile.ForRename // or the move would be sent in parts
 	case ready:
 		return 0
 	case held:

@@ -53,6 +53,9 @@ func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcil
 			Gathers: c.gathers(), Awaits: bl.lockAwaited(path), Old: c.old, LockSkipped: c.waived,
 			Early: bl.awaitsReview(c), Backdated: bl.awaitsRestore(c), Unpacks: c.awaitsQuiet(),
 		}
+		if f.Change.Awaits == reconcile.ForLock {
+			f.Change.Holder = bl.lockHolder(path)
+		}
 		if bl.at(c.order.Awaited).is(unsteady) { // that may take long
 			f.Change.Awaits = cmp.Or(f.Change.Awaits, reconcile.ForUnit)
 		}
@@ -91,7 +94,7 @@ func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reco
 	if in.order != nil {
 		unitVersion{bl, in}.amend(&t)
 	}
-	t.NewFile, t.BehindNewFiles = bl.deletionOrder.awaited(in)
+	t.Follows = bl.deletionOrder.awaited(in)
 	t.Orphaned = t.Orphaned || in.abandoned && !slices.ContainsFunc(in.announcers(), bl.isConnected)
 	t.Sourceless = t.Sourceless || in.givenUp && !t.Fetched || in.dependent
 	switch {

@@ -10,7 +10,7 @@ func (bl *backlog) prioritize(covers func(string) bool) {
 		if !covers(path) {
 			continue
 		}
-		if file, _ := bl.deletionOrder.awaited(p.first()); file == "" || !covers(file) {
+		if file := bl.deletionOrder.awaited(p.first()).Path; file == "" || !covers(file) {
 			bl.prioritizeAt(path)
 		}
 	}

@@ -22,6 +22,15 @@ type obstacle struct {
 // waitFor returns the obstacle of a version for which something at a path must happen first.
 func waitFor(path string) obstacle { return obstacle{why: reconcile.ForPath, path: path} }
 
+// asWait returns an obstacle as users see it.
+func (o obstacle) asWait() reconcile.Wait {
+	w := reconcile.Wait{For: o.why, Path: o.path}
+	if o.cause != nil {
+		w.Cause = o.cause.Error()
+	}
+	return w
+}
+
 func (o obstacle) exists() bool  { return o.why != 0 }
 func (o obstacle) Error() string { return "waits for " + o.path }
 

@@ -44,6 +44,8 @@ type waiter struct {
 	sends bool            // it needs the unfinished files too, as a waiter for stageRead always does
 	sent  map[string]bool // those that it has asked for
 
+	ofPass bool // it shortens the waits of all new directories
+
 	// Only for stageDelivered.
 	path     string
 	majority *replication.Poll // if not nil, more than half of the nodes must store the path, instead of the connected peers
@@ -123,6 +125,9 @@ func (ip *inspector) missingFor(w *waiter) error {
 	if w.covers != nil && ip.scanner.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
 		return errComparing
 	}
+	if w.ofPass {
+		ip.unpacking.Prioritize("", time.Now())
+	}
 	if w.needsUnfinished() {
 		ip.scanner.unfinished.sendFor(w)
 	}
@@ -157,6 +162,11 @@ func inScopes(scopes ...locking.Scope) func(string) bool {
 // AwaitPublished returns when all changes made in scopes so far are published.
 func (ip *inspector) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
 	return ip.awaitWith(ctx, &waiter{covers: inScopes(scopes...), upTo: stagePublished, sends: true})
+}
+
+// AwaitAllPublished is AwaitPublished for a pass. Like a wait, it shortens the waits of new directories.
+func (ip *inspector) AwaitAllPublished(ctx context.Context) error {
+	return ip.awaitWith(ctx, &waiter{covers: folder.Below(""), upTo: stagePublished, sends: true, ofPass: true})
 }
 
 // AwaitOwnChanges returns when the first scan has ended, and the changes so far are in the tree, except in files that

@@ -88,6 +88,7 @@ func (ip *inspector) statusNow(ctx context.Context) (s control.Status, settled b
 func (ip *inspector) status(s *control.Status) {
 	s.Locks, s.Paused, s.Held, s.Recovered = ip.publishLocks.Warning(), ip.pause.Status(), ip.approvals.heldList(), ip.lostVersions.Notices()
 	s.Progress, s.Transfers = ip.progress()
+	s.Waits = ip.waitsAt(folder.Below(""))
 	s.OnDemand = ip.lazyFiles.onDemand()
 	s.NotStored = ip.replication.NotStored(s.Progress != nil || ip.catalog.DirtyCount() > muchWork)
 	s.Refused = ip.paths.count(partlyRefused)
@@ -270,14 +271,15 @@ func (ip *inspector) Why(ctx context.Context, q control.WhyQuery) (w control.Why
 // stateAt gathers the work in progress at a path.
 func (ip *inspector) stateAt(path string) *report.PathState {
 	p := ip.at(path)
-	next, text := ip.planner.explainNext(path, time.Now())
+	next := ip.explain(path, time.Now())
 	s := &report.PathState{
-		Next: text, Problem: ip.problems.First(path), Scanned: ip.catalog.Scanned(), Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
+		Next: next.String(), Problem: ip.problems.First(path), Scanned: ip.catalog.Scanned(), Unpublished: p.is(unpublished) || next.Left&unsent != 0, Unsent: next.Left&unsent != 0,
 		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
 	}
-	if ip.scanner.unfinished.Has(path) {
-		s.Next, s.Unpublished, s.Unsent = "a program is still writing it: it is sent when that closes it, or by resonate wait", true, true
+	if next.Do == reconcile.DoWait {
+		s.Waits = append(s.Waits, waitGroup{next.Wait, []string{path}, !s.Unsent}.describe(time.Now()))
 	}
+	s.Waits = append(s.Waits, ip.replication.WaitsAtPeers(func(waiting string) bool { return waiting == path })...)
 	if ip.isUnstorable(path) {
 		s.Unstorable = ip.unstorable.Explain(path)
 	}

@@ -72,9 +72,27 @@ func (ip *inspector) wait(ctx context.Context, w *waiter) error {
 	case errors.Is(err, ErrStopped), err == w.why:
 		return err
 	default:
-		return errors.Join(w.why, waitEnded(ctx, err))
+		return errors.Join(ip.withWait(ctx, w), waitEnded(ctx, err))
 	}
 }
+
+// withWait returns what a waiter has last been missing, and adds the wait of a peer's version, here or at a peer, if
+// that explains it. whyUnsent has already explained a local change.
+func (ip *inspector) withWait(ctx context.Context, w *waiter) error {
+	if w.why == nil || w.since.IsZero() {
+		return w.why
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), explainTimeout)
+	defer cancel()
+	waits, _ := loop.Call(ctx, ip.loop, func() ([]control.Wait, error) { return ip.waitsAt(w.covers), nil })
+	if i := slices.IndexFunc(waits, func(w control.Wait) bool { return w.Incoming }); i >= 0 {
+		return fmt.Errorf("%w: %v", w.why, waits[i])
+	}
+	return w.why
+}
+
+// explainTimeout limits that, because the caller's time is already over.
+const explainTimeout = 250 * time.Millisecond
 
 // waitForUnit is wait, but for a database it goes on to the journals, which may have its last commits. Then it waits
 // for the database again, since a checkpoint may have moved those there.
@@ -215,7 +233,7 @@ func (ip *inspector) whyUnsent(covers func(string) bool) error {
 		}
 	}
 	for p := range ip.backlog.pending(unsent|reconcile.Settling, covers) {
-		s := ip.planner.next(p.path, time.Now())
+		s := ip.explain(p.path, time.Now())
 		if s.For == reconcile.ForCommand {
 			return fmt.Errorf("%s was changed by a command under a lock: its changes are sent when it exits", p.path)
 		}

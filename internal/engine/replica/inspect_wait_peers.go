@@ -101,6 +101,12 @@ func (h syncCheckHost) untaken(w *waiter, p *peer) error {
 		if err := ip.missingFor(w); err != nil {
 			return err
 		}
+		for p := range ip.backlog.pending(reconcile.Publishing|reconcile.Unpacking, w.covers) {
+			if s := ip.explain(p.path, time.Now()); s.Do == reconcile.DoWait { // a rule file may yet ignore its name
+				return fmt.Errorf("%w: one of them waits there: %v", errUnsent, s.For)
+			}
+			return errUnsent
+		}
 		if ip.backlog.busyAt(reconcile.Publishing|reconcile.Unpacking|mergingRefs, w.covers) || h.isLocking(w) {
 			return errUnsent
 		}

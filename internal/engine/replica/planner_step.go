@@ -1,15 +1,13 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"time"
 
 	"resonate/internal/reconcile"
 )
 
-// This file answers why an incoming version waits. Single puts, groups and patches ask step, and so does resonate why.
+// This file answers why an incoming version waits. Single puts, groups and patches ask step, and so does explain.
 
 var errRulesFirst = errors.New("this machine is joining, and the folder's rule files may ignore its own file here")
 
@@ -27,10 +25,10 @@ func (pl *planner) step(in *incoming, f *reconcile.Facts, now time.Time) (reconc
 		return s, obstacle{why: reconcile.ForRetry, until: now.Add(waitAgain), cause: errRulesFirst}
 	}
 	if source, stalled := pl.notes.Awaited(in.path, in.theirs); source != "" && len(in.from) > 0 { // the move comes first
-		return s, obstacle{why: reconcile.ForPath, path: source, stuck: stalled}
+		return s, obstacle{why: reconcile.ForRename, path: source, stuck: stalled}
 	}
 	if dir := pl.backlog.provisionalDirAt(in.path); dir != "" { // the version is meant for the directory that has had this name
-		return s, waitFor(dir)
+		return s, obstacle{why: reconcile.ForRename, path: dir}
 	}
 	if s.Do == reconcile.DoPut {
 		if o := pl.lastCopyObstacle(in, now); o.exists() {
@@ -57,19 +55,6 @@ func takesVersion(s reconcile.Step, f *reconcile.Facts) bool {
 	return f.Incoming.Entry != nil && !f.Change.Found
 }
 
-// explainNext returns the next step of a path, and a description of that or of its obstacle for the user.
-func (pl *planner) explainNext(path string, now time.Time) (reconcile.Step, string) {
-	f := pl.backlog.facts(path, pl.at(path), now)
-	s, o := pl.step(pl.at(path).first(), &f, now)
-	switch s.Left = reconcile.Next(f).Left; {
-	case o.cause != nil:
-		return s, fmt.Sprintf("it waits: %v", o.cause)
-	case o.exists():
-		return s, reconcile.Step{Do: reconcile.DoWait, For: reconcile.ForPath, Path: cmp.Or(o.path, "the folder")}.String()
-	}
-	return s, s.String()
-}
-
 // next returns the next step of a path.
 func (pl *planner) next(path string, now time.Time) reconcile.Step {
 	f := pl.backlog.facts(path, pl.at(path), now)
@@ -93,7 +78,7 @@ func (pl *planner) examine(f *reconcile.Facts, now time.Time) {
 	f.LocalState = reconcile.LocalState{Synced: pl.tree.Get(f.Path), OnDisk: pl.catalog.CurrentDisk(f.Path).Kind, LastWritten: pl.catalog.LastDisk(f.Path).Kind}
 	switch {
 	case f.Change.Found:
-		f.LocalState.ParentUnchecked = f.Node.Burst == reconcile.Wait && pl.awaitsBurstCheck(p.change.under)
+		f.LocalState.ParentUnchecked = f.Node.Burst == reconcile.Postpone && pl.awaitsBurstCheck(p.change.under)
 	case f.Incoming.Entry != nil:
 		f.LocalState.Put = p.put
 		pl.examineFor(f, p.first(), now)

@@ -8,6 +8,7 @@ import (
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/disk/renames"
 	"resonate/internal/folder/samefile"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
@@ -139,6 +140,7 @@ func (pb *publisher) withholdParts(list []cleared) []cleared {
 	return slices.DeleteFunc(list, func(c cleared) bool {
 		if waits[c.set] {
 			pb.paths.setChange(c.path, c.change)
+			c.setWait(reconcile.Wait{For: reconcile.ForRename, Limit: maxSetWait - time.Since(c.inSetSince)})
 		}
 		return waits[c.set]
 	})

@@ -9,6 +9,7 @@ import (
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/peers/unitorder"
 	"resonate/internal/folder"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 )
@@ -51,6 +52,7 @@ func (o *publishPass) withholdDatabases(list []cleared) []cleared {
 		}
 		if inMount, _ := pb.mountLocks.Covers(c.path); !inMount && pb.outbox.AwaitsDatabase(&c.order, u, along, o.now) {
 			pb.paths.setChange(c.path, c.change)
+			c.setWait(reconcile.Wait{For: reconcile.ForUnit, Path: c.order.Awaited})
 			waiting[c.change], o.inUnits = true, true
 		}
 	}

@@ -151,7 +151,7 @@ func (r *Replica) awaitRest(path string) error {
 		return fileapi.LaterError{Why: "the folder is still being scanned"}
 	}
 	if s := r.planner.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {
-		return fileapi.LaterError{Why: s.String()}
+		return fileapi.LaterError{Why: r.explain(path, time.Now()).String()}
 	}
 	if r.paths.carrier(path) != nil {
 		return fileapi.LaterError{Why: "another version is arriving with its directory"}

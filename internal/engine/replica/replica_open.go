@@ -240,7 +240,7 @@ func (r *Replica) initState() {
 		Host: gitHost{conflictsHost{r}}, Log: r.log,
 	})
 	r.backlog.inbox = unitorder.NewInbox(r.backlog.askAboutUnit)
-	r.backlog.deletionOrder = deletionOrder{r.backlog, make(map[*peer]*peerLine)}
+	r.backlog.deletionOrder = deletionOrder{r.backlog, make(map[*peer]*peerQueue)}
 	r.publisher.outbox = unitorder.NewOutbox(&r.catalog.Tree, unitChanges{r.publisher})
 	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
 	r.contents = contents.New(r.catalog, longFile)

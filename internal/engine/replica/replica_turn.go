@@ -31,6 +31,7 @@ func (r *Replica) runTurn(now time.Time) {
 	r.planner.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.receiver.mayResolve(m, now) })
 	r.syncCheck.DetectSleep(now)
 	r.replication.SendDueAnswers(now)
+	r.replication.UpdateWaits(now, r.paths.count(inbound) > 0, r.waitsForPeers)
 	r.replication.Report(now, r.blockedAt)
 	r.sessions.EndTurn(now)
 	r.metadata.EndTurn()

@@ -104,10 +104,21 @@ func (u *unfinishedFiles) sendFor(w *waiter) {
 	}
 }
 
+// stillOpen returns the changed files that are not read yet because a program is writing them.
+func (u *unfinishedFiles) stillOpen() []string {
+	return append(u.sc.watcher.Settling(), u.Waiting()...)
+}
+
+// isSent reports whether the peers know more of a path than that it is an empty file.
+func (u *unfinishedFiles) isSent(path string) bool {
+	e := u.sc.tree.Get(path)
+	return e.Live() && (e.Size > 0 || e.IsDir())
+}
+
 // prioritizeDeletions lets the deletions that w covers go ahead of the open files, unless w has those sent.
 func (u *unfinishedFiles) prioritizeDeletions(w *waiter) {
 	staysOpen := func(path string) bool { return !w.needsUnfinished() || !w.covers(path) }
-	if !slices.ContainsFunc(append(u.sc.watcher.Settling(), u.Waiting()...), staysOpen) {
+	if !slices.ContainsFunc(u.stillOpen(), staysOpen) {
 		return
 	}
 	for path, c := range u.sc.paths.changes() {
@@ -126,5 +137,8 @@ func (u *unfinishedFiles) rescanClosed(now time.Time) {
 	}
 	if next > 0 {
 		u.sc.loop.WakeIn(next)
+	}
+	if u.sc.paths.count(changedHere) == 0 { // otherwise a deletion may still need the list
+		u.unsent.Sweep(u.isSent, now)
 	}
 }

@@ -32,6 +32,7 @@ type lane int
 const (
 	urgentLane lane = iota // a program or a lock waits for them
 	editLane               // recent edits of which little has to be fetched, the newest first
+	tinyLane               // other tiny files: they take no time, and deletions or git refs may wait for them
 	bulkLane
 	lanes
 )
@@ -39,6 +40,7 @@ const (
 const (
 	maxEdits   = 32 // in editLane; older ones become bulk work
 	editBlocks = 16 // the most that an edit may still have to fetch: about 2 MiB
+	tinyFile   = 4 << 10
 )
 
 // lane returns the lane in which j belongs now.
@@ -48,6 +50,8 @@ func (j *Job) lane() lane {
 		return urgentLane
 	case j.Edit && (j.long == nil || j.unclaimed() <= editBlocks):
 		return editLane
+	case j.long == nil && j.Entry.Size <= tinyFile:
+		return tinyLane
 	}
 	return bulkLane
 }
@@ -126,7 +130,7 @@ func (q *jobQueue) remove(j *Job) bool {
 // next returns the lane to take work from. ok is false if there is none, or the window has no room for it.
 func (q *jobQueue) next() (l lane, ok bool) {
 	l = lane(slices.IndexFunc(q.jobs[:], func(jobs []*Job) bool { return len(jobs) > 0 }))
-	if l < 0 || !q.window.admits(l != bulkLane) {
+	if l < 0 || !q.window.admits(l < tinyLane) {
 		return 0, false
 	}
 	if q.passed >= q.window.bulkTurn() && len(q.jobs[bulkLane]) > 0 {

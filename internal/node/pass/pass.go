@@ -219,7 +219,7 @@ func (p *peer) step(s snapshot, arrivals control.Arrivals, now time.Time) {
 		idle := now.Sub(p.active) >= maxWait || countsRetries && now.Sub(p.blocked) >= maxWait && !p.here.Queued && !there.Queued
 		p.over = idle && (maxWait == lockTime || now.Sub(p.unsent) >= problemTime) // what was just published is sent first
 	default:
-		p.blocked, p.cause = time.Time{}, p.workLeft(there)
+		p.blocked, p.cause = time.Time{}, p.workLeft(there, s.Waits)
 		if p.over = now.Sub(p.active) >= stallTime; p.over {
 			p.cause = "no progress for a minute; " + p.cause
 		}
@@ -227,14 +227,22 @@ func (p *peer) step(s snapshot, arrivals control.Arrivals, now time.Time) {
 }
 
 // workLeft says what the pass with a connected peer waits for, if neither side has a problem.
-func (p *peer) workLeft(there report) string {
+func (p *peer) workLeft(there report, waits []control.Wait) string {
+	var waiting string
+	if i := slices.IndexFunc(waits, func(w control.Wait) bool { return w.NodeID == "" || w.NodeID == p.ID }); i >= 0 {
+		waiting = "; " + waits[i].String()
+	}
 	switch {
 	case !p.here.Scanned || !there.Scanned:
 		return "the scan has not finished"
 	case p.ToSend.Files+p.ToReceive.Files > 0:
-		return fmt.Sprintf("files left to send: %d, to receive: %d", p.ToSend.Files, p.ToReceive.Files)
+		return fmt.Sprintf("files left to send: %d, to receive: %d%s", p.ToSend.Files, p.ToReceive.Files, waiting)
 	case p.there.Load() == nil && !p.silent.Load():
 		return "it is connected, but has not reported its state"
+	case p.here.Unsent && waiting != "":
+		return "changes are not sent yet" + waiting
+	case there.Unsent && there.Wait != "":
+		return "on that machine, a change is not sent yet: " + there.Wait
 	case p.here.Unsent:
 		return "changes are still being read, or wait for a lock"
 	case there.Unsent:

@@ -37,6 +37,7 @@ type report struct {
 	Synced   bool   `json:"synced"`            // the peer has had all that was in the folder when the pass began
 	Queued   bool   `json:"queued"`            // files of the target are still to be received
 	Unsent   bool   `json:"unsent,omitempty"`  // changes that the scan has found are neither published nor held yet
+	Wait     string `json:"wait,omitempty"`    // what the first of those waits for, without any path
 	Problem  string `json:"problem,omitempty"` // what keeps the folder from being in sync until a user acts
 	Activity string `json:"activity"`          // changes whenever work is done
 
@@ -126,6 +127,9 @@ func (s snapshot) reportOn(p control.Peer, number int, a control.Arrivals, last 
 		r.Problem = a.Problem
 	}
 	r.Problem = r.Problem[:min(len(r.Problem), maxReport/8)]
+	if i := slices.IndexFunc(s.Waits, func(w control.Wait) bool { return !w.Incoming }); i >= 0 && r.Unsent {
+		r.Wait = s.Waits[i].Summary
+	}
 	if a.Fixed && a.Left == 0 {
 		r.Arrived = number
 	}

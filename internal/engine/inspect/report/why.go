@@ -22,7 +22,8 @@ import (
 
 // A PathState is the work in progress at a path.
 type PathState struct {
-	Next       string // what the node does next for the path, or waits for
+	Next       string         // what the node does next for the path, or waits for
+	Waits      []control.Wait // of the path, here and at the peers
 	Problem    *control.Problem
 	Held       *control.Held
 	Incoming   []Incoming
@@ -46,7 +47,7 @@ type Incoming struct {
 // Why explains the state of a path. It leaves out the count of kept versions, which CountKept adds. The peers in ask
 // know the synced version, and only they can tell whether they store it.
 func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session.Peer) {
-	w = control.Why{Path: path, Ignored: r.IgnoreRule(path), Problem: s.Problem, Next: s.Next, Held: s.Held}
+	w = control.Why{Path: path, Ignored: r.IgnoreRule(path), Problem: s.Problem, Next: s.Next, Waits: s.Waits, Held: s.Held}
 	e, rec := r.catalog.Tree.Get(path), r.catalog.Record(path)
 	if w.Ignored == notSelected && e != nil && r.catalog.Presence(path) != catalog.Unselected {
 		w.Ignored = "" // it was deleted, or is absent for another reason
@@ -62,6 +63,11 @@ func (r *Reporter) Why(path string, s *PathState) (w control.Why, ask []*session
 	}
 	if e != nil {
 		w.Peers, ask = r.whoHas(path, e, s.Incoming)
+	}
+	for i, p := range w.Peers {
+		if at := slices.IndexFunc(s.Waits, func(wait control.Wait) bool { return wait.NodeID == p.ID }); at >= 0 && !p.Knows {
+			w.Peers[i].Has, w.Peers[i].Cause = "no", "the change waits there: "+s.Waits[at].Cause
+		}
 	}
 	w.Known = e != nil || len(w.Incoming) > 0 || s.Unpublished
 	r.judge(&w, e, found, s)

@@ -66,6 +66,16 @@ func (pm *Manager) AwaitsHolder(path string) bool {
 	})
 }
 
+// Holder returns the other node that has the lock for which the change of a path waits. It is zero if none is known.
+func (pm *Manager) Holder(path string) (holder merkle.NodeID) {
+	for _, p := range pm.permits {
+		if b := p.blocker; b != nil && b.Held && p.grant == nil && b.Session.Node != locking.NodeID(pm.o.Self) && p.covers(path) {
+			return merkle.NodeID(b.Session.Node)
+		}
+	}
+	return holder
+}
+
 // Queued reports whether the request for a path has been waiting for some time behind another request.
 func (pm *Manager) Queued(path string, now time.Time) bool {
 	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool { return p.covers(path) && p.blocked(now) && !p.blocker.Held })

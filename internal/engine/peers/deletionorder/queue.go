@@ -1,7 +1,9 @@
-// Package deletionorder keeps a peer's deletions behind the new files that it has announced before them. Those may be
-// what replaces the deleted ones, as an archive does. So this node has one or the other if the peer goes away.
+// Package deletionorder keeps deletions behind the earlier new files that may replace the deleted ones, as an archive
+// does. So a peer has one or the other if the sender goes away.
 //
-// Later files do not delay a deletion, and neither do files that are blocked, as by a full disk.
+// rule.go decides which files could be such a replacement. The sender applies that rule to the files that it has not
+// published (Unsent), and the receiver to those that it has not received (Queue). Later files do not delay a deletion,
+// and neither do files that are blocked, as by a full disk.
 //
 // Everything here belongs to the replica's loop.
 package deletionorder
@@ -20,7 +22,7 @@ type Queue struct {
 	files        map[string]*list.Element
 	deletions    map[string]*list.Element
 	displaceable int    // how many deletions in placed may still lose their places
-	awaited      string // the file at which Release has last stopped
+	awaited      string // the file at which Release has last stopped early
 	anyDisplaced bool   // see TakeDisplaced
 	run          *Run   // the latest
 	weakest      *Run   // the smallest that Release has left waiting; nil: not known
@@ -29,137 +31,145 @@ type Queue struct {
 type entry struct {
 	path      string
 	size      int64
-	run       *Run // of a deletion that has been placed
+	run       *Run   // of a deletion that has been placed
+	awaited   string // the file that Release has last found a deletion to wait for
 	deletion  bool
 	placed    bool // of a deletion
 	displaced bool // it has lost its place once
 }
 
-// NewLine returns an empty Queue.
-func NewLine() *Queue {
+// NewQueue returns an empty Queue.
+func NewQueue() *Queue {
 	return &Queue{files: make(map[string]*list.Element), deletions: make(map[string]*list.Element)}
 }
 
-// IsEmpty reports whether the line has no path.
-func (l *Queue) IsEmpty() bool { return len(l.files)+len(l.deletions) == 0 }
+// IsEmpty reports whether the queue has no path.
+func (q *Queue) IsEmpty() bool { return len(q.files)+len(q.deletions) == 0 }
 
-// AddFile adds a new file, or a directory that may bring some. One that is in the line keeps its place. Otherwise it
-// shares the place of the directory with, if that is in the line.
-func (l *Queue) AddFile(path, with string, size int64) {
-	l.RemoveDeletion(path)
-	switch dir := l.files[with]; {
-	case l.files[path] != nil:
-		l.files[path].Value.(*entry).size = size
+// AddFile adds a new file, or a directory that may bring some. One that is in the queue keeps its place. Otherwise it
+// shares the place of the directory with, if that is in the queue.
+func (q *Queue) AddFile(path, with string, size int64) {
+	q.RemoveDeletion(path)
+	switch dir := q.files[with]; {
+	case q.files[path] != nil:
+		q.files[path].Value.(*entry).size = size
 	case dir != nil:
-		l.files[path] = l.placed.InsertAfter(&entry{path: path, size: size}, dir)
+		q.files[path] = q.placed.InsertAfter(&entry{path: path, size: size}, dir)
 	default:
-		l.files[path] = l.placed.PushBack(&entry{path: path, size: size})
+		q.files[path] = q.placed.PushBack(&entry{path: path, size: size})
 	}
 }
 
 // RemoveFile removes a file. One that has not arrived may be announced again, perhaps under another name. So the
 // deletions behind it lose their places, but each only once.
-func (l *Queue) RemoveFile(path string, arrived bool) {
-	file := l.files[path]
+func (q *Queue) RemoveFile(path string, arrived bool) {
+	file := q.files[path]
 	if file == nil {
 		return
 	}
-	for el := file.Next(); !arrived && el != nil && l.displaceable > 0; {
+	for el := file.Next(); !arrived && el != nil && q.displaceable > 0; {
 		e := el.Value.(*entry)
 		if el = el.Next(); e.deletion && !e.displaced {
-			l.RemoveDeletion(e.path)
-			l.deletions[e.path] = l.unplaced.PushBack(&entry{path: e.path, run: e.run, deletion: true, displaced: true})
-			l.anyDisplaced = true
+			q.RemoveDeletion(e.path)
+			q.deletions[e.path] = q.unplaced.PushBack(&entry{path: e.path, run: e.run, deletion: true, displaced: true})
+			q.anyDisplaced = true
 		}
 	}
-	l.placed.Remove(file)
-	delete(l.files, path)
+	q.placed.Remove(file)
+	delete(q.files, path)
 }
 
 // TakeDisplaced reports whether deletions have lost their places since the last call. Before they are placed again, the
 // peer has to announce all that it has.
-func (l *Queue) TakeDisplaced() bool {
-	anyDisplaced := l.anyDisplaced
-	l.anyDisplaced = false
+func (q *Queue) TakeDisplaced() bool {
+	anyDisplaced := q.anyDisplaced
+	q.anyDisplaced = false
 	return anyDisplaced
 }
 
-// AddDeletion adds a deletion, unless it is in the line. It waits at least until Place is called.
-func (l *Queue) AddDeletion(path string, size int64) {
-	if l.RemoveFile(path, false); l.deletions[path] == nil {
-		l.deletions[path] = l.unplaced.PushBack(&entry{path: path, size: size, deletion: true})
+// AddDeletion adds a deletion, unless it is in the queue. It waits at least until Place is called.
+func (q *Queue) AddDeletion(path string, size int64) {
+	if q.RemoveFile(path, false); q.deletions[path] == nil {
+		q.deletions[path] = q.unplaced.PushBack(&entry{path: path, size: size, deletion: true})
 	}
 }
 
-// RemoveDeletion removes a deletion, and reports whether it was in the line.
-func (l *Queue) RemoveDeletion(path string) bool {
-	el := l.deletions[path]
+// RemoveDeletion removes a deletion, and reports whether it was in the queue.
+func (q *Queue) RemoveDeletion(path string) bool {
+	el := q.deletions[path]
 	if el == nil {
 		return false
 	}
-	delete(l.deletions, path)
+	delete(q.deletions, path)
 	if e := el.Value.(*entry); !e.placed {
-		l.unplaced.Remove(el)
-	} else if l.placed.Remove(el); !e.displaced {
-		l.displaceable--
+		q.unplaced.Remove(el)
+	} else if q.placed.Remove(el); !e.displaced {
+		q.displaceable--
 	}
 	return true
 }
 
 // HasUnplaced reports whether deletions wait for Place.
-func (l *Queue) HasUnplaced() bool { return l.unplaced.Len() > 0 }
+func (q *Queue) HasUnplaced() bool { return q.unplaced.Len() > 0 }
 
 // Place puts the unplaced deletions behind all files. Call it when the peer has announced all that preceded them.
-func (l *Queue) Place(now time.Time) {
-	for l.HasUnplaced() {
-		e := l.unplaced.Remove(l.unplaced.Front()).(*entry)
+func (q *Queue) Place(now time.Time) {
+	for q.HasUnplaced() {
+		e := q.unplaced.Remove(q.unplaced.Front()).(*entry)
 		if e.placed = true; !e.displaced {
-			l.displaceable++
+			q.displaceable++
 		}
-		if l.weakest = nil; e.run == nil {
-			l.run = l.run.Add(e.size, now)
-			e.run = l.run
+		if q.weakest = nil; e.run == nil {
+			q.run = q.run.add(e.size, now)
+			e.run = q.run
 		}
-		l.deletions[e.path] = l.placed.PushBack(e)
+		q.deletions[e.path] = q.placed.PushBack(e)
 	}
 }
 
 // Release removes the deletions that are behind no coming file that could replace them, and calls resume for each.
-func (l *Queue) Release(isComing func(path string) bool, resume func(path string)) {
+func (q *Queue) Release(isComing func(path string) bool, resume func(path string)) {
 	var smallest entry // of the coming files so far
 	var weakest *Run
-	for el := l.placed.Front(); el != nil && len(l.deletions) > l.unplaced.Len(); {
+	for el := q.placed.Front(); el != nil && len(q.deletions) > q.unplaced.Len(); {
 		e := el.Value.(*entry)
 		switch el = el.Next(); {
 		case e.deletion && !e.run.mayBecome(smallest.size):
-			l.RemoveDeletion(e.path)
+			q.RemoveDeletion(e.path)
 			resume(e.path)
 		case e.deletion:
-			if l.awaited = smallest.path; weakest == nil || e.run.bytes < weakest.bytes {
+			if e.awaited = smallest.path; weakest == nil || e.run.bytes < weakest.bytes {
 				weakest = e.run
 			}
 		case e.size > 0 && (smallest.size == 0 || e.size < smallest.size) && isComing(e.path):
-			if smallest = *e; l.weakest != nil && l.weakest.mayBecome(e.size) { // all the rest waits
-				l.awaited = e.path
+			if smallest = *e; q.weakest != nil && q.weakest.mayBecome(e.size) { // all the rest waits
+				q.awaited = e.path
 				return
 			}
 		}
 	}
-	l.weakest = weakest
+	q.weakest = weakest
 }
 
-// Awaited reports whether a deletion is in the line, and a file that it waits for, if one is known.
-func (l *Queue) Awaited(path string) (file string, waits bool) {
-	el := l.deletions[path]
-	if el != nil && el.Value.(*entry).placed {
-		file = l.awaited
+// Awaited reports whether a deletion is in the queue, and a file that it waits for, if one is known.
+func (q *Queue) Awaited(path string) (file string, waits bool) {
+	el := q.deletions[path]
+	if el == nil {
+		return "", false
 	}
-	return file, el != nil
+	e := el.Value.(*entry)
+	switch {
+	case !e.placed:
+		return "", true
+	case q.files[e.awaited] != nil:
+		return e.awaited, true
+	}
+	return q.awaited, true
 }
 
 // FirstComing returns the first file that is coming, or "".
-func (l *Queue) FirstComing(isComing func(path string) bool) string {
-	for el := l.placed.Front(); el != nil; el = el.Next() {
+func (q *Queue) FirstComing(isComing func(path string) bool) string {
+	for el := q.placed.Front(); el != nil; el = el.Next() {
 		if e := el.Value.(*entry); !e.deletion && isComing(e.path) {
 			return e.path
 		}
@@ -168,4 +178,4 @@ func (l *Queue) FirstComing(isComing func(path string) bool) string {
 }
 
 // Deletions returns the paths of all deletions.
-func (l *Queue) Deletions() iter.Seq[string] { return maps.Keys(l.deletions) }
+func (q *Queue) Deletions() iter.Seq[string] { return maps.Keys(q.deletions) }

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestLine plays steps: +f adds a file, +f<d with a directory; -f adds a deletion; =f lets a file arrive; ?f drops it;
+// TestQueue plays steps: +f adds a file, +f<d with a directory; -f adds a deletion; =f lets a file arrive; ?f drops it;
 // !f blocks it; and a full stop places the deletions.
-func TestLine(t *testing.T) {
+func TestQueue(t *testing.T) {
 	for _, c := range []struct{ name, steps, released string }{
 		{"no file", "-a .", "a"},
 		{"not placed", "-a", ""},
@@ -26,23 +26,23 @@ func TestLine(t *testing.T) {
 		{"a place is lost only once", "+f -a . ?f +g . +h ?g", "a"},
 		{"a deleted file is created again", "-a +a .", ""},
 	} {
-		l, blocked := NewLine(), make(map[string]bool)
+		q, blocked := NewQueue(), make(map[string]bool)
 		var released []string
 		for step := range strings.FieldsSeq(c.steps) {
 			path, with, _ := strings.Cut(step[1:], "<")
 			switch step[0] {
 			case '+':
-				l.AddFile(path, with, 1)
+				q.AddFile(path, with, 1)
 			case '-':
-				l.AddDeletion(path, 1)
+				q.AddDeletion(path, 1)
 			case '=', '?':
-				l.RemoveFile(path, step[0] == '=')
+				q.RemoveFile(path, step[0] == '=')
 			case '!':
 				blocked[path] = true
 			case '.':
-				l.Place(time.Now())
+				q.Place(time.Now())
 			}
-			l.Release(func(path string) bool { return !blocked[path] }, func(path string) { released = append(released, path) })
+			q.Release(func(path string) bool { return !blocked[path] }, func(path string) { released = append(released, path) })
 		}
 		if want := strings.Fields(c.released); !slices.Equal(released, want) {
 			t.Errorf("%s: got %q released, want %q", c.name, released, want)

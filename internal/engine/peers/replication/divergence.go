@@ -36,6 +36,7 @@ func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	t.review(blockedAt)
 	own.Blocked, own.Places, own.Scanning = s.blocked, s.places, !t.catalog.Scanned()
 	own.NearlyFull = t.host.NearlyFull() || t.recvLimited() // either way, it asks for contents
+	own.Waits = t.waits.list
 	open := t.host.InUse()
 	own.InUse = slices.Clone(open[:min(len(open), syncproto.MaxInUse)])
 	if own.Equal(syncproto.Shortfall{}) && len(s.sent)+len(s.leftOutOf) == 0 {

@@ -72,6 +72,8 @@ type Tracker struct {
 	sessions *session.Manager
 	host     Host
 
+	waits ownWaits
+
 	lastID  uint64
 	pending map[uint64]question         // this node's, by ID
 	silent  map[*session.Peer]time.Time // until when a peer that did not answer in time is not asked by Check

@@ -18,6 +18,7 @@ import (
 //   - Nothing overtakes a move, a batch, or what a mount has no notice of, and the answer to a barrier overtakes
 //     nothing that the peer has asked for. Then all that is ahead is announced at once, without the contents for which
 //     the line has no room. The peer fetches these.
+//   - The same happens for a deletion or a link, which overtakes nothing: the peer has to know the new files before it.
 
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
@@ -54,6 +55,7 @@ type priorityState struct {
 	edits        []queuedEdit // the queued paths that are edits, the newest last
 	urgent       int          // queued items that somebody waits for, other than edits
 	ordered      int          // queued operations and boundaries of batches, which no edit overtakes
+	lastFollower string       // the last edit that must not overtake new files: see Work.FollowsNewFiles
 	unackedEdits int
 	editBytes    int // of their contents
 	loadBytes    int // of the rounds that are being loaded
@@ -117,7 +119,7 @@ func (p *Peer) mayOvertake() bool {
 
 // hasUrgent reports whether something urgent waits behind the head of the queue.
 func (p *Peer) hasUrgent() bool {
-	return p.urgent > 0 || len(p.edits) > 0 && p.admitsEdits() && !p.mayOvertake()
+	return p.urgent > 0 || p.IsQueued(p.lastFollower) || len(p.edits) > 0 && p.admitsEdits() && !p.mayOvertake()
 }
 
 // overtake sends the queued edits ahead of the rest. A directory that the peer has not heard of precedes its file, and

@@ -79,11 +79,15 @@ func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
 // Announce queues path for all peers except the one that its version came from, which may be nil. Without
 // newContent, the peers have the content from the previous version.
 func (s *Manager) Announce(path string, kind ChangeKind, newContent bool, from *Peer) {
-	edit := s.isEdit(path, kind) && !s.work.FollowsNewFiles(path)
+	edit := s.isEdit(path, kind)
+	follows := edit && s.work.FollowsNewFiles(path)
+	edit = edit && !follows
 	s.forward(from, func(p *Peer) {
 		difference := kind == Changed && p.usesDifferences() && p.fetchesDifference(s.tree.Get(path))
 		if p.Announce(path, newContent && (edit || !difference)); edit && !p.SendOnly {
 			p.noteEdit(queuedEdit{path, difference})
+		} else if follows {
+			p.lastFollower = path
 		}
 	})
 }

@@ -6,7 +6,7 @@ import { Controls, Progress, Whereabouts, facts } from './overview.js'
 import { Invitations, Offers } from './offers.js'
 import { Problems } from './problems.js'
 import { Files } from './files.js'
-import { Transfers } from './transfers.js'
+import { Transfers, Waits } from './transfers.js'
 import { Deleted } from './deleted.js'
 import { History } from './history.js'
 import { Conflicts } from './conflicts.js'
@@ -49,7 +49,7 @@ export function Folder({ folder, tab, name }) {
       ${note && html`<p class="quiet">${note}</p>`}</div><${Controls} folder=${folder} /></div>
     <${Problems} list=${problems} />
     <${Whereabouts} of=${verdict} folders=${[folder]} />
-    ${!oneFile && html`<${Progress} folder=${folder} />`}<${Transfers} folder=${folder} />
+    ${!oneFile && html`<${Progress} folder=${folder} />`}<${Transfers} folder=${folder} /><${Waits} folder=${folder} />
     <${Offers} list=${offers([folder]).filter(o => !o.received)} /><${Invitations} folders=${[folder]} />
     <nav class="tabs" aria-label="Sections">${Object.entries(tabs).map(([title, its]) => html`
       <a key=${title} href=${link(folder, Object.keys(its)[0])} aria-current=${its === views && 'page'}>

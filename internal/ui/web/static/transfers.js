@@ -1,7 +1,7 @@
-// The files that are on their way to or from this machine.
+// The files that are on their way to or from this machine, and the changes that wait.
 import { useRef } from './vendor/hooks.mjs'
 import { html, Icon, Path } from './parts.js'
-import { count, duration, size } from './words.js'
+import { count, duration, size, visible } from './words.js'
 
 const measured = 20_000 // ms over which the rate of a file is taken
 
@@ -24,3 +24,9 @@ function Transfer({ file, arrived }) {
 
 export const Transfers = ({ folder: { status, arrived } }) => status?.transfers && !status.paused &&
   html`<ul id="transfers" class="card" aria-label="Files on their way">${status.transfers.map(file => html`<${Transfer} key=${file.path} file=${file} arrived=${arrived} />`)}</ul>`
+
+const Wait = ({ wait: w }) => html`<li><${Path} text=${w.path} />${w.count > 1 && ` and ${(w.count - 1).toLocaleString()} more`}${w.machine && html` on <bdi>${visible(w.machine)}</bdi>`}:
+  ${' ' + visible(w.cause)}</li>`
+
+export const Waits = ({ folder: { status } }) => status?.waits && !status.paused &&
+  html`<ul id="waits" class="bullets quiet" aria-label="Changes that wait">${status.waits.map(w => html`<${Wait} key=${w.path + w.node_id} wait=${w} />`)}</ul>`

@@ -1,0 +1,60 @@
+package replication
+
+import (
+	"slices"
+	"time"
+
+	"resonate/internal/control"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A user who has made a change asks on that machine why it has not arrived. So a node reports the waits of its peers'
+// versions as a part of its shortfall.
+
+// ownWaits has the waits that this node reports.
+type ownWaits struct {
+	list []syncproto.Wait
+	next time.Time // when they may be listed again
+}
+
+// UpdateWaits lists the waits of incoming versions again, if there are such versions and that is due. list also returns
+// whether more waits may follow without any event. Call it in each turn, before Report.
+func (t *Tracker) UpdateWaits(now time.Time, receives bool, list func(time.Time) ([]syncproto.Wait, bool)) {
+	switch w := &t.waits; {
+	case !receives:
+		*w = ownWaits{}
+	case w.next.IsZero(): // most versions are applied long before
+		w.next = now.Add(shortfallInterval)
+		fallthrough
+	case now.Before(w.next):
+		t.loop.WakeIn(w.next.Sub(now))
+	default:
+		var soon bool
+		w.next = now.Add(shortfallInterval)
+		if w.list, soon = list(now); soon {
+			t.loop.WakeIn(shortfallInterval)
+		}
+	}
+}
+
+// WaitsAtPeers returns the waits that the connected peers have reported for the covered paths.
+func (t *Tracker) WaitsAtPeers(covers func(string) bool) (list []control.Wait) {
+	peers := t.sessions.Peers()
+	for _, id := range merkle.SortedNodes(peers) {
+		for _, w := range t.shortfalls.received[peers[id]].Waits {
+			covered := slices.DeleteFunc(slices.Clone(w.Paths), func(path string) bool { return !covers(path) })
+			if len(covered) == 0 {
+				continue
+			}
+			count := len(covered)
+			if count == len(w.Paths) { // the message may not name all
+				count = max(count, int(w.Count))
+			}
+			list = append(list, control.Wait{
+				Path: covered[0], Count: count, Incoming: true, NodeID: id.String(), Machine: peers[id].Label(), Reason: w.Reason, Cause: w.Cause,
+			})
+		}
+	}
+	return list
+}

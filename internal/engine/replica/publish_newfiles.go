@@ -1,0 +1,113 @@
+package replica
+
+import (
+	"cmp"
+	"time"
+
+	"resonate/internal/engine/peers/deletionorder"
+	"resonate/internal/reconcile"
+)
+
+// This file keeps a local deletion behind the earlier new files that could replace it. Package deletionorder has the
+// rule, and backlog_deletions.go the receiver's side.
+
+const (
+	newFilesPoll      = 100 * time.Millisecond // an open file grows without an event, so a waiting change checks again
+	longestBehindOpen = 10 * time.Minute       // a recording may go on for hours
+)
+
+// A newFileOrder decides for one publishPass which changes wait for new files. It looks for those files only once, and
+// only if a change asks.
+type newFileOrder struct {
+	pb  *publisher
+	now time.Time
+
+	deletions map[deletionKey]reconcile.Wait // the answers so far; nil: the unsent files are not listed yet
+}
+
+// A deletionKey is shared by the deletions that wait for the same files.
+type deletionKey struct {
+	run      *deletionorder.Run
+	since    time.Time
+	withOpen bool
+}
+
+// awaited returns the wait of a change for new files, if it has one. The change goes one turn after the last of them,
+// so that it is also announced after them.
+func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
+	if o.isPlainDeletion(c) {
+		w = o.awaitedByDeletion(c)
+	}
+	waited := c.behindFiles
+	switch c.behindFiles = w.Path != ""; {
+	case c.behindFiles:
+		o.pb.loop.WakeIn(newFilesPoll)
+	case waited && c.wait != nil:
+		w = *c.wait
+		fallthrough
+	case w.Exists():
+		o.pb.loop.WakeIn(0)
+	}
+	return w
+}
+
+// isPlainDeletion reports whether c is a deletion to which the rule applies. One in a set goes with what replaces it.
+func (o *newFileOrder) isPlainDeletion(c *change) bool {
+	return c.attrs == nil && c.set == nil && !c.ofCommand && !o.pb.backlog.endsUse(c.path)
+}
+
+func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
+	if o.deletions == nil {
+		o.deletions = make(map[deletionKey]reconcile.Wait)
+		o.listUnsent()
+	}
+	if c.run == nil { // it was found during this pass
+		return reconcile.Wait{For: reconcile.ForUnsentFiles}
+	}
+	left := longestBehindOpen - o.now.Sub(c.dueSince)
+	k := deletionKey{c.run, c.dueSince, left > 0 && !c.awaited && !o.pb.at(c.path).is(inbound)}
+	w, known := o.deletions[k]
+	if known {
+		return w
+	}
+	if file, open := o.pb.scanner.unfinished.unsent.Awaited(k.run, k.since, k.withOpen); open {
+		w = reconcile.Wait{For: reconcile.ForUnsentFiles, Path: file, Limit: left}
+	} else if file != "" {
+		w = reconcile.Wait{For: reconcile.ForUnsentFiles, Path: file}
+	}
+	o.deletions[k] = w
+	return w
+}
+
+// listUnsent notes the new files that are not published yet, and adds the new deletions to their run.
+func (o *newFileOrder) listUnsent() {
+	pb, unfinished := o.pb, &o.pb.scanner.unfinished
+	unsent := &unfinished.unsent
+	for _, path := range unfinished.stillOpen() {
+		if unfinished.isSent(path) || pb.at(path).is(onHold) || pb.catalog.Ignores(path, false) {
+			continue
+		}
+		if info, err := pb.root.Lstat(path); err == nil {
+			unsent.See(path, cmp.Or(info.Size, deletionorder.Buffered), true, o.now)
+		}
+	}
+	for path, h := range pb.paths.hashings() {
+		if h.dir != nil {
+			unsent.See(path, deletionorder.AnySize, false, o.now)
+		} else if !unfinished.isSent(path) {
+			unsent.See(path, h.info.Size, !h.until.IsZero(), o.now)
+		}
+	}
+	for path, c := range pb.paths.changes() {
+		if c.attrs != nil && c.awaitsQuiet() {
+			unsent.See(path, c.attrs.Size, false, o.now)
+		} else if c.run == nil && o.isPlainDeletion(c) && !pb.awaitsRename(c) {
+			var size int64
+			if e := pb.tree.Get(path); e.Live() {
+				size = e.Size
+			}
+			c.run, c.dueSince = unsent.AddDeletion(size, o.now), o.now
+		}
+	}
+	unsent.Sweep(unfinished.isSent, o.now)
+}
