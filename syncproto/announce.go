@@ -85,6 +85,7 @@ type Move struct {
 	Behind    *merkle.Vector // nil: nor for those of other nodes. See reconcile.Author
 	Noted     bool           // the announcement of the move's note follows
 	Horizon   *merkle.Vector // the author's, on which the derived gaps depend; nil: the receiver takes its own
+	Succeeded bool           // another entry has taken over From, so the receiver fetches that before it moves the directory
 }
 
 // A RemoveAll announces that one operation deleted a path and everything below it. It works like Move.
@@ -252,6 +253,7 @@ func (m *Move) fields(c *wire.Codec) {
 	wire.Optional(c, 11, &m.Behind, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
 	wire.Bool(c, 12, &m.Noted)
 	wire.Optional(c, 13, &m.Horizon, func(v *merkle.Vector, c *wire.Codec) { merkle.VectorField(c, 1, v) })
+	wire.Bool(c, 14, &m.Succeeded)
 }
 
 func (u *Uncertain) fields(c *wire.Codec) {
@@ -332,6 +334,9 @@ type Batch struct {
 	Author merkle.NodeID // who made the operation; zero means the sender
 	Stamp  merkle.Stamp
 	End    bool
+	// Unordered means that no command has made the batch. It is a rename, or a replaced directory, and waits for nothing
+	// that does not concern its own paths.
+	Unordered bool
 }
 
 func (m *Batch) kind() Kind { return KindBatch }
@@ -340,6 +345,7 @@ func (m *Batch) fields(c *wire.Codec) {
 	wire.Array(c, 1, m.Author[:])
 	wire.Uint(c, 2, &m.Stamp)
 	wire.Bool(c, 3, &m.End)
+	wire.Bool(c, 4, &m.Unordered)
 }
 
 func (m *Batch) check() error {

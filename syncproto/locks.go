@@ -26,6 +26,8 @@ type Barrier struct {
 	Only bool
 	// LowPriority means that the peer need not prioritize the announcements that precede the reply.
 	LowPriority bool
+	// NewEntries asks the peer to publish the new entries that it has at and below Path before it replies.
+	NewEntries bool
 	// Fence means that the lock's last holder may have vanished without releasing it. The peer first disconnects from
 	// nodes that do not answer, so that changes which they sent under the lock cannot arrive late.
 	Fence bool
@@ -78,6 +80,7 @@ func (m *Barrier) fields(c *wire.Codec) {
 	wire.Bool(c, 12, &m.Confirm)
 	wire.String(c, 13, &m.Obstacle)
 	wire.Bool(c, 14, &m.LowPriority)
+	wire.Bool(c, 15, &m.NewEntries)
 }
 
 func (m *Barrier) check() error {

@@ -55,6 +55,8 @@ const (
 	ForUpload
 	ForNewFiles
 	ForUnsentFiles
+	ForLinkTarget
+	ForSuccessor
 )
 
 // reasons has the keyword of each reason, for programs, and its description. withPath is used instead of text if the
@@ -96,6 +98,9 @@ var reasons = [...]struct{ keyword, text, withPath string }{
 		"it is deleted when PATH has arrived, since that may replace it"},
 	ForUnsentFiles: {"replacement", "its deletion is sent after the new files that may replace it",
 		"its deletion is sent after PATH, since that may replace it"},
+	ForLinkTarget: {"target", "it is a link, and waits until its target is complete", "it is a link, and waits for PATH, so that its target is complete"},
+	ForSuccessor: {"successor", "a directory is renamed when what takes over its name has arrived",
+		"a directory is renamed when what takes over its name has arrived, and PATH is still missing"},
 }
 
 // Keyword returns the name of a reason for programs. Similar reasons share one.

@@ -21,7 +21,10 @@ func (ip *inspector) explain(path string, now time.Time) reconcile.Step {
 	last := reconcile.Next(f)
 	f.Incoming.Awaits = "" // step finds that path again, and with it the reason
 	s, o := ip.planner.step(p.first(), &f, now)
+	move := ip.notes.SuccessorWait(path)
 	switch s.Left = last.Left; {
+	case (o.why == reconcile.ForRename || s.Do == reconcile.DoNothing) && move.Exists():
+		s.Do, s.Wait, s.Left = reconcile.DoWait, move, s.Left|reconcile.Receiving
 	case o.exists():
 		s.Do, s.Wait = reconcile.DoWait, o.asWait()
 	case s.For == reconcile.ForBatch && s.Do == reconcile.DoWait:
@@ -35,7 +38,8 @@ func (ip *inspector) explain(path string, now time.Time) reconcile.Step {
 	return s
 }
 
-// unreadWait returns why the changes at a path are not read or judged yet, if they wait for the program that makes them.
+// unreadWait returns why the changes at a path are not read or judged yet, if they wait for the program that makes
+// them.
 func (ip *inspector) unreadWait(path string, now time.Time) (none reconcile.Wait) {
 	unfinished, c := &ip.scanner.unfinished, ip.at(path).change
 	switch dir := ip.unpacking.Covering(path); {

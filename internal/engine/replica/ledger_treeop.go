@@ -22,6 +22,7 @@ type treeOp struct {
 	horizon   *merkle.Vector      // the mover's; nil: not known
 	rescanned bool                // the watcher will ask for a scan of the target, and not report each file
 	noted     bool                // it is a move that leaves a note
+	succeeded bool                // something has taken over the old name of its directory: see package moves
 	edited    bool                // an edit of its file is published with it
 	note      *reconcile.MoveNote // nil: not known yet, and the source is as the mover had it
 	carried   []reconcile.NewPath // once it is done: the changes that the mover had not seen, at their old names
@@ -68,5 +69,6 @@ func isGitPointer(path string) bool {
 func (ld *ledger) announceTreeOp(op *treeOp, from *peer) {
 	ld.sessions.AnnounceOperation(&session.Operation{
 		From: op.from, To: op.to, State: op.state, Replaced: op.stood, By: op.by, Noted: op.noted, Horizon: op.horizon,
+		Succeeded: op.succeeded,
 	}, from)
 }

@@ -167,7 +167,7 @@ func (pb *publisher) publishBatch(out []*change, op operation) {
 	for p := range pb.sessions.Receivers() {
 		queued[p] = p.Unqueue(slices.Values(paths))
 	}
-	pb.sessions.AnnounceBatch(op.by, len(out), nil, func() {
+	pb.sessions.AnnounceBatch(op.by, !out[0].ofCommand, len(out), nil, func() {
 		for p, paths := range queued {
 			for _, path := range paths {
 				p.Announce(path, false)

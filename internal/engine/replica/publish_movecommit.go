@@ -23,6 +23,7 @@ func (pb *publisher) beginOwnMove(from, to string, token merkle.Token) (_ *treeO
 		return nil, false
 	}
 	op := &treeOp{from: from, to: to, state: pb.tree.State(from), stood: pb.tree.State(to), by: o.by, noted: pb.leavesNote(from, to)}
+	op.succeeded = op.noted && pb.tree.Get(from).IsDir() && pb.folder.DiskAt(from).Kind != 0
 	if pb.isLargeTree(from) { // a peer with another one would derive other versions, and each would have to be joined
 		op.horizon = new(pb.catalog.Horizon())
 	}

@@ -18,6 +18,10 @@ import (
 // maxMoveWait is how long a move waits for other changes. These may in turn wait for its parts, as in a repository.
 const maxMoveWait = 10 * time.Second
 
+// successorTime is how long the move of a directory waits to see whether something takes over its name. A script does
+// that with its next command. Peers then keep the old directory until the new one has arrived.
+const successorTime = 100 * time.Millisecond
+
 // A moveOutcome is the result of an attempt to publish a move.
 type moveOutcome int
 
@@ -116,6 +120,10 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 		return moveWaits
 	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff, m.Edited && !pb.catalog.Scanned():
 		m.Asked, m.Since = false, time.Time{}
+		return moveWaits
+	}
+	if left := successorTime - now.Sub(pb.at(m.From).change.found); left > 0 && m.Kind == merkle.Dir && m.Trigger == changecheck.ByEvent {
+		pb.loop.WakeIn(left)
 		return moveWaits
 	}
 	if other := pb.changeBefore(m); other != "" {

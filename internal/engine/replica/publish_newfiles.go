@@ -8,8 +8,8 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// This file keeps a local deletion behind the earlier new files that could replace it. Package deletionorder has the
-// rule, and backlog_deletions.go the receiver's side.
+// This file keeps a local deletion behind the earlier new files that could replace it, and a link behind the earlier
+// new entries below its target. Package deletionorder has the rules, and backlog_deletions.go the receiver's side.
 
 const (
 	newFilesPoll      = 100 * time.Millisecond // an open file grows without an event, so a waiting change checks again
@@ -22,6 +22,7 @@ type newFileOrder struct {
 	pb  *publisher
 	now time.Time
 
+	entries   *newEntries                    // nil: they are not listed yet
 	deletions map[deletionKey]reconcile.Wait // the answers so far; nil: the unsent files are not listed yet
 }
 
@@ -37,6 +38,8 @@ type deletionKey struct {
 func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
 	if o.isPlainDeletion(c) {
 		w = o.awaitedByDeletion(c)
+	} else if target := linkTarget(o.pb.ledger, c.path, c.attrs); target != "" {
+		w = o.awaitedByLink(c, target)
 	}
 	waited := c.behindFiles
 	switch c.behindFiles = w.Path != ""; {
@@ -54,6 +57,20 @@ func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
 // isPlainDeletion reports whether c is a deletion to which the rule applies. One in a set goes with what replaces it.
 func (o *newFileOrder) isPlainDeletion(c *change) bool {
 	return c.attrs == nil && c.set == nil && !c.ofCommand && !o.pb.backlog.endsUse(c.path)
+}
+
+func (o *newFileOrder) awaitedByLink(c *change, target string) (none reconcile.Wait) {
+	if inNewDir := dirOf(c.path) != "" && !o.pb.tree.Get(dirOf(c.path)).IsDir(); inNewDir {
+		return none // it is a part of that directory
+	}
+	if o.entries == nil {
+		o.entries = listNewEntries(o.pb.ledger)
+	}
+	c.dueSince = cmp.Or(c.dueSince, o.now)
+	if entry := o.entries.before(target, c.dueSince); entry != "" {
+		return reconcile.Wait{For: reconcile.ForLinkTarget, Path: entry}
+	}
+	return none
 }
 
 func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {

@@ -7,13 +7,15 @@ import (
 
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/disk/renames"
+	"resonate/internal/folder"
 	"resonate/internal/folder/samefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
-// A changeSet is changes that peers apply together: those between which files have moved (see package renames), or
-// those of a command under a lock. It has one lock request, one stamp and one batch. Each flush forms the sets again.
+// A changeSet is changes that peers apply together: those between which files have moved (see package renames),
+// those in a replaced directory, or those of a command under a lock. It has one lock request, one stamp and one batch.
+// Each flush forms the sets again.
 type changeSet struct {
 	changes []*change
 	whole   bool // none of its changes is published before all can be
@@ -32,6 +34,7 @@ func (pb *publisher) formSets(now time.Time) {
 			c.set, command.changes = command, append(command.changes, c)
 		}
 	}
+	pb.formReplacementSets(now)
 	if pb.renames.IsEmpty() {
 		return
 	}
@@ -49,6 +52,17 @@ func (pb *publisher) formSets(now time.Time) {
 	}
 	for _, paths := range groups.WithRenames() {
 		pb.formSet(paths, now)
+	}
+}
+
+// formReplacementSets makes a set of the changes in each directory that has just replaced another. An update that
+// deletes the old one at once leaves no rename to publish, and peers must not get a mixture of the two.
+func (pb *publisher) formReplacementSets(now time.Time) {
+	dirs := &pb.scanner.replacedDirs
+	*dirs = slices.DeleteFunc(*dirs, func(d replacedDir) bool { return now.Sub(d.found) > maxSetWait })
+	for _, d := range *dirs {
+		isElsewhere := func(path string) bool { return !folder.Below(d.path)(path) }
+		pb.formSet(slices.DeleteFunc(append(pb.paths.sorted(changedHere), pb.paths.sorted(beingRead)...), isElsewhere), now)
 	}
 }
 

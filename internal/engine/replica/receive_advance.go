@@ -52,18 +52,25 @@ func (rc *receiver) advanceAll(now time.Time) {
 	}
 }
 
-// advanceRunnable works on the runnable paths until none is left: parents first, but for deletions children first.
+// advanceRunnable works on the runnable paths until none is left: parents first, but for deletions children first. The
+// links of a batch follow its other entries, which may be their targets.
 func (rc *receiver) advanceRunnable(now time.Time) {
 	for rc.paths.count(runnable) > 0 {
 		paths := rc.paths.sorted(runnable)
 		rc.paths.unmarkAll(runnable)
-		var deleted []string
+		var links, deleted []string
 		for _, path := range paths {
-			if in := rc.at(path).first(); in != nil && !in.theirs.Live() {
+			switch in := rc.at(path).first(); {
+			case in != nil && !in.theirs.Live():
 				deleted = append(deleted, path)
-			} else {
+			case in != nil && in.alone && in.theirs.Kind == merkle.Symlink:
+				links = append(links, path)
+			default:
 				rc.advance(path, now)
 			}
+		}
+		for _, path := range links {
+			rc.advance(path, now)
 		}
 		for _, path := range slices.Backward(deleted) {
 			rc.advance(path, now)

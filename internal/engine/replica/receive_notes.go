@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"resonate/internal/engine/disk/renames"
 	"resonate/internal/engine/peers/moves"
@@ -28,7 +29,7 @@ func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	n := reconcile.ExactNote(m.From, m.To, op.by)
 	n.State, n.TargetState, n.By.Behind = op.state, m.TargetState, m.Behind
 	rc.selection.RenamedByPeer(n.From, n.To, n.By)
-	rc.notes.HandleMove(p, m.Seq, moves.Move{MoveNote: n, Noted: m.Noted, Horizon: m.Horizon})
+	rc.notes.HandleMove(p, m.Seq, moves.Move{MoveNote: n, Noted: m.Noted, Horizon: m.Horizon, Succeeded: m.Succeeded})
 	return nil
 }
 
@@ -103,6 +104,38 @@ func (h movesHost) delaysAt(p *pathState, editsCount bool) bool {
 	}
 }
 
+func (h movesHost) FetchSuccessor(n *reconcile.MoveNote, sources []string, by time.Time) (missing string) {
+	rc, order := h.rc, &h.rc.backlog.deletionOrder
+	atOldName, inSources := folder.Below(n.From), folder.Below(sources...)
+	for path, p := range rc.paths.with(inbound) {
+		in := p.first()
+		if !in.theirs.Live() || in.receivedAt.After(by) {
+			continue
+		}
+		var lacks bool
+		if inSources(path) {
+			lacks = order.isComing(path)
+		} else if atOldName(path) && n.SeenBy(in.theirs) {
+			lacks = order.awaited(in).Exists() || h.fetchesAhead(in)
+		}
+		if lacks && (missing == "" || path < missing) {
+			missing = path
+		}
+	}
+	return missing
+}
+
+// fetchesAhead reports whether the content of a version is being fetched, which it starts if it can. A failed fetch is
+// repeated after the move, which does not wait for that.
+func (h movesHost) fetchesAhead(in *incoming) bool {
+	rc := h.rc
+	isDue := in.theirs.Kind == merkle.File && !in.content.Ready() && !in.inProgress() && in.tries == 0
+	if isDue && rc.planner.keepsFileAt(in.path) {
+		_ = rc.applier.fetch(in)
+	}
+	return in.inProgress()
+}
+
 func (h movesHost) Postponed(n *reconcile.MoveNote, from *peer) {
 	h.rc.backlog.inbox.Invalidate(n.To)
 	h.rc.closeToOpen.AskedToExpand(from, n.To, merkle.Component{Node: n.By.Node, Stamp: n.By.Stamp})
@@ -132,7 +165,7 @@ func treeOpOfNote(n *reconcile.MoveNote) *treeOp {
 
 func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, from *peer) ([]reconcile.NewPath, error) {
 	op := treeOpOfNote(n.MoveNote)
-	op.noted, op.horizon = n.Noted, n.Horizon
+	op.noted, op.horizon, op.succeeded = n.Noted, n.Horizon, n.Succeeded
 	if plan.Verdict == reconcile.GiveWay {
 		return nil, h.giveWay(plan.From, n.MoveNote)
 	}

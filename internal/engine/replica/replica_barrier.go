@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"slices"
+	"time"
 
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/folder"
@@ -40,6 +41,10 @@ func (h barriersHost) Send(to *peer, m syncproto.Message)        { h.r.sessions.
 func (h barriersHost) SendPassed(to *peer, m *syncproto.Barrier) { to.QueuePassed(m) }
 func (h barriersHost) StartDiff(p *peer)                         { h.r.sessions.StartDiff(p) }
 func (h barriersHost) Expect()                                   { h.r.mountLocks.ExpectVersions() }
+
+func (h barriersHost) HasUnpublished(path string, at time.Time) bool {
+	return listNewEntries(h.r.ledger).before(path, at) != ""
+}
 
 func (h barriersHost) Relays(to *peer, path string) bool {
 	return h.r.paths.announcedByOthers(to, path) && h.r.paths.isInFlight(path)

@@ -102,7 +102,6 @@ func Open(o Options) (*Replica, error) {
 	r.initSessions()
 	r.initUndelete()
 	r.sent = &burstundo.Worker{List: burstundo.Load(p.State), Loop: r.loop, Log: r.log, Restore: r.undoBurst}
-	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
 	r.syncCheck = synccheck.New(r.loop, r.sessions, syncCheckHost{r.inspector})
 	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}
 	r.publishLocks = publishlock.New(publishlock.Options{
@@ -259,12 +258,13 @@ func (r *Replica) initSessions() {
 		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged, Notes: notes, DueNotes: due,
 		Supplies: sessionHost{r}.supplies, Waiting: r.waiting,
 	})
+	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
+	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})
 	r.notes = moves.New(moves.Config{
-		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Waits: r.waits,
+		Self: r.self, Notes: notes, Due: due, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, Barriers: r.barriers, Waits: r.waits,
 		Host: movesHost{r.receiver}, Log: r.log,
 	})
 	r.audit.Moved = r.notes.Concerns
-	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.replication = replication.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
 	r.reporter = report.New(r.folder, r.history, r.catalog, r.sessions)
 	r.planner.inquiries = mergequery.New(r.self)

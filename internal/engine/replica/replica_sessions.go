@@ -72,7 +72,8 @@ func (h sessionHost) RetryIncoming(p *peer)   { h.r.backlog.unavailable.retryWit
 func (h sessionHost) NotesAwaitChanges() bool { return h.r.notes.AwaitsChanges() }
 
 func (h sessionHost) FollowsNewFiles(path string) bool {
-	return h.r.tree.Kind(path) == merkle.Tombstone && !h.r.backlog.endsUse(path)
+	kind := h.r.tree.Kind(path)
+	return kind == merkle.Symlink || kind == merkle.Tombstone && !h.r.backlog.endsUse(path)
 }
 
 func (h sessionHost) IsCopy(path string, e *merkle.Entry) bool {

@@ -62,7 +62,7 @@ func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together
 		}
 	}
 	if together {
-		r.sessions.AnnounceBatch(by, len(work), nil, publish)
+		r.sessions.AnnounceBatch(by, false, len(work), nil, publish)
 	} else {
 		publish()
 	}

@@ -167,6 +167,12 @@ func (sc *scanner) changedProvisionally(path string, info safefs.Info, trigger c
 	sc.paths.setChange(path, &change{path: path, attrs: &attrs, disk: folder.DiskOf(info), ctime: info.CTime, trigger: f.trigger, provisional: &f})
 }
 
+// A replacedDir is a path at which another directory has taken the place of one that is gone, and not just renamed.
+type replacedDir struct {
+	path  string
+	found time.Time
+}
+
 // scanProvisional scans the paths again whose provisional changes wait for no move. It reports whether there were any.
 func (sc *scanner) scanProvisional() (scanned bool) {
 	for _, path := range sc.paths.sorted(provisional) {
@@ -178,6 +184,9 @@ func (sc *scanner) scanProvisional() (scanned bool) {
 				continue
 			}
 			sc.renames.GiveUp(recorded.Inode)
+			if sc.at(path).change.trigger == changecheck.ByEvent {
+				sc.replacedDirs = append(sc.replacedDirs, replacedDir{path, time.Now()})
+			}
 		} else if sc.renames.PairTo(path).MayMove() {
 			continue
 		}

@@ -42,10 +42,11 @@ type scanner struct {
 	lastScanTook time.Duration
 
 	// Reads.
-	readers    *reader.Pool
-	spans      dirtyranges.Tracker
-	unfinished unfinishedFiles
-	eventLane  dirQueue
-	scanLane   dirQueue
-	adoptLane  dirQueue // takes the directories of scanLane that a peer has announced
+	readers      *reader.Pool
+	spans        dirtyranges.Tracker
+	unfinished   unfinishedFiles
+	replacedDirs []replacedDir // those of the last seconds
+	eventLane    dirQueue
+	scanLane     dirQueue
+	adoptLane    dirQueue // takes the directories of scanLane that a peer has announced
 }

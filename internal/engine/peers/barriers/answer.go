@@ -2,6 +2,7 @@ package barriers
 
 import (
 	"slices"
+	"time"
 
 	"resonate/internal/engine/peers/session"
 	"resonate/locking"
@@ -16,6 +17,18 @@ type reply struct {
 	on    *Barrier // the barrier for the other peers; nil: it has passed
 	fence *Barrier // the one that finds the absent peers
 	paths []string
+	since time.Time
+}
+
+// awaitsNewEntries reports whether a reply waits for local changes. Those may wait for a lock of the asker, so this has
+// a limit.
+func (bs *Set) awaitsNewEntries(a *reply) bool {
+	left := ContentTime - time.Since(a.since)
+	if !a.asks.NewEntries || left <= 0 || !bs.host.HasUnpublished(a.asks.Path, a.since) {
+		return false
+	}
+	bs.loop.WakeIn(left)
+	return true
 }
 
 // Answer answers p's barrier: at once, or when the versions that other peers announced are in place here.
@@ -24,7 +37,7 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 		bs.host.Send(p, &syncproto.Barrier{ID: m.ID, Comes: true})
 		return
 	}
-	a := &reply{to: p, asks: m}
+	a := &reply{to: p, asks: m, since: time.Now()}
 	if m.Fence && len(bs.replies) < session.MaxUnanswered {
 		a.fence = bs.begin(Barrier{hasty: true, fence: true}, bs.except(p.ID)...)
 	}
@@ -41,7 +54,7 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 	if a.on == nil {
 		a.paths = bs.host.ToRelay(a.to, a.asks)
 	}
-	if a.on == nil && len(a.paths) == 0 || len(bs.replies) >= session.MaxUnanswered {
+	if a.on == nil && len(a.paths) == 0 && !m.NewEntries || len(bs.replies) >= session.MaxUnanswered {
 		bs.host.SendPassed(p, m)
 		return
 	}
@@ -52,7 +65,7 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 // SendReplies answers the peers' barriers that wait for nothing any more. It runs at the end of a turn.
 func (bs *Set) SendReplies() {
 	bs.replies = slices.DeleteFunc(bs.replies, func(a *reply) bool {
-		if !a.on.Passed() || !a.fence.Passed() {
+		if !a.on.Passed() || !a.fence.Passed() || bs.awaitsNewEntries(a) {
 			return bs.peers[a.to.ID] != a.to
 		}
 		if a.on != nil {

@@ -43,6 +43,8 @@ type Host interface {
 	ToRelay(to *session.Peer, m *syncproto.Barrier) []string
 	// Relays reports whether such a version is still on its way in, and arrives by itself.
 	Relays(to *session.Peer, path string) bool
+	// HasUnpublished reports whether new entries at or below a path, which were there at a time, are not published yet.
+	HasUnpublished(path string, at time.Time) bool
 }
 
 // A Set has the open barriers of one replica, and those of its peers that it has yet to answer. It belongs to the
@@ -145,6 +147,7 @@ type Barrier struct {
 	hasty bool            // a change waits for it, so it does not wait for absent peers
 
 	lowPriority bool      // see syncproto.Barrier
+	newEntries  bool      // see syncproto.Barrier
 	persistent  bool      // see Persist
 	repeated    time.Time // when the peers were last asked again
 
@@ -258,7 +261,7 @@ func (bs *Set) askCompared(b *Barrier) {
 			p.Silence.Asked(time.Now())
 			bs.host.Send(p, &syncproto.Barrier{
 				ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked, Fence: b.passOn, Lost: b.lost,
-				Only: b.only, LowPriority: b.lowPriority,
+				Only: b.only, LowPriority: b.lowPriority, NewEntries: b.newEntries,
 			})
 		}
 	}

@@ -11,3 +11,10 @@ func (bs *Set) AskAbout(p *session.Peer, about locking.Scope) *Barrier {
 	b.Persist()
 	return b
 }
+
+// AskForNewEntries is AskAbout for a subtree, in which the peer first publishes the new entries that it has now.
+func (bs *Set) AskForNewEntries(p *session.Peer, path string) *Barrier {
+	b := bs.begin(Barrier{about: locking.Scope{Kind: locking.Tree, Path: path}, only: true, newEntries: true}, p)
+	b.Persist()
+	return b
+}

@@ -5,6 +5,9 @@
 // published (Unsent), and the receiver to those that it has not received (Queue). Later files do not delay a deletion,
 // and neither do files that are blocked, as by a full disk.
 //
+// The receiver keeps a link behind the earlier new entries below its target in the same way: see links.go. Deletions
+// and links are called followers.
+//
 // Everything here belongs to the replica's loop.
 package deletionorder
 
@@ -15,41 +18,43 @@ import (
 	"time"
 )
 
-// A Queue has the new files and the waiting deletions of one session, by path.
+// A Queue has the new files and the waiting followers of one session, by path.
 type Queue struct {
 	placed       list.List // of *entry, the oldest first
-	unplaced     list.List // of *entry: the deletions before which more files may belong
+	unplaced     list.List // of *entry: the followers before which more files may belong
 	files        map[string]*list.Element
-	deletions    map[string]*list.Element
-	displaceable int    // how many deletions in placed may still lose their places
-	awaited      string // the file at which Release has last stopped early
-	anyDisplaced bool   // see TakeDisplaced
-	run          *Run   // the latest
-	weakest      *Run   // the smallest that Release has left waiting; nil: not known
+	followers    map[string]*list.Element
+	links        map[string]bool // the followers that are links
+	displaceable int             // how many followers in placed may still lose their places
+	awaited      string          // the file at which Release has last stopped early
+	anyDisplaced bool            // see TakeDisplaced
+	run          *Run            // the latest
+	weakest      *Run            // the smallest that Release has left waiting; nil: not known
 }
 
 type entry struct {
 	path      string
 	size      int64
 	run       *Run   // of a deletion that has been placed
-	awaited   string // the file that Release has last found a deletion to wait for
-	deletion  bool
-	placed    bool // of a deletion
+	awaited   string // the file that Release has last found a follower to wait for
+	target    string // of a link, as a path in the folder
+	follows   bool
+	placed    bool // of a follower
 	displaced bool // it has lost its place once
 }
 
 // NewQueue returns an empty Queue.
 func NewQueue() *Queue {
-	return &Queue{files: make(map[string]*list.Element), deletions: make(map[string]*list.Element)}
+	return &Queue{files: make(map[string]*list.Element), followers: make(map[string]*list.Element), links: make(map[string]bool)}
 }
 
 // IsEmpty reports whether the queue has no path.
-func (q *Queue) IsEmpty() bool { return len(q.files)+len(q.deletions) == 0 }
+func (q *Queue) IsEmpty() bool { return len(q.files)+len(q.followers) == 0 }
 
 // AddFile adds a new file, or a directory that may bring some. One that is in the queue keeps its place. Otherwise it
 // shares the place of the directory with, if that is in the queue.
 func (q *Queue) AddFile(path, with string, size int64) {
-	q.RemoveDeletion(path)
+	q.RemoveFollower(path)
 	switch dir := q.files[with]; {
 	case q.files[path] != nil:
 		q.files[path].Value.(*entry).size = size
@@ -61,7 +66,7 @@ func (q *Queue) AddFile(path, with string, size int64) {
 }
 
 // RemoveFile removes a file. One that has not arrived may be announced again, perhaps under another name. So the
-// deletions behind it lose their places, but each only once.
+// followers behind it lose their places, but each only once.
 func (q *Queue) RemoveFile(path string, arrived bool) {
 	file := q.files[path]
 	if file == nil {
@@ -69,9 +74,9 @@ func (q *Queue) RemoveFile(path string, arrived bool) {
 	}
 	for el := file.Next(); !arrived && el != nil && q.displaceable > 0; {
 		e := el.Value.(*entry)
-		if el = el.Next(); e.deletion && !e.displaced {
-			q.RemoveDeletion(e.path)
-			q.deletions[e.path] = q.unplaced.PushBack(&entry{path: e.path, run: e.run, deletion: true, displaced: true})
+		if el = el.Next(); e.follows && !e.displaced {
+			q.RemoveFollower(e.path)
+			q.addFollower(&entry{path: e.path, run: e.run, target: e.target, displaced: true})
 			q.anyDisplaced = true
 		}
 	}
@@ -79,7 +84,7 @@ func (q *Queue) RemoveFile(path string, arrived bool) {
 	delete(q.files, path)
 }
 
-// TakeDisplaced reports whether deletions have lost their places since the last call. Before they are placed again, the
+// TakeDisplaced reports whether followers have lost their places since the last call. Before they are placed again, the
 // peer has to announce all that it has.
 func (q *Queue) TakeDisplaced() bool {
 	anyDisplaced := q.anyDisplaced
@@ -88,19 +93,29 @@ func (q *Queue) TakeDisplaced() bool {
 }
 
 // AddDeletion adds a deletion, unless it is in the queue. It waits at least until Place is called.
-func (q *Queue) AddDeletion(path string, size int64) {
-	if q.RemoveFile(path, false); q.deletions[path] == nil {
-		q.deletions[path] = q.unplaced.PushBack(&entry{path: path, size: size, deletion: true})
+func (q *Queue) AddDeletion(path string, size int64) { q.addFollower(&entry{path: path, size: size}) }
+
+// addFollower adds an unplaced follower. An earlier one of its path keeps its place if it has the same target, or none.
+func (q *Queue) addFollower(e *entry) {
+	q.RemoveFile(e.path, false)
+	if el := q.followers[e.path]; el != nil && el.Value.(*entry).target == e.target {
+		return
+	}
+	q.RemoveFollower(e.path)
+	e.follows = true
+	if q.followers[e.path] = q.unplaced.PushBack(e); e.target != "" {
+		q.links[e.path] = true
 	}
 }
 
-// RemoveDeletion removes a deletion, and reports whether it was in the queue.
-func (q *Queue) RemoveDeletion(path string) bool {
-	el := q.deletions[path]
+// RemoveFollower removes a deletion or a link, and reports whether it was in the queue.
+func (q *Queue) RemoveFollower(path string) bool {
+	el := q.followers[path]
 	if el == nil {
 		return false
 	}
-	delete(q.deletions, path)
+	delete(q.followers, path)
+	delete(q.links, path)
 	if e := el.Value.(*entry); !e.placed {
 		q.unplaced.Remove(el)
 	} else if q.placed.Remove(el); !e.displaced {
@@ -109,21 +124,21 @@ func (q *Queue) RemoveDeletion(path string) bool {
 	return true
 }
 
-// HasUnplaced reports whether deletions wait for Place.
+// HasUnplaced reports whether followers wait for Place.
 func (q *Queue) HasUnplaced() bool { return q.unplaced.Len() > 0 }
 
-// Place puts the unplaced deletions behind all files. Call it when the peer has announced all that preceded them.
+// Place puts the unplaced followers behind all files. Call it when the peer has announced all that preceded them.
 func (q *Queue) Place(now time.Time) {
 	for q.HasUnplaced() {
 		e := q.unplaced.Remove(q.unplaced.Front()).(*entry)
 		if e.placed = true; !e.displaced {
 			q.displaceable++
 		}
-		if q.weakest = nil; e.run == nil {
+		if q.weakest = nil; e.run == nil && e.target == "" {
 			q.run = q.run.add(e.size, now)
 			e.run = q.run
 		}
-		q.deletions[e.path] = q.placed.PushBack(e)
+		q.followers[e.path] = q.placed.PushBack(e)
 	}
 }
 
@@ -131,13 +146,14 @@ func (q *Queue) Place(now time.Time) {
 func (q *Queue) Release(isComing func(path string) bool, resume func(path string)) {
 	var smallest entry // of the coming files so far
 	var weakest *Run
-	for el := q.placed.Front(); el != nil && len(q.deletions) > q.unplaced.Len(); {
+	for el := q.placed.Front(); el != nil && len(q.followers) > max(q.unplaced.Len(), len(q.links)); {
 		e := el.Value.(*entry)
 		switch el = el.Next(); {
-		case e.deletion && !e.run.mayBecome(smallest.size):
-			q.RemoveDeletion(e.path)
+		case e.target != "":
+		case e.follows && !e.run.mayBecome(smallest.size):
+			q.RemoveFollower(e.path)
 			resume(e.path)
-		case e.deletion:
+		case e.follows:
 			if e.awaited = smallest.path; weakest == nil || e.run.bytes < weakest.bytes {
 				weakest = e.run
 			}
@@ -151,9 +167,9 @@ func (q *Queue) Release(isComing func(path string) bool, resume func(path string
 	q.weakest = weakest
 }
 
-// Awaited reports whether a deletion is in the queue, and a file that it waits for, if one is known.
+// Awaited reports whether a follower is in the queue, and a file that it waits for, if one is known.
 func (q *Queue) Awaited(path string) (file string, waits bool) {
-	el := q.deletions[path]
+	el := q.followers[path]
 	if el == nil {
 		return "", false
 	}
@@ -161,7 +177,7 @@ func (q *Queue) Awaited(path string) (file string, waits bool) {
 	switch {
 	case !e.placed:
 		return "", true
-	case q.files[e.awaited] != nil:
+	case q.files[e.awaited] != nil, e.target != "":
 		return e.awaited, true
 	}
 	return q.awaited, true
@@ -170,12 +186,12 @@ func (q *Queue) Awaited(path string) (file string, waits bool) {
 // FirstComing returns the first file that is coming, or "".
 func (q *Queue) FirstComing(isComing func(path string) bool) string {
 	for el := q.placed.Front(); el != nil; el = el.Next() {
-		if e := el.Value.(*entry); !e.deletion && isComing(e.path) {
+		if e := el.Value.(*entry); !e.follows && isComing(e.path) {
 			return e.path
 		}
 	}
 	return ""
 }
 
-// Deletions returns the paths of all deletions.
-func (q *Queue) Deletions() iter.Seq[string] { return maps.Keys(q.deletions) }
+// Followers returns the paths of all deletions and links.
+func (q *Queue) Followers() iter.Seq[string] { return maps.Keys(q.followers) }

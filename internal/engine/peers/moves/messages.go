@@ -16,8 +16,9 @@ import (
 // A Move is a queued move.
 type Move struct {
 	*reconcile.MoveNote
-	Noted   bool           // it has a note, or that is on its way
-	Horizon *merkle.Vector // the mover's, if its message has that
+	Noted     bool           // it has a note, or that is on its way
+	Horizon   *merkle.Vector // the mover's, if its message has that
+	Succeeded bool           // its message says that something has taken over the old name: see successor.go
 }
 
 // IsMessage reports whether only the message of the move has arrived.
@@ -89,7 +90,7 @@ func (k *Manager) fitsMessage(q *queued) bool {
 
 // tryMessage is try for a message.
 func (k *Manager) tryMessage(q *queued, prepared func() bool) obstacle {
-	if !k.fitsMessage(q) || k.Host.Delays(q.Move) {
+	if q.Succeeded || !k.fitsMessage(q) || k.Host.Delays(q.Move) {
 		return itsNote
 	}
 	plan := reconcile.Follow(q.MoveNote, k.follower())

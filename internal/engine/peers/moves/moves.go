@@ -10,8 +10,10 @@ package moves
 import (
 	"log/slog"
 	"slices"
+	"time"
 
 	"resonate/internal/engine/disk/inuse"
+	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
@@ -29,6 +31,10 @@ type Host interface {
 	KnowsFolder() bool
 	// Delays reports whether work at the names of a note should end first.
 	Delays(m Move) bool
+	// FetchSuccessor starts to fetch the versions that a peer has made at and below the old name after a move, without
+	// applying them. It returns a path that has not arrived, there or below one of sources, or "". Only the versions
+	// that were announced by a time count.
+	FetchSuccessor(n *reconcile.MoveNote, sources []string, by time.Time) (missing string)
 	// Postponed is called if a peer's message was not followed at once: its files may come behind later changes.
 	Postponed(n *reconcile.MoveNote, from *session.Peer)
 	// MakeParent has a peer's directory created.
@@ -55,6 +61,7 @@ type Config struct {
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
 	Sessions *session.Manager
+	Barriers *barriers.Set
 	Waits    *inuse.Waits
 	Host     Host
 	Log      *slog.Logger

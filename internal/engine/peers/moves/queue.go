@@ -36,6 +36,7 @@ type queued struct {
 	retry       time.Time
 	waitsFor    obstacle
 	asked       bool // its parents are queued
+	successor   successorWait
 	complete    bool // it was followed, and the tree has all that it has moved
 }
 
@@ -63,6 +64,7 @@ const (
 	nothing obstacle = iota
 	aMoment
 	itsNote // only its message has come
+	itsSuccessor
 	localChanges
 	aProgram // and that is reported
 )
@@ -83,7 +85,7 @@ func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *recon
 	case q == nil:
 		q = &queued{MoveNote: n, Noted: true, came: time.Now()}
 	case q.IsMessage():
-		*q = queued{MoveNote: n, Noted: true, came: time.Now(), senders: q.senders}
+		*q = queued{MoveNote: n, Noted: true, Succeeded: q.Succeeded, came: time.Now(), senders: q.senders}
 	case n.Withdrawn(), isReused(n):
 		q.MoveNote = n
 	}
@@ -209,7 +211,7 @@ func (k *Manager) prepare(due []*reconcile.MoveNote, durable map[string]bool, no
 
 // isLikely reports whether a note will probably be followed in this turn.
 func (k *Manager) isLikely(q *queued, now time.Time) bool {
-	ready := !now.Before(q.retry) && q.waitsFor != aProgram
+	ready := !now.Before(q.retry) && q.waitsFor != aProgram && !q.Succeeded
 	return ready && k.Catalog.Tree.Get(q.From).Live() && (!q.IsMessage() || k.fitsMessage(q))
 }
 
@@ -225,6 +227,9 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	if now.Before(k.unnoted.until) && k.unnoted.precedes(q.MoveNote) {
 		k.Loop.WakeIn(k.unnoted.until.Sub(now))
 		return aMoment
+	}
+	if k.awaitsSuccessor(q, now) {
+		return itsSuccessor
 	}
 	if q.tried.IsZero() {
 		q.tried = now

@@ -18,6 +18,7 @@ type Operation struct {
 	By              reconcile.Author
 	Noted           bool           // its note follows
 	Horizon         *merkle.Vector // as in syncproto.Move
+	Succeeded       bool           // as in syncproto.Move
 }
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
@@ -90,7 +91,7 @@ func (o *Operation) message(seq uint64) syncproto.Message {
 	}
 	return &syncproto.Move{
 		Seq: seq, From: o.From, To: o.To, State: state, TargetState: o.Replaced, Author: by.Node, Stamp: by.Stamp, Token: by.Token,
-		Uncertain: uncertain, Behind: by.Behind, Noted: o.Noted, Horizon: o.Horizon,
+		Uncertain: uncertain, Behind: by.Behind, Noted: o.Noted, Horizon: o.Horizon, Succeeded: o.Succeeded,
 	}
 }
 
@@ -116,8 +117,8 @@ func (s *Manager) expand(p *Peer, seq uint64) {
 }
 
 // AnnounceBatch sends as one batch what announce queues: n changes at most. from is a peer that the batch came from, or
-// nil.
-func (s *Manager) AnnounceBatch(by reconcile.Author, n int, from *Peer, announce func()) {
+// nil. For unordered, see syncproto.Batch.
+func (s *Manager) AnnounceBatch(by reconcile.Author, unordered bool, n int, from *Peer, announce func()) {
 	if n < 2 {
 		announce()
 		return
@@ -125,7 +126,7 @@ func (s *Manager) AnnounceBatch(by reconcile.Author, n int, from *Peer, announce
 	boundary := func(end bool) {
 		queue := func(p *Peer) {
 			if !p.SendOnly {
-				p.push(outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
+				p.push(outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end, Unordered: unordered}})
 			}
 		}
 		if s.forward(from, queue); from != nil {

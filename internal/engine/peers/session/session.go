@@ -105,7 +105,8 @@ type Work interface {
 	Applying(p *Peer) bool
 	// NotesAwaitChanges reports whether the note of a move waits for local changes, which may wait for a barrier.
 	NotesAwaitChanges() bool
-	// FollowsNewFiles reports whether the synced version of a path is a deletion that must not overtake new files.
+	// FollowsNewFiles reports whether the synced version of a path is a deletion or a link that must not overtake new
+	// files.
 	FollowsNewFiles(path string) bool
 	// FlushRenames makes this node's renames durable, because a peer is about to get their entries one by one.
 	FlushRenames()
