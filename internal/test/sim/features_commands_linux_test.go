@@ -64,6 +64,8 @@ func (n *node) machineStep(s step) (result any, err error) {
 		for _, path := range s.args {
 			err = errors.Join(err, removeAll(n.abs(path), s))
 		}
+	case "append":
+		err = write(n.abs(s.arg(0)), os.O_APPEND, f.content(s.arg(1)))
 	case "open":
 		f.open[n], err = os.OpenFile(n.abs(s.arg(0)), os.O_WRONLY, 0)
 	case "open-empty":
@@ -89,6 +91,8 @@ func (n *node) machineStep(s step) (result any, err error) {
 		return strings.Contains(n.c.log.String(), strings.Join(s.args, " ")), nil
 	case "flags":
 		n.setFlags(s)
+	case "max-recv":
+		n.limitReceiving(number(s.arg(0)))
 	case "restart":
 		n.awaitDaemon()
 		old := n.daemon

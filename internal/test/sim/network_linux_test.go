@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"resonate/internal/engine/replica"
 	"resonate/internal/network/members"
 	"resonate/locking"
@@ -90,6 +92,7 @@ func (w *cable) downTime() time.Duration {
 // serve returns when the session has ended at both nodes.
 func (w *cable) serve(ctx context.Context, a, b *daemon) {
 	atA, atB := w.newLink(ctx, a), w.newLink(ctx, b)
+	atA.node, atB.node = w.a, w.b
 	atA.other, atB.other = atB, atA
 	atA.control, atB.control = atA.streams()
 	var both sync.WaitGroup
@@ -124,6 +127,7 @@ func (l *link) serve() {
 type link struct {
 	ctx     context.Context // ends with the session, at this end
 	end     context.CancelFunc
+	node    *node
 	own     *daemon
 	other   *link
 	cable   *cable
@@ -140,10 +144,12 @@ func (l *link) Addr() string                        { return "cable" }
 func (l *link) Control() io.ReadWriteCloser         { return l.control }
 func (l *link) RTT() time.Duration                  { return 2 * l.cable.delay }
 func (l *link) Room() int                           { return math.MaxInt }
+func (l *link) RecvLimited() bool                   { return l.node.recvLimit != nil }
 func (l *link) Keepalives() (sent, received uint64) { return 0, 0 }
 
 func (l *link) OpenBlocks(ctx context.Context) (io.ReadWriteCloser, error) {
 	local, remote := l.streams()
+	local.bulk, remote.bulk = true, true
 	select {
 	case l.other.blocks <- remote:
 		return local, nil
@@ -184,6 +190,7 @@ type stream struct {
 	closed <-chan struct{}
 	close  context.CancelFunc
 	other  *stream
+	bulk   bool // it is a block stream
 }
 
 type packet struct {
@@ -205,6 +212,12 @@ func (l *link) newStream() *stream {
 	return &stream{link: l, in: make(chan packet, window), closed: ctx.Done(), close: cancel}
 }
 
+// limitReceiving imitates -max-recv. As in package sshconn, only block streams wait for the limit.
+func (n *node) limitReceiving(bytesPerSecond int) {
+	const burstsPerSecond = 20
+	n.recvLimit = rate.NewLimiter(rate.Limit(bytesPerSecond), max(1, bytesPerSecond/burstsPerSecond))
+}
+
 func (s *stream) Read(p []byte) (int, error) {
 	if len(s.unread) == 0 {
 		select {
@@ -214,6 +227,12 @@ func (s *stream) Read(p []byte) (int, error) {
 			}
 			s.unread = next.data
 		case <-s.closed:
+			return 0, io.EOF
+		}
+	}
+	if limit := s.link.node.recvLimit; limit != nil && s.bulk {
+		p = p[:min(len(p), len(s.unread), limit.Burst())]
+		if !sleep(s.closed, limit.ReserveN(time.Now(), len(p)).Delay()) {
 			return 0, io.EOF
 		}
 	}

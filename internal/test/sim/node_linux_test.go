@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"resonate/internal/engine/replica"
 	"resonate/internal/network/members"
 	"resonate/internal/node/storesync"
@@ -43,6 +45,8 @@ type node struct {
 	share        // in a mixed cluster
 	noStore bool // it does not use the store of its cluster
 	alone   bool // it reaches no peer and no store
+
+	recvLimit *rate.Limiter // of all its block streams, in bytes; nil: none
 
 	// Scenarios may set these.
 	mode   replica.Mode             // of its next daemon

@@ -110,6 +110,13 @@ func (sh *shell) gitCommit(repo string) {
 	sh.replace(repo+"/.git/"+ref, id+"\n")
 }
 
+// gitCommitWithEditor is "git commit -a", which holds the lock of the index while the user writes the message.
+func (sh *shell) gitCommitWithEditor(repo string, typing time.Duration) {
+	sh.write(repo+"/.git/index.lock", sh.read(repo+"/.git/index"))
+	sh.pause(typing)
+	sh.gitCommit(repo)
+}
+
 // gitSwitch checks out the other branch.
 func (sh *shell) gitSwitch(repo string) {
 	from, to := sh.gitBranch(repo), "refs/heads/main"

@@ -99,6 +99,8 @@ func (sh *shell) move(from, to string) {
 	sh.done(unix.Rename(sh.abs(from), sh.abs(to)))
 }
 
+func (sh *shell) symlink(target, name string) { sh.done(os.Symlink(target, sh.abs(name))) }
+
 // remove is "rm -rf".
 func (sh *shell) remove(top string) {
 	for _, name := range sh.files(top) {
