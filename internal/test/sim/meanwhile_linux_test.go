@@ -65,6 +65,9 @@ var backgrounds = []background{
 	// A film with less than about 2 MiB left would be fetched as an edit, and not as bulk work.
 	{name: "film", start: "$last: max-recv 100000\nA: noise other/film 4500000",
 		ongoing: "$last: now files !other/film=* ...", arrival: arrival{"other/film", "", 48 * time.Second}},
+	// A song is fetched as an edit, so it may use all block streams at once.
+	{name: "song", start: "$last: max-recv 100000\nA: noise other/song 2000000",
+		ongoing: "$last: now files !other/song=* ...", arrival: arrival{"other/song", "", 23 * time.Second}},
 	{name: "download", start: "A: open-empty other/film.part", repeat: every(300*time.Millisecond, "A: print ~x^10000"),
 		ongoing: "B: now files !other/film.part=* ..."},
 	{name: "import", repeat: every(100*time.Millisecond, "A: noise other/card/$n.jpg 20000"),
