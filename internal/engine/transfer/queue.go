@@ -50,17 +50,21 @@ func (j *Job) lane() lane {
 		return urgentLane
 	case j.Edit && (j.long == nil || j.unclaimed() <= editBlocks):
 		return editLane
-	case j.long == nil && j.Entry.Size <= tinyFile:
+	case j.isTiny():
 		return tinyLane
 	}
 	return bulkLane
 }
+
+func (j *Job) isTiny() bool { return j.long == nil && j.Entry.Size <= tinyFile }
 
 // A jobQueue decides what is fetched next from a peer, and distributes that to its streams. A large file may be in the
 // queues of several peers. A jobQueue is safe for concurrent use.
 type jobQueue struct {
 	mu     sync.Mutex
 	cond   sync.Cond
+	spare  sync.Cond // for takeTiny
+	idle   int       // the streams that wait in take
 	jobs   [lanes][]*Job
 	passed int64  // bytes of urgent work that were requested since bulk work last had a turn
 	fresh  []*Job // large files that no stream has started, and that are not in the rotation yet
@@ -72,7 +76,7 @@ type jobQueue struct {
 
 func newJobQueue() *jobQueue {
 	q := &jobQueue{}
-	q.cond.L = &q.mu
+	q.cond.L, q.spare.L = &q.mu, &q.mu
 	return q
 }
 
@@ -107,6 +111,9 @@ func (q *jobQueue) takesTurns(j *Job) {
 // add adds a job to its lane.
 func (q *jobQueue) add(j *Job) {
 	l := j.lane()
+	if j.isTiny() {
+		q.spare.Signal()
+	}
 	if l != editLane {
 		q.jobs[l] = append(q.jobs[l], j)
 		return
@@ -180,6 +187,7 @@ func (q *jobQueue) take(opened bool) *work {
 				break
 			}
 			if w := q.takeFrom(l); w != nil {
+				q.spare.Signal() // this may have been the last idle stream, or the last room in the window
 				return q.requested(l, w)
 			}
 		}
@@ -189,15 +197,35 @@ func (q *jobQueue) take(opened bool) *work {
 		case q.ahead && !opened:
 			return &work{}
 		}
+		q.idle++
 		q.cond.Wait()
+		q.idle--
 	}
+}
+
+// takeTiny is take for a spare stream. That fetches the tiny files that no other stream can take now, because large
+// files have filled them all, or the window. On a slow line one of their blocks takes seconds.
+func (q *jobQueue) takeTiny() *work {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for ; !q.closed; q.spare.Wait() {
+		if _, hasRoom := q.next(); hasRoom && q.idle > 0 {
+			continue
+		}
+		for l := range bulkLane {
+			if len(q.jobs[l]) > 0 && q.jobs[l][0].isTiny() {
+				return q.requested(l, q.batch(l, (*Job).isTiny))
+			}
+		}
+	}
+	return nil
 }
 
 // takeFrom returns the work at the front of a lane, or nil if that is a large file of which nothing is left.
 func (q *jobQueue) takeFrom(l lane) *work {
 	j := q.jobs[l][0]
 	if j.long == nil {
-		return q.batch(l)
+		return q.batch(l, func(j *Job) bool { return j.long == nil })
 	}
 	q.jobs[l] = q.jobs[l][1:]
 	w, more := j.claim(q)
@@ -209,10 +237,10 @@ func (q *jobQueue) takeFrom(l lane) *work {
 	return w
 }
 
-// batch removes and returns the small files at the front of a lane.
-func (q *jobQueue) batch(l lane) *work {
+// batch removes and returns the files at the front of a lane that are small enough.
+func (q *jobQueue) batch(l lane, isSmall func(*Job) bool) *work {
 	jobs, n, bytes := q.jobs[l], 0, int64(0)
-	for n < len(jobs) && n < batchFiles && jobs[n].long == nil && bytes < q.window.share(batchBytes) {
+	for n < len(jobs) && n < batchFiles && isSmall(jobs[n]) && bytes < q.window.share(batchBytes) {
 		bytes += jobs[n].Entry.Size
 		n++
 	}
@@ -253,6 +281,7 @@ func (q *jobQueue) close() (small []*Job) {
 	defer q.mu.Unlock()
 	q.closed = true
 	q.cond.Broadcast()
+	q.spare.Broadcast()
 	return q.dropSmall()
 }
 

@@ -77,12 +77,19 @@ func (r *Receiver) connect(p *Source) (*syncproto.Fetcher, *timeoutStream, error
 }
 
 // FetchFrom works on the jobs for a peer over one block stream, until their queue is closed.
-func (r *Receiver) FetchFrom(p *Source) {
+func (r *Receiver) FetchFrom(p *Source) { r.fetchFrom(p, p.jobs.take) }
+
+// FetchTinyFrom is FetchFrom for one spare stream, which is only opened if tiny files would have to wait otherwise.
+func (r *Receiver) FetchTinyFrom(p *Source) {
+	r.fetchFrom(p, func(bool) *work { return p.jobs.takeTiny() })
+}
+
+func (r *Receiver) fetchFrom(p *Source, take func(opened bool) *work) {
 	q := p.jobs
 	var f *syncproto.Fetcher
 	var s *timeoutStream // the stream that f uses
 	tried := false       // whether opening a stream was attempted
-	for w := q.take(tried); w != nil; w = q.take(tried) {
+	for w := take(tried); w != nil; w = take(tried) {
 		if f == nil {
 			tried = true
 			var err error

@@ -169,6 +169,9 @@ func (s *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan str
 			s.loop.Go(func() { s.o.Receiver.FetchFrom(p.Source) })
 		}
 	}
+	if !p.Guest {
+		s.loop.Go(func() { s.o.Receiver.FetchTinyFrom(p.Source) })
+	}
 	s.loop.Go(func() { s.acceptStreams(ctx, p) })
 	if s.o.Met != nil && !p.Guest && !s.o.Guest {
 		s.loop.Go(func() { s.o.Met(ctx, p.Link) })
