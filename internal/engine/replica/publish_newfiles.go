@@ -41,7 +41,7 @@ func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
 	} else if target := linkTarget(o.pb.ledger, c.path, c.attrs); target != "" {
 		w = o.awaitedByLink(c, target)
 	}
-	waited := c.behindFiles
+	waited := c.behindFiles && c.set == nil // a set is announced as one batch
 	switch c.behindFiles = w.Path != ""; {
 	case c.behindFiles:
 		o.pb.loop.WakeIn(newFilesPoll)

@@ -119,8 +119,11 @@ func (k *Manager) Closed(p *session.Peer) {
 	k.untried = slices.DeleteFunc(k.untried, func(m message) bool { return m.from == p })
 	for _, q := range k.queue {
 		q.senders = slices.DeleteFunc(q.senders, func(s sender) bool { return s.peer == p })
-		if len(q.senders) == 0 {
-			k.unqueue(q)
+		if len(q.senders) > 0 {
+			continue
+		}
+		if k.unqueue(q); q.Succeeded { // what was fetched of the successor must not be mixed into the old directory
+			k.Host.Drop(q.From)
 		}
 	}
 }
