@@ -105,6 +105,14 @@ func (n *node) diskStep(s step) (result any, err error) {
 			f.spellings[string(data)] = word
 			err = errors.Join(err, os.MkdirAll(n.abs(path+"/.."), 0o755), os.WriteFile(n.abs(path), data, 0o644))
 		}
+	case "grow":
+		interval, files := duration(s.arg(1)), number(s.arg(2))
+		n.c.clients.Go(func() {
+			for i := 1; i <= files; i++ {
+				n.c.must(n.writeEntry(fmt.Sprintf("%s/%d=x", s.arg(0), i)))
+				time.Sleep(interval)
+			}
+		})
 	case "insert":
 		for _, path := range s.args[:len(s.args)-1] {
 			data, failed := os.ReadFile(n.abs(path))

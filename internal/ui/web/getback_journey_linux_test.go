@@ -222,8 +222,13 @@ func (j *journey) slowTransfer() {
 	j.here.sees("#transfers", " of 30 MiB, ")
 	j.here.look("receiving")
 	j.there.look("sending")
+	must(j.t, os.Symlink("Día 1.mp4", j.laptop.home+"/Documents/Work/latest"))
+	j.here.sees("#waits", "it is a link, and waits for Work/Día 1.mp4")
+	j.there.sees("#waits", "it is a link, and waits for Work/Día 1.mp4")
+	j.there.look("waiting")
 	limit("0")
 	j.here.lacks("#transfers")
+	j.there.lacks("#waits")
 }
 
 func (j *journey) peerAway() {
