@@ -334,8 +334,8 @@ type Batch struct {
 	Author merkle.NodeID // who made the operation; zero means the sender
 	Stamp  merkle.Stamp
 	End    bool
-	// Unordered means that no command has made the batch. It is a rename, or a replaced directory, and waits for nothing
-	// that does not concern its own paths.
+	// Unordered means that no command has made the batch. It is a rename, or a replaced directory, and waits for
+	// nothing that does not concern its own paths.
 	Unordered bool
 }
 

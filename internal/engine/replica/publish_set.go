@@ -34,12 +34,16 @@ func (pb *publisher) formSets(now time.Time) {
 			c.set, command.changes = command, append(command.changes, c)
 		}
 	}
-	pb.formReplacementSets(now)
-	if pb.renames.IsEmpty() {
+	replaced := &pb.scanner.replacedDirs
+	*replaced = slices.DeleteFunc(*replaced, func(d replacedDir) bool { return now.Sub(d.found) > maxSetWait })
+	if pb.renames.IsEmpty() && len(*replaced) == 0 {
 		return
 	}
 	command.waits = slices.ContainsFunc(command.changes, func(c *change) bool { return pb.scanner.awaitsEvents(c.path) })
 	groups := pb.groupPairs()
+	for _, d := range *replaced {
+		pb.groupReplaced(&groups, d.path)
+	}
 	if !groups.HasRename() {
 		return
 	}
@@ -55,14 +59,17 @@ func (pb *publisher) formSets(now time.Time) {
 	}
 }
 
-// formReplacementSets makes a set of the changes in each directory that has just replaced another. An update that
-// deletes the old one at once leaves no rename to publish, and peers must not get a mixture of the two.
-func (pb *publisher) formReplacementSets(now time.Time) {
-	dirs := &pb.scanner.replacedDirs
-	*dirs = slices.DeleteFunc(*dirs, func(d replacedDir) bool { return now.Sub(d.found) > maxSetWait })
-	for _, d := range *dirs {
-		isElsewhere := func(path string) bool { return !folder.Below(d.path)(path) }
-		pb.formSet(slices.DeleteFunc(append(pb.paths.sorted(changedHere), pb.paths.sorted(beingRead)...), isElsewhere), now)
+// groupReplaced joins the changes in a directory that has just replaced another. An update that deletes the old one at
+// once leaves no rename to publish, and peers must not get a mixture of the two.
+func (pb *publisher) groupReplaced(groups *renames.Groups, dir string) {
+	inDir := folder.Below(dir)
+	groups.Rename(dir, dir)
+	for _, pending := range []pathFlag{changedHere, beingRead} {
+		for path := range pb.paths.with(pending) {
+			if inDir(path) {
+				groups.Join(path, dir)
+			}
+		}
 	}
 }
 

@@ -104,20 +104,15 @@ func (h movesHost) delaysAt(p *pathState, editsCount bool) bool {
 	}
 }
 
-func (h movesHost) FetchSuccessor(n *reconcile.MoveNote, sources []string, by time.Time) (missing string) {
-	rc, order := h.rc, &h.rc.backlog.deletionOrder
-	atOldName, inSources := folder.Below(n.From), folder.Below(sources...)
-	for path, p := range rc.paths.with(inbound) {
+func (h movesHost) FetchSuccessor(n *reconcile.MoveNote, by time.Time) (missing string) {
+	atOldName := folder.Below(n.From)
+	for path, p := range h.rc.paths.with(inbound) {
 		in := p.first()
-		if !in.theirs.Live() || in.receivedAt.After(by) {
+		isLate := !in.bundled && in.receivedAt.After(by) // a bundle's files are queued when it is opened
+		if !atOldName(path) || !in.theirs.Live() || !n.SeenBy(in.theirs) || isLate {
 			continue
 		}
-		var lacks bool
-		if inSources(path) {
-			lacks = order.isComing(path)
-		} else if atOldName(path) && n.SeenBy(in.theirs) {
-			lacks = order.awaited(in).Exists() || h.fetchesAhead(in)
-		}
+		lacks := h.rc.backlog.deletionOrder.awaited(in).Exists() || h.fetchesAhead(in)
 		if lacks && (missing == "" || path < missing) {
 			missing = path
 		}
@@ -129,9 +124,15 @@ func (h movesHost) FetchSuccessor(n *reconcile.MoveNote, sources []string, by ti
 // repeated after the move, which does not wait for that.
 func (h movesHost) fetchesAhead(in *incoming) bool {
 	rc := h.rc
+	if in.bundle != nil && in.bundle.contents == nil && !in.inProgress() {
+		rc.backlog.openBundle(in)
+		return true
+	}
 	isDue := in.theirs.Kind == merkle.File && !in.content.Ready() && !in.inProgress() && in.tries == 0
 	if isDue && rc.planner.keepsFileAt(in.path) {
-		_ = rc.applier.fetch(in)
+		if busy, ok := errors.AsType[obstacle](rc.applier.fetch(in)); ok && busy.path != "" { // it is on its way to another path
+			return rc.backlog.fetcher.IsBusy(busy.path, in.theirs.Content)
+		}
 	}
 	return in.inProgress()
 }

@@ -19,7 +19,7 @@ var largeTypes = map[string]int{
 	"internal/engine/peers/session.Manager": 184,
 	"internal/engine/replica.scanner":       163,
 	"internal/engine/replica.applier":       165,
-	"internal/engine/replica.publisher":     132,
+	"internal/engine/replica.publisher":     133,
 	"internal/engine/replica.receiver":      130,
 	"pkg/fs/safefs.Root":                    127,
 	"internal/folder.Rules":                 122,

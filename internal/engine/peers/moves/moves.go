@@ -31,10 +31,9 @@ type Host interface {
 	KnowsFolder() bool
 	// Delays reports whether work at the names of a note should end first.
 	Delays(m Move) bool
-	// FetchSuccessor starts to fetch the versions that a peer has made at and below the old name after a move, without
-	// applying them. It returns a path that has not arrived, there or below one of sources, or "". Only the versions
-	// that were announced by a time count.
-	FetchSuccessor(n *reconcile.MoveNote, sources []string, by time.Time) (missing string)
+	// FetchSuccessor starts to fetch the versions that a peer has made at and below the old name of n, without applying
+	// them. It returns a path that has not arrived, or "". Only the versions count that were announced by a time.
+	FetchSuccessor(n *reconcile.MoveNote, by time.Time) (missing string)
 	// Postponed is called if a peer's message was not followed at once: its files may come behind later changes.
 	Postponed(n *reconcile.MoveNote, from *session.Peer)
 	// MakeParent has a peer's directory created.

@@ -231,7 +231,7 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		k.Loop.WakeIn(k.unnoted.until.Sub(now))
 		return aMoment
 	}
-	if k.awaitsSuccessor(q, now) {
+	if k.awaitsSuccessor(q) {
 		return itsSuccessor
 	}
 	if q.tried.IsZero() {
