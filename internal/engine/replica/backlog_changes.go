@@ -23,6 +23,17 @@ func (bl *backlog) provisionalDirAt(path string) string {
 	return ""
 }
 
+// awaitedByMove returns why the move waits that a change is part of.
+func (bl *backlog) awaitedByMove(path string) reconcile.Reason {
+	switch locks := bl.publishLocks.LastState(); {
+	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff:
+		return reconcile.ForMajority
+	case bl.publishLocks.Awaited(path) != 0:
+		return reconcile.ForLock
+	}
+	return reconcile.ForRename
+}
+
 // lockHolder returns the name of the other machine that has the lock for which a change waits, or "".
 func (bl *backlog) lockHolder(path string) string {
 	if holder := bl.publishLocks.Holder(path); !holder.IsZero() {
@@ -42,7 +53,7 @@ func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 	case bl.publishLocks.IsLent(path), bl.own.Delays(path, bl.locksUnavailable()):
 		return reconcile.ForLock
 	case bl.awaitsMove(path):
-		return reconcile.ForRename // or the move would be sent in parts
+		return bl.awaitedByMove(path) // or the move would be sent in parts
 	case ready:
 		return 0
 	case held:
