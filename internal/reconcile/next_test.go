@@ -155,7 +155,7 @@ func TestNext(t *testing.T) {
 	for _, row := range nextTable {
 		got := Next(factsOf(t, row.synced, row.found, row.incoming, row.facts))
 		if want := row.want; got.Do != want.Do || got.For != want.For || got.Outcome != want.Outcome || got.Unlocked != want.Unlocked {
-			t.Errorf("agreed %q, found %q, reported %q, %s:\ngot  %q (outcome %d, unlocked %t)\nwant %q (outcome %d, unlocked %t)",
+			t.Errorf("synced %q, found %q, reported %q, %s:\ngot  %q (outcome %d, unlocked %t)\nwant %q (outcome %d, unlocked %t)",
 				row.synced, row.found, row.incoming, row.facts, got, got.Outcome, got.Unlocked, want, want.Outcome, want.Unlocked)
 		}
 	}
@@ -211,7 +211,7 @@ func TestNextKeepsItsInvariants(t *testing.T) {
 		}
 		f := factsOf(t, synced, found, incoming, strings.Join(some, " "))
 		if broken := brokenInvariant(f, Next(f)); broken != "" {
-			t.Fatalf("agreed %q, found %q, reported %q, %s: %q: %s", synced, found, incoming, some, Next(f), broken)
+			t.Fatalf("synced %q, found %q, reported %q, %s: %q: %s", synced, found, incoming, some, Next(f), broken)
 		}
 	}
 }

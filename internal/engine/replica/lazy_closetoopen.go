@@ -65,10 +65,10 @@ func (x Expectations) Await(ctx context.Context, path string) error {
 // Reads notes that a program opens a file for reading.
 func (x Expectations) Reads(path string) { x.lz.closeToOpen.Reads(path) }
 
-// An expectedHost is lazyFiles as package closetoopen needs it.
-type expectedHost struct{ lz *lazyFiles }
+// A closeToOpenHost is lazyFiles as package closetoopen needs it.
+type closeToOpenHost struct{ lz *lazyFiles }
 
-func (h expectedHost) Incoming(path string) (*merkle.Entry, bool) {
+func (h closeToOpenHost) Incoming(path string) (*merkle.Entry, bool) {
 	lz := h.lz
 	if in, arrives := lz.lastAnnounced(path); in != nil {
 		return in.theirs, arrives
@@ -79,9 +79,9 @@ func (h expectedHost) Incoming(path string) (*merkle.Entry, bool) {
 	return nil, false
 }
 
-func (h expectedHost) Lacks(path string) bool { return h.lz.lacksFile(path) }
+func (h closeToOpenHost) Lacks(path string) bool { return h.lz.lacksFile(path) }
 
-func (h expectedHost) Accepts(path string, isDir bool) bool {
+func (h closeToOpenHost) Accepts(path string, isDir bool) bool {
 	lz := h.lz
 	if _, role := appfiles.InRepository(path); role == appfiles.Data { // git relies on an object that it finds by name
 		return false
@@ -90,7 +90,7 @@ func (h expectedHost) Accepts(path string, isDir bool) bool {
 		!lz.catalog.Skips(path, isDir)
 }
 
-func (h expectedHost) Prioritize(path string) bool {
+func (h closeToOpenHost) Prioritize(path string) bool {
 	lz := h.lz
 	lz.noteOpened(path)
 	lz.backlog.prioritizeAt(path)

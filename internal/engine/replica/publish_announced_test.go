@@ -89,7 +89,7 @@ func TestAnnouncedVersionIsKnown(t *testing.T) {
 			a.start()
 			w.restore()
 			holds(t, row.want, a, b)
-			if copies := a.tree().replication(); len(copies) > 0 {
+			if copies := a.tree().copies(); len(copies) > 0 {
 				t.Errorf("conflict copies: %q", copies)
 			}
 		})

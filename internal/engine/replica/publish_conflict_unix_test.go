@@ -57,8 +57,8 @@ func TestReadOnlyDirectories(t *testing.T) {
 	w.restore()
 	eventually(t, "both versions are in both folders", func() string {
 		for _, n := range []*node{a, b} {
-			if tr := n.tree(); tr["ro/f"] != noise(2, 1<<20) || len(tr.replication()) != 1 {
-				return fmt.Sprintf("%s has the copies %v", n.name, tr.replication())
+			if tr := n.tree(); tr["ro/f"] != noise(2, 1<<20) || len(tr.copies()) != 1 {
+				return fmt.Sprintf("%s has the copies %v", n.name, tr.copies())
 			}
 		}
 		return ""

@@ -34,23 +34,23 @@ func (pb *publisher) askLocks(need []*change, now time.Time) {
 	pb.publishLocks.Ask(paths, now)
 }
 
-// A permitsHost is the publisher as package publishlock needs it. See also publish_refused.go and publish_undo.go.
-type permitsHost struct{ pb *publisher }
+// A publishLocksHost is the publisher as package publishlock needs it. See also publish_refused.go and publish_undo.go.
+type publishLocksHost struct{ pb *publisher }
 
-func (h permitsHost) SharesLocks() bool         { return h.pb.sharesLocks() }
-func (h permitsHost) Requested()                { h.pb.mountLocks.ExpectVersions() }
-func (h permitsHost) Resume(path string)        { h.pb.resume(path) }
-func (h permitsHost) Arriving(path string) bool { return h.pb.paths.isInFlight(path) }
+func (h publishLocksHost) SharesLocks() bool         { return h.pb.sharesLocks() }
+func (h publishLocksHost) Requested()                { h.pb.mountLocks.ExpectVersions() }
+func (h publishLocksHost) Resume(path string)        { h.pb.resume(path) }
+func (h publishLocksHost) Arriving(path string) bool { return h.pb.paths.isInFlight(path) }
 
-func (h permitsHost) Busy(path string) bool {
+func (h publishLocksHost) Busy(path string) bool {
 	return h.pb.anyNameChanges(path) || slices.Contains(h.pb.events.Pausing(), path)
 }
 
-func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
+func (h publishLocksHost) Granted(g *locking.Grant) *barriers.Barrier {
 	return h.pb.mountLocks.StartBarrier(g, locking.Scope{}, false)
 }
 
-func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {
+func (h publishLocksHost) Rebasing(covers func(string) bool) (paths []string) {
 	for _, s := range h.pb.paths.with(beingRebased) {
 		if s.change == s.rebase.c {
 			paths = append(paths, s.change.sharingLock()...)
@@ -60,7 +60,7 @@ func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {
 	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return !covers(path) })
 }
 
-func (h permitsHost) Waive(covers func(string) bool) {
+func (h publishLocksHost) Waive(covers func(string) bool) {
 	for path, c := range h.pb.paths.changes() {
 		if covers(path) {
 			c.waived = true
@@ -69,7 +69,7 @@ func (h permitsHost) Waive(covers func(string) bool) {
 }
 
 // Overtaken implements publishlock.Host.
-func (h permitsHost) Overtaken(path string) bool {
+func (h publishLocksHost) Overtaken(path string) bool {
 	p := h.pb.at(path)
 	return p.change != nil && len(p.incoming) > 0
 }

@@ -17,7 +17,7 @@ import (
 
 func wantCopies(n int, nodes ...*node) string {
 	for _, o := range nodes {
-		if got := o.tree().replication(); len(got) != n {
+		if got := o.tree().copies(); len(got) != n {
 			return fmt.Sprintf("%s has %d conflict copies, want %d: %v", o.name, len(got), n, got)
 		}
 	}

@@ -27,7 +27,7 @@ import (
 // case the change is published, and is the newest version that the lock brings.
 
 // Refuse implements publishlock.Host.
-func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
+func (h publishLocksHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
 	pb := h.pb
 	if h.UndoRenames(paths, b) {
 		return nil, true, false
@@ -58,21 +58,21 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 }
 
 // HasSource implements publishlock.Host.
-func (h permitsHost) HasSource(b *locking.Claim) bool {
+func (h publishLocksHost) HasSource(b *locking.Claim) bool {
 	holder, now := h.pb.peers[merkle.NodeID(b.Session.Node)], time.Now()
 	isPresent := func(p *peer) bool { return p != nil && !p.Silence.Absent(now) }
 	return isPresent(holder) || slices.ContainsFunc(h.pb.replication.Keepers(), isPresent)
 }
 
 // EqualsAnnounced implements publishlock.Host.
-func (h permitsHost) EqualsAnnounced(path string) bool {
+func (h publishLocksHost) EqualsAnnounced(path string) bool {
 	c, queue := h.pb.at(path).change, h.pb.at(path).incoming
 	return len(queue) > 0 && c != nil && c.attrs != nil && c.attrs.Kind == merkle.File &&
 		merkle.SameContent(queue[len(queue)-1].theirs, &merkle.Entry{Attributes: *c.attrs})
 }
 
 // BlocksAnnounced implements publishlock.Host.
-func (h permitsHost) BlocksAnnounced(path string) bool {
+func (h publishLocksHost) BlocksAnnounced(path string) bool {
 	c, in := h.pb.at(path).change, h.pb.at(path).last()
 	isNewFile := c != nil && c.attrs != nil && c.attrs.Kind != merkle.Dir && !h.pb.tree.Get(path).Live()
 	return isNewFile && !c.immovable && in != nil && in.theirs.Live() && len(in.from) > 0 && h.pb.mountView.probe().Check(path) == nil
@@ -85,7 +85,7 @@ func (c *change) destroysContent(synced *merkle.Entry) bool {
 
 // undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
 func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
-	h := permitsHost{pb}
+	h := publishLocksHost{pb}
 	if pb.holdsNew(c) {
 		isOpen := pb.mountView.probe().Check(c.path) != nil // it stays with its program, and waits until the lock ends
 		if !h.HasSource(b) || isOpen || !h.setAsideLocked(c, b) {
@@ -101,7 +101,7 @@ func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 }
 
 // setAsideLocked makes the file of c, which another node's lock blocks, a conflict copy. It reports success.
-func (h permitsHost) setAsideLocked(c *change, b *locking.Claim) bool {
+func (h publishLocksHost) setAsideLocked(c *change, b *locking.Claim) bool {
 	pb := h.pb
 	mine := pb.tree.Get(c.path)
 	if !mine.Live() {
@@ -119,7 +119,7 @@ func (h permitsHost) setAsideLocked(c *change, b *locking.Claim) bool {
 }
 
 // reportUndone logs that a lock has undone the change of a path. copyPath is its conflict copy, or "".
-func (h permitsHost) reportUndone(path, copyPath string, b *locking.Claim) {
+func (h publishLocksHost) reportUndone(path, copyPath string, b *locking.Claim) {
 	pb := h.pb
 	rec := auditlog.RecordOf(audit.Conflict, path, cmp.Or(pb.tree.Get(path), pb.backlog.lastHeardOf(path)))
 	rec.Cause, rec.Other = publishlock.LockedBy(b), copyPath

@@ -25,7 +25,7 @@ import (
 // was published without a lock, and the holder's version of the old name arrives.
 
 // UndoMove implements publishlock.Host. A move is also undone if it would take a lock of this node to a locked name.
-func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
+func (h publishLocksHost) UndoMove(from, to string, b *locking.Claim) {
 	pb := h.pb
 	if b.Session.Node == locking.NodeID(pb.self) || len(b.Scopes) == 0 {
 		return
@@ -37,7 +37,7 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 }
 
 // UndoRenames implements publishlock.Host.
-func (h permitsHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undone bool) {
+func (h publishLocksHost) UndoRenames(paths map[string]bool, b *locking.Claim) (undone bool) {
 	pb := h.pb
 	blocked := make(map[string]bool)
 	for path := range paths {

@@ -70,7 +70,7 @@ func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 			eventually(t, "both are kept", func() string {
 				for _, n := range []*node{a, c} {
 					tr := n.tree()
-					if copies := tr.replication(); tr[name] != "of c" || len(copies) != 1 || tr[copies[0]] != "of a" {
+					if copies := tr.copies(); tr[name] != "of c" || len(copies) != 1 || tr[copies[0]] != "of a" {
 						return fmt.Sprintf("%s has %v", n.name, tr)
 					}
 				}

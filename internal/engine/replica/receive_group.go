@@ -32,7 +32,7 @@ const (
 type applyGroup struct {
 	top         string // the new directory; "": all directories are in place
 	temp        string // where it is written
-	closeToOpen int    // how many paths the peer has announced for it
+	expected    int    // how many paths the peer has announced for it
 	begun       time.Time
 	lastArrival time.Time
 	paths       []*groupPath    // parents first

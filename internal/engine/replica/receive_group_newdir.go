@@ -44,7 +44,7 @@ func (rc *receiver) gatherInStaged(in *incoming, plan reconcile.Plan) {
 // beginStaged begins to gather the contents of a new directory.
 func (rc *receiver) beginStaged(in *incoming, plan reconcile.Plan) {
 	b := &applyGroup{
-		top: in.path, closeToOpen: int(in.below) + 1, begun: time.Now(), lastArrival: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
+		top: in.path, expected: int(in.below) + 1, begun: time.Now(), lastArrival: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
 	}
 	rc.joinStaged(b, in, plan)
 	rc.noteArrival(b)
@@ -84,7 +84,7 @@ func (rc *receiver) noteBypassed(in *incoming) {
 // noteArrival notes that a path of b has arrived, and closes b if it is complete or large enough.
 func (rc *receiver) noteArrival(b *applyGroup) {
 	b.lastArrival = time.Now()
-	if (len(b.arrived)+b.bundled >= b.closeToOpen && len(b.fetch) == 0) || b.bytes >= maxStagedBytes {
+	if (len(b.arrived)+b.bundled >= b.expected && len(b.fetch) == 0) || b.bytes >= maxStagedBytes {
 		rc.closeGroup(b)
 	}
 }

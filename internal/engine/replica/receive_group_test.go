@@ -153,7 +153,7 @@ func TestUserMakesTheDirectoryMeanwhile(t *testing.T) {
 	if tree["d/own"] != "own" {
 		t.Errorf("d/own: got %q, want own", tree["d/own"])
 	}
-	if copies := tree.replication(); len(copies) != 1 {
+	if copies := tree.copies(); len(copies) != 1 {
 		t.Errorf("conflict copies: got %v, want one of d/f7", copies)
 	}
 	for p, content := range tr {

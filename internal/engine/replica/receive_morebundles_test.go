@@ -106,7 +106,7 @@ func TestFurtherBundleReplacesNoFile(t *testing.T) {
 	until(t, "the user has written", met)
 	got := sameFolders(t, a, b)
 	if len(got) != len(tr)+1 || !hasContent(got, "mine") || !hasContent(got, tr["d/f1"]) {
-		t.Errorf("got %d files with the copies %v, want %d and both contents of d/f1", len(got), got.replication(), len(tr)+1)
+		t.Errorf("got %d files with the copies %v, want %d and both contents of d/f1", len(got), got.copies(), len(tr)+1)
 	}
 	b.wantNothingTemporary()
 }

@@ -61,7 +61,7 @@ func TestConflictOfLinkedFiles(t *testing.T) {
 	w.restore()
 	eventually(t, "the copies are one file", func() string {
 		sameFolders(t, a, b)
-		copies := a.tree().replication()
+		copies := a.tree().copies()
 		for _, n := range []*node{a, b} {
 			if got := n.identities(); len(copies) != 2 || !strings.Contains(got, "f=g") || strings.Count(got, "=") != 2 {
 				return fmt.Sprintf("%s has %s", n.name, got)

@@ -96,7 +96,7 @@ func TestSenderTakesNothing(t *testing.T) {
 			t.Errorf("%s at the peer: got %q, want %q", p, got[p], c)
 		}
 	}
-	if copies := got.replication(); len(copies) != 1 || got[copies[0]] != "by b" {
+	if copies := got.copies(); len(copies) != 1 || got[copies[0]] != "by b" {
 		safety.Errorf(t, "conflict copies at the peer: got %q, want one with what the peer had", copies)
 	}
 	standStill(t, a, b)

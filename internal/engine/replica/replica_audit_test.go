@@ -155,7 +155,7 @@ func TestHonestPeersAreNotSuspected(t *testing.T) {
 	w.restore()
 	eventually(t, "conflict copies", func() string { return wantCopies(2, a, b) })
 	tr := sameFolders(t, a, b)
-	copies := tr.replication()
+	copies := tr.copies()
 
 	rename(t, b, "d", "moved") // what a made, b moves
 	holdsPath(t, a, "moved/z", "x", "y", "z")

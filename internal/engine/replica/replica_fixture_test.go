@@ -384,8 +384,8 @@ func (tr tree) diff(want tree) string {
 	return strings.Join(out, "\n")
 }
 
-// replication returns the conflict copies in a tree.
-func (tr tree) replication() []string {
+// copies returns the conflict copies in a tree.
+func (tr tree) copies() []string {
 	var out []string
 	for p := range tr {
 		if strings.Contains(p, ".conflict-") {

@@ -100,14 +100,14 @@ func Open(o Options) (*Replica, error) {
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.initSessions()
-	r.initUndelete()
+	r.initWipeGuard()
 	r.sent = &burstundo.Worker{List: burstundo.Load(p.State), Loop: r.loop, Log: r.log, Restore: r.undoBurst}
 	r.syncCheck = synccheck.New(r.loop, r.sessions, syncCheckHost{r.inspector})
 	r.fullCopies = report.FullCopies{Loop: r.loop, Peers: r.peers, Ask: r.hasFullCopy}
 	r.publishLocks = publishlock.New(publishlock.Options{
 		Self: r.self, Started: r.started, ReadOnly: o.Partition == ReadOnly, Site: o.Site, TwoWay: o.Mode == Both,
 		Catalog: r.catalog, Barriers: r.barriers, Loop: r.loop, Sessions: r.sessions, Problems: r.problems,
-		Host: permitsHost{r.publisher}, Log: r.log,
+		Host: publishLocksHost{r.publisher}, Log: r.log,
 	})
 	r.resolver = conflicts.New(conflicts.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Bases: r.bases, Git: r.git, Lazy: o.Lazy,
@@ -265,7 +265,7 @@ func (r *Replica) initSessions() {
 		Host: movesHost{r.receiver}, Log: r.log,
 	})
 	r.audit.Moved = r.notes.Concerns
-	r.replication = replication.New(r.self, r.catalog, r.loop, r.sessions, copiesHost{r})
+	r.replication = replication.New(r.self, r.catalog, r.loop, r.sessions, replicationHost{r})
 	r.reporter = report.New(r.folder, r.history, r.catalog, r.sessions)
 	r.planner.inquiries = mergequery.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
@@ -283,7 +283,7 @@ func (r *Replica) initFetcher() {
 }
 
 func (r *Replica) newExpected() *closetoopen.Table {
-	return closetoopen.New(closetoopen.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: expectedHost{r.lazyFiles}})
+	return closetoopen.New(closetoopen.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: closeToOpenHost{r.lazyFiles}})
 }
 
 func (r *Replica) openCache() (err error) {

@@ -69,7 +69,7 @@ func TestPauseEndsAllExchange(t *testing.T) {
 	b.resume()
 	b.wantPaused(false)
 	tr := sameFolders(t, a, b)
-	if tr["from-a"] != "a" || tr["from-b"] != "b" || len(tr.replication()) != 1 {
+	if tr["from-a"] != "a" || tr["from-b"] != "b" || len(tr.copies()) != 1 {
 		t.Errorf("after it was resumed: got %q, want both nodes' files, and one conflict copy", tr)
 	}
 	if was, err := b.replica().Resume(t.Context()); was || err != nil {

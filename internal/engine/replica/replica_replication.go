@@ -7,30 +7,30 @@ import (
 	"resonate/merkle"
 )
 
-// A copiesHost is a replica as package replication needs it.
-type copiesHost struct{ r *Replica }
+// A replicationHost is a replica as package replication needs it.
+type replicationHost struct{ r *Replica }
 
-func (h copiesHost) Replaced(path string, e *merkle.Entry) bool {
+func (h replicationHost) Replaced(path string, e *merkle.Entry) bool {
 	p, synced := h.r.at(path), &change{attrs: &e.Attributes}
 	return p.held != nil && !p.held.sameContentAs(synced) || p.change != nil && !p.change.sameContentAs(synced)
 }
 
-func (h copiesHost) MayHaveMissed(path string) bool {
+func (h replicationHost) MayHaveMissed(path string) bool {
 	for range h.r.notes.Notes.FromAbove(path) {
 		return true
 	}
 	return h.r.at(path).is(inbound)
 }
 
-func (h copiesHost) Awaits(path string) bool { return h.r.at(path).is(inbound) }
+func (h replicationHost) Awaits(path string) bool { return h.r.at(path).is(inbound) }
 
-func (h copiesHost) Joining() bool { return h.r.newcomer.Active() }
+func (h replicationHost) Joining() bool { return h.r.newcomer.Active() }
 
-func (h copiesHost) Differences() (refused, held int) {
+func (h replicationHost) Differences() (refused, held int) {
 	return h.r.paths.count(partlyRefused), h.r.paths.count(onHold)
 }
 
-func (h copiesHost) NeedingUser() (paths []string) {
+func (h replicationHost) NeedingUser() (paths []string) {
 	for _, state := range []pathFlag{onHold, troubled} {
 		for path := range h.r.paths.with(state) {
 			paths = append(paths, path)
@@ -39,29 +39,29 @@ func (h copiesHost) NeedingUser() (paths []string) {
 	return paths
 }
 
-func (h copiesHost) LeavesOut(path string, isDir bool) bool {
+func (h replicationHost) LeavesOut(path string, isDir bool) bool {
 	return h.r.rules.Ignored(path, isDir) || h.r.catalog.LeavesOut(path, isDir)
 }
 
-func (h copiesHost) CannotApply(path string) bool {
+func (h replicationHost) CannotApply(path string) bool {
 	p := h.r.at(path)
 	stuck := p.is(troubled) && p.first() != nil && p.first().failed()
 	return h.r.waits.Lasts(path) || stuck || p.held.fact() == reconcile.HeldForApproval || h.r.paths.heldAbove(path)
 }
 
-func (h copiesHost) Selective() bool {
+func (h replicationHost) Selective() bool {
 	return h.r.o.Lazy || h.r.rules.HasOwn() || !h.r.rules.Selection().IsZero() || len(h.r.catalog.Withheld()) > 0
 }
 
-func (h copiesHost) NearlyFull() bool { return h.r.reservations.Below(session.RoomForInline) }
+func (h replicationHost) NearlyFull() bool { return h.r.reservations.Below(session.RoomForInline) }
 
-func (h copiesHost) InUse() []string { return h.r.waits.Files() }
+func (h replicationHost) InUse() []string { return h.r.waits.Files() }
 
-func (h copiesHost) WasOnlyRead(path string) bool { return h.r.wasOnlyRead(path) }
+func (h replicationHost) WasOnlyRead(path string) bool { return h.r.wasOnlyRead(path) }
 
-func (h copiesHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len(reread.Boot) > 0 }
+func (h replicationHost) Verifying() bool { return h.r.uncertain() || h.r.reread.Len(reread.Boot) > 0 }
 
-func (h copiesHost) Download(path string) {
+func (h replicationHost) Download(path string) {
 	if h.r.isNotDownloaded(path) {
 		h.r.mountView.addDemand(path).guessed = false
 	}

@@ -27,7 +27,7 @@ func conflicted(t *testing.T, p, of, bs string) (a, b *node, copied string) {
 	settled(t, b)
 	w.restore()
 	eventually(t, "a conflict copy", func() string { return wantCopies(1, a, b) })
-	return a, b, sameFolders(t, a, b).replication()[0]
+	return a, b, sameFolders(t, a, b).copies()[0]
 }
 
 func TestConflicts(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 // This file connects package wipeguard to the replica.
 
-func (r *Replica) initUndelete() {
+func (r *Replica) initWipeGuard() {
 	r.deletions = wipeguard.NewRun(r.folder, r.loop)
 	r.undeleter = &wipeguard.Restorer{
 		Loop: r.loop, Log: r.log,
