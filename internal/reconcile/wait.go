@@ -56,6 +56,7 @@ const (
 	ForNewFiles
 	ForUnsentFiles
 	ForLinkTarget
+	ForLink
 	ForSuccessor
 )
 
@@ -63,7 +64,7 @@ const (
 // awaited path is known, which replaces the word PATH.
 var reasons = [...]struct{ keyword, text, withPath string }{
 	ForPath:           {"path", "it is waiting for another path to change first", "it is waiting for PATH to change first"},
-	ForWriter:         {"writer", "a local program has the file open for writing", ""},
+	ForWriter:         {"writer", "a program has the file open for writing", ""},
 	ForClose:          {"close", "a program is still writing it: it is sent when that closes it or stops writing, or by resonate wait", ""},
 	ForPause:          {"pause", "a program keeps writing it: it is read again after a short pause, or by resonate wait", ""},
 	ForApproval:       {"approval", "it needs approval: resonate held", ""},
@@ -99,6 +100,7 @@ var reasons = [...]struct{ keyword, text, withPath string }{
 	ForUnsentFiles: {"replacement", "its deletion is sent after the new files that may replace it",
 		"its deletion is sent after PATH, since that may replace it"},
 	ForLinkTarget: {"target", "it is a link, and waits until its target is complete", "it is a link, and waits for PATH, so that its target is complete"},
+	ForLink:       {"target", "it is deleted when a link no longer leads to it", "it is deleted when the link PATH no longer leads to it"},
 	ForSuccessor: {"successor", "a directory is renamed when what takes over its name has arrived",
 		"a directory is renamed when what takes over its name has arrived, and PATH is still missing"},
 }

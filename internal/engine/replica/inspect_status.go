@@ -279,7 +279,10 @@ func (ip *inspector) stateAt(path string) *report.PathState {
 	if next.Do == reconcile.DoWait {
 		s.Waits = append(s.Waits, waitGroup{next.Wait, []string{path}, !s.Unsent}.describe(time.Now()))
 	}
-	s.Waits = append(s.Waits, ip.replication.WaitsAtPeers(func(waiting string) bool { return waiting == path })...)
+	atPeers := ip.replication.WaitsAtPeers(func(waiting string) bool { return waiting == path })
+	if s.Waits = append(s.Waits, atPeers...); next.Do == reconcile.DoNothing && len(atPeers) > 0 {
+		s.Next = "it waits on " + atPeers[0].Machine + ": " + atPeers[0].Cause
+	}
 	if ip.isUnstorable(path) {
 		s.Unstorable = ip.unstorable.Explain(path)
 	}

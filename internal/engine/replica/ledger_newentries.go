@@ -42,6 +42,14 @@ func linkTarget(ld *ledger, link string, attrs *merkle.Attributes) (target strin
 	return ""
 }
 
+// syncedTarget is linkTarget for the synced version of a path.
+func syncedTarget(ld *ledger, link string) string {
+	if ld.tree.Kind(link) != merkle.Symlink {
+		return ""
+	}
+	return linkTarget(ld, link, &ld.tree.Get(link).Attributes)
+}
+
 // newEntries has, for each path, the oldest unpublished new entry at or below it.
 type newEntries struct {
 	ld     *ledger

@@ -114,6 +114,8 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 			return moveOutdated
 		}
 		return moveWaits
+	case pb.scanner.inReplacedDir(m.To):
+		return moveInParts
 	case pb.publishLocks.MovePending(m.From), pb.publishLocks.MovePending(m.To), pb.own.DelaysMove(m.To, pb.backlog.locksUnavailable()):
 		return moveWaits
 	case m.Trigger == changecheck.ByScan && pb.isLargeTree(m.From) && pb.awaitsPeersScan(now):

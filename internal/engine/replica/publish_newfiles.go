@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/deletionorder"
+	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 )
 
@@ -23,8 +24,12 @@ type newFileOrder struct {
 	now time.Time
 
 	entries   *newEntries                    // nil: they are not listed yet
+	leaving   []leavingLink                  // listed with the unsent files
 	deletions map[deletionKey]reconcile.Wait // the answers so far; nil: the unsent files are not listed yet
 }
+
+// A leavingLink waits to be published with another target. Until then, its former target must not be deleted.
+type leavingLink struct{ path, former string }
 
 // A deletionKey is shared by the deletions that wait for the same files.
 type deletionKey struct {
@@ -81,6 +86,11 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	if c.run == nil { // it was found during this pass
 		return reconcile.Wait{For: reconcile.ForUnsentFiles}
 	}
+	for _, link := range o.leaving {
+		if folder.Below(link.former)(c.path) {
+			return reconcile.Wait{For: reconcile.ForLink, Path: link.path}
+		}
+	}
 	left := longestBehindOpen - o.now.Sub(c.dueSince)
 	k := deletionKey{c.run, c.dueSince, left > 0 && !c.awaited && !o.pb.at(c.path).is(inbound)}
 	w, known := o.deletions[k]
@@ -96,7 +106,19 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	return w
 }
 
-// listUnsent notes the new files that are not published yet, and adds the new deletions to their run.
+// leftBy returns the former target of a changed link that waits for its new one, or "".
+func (o *newFileOrder) leftBy(c *change) string {
+	target := linkTarget(o.pb.ledger, c.path, c.attrs)
+	if target == "" || !c.behindFiles && !o.awaitedByLink(c, target).Exists() {
+		return ""
+	}
+	if former := syncedTarget(o.pb.ledger, c.path); !folder.Below(former)(target) { // else its target may wait for a deletion
+		return former
+	}
+	return ""
+}
+
+// listUnsent notes the new files that are not published yet and the links that wait for them, and adds the new deletions to their run.
 func (o *newFileOrder) listUnsent() {
 	pb, unfinished := o.pb, &o.pb.scanner.unfinished
 	unsent := &unfinished.unsent
@@ -116,7 +138,9 @@ func (o *newFileOrder) listUnsent() {
 		}
 	}
 	for path, c := range pb.paths.changes() {
-		if c.attrs != nil && c.awaitsQuiet() {
+		if former := o.leftBy(c); former != "" {
+			o.leaving = append(o.leaving, leavingLink{path, former})
+		} else if c.attrs != nil && c.awaitsQuiet() {
 			unsent.See(path, c.attrs.Size, false, o.now)
 		} else if c.run == nil && o.isPlainDeletion(c) && !pb.awaitsRename(c) {
 			var size int64

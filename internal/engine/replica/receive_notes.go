@@ -131,7 +131,7 @@ func (h movesHost) fetchesAhead(in *incoming) bool {
 	isDue := in.theirs.Kind == merkle.File && !in.content.Ready() && !in.inProgress() && in.tries == 0
 	if isDue && rc.planner.keepsFileAt(in.path) {
 		if busy, ok := errors.AsType[obstacle](rc.applier.fetch(in)); ok && busy.path != "" { // it is on its way to another path
-			return rc.backlog.fetcher.IsBusy(busy.path, in.theirs.Content)
+			return true
 		}
 	}
 	return in.inProgress()

@@ -239,7 +239,7 @@ func (r *Replica) initState() {
 		Host: gitHost{conflictsHost{r}}, Log: r.log,
 	})
 	r.backlog.inbox = unitorder.NewInbox(r.backlog.askAboutUnit)
-	r.backlog.deletionOrder = deletionOrder{r.backlog, make(map[*peer]*peerQueue)}
+	r.backlog.deletionOrder = deletionOrder{bl: r.backlog, queues: make(map[*peer]*peerQueue)}
 	r.publisher.outbox = unitorder.NewOutbox(&r.catalog.Tree, unitChanges{r.publisher})
 	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
 	r.contents = contents.New(r.catalog, longFile)

@@ -173,6 +173,13 @@ type replacedDir struct {
 	found time.Time
 }
 
+// inReplacedDir reports whether a path is in such a directory. All changes there are published as one batch.
+func (sc *scanner) inReplacedDir(path string) bool {
+	return slices.ContainsFunc(sc.replacedDirs, func(d replacedDir) bool {
+		return time.Since(d.found) <= maxSetWait && folder.Below(d.path)(path)
+	})
+}
+
 // scanProvisional scans the paths again whose provisional changes wait for no move. It reports whether there were any.
 func (sc *scanner) scanProvisional() (scanned bool) {
 	for _, path := range sc.paths.sorted(provisional) {

@@ -86,6 +86,9 @@ func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *recon
 		q = &queued{MoveNote: n, Noted: true, came: time.Now()}
 	case q.IsMessage():
 		*q = queued{MoveNote: n, Noted: true, Succeeded: q.Succeeded, came: time.Now(), senders: q.senders}
+	case n.Withdrawn() && q.Succeeded:
+		q.successor.withdrawal, q.senders = n, append(q.senders, sender{peer: p, seq: a.Seq})
+		return nil
 	case n.Withdrawn(), isReused(n):
 		q.MoveNote = n
 	}
@@ -233,6 +236,10 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	}
 	if k.awaitsSuccessor(q) {
 		return itsSuccessor
+	}
+	if n := q.successor.withdrawal; n != nil {
+		q.MoveNote = n
+		return nothing
 	}
 	if q.tried.IsZero() {
 		q.tried = now

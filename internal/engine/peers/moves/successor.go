@@ -19,7 +19,8 @@ import (
 //  2. It fetches their contents. They cannot be applied yet, because the old directory is in their place.
 //  3. It follows the move. The versions or the second move are resumed in the same turn.
 //
-// If the sender leaves before that, the move is dropped like any other, and the old directory stays.
+// If the sender leaves before that, the move is dropped like any other, and the old directory stays. If it deletes the
+// old directory, and so withdraws the note, the move goes on waiting, and is then not followed.
 
 // successorPoll is how often a move checks its successor. That may become complete later in a turn than the check.
 const successorPoll = 50 * time.Millisecond
@@ -28,8 +29,9 @@ const successorPoll = 50 * time.Millisecond
 type successorWait struct {
 	asked, passed bool
 	barrier       *barriers.Barrier
-	announced     time.Time // when the barrier has passed; later versions do not count, since a directory may go on growing
-	expanded      bool      // the entries of a second move were asked for
+	announced     time.Time           // when the barrier has passed; later versions do not count, since a directory may go on growing
+	expanded      bool                // the entries of a second move were asked for
+	withdrawal    *reconcile.MoveNote // the note, if its author has withdrawn it meanwhile
 	missing       string
 }
 
