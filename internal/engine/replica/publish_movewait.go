@@ -114,7 +114,7 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 			return moveOutdated
 		}
 		return moveWaits
-	case pb.scanner.inReplacedDir(m.To):
+	case pb.scanner.inReplacedDir(m.To) && !pb.scanner.inReplacedDir(m.From): // it is a part of the new directory
 		return moveInParts
 	case pb.publishLocks.MovePending(m.From), pb.publishLocks.MovePending(m.To), pb.own.DelaysMove(m.To, pb.backlog.locksUnavailable()):
 		return moveWaits
