@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"flag"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"resonate/internal/daemon/config"
 	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 )
 
 // appOf converts the command table for urfave/cli, which selects the command and parses its flags. Operands bypass it,
@@ -25,7 +27,8 @@ func appOf(table []command, operands []string, c console) *cli.Command {
 	}
 	for _, cmd := range table {
 		set, do := cmd.prepare(c)
-		app.Commands = append(app.Commands, cmd.forCLI(set, c.Env, func(ctx context.Context) error {
+		typed := map[string]string{}
+		app.Commands = append(app.Commands, cmd.forCLI(set, typed, c.Env, func(ctx context.Context) error {
 			if cmd.takes != nil {
 				if err := cmd.takes(set, operands); err != nil {
 					return err
@@ -37,6 +40,9 @@ func appOf(table []command, operands []string, c console) *cli.Command {
 			if err := cmd.resolveMount(set, operands, c.Env); err != nil {
 				return err
 			}
+			if err := cmd.checkTyped(set, typed, operands, c.Env); err != nil {
+				return err
+			}
 			(&call{console: c}).warn(config.UnlikelyValues(set)...)
 			return do(ctx, operands)
 		}))
@@ -44,11 +50,47 @@ func appOf(table []command, operands []string, c console) *cli.Command {
 	return app
 }
 
+// checkTyped applies config.CheckTyped to the flags and their variables. It passes a value that the folder has already,
+// so that an existing script or unit keeps working.
+func (cmd command) checkTyped(set *flag.FlagSet, typed map[string]string, operands []string, env func(string) string) (refusal error) {
+	set.VisitAll(func(f *flag.Flag) {
+		source, value := "-"+f.Name, typed[f.Name]
+		if value == "" {
+			source, value = config.Variable(f.Name), env(config.Variable(f.Name))
+		}
+		if err := config.CheckTyped(f.Name, value); err != nil && !isStored(set, operands, env, f.Name, value) {
+			refusal = failure.Usage{Command: cmd.name, Cause: fmt.Sprintf("invalid value %q for %s: %v", value, source, err)}
+		}
+	})
+	return refusal
+}
+
+// isStored reports whether the folder that a command line names has a value for a setting already.
+func isStored(set *flag.FlagSet, operands []string, env func(string) string, key, value string) bool {
+	h, err := config.FindHomes(env)
+	if err != nil {
+		return false
+	}
+	s := config.New()
+	if f := set.Lookup("config"); f != nil {
+		s.Config = f.Value.String()
+		_ = s.Load(h, env("HOME")) // the command reports a faulty file
+	}
+	if f := set.Lookup("dir"); f != nil {
+		s.Dir = cmp.Or(f.Value.String(), s.Dir)
+	}
+	if s.Dir == "" && len(operands) > 0 && locate.CheckDirectory(operands[0]) == nil {
+		s.Dir = operands[0]
+	}
+	top, err := locate.Folder(s.Dir)
+	return err == nil && h.IsStored(top, env("HOME"), key, value)
+}
+
 // undefinedFlag begins the message of urfave/cli about an unknown flag.
 const undefinedFlag = "flag provided but not defined: "
 
-// forCLI returns the command with the flags of set. It runs do once they are parsed.
-func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(context.Context) error) *cli.Command {
+// forCLI returns the command with the flags of set. It runs do once they are parsed, and typed has their texts.
+func (cmd command) forCLI(set *flag.FlagSet, typed map[string]string, env func(string) string, do func(context.Context) error) *cli.Command {
 	out := &cli.Command{
 		Name: cmd.name, Category: cmd.group, Usage: cmd.short, ArgsUsage: cmd.operands, Description: cmd.long,
 		HideHelp: true, // "resonate why help" is about a file
@@ -69,7 +111,7 @@ func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(co
 			return do(ctx)
 		},
 	}
-	set.VisitAll(func(f *flag.Flag) { out.Flags = append(out.Flags, passedFlag{f, set}) })
+	set.VisitAll(func(f *flag.Flag) { out.Flags = append(out.Flags, &passedFlag{f, set, typed}) })
 	return out
 }
 
@@ -77,7 +119,8 @@ func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(co
 // given.
 type passedFlag struct {
 	*flag.Flag
-	set *flag.FlagSet
+	set   *flag.FlagSet
+	typed map[string]string
 }
 
 func (f passedFlag) PreParse() error { return nil }
@@ -92,7 +135,10 @@ func (f passedFlag) IsSet() bool { return false } // never called by us
 
 func (f passedFlag) String() string { return "-" + f.Name }
 
-func (f passedFlag) Set(_, s string) error { return f.set.Set(f.Name, s) }
+func (f passedFlag) Set(_, s string) error {
+	f.typed[f.Name] = s
+	return f.set.Set(f.Name, s)
+}
 
 func (f passedFlag) IsBoolFlag() bool { return config.IsSwitch(f.Flag) }
 

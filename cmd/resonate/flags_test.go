@@ -15,7 +15,7 @@ import (
 // parse reads a command line into set, as that of a command, and returns the operands.
 func parse(set *flag.FlagSet, args []string, env func(string) string) ([]string, error) {
 	flags, operands, tail := partition(args, takesValue(set))
-	cmd := command{name: "x"}.forCLI(set, env, func(context.Context) error { return nil })
+	cmd := command{name: "x"}.forCLI(set, map[string]string{}, env, func(context.Context) error { return nil })
 	app := appOf(nil, nil, console{})
 	app.Commands = []*cli.Command{cmd}
 	return append(operands, tail...), app.Run(context.Background(), append([]string{"resonate", "x"}, flags...))

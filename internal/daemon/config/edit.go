@@ -168,6 +168,9 @@ func (d *Draft) Set(key string, values ...string) error {
 		if err := s.Set(key, value); err != nil {
 			return err
 		}
+		if err := CheckTyped(key, value); err != nil && !d.Settings().hasValue(key, value) {
+			return fmt.Errorf("invalid value %q for %s: %w", value, key, err)
+		}
 	}
 	if err := s.Resolve(); err != nil {
 		return err

@@ -25,3 +25,22 @@ func TestOnlyRootKeepsOwners(t *testing.T) {
 		}
 	}
 }
+
+func TestTypedHistoryLimits(t *testing.T) {
+	for _, row := range []struct{ key, value, want string }{
+		{"history-age", "6m", "write 180d"},
+		{"history-age", "0.5h", "at least 1h"},
+		{"history-age", "1h", ""},
+		{"history-age", "0", ""},
+		{"history-size", "50", "write 50GiB"},
+		{"history-size", " 1.5 ", "write 1.5GiB"},
+		{"history-size", "50B", ""},
+		{"history-size", "0", ""},
+		{"session", "6m", ""},
+	} {
+		err := CheckTyped(row.key, row.value)
+		if (err == nil) != (row.want == "") || err != nil && !strings.Contains(err.Error(), row.want) {
+			t.Errorf("%s=%s: got %v, want %q", row.key, row.value, err, row.want)
+		}
+	}
+}
