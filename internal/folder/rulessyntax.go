@@ -39,6 +39,6 @@ func syntaxWarning(lines []ignore.Rule) control.Problem {
 		Path: lines[0].Source,
 		Cause: "not in the syntax of .gitignore: " + strings.Join(named, ", ") +
 			"; such a line also ignores what it might mean, but makes no exception",
-		Remedy: `write one plain pattern on a line, without indentation, (?d), (?i), braces or a comment; put \ before a character that belongs to the name`,
+		Remedy: `write one plain pattern on a line, without quotes, commas, indentation, a dash, (?d), (?i), braces, no-break spaces or a comment; put \ before a character that belongs to the name`,
 	}
 }

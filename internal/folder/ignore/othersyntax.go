@@ -2,35 +2,67 @@ package ignore
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
-// This file handles lines that were written for another program, such as Syncthing. Git's reading of such a line
-// matches nothing that its author meant. So the line also ignores what it might mean, and the user is told of it.
+// This file handles lines that were written for another program, such as Syncthing or a shell, or pasted from a
+// web page. Git's reading of such a line matches nothing that its author meant. So the line also ignores what it might
+// mean, and the user is told of it.
 
 // maxAlternatives bounds the patterns that one line stands for.
 const maxAlternatives = 256
 
+// openingQuotes are the characters that begin a quoted name.
+const openingQuotes = "\"'`“‘„«"
+
 var (
-	// foreignPrefixes are indentation, Syncthing's options, Nextcloud's "]", and a shell's "./", whose slash stays.
-	foreignPrefixes = regexp.MustCompile(`^(?:[ \t!]|\(\?[a-z]+\))*(?:\]|\./)?`)
+	// foreignPrefixes are indentation, Syncthing's options, rsync's "- " and "+ ", Nextcloud's "]", and a shell's "./",
+	// whose slash stays.
+	foreignPrefixes = regexp.MustCompile(`^(?:[ \t!]|\(\?[a-z]+\)|[-+] )*(?:\]|\./)?`)
 	// trailingComment spares a name such as "Issue #12".
 	trailingComment = regexp.MustCompile(`[ \t]+(?:#(?:\D.*)?|//.*)?$`)
 	// choice finds the last braces that have a comma, and no others in them.
 	choice = regexp.MustCompile(`^(|.*[^\\])\{([^{}]*,[^{}]*)\}(.*)$`)
 	// letterOrSet also finds escapes, so that they are skipped.
 	letterOrSet = regexp.MustCompile(`\[[^]]+\]|\\.|[A-Za-z]`)
-	toEscape    = regexp.MustCompile(`[\\*?[]| $`)
+	toEscape    = regexp.MustCompile(`[\\*?[,\x{a0}\x{200b}` + openingQuotes + `]| $`)
+
+	// plainSpaces replaces a no-break space, and drops one of zero width, unless they are escaped.
+	plainSpaces = strings.NewReplacer(`\\`, `\\`, "\\\u00a0", "\\\u00a0", "\\\u200b", "\\\u200b", "\u00a0", " ", "\u200b", "")
+	// bracketed finds the items of a list as in TOML or JSON. A set has neither quotes at its ends nor ", ".
+	bracketed = regexp.MustCompile(`^\[ *(["'].*["'],?|[^][]*, [^][]*) *\],?$`)
+	// listItem finds the next item of a list. A comma in quotes, braces or a set, or after a backslash, ends none.
+	listItem = regexp.MustCompile(`[ \t,]*((?:` + quoted + `)/?|(?:\\?\{[^{}]*\}|\\.|\[[^]]*\]|[^,])+)`)
+	// inQuotes finds quotes around a pattern, or around one of its names.
+	inQuotes = regexp.MustCompile(`(^|/)(?:` + quoted + `)`)
+	// commaInName finds the usual patterns for names with a comma, such as "*,v" of RCS and "*.py,cover".
+	commaInName = regexp.MustCompile(`^,|^(?:\*\*/)?\*+,[^ ]|,(?:v|cover)$`)
 )
+
+// quoted matches a text in quotes. Just one of its groups matches, and has the text.
+const quoted = `"([^"]+)"|'([^']+)'|` + "`([^`]+)`" + `|[“„«]([^“”»]+)[“”»]|‘([^’]+)’`
+
+// listItems returns the patterns of a list, without their quotes. For a plain pattern it returns just that.
+func listItems(text string) (items []string) {
+	if commaInName.MatchString(text) {
+		return []string{text}
+	}
+	for _, m := range listItem.FindAllStringSubmatch(bracketed.ReplaceAllString(text, "$1"), -1) {
+		items = append(items, inQuotes.ReplaceAllString(trimSpaces(m[1]), "$1$2$3$4$5$6"))
+	}
+	return items
+}
 
 // otherMeanings reports whether a line is in another syntax, and returns the patterns that it might stand for. It
 // returns none for an exception: a guess must not send a file.
 func otherMeanings(line string) (patterns []string, is bool) {
-	if !strings.ContainsAny(line, " \t({]") && !strings.HasPrefix(line, "./") || strings.HasPrefix(line, "!/") {
+	if !strings.ContainsAny(line, " \t({],\u00a0\u200b"+openingQuotes) && !strings.HasPrefix(line, "./") || strings.HasPrefix(line, "!/") {
 		return nil, false
 	}
-	prefixes := foreignPrefixes.FindString(line)
-	rest := line[len(prefixes):]
+	plain := plainSpaces.Replace(line)
+	prefixes := foreignPrefixes.FindString(plain)
+	rest := plain[len(prefixes):]
 	if rest == "" || strings.HasPrefix(rest, "//") || rest[0] == '#' && strings.TrimSpace(prefixes) == "" {
 		return nil, false // a comment
 	}
@@ -38,15 +70,23 @@ func otherMeanings(line string) (patterns []string, is bool) {
 	if at := trailingComment.FindStringIndex(rest); at != nil && !strings.HasSuffix(rest[:at[0]], `\`) {
 		pattern = rest[:at[0]]
 	}
-	if strings.Trim(prefixes, "!") == "" && pattern == rest && !choice.MatchString(rest) {
+	var choices []string
+	lists, _ := Choices(pattern)
+	for _, list := range lists {
+		if choices = append(choices, listItems(list)...); len(choices) >= maxAlternatives {
+			break
+		}
+	}
+	if plain == line && strings.Trim(prefixes, "!") == "" && slices.Equal(choices, []string{rest}) {
 		return nil, false
 	}
-	if strings.Contains(prefixes, "!") {
+	if strings.ContainsAny(prefixes, "!+") {
 		return nil, true
 	}
-	choices, _ := Choices(pattern)
 	for _, p := range choices {
 		switch {
+		case strings.HasPrefix(p, "./"):
+			p = p[1:]
 		case strings.HasSuffix(prefixes, "./"):
 			p = "/" + p
 		case strings.HasPrefix(p, "!"), strings.Contains(prefixes, "(?") && !strings.HasPrefix(p, "/"):
@@ -54,6 +94,9 @@ func otherMeanings(line string) (patterns []string, is bool) {
 		}
 		if patterns = append(patterns, p); strings.Contains(prefixes, "i") {
 			patterns = append(patterns, InBothCases(p))
+		}
+		if path := withSlashes(p); path != p { // Windows copies a path with quotes
+			patterns = append(patterns, path)
 		}
 	}
 	return patterns, true

@@ -33,6 +33,36 @@ func TestLineInAnotherSyntax(t *testing.T) {
 		{"*.log\n  !keep.log", "keep.log", true, true},
 		{"(?d)*.log\n!keep.log", "keep.log", false, true},
 		{"{!a,b}\n", "!a", true, true},
+		{`"Private notes/"`, "Private notes/diary", true, true},
+		{`'Private notes'/`, "Private notes/diary", true, true},
+		{`docs/"Private notes"`, "docs/Private notes", true, true},
+		{"“Private notes”", "Private notes", true, true},
+		{`"./a b"`, "a b", true, true},
+		{`"Private\tax"`, "Private/tax", true, true},
+		{`"a b" "c d"`, "c d", true, true},
+		{`"a, b"`, "a, b", true, true},
+		{`"a, b"`, "a", false, true},
+		{"a, b", "a", true, true},
+		{"build/*,dist/*", "dist/a", true, true},
+		{"a , b", "b", true, true},
+		{"a, b", "a, b", true, true},
+		{"*.log,*.{pem,key}", "id.key", true, true},
+		{`  "a",`, "a", true, true},
+		{`["a", 'b c']`, "b c", true, true},
+		{"[one, two]", "two", true, true},
+		{"- secret", "secret", true, true},
+		{`- "*.key"`, "id.key", true, true},
+		{"+ public", "public", false, true},
+		{"*.log\n!a.log, b.log", "a.log", true, true},
+		{"Private\u00a0notes", "Private notes", true, true},
+		{"secret\u00a0", "secret", true, true},
+		{"\u200bsecret", "secret", true, true},
+		{"*,v", "a", false, false},
+		{"*.py,cover", "a.py", false, false},
+		{"*[,;]*", "a", false, false},
+		{`Smith\, John`, "Smith", false, false},
+		{"Tom's and Ann's", "Toms and Anns", false, false},
+		{"-secret", "secret", false, false},
 		{"Issue #12", "Issue", false, false},
 		{`a \# b`, "a", false, false},
 		{`a\ `, "a", false, false},
@@ -52,6 +82,7 @@ func TestLineInAnotherSyntax(t *testing.T) {
 func FuzzOtherSyntax(f *testing.F) {
 	f.Add("(?i) {a,{b,c}}[d] # e")
 	f.Add(`a {b,c}\ #d `)
+	f.Add("\"a\", 'b'\u00a0")
 	f.Fuzz(func(t *testing.T, name string) {
 		ignoresBy(Name, name, name)
 		if name == "" || !utf8.ValidString(name) || strings.ContainsAny(name, "/\n\r\t\x00") {

@@ -50,7 +50,7 @@ func withSlashes(pattern string) string {
 			continue
 		}
 		before, after := pattern[:i], pattern[i+1:]
-		escapes := after != "" && strings.Contains(`\*?[]!# /`, after[:1])
+		escapes := after != "" && strings.Contains(`\*?[]!# /,"'`, after[:1])
 		beforeWildcard := !hasSlash && strings.HasPrefix(after, "*") && before != "" && before != "*"
 		if escapes && !beforeWildcard {
 			i++

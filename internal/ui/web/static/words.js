@@ -44,7 +44,7 @@ export const whose = v => v.here ? 'this machine' : author(v)
 export const side = v => `${author(v)}, ${when(edited(v))}`
 
 // pattern returns the ignore pattern that matches one path alone.
-export const pattern = path => '/' + path.replace(/[\\*?[\] ]/g, '\\$&')
+export const pattern = path => '/' + path.replace(/[\\*?[\] {,"'`“‘„«\u00a0\u200b]/g, '\\$&')
 
 export const lines = text => text.split('\n').filter(line => line.trim())
 
