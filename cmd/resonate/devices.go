@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"resonate/internal/network/devices"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
+	"resonate/pkg/text/textfile"
 )
 
 func devicesCommand() command {
@@ -30,7 +30,7 @@ func devicesCommand() command {
 			c.folderFlags(set)
 			c.gitignoreFlag(set)
 			readOnly := set.Bool("read-only", false, "the new device can change nothing")
-			keyFile := set.String("key", "", "log in with the OpenSSH public key in this `file`, instead of a password")
+			keyFile := set.String("key", "", "log in with the public key in this `file`, instead of a password")
 			return func(ctx context.Context, operands []string) error {
 				verb, names := c.verb(operands)
 				switch {
@@ -78,8 +78,8 @@ func readDeviceKey(file string) (string, error) {
 		return "", fmt.Errorf("read the device's key: %w", err)
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, 64<<10))
-	return string(text) + "\n", err
+	text, err := textfile.ReadKeys(f, 64<<10)
+	return text + "\n", err
 }
 
 func renderNewDevice(d control.NewDevice) string {

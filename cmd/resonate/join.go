@@ -24,6 +24,7 @@ import (
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
 	"resonate/internal/ui/terminal"
+	"resonate/pkg/text/textfile"
 )
 
 func joinCommand() command {
@@ -74,8 +75,8 @@ func readCode(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, 4<<10))
-	return strings.TrimSpace(string(text)), err
+	text, err := textfile.ReadKeys(f, 4<<10)
+	return strings.TrimSpace(text), err
 }
 
 // joinRun is one call of join.

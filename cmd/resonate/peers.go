@@ -18,6 +18,7 @@ import (
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/health"
+	"resonate/pkg/text/textfile"
 )
 
 func peersCommand() command {
@@ -156,7 +157,7 @@ func trustKeys(ctx context.Context, c *call, cluster *control.Client, file strin
 	if err != nil {
 		return failure.New("read keys", err, "name a file that contains the output of resonate peers id")
 	}
-	list, err := cluster.Trust(ctx, string(text))
+	list, err := cluster.Trust(ctx, string(textfile.Keys(text)))
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"resonate/pkg/fs/flock"
 	"resonate/pkg/fs/private"
 	"resonate/pkg/text/quote"
+	"resonate/pkg/text/textfile"
 )
 
 // ErrUntrusted is wrapped by errors for a key that is not trusted.
@@ -89,7 +90,7 @@ func (t TrustFile) read() ([]byte, error) {
 	case len(data) > maxTrustFileSize:
 		return nil, fmt.Errorf("read trusted keys %s: over %d bytes: remove lines that are not needed", t.Path, maxTrustFileSize)
 	}
-	return data, err
+	return textfile.Keys(data), err
 }
 
 // A NamedKey is a key with its comment.

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/rsa"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -198,13 +199,22 @@ func (l Login) Remove() error {
 	return nil
 }
 
+// ssh2Key finds the Base64 in a public key file of RFC 4716, which PuTTYgen saves. It follows the header lines.
+var ssh2Key = regexp.MustCompile(`^\s*---- BEGIN SSH2 PUBLIC KEY ----\s+(?:[^:\n]+:(?:.*\\\r?\n)*.*\n)*([^:-]+)---- END SSH2 PUBLIC KEY ----\s*$`)
+
 // parseKey returns the wire form of the one key in a text.
 func parseKey(text string) ([]byte, error) {
 	key, _, options, rest, err := ssh.ParseAuthorizedKey([]byte(text))
+	if m := ssh2Key.FindStringSubmatch(text); m != nil {
+		wire, _ := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(m[1]), "")) // a part is no key
+		key, err = ssh.ParsePublicKey(wire)
+	}
 	var why string
 	switch {
+	case err != nil && strings.HasPrefix(text, "PuTTY-User-Key-File"):
+		why = `this is a private key: load it in PuTTYgen, and use the file from "Save public key"`
 	case err != nil:
-		why = "want an OpenSSH public key, such as the file id_ecdsa.pub"
+		why = "want an OpenSSH public key, such as the file id_ecdsa.pub, or the public key file of PuTTYgen"
 	case len(options) > 0 || len(bytes.TrimSpace(rest)) > 0:
 		why = "want a single key, without options"
 	case key.Type() == ssh.KeyAlgoRSA:

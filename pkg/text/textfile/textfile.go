@@ -5,6 +5,7 @@ package textfile
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -56,6 +57,19 @@ func Decode(data []byte) (text []byte, _ error) {
 		return bytes.ReplaceAll(text, []byte{0}, nil), &Error{number, cause}
 	}
 	return text, nil
+}
+
+// ReadKeys reads up to limit bytes of a file with keys or codes, and returns them as Keys does.
+func ReadKeys(r io.Reader, limit int64) (string, error) {
+	data, err := io.ReadAll(io.LimitReader(r, limit))
+	return string(Keys(data)), err
+}
+
+// Keys is Decode for a file with keys or codes. Those are in ASCII, and their parser checks them. So invalid text, as
+// in a comment, is no error.
+func Keys(data []byte) []byte {
+	text, _ := Decode(data)
+	return Newlines(bytes.ReplaceAll(text, []byte("\ufeff"), nil))
 }
 
 // Newlines replaces carriage returns that end a line by themselves with newlines.

@@ -72,3 +72,16 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestKeys(t *testing.T) {
+	for _, row := range []struct{ name, data, want string }{
+		{"UTF-16", "\xff\xfek\x00\n\x00", "k\n"},
+		{"UTF-16 without a mark", "k\x00\n\x00", "k\n"},
+		{"two files joined", "\ufeffk\n\ufeffl\n", "k\nl\n"},
+		{"a comment in Latin-1", "k J\xfcrgen\r", "k J\xfcrgen\n"},
+	} {
+		if got, err := ReadKeys(strings.NewReader(row.data), 100); got != row.want || err != nil {
+			t.Errorf("%s: got %q, %v, want %q", row.name, got, err, row.want)
+		}
+	}
+}

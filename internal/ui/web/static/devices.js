@@ -24,7 +24,7 @@ function AddDevice({ folder, close }) {
   }
   return html`<${Form} title=${`Add a device to ${folder.name}`} submit=${gitignore.ready && 'Add the device'} act=${add} close=${close}>
     <${Field} label="Name" name="name" required placeholder="phone" hint="The user name in the app. Add one device for each app." />
-    <${Field} label="Public key" name="key" rows="2" hint="Optional. With the app's OpenSSH public key, the device has no password." />
+    <${Field} label="Public key" name="key" rows="2" hint="Optional. With the app's public key, the device has no password." />
     <${Check} label="Read-only" name="read_only" />${gitignore.question}<//>`
 }
 
