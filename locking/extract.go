@@ -17,7 +17,7 @@ func (t *Table) Extract() []byte {
 	var claims []*claim
 	holds := make(map[*owner]bool)
 	for _, c := range t.sortedClaims() {
-		if c.outlastsWait() {
+		if c.IsLongLived() {
 			claims, holds[c.owner] = append(claims, c), true
 		}
 	}
@@ -28,7 +28,8 @@ func (t *Table) Extract() []byte {
 	return wire.Append(nil, s.fields)
 }
 
-func (c *Claim) outlastsWait() bool { return c.Held && c.Session.Epoch == 0 && c.TTL > shortTTL }
+// IsLongLived reports whether c is held, is bound to no session, and has a long TTL, as a check-out has.
+func (c *Claim) IsLongLived() bool { return c.Held && c.Session.Epoch == 0 && c.TTL > shortTTL }
 
 // OutdatesExtract reports whether the change makes an earlier extract stale.
 func (c Change) OutdatesExtract() bool {
@@ -38,7 +39,7 @@ func (c Change) OutdatesExtract() bool {
 	case ClaimAged: // its TTL may have been long until now
 		return c.Claim.Session.Epoch == 0
 	}
-	return c.Claim.outlastsWait()
+	return c.Claim.IsLongLived()
 }
 
 // LongestLease returns how long a holder may rely on a lock that Extract omits, after the table stops responding.

@@ -27,8 +27,12 @@ func locksCommand() command {
 			return func(ctx context.Context, operands []string) error {
 				_, operands = c.verb(operands)
 				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
-					list, err := client.Locks(ctx, control.Resource{Path: path, Below: len(operands) == 1})
+					on := control.Resource{Path: path, Below: len(operands) == 1}
+					list, err := client.Locks(ctx, on)
 					if err != nil {
+						if list = client.LastCheckOuts(ctx, on); len(list) > 0 && !c.asJSON {
+							fmt.Fprint(c.Out, "checked out when locks were last available:\n", renderLocks(list, time.Now(), time.Local))
+						}
 						return err
 					}
 					return c.print(list, renderLocks(list, time.Now(), time.Local))

@@ -62,9 +62,12 @@ const whyLockWait = 2 * time.Second
 
 // locksOn returns the locks that are held on a path, as far as the cluster can tell. It omits cached ones.
 func locksOn(ctx context.Context, client *control.Client, path string) []control.Lock {
-	ctx, cancel := context.WithTimeout(ctx, whyLockWait)
+	soon, cancel := context.WithTimeout(ctx, whyLockWait)
 	defer cancel()
-	list, _ := client.Locks(ctx, control.Resource{Path: path})
+	list, err := client.Locks(soon, control.Resource{Path: path})
+	if err != nil {
+		return client.LastCheckOuts(ctx, control.Resource{Path: path})
+	}
 	return slices.DeleteFunc(list, func(l control.Lock) bool { return l.Delegated || l.State != "held" })
 }
 

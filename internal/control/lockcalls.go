@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -154,6 +156,15 @@ func (c *Client) Watch(ctx context.Context, id string) error {
 // Locks implements [Locker].
 func (c *Client) Locks(ctx context.Context, r Resource) ([]Lock, error) {
 	return get[[]Lock](ctx, c, routeLocks, url.Values{"resource": {r.String()}})
+}
+
+// LastCheckOuts returns those of Quorum.CheckOuts that overlap the path of r. Call it when Locks has failed.
+func (c *Client) LastCheckOuts(ctx context.Context, r Resource) []Lock {
+	covers := func(a, b Resource) bool {
+		return a.Path == b.Path || a.Below && (a.Path == "" || strings.HasPrefix(b.Path, a.Path+"/"))
+	}
+	q, _ := c.Quorum(ctx) // the caller has the error of Locks
+	return slices.DeleteFunc(q.CheckOuts, func(l Lock) bool { return r != Resource{} && !covers(r, l.Resource) && !covers(l.Resource, r) })
 }
 
 // Quorum implements [Locker].

@@ -155,6 +155,8 @@ type Quorum struct {
 	NeedsTakeOver bool `json:"needs_take_over,omitempty"`
 	// Outdated names the members that are refused because their resonate is too old. Any of them may vote.
 	Outdated []string `json:"outdated,omitempty"`
+	// CheckOuts has, without a Majority, the check-outs that were held when locks were last available.
+	CheckOuts []Lock `json:"check_outs,omitempty"`
 }
 
 // CheckTakeOver returns an error while members are refused for their age. They may still have a majority among

@@ -393,7 +393,9 @@ func (d *Service) watch(c locking.Change) {
 	if d.server != nil {
 		d.server.Changed(c)
 	}
-	d.copies.outdated = d.copies.outdated || c.OutdatesExtract()
+	if c.OutdatesExtract() {
+		d.copies.outdated, d.copies.inLocks = true, d.copies.inLocks || c.What != locking.SessionOpened
+	}
 	if !c.Claim.Delegation {
 		d.past.Changed(d.table, c, d.now())
 	}

@@ -257,3 +257,52 @@ func TestTakeOver(t *testing.T) {
 		}
 	})
 }
+
+// TestCheckOutIsKnownWithoutMajority restarts each node alone. It lists the check-out that is held until its time is
+// over, and not the one that was released.
+func TestCheckOutIsKnownWithoutMajority(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{2, 3} {
+		inBubble(t, func(t *testing.T) {
+			var nodes []*node
+			for i := range size {
+				n := start(t, byte(i+1), t.TempDir())
+				for _, other := range nodes {
+					connect(n, other)
+				}
+				nodes = append(nodes, n)
+			}
+			if oneTable(t, nodes...); size == 3 {
+				allVote(t, nodes...)
+			}
+			checkOut := func(p string) *Lock {
+				l, err := nodes[0].d.Lock(t.Context(), &locking.Acquire{Scopes: []locking.Scope{path(p)}, TTL: time.Hour, Free: true, Owner: locking.StampOwner(time.Now(), "ann")})
+				if err != nil {
+					t.Fatal(err)
+				}
+				return l
+			}
+			nodes[0].unlock(checkOut("released"), path("released"))
+			checkOut("thesis")
+			knows := func(n *node) bool {
+				known := n.d.LastKnown()
+				return len(known) == 1 && known[0].Scopes[0] == path("thesis")
+			}
+			for _, n := range nodes {
+				until(t, "the check-out is known", func() bool { return knows(n) })
+			}
+			time.Sleep(2 * storePause) // in the bubble
+			for _, n := range nodes {
+				n.kill()
+			}
+			for _, n := range nodes {
+				n.run()
+				until(t, "the check-out is known after a restart", func() bool { return knows(n) })
+			}
+			time.Sleep(time.Hour)
+			if known := nodes[1].d.LastKnown(); len(known) > 0 {
+				t.Errorf("after its time: got %v, want none", known)
+			}
+		})
+	}
+}

@@ -8,8 +8,9 @@ import (
 	"resonate/pkg/timers"
 )
 
-// A sole voter sends an extract of its table to the connected nodes whenever its long-lived locks change, and they
-// store it. The voter can thus recover those locks if it is restored from a backup: see recovery.go.
+// The leader sends an extract of its table to the connected nodes whenever its long-lived locks change, and they store
+// it. So they know those locks while no majority is reachable. A sole voter can also recover them if it is restored from
+// a backup: see recovery.go.
 
 const (
 	// extractByteTime paces extracts: after each, the next waits this long for each of its bytes.
@@ -22,6 +23,7 @@ const (
 type copies struct {
 	sent     quorum.Copy   // the latest extract of this node's table
 	outdated bool          // the table has changed since
+	inLocks  bool          // so have its locks, and not only its sessions, which only a sole voter's recovery needs
 	next     time.Duration // when the next extract may be made
 
 	received quorum.Copy   // the latest extract received
@@ -32,20 +34,23 @@ type copies struct {
 // before the server's answers are sent, so a node gets the extract with a lock before it gets the lock. The caller
 // holds the mutex.
 func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
-	if d.server == nil || len(d.status.Voters) != 1 {
+	if d.server == nil {
 		return maxIdle
 	}
-	c := &d.copies
+	c, sole := &d.copies, len(d.status.Voters) == 1
 	for _, l := range d.links {
 		if l.announced.Table != d.status.Table {
 			continue
 		}
-		if c.outdated || c.sent.Table != d.status.Table {
+		if c.inLocks || c.outdated && sole || c.sent.Table != d.status.Table {
 			if now < c.next {
 				return c.next - now
 			}
 			c.sent = quorum.Copy{Table: d.status.Table, Generation: d.table.Generation(), Index: d.table.Index(), State: d.table.Extract()}
-			c.outdated, c.next = false, now+time.Duration(len(c.sent.State))*extractByteTime
+			c.outdated, c.inLocks, c.next = false, false, now+time.Duration(len(c.sent.State))*extractByteTime
+			if !sole { // after a restart, it cannot apply its log without a majority
+				c.receive(c.sent)
+			}
 		}
 		l.sendCopy(c.sent)
 	}
@@ -75,11 +80,39 @@ func (d *Service) handleCopy(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if c.After(d.copies.received) {
-		d.copies.received = c
-		trySend(d.copies.arrived, struct{}{})
-	}
+	d.copies.receive(c)
 	return nil
+}
+
+// receive has an extract stored, unless a later one is.
+func (c *copies) receive(extract quorum.Copy) {
+	if extract.After(c.received) {
+		c.received = extract
+		trySend(c.arrived, struct{}{})
+	}
+}
+
+// LastKnown returns the long-lived locks on paths, such as check-outs, as this node last heard of them. It asks no other
+// node, so it is for the time when Claims fails. It omits those whose time is over.
+func (d *Service) LastKnown() []locking.Claim {
+	extract, all := d.quorum.Kept(), locking.Scope{Kind: locking.Tree}
+	d.mu.Lock()
+	own := quorum.Copy{Table: d.status.Table, Generation: d.table.Generation(), Index: d.table.Index()}
+	if r := d.copies.received; r.Table == own.Table && r.After(extract) {
+		extract = r
+	}
+	claims := d.table.Claims(all)
+	d.mu.Unlock()
+	if t := locking.NewTable(nil); extract.Table == own.Table && extract.After(own) && t.Restore(extract.State) == nil {
+		claims = t.Claims(all)
+	}
+	var known []locking.Claim
+	for _, c := range claims {
+		if since, _ := locking.UnstampOwner(c.Owner); c.IsLongLived() && time.Since(since) < c.TTL {
+			known = append(known, d.named(c))
+		}
+	}
+	return known
 }
 
 // storeExtracts stores received extracts until the lock service stops. Of several in quick succession, it stores the

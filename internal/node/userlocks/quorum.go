@@ -45,6 +45,10 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 				q.Held++
 			}
 		}
+	} else {
+		for _, c := range l.lockService.LastKnown() {
+			q.CheckOuts = append(q.CheckOuts, l.lockOf(c))
+		}
 	}
 	switch {
 	case q.Majority && q.Leader == "":

@@ -120,7 +120,9 @@ func look(ctx context.Context, client *control.Client, want detail, recent *chan
 	if !want.activity {
 		return f, nil
 	}
-	if list, err := client.Locks(ctx, control.Resource{}); err == nil {
+	if st.Locks != "" {
+		f.Locks = append(f.Locks, client.LastCheckOuts(ctx, control.Resource{})...)
+	} else if list, err := client.Locks(ctx, control.Resource{}); err == nil {
 		f.Locks = append(f.Locks, slices.DeleteFunc(list, func(l control.Lock) bool { return l.Delegated })...)
 	}
 	recent.ask(ctx, client)

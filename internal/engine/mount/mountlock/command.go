@@ -1,6 +1,7 @@
 package mountlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,8 @@ import (
 
 // A command that changes files takes their locks first. Otherwise it would report success, and the replica would then
 // undo the change. Only a lock that is not released on request refuses it. Where an edit would go ahead without its
-// lock, or wait for it, so does the change of a command.
+// lock, or wait for it, so does the change of a command. But a check-out that this node knows of refuses it even
+// while locks are unavailable: it is made for that time.
 
 const (
 	// programTimeout is how long a command waits for a program's lock, which may be that of one transaction.
@@ -46,7 +48,7 @@ func (m *Manager) LockForCommand(ctx context.Context, paths []string, below bool
 	case errors.Is(err, control.ErrHeldElsewhere):
 		return nil, err
 	case err != nil || h == nil || h.grant == nil:
-		return func() {}, context.Cause(ctx)
+		return func() {}, cmp.Or(context.Cause(ctx), m.checkLastKnown(ctx, scopes, err))
 	}
 	return func() {
 		m.awaitEvents(m.Loop.Context())
@@ -64,7 +66,11 @@ func (m *Manager) CheckUnlocked(ctx context.Context, path string, below bool) er
 		m.Locks.EndUse(scopes...)
 		return nil
 	}
-	return m.checkUnlocked(ctx, scopes)
+	err := m.checkUnlocked(ctx, scopes)
+	if errors.Is(err, control.ErrHeldElsewhere) {
+		return err
+	}
+	return cmp.Or(m.checkLastKnown(context.WithoutCancel(ctx), scopes, err), err)
 }
 
 // scopesOf returns the sorted scopes of paths.
@@ -88,6 +94,24 @@ func (m *Manager) checkUnlocked(ctx context.Context, scopes []locking.Scope) err
 		return err
 	}
 	claims, err := m.Locks.Claims(ctx, locking.Around(scopes))
+	return cmp.Or(m.firstRefusal(claims, scopes), err)
+}
+
+// checkLastKnown fails if the lock service does not answer, and another node had checked out one of scopes when it last
+// did. asked is the error of the request to it.
+func (m *Manager) checkLastKnown(ctx context.Context, scopes []locking.Scope, asked error) error {
+	if asked == nil && m.Locks.Guaranteed() && !m.PublishLocks.LeaderAbsent() {
+		return nil
+	}
+	refused, shared := m.firstRefusal(m.Locks.LastKnown(), scopes), false
+	if refused == nil || m.Loop.Do(ctx, func() { shared = m.Host.SharesLocks() }) != nil || !shared {
+		return nil
+	}
+	return fmt.Errorf("%w, as far as this machine knows while locks are unavailable", refused)
+}
+
+// firstRefusal returns the error for the first firm claim of another node on one of scopes, or nil.
+func (m *Manager) firstRefusal(claims []locking.Claim, scopes []locking.Scope) error {
 	for _, c := range claims {
 		if !c.Firm() || c.Session.Node == locking.NodeID(m.Self) {
 			continue
@@ -96,7 +120,7 @@ func (m *Manager) checkUnlocked(ctx context.Context, scopes []locking.Scope) err
 			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // judgeCommand is judgeWait for a command.

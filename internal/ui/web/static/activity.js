@@ -65,7 +65,7 @@ function Lock({ folder, lock }) {
   return html`<li><span class="quiet"><${Icon} name="lock" /></span>
     <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.mode === 'shared' && ', shared'}${lock.why && ` (${visible(lock.why)})`}</span></span>
     <span class="time">${lock.since && when(lock.since)}</span>
-    <div class="actions fixed">${lock.state === 'held' && !lock.program && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
+    <div class="actions fixed">${lock.state === 'held' && !lock.program && !folder.status.locks && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
       act=${() => post(folder, 'v1/locks/force', { resource: Name.of(lock, 'resource'), why: 'released in the browser' })}>Release<//>`}</div></li>`
 }
 
@@ -76,7 +76,7 @@ export function Activity({ folder }) {
   const unlisted = status.locks && !status.paused && !status.read_only && !folder.problems.some(p => p.kind === 'locks')
   return html`${unlisted && html`<div class="note"><${Icon} name="lock" /><span class="text">Locks are ${status.locks}.</span>
     ${!status.peers.some(p => p.outdated) && html`<${TakeOver} folders=${[folder]} />`}</div>`}
-    ${locks.length > 0 && html`<h2>Locks</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id || [l.resource, l.owner, l.since].join()} folder=${folder} lock=${l} />`)}
+    ${locks.length > 0 && html`<h2>${status.locks ? 'Checked out when locks were last available' : 'Locks'}</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id || [l.resource, l.owner, l.since].join()} folder=${folder} lock=${l} />`)}
       ${locks.length > 100 && html`<li class="quiet">and ${(locks.length - 100).toLocaleString()} more</li>`}</ul>`}
     <div class="bar"><h2>Latest changes</h2><${Graph} rates=${folder.rates} /></div>
     <ul class="card rows">${changes.map(c => html`<${Change} key=${c.event.kind + c.event.time + c.event.path} folder=${folder} change=${c} />`)}
