@@ -7,3 +7,7 @@ import "strings"
 func (p Peer) ReportsRemoval() bool {
 	return strings.Contains(p.Error, "reports that this node was forgotten")
 }
+
+// IsDetached reports whether no machine will sync with this node any more: it was removed from the folder, or it is a
+// guest, and all members have left.
+func (s Status) IsDetached() bool { return s.State == "forgotten" || s.ReadOnly && s.NoMembers }

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -110,7 +111,7 @@ func (s *server) routes() {
 	s.get(routeHistory, with("path", s.d.History))
 	s.get(routeHeld, without(s.d.Held))
 	s.post(routeApprove, counting("path", s.d.Approve))
-	s.post(routeRevert, counting("path", s.d.Revert))
+	s.post(routeRevert, counting("path", s.revert))
 	s.post(routePause, s.pause)
 	s.post(routeResume, s.resume)
 	s.get(routeTree, s.tree)
@@ -182,6 +183,20 @@ func (s *server) status(r *http.Request) (any, error) {
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)
 	return st, err
+}
+
+var errDetached = errors.New("the folder is no longer shared with this machine, so no file could be fetched, and nothing was undone: keep your changes, or join the folder again")
+
+// revert refuses what could only take files away, and would then wait for ever.
+func (s *server) revert(ctx context.Context, paths []string) (int, error) {
+	st, err := s.d.Status(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if s.c.AddStatus(&st); st.IsDetached() {
+		return 0, errDetached
+	}
+	return s.d.Revert(ctx, paths)
 }
 
 // wait takes "path", "majority" and "timeout" (a Go duration). The daemon applies the timeout, so that its response can

@@ -242,6 +242,8 @@ type Held struct {
 	Remedy string    `json:"remedy"`
 	Since  time.Time `json:"since"`
 
+	Deleted bool `json:"deleted,omitempty"` // the change is a deletion, whatever its Kind
+
 	// What approving and reverting would each do.
 	Approve string `json:"approve,omitempty"`
 	Revert  string `json:"revert,omitempty"`

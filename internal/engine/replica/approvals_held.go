@@ -111,8 +111,14 @@ func (av *approvals) revert(paths []string) int {
 	}
 	chosen := slices.Sorted(maps.Keys(av.choose(paths)))
 	ofBurst, rewrites := av.burstAmong(chosen)
+	deletions := slices.ContainsFunc(chosen, av.isBurstDeletion)
 	n := av.undo(chosen)
 	n += av.revertSent(paths, ofBurst && !av.holdsBurst(), rewrites)
+	if deletions && !av.paths.any(onHold, av.isBurstDeletion) { // an edit that stays held must not keep the sent files deleted
+		sent, err := av.sent.List.RevertDeletions()
+		av.checkSaved(err)
+		n += sent
+	}
 	if n > 0 {
 		av.guard.Decided()
 		av.measureBursts()

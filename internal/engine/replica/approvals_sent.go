@@ -56,6 +56,12 @@ func (av *approvals) holdsBurst() bool {
 	return av.paths.any(onHold, func(path string) bool { return av.at(path).held.ofBurst() })
 }
 
+// isBurstDeletion reports whether the deletion of a held path is part of a burst, and needs approval.
+func (av *approvals) isBurstDeletion(path string) bool {
+	h := av.at(path).held
+	return h.ofBurst() && h.attrs == nil
+}
+
 // revertSent follows the revert of some paths, and counts the sent changes that are taken back with it: those below the
 // paths, or all if the revert has ended the burst. rewrites is as for burstundo.List.Revert.
 func (av *approvals) revertSent(paths []string, endsBurst, rewrites bool) int {

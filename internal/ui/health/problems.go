@@ -126,8 +126,11 @@ func ofHeld(st control.Status) (list []Problem) {
 			p.Kind = "local"
 		}
 		p.Title = count(len(p.Paths)+p.More, what+" needs", what+"s need") + " approval"
-		if p.Kind == "local" && (st.ReadOnly || st.Mode == "receive") {
+		if p.Kind == "local" && (st.ReadOnly || st.Mode == "receive") || st.IsDetached() {
 			p.Title = count(len(p.Paths)+p.More, "change stays", "changes stay") + " on this machine"
+		}
+		if st.IsDetached() { // they can be neither sent nor undone
+			p.Kind, p.Cause = "paths", "the folder is no longer shared with it"
 		}
 		if same[0].Kind == "locked" { // there is nothing to decide
 			p.Kind, p.Title = "other", count(len(p.Paths)+p.More, "locked file waits", "locked files wait")+" for a machine that has a copy"

@@ -240,6 +240,11 @@ func (l *List) Revert(covers func(path string) bool, rewrites bool) (n int, err 
 	return n, err
 }
 
+// RevertDeletions makes all deletions of held runs due, and counts them. The rewrites stay undecided.
+func (l *List) RevertDeletions() (int, error) {
+	return l.Revert(func(path string) bool { return l.changes[path].Deleted }, false)
+}
+
 // Keep leaves the covered changes as they are, also those that are due. It counts these.
 func (l *List) Keep(covers func(path string) bool) (n int, err error) {
 	before := l.due

@@ -35,7 +35,7 @@ func (h Hold) Cause() string { return rules[h.Reason].cause + h.Detail }
 func (h Hold) Describe(path string, e Effect, receiveOnly bool) control.Held {
 	r, effect := rules[h.Reason], effects[e]
 	item := control.Held{
-		Path: path, Kind: cmp.Or(r.kind, effect.kind), Since: h.Began(),
+		Path: path, Kind: cmp.Or(r.kind, effect.kind), Since: h.Began(), Deleted: e == Deleted,
 		Cause: h.Cause(), Remedy: r.remedy, Approve: effect.approve, Revert: effect.revert,
 	}
 	if u, _ := appfiles.InRepository(path); u.Kind == appfiles.Git && !h.Reverting {

@@ -1,38 +1,17 @@
 // Problems: a line for each cause, with the actions that fix it.
 import { useContext, useState } from './vendor/hooks.mjs'
-import { get, link, manage, post, Name } from './api.js'
-import { ask, forAll, html, Button, Icon, Path } from './parts.js'
+import { link, manage, post } from './api.js'
+import { forAll, html, Button, Icon, Path } from './parts.js'
 import { Live } from './state.js'
+import { approve, undo } from './held.js'
 import { TakeOver } from './locks.js'
 import { removeMachine } from './machine.js'
 import { Remove } from './settings.js'
-import { count, pattern, sentence, some, visible } from './words.js'
-
-// heldFor returns the changes that are held for one cause. The status lists only the first of them.
-const heldFor = async (folder, cause) => (await get(folder, 'v1/held')).filter(h => h.cause === cause)
-
-// settle approves or reverts held changes.
-async function settle(folder, call, held) {
-  const paths = held.map(h => Name.of(h))
-  const batch = 5000 // a request has a size limit; one without paths would mean all changes
-  for (let i = 0; i < paths.length; i += batch) await post(folder, call, { path: paths.slice(i, i + batch) })
-}
-
-// undo reverts the changes that are held for one cause, if the user agrees.
-async function undo(folder, cause) {
-  const held = await heldFor(folder, cause)
-  if (held.length === 0) return
-  const onlyDeleted = held.every(h => h.kind === 'deleted'), amount = count(held.length, onlyDeleted ? 'deletion' : 'change')
-  const text = onlyDeleted ? 'The deleted files come back from the other machines.'
-    : 'The synced versions come back. Files that were edited or added on this machine leave the folder, and move to its history.'
-  if (!await ask({ title: `Undo ${amount}?`, text, yes: 'Undo ' + amount, danger: !onlyDeleted })) return
-  await settle(folder, 'v1/held/revert', held)
-  return `Undoing ${amount}. ${onlyDeleted ? text : 'What was edited or added here moves to the history. You can restore it under History, All versions.'}`
-}
+import { pattern, sentence, some, visible } from './words.js'
 
 const start = folder => post(manage, 'start', { path: folder.path })
 
-function Fix({ problem: { kind, title, folders, cause, moved_to, machine_id } }) {
+function Fix({ problem: { kind, folders, cause, moved_to, machine_id } }) {
   const machine = useContext(Live).machines.find(m => m.id === machine_id)
   const [folder] = folders
   if (kind === 'stopped') return html`<${Button} act=${() => forAll(folders, start)}>${folders.length > 1 ? 'Start all' : 'Start'}<//>`
@@ -45,8 +24,7 @@ function Fix({ problem: { kind, title, folders, cause, moved_to, machine_id } })
     <${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//>`
   if (kind !== 'held' && kind !== 'local') return null
   return html`<${Button} act=${() => undo(folder, cause)}>Undo<//>
-    ${kind === 'held' && html`<${Button} act=${async () => settle(folder, 'v1/held/approve', await heldFor(folder, cause))}
-      confirm=${{ title, text: 'If you approve, all machines apply the changes. They keep the old versions in their history.', yes: 'Approve and sync' }}>Approve<//>`}`
+    ${kind === 'held' && html`<${Button} act=${() => approve(folder, cause)}>Approve<//>`}`
 }
 
 function Details({ problem: { folders, remedy, paths = [], more = 0 } }) {
