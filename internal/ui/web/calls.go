@@ -119,6 +119,7 @@ func (s *Server) folderRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /folder/{folder}/conflicts", s.ask(s.listConflicts))
 	mux.HandleFunc("POST /folder/{folder}/conflicts", s.ask(resolveConflicts))
 	mux.HandleFunc("GET /folder/{folder}/merge", s.ask(merge))
+	mux.HandleFunc("POST /folder/{folder}/align", s.ask(alignTexts))
 	mux.HandleFunc("GET /folder/{folder}/history", s.ask(searchHistory))
 	mux.HandleFunc("GET /folder/{folder}/versions", s.ask(s.browseHistory))
 	mux.HandleFunc("GET /folder/{folder}/content", s.ask(content))

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -234,20 +236,36 @@ func merge(r *http.Request, client *control.Client) (any, error) {
 	if err := client.ConflictText(ctx, path, &theirs); err != nil {
 		return nil, err
 	}
-	out := sides{Conflict: one, Base: client.ConflictBase(ctx, path, &base) == nil, Parts: []part{}}
+	out := sides{Conflict: one, Base: client.ConflictBase(ctx, path, &base) == nil}
 	var from []byte
 	if out.Base {
 		from = append([]byte{}, base.Bytes()...)
 	}
-	parts, err := textmerge.Sides(from, mine.Bytes(), theirs.Bytes())
-	if err != nil {
+	if !utf8.Valid(mine.Bytes()) || !utf8.Valid(theirs.Bytes()) {
+		return nil, fmt.Errorf("%s is not UTF-8: merge it with resonate conflicts resolve %s -merge-cmd CMD", one.Path, display.ShellPath(one.Path))
+	}
+	if out.Parts, err = align(from, mine.Bytes(), theirs.Bytes()); err != nil {
 		return nil, fmt.Errorf("compare the versions of %s: %w", one.Path, err)
 	}
-	for _, p := range parts {
-		if !utf8.Valid(p.Mine) || !utf8.Valid(p.Theirs) {
-			return nil, fmt.Errorf("%s is not UTF-8: merge it with resonate conflicts resolve %s -merge-cmd CMD", one.Path, display.ShellPath(one.Path))
-		}
-		out.Parts = append(out.Parts, part{string(p.Mine), string(p.Theirs), p.ByMine, p.ByTheirs})
-	}
 	return out, nil
+}
+
+// align is textmerge.Sides for texts in UTF-8.
+func align(base, mine, theirs []byte) ([]part, error) {
+	parts, err := textmerge.Sides(base, mine, theirs)
+	out := []part{}
+	for _, p := range parts {
+		out = append(out, part{string(p.Mine), string(p.Theirs), p.ByMine, p.ByTheirs})
+	}
+	return out, err
+}
+
+// alignTexts aligns the three texts of a JSON body. With it, the page brings a change of a file into an unsaved merge.
+func alignTexts(r *http.Request, _ *control.Client) (any, error) {
+	const maxBody = 8 * textmerge.MaxBytes // with room for escapes
+	var texts struct{ Base, Mine, Theirs string }
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&texts); err != nil {
+		return nil, fmt.Errorf("read the texts: %w", err)
+	}
+	return align([]byte(texts.Base), []byte(texts.Mine), []byte(texts.Theirs))
 }

@@ -283,7 +283,7 @@ func (j *journey) conflicts() {
 	p.enter("Merged file", "")
 	evaluate[bool](p, "document.activeElement.setSelectionRange(0, 0), true")
 	p.do(chromedp.KeyEvent("Final " + kb.Escape + kb.Escape))
-	p.sees("dialog", "press Cancel to discard your edits")
+	p.sees("dialog", "Save it, or discard your edits")
 	p.press("Save the merged file")
 	p.sees("dialog", "still has the conflict marker")
 	p.press("Use these lines from This machine")

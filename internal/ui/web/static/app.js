@@ -3,7 +3,7 @@ import { render } from './vendor/preact.mjs'
 import { useEffect, useLayoutEffect, useState } from './vendor/hooks.mjs'
 import { events, get, manage, route } from './api.js'
 import { enter, hasSecret } from './signin.js'
-import { html, rescueFocus, sleep, useLoad, Button, Empty, Overlays } from './parts.js'
+import { html, ignoreHeldEnter, rescueFocus, sleep, useLoad, Button, Empty, Overlays } from './parts.js'
 import { merge, withMachines, Live } from './state.js'
 import { share } from './tabs.js'
 import { visible } from './words.js'
@@ -97,4 +97,5 @@ function Page() {
 }
 
 rescueFocus()
+ignoreHeldEnter()
 render(html`<${Page} />`, document.body)

@@ -1,9 +1,10 @@
 // The conflicts of a folder, a page at a time. Each machine has its own column, this machine the first.
-import { useState } from './vendor/hooks.mjs'
+import { useEffect, useState } from './vendor/hooks.mjs'
 import { get, link, post, Name } from './api.js'
 import { html, open, useKeptFocus, useList, Button, Empty, Pages, Path, Pending, Search } from './parts.js'
 import { author, count, edited, size, visible, when, whose } from './words.js'
 import { Compare } from './compare.js'
+import { resumeMerge } from './merge.js'
 
 async function resolve(folder, fields) {
   const { resolved, failed, cause } = await post(folder, 'conflicts', fields)
@@ -91,7 +92,8 @@ export function Conflicts({ folder }) {
   const total = folder.status.conflicts
   const list = useList(async fields => ({ ...await get(folder, 'conflicts', fields), search: fields.search }), total + folder.status.roots.state)
   const [ticked, setTicked] = useState([])
-  const keptFocus = useKeptFocus('button')
+  const keptFocus = useKeptFocus('.actions > *') // not Keep, which a second Enter would press
+  useEffect(() => resumeMerge(folder), [])
   if (total === 0) return html`<div class="card"><${Empty} icon="ok" title="No conflicts"><p>If two machines change the same file at once, both versions are kept and listed here.</p><//></div>`
   if (!list.data) return html`<${Pending} of=${list} />`
   const { rows, authors } = list.data

@@ -1,7 +1,7 @@
 // Edits the ignore rules of a folder, with a preview of the paths that they match.
-import { useState } from './vendor/hooks.mjs'
 import { get, post } from './api.js'
-import { html, useLoad, Field, Form, Icon, Note, Path, Pending } from './parts.js'
+import { useDraft } from './drafts.js'
+import { html, useLoad, Button, Field, Form, Icon, Note, Path, Pending } from './parts.js'
 import { count, visible } from './words.js'
 
 const Group = ({ title, tone, group }) => group.count > 0 && html`<h3 class=${tone}>${title}: ${group.count.toLocaleString()}</h3>
@@ -36,9 +36,11 @@ function afterSaving(now, sent, saved) {
   return next
 }
 
+const isEdited = fields => fields.shared !== fields.shared_was || fields.own !== fields.own_was
+
 export function Ignore({ folder }) {
   const rules = useLoad(() => get(folder, 'rules'), [])
-  const [draft, setDraft] = useState()
+  const [draft, setDraft] = useDraft('rules ' + folder.path, undefined, isEdited)
   if (!rules.data) return html`<${Pending} of=${rules} />`
   const fields = draft ?? fieldsOf(rules.data), guest = folder.status.read_only
   const edit = name => ({ target: { value } }) => setDraft(now => ({ ...(now ?? fields), [name]: value }))
@@ -54,6 +56,9 @@ export function Ignore({ folder }) {
         <code>/notes.txt</code> only at the top, <code>!keep.log</code> for an exception.</p>
       <${Field} label="On all machines" rows="7" value=${fields.shared} readonly=${guest} onInput=${edit('shared')}
         hint=${guest ? 'Only a full member can change these.' : 'Saved as .resonateignore in the folder, and synced.'} />
-      <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="The later line wins. These take precedence over the rules for all machines." /><//></div>
+      <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="The later line wins. These take precedence over the rules for all machines." />
+      ${isEdited(fields) && html`<div class="actions"><span class="quiet">Your edits are not saved yet.</span>
+        <${Button} class="plain" confirm=${{ title: 'Discard your edits?', text: 'The saved rules stay as they are.', yes: 'Discard my edits', danger: true }}
+          act=${async () => setDraft(fieldsOf(await get(folder, 'rules')))}>Discard…<//></div>`}<//></div>
     <${Preview} folder=${folder} fields=${fields} /></div>`
 }

@@ -1,17 +1,31 @@
 // Compares two versions of a text side by side, and merges them.
 import { useState } from './vendor/hooks.mjs'
-import { upload, Name } from './api.js'
-import { html, useKeptOpen, Failure, Field, Form, Path } from './parts.js'
-import { author, count, side, visible } from './words.js'
+import { get, upload, Name } from './api.js'
+import { drafts, useDraft } from './drafts.js'
+import { html, open, useKeptOpen, Button, Failure, Field, Form, Path } from './parts.js'
+import { author, count, side, visible, whose } from './words.js'
 
 // choice is the side that a part takes: the user's choice, or the only side that has changed it. '' is undecided.
 const choice = (p, picked) => picked || (p.by_mine && p.by_theirs ? '' : p.by_theirs ? 'theirs' : 'mine')
 
-// chosen is the text that a part becomes. An undecided part gets git's conflict markers.
-function chosen(p, which, [left, right], versions) {
-  const line = text => text && !text.endsWith('\n') ? text + '\n' : text
+const afterLineEnd = /(?<=\n|\r(?!\n))/
+const asShown = text => text.replace(/\r\n?/g, '\n') // a text area has only \n
+const endOf = text => text.match(/\r\n?|\n/)?.[0]
+const textOf = (parts, which) => parts.map(p => p[which]).join('')
+
+// chosen is the text that a part becomes. An undecided part gets conflict markers, with the names of the sides. Unlike
+// git's, the one in the middle has words, which tell it from the line under a heading.
+function chosen(p, which, { order: [left, right], names, end }) {
+  const line = text => text && !/[\r\n]$/.test(text) ? text + end : text
   if (which === 'both') return line(p[left]) + p[right]
-  return which ? p[which] : `<<<<<<< ${side(versions[left])}\n${line(p[left])}=======\n${line(p[right])}>>>>>>> ${side(versions[right])}\n`
+  return which ? p[which] : [`<<<<<<< ${names[left]}`, p[left], `======= above: ${names[left]}; below: ${names[right]}`, p[right], `>>>>>>> ${names[right]}`].map(line).join('')
+}
+
+// markersIn returns the lines of a text that have conflict markers, unless one of the versions has them too.
+function markersIn(text, parts) {
+  const marked = text => asShown(text).split('\n').filter(line => /<{7}|>{7}|={7} above/.test(line))
+  const own = new Set(['mine', 'theirs'].flatMap(which => marked(textOf(parts, which))))
+  return marked(text).filter(line => !own.has(line))
 }
 
 const context = 3 // unchanged lines that are shown around a change
@@ -24,16 +38,12 @@ function Equal({ text }) {
     <pre class="quiet">${lines.slice(-context - 1).join('\n')}</pre>`
 }
 
-const asShown = text => text.replace(/\r\n?/g, '\n') // a text area has only \n
-
-// afterTyping returns the texts of the parts once their whole has become value. What is new goes to the part in which the
+// replaced returns the texts of the parts once their whole has become value. What is new goes to the part in which the
 // change begins.
-function afterTyping(texts, value) {
-  const old = texts.join(''), most = Math.min(old.length, value.length)
-  let start = 0, tail = 0, end = 0
-  while (start < most && old[start] === value[start]) start++
-  while (tail < most - start && old.at(-1 - tail) === value.at(-1 - tail)) tail++
+function replaced(texts, value) {
+  const old = texts.join(''), [start, tail] = commonEnds(old, value)
   const moved = at => at <= start ? at : Math.max(at, old.length - tail) + value.length - old.length
+  let end = 0
   return texts.map((text, i) => {
     const from = moved(end)
     end += text.length
@@ -41,47 +51,120 @@ function afterTyping(texts, value) {
   })
 }
 
-// markersIn returns the lines of a text that are conflict markers, unless one of the versions has them too. Once all
-// parts are decided, a line of equal signs is the user's, as under a heading.
-function markersIn(text, parts, decided) {
-  const marker = decided ? /<{7}|>{7}/ : /<{7}|>{7}|^={7}$/
-  const own = new Set(['mine', 'theirs'].flatMap(which => asShown(parts.map(p => p[which]).join('')).split('\n')))
-  return asShown(text).split('\n').filter(line => marker.test(line) && !own.has(line))
+// commonEnds returns how many characters two texts share at their start, and after that at their end.
+function commonEnds(a, b) {
+  const most = Math.min(a.length, b.length)
+  let start = 0, tail = 0
+  while (start < most && a[start] === b[start]) start++
+  while (tail < most - start && a.at(-1 - tail) === b.at(-1 - tail)) tail++
+  return [start, tail]
 }
 
+// withLineEnds returns the text old once its text area has the value shown. Each line keeps its end, also if it is pasted
+// over itself. A new line gets the end of the line at which it is typed.
+function withLineEnds(old, shown, usual) {
+  const before = asShown(old), [start, tail] = commonEnds(before, shown)
+  const offset = n => { let at = 0; for (; n > 0; n--) at += old.startsWith('\r\n', at) ? 2 : 1; return at }
+  const from = offset(start), to = offset(before.length - tail), first = before.slice(0, start).lastIndexOf('\n') + 1
+  const ends = Map.groupBy(old.slice(offset(first), to).split(afterLineEnd), asShown)
+  const end = endOf(old.slice(from)) || usual
+  const typed = shown.slice(first, shown.length - tail).split(afterLineEnd).map(line => ends.get(line)?.shift() ?? line.replace('\n', end))
+  return old.slice(0, offset(first)) + typed.join('') + old.slice(to)
+}
+
+const versionsOf = ({ conflict }) => ({ mine: conflict.mine, theirs: conflict.copies[0] })
+
+// styleOf returns how chosen writes the parts of some sides.
+function styleOf(sides, order) {
+  const { mine, theirs } = versionsOf(sides)
+  return { order, names: { mine: side(mine), theirs: side(theirs) }, end: endOf(textOf(sides.parts, 'mine') + textOf(sides.parts, 'theirs')) || '\n' }
+}
+
+// caughtUp returns the draft for a merged text if one of its versions has changed since it was loaded, and else nothing.
+// The text gets those changes, with conflict markers where it has changed the same lines.
+async function caughtUp(folder, { sides: old, order }, text) {
+  const sides = await get(folder, 'merge', { path: Name.of(versionsOf(old).theirs) })
+  const changed = order.filter(which => versionsOf(sides)[which].hash !== versionsOf(old)[which].hash)
+  if (changed.length === 0 || !sides.parts) return
+  const style = styleOf(sides, order)
+  for (const which of changed) {
+    const parts = await upload(folder, 'align', {}, JSON.stringify({ base: textOf(old.parts, which), mine: text, theirs: textOf(sides.parts, which) }))
+    const names = { mine: 'your merge', theirs: 'the new change from ' + whose(versionsOf(sides)[which]) }
+    text = parts.map(p => chosen(p, choice(p), { ...style, order: ['mine', 'theirs'], names })).join('')
+  }
+  return { sides, order, picks: {}, typed: replaced(sides.parts.map(p => chosen(p, choice(p), style)), text) }
+}
+
+// saveAs has the browser save a text as a file.
+function saveAs(name, text) {
+  const href = URL.createObjectURL(new Blob([text], { type: 'application/octet-stream' }))
+  Object.assign(document.createElement('a'), { href, download: name }).click()
+}
+
+const draftsOf = folder => `merge ${folder.path}\n`
+const isUnsaved = ({ picks, typed }) => !!typed || Object.keys(picks).length > 0
+
 // Editor is the content of a dialog. Its children appear below the headings of the sides.
-export function Editor({ folder, sides: { conflict, parts }, order, close, children }) {
-  const [{ picks, typed, kept }, set] = useState({ picks: {} }) // typed has the text of each part, once the user has typed
-  const versions = { mine: conflict.mine, theirs: conflict.copies[0] }
-  const made = parts.map((p, i) => chosen(p, choice(p, picks[i]), order, versions))
+export function Editor({ folder, sides: loaded, order: columns, close, children }) {
+  // typed has the text of each part, once the user has typed.
+  const [draft, set] = useDraft(draftsOf(folder) + Name.of(versionsOf(loaded).theirs).encoded, { sides: loaded, order: columns, picks: {} }, isUnsaved)
+  const [{ note, leaving, failed, saving }, show] = useState({})
+  const { sides, sides: { conflict, parts }, order, picks, typed } = draft
+  const versions = versionsOf(sides), style = styleOf(sides, order)
+  const made = parts.map((p, i) => chosen(p, choice(p, picks[i]), style))
   const whole = (typed ?? made).join('')
-  const open = parts.filter((p, i) => !choice(p, picks[i])).length
-  const markers = typed ? markersIn(whole, parts, open === 0) : []
-  const undecided = typed ? markers.filter(line => line.includes('<<<<<<<')).length || Math.min(markers.length, 1) : open
-  useKeptOpen(!!typed, () => set(now => ({ ...now, kept: 'You have edited the merged file. Save it, or press Cancel to discard your edits.' })))
+  const markers = typed ? markersIn(whole, parts) : []
+  const undecided = typed ? markers.filter(line => line.includes('<<<<<<<')).length || Math.min(markers.length, 1) : parts.filter((p, i) => !choice(p, picks[i])).length
+  const leave = () => { set({ sides, order, picks: {} }); close() }
+  const cancel = () => isUnsaved(draft) ? show(now => ({ ...now, note: 'You have edited the merged file. Save it, or discard your edits.', leaving: true })) : close()
+  useKeptOpen(isUnsaved(draft), cancel)
   const choose = (i, which) => {
-    const before = asShown(made[i]), after = asShown(chosen(parts[i], which, order, versions))
-    if (typed && !typed[i].includes(before)) return set({ picks, typed, kept: 'You have edited these lines, so they stay as they are. Change them in the merged file.' })
-    set({ picks: { ...picks, [i]: which }, typed: typed?.with(i, typed[i].replace(before, () => after)) })
+    if (saving) return
+    const after = chosen(parts[i], which, style)
+    if (typed && !typed[i].includes(made[i])) return show({ note: 'You have edited these lines, so they stay as they are. Change them in the merged file.' })
+    show({})
+    set({ ...draft, picks: { ...picks, [i]: which }, typed: typed?.with(i, typed[i].replace(made[i], () => after)) })
+  }
+  const type = e => {
+    show({})
+    set(now => { const texts = now.typed ?? made; return { ...now, typed: replaced(texts, withLineEnds(texts.join(''), e.target.value, style.end)) } })
   }
   const pick = (i, which, label, name) => html`<button type="button" aria-pressed=${choice(parts[i], picks[i]) === which} aria-label=${name}
     onClick=${() => choose(i, which)}>${label}</button>`
   const save = async () => {
     if (undecided && typed) throw new Error(`The merged file still has the conflict marker “${markers[0]}”. Choose the lines to keep, or remove the markers.`)
     if (undecided) throw new Error(`Both machines changed ${count(undecided, 'place')}. Choose the lines to keep, or edit the merged file.`)
-    const text = typed && made.join('').includes('\r\n') ? whole.replaceAll('\n', '\r\n') : whole
     const { mine, theirs } = versions
-    await upload(folder, 'v1/conflicts/merged', { path: Name.of(conflict), mine: mine.hash, copy: Name.of(theirs), theirs: theirs.hash }, text)
-    close()
+    show({ saving: true })
+    try {
+      await upload(folder, 'v1/conflicts/merged', { path: Name.of(conflict), mine: mine.hash, copy: Name.of(theirs), theirs: theirs.hash }, whole)
+    } catch (e) {
+      const next = await caughtUp(folder, draft, whole).catch(() => {}) // e says more
+      show({ failed: !next })
+      if (!next) throw e
+      set(next)
+      throw new Error('The file has changed in the meantime. The merged file now has that change too. Check it, and save again.')
+    }
+    leave()
     return `Merged ${visible(conflict.path)}.`
   }
-  return html`<${Form} title=${html`Merge <${Path} text=${conflict.path} />`} submit="Save the merged file" act=${save} close=${close}>
+  return html`<${Form} title=${html`Merge <${Path} text=${conflict.path} />`} submit="Save the merged file" act=${save} close=${cancel}>
     <div class="merge"><div class="sides">${order.map(which => html`<h3>${side(versions[which])}</h3>`)}</div>${children}
       ${parts.map((p, i) => p.by_mine || p.by_theirs ? html`<div key=${i} class="sides">
         ${order.map(which => html`<div class=${p['by_' + which] ? 'side changed' : 'side'}><pre>${p[which] || html`<i>no lines</i>`}</pre>
           ${pick(i, which, 'Use these lines', `Use these lines from ${author(versions[which])}`)}</div>`)}
         ${pick(i, 'both', 'Use both')}</div>` : html`<${Equal} key=${i} text=${p.mine} />`)}</div>
-    <${Field} label="Merged file" rows="8" value=${whole} onInput=${e => set({ picks, typed: afterTyping(typed ?? made.map(asShown), e.target.value) })}
+    <${Field} label="Merged file" rows="8" value=${asShown(whole)} readonly=${saving} onInput=${type}
       hint=${undecided ? `${count(undecided, 'place')} left to decide.` : 'Both versions move to the history when you save.'} />
-    <${Failure} error=${kept} /><//>`
+    <${Failure} error=${note} />
+    ${(leaving || failed) && html`<div class="actions"><${Button} icon="download" act=${() => saveAs(Name.of(conflict).base, whole)}>Download the merged file<//>
+      ${leaving && html`<${Button} class="danger" act=${leave}>Discard my edits<//>`}</div>`}<//>`
+}
+
+const Resumed = props => html`<div class="large"><${Editor} ...${props} /></div>`
+
+// resumeMerge opens an unsaved merge of a folder again, as after a reload. Its conflict may be gone by now.
+export function resumeMerge(folder) {
+  const [, draft] = [...drafts].find(([key]) => key.startsWith(draftsOf(folder))) || []
+  if (draft && !document.querySelector('dialog[open]')) open(Resumed, { folder, sides: draft.sides, order: draft.order })
 }

@@ -216,6 +216,12 @@ export function rescueFocus() {
   }).observe(document.body, { childList: true, subtree: true })
 }
 
+// ignoreHeldEnter makes one press of Enter act once. While the key is held, the focus may move to the next row's button,
+// or to the answer to a question.
+export const ignoreHeldEnter = () => document.addEventListener('keydown', e => {
+  if (e.repeat && e.key === 'Enter' && !e.target.matches('textarea')) e.preventDefault()
+}, true)
+
 // Pending stands in for a result of useLoad that has no data.
 export const Pending = ({ of }) => of.error ? html`<${Failure} error=${of.error} />` : !of.data && html`<p class="loading" role="status">Loading…</p>`
 
