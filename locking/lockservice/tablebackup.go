@@ -9,8 +9,8 @@ import (
 )
 
 // The leader sends an extract of its table to the connected nodes whenever its long-lived locks change, and they store
-// it. So they know those locks while no majority is reachable. A sole voter can also recover them if it is restored from
-// a backup: see recovery.go.
+// it. So they know those locks while no majority is reachable. A sole voter can also recover them if it is restored
+// from a backup: see recovery.go.
 
 const (
 	// extractByteTime paces extracts: after each, the next waits this long for each of its bytes.
@@ -92,8 +92,8 @@ func (c *copies) receive(extract quorum.Copy) {
 	}
 }
 
-// LastKnown returns the long-lived locks on paths, such as check-outs, as this node last heard of them. It asks no other
-// node, so it is for the time when Claims fails. It omits those whose time is over.
+// LastKnown returns the long-lived locks on paths, such as check-outs, as this node last heard of them. It asks no
+// other node, so it is for the time when Claims fails. It omits those whose time is over.
 func (d *Service) LastKnown() []locking.Claim {
 	extract, all := d.quorum.Kept(), locking.Scope{Kind: locking.Tree}
 	d.mu.Lock()

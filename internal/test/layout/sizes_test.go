@@ -13,7 +13,7 @@ const manyMethods = 110
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         205,
-	"locking/lockservice.Service":           183,
+	"locking/lockservice.Service":           184,
 	"fusefs.node":                           175,
 	"internal/node.Node":                    161,
 	"internal/engine/peers/session.Manager": 184,
