@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -44,6 +45,15 @@ func TestKeptNames(t *testing.T) {
 	for _, bad := range []string{"", "f", "f~", "f~2026", "~20260304T050607Z"} {
 		if _, _, ok := historyname.Parse(bad); ok {
 			t.Errorf("parse %q: got a time, want none", bad)
+		}
+	}
+}
+
+// An encrypted home refuses the name of the journal that a restore looks for beside a long name.
+func TestNameThatIsTooLongIsNotKept(t *testing.T) {
+	for errno, fails := range map[error]bool{syscall.ENAMETOOLONG: false, syscall.EIO: true} {
+		if err := ignoreNotKept(&fs.PathError{Op: "readdir", Path: "long-journal", Err: errno}); (err != nil) != fails {
+			t.Errorf("%v: got %v", errno, err)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"resonate/internal/control"
@@ -11,6 +12,7 @@ import (
 	"resonate/internal/folder/historyname"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/sys/errkind"
 )
 
 // A keptWalk lists versions in the history. It reads the directories themselves, and never relies on the totals.
@@ -20,6 +22,15 @@ type keptWalk struct {
 	stats *safefs.DirCache
 	dirs  bool                   // yield all directories, not only the empty ones
 	skips func(path string) bool // if set: the paths that are left out, with all below them
+}
+
+// ignoreNotKept returns err, unless it says that the history has no such name. A name that is too long for this disk is
+// one of those: a peer may ask for it, and a restore asks for the journals of any deleted file.
+func ignoreNotKept(err error) error {
+	if errkind.Is(err, syscall.ENAMETOOLONG) {
+		return nil
+	}
+	return folder.IgnoreMissing(err)
 }
 
 // Kept yields the files, links and empty directories in the history for p and below. "" means the whole folder.
@@ -84,7 +95,7 @@ func (w keptWalk) keptAtOrAbove(paths []string, each func(file, above, p string,
 	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(wanted))) {
 		mirror := MirrorPath(dir)
 		entries, err := w.root.ReadDir(mirror)
-		if folder.IgnoreMissing(err) != nil {
+		if ignoreNotKept(err) != nil {
 			return err
 		}
 		names := wanted[dir]
@@ -141,7 +152,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 	}
 	info, err := w.stats.Lstat(file)
 	if err != nil {
-		return folder.IgnoreMissing(err)
+		return ignoreNotKept(err)
 	}
 	if info.Kind == safefs.File && isDifference(file) {
 		if _, err := w.root.Lstat(wholePath(file)); err == nil { // a crash has left both
@@ -156,7 +167,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 	}
 	entries, err := w.root.ReadDir(file)
 	if err != nil {
-		return folder.IgnoreMissing(err)
+		return ignoreNotKept(err)
 	}
 	if len(entries) == 0 || w.dirs {
 		if err := w.each(control.HistoryVersion{Path: p, Time: at, Kind: merkle.Dir.String(), File: file}); err != nil {
@@ -202,7 +213,7 @@ func (w keptWalk) keptAmong(dir, mirror string) (others []string, _ error) {
 			return nil, err
 		}
 	}
-	return others, folder.IgnoreMissing(err)
+	return others, ignoreNotKept(err)
 }
 
 func (w keptWalk) keptBelow(dir, mirror string) error {

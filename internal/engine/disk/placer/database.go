@@ -3,9 +3,11 @@ package placer
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"resonate/internal/folder"
 	"resonate/pkg/appfiles"
+	"resonate/pkg/sys/errkind"
 )
 
 // This file has the direct changes that an SQLite database needs beside those of its own file.
@@ -18,7 +20,7 @@ func (d Direct) WithoutJournals(database string, change func() error) (err error
 		temp := d.folder.TempName()
 		if failed := d.Rename("journal.away", journal, temp); failed == nil {
 			aside[journal] = temp
-		} else if !folder.Absent(failed) {
+		} else if !folder.Absent(failed) && !errkind.Is(failed, syscall.ENAMETOOLONG) {
 			err = errors.Join(err, fmt.Errorf("move %s out of the way: %w", journal, failed))
 		}
 	}
