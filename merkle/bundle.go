@@ -45,7 +45,7 @@ func (a *Attributes) FitsBundle() bool {
 
 // FitsBundle reports whether a bundle can hold e. It cannot hold fields of a newer resonate.
 func (e *Entry) FitsBundle() bool {
-	return e.raw == nil && e.Version.Basis == nil && e.Attributes.FitsBundle()
+	return e.raw == nil && e.Version.fitsPlain() && e.Attributes.FitsBundle()
 }
 
 // Entry returns the entry of the file.

@@ -191,7 +191,7 @@ func (k *packer) pack(e *Entry) packed {
 			return p
 		}
 	}
-	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil || e.Version.Basis != nil {
+	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil || !e.Version.fitsPlain() {
 		return packed{shared: &sharedFields{kind: e.Kind, rare: &rareFields{whole: new(*e)}}, size: e.Size}
 	}
 	if !k.last.fits(e) {

@@ -191,6 +191,10 @@ type Version struct {
 	Created Creation
 
 	Basis *WALBase // nil for all but the write-ahead log of a database
+
+	// Begun is set if the version only adds to one that a program was still writing. It is the mtime of the first such
+	// part. No later or derived version keeps it.
+	Begun int64
 }
 
 // A WALBase says what a write-ahead log was written on. It is immutable.
@@ -224,6 +228,9 @@ func (v Version) Origin() Component {
 	return Component{v.Author, v.Stamp}
 }
 
+// fitsPlain reports whether v lacks the fields that neither a bundle nor a packed entry can hold.
+func (v *Version) fitsPlain() bool { return v.Basis == nil && v.Begun == 0 }
+
 // Field numbers of the messages below. They are part of the format.
 const (
 	versionVector      = 1  // repeated message: a component
@@ -239,6 +246,7 @@ const (
 	versionUncertain   = 11 // varint, absent when 0
 	versionDatabase    = 12 // repeated message: a component
 	versionLogs        = 13 // repeated message: a component
+	versionBegun       = 14 // varint, absent when 0
 
 	componentNode  = 1 // bytes
 	componentStamp = 2 // varint
@@ -351,7 +359,7 @@ func appendVersion(b []byte, v Version) []byte {
 	if v.Basis != nil {
 		b = AppendVector(AppendVector(b, versionDatabase, v.Basis.Database), versionLogs, v.Basis.Logs)
 	}
-	return b
+	return wire.AppendUint(b, versionBegun, uint64(v.Begun))
 }
 
 func decodeComponent(b []byte) (Component, error) {
@@ -386,6 +394,8 @@ func decodeVersion(b []byte) (v Version, err error) {
 			v.Created.Component, err = decodeComponent(f.Bytes)
 		case versionUncertain:
 			v.Created.Uncertain = f.Uint != 0
+		case versionBegun:
+			v.Begun = int64(f.Uint)
 		case versionUncertainty:
 			v.Uncertainty, err = decodeUncertainty(f.Bytes)
 		case versionDatabase:

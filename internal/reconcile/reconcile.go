@@ -74,6 +74,23 @@ func Publish(synced *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 	return e
 }
 
+// Extending marks e as a version that only adds to part, which a program was still writing.
+func Extending(e, part *merkle.Entry) *merkle.Entry {
+	v := e.Version
+	v.Begun = cmp.Or(part.Version.Begun, part.MTime)
+	return e.WithVersion(v)
+}
+
+// Extends reports whether part, which may be nil, is one of the unfinished versions that have led to e. A node that
+// has missed all of those has the version from before them, which is none.
+func Extends(e, part *merkle.Entry) bool {
+	v := e.Version
+	if v.Begun == 0 || !part.Live() || part.Version.Author != v.Author || part.Size >= e.Size {
+		return false
+	}
+	return v.Begun <= part.MTime && part.MTime <= max(e.MTime, int64(v.Stamp)*1000) // the program may have backdated e
+}
+
 // Reassert returns a new version of the live entry e that changes nothing. It is concurrent with every version that e
 // has not seen.
 func Reassert(e *merkle.Entry, by Author) *merkle.Entry {
@@ -175,7 +192,7 @@ func join(winner, loser *merkle.Entry) *merkle.Entry {
 	if v.Vector.Equal(winner.Version.Vector) {
 		return winner
 	}
-	if v.Locked != 0 && !loser.Live() {
+	if v.Begun = 0; v.Locked != 0 && !loser.Live() {
 		v.Locked = merkle.LockedAndKept
 	}
 	return WithUncertainty(winner.WithVersion(v), joinUncertainties(winner.Version, loser.Version))

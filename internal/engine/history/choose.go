@@ -172,8 +172,8 @@ func (c *chooser) previousInAudit(path string) restoreTarget {
 	at, found := c.past.previous(l)
 	if found {
 		w.want(c.past.state(at))
-		if end, _ := c.past.next(at); last.extends { // the parts of the current version have been displaced since
-			w.candidates = append(c.displacedFrom(path, end.since), c.displacedJustBefore(path, end.since)...)
+		if last.extends { // the parts of the current version have been displaced after it
+			w.candidates = append(c.displacedFrom(path, w.since), c.displacedJustBefore(path, w.since)...)
 		}
 	} else if known && !last.live() {
 		w.since = c.past.begins

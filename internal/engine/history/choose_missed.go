@@ -38,7 +38,8 @@ func (c *chooser) missedAfter(w restoreTarget, arrived time.Time) (missed []vers
 // orLastMissed returns the wish for the last version that this machine has missed after that of w, or else w.
 func (c *chooser) orLastMissed(w restoreTarget) restoreTarget {
 	now, _ := c.past.of(w.path).last()
-	if missed, _ := c.missedAfter(w, now.since); len(missed) > 0 && !now.own {
+	missed, _ := c.missedAfter(w, now.since)
+	if missed = slices.DeleteFunc(missed, now.hasPart); len(missed) > 0 && !now.own {
 		return w.insteadFor(missed[len(missed)-1])
 	}
 	return w

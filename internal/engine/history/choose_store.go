@@ -33,7 +33,7 @@ func (s state) isOutdated(news time.Time, ended []version) bool {
 func (c *chooser) previous(path string) restoreTarget {
 	w := c.previousInAudit(path)
 	now, _ := c.past.of(path).last()
-	stored := c.inStore(path)
+	stored := slices.DeleteFunc(slices.Clone(c.inStore(path)), func(v version) bool { return now.hasPart(v) && !now.matches(v) })
 	for len(stored) > 0 && stored[len(stored)-1].StoredAs != "" && now.matches(stored[len(stored)-1]) {
 		stored = stored[:len(stored)-1] // it was only renamed
 	}

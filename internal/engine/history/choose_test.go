@@ -46,6 +46,25 @@ func TestNoVersionFromAfterTheTime(t *testing.T) {
 	}
 }
 
+// This machine was off while an export was written in parts, which a peer has kept.
+func TestMissedPartsAreSkipped(t *testing.T) {
+	past := replayed(true, "f=1 pause f=3")
+	states, peer := past.of("f"), new(client)
+	kept := func(file string, from source, written, displaced time.Duration) version {
+		at := states[0].since
+		return version{kind: merkle.File, from: from, HistoryVersion: control.HistoryVersion{Path: "f", File: file, MTime: at.Add(written), Time: at.Add(displaced)}}
+	}
+	states[1].own = false
+	c := chooser{top: "f", past: past, versions: map[string][]version{
+		"f": {kept("1", nil, 0, states[1].since.Sub(states[0].since)), kept("part", peer, time.Minute, 2*time.Minute), kept("1", peer, 0, time.Minute)},
+	}}
+	for begun, want := range map[int64]string{0: "part", states[0].since.Add(time.Minute).UnixNano(): "1"} {
+		if states[1].begun = begun; c.previous("f").candidates[0].File != want {
+			t.Errorf("begun at %d: got %+v, want %s", begun, c.previous("f").candidates[0], want)
+		}
+	}
+}
+
 func TestLocksOfGitStayDeleted(t *testing.T) {
 	const commit = "f=1 f= pause .git/index.lock=2 .git/index.lock="
 	for _, row := range []struct{ top, records, want string }{

@@ -18,6 +18,7 @@ type state struct {
 	content audit.ContentHash // of a file
 	own     bool              // a change made here led to it
 	extends bool              // the state before was only a part of it
+	begun   int64             // as in an audit.Record
 
 	by unique.Handle[merkle.NodeID] // of a Tombstone: the other node that has deleted the file, if any
 
@@ -40,6 +41,9 @@ func changeOf(rec *audit.Record) change {
 }
 
 func (s state) live() bool { return s.kind != merkle.Tombstone }
+
+// hasPart reports whether a version that this node has missed was only a part of s.
+func (s state) hasPart(v version) bool { return s.begun != 0 && v.MTime.UnixNano() >= s.begun }
 
 // movedTo returns the path to which a move has taken the file, or "".
 func (s state) movedTo() string {
@@ -84,7 +88,7 @@ const (
 
 func (p *replayedLog) replay(rec *audit.Record) {
 	s := state{since: rec.Time, kind: rec.What, content: rec.Content, own: rec.Kind == audit.Published, change: changeOf(rec)}
-	s.extends = rec.Extends
+	s.extends, s.begun = rec.Extends, rec.Begun
 	if author := cmp.Or(rec.Author, rec.Peer); !s.live() && !author.IsZero() {
 		s.by = unique.Make(author)
 	}

@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/lostversions"
-	"resonate/internal/folder/audit"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -76,8 +74,6 @@ type newVersion struct {
 	merged *merkle.Entry // the peer's version whose text it includes, or nil
 	joint  *merkle.Entry // see reconcile.Joint; may be nil
 	data   []byte        // the content of a small file, or nil
-
-	extends bool // as in a change
 }
 
 // commit makes v the synced version of its path, keeps its merge bases, and audits and announces it.
@@ -97,9 +93,7 @@ func (o operation) commit(v newVersion) {
 	if v.merged != nil {
 		ld.audit.Merged(v.path, v.entry, v.merged)
 	} else {
-		rec := auditlog.RecordOf(audit.Published, v.path, v.entry)
-		rec.Extends = v.extends
-		ld.audit.Add(rec)
+		ld.audit.Published(v.path, v.entry)
 	}
 	ld.sessions.Inline.Put(v.path, v.data)
 	ld.log.Debug("published", "path", v.path, "kind", v.entry.Kind.String())

@@ -145,13 +145,16 @@ func (pb *publisher) publish(c *change, op operation) {
 		}
 		return
 	}
+	if c.extends && e.Live() && old.Live() && !merkle.SameContent(e, old) {
+		e = reconcile.Extending(e, old)
+	}
 	from := lostversions.Source{Old: old, Disk: c.disk, Blocks: c.blocks, Unseen: unseen || stale || c.unseen}
 	from.Log, from.FirstLog = pb.checkpoints.OwnLog(c.path, old)
 	e = op.version(e, from)
 	if stale {
 		synced = nil // it is no base for a merge
 	}
-	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data, extends: c.extends})
+	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data})
 	if c.cause == reconcile.Implied {
 		pb.splits.Returned(c.path)
 	}

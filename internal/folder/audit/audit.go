@@ -111,6 +111,8 @@ type Record struct {
 	Missed merkle.Component
 	// Extends is set if the change only adds to the path's previous version, which a program was still writing.
 	Extends bool
+	// Begun is that of a peer's merkle.Version. It identifies the parts that this node has missed.
+	Begun int64
 
 	Name   string // for a named lock, instead of Path; for Device, the device
 	Mode   uint8  // for a lock: 0 exclusive, 1 shared, 2 one of several permits

@@ -42,6 +42,7 @@ const (
 	fieldMissedNode  = 19 // bytes: 16
 	fieldMissedStamp = 20 // varint
 	fieldExtends     = 21
+	fieldBegun       = 22 // varint
 )
 
 // appendRecord appends the message of r.
@@ -79,7 +80,7 @@ func appendRecord(b []byte, r *Record) []byte {
 	if r.Extends {
 		b = wire.AppendUint(b, fieldExtends, 1)
 	}
-	return b
+	return wire.AppendUint(b, fieldBegun, uint64(r.Begun))
 }
 
 // cut truncates a text, because an oversized record could not be read at all.
@@ -142,6 +143,8 @@ func (r *Record) set(f wire.Field) error {
 		r.Missed.Stamp = merkle.Stamp(f.Uint)
 	case fieldExtends:
 		r.Extends = f.Uint != 0
+	case fieldBegun:
+		r.Begun = int64(f.Uint)
 	}
 	return nil
 }

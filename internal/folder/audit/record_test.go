@@ -21,14 +21,14 @@ func fullRecord() Record {
 	return Record{
 		Kind: Forced, Time: start, Path: "a/\xff", Other: "b", What: merkle.File, Content: ContentHash{1, 2, 3, 4, 5, 6, 7, 8}, Count: 7,
 		Author: merkle.NodeID{1}, Stamp: 9, Token: merkle.Token{Generation: 3, Index: 4}, Peer: merkle.NodeID{2}, Claim: NotMadeHere,
-		Name: "name", Mode: 2, Cause: "why", Anchor: Hash{5}, MTime: -6, Extends: true, Missed: merkle.Component{Node: merkle.NodeID{3}, Stamp: 8},
+		Name: "name", Mode: 2, Cause: "why", Anchor: Hash{5}, MTime: -6, Extends: true, Begun: 10, Missed: merkle.Component{Node: merkle.NodeID{3}, Stamp: 8},
 	}
 }
 
 // TestFormat holds the bytes on disk, which later versions must be able to read.
 func TestFormat(t *testing.T) {
 	r := fullRecord()
-	r.MTime, r.Missed, r.Extends = 0, merkle.Component{}, false // as in the records of earlier releases: see TestFormatOfLaterFields
+	r.MTime, r.Missed, r.Extends, r.Begun = 0, merkle.Component{}, false, 0 // as in the records of earlier releases: see TestFormatOfLaterFields
 	b := head{first: 258, before: Hash{6}}.append(nil)
 	b, hash := appendFrame(b, appendRecord(nil, &r), Hash{6})
 	want := "7265736f6e6174652061756469742031" + "0a" + // resonate audit 1, newline

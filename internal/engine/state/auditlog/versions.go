@@ -20,7 +20,9 @@ func RecordOf(kind audit.Kind, path string, e *merkle.Entry) audit.Record {
 
 // Published records that a change of this node became the synced version of path.
 func (j *Writer) Published(path string, e *merkle.Entry) {
-	j.Add(RecordOf(audit.Published, path, e))
+	rec := RecordOf(audit.Published, path, e)
+	rec.Extends = e.Version.Begun != 0
+	j.Add(rec)
 }
 
 // Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
@@ -52,6 +54,7 @@ func (j *Writer) synced(path string, mine, theirs, e *merkle.Entry, from merkle.
 	}
 	rec := RecordOf(audit.Applied, path, e)
 	rec.Peer, rec.Missed = from, missed
+	rec.Extends, rec.Begun = reconcile.Extends(e, mine), e.Version.Begun
 	switch made := !sameOperation(e, theirs) && !sameOperation(e, mine); {
 	case made || from.IsZero() && e.Version.Author == j.self: // this node made e in response
 		rec.Kind = audit.Published
