@@ -109,6 +109,11 @@ func (d *daemon) wantSaved(orHistory bool, wanted ...string) {
 	}
 }
 
+// ignoreTemporary has a folder stage the uploads that are named *.tmp. The file ends like a whole version.
+func ignoreTemporary(dir string) error {
+	return os.WriteFile(filepath.Join(dir, ".resonateignore"), []byte("*.tmp\n# whole."), 0o644)
+}
+
 // TestDeviceOfAKilledDaemon kills the daemon at each step of a staged save, over a version that the phone has read and
 // over one that it has not.
 func TestDeviceOfAKilledDaemon(t *testing.T) {
@@ -122,7 +127,7 @@ func TestDeviceOfAKilledDaemon(t *testing.T) {
 				c := newCluster(t)
 				d := c.add("desktop")
 				d.args = []string{"-listen", "127.0.0.1"}
-				if err := os.WriteFile(filepath.Join(d.dir, "vault"), []byte("old."), 0o644); err != nil {
+				if err := errors.Join(os.WriteFile(filepath.Join(d.dir, "vault"), []byte("old."), 0o644), ignoreTemporary(d.dir)); err != nil {
 					t.Fatal(err)
 				}
 				d.start(envFault + "=" + label + ":1:kill")
@@ -152,7 +157,7 @@ func TestPowerCutsOfADevice(t *testing.T) {
 		m := o.sender
 		m.state, m.args = filepath.Join(m.disk, "state"), []string{"-listen", "127.0.0.1"}
 		version := func(name string, n int) string { return strings.Repeat(fmt.Sprint(name, n), 20_000) + "." }
-		o.must(errors.Join(os.WriteFile(filepath.Join(m.dir, "vault"), []byte("unread."), 0o644), syncDisk(m.disk)))
+		o.must(errors.Join(os.WriteFile(filepath.Join(m.dir, "vault"), []byte("unread."), 0o644), ignoreTemporary(m.dir), syncDisk(m.disk)))
 		m.startDaemon()
 		p := m.addPhone()
 		inFolder, saved := []string{"unread."}, []string(nil)

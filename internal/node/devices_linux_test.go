@@ -3,6 +3,7 @@ package node
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"resonate/internal/test/level"
@@ -26,4 +27,12 @@ func TestDeviceLeavesAnOpenFile(t *testing.T) {
 	}
 	m.wantListed("f=open other=closed")
 	p.must(f.Close(), p.Rename("f", "g"))
+
+	p.must(p.Mkdir("d"), p.put("d/x.db", "SQLite format 3\x00"+strings.Repeat("p", 496)))
+	f, err = os.OpenFile(filepath.Join(m.dir, "d/x.db"), os.O_RDWR, 0)
+	p.must(err)
+	if p.Rename("d", "e") == nil {
+		safety.Errorf(t, "the directory of an open database is renamed")
+	}
+	p.must(f.Close(), p.Rename("d", "e"))
 }

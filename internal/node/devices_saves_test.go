@@ -5,12 +5,15 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pkg/sftp"
 
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
@@ -39,6 +42,20 @@ var saves = map[string]func(p *testPhone) error{
 		p.must(p.put("f.1.strongbox.tmp", "phone"), p.Rename("f", "f.2.strongbox.tmp"))
 		p.m.wantListed("f=laptop")
 		return errors.Join(p.Rename("f.1.strongbox.tmp", "f"), p.Remove("f.2.strongbox.tmp"))
+	},
+	"remove, then upload": func(p *testPhone) error { return errors.Join(p.Remove("f"), p.put("f", "phone")) },
+	"remove, after an upload to any name": func(p *testPhone) error {
+		return errors.Join(p.put(".giosave1", "phone"), p.Remove("f"), p.Rename(".giosave1", "f"))
+	},
+	"remove, and wait for the peers": func(p *testPhone) error {
+		p.must(p.Remove("f"))
+		p.m.wantListed("")
+		settled(p.t.(*testing.T), p.m)
+		return p.put("f", "phone")
+	},
+	"keep a backup": func(p *testPhone) error { return errors.Join(p.Rename("f", "f~"), p.put("f", "phone"), p.Remove("f~")) },
+	"remove the backup first": func(p *testPhone) error {
+		return errors.Join(p.Rename("f", "f~"), p.Remove("f~"), p.put("f", "phone"))
 	},
 	"rename over it": func(p *testPhone) error {
 		return errors.Join(p.put("f.abc.partial", "phone"), p.PosixRename("f.abc.partial", "f"))
@@ -74,7 +91,7 @@ func TestDeviceSaves(t *testing.T) {
 			settled(t, desktop, laptop)
 			laptop.wantListed(want)
 			desktop.wantListed(want)
-			if reads && !desktop.keeps("f", "laptop") {
+			if reads && !desktop.keeps("f", "laptop") && !desktop.keeps("f~", "laptop") {
 				safety.Errorf(t, "the replaced version is not in the history")
 			}
 			copies, _ := filepath.Glob(filepath.Join(desktop.dir, "f.conflict-*"))
@@ -155,21 +172,122 @@ func TestDeviceLeavesASave(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "desktop", map[string]string{".resonateignore": "*.tmp\n", "f": "old", "g": "old"})
 	p := m.addPhone("phone", false)
-	p.must(p.put("f.tmp", "ignored"), p.Remove("f"), p.put("g.part", "kept"), p.Rename("g", "g.old.part"))
+	p.must(p.put("f.tmp", "ignored"), p.Remove("f"), p.put("g.tmp", "too"), p.Rename("g", "g.old.tmp"))
 	m.wantListed("f=old g=old")
 	if got := m.addPhone("tablet", false).ls("/"); got != ".resonateignore f g" {
 		t.Errorf("another device sees %q", got)
 	}
 	p.conn.Close()
-	m.awaitListed("f=old g.part=kept g=old")
-	if !m.keeps("f.tmp", "ignored") {
-		safety.Errorf(t, "the ignored upload is not in the history")
+	eventually(t, "the ignored upload is in the history", func() string { return unless(m.keeps("f.tmp", "ignored"), "it is not") })
+	p.connect()
+	if got := p.ls("/"); got != ".resonateignore f g" {
+		t.Errorf("the phone sees %q after it has left", got)
 	}
 
-	p.connect()
-	p.must(p.put("h.filepart", "stopped"))
+	p.must(p.put("h.tmp", "stopped"), p.put("h.part", "synced"))
+	m.wantListed("f=old g=old h.part=synced")
 	m.restart()
-	m.awaitListed("f=old g.part=kept g=old h.filepart=stopped")
+	eventually(t, "the start has kept the staged upload", func() string { return unless(m.keeps("h.tmp", "stopped"), "it has not") })
+}
+
+func TestDeviceFillsAFreedName(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "desktop", map[string]string{"a": "a", "b": "b", "private": "unread"})
+	p := m.addPhone("phone", false)
+	p.must(p.Rename("a", "x"), p.Rename("b", "a"), p.Rename("x", "b"))
+	m.wantListed("a=b b=a private=unread")
+
+	p.must(os.Chmod(filepath.Join(m.dir, "private"), 0o600), p.Remove("a"), p.Remove("b"), p.Remove("private"))
+	p.begin("private", "interrupted")
+	m.restart()
+	p.connect()
+	p.must(p.put("private", "new"), p.put("private", "newer"))
+	m.wantListed("private!=unread private=newer")
+
+	p.must(os.Mkdir(filepath.Join(m.dir, "d"), 0o700))
+	m.write("d/f", "first")
+	p.must(p.Remove("d/f"), p.RemoveDirectory("d"), p.Mkdir("d"), p.put("d/f", "phone"))
+	m.wantListed("d/f!=first d/f=phone private!=unread private=newer")
+	m.write("d/f", "second")
+	p.must(p.Mkdir("new"), p.put("new/f", "again"), p.Rename("d", "old"), p.Rename("new", "d"), p.RemoveAll("old"))
+	m.wantListed("d/f!=second d/f=again private!=unread private=newer")
+	for _, path := range []string{"private", "d"} {
+		if info, err := os.Stat(filepath.Join(m.dir, path)); runtime.GOOS != "windows" && (err != nil || info.Mode()&0o077 != 0) {
+			safety.Errorf(t, "%s is no longer private: %v, %v", path, info.Mode(), err)
+		}
+	}
+}
+
+func TestDeviceSharesAnUpload(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "desktop", map[string]string{"f": "old"})
+	p := m.addPhone("phone", false)
+	p.get("f")
+	open := func(flags int) (*testPhone, *sftp.File) {
+		other := &testPhone{t: t, m: m, login: p.login}
+		other.connect()
+		f, err := other.OpenFile("f", flags)
+		p.must(err)
+		return other, f
+	}
+	write := func(f *sftp.File, text string, offset int64) error {
+		_, err := f.WriteAt([]byte(text), offset)
+		return err
+	}
+	first := p.begin("f", "aa")
+	_, second := open(os.O_WRONLY)
+	p.must(write(second, "bb", 2), first.Close())
+	m.wantListed("f=old")
+	p.must(second.Close())
+	m.wantListed("f=aabb")
+
+	// A connection that is lost, but has not been noticed.
+	silent := p.begin("f", "lo")
+	other, again := open(replace)
+	p.must(write(again, "whole", 0), again.Close())
+	if write(silent, "st", 2) == nil || silent.Close() == nil {
+		t.Error("an upload that has been started again is no error")
+	}
+	m.wantListed("f=whole")
+	p.begin("f", "re")
+	if other.write("f", os.O_WRONLY|os.O_APPEND, "line") == nil {
+		safety.Errorf(t, "an app has appended to half an upload")
+	}
+	_, again = open(os.O_WRONLY)
+	p.must(write(again, "sumed", 2), again.Close())
+	m.wantListed("f=resumed")
+
+	// A connection that is lost with its part.
+	other, _ = open(replace)
+	_, second = open(os.O_WRONLY)
+	p.must(write(second, "bb", 2))
+	other.conn.Close()
+	eventually(t, "the upload fails", func() string { return unless(write(second, "bb", 2) != nil, "it goes on") })
+	if second.Close() == nil {
+		safety.Errorf(t, "an upload that lacks a part is no error")
+	}
+	m.wantListed("f=resumed")
+}
+
+func TestDeviceHandleOutlivesItsName(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "desktop", map[string]string{"f": "longer"})
+	p := m.addPhone("phone", false)
+	p.get("f")
+	download, err := p.Open("f")
+	p.must(err, p.put("f", "new"))
+	upload := p.begin("g", "1234")
+	p.must(p.Rename("g", "h"), p.put("g", "other"), upload.Truncate(2))
+	for f, want := range map[*sftp.File]int64{download: 6, upload: 2} {
+		if info, err := f.Stat(); err != nil || info.Size() != want {
+			t.Errorf("the handle of %s: got %v, %v, want %d bytes", f.Name(), info, err, want)
+		}
+	}
+	if download.Truncate(0) == nil {
+		safety.Errorf(t, "a handle has truncated the successor of its file")
+	}
+	p.must(upload.Close())
+	m.wantListed("f=new g=other h=12")
 }
 
 // TestDeviceUploadUnderAnEditor has a program on the server save what it had read before a phone's upload.

@@ -22,7 +22,7 @@ import (
 
 func TestDeviceReach(t *testing.T) {
 	t.Parallel()
-	const rules = "*.key\n/private/\n/dir/token\n"
+	const rules = "*.key\n*.tmp\n/private/\n/dir/token\n"
 	m := prepareMachine(t, "desktop", map[string]string{".resonateignore": rules, "f": "shared", "a.key": "secret"})
 	for _, dir := range []string{"private", "dir", "unselected"} {
 		if err := os.Mkdir(filepath.Join(m.dir, dir), 0o755); err != nil {
@@ -144,6 +144,25 @@ func TestDeviceRespectsLocks(t *testing.T) {
 		safety.Errorf(t, "the refused upload is not in the history")
 	}
 	p.must(laptop.Locks().Unlock(t.Context(), lock.ID), p.put("f", "new"))
+}
+
+func TestDeviceRespectsLocksOfItsServer(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "desktop", nil)
+	p := m.addPhone("phone", false)
+	p.must(p.Mkdir("d"), p.put("d/f", "old"))
+	var lock control.Lock
+	eventually(t, "the lock", func() string {
+		var err error
+		lock, err = m.Locks().Lock(t.Context(), control.LockRequest{Resource: control.Resource{Path: "d/f"}, TTL: time.Hour, Wait: time.Minute})
+		return unless(err == nil, fmt.Sprint(err))
+	})
+	for i, err := range []error{p.put("d/f", "new"), p.Remove("d/f"), p.Rename("d/f", "g"), p.Rename("d", "e")} {
+		if err == nil {
+			safety.Errorf(t, "change %d of a locked file is not refused", i)
+		}
+	}
+	p.must(p.put("d/other", "free"), m.Locks().Unlock(t.Context(), lock.ID), p.put("d/f", "new"))
 }
 
 func TestDeviceThatOnlyReads(t *testing.T) {

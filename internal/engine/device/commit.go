@@ -16,8 +16,9 @@ import (
 
 // A content is a complete file on the disk: an upload, or a file of the folder that the device renames.
 type content struct {
-	file string
-	hash merkle.Hash
+	file     string
+	hash     merkle.Hash
+	uploaded bool // the device has written it
 }
 
 // placeTries is how often a put is tried while the file that it replaces keeps changing.
@@ -35,15 +36,19 @@ func (d *device) place(c *content, path, action string) (err error) {
 	}
 	if err == nil {
 		delete(d.hidden, path)
-		d.versions.set(path, pathRecord{content: c.hash})
+		d.versions.set(path, pathRecord{content: c.hash, wrote: c.uploaded})
 	}
 	return err
 }
 
 func (d *device) tryPlace(c *content, path, action string) error {
 	old, err := d.version(path)
-	if err == nil && old.Kind != 0 {
-		err = d.prepareSwap(c, path, old.Info)
+	if err == nil && old.Kind == 0 {
+		err = d.succeed(c, path)
+	} else if err == nil {
+		if err = d.checkDatabase(path, false); err == nil {
+			err = d.prepareSwap(c, path, old.Info)
+		}
 	}
 	if err != nil {
 		return err
@@ -56,10 +61,14 @@ func (d *device) tryPlace(c *content, path, action string) error {
 		}
 		copyPath, err := d.Writer.Put(p)
 		if copyPath != "" {
-			d.log.Info("conflict: a device has saved over a version that it had not read; both are kept", "path", path, "copy", copyPath)
+			d.logConflict(path, copyPath)
 		}
 		return err
 	})
+}
+
+func (d *device) logConflict(path, copyPath string) {
+	d.log.Info("conflict: a device has saved over a version that it had not read; both are kept", "path", path, "copy", copyPath)
 }
 
 // version returns the file at a path, or zero. It fails unless a device may replace that.
@@ -73,22 +82,31 @@ func (s *Server) version(path string) (v Version, err error) {
 	if err != nil || v.Kind == 0 || !v.Content.IsZero() {
 		return v, err
 	}
-	f, err := s.Folder.Root.OpenFile(path)
-	if err != nil {
-		return v, err
-	}
-	defer f.Close()
-	v.Content, err = s.hash(f, v.Size)
+	v.Content, err = s.hashAt(path, v.Size)
 	return v, err
 }
 
-// prepareSwap gives a content the mode, owner and attributes of the file that it replaces, unless it has a mode of its
-// own. An upload also gets a name under which the recovery keeps the displaced file.
-func (s *Server) prepareSwap(c *content, path string, old safefs.Info) error {
+func (s *Server) hashAt(file string, size int64) (merkle.Hash, error) {
+	f, err := s.Folder.Root.OpenFile(file)
+	if err != nil {
+		return merkle.Hash{}, err
+	}
+	defer f.Close()
+	return s.hash(f, size)
+}
+
+// prepareSwap gives a content the mode, owner and attributes of the file that it replaces, unless it is no upload and
+// has a mode of its own. If oldFile is "", only the mode is known. A temporary file also gets a name under which the
+// recovery keeps the displaced file.
+func (s *Server) prepareSwap(c *content, oldFile string, old safefs.Info) error {
 	root := s.Folder.Root
 	info, err := root.Lstat(c.file)
-	if err != nil || !folder.IsOurs(c.file) && info.Mode != fileapi.NewMode {
+	hasOwnMode := !folder.IsOurs(c.file) && info.Mode != fileapi.NewMode
+	if err != nil || hasOwnMode && !c.uploaded {
 		return err
+	}
+	if hasOwnMode { // that of a umask or a setting, or one that a user has narrowed since the upload
+		old.Mode &= info.Mode | 0o111
 	}
 	if folder.IsOurs(c.file) {
 		temp := s.Folder.TempName()
@@ -97,8 +115,10 @@ func (s *Server) prepareSwap(c *content, path string, old safefs.Info) error {
 		}
 		c.file = temp
 	}
-	had, err := s.Folder.AttributesAt(path)
-	if err != nil {
+	var had folder.Attributes
+	if oldFile == "" {
+		old.UID, old.GID = info.UID, info.GID
+	} else if had, err = s.Folder.AttributesAt(oldFile); err != nil {
 		return err
 	}
 	e := &merkle.Entry{Kind: merkle.File, Size: info.Size, MTime: info.MTime}

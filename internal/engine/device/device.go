@@ -29,17 +29,29 @@ type device struct {
 	sessions int
 	listed   int // the entries of all open directories
 	versions versions
+	uploads  map[string]*upload // that are open
+	lastSlow span               // see noteUpload
 	staged   map[string]*staged
 	hidden   map[string]time.Time // since when
 }
 
 func (s *Server) newDevice(l Login) *device {
 	log := s.Log.With("device", l.Name)
-	return &device{
+	d := &device{
 		Server: s, Login: l, log: log, refusals: rate.Sometimes{First: 20, Interval: 10 * time.Second},
 		versions: versions{root: s.Folder.Root, log: log, known: make(map[string]pathRecord)},
-		staged:   make(map[string]*staged), hidden: make(map[string]time.Time),
+		uploads:  make(map[string]*upload), staged: make(map[string]*staged), hidden: make(map[string]time.Time),
 	}
+	d.versions.horizon = d.horizon
+	return d
+}
+
+// view is stat that also sees the open uploads.
+func (d *device) view(path string) (safefs.Info, error) {
+	if u := d.uploads[path]; u != nil && u.started {
+		return d.Folder.Root.Lstat(u.temp)
+	}
+	return d.stat(path)
 }
 
 // stat describes a path as the device sees it.
@@ -83,11 +95,12 @@ func (d *device) mkdir(path string) error {
 	if err := d.Room.Take(diskspace.Dir); err != nil {
 		return err
 	}
-	return d.change(path, safefs.Dir, "created", func() error { return d.Writer.Mkdir(path) })
+	mode := d.dirMode(path, 0o755)
+	return d.change(path, safefs.Dir, "created", func() error { return d.Writer.Mkdir(path, mode) })
 }
 
-// remove removes a file, or with saving only hides it.
-func (d *device) remove(path string, kind safefs.Kind, saving bool) error {
+// remove removes a file, or only hides it if a staged upload is to replace it.
+func (d *device) remove(path string, kind safefs.Kind) error {
 	info, err := d.stat(path)
 	switch {
 	case err != nil:
@@ -100,12 +113,17 @@ func (d *device) remove(path string, kind safefs.Kind, saving bool) error {
 		return d.dropStaged(path)
 	case kind == safefs.Dir && len(d.stagedBelow(path)) > 0:
 		return syscall.ENOTEMPTY
-	case kind == safefs.File && saving:
+	case kind == safefs.File && d.isSaving(path):
 		return d.hide(path)
 	}
+	if err := d.checkDatabase(path, false); err != nil {
+		return err
+	}
+	freed := newFreeing(info, path)
+	freed.removed = true
 	err = d.change(path, kind, "deleted", func() error { return d.Writer.Remove(path, kind) })
 	if err == nil {
-		d.versions.set(path, pathRecord{})
+		d.versions.set(path, pathRecord{content: d.versions.known[path].content, freed: freed})
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 // maxGaps is how many reads out of order a download keeps track of.
 const maxGaps = 256
 
-// A download is a file that a device reads. It belongs to one session.
+// A download is a file that a device reads. It belongs to one session, or to an upload.
 type download struct {
 	d    *device
 	path string // "": the file is not in the folder, or the device is known to have it
@@ -93,5 +93,5 @@ func (l *download) remember() {
 	}
 	l.d.mu.Lock()
 	defer l.d.mu.Unlock()
-	l.d.versions.set(path, pathRecord{content: l.hash, cut: l.d.versions.known[path].cut})
+	l.d.versions.update(path, func(k *pathRecord) { k.content, k.wrote = l.hash, k.wrote && k.content == l.hash })
 }

@@ -1,16 +1,21 @@
 package device
 
 import (
-	"cmp"
 	"io"
-	"io/fs"
-	"syscall"
 
 	"github.com/pkg/sftp"
 
-	"resonate/internal/folder"
 	"resonate/pkg/fs/safefs"
 )
+
+// A handle is an open file or directory of a session.
+type handle interface {
+	// stat describes what was opened, whatever has happened to its name.
+	stat() (safefs.Info, error)
+}
+
+// add notes the handle that answers the current request.
+func (s *session) add(h handle) { s.handles[h], s.stream.opened = true, h }
 
 // Fileread implements sftp.FileReader.
 func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
@@ -21,7 +26,7 @@ func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
 	open, file := s.d.openDownload, path
-	if u := s.uploads[path]; u != nil {
+	if u := s.d.uploads[path]; u != nil && u.started {
 		open, file = s.d.openOwn, u.temp
 	}
 	l, err := open(file)
@@ -29,7 +34,7 @@ func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
 		return nil, s.answer(path, err)
 	}
 	h := &reader{l, s}
-	s.handles[h] = true
+	s.add(h)
 	return h, nil
 }
 
@@ -44,6 +49,8 @@ func (h *reader) ReadAt(p []byte, offset int64) (int, error) {
 	h.noteRead(offset, n)
 	return n, err
 }
+
+func (h *reader) stat() (safefs.Info, error) { return safefs.Fstat(h.file) }
 
 // TransferError implements sftp.TransferError. The last bytes may not have arrived.
 func (h *reader) TransferError(error) { h.path = "" }
@@ -77,101 +84,6 @@ func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 	if err != nil {
 		return nil, s.answer(path, err)
 	}
+	s.add(h)
 	return h, nil
-}
-
-// openUpload opens a file for writing. The handles of one path share an upload.
-func (s *session) openUpload(path string, flags sftp.FileOpenFlags) (*writer, error) {
-	u, isNew := s.uploads[path], false
-	if u != nil && flags.Excl {
-		return nil, fs.ErrExist
-	}
-	if u == nil {
-		base, err := s.baseOf(path, flags)
-		if err != nil {
-			return nil, err
-		}
-		if u, err = s.d.newUpload(path, base); err != nil {
-			if base != nil {
-				base.file.Close()
-			}
-			return nil, err
-		}
-		s.uploads[path], isNew = u, base == nil
-	}
-	h := &writer{u, s, flags.Append}
-	s.handles[h] = true
-	u.handles++
-	if (isNew || flags.Trunc) && u.truncate(0) != nil {
-		return nil, h.close()
-	}
-	return h, nil
-}
-
-// baseOf checks that a path may be opened for writing, and opens the file that the upload starts from, if any.
-func (s *session) baseOf(path string, flags sftp.FileOpenFlags) (*download, error) {
-	d := s.d
-	if d.ReadOnly {
-		return nil, errReadOnly
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err := d.mayUpload(path); err != nil {
-		return nil, err
-	}
-	info, err := d.stat(path)
-	switch exists := err == nil; {
-	case !exists && (!flags.Creat || !folder.Absent(err)):
-		return nil, err
-	case exists && flags.Excl:
-		return nil, fs.ErrExist
-	case info.Kind == safefs.Dir:
-		return nil, syscall.EISDIR
-	case flags.Trunc, flags.Excl:
-		return nil, nil
-	case d.versions.known[path].cut:
-		return nil, errInterrupted
-	case !exists:
-		return nil, nil
-	}
-	return d.openDownload(path)
-}
-
-// A writer is a handle of an upload.
-type writer struct {
-	*upload
-	s       *session
-	appends bool
-}
-
-func (h *writer) WriteAt(p []byte, offset int64) (int, error) {
-	if h.appends {
-		offset = h.size
-	}
-	return len(p), h.s.answer(h.path, h.writeAt(p, offset))
-}
-
-func (h *writer) ReadAt(p []byte, offset int64) (int, error) {
-	n, err := h.file.ReadAt(p, offset)
-	if h.base != nil && !h.rewrote {
-		h.base.noteRead(offset, n)
-	}
-	return n, err
-}
-
-// TransferError implements sftp.TransferError. The library calls Close after a lost connection too.
-func (h *writer) TransferError(err error) { h.failed = cmp.Or(h.failed, err) }
-
-func (h *writer) Close() error { return h.s.answer(h.path, h.close()) }
-
-func (h *writer) close() error {
-	delete(h.s.handles, h)
-	if h.handles--; h.handles > 0 {
-		return h.failed
-	}
-	delete(h.s.uploads, h.path)
-	if h.failed == nil {
-		h.s.rememberReads(h.path)
-	}
-	return h.upload.close()
 }

@@ -27,8 +27,6 @@ func (s *session) Filelist(r *sftp.Request) (l sftp.ListerAt, err error) {
 	case "List":
 		l, err = s.openDir(p)
 	case "Stat":
-		s.d.mu.Lock()
-		defer s.d.mu.Unlock()
 		var info safefs.Info
 		info, err = s.stat(p)
 		l = entries{entryOf(path.Base(r.Filepath), info)}
@@ -38,6 +36,16 @@ func (s *session) Filelist(r *sftp.Request) (l sftp.ListerAt, err error) {
 	return l, s.answer(p, err)
 }
 
+// stat describes the handle of the request, or else a path.
+func (s *session) stat(path string) (safefs.Info, error) {
+	if h := s.stream.subject; h != nil {
+		return h.stat()
+	}
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	return s.d.view(path)
+}
+
 func (s *session) openDir(dir string) (*listing, error) {
 	if len(s.handles) >= maxHandles {
 		return nil, errManyHandles
@@ -45,6 +53,10 @@ func (s *session) openDir(dir string) (*listing, error) {
 	d := s.d
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	info, err := d.Server.stat(dir)
+	if err != nil {
+		return nil, err
+	}
 	found, err := d.list(dir)
 	if err != nil {
 		return nil, err
@@ -52,35 +64,38 @@ func (s *session) openDir(dir string) (*listing, error) {
 	if d.listed > 0 && d.listed+len(found) > maxListed {
 		return nil, errManyListed
 	}
-	own := make(map[string]bool) // the names at which the session does not see what is on the disk
-	for _, paths := range []iter.Seq[string]{maps.Keys(s.uploads), maps.Keys(d.staged), maps.Keys(d.hidden)} {
+	own := make(map[string]bool) // the names at which the device does not see what is on the disk
+	for _, paths := range []iter.Seq[string]{maps.Keys(d.uploads), maps.Keys(d.staged), maps.Keys(d.hidden)} {
 		for p := range paths {
 			if parent, name := merkle.SplitPath(p); parent == dir {
 				own[name] = true
 			}
 		}
 	}
-	l := &listing{s: s, entries: make(entries, 0, len(found)+len(own))}
+	l := &listing{s: s, info: info, entries: make(entries, 0, len(found)+len(own))}
 	for _, e := range found {
 		if !own[e.Name] {
 			l.entries = append(l.entries, entryOf(e.Name, e.Info))
 		}
 	}
 	for name := range own {
-		if info, err := s.stat(merkle.Join(dir, name)); err == nil {
+		if info, err := d.view(merkle.Join(dir, name)); err == nil {
 			l.entries = append(l.entries, entryOf(name, info))
 		}
 	}
 	d.listed += len(l.entries)
-	s.handles[l] = true
+	s.add(l)
 	return l, nil
 }
 
 // A listing is the handle of a directory.
 type listing struct {
 	entries
-	s *session
+	s    *session
+	info safefs.Info
 }
+
+func (l *listing) stat() (safefs.Info, error) { return l.info, nil }
 
 func (l *listing) Close() error {
 	delete(l.s.handles, l)

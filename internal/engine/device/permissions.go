@@ -27,6 +27,7 @@ const (
 	errReadOnly  = refusal("this device may only read the folder")
 	errNotSynced = refusal("this path is not synced, so a device cannot write it")
 	errRules     = refusal("a device cannot change what the folder ignores")
+	errLocked    = refusal("it is locked on the server: see resonate locks there")
 )
 
 // shows reports whether a device may see a file or directory, whose parents it may see. It runs on the loop.
@@ -75,11 +76,8 @@ func (s *Server) stat(path string) (info safefs.Info, err error) {
 // listedPerTurn is how many names of a directory the loop judges at a time.
 const listedPerTurn = 2000
 
-// list returns what a device may see in a directory.
+// list returns what a device may see in a directory, which it may see.
 func (s *Server) list(dir string) (shown []safefs.Stat, err error) {
-	if _, err := s.stat(dir); err != nil {
-		return nil, err
-	}
 	all, err := s.Folder.Root.StatDir(cmp.Or(dir, "."))
 	shown = all[:0]
 	for part := range slices.Chunk(all, listedPerTurn) {
@@ -147,9 +145,12 @@ const (
 	lockPause   = 10 * time.Second // in which it is not asked after it has given none
 )
 
-// checkUnlocked fails if another machine is known to have locked a path. If the lock service does not answer, the
-// change goes ahead. It is then published under the same rules as any other.
+// checkUnlocked fails if a path is known to be locked, here or on another machine. If the lock service does not answer,
+// the change goes ahead. It is then published under the same rules as any other.
 func (s *Server) checkUnlocked(path string, below bool) error {
+	if s.Host.IsLockedHere(path, below) {
+		return errLocked
+	}
 	if time.Now().UnixNano() < s.locksSilent.Load() {
 		return nil
 	}

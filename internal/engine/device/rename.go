@@ -1,6 +1,7 @@
 package device
 
 import (
+	"errors"
 	"io/fs"
 	"syscall"
 	"time"
@@ -9,21 +10,21 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// rename renames what the device sees at from. The caller has checked that it may replace a file at to. With saving,
-// the rename of a file to a temporary name only hides it. rename returns the file that has to be flushed, if any.
-func (d *device) rename(from, to string, saving bool) (flush string, err error) {
+// rename renames what the device sees at from. The caller has checked that it may replace a file at to. rename returns
+// the file that has to be flushed, if any.
+func (d *device) rename(from, to string) (flush string, err error) {
 	info, err := d.stat(from)
 	switch {
 	case err != nil:
 		return "", err
 	case info.Kind == safefs.Dir:
-		return "", d.renameDir(from, to)
+		return "", d.renameDir(from, newFreeing(info, to))
 	case d.staged[from] != nil:
 		return d.renameStaged(from, to)
-	case saving && isTemporary(to):
+	case d.stages(to) && d.isSaving(from):
 		return "", d.renameAside(from, to)
 	}
-	return to, d.renameFile(from, to)
+	return to, d.renameFile(from, newFreeing(info, to))
 }
 
 func (d *device) renameStaged(from, to string) (flush string, err error) {
@@ -36,7 +37,7 @@ func (d *device) renameStaged(from, to string) (flush string, err error) {
 		return "", err
 	}
 	delete(d.staged, from)
-	if isTemporary(to) {
+	if d.stages(to) {
 		return d.stage(st.content, to)
 	}
 	return to, d.placeUpload(st.content, to)
@@ -52,11 +53,12 @@ func (d *device) renameAside(from, to string) error {
 		return err
 	}
 	defer source.file.Close()
-	u, err := d.newUpload(to, source)
-	if err != nil {
+	u := d.newUpload(to, source)
+	if err := u.start(); err != nil {
 		return err
 	}
 	c, err := u.finish()
+	c.uploaded = false
 	if err == nil {
 		err = d.dropStaged(to)
 	}
@@ -71,7 +73,8 @@ func (d *device) renameAside(from, to string) error {
 	return nil
 }
 
-func (d *device) renameFile(from, to string) error {
+func (d *device) renameFile(from string, f freeing) error {
+	to := f.to
 	var target safefs.Info
 	err := d.change(from, safefs.File, "", func() (err error) {
 		if err := d.Host.CheckClosed(from); err != nil { // an open database would part from its log
@@ -81,34 +84,45 @@ func (d *device) renameFile(from, to string) error {
 		return err
 	})
 	if err == nil {
+		err = d.checkDatabase(from, true)
+	}
+	if err == nil {
 		err = d.dropStaged(to)
 	}
 	if err != nil {
 		return err
 	}
-	renamed := d.versions.follow(from, to, false)
-	if action := "renamed from " + from; target.Kind == 0 {
+	moved, action := d.versions.below(from, false), "renamed from "+from
+	c := &content{from, moved[from].content, moved[from].wrote}
+	if target.Kind != 0 {
+		var source Version
+		if source, err = d.version(from); err == nil {
+			c.hash = source.Content
+			err = d.place(c, to, action)
+		}
+	} else if err = d.succeed(c, to); err == nil {
 		err = d.change(to, safefs.File, action, func() error { return d.Writer.Rename(from, to) })
-	} else if source, failed := d.version(from); failed != nil {
-		return failed
-	} else {
-		err = d.place(&content{from, source.Content}, to, action)
 	}
 	if err == nil {
 		delete(d.hidden, to)
-		renamed()
+		d.versions.follow(moved, from, f)
 	}
 	return err
 }
 
-func (d *device) renameDir(from, to string) error {
+func (d *device) renameDir(from string, f freeing) error {
+	to := f.to
 	if folder.Below(from)(to) {
 		return syscall.EINVAL
 	}
 	if err := d.checkUnlocked(from, true); err != nil {
 		return err
 	}
+	if err := d.checkDatabasesIn(from); err != nil {
+		return err
+	}
 	d.settle(from, time.Now())
+	moved, mode := d.versions.below(from, true), d.dirMode(to, f.mode)
 	err := d.change(to, safefs.Dir, "renamed from "+from, func() error {
 		switch info, err := d.writable(from, safefs.Dir); {
 		case err != nil:
@@ -120,8 +134,18 @@ func (d *device) renameDir(from, to string) error {
 		}
 		return d.Writer.Rename(from, to)
 	})
-	if err == nil {
-		d.versions.follow(from, to, true)()
+	if err != nil {
+		return err
 	}
+	uploaded := false
+	for path, k := range moved {
+		if path = to + path[len(from):]; k.wrote {
+			uploaded, err = true, errors.Join(err, folder.IgnoreMissing(d.succeed(&content{path, k.content, true}, path)))
+		}
+	}
+	if uploaded && mode != f.mode {
+		err = errors.Join(err, d.Folder.Root.Chmod("device.chmod", to, mode))
+	}
+	d.versions.follow(moved, from, f)
 	return err
 }

@@ -6,7 +6,9 @@
 //   - What a device sees, and what it may change: permissions.go.
 //   - How an upload becomes a whole file: upload.go. How that replaces another, or becomes a conflict: commit.go.
 //   - Which versions a device knows: versions.go, and download.go.
-//   - How a save through a temporary name becomes one swap: staging.go, and rename.go.
+//   - How the connections of a device share an upload: sharing.go.
+//   - How a save in several steps replaces a file: freed.go. Through an ignored name: staging.go, and rename.go.
+//   - When a database may be in use: databases.go.
 //   - The order of requests, and their memory: serialize.go.
 package device
 
@@ -22,6 +24,7 @@ import (
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
+	"resonate/internal/folder/historydir"
 	"resonate/merkle"
 	"resonate/pkg/fs/diskspace"
 	"resonate/pkg/fs/safefs"
@@ -37,6 +40,9 @@ type Host interface {
 	Content(path string, info safefs.Info) merkle.Hash
 	// CheckClosed fails if a program on this machine is writing a file.
 	CheckClosed(path string) error
+	// IsLockedHere reports whether a user or a program of this machine has locked a path, or with below something in it.
+	// It runs off the loop.
+	IsLockedHere(path string, below bool) bool
 	// CheckUnlocked fails if another machine has locked a path, or with below something in it. It runs off the loop.
 	CheckUnlocked(ctx context.Context, path string, below bool) error
 	// Note records in the audit what a device has done.
@@ -47,11 +53,13 @@ type Host interface {
 type Writer interface {
 	// Put returns the conflict copy that it has made, if any. After an error the file is where it was, or at that copy.
 	Put(p Put) (copyPath string, err error)
+	// AddCopy moves a file to the name of a conflict copy of a path.
+	AddCopy(file, path string, content merkle.Hash) (copyPath string, err error)
 	// Remove moves a file to the history, or removes an empty directory.
 	Remove(path string, kind safefs.Kind) error
 	// Rename fails if the new name is taken.
 	Rename(from, to string) error
-	Mkdir(path string) error
+	Mkdir(path string, mode uint32) error
 	SetMTime(path string, mtime int64) error
 }
 
@@ -73,6 +81,7 @@ type Version struct {
 type Config struct {
 	Folder  *folder.Folder
 	Catalog *catalog.Catalog
+	History *historydir.History
 	Loop    *loop.Loop
 	Room    *diskspace.Reservations
 	// ReceiveOnly lets all devices only read.

@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,11 +26,11 @@ const (
 
 var errManyHandles = fmt.Errorf("this session has %d open files, which is the limit: close some", maxHandles)
 
-// A session answers the requests of one SFTP stream, one at a time. It sees its own open uploads.
+// A session answers the requests of one SFTP stream, one at a time.
 type session struct {
 	d       *device
-	handles map[io.Closer]bool
-	uploads map[string]*upload
+	stream  *serialStream
+	handles map[handle]bool
 }
 
 // serve runs a session. The caller must not hold the mutex.
@@ -48,14 +49,14 @@ func (d *device) serve(ctx context.Context, stream io.ReadWriteCloser) error {
 				return
 			case now := <-tick:
 				d.mu.Lock()
-				d.settle("", now.Add(-stagedFor))
+				d.settle("", now.Add(-saveTime))
 				d.mu.Unlock()
 			}
 		}
 	})
-	s := &session{d: d, handles: make(map[io.Closer]bool), uploads: make(map[string]*upload)}
+	s := &session{d: d, stream: newTurns(ctx, cancel, stream), handles: make(map[handle]bool)}
 	handlers := sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s}
-	err := sftp.NewRequestServer(newTurns(ctx, cancel, stream), handlers, sftp.WithRSAllocator(), sftp.WithRSMaxTxPacket(maxRead)).Serve()
+	err := sftp.NewRequestServer(s.stream, handlers, sftp.WithRSAllocator(), sftp.WithRSMaxTxPacket(maxRead)).Serve()
 	if err == io.EOF || errors.Is(err, context.Canceled) {
 		return nil
 	}
@@ -92,14 +93,6 @@ func (s *session) answer(path string, err error) error {
 	return errors.New(err.Error())
 }
 
-// stat describes a path as this session sees it. The caller holds the mutex.
-func (s *session) stat(path string) (safefs.Info, error) {
-	if u := s.uploads[path]; u != nil {
-		return safefs.Fstat(u.file)
-	}
-	return s.d.stat(path)
-}
-
 // Filecmd implements sftp.FileCmder.
 func (s *session) Filecmd(r *sftp.Request) error {
 	path := pathOf(r.Filepath)
@@ -130,11 +123,11 @@ func (s *session) command(r *sftp.Request, path string) error {
 	case "Mkdir":
 		return s.d.mkdir(path)
 	case "Rmdir":
-		return s.d.remove(path, safefs.Dir, false)
+		return s.d.remove(path, safefs.Dir)
 	case "Remove":
-		err := s.d.remove(path, safefs.File, s.isSaving(path))
-		if u := s.uploads[path]; u != nil && folder.IgnoreMissing(err) == nil {
-			s.redirect(u, "")
+		err := s.d.remove(path, safefs.File)
+		if u := s.d.uploads[path]; u != nil && folder.IgnoreMissing(err) == nil {
+			s.d.redirect(u, "")
 			return nil
 		}
 		return err
@@ -142,61 +135,63 @@ func (s *session) command(r *sftp.Request, path string) error {
 	return refusal("a device cannot create links")
 }
 
-// isSaving reports whether the device has an upload that is probably to replace a path. The caller holds the mutex.
-func (s *session) isSaving(path string) bool {
-	for temp, st := range s.d.staged {
-		if st.copyOf == "" && savesTo(temp, path) {
-			return true
-		}
-	}
-	for temp := range s.uploads {
-		if savesTo(temp, path) {
-			return true
-		}
-	}
-	return false
-}
-
 // rename is device.rename, and takes the open uploads along: sshfs closes a file only after its program has gone on.
 func (s *session) rename(from, to string, replace bool) (flush string, err error) {
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
-	source, err := s.stat(from)
+	source, err := s.d.view(from)
 	if err != nil || from == to {
 		return "", err
 	}
-	switch target, err := s.stat(to); {
+	switch target, err := s.d.view(to); {
 	case err == nil && (!replace || source.Kind != safefs.File || target.Kind != safefs.File):
 		return "", fs.ErrExist
 	case folder.IgnoreMissing(err) != nil:
 		return "", err
 	}
-	flush, err = s.d.rename(from, to, s.isSaving(from))
-	if s.uploads[from] != nil && folder.Absent(err) {
+	flush, err = s.d.rename(from, to)
+	if s.d.uploads[from] != nil && folder.Absent(err) {
 		flush, err = "", s.d.mayUpload(to)
 	}
 	if err != nil {
 		return "", err
 	}
-	if replaced := s.uploads[to]; replaced != nil {
-		s.redirect(replaced, "")
+	if replaced := s.d.uploads[to]; replaced != nil {
+		s.d.redirect(replaced, "")
 	}
-	for path, u := range s.uploads {
+	for path, u := range s.d.uploads {
 		if folder.Below(from)(path) {
-			s.redirect(u, to+path[len(from):])
+			s.d.redirect(u, to+path[len(from):])
 		}
 	}
 	return flush, nil
 }
 
-// redirect gives an open upload another path, or none. The caller holds the mutex.
-func (s *session) redirect(u *upload, to string) {
-	s.d.versions.setCut(u.path, false)
-	delete(s.uploads, u.path)
+// redirect gives an open upload another path, or none.
+func (d *device) redirect(u *upload, to string) {
+	d.versions.setCut(u.path, false)
+	delete(d.uploads, u.path)
 	if u.path = to; to != "" {
-		s.uploads[to] = u
-		s.d.versions.setCut(to, u.changed)
+		d.uploads[to] = u
+		d.versions.setCut(to, u.marked)
 	}
+}
+
+// subject returns what a request to set attributes is for: an upload, or else the file at a path.
+func (s *session) subject(path string) (*upload, error) {
+	h := s.stream.subject
+	if w, ok := h.(*writer); ok {
+		return w.u, nil
+	}
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	if h != nil {
+		opened, err := h.stat()
+		if now, _ := s.d.view(path); err != nil || now.Kind == 0 || now.Inode != opened.Inode {
+			return nil, cmp.Or(err, fs.ErrNotExist)
+		}
+	}
+	return s.d.uploads[path], nil
 }
 
 // setstat applies a size and a time. It accepts a mode and an owner, and ignores them.
@@ -204,8 +199,22 @@ func (s *session) setstat(path string, has sftp.FileAttrFlags, to *sftp.FileStat
 	if to == nil {
 		return syscall.EINVAL
 	}
+	u, err := s.subject(path)
+	if err != nil {
+		return err
+	}
+	if u != nil {
+		if done, err := u.setstat(s, has, to); done {
+			return err
+		}
+		if s.stream.subject != nil {
+			if path = u.currentPath(); path == "" {
+				return fs.ErrNotExist
+			}
+		}
+	}
 	s.d.mu.Lock()
-	now, err := s.stat(path)
+	now, err := s.d.view(path)
 	s.d.mu.Unlock()
 	if err != nil {
 		return err
@@ -215,21 +224,19 @@ func (s *session) setstat(path string, has sftp.FileAttrFlags, to *sftp.FileStat
 		if err != nil {
 			return err
 		}
-		_ = h.truncate(int64(to.Size)) // close returns the error
-		if err := h.close(); err != nil {
+		h.u.mu.Lock()
+		_ = h.u.truncate(int64(to.Size)) // leave returns the error
+		err = h.leave()
+		if h.u.mu.Unlock(); err != nil {
 			return err
 		}
 	}
 	if !has.Acmodtime {
 		return nil
 	}
-	mtime := to.ModTime().UnixNano()
-	if u := s.uploads[path]; u != nil && u.changed {
-		return s.d.Folder.Root.SetMTime("upload.mtime", u.temp, mtime)
-	}
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
-	return s.d.setMTime(path, mtime)
+	return s.d.setMTime(path, to.ModTime().UnixNano())
 }
 
 // StatVFS implements sftp.StatVFSFileCmder.

@@ -12,16 +12,13 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// Many apps save NAME in steps: they upload NAME.tmp, remove NAME or rename it aside, and rename the upload. Taken
-// literally, that leaves the peers without the file for a while, and replaces a newer version without a conflict. So an
-// upload with a temporary name is staged, where only its device sees it, and NAME is merely hidden from that device.
+// A device cannot write an ignored path. But many folders ignore the temporary names through which apps upload, such as
+// NAME.tmp. Such an upload is staged, where only its device sees it. If the app then removes NAME or renames it aside,
+// NAME is merely hidden from that device, because the upload cannot stay in the folder in its place.
 //
 // A staged upload is stored as StagedDir/DEVICE/PATH, so that the next start can finish what a crash has interrupted.
 
-const (
-	stagedFor = time.Minute
-	maxStaged = 1024 // of one device
-)
+const maxStaged = 1024 // of one device
 
 // A staged file is visible to one device.
 type staged struct {
@@ -32,15 +29,37 @@ type staged struct {
 	copyOf string
 }
 
-// isTemporary reports whether apps use a name while they save a file.
-func isTemporary(name string) bool {
-	return slices.Contains([]string{".tmp", ".part", ".partial", ".filepart"}, path.Ext(name))
+// stages reports whether an upload to a name is staged. An upload to any other ignored name is refused: it would seem
+// to succeed, and never reach the folder.
+func (d *device) stages(name string) bool {
+	if !slices.Contains([]string{".tmp", ".part", ".partial", ".filepart"}, path.Ext(name)) {
+		return false
+	}
+	var shown bool
+	_ = d.onLoop(func() error { // if the replica is stopping, the next start decides
+		shown = d.shows(name, safefs.Info{Kind: safefs.File})
+		return nil
+	})
+	return !shown || d.staged[name] != nil
 }
 
-// savesTo reports whether an upload to temp may be a step in saving a path.
-func savesTo(temp, path string) bool {
-	rest, begins := strings.CutPrefix(temp, path+".")
-	return begins && !strings.Contains(rest, "/") && isTemporary(temp)
+// isSaving reports whether the device has a staged upload, or an open one, that is probably to replace a path.
+func (d *device) isSaving(path string) bool {
+	isBeside := func(temp string) bool {
+		rest, begins := strings.CutPrefix(temp, path+".")
+		return begins && !strings.Contains(rest, "/")
+	}
+	for temp, st := range d.staged {
+		if st.copyOf == "" && isBeside(temp) {
+			return true
+		}
+	}
+	for temp := range d.uploads {
+		if isBeside(temp) && d.stages(temp) {
+			return true
+		}
+	}
+	return false
 }
 
 func isStagedFile(file string) bool { return strings.HasPrefix(file, folder.StagedDir+"/") }
@@ -59,7 +78,7 @@ func (d *device) stage(c content, at string) (file string, err error) {
 	if err != nil {
 		return at, d.placeUpload(c, at)
 	}
-	d.staged[at] = &staged{content: content{file, c.hash}, since: time.Now()}
+	d.staged[at] = &staged{content: content{file, c.hash, c.uploaded}, since: time.Now()}
 	d.versions.setCut(at, false)
 	return file, nil
 }
@@ -86,7 +105,7 @@ func (d *device) stagedBelow(dir string) []string {
 
 // hide hides a file from the device, if the device may replace it.
 func (d *device) hide(path string) error {
-	err := d.change(path, safefs.File, "", func() error { return d.Host.CheckClosed(path) })
+	err := d.mayReplace(path)
 	if err == nil {
 		d.hidden[path] = time.Now()
 	}
@@ -120,7 +139,7 @@ func (d *device) settleBelow(dir string) {
 		at, file := merkle.Join(dir, e.Name), stored+"/"+e.Name
 		if e.Info.Kind == safefs.Dir {
 			d.settleBelow(at)
-		} else if hash, _, err := d.Folder.ContentOf(file, nil); err == nil && d.placeUpload(content{file, hash}, at) == nil {
+		} else if hash, _, err := d.Folder.ContentOf(file, nil); err == nil && d.placeUpload(content{file, hash, true}, at) == nil {
 			_ = d.flush(at) // else the next commit does
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"io"
 	"math"
 	"os"
+	"sync"
 	"syscall"
+	"time"
 
 	"resonate/internal/engine/lock/fileapi"
 	"resonate/internal/folder"
@@ -22,15 +24,23 @@ const (
 
 var (
 	errInterrupted = errors.New("the last upload of this file was interrupted, and cannot be resumed: upload all of it again")
+	errTakenOver   = errors.New("another connection of this device has uploaded the file meanwhile")
 	errManyStaged  = fmt.Errorf("this device has %d temporary files: rename or remove some", maxStaged)
 )
 
-// An upload is a temporary file that becomes the content of a path when its last handle is closed. It belongs to one
-// session.
+// An upload is a temporary file that becomes the content of a path when it is closed. It belongs to the device: see
+// sharing.go. The caller of a method holds the upload's mutex, and not the device's.
 type upload struct {
-	d    *device
-	path string // "": it was removed
-	temp string
+	d     *device
+	temp  string
+	begun time.Time
+
+	// These belong to the device's mutex.
+	path    string // "": it was removed
+	started bool   // temp has its first content
+	marked  bool   // the record of the path says that it is incomplete
+
+	mu   sync.Mutex
 	file *os.File
 
 	size, room, unwritten int64
@@ -38,17 +48,16 @@ type upload struct {
 	base    *download // what it has begun as a copy of; nil: nothing
 	rewrote bool      // it has changed a part of that
 	changed bool
+	ended   bool
 	failed  error
-	handles int
+	users   map[*session]*user
+	steps   int // counts the opens and the changes
 }
 
 // mayUpload fails if an upload to a path is bound to be refused. Some apps notice only an error at the start.
 func (d *device) mayUpload(path string) error {
-	if !isTemporary(path) {
-		return d.change(path, safefs.File, "", func() error {
-			_, err := d.replaceable(path)
-			return err
-		})
+	if !d.stages(path) {
+		return d.mayReplace(path)
 	}
 	if len(d.staged) >= maxStaged {
 		return errManyStaged
@@ -56,26 +65,38 @@ func (d *device) mayUpload(path string) error {
 	return d.onLoop(func() error { return d.checkName(path) })
 }
 
-// newUpload starts an upload, as a copy of base unless that is nil. The caller need not hold the mutex.
-func (d *device) newUpload(path string, base *download) (_ *upload, err error) {
-	u := &upload{d: d, path: path, temp: d.Folder.TempName() + folder.Partial, base: base}
-	if err := d.Room.Take(diskspace.Need{}); err != nil {
-		return nil, err
-	}
-	if u.file, err = d.Folder.Root.Create("upload.create", u.temp, fileapi.NewMode); err != nil {
-		return nil, err
-	}
-	if base != nil {
-		if err = u.grow(base.info.Size); err == nil && !safefs.Clone(u.file, base.file) {
-			err = folder.CopySparse(u.file, io.NewSectionReader(base.file, 0, u.size))
-		}
-		err = cmp.Or(err, d.Folder.Root.SetMTime("upload.mtime", u.temp, base.info.MTime))
-	}
+func (d *device) mayReplace(path string) error {
+	err := d.change(path, safefs.File, "", func() error {
+		_, err := d.replaceable(path)
+		return err
+	})
 	if err != nil {
-		u.discard()
-		return nil, err
+		return err
 	}
-	return u, nil
+	return d.checkDatabase(path, false)
+}
+
+// newUpload returns an upload that is to start as a copy of base, unless that is nil.
+func (d *device) newUpload(path string, base *download) *upload {
+	return &upload{d: d, path: path, temp: d.Folder.TempName() + folder.Partial, begun: time.Now(), base: base, users: make(map[*session]*user)}
+}
+
+// start creates the file.
+func (u *upload) start() (err error) {
+	d := u.d
+	if err := d.Room.Take(diskspace.Need{}); err != nil {
+		return err
+	}
+	if u.file, err = d.Folder.Root.Create("upload.create", u.temp, fileapi.NewMode); err != nil || u.base == nil {
+		return err
+	}
+	if err = u.grow(u.base.info.Size); err == nil && !safefs.Clone(u.file, u.base.file) {
+		err = folder.CopySparse(u.file, io.NewSectionReader(u.base.file, 0, u.size))
+	}
+	if err = cmp.Or(err, d.Folder.Root.SetMTime("upload.mtime", u.temp, u.base.info.MTime)); err != nil {
+		u.discard()
+	}
+	return err
 }
 
 // grow makes the upload at least so long, if the disk has the room beside its reserve. A hole counts as data.
@@ -96,6 +117,9 @@ func (u *upload) modify(offset, end int64, do func() error) error {
 	if offset < 0 || end < offset || end > math.MaxInt64/2 {
 		u.failed = cmp.Or(u.failed, error(syscall.EFBIG))
 	}
+	if u.ended {
+		u.failed = cmp.Or(u.failed, errTakenOver)
+	}
 	if u.failed == nil && !u.changed {
 		u.changed, u.failed = true, u.markCut()
 	}
@@ -113,7 +137,7 @@ func (u *upload) modify(offset, end int64, do func() error) error {
 func (u *upload) markCut() error {
 	u.d.mu.Lock()
 	defer u.d.mu.Unlock()
-	if u.path == "" {
+	if u.marked = true; u.path == "" {
 		return nil
 	}
 	return u.d.versions.markCut(u.path)
@@ -142,7 +166,7 @@ func (u *upload) finish() (content, error) {
 	synced := make(chan error, 1)
 	go func() { synced <- cmp.Or(u.d.Folder.Root.At("upload.flush"), u.file.Sync()) }()
 	hash, err := u.d.hash(u.file, u.size)
-	return content{u.temp, hash}, errors.Join(err, <-synced, u.file.Close())
+	return content{u.temp, hash, true}, errors.Join(err, <-synced, u.file.Close())
 }
 
 func (u *upload) discard() {
@@ -150,36 +174,40 @@ func (u *upload) discard() {
 	_ = u.d.Folder.Root.Remove("upload.remove", u.temp) // else the next start does
 }
 
-// close ends the upload, and returns when it is in place and on the disk. The caller must not hold the mutex.
-func (u *upload) close() error {
+// end places the upload unless it has failed, and returns when it is on the disk. Until it is in place, the device sees
+// its temporary file, and whoever opens the path waits for the mutex.
+func (u *upload) end() error {
 	d := u.d
-	if u.base != nil {
+	if u.ended = true; u.base != nil {
 		defer u.base.file.Close()
 	}
+	path := u.currentPath()
 	var c content
-	if u.changed && u.failed == nil && u.path != "" {
+	if u.changed && u.failed == nil && path != "" {
 		c, u.failed = u.finish()
 	}
-	if c.file == "" || u.failed != nil {
-		if u.discard(); u.changed {
-			_ = u.markCut() // again: another session may have completed an upload there meanwhile
-		}
-		return u.failed
-	}
-	if u.base != nil && u.base.path == u.path && (!u.rewrote || u.base.isComplete()) { // it has all of that, or has read it
+	whole := c.file != "" && u.failed == nil
+	if whole && u.base != nil && u.base.path == path && (!u.rewrote || u.base.isComplete()) { // it has all of that, or has read it
 		u.base.remember()
 	}
-	var err error
-	file := u.path
+
 	d.mu.Lock()
-	if isTemporary(u.path) {
-		file, err = d.stage(c, u.path)
-	} else {
-		err = d.placeUpload(c, u.path)
+	file := u.path
+	delete(d.uploads, file)
+	d.noteUpload(u.begun)
+	switch whole = whole && file != ""; {
+	case whole && d.stages(file):
+		file, u.failed = d.stage(c, file)
+	case whole:
+		u.failed = d.placeUpload(c, file)
 	}
+	u.path = ""
 	d.mu.Unlock()
-	if err != nil {
-		return err
+
+	if !whole {
+		u.discard()
+	} else if u.failed == nil {
+		u.failed = d.flush(file)
 	}
-	return d.flush(file)
+	return u.failed
 }

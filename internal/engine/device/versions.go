@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 
@@ -16,24 +15,33 @@ import (
 
 const (
 	versionsFile = "versions" // in Login.State
-	versionLine  = "%q %x %t\n"
-	spareLines   = 4096 // by which the file may outgrow twice its last compacted length
+	versionLine  = "%q %x %t %t %d %o %d %t %q %t\n"
+	shortLine    = "%q %x %t\n" // all lines of a file that 0.8 has written
+	spareLines   = 4096         // by which the file may outgrow twice its last compacted length
 )
 
 // pathRecord is what a device has to do with a path.
 type pathRecord struct {
 	content merkle.Hash // that it has last read completely, or written
 	cut     bool        // an upload has begun, and has not succeeded
+	wrote   bool        // the content is its own upload
+	freed   freeing
+}
+
+// isFreedSince reports whether the device has freed the path since a time. That lasts while an upload is to be repeated.
+func (k pathRecord) isFreedSince(since int64) bool {
+	return k.freed.at >= since || k.freed.at != 0 && k.cut
 }
 
 // versions has the knowledge of one device, and stores it in a file in which a later line overrides an earlier one. A
 // line that is lost causes a needless conflict copy at worst, so only markCut waits for the disk.
 type versions struct {
-	root  *safefs.Root
-	log   *slog.Logger
-	file  string // "": nothing is stored
-	known map[string]pathRecord
-	spare int // how many lines may be appended before the file is rewritten
+	root    *safefs.Root
+	log     *slog.Logger
+	file    string // "": nothing is stored
+	known   map[string]pathRecord
+	horizon func() int64 // see device.horizon
+	spare   int          // how many lines may be appended before the file is rewritten
 }
 
 func (v *versions) load(dir string) error {
@@ -41,12 +49,22 @@ func (v *versions) load(dir string) error {
 	var path string
 	var hash []byte
 	var k pathRecord
-	return folder.ReadPathList(v.file, versionLine, func() {
+	found := func() {
 		if len(hash) == len(k.content) {
 			k.content = merkle.Hash(hash)
 			v.known[path] = k
 		}
-	}, &path, &hash, &k.cut)
+	}
+	f := &k.freed
+	return errors.Join(
+		folder.ReadPathList(v.file, shortLine, found, &path, &hash, &k.cut),
+		folder.ReadPathList(v.file, versionLine, found, &path, &hash, &k.cut, &k.wrote, &f.at, &f.mode, &f.mtime, &f.isDir, &f.to, &f.removed),
+	)
+}
+
+func (k pathRecord) appendLine(text []byte, path string) []byte {
+	f := k.freed
+	return fmt.Appendf(text, versionLine, path, k.content[:], k.cut, k.wrote, f.at, f.mode, f.mtime, f.isDir, f.to, f.removed)
 }
 
 func (v *versions) set(path string, k pathRecord) {
@@ -55,27 +73,52 @@ func (v *versions) set(path string, k pathRecord) {
 	}
 }
 
-func (v *versions) setCut(path string, cut bool) { v.set(path, pathRecord{v.known[path].content, cut}) }
+func (v *versions) update(path string, change func(*pathRecord)) {
+	k := v.known[path]
+	change(&k)
+	v.set(path, k)
+}
+
+func (v *versions) setCut(path string, cut bool) { v.set(path, v.withCut(path, cut)) }
 
 // markCut is setCut that outlasts a power cut, if there is a file to whose start an app might join the upload's end.
 func (v *versions) markCut(path string) error {
 	_, err := v.root.Lstat(path)
-	return v.store(path, pathRecord{v.known[path].content, true}, err == nil)
+	return v.store(path, v.withCut(path, true), err == nil)
 }
 
-// follow prepares to let the knowledge of a file, or of all that is below a directory, follow a rename. Call done after
-// that. Meanwhile a rewrite may forget the old names.
-func (v *versions) follow(from, to string, isDir bool) (done func()) {
-	moving := map[string]pathRecord{from: v.known[from]}
-	if below := folder.Below(from); isDir {
-		moving = maps.Clone(v.known)
-		maps.DeleteFunc(moving, func(path string, _ pathRecord) bool { return !below(path) })
+func (v *versions) withCut(path string, cut bool) pathRecord {
+	k := v.known[path]
+	if !k.isFreedSince(v.horizon()) {
+		k.freed = freeing{}
 	}
-	return func() {
-		for path, k := range moving {
-			v.set(to+path[len(from):], k)
-			v.set(path, pathRecord{})
+	k.cut = cut
+	return k
+}
+
+// below returns the knowledge of a file, or of a directory and all in it. Call it before a rename, after which a rewrite
+// may forget the old names.
+func (v *versions) below(top string, isDir bool) map[string]pathRecord {
+	all := map[string]pathRecord{top: v.known[top]}
+	if below := folder.Below(top); isDir {
+		for path, k := range v.known {
+			if below(path) {
+				all[path] = k
+			}
 		}
+	}
+	return all
+}
+
+// follow lets what below has returned follow a rename.
+func (v *versions) follow(moved map[string]pathRecord, from string, f freeing) {
+	for path, k := range moved {
+		left := pathRecord{}
+		if path == from {
+			k.freed, left = freeing{}, pathRecord{content: k.content, freed: f}
+		}
+		v.set(path, left)
+		v.set(f.to+path[len(from):], k)
 	}
 }
 
@@ -94,7 +137,7 @@ func (v *versions) store(path string, k pathRecord, flush bool) error {
 	}
 	f, err := durable.OpenFile(v.file, os.O_WRONLY|os.O_APPEND, 0)
 	if err == nil {
-		if _, err = fmt.Fprintf(f, versionLine, path, k.content[:], k.cut); err == nil && flush {
+		if _, err = f.Write(k.appendLine(nil, path)); err == nil && flush {
 			err = f.Sync()
 		}
 		err = errors.Join(err, f.Close())
@@ -105,14 +148,15 @@ func (v *versions) store(path string, k pathRecord, flush bool) error {
 	return err
 }
 
-// rewrite replaces the file. It forgets the paths that are gone, except for the one that has just changed.
+// rewrite replaces the file. It forgets the paths that are gone, except for those just changed or freed.
 func (v *versions) rewrite(changed string) error {
 	var text []byte
+	horizon := v.horizon()
 	for path, k := range v.known {
-		if _, err := v.root.Lstat(path); k == (pathRecord{}) || folder.Absent(err) && path != changed {
+		if _, err := v.root.Lstat(path); k == (pathRecord{}) || folder.Absent(err) && path != changed && !k.isFreedSince(horizon) {
 			delete(v.known, path)
 		} else {
-			text = fmt.Appendf(text, versionLine, path, k.content[:], k.cut)
+			text = k.appendLine(text, path)
 		}
 	}
 	err := durable.ReplaceFile(v.file, text)

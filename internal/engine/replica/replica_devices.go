@@ -2,7 +2,9 @@ package replica
 
 import (
 	"context"
+	"slices"
 
+	"resonate/fusefs"
 	"resonate/internal/engine/device"
 	"resonate/internal/engine/disk/editors"
 	"resonate/internal/engine/state/auditlog"
@@ -21,7 +23,8 @@ type DeviceLogin = device.Login
 func newDevices(r *Replica) *device.Server {
 	h := devicesHost{conflictsHost{r}}
 	return device.New(device.Config{
-		Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Room: r.reservations, ReceiveOnly: r.o.Mode == Receive, Host: h, Writer: h, Log: r.log,
+		Folder: r.folder, Catalog: r.catalog, History: r.history, Loop: r.loop, Room: r.reservations, ReceiveOnly: r.o.Mode == Receive,
+		Host: h, Writer: h, Log: r.log,
 		ToHistory: func(file, path string) error { return r.placer.Direct.ToHistoryOf(file, path) },
 	})
 }
@@ -44,6 +47,14 @@ func (h devicesHost) Content(path string, info safefs.Info) merkle.Hash {
 	return e.Content
 }
 
+func (h devicesHost) IsLockedHere(path string, below bool) bool {
+	if h.r.own.Covering(path) != nil || below && h.r.own.Watches(path) {
+		return true
+	}
+	m, covers := h.r.mountView.mount(), folder.Below(path)
+	return m != nil && slices.ContainsFunc(m.Locks(), func(l fusefs.Locked) bool { return covers(l.Path) })
+}
+
 func (h devicesHost) CheckUnlocked(ctx context.Context, path string, below bool) error {
 	return h.r.mountLocks.CheckUnlocked(ctx, path, below)
 }
@@ -58,18 +69,14 @@ func (h devicesHost) Put(p device.Put) (copyPath string, err error) {
 	r, to := h.r, p.Path
 	var loser *merkle.Entry
 	if p.Conflict {
-		loser = h.versionAt(p.Path, p.Old)
+		loser = h.versionAt(p.Path, p.Old.Content)
 		to = reconcile.ConflictPath(p.Path, loser)
 	}
 	// A program here that has the old file in memory must not save over this one unnoticed, as with a peer's version.
 	use := r.applier.useOf(p.Path)
 	use.Previous = editors.Previous{Content: p.Old.Content, Size: p.Old.Size}
 	swap := r.editors.Replacing(p.Path, p.File, &merkle.Entry{Kind: merkle.File, Content: p.Content}, use)
-	copied, err := r.applier.swapInOrCopy("device.remove", p.File, to)
-	if copied && err == nil {
-		r.temps.RemoveOrRetry("device.remove", p.File)
-	}
-	if p.Conflict && err == nil {
+	if err = h.moveIn(p.File, to); p.Conflict && err == nil {
 		copyPath = to
 		r.markForScan(to)
 		err = r.placer.InWritable(to, func() error { return r.placer.Direct.Swap("device.conflict", to, p.Path) })
@@ -81,20 +88,43 @@ func (h devicesHost) Put(p device.Put) (copyPath string, err error) {
 	r.editors.Uploaded(p.Path, info.Inode)
 	r.markForScan(p.Path)
 	if p.Conflict {
-		rec := auditlog.RecordOf(audit.Conflict, p.Path, loser)
-		rec.Other = copyPath
-		r.audit.Add(rec)
+		h.noteConflict(p.Path, copyPath, loser)
 	}
 	return copyPath, nil
 }
 
+func (h devicesHost) AddCopy(file, path string, content merkle.Hash) (copyPath string, err error) {
+	loser := h.versionAt(path, content)
+	copyPath = reconcile.ConflictPath(path, loser)
+	if err := h.moveIn(file, copyPath); err != nil {
+		return "", err
+	}
+	h.r.markForScan(copyPath)
+	h.noteConflict(path, copyPath, loser)
+	return copyPath, nil
+}
+
+func (h devicesHost) moveIn(file, to string) error {
+	copied, err := h.r.applier.swapInOrCopy("device.remove", file, to)
+	if copied && err == nil {
+		h.r.temps.RemoveOrRetry("device.remove", file)
+	}
+	return err
+}
+
+func (h devicesHost) noteConflict(path, copyPath string, loser *merkle.Entry) {
+	rec := auditlog.RecordOf(audit.Conflict, path, loser)
+	rec.Other = copyPath
+	h.r.audit.Add(rec)
+}
+
 // versionAt returns a version that names the conflict copy of the file at path: the synced one if that is the file,
 // and its name is free.
-func (h devicesHost) versionAt(path string, file device.Version) *merkle.Entry {
-	if e := h.r.tree.Get(path); e.Live() && e.Content == file.Content && !h.r.Exists(reconcile.ConflictPath(path, e)) {
+func (h devicesHost) versionAt(path string, content merkle.Hash) *merkle.Entry {
+	if e := h.r.tree.Get(path); e.Live() && e.Content == content && !h.r.Exists(reconcile.ConflictPath(path, e)) {
 		return e
 	}
-	return &merkle.Entry{Kind: merkle.File, Content: file.Content, Version: merkle.Version{Author: h.r.self, Stamp: h.r.catalog.Stamps.Spend()}}
+	return &merkle.Entry{Kind: merkle.File, Content: content, Version: merkle.Version{Author: h.r.self, Stamp: h.r.catalog.Stamps.Spend()}}
 }
 
 func (h devicesHost) Remove(path string, kind safefs.Kind) error {
@@ -112,8 +142,8 @@ func (h devicesHost) Rename(from, to string) error {
 	return h.r.placer.Direct.Rename("device.rename", from, to)
 }
 
-func (h devicesHost) Mkdir(path string) error {
-	err := h.r.placer.InWritable(path, func() error { return h.r.placer.AddDir("device.mkdir", path, 0o755) })
+func (h devicesHost) Mkdir(path string, mode uint32) error {
+	err := h.r.placer.InWritable(path, func() error { return h.r.placer.AddDir("device.mkdir", path, mode) })
 	if err == nil {
 		h.r.applier.inheritRestored(path)
 	}

@@ -25,8 +25,8 @@ type Lock struct {
 	Until      time.Time
 }
 
-// LocalLocks has the locks of this node's users. The zero value is empty. Any goroutine may call Set, Any and CheckOut;
-// the other methods belong to the replica's loop.
+// LocalLocks has the locks of this node's users. The zero value is empty. Any goroutine may call Set, Any, CheckOut,
+// Covering and Watches; the other methods belong to the replica's loop.
 type LocalLocks struct {
 	count atomic.Int64
 
