@@ -377,6 +377,11 @@ func (m *Mount) Locks() (out []Locked) {
 	return out
 }
 
+// HasLock implements View.
+func (m *Mount) HasLock(covers func(path string) bool) bool {
+	return slices.ContainsFunc(m.Locks(), func(l Locked) bool { return covers(l.Path) })
+}
+
 // waits notes that one owner waits for another, unless that would be a deadlock.
 func (m *Mount) waits(who, whom owner) bool {
 	m.mu.Lock()

@@ -54,6 +54,8 @@ type Cache interface {
 type Users interface {
 	// IsOpen reports whether a program has the store's file at a path open.
 	IsOpen(path string) bool
+	// HasLock reports whether Locks lists a covered path.
+	HasLock(covers func(path string) bool) bool
 	// OpenUnlocked reports whether a program that uses no lock has the file at path open for writing.
 	OpenUnlocked(path string) bool
 	// CloseLocked closes the mount's descriptor for writes to path, if that is idle and serves only programs that lock.

@@ -9,9 +9,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// Many apps save a file in steps: they remove it or rename it aside, and then upload or rename another to its name. Each
-// step takes effect at once. But the device's record of the name says where the old file has gone, and what the device
-// puts there soon afterwards replaces that file.
+// Many apps save a file in steps: they remove it or rename it aside, and then upload or rename another to its name.
+// Each step takes effect at once. But the device's record of the name says where the old file has gone, and what the
+// device puts there soon afterwards replaces that file.
 
 // saveTime is the longest pause between the steps of a save.
 const saveTime = time.Minute

@@ -40,8 +40,8 @@ type Host interface {
 	Content(path string, info safefs.Info) merkle.Hash
 	// CheckClosed fails if a program on this machine is writing a file.
 	CheckClosed(path string) error
-	// IsLockedHere reports whether a user or a program of this machine has locked a path, or with below something in it.
-	// It runs off the loop.
+	// IsLockedHere reports whether a user or a program of this machine has locked a path, or with below something in
+	// it. It runs off the loop.
 	IsLockedHere(path string, below bool) bool
 	// CheckUnlocked fails if another machine has locked a path, or with below something in it. It runs off the loop.
 	CheckUnlocked(ctx context.Context, path string, below bool) error

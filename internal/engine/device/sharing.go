@@ -43,8 +43,8 @@ func (s *session) openUpload(path string, flags sftp.FileOpenFlags) (h *writer, 
 	return h, err
 }
 
-// lockUpload returns the upload of a path with its mutex locked, and starts one if need be. The caller must not hold the
-// device's mutex.
+// lockUpload returns the upload of a path with its mutex locked, and starts one if need be. The caller must not hold
+// the device's mutex.
 func (d *device) lockUpload(path string, flags sftp.FileOpenFlags) (u *upload, isNew bool, err error) {
 	d.mu.Lock()
 	if u = d.uploads[path]; u != nil {

@@ -28,7 +28,7 @@ type pathRecord struct {
 	freed   freeing
 }
 
-// isFreedSince reports whether the device has freed the path since a time. That lasts while an upload is to be repeated.
+// isFreedSince reports whether the device has freed the path since a time. An interrupted upload extends that.
 func (k pathRecord) isFreedSince(since int64) bool {
 	return k.freed.at >= since || k.freed.at != 0 && k.cut
 }
@@ -96,8 +96,8 @@ func (v *versions) withCut(path string, cut bool) pathRecord {
 	return k
 }
 
-// below returns the knowledge of a file, or of a directory and all in it. Call it before a rename, after which a rewrite
-// may forget the old names.
+// below returns the knowledge of a file, or of a directory and all in it. Call it before a rename, after which a
+// rewrite may forget the old names.
 func (v *versions) below(top string, isDir bool) map[string]pathRecord {
 	all := map[string]pathRecord{top: v.known[top]}
 	if below := folder.Below(top); isDir {

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"resonate/fusefs"
 	"resonate/internal/engine/disk/inuse"
 	"resonate/internal/engine/subset/partial"
 )
@@ -39,7 +38,7 @@ type Mount interface {
 	Evict(path string, evict func() bool) bool
 	RemoteMoved(from, to string, mode uint32, size, mtime int64)
 
-	Locks() []fusefs.Locked
+	HasLock(covers func(path string) bool) bool
 	IsOpen(path string) bool
 	Rewrites(inode uint64, done func()) bool
 	inuse.Mount

@@ -2,9 +2,7 @@ package replica
 
 import (
 	"context"
-	"slices"
 
-	"resonate/fusefs"
 	"resonate/internal/engine/device"
 	"resonate/internal/engine/disk/editors"
 	"resonate/internal/engine/state/auditlog"
@@ -51,8 +49,8 @@ func (h devicesHost) IsLockedHere(path string, below bool) bool {
 	if h.r.own.Covering(path) != nil || below && h.r.own.Watches(path) {
 		return true
 	}
-	m, covers := h.r.mountView.mount(), folder.Below(path)
-	return m != nil && slices.ContainsFunc(m.Locks(), func(l fusefs.Locked) bool { return covers(l.Path) })
+	m := h.r.mountView.mount()
+	return m != nil && m.HasLock(folder.Below(path))
 }
 
 func (h devicesHost) CheckUnlocked(ctx context.Context, path string, below bool) error {
