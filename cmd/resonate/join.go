@@ -270,8 +270,14 @@ func renderPreview(p node.Preview) string {
 		fmt.Fprintf(&b, "  %6d here, but held: not sent, and not compared\n", p.Held)
 	}
 	fmt.Fprintf(&b, "  %6d identical\n", p.Compared.Same)
+	if p.Compared.Redated > 0 && !p.Returns && !p.ReadOnly {
+		fmt.Fprintf(&b, "  %6d of these have different dates: both machines get the original's, which is the earlier one\n", p.Compared.Redated)
+	}
 	if !p.Returns {
 		b.WriteString("Nothing is deleted.\n")
+	}
+	if p.Yields && p.Compared.OnlyHere.Count+p.Compared.Differing.Count > 0 {
+		b.WriteString("A file that the other machines have since deleted, moved or replaced is not sent: it is held, or kept in the history.\n")
 	}
 	if p.Yields && p.Compared.Differing.Count > 0 {
 		b.WriteString("To keep the newer versions instead, run after the first sync: resonate conflicts resolve PATH -keep newer\n")

@@ -88,6 +88,8 @@ type Folder struct {
 	NoHardLinks bool
 	// NoLinkTimes is set if setting the time of a symbolic link sets that of its target, as on sshfs. It is probed too.
 	NoLinkTimes bool
+	// DatesArrivals is set on a disposable node: its files have the time of their arrival, and not that of their entry.
+	DatesArrivals atomic.Bool
 	// Volume says what a file's ID proves here. It follows from the file system's type, until a node probes it.
 	Volume samefile.Volume
 

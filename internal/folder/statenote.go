@@ -42,3 +42,15 @@ func StateElsewhere(dir, stateHome string) string {
 	}
 	return state
 }
+
+// StateOfCopy returns the state directory that the folder dir names, if dir is not the directory in which that node has
+// last run. Otherwise it returns "".
+func StateOfCopy(dir string) (state string) {
+	ask(dir, "", func(fo *Folder) bool {
+		if info, err := fo.Root.Info(); err == nil && !fo.Portable && !fo.Marker.madeFor(info, safefs.Birth(dir)) {
+			state, _ = ReadSmall(fo.Root, stateNotePath) // a mount has none
+		}
+		return true
+	})
+	return strings.TrimSuffix(state, "\n")
+}

@@ -3,31 +3,24 @@ package node
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"resonate/internal/folder"
-	"resonate/internal/network/machine"
 	"resonate/internal/node/clone"
 	"resonate/pkg/timers"
 	"resonate/syncproto/sshconn"
 )
 
-func thisSystem() clone.System {
-	host, _ := os.Hostname() // without one, only the ID counts
-	return clone.System{Tag: machine.SystemTag(), Host: host}
-}
-
 // splitClone gives a folder a new node if its machine is a clone. A carried folder runs on any machine.
 func splitClone(o Options) error {
 	f := o.Folder
 	state, err := folder.StateOf(f.Dir, f.StateHome)
-	if err != nil || f.Fresh || !clone.Is(state, thisSystem()) || folder.IsPortable(f.Dir) || !folder.HasNode(f.Dir, f.StateHome) {
+	if err != nil || f.Fresh || !clone.Is(state, clone.ThisSystem()) || folder.IsPortable(f.Dir) || !folder.HasNode(f.Dir, f.StateHome) {
 		return nil // Open reports what is wrong with the folder
 	}
 	place := folder.Options{Dir: f.Dir, StateHome: f.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: f.RuntimeDir, Witness: f.Witness, Log: f.Log}
-	if err := clone.Split(place, thisSystem()); err != nil {
+	if err := clone.Split(place, clone.ThisSystem()); err != nil {
 		return fmt.Errorf("give the folder %s a new node: %w", f.Dir, err)
 	}
 	return nil
@@ -45,7 +38,7 @@ const (
 func (c clones) run(ctx context.Context) error {
 	n, began, introduced := c.n, time.Now(), false
 	if !n.carried {
-		if err := clone.Note(n.replica.State(), thisSystem()); err != nil {
+		if err := clone.Note(n.replica.State(), clone.ThisSystem()); err != nil {
 			n.o.Folder.Log.Warn("cannot record this system, by which a clone would be recognised", "cause", err)
 		}
 	}

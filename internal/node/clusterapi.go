@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/replica"
 	"resonate/internal/network/members"
 	"resonate/locking"
 	"resonate/merkle"
@@ -110,8 +111,16 @@ func (n *Node) sign(ctx context.Context, statement func(*members.Set) (changed b
 
 func (n *Node) admit(ctx context.Context, key members.Key, name string) error {
 	return n.sign(ctx, func(set *members.Set) (bool, error) {
-		return set.AdmitFrom(n.replica.MemberArrival(), key, name, time.Now())
+		return admitWriter(n.replica, set, key, name)
 	})
+}
+
+// admitWriter admits a node if the folder has room for it. Call it in ChangeMembers.
+func admitWriter(r *replica.Replica, set *members.Set, key members.Key, name string) (changed bool, err error) {
+	if err := r.CheckRoom(key.ID(), replica.MaxWriters); err != nil {
+		return false, err
+	}
+	return set.AdmitFrom(r.MemberArrival(), key, name, time.Now())
 }
 
 // forget removes a member. Its vote on locks is moved first, because that may need its connections.
@@ -208,7 +217,7 @@ func (n *Node) Trust(ctx context.Context, keys string) ([]control.Member, error)
 	err = n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		for _, k := range list {
 			key := keyOf(k.Key)
-			if _, err := set.AdmitFrom(n.replica.MemberArrival(), key, members.FitName(k.Comment), time.Now()); err != nil {
+			if _, err := admitWriter(n.replica, set, key, members.FitName(k.Comment)); err != nil {
 				return fmt.Errorf("trust key %s: %w", meshID(key), err)
 			}
 			ids = append(ids, key.ID())

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"resonate/internal/control"
 	"resonate/internal/engine/inspect/dryrun"
 )
@@ -11,6 +13,7 @@ const maxExamples = 10
 // A Comparison describes how the files and symbolic links of two trees differ.
 type Comparison struct {
 	Same      int
+	Redated   int // of the same files, those whose dates differ by a second or more
 	OnlyHere  Paths
 	OnlyThere Paths
 	Differing Paths
@@ -61,7 +64,9 @@ func (c *Comparison) both(a, b control.TreeEntry) {
 	switch {
 	case a.Kind == "directory" && b.Kind == "directory":
 	case a.Kind == b.Kind && a.Hash == b.Hash && a.Target == b.Target:
-		c.Same++
+		if c.Same++; a.Kind == "file" && a.MTime != nil && b.MTime != nil && a.MTime.Sub(*b.MTime).Abs() >= time.Second {
+			c.Redated++
+		}
 	default:
 		c.Differing.add(a.Path)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
@@ -239,8 +240,12 @@ func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.
 	if err := t.receive(&decision); err != nil || !decision.Join {
 		return err
 	}
-	if reusable && !readOnly { // before a predecessor is retired
-		if err := n.reusables.checkRoom(ctx); err != nil {
+	if !readOnly { // before a predecessor is retired
+		limit := replica.MaxWriters
+		if reusable {
+			limit = maxAuthors
+		}
+		if err := n.replica.ChangeMembers(ctx, func(*members.Set) error { return n.replica.CheckRoom(keyOf(key).ID(), limit) }); err != nil {
 			return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))
 		}
 	}

@@ -159,6 +159,7 @@ func Open(o Options) (_ *Node, err error) {
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
 	n.o.Folder.Restoring, n.o.Folder.Store = n.openDisks, n.store.status
+	n.o.Folder.JoinsOnContact = !o.Folder.Witness
 	n.o.Folder.Reverted = func() { n.store.client.Wake() }
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
 		return nil, err

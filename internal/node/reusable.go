@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -25,8 +24,8 @@ type reusables struct {
 	presented sync.Map // by a joiner that is not served yet: presenter to members.Reusable
 }
 
-// maxAuthors is how many nodes may have changed a folder before reusable codes admit no more. Each stays in the vectors
-// of what has been seen, which no release reads beyond 4,096 components.
+// maxAuthors is how many nodes may have changed a folder before reusable codes admit no more. That leaves some room
+// below replica.MaxWriters for the machines that a user adds.
 const maxAuthors = 3800
 
 type presenter struct {
@@ -84,17 +83,6 @@ func CancelStored(state string) error {
 
 func (r *reusables) open() []members.Reusable { return r.n.replica.Members().Reusables(time.Now()) }
 
-// checkRoom returns an error if so many nodes have changed the folder that no further one may.
-func (r *reusables) checkRoom(ctx context.Context) error {
-	return r.n.replica.ChangeMembers(ctx, func(*members.Set) error {
-		if authors := r.n.replica.Authors(); authors >= maxAuthors {
-			return fmt.Errorf("%d machines have changed this folder, so its reusable codes admit only guests: "+
-				"copy its files without %s to a new folder, and run resonate invite -reusable there", authors, folder.StateDir)
-		}
-		return nil
-	})
-}
-
 // vouch implements sshconn.Joining.Vouch.
 func (r *reusables) vouch(maker sshconn.Tag) string {
 	return strings.Join(r.n.replica.Members().Vouchers(maker, time.Now()), " ")
@@ -134,7 +122,7 @@ func dialJoin(ctx context.Context, at sshconn.Address, id *sshconn.Identity, cod
 // HasJoined reports whether the node needs no Join with a code at these addresses. That is so if it knows the code as a
 // reusable one, or has joined its maker's folder at one of them; unless a member that answers there says otherwise.
 func (c *Contacts) HasJoined(ctx context.Context, addresses []string, code members.Code) bool {
-	if c.set == nil || c.Forgotten || clone.Is(c.state, thisSystem()) || slices.ContainsFunc(addresses, relay.IsAddress) {
+	if c.set == nil || c.Forgotten || clone.Is(c.state, clone.ThisSystem()) || slices.ContainsFunc(addresses, relay.IsAddress) {
 		return false
 	}
 	knowsMaker := code.Of(c.set.Key()) || slices.ContainsFunc(c.members, func(m members.Member) bool { return code.Of(m.Key) && !m.Forgotten })

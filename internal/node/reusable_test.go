@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/replica"
+	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/network/members"
 	"resonate/internal/node/clone"
@@ -184,6 +186,50 @@ func TestReusableCodeEndsBeforeVectorsAreFull(t *testing.T) {
 	allKnow(t, "a last", a)
 	if _, err := late.Join(t.Context(), a.address(), forGuests, yes); err != nil {
 		t.Errorf("a guest: %v", err)
+	}
+}
+
+func TestNoWriterIsAdmittedToAFullFolder(t *testing.T) {
+	level.Slow(t)
+	t.Parallel()
+	a, b, late := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "late", nil)
+	age(t, replica.MaxWriters-1, a)
+	b.joins(a)
+	settled(t, a, b)
+	_, byCode := late.Join(t.Context(), a.address(), a.invite(), yes)
+	_, byKey := a.Trust(t.Context(), late.replica.Identity().AuthorizedKey())
+	byLogin := a.admit(t.Context(), late.replica.Members().Key(), "")
+	for way, err := range map[string]error{"code": byCode, "key": byKey, "login": byLogin} {
+		if err == nil || !strings.Contains(err.Error(), "to a new folder") {
+			t.Errorf("by a %s: got %v, want a refusal that says what to do", way, err)
+		}
+	}
+	b.end()
+	c := cloneOf(b, `0123456789abcdef "another"`)
+	b.start()
+	c.start()
+	eventually(t, "the clone is refused", func() string {
+		if log := c.log.String(); !strings.Contains(log, "to a new folder") {
+			return log
+		}
+		return ""
+	})
+	b.write("first", "of a member")
+	a.comes("first", "of a member")
+}
+
+// TestCloneDoesNotUseTheOriginalsDaemon checks what keeps a clone's commands from the socket that its copy names.
+func TestCloneDoesNotUseTheOriginalsDaemon(t *testing.T) {
+	t.Parallel()
+	a := newMachine(t, "a", nil)
+	a.end()
+	c := cloneOf(a, `0123456789abcdef "another"`)
+	state := filepath.Join(c.home, strings.TrimPrefix(a.replica.State(), a.home))
+	if err := errors.Join(folder.NoteState(a.dir, state), folder.NoteState(c.dir, state)); err != nil {
+		t.Fatal(err)
+	}
+	if original, copied := clone.IsUnsplit(a.dir), clone.IsUnsplit(c.dir); original || !copied {
+		t.Errorf("got %v for the original and %v for the copy, want false and true", original, copied)
 	}
 }
 

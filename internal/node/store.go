@@ -149,7 +149,7 @@ func pageOf(tree *merkle.Tree) (page control.TreePage) {
 func PreviewOf(p control.StorePreview) Preview {
 	return Preview{
 		Inviter: StoreName, Files: p.Files, Bytes: p.Bytes, Here: p.Same + p.OnlyHere.Count + p.Differing.Count, Held: p.Held,
-		Compared: Comparison{p.Same, Paths(p.OnlyHere), Paths(p.OnlyThere), Paths(p.Differing)},
+		Compared: Comparison{Same: p.Same, OnlyHere: Paths(p.OnlyHere), OnlyThere: Paths(p.OnlyThere), Differing: Paths(p.Differing)},
 	}
 }
 

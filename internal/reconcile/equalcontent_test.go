@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"testing"
+	"time"
 
 	"resonate/merkle"
 )
@@ -62,5 +63,38 @@ func TestALaterEqualFileUndoesNoChange(t *testing.T) {
 		if got := planOf("f", joined, change); got.Copy != nil || got.Entry.Version.Stamp != 3 {
 			t.Errorf("%s: got %+v, want it to win without a copy", name, got)
 		}
+	}
+}
+
+func TestEqualFilesKeepTheOriginalsDate(t *testing.T) {
+	in := func(year, nanos int) int64 { return time.Date(year, 1, 1, 0, 0, 0, nanos, time.UTC).UnixNano() }
+	for name, dates := range map[string]struct{ original, other int64 }{
+		"a later copy":   {in(2012, 0), in(2026, 0)},
+		"an image":       {in(2012, 0), in(1970, 1)},
+		"a zip archive":  {in(2012, 0), in(1980, 0)},
+		"a rounded copy": {in(2012, 5e8), in(2012, 0)},
+	} {
+		for _, modes := range [][2]uint32{{0o644, 0o644}, {0o644, 0o755}, {0o600, 0o755}} {
+			a, b := newFileBy(2, 2, "x", modes[0]), newFileBy(1, 1, "x", modes[1])
+			a.MTime, b.MTime = dates.original, dates.other
+			for _, state := range []LocalState{{}, {AuthorAway: true}, {FromJoiningNode: true}} {
+				for mine, theirs := range map[*merkle.Entry]*merkle.Entry{a: b, b: a} {
+					state.Synced = mine
+					f := Facts{Path: "f", LocalState: state, Incoming: Incoming{Entry: theirs}}
+					if got := f.Plan(); got.Copy != nil || got.Entry.MTime != dates.original {
+						t.Errorf("%s, modes %o: got %+v, want the date %d", name, modes, got.Entry, dates.original)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestANewcomersDateUndoesNoDeletion(t *testing.T) {
+	folders, brought := newFileBy(1, 1, "x", 0o644), newFileBy(2, 5, "x", 0o644)
+	folders.MTime, brought.MTime = 2*firstRealDate, firstRealDate
+	deletion := Publish(folders, nil, Author{Node: merkle.NodeID{3}, Stamp: 2})
+	if got := planOf("f", giveWay("f", brought, folders).Entry, deletion); got.Entry.Live() || got.Copy != nil {
+		t.Errorf("got %+v, want the deletion", got)
 	}
 }

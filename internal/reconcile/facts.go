@@ -199,7 +199,7 @@ type LocalState struct {
 	AuthorAway         bool          // its author, or that of the synced version, is not connected
 	Resolved           bool          // the synced version is from a backup, and their conflict has since been resolved
 	Superseded         *merkle.Entry // the synced or the announced version, if two moves have met: see Notes.Superseded
-	Yields             bool          // the synced version was made under a lost lock, and yields to any other
+	Yields             bool          // the synced version yields to any other: its lock was lost, or it is a newcomer's outdated copy
 	FromJoiningNode    bool          // the synced version is a joining node's own, and no peer has been sent it
 	Fits               bool          // the disk has all the synced metadata that it can store
 	Ignored            bool          // an ignore rule matches it

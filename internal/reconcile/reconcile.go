@@ -18,7 +18,7 @@
 //   - Whether a file is another one than the last of its name, and when an empty file yields: created.go.
 //   - Which changes do not revive a deleted directory: [IsByProduct].
 //   - Which files make no conflict copies: desktop.go, git.go.
-//   - How attributes that one disk cannot store survive a first contact: equalcontent.go.
+//   - How dates, and attributes that one disk cannot store, survive a first contact: equalcontent.go.
 //   - What becomes of the files that a joining node brings: joinfiles.go.
 //   - The base of edits after two equal merges: mergedbase.go.
 package reconcile

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/node/clone"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/locate"
 	"resonate/pkg/fs/private"
@@ -80,7 +81,7 @@ func (h Homes) examine(f Folder) Folder {
 	f.real, f.Witness, f.Err = locate.RealPath(f.Path), filepath.Dir(f.Path) == h.WitnessDir(), nil
 	_, err := os.Lstat(filepath.Join(f.Path, folder.MarkerPath))
 	switch {
-	case err == nil && f.synced: // else the marker was copied or moved here, and names another directory's daemon
+	case err == nil && f.synced && !clone.IsUnsplit(f.Path): // else the marker was copied or moved here, and names another directory's daemon
 		f.Socket, _ = folder.ControlSocket(f.Path)
 	case errors.Is(err, fs.ErrNotExist), errkind.Is(err, syscall.ENOTDIR):
 		f.Missing = f.synced

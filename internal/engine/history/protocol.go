@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"resonate/internal/engine/peers/joining"
 	"resonate/merkle"
 	"resonate/pkg/encoding/wire"
 	"resonate/pkg/fs/safefs"
@@ -35,6 +36,10 @@ type message struct {
 	only   []string // the paths at or below path that are wanted
 	last   uint32   // only so many paths are wanted: those whose versions came last
 	absent bool     // with last: not the files that are in the folder
+
+	// Of a joining node's question. get is then the number of its messages that are left, including this one.
+	files    []joining.File
+	verdicts []byte // with the end of the last answer: one for each file of the question
 
 	path  string // of a list request, or of a listed version
 	time  int64  // when a listed version was displaced, in microseconds since 1970; with end: see window.cut
@@ -70,6 +75,13 @@ func (m *message) fields(c *wire.Codec) {
 	wire.Uint(c, 16, &m.last)
 	wire.Bool(c, 17, &m.absent)
 	wire.Bool(c, 18, &m.older)
+	wire.List(c, 19, &m.files, maxOnly, func(f *joining.File, c *wire.Codec) {
+		wire.String(c, 1, &f.Path)
+		wire.Uint(c, 2, &f.Kind)
+		wire.Array(c, 3, f.Content[:])
+		wire.Fixed(c, 4, &f.MTime)
+	})
+	wire.Bytes(c, 20, &m.verdicts)
 }
 
 func decode(b []byte) (m message, err error) {

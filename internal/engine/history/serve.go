@@ -21,6 +21,7 @@ type serving struct {
 	listed   []version // a peer can ask only for these
 	past     *replayedLog
 	modes    notedModes
+	question question
 }
 
 // Serve answers a peer's requests on a history stream until that ends.
@@ -35,7 +36,9 @@ func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter, asker Reques
 			return err
 		}
 		last := message{end: true}
-		if m.get == 0 {
+		if len(m.files) > 0 {
+			last.verdicts, err = s.question.add(ctx, m, s.Judge)
+		} else if m.get == 0 {
 			last.time, err = s.list(ctx, m)
 			last.older = err == nil && s.hasOlder(ctx)
 		} else {

@@ -21,7 +21,10 @@ import (
 
 // setAsideJoinFiles returns an obstacle until such files are out of the way of a step, on the disk and in the tree.
 func (ap *applier) setAsideJoinFiles(in *incoming, s reconcile.Step) error {
-	if s.Do != reconcile.DoPut || s.Plan.Entry != in.theirs || in.own || !in.theirs.Live() || !ap.newcomer.Contested(in.path) {
+	if s.Do != reconcile.DoPut || in.own || !in.theirs.Live() || !ap.newcomer.Contested(in.path) {
+		return nil
+	}
+	if e := s.Plan.Entry; e == nil || e.Version.Origin() != in.theirs.Version.Origin() { // the folder's version does not win
 		return nil
 	}
 	mine := ap.tree.Get(in.path)

@@ -61,7 +61,7 @@ func (ap *applier) moveJournals(database, copyPath string, chosen func(journal s
 // isOwnJournal reports whether a journal was last written on this machine, and is to be sent from here.
 func (ap *applier) isOwnJournal(journal string, info safefs.Info) bool {
 	synced := ap.tree.Get(journal)
-	received := synced.Live() && synced.Version.Author != ap.self && synced.MTime == info.MTime
+	received := synced.Live() && synced.Version.Author != ap.self && (synced.MTime == info.MTime || ap.catalog.CurrentDisk(journal).MTime == info.MTime)
 	return info.Kind == safefs.File && !received && ap.o.Mode == Both
 }
 

@@ -112,7 +112,7 @@ func (av *approvals) decideForgotten() {
 func (av *approvals) reportOldCopy() {
 	n := 0
 	for _, h := range av.paths.holds() {
-		if h.ofCopy() && !h.Reverting && h.Reason != index.HeldGoneBack {
+		if h.ofCopy() && !h.Reverting && h.Reason != index.HeldGoneBack && h.Reason != index.HeldOutdated {
 			n++
 		}
 	}

@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"fmt"
 	"io/fs"
 	"time"
 
 	"resonate/internal/control"
 	"resonate/internal/engine/history"
+	"resonate/internal/folder"
 	"resonate/internal/network/members"
 	"resonate/merkle"
 )
@@ -23,8 +25,36 @@ func (ld *ledger) MemberArrival() members.JoinPoint {
 	return members.NewArrival(now, ld.catalog.StampsAfter(merkle.Stamp(now.UnixMicro())))
 }
 
-// Authors returns how many nodes have ever changed the folder. Only the loop may call it, as in ChangeMembers.
-func (ld *ledger) Authors() int { return len(ld.catalog.Seen()) }
+// MaxWriters is how many nodes a folder may ever have that can change it. Each that does stays in the vectors of what
+// has been seen, which no node reads beyond 4,096 components. The rest is for members that admit nodes while apart.
+const MaxWriters = 4000
+
+// CheckRoom returns an error if the folder has had limit writers, unless id is one of them. Only the loop may call it,
+// as in ChangeMembers.
+func (ld *ledger) CheckRoom(id members.ID, limit int) error {
+	node := merkle.NodeID(id)
+	if _, known := ld.members[node]; known || node != ld.self && ld.catalog.Seen().Of(node) > 0 {
+		return nil
+	}
+	writers := ld.catalog.Seen()
+	for _, seen := range ld.members {
+		if seen.Of(node) > 0 {
+			return nil
+		}
+		writers = writers.Join(seen)
+	}
+	count := len(writers)
+	for member := range ld.members { // those that have changed nothing yet
+		if writers.Of(member) == 0 {
+			count++
+		}
+	}
+	if count < limit {
+		return nil
+	}
+	return fmt.Errorf("%d machines have changed this folder or may do so, and it can only admit guests in this way: "+
+		"copy its files without %s to a new folder, and invite there", count, folder.StateDir)
+}
 
 // GuestArrival is MemberArrival for a guest.
 func (ld *ledger) GuestArrival() members.JoinPoint {

@@ -6,6 +6,7 @@ import (
 
 	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
+	"resonate/internal/network/members"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -99,17 +100,23 @@ func (w *withdrawer) withdraw(paths []string) {
 		if ld.at(path).is(inbound) && !w.hides() { // the store has that path
 			continue
 		}
-		ld.links.Synced.Remove(path, ld.tree.Get(path))
-		ld.catalog.PutEntry(path, nil)
+		w.withdrawEntry(path)
 		ld.catalog.SetRecord(path, nil)
-		ld.catalog.MarkDirty(path)
-		ld.catalog.CommitSoon()
-		ld.sessions.NoteChange(path)
-		w.outdated = true
 	}
 	if slices.ContainsFunc(paths, reconcile.IsNotePath) {
 		ld.notes.Load()
 	}
+}
+
+// withdrawEntry takes the entry of a path out of the tree, and leaves its record.
+func (w *withdrawer) withdrawEntry(path string) {
+	ld := w.ld
+	ld.links.Synced.Remove(path, ld.tree.Get(path))
+	ld.catalog.PutEntry(path, nil)
+	ld.catalog.MarkDirty(path)
+	ld.catalog.CommitSoon()
+	ld.sessions.NoteChange(path)
+	w.outdated = true
 }
 
 // beforeSession is called before a session begins.
@@ -133,6 +140,9 @@ func (w *withdrawer) beforeExport() {
 func (w *withdrawer) beforeUpload() (bool, error) {
 	if w.withdrawDue(); w.outdated {
 		return false, nil
+	}
+	if err := w.ld.CheckRoom(members.ID(w.ld.self), MaxWriters); err != nil { // no member has admitted it, or met it
+		return false, err
 	}
 	return true, w.shown.Raise(w.exported)
 }

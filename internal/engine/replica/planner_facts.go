@@ -25,6 +25,7 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.AuthorAway = mine.Live() && (pl.isAuthorAway(mine) || pl.isAuthorAway(in.theirs))
 	p.Superseded = pl.notes.Notes.Superseded(path, mine, in.theirs)
 	p.Yields, p.FromJoiningNode = pl.mountLocks.Yields(path) || pl.backlog.withheld.yieldsTo(in), pl.newcomer.Yields(path)
+	p.Yields = p.Yields || pl.newcomer.IsOutdated(path, in.theirs)
 	p.Resolved = pl.backups.ResolvedBefore(in.path, mine, in.theirs, in.from)
 	if slices.ContainsFunc(in.from, func(from *peer) bool { return pl.sessions.Replaces(from, path, in.theirs) }) {
 		p.Yields, p.Superseded = true, nil

@@ -9,7 +9,7 @@ import (
 
 // This file answers why an incoming version waits. Single puts, groups and patches ask step, and so does explain.
 
-var errRulesFirst = errors.New("this machine is joining, and the folder's rule files may ignore its own file here")
+var errRulesFirst = errors.New("this machine is joining, and does not know yet whether its own file here is ignored or outdated")
 
 // step returns the next step of the first version in the queue of a path, and what keeps it from that step. in is
 // nil if there is none. step changes neither the version nor the disk: awaitObstacle does what follows.
@@ -21,7 +21,7 @@ func (pl *planner) step(in *incoming, f *reconcile.Facts, now time.Time) (reconc
 	if !takesVersion(s, f) {
 		return s, obstacle{}
 	}
-	if pl.withdrawer.hides() && pl.newcomer.Displaces(in.path, in.theirs) {
+	if pl.newcomer.Sorting() && pl.newcomer.Displaces(in.path, in.theirs) {
 		return s, obstacle{why: reconcile.ForRetry, until: now.Add(waitAgain), cause: errRulesFirst}
 	}
 	if source, stalled := pl.notes.Awaited(in.path, in.theirs); source != "" && len(in.from) > 0 { // the move comes first

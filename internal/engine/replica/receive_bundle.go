@@ -94,7 +94,7 @@ func (rc *receiver) isNewHere(in *incoming) bool {
 }
 
 // writeBundle writes the files of a bundle into its temporary directory. It runs on a worker.
-func (rc *receiver) writeBundle(w *groupPath, dir *openDir) error {
+func (rc *receiver) writeBundle(w *groupPath, dir *openDir, arrival folder.Arrival) error {
 	b := w.bundle
 	w.written = newBundled(len(b.files))
 	for i, temp := range b.files.Paths(w.temp) {
@@ -103,6 +103,9 @@ func (rc *receiver) writeBundle(w *groupPath, dir *openDir) error {
 		var disk index.Disk
 		if err == nil {
 			disk, err = rc.writeSmall(dir, temp, &e, b.contents[i])
+		}
+		if err == nil {
+			rc.folder.Adapt(arrival, temp, &disk)
 		}
 		if err == nil && w.written.add(b.paths[i], b.files[i], disk, blocks, b.contents[i]) {
 			continue
@@ -145,7 +148,7 @@ func (rc *receiver) commitBundle(w *groupPath) {
 	for n, path := range done.paths {
 		e := done.Files[n].Entry()
 		rc.reportNotInherited(path, rc.metadata.Inherit(path, &e)) // only now it has a record
-		if rc.tick.Within(now.UnixNano(), done.Files[n].MTime) {
+		if rc.tick.Within(now.UnixNano(), done.Disk(n).MTime) {
 			rc.applier.rereadStaged(path, now)
 		}
 	}

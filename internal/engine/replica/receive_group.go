@@ -126,6 +126,7 @@ func (d *openDir) leave() {
 func (rc *receiver) writeGroup(b *applyGroup) {
 	dir := &openDir{root: rc.root}
 	defer dir.leave()
+	var arrival folder.Arrival
 	for _, w := range b.paths {
 		if b.err = rc.ctx.Err(); b.err != nil {
 			return
@@ -140,9 +141,23 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 		default: // it needs no content, or that is fetched
 			continue
 		}
-		switch w.err = rc.writeGroupPath(w, b.inPlace() || w == b.paths[0], dir); {
+		switch { // a single file is adapted when it is put in place
+		case b.inPlace() && w.bundle != nil:
+			arrival = rc.folder.ArrivalAt(w.bundle.paths[0], false)
+		case b.inPlace():
+			arrival = folder.Arrival{}
+		case w == b.paths[0]:
+			arrival = rc.folder.ArrivalAt(b.top, false)
+		}
+		arrival.Dated = rc.folder.DatesArrivals.Load() && (!b.inPlace() || w.bundle != nil)
+		if w.err = rc.writeGroupPath(w, b.inPlace() || w == b.paths[0], dir); w.err == nil && w.entry.IsDir() {
+			rc.folder.Adapt(arrival, w.temp, nil)
+		} else if w.err == nil {
+			rc.folder.Adapt(arrival, w.temp, &w.disk)
+		}
+		switch {
 		case w.err == nil && w.bundle != nil:
-			b.err = rc.writeBundle(w, dir)
+			b.err = rc.writeBundle(w, dir, arrival)
 		case namesClash(w.err):
 			b.err = w.err
 		case w.err != nil && !w.entry.IsDir():

@@ -1,9 +1,21 @@
 package replica
 
 import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/internal/engine/history"
+	"resonate/internal/engine/peers/joining"
+	"resonate/internal/engine/safety/firstscan"
+	"resonate/internal/engine/safety/hold"
+	"resonate/internal/folder"
+	"resonate/internal/folder/index"
 	"resonate/internal/network/members"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/timers"
 )
 
 // This file connects package joining to the replica.
@@ -45,4 +57,106 @@ func (h newcomerHost) Unpublished() (paths []string) {
 func (h newcomerHost) IsMember(id merkle.NodeID) bool {
 	m, known := h.r.Members().Member(members.ID(id))
 	return known && !m.Forgotten
+}
+
+func (h newcomerHost) IsDisposable() bool {
+	self, _ := h.r.Members().Member(members.ID(h.r.self))
+	return self.Disposable
+}
+
+func (h newcomerHost) Found(path string) *merkle.Attributes {
+	var attrs *merkle.Attributes
+	if c := h.r.at(path).change; c != nil {
+		attrs = c.attrs
+	} else if e := h.r.tree.Get(path); e.Live() && !h.r.at(path).is(onHold) {
+		attrs = &e.Attributes
+	}
+	if attrs == nil || h.r.rules.Ignored(path, attrs.Kind == merkle.Dir) {
+		return nil
+	}
+	return attrs
+}
+
+func (h newcomerHost) Ask(source merkle.NodeID, files []joining.File, done func([]joining.Verdict, error)) {
+	r := h.r
+	var peers []history.Peer
+	for _, id := range merkle.SortedNodes(r.peers) {
+		if p := r.peers[id]; id == source && r.withdrawer.hears(p) {
+			peers = slices.Insert(peers, 0, history.Peer{Open: p.Link.OpenBlocks})
+		} else if r.withdrawer.hears(p) {
+			peers = append(peers, history.Peer{Open: p.Link.OpenBlocks})
+		}
+	}
+	connected := r.peers[source] != nil
+	r.loop.Go(func() {
+		verdicts, err := history.AskAbout(r.ctx, peers, files)
+		if !connected {
+			err = fmt.Errorf("node %s is not connected", source.Short())
+		}
+		if err != nil {
+			_ = timers.Sleep(r.ctx, time.Second) // so that the tries do not follow each other at once
+		}
+		r.loop.Post(func() { done(verdicts, err) })
+	})
+}
+
+// judge answers a joining node's Ask. Any goroutine may call it.
+func (h newcomerHost) judge(ctx context.Context, files []joining.File) ([]joining.Verdict, error) {
+	r := h.r
+	search, err := historyHost{r}.SearchAudit()
+	if err != nil {
+		return nil, err
+	}
+	verdicts := make([]joining.Verdict, 0, len(files))
+	for page := range slices.Chunk(files, listPage) {
+		err := r.loop.Do(ctx, func() {
+			for _, f := range page {
+				verdicts = append(verdicts, f.Present(r.tree.Get(f.Path)))
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return verdicts, firstscan.Recall(search, files, verdicts, r.rules.Ignored)
+}
+
+func (h newcomerHost) SetAside(held, dropped []string) {
+	r, why := h.r, hold.New(index.HeldOutdated, time.Now())
+	held = slices.DeleteFunc(held, func(path string) bool { return !h.holdOutdated(path, why) })
+	dropped = slices.DeleteFunc(dropped, func(path string) bool { return !h.holdOutdated(path, why) })
+	if n := r.applier.dismissAll(dropped); n > 0 {
+		r.log.Info("moved files to the history that the folder has deleted, moved or replaced", "files", n)
+	}
+	if len(held) > 0 {
+		r.approvals.reportHeld(why, len(held))
+	}
+}
+
+// holdOutdated turns what this node has at a path into a held change, unless a program has changed it since it was
+// read. A directory is not held: it is left behind, like one that a peer has deleted.
+func (h newcomerHost) holdOutdated(path string, why hold.Hold) (held bool) {
+	r := h.r
+	c, e := r.at(path).change, r.tree.Get(path)
+	if c == nil {
+		c = &change{path: path, attrs: new(e.Attributes), disk: r.catalog.CurrentDisk(path), old: true}
+		if e.Kind == merkle.File {
+			c.blocks = r.catalog.BlocksOf(path, e.Content)
+		}
+	}
+	if info, err := r.root.Lstat(path); err != nil || !folder.SameDisk(c.disk, info) {
+		return false
+	}
+	if e != nil {
+		r.withdrawer.withdrawEntry(path)
+	}
+	defer r.resume(path)
+	if c.attrs.Kind == merkle.Dir {
+		r.paths.setChange(path, nil)
+		r.applier.deferDeletion(path, c.disk)
+		return false
+	}
+	r.catalog.SetRecord(path, nil)
+	r.approvals.holdChange(c, why)
+	return true
 }

@@ -136,7 +136,7 @@ func Open(o Options) (*Replica, error) {
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
 	r.pruner = history.NewPruner(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, History: h, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
-	r.restorer.Lock = r.lockForCommand
+	r.restorer.Lock, r.restorer.Judge = r.lockForCommand, newcomerHost{r}.judge
 	r.Restorer = r.restorer
 	r.initFetcher()
 	limits := probe.Run(p, r.temps, r.log)
@@ -153,7 +153,7 @@ func Open(o Options) (*Replica, error) {
 	r.tick = fsclock.Tick(p.Volume.Tick)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = rollback.LoadBatches(p.State, r.rollback.Load(), r.log)
-	err = errors.Join(r.mountLocks.Load(), r.sessions.LoadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
+	err = errors.Join(r.mountLocks.Load(), sessionHost{r}.loadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
 		r.selection.Load(), r.newcomer.Load(o.yieldsOnJoin()))
 	if err == nil { // these need the tree
 		err = errors.Join(r.splits.Load(), r.upgradeRules())
@@ -255,7 +255,7 @@ func (r *Replica) initSessions() {
 		Problems: r.problems, Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy, Guest: o.guest,
-		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged, Notes: notes, DueNotes: due,
+		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: sessionHost{r}.membersChanged, Notes: notes, DueNotes: due,
 		Supplies: sessionHost{r}.supplies, Waiting: r.waiting,
 	})
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()

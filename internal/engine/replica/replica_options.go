@@ -15,24 +15,26 @@ import (
 
 // Options configure a Replica. Dir, StateHome and Log must be set.
 type Options struct {
-	Dir         string
-	Mode        Mode
-	Partition   Partition
-	Witness     bool             // no user's folder: the node has no files, and Mode is Send
-	Policy      reconcile.Policy // what is done about conflicts
-	Lazy        bool             // fetch a content only when a program reads it
-	Site        string           // changes cross sites through one node of each; "": no site
-	CacheSize   int64            // with Lazy: how many bytes of peers' files stay here; 0: any
-	KeepOwner   bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
-	Modes       folder.LocalModes
-	Fresh       bool   // forget the sync state, but delete no files
-	OnePass     bool   // the node was started for one pass, and ends with it: see WatchFolder
-	LargeMove   func() // if not nil, it is called before a move that takes much memory; it must not block
-	Version     string
-	Burst       reconcile.Burst
-	HistoryAge  time.Duration // how long displaced files are kept; 0: for ever
-	HistorySize int64         // how many bytes of them; 0: any
-	DiskReserve int64         // how many bytes of the disk they leave free; 0: they may fill it
+	Dir       string
+	Mode      Mode
+	Partition Partition
+	Witness   bool             // no user's folder: the node has no files, and Mode is Send
+	Policy    reconcile.Policy // what is done about conflicts
+	Lazy      bool             // fetch a content only when a program reads it
+	Site      string           // changes cross sites through one node of each; "": no site
+	CacheSize int64            // with Lazy: how many bytes of peers' files stay here; 0: any
+	KeepOwner bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
+	Modes     folder.LocalModes
+	Fresh     bool // forget the sync state, but delete no files
+	OnePass   bool // the node was started for one pass, and ends with it: see WatchFolder
+	// JoinsOnContact makes a newcomer yield to the first peer that knows other members, as if YieldTo had been called.
+	JoinsOnContact bool
+	LargeMove      func() // if not nil, it is called before a move that takes much memory; it must not block
+	Version        string
+	Burst          reconcile.Burst
+	HistoryAge     time.Duration // how long displaced files are kept; 0: for ever
+	HistorySize    int64         // how many bytes of them; 0: any
+	DiskReserve    int64         // how many bytes of the disk they leave free; 0: they may fill it
 	// ScanInterval is the time between scans of the whole folder for changes that raise no event. 0 is
 	// DefaultScanInterval, and a negative value turns these scans off.
 	ScanInterval time.Duration

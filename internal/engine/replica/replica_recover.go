@@ -28,7 +28,7 @@ func (h recoveryHost) Removed(path string, by reconcile.Author) int {
 	return h.r.receiver.removed(path, by)
 }
 func (h recoveryHost) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
-	return h.r.tick.KeepsMTime(d, e)
+	return h.r.metadata.KeepsMTime(d, e)
 }
 func (h recoveryHost) MatchesRecords(dir, at string) bool {
 	return h.r.receiver.matchesRecords(dir, at)

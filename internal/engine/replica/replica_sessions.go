@@ -103,7 +103,44 @@ func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 
 func (h sessionHost) MemberArrival() members.JoinPoint { return h.r.MemberArrival() }
 
-func (h sessionHost) Joining(p *peer) error { return h.r.withdrawer.beforeSession(p) }
+// CheckRoom also covers the nodes that no member has admitted: clones, and the user's other daemons on this machine.
+func (h sessionHost) CheckRoom(p *peer) error {
+	if p.Guest || p.IsStore || h.r.o.guest || !h.r.withdrawer.hears(p) {
+		return nil
+	}
+	return h.r.CheckRoom(members.ID(p.ID), MaxWriters)
+}
+
+func (h sessionHost) Joining(p *peer, hello *syncproto.Hello) error {
+	r, established := h.r, hello.Shared && len(hello.Members) > 1
+	if established && r.o.JoinsOnContact && !p.Guest && r.withdrawer.hears(p) && r.IsNewcomer() {
+		if err := r.newcomer.Begin(p.ID); err != nil {
+			return err
+		}
+	}
+	return r.withdrawer.beforeSession(p)
+}
+
+func (h sessionHost) loadMembers() error {
+	err := h.r.sessions.LoadMembers()
+	if err == nil {
+		h.noteRole()
+	}
+	return err
+}
+
+func (h sessionHost) membersChanged() {
+	if h.noteRole(); h.r.o.MembersChanged != nil {
+		h.r.o.MembersChanged()
+	}
+}
+
+// noteRole has a disposable node date the files that arrive. An ephemeral one keeps the dates, because the web servers
+// of a fleet must agree on them.
+func (h sessionHost) noteRole() {
+	self, _ := h.r.Members().Member(members.ID(h.r.self))
+	h.r.folder.DatesArrivals.Store(self.Disposable && self.Ephemeral == 0)
+}
 
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r

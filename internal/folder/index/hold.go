@@ -28,6 +28,7 @@ const (
 	HeldUnsent                                // an earlier release did not send it, because its directory is unselected
 	HeldResized                               // it is missing from a file system whose capacity has changed
 	HeldWithoutEvidence                       // it differs from its record, and no ctime shows a change
+	HeldOutdated                              // a joining node has brought it, and the folder has deleted, moved or replaced it
 )
 
 func (h *Hold) fields(c *wire.Codec) {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
 	"resonate/pkg/fs/durable"
 	"resonate/syncproto/sshconn"
@@ -41,6 +42,12 @@ var (
 
 // A System is an installation of an operating system.
 type System struct{ Tag, Host string }
+
+// ThisSystem returns the system on which this process runs.
+func ThisSystem() System {
+	host, _ := os.Hostname() // without one, only the ID counts
+	return System{Tag: machine.SystemTag(), Host: host}
+}
 
 func (s System) line() string { return fmt.Sprintf("%s %q", s.Tag, s.Host) }
 
@@ -66,6 +73,13 @@ func Is(state string, here System) bool {
 		tag, _, _ := strings.Cut(line, " ")
 		return tag == here.Tag || line == System{tag, here.Host}.line()
 	})
+}
+
+// IsUnsplit reports whether the folder dir is a copy on a clone, and still has the original's node. Its files then name
+// the original's daemon, which the clone can reach if the two share a runtime directory.
+func IsUnsplit(dir string) bool {
+	state := folder.StateOfCopy(dir)
+	return state != "" && Is(state, ThisSystem())
 }
 
 // MayBe reports whether the node has run on more than one system, or under more than one name.

@@ -15,6 +15,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/node/clone"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 )
@@ -117,7 +118,7 @@ func IsStopped(err error) bool { return errors.As(err, new(StoppedError)) }
 // Dial connects to the daemon of the folder top. If none runs, the error is a StoppedError.
 func Dial(ctx context.Context, top string) (*control.Client, error) {
 	none := StoppedError{top}
-	if !HasMarker(top) {
+	if !HasMarker(top) || clone.IsUnsplit(top) {
 		return nil, none
 	}
 	socket, err := folder.ControlSocket(top)

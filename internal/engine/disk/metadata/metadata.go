@@ -48,7 +48,7 @@ const everywhere = 0o1777
 func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
 	stored := everywhere & r.Folder.SyncedMode(&e.Attributes)
 	switch {
-	case e.Kind != merkle.Symlink && (d.Mode^e.Mode&^Withheld(d))&stored != 0, storesMTime(r.Folder, e.Kind) && !r.Tick.KeepsMTime(d, e):
+	case e.Kind != merkle.Symlink && (d.Mode^e.Mode&^Withheld(d))&stored != 0, storesMTime(r.Folder, e.Kind) && !r.KeepsMTime(d, e):
 		return false
 	case d.ReadAt == 0 || d.Refused != "":
 		return true
@@ -61,6 +61,11 @@ func (r *Rules) Matches(d index.Disk, e *merkle.Entry) bool {
 	return err != nil || d.Owner == fmt.Sprintf("%d:%d", uid, gid)
 }
 
+// KeepsMTime reports whether a record has the mtime of an entry, as far as it has to on this node and this disk.
+func (r *Rules) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
+	return r.Tick.KeepsMTime(d, e) || e.Kind == merkle.File && r.Folder.DatesArrivals.Load()
+}
+
 // MayDiffer reports whether the owner or the extended attributes of a record have to be set to match an entry.
 func (r *Rules) MayDiffer(have index.Disk, e *merkle.Entry) bool {
 	if e.Kind == merkle.Symlink {
@@ -70,13 +75,16 @@ func (r *Rules) MayDiffer(have index.Disk, e *merkle.Entry) bool {
 }
 
 // UnroundedMTime returns the mtime of a file. That is the synced one if content and mtime are as the node has left
-// them: the disk may know whole seconds only. EncFS drops the fraction of a second later, whenever the file or its
-// directory is renamed. That rule is not for another user's file, such as an upload that nginx has dated: the fraction
-// could not be put back.
+// them: the disk may know whole seconds only, or the file has the date of its arrival.
+// EncFS drops the fraction of a second later, whenever the file or its directory is renamed. That rule is not for
+// another user's file, such as an upload that nginx has dated: the fraction could not be put back.
 func (r *Rules) UnroundedMTime(path string, found *merkle.Attributes, onDisk int64) int64 {
-	mine := r.Catalog.Tree.Get(path)
+	return r.unroundedFrom(r.Catalog.Tree.Get(path), r.Catalog.CurrentDisk(path).MTime, path, found, onDisk)
+}
+
+// unroundedFrom is UnroundedMTime for a file that had the version mine, perhaps at another path, and the mtime left.
+func (r *Rules) unroundedFrom(mine *merkle.Entry, left int64, path string, found *merkle.Attributes, onDisk int64) int64 {
 	same := mine.Live() && mine.Kind == found.Kind && mine.Content == found.Content && mine.Target == found.Target
-	left := r.Catalog.CurrentDisk(path).MTime
 	if same && (onDisk == left || onDisk == left-left%int64(time.Second) && !r.isAnotherUsers(path)) {
 		return mine.MTime
 	}
@@ -111,7 +119,7 @@ func (r *Rules) Complete(path string, found *merkle.Attributes, disk *index.Disk
 	if attrs.Owner == "" || have.Owner == disk.Owner { // not kept here, or as it was left
 		attrs.Owner = mine.Owner
 	}
-	attrs.MTime = r.UnroundedMTime(path, found, disk.MTime)
+	attrs.MTime = r.unroundedFrom(mine, have.MTime, path, found, disk.MTime)
 	// On a disk without hard links, no user has separated the names.
 	sameFile := r.Folder.SameMoved(have, *disk).Or(!rewritten || have.Inode == disk.Inode) || r.Folder.NoHardLinks && !rewritten
 	if attrs.Kind == merkle.File && attrs.Link.IsZero() && sameFile {

@@ -56,6 +56,9 @@ func isPartial(d index.Disk, e *merkle.Entry) bool {
 func (r *Rules) Left(path string, now time.Time) {
 	e, d := r.Catalog.Tree.Get(path), r.Catalog.CurrentDisk(path)
 	if !isPartial(d, e) {
+		if e.Live() && d.Kind == merkle.File && d.MTime != e.MTime && r.Folder.DatesArrivals.Load() {
+			r.addFormer(path, e, d, now) // it keeps its synced date under another name
+		}
 		return
 	}
 	f := r.addFormer(path, e, d, now)

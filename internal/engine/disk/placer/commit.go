@@ -199,7 +199,7 @@ func (p *Prepared) setMetadata() (Result, error) {
 // returns the record of the directory, also if that fails. The caller has logged an intent.
 func (pl *Placer) MakeDir(path string, e *merkle.Entry) (index.Disk, error) {
 	goal := pl.Metadata.Limit(path, e, index.Disk{})
-	err := pl.InWritable(path, func() error { return pl.root.Mkdir("apply.mkdir", path, pl.Folder.ModeFor(&goal.Attributes)) })
+	err := pl.AddDir("apply.mkdir", path, pl.Folder.ModeFor(&goal.Attributes))
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return index.Disk{}, err
 	}

@@ -20,6 +20,7 @@ type Content struct {
 	disk   index.Disk
 	blocks merkle.BlockList
 	linked bool
+	dated  bool // it has been given the present time, if it is to have that
 }
 
 // Written returns the Content of a file that this node has written. disk describes temp.
@@ -127,9 +128,15 @@ func (pl *Placer) complete(c *Content, path string, e *merkle.Entry) error {
 	return nil
 }
 
-// inherit gives the file of c the rights that it is to have at path.
-func (pl *Placer) inherit(c *Content, path string, e *merkle.Entry) error {
-	if !c.Ready() || c.linked || e.Kind != merkle.File {
+// inherit gives the file of c the owner, the date and the rights that it is to have at path. The date is set only once,
+// so that the intent which was flushed remains true.
+func (pl *Placer) inherit(c *Content, path string, e *merkle.Entry, mayReplace bool) error {
+	if !c.Ready() || c.linked {
+		return nil
+	}
+	arrival := pl.Folder.ArrivalAt(path, mayReplace)
+	arrival.Dated, c.dated = pl.Folder.DatesArrivals.Load() && !c.dated, true
+	if pl.Folder.Adapt(arrival, c.temp, &c.disk); e.Kind != merkle.File {
 		return nil
 	}
 	return pl.Metadata.InheritAhead(c.temp, path, e, &c.disk)

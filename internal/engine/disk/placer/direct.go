@@ -67,9 +67,11 @@ func (d Direct) SwapIn(temp, p string, placed func(path string)) error {
 			return err
 		}
 		for _, made := range slices.Backward(missing) {
+			d.folder.Adapt(d.folder.ArrivalAt(made, false), made, nil)
 			placed(made)
 		}
 	}
+	d.folder.Adapt(d.folder.ArrivalAt(p, true), temp, nil)
 	err := d.AddNew("restore.move", temp, p)
 	if err == nil {
 		placed(p)

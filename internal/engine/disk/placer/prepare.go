@@ -1,9 +1,12 @@
 package placer
 
 import (
+	"time"
+
 	"resonate/internal/engine/disk/metadata"
 	"resonate/internal/engine/state/intent"
 	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -127,7 +130,7 @@ func (p *Prepared) intendPut() error {
 	if err := p.pl.complete(p.Content, p.Path, p.Entry); err != nil {
 		return err
 	}
-	if err := p.pl.inherit(p.Content, p.Path, p.Entry); err != nil {
+	if err := p.pl.inherit(p.Content, p.Path, p.Entry, p.Does == Swap); err != nil {
 		return err
 	}
 	p.Blocks = p.Content.blocks
@@ -136,6 +139,9 @@ func (p *Prepared) intendPut() error {
 
 func (p *Prepared) intendMetadata() error {
 	p.goal = p.pl.Metadata.Limit(p.Path, p.Entry, p.Expect)
+	if p.Entry.Kind == merkle.File && p.pl.Folder.DatesArrivals.Load() {
+		p.goal.Entry = reconcile.WithDate(p.goal.Entry, p.localDate())
+	}
 	pl, e, goal := p.pl, p.goal.Entry, p.Expect
 	p.attributes = pl.Metadata.MayDiffer(p.Expect, e)
 	p.idle = !p.attributes && metadata.HasMode(pl.Folder, goal.Mode, e) && (e.IsDir() || goal.MTime == e.MTime)
@@ -155,13 +161,22 @@ func (p *Prepared) intendMetadata() error {
 	return pl.Intend(intent.Metadata(p.Change, goal))
 }
 
+// localDate returns the mtime for a file that keeps its content, on a node that dates arrivals. It stays, unless a user
+// has touched the file on another machine.
+func (p *Prepared) localDate() int64 {
+	if mine := p.pl.Metadata.Catalog.Tree.Get(p.Path); mine.Live() && mine.MTime != p.Entry.MTime && reconcile.Related(mine, p.Entry) {
+		return time.Now().UnixNano()
+	}
+	return p.Expect.MTime
+}
+
 // PrepareBatch logs that n puts are to be made together, so that the next start completes them after a crash. part
 // returns the Change and the Content of each. After one flush for all, the caller prepares and commits each of them.
 func (pl *Placer) PrepareBatch(n int, part func(i int) (intent.Change, *Content)) error {
 	intents := make([]index.Intent, n)
 	for i := range intents {
 		change, c := part(i)
-		if err := pl.inherit(c, change.Path, change.Entry); err != nil {
+		if err := pl.inherit(c, change.Path, change.Entry, true); err != nil {
 			return err
 		}
 		change.Blocks = c.blocks

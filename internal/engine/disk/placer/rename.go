@@ -55,7 +55,11 @@ func (pl *Placer) AddIn(dirs *safefs.DirCache, l safefs.Label, temp, path string
 
 // AddDir creates a directory that has no version yet.
 func (pl *Placer) AddDir(l safefs.Label, path string, mode uint32) error {
-	return pl.InWritable(path, func() error { return pl.root.Mkdir(l, path, mode) })
+	err := pl.InWritable(path, func() error { return pl.root.Mkdir(l, path, mode) })
+	if err == nil {
+		pl.Folder.Adapt(pl.Folder.ArrivalAt(path, false), path, nil)
+	}
+	return err
 }
 
 // ToHistory moves a path to the history.

@@ -1,11 +1,12 @@
 // Package joining keeps the files that a joining node brings from taking the names of the folder's files.
 //
 // The node announces none of its own versions until it has read its disk, has then compared its tree with that of a
-// member, and has the folder's rule files (rules.go). A path that both have is contested. The node's version of it
-// stays withheld until the folder's has replaced it (internal/reconcile/joinfiles.go). So does what depends on it: the
-// paths below it, and the rest of its git repository or database. The join is over when no path is contested.
+// member, has the folder's rule files (rules.go), and knows which of its files are outdated (outdated.go). A path that
+// both have is contested. The node's version of it stays withheld until the folder's has replaced it
+// (internal/reconcile/joinfiles.go). So does what depends on it: the paths below it, and the rest of its git repository
+// or database. The join is over when no path is contested.
 //
-// The members know nothing of this, so they may be of any release. If a version reaches them anyway, it is an ordinary
+// The members decide nothing, so they may be of any release. If a version reaches them anyway, it is an ordinary
 // conflict. Only the inviter's ID is stored: after a restart, a new comparison finds what is still contested.
 package joining
 
@@ -41,6 +42,15 @@ type Host interface {
 	Compare(id merkle.NodeID)
 	// Reveal is called when the folder's rules are in effect. It withdraws the entries that they ignore.
 	Reveal()
+	// Found returns what the node has last found at a path. It is nil for a path that is missing, held or ignored.
+	Found(path string) *merkle.Attributes
+	// IsDisposable reports whether this node may be thrown away.
+	IsDisposable() bool
+	// Ask asks the connected members about files, and later calls done in the loop. It fails if source gives no answer.
+	Ask(source merkle.NodeID, files []File, done func([]Verdict, error))
+	// SetAside takes outdated paths out of the tree. It holds the files among held, and moves those among dropped to
+	// the history. A directory is removed when it is empty. In both lists, it follows its contents.
+	SetAside(held, dropped []string)
 	// Announce announces paths that were withheld. They are sorted.
 	Announce(paths []string)
 }
@@ -78,6 +88,7 @@ type join struct {
 
 	sorted    bool            // the contested paths are known; until then, any path may be
 	contested map[string]bool // the folder's version has yet to replace this node's
+	outdated  map[string]File // those of them that it replaces without a conflict copy
 	units     map[string]int  // how many of them are in each repository or database
 	withheld  map[string]bool // to be announced once they are free
 	reviewAt  int             // the number of contested paths at which withheld is looked at again
@@ -88,6 +99,7 @@ type differences struct {
 	entries, subtrees []string // the paths at which the peer has other entries, and the directories that only it has
 	rules             []string // the rule files among entries
 	early             bool     // it began before the disk was read
+	inquiry           *inquiry // that follows it, or nil
 }
 
 // New returns the state of a node that is not joining. Call Load next.
@@ -121,7 +133,7 @@ func (s *State) start(inviter merkle.NodeID) {
 	s.join = join{
 		inviter: inviter, comparing: make(map[merkle.NodeID]*differences), answered: make(map[string]bool),
 		contested: make(map[string]bool), units: make(map[string]int), withheld: make(map[string]bool),
-		announced: make(map[string]bool),
+		announced: make(map[string]bool), outdated: make(map[string]File),
 	}
 }
 
@@ -165,9 +177,7 @@ func (s *State) Comparing(id merkle.NodeID) map[string]bool {
 	}
 	dirs := make(map[string]bool)
 	for _, path := range s.c.Host.Unpublished() {
-		for dir, _ := merkle.SplitPath(path); dir != "" && !dirs[dir]; dir, _ = merkle.SplitPath(dir) {
-			dirs[dir] = true
-		}
+		markAbove(dirs, path)
 	}
 	return dirs
 }
@@ -285,7 +295,7 @@ func (s *State) Advance() {
 	case s.first.early && len(s.own())+len(s.c.Host.Unpublished()) > 0:
 		s.first = nil
 		s.c.Host.Compare(s.source)
-	default:
+	case s.inquire():
 		s.sort()
 	}
 	switch {
@@ -311,6 +321,7 @@ func (s *State) own() (paths []string) {
 // sort finds the contested paths. The others are announced next: no comparison has shown them to the peers.
 func (s *State) sort() {
 	s.c.Host.Reveal()
+	s.setAsideOutdated(s.first.inquiry)
 	contested := s.contestedIn(s.first)
 	for _, path := range s.own() {
 		if s.withheld[path] = true; s.c.Host.Arriving(path) { // it may be newer than the comparison

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"resonate/internal/folder/ignore"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
@@ -42,11 +43,12 @@ func (s *State) awaits(ruleFile string) bool {
 	return s.c.Host.Arriving(ruleFile) || !isApplied && !isAnnounced
 }
 
-// Displaces reports whether a peer's version would displace or change something of this node, other than a rule file.
+// Displaces reports whether a peer's version would displace or change something of this node, other than a rule file,
+// or would take its date.
 func (s *State) Displaces(path string, theirs *merkle.Entry) bool {
 	mine := s.c.Tree.Get(path)
 	if !mine.Live() || !s.isOwn(mine) || isRuleFile(path) {
 		return false
 	}
-	return !(mine.IsDir() && theirs.IsDir()) && !merkle.SameContent(mine, theirs)
+	return !(mine.IsDir() && theirs.IsDir()) && !merkle.SameContent(mine, theirs) || reconcile.TakesDate(theirs, mine)
 }

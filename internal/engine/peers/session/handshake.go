@@ -30,7 +30,7 @@ func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 	unread := s.unreadDirs()
 	p.cluster = s.cluster
 	mine, err := loop.Call(ctx, s.loop, func() (*syncproto.Hello, error) {
-		err := s.host.Paused()
+		err := cmp.Or(s.host.Paused(), s.host.CheckRoom(p))
 		if p.shown = s.tree; err == nil && p.Guest {
 			err = s.guests.prepare(p)
 		}

@@ -295,7 +295,7 @@ func (e *ByeError) Error() string { return "peer reports: " + e.Reason }
 
 // join adds a session after its handshake.
 func (s *Manager) join(p *Peer, h *syncproto.Hello) {
-	if err := s.host.Paused(); err != nil { // since the hellos
+	if err := cmp.Or(s.host.Paused(), s.host.CheckRoom(p)); err != nil { // since the hellos
 		p.Close(err)
 		return
 	}
@@ -303,7 +303,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		p.Close(err)
 		return
 	}
-	if err := s.host.Joining(p); err != nil {
+	if err := s.host.Joining(p, h); err != nil {
 		p.Close(err)
 		return
 	}

@@ -56,10 +56,12 @@ import (
 type Host interface {
 	// Paused returns an error that is ErrPaused while the node accepts no sessions, and otherwise nil.
 	Paused() error
+	// CheckRoom returns an error if the folder cannot have p as a further writer.
+	CheckRoom(p *Peer) error
 	// MemberArrival returns the arrival of a member that is admitted now.
 	MemberArrival() members.JoinPoint
 	// Joining is called before a session with a member or a guest begins. An error refuses it.
-	Joining(p *Peer) error
+	Joining(p *Peer, h *syncproto.Hello) error
 	// Joined is called when a session begins. old is the session with the same node that it replaces, or nil.
 	Joined(p, old *Peer, h *syncproto.Hello)
 	// Returned is called when a peer that had not answered for long sends a message.

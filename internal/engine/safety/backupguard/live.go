@@ -5,6 +5,7 @@ import (
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
@@ -73,7 +74,7 @@ func (g *Guard) NoteChange(path string, have *merkle.Attributes, disk index.Disk
 		return
 	}
 	d := Difference{Synced: g.Catalog.Tree.Get(path), Have: have}
-	if d.older() || d.alike() && IsRounded(have.MTime, d.Synced.MTime) {
+	if d.older() || d.alike() && reconcile.IsRounded(have.MTime, d.Synced.MTime) {
 		g.suspectUntil = now.Add(suspectTime)
 	}
 }

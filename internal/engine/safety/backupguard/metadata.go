@@ -3,9 +3,9 @@ package backupguard
 import (
 	"slices"
 	"syscall"
-	"time"
 
 	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
@@ -21,7 +21,7 @@ const (
 func judgeMetadata(m index.Mismatch, d Difference) Verdict {
 	synced, have := &d.Synced.Attributes, d.Have
 	undated := m.Restored == index.Undated
-	rounded := IsRounded(have.MTime, synced.MTime)
+	rounded := reconcile.IsRounded(have.MTime, synced.MTime)
 	inexact := undated || rounded || m.Rounded
 	lostBits := synced.Mode &^ have.Mode
 	switch {
@@ -41,14 +41,5 @@ func gains(have, synced *merkle.Attributes) bool {
 		return !slices.ContainsFunc(synced.Xattrs, func(s merkle.Xattr) bool {
 			return s.Name == x.Name && string(s.Value) == string(x.Value)
 		})
-	})
-}
-
-// IsRounded reports whether the mtime have is what an archive or a file system makes of another, exact one.
-func IsRounded(have, exact int64) bool {
-	off := time.Duration(have - exact).Abs()
-	units := []time.Duration{100 * time.Nanosecond, time.Microsecond, time.Millisecond, 10 * time.Millisecond, time.Second, 2 * time.Second}
-	return slices.ContainsFunc(units, func(unit time.Duration) bool {
-		return have%int64(unit) == 0 && exact%int64(unit) != 0 && off < unit
 	})
 }

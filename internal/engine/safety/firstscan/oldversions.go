@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/internal/engine/safety/backupguard"
+	"resonate/internal/engine/peers/joining"
 	"resonate/internal/engine/state/auditlog"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
 	"resonate/internal/folder/index"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 )
@@ -71,6 +72,42 @@ func GoneBack(fo *folder.Folder, files []File) (back []File) {
 	return back
 }
 
+// Recall adds to the verdicts on a joining node's files whether the folder has had them. It tells nothing of the paths
+// that are ignored here.
+func Recall(search *audit.Search, files []joining.File, verdicts []joining.Verdict, ignored func(path string, isDir bool) bool) error {
+	p := past{wanted: make(map[audit.ContentHash]bool), versions: make(map[string][]version), all: true}
+	q := audit.Query{Moves: true}
+	for _, f := range files {
+		if f.Kind == merkle.File {
+			p.wanted[f.Content] = true
+		} else {
+			q.Paths = append(q.Paths, f.Path)
+		}
+	}
+	q.Contents = slices.Collect(maps.Keys(p.wanted))
+	if err := search.Read(q, p.add); err != nil {
+		return err
+	}
+	for i, f := range files {
+		had := slices.DeleteFunc(slices.Clone(p.versions[f.Path]), func(v version) bool { return v.kind != f.Kind })
+		if f.Kind == merkle.Symlink && verdicts[i]&joining.Gone == 0 { // the last one may be the present link
+			had = had[:max(len(had)-1, 0)]
+		}
+		for _, v := range had {
+			switch {
+			case ignored(f.Path, f.Kind == merkle.Dir):
+			case f.Kind == merkle.Dir, f.Kind == merkle.Symlink && f.MTime <= v.logged: // the log has no targets
+				verdicts[i] |= joining.Had
+			case f.Kind == merkle.File && v.content == f.Content:
+				if verdicts[i] |= joining.Had; v.hasDate(f.MTime) {
+					verdicts[i] |= joining.SameDate
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // predatesSynced reports whether f is one of the versions that its path has had before it got the synced content.
 func (f File) predatesSynced(had []version) bool {
 	isSynced := func(v version) bool { return v.content == short(f.synced) }
@@ -78,21 +115,22 @@ func (f File) predatesSynced(had []version) bool {
 	return first >= 0 && (f.synced.IsZero() || slices.ContainsFunc(had[first:], isSynced))
 }
 
-// is reports whether f has the content and the date of v. An archive may have rounded the date.
-func (f File) is(v version) bool {
-	switch {
-	case v.content != short(f.Content):
-		return false
-	case v.mtime == 0: // an earlier release has logged it, without its date
-		return f.mtime <= v.logged
+// is reports whether f has the content and the date of v.
+func (f File) is(v version) bool { return v.content == short(f.Content) && v.hasDate(f.mtime) }
+
+// hasDate reports whether mtime is the date of v. An archive may have rounded it.
+func (v version) hasDate(mtime int64) bool {
+	if v.mtime == 0 { // an earlier release has logged it, without its date
+		return mtime <= v.logged
 	}
-	return f.mtime == v.mtime || backupguard.IsRounded(f.mtime, v.mtime)
+	return mtime == v.mtime || reconcile.IsRounded(mtime, v.mtime)
 }
 
 func short(h merkle.Hash) audit.ContentHash { return audit.ContentHash(h[:]) }
 
 // A version is a file as the audit log has it. Times are in nanoseconds since 1970.
 type version struct {
+	kind          merkle.Kind
 	content       audit.ContentHash
 	mtime, logged int64
 }
@@ -101,6 +139,7 @@ type version struct {
 type past struct {
 	wanted   map[audit.ContentHash]bool
 	versions map[string][]version
+	all      bool // it also has the directories and links
 }
 
 func (p *past) add(it audit.Item) error {
@@ -114,10 +153,11 @@ func (p *past) add(it audit.Item) error {
 				p.move(path, merkle.Join(it.Path, rest))
 			}
 		}
+		fallthrough
 	case moved:
 		p.move(it.Other, it.Path)
-	case it.What == merkle.File && p.wanted[it.Content]:
-		p.versions[it.Path] = append(p.versions[it.Path], version{it.Content, it.MTime, it.Time.UnixNano()})
+	case it.What == merkle.File && p.wanted[it.Content], p.all && (it.What == merkle.Dir || it.What == merkle.Symlink):
+		p.versions[it.Path] = append(p.versions[it.Path], version{it.What, it.Content, it.MTime, it.Time.UnixNano()})
 	}
 	return nil
 }

@@ -74,6 +74,10 @@ var rules = map[index.HoldReason]rule{
 		OldCopy, "old-copy", "several files have gone back to earlier versions, as if from a backup",
 		"resonate held approve if you meant that, or else resonate held revert",
 	},
+	index.HeldOutdated: {
+		OldCopy, "old-copy", "this machine has joined with files that the folder has since deleted, moved or replaced",
+		"resonate held revert to move them to the history, or resonate held approve to bring them back",
+	},
 	index.HeldDamaged:      {Damage, "suspect", "the file is damaged, or a change of it was being undone when the daemon exited" + repaired, awaitPeer},
 	index.HeldCrashRemnant: {Damage, "suspect", "the crash left this file empty or all zeros" + repaired, awaitPeer},
 	index.HeldLocked:       {Refused, "locked", "being undone: ", "wait for a peer that has it"},

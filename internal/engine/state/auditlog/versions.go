@@ -86,8 +86,8 @@ func sameOperation(a, b *merkle.Entry) bool {
 // claim returns what this node knows of a peer's version that names it as author or origin. mine is the synced entry.
 func (j *Writer) claim(path string, mine, e *merkle.Entry) audit.Claim {
 	v := e.Version
-	if sameOperation(mine, e) && mine.ContentHash() == e.ContentHash() {
-		return audit.NoClaim // the very version that is here, joined with another
+	if sameOperation(mine, e) && reconcile.WithDate(mine, e.MTime).ContentHash() == e.ContentHash() {
+		return audit.NoClaim // the very version that is here, joined with another, whose date it may have
 	}
 	claim := audit.NoClaim
 	for _, op := range []merkle.Component{{Node: v.Author, Stamp: v.Stamp}, v.Origin()} {
