@@ -10,9 +10,9 @@ import (
 func TestPredatesSynced(t *testing.T) {
 	const second, monday, tuesday = int64(time.Second), int64(24 * time.Hour), int64(48 * time.Hour)
 	old, synced := merkle.Hash{1}, merkle.Hash{2}
-	first := version{short(old), monday + second/3, monday + second}
-	undated := version{short(old), 0, first.logged}
-	last := version{short(synced), tuesday, tuesday}
+	first := version{merkle.File, short(old), monday + second/3, monday + second}
+	undated := version{merkle.File, short(old), 0, first.logged}
+	last := version{merkle.File, short(synced), tuesday, tuesday}
 	for _, row := range []struct {
 		name  string
 		mtime int64
