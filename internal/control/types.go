@@ -288,7 +288,7 @@ type Watch struct {
 	Remedy      string   `json:"remedy,omitempty"`
 	Overflows   uint64   `json:"overflows"` // how often the kernel dropped events, which causes a rescan
 
-	// OpenFilesHidden says that the disk or the system cannot tell which files are open, so no version waits for one.
+	// OpenFilesHidden says that the disk or the system shows a file as open only while a program has locked it.
 	OpenFilesHidden bool `json:"open_files_hidden,omitempty"`
 }
 

@@ -38,6 +38,10 @@ func (fo *Folder) claim(dir string) error {
 	if err := fo.Root.ProbeChmod("place.chmod", fo.lock); err != nil {
 		fo.o.Log.Warn("cannot determine whether this file system allows chmod", "dir", dir, "cause", err)
 	}
+	if err := fo.Root.ProbeExchange("exchange.probe", fo.TempName()+Partial, fo.TempName()+Partial); err != nil {
+		fo.o.Log.Warn("cannot test whether this file system can exchange two files: a file is absent for an instant while it is replaced",
+			"dir", dir, "cause", err)
+	}
 	if err := fo.loadIdentity(known); err != nil {
 		return err
 	}

@@ -49,9 +49,9 @@ func (r *Root) tryLease(path string) error {
 	return nil
 }
 
-// InUse reports whether the regular file at path is open anywhere else. It returns false if the check is impossible.
+// InUse reports whether the regular file at path is open anywhere else. Without a lease, only a lock shows that.
 func (r *Root) InUse(path string) bool {
-	if Valid(path) != nil || r.noLeases {
+	if Valid(path) != nil {
 		return false
 	}
 	fd, err := r.openUnknown(r.fd, path, unix.O_RDONLY)
@@ -59,11 +59,11 @@ func (r *Root) InUse(path string) bool {
 		return false
 	}
 	defer unix.Close(fd)
-	err = lease(fd, unix.F_WRLCK)
-	if err == nil {
-		err = lease(fd, unix.F_UNLCK)
+	if err := lease(fd, unix.F_WRLCK); err != nil {
+		return r.showsUse(fd, err)
 	}
-	return err == unix.EAGAIN
+	_ = lease(fd, unix.F_UNLCK) // else the close releases it
+	return false
 }
 
 func takeLease(f *os.File) error {

@@ -28,13 +28,38 @@ func (r *Root) moveNoReplace(from, to nameInDir) error {
 }
 
 func (r *Root) exchange(_ Label, a, b nameInDir, _ func(Info) bool) error {
-	err := renameExchange(a, b)
+	var err error = unix.ENOSYS
+	if !r.noExchange {
+		err = renameExchange(a, b)
+	}
 	if unsupported(err) {
 		if err = r.exchangeByMoves(a, b); err == nil {
 			reportComplete(b)
 		}
 	}
 	return err
+}
+
+// ProbeExchange exchanges two new files, a and b, and removes them. Unless they have changed places, Exchange is
+// emulated from then on: on FAT32, macOS reports success for a plain rename. No other call may be under way.
+func (r *Root) ProbeExchange(l Label, a, b string) error {
+	r.noExchange = true
+	for size, path := range [...]string{a, b} {
+		f, err := r.Create(l, path, 0o600)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = r.Remove(l, path) }() // else it is gone, or is left as by a crash
+		// Sizes tell the two apart: an inode number may belong to the name, and data needs free space.
+		if err := errors.Join(f.Truncate(int64(size)), f.Close()); err != nil {
+			return err
+		}
+	}
+	err := r.on2(l, a, b, renameExchange)
+	atA, errA := r.Lstat(a)
+	atB, errB := r.Lstat(b)
+	r.noExchange = errors.Join(err, errA, errB) != nil || atA.Size != 1 || atB.Size != 0
+	return nil
 }
 
 // moveByLink emulates a rename that does not replace its target.

@@ -130,6 +130,9 @@ func release(fd int, hold, to nameInDir) error {
 // toReplace opens a file that no program may write to, rename or delete meanwhile. That fails while one could.
 var toReplace = request{access: windows.DELETE, deny: windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE}
 
+// ProbeExchange does nothing: this system has no exchange to test.
+func (r *Root) ProbeExchange(Label, string, string) error { return nil }
+
 // exchange swaps a and b in three renames by handle, none of which replaces anything. It leaves the same states as the
 // emulation on Unix: for an instant b is absent, and its file has a temporary name beside a. The fault hook runs at the
 // labels l+".held" and l+".placed" between the renames.

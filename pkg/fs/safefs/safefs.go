@@ -104,6 +104,8 @@ type Root struct {
 	noLeases bool // a refused lease means nothing on this file system
 	noChmod  bool // see ProbeChmod
 
+	noExchange bool // see ProbeExchange
+
 	// Seen, if not nil, may modify each Info that Lstat, StatDir and WriteFile return. It must be safe for concurrent
 	// use. Set it before using the Root.
 	Seen func(Info) Info

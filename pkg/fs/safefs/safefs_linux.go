@@ -166,10 +166,9 @@ func (p nameInDir) chmodByProc(perm uint32) error {
 }
 
 // BusyWriting reports whether any process has the regular file at path open for writing. It takes a read lease
-// (F_SETLEASE of fcntl(2)) and releases it at once. Only the owner may do that, so another user's file counts as open
-// while a program has locked it. An error means that the check was impossible: the file does not exist, it is another
-// user's and not locked (EACCES), or the file system has no usable leases (see TryLeases). On other systems than Linux
-// it guesses.
+// (F_SETLEASE of fcntl(2)) and releases it at once. Where a lease cannot tell, a file counts as open while it is
+// locked. An error means that the check was impossible: the file does not exist, or it is not locked and is another
+// user's (EACCES) or on a file system without usable leases (see TryLeases). Other systems than Linux have only locks.
 func (r *Root) BusyWriting(path string) (_ bool, err error) {
 	defer wrapError(&err, "lease", path)
 	if err := Valid(path); err != nil {
@@ -184,30 +183,23 @@ func (r *Root) BusyWriting(path string) (_ bool, err error) {
 }
 
 func (r *Root) openForWriting(fd int) (bool, error) {
-	switch err := lease(fd, unix.F_RDLCK); err {
-	case nil:
+	err := lease(fd, unix.F_RDLCK)
+	switch {
+	case err == nil:
 		return false, lease(fd, unix.F_UNLCK)
-	case unix.EAGAIN:
-		if r.noLeases {
-			return false, err
-		}
+	case r.showsUse(fd, err):
 		return true, nil
-	case unix.EACCES: // another user's file
-		if isLocked(fd) {
-			return true, nil
-		}
-		return false, err
-	default: // EINVAL: not a regular file
-		return false, err
 	}
+	return false, err
 }
 
-// isLocked reports whether a program holds a lock of fcntl(2) on any part of a file. SQLite holds one during a
-// transaction, and for as long as a database with a write-ahead log is open.
-func isLocked(fd int) bool {
-	lock := unix.Flock_t{Type: unix.F_WRLCK}
-	return unix.FcntlFlock(uintptr(fd), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
+// showsUse reports whether a program has a file open, for which a lease was refused with err.
+func (r *Root) showsUse(fd int, err error) bool {
+	return err == unix.EAGAIN && !r.noLeases || isLocked(fd)
 }
+
+// getLock also finds the locks of this process.
+const getLock = unix.F_OFD_GETLK
 
 // Writers is BusyWritingTo, and also reports whether the answer is certain.
 func (r *Root) Writers(f *Reader) (busy, certain bool) {

@@ -48,16 +48,18 @@ func (p nameInDir) chmod(perm uint32) error {
 	return retryEINTR(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 }
 
-// BusyWriting can only guess on this system: see justEmptied.
+const getLock = unix.F_GETLK
+
+// BusyWriting has no leases on this system. A file counts as open while a program has locked it, or if justEmptied.
 func (r *Root) BusyWriting(path string) (bool, error) {
 	info, err := r.Lstat(path)
-	return err == nil && justEmptied(info), err
+	return err == nil && (justEmptied(info) || info.Kind == File && r.InUse(path)), err
 }
 
 // Writers is BusyWritingTo, and also reports whether the answer is certain. On this system it never is.
 func (r *Root) Writers(f *Reader) (busy, certain bool) {
 	info, err := fstat(f.fd)
-	return err == nil && justEmptied(info), false
+	return err == nil && justEmptied(info) || isLocked(f.fd), false
 }
 
 // justEmptied reports whether a file was created or truncated within the last second, and is still empty. A program is
@@ -73,5 +75,12 @@ func freeBytes(st *unix.Statfs_t) uint64 {
 
 func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
 
-// InUse always returns false: this system cannot report whether a file is open elsewhere.
-func (r *Root) InUse(string) bool { return false }
+// InUse reports whether a program has locked the regular file at path. Nothing else shows here that it is open.
+func (r *Root) InUse(path string) bool {
+	f, err := r.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return isLocked(f.fd)
+}

@@ -155,3 +155,10 @@ func (r *Root) volume() (volume, error) {
 		inMemory: inMemory(&st), mayLackIDs: mayLackIDs(&st),
 	}, err
 }
+
+// isLocked reports whether a program holds a lock of fcntl(2) on any part of a file. SQLite holds one during a
+// transaction, and for as long as a database with a write-ahead log is open.
+func isLocked(fd int) bool {
+	lock := unix.Flock_t{Type: unix.F_WRLCK}
+	return unix.FcntlFlock(uintptr(fd), getLock, &lock) == nil && lock.Type != unix.F_UNLCK
+}
