@@ -16,6 +16,9 @@ import (
 // Mechanism names the kernel's interface for change events.
 const Mechanism = "inotify"
 
+// SeesSaves says whether batches list the files that writers have closed, and both names of each rename.
+const SeesSaves = true
+
 // eventBuffer is the number of events taken from the kernel ahead of their handling.
 const eventBuffer = 1024
 

@@ -10,6 +10,9 @@ import (
 // Mechanism names the kernel's interface for change events.
 const Mechanism = "ReadDirectoryChangesW"
 
+// SeesSaves says whether batches list the files that writers have closed, and both names of each rename.
+const SeesSaves = false
+
 // A backend watches single directories.
 type backend = dirchanges.Watcher
 

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package safefs
 
 import "golang.org/x/sys/unix"
