@@ -110,8 +110,8 @@ func (pb *publisher) publish(c *change, op operation) {
 	}
 	// A gap in its version lets a stale save keep the name, and has the synced content's holders make the copy. Only
 	// this node may have had the result of its own merge, so that is replaced like a version that was not here.
-	stale := !unseen && pb.isStale(c)
-	if stale {
+	madeOn, stale := pb.isStale(c)
+	if stale = stale && !unseen; stale {
 		pb.editors.NoteLoaded(c.path)
 	}
 	unseen = unseen || stale && old.Version.Origin().Node == pb.self
@@ -155,6 +155,12 @@ func (pb *publisher) publish(c *change, op operation) {
 		synced = nil // it is no base for a merge
 	}
 	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data})
+	if stale {
+		pb.dropContinuedCopies(c.path, madeOn)
+	} else if opened.Live() && e.Live() {
+		pb.dropContinuedCopies(c.path, opened.Content)
+	}
+	pb.editors.Published(c.path, e.Content)
 	if c.cause == reconcile.Implied {
 		pb.splits.Returned(c.path)
 	}

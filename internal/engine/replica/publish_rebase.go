@@ -125,7 +125,7 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 		pb.at(c.path).held != nil || pb.isConcurrentSave(c) || !c.mayRebase(token) || pb.lostVersions.IsCrashRemnant(c.disk, c.blocks) {
 		return nil
 	}
-	if pb.newcomer.Yields(c.path) || pb.isStale(c) {
+	if _, stale := pb.isStale(c); stale || pb.newcomer.Yields(c.path) {
 		return nil
 	}
 	if pb.o.Policy != reconcile.KeepLatest && pb.backlog.databaseOf(c.path) != "" { // its copy needs a database: see withDatabaseCopy

@@ -3,8 +3,10 @@ package replica
 import (
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/disk/editors"
+	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/text/textmerge"
 )
 
 // This file finds the saves that have not seen the synced version, and so must not simply replace it.
@@ -36,15 +38,56 @@ func (pb *publisher) staleSaveBase(c *change) (opened *merkle.Entry, unseen bool
 	return nil, recorded.Kind == merkle.File && pb.editors.WasWrittenAcross(c.path, c.disk, recorded, mayBeFinished)
 }
 
-// isStale reports whether a program that keeps no file open has saved a change on the version before the synced one.
-func (pb *publisher) isStale(c *change) bool {
+// isStale reports whether a program that keeps no file open has saved a change on a version before the synced one.
+// It also returns the content of that version.
+func (pb *publisher) isStale(c *change) (madeOn merkle.Hash, stale bool) {
 	synced := pb.tree.Get(c.path)
 	if c.attrs == nil || c.attrs.Kind != merkle.File || c.cause != reconcile.Edited || !reconcile.Destroys(synced, c.attrs) {
-		return false
+		return madeOn, false
 	}
 	return pb.editors.IsStale(editors.Save{
-		Path: c.path, Disk: c.disk, Content: c.attrs.Content,
+		Path: c.path, Disk: c.disk, Content: c.attrs.Content, Reported: c.trigger == changecheck.ByEvent,
 		Synced: func() merkle.BlockList { return pb.catalog.BlocksOf(c.path, synced.Content) },
-		Text:   func(content merkle.Hash, size int64) []byte { return pb.bases.AnyText(c.path, content, size) },
+		Text: func(content merkle.Hash, size int64) []byte {
+			if content == c.attrs.Content && c.data != nil && textmerge.Check(c.data) == nil { // the file may have changed again
+				return c.data
+			}
+			return pb.bases.AnyText(c.path, content, size)
+		},
+		InCopy: func(content merkle.Hash) bool { return len(pb.copiesWith(c.path, content)) > 0 },
 	})
+}
+
+// copiesWith returns the unmodified conflict copies of a file that have a content.
+func (pb *publisher) copiesWith(path string, content merkle.Hash) (copies []string) {
+	dir, _ := merkle.SplitPath(path)
+	for name, e := range pb.tree.Children(dir) {
+		if e.Live() && e.Content == content && merkle.Join(dir, name) == reconcile.ConflictPath(path, e) {
+			copies = append(copies, merkle.Join(dir, name))
+		}
+	}
+	return copies
+}
+
+// dropContinuedCopies moves the conflict copy of a version to the history, after its author has saved the next one on
+// top of it. Without the conflict, that save would have replaced it too.
+func (pb *publisher) dropContinuedCopies(path string, madeOn merkle.Hash) {
+	if !pb.editors.WasLastHere(path, madeOn) {
+		return
+	}
+	for _, file := range pb.copiesWith(path, madeOn) {
+		info, err := pb.root.Lstat(file)
+		isAsSynced := err == nil && folder.SameDisk(pb.catalog.CurrentDisk(file), info) &&
+			!pb.at(file).is(mustScan|beingRead|changedHere|onHold|inbound)
+		if pb.tree.Get(file).Version.Author != pb.self || !isAsSynced || pb.mountView.probe().Check(file) != nil {
+			continue
+		}
+		if err := pb.placer.ToHistory(file); err != nil {
+			pb.log.Debug("an outdated conflict copy stays", "path", file, "cause", err)
+			continue
+		}
+		pb.log.Info("moved a conflict copy to the history: a later save includes it", "path", file)
+		pb.paths.mark(file, approved) // its deletion is no part of a burst
+		pb.markForScan(file)
+	}
 }

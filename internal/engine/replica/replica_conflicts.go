@@ -49,6 +49,7 @@ func (h conflictsHost) NodeName(short string) string {
 
 func (h conflictsHost) Decided(path string) {
 	r := h.r
+	r.editors.Chosen(path)
 	r.scanner.scanPath(path, changecheck.ByEvent)
 	r.approvals.triageFound()
 	if c := r.at(path).change; c != nil {

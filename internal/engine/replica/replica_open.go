@@ -231,8 +231,8 @@ func (r *Replica) initState() {
 	r.guard.Burst = r.o.Burst
 	r.capacity = capacity.Load(r.folder.State, r.root)
 	r.heldUnits = hold.Units{Folder: r.folder, Tree: r.tree, At: r.paths.heldAt, Any: func() bool { return r.paths.count(onHold) > 0 }}
-	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
-	r.bases = mergebase.New(merges, r.folder, r.history, r.catalog, r.loop, basesHost{r}, r.log)
+	needsTexts := r.o.Policy != reconcile.KeepLatest && r.o.Mode == Both // for merges, and to find stale saves
+	r.bases = mergebase.New(needsTexts, r.folder, r.history, r.catalog, r.loop, basesHost{r}, r.log)
 	r.bases.Urgent = r.endsSoon()
 	r.git = gitsync.New(gitsync.Config{
 		TwoWay: r.o.Mode == Both, Folder: r.folder, Catalog: r.catalog, Temps: r.temps, Bases: r.bases,

@@ -66,7 +66,7 @@ func (u *unfinishedFiles) withholds(res *reader.Result) bool {
 		return info.Size > recorded.Size && !moves.ShareBlock(before, res.Blocks) && !sc.editors.BeginsWith(path, before)
 	}
 	open := inuse.OpenFile{
-		Path: path, Info: info, OnUnread: sc.editors.IsUnread(path),
+		Path: path, Info: info, MayBeStale: sc.editors.MayBeStale(path),
 		IsNew: isNew, IsBinary: func() bool { return sc.looksBinary(path) },
 	}
 	if !u.Waits(open, time.Now()) {

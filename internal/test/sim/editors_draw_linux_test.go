@@ -12,7 +12,8 @@ import (
 // TestRandomEditors draws two users whose programs keep documents and databases open. See editors for what must hold.
 func TestRandomEditors(t *testing.T) { searchSeeds(t, drawEditors, runsOr(5)) }
 
-// TestRandomReaders draws two users whose programs read a document, close it, and save it later.
+// TestRandomReaders draws two users whose programs read a document, close it, and save it later. With
+// -sim-without atime, no disk records reads.
 func TestRandomReaders(t *testing.T) { searchSeeds(t, drawReaders, runsOr(5)) }
 
 // An editorsAuthor draws a script for a cluster with the option "editors".
@@ -44,7 +45,7 @@ func (a *editorsAuthor) draw(seed uint64, plots []string) script {
 	a.say("cluster editors", a.maybe(2, "locks"), a.maybe(2, "chain"), a.maybe(3, "lag=10ms"), a.maybe(3, "events=20ms"), a.maybe(3, "yield=20"))
 	a.nodes = []string{"A", "B", "C", "D"}[:pick(a.author, 2, 2, 2, 3, 3, 4)]
 	for _, name := range a.nodes {
-		a.say("node", name, a.maybe(2, "reuses"), a.maybe(2, "tick=4ms"), a.maybe(5, "slow=5ms"))
+		a.say("node", name, a.maybe(2, "reuses"), a.maybe(2, "tick=4ms"), a.maybe(5, "slow=5ms"), only(!a.allows("atime"), "noatime"))
 	}
 	a.users = []string{"A", a.any(a.any(a.nodes[1:]...), a.nodes[len(a.nodes)-1])}
 	a.documents = []string{"docs/letter.odt", "docs/plan.txt"}

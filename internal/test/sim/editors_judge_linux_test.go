@@ -148,7 +148,7 @@ func (e *editors) beginSave(p *program, s step) (start saveStart) {
 	waits := slices.ContainsFunc(p.node.status().Problems, func(problem control.Problem) bool {
 		return problem.Path == p.path && strings.HasPrefix(problem.Cause, "in use by another program")
 	})
-	start.shows = waits || p.locks && !p.shares || !s.has("late") && !s.has("inplace") || p.reader && !p.renamed
+	start.shows = waits || p.locks && !p.shares || !s.has("late") && !s.has("inplace") || p.reader && !p.renamed && !p.node.noATime
 	return start
 }
 
@@ -156,8 +156,12 @@ func (e *editors) beginSave(p *program, s step) (start saveStart) {
 // shown from one that was made on the version which it replaces, so that may overwrite it.
 func (e *editors) noteSaved(p *program, start saveStart, left []string) {
 	loaded := documentLines(p.content)
-	seen := start.shows && start.daemon == p.node.daemon && start.daemon.serving
-	for _, line := range linesAt(p.node, p.path) {
+	current := linesAt(p.node, p.path)
+	changes := func(line string) bool { return slices.Contains(loaded, line) && !slices.Contains(left, line) }
+	// A text shows it by itself, if the save changes a line that the unseen version has left alone.
+	shows := start.shows || p.reader && filepath.Ext(p.path) == ".txt" && slices.ContainsFunc(current, changes)
+	seen := shows && start.daemon == p.node.daemon && start.daemon.serving
+	for _, line := range current {
 		if l := e.lines[line]; l != nil && !slices.Contains(loaded, line) {
 			l.unseenBy, l.replaced = p.node.name, l.replaced || !seen
 		}

@@ -44,6 +44,7 @@ type node struct {
 
 	share        // in a mixed cluster
 	noStore bool // it does not use the store of its cluster
+	noATime bool // its disk records no reads
 	alone   bool // it reaches no peer and no store
 
 	recvLimit *rate.Limiter // of all its block streams, in bytes; nil: none
@@ -89,7 +90,7 @@ type daemon struct {
 func (c *cluster) addNode(s step) {
 	n := &node{c: c, name: s.arg(0), site: s.option("site"), folds: s.has("folds"), noStore: s.has("nostore")}
 	n.tick, n.slow = duration(s.option("tick")), duration(s.option("slow"))
-	n.historySize = int64(number(s.option("history")))
+	n.historySize, n.noATime = int64(number(s.option("history"))), s.has("noatime")
 	n.setFlags(s)
 	bare := ""
 	if s.has("bare") {
@@ -98,7 +99,7 @@ func (c *cluster) addNode(s step) {
 	n.disk = c.kernel.Mount(n.name, kernel.DiskOptions{
 		Tick: n.tick, FoldsNames: n.folds, RefusesColon: s.has("refuses"), ReusesInodes: s.has("reuses"),
 		NoHardLinks: s.has("nolinks") || s.has("fat"), PositionalIDs: s.has("fat"), NoExchange: s.has("noexchange"),
-		NoCTime: s.has("noctime"), Bare: bare, MaxEvents: number(s.option("queue")),
+		NoCTime: s.has("noctime"), NoATime: n.noATime, Bare: bare, MaxEvents: number(s.option("queue")),
 	})
 	n.dir = filepath.Join(n.disk.Path(), "folder")
 	if from := s.option("copy"); from != "" {

@@ -4,7 +4,7 @@
 // in just before the save, which has never seen it. No system says which program has made a save, so replaced.go goes
 // by evidence in the files. After a rename, the save brings the old name back: renamed.go. A version that has not
 // waited may come in during a save, too: unfinished.go. What renames show of a save: saves.go. An editor that
-// keeps no file open may save long after a version has come: stale.go, and save again: loaded.go.
+// keeps no file open may save long after a version has come: stale.go and texts.go, and save again: loaded.go.
 package editors
 
 import (

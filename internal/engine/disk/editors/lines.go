@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-
-	"resonate/pkg/text/textmerge"
 )
 
 // versions are the texts that show whether a save was made on the previous version or on the synced one. A text that
@@ -21,6 +19,7 @@ type changes struct {
 	dropped, kept int // of the removed lines: the save lacks them too, or still has them
 	takenBlank    int // of those that it has: two users may well both add one
 	common        int // the lines of all three texts
+	own, deleted  int // the save's other changes: lines that only it has, and lines that only it lacks
 }
 
 func (v versions) compare() (c changes) {
@@ -42,6 +41,7 @@ func (v versions) compare() (c changes) {
 		taken, kept := min(max(0, saved-previous), added), min(max(0, saved-synced), removed)
 		c.taken, c.missed = c.taken+taken, c.missed+added-taken
 		c.kept, c.dropped = c.kept+kept, c.dropped+removed-kept
+		c.own, c.deleted = c.own+max(0, saved-max(previous, synced)), c.deleted+max(0, min(previous, synced)-saved)
 		if c.common += min(previous, synced, saved); line == "" {
 			c.takenBlank = taken
 		}
@@ -67,15 +67,8 @@ func (c changes) included() bool {
 	return c.kept == 0 && c.missed <= c.dropped && c.missed <= c.taken-c.takenBlank
 }
 
-// editsOnlyElsewhere reports whether the save is an edit of the previous text that has none of the synced text's
-// changes, and touches none of their places.
-func (v versions) editsOnlyElsewhere() bool {
-	if c := v.compare(); !c.missing() || c.taken+c.dropped > 0 || bytes.Equal(v.saved, v.previous) {
-		return false
-	}
-	_, err := textmerge.Merge(v.previous, v.saved, v.synced)
-	return err == nil
-}
+// distance returns the number of lines in which the save differs from the previous text.
+func (c changes) distance() int { return c.taken + c.dropped + c.own + c.deleted }
 
 // renewsTime reports whether the synced text has only replaced lines by the time of its writing, and the save has
 // replaced those by its own. Then the save overwrites nothing that a user has typed. The times are the texts' mtimes.

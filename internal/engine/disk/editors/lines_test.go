@@ -24,9 +24,9 @@ func TestWhatASavedTextShows(t *testing.T) {
 		{name: "another text", synced: "a b c d e f", saved: "x y z"},
 	} {
 		v := versions{previous: lines("a b c d e"), synced: lines(c.synced), saved: lines(c.saved)}
-		got := [...]bool{v.compare().missing(), v.compare().included(), v.editsOnlyElsewhere()}
+		got := [...]bool{v.compare().missing(), v.compare().included(), v.editsPrevious(false)}
 		if want := [...]bool{c.missing, c.included, c.elsewhere}; got != want {
-			t.Errorf("%s: missing, included, only elsewhere: got %v, want %v", c.name, got, want)
+			t.Errorf("%s: missing, included, edits the previous text: got %v, want %v", c.name, got, want)
 		}
 	}
 }

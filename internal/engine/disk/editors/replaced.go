@@ -58,16 +58,14 @@ type Swap struct {
 	list    *List
 	path    string
 	next    *replaced // nil: nothing shows a program
-	arrival *arrival  // then this, if one may have the file anyway
+	arrival *arrival  // nil: none can have the file
 }
 
 // Replacing is called before the file temp, which has the version e, is put at path. The caller must call Done of
 // the result.
 func (l *List) Replacing(path, temp string, e *merkle.Entry, use Use) Swap {
 	s := Swap{list: l, path: path, next: l.replacing(path, temp, l.Tree.Get(path), e, use)}
-	if s.next == nil {
-		s.arrival = l.arriving(path, temp, e, use)
-	}
+	s.arrival = l.arriving(path, temp, e, use, s.next != nil)
 	return s
 }
 
@@ -111,8 +109,10 @@ func (s Swap) Done(swapped bool, inode uint64, ctime int64) {
 		l.appendToSaved(stored{replaced: []replaced{*f}})
 	case f != nil:
 		f.stopLooking()
+	}
+	switch {
 	case a != nil && swapped:
-		a.placed = ctime
+		a.placed, a.times.Inode = ctime, cmp.Or(a.times.Inode, inode)
 		l.addArrival(a)
 	case a != nil:
 		a.release()

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"io"
 	"maps"
+	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -12,16 +15,19 @@ import (
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/atime"
+	"resonate/watcher"
 )
 
-// Most editors read a file and close it, so nothing shows that they have it. Their save is stale if no program has read
-// the version that has come since, and one had the previous version: that was read here, or the saved text shows it
+// Most editors read a file and close it, so nothing shows that they have it. Their save is stale if it was made on a
+// version before the synced one. A text shows that by itself (texts.go). Access times add the saves after which no
+// program has read the synced version, if one had the previous version: that was read here, or the text suggests it
 // (lines.go). This evidence is weaker than that of replaced.go, so a stale save is never merged.
 
 // Bounds of the list of arrivals. The oldest lose their descriptors first, and are then dropped.
 const (
 	maxArrivals = 4096
 	maxFollowed = 256
+	maxOlder    = 7 // for each arrival
 )
 
 // An arrival is a version that has replaced a file which a program here may have in memory.
@@ -32,10 +38,12 @@ type arrival struct {
 	times   atime.Times // as it was put in place
 
 	previous Previous
-	wasRead  bool // a program here has read the previous version, or has saved it after a read
+	wasRead  bool       // a program here has read the previous version, or has saved it after a read
+	older    []Previous // what a program may have instead: the last version saved here, and the latest that followed it
 
 	fate    arrivalState
 	renamed bool        // a rename has given its name to another file, or taken it away
+	watched bool        // it came during this run, so an event would have shown such a rename
 	file    *atime.File // nil: it can be found only by its name
 }
 
@@ -53,36 +61,49 @@ const (
 	read                     // before any write
 	overwritten              // without a read
 	uncertain                // it was overwritten, and may have been read before that
+	unfollowed               // its reads are not recorded
 )
 
 // arriving returns the arrival of e in the file temp, or nil if no program can have the file that it replaces.
-func (l *List) arriving(path, temp string, e *merkle.Entry, use Use) *arrival {
+// isFollowed says that replaced.go follows the reads of temp.
+func (l *List) arriving(path, temp string, e *merkle.Entry, use Use, isFollowed bool) *arrival {
 	if e.Kind != merkle.File || !e.Link.IsZero() || use.Previous.Size == 0 && l.arrivals[path] == nil || !isDocument(path) {
 		return nil
 	}
-	a := &arrival{path: path, content: e.Content, previous: use.Previous}
+	a := &arrival{path: path, content: e.Content, previous: use.Previous, fate: unfollowed, watched: watcher.SeesSaves}
 	earlier := l.arrivals[path]
-	if earlier != nil && earlier.content == use.Previous.Content {
-		l.follow(earlier)
-	} else {
+	if earlier != nil && earlier.content != use.Previous.Content {
 		earlier = nil
 	}
+	l.follow(earlier)
 	if earlier != nil && earlier.fate == untouched {
-		a.previous, a.wasRead = earlier.previous, earlier.wasRead
+		a.previous, a.wasRead, a.older = earlier.previous, earlier.wasRead, earlier.older
 	} else {
-		a.wasRead = earlier != nil || l.isLoaded(path) || atime.WasRead(l.Folder.Root, path)
+		a.wasRead = earlier != nil && earlier.fate != unfollowed || l.isLoaded(path) || atime.WasRead(l.Folder.Root, path)
+		if earlier != nil {
+			if a.older = earlier.candidates(); len(a.older) > maxOlder {
+				a.older = slices.Delete(a.older, 1, 2)
+			}
+		}
 	}
-	isUnused := !a.wasRead && use.Bulk && earlier == nil && l.isReceived(path)
-	if isUnused || a.previous.Content == e.Content {
+	if a.previous.Content == e.Content && len(a.older) == 0 {
 		return nil
 	}
-	if a.file, a.times = atime.Follow(l.Folder.Root, temp); a.file == nil {
-		return nil
+	if !a.wasRead && use.Bulk && (earlier == nil || earlier.fate == unfollowed) && l.isReceived(path) {
+		return a // it is probably unused, and not worth further system calls
+	}
+	if !isFollowed && a.previous.Content != e.Content {
+		if a.file, a.times = atime.Follow(l.Folder.Root, temp); a.file != nil {
+			a.fate = untouched
+		}
 	}
 	a.placed = time.Now().Add(-coarsestTick).UnixNano() // until the swap shows it
 	l.appendToSaved(stored{arrivals: []arrival{*a}})
 	return a
 }
+
+// candidates returns the versions that a program may have in memory, the oldest first.
+func (a *arrival) candidates() []Previous { return append(slices.Clone(a.older), a.previous) }
 
 // isDocument reports whether the name of a file allows that an editor loads and saves it.
 func isDocument(path string) bool {
@@ -98,16 +119,21 @@ func (a *arrival) release() {
 // addArrival lists an arrival that is in place.
 func (l *List) addArrival(a *arrival) {
 	if len(l.arrivals) >= maxArrivals {
-		for _, old := range l.sortedArrivals()[:maxArrivals/8] {
+		all := l.sortedArrivals()
+		unread := slices.DeleteFunc(slices.Clone(all), func(a *arrival) bool { return a.wasRead })
+		for _, old := range append(unread, all...)[:maxArrivals/8] {
 			l.dropArrival(old.path)
 		}
 	}
-	if len(l.followed) == maxFollowed {
-		l.follow(l.followed[0])
-		l.followed[0].release()
-		l.followed = l.followed[1:]
+	if a.file != nil {
+		if len(l.followed) == maxFollowed {
+			l.follow(l.followed[0])
+			l.followed[0].release()
+			l.followed = l.followed[1:]
+		}
+		l.followed = append(l.followed, a)
 	}
-	l.arrivals[a.path], l.followed, l.changed = a, append(l.followed, a), true
+	l.arrivals[a.path], l.changed = a, true
 	l.takeLoaded(a.path) // wasRead has it now
 }
 
@@ -120,8 +146,10 @@ func (l *List) sortedArrivals() []*arrival {
 
 func (l *List) dropArrival(path string) {
 	if a := l.arrivals[path]; a != nil {
-		a.release()
-		l.followed = slices.DeleteFunc(l.followed, func(other *arrival) bool { return other == a })
+		if a.file != nil {
+			a.release()
+			l.followed = slices.DeleteFunc(l.followed, func(other *arrival) bool { return other == a })
+		}
 		delete(l.arrivals, path)
 		l.changed = true
 	}
@@ -175,7 +203,7 @@ func (l *List) isReplaced(a *arrival) bool {
 // followLast is follow for a node that gets no more events, and is about to release the file. No event will show how
 // that was replaced, so it counts as a rename, unless git may have done it.
 func (l *List) followLast(a *arrival) {
-	if a.fate == untouched && !a.renamed && l.isReplaced(a) && !l.isInWorkTree(a.path) {
+	if a.fate == untouched && !a.renamed && l.isReplaced(a) && !l.hasGitRun(a.path, a.placed) {
 		a.renamed = true
 	}
 	l.follow(a)
@@ -187,8 +215,7 @@ func (l *List) noteRenamedArrival(from, to string) {
 	_, toCopy := reconcile.ParseCopy(to)
 	for _, path := range [...]string{from, to} {
 		if a := l.arrivals[path]; fromCopy || toCopy {
-			l.dropArrival(path)
-			l.takeLoaded(path)
+			l.Chosen(path)
 		} else if a != nil {
 			a.renamed, l.changed = true, true
 		}
@@ -196,51 +223,105 @@ func (l *List) noteRenamedArrival(from, to string) {
 	l.follow(l.arrivals[to])
 }
 
-// IsUnread reports whether a save at path may be stale.
-func (l *List) IsUnread(path string) bool {
+// Chosen notes that the user has chosen the content of a file, to resolve a conflict.
+func (l *List) Chosen(path string) {
+	l.dropArrival(path)
+	l.takeLoaded(path)
+}
+
+// Published notes that a local change has given a path this content.
+func (l *List) Published(path string, content merkle.Hash) {
+	if a := l.arrivals[path]; a != nil && a.content != content && !l.isUnpublishedUpload(path) {
+		l.dropArrival(path)
+	}
+}
+
+// MayBeStale reports whether a save at path would be the first since a peer's version has come.
+func (l *List) MayBeStale(path string) bool {
 	a := l.arrivals[path]
-	return a != nil && a.fate != read && l.isSynced(path, a.content)
+	return a != nil && l.isSynced(path, a.content)
 }
 
 // A Save is a new content of a synced file.
 type Save struct {
-	Path    string
-	Disk    index.Disk
-	Content merkle.Hash
-	Synced  func() merkle.BlockList
+	Path     string
+	Disk     index.Disk
+	Content  merkle.Hash
+	Reported bool // by an event
+	Synced   func() merkle.BlockList
 	// Text returns the saved text, or an earlier one of the path. It returns nil if that is binary or not available.
 	Text func(content merkle.Hash, size int64) []byte
+	// InCopy reports whether a conflict copy of the path has a content.
+	InCopy func(content merkle.Hash) bool
 }
 
-// IsStale reports whether a save was made on the version before the synced one.
-func (l *List) IsStale(s Save) bool {
-	a := l.arrivals[s.Path]
-	if a == nil || !l.isSynced(s.Path, a.content) {
-		return false
+// IsStale reports whether a save was made on a version before the synced one, and the content of that.
+func (l *List) IsStale(s Save) (madeOn merkle.Hash, stale bool) {
+	if !l.MayBeStale(s.Path) {
+		return madeOn, false
 	}
+	a, synced := l.arrivals[s.Path], l.Tree.Get(s.Path)
 	l.follow(a)
-	size, isOtherFile := l.Tree.Get(s.Path).Size, s.Disk.Inode != a.times.Inode
-	switch {
-	case a.fate == read, size == 0, s.Disk.Size == 0:
-		return false
-	case s.Disk.MTime < a.placed: // an older file that a user has put there
-		return false
-	case isOtherFile && !a.renamed && a.fate == untouched: // it was deleted and created again
-		return false
-	case l.BeginsWith(s.Path, s.Synced()) || l.isNotEdited(s, a.previous):
-		return false
+	isOlderFile := s.Disk.MTime < a.placed // that a user has put there
+	if synced.Size == 0 || s.Disk.Size == 0 || isOlderFile || l.isCreatedAgain(a, s) ||
+		l.BeginsWith(s.Path, s.Synced()) || l.isNotEdited(s, a.previous) {
+		return madeOn, false
 	}
+	candidates := a.candidates()
+	texts, base := nearestText(s, synced, candidates)
+	stale = texts.editsPrevious(false) || texts.editsPrevious(true) && s.InCopy(candidates[base].Content)
+	if stale && s.InCopy(s.Content) { // the user has chosen that version
+		return madeOn, false
+	}
+	if !stale && (a.fate == untouched || a.fate == overwritten) {
+		changes := texts.compare()
+		stale = changes.missing() || a.wasRead && !changes.included() && !texts.renewsTime(synced.MTime, s.Disk.MTime)
+	}
+	return candidates[base].Content, stale
+}
+
+// WasLastHere reports whether a content is the one that a file had before the versions that have come in since its last
+// save. A version that has come in may be a merge, which no program here need have loaded.
+func (l *List) WasLastHere(path string, content merkle.Hash) bool {
+	a := l.arrivals[path]
+	return a != nil && a.candidates()[0].Content == content
+}
+
+// nearestText returns the texts of a save, with the candidate from which it differs least as the previous one, and the
+// index of that. In doubt it is the latest.
+func nearestText(s Save, synced *merkle.Entry, candidates []Previous) (nearest versions, base int) {
+	base = len(candidates) - 1
 	texts := versions{saved: s.Text(s.Content, s.Disk.Size)}
-	if texts.saved != nil {
-		texts.previous, texts.synced = s.Text(a.previous.Content, a.previous.Size), s.Text(a.content, size)
+	if texts.saved == nil {
+		return nearest, base
 	}
-	if a.fate == uncertain {
-		mayBeCheckout := !a.renamed && a.file == nil && l.isInWorkTree(s.Path)
-		return !mayBeCheckout && texts.editsOnlyElsewhere()
+	texts.synced = s.Text(synced.Content, synced.Size)
+	least := math.MaxInt
+	for i, c := range slices.Backward(candidates) {
+		if texts.previous = s.Text(c.Content, c.Size); texts.known() {
+			if distance := texts.compare().distance(); distance < least {
+				nearest, base, least = texts, i, distance
+			}
+		}
 	}
-	changes := texts.compare()
-	losesNothing := func() bool { return changes.included() || texts.renewsTime(l.Tree.Get(s.Path).MTime, s.Disk.MTime) }
-	return changes.missing() || a.wasRead && !losesNothing()
+	return nearest, base
+}
+
+// isCreatedAgain reports whether the file of an arrival was deleted and created again, as git and compilers do. Without
+// events, that looks like a save by rename, so then only git is recognized.
+func (l *List) isCreatedAgain(a *arrival, s Save) bool {
+	if a.renamed {
+		return false
+	}
+	born, _ := l.Folder.Root.BirthTime(s.Path) // 0 if the disk cannot tell
+	isOtherFile := s.Disk.Inode != a.times.Inode || born > a.placed && born != a.times.Birth
+	switch {
+	case a.fate == untouched, a.fate == overwritten:
+		return isOtherFile && a.fate == untouched
+	case !isOtherFile && born != 0:
+		return false
+	}
+	return isOtherFile && a.watched && s.Reported && l.Folder.Volume.StableIDs() || l.hasGitRun(s.Path, s.Disk.MTime)
 }
 
 // maxComparedPrefix is the size in bytes of the largest PDF that isNotEdited reads. It runs on the loop.
@@ -267,12 +348,16 @@ func (l *List) isNotEdited(s Save, previous Previous) bool {
 	return err == nil && (blocks.Root() != previous.Content || s.Disk.Size == previous.Size)
 }
 
-// isInWorkTree reports whether a file is in a git checkout. Git deletes a file and creates it again, which only a
-// running daemon can tell from a save.
-func (l *List) isInWorkTree(path string) bool {
-	for path != "" {
-		if path, _ = merkle.SplitPath(path); l.exists(merkle.Join(path, ".git")) {
-			return true
+// hasGitRun reports whether git may have checked a file out at a time or later: it locks its index first, and replaces
+// it last. The repository may be above the folder. The index of a linked work tree is not looked for.
+func (l *List) hasGitRun(path string, since int64) bool {
+	for dir := filepath.Join(l.Folder.Root.Name(), filepath.FromSlash(path)); dir != filepath.Dir(dir); {
+		dir = filepath.Dir(dir)
+		git := filepath.Join(dir, ".git")
+		if info, err := os.Lstat(git); err == nil {
+			_, unlocked := os.Lstat(filepath.Join(git, "index.lock"))
+			staged, err := os.Lstat(filepath.Join(git, "index"))
+			return !info.IsDir() || unlocked == nil || err == nil && staged.ModTime().UnixNano() >= since
 		}
 	}
 	return false
@@ -286,9 +371,12 @@ func (l *List) resumeArrivals(all []arrival) {
 			l.arrivals[a.path], current = a, append(current, a)
 		}
 	}
+	current = slices.DeleteFunc(current, func(a *arrival) bool { return a.fate == unfollowed })
 	for _, a := range slices.Backward(current[:min(len(current), maxFollowed)]) {
 		if l.follow(a); a.fate == untouched && !a.renamed {
-			a.file, l.followed = atime.Open(l.Folder.Root, a.path), append(l.followed, a)
+			if a.file = atime.Open(l.Folder.Root, a.path); a.file != nil {
+				l.followed = append(l.followed, a)
+			}
 		}
 	}
 }

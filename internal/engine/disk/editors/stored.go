@@ -59,6 +59,10 @@ func (s *stored) fields(c *wire.Codec) {
 		wire.Bool(c, 10, &a.wasRead)
 		wire.Uint(c, 11, &a.fate)
 		wire.Bool(c, 12, &a.renamed)
+		wire.List(c, 13, &a.older, maxOlder, func(p *Previous, c *wire.Codec) {
+			wire.Array(c, 1, p.Content[:])
+			wire.Fixed(c, 2, &p.Size)
+		})
 	})
 	wire.String(c, 4, &s.boot)
 	wire.Strings(c, 5, &s.loaded, maxLoaded+maxAppended)
@@ -120,7 +124,10 @@ func (l *List) Load() {
 		l.resume(&f)
 	}
 	if l.renamed = s.renamed; s.boot != l.Boot {
-		return
+		s.loaded = nil
+		for i := range s.arrivals { // a text still shows its base: editors restore sessions, and Windows has no boot ID
+			s.arrivals[i].fate, s.arrivals[i].wasRead = unfollowed, false
+		}
 	}
 	l.resumeArrivals(s.arrivals)
 	for _, path := range s.loaded {

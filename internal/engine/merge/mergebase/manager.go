@@ -51,7 +51,7 @@ type Manager struct {
 	Store  *basestore.Store // safe for concurrent use
 	Urgent bool             // a user waits for the node to end
 
-	enabled bool // the node's policy and mode allow merges
+	enabled bool // the node's policy and mode need texts: for merges, or to find stale saves
 	self    merkle.NodeID
 	folder  *folder.Folder
 	history *historydir.History

@@ -70,6 +70,9 @@ func statfs(l *link, a args) (int, errno) {
 		Blocks: uint64(d.capacity), Bfree: free, Bavail: free, Files: inodes, Ffree: inodes,
 		Fsid: unix.Fsid{Val: [2]int32{int32(d.salt), int32(d.salt >> 32)}},
 	}
+	if d.options.NoATime {
+		pointer[unix.Statfs_t](a[1]).Flags = unix.ST_NOATIME
+	}
 	if d.options.NoHardLinks {
 		st := pointer[unix.Statfs_t](a[1])
 		st.Type, st.Blocks = unix.EXFAT_SUPER_MAGIC, firstCapacity

@@ -40,7 +40,7 @@ func (f *file) readAt(b []byte, offset int64) (int, errno) {
 
 // noteRead sets the access time as relatime does. It is not journaled.
 func (f *file) noteRead() {
-	if n := f.link.node; f.flags&unix.O_NOATIME == 0 && n.atime <= max(n.mtime, n.ctime) {
+	if n := f.link.node; f.flags&unix.O_NOATIME == 0 && !n.disk.options.NoATime && n.atime <= max(n.mtime, n.ctime) {
 		n.atime = n.disk.now()
 	}
 }

@@ -21,6 +21,7 @@ type DiskOptions struct {
 	RefusesColon bool // a name with a colon cannot be created, as on exFAT
 	NoHardLinks  bool // a file cannot get a second name, and statfs reports exFAT
 	NoExchange   bool // two names cannot be swapped in one step
+	NoATime      bool // it is mounted with noatime
 	ReusesInodes bool // a new file gets the lowest free inode number, as on ext4
 	MaxEvents    int  // the queue length of an inotify instance; 0 means 16,384
 	MaxWatches   int  // the limit of watches on the disk; 0 means 65,536
