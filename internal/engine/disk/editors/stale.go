@@ -348,16 +348,15 @@ func (l *List) isNotEdited(s Save, previous Previous) bool {
 	return err == nil && (blocks.Root() != previous.Content || s.Disk.Size == previous.Size)
 }
 
-// hasGitRun reports whether git may have checked a file out at a time or later: it locks its index first, and replaces
-// it last. The repository may be above the folder. The index of a linked work tree is not looked for.
+// hasGitRun reports whether git may have checked a file out at a time or later: it has index.lock meanwhile, whose
+// removal changes its directory. That may be above the folder. The directory of a linked work tree is not looked for.
 func (l *List) hasGitRun(path string, since int64) bool {
 	for dir := filepath.Join(l.Folder.Root.Name(), filepath.FromSlash(path)); dir != filepath.Dir(dir); {
 		dir = filepath.Dir(dir)
 		git := filepath.Join(dir, ".git")
-		if info, err := os.Lstat(git); err == nil {
-			_, unlocked := os.Lstat(filepath.Join(git, "index.lock"))
-			staged, err := os.Lstat(filepath.Join(git, "index"))
-			return !info.IsDir() || unlocked == nil || err == nil && staged.ModTime().UnixNano() >= since
+		_, unlocked := os.Lstat(filepath.Join(git, "index.lock"))
+		if info, err := os.Stat(git); err == nil {
+			return !info.IsDir() || unlocked == nil || info.ModTime().UnixNano() >= since
 		}
 	}
 	return false
