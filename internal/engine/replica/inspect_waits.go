@@ -42,7 +42,8 @@ type waitingPaths map[waitKey][]string
 func (w waitingPaths) add(k waitKey, path string) { w[k] = append(w[k], path) }
 
 // addIncoming adds the covered paths at which a peer's version has been waiting for a noticeable time. Downloads are
-// shown as progress, and failures as problems, except that of an open file. soon reports whether younger versions are waiting too.
+// shown as progress, and failures as problems, except that of an open file. soon reports whether younger versions are
+// waiting too.
 func (ip *inspector) addIncoming(w waitingPaths, covers func(string) bool, now time.Time) (soon bool) {
 	for path, p := range ip.paths.with(inbound) {
 		switch in := p.first(); {

@@ -202,6 +202,9 @@ func (pb *publisher) approve(paths []string) (n int, err error) {
 	}
 	approved := make(map[*change]bool)
 	for path := range chosen {
+		if pb.at(path).held.ofCopy() { // the user was told that it may be older, so it is no stale save
+			pb.editors.Chosen(path)
+		}
 		approved[pb.approvals.release(path)] = true
 	}
 	if len(approved) > 0 {

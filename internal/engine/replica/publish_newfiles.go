@@ -118,7 +118,8 @@ func (o *newFileOrder) leftBy(c *change) string {
 	return ""
 }
 
-// listUnsent notes the new files that are not published yet and the links that wait for them, and adds the new deletions to their run.
+// listUnsent notes the new files that are not published yet and the links that wait for them, and adds the new
+// deletions to their run.
 func (o *newFileOrder) listUnsent() {
 	pb, unfinished := o.pb, &o.pb.scanner.unfinished
 	unsent := &unfinished.unsent

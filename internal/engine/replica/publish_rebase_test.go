@@ -62,7 +62,7 @@ func TestBaseOfWhatWasSavedOften(t *testing.T) {
 	for _, turn := range []struct {
 		n       *node
 		content string
-	}{{a, "a's first"}, {b, "b's first"}} {
+	}{{a, "first"}, {b, "second"}} {
 		turn.n.write("f", turn.content)
 		holds(t, tree{"f": turn.content}, a, b)
 	}
@@ -70,7 +70,7 @@ func TestBaseOfWhatWasSavedOften(t *testing.T) {
 	w.cut()
 	for i := range 6 {
 		for _, n := range []*node{a, b} {
-			content := fmt.Sprintf("%s's %d", n.name, i)
+			content := fmt.Sprintf("%s%d", n.name, i)
 			n.write("f", content)
 			until(t, "it is published", func() bool { return n.entry("f").Content == blockOf(content) })
 		}

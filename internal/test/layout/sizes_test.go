@@ -17,7 +17,7 @@ var largeTypes = map[string]int{
 	"fusefs.node":                           175,
 	"internal/node.Node":                    161,
 	"internal/engine/peers/session.Manager": 184,
-	"internal/engine/replica.scanner":       163,
+	"internal/engine/replica.scanner":       164,
 	"internal/engine/replica.applier":       165,
 	"internal/engine/replica.publisher":     135,
 	"internal/engine/replica.receiver":      130,
