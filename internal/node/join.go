@@ -175,7 +175,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	p := Preview{Inviter: w.machine(), Files: w.Files, Bytes: w.Bytes, Here: here, Held: held, ReadOnly: w.ReadOnly}
 	set := n.replica.Members()
 	p.Returns = !p.ReadOnly && set.Inherited(set.Key().ID(), nil)
-	p.Yields = !p.ReadOnly && !p.Returns && n.replica.IsNewcomer()
+	p.Yields = !p.ReadOnly && !p.Returns && n.replica.YieldsOnJoin()
 	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
 	if p.Compared, err = compareTrees(treePages(ctx, n.replica), theirs); err != nil {
 		return w, err

@@ -14,6 +14,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"resonate/internal/control"
+	"resonate/internal/engine/replica"
+	"resonate/internal/reconcile"
 )
 
 var (
@@ -76,20 +80,35 @@ func (m *testNode) dateOf(name string) time.Time {
 
 // withOldCopy returns a folder that has changed since it was copied, and a machine with that copy and a new file. The
 // copy's photo has an earlier date.
-func withOldCopy(t *testing.T) (a, copied *testNode) {
-	a, copied = prepareMachine(t, "a", nil), prepareMachine(t, "copied", nil)
+func withOldCopy(t *testing.T, tune ...func(*Options)) (a, copied *testNode) {
+	return changedFolder(t), startOldCopy(t, tune...)
+}
+
+func changedFolder(t *testing.T, tune ...func(*Options)) *testNode {
+	a := prepareMachine(t, "a", nil)
+	a.tune = tune
 	a.fill(oldCopy, 0o644, oldDate)
 	a.start()
-	b := newMachine(t, "b", nil)
+	b := newMachine(t, "b", nil, tuned(tune...))
 	b.joins(a)
 	settled(t, a, b)
-	a.write("edited", "second")
-	a.must(os.Remove(a.path("deleted")), os.Rename(a.path("inbox"), a.path("holiday")), os.Chtimes(a.path("touched"), oldDate, oldDate.AddDate(1, 0, 0)))
+	a.outdatesCopy()
 	settled(t, a, b)
+	return a
+}
+
+func (m *testNode) outdatesCopy() {
+	m.write("edited", "second")
+	m.must(os.Remove(m.path("deleted")), os.Rename(m.path("inbox"), m.path("holiday")), os.Chtimes(m.path("touched"), oldDate, oldDate.AddDate(1, 0, 0)))
+}
+
+func startOldCopy(t *testing.T, tune ...func(*Options)) *testNode {
+	copied := prepareMachine(t, "copied", nil)
+	copied.tune = tune
 	copied.fill(oldCopy, 0o644, oldDate)
 	copied.fill(map[string]string{"new": "new", "photo": "p"}, 0o644, oldDate.AddDate(-8, 0, 0))
 	copied.start()
-	return a, copied
+	return copied
 }
 
 func TestOutdatedCopyIsHeld(t *testing.T) {
@@ -114,6 +133,126 @@ func TestOutdatedCopyIsHeld(t *testing.T) {
 			t.Errorf("%s: photo and touched are of %v, want 2012 and 2021", m.name, got)
 		}
 	}
+}
+
+func sendOnly(o *Options) { o.Folder.Mode = replica.Send }
+
+func (m *testNode) syncStore() { m.t.Helper(); m.must(m.Store().SyncStore(m.t.Context())) }
+
+// withStore returns a machine that has uploaded some files to a new store.
+func withStore(t *testing.T, files map[string]string) (*testNode, control.StoreAccess) {
+	a, access := prepareMachine(t, "a", nil), control.StoreAccess{Address: filepath.Join(t.TempDir(), "store")}
+	a.fill(files, 0o644, oldDate)
+	a.start()
+	var err error
+	access.Phrase, err = a.Store().PrepareStore(t.Context(), access)
+	a.must(err, a.Store().CreateStore(t.Context(), access))
+	a.syncStore()
+	return a, access
+}
+
+func (m *testNode) joinsStore(access control.StoreAccess) {
+	m.t.Helper()
+	_, err := m.Store().JoinStore(m.t.Context(), access, true)
+	m.must(err)
+	_ = m.Store().SyncStore(m.t.Context()) // it reports held files
+}
+
+func TestOutdatedCopyJoinsThroughAStore(t *testing.T) {
+	for _, how := range []string{"one head", "and an old head", "send-only", "lost contents"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			a, access := withStore(t, oldCopy)
+			if how == "and an old head" {
+				b := newMachine(t, "b", nil)
+				b.joinsStore(access)
+				b.end()
+			}
+			a.outdatesCopy()
+			a.syncStore()
+			a.end()
+			var tune []func(*Options)
+			held, edited := "deleted inbox/a inbox/below/b", "second"
+			switch how {
+			case "send-only":
+				tune, held, edited = append(tune, sendOnly), "deleted edited inbox/a inbox/below/b", "first"
+			case "lost contents":
+				a.must(os.Rename(filepath.Join(access.Address, "packs"), filepath.Join(access.Address, "../packs")))
+				edited = "first"
+			}
+			c := startOldCopy(t, tune...)
+			c.joinsStore(access)
+			c.holds(held)
+			c.comes("edited", edited)
+			c.end()
+			c.start()
+			c.holds(held)
+			c.end()
+			a.start()
+			eventually(t, "the new file arrives", func() string {
+				_ = a.Store().SyncStore(t.Context())
+				return unless(a.has("new"), "it is missing")
+			})
+			a.hasOnly(newFolder)
+		})
+	}
+}
+
+func TestOutdatedCopyJoinsAnEmptyStore(t *testing.T) {
+	t.Parallel()
+	a, access := withStore(t, nil)
+	a.end()
+	c := newMachine(t, "c", map[string]string{"new": "new"})
+	c.joinsStore(access)
+	c.syncStore()
+	a.start()
+	a.syncStore()
+	a.hasOnly(map[string]string{"new": "new"})
+}
+
+// With the policy latest, the newcomer's later edit still wins.
+func TestOutdatedCopyWithPolicyLatest(t *testing.T) {
+	t.Parallel()
+	latest := func(o *Options) { o.Folder.Policy = reconcile.KeepLatest }
+	a, c := changedFolder(t, latest), startOldCopy(t, latest)
+	c.write("touched", "later")
+	c.must(os.Chtimes(c.path("touched"), oldDate, time.Now().Add(time.Minute)))
+	c.joins(a)
+	c.holds("deleted inbox/a inbox/below/b")
+	c.comes("edited", "second")
+	want := maps.Clone(newFolder)
+	want["touched"] = "later"
+	a.hasOnly(want)
+}
+
+func TestOutdatedCopyOnASendOnlyNode(t *testing.T) {
+	t.Parallel()
+	a, c := withOldCopy(t, sendOnly)
+	c.must(os.Remove(c.path("inbox/below/b")))
+	c.joins(a)
+	c.holds("deleted edited inbox/a inbox/below")
+	a.hasOnly(newFolder)
+	c.comes("edited", "first")
+	c.write("inbox/c", "c")
+	a.comes("inbox/c", "c")
+	_, err := c.replica.Approve(t.Context(), []string{"inbox/a"})
+	c.must(err)
+	a.comes("inbox/a", "a")
+	_, err = c.replica.Revert(t.Context(), nil)
+	c.must(err, c.replica.Wait(t.Context(), ""))
+}
+
+func TestOutdatedCopyPairedByKeys(t *testing.T) {
+	t.Parallel()
+	a, c := withOldCopy(t)
+	for _, pair := range [][2]*testNode{{a, c}, {c, a}} {
+		_, err := pair[0].Trust(t.Context(), pair[1].replica.Identity().AuthorizedKey())
+		c.must(err)
+	}
+	c.must(c.SetPeers([]string{a.address()}))
+	c.holds("deleted inbox/a inbox/below/b")
+	c.comes("edited", "second")
+	a.hasOnly(newFolder)
 }
 
 func TestDisposableNodeDropsAnOutdatedCopy(t *testing.T) {

@@ -245,6 +245,8 @@ func (f *Facts) MayMerge(plan Plan) bool {
 		return false
 	case f.LocalState.OnDisk != mine.Kind || mine.IsDir() || theirs.IsDir():
 		return false
+	case f.LocalState.FromJoiningNode && f.policy() == KeepLatest: // it may be outdated
+		return false
 	case Missed(mine, theirs) || Missed(theirs, mine): // the file that the disk had after a crash stays as it is
 		return false
 	case mayCombine(mine, theirs): // whatever the policy and the content

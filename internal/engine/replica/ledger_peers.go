@@ -25,17 +25,22 @@ func (ld *ledger) Name() string { return session.Name(ld.folder) }
 // Label returns what users read for this node. Any goroutine may call it.
 func (ld *ledger) Label() string { return ld.sessions.Label() }
 
-// IsNewcomer reports whether YieldTo would have an effect: the node knows no other, sends and receives, and its policy
-// is not reconcile.KeepLatest. Any goroutine may call it.
+// IsNewcomer reports whether YieldTo would have an effect: the node knows no other, and sends its files. Any
+// goroutine may call it.
 func (ld *ledger) IsNewcomer() bool {
 	isOther := func(m members.Member) bool { return merkle.NodeID(m.ID) != ld.self }
-	return ld.o.yieldsOnJoin() && !slices.ContainsFunc(ld.Members().List(), isOther)
+	return ld.o.sendsFiles() && !slices.ContainsFunc(ld.Members().List(), isOther)
 }
 
+// YieldsOnJoin reports whether the node is a newcomer all of whose files give way, and not only the outdated ones. Any
+// goroutine may call it.
+func (ld *ledger) YieldsOnJoin() bool { return ld.o.yieldsOnJoin() && ld.IsNewcomer() }
+
+func (o *Options) sendsFiles() bool   { return o.Mode != Receive && !o.Witness }
 func (o *Options) yieldsOnJoin() bool { return o.Mode == Both && o.Policy != reconcile.KeepLatest }
 
-// YieldTo makes a newcomer join the inviter's folder without changing any file of it: where this node's files differ,
-// they become conflict copies. That outlasts a restart. Call it before the inviter becomes a member.
+// YieldTo makes a newcomer join the folder of an inviter or a store: see package joining. That outlasts a restart. Call
+// it before the inviter becomes a member.
 func (ld *ledger) YieldTo(ctx context.Context, inviter members.ID) error {
 	return ld.loop.Try(ctx, func() error {
 		if !ld.IsNewcomer() {

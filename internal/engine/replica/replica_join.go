@@ -10,6 +10,7 @@ import (
 	"resonate/internal/engine/peers/joining"
 	"resonate/internal/engine/safety/firstscan"
 	"resonate/internal/engine/safety/hold"
+	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/network/members"
@@ -19,6 +20,20 @@ import (
 )
 
 // This file connects package joining to the replica.
+
+// ConsultStore has a joining node set aside the files that are outdated by the past in a store. Call it before the first
+// session with the store, and before Export. past is called only for a joining node, and not on the loop.
+func (r *Replica) ConsultStore(ctx context.Context, store merkle.NodeID, past joining.Past) error {
+	if err := r.loop.Await(ctx, func() bool { return !r.newcomer.Sorting() || !newcomerHost{r}.Reading() }); err != nil {
+		return err
+	}
+	q, err := loop.Call(ctx, r.loop, func() (*joining.StoreInquiry, error) { return r.newcomer.AskStore(), nil })
+	if q == nil || err != nil {
+		return err
+	}
+	q.Answer(past)
+	return r.loop.Do(ctx, func() { r.newcomer.Answered(q, store) })
+}
 
 // A newcomerHost is a replica as package joining needs it.
 type newcomerHost struct{ r *Replica }
@@ -133,8 +148,18 @@ func (h newcomerHost) SetAside(held, dropped []string) {
 	}
 }
 
+func (h newcomerHost) Adopt(path string, e *merkle.Entry) bool {
+	mine := h.r.tree.Get(path)
+	same := mine.Live() && merkle.SameContent(mine, e) && mine.Link == e.Link && !h.r.at(path).is(unpublished)
+	if same {
+		h.r.setSyncedSilently(path, e)
+	}
+	return same
+}
+
 // holdOutdated turns what this node has at a path into a held change, unless a program has changed it since it was
-// read. A directory is not held: it is left behind, like one that a peer has deleted.
+// read. A directory is not held: it is left behind, like one that a peer has deleted. That would remove an empty one at
+// once, which a send-only node must not do.
 func (h newcomerHost) holdOutdated(path string, why hold.Hold) (held bool) {
 	r := h.r
 	c, e := r.at(path).change, r.tree.Get(path)
@@ -151,7 +176,7 @@ func (h newcomerHost) holdOutdated(path string, why hold.Hold) (held bool) {
 		r.withdrawer.withdrawEntry(path)
 	}
 	defer r.resume(path)
-	if c.attrs.Kind == merkle.Dir {
+	if c.attrs.Kind == merkle.Dir && (r.o.Mode != Send || h.hasContents(path)) {
 		r.paths.setChange(path, nil)
 		r.applier.deferDeletion(path, c.disk)
 		return false
@@ -159,4 +184,9 @@ func (h newcomerHost) holdOutdated(path string, why hold.Hold) (held bool) {
 	r.catalog.SetRecord(path, nil)
 	r.approvals.holdChange(c, why)
 	return true
+}
+
+func (h newcomerHost) hasContents(dir string) bool {
+	entries, _ := h.r.root.ReadDir(dir) // if that fails, it is held
+	return len(entries) > 0
 }

@@ -154,7 +154,7 @@ func Open(o Options) (*Replica, error) {
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = rollback.LoadBatches(p.State, r.rollback.Load(), r.log)
 	err = errors.Join(r.mountLocks.Load(), sessionHost{r}.loadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
-		r.selection.Load(), r.newcomer.Load(o.yieldsOnJoin()))
+		r.selection.Load(), r.newcomer.Load(o.sendsFiles()))
 	if err == nil { // these need the tree
 		err = errors.Join(r.splits.Load(), r.upgradeRules())
 	}
@@ -217,7 +217,10 @@ func (r *Replica) initState() {
 	})
 	r.tree = &r.catalog.Tree
 	r.forRules = catalog.ForRules{Catalog: r.catalog}
-	r.newcomer = joining.New(joining.Config{Self: r.self, State: r.folder.State, Tree: r.tree, Host: newcomerHost{r}, Log: r.log})
+	r.newcomer = joining.New(joining.Config{
+		Self: r.self, State: r.folder.State, Tree: r.tree, Host: newcomerHost{r}, Log: r.log,
+		Yields: r.o.yieldsOnJoin(), SendOnly: r.o.Mode == Send,
+	})
 	r.trash = leakguard.Guard{Rules: r.rules, Catalog: r.catalog, Arriving: func(path string) bool { return r.at(path).is(inbound) }}
 	r.unpacking = leakguard.UnpackWaits{Tree: r.tree, Host: unpackingHost{r.scanner}, Loop: r.loop}
 	r.waiting = postponed.New(r.folder, r.tree, r.log)

@@ -113,7 +113,10 @@ func (h sessionHost) CheckRoom(p *peer) error {
 
 func (h sessionHost) Joining(p *peer, hello *syncproto.Hello) error {
 	r, established := h.r, hello.Shared && len(hello.Members) > 1
-	if established && r.o.JoinsOnContact && !p.Guest && r.withdrawer.hears(p) && r.IsNewcomer() {
+	// A node that has only been given keys is new, too. But it may have invited p, so p must have synced before.
+	self, _ := r.Members().Member(members.ID(r.self))
+	paired := established && len(hello.Members[0].Seen) > 0 && r.o.sendsFiles() && len(r.members) == 0 && self.Since.IsZero()
+	if established && r.o.JoinsOnContact && !p.Guest && r.withdrawer.hears(p) && (paired || r.IsNewcomer()) {
 		if err := r.newcomer.Begin(p.ID); err != nil {
 			return err
 		}
@@ -271,6 +274,8 @@ func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 	s := h.r.at(path)
 	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path) || h.r.newcomer.Withholds(path)
 }
+
+func (h sessionHost) Sorting() bool { return h.r.newcomer.Sorting() }
 
 func (h sessionHost) Hides(path string) bool {
 	return h.r.withdrawer.hides() && h.r.newcomer.Yields(path)

@@ -159,6 +159,9 @@ func (c *Client) Join(ctx context.Context, given control.StoreAccess, decide Dec
 	if _, err := c.mayJoin(ctx, t.keys); err != nil { // the user may have taken long
 		return err
 	}
+	if err := c.c.Replica.YieldTo(ctx, t.keys.Member.ID()); err != nil {
+		return err
+	}
 	return c.adopt(ctx, t)
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -111,6 +112,40 @@ func (s *Store) earlierVersions() []storehistory.Version {
 	}
 	isLost := func(name format.Name) bool { return s.failed[name] != nil }
 	return storehistory.Merge(records, newContents(s.allViews(), slices.Collect(maps.Values(s.local.loose)), isLost).blocksOf)
+}
+
+// past returns a function that tells a joining replica the versions of a path. One in a head has ended if another head
+// has a record of it, or has replaced or deleted it.
+func (s *Store) past() func(path string) (present, ended []*merkle.Entry) {
+	views := s.historyViews()
+	recorded := sync.OnceValue(func() map[string][]*merkle.Entry {
+		byPath := make(map[string][]*merkle.Entry)
+		for _, v := range views {
+			for _, r := range v.earlier {
+				byPath[r.Path] = append(byPath[r.Path], r.Entry)
+			}
+		}
+		return byPath
+	})
+	return func(path string) (present, ended []*merkle.Entry) {
+		records := recorded()[path]
+		for _, v := range views {
+			e := v.tree.Get(path)
+			isRecord := func(r *merkle.Entry) bool { return r.Version.Vector.Covers(e.Version.Vector) }
+			isAhead := func(other *view) bool {
+				next := other.tree.Get(path)
+				return next != nil && next.Version.Vector.Compare(e.Version.Vector) == merkle.After
+			}
+			switch {
+			case !e.Live():
+			case slices.ContainsFunc(records, isRecord), slices.ContainsFunc(views, isAhead):
+				ended = append(ended, e)
+			default:
+				present = append(present, e)
+			}
+		}
+		return present, append(ended, records...)
+	}
 }
 
 // chooseHistory applies this machine's limits. inTrees has the keys of the blocks that stay anyway.

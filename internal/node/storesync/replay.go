@@ -23,6 +23,7 @@ type replayState struct {
 	downloads    *downloads // nil unless a play runs or is interrupted
 	readingSince time.Time  // when playAll last began
 	interrupted  bool       // it has not finished
+	consulted    bool       // a replica that is joining has set its outdated files aside
 
 	refused map[format.Name]error // the packs that the plays go without: see unreadablepacks.go
 	reread  backoff               // of those, and of the late ones
@@ -45,6 +46,12 @@ type outcome struct {
 // playAll plays the heads that are new, and those whose missing contents may have arrived. With retry it also plays
 // those that the replica has not applied, and serves the contents that the replica waits for.
 func (s *Store) playAll(ctx context.Context, retry bool) error {
+	if !s.consulted {
+		if err := s.o.Replica.ConsultStore(ctx, s.o.Keys.ID(), s.past()); err != nil {
+			return err
+		}
+		s.consulted = true
+	}
 	if s.readingSince = time.Now(); retry || s.reread.isDue() {
 		if err := s.retryPacks(ctx); err != nil {
 			return err

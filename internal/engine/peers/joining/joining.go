@@ -6,6 +6,9 @@
 // (internal/reconcile/joinfiles.go). So does what depends on it: the paths below it, and the rest of its git repository
 // or database. The join is over when no path is contested.
 //
+// A node that is send-only, has the policy latest or joins through a store (store.go) only keeps its outdated files
+// back. Its other files meet the folder's as in any conflict.
+//
 // The members decide nothing, so they may be of any release. If a version reaches them anyway, it is an ordinary
 // conflict. Only the inviter's ID is stored: after a restart, a new comparison finds what is still contested.
 package joining
@@ -51,6 +54,8 @@ type Host interface {
 	// SetAside takes outdated paths out of the tree. It holds the files among held, and moves those among dropped to
 	// the history. A directory is removed when it is empty. In both lists, it follows its contents.
 	SetAside(held, dropped []string)
+	// Adopt makes e the synced version of a path that has its content, unless that has an unpublished change.
+	Adopt(path string, e *merkle.Entry) bool
 	// Announce announces paths that were withheld. They are sorted.
 	Announce(paths []string)
 }
@@ -62,6 +67,9 @@ type Config struct {
 	Tree  *merkle.Tree
 	Host  Host
 	Log   *slog.Logger
+
+	Yields   bool // all files of this node give way to the folder's, and not only the outdated ones
+	SendOnly bool // no version of the folder arrives
 }
 
 // A Peer is a connected node, with what it has seen.
@@ -105,14 +113,14 @@ type differences struct {
 // New returns the state of a node that is not joining. Call Load next.
 func New(c Config) *State { return &State{c: c, file: filepath.Join(c.State, "joining")} }
 
-// Load resumes a join that the last run has not finished. If yields is false, it ends that join instead.
-func (s *State) Load(yields bool) error {
+// Load resumes a join that the last run has not finished. If sends is false, it ends that join instead.
+func (s *State) Load(sends bool) error {
 	id, err := os.ReadFile(s.file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return fmt.Errorf("read the state of the join: %w", err)
-	case !yields || len(id) != len(s.inviter):
+	case !sends || len(id) != len(s.inviter):
 		s.end()
 	default:
 		s.start(merkle.NodeID(id))
@@ -291,7 +299,7 @@ func (s *State) settle(path string) {
 func (s *State) Advance() {
 	switch {
 	case s.first == nil || s.c.Host.Reading():
-	case !s.first.early && s.awaitsRules():
+	case !s.first.early && s.c.Yields && s.awaitsRules():
 	case s.first.early && len(s.own())+len(s.c.Host.Unpublished()) > 0:
 		s.first = nil
 		s.c.Host.Compare(s.source)
@@ -329,7 +337,7 @@ func (s *State) sort() {
 		}
 	}
 	for path := range contested {
-		if !s.answered[path] {
+		if _, outdated := s.outdated[path]; !s.answered[path] && (s.c.Yields || outdated && !s.c.SendOnly) {
 			s.contested[path] = true
 			s.units[unitOf(path)]++
 		}

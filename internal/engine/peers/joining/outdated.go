@@ -18,6 +18,7 @@ import (
 //     replaces it like any earlier version, without a conflict copy.
 //   - Any other outdated file is held, because a user may have put it back on purpose.
 //   - A disposable node has no user to ask. It moves its outdated files to the history.
+//   - A send-only node holds them all, because no peer may change its folder.
 
 // A File is a file, link or directory that a joining node brings.
 type File struct {
@@ -68,6 +69,16 @@ type inquiry struct {
 	answered bool
 }
 
+func (s *State) newInquiry() *inquiry {
+	q := new(inquiry)
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(append(s.own(), s.c.Host.Unpublished()...)))) {
+		if f, ok := s.brought(path); ok {
+			q.paths, q.files = append(q.paths, path), append(q.files, f)
+		}
+	}
+	return q
+}
+
 // inquire asks the members once, and reports whether they have answered. If the answer is lost, the trees are compared
 // again, and that leads to a new inquiry.
 func (s *State) inquire() (answered bool) {
@@ -75,13 +86,8 @@ func (s *State) inquire() (answered bool) {
 	if d.inquiry != nil {
 		return d.inquiry.answered
 	}
-	q := new(inquiry)
+	q := s.newInquiry()
 	d.inquiry = q
-	for _, path := range slices.Compact(slices.Sorted(slices.Values(append(s.own(), s.c.Host.Unpublished()...)))) {
-		if f, ok := s.brought(path); ok {
-			q.paths, q.files = append(q.paths, path), append(q.files, f)
-		}
-	}
 	if q.answered = len(q.files) == 0; q.answered {
 		return true
 	}
@@ -139,6 +145,9 @@ func (s *State) setAsideOutdated(q *inquiry) {
 			if markAbove(kept, path); v&SameDate != 0 { // an equal file, whose date a user has changed since
 				s.outdated[path] = f
 			}
+		case s.c.SendOnly:
+			held = append(held, path)
+			markAbove(outdated, path)
 		case v&Replaced != 0 && f.Path == path && f.Kind != merkle.Dir && (untouched || disposable):
 			s.outdated[path] = f
 			markAbove(kept, path)

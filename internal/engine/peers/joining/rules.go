@@ -43,11 +43,11 @@ func (s *State) awaits(ruleFile string) bool {
 	return s.c.Host.Arriving(ruleFile) || !isApplied && !isAnnounced
 }
 
-// Displaces reports whether a peer's version would displace or change something of this node, other than a rule file,
-// or would take its date.
+// Displaces reports whether a peer's version would displace or change something of this node, or would take its
+// date. A rule file that the join waits for does not count.
 func (s *State) Displaces(path string, theirs *merkle.Entry) bool {
 	mine := s.c.Tree.Get(path)
-	if !mine.Live() || !s.isOwn(mine) || isRuleFile(path) {
+	if !mine.Live() || !s.isOwn(mine) || s.c.Yields && isRuleFile(path) {
 		return false
 	}
 	return !(mine.IsDir() && theirs.IsDir()) && !merkle.SameContent(mine, theirs) || reconcile.TakesDate(theirs, mine)

@@ -68,8 +68,8 @@ func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
 			s.CompareRoots(p)
 		}
 	case *syncproto.AskLevels:
-		s.work.FlushRenames()
-		s.sendLevels(p, m)
+		p.unanswered = m
+		s.answerLevels(p)
 	case *syncproto.Levels:
 		err = s.handleLevels(p, m)
 	case *syncproto.AskEntries:
@@ -306,6 +306,7 @@ func (s *Manager) EndTurn(now time.Time) {
 			s.Send(p, m)
 		}
 		s.endUploads(p, now)
+		s.answerLevels(p)
 		s.answerDeferred(p, now)
 		s.Pump(p)
 		s.closeNotices(p)

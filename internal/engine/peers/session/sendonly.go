@@ -27,6 +27,18 @@ type oneWay struct {
 
 	// Where this node only sends.
 	finding, untaken untaken // of the diff under way, and of the last one that has ended
+
+	unanswered *syncproto.AskLevels // see answerLevels
+}
+
+// answerLevels answers the peer's question for levels of the tree, if there is one. A send-only node that is joining
+// waits until it has sorted its files. If it left them out, the peer would conclude that it has caught up.
+func (s *Manager) answerLevels(p *Peer) {
+	if m := p.unanswered; m != nil && !(s.o.SendOnly && s.work.Sorting()) {
+		p.unanswered = nil
+		s.work.FlushRenames()
+		s.sendLevels(p, m)
+	}
 }
 
 // noRoot is the root of no tree. The zero hash is that of an empty one.

@@ -95,6 +95,8 @@ type Work interface {
 	BurstPause(changes int) time.Duration
 	// Withholds reports whether the version e of path must not be announced yet. With nil, any version counts.
 	Withholds(path string, e *merkle.Entry) bool
+	// Sorting reports whether this node is joining, and does not know yet which of its files it may show.
+	Sorting() bool
 	// Hides reports whether the answers to comparisons must leave out a path. It is announced later.
 	Hides(path string) bool
 	// IsCopy reports whether another directory has the small file e under the same name.

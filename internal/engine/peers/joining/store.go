@@ -1,0 +1,79 @@
+package joining
+
+import (
+	"maps"
+	"slices"
+
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// A store shows the trees of several machines, in short sessions, and may lack a content for good. So a join cannot wait
+// for its versions. The node judges its files once, before it reads or uploads any. A file that its successor may
+// replace gets the version that it had in the folder, like that of a member who was away. Nothing is withheld then.
+
+// A Past returns the versions of a path that the folder has now, and those that have ended. None is a tombstone.
+type Past func(path string) (present, ended []*merkle.Entry)
+
+// A StoreInquiry is the question to a store about the files that this node brings.
+type StoreInquiry struct {
+	*inquiry
+	versions map[string]*merkle.Entry // by path: what the file was in the folder, if a present version has seen that
+}
+
+// AskStore returns the question, or nil if the files are sorted. The disk must have been read.
+func (s *State) AskStore() *StoreInquiry {
+	if !s.Sorting() {
+		return nil
+	}
+	return &StoreInquiry{s.newInquiry(), make(map[string]*merkle.Entry)}
+}
+
+// Answer finds the verdicts. It may run on any goroutine.
+func (q *StoreInquiry) Answer(past Past) {
+	q.verdicts = make([]Verdict, len(q.files))
+	for i, f := range q.files {
+		present, ended := past(f.Path)
+		isEqual := func(e *merkle.Entry) bool { return f.Present(e) == 0 }
+		if slices.ContainsFunc(present, isEqual) {
+			continue
+		}
+		v := Gone
+		if len(present) > 0 {
+			v = Replaced
+		}
+		for _, e := range ended {
+			if !isEqual(e) {
+				continue
+			}
+			if v |= Had; f.MTime == e.MTime || reconcile.IsRounded(f.MTime, e.MTime) {
+				v |= SameDate
+			}
+			if slices.ContainsFunc(present, func(next *merkle.Entry) bool { return next.Version.Vector.Covers(e.Version.Vector) }) {
+				q.versions[f.Path] = e
+			}
+		}
+		q.verdicts[i] = v
+	}
+}
+
+// Answered acts on the answer of a store. That ends the join, unless the node has to give way to an inviter.
+func (s *State) Answered(q *StoreInquiry, store merkle.NodeID) {
+	if !s.Sorting() { // a member has been faster
+		return
+	}
+	s.setAsideOutdated(q.inquiry)
+	var held []string
+	for _, path := range slices.Sorted(maps.Keys(s.outdated)) {
+		if e := q.versions[path]; e == nil || !s.c.Host.Adopt(path, e) {
+			held = append(held, path)
+		}
+	}
+	clear(s.outdated)
+	if s.c.Host.SetAside(held, nil); s.inviter == store || !s.c.Yields {
+		for _, path := range s.own() { // a connected member may have compared its tree without them
+			s.withheld[path] = true
+		}
+		s.end()
+	}
+}
