@@ -21,7 +21,7 @@ import (
 
 // This file connects package joining to the replica.
 
-// ConsultStore has a joining node set aside the files that are outdated by the past in a store. Call it before the first
+// ConsultStore has a joining node set aside the files that a store shows to be outdated. Call it before the first
 // session with the store, and before Export. past is called only for a joining node, and not on the loop.
 func (r *Replica) ConsultStore(ctx context.Context, store merkle.NodeID, past joining.Past) error {
 	if err := r.loop.Await(ctx, func() bool { return !r.newcomer.Sorting() || !newcomerHost{r}.Reading() }); err != nil {

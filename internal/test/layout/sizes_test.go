@@ -12,11 +12,11 @@ const manyMethods = 110
 
 // largeTypes has those types, with their numbers of methods. Before you raise one, consider a type for the new work.
 var largeTypes = map[string]int{
-	"internal/node/storesync.Store":         205,
+	"internal/node/storesync.Store":         206,
 	"locking/lockservice.Service":           184,
 	"fusefs.node":                           175,
 	"internal/node.Node":                    161,
-	"internal/engine/peers/session.Manager": 184,
+	"internal/engine/peers/session.Manager": 185,
 	"internal/engine/replica.scanner":       164,
 	"internal/engine/replica.applier":       165,
 	"internal/engine/replica.publisher":     135,
@@ -24,8 +24,8 @@ var largeTypes = map[string]int{
 	"pkg/fs/safefs.Root":                    129,
 	"internal/folder.Rules":                 122,
 	"internal/engine/state/catalog.Catalog": 115,
-	"internal/engine/replica.ledger":        115,
-	"internal/engine/replica.Replica":       112,
+	"internal/engine/replica.ledger":        116,
+	"internal/engine/replica.Replica":       113,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"resonate/merkle"
 )
 
-// A store shows the trees of several machines, in short sessions, and may lack a content for good. So a join cannot wait
+// A store shows the trees of several machines, in short sessions, and may lack a content for good. So no join waits
 // for its versions. The node judges its files once, before it reads or uploads any. A file that its successor may
 // replace gets the version that it had in the folder, like that of a member who was away. Nothing is withheld then.
 
