@@ -34,7 +34,7 @@ func appOf(table []command, operands []string, c console) *cli.Command {
 					return err
 				}
 			}
-			if err := cmp.Or(cmd.checkScopes(set, operands), cmd.resolveInside(ctx, set, operands, c.Env)); err != nil {
+			if err := cmp.Or(cmd.checkScopes(set, operands), cmd.resolvePart(ctx, set, operands, c.Env)); err != nil {
 				return err
 			}
 			if err := cmd.resolveMount(set, operands, c.Env); err != nil {

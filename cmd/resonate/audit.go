@@ -30,6 +30,7 @@ func auditCommand() command {
 		example:  "resonate audit report.txt -since 7d",
 		long:     `Each machine keeps its own log. "verify" reports the first record that was altered or removed.`,
 		takes:    dirFromPaths,
+		part:     always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			since := set.String("since", "", "list the records since this `time`")

@@ -29,6 +29,7 @@ func checkCommand() command {
 		long: `Exits with 1 if there are differences. It changes nothing without -repair. A running folder keeps
 syncing meanwhile.`,
 		takes: folderOperand,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			var o control.CheckOptions

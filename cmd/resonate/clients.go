@@ -24,6 +24,7 @@ func clientsCommand() command {
 		example:  "resonate clients add build-7 -rights locks",
 		long: `"add" prints a token for a daemon that runs with -http. The token is shown only once. "revoke" ends its
 access immediately.`,
+		part: verbRules{"list": meansFolder, "revoke": meansFolder}.of,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			rights := control.RightBoth

@@ -32,6 +32,7 @@ connected.
 both sides will grant locks.
 
 "run" starts several daemons with the HTTP API in ./resonate-cluster, for experiments.`,
+		part: verbRules{"status": meansFolder, "take-over": meansFolder, "run": makesFolder}.of,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			yes := set.Bool("yes", false, "take over without asking")

@@ -29,6 +29,8 @@ type command struct {
 	runs     bool     // it runs a command that follows "--"; the "--" stays among its operands
 	// takes checks the operands before the action runs, and may set -dir from them. It is optional.
 	takes func(set *flag.FlagSet, operands []string) error
+	// part says how a command line treats a path inside a folder. Without it, that is refused: see parts.go.
+	part func(commandLine) partRule
 	// define adds the command's flags to the set and returns what it does once they are parsed.
 	define func(set *flag.FlagSet, c *call) action
 }

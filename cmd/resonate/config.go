@@ -28,6 +28,12 @@ func configCommand() command {
 		long: `"show" prints each setting and its source. "check" lists errors, and then exits with 2. "set" saves and
 applies settings. The keys are the daemon's flags, and an empty value restores the default.`,
 		settings: true,
+		part: func(l commandLine) partRule {
+			if l.verb == "set" && l.grants() {
+				return refusesPart
+			}
+			return meansFolder
+		},
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			c.jsonFlag(set)

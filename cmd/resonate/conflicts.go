@@ -36,6 +36,7 @@ CMD finds the two versions in the files $MINE and $THEIRS, and their ancestor in
 with 0. If this machine wrote neither version, mine is the file and theirs is the copy. If there are several copies,
 name one as PATH.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			keep := set.String("keep", "", "`which` to keep: mine (this machine's version), theirs, newer or both")

@@ -23,6 +23,7 @@ func daemonCommand() command {
 		long: `The first sync merges the folders, and deletes nothing. Folders of one user on one machine trust each
 other. Others need an SSH login or resonate invite. Ctrl-C or SIGTERM stops the daemon cleanly, and a second signal
 kills it.`,
+		part: always(makesFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			set.StringVar(&s.Config, "config", "", "read settings from this `file`; a plain NAME means ~/.config/resonate/NAME.toml")

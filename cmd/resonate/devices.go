@@ -26,6 +26,7 @@ func devicesCommand() command {
 		page:     "advanced/devices",
 		example:  "resonate devices add phone -dir ~/shared",
 		long:     `"add" prints the address and password for an SFTP app. The password is shown only once.`,
+		part:     verbRules{"list": meansFolder, "add": handlesPart, "remove": meansFolder}.of,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.gitignoreFlag(set)

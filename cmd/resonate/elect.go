@@ -25,6 +25,7 @@ If CMD exits, elect exits with its code, and another machine takes over.
 After resonate unlock -force, or when a machine is suspended, CMD may briefly run on two machines. To detect that, use
 the token in RESONATE_LOCK_TOKEN.`,
 		runs: true,
+		part: always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			ttl := config.Duration(lockrun.TTL)

@@ -21,6 +21,7 @@ func eventsCommand() command {
 		example:  "resonate events | grep conflict",
 		long:     `It exits with 5 when the daemon stops.`,
 		takes:    folderOperand,
+		part:     always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			since := set.String("since", "", "first print the events since this `time`")

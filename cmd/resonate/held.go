@@ -28,6 +28,7 @@ func heldCommand() command {
 		long: `resonate does not send changes that may be an accident, such as deleting most of the folder. "approve"
 sends them. "revert" gets the previous files back from another machine. Without paths, both apply to all held changes.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {

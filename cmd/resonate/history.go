@@ -26,6 +26,7 @@ func historyCommand() command {
 		long: `Each machine keeps the files that resonate has replaced or deleted there. To get a version back, give
 its time to resonate restore -at. For a file named list, run resonate history list list.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.verboseFlag(set)

@@ -35,6 +35,7 @@ write below PATH. If it fails, it is retried, and resonate status shows its outp
 
 CMD has the daemon's environment. If it is a script in the folder, every member can change it.`,
 		runs: true,
+		part: always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			path := set.String("path", "", "run only for changes at or below this `path`")

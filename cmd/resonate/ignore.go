@@ -32,6 +32,7 @@ gitignore's syntax. To ignore files on all machines, write the patterns to a .re
 A path such as ./private means only that path. You can add patterns before the folder first starts. If a later pattern
 overrides yours, the command names it and exits with 1.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			remove := set.Bool("remove", false, "remove the given patterns")

@@ -38,6 +38,12 @@ read the history, and invite or remove machines. A new code replaces the previou
 At a terminal, a stopped folder is started in the background. In a script, or with the daemon's flags, it runs in the
 foreground.`,
 		takes: folderOperand,
+		part: func(l commandLine) partRule {
+			if l.set.Lookup("cancel").Value.String() == "true" {
+				return meansFolder
+			}
+			return makesFolder
+		},
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			c.jsonFlag(set)

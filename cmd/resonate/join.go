@@ -41,6 +41,7 @@ changes.
 
 At a terminal, the folder then syncs in the background. In a script, or with the daemon's flags, it runs in the
 foreground.`,
+		part: always(makesFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			j := &joinRun{call: c}

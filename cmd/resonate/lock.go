@@ -36,6 +36,7 @@ gets SIGTERM, and SIGKILL at most ten seconds later. The exit code is CMD's, or 
 another failure), 126 (CMD cannot run) or 127 (CMD not found).`,
 		runs:  true,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			l := &lockCall{call: c, ttl: config.Duration(time.Hour)}

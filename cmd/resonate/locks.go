@@ -22,6 +22,7 @@ func locksCommand() command {
 		long: `A machine keeps a lock after use until another one asks for it. Only -json lists these locks, as
 "delegated".`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {

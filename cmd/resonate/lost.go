@@ -27,6 +27,7 @@ func lostCommand() command {
 keep the last good version of each file. A file that has none is deleted. Without paths, it applies to all lost
 versions.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			force := set.Bool("force", false, "do not wait for machines that have not answered")

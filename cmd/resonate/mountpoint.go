@@ -28,7 +28,7 @@ func (cmd command) resolveMount(set *flag.FlagSet, operands []string, env func(s
 	case named != "":
 	case len(operands) == 1 && strings.HasPrefix(cmd.operands, "[FOLDER]"):
 		named, replace = operands[0], func(top string) error { operands[0] = top; return nil }
-	case !cmd.meansWorkingDirectory(set, operands):
+	case !cmd.meansWorkingDirectory(set, operands, env):
 		return nil
 	default:
 		named, _ = locate.Enclosing(".")
@@ -44,15 +44,19 @@ func (cmd command) resolveMount(set *flag.FlagSet, operands []string, env func(s
 }
 
 // meansWorkingDirectory reports whether a command that names no folder acts on that of the working directory.
-func (cmd command) meansWorkingDirectory(set *flag.FlagSet, operands []string) bool {
+func (cmd command) meansWorkingDirectory(set *flag.FlagSet, operands []string, env func(string) string) bool {
 	given := config.GivenFlags(set)
 	switch {
-	case given["all"], given["machine"], cmd.name == "join", cmd.name == "offers":
+	case given["all"], given["machine"], cmd.name == "join", cmd.name == "offers", cmd.name == daemonName:
 		return false
+	case cmd.name == "cluster":
+		return !slices.Contains(operands, "run")
 	case cmd.name == "config":
 		return slices.Contains(operands, "set")
-	case cmd.name == "service":
-		return !given["name"]
+	case cmd.name == "service" && given["name"]: // a new name gets that folder
+		h, err := config.FindHomes(env)
+		name := set.Lookup("name").Value.String()
+		return err == nil && config.File{Name: name, Path: h.Path(name)}.Folder(env("HOME")) == ""
 	}
 	return true
 }

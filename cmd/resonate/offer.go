@@ -160,6 +160,7 @@ func offersCommand() command {
 		example:  "resonate offers accept photos -dir ~/photos",
 		long: `OFFER is an ID or a folder's name from the list. "accept" joins the folder and starts it. "withdraw"
 cancels an offer of yours.`,
+		part: always(makesFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			o := &offersOptions{call: c, settings: web.Settings{}}
 			set.StringVar(&o.dir, "dir", "", "with accept: the `folder` on this machine; it is created if it is missing")

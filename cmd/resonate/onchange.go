@@ -29,6 +29,7 @@ count. CMD never runs twice at once, and a failure does not end on-change. It ex
 for ten seconds. For a permanent setup, use resonate hooks.`,
 		runs:  true,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			return func(ctx context.Context, operands []string) error {

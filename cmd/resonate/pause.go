@@ -20,6 +20,7 @@ func pauseCommand() command {
 		example:  "resonate pause -for 2h",
 		long:     `Changes are synced after the pause. A restart does not end it.`,
 		takes:    folderOperand,
+		part:     always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			var length config.Duration
@@ -63,6 +64,7 @@ func resumeCommand() command {
 		example:  "resonate resume",
 		long:     `It also retries failed SSH logins, with this shell's ssh agent.`,
 		takes:    folderOperand,
+		part:     always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			all := set.Bool("all", false, "resume all your running folders")

@@ -33,6 +33,7 @@ func peersCommand() command {
 		long: `NODE is a name or an ID from the list. "forget" permanently takes that machine out of this folder; it
 keeps its files. To pair two machines without a code, run "id" on each, and give the printed key to "trust" on the
 other.`,
+		part: verbRules{"list": meansFolder, "id": meansFolder, "rename": meansFolder}.of,
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.gitignoreFlag(set)

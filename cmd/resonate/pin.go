@@ -20,6 +20,7 @@ func pinCommand() command {
 		example:  "resonate pin music/favourites",
 		long:     `Without a path, it lists the pinned paths.`,
 		takes:    dirFromPaths,
+		part:     always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {
@@ -47,6 +48,7 @@ func unpinCommand() command {
 		example:  "resonate unpin music/favourites",
 		long:     `The files stay until the cache needs the space.`,
 		takes:    dirFromPaths,
+		part:     always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {

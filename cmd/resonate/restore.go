@@ -28,6 +28,7 @@ resonate restore . -at "2026-12-21 18:00"`,
 the deletion before that. The replaced files go to the history. If something cannot be restored, the exit code is 1;
 an older version is never used instead.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			at := set.String("at", "", "restore the state at this `time`, such as 14:30, yesterday or 2h")

@@ -27,6 +27,7 @@ func runOnceCommand() command {
 machine tries again. Make -for longer than the difference between the machines' clocks, and shorter than the interval
 between runs.`,
 		runs: true,
+		part: always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			length, wait := config.Duration(runOnceFor), config.Duration(0)

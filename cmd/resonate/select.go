@@ -27,6 +27,7 @@ func selectCommand() command {
 elsewhere. You can select before you join a folder. "add" and "remove" change the selection, "none" keeps only the
 top-level files, and "all" selects everything again.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			return func(ctx context.Context, operands []string) error {

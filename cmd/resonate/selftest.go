@@ -28,6 +28,7 @@ func selftestCommand() command {
 the folder, whose files stay in the peers' histories. If error_flags is not zero, it exits with 1; docs/commands.md
 lists the bits.`,
 		takes: noOperands,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			length := config.Duration(20 * time.Second)

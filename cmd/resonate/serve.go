@@ -34,6 +34,7 @@ func serveCommand() command {
 		example:  "resonate serve -stdio -dir shared",
 		long:     `The peer runs this command for you, and becomes a member of the folder.`,
 		takes:    noOperands,
+		part:     always(makesFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			stdio := set.Bool("stdio", false, "use standard input and output")

@@ -33,6 +33,9 @@ func serviceCommand() command {
 service instead. On Windows and macOS it reinstalls the common one, as after an upgrade. "uninstall" stops the folder
 until you start it again, and keeps its files.`,
 		settings: true,
+		part: func(l commandLine) partRule {
+			return verbRules{"install": startsFolder(l), "status": meansFolder, "logs": meansFolder}.of(l)
+		},
 		define: func(set *flag.FlagSet, c *call) action {
 			o := serviceOptions{settings: config.Define(set), call: c}
 			c.gitignoreFlag(set)

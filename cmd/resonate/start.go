@@ -31,6 +31,7 @@ resonate start ~/code you@build:code`,
 can be no service, it says why. If an SSH login fails, start exits with 3, and the folder keeps trying.
 
 Run it again to apply changed settings, or at the new path after you have moved the folder.`,
+		part: startsFolder,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			set.Lookup("dir").Usage = "the `folder` to sync; by default the one that contains the working directory"

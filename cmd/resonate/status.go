@@ -28,6 +28,7 @@ func statusCommand() command {
 		long: `Shows which machines are connected, and lists each problem with its remedy. Outside a folder, it lists
 all your folders and exits with 2.`,
 		takes: folderOperand,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.verboseFlag(set)

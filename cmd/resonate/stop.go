@@ -24,6 +24,7 @@ func stopCommand() command {
 		example:  "resonate stop ~/shared",
 		long: `The folder stays stopped until you run resonate start, or its service restarts. If changes are
 still only on this machine, stop says how many.`,
+		part: always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			all := set.Bool("all", false, "stop all your folders")

@@ -36,6 +36,7 @@ and shows a recovery phrase once. "join" asks for that phrase on another machine
 "check" verifies the store, and deletes unused data. "resume" continues after a machine was removed. "remove" makes
 all machines stop using the store, and deletes nothing in it. Without an operand, the command shows whether everything
 is uploaded.`,
+		part: verbRules{"show": meansFolder, "check": meansFolder, "resume": meansFolder, "create": makesFolder, "join": makesFolder}.of,
 		define: func(set *flag.FlagSet, c *call) action {
 			s := &storeRun{call: c, flags: config.Define(set)}
 			s.flags.LogLevel = slog.LevelError // the command reports what matters

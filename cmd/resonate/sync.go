@@ -30,6 +30,12 @@ func syncCommand() command {
 resonate sync ~/shared -peer /media/usb/shared`,
 		long: `Syncs with the peers that you name, or else with all that the folder remembers. It exits with 3 if one
 cannot be reached or is not in sync. If the folder is running, its daemon does the work with its own settings.`,
+		part: func(l commandLine) partRule {
+			if l.grants() || l.namesPeer() {
+				return makesFolder
+			}
+			return meansFolder
+		},
 		define: func(set *flag.FlagSet, c *call) action {
 			s := config.Define(set)
 			s.LogLevel = slog.LevelWarn

@@ -24,6 +24,7 @@ func treeCommand() command {
 		long: `Shows the kind, mode, size, modification time and hash of each path. Directories with the same
 "content" hash have the same files.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			deleted := set.Bool("deleted", false, "also list deleted paths")

@@ -22,6 +22,7 @@ func unlockCommand() command {
 		page:     "advanced/locks",
 		example:  "resonate unlock report.txt",
 		takes:    dirFromPaths,
+		part:     always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			name := set.String("name", "", "unlock this `name` instead of a path")

@@ -27,6 +27,7 @@ func waitCommand() command {
 		long: `If the folder has peers, at least one must be connected. After the timeout, or at once if the folder is
 paused, wait lists what is missing and exits with 3. It exits with 1 if PATH is unknown or is not synced.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.dirFlag(set)
 			majority := set.Bool("majority", false, "wait for more than half of all machines instead")

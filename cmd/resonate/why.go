@@ -27,6 +27,7 @@ func whyCommand() command {
 		long: `Says who last changed PATH and which machines have it, or why it is not synced. It exits with 1 if PATH
 is unknown.`,
 		takes: dirFromPaths,
+		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.verboseFlag(set)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -177,8 +178,9 @@ const (
 	maxLogLines     = 2000
 )
 
-func manageCalls(m Manager) map[string]Call {
-	return map[string]Call{
+// CallsOf returns all routes below /manage/, by method and path.
+func CallsOf(m Manager) map[string]Call {
+	calls := map[string]Call{
 		"GET /manage/warning": func(_ context.Context, form url.Values) (any, error) {
 			warning, err := m.Warning(form.Get("path"))
 			return map[string]string{"warning": warning}, err
@@ -242,6 +244,8 @@ func manageCalls(m Manager) map[string]Call {
 			return struct{}{}, m.Withdraw(ctx, form.Get("offer"))
 		},
 	}
+	maps.Copy(calls, m.Calls())
+	return calls
 }
 
 // NewFolderOf reads the fields of a form that describe a new folder.

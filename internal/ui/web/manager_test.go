@@ -39,7 +39,7 @@ func manageRequest(route string, signedIn bool) *httptest.ResponseRecorder {
 }
 
 func TestManageRoutesNeedTheToken(t *testing.T) {
-	for route := range manageCalls(failingManager{}) {
+	for route := range CallsOf(failingManager{}) {
 		if got := manageRequest(route, false).Code; got != http.StatusUnauthorized {
 			t.Errorf("%s: got status %d, want 401", route, got)
 		}

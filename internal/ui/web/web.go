@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -123,9 +122,7 @@ func (s *Server) handler() http.Handler {
 		mux.Handle("GET /metrics", s.o.Metrics)
 	}
 	if s.o.Manager != nil {
-		calls := manageCalls(s.o.Manager)
-		maps.Copy(calls, s.o.Manager.Calls())
-		for route, call := range calls {
+		for route, call := range CallsOf(s.o.Manager) {
 			if slices.Contains(typedPaths, route) {
 				call = call.withTypedPath()
 			}
