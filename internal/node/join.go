@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"resonate/internal/network/offers"
 	"resonate/internal/network/relay"
 	"resonate/pkg/sys/errkind"
+	"resonate/pkg/text/quote"
 	"resonate/syncproto"
 	"resonate/syncproto/sshconn"
 )
@@ -63,6 +65,11 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	defer cancel()
 	stream, inviter, err := dialJoin(ctx, at, n.replica.Identity(), code)
 	if errors.Is(err, sshconn.ErrMember) { // an earlier join succeeded, but this node stopped before it knew
+		if n.isOwnFolder(inviter) { // or it needs no code
+			if err := n.refuseFusion(inviter); err != nil {
+				return "", fmt.Errorf("join at %s: %w", addr, err)
+			}
+		}
 		n.mayBeMember.Store(true)
 		return addr, n.joined(ctx, at, inviter, "", nil)
 	}
@@ -73,7 +80,7 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	n.o.Folder.Log.Info("connected; waiting for the other machine to list its files", "addr", addr)
 	t := newJoinConn(stream)
-	welcome, err := n.previewJoin(ctx, t, decide)
+	welcome, err := n.previewJoin(ctx, t, inviter, decide)
 	if err != nil {
 		return "", fmt.Errorf("join at %s: %w", addr, err)
 	}
@@ -136,12 +143,35 @@ var ErrDeclined = errors.New("not joined: nothing was changed")
 
 // Errors of a Join that only a new node can repeat with success.
 var (
-	ErrOtherFolder = errors.New("both folders are already shared with other machines, and cannot be merged")
+	ErrOtherFolder = errors.New("two folders that are shared separately cannot be merged")
 	ErrForgotten   = sshconn.ErrForgotten
 )
 
+// refuseFusion is called before this node joins a folder with another ID, by way of the node or store with a key. It
+// fails if anybody has access to this folder, who would get the files of that one. But the ID of a member that has
+// had no session yet is provisional, so a fellow member has the same folder anyway.
+func (n *Node) refuseFusion(through members.Key) error {
+	if n.replica.Members().Is(through) {
+		return nil
+	}
+	c, err := ReadContacts(n.replica.State(), "")
+	if err != nil {
+		return err
+	}
+	if names := c.SharedWith(); len(names) > 0 {
+		return fmt.Errorf("%s is already shared with %s, and %w", quote.ShellPath(n.o.Folder.Dir), strings.Join(names, ", "), ErrOtherFolder)
+	}
+	return nil
+}
+
+// isOwnFolder reports whether a key is that of one of this user's folders on this machine.
+func (n *Node) isOwnFolder(key members.Key) bool {
+	list, err := sshconn.ParseAuthorizedKeys([]byte(sshconn.AuthorizedKey(key)))
+	return err == nil && n.trust.Check(list[0].Key) == nil
+}
+
 // previewJoin sends the hello, and computes the preview.
-func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview) (bool, error)) (w joinWelcome, err error) {
+func (n *Node) previewJoin(ctx context.Context, t *joinConn, inviter members.Key, decide func(Preview) (bool, error)) (w joinWelcome, err error) {
 	status, err := n.replica.Status(ctx)
 	if err != nil {
 		return w, err
@@ -156,6 +186,9 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview
 	}
 	if err == nil {
 		err = checkRelease(w.machine(), w.Release)
+	}
+	if err == nil && w.Folder != "" && w.Folder != status.Folder.ID { // an early refusal has no ID
+		err = n.refuseFusion(inviter)
 	}
 	switch {
 	case err != nil:

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -168,6 +169,30 @@ func TestSharedFolderDoesNotJoin(t *testing.T) {
 	if _, err := c.Join(t.Context(), a.address(), a.invite(), yes); err == nil || !strings.Contains(err.Error(), "cannot be merged") {
 		t.Errorf("got %v, want a refusal", err)
 	}
+}
+
+// TestJoinFusesNoFolders has machines join a new folder, although somebody else has access to their own.
+func TestJoinFusesNoFolders(t *testing.T) {
+	t.Parallel()
+	private := newMachine(t, "private", map[string]string{"salary": "secret"})
+	for kind, invite := range map[string]func(*Node, context.Context, time.Duration) (control.Invitation, error){
+		"member": (*Node).Invite, "visitor": (*Node).InviteGuest,
+	} {
+		owner, other := newMachine(t, "owner", nil), newMachine(t, kind, nil)
+		made, err := invite(owner.Node, t.Context(), time.Hour)
+		code, _ := members.ParseCode(made.Code)
+		if err == nil {
+			_, err = other.Join(t.Context(), owner.address(), code, yes)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = owner.Join(t.Context(), private.address(), private.invite(), yes)
+		if !errors.Is(err, ErrOtherFolder) || !strings.Contains(err.Error(), "already shared with ") {
+			t.Errorf("with a %s: got %v, want a refusal that names it", kind, err)
+		}
+	}
+	allKnow(t, "private", private)
 }
 
 // TestForget has one member forget another. Its sessions close, all refuse it with the reason, and its changes are not

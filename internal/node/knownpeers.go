@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"resonate/internal/folder"
+	"resonate/internal/network/devices"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
 	"resonate/internal/network/relay"
@@ -90,6 +91,26 @@ func (c *Contacts) Guests() (list []Contact) {
 		}
 	}
 	return list
+}
+
+// SharedWith names all that have access to the folder's files: its members, its store, its guests and its devices.
+func (c *Contacts) SharedWith() (names []string) {
+	if c.set == nil || c.Forgotten {
+		return nil
+	}
+	for _, m := range c.List(nil) {
+		names = append(names, m.Name)
+	}
+	if c.HasStore() {
+		names = append(names, "an encrypted store")
+	}
+	for _, g := range c.Guests() {
+		names = append(names, g.Name+" (guest)")
+	}
+	for _, d := range devices.Of(c.state) {
+		names = append(names, d.Name+" (device)")
+	}
+	return names
 }
 
 // HasForgotten reports whether the node with an ID is a former member.

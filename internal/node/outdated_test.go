@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"resonate/internal/control"
+	"resonate/internal/network/members"
 	"resonate/syncproto"
 	"resonate/syncproto/sshconn"
 )
@@ -158,7 +159,7 @@ func TestOldInviterIsRefused(t *testing.T) {
 	if err := conn.send(joinWelcome{Name: "desktop:docs"}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := m.previewJoin(t.Context(), conn, yes)
+	_, err := m.previewJoin(t.Context(), conn, members.Key{}, yes)
 	if want := "desktop runs a resonate that is too old to join"; err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}

@@ -37,7 +37,7 @@ func (n *Node) openStore() (err error) {
 		Replica: n.replica, Folder: n.o.Folder.Dir, SendOnly: n.o.Folder.Mode == replica.Send, Passive: n.o.Passive, Log: n.o.Folder.Log,
 		Send:    func(ctx context.Context, bytes int) error { return n.endpoint.WaitSend(ctx, bytes) },
 		Receive: func(ctx context.Context, bytes int) error { return n.endpoint.WaitReceive(ctx, bytes) },
-		Proxy:   n.o.StoreProxy, CheckDisk: n.o.CheckStoreDisk, Suspension: n.machines.suspension,
+		Proxy:   n.o.StoreProxy, CheckDisk: n.o.CheckStoreDisk, Suspension: n.machines.suspension, RefuseFusion: n.refuseFusion,
 	}
 	switch {
 	case n.o.Folder.Lazy:

@@ -62,8 +62,9 @@ func (m *Manager) tryNodes(top string, steps *rollback, attempt func() (bool, er
 			admitted, err = attempt()
 		}
 		otherFolder := errors.Is(err, node.ErrOtherFolder)
-		if otherFolder && m.hasPeers(top) {
-			return false, failure.New("", err, "choose another directory, or first take this one out of its folder: "+RemoveAdvice(top))
+		if otherFolder && len(m.contacts(top).SharedWith()) > 0 && !m.isReplaced(top) {
+			return false, failure.New("", err, "choose another directory; or, to give the other machine this folder, invite it from here; "+
+				"or first take this one out of its folder: "+RemoveAdvice(top))
 		}
 		if admitted || !otherFolder && !errors.Is(err, node.ErrForgotten) {
 			return admitted, err

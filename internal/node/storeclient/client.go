@@ -30,7 +30,10 @@ type Config struct {
 	SendOnly bool
 	Passive  bool  // rounds begin only when a call needs them
 	Refusal  error // why the node cannot use a store, or nil
-	Log      *slog.Logger
+
+	// RefuseFusion, unless it is nil, fails if the folder must not join the store with a key, which has another folder ID.
+	RefuseFusion func(store members.Key) error
+	Log          *slog.Logger
 
 	Proxy     func() *url.URL        // returns the proxy for S3, or nil. It may be nil itself
 	CheckDisk func(dir string) error // may refuse the directory of a new store. It may be nil

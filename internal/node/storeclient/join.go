@@ -205,9 +205,17 @@ func (c *Client) mayJoin(ctx context.Context, keys *format.Keys) (shared bool, e
 			"to read its files, join it from a new folder")
 	case !c.id().IsZero() && c.id() != id:
 		err = errHasStore
-	case shared && folder != keys.Folder:
-		err = errors.New("the store belongs to another folder, and this one is already shared: join with an empty folder, " +
-			"or first take this one out of its folder with resonate remove")
+	case folder != keys.Folder:
+		if c.c.RefuseFusion != nil {
+			err = c.c.RefuseFusion(keys.Member)
+		}
+		if err == nil && shared {
+			err = errors.New("this one is already shared")
+		}
+		if err != nil {
+			err = fmt.Errorf("the store belongs to another folder: %v; join with an empty folder, "+
+				"or first take this one out of its folder with resonate remove", err)
+		}
 	}
 	return shared, err
 }

@@ -164,9 +164,15 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 	return nil
 }
 
+// isSettled reports whether the folder must keep its ID. Guests and devices do not make that final, but they would get
+// the files of another folder too. With members, a provisional ID only means that there has been no session yet.
+func (l *local) isSettled() bool {
+	return l.shared() || l.folder != nil && len(l.contacts.SharedWith()) > 0 && len(l.contacts.List(nil)) == 0 && !l.contacts.HasStore()
+}
+
 // sharesOther reports whether this folder and a peer's are shared under different IDs. A zero ID is not shared.
 func (l *local) sharesOther(id [16]byte) bool {
-	return l.shared() && id != [16]byte{} && id != l.folder.Marker.Folder.ID
+	return l.isSettled() && id != [16]byte{} && id != l.folder.Marker.Folder.ID
 }
 
 // An otherFolderError ends a pass like a peer that refuses the session.

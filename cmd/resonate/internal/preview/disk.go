@@ -184,7 +184,7 @@ func (l *local) inspectSynced(d *disk) error {
 	m, _ := l.contacts.Member(d.marker.Node.String())
 	related := l.folder != nil && d.marker.Folder.ID == l.folder.Marker.Folder.ID
 	switch {
-	case !related && l.shared() && d.marker.Folder.Shared:
+	case !related && l.isSettled() && d.marker.Folder.Shared:
 		return failure.New(what, errors.New("it is synced with another folder"), "check the path and the disk; to merge the two anyway, first run: "+reset)
 	case m.Forgotten && !d.isNew:
 		return failure.New(what, errors.New("its node was forgotten"), "to sync it as a new node, first run: "+reset)
