@@ -30,11 +30,13 @@ import (
 
 // wayFlags are -via and -disposable. They are remembered with the addresses of -peer, so they are no settings.
 type wayFlags struct {
+	set        *flag.FlagSet // nil: the command takes no peers
 	via        []string
 	disposable *bool // nil: the flag is not given
 }
 
 func (w *wayFlags) define(set *flag.FlagSet) {
+	w.set = set
 	set.Func("via", "reach -peer exec:PATH through this `command`, such as 'docker exec -i app'", func(value string) (err error) {
 		parser := shellwords.NewParser()
 		if w.via, err = parser.Parse(value); err == nil && (len(w.via) == 0 || parser.Position >= 0) {
@@ -51,8 +53,24 @@ func (w *wayFlags) define(set *flag.FlagSet) {
 
 func (w *wayFlags) given() bool { return w.via != nil || w.disposable != nil }
 
-// apply changes the ways to the peers.
-func (w *wayFlags) apply(ways map[string]sshlogin.Way, peers []string) error {
+// takesEnv reports whether the way to an address gets the selecting variables of this shell. Only a line that names the
+// way replaces them, so that a later command in another shell does not redirect the folder. A shell that has none, as
+// under cron, takes nothing away from ssh.
+func (w *wayFlags) takesEnv(addr string, way sshlogin.Way, shell map[string]string) bool {
+	named := w.set != nil && config.GivenFlags(w.set)["peer"]
+	switch {
+	case sshlogin.IsExec(addr):
+		return w.via != nil
+	case !sshlogin.IsAddress(addr):
+		return false
+	case way.Env == nil:
+		return named || len(shell) > 0
+	}
+	return named && len(shell) > 0
+}
+
+// apply changes the ways to the peers. shell is the result of sshlogin.ShellEnv.
+func (w *wayFlags) apply(ways map[string]sshlogin.Way, peers []string, shell map[string]string) error {
 	switch {
 	case w.via != nil && !slices.ContainsFunc(peers, sshlogin.IsExec):
 		return errors.New("-via needs -peer exec:PATH")
@@ -65,13 +83,16 @@ func (w *wayFlags) apply(ways map[string]sshlogin.Way, peers []string) error {
 			way.Via = w.via
 			way.Dir, _ = os.Getwd() // without it, the command runs where the daemon does
 		}
+		if w.takesEnv(addr, way, shell) {
+			way.Env = shell
+		}
 		if w.disposable != nil && sshlogin.IsAddress(addr) {
 			way.Disposable = *w.disposable
 		}
 		if way.Via == nil && sshlogin.IsExec(addr) {
 			return fmt.Errorf("%s: %w", display.Name(addr), sshlogin.ErrNoVia)
 		}
-		if delete(ways, addr); way.Via != nil || way.Disposable {
+		if delete(ways, addr); way.Via != nil || way.Disposable || way.Env != nil {
 			ways[addr] = way
 		}
 	}
@@ -94,7 +115,7 @@ func (c *call) newHandover(dir string, h config.Homes, env func(string) string, 
 	}
 	s, ways := stored, map[string]sshlogin.Way{}
 	maps.Copy(ways, stored.Ways)
-	if err := c.way.apply(ways, peers); err != nil {
+	if err := c.way.apply(ways, peers, sshlogin.ShellEnv(env)); err != nil {
 		return nil, c.usage(err.Error())
 	}
 	if s.Ways = ways; len(ways) == 0 {

@@ -97,7 +97,7 @@ func isWindows(ctx context.Context, addr string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()
-	out, _ := login(ctx, a, systemQuestion, nil) // a failure prints nothing
+	out, _ := login(ctx, a, systemQuestion, nil, maxAnswer) // a failure prints nothing
 	return strings.Contains(out, "Windows_NT")
 }
 
@@ -198,7 +198,7 @@ func Copy(ctx context.Context, addr, program string) error {
 	}
 	a, err := sshlogin.Parse(addr)
 	if err == nil {
-		_, err = login(ctx, a, a.Script(fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript)), data)
+		_, err = login(ctx, a, a.Script(fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript)), data, maxAnswer)
 	}
 	return err
 }
@@ -257,7 +257,7 @@ func Run(ctx context.Context, addr, script string, args ...string) (string, erro
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, errSilent)
 	defer cancel()
-	return login(ctx, a, a.Script(script, args...), nil)
+	return login(ctx, a, a.Script(script, args...), nil, maxOutput)
 }
 
 // CopyRemedy returns what to do after an error of Copy.
@@ -273,7 +273,7 @@ func copyRemedy(err error, cgo bool) string {
 	return "install it there by hand"
 }
 
-// ask makes a request of a login that later ones can share, and returns the end of the answer.
+// ask makes a request of a login that later ones can share, and returns the answer.
 func ask(ctx context.Context, r sshlogin.Request) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, errSilent)
 	defer cancel()
@@ -283,13 +283,15 @@ func ask(ctx context.Context, r sshlogin.Request) (string, error) {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	var out tail
+	out := output{limit: maxAnswer}
 	_, err = io.Copy(&out, conn)
 	switch exit, exited := errors.AsType[*process.ExitError](err); {
 	case ctx.Err() != nil:
 		return "", loginError{context.Cause(ctx)}
+	case errors.Is(err, ErrEndless):
+		return "", loginError{err}
 	case err == nil, exited && exit.Code == 0:
-		return string(out), nil
+		return out.text.String(), nil
 	case !exited:
 		return "", err
 	case exit.Code == exitSSH:
@@ -315,21 +317,25 @@ func (e loginError) Unwrap() error { return e.error }
 // exitSSH is the exit code of ssh for its own errors.
 const exitSSH = 255
 
-// login runs a command of the login shell, and returns the end of its output. It has no time limit, but ssh gives up on
-// a machine that stops answering.
-func login(ctx context.Context, a sshlogin.Address, command string, input []byte) (output string, err error) {
+// login runs a command of the login shell, and returns its output of at most limit bytes. It has no time limit, but ssh
+// gives up on a machine that stops answering.
+func login(ctx context.Context, a sshlogin.Address, command string, input []byte, limit int) (printed string, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	err = sshlogin.WithAnySSH(func() error {
 		cmd, err := a.Command(ctx, command, "-o", "ServerAliveInterval=10")
 		if err != nil {
 			return err
 		}
-		var out tail
+		out := output{limit: limit, refused: cancel}
 		var words sshconn.Tail
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &out, &words
 		cmd.WaitDelay = time.Second / 4 // a master for shared connections may keep the pipes open
 		switch err := cmd.Run(); {
+		case errors.Is(context.Cause(ctx), ErrEndless):
+			return ErrEndless
 		case err == nil || errors.Is(err, exec.ErrWaitDelay):
-			output = string(out)
+			printed = out.text.String()
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -337,17 +343,31 @@ func login(ctx context.Context, a sshlogin.Address, command string, input []byte
 			return errors.New(cmp.Or(words.Reason(), cmd.Args[0]+": "+err.Error()))
 		}
 	})
-	return output, err
+	return printed, err
 }
 
-// maxOutput is how many bytes a tail keeps. It allows for a long list of held changes.
-const maxOutput = 64 << 20
+// The most bytes that a login may print.
+const (
+	maxAnswer = 1 << 20  // for a script of this package, with the greetings of login scripts
+	maxOutput = 64 << 20 // for Run; it allows for a long list of held changes
+)
 
-// tail keeps the end of what is written to it.
-type tail []byte
+// ErrEndless means that a login has printed more than any answer can have.
+var ErrEndless = errors.New("the login prints without end, instead of running the command that it is given")
 
-func (t *tail) Write(p []byte) (int, error) {
-	*t = append(*t, p...)
-	*t = (*t)[max(0, len(*t)-maxOutput):]
-	return len(p), nil
+// An output collects what a login prints, and fails beyond a limit.
+type output struct {
+	text    strings.Builder
+	limit   int
+	refused func(error) // may be nil
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	if o.text.Len()+len(p) <= o.limit {
+		return o.text.Write(p)
+	}
+	if o.refused != nil {
+		o.refused(ErrEndless)
+	}
+	return 0, ErrEndless
 }

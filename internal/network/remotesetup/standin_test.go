@@ -56,7 +56,7 @@ func TestScriptsReachSSHUnchanged(t *testing.T) {
 	for _, script := range []string{probeScript, copyScript} {
 		a, _ := sshlogin.Parse(addr)
 		want := []string{"--", "host", a.Script(script)}
-		out, err := login(t.Context(), a, want[2], nil)
+		out, err := login(t.Context(), a, want[2], nil, maxAnswer)
 		var got []string
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &got)); err != nil || !slices.Equal(got[max(0, len(got)-3):], want) {
 			t.Errorf("ssh got %q, %v, want %q", got, err, want)

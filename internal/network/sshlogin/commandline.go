@@ -50,7 +50,7 @@ func (t Target) DialSubsystem(ctx context.Context, name string) (net.Conn, error
 	if err != nil {
 		return nil, err
 	}
-	return sshconn.DialProgram(ctx, s.command(context.Background(), "", append(t.ssh(), "-s", "--", t.Host, name)), 0)
+	return sshconn.DialProgram(ctx, s.command(context.Background(), Way{}, append(t.ssh(), "-s", "--", t.Host, name)), 0)
 }
 
 func (t Target) ssh() []string {
@@ -81,10 +81,10 @@ func (a Address) Command(ctx context.Context, command string, sshFlags ...string
 	case err != nil:
 		return nil, err
 	case !IsExec(a.name):
-		return s.command(ctx, "", slices.Concat(a.ssh(), sshFlags, []string{"--", a.Host, command})), nil
+		return s.command(ctx, way, slices.Concat(a.ssh(), sshFlags, []string{"--", a.Host, command})), nil
 	case len(way.Via) == 0:
 		return nil, ErrNoVia
 	default:
-		return s.command(ctx, way.Dir, slices.Concat(way.Via, []string{"sh", "-c", command})), nil
+		return s.command(ctx, way, slices.Concat(way.Via, []string{"sh", "-c", command})), nil
 	}
 }

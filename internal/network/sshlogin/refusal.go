@@ -59,7 +59,7 @@ var accounts sync.Map
 // An accountKey is an account on a server, with what may decide whether it admits this machine.
 type accountKey struct {
 	Target
-	via, agent string
+	way, agent string
 }
 
 // An account is the outcome of its last login.
@@ -77,7 +77,8 @@ func (a Address) attempt(ctx context.Context, logIn func() error) error {
 	if err != nil {
 		return err
 	}
-	stored, _ := accounts.LoadOrStore(accountKey{a.Target, strings.Join(s.Ways[a.name].Via, " "), s.Agent}, &account{turn: make(chan struct{}, 1)})
+	way := s.Ways[a.name]
+	stored, _ := accounts.LoadOrStore(accountKey{a.Target, fmt.Sprint(way.Via, way.Env), s.Agent}, &account{turn: make(chan struct{}, 1)})
 	acc := stored.(*account)
 	select {
 	case acc.turn <- struct{}{}:

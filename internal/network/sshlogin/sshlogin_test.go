@@ -102,6 +102,7 @@ func TestRefusedLoginWaits(t *testing.T) {
 func TestShellsAddUp(t *testing.T) {
 	root := t.TempDir()
 	own, system, synced := filepath.Join(root, "own"), filepath.Join(root, "system"), filepath.Join(root, "synced")
+	t.Setenv(agentVariable, "")
 	var s Settings
 	take := func(agent string, path ...string) {
 		env := map[string]string{agentVariable: agent, "PATH": strings.Join(path, string(filepath.ListSeparator))}
@@ -113,7 +114,7 @@ func TestShellsAddUp(t *testing.T) {
 		t.Errorf("got the PATH %q, want %q", s.Path, want)
 	}
 	hasAgent := func() bool {
-		return slices.Contains(s.command(context.Background(), "", []string{"ssh"}).Env, agentVariable+"="+s.Agent)
+		return slices.Contains(s.command(context.Background(), Way{}, []string{"ssh"}).Env, agentVariable+"="+s.Agent)
 	}
 	if s.Agent != root || !hasAgent() {
 		t.Errorf("got the agent %q, want %q, and that ssh gets it", s.Agent, root)

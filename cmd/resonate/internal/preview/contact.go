@@ -139,8 +139,10 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 	switch {
 	case errors.Is(err, remotesetup.ErrWindows):
 		return failure.New("sync with "+display.Name(addr), err, "pair without ssh: run resonate invite on one machine, and the command that it prints on the other")
+	case errors.Is(err, remotesetup.ErrEndless):
+		return failure.New("sync with "+display.Name(addr), err, "check the command of -via, or the login scripts there")
 	case err != nil && (c.mustAsk(l, peer) || ctx.Err() != nil):
-		return noPreview(addr, err)
+		return c.noPreview(addr, err)
 	case err != nil:
 		return nil // the node tries again, and reports the failure
 	case l.sharesOther(facts.Shared): // a login would make the nodes members, and merge folders that were only just shared
@@ -197,9 +199,12 @@ func (c Contact) notePrivate(peer string, mode topdir.Mode) {
 	}
 }
 
-func noPreview(peer string, err error) error {
-	return failure.New("", fmt.Errorf("%w of the merge with %s: %w", ErrUnreachable, display.Name(peer), err),
-		"nothing was synced; to go on without a preview, add -yes")
+func (c Contact) noPreview(peer string, err error) error {
+	remedy := "nothing was synced"
+	if !c.Yes {
+		remedy += "; to go on without a preview, add -yes"
+	}
+	return failure.New("", fmt.Errorf("%w of the merge with %s: %w", ErrUnreachable, display.Name(peer), err), remedy)
 }
 
 // copyProgram copies this program to a machine that lacks it, if the user agrees.
@@ -245,7 +250,7 @@ func (c Contact) confirmMerge(ctx context.Context, l *local, peer node.Contact) 
 	case isRemote && failed.member && l.shared():
 		return nil
 	case isRemote:
-		return noPreview(peer.Name, err)
+		return c.noPreview(peer.Name, err)
 	case err != nil:
 		return fmt.Errorf("compare with %s: %w", display.Name(peer.Name), err)
 	case p.Here == 0 || p.Files == 0:
