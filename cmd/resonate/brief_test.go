@@ -75,7 +75,7 @@ letter: this version is only on this machine
 func TestGrantsOnATerminal(t *testing.T) {
 	until := time.Date(2026, 1, 5, 12, 0, 0, 0, time.Local)
 	s := control.Status{
-		Folder: control.Folder{Path: "/photos"}, State: "alone", Invitations: []control.OpenInvitation{{Until: until}},
+		Folder: control.Folder{Path: "/photos"}, State: "alone", Invitations: []control.OpenInvitation{{ID: "1a2b3c4d", Until: until}},
 		Offers: []control.Offer{
 			{ID: "made", Folder: "photos", Machine: "anna", ReadOnly: true, State: "pending", Until: until},
 			{ID: "declined", State: "declined"},
@@ -83,7 +83,7 @@ func TestGrantsOnATerminal(t *testing.T) {
 	}
 	const want = `/photos: Not shared; no other machine has this folder yet
   0 files, 0 B (details: resonate status -v)
-  open invitation (full access, until 2026-01-05 12:00:00); to cancel it: resonate invite -cancel -dir /photos
+  open invitation (full access, until 2026-01-05 12:00:00); to cancel it: resonate invite -cancel -only 1a2b3c4d -dir /photos
   open offer of photos to anna (read-only, until 2026-01-05 12:00:00); to withdraw it: resonate offers withdraw made
   1 offer (see: resonate offers)
 `

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"path/filepath"
@@ -27,7 +28,7 @@ import (
 func inviteCommand() command {
 	return command{
 		name:     "invite",
-		operands: "[-read-only] [-reusable [-ephemeral T]] [-ttl T] [-cancel] [-v] [-json]",
+		operands: "[-read-only] [-reusable [-ephemeral T]] [-ttl T] [-cancel [-only ID]] [-v] [-json]",
 		settings: true,
 		short:    "create a code with which another machine can join",
 		page:     "guide",
@@ -56,6 +57,7 @@ foreground.`,
 			var absence config.Duration
 			set.Var(&absence, "ephemeral", "with -reusable: remove a machine that is away for this `time`")
 			cancel := set.Bool("cancel", false, "cancel the open invitation, and all reusable codes of the folder")
+			only := set.String("only", "", "with -cancel: cancel only the code with this `id`, which resonate status shows")
 			return func(ctx context.Context, operands []string) error {
 				if ttl <= 0 {
 					return c.usage("-ttl must be above 0")
@@ -66,7 +68,7 @@ foreground.`,
 				c.dir = s.Dir
 				i := inviteRun{c, control.InviteOptions{TTL: time.Duration(ttl), ReadOnly: *readOnly, Ephemeral: time.Duration(absence)}, string(s.Relay), *reusable}
 				if *cancel {
-					return i.cancel(ctx)
+					return i.cancel(ctx, *only)
 				}
 				if _, given := config.GivenFlags(s.Flags)["mode"]; given && s.Mode == replica.Receive && !*readOnly {
 					c.warn("-mode receive is about this machine, and does not bind the invited one; for a copy that it cannot change, use: resonate invite -read-only")
@@ -214,43 +216,52 @@ func storedInvitations(env func(string) string, top string) []control.OpenInvita
 
 // cancelStopped cancels the invitations of a folder without a daemon. It locks the folder, so that none starts
 // meanwhile.
-func (i inviteRun) cancelStopped() error {
+func (i inviteRun) cancelStopped(id string) (done control.Cancellation, _ error) {
 	options, err := stoppedFolder(i.call)
 	if err != nil {
-		return err
+		return done, err
 	}
 	fo, err := folder.Visit(folder.Options(options))
 	if err != nil {
-		return err
+		return done, err
 	}
 	defer fo.Close()
-	return node.CancelStored(fo.State)
+	return node.CancelStored(fo.State, id)
 }
 
-func (i inviteRun) cancel(ctx context.Context) error {
-	var there bool
-	var before control.Status
-	err := i.withDaemon(ctx, func(client *control.Client) (err error) {
-		if before, err = client.Status(ctx); err == nil {
-			there, err = client.CancelInvitation(ctx)
+// cancel cancels the code with an ID, or with "" all codes.
+func (i inviteRun) cancel(ctx context.Context, id string) error {
+	check := func(open []control.OpenInvitation) error {
+		if id == "" || slices.ContainsFunc(open, func(o control.OpenInvitation) bool { return o.ID == id }) {
+			return nil
+		}
+		return failure.New("", errors.New("no open invitation has the ID "+display.Name(id)), "list them with: resonate status "+display.ShellPath(i.dir))
+	}
+	var done control.Cancellation
+	err := i.withDaemon(ctx, func(client *control.Client) error {
+		st, err := client.Status(ctx)
+		if err = cmp.Or(err, check(st.Invitations)); err == nil {
+			done, err = client.CancelInvitation(ctx, id)
 		}
 		return err
 	})
-	unheard := slices.ContainsFunc(before.Peers, func(p control.Peer) bool { return p.State != "connected" && p.State != "self" })
 	if locate.IsStopped(err) {
-		if before.Invitations = storedInvitations(i.Env, i.dir); len(before.Invitations) > 0 {
-			there, unheard, err = true, true, i.cancelStopped()
+		if open := storedInvitations(i.Env, i.dir); len(open) > 0 {
+			if err = check(open); err == nil {
+				done, err = i.cancelStopped(id)
+			}
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if unheard && slices.ContainsFunc(before.Invitations, func(open control.OpenInvitation) bool { return open.Reusable }) {
-		i.warn("a member that is not connected to this folder accepts the reusable code until it hears of this; to end that now, run the same command there")
+	if len(done.Unheard) > 0 {
+		i.warn("not connected: " + display.Text(strings.Join(done.Unheard, ", ")) +
+			"; such a member accepts the reusable code until it hears of this; to end that now, run the same command there")
 	}
 	text := "cancelled: the code is no longer valid\n"
-	if !there {
+	if !done.Cancelled {
 		text = "there was no open invitation\n"
 	}
-	return i.print(map[string]bool{"cancelled": there}, text)
+	return i.print(done, text)
 }

@@ -30,7 +30,7 @@ var otherValues = map[string]string{
 // asked. JSON is -json in a row that succeeds in this order, so that its output can be checked.
 var flagRows = [][2]string{
 	{"daemon", "dir SETTINGS config gitignore yes"}, {"start", "dir SETTINGS all gitignore yes"}, {"join ADDRESS CODE", "dir SETTINGS gitignore no-daemon yes"},
-	{"invite", "dir JSON LOG cancel ephemeral gitignore read-only relay reusable ttl v"}, {"invite -cancel", "dir JSON cancel v"},
+	{"invite", "dir JSON LOG cancel ephemeral gitignore read-only relay reusable ttl v"}, {"invite -cancel", "dir JSON cancel only v"},
 	{"sync", "dir json LOG dry-run exclude gitignore peer timeout yes"}, {"sync -dry-run", "dir json LOG dry-run exclude mode peer timeout yes"},
 	{"service install", "dir SETTINGS all gitignore name"}, {"service uninstall", "dir all name"},
 	{"service status", "dir json all name"}, {"service logs", "dir all follow name"},

@@ -21,8 +21,8 @@ type Cluster interface {
 	InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error)
 	// InviteReusable creates a code with which any number of machines can join, at any member.
 	InviteReusable(ctx context.Context, t InviteOptions) (Invitation, error)
-	// CancelInvitation cancels the open invitation and all reusable codes, and reports whether there was one.
-	CancelInvitation(ctx context.Context) (bool, error)
+	// CancelInvitation cancels the code with an ID, or with "" the open invitation and all reusable codes.
+	CancelInvitation(ctx context.Context, id string) (Cancellation, error)
 	// Forget removes a member permanently, tells the others, and returns it.
 	Forget(ctx context.Context, node string) (Member, error)
 	// Rename gives a member a name, on all nodes.
@@ -104,6 +104,7 @@ func (r Reuse) Ephemeral() time.Duration {
 
 // Invitation is a code, which is valid once unless it is reusable.
 type Invitation struct {
+	ID        string    `json:"id"` // names the code, without revealing it
 	Code      string    `json:"code"`
 	Until     time.Time `json:"until"`
 	Addresses []string  `json:"addresses"`           // HOST:PORT of this node, the likeliest first; before them, the address of its relay
@@ -117,6 +118,7 @@ type Invitation struct {
 
 // An OpenInvitation describes a code that is still valid, without revealing it.
 type OpenInvitation struct {
+	ID       string    `json:"id"`
 	ReadOnly bool      `json:"read_only"` // it admits a guest
 	Until    time.Time `json:"until"`
 	By       string    `json:"by,omitempty"` // the label of the member that has made a reusable code
@@ -135,9 +137,12 @@ const (
 	routeCancel      = "/v1/invite/cancel"
 )
 
-// cancelled is the response to cancel.
-type cancelled struct {
-	Cancelled bool `json:"cancelled"`
+// A Cancellation is the result of cancelling codes.
+type Cancellation struct {
+	Cancelled bool `json:"cancelled"` // there was such a code
+	// Unheard has the labels of the members that are not connected, if a reusable code was cancelled. They accept it
+	// until they hear of that.
+	Unheard []string `json:"unheard,omitempty"`
 }
 
 // withTTL returns the handler of a call that creates an invitation.
@@ -165,10 +170,7 @@ func (s *server) clusterRoutes(c Cluster) {
 			return c.InviteReusable(ctx, InviteOptions{ttl, r.Form.Get("read_only") == "true", absence})
 		})(r)
 	})
-	s.post(routeCancel, func(r *http.Request) (any, error) {
-		there, err := c.CancelInvitation(r.Context())
-		return cancelled{there}, err
-	})
+	s.post(routeCancel, with("id", c.CancelInvitation))
 	s.get(routeLastCopies, with("node", c.LastCopies))
 	s.post(routeForget, with("node", c.Forget))
 	s.post(routeRename, func(r *http.Request) (any, error) {
@@ -210,9 +212,8 @@ func (c *Client) InviteReusable(ctx context.Context, t InviteOptions) (Invitatio
 }
 
 // CancelInvitation calls [Cluster.CancelInvitation].
-func (c *Client) CancelInvitation(ctx context.Context) (bool, error) {
-	a, err := post[cancelled](ctx, c, routeCancel, nil)
-	return a.Cancelled, err
+func (c *Client) CancelInvitation(ctx context.Context, id string) (Cancellation, error) {
+	return post[Cancellation](ctx, c, routeCancel, url.Values{"id": {id}})
 }
 
 // Forget calls [Cluster.Forget].

@@ -43,7 +43,7 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 		return control.Invitation{}, errors.Join(err, EraseInvitations(n.replica.State()))
 	}
 	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
-	return withAddresses(ctx, n, control.Invitation{Code: code.String(), Until: now.Add(ttl), ReadOnly: readOnly}), nil
+	return withAddresses(ctx, n, control.Invitation{ID: n.invitation.ID(), Code: code.String(), Until: now.Add(ttl), ReadOnly: readOnly}), nil
 }
 
 // withAddresses adds to an invitation where a joiner reaches n.
@@ -88,7 +88,7 @@ func describeOpen(i *members.Invitation) []control.OpenInvitation {
 	if until.IsZero() {
 		return nil
 	}
-	return []control.OpenInvitation{{ReadOnly: i.ForGuest(), Until: until}}
+	return []control.OpenInvitation{{ID: i.ID(), ReadOnly: i.ForGuest(), Until: until}}
 }
 
 // redeem uses up the invitation or the offer whose secret a joiner has presented, if it is as readOnly says. A reusable
@@ -135,10 +135,30 @@ func onThisMachine(listener net.Addr) string {
 }
 
 // CancelInvitation implements control.Cluster.
-func (n *Node) CancelInvitation(ctx context.Context) (bool, error) {
-	reusable := len(n.reusables.open()) > 0
-	err := n.sign(ctx, func(set *members.Set) (bool, error) { return set.CancelReusables(time.Now()) })
-	return n.invitation.Cancel(time.Now()) || reusable, errors.Join(err, EraseInvitations(n.replica.State()))
+func (n *Node) CancelInvitation(ctx context.Context, id string) (control.Cancellation, error) {
+	peers := n.mesh.Load().Peers()
+	isConnected := func(key members.Key) bool {
+		return slices.ContainsFunc(peers, func(p sshconn.PeerState) bool { return p.ID == meshID(key) && p.Session != nil })
+	}
+	single, singleErr := cancelSingle(&n.invitation, n.replica.State(), id)
+	var done control.Cancellation
+	err := n.replica.ChangeMembers(ctx, func(set *members.Set) (err error) {
+		done, err = cancelReusables(set, id, isConnected)
+		return err
+	})
+	if err != nil { // the change may still be running
+		return control.Cancellation{}, errors.Join(err, singleErr)
+	}
+	done.Cancelled = done.Cancelled || single
+	return done, singleErr
+}
+
+// cancelSingle cancels the code for one machine, if id is its ID or "", and reports whether it was open.
+func cancelSingle(i *members.Invitation, state, id string) (bool, error) {
+	if id != "" && id != i.ID() {
+		return false, nil
+	}
+	return i.Cancel(time.Now()), EraseInvitations(state)
 }
 
 // inviting reports whether an invitation or an offer is open.

@@ -86,8 +86,8 @@ func TestCodeServesOnce(t *testing.T) {
 	refused("wrong secret", wrong, "code is wrong")
 	refused("another node's", b.invite(), "the invitation code does not match")
 	cancelled := a.invite()
-	if there, err := a.CancelInvitation(t.Context()); !there || err != nil {
-		t.Errorf("cancel: got %v, %v", there, err)
+	if done, err := a.CancelInvitation(t.Context(), ""); !done.Cancelled || err != nil {
+		t.Errorf("cancel: got %v, %v", done, err)
 	}
 	refused("cancelled", cancelled, "refused")
 	allKnow(t, "a b", a, b)

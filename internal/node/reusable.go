@@ -52,7 +52,7 @@ func (n *Node) InviteReusable(ctx context.Context, t control.InviteOptions) (con
 		return control.Invitation{}, err
 	}
 	n.o.Folder.Log.Info("invitation created: any number of machines can join", "until", terms.Until.Format(time.DateTime))
-	return withAddresses(ctx, n, control.Invitation{Code: code.String(), Until: terms.Until, ReadOnly: t.ReadOnly, Reuse: reuseOf(terms)}), nil
+	return withAddresses(ctx, n, control.Invitation{ID: code.ReusableID(), Code: code.String(), Until: terms.Until, ReadOnly: t.ReadOnly, Reuse: reuseOf(terms)}), nil
 }
 
 func reuseOf(t members.Terms) control.Reuse {
@@ -65,20 +65,35 @@ func describeReusables(set *members.Set) (list []control.OpenInvitation) {
 		return nil
 	}
 	for _, r := range set.Reusables(time.Now()) {
-		list = append(list, control.OpenInvitation{ReadOnly: r.ReadOnly, Until: r.Until, Reuse: reuseOf(r.Terms), By: set.Label(r.Maker)})
+		list = append(list, control.OpenInvitation{ID: r.ID(), ReadOnly: r.ReadOnly, Until: r.Until, Reuse: reuseOf(r.Terms), By: set.Label(r.Maker)})
 	}
 	return list
 }
 
-// CancelStored cancels all invitations in the state directory of a node that does not run.
-func CancelStored(state string) error {
+// cancelReusables cancels the reusable code with an ID, or with "" all of them.
+func cancelReusables(set *members.Set, id string, isConnected func(members.Key) bool) (done control.Cancellation, err error) {
+	done.Cancelled, err = set.CancelReusables(id, time.Now())
+	for _, m := range set.List() {
+		if done.Cancelled && m.Key != set.Key() && !m.Forgotten && !m.Store && !m.Portable && !isConnected(m.Key) {
+			done.Unheard = append(done.Unheard, m.Label)
+		}
+	}
+	return done, err
+}
+
+// CancelStored is Node.CancelInvitation for the state directory of a node that does not run.
+func CancelStored(state, id string) (done control.Cancellation, _ error) {
 	c, err := ReadContacts(state, "")
-	if err == nil && len(describeReusables(c.set)) > 0 {
-		if _, err = c.set.CancelReusables(time.Now()); err == nil {
+	if err == nil && c.set != nil {
+		if done, err = cancelReusables(c.set, id, func(members.Key) bool { return false }); err == nil && done.Cancelled {
 			err = (&members.File{Path: folder.MembersPath(state)}).Save(c.set)
 		}
 	}
-	return errors.Join(err, EraseInvitations(state))
+	var i members.Invitation
+	restoreInvitation(&i, state)
+	single, singleErr := cancelSingle(&i, state, id)
+	done.Cancelled = done.Cancelled || single
+	return done, errors.Join(err, singleErr)
 }
 
 func (r *reusables) open() []members.Reusable { return r.n.replica.Members().Reusables(time.Now()) }

@@ -68,8 +68,11 @@ func TestReusableCode(t *testing.T) {
 	if _, err := g.Join(t.Context(), b.address(), forGuests, yes); err != nil || !isGuest(g.replica.Members()) || g.replica.Members().HasCode(code) {
 		t.Errorf("with the read-only code: got %v, or no guest, or one that knows a code", err)
 	}
-	if there, err := b.CancelInvitation(t.Context()); !there || err != nil {
-		t.Fatalf("cancel: got %v, %v", there, err)
+	if done, err := b.CancelInvitation(t.Context(), code.ReusableID()); !done.Cancelled || len(done.Unheard) == 0 || err != nil {
+		t.Fatalf("cancel: got %+v, %v, want that a has not heard of it", done, err)
+	}
+	if open := b.reusables.open(); len(open) != 1 || open[0].ID() != forGuests.ReusableID() {
+		t.Errorf("got the open codes %v, want the read-only one", open)
 	}
 	if _, err := stranger.Join(t.Context(), b.address(), code, yes); err == nil {
 		t.Error("a cancelled code admits")

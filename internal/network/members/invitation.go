@@ -131,6 +131,13 @@ func (i *Invitation) Open(now time.Time) (until time.Time) {
 	return until
 }
 
+// ID names the last code in public, and does not help to guess it.
+func (i *Invitation) ID() string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return codeID(Key(i.hash))
+}
+
 // Encode returns the hash of the last code's secret and its expiry, for Restore. A guest's code has one more byte.
 func (i *Invitation) Encode() []byte {
 	i.mu.Lock()

@@ -74,6 +74,15 @@ func codeName(code Key, what string) ID {
 	return ID(sum[:idSize])
 }
 
+// codeID returns the short name by which a user cancels one code.
+func codeID(code Key) string { return codeName(code, "id").String()[:8] }
+
+// ID names the code in public.
+func (r Reusable) ID() string { return codeID(r.key) }
+
+// ReusableID returns Reusable.ID for a reusable code.
+func (c Code) ReusableID() string { return codeID(c.public()) }
+
 func voucher(code, host Key) string { return codeName(code, "voucher"+string(host[:])).String() }
 
 func pairing(host, joiner Key) []byte { return slices.Concat([]byte(codeDomain), host[:], joiner[:]) }
@@ -163,11 +172,15 @@ func (s *Set) HasCode(c Code) bool {
 	return slices.ContainsFunc(s.current.Load().kept.sorted(), func(st *Statement) bool { return st.code.key == key })
 }
 
-// CancelReusables ends all open reusable codes, whoever has made them, and reports whether there was one.
-func (s *Set) CancelReusables(now time.Time) (changed bool, err error) {
+// CancelReusables ends the open reusable code with an ID, or with "" all of them, whoever has made them. It reports
+// whether there was one.
+func (s *Set) CancelReusables(id string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.Reusables(now) {
+		if id != "" && id != r.ID() {
+			continue
+		}
 		_, failed := s.addStatement(kindEndGuest, statementBody{whom: codeName(r.key, "cancel")}, now)
 		changed, err = true, cmp.Or(err, failed)
 	}

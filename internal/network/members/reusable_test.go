@@ -29,7 +29,7 @@ func (c *cluster) admits(host byte, code Code) bool {
 func TestReusableCodeEnds(t *testing.T) {
 	for name, end := range map[string]func(*cluster){
 		"expired":              func(c *cluster) { c.now = 100 },
-		"cancelled by another": func(c *cluster) { c.done(c.sets['C'].CancelReusables(c.tick())) },
+		"cancelled by another": func(c *cluster) { c.done(c.sets['C'].CancelReusables("", c.tick())) },
 		"maker removed":        func(c *cluster) { c.forget('C', 'A') },
 	} {
 		c := newCluster(t, "ABC")
@@ -78,7 +78,7 @@ func TestReusableCodeStaysSecret(t *testing.T) {
 	if wrong.Secret[0]++; c.admits('A', wrong) || c.admits('B', wrong) {
 		t.Error("a wrong secret is accepted")
 	}
-	c.done(c.sets['A'].CancelReusables(c.tick()))
+	c.done(c.sets['A'].CancelReusables("", c.tick()))
 	if !bytes.Equal(c.sets['A'].EncodeFor(idOf('G')), forGuest) {
 		t.Error("a guest hears of the code")
 	}

@@ -165,7 +165,7 @@ func (f *fleet) do(s step) {
 		})
 	case "cancel":
 		if n.set().HasCode(f.code) && slices.Contains(f.c.nodes, n) {
-			f.cancelled = n.changeMembers(func(set *members.Set) (bool, error) { return set.CancelReusables(time.Now()) }) || f.cancelled
+			f.cancelled = n.changeMembers(func(set *members.Set) (bool, error) { return set.CancelReusables("", time.Now()) }) || f.cancelled
 		}
 	case "admit":
 		f.boot(n, s.arg(1))

@@ -19,7 +19,7 @@ func Grants(top string, invitations []control.OpenInvitation, offers []control.O
 		if i.Ephemeral() > 0 {
 			what += ", for machines that are forgotten after " + Duration(i.Ephemeral())
 		}
-		lines = append(lines, fmt.Sprintf("open invitation (%s); to cancel it: resonate invite -cancel -dir %s", what, ShellPath(top)))
+		lines = append(lines, fmt.Sprintf("open invitation (%s); to cancel it: resonate invite -cancel -only %s -dir %s", what, ShellWord(i.ID), ShellPath(top)))
 	}
 	for _, o := range offers {
 		if o.Grants() {

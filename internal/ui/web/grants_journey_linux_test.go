@@ -39,6 +39,14 @@ func TestGrants(t *testing.T) {
 	t.Log("a reusable code is listed")
 	desktop.run("invite", "-dir", desktop.home+"/Music", "-reusable", "-ephemeral", "15m")
 	p.sees(".invitations", "made it for any number of machines, which are forgotten when they stay away")
+
+	t.Log("cancelling another code leaves it")
+	p.press("Share Music", "Create an invitation")
+	p.sees("dialog", "The code works once")
+	p.press("Cancel the invitation")
+	p.sees("dialog", "made it for any number of machines")
+	p.press("Close")
+	p.lacks(".invitations li:nth-child(2)")
 	p.press("Cancel the invitation to Music")
 	p.lacks(".invitations")
 

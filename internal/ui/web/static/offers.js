@@ -1,7 +1,7 @@
 // Folders that other machines offer to this one, and this machine's offers and invitations that are not accepted yet.
 import { useState } from './vendor/hooks.mjs'
 import { manage, post } from './api.js'
-import { html, Button, Icon } from './parts.js'
+import { html, notify, Button, Icon } from './parts.js'
 import { byName, count, size, some, visible, when } from './words.js'
 import { acceptAll, acceptOffer, peerOf } from './add.js'
 
@@ -53,10 +53,16 @@ export function Offers({ list }) {
     ${[...groups].map(([key, offers]) => offers.length > 1 ? html`<${Several} key=${key} offers=${offers} />` : html`<${Offer} key=${key} offer=${offers[0]} />`)}</ul>`
 }
 
+// cancelCode cancels one invitation. Its warning stays until it is dismissed.
+export async function cancelCode(folder, { id }) {
+  const { unheard } = await post(folder, 'v1/invite/cancel', { id })
+  if (unheard) notify(`The code is cancelled here. Machines that are not connected accept it until they hear of that: ${some(unheard.map(visible))}. To end that now, cancel it there too.`, true)
+}
+
 // Invitations lists the codes with which a machine can still join some folders.
 export function Invitations({ folders }) {
-  const rows = folders.flatMap(folder => (folder.status?.invitations || []).map(it => html`<li key=${folder.path + it.until}><span class="busy"><${Icon} name="share" /></span>
+  const rows = folders.flatMap(folder => (folder.status?.invitations || []).map(it => html`<li key=${folder.path + it.id}><span class="busy"><${Icon} name="share" /></span>
     <p class="text">An invitation to <b><bdi>${folder.name}</bdi></b> is open, ${accessOf(it)}. <span class="quiet">Whoever has its code can join until ${when(it.until)}.${it.reusable && html` It is reusable: <bdi>${visible(it.by)}</bdi> made it for any number of machines${it.ephemeral_seconds > 0 && ', which are forgotten when they stay away'}.`}</span></p>
-    <div class="actions"><${Button} aria-label=${'Cancel the invitation to ' + folder.name} act=${async () => { await post(folder, 'v1/invite/cancel') }}>Cancel<//></div></li>`))
+    <div class="actions"><${Button} aria-label=${'Cancel the invitation to ' + folder.name} act=${() => cancelCode(folder, it)}>Cancel<//></div></li>`))
   return rows.length > 0 && html`<ul class="card rows invitations" aria-label="Open invitations">${rows}</ul>`
 }

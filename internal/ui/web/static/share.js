@@ -6,7 +6,7 @@ import { lacking, machineOf, mayShare, peerNote, route, wasRemoved, Live } from 
 import { sentence, visible, when } from './words.js'
 import { useGitignore, Access } from './grant.js'
 import { canOfferAll, notReached, offerAll } from './machine.js'
-import { Invitations } from './offers.js'
+import { cancelCode, Invitations } from './offers.js'
 import { askToRemove } from './lastcopies.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
@@ -72,7 +72,7 @@ function Share({ path, name, close }) {
     await gitignore.apply()
     setMade({ ...await post(folder, readOnly ? 'v1/invite/read-only' : 'v1/invite', { ttl: '10m' }), members: folder.members.map(m => m.id) })
   }
-  const cancel = async () => { await post(folder, 'v1/invite/cancel'); setMade() }
+  const cancel = async () => { await cancelCode(folder, made); setMade() }
   return html`<${Form} title=${`Share ${name}`} close=${close}>
     <${Access} value=${access} set=${setAccess} disabled=${valid} />${gitignore.question}
     ${gitignore.ready && html`<${Paired} live=${live} folder=${folder} readOnly=${readOnly} prepare=${gitignore.apply} close=${close} />`}<h3>With a new machine</h3>
