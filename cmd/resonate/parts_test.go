@@ -98,8 +98,8 @@ func TestEachCommandSaysHowItTreatsAPart(t *testing.T) {
 const (
 	// These fail if "path" is a part.
 	refusingRoutes = `add join join-store accept offer offer/read-only remove start restart stop settings gitignore log machines`
-	// These take no folder, or grant nothing. accept-below takes the parent of a new folder, and machine/offer leaves out
-	// the paths that are not folders.
+	// These take no folder, or grant nothing. accept-below takes the parent of a new folder, and machine/offer leaves
+	// out the paths that are not folders.
 	otherRoutes = `about directories warning pasted last-copies offers decline withdraw this-machine accept-below machine/offer
 		machine/removal machine/remove machine/keep machine/rename machine/address`
 )

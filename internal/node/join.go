@@ -65,8 +65,8 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	defer cancel()
 	stream, inviter, err := dialJoin(ctx, at, n.replica.Identity(), code)
 	if errors.Is(err, sshconn.ErrMember) { // an earlier join succeeded, but this node stopped before it knew
-		if n.isOwnFolder(inviter) { // or it needs no code
-			if err := n.refuseFusion(inviter); err != nil {
+		if isOwnFolder(n, inviter) { // or it needs no code
+			if err := refuseFusion(n, inviter); err != nil {
 				return "", fmt.Errorf("join at %s: %w", addr, err)
 			}
 		}
@@ -147,10 +147,10 @@ var (
 	ErrForgotten   = sshconn.ErrForgotten
 )
 
-// refuseFusion is called before this node joins a folder with another ID, by way of the node or store with a key. It
+// refuseFusion is called before n joins a folder with another ID, by way of the node or store with a key. It
 // fails if anybody has access to this folder, who would get the files of that one. But the ID of a member that has
 // had no session yet is provisional, so a fellow member has the same folder anyway.
-func (n *Node) refuseFusion(through members.Key) error {
+func refuseFusion(n *Node, through members.Key) error {
 	if n.replica.Members().Is(through) {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (n *Node) refuseFusion(through members.Key) error {
 }
 
 // isOwnFolder reports whether a key is that of one of this user's folders on this machine.
-func (n *Node) isOwnFolder(key members.Key) bool {
+func isOwnFolder(n *Node, key members.Key) bool {
 	list, err := sshconn.ParseAuthorizedKeys([]byte(sshconn.AuthorizedKey(key)))
 	return err == nil && n.trust.Check(list[0].Key) == nil
 }
@@ -188,7 +188,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinConn, inviter members.Key
 		err = checkRelease(w.machine(), w.Release)
 	}
 	if err == nil && w.Folder != "" && w.Folder != status.Folder.ID { // an early refusal has no ID
-		err = n.refuseFusion(inviter)
+		err = refuseFusion(n, inviter)
 	}
 	switch {
 	case err != nil:

@@ -13,6 +13,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/inspect/dryrun"
 	"resonate/internal/engine/replica"
+	"resonate/internal/network/members"
 	"resonate/internal/node/storeclient"
 	"resonate/merkle"
 )
@@ -37,7 +38,8 @@ func (n *Node) openStore() (err error) {
 		Replica: n.replica, Folder: n.o.Folder.Dir, SendOnly: n.o.Folder.Mode == replica.Send, Passive: n.o.Passive, Log: n.o.Folder.Log,
 		Send:    func(ctx context.Context, bytes int) error { return n.endpoint.WaitSend(ctx, bytes) },
 		Receive: func(ctx context.Context, bytes int) error { return n.endpoint.WaitReceive(ctx, bytes) },
-		Proxy:   n.o.StoreProxy, CheckDisk: n.o.CheckStoreDisk, Suspension: n.machines.suspension, RefuseFusion: n.refuseFusion,
+		Proxy:   n.o.StoreProxy, CheckDisk: n.o.CheckStoreDisk, Suspension: n.machines.suspension,
+		RefuseFusion: func(store members.Key) error { return refuseFusion(n, store) },
 	}
 	switch {
 	case n.o.Folder.Lazy:

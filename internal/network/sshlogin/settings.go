@@ -36,7 +36,7 @@ type Way struct {
 	Dir        string   `json:"dir,omitempty"` // where that runs
 	Disposable bool     `json:"disposable,omitempty"`
 
-	// Env has the selecting variables of the user's shell, which replace all those of this process. Without it, those stay.
+	// Env has the selecting variables of the user's shell. Unless it is nil, they replace all those of this process.
 	Env map[string]string `json:"env,omitzero"`
 }
 
@@ -114,8 +114,8 @@ const agentVariable = "SSH_AUTH_SOCK"
 // agentTime is how long an agent may take to list its keys.
 const agentTime = 3 * time.Second
 
-// chooseAgent returns the preferred socket, unless that is "", or only the other has an agent that answers. A socket can
-// outlast its agent, and even a reboot.
+// chooseAgent returns the preferred socket, unless that is "", or only the other has an agent that answers. A socket
+// can outlast its agent, and even a reboot.
 func chooseAgent(preferred, other string) string {
 	if preferred == "" || other != "" && other != preferred && !answers(preferred) && answers(other) {
 		return other

@@ -31,7 +31,7 @@ type Config struct {
 	Passive  bool  // rounds begin only when a call needs them
 	Refusal  error // why the node cannot use a store, or nil
 
-	// RefuseFusion, unless it is nil, fails if the folder must not join the store with a key, which has another folder ID.
+	// RefuseFusion, unless it is nil, fails if the folder must not join a store that has another folder ID.
 	RefuseFusion func(store members.Key) error
 	Log          *slog.Logger
 

@@ -57,7 +57,7 @@ var libraries = map[string][]string{
 	"github.com/zeebo/blake3":                       {"merkle"},
 	"go.etcd.io/bbolt":                              {"internal/folder/index"},
 	"go.yaml.in/yaml/v4":                            {"pkg/text/structured"},
-	"golang.org/x/crypto/ssh":                       {"internal/network/devices", "internal/network/relay", "syncproto/sshconn"},
+	"golang.org/x/crypto/ssh":                       {"internal/network/devices", "internal/network/relay", "internal/network/sshlogin", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"internal/network/discover"},
 	"golang.org/x/sync/errgroup":                    {"cmd/resonate/internal/localnodes", "internal/daemon/runner", "internal/network/sshlogin", "internal/node", "internal/store/backend", "internal/store/storetest"},
 	"golang.org/x/sys/unix":                         {"bench/compare", "bench/link", "bench/longlink", "bench/mount", "fusefs", "internal/control", "internal/folder", "internal/test/casefoldfs", "internal/test/oldkernel", "internal/ui/patterns/importer", "internal/ui/terminal", "locking/lockservice", "locking/quorum", "pkg/fs/atime", "pkg/fs/pathwatch", "pkg/fs/safefs", "pkg/sys/kernel", "pkg/sys/sockopt", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/fakekqueue"},

@@ -94,4 +94,11 @@ func TestGrants(t *testing.T) {
 	p.look("share-with-guest")
 	p.press("Offer full access to anna")
 	p.sees("#offers", "You offered Music to anna, with full access")
+
+	t.Log("cancelling a reusable code names the member that is off")
+	_, command, _ := strings.Cut(desktop.run("invite", "-dir", desktop.home+"/Music", "-reusable"), "resonate join ")
+	words := strings.Fields(command)
+	anna.run("join", words[0], words[1], "-dir", anna.home+"/Music", "-no-daemon")
+	p.press("resonate", "Cancel the invitation to Music")
+	p.sees("#notice", "accept it until they hear of that: anna")
 }
