@@ -71,6 +71,10 @@ const notUnderstood = "is not understood"
 // Find returns what the folder top takes over. It fails if a list is there, and cannot be read.
 func Find(top string) (*Import, error) {
 	im := &Import{top: top}
+	above, err := findAbove(top)
+	if err != nil {
+		return nil, err
+	}
 	for _, t := range tools {
 		for _, pattern := range slices.Concat([]string{t.list}, t.files) {
 			if has(top, pattern) {
@@ -84,6 +88,7 @@ func Find(top string) (*Import, error) {
 			}
 		}
 	}
+	im.putFirst(above)
 	if err := im.search(); err != nil {
 		return nil, err
 	}

@@ -38,6 +38,12 @@ func TestListsKeepTheirMeaning(t *testing.T) {
 	}{
 		{"Syncthing", files{st: "// note\r\n# note [\r\n(?d)a\r\n\r\n  /b\r\nc/d\r\ne/\r\n#recycle"},
 			"a x/a/f b x/c/d e/f #recycle .stignore", "x/b c/x e/", ""},
+		{"a list above", files{"../" + st: ".env\n/top/dumps\n/t*/a/b\ntop/c\n/other/d\n/e"}, ".env x/.env dumps/f a/b c", "f x/dumps d e", ""},
+		{"above, for the folder itself", files{"../" + st: "/top\ntop/\n*.key", "f": ""}, "a.key", "f d/f", ""},
+		{"above, for all but another", files{"../" + st: "*.key\n!/other\n*", "f": ""}, "a.key", "f d/f", ""},
+		{"above, for all but this", files{"../" + st: "*.key\n!/top\n*", "f": ""}, "a.key", "f d/f", ""},
+		{"above, for all but a part", files{"../" + st: "!/top/src\n*", "f": ""}, "f d/", "src/f", ""},
+		{"Nextcloud above", files{"../" + nc: "*.key\ntop/d/f", "f": ""}, "a.key d/f", "f", ""},
 		{"choices", files{st: "*.{tmp,b{ak,k}}\n{one}\n\\{x,y\\}"}, "a.tmp a.bak a.bk one {x,y}", "a.b x", ""},
 		{"any case", files{st: "(?d)(?i)*.j[a-c]"}, "A.JB a.jb", "a.jd", ""},
 		{"two stars", files{st: "/d/**.key\nte**st"}, "d/a.key d/e/f/a.key x/tele/sub/rest", "a.key", ""},
