@@ -21,7 +21,7 @@ import (
 )
 
 // This file has the question whether .gitignore files count. Each command that can share a folder for the first time
-// settles it before the folder meets a peer.
+// asks it before the folder meets a peer, if it can. Until somebody answers, they count.
 
 // gitignoreFlag adds -gitignore, which answers the question.
 func (c *call) gitignoreFlag(set *flag.FlagSet) {
@@ -52,10 +52,30 @@ func (c *call) settleGitignore(ctx context.Context, top string, mayAsk bool) err
 	if err == nil {
 		err = patterns.DecideGitignore(ctx, top, count)
 	}
-	if err == nil && count {
-		fmt.Fprintf(c.Err, "added the line %q to %s\n", ignore.IncludeGit, display.Name(filepath.Join(top, ignore.Name)))
+	if err == nil {
+		fmt.Fprintf(c.Err, "added the line %q to %s\n", patterns.GitignoreLine(count), display.Name(filepath.Join(top, ignore.Name)))
 	}
 	return err
+}
+
+// answerGitignore is "resonate ignore -gitignore".
+func answerGitignore(ctx context.Context, c *call) error {
+	if err := locate.CheckDirectory(c.dir); err != nil {
+		return err
+	}
+	count, rules := *c.gitignore, display.Name(filepath.Join(c.dir, ignore.Name))
+	if !count && patterns.IncludesGit(c.dir) {
+		return failure.New("", errors.New(rules+" makes .gitignore files count"),
+			fmt.Sprintf("to send what they list, remove its line %q, and repeat this command", ignore.IncludeGit))
+	}
+	if err := patterns.DecideGitignore(ctx, c.dir, count); err != nil {
+		return err
+	}
+	text := "what .gitignore files list is left out, on all machines\n"
+	if !count {
+		text = "what .gitignore files list is synced; another machine sends the files that it has ignored so far only if you tell it to\n"
+	}
+	return c.print(map[string]bool{"gitignore": count}, text)
 }
 
 // settleForPeers is settleGitignore for a command that starts a node with these settings.
@@ -73,7 +93,7 @@ func (c *call) settleForJoin(ctx context.Context, top string, mode replica.Mode,
 
 // askGitignore asks until it gets a yes or a no. file is one of the .gitignore files.
 func (c *call) askGitignore(ctx context.Context, file string) (count bool, _ error) {
-	fmt.Fprintf(c.Err, "This folder has .gitignore files, such as %s.\nUnless they count, what they list is sent too, such as .env or build output.\n", display.Name(file))
+	fmt.Fprintf(c.Err, "This folder has .gitignore files, such as %s.\nIf you answer no, what they list is sent too, such as .env or build output.\n", display.Name(file))
 	for {
 		answer, err := terminal.Ask(ctx, c.console, "Leave out what .gitignore files list, on all machines? [Y/n] ", false)
 		if err != nil {

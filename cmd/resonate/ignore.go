@@ -30,16 +30,28 @@ func ignoreCommand() command {
 gitignore's syntax. To ignore files on all machines, write the patterns to a .resonateignore file instead.
 
 A path such as ./private means only that path. You can add patterns before the folder first starts. If a later pattern
-overrides yours, the command names it and exits with 1.`,
+overrides yours, the command names it and exits with 1.
+
+With -gitignore or -gitignore=false, and no pattern, it decides for all machines whether .gitignore files count.`,
 		takes: dirFromPaths,
 		part:  always(meansFolder),
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
+			c.gitignoreFlag(set)
 			remove := set.Bool("remove", false, "remove the given patterns")
 			return func(ctx context.Context, operands []string) error {
 				verb, operands, err := ignoreVerb(c, operands, *remove)
 				if err != nil {
 					return err
+				}
+				if c.gitignore != nil {
+					if verb != "list" {
+						return c.usage("-gitignore takes no pattern")
+					}
+					if err := c.findFolder(); err != nil {
+						return err
+					}
+					return answerGitignore(ctx, c)
 				}
 				do := func(list patterns.List) error {
 					if verb == "list" {

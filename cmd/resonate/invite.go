@@ -90,7 +90,7 @@ foreground.`,
 						return err
 					}
 				} else { // otherwise the start mentions it
-					c.warn(patterns.UnusedGitignore(c.dir))
+					c.warn(patterns.GitignoreHint(c.dir))
 				}
 				if err := c.checkRunning(ctx, c.dir, s, "relay"); err != nil {
 					return err

@@ -233,6 +233,9 @@ func renderSections(b *strings.Builder, s control.Status, now time.Time) {
 	renderProblems(b, "not synced", s.Problems, s.ProblemsMore)
 	renderFailedHooks(b, s.FailedHooks())
 	renderProblems(b, "warnings", s.Warnings, 0)
+	if u := s.Undecided; u != nil {
+		renderProblems(b, "questions", []control.Problem{{Path: u.Path, Cause: u.Cause, Remedy: u.Remedy}}, 0)
+	}
 	renderProblems(b, "notes on ignoring", s.Notes, 0)
 	renderProblems(b, "latest errors in the mount", s.MountErrors, 0)
 	renderProblems(b, "recovered", s.Recovered, 0)

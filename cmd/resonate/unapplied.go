@@ -34,6 +34,7 @@ func flagScopes(command string) []flagScope {
 		"config":  {{flags: settings, without: "machine"}, {flags: gitignore, verbs: words("set"), without: "machine"}},
 		"devices": {{flags: words("read-only key gitignore"), verbs: words("add")}},
 		"hooks":   {{flags: words("path timeout"), verbs: words("add")}},
+		"ignore":  {{flags: gitignore, verbs: words("list")}},
 		"invite":  {{flags: append(settingFlags(), "ttl", "read-only", "reusable", "ephemeral", "gitignore"), without: "cancel"}, {flags: words("only"), with: "cancel"}},
 		"offers":  {{flags: slices.Concat(settings, gitignore), verbs: words("accept")}, {flags: words("json"), verbs: words("list")}},
 		"peers":   {{flags: gitignore, verbs: words("trust")}},

@@ -40,7 +40,7 @@ var flagRows = [][2]string{
 	{"store create STORE", "dir LOG gitignore yes"}, {"store join STORE", "dir LOG gitignore yes"},
 	{"select list", "dir JSON"}, {"select only sub", "dir JSON"}, {"select remove sub", "dir JSON"}, {"select add sub", "dir JSON"},
 	{"select none", "dir JSON"}, {"select all", "dir JSON"},
-	{"ignore list", "dir JSON remove"}, {"ignore add x", "dir JSON remove"}, {"ignore remove x", "dir JSON remove"},
+	{"ignore list", "dir JSON gitignore remove"}, {"ignore add x", "dir JSON remove"}, {"ignore remove x", "dir JSON remove"},
 	{"pause", "dir JSON all for"}, {"resume", "dir JSON all"}, {"pin", "dir JSON"}, {"unpin x", "dir json"},
 	{"status", "dir JSON all check v"}, {"why sub", "dir JSON v"}, {"tree", "dir JSON deleted depth"}, {"check", "dir JSON read repair"},
 	{"web", "at open port sign-out"}, {"web -sign-out", "sign-out"}, {"tray", "if-folders"}, {"version", "JSON"},

@@ -9,7 +9,7 @@ import (
 // TestUpgrade upgrades from the program that -old-release names to this one, and shares a folder, a store and a USB
 // disk with it.
 func TestUpgrade(t *testing.T) {
-	runUpgrades(t, "upgrade", "upgrade-ignore", "upgrade-select", "upgrade-store", "upgrade-usb")
+	runUpgrades(t, "upgrade", "upgrade-gitignore", "upgrade-ignore", "upgrade-select", "upgrade-store", "upgrade-usb")
 }
 
 // TestUpgradeInFull has the upgrades that take longer. Beside the released program, with the suffix .test, must be the

@@ -92,6 +92,8 @@ type Status struct {
 
 	// Warnings are about paths that sync, but perhaps not as the user has intended.
 	Warnings []Problem `json:"warnings,omitempty"`
+	// Undecided is set if files stay on this machine until a user decides whether .gitignore files count.
+	Undecided *Undecided `json:"gitignore_undecided,omitempty"`
 	// Notes explain what is left on this disk because it is ignored. They need no action, and the list is truncated.
 	Notes []Problem `json:"notes,omitempty"`
 
@@ -256,6 +258,15 @@ type Problem struct {
 	Remedy string    `json:"remedy"`
 	Since  time.Time `json:"since"`
 	NoRoom bool      `json:"no_room,omitempty"` // Status.NoRoom counts it
+}
+
+// Undecided describes the files that git ignores, in a folder whose users have not said whether those are synced.
+type Undecided struct {
+	Files  int    `json:"files"`
+	More   bool   `json:"more,omitempty"` // there are more than were counted
+	Path   string `json:"path"`           // the first of those files, or of their directories
+	Cause  string `json:"cause"`
+	Remedy string `json:"remedy"` // has a command for each answer
 }
 
 // UnappliedChange is a peer's change that a send-only node does not apply.

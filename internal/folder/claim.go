@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -44,6 +43,12 @@ func (fo *Folder) claim(dir string) error {
 	}
 	if err := fo.loadIdentity(known); err != nil {
 		return err
+	}
+	if f := fo.Marker.Folder; !f.Shared && !f.ID.HasGitDefault() { // an earlier release has made it, and it is not final
+		fo.Marker.Folder = newFolder()
+		if err := fo.WriteMarker(); err != nil {
+			return err
+		}
 	}
 	if err := errors.Join(fo.recordPlace(), fo.noteCarried()); err != nil {
 		return err
@@ -227,7 +232,7 @@ func (fo *Folder) loadIdentity(known bool) error {
 		fo.o.Log.Warn("this folder is a copy, or has lost its state: it becomes a new node; nothing is deleted", "dir", fo.o.Dir)
 	}
 	if !known {
-		rand.Read(fo.Marker.Folder.ID[:])
+		fo.Marker.Folder = newFolder()
 	}
 	if err := fo.newIdentity(home); err != nil {
 		return err

@@ -12,7 +12,7 @@ package folder
 //	control     the path of the running daemon's socket
 //	state       the path of the node's state directory; reveals a command that has another XDG_STATE_HOME
 //	expelled    a line for each removed node: this node, that one, and the time; outlasts a restore of the state
-//	no-gitignore empty; the user has answered that .gitignore files do not count, and is not asked again
+//	no-gitignore empty; the user has answered that .gitignore files do not count, where that is the default
 //	ignore      a copy of that file of the state directory, for the folder's next node; so are rule-files,
 //	            gitignore-files, ignored-paths, ignored-inodes and spared-names
 //	tmp/        temporary files; on the folder's file system, so that they can be swapped in

@@ -46,7 +46,8 @@ const (
 	// HistoryFormatPath is the file that shows that the names in the history need no migration.
 	HistoryFormatPath = StateDir + "/history-format"
 
-	// NoGitignorePath exists once the user has answered that .gitignore files do not count.
+	// NoGitignorePath exists once the user has answered that .gitignore files do not count, in a folder where that is
+	// the default.
 	NoGitignorePath = StateDir + "/no-gitignore"
 
 	gitIgnorePath = StateDir + "/.gitignore"

@@ -1,14 +1,12 @@
 package folder
 
 import (
-	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"resonate/internal/reconcile"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
@@ -30,8 +28,7 @@ func Renew(o Options) (undo func() error, err error) {
 		if err := fo.claim(dir); err != nil {
 			return err
 		}
-		fo.Marker.Folder = reconcile.Folder{}
-		rand.Read(fo.Marker.Folder.ID[:])
+		fo.Marker.Folder = newFolder()
 		return fo.WriteMarker()
 	})
 	if err != nil {

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -21,6 +22,13 @@ type Marker struct {
 	Device uint64
 	Inode  uint64
 	Birth  int64 // of the root, from safefs.Birth; 0 if unknown
+}
+
+// newFolder returns the identity of a folder that is not shared yet.
+func newFolder() reconcile.Folder {
+	var id reconcile.FolderID
+	rand.Read(id[:])
+	return reconcile.Folder{ID: id.WithGitDefault()}
 }
 
 // String returns the text of the marker file.

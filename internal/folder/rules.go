@@ -70,9 +70,10 @@ type Rules struct {
 	ownErr  error           // why that file is invalid, or nil; own then ignores everything. It never changes
 
 	shared, git *ruleFiles // the .resonateignore and .gitignore files
-	usesGit     bool       // one of the former was seen to include the latter
+	usesGit     bool       // the latter count by default, or one of the former was seen to include them
 	layer       *gitignore.Layer
 	trees       *worktree.Set
+	undecided   undecidedCount
 
 	trashed      map[string]uint64 // the inodes of the paths that NoteTrashed, or the user, has decided on
 	binds        *bindMounts
@@ -143,6 +144,8 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	}
 	s.trees = worktree.NewSet(root, filepath.Join(state, trackedDir))
 	s.layer = gitignore.New(s.sharedIn, s.git.load, s.trees, s.spares)
+	s.layer.ByDefault = GitCountsByDefault(root)
+	s.usesGit = s.layer.ByDefault
 	if s.binds, err = openBindMounts(root, filepath.Join(state, bindsFile)); err != nil {
 		return nil, err
 	}
@@ -213,7 +216,7 @@ func (s *Rules) mayExcludeIn(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	anywhere := selects || s.anyMount() || len(s.seen.staying) > 0
-	return anywhere || len(dir) >= MaxDepth || s.ours.mayDependOn(dir) || s.matcher.HasRules(dir)
+	return anywhere || len(dir) >= MaxDepth || s.ours.mayDependOn(dir) || s.hasPatterns(dir)
 }
 
 func (s *Rules) anyMount() bool { return len(s.mounts)+len(s.binds.at) > 0 }
@@ -549,6 +552,7 @@ func (s *ruleFiles) use(dir string, file *ignore.File) bool {
 func (s *Rules) reload(dir string) {
 	s.matcher.Forget(dir)
 	s.layer.Forget(dir)
+	s.undecided.valid = false
 }
 
 // Forget drops what is known of a directory that is gone, and of all below.

@@ -41,12 +41,15 @@ type ignoredPaths struct {
 	byName  map[string]map[uint64]*ignoredPath // by the last name, and the inode of the parent
 	byPath  map[string]*ignoredPath
 	staying map[string]*ignoredPath // by path
+	filesIn map[string]int          // how many of byPath are files, by directory
+	changes int                     // counts those of byPath
 }
 
 func openIgnoredPaths(root *safefs.Root, state *migrate.Plan) (*ignoredPaths, error) {
 	l := &ignoredPaths{
 		file: filepath.Join(state.State, ignoredFile), root: root, volume: new(samefile.Volume),
 		byName: make(map[string]map[uint64]*ignoredPath), byPath: make(map[string]*ignoredPath), staying: make(map[string]*ignoredPath),
+		filesIn: make(map[string]int),
 	}
 	text, err := state.ReadFile(ignoredFile)
 	if err == nil {
@@ -84,11 +87,31 @@ func (l *ignoredPaths) put(p ignoredPath) {
 		l.byName[name] = make(map[uint64]*ignoredPath)
 	}
 	l.byName[name][p.inode], l.unsaved = &p, true
+	l.count(l.byPath[p.path], -1)
+	l.count(&p, 1)
 	if l.byPath[p.path] = &p; p.stays {
 		l.staying[p.path] = &p
 	} else {
 		delete(l.staying, p.path)
 	}
+}
+
+// count notes that p, which may be nil, enters byPath (1) or leaves it (-1).
+func (l *ignoredPaths) count(p *ignoredPath, n int) {
+	if l.changes++; p == nil || p.isDir {
+		return
+	}
+	dir, _ := merkle.SplitPath(p.path)
+	if l.filesIn[dir] += n; l.filesIn[dir] == 0 {
+		delete(l.filesIn, dir)
+	}
+}
+
+// HasIgnoredFile reports whether an ignored file was seen in a directory that is synced.
+func (s *Rules) HasIgnoredFile(dir string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.seen.filesIn[dir] > 0
 }
 
 // remove removes p, which may be nil.
@@ -101,6 +124,7 @@ func (l *ignoredPaths) remove(p *ignoredPath) {
 		delete(l.byName, name)
 	}
 	if l.byPath[p.path] == p {
+		l.count(p, -1)
 		delete(l.byPath, p.path)
 		delete(l.staying, p.path)
 	}

@@ -56,7 +56,7 @@ func (s *Rules) Exposes(from, to string, synced func(path string) bool) bool {
 		return false
 	}
 	s.mu.Lock()
-	if s.matcher.HasRules(from) || s.matcher.HasRules(to) {
+	if s.hasPatterns(from) || s.hasPatterns(to) {
 		stickyRules{s, noRecords{}}.noteAll(from)
 		s.keepUnsyncedBeside(from, synced)
 	}

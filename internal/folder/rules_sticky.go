@@ -275,6 +275,9 @@ const (
 	sharedCause  = "other machines sync this path, but it stays ignored here, because it was ignored before"
 )
 
+// toSend begins each remedy whose command would send an ignored path, so that nobody runs it only to end a message.
+const toSend = "to send it to the other machines: "
+
 // releaseCommand returns the command that ends the ignoring of a path.
 func (s *Rules) releaseCommand(path string) string {
 	return "resonate ignore remove " + quote.ShellWord("/"+path) + " -dir " + quote.ShellWord(s.root.Name())
@@ -287,8 +290,11 @@ func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
 	notes = slices.Concat(s.stoppedTrashes(tree), s.caseNotes(tree), s.spared.notes())
 	for _, kind := range s.kinds() {
 		for _, dir := range slices.Sorted(maps.Keys(kind.missing)) {
+			if dir != "" && !tree.Get(dir).IsDir() { // it was deleted with its directory, so nobody misses what is left
+				continue
+			}
 			file := merkle.Join(dir, kind.name)
-			notes = append(notes, RuleNote{Path: file, Cause: missingCause, Remedy: "to sync what they ignore: " + s.releaseCommand(file)})
+			notes = append(notes, RuleNote{Path: file, Cause: missingCause, Remedy: "to send what they ignore to the other machines: " + s.releaseCommand(file)})
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(s.seen.staying)) {
@@ -296,9 +302,9 @@ func (s *Rules) Notes(tree *merkle.Tree) (notes []RuleNote) {
 		switch bin, _ := appfiles.TrashOf(path); {
 		case bin.Certain || p == nil || !s.isExposed(p): // nobody misses what is in a trash
 		case tree.Get(path).Live():
-			notes = append(notes, RuleNote{Path: path, Cause: sharedCause, Remedy: "to sync it: " + s.releaseCommand(path), Warn: true})
+			notes = append(notes, RuleNote{Path: path, Cause: sharedCause, Remedy: toSend + s.releaseCommand(path), Warn: true})
 		case s.seen.exists(path):
-			notes = append(notes, RuleNote{Path: path, Cause: stayCause, Remedy: "to sync it: " + s.releaseCommand(path)})
+			notes = append(notes, RuleNote{Path: path, Cause: stayCause, Remedy: toSend + s.releaseCommand(path)})
 		}
 	}
 	return notes

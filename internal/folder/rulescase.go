@@ -61,10 +61,10 @@ func (s *Rules) caseNotes(tree *merkle.Tree) (notes []RuleNote) {
 		note := RuleNote{
 			Path: path, Warn: e.Live(),
 			Cause:  fmt.Sprintf("it is ignored by the pattern %s (%s), which has another letter case", by.Pattern, source),
-			Remedy: "to sync it: resonate ignore " + quote.ShellWord("!/"+patternFor(path)) + " -dir " + quote.ShellWord(s.root.Name()),
+			Remedy: toSend + "resonate ignore " + quote.ShellWord("!/"+patternFor(path)) + " -dir " + quote.ShellWord(s.root.Name()),
 		}
 		if kind, _ := s.kindOf(by.Source); kind == s.git {
-			note.Remedy = "git ignores it too, because of core.ignoreCase; to sync it, track it with git add -f"
+			note.Remedy = "git ignores it too, because of core.ignoreCase; to send it to the other machines, track it with git add -f"
 		}
 		notes = append(notes, note)
 	}

@@ -11,7 +11,8 @@ import (
 	"resonate/merkle"
 )
 
-// Below the line ignore.IncludeGit, each .gitignore is read like a .resonateignore. Package gitignore applies them.
+// Below the line ignore.IncludeGit, and by default (rules_undecided.go), each .gitignore is read like a .resonateignore.
+// Package gitignore applies them.
 
 // In the state directory:
 const (
@@ -33,16 +34,22 @@ func (s *Rules) fallback(path string, isDir bool) *ignore.Rule {
 	return s.layer.Rule(path, isDir)
 }
 
-// includesGit is IncludesGit for a caller that holds the mutex.
-func (s *Rules) includesGit(dir string) bool {
-	return s.matcher.HasRules(dir) && s.usesGit && s.layer.Includes(dir)
+// hasPatterns reports whether any pattern applies in a directory, or that is ignored. The caller holds the mutex.
+func (s *Rules) hasPatterns(dir string) bool {
+	return s.matcher.HasRules(dir) || s.usesGit && s.layer.HasPatterns(dir)
 }
 
-// IncludesGit reports whether .gitignore files count in a directory.
-func (s *Rules) IncludesGit(dir string) bool {
+// includesGit reports whether .gitignore files count in a directory. The caller holds the mutex.
+func (s *Rules) includesGit(dir string) bool {
+	s.matcher.HasRules(dir) // loads the rule files, which may set usesGit
+	return s.usesGit && s.layer.Includes(dir)
+}
+
+// ChoseGit reports whether .gitignore files count in a directory because a user has said so, and not by default.
+func (s *Rules) ChoseGit(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.usesGit && s.includesGit(dir)
+	return s.usesGit && s.matcher.HasRules(dir) && s.layer.Chosen(dir)
 }
 
 // DependOn reports whether a path affects the rules, and returns the directory to refresh when it has changed.

@@ -37,7 +37,7 @@ func isInvalid(err error) bool {
 func invalidRemedy(err error) string {
 	const meanwhile = "; until then, nothing in its directory is synced"
 	if errors.Is(err, errKeptInvalid) {
-		return "write it again in UTF-8, or give its path to resonate ignore remove" + meanwhile
+		return "write it again in UTF-8; or, to send what it has ignored, give its path to resonate ignore remove" + meanwhile
 	}
 	return "save it in UTF-8 on the machine that wrote it, and check its lines" + meanwhile
 }

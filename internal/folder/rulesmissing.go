@@ -86,7 +86,9 @@ func (s *ruleFiles) protects(dir, path string, isDir bool) bool {
 	}
 	others := s.matcher.WithFiles(remaining(s.shared))
 	if s.usesGit {
-		others.SetFallback(gitignore.New(remaining(s.shared), remaining(s.git), s.trees, s.spares).Rule)
+		layer := gitignore.New(remaining(s.shared), remaining(s.git), s.trees, s.spares)
+		layer.ByDefault = s.layer.ByDefault
+		others.SetFallback(layer.Rule)
 	}
 	return !others.Ignored(path, isDir)
 }
@@ -187,4 +189,5 @@ func (s *Rules) Prune() {
 	s.seen.prune()
 	s.inodes.prune()
 	s.trees.Prune()
+	s.undecided.valid = false // ignored directories raise no events
 }

@@ -28,7 +28,7 @@ func (s *Rules) NoteTrashed(path string, hidden func(info safefs.Info, known boo
 func (s *Rules) examineTrashed(path string) (info safefs.Info, known, undecided bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.matcher.HasRules("") && s.shared.last.Empty() && len(s.seen.byName) == 0 {
+	if !s.matcher.HasRules("") && s.shared.last.Empty() && s.git.last.Empty() && len(s.seen.byName) == 0 {
 		return info, false, false
 	}
 	info, err := s.root.Lstat(path)

@@ -8,6 +8,20 @@ import (
 // A FolderID names a shared folder.
 type FolderID [16]byte
 
+// gitPrefix is the number of zero bytes at the start of the ID of a folder in which .gitignore files count by default.
+// The ID carries that property because each machine gets it with the folder, whether from a peer or from a store. The
+// IDs of earlier releases are random throughout, so they are larger, and lose in JoinFolders.
+const gitPrefix = 4
+
+// WithGitDefault returns an ID in which .gitignore files count by default. It is made from a random one.
+func (id FolderID) WithGitDefault() (marked FolderID) {
+	copy(marked[gitPrefix:], id[:])
+	return marked
+}
+
+// HasGitDefault reports whether an ID was made by WithGitDefault.
+func (id FolderID) HasGitDefault() bool { return [gitPrefix]byte(id[:]) == [gitPrefix]byte{} }
+
 // A Folder is the identity of a node's folder, as sent to peers.
 type Folder struct {
 	ID     FolderID

@@ -58,6 +58,7 @@ const (
 	ForLinkTarget
 	ForLink
 	ForSuccessor
+	ForTemporary
 )
 
 // reasons has the keyword of each reason, for programs, and its description. withPath is used instead of text if the
@@ -72,6 +73,7 @@ var reasons = [...]struct{ keyword, text, withPath string }{
 	ForDirectory:      {"directory", "it is sent with its new directory, in which files are still being read", ""},
 	ForQuiet: {"quiet", "new files are still appearing there: it waits for them, since one may be a rule file that ignores it",
 		"new files are still appearing in or beside PATH: it waits for them, since one may be a rule file that ignores it"},
+	ForTemporary: {"temporary", "it may be a temporary copy of an ignored file beside it: it is sent when it has been closed for a moment", ""},
 	ForCommand:   {"command", "a command is running there under a lock: its changes are sent when it exits", ""},
 	ForFence:     {"lock", "it was changed under a lost lock: it waits for the lock, or for a peer's later version", ""},
 	ForLock:      {"lock", "it is waiting for its lock", ""},

@@ -243,11 +243,11 @@ func firstWarning(top, foreign string) string {
 	if locate.IsShared(top) {
 		return ""
 	}
-	unused := patterns.UnusedGitignore(top)
-	if foreign != "" && unused != "" {
-		return unused + "; also, " + foreign
+	hint := patterns.GitignoreHint(top)
+	if foreign != "" && hint != "" {
+		return hint + "; also, " + foreign
 	}
-	return foreign + unused
+	return foreign + hint
 }
 
 // announce logs what the user may not expect of this start.

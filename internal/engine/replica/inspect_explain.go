@@ -45,10 +45,12 @@ func (ip *inspector) unreadWait(path string, now time.Time) (none reconcile.Wait
 	switch dir := ip.unpacking.Covering(path); {
 	case unfinished.Has(path):
 		return reconcile.Wait{For: reconcile.ForClose, Limit: unfinished.Deadline(path).Sub(now)}
+	case c != nil && c.awaitsQuiet() && c.unpacks.ForClose():
+		return reconcile.Wait{For: reconcile.ForTemporary, Limit: c.unpacks.Deadline().Sub(now)}
 	case c != nil && c.awaitsQuiet():
 		return reconcile.Wait{For: reconcile.ForQuiet, Path: c.unpacks.Top(), Limit: c.unpacks.Deadline().Sub(now)}
 	case c != nil:
-	case dir.On() && !ip.tree.Get(path).Live() && ip.folder.DiskAt(path).Kind != 0 && !ip.catalog.Ignores(path, false):
+	case dir.On() && !dir.ForClose() && !ip.tree.Get(path).Live() && ip.folder.DiskAt(path).Kind != 0 && !ip.catalog.Ignores(path, false):
 		return reconcile.Wait{For: reconcile.ForQuiet, Path: dir.Top(), Limit: dir.Deadline().Sub(now)}
 	case slices.Contains(ip.watcher.Delayed(), path) && !ip.catalog.Ignores(path, false):
 		return reconcile.Wait{For: reconcile.ForPause}

@@ -36,6 +36,9 @@ func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) 
 	if side.Differences, side.DifferencesMore, err = ip.notApplied(ctx, id); err != nil {
 		return side, err
 	}
+	if u := ip.rules.Undecided(true); u != nil && ip.o.Mode != Receive {
+		ip.log.Warn(u.Cause, "path", u.Path, "remedy", u.Remedy)
+	}
 	err = ip.loop.Do(ctx, func() {
 		for _, path := range census.Refused {
 			side.Differences = append(side.Differences, control.PassDifference{Path: path, Kind: "refused", Cause: ip.unstorable.Explain(path).Cause()})

@@ -27,7 +27,7 @@ const fullCopyTime = 500 * time.Millisecond
 
 // Status implements control.Daemon.
 func (ip *inspector) Status(ctx context.Context) (s control.Status, err error) {
-	defer func() { s.History = ip.pruner.Size() }()
+	defer func() { s.History, s.Undecided = ip.pruner.Size(), ip.undecided(&s, true) }()
 	s, settled, err := ip.statusNow(ctx)
 	if err != nil || settled {
 		return s, err
@@ -42,7 +42,17 @@ func (ip *inspector) Status(ctx context.Context) (s control.Status, err error) {
 // BriefStatus is Status for a caller that polls. It leaves out the history, and waits for no peer.
 func (ip *inspector) BriefStatus(ctx context.Context) (control.Status, error) {
 	s, _, err := ip.statusNow(ctx)
+	s.Undecided = ip.undecided(&s, false)
 	return s, err
+}
+
+// undecided returns the files that this node would send, but for a decision on .gitignore files. It may read the disk,
+// so it is not for the loop.
+func (ip *inspector) undecided(s *control.Status, recount bool) *control.Undecided {
+	if !s.Folder.Shared || s.ReadOnly || ip.o.Mode == Receive {
+		return nil
+	}
+	return ip.rules.Undecided(recount)
 }
 
 // OnlyHere implements control.Daemon.

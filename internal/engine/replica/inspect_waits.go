@@ -78,7 +78,7 @@ func (ip *inspector) addOutgoing(w waitingPaths, covers func(string) bool, now t
 		}
 	}
 	for _, dir := range ip.unpacking.Pending() {
-		if k := (waitKey{dir: dir}); w[k] == nil && now.Sub(dir.Began()) >= noticeable && covers(dir.Top()) {
+		if k := (waitKey{dir: dir}); w[k] == nil && !dir.ForClose() && now.Sub(dir.Began()) >= noticeable && covers(dir.Top()) {
 			w.add(k, dir.Top())
 		}
 	}

@@ -32,7 +32,7 @@ func (h blocksHost) MayOffer(path string, info safefs.Info) bool {
 	r := h.r
 	moved := r.renames.HasLeft(info.Inode)
 	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(path).Live() && len(r.at(path).incoming) == 0 &&
-		!r.contents.HasSize(info.Size)
+		!r.contents.HasSize(info.Size) && !r.unpacking.MayBeCopy(path, time.Unix(0, info.CTime), time.Now())
 }
 
 func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at blockserver.Location, has, evicts bool) {

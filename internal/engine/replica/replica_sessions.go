@@ -89,6 +89,7 @@ func (h sessionHost) DropSeen(horizon merkle.Vector) {
 func (h sessionHost) MarkerWritten(err error) {
 	if err == nil {
 		h.r.problems.Clear(markerOwner, folder.MarkerPath)
+		h.r.scanner.followFolderID()
 		return
 	}
 	h.r.problems.Report(markerOwner, folder.MarkerPath, "cannot be written: "+err.Error(), remedyFor(err))

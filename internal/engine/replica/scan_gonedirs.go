@@ -10,6 +10,7 @@ import (
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
+	"resonate/pkg/appfiles/gitrepo"
 	"resonate/pkg/fs/safefs"
 	"resonate/watcher"
 )
@@ -186,7 +187,8 @@ func (sc *scanner) expand(d *goneDir) {
 		sc.markForScan(d.path)
 	case moved:
 		for dir := range sc.tree.Parents(d.path) {
-			if sc.tree.Kind(merkle.Join(dir, ignore.Name)) != 0 || sc.rules.IncludesGit(dir) {
+			has := func(name string) bool { return sc.tree.Kind(merkle.Join(dir, name)) != 0 }
+			if has(ignore.Name) || has(ignore.GitName) || has(gitrepo.DirName) || sc.rules.ChoseGit(dir) {
 				sc.refreshRules(dir)
 			}
 		}

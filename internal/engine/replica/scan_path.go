@@ -109,6 +109,7 @@ func (sc *scanner) scanPath(path string, trigger changecheck.Trigger) {
 	switch {
 	case sc.isAbsent(path, err):
 		sc.noteLocalLink(path, 0)
+		sc.unpacking.NoteGone(path, time.Now())
 		sc.foundMissing(path, trigger)
 		sc.scanOtherSpelling(path, err, trigger)
 	case err != nil:

@@ -42,19 +42,19 @@ func ParseText(source string, text []byte) (f *File, err error) {
 	}
 	f.rules = append(f.rules, windowsRules(source, text)...)
 	if strings.HasPrefix(name, Name) {
-		err = f.addIncludes(source, text)
+		err = f.addDirectives(source, text)
 	}
 	slices.SortStableFunc(f.rules, func(a, b rule) int { return a.Line - b.Line })
 	return f, err
 }
 
-// addIncludes adds a rule that matches nothing for the line that includes .gitignore files. So that line is compared,
-// stored and kept like a pattern. The error names the first line that includes anything else.
-func (f *File) addIncludes(source string, text []byte) (err error) {
-	for number, line := range includes(string(text)) {
-		if line == IncludeGit {
+// addDirectives adds a rule that matches nothing for each line about .gitignore files. So that line is compared, stored
+// and kept like a pattern, or like an exception. The error names the first line that includes anything else.
+func (f *File) addDirectives(source string, text []byte) (err error) {
+	for number, line := range directives(string(text)) {
+		if line == IncludeGit || line == DisregardGit {
 			r := matchesNothing
-			r.Rule = Rule{Source: source, Line: number, Pattern: line}
+			r.Rule = Rule{Source: source, Line: number, Pattern: line, Negated: line == DisregardGit}
 			f.rules = append(f.rules, r)
 		} else if err == nil {
 			err = fmt.Errorf("line %d includes nothing: %w", number, ErrInclude)

@@ -16,7 +16,7 @@ import (
 type Problem struct {
 	// Kind tells which action helps: "stopped", "restart", "missing", "moved", "held", "local" (held, and cannot be
 	// approved), "conflicts", "paths", "locks" (they are unavailable), "machine" (it still has folders, or is refused
-	// in them) or "other".
+	// in them), "gitignore" (nobody has decided whether those files count) or "other".
 	Kind    string   `json:"kind"`
 	Level   Level    `json:"level"`
 	Title   string   `json:"title"`
@@ -165,6 +165,9 @@ func ofPaths(st control.Status) (list []Problem) {
 	}
 	for _, w := range st.Warnings {
 		list = append(list, other(Warn, "Check "+w.Path, w.Cause, w.Remedy))
+	}
+	if u := st.Undecided; u != nil {
+		list = append(list, Problem{Kind: "gitignore", Level: Warn, Title: u.Cause, Cause: "such as " + u.Path, Remedy: u.Remedy})
 	}
 	return list
 }

@@ -106,7 +106,9 @@ func (s Set) matcher(root *safefs.Root) *ignore.Matcher {
 	}
 	git := func(dir string) *ignore.File { return onDisk(path.Join(dir, ignore.GitName)) }
 	m := ignore.New(parse("", strings.Join(s.Own, "\n")), shared)
-	m.SetFallback(gitignore.New(shared, git, worktree.NewSet(root, ""), nil).Rule)
+	layer := gitignore.New(shared, git, worktree.NewSet(root, ""), nil)
+	layer.ByDefault = folder.GitCountsByDefault(root)
+	m.SetFallback(layer.Rule)
 	return m
 }
 

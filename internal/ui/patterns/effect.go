@@ -52,6 +52,9 @@ func Explain(top string, overrides []ignorefile.Override) error {
 	if o.File != "" {
 		remedy = "change that rule in " + display.Name(filepath.Join(top, o.File)) + ", which applies to all machines"
 	}
+	if o.Ignored {
+		remedy += "\n  all that only this rule ignores is then sent to the other machines"
+	}
 	if o.Ignored && strings.Contains(o.Path, "/") {
 		remedy += "\n  nothing in an ignored directory can be included: to include a part of DIR, ignore DIR/* instead of DIR"
 	}

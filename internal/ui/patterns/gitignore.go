@@ -32,14 +32,25 @@ const (
 	noticeTime = 3 * time.Second
 )
 
-// UnusedGitignore returns a line that tells the user of a .gitignore in the folder top that does not count, or "".
-func UnusedGitignore(top string) string {
+// GitignoreHint returns a line that tells the user of a .gitignore in the folder top on which nobody has decided, or "".
+func GitignoreHint(top string) string {
 	file := findGitignore(top, hintDirs, time.Now().Add(searchTime))
 	if file == "" {
 		return ""
 	}
-	return "the files that " + display.Name(file) + ` lists are synced too; to leave them out, add the line "` +
-		ignore.IncludeGit + `" to ` + display.Name(filepath.Join(top, ignore.Name))
+	if countsByDefault(top) {
+		return "the files that " + display.Name(file) + " lists stay on this machine until you decide; " + folder.GitAnswers(top)
+	}
+	return "the files that " + display.Name(file) + " lists are synced too; to leave them out: resonate ignore -gitignore -dir " + display.ShellPath(top)
+}
+
+func countsByDefault(top string) bool {
+	root, err := safefs.Open(top)
+	if err != nil {
+		return true
+	}
+	defer root.Close()
+	return folder.GitCountsByDefault(root)
 }
 
 // UndecidedGitignore returns the path of a .gitignore about which the user is to be asked before the folder top is
@@ -51,15 +62,15 @@ func UndecidedGitignore(top string) string {
 	return findGitignore(top, math.MaxInt, time.Now().Add(searchTime))
 }
 
-// findGitignore returns the path of a .gitignore that does not count, unless the user has chosen that; or "". It
+// findGitignore returns the path of a .gitignore on which nobody has decided, or "". It
 // searches at most maxDirs directories, the shallowest first.
 func findGitignore(top string, maxDirs int, deadline time.Time) string {
-	if _, err := os.Lstat(filepath.Join(top, folder.NoGitignorePath)); err == nil {
+	if _, err := os.Lstat(filepath.Join(top, folder.NoGitignorePath)); err == nil && !countsByDefault(top) {
 		return ""
 	}
 	dirs := []string{top}
 	for i := 0; i < min(len(dirs), maxDirs); i++ {
-		if !includesGit(dirs[i]) {
+		if rules := rulesIn(dirs[i]); !gitignore.IncludedBy(rules) && !gitignore.DisregardedBy(rules) {
 			file := filepath.Join(dirs[i], ignore.GitName)
 			if info, err := os.Lstat(file); err == nil && !info.IsDir() {
 				return file
@@ -92,27 +103,36 @@ func subdirectories(dir string, deadline time.Time) (dirs []string) {
 	return dirs
 }
 
-func includesGit(dir string) bool {
+// IncludesGit reports whether the rule file of a directory makes .gitignore files count.
+func IncludesGit(dir string) bool { return gitignore.IncludedBy(rulesIn(dir)) }
+
+// rulesIn returns the rule file of a directory, or nil.
+func rulesIn(dir string) *ignore.File {
 	path := filepath.Join(dir, ignore.Name)
 	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() || info.Size() > ignore.MaxSize {
-		return false
+		return nil
 	}
 	text, _ := os.ReadFile(path) // status reports the faults of a rule file
 	file, _ := ignore.Read(ignore.Name, text)
-	return gitignore.IncludedBy(file)
+	return file
 }
 
-// DecideGitignore stores whether the .gitignore files count in the folder top, which need not be a synced one yet. If
-// they do, a running daemon obeys them when it returns. It never removes a line from a rule file.
+// GitignoreLine returns the line of a rule file that says whether .gitignore files count.
+func GitignoreLine(count bool) string {
+	if count {
+		return ignore.IncludeGit
+	}
+	return ignore.DisregardGit
+}
+
+// DecideGitignore stores whether the .gitignore files count in the folder top, which need not be a synced one yet. A
+// running daemon obeys that when it returns. It never removes a line from a rule file.
 func DecideGitignore(ctx context.Context, top string, count bool) error {
-	if includesGit(top) {
+	if rules := rulesIn(top); gitignore.IncludedBy(rules) || !count && gitignore.DisregardedBy(rules) {
 		return nil
 	}
 	if err := storeDecision(top, count); err != nil {
 		return fmt.Errorf("store whether the .gitignore files in %s count: %w", display.Name(top), err)
-	}
-	if !count {
-		return nil
 	}
 	soon, cancel := context.WithTimeout(ctx, noticeTime)
 	defer cancel()
@@ -136,8 +156,8 @@ func storeDecision(top string, count bool) error {
 			_ = root.RemoveDir("rules.rmdir", folder.StateDir)
 		}()
 	}
-	if count {
-		return includeGit(root)
+	if count || folder.GitCountsByDefault(root) {
+		return addLine(root, GitignoreLine(count))
 	}
 	f, err := root.Create("rules.decline", folder.NoGitignorePath, 0o600)
 	if err == nil {
@@ -149,8 +169,8 @@ func storeDecision(top string, count bool) error {
 	return err
 }
 
-// includeGit adds the line to the rule file at the top of a folder.
-func includeGit(root *safefs.Root) error {
+// addLine adds a line to the rule file at the top of a folder.
+func addLine(root *safefs.Root, line string) error {
 	was, err := ignorefile.ReadShared(root)
 	if err != nil {
 		return err
@@ -159,5 +179,5 @@ func includeGit(root *safefs.Root) error {
 	if text != "" && !strings.HasSuffix(text, "\n") {
 		text += "\n"
 	}
-	return ignorefile.WriteShared(root, was, text+ignore.IncludeGit)
+	return ignorefile.WriteShared(root, was, text+line)
 }

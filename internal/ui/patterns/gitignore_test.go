@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestUnusedGitignore(t *testing.T) {
+func TestGitignoreHint(t *testing.T) {
 	for _, c := range []struct {
 		file, rules string
 		mentioned   bool
@@ -18,13 +18,14 @@ func TestUnusedGitignore(t *testing.T) {
 		{".gitignore", "", true},
 		{"code/p/.gitignore", "# include .gitignore\n", true},
 		{"code/p/.gitignore", "\xef\xbb\xbf#include  .gitignore \r\n", false},
+		{"code/p/.gitignore", "#disregard .gitignore\n", false},
 		{".resonate/.gitignore", "", false},
 	} {
 		dir := t.TempDir()
 		if err := os.CopyFS(dir, fstest.MapFS{c.file: {}, ".resonateignore": {Data: []byte(c.rules)}}); err != nil {
 			t.Fatal(err)
 		}
-		if got := UnusedGitignore(dir); (got != "") != c.mentioned {
+		if got := GitignoreHint(dir); (got != "") != c.mentioned {
 			t.Errorf("%s with the rules %q: got %q, want a mention: %t", c.file, c.rules, got, c.mentioned)
 		}
 	}
@@ -55,7 +56,8 @@ func TestDecideGitignore(t *testing.T) {
 		{true, "*.o", "*.o\n#include .gitignore\n"},
 		{true, "*.o\r\n", "*.o\r\n#include .gitignore\r\n"},
 		{true, "#include .gitignore\n*.o\n", "#include .gitignore\n*.o\n"},
-		{false, "*.o\n", "*.o\n"},
+		{false, "*.o\n", "*.o\n#disregard .gitignore\n"},
+		{false, "#disregard .gitignore\n", "#disregard .gitignore\n"},
 	} {
 		dir := t.TempDir()
 		if err := os.CopyFS(dir, fstest.MapFS{".gitignore": {}, ".resonateignore": {Data: []byte(c.rules)}}); err != nil {

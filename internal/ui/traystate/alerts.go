@@ -58,6 +58,10 @@ func AlertsOf(st control.Status) *Alerts {
 		add("ended "+st.NodeID, "the sharing has ended", "The files stay, but no longer sync.")
 		news.Notices[len(news.Notices)-1].Unique = true
 	}
+	if u := st.Undecided; u != nil {
+		add("gitignore "+st.NodeID, plain(u.Cause), "Run a command, "+strings.ReplaceAll(u.Remedy, " ; ", "\nor "))
+		news.Notices[len(news.Notices)-1].Unique = true
+	}
 	if st.Conflicts > 0 {
 		news.Notices = append(news.Notices, Notice{
 			Key: top + "\x00conflicts", Title: name, Conflicts: st.Conflicts, Place: Place(top, "conflicts"), Text: "All versions are kept. Choose one, or merge them.",

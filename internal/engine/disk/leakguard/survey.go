@@ -13,6 +13,7 @@ import (
 type Survey struct {
 	LastName  time.Time // when the last name appeared, according to the times of the directories
 	WithRules []string  // the directories that have a rule file, parents first
+	File      FileState // instead of those, for a possible copy
 }
 
 // Names are the paths that were seen during a wait. One that comes and goes, like a database's journal, is new once.

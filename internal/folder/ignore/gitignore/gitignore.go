@@ -1,6 +1,7 @@
-// Package gitignore applies .gitignore files where a .resonateignore includes them. A Layer is the fallback of an
-// ignore.Matcher, so resonate's own patterns come first. As in git, a pattern ignores nothing that is tracked, nothing
-// in a git directory, and nothing in another work tree inside its own, unless it tracks files there.
+// Package gitignore applies .gitignore files where a .resonateignore includes them, or where they count by default. A
+// Layer is the fallback of an ignore.Matcher, so resonate's own patterns come first. As in git, a pattern ignores nothing
+// that is tracked, nothing in a git directory, and nothing in another work tree inside its own, unless it tracks files
+// there.
 package gitignore
 
 import (
@@ -16,8 +17,13 @@ import (
 )
 
 // IncludedBy reports whether the rules of a .resonateignore make .gitignore files count.
-func IncludedBy(file *ignore.File) bool {
-	return strings.Contains("\n"+file.Text(), "\n"+ignore.IncludeGit+"\r\n")
+func IncludedBy(file *ignore.File) bool { return hasLine(file, ignore.IncludeGit) }
+
+// DisregardedBy reports whether the rules of a .resonateignore keep .gitignore files from counting by default.
+func DisregardedBy(file *ignore.File) bool { return hasLine(file, ignore.DisregardGit) }
+
+func hasLine(file *ignore.File, line string) bool {
+	return file.Len() > 0 && strings.Contains("\n"+file.Text(), "\n"+line+"\r\n")
 }
 
 // trackedRule keeps a path synced that a pattern matches.
@@ -25,6 +31,9 @@ var trackedRule = ignore.Rule{Source: "git's index", Pattern: "tracked files", N
 
 // A Layer has the .gitignore files of a folder. It is not safe for concurrent use.
 type Layer struct {
+	// ByDefault makes the files count where no .resonateignore decides that. After a change, Forget the whole folder.
+	ByDefault bool
+
 	own, git func(dir string) *ignore.File
 	trees    *worktree.Set
 	spares   ignore.ExemptFunc
@@ -42,7 +51,8 @@ func New(own, git func(dir string) *ignore.File, trees *worktree.Set, spares ign
 
 // A directory holds what applies to the paths in it.
 type directory struct {
-	included bool
+	included bool // .gitignore files count
+	chosen   bool // they do because a user has said so
 	inGitDir bool
 	anyCase  bool // tree ignores letter case
 	own, git patterns
@@ -57,7 +67,7 @@ type directory struct {
 func (l *Layer) at(dir string) *directory {
 	if dir == "" {
 		if l.top == nil {
-			l.top = l.load("", new(directory))
+			l.top = l.load("", &directory{included: l.ByDefault})
 		}
 		return l.top
 	}
@@ -78,9 +88,13 @@ func (l *Layer) load(dir string, above *directory) *directory {
 	}
 	own := l.own(dir)
 	d := &directory{
-		included: above.included || IncludedBy(own), own: above.own.with(dir, own), git: above.git,
+		chosen: above.chosen || IncludedBy(own), own: above.own.with(dir, own), git: above.git,
 		tree: above.tree, others: above.others, anyCase: above.anyCase, excluded: l.excludes(above, dir, true),
 		kids: make(map[string]*directory),
+	}
+	d.included = d.chosen || above.included && !DisregardedBy(own)
+	if !d.included {
+		d.git, d.excluded = nil, nil
 	}
 	if tree := l.trees.At(dir); tree != nil {
 		if d.tree = tree; above.tracksIn(dir) {
@@ -145,6 +159,12 @@ func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 
 // Includes reports whether .gitignore files count in a directory.
 func (l *Layer) Includes(dir string) bool { return l.at(dir).included }
+
+// Chosen reports whether they count there because a .resonateignore includes them.
+func (l *Layer) Chosen(dir string) bool { return l.at(dir).chosen }
+
+// HasPatterns reports whether any pattern of a .gitignore applies in a directory.
+func (l *Layer) HasPatterns(dir string) bool { return len(l.at(dir).git) > 0 }
 
 // Tracks reports whether git tracks a path, or something in that directory.
 func (l *Layer) Tracks(path string, isDir bool) bool {

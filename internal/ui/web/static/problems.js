@@ -19,6 +19,9 @@ function Fix({ problem: { kind, folders, cause, moved_to, machine_id } }) {
   if (kind === 'restart') return html`<${Button} act=${() => post(manage, 'restart', { path: folder.path })}>Restart<//>`
   if (kind === 'moved') return html`<${Button} act=${() => start({ path: moved_to })}>Continue there<//>`
   if (kind === 'missing') return html`<${Remove} folder=${folder} />`
+  const decide = count => post(manage, 'gitignore', { path: folder.path, count })
+  if (kind === 'gitignore') return html`<${Button} class="plain" act=${() => decide(false)}>Send them, also secrets<//>
+    <${Button} act=${() => decide(true)}>Leave them out<//>`
   if (kind === 'locks') return html`<${TakeOver} folders=${folders} />`
   if (kind === 'machine' && machine) return html`<${Button} class="plain" act=${() => post(manage, 'machine/keep', { machine: machine.id })}>Keep<//>
     <${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//>`
