@@ -60,7 +60,7 @@ func (c *call) settleGitignore(ctx context.Context, top string, mayAsk bool) err
 
 // answerGitignore is "resonate ignore -gitignore".
 func answerGitignore(ctx context.Context, c *call) error {
-	if err := locate.CheckDirectory(c.dir); err != nil {
+	if err := c.findFolder(); err != nil {
 		return err
 	}
 	count, rules := *c.gitignore, display.Name(filepath.Join(c.dir, ignore.Name))
@@ -73,7 +73,15 @@ func answerGitignore(ctx context.Context, c *call) error {
 	}
 	text := "what .gitignore files list is left out, on all machines\n"
 	if !count {
-		text = "what .gitignore files list is synced; another machine sends the files that it has ignored so far only if you tell it to\n"
+		text = "what .gitignore files list is synced; to send the files that another machine has kept so far, run this command there too\n"
+	}
+	if !count && locate.HasMarker(c.dir) { // the line alone releases nothing if a peer or git may have written it
+		if err := withPatterns(ctx, c, false, func(list patterns.List) error {
+			_, err := list.Unignore(ctx, []string{ignore.IncludeGit})
+			return err
+		}); err != nil {
+			return err
+		}
 	}
 	return c.print(map[string]bool{"gitignore": count}, text)
 }

@@ -48,29 +48,31 @@ With -gitignore or -gitignore=false, and no pattern, it decides for all machines
 					if verb != "list" {
 						return c.usage("-gitignore takes no pattern")
 					}
-					if err := c.findFolder(); err != nil {
-						return err
-					}
 					return answerGitignore(ctx, c)
 				}
-				do := func(list patterns.List) error {
+				return withPatterns(ctx, c, verb == "add", func(list patterns.List) error {
 					if verb == "list" {
 						return listPatterns(ctx, c, list)
 					}
 					return changePatterns(ctx, c, list, verb, operands)
-				}
-				err = c.withDaemon(ctx, func(client *control.Client) error { return do(client) })
-				if !locate.IsStopped(err) || verb != "add" && !locate.HasMarker(c.dir) {
-					return err
-				}
-				stopped, err := stoppedFolder(c)
-				if err != nil {
-					return err
-				}
-				return do(stopped)
+				})
 			}
 		},
 	}
+}
+
+// withPatterns hands the patterns of the command's folder to do, whether or not its daemon runs. With mayBeNew, the
+// folder need not be a synced one yet.
+func withPatterns(ctx context.Context, c *call, mayBeNew bool, do func(patterns.List) error) error {
+	err := c.withDaemon(ctx, func(client *control.Client) error { return do(client) })
+	if !locate.IsStopped(err) || !mayBeNew && !locate.HasMarker(c.dir) {
+		return err
+	}
+	stopped, err := stoppedFolder(c)
+	if err != nil {
+		return err
+	}
+	return do(stopped)
 }
 
 // stoppedFolder returns the rules of the command's folder, whose daemon is not running.

@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"resonate/internal/control"
+	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/ignore/gitignore"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/text/quote"
@@ -39,6 +41,20 @@ func (s *Rules) SetGitDefault(count bool, known RuleRecords) (changed bool) {
 	s.reload("")
 	sticky.settle("")
 	return true
+}
+
+// releaseGitIgnored releases the paths that have stayed ignored since .gitignore files have ceased to count, and returns
+// how many those were. The caller holds the mutex.
+func (s *Rules) releaseGitIgnored() (n int) {
+	before := gitignore.New(func(string) *ignore.File { return nil }, s.git.lastKnown, s.trees, s.spares)
+	before.ByDefault = true
+	for _, p := range s.seen.below("") {
+		if by := before.Rule(p.path, p.isDir); by != nil && !by.Negated && s.isExposed(p) {
+			s.release(p.path)
+			n++
+		}
+	}
+	return n
 }
 
 // undecidedCount is the last result of Undecided. The mutex of Rules guards it.

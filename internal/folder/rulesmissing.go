@@ -146,6 +146,9 @@ func (s *Rules) removeKept(patterns []string) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range without(patterns, s.own) {
+		if p == ignore.IncludeGit {
+			n += s.releaseGitIgnored()
+		}
 		for _, file := range []string{p, unescapePattern.Replace(p)} {
 			n += s.releaseAt(strings.Trim(file, "/"))
 			kind, dir := s.kindOf(strings.TrimPrefix(file, "/"))

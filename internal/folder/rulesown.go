@@ -99,7 +99,8 @@ func (s *Rules) assumeOwn(patterns []string) {
 
 // RemoveOwn removes patterns from the machine's own, and returns how many were removed. Any other pattern that is the
 // path of a missing rule file removes the rules that were kept of that file. The path of what has stayed ignored
-// without a pattern, or of a directory above it, releases that.
+// without a pattern, or of a directory above it, releases that. ignore.IncludeGit releases what has stayed since
+// .gitignore files have ceased to count.
 func (s *Rules) RemoveOwn(patterns []string) (int, error) {
 	if err := s.OwnError(); err != nil {
 		return 0, err
