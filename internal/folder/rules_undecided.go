@@ -43,8 +43,8 @@ func (s *Rules) SetGitDefault(count bool, known RuleRecords) (changed bool) {
 	return true
 }
 
-// releaseGitIgnored releases the paths that have stayed ignored since .gitignore files have ceased to count, and returns
-// how many those were. The caller holds the mutex.
+// releaseGitIgnored releases the paths that have stayed ignored since .gitignore files have ceased to count, and
+// returns how many those were. The caller holds the mutex.
 func (s *Rules) releaseGitIgnored() (n int) {
 	before := gitignore.New(func(string) *ignore.File { return nil }, s.git.lastKnown, s.trees, s.spares)
 	before.ByDefault = true

@@ -11,8 +11,8 @@ import (
 	"resonate/merkle"
 )
 
-// Below the line ignore.IncludeGit, and by default (rules_undecided.go), each .gitignore is read like a .resonateignore.
-// Package gitignore applies them.
+// Below the line ignore.IncludeGit, and by default (rules_undecided.go), each .gitignore is read like a
+// .resonateignore. Package gitignore applies them.
 
 // In the state directory:
 const (

@@ -89,7 +89,10 @@ func (h sessionHost) DropSeen(horizon merkle.Vector) {
 func (h sessionHost) MarkerWritten(err error) {
 	if err == nil {
 		h.r.problems.Clear(markerOwner, folder.MarkerPath)
-		h.r.scanner.followFolderID()
+		if h.r.rules.SetGitDefault(h.r.folder.Marker.Folder.ID.HasGitDefault(), h.r.forRules) { // the ID may be a peer's
+			h.r.rules.SaveKept()
+			h.r.scanner.rulesChanged("")
+		}
 		return
 	}
 	h.r.problems.Report(markerOwner, folder.MarkerPath, "cannot be written: "+err.Error(), remedyFor(err))

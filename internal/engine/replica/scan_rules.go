@@ -73,14 +73,6 @@ func (sc *scanner) followRules(dir, name string, changed bool, err error) (unset
 	return unsettled
 }
 
-// followFolderID applies the default for .gitignore files that belongs to the folder's ID, which has become final.
-func (sc *scanner) followFolderID() {
-	if sc.rules.SetGitDefault(sc.folder.Marker.Folder.ID.HasGitDefault(), sc.forRules) {
-		sc.rules.SaveKept()
-		sc.rulesChanged("")
-	}
-}
-
 // saveRules stores the last known rules in the background, if they have changed.
 func (sc *scanner) saveRules() {
 	if !sc.rules.Unsaved() {

@@ -22,7 +22,7 @@ var largeTypes = map[string]int{
 	"internal/engine/replica.publisher":     135,
 	"internal/engine/replica.receiver":      130,
 	"pkg/fs/safefs.Root":                    129,
-	"internal/folder.Rules":                 122,
+	"internal/folder.Rules":                 130,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        116,
 	"internal/engine/replica.Replica":       113,

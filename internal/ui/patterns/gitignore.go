@@ -32,7 +32,8 @@ const (
 	noticeTime = 3 * time.Second
 )
 
-// GitignoreHint returns a line that tells the user of a .gitignore in the folder top on which nobody has decided, or "".
+// GitignoreHint returns a line that tells the user of a .gitignore in the folder top on which nobody has decided, or
+// "".
 func GitignoreHint(top string) string {
 	file := findGitignore(top, hintDirs, time.Now().Add(searchTime))
 	if file == "" {

@@ -10,8 +10,9 @@ import (
 )
 
 // This file delays the new files that may be temporary copies of an ignored one. Programs such as sed write the new
-// version under any name, beside the old one, and rename it as soon as they have closed it. So a new file in a directory
-// with an ignored file waits until it has been closed for a moment. Its Wait is kept with those of unpacking.go.
+// version under any name, beside the old one, and rename it as soon as they have closed it. So a new file in a
+// directory with an ignored file waits until it has been closed for a moment. Its Wait is kept with those of
+// unpacking.go.
 //
 // A save by rename of a synced file does not wait, because its final name is not new.
 
@@ -52,8 +53,8 @@ func (c *possibleCopy) saw(s FileState) {
 	c.last = s
 }
 
-// MayBeCopy reports whether a new file with that ctime has to wait as a possible copy. A journal, swap file or backup of
-// a synced file is none.
+// MayBeCopy reports whether a new file with that ctime has to wait as a possible copy. A journal, swap file or backup
+// of a synced file is none.
 func (u *UnpackWaits) MayBeCopy(path string, ctime, now time.Time) bool {
 	if now.Sub(ctime) > longest || !u.Host.IsBesideIgnored(path) {
 		return false

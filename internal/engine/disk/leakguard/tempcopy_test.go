@@ -17,11 +17,11 @@ func TestHowLongAPossibleCopyWaits(t *testing.T) {
 	for _, row := range []struct {
 		name, path    string
 		open, written time.Duration // for how long
-		hurried       bool
+		urgent        bool
 		want          time.Duration
 	}{
 		{name: "a closed file", path: "synced/.env.tmp", want: closedFor},
-		{name: "while a user waits", path: "synced/.env.tmp", hurried: true, want: quiet},
+		{name: "while a user waits", path: "synced/.env.tmp", urgent: true, want: quiet},
 		{name: "one that is closed just before a survey", path: "synced/.env.tmp", open: 2 * time.Second, want: 2*time.Second + closedFor},
 		{name: "one that is appended to", path: "synced/.env.tmp", written: time.Second, want: time.Second + closedFor},
 		{name: "a log", path: "synced/.env.tmp", open: time.Hour, want: longest},
@@ -33,7 +33,7 @@ func TestHowLongAPossibleCopyWaits(t *testing.T) {
 		r.Tree.Put("synced/.env.example", &merkle.Entry{Kind: merkle.File})
 		r.file.Open = row.open > 0
 		began, w := r.now, r.create(row.path, 1)
-		if row.hurried {
+		if row.urgent {
 			r.Prioritize("", r.now)
 		}
 		got := r.until(w, func() {

@@ -1,7 +1,7 @@
 // Package gitignore applies .gitignore files where a .resonateignore includes them, or where they count by default. A
-// Layer is the fallback of an ignore.Matcher, so resonate's own patterns come first. As in git, a pattern ignores nothing
-// that is tracked, nothing in a git directory, and nothing in another work tree inside its own, unless it tracks files
-// there.
+// Layer is the fallback of an ignore.Matcher, so resonate's own patterns come first. As in git, a pattern ignores
+// nothing that is tracked, nothing in a git directory, and nothing in another work tree inside its own, unless it
+// tracks files there.
 package gitignore
 
 import (
