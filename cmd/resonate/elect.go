@@ -38,7 +38,7 @@ the token in RESONATE_LOCK_TOKEN.`,
 				}
 				q := control.LockRequest{
 					Resource: name, TTL: time.Duration(ttl), Wait: lockrun.ElectWait, Owner: userName(c.Env),
-					Why: cmp.Or(*why, "elected to run "+display.CommandLine(argv)),
+					Why: cmp.Or(*why, "elected to run "+display.Program(argv)),
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					return lockrun.With(c.console, client, argv, func(g *lockrun.Guard) error { return g.Elect(ctx, q) })

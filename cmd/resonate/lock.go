@@ -186,7 +186,7 @@ func (l *lockCall) run(ctx context.Context, locker control.Locker, on control.Re
 	q := l.request(on)
 	q.Batch, q.Undo = on.Name == "" && !q.Shared && q.Permits == 0, l.undo
 	q.TTL, q.Session = min(q.TTL, lockrun.TTL), false
-	q.Why = cmp.Or(q.Why, "runs "+display.CommandLine(argv))
+	q.Why = cmp.Or(q.Why, "runs "+display.Program(argv))
 	return lockrun.With(l.console, locker, argv, func(g *lockrun.Guard) error {
 		return g.Run(ctx, q, func(got control.Lock) { l.warn(on, got) })
 	})

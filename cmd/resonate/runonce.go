@@ -44,7 +44,7 @@ between runs.`,
 				}
 				q := control.LockRequest{
 					Resource: name, TTL: lockrun.TTL, Wait: time.Duration(wait), Owner: userName(c.Env),
-					Why: cmp.Or(*why, display.CommandLine(argv)),
+					Why: cmp.Or(*why, display.Program(argv)),
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
 					return lockrun.With(c.console, client, argv, func(g *lockrun.Guard) error {

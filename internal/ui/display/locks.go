@@ -2,6 +2,7 @@ package display
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -16,6 +17,9 @@ func CommandLine(argv []string) string {
 	}
 	return strings.ToValidUTF8(Truncate(strings.Join(words, " "), 120), "?")
 }
+
+// Program names the program of a command for other machines. Its arguments and its directory may be secret.
+func Program(argv []string) string { return CommandLine([]string{filepath.Base(argv[0])}) }
 
 // Until describes when a lock expires. It returns "" if the expiry is unknown.
 func Until(l control.Lock, zone *time.Location) string {
