@@ -11,7 +11,7 @@ import (
 // joinEqual returns plan, the result of merging mine and theirs, unless two nodes have each got the same file or
 // directory by other means.
 //
-//   - If one of the modes is a guess, the other version wins.
+//   - If one of the modes is a guess, the other version wins, also if the two have a common past.
 //   - If one of the disks stores no modes or attributes, the version wins that has them.
 //   - If at most the mtimes differ and an author is away, the version wins that was published first. It has come
 //     through a store, a disk or a third node, so its author may change it without having heard of the other.
@@ -23,7 +23,7 @@ func joinEqual(plan Plan, mine, theirs *merkle.Entry, authorAway bool) Plan {
 	if !mine.Live() || !theirs.Live() || !merkle.SameContent(mine, theirs) {
 		return plan
 	}
-	if Related(mine, theirs) || !Concurrent(mine, theirs) {
+	if Related(mine, theirs) && mine.ModeGuessed == theirs.ModeGuessed || !Concurrent(mine, theirs) {
 		return plan
 	}
 	order := cmp.Or(compareBool(mine.ModeGuessed, theirs.ModeGuessed), compareBool(hasPlainMetadata(mine), hasPlainMetadata(theirs)))
@@ -39,6 +39,20 @@ func joinEqual(plan Plan, mine, theirs *merkle.Entry, authorAway bool) Plan {
 	}
 	return Plan{Entry: joinDated(theirs, mine)}
 }
+
+// limitGuess returns e, which may be nil. If its mode is a guess, the group and others lose the rights that they lack in
+// other, which is a concurrent version of the same path.
+func limitGuess(e, other *merkle.Entry) *merkle.Entry {
+	if e == nil || !e.ModeGuessed || other == nil || other.Kind != e.Kind || e.Mode&0o077&^other.Mode == 0 {
+		return e
+	}
+	limited := &merkle.Entry{Attributes: e.Attributes, Version: e.Version}
+	limited.Mode &^= 0o077 &^ other.Mode
+	return limited
+}
+
+// CopyEntry returns the version that the conflict copy gets, or nil. A guessed mode is no wider there than the winner's.
+func (p Plan) CopyEntry() *merkle.Entry { return limitGuess(p.Copy, p.Entry) }
 
 // joinDated is join for equal contents. The result may have the loser's date, but remains the winner's operation: a
 // deletion or an edit that has seen the winner replaces it.

@@ -42,6 +42,30 @@ func TestAGuessedModeLosesAtAFirstContact(t *testing.T) {
 	}
 }
 
+func TestAGuessedModeWidensNoKnownOne(t *testing.T) {
+	for _, content := range []string{"x", "edited"} {
+		for _, mtime := range []int64{1, 1 << 62} { // either one wins
+			known, guessed := newFileBy(1, 5, "x", 0o600), newFileBy(2, 9, content, 0o644)
+			known.Version.Vector = known.Version.Vector.With(guessed.Version.Author, 3) // it had edited the file
+			known.MTime, guessed.MTime, guessed.ModeGuessed = 2, mtime, true
+			here, there := planOf("f", known, guessed), planOf("f", guessed, known)
+			if here.Entry.Mode != 0o600 || here.Entry.Hash() != there.Entry.Hash() {
+				t.Errorf("%s at %d: the nodes get %+v and %+v, want the mode 600 on both", content, mtime, here.Entry, there.Entry)
+			}
+			if c := here.CopyEntry(); content != "x" && (c.Mode != 0o600 || c.Hash() != there.CopyEntry().Hash()) {
+				t.Errorf("%s at %d: the copies are %+v and %+v, want the mode 600", content, mtime, c, there.CopyEntry())
+			}
+			for _, got := range []merkle.Attributes{
+				MergeMetadata(&known.Attributes, &known.Attributes, &guessed.Attributes), MergeMetadata(&known.Attributes, &guessed.Attributes, &known.Attributes),
+			} {
+				if got.Mode != 0o600 {
+					t.Errorf("a merge has the mode %o, want 600", got.Mode)
+				}
+			}
+		}
+	}
+}
+
 func TestDesktopFilesConvergeWithEarlierReleases(t *testing.T) {
 	a, b := newFileBy(1, 1, "a", 0o644), newFileBy(2, 2, "b", 0o644)
 	for path, copies := range map[string]bool{".DS_Store": false, "d/thumbs.db": false, "d/desktop.ini": false, "my.DS_Store": true} {

@@ -141,6 +141,9 @@ func (f *Facts) Plan() Plan {
 		return Plan{Entry: join(theirs, mine)}
 	}
 	plan := joinEqual(Merge(f.Path, f.LocalState.Synced, f.Incoming.Entry), f.LocalState.Synced, f.Incoming.Entry, f.LocalState.AuthorAway)
+	if mine, theirs := f.LocalState.Synced, f.Incoming.Entry; mine.Live() && theirs.Live() && Concurrent(mine, theirs) {
+		plan.Entry = limitGuess(limitGuess(plan.Entry, mine), theirs)
+	}
 	if mine, theirs := f.LocalState.Synced, f.Incoming.Entry; f.LocalState.FromJoiningNode && theirs.Live() && !Related(mine, theirs) {
 		plan = giveWay(f.Path, mine, theirs)
 	}

@@ -99,11 +99,11 @@ func Rebase(mine, theirs *merkle.Entry, have *merkle.Attributes, by Author) *mer
 }
 
 // MergeMetadata returns mine, but takes the mode, owner and extended attributes from theirs where mine has not changed
-// them from base.
+// them from base. A guessed mode is no change.
 func MergeMetadata(base, mine, theirs *merkle.Attributes) merkle.Attributes {
 	out := *mine
-	if mine.Mode == base.Mode {
-		out.Mode = theirs.Mode
+	if (mine.Mode == base.Mode || mine.ModeGuessed) && !theirs.ModeGuessed {
+		out.Mode, out.ModeGuessed = theirs.Mode, false
 	}
 	if mine.Owner == base.Owner {
 		out.Owner = theirs.Owner

@@ -35,7 +35,7 @@ func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (do
 		return false, err
 	}
 	put.CopyPath = plan.CopyPath
-	return ap.applyPut(in, put, plan.Copy, flush)
+	return ap.applyPut(in, put, plan.CopyEntry(), flush)
 }
 
 // putOf is newPut for e, which is made of an incoming version. It decides whether a file with the right content stays.
@@ -192,7 +192,7 @@ func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 
 // applyCopyOfTheirs is apply for a conflict that this node's version wins: the peer's becomes a conflict copy.
 func (ap *applier) applyCopyOfTheirs(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
-	if copyPlan := reconcile.Merge(plan.CopyPath, ap.tree.Get(plan.CopyPath), plan.Copy); copyPlan.Entry != nil {
+	if copyPlan := reconcile.Merge(plan.CopyPath, ap.tree.Get(plan.CopyPath), plan.CopyEntry()); copyPlan.Entry != nil {
 		if ap.paths.publishesFirst(plan.CopyPath) {
 			return false, waitFor(plan.CopyPath)
 		}

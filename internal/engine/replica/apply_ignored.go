@@ -63,7 +63,7 @@ func (ap *applier) applyIgnored(in *incoming, plan reconcile.Plan) {
 	case plan.Copy == nil || !merkle.SameEntry(plan.Copy, mine) || !ap.isNotDownloaded(in.path):
 	case !reconcile.Concurrent(mine, in.theirs): // a save that a disk has lost: perhaps no other node knows of it
 		if ap.tree.Get(plan.CopyPath) == nil {
-			ap.setSynced(plan.CopyPath, plan.Copy, nil)
+			ap.setSynced(plan.CopyPath, plan.CopyEntry(), nil)
 		}
 	case mine.Version.Author == ap.self:
 		return // it may be a rename that no peer knows of yet

@@ -96,7 +96,7 @@ func (pl *planner) needsContent(in *incoming, mine *merkle.Entry, plan reconcile
 	if plan.Copy == in.theirs {
 		path = plan.CopyPath
 		mine = pl.tree.Get(path)
-		e = reconcile.Merge(plan.CopyPath, mine, plan.Copy).Entry
+		e = reconcile.Merge(plan.CopyPath, mine, plan.CopyEntry()).Entry
 	}
 	if e == nil || e.Kind != merkle.File {
 		return false
