@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"resonate/internal/engine/peers/moves"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -115,6 +117,33 @@ func (pb *publisher) publishCreation(move *treeOp) {
 	v.Created = merkle.Creation{Component: moved.Version.Origin()}
 	op.entered()
 	pb.setSynced(move.to, op.after(moved, e.WithVersion(v)), nil)
+}
+
+// publishLaterDirs publishes the creation of each directory that has taken the name of another without a deletion in
+// between. Peers would otherwise see only other contents, and a device that was given the old one would get those.
+func (pb *publisher) publishLaterDirs() {
+	if len(pb.scanner.laterDirs) == 0 || !pb.catalog.Scanned() || pb.review.Open() {
+		return
+	}
+	pb.scanner.laterDirs = slices.DeleteFunc(pb.scanner.laterDirs, func(path string) bool {
+		synced := pb.tree.Get(path)
+		if !synced.IsDir() || pb.catalog.CurrentDisk(path).Kind != merkle.Dir {
+			return true
+		}
+		if !pb.allows(sendCreation, path) {
+			return false
+		}
+		op, err := pb.begin(merkle.Token{})
+		if err != nil {
+			return false
+		}
+		e := reconcile.Reassert(synced, op.by)
+		v := e.Version
+		v.Created = merkle.Creation{Node: v.Author, Stamp: v.Stamp}
+		op.entered()
+		pb.setSynced(path, op.after(synced, e.WithVersion(v)), nil)
+		return true
+	})
 }
 
 // withReplacement notes in e, the new version of c, whether the file was replaced or created. synced is the previous

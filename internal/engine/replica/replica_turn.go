@@ -96,6 +96,7 @@ func (r *Replica) publishOutgoing(now time.Time) {
 		r.publisher.publishReadyMoves(now)
 		r.publisher.explainOrigins()
 		r.publisher.reviewFirstScan(now)
+		r.publisher.publishLaterDirs()
 		r.publisher.flush(now)
 	}
 	r.publisher.outbox.ListUnpublished()

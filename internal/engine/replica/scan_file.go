@@ -65,6 +65,7 @@ func (sc *scanner) foundSimple(path string, attrs merkle.Attributes, info safefs
 		disk.CTime = info.CTime
 	}
 	differ := sc.attributesDiffer(path, info, trigger, &attrs, &disk)
+	sc.noteLaterDir(path, info, trigger)
 	switch {
 	case same && !differ:
 		sc.noteScanned(path, disk, trigger)

@@ -77,6 +77,24 @@ func (sc *scanner) replacesDir(path string, info safefs.Info) bool {
 	return replaced && sc.folder.Volume.StableIDs() && sc.tree.HasLive(path) && sc.allows(moveFromUsedName, path)
 }
 
+// noteLaterDir notes that a directory has taken the name of the recorded one, if events show that, or if the recorded
+// one was found elsewhere. Other new inodes may come from a restored backup.
+func (sc *scanner) noteLaterDir(path string, info safefs.Info, trigger changecheck.Trigger) {
+	recorded := sc.catalog.CurrentDisk(path)
+	if info.Kind != safefs.Dir || recorded.Kind != merkle.Dir || recorded.Inode == 0 || !sc.folder.Volume.StableIDs() || sc.o.Mode == Receive {
+		return
+	}
+	var later bool
+	if trigger == changecheck.ByEvent {
+		later = sc.folder.Same(recorded, path, folder.DiskOf(info)) == samefile.No
+	} else if recorded.Inode != info.Inode {
+		later = slices.ContainsFunc(sc.renames.Pairs(), func(p *renames.Pair) bool { return p.From == path })
+	}
+	if later && !slices.Contains(sc.laterDirs, path) {
+		sc.laterDirs = append(sc.laterDirs, path)
+	}
+}
+
 // savedOver reports whether the last event of a known path is that a program gave its name to a file, as editors do.
 // The recorded file had left by then, so no later event can show where it went. This spares a save the wait for more
 // events. The event must not be that of this node's own swap, of which a coarse clock keeps no note.

@@ -46,6 +46,7 @@ type scanner struct {
 	spans        dirtyranges.Tracker
 	unfinished   unfinishedFiles
 	replacedDirs []replacedDir // those of the last seconds
+	laterDirs    []string      // whose creations are yet to be published
 	eventLane    dirQueue
 	scanLane     dirQueue
 	adoptLane    dirQueue // takes the directories of scanLane that a peer has announced
