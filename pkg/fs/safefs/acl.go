@@ -24,8 +24,8 @@ func DeniedBy(def []byte) (denied uint32) {
 }
 
 // InheritRights gives the new file or empty directory temp, which is about to be renamed to path, the access rights
-// that it would have got if it had been created there. It does so only on Windows: elsewhere, those are its mode and
-// extended attributes.
+// and the encryption that it would have got if it had been created there. It does so only on Windows: elsewhere, those
+// are its mode and extended attributes.
 func (r *Root) InheritRights(l Label, temp, path string) error {
 	return linkError("inherit rights", temp, path, r.inheritRights(l, temp, path))
 }

@@ -29,6 +29,12 @@ func (r *Root) inheritRights(l Label, temp, to string) error {
 	if err != nil || info.Kind == File && info.Links > 1 { // its other names have the same ACL
 		return err
 	}
+	err = r.at(path.Dir(to), func(dir nameInDir) error {
+		return r.at(temp, func(p nameInDir) error { return p.encryptLike(dir) })
+	})
+	if err != nil {
+		return err
+	}
 	parent, err := r.aclAt(path.Dir(to))
 	if hasNoACLs(err) || err == nil && parent == nil {
 		return nil

@@ -142,6 +142,11 @@ func (r *Root) exchange(l Label, a, b nameInDir, expected func(Info) bool) error
 	if err := cmp.Or(errA, errB); err != nil || sameFile(ours, theirs) {
 		return err
 	}
+	if ours.Kind == File && theirs.Kind == File {
+		if err := a.encryptLike(b); err != nil {
+			return err
+		}
+	}
 	return a.with(toRename, func(fresh int) error {
 		return b.with(toReplace, func(old int) error {
 			theirs, err := fstat(old)
