@@ -7,31 +7,44 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/network/devices"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
+	"resonate/internal/ui/locate"
 	"resonate/pkg/text/textfile"
 )
 
 func devicesCommand() command {
+	var named string // -dir as it was given, before a directory is replaced with its folder
 	return command{
 		name:     "devices",
-		operands: "[list|add NAME|remove NAME] [-read-only] [-key FILE] [-json]",
+		operands: "[list|add NAME|remove NAME] [-read-only] [-key FILE] [-ttl T] [-json]",
 		verbs:    []string{"list", "add", "remove"},
 		short:    "let a phone, or any SFTP client, use a folder",
 		page:     "advanced/devices",
 		example:  "resonate devices add phone -dir ~/shared",
-		long:     `"add" prints the address and password for an SFTP app. The password is shown only once.`,
 		part:     verbRules{"list": meansFolder, "add": handlesPart, "remove": meansFolder}.of,
+		long: `"add" prints the address and password for an SFTP app. The password is shown only once.
+
+If -dir or the working directory is a directory inside a folder, the device gets only that directory. Its login ends
+if the directory is renamed or removed.`,
+		takes: func(set *flag.FlagSet, _ []string) error {
+			named = set.Lookup("dir").Value.String()
+			return nil
+		},
 		define: func(set *flag.FlagSet, c *call) action {
 			c.folderFlags(set)
 			c.gitignoreFlag(set)
 			readOnly := set.Bool("read-only", false, "the new device can change nothing")
 			keyFile := set.String("key", "", "log in with the public key in this `file`, instead of a password")
+			var ttl config.Duration
+			set.Var(&ttl, "ttl", "end the new device's login after this `time`")
 			return func(ctx context.Context, operands []string) error {
 				verb, names := c.verb(operands)
 				switch {
@@ -46,22 +59,36 @@ func devicesCommand() command {
 				if verb == "remove" {
 					return removeDevice(c, names[0])
 				}
-				return addDevice(ctx, c, names[0], *keyFile, *readOnly)
+				if ttl == 0 && config.GivenFlags(set)["ttl"] {
+					return c.usage("-ttl must be above 0")
+				}
+				return addDevice(ctx, c, control.DeviceRequest{Name: names[0], ReadOnly: *readOnly, TTL: time.Duration(ttl)}, named, *keyFile)
 			}
 		},
 	}
 }
 
-func addDevice(ctx context.Context, c *call, name, keyFile string, readOnly bool) error {
-	key, err := readDeviceKey(keyFile)
-	if err != nil {
+// addDevice adds a device for the directory dir, or with "" for the working directory.
+func addDevice(ctx context.Context, c *call, q control.DeviceRequest, dir, keyFile string) (err error) {
+	if q.Key, err = readDeviceKey(keyFile); err != nil {
 		return err
+	}
+	if dir, err = locate.Abs(cmp.Or(dir, ".")); err != nil {
+		return err
+	}
+	dir = locate.RealPath(dir)
+	if top, found := locate.Enclosing(dir); !found {
+		if around, linked := locate.Enclosing("."); linked && c.dir == "" { // withDaemon would take that folder
+			return c.usage("the working directory is not in the folder " + display.Name(around) + ", but behind a link: use -dir")
+		}
+	} else if q.Dir, _ = locate.Below(top, dir); q.Dir != "" || c.dir == "" {
+		c.dir = top
 	}
 	return c.withDaemon(ctx, func(client *control.Client) error {
 		if err := c.settleGitignore(ctx, c.dir, true); err != nil {
 			return err
 		}
-		made, err := client.AddDevice(ctx, name, key, readOnly)
+		made, err := client.AddDevice(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -92,8 +119,21 @@ func renderNewDevice(d control.NewDevice) string {
 	if d.ReadOnly {
 		may = "only read"
 	}
-	return fmt.Sprintf("In the app, add an SFTP server:\n\n  Host         %s\n  Port         %d\n  User         %s\n  %s\n  Fingerprint  %s\n\n%sThe device can %s the files of %s.\n",
-		display.Text(strings.Join(d.Hosts, " or ")), d.Port, d.Name, secret, d.Fingerprint, note, may, display.Name(d.Folder))
+	return fmt.Sprintf("In the app, add an SFTP server:\n\n  Host         %s\n  Port         %d\n  User         %s\n  %s\n  Fingerprint  %s\n\n%sThe device can %s the files of %s%s.\n",
+		display.Text(strings.Join(d.Hosts, " or ")), d.Port, d.Name, secret, d.Fingerprint, note, may, reachOf(d.Device), endOf(d.Device))
+}
+
+// reachOf returns the directory that is the device's "/".
+func reachOf(d control.Device) string {
+	return display.Name(filepath.Join(d.Folder, filepath.FromSlash(d.Dir)))
+}
+
+// endOf says when a login ends, if it does.
+func endOf(d control.Device) string {
+	if d.Expires.IsZero() {
+		return ""
+	}
+	return " until " + d.Expires.Local().Format("2006-01-02 15:04")
 }
 
 func allDevices(c *call) ([]devices.Login, error) {
@@ -115,10 +155,13 @@ func listDevices(c *call) error {
 	}
 	return printList(c, list, "no devices; add one with: resonate devices add NAME\n", func(d control.Device) string {
 		access := "read-write"
-		if d.ReadOnly {
+		if d.Ended {
+			access = "ended"
+		} else if d.ReadOnly {
 			access = "read-only"
 		}
-		return fmt.Sprintf("%-16s  %-10s  since %s  %s  %s", d.Name, access, d.Made.Local().Format("2006-01-02"), display.Name(d.Folder), cmp.Or(d.Key, "password"))
+		since := d.Made.Local().Format("2006-01-02")
+		return fmt.Sprintf("%-16s  %-10s  since %s%s  %s  %s", d.Name, access, since, endOf(d), reachOf(d), cmp.Or(d.Key, "password"))
 	})
 }
 

@@ -32,7 +32,7 @@ func flagScopes(command string) []flagScope {
 		"clients": {{flags: words("rights"), verbs: words("add")}},
 		"cluster": {{flags: words("nodes http"), verbs: words("run")}, {flags: words("json"), verbs: words("status take-over")}},
 		"config":  {{flags: settings, without: "machine"}, {flags: gitignore, verbs: words("set"), without: "machine"}},
-		"devices": {{flags: words("read-only key gitignore"), verbs: words("add")}},
+		"devices": {{flags: words("read-only key ttl gitignore"), verbs: words("add")}},
 		"hooks":   {{flags: words("path timeout"), verbs: words("add")}},
 		"ignore":  {{flags: gitignore, verbs: words("list")}},
 		"invite":  {{flags: append(settingFlags(), "ttl", "read-only", "reusable", "ephemeral", "gitignore"), without: "cancel"}, {flags: words("only"), with: "cancel"}},

@@ -57,7 +57,7 @@ var flagRows = [][2]string{
 	{"locks list", "dir JSON"}, {"unlock sub", "dir JSON force name"}, {"unlock sub -force", "dir json force name why"},
 	{"cluster status", "dir JSON yes"}, {"cluster take-over", "dir json yes"}, {"cluster run", "dir http nodes yes"},
 	{"clients add x", "dir JSON rights"}, {"clients list", "dir JSON"}, {"clients revoke x", "dir JSON"},
-	{"devices add x", "dir JSON gitignore key read-only"}, {"devices list", "dir JSON"}, {"devices remove x", "dir JSON"},
+	{"devices add x", "dir JSON gitignore key read-only ttl"}, {"devices list", "dir JSON"}, {"devices remove x", "dir JSON"},
 	{"wait", "dir majority timeout"}, {"events", "dir since"}, {"on-change -- true", "dir"}, {"selftest", "dir json for"},
 	{"hooks add x -- true", "dir JSON path timeout"}, {"hooks list", "dir JSON"}, {"hooks remove x", "dir JSON"},
 	{"elect x -- true", "dir ttl why"}, {"run-once x -- true", "dir for wait why"},

@@ -9,9 +9,11 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strconv"
+	"unicode/utf8"
 
 	"resonate/internal/control"
 	"resonate/internal/engine/replica"
+	"resonate/internal/folder/samefile"
 	"resonate/internal/network/devices"
 	"resonate/internal/network/members"
 	"resonate/merkle"
@@ -20,6 +22,8 @@ import (
 
 // Devices is a node's control.Devices.
 type Devices struct{ Node *Node }
+
+func (d Devices) store() devices.Store { return devices.Store{StateHome: d.Node.o.Folder.StateHome} }
 
 func (d Devices) logins() []devices.Login { return devices.Of(d.Node.replica.State()) }
 
@@ -45,15 +49,27 @@ func (d Devices) refusal() error {
 }
 
 // Add implements control.Devices.
-func (d Devices) Add(_ context.Context, name, key string, readOnly bool) (control.NewDevice, error) {
-	n := d.Node
+func (d Devices) Add(ctx context.Context, q control.DeviceRequest) (_ control.NewDevice, err error) {
+	n, name := d.Node, q.Name
 	if err := d.refusal(); err != nil {
 		return control.NewDevice{}, err
 	}
-	readOnly = readOnly || n.replica.IsGuest() || n.o.Folder.Mode == replica.Receive
-	made, err := devices.Store{StateHome: n.o.Folder.StateHome}.Add(n.replica.State(), name, key, readOnly)
+	if q.TTL < 0 || !utf8.ValidString(q.Dir) {
+		return control.NewDevice{}, fmt.Errorf("want a time above 0, and a directory whose name is UTF-8: %w", control.ErrBadArgument)
+	}
+	var part samefile.Directory
+	if q.Dir != "" {
+		if part, err = n.replica.Devices.Identify(ctx, q.Dir); err != nil {
+			return control.NewDevice{}, fmt.Errorf("give a device the directory %q: %w", q.Dir, err)
+		}
+	}
+	q.ReadOnly = q.ReadOnly || n.replica.IsGuest() || n.o.Folder.Mode == replica.Receive
+	made, err := d.store().Add(n.replica.State(), q, part)
 	if err != nil {
 		return control.NewDevice{}, err
+	}
+	if l, err := devices.Find(d.logins(), name); err == nil {
+		d.watch(l)
 	}
 	if err := n.listenPublicly("", members.Key{}); err != nil {
 		return control.NewDevice{}, errors.Join(err, devices.Login{Name: name, State: n.replica.State()}.Remove())
@@ -65,8 +81,26 @@ func (d Devices) Add(_ context.Context, name, key string, readOnly bool) (contro
 			made.Hosts, made.Port = append(made.Hosts, host), port
 		}
 	}
-	n.o.Folder.Log.Info("device added", "device", name, "read_only", readOnly)
+	n.o.Folder.Log.Info("device added", "device", name, "read_only", q.ReadOnly, "dir", q.Dir, "ttl", q.TTL)
 	return made, nil
+}
+
+// watch ends a login when it loses its directory, so that it stays ended whatever has that name later.
+func (d Devices) watch(l devices.Login) {
+	if l.Part.Path == "" || l.HasEnded() {
+		return
+	}
+	go func() {
+		if d.Node.replica.Devices.AwaitGone(l.Part) != nil {
+			return
+		}
+		log := d.Node.o.Folder.Log.With("device", l.Name, "dir", l.Part.Path)
+		if ended, err := d.store().End(l); err != nil {
+			log.Warn("cannot end the login of a device whose directory is gone: run resonate devices remove", "cause", err)
+		} else if ended {
+			log.Warn("the login of a device has ended, because its directory was renamed or removed: add the device again")
+		}
+	}()
 }
 
 // Remove implements control.Devices.
@@ -88,6 +122,9 @@ func (d Devices) Take(name string, local netip.AddrPort) (func(net.Conn), error)
 func (d Devices) open(ctx context.Context, name string, local netip.AddrPort) (func(io.ReadWriteCloser), error) {
 	n := d.Node
 	l, err := devices.Find(d.logins(), name)
+	if err == nil && l.HasEnded() {
+		err = fmt.Errorf("the login of device %s has ended", name)
+	}
 	if err == nil && !n.allows(local.Addr()) {
 		err = fmt.Errorf("the device's folder does not listen on %s: see its setting listen", local.Addr())
 	}
@@ -97,7 +134,7 @@ func (d Devices) open(ctx context.Context, name string, local netip.AddrPort) (f
 	return func(stream io.ReadWriteCloser) {
 		limited := &limitedStream{ReadWriteCloser: stream, limits: n.endpoint}
 		limited.ctx, limited.cancel = context.WithCancel(ctx)
-		login := replica.DeviceLogin{Name: name, Made: l.Made, ReadOnly: l.ReadOnly, State: l.Dir()}
+		login := replica.DeviceLogin{Name: name, Made: l.Made, ReadOnly: l.ReadOnly, Dir: l.Part, State: l.Dir()}
 		if err := n.replica.Devices.Serve(ctx, login, limited); err != nil && ctx.Err() == nil {
 			n.o.Folder.Log.Info("the session of a device has failed", "device", name, "cause", err)
 		}
@@ -107,6 +144,9 @@ func (d Devices) open(ctx context.Context, name string, local netip.AddrPort) (f
 // run finishes what the devices had begun when the node last stopped, and waits for the end of ctx.
 func (d Devices) run(ctx context.Context) error {
 	if devices.EverHad(d.Node.replica.State()) {
+		for _, l := range d.logins() {
+			d.watch(l)
+		}
 		_ = d.Node.replica.Devices.Recover(ctx) // fails only if the node is stopping
 	}
 	<-ctx.Done()
@@ -151,7 +191,7 @@ func (r *router) devices(stateHome string) deviceLogins {
 	return deviceLogins{devices.Store{StateHome: stateHome}, r}
 }
 
-func (d deviceLogins) Any() bool { return len(d.List()) > 0 }
+func (d deviceLogins) Any() bool { return len(d.Valid()) > 0 }
 
 func (d deviceLogins) LogIn(name string, key sshconn.PublicKey, password string) sshconn.Device {
 	if l, ok := d.Store.LogIn(name, key, password); ok {
@@ -167,9 +207,14 @@ type routedDevice struct {
 }
 
 func (d routedDevice) Open(ctx context.Context, local netip.AddrPort) (func(io.ReadWriteCloser), error) {
-	if !d.Exists() {
-		return nil, fmt.Errorf("device %s was removed", d.Name)
+	serve, err := d.open(ctx, local)
+	if !d.Exists() { // the node has found it by name, which a device with other rights may have taken
+		return nil, fmt.Errorf("device %s was removed, or its login has ended", d.Name)
 	}
+	return serve, err
+}
+
+func (d routedDevice) open(ctx context.Context, local netip.AddrPort) (func(io.ReadWriteCloser), error) {
 	id, _ := merkle.ParseNodeID(filepath.Base(d.State)) // else no node has it
 	if n, ok := d.router.nodes.Load(sshconn.Tag(id[:])); ok {
 		return Devices{n.(*Node)}.open(ctx, d.Name, local)

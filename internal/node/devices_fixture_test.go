@@ -30,7 +30,12 @@ type testPhone struct {
 
 func (m *testNode) addPhone(name string, readOnly bool) *testPhone {
 	m.t.Helper()
-	login, err := Devices{m.Node}.Add(m.t.Context(), name, "", readOnly)
+	return m.addDevice(control.DeviceRequest{Name: name, ReadOnly: readOnly})
+}
+
+func (m *testNode) addDevice(q control.DeviceRequest) *testPhone {
+	m.t.Helper()
+	login, err := Devices{m.Node}.Add(m.t.Context(), q)
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
+	"resonate/internal/control"
 	"resonate/internal/engine/replica"
 	"resonate/internal/network/members"
 	"resonate/internal/test/level"
@@ -53,7 +54,7 @@ func TestDeviceLogins(t *testing.T) {
 	if _, err := (Devices{m.Node}).Take("phone", netip.MustParseAddrPort("192.0.2.1:7373")); err == nil {
 		t.Error("the folder serves at an address on which it does not listen")
 	}
-	if _, err := (Devices{newMachine(t, "hosted", nil, h.hosted).Node}).Add(t.Context(), "phone", "", false); err == nil {
+	if _, err := (Devices{newMachine(t, "hosted", nil, h.hosted).Node}).Add(t.Context(), control.DeviceRequest{Name: "phone"}); err == nil {
 		t.Error("two folders have a device of one name")
 	}
 

@@ -187,7 +187,7 @@ func TestDeviceThatOnlyReads(t *testing.T) {
 	onlyReads(phone)
 
 	for _, tune := range []func(*Options){func(o *Options) { o.Folder.Lazy = true }, func(o *Options) { o.Folder.Witness = true }} {
-		if _, err := (Devices{newMachine(t, "other", nil, tuned(tune)).Node}).Add(t.Context(), "phone", "", false); err == nil {
+		if _, err := (Devices{newMachine(t, "other", nil, tuned(tune)).Node}).Add(t.Context(), control.DeviceRequest{Name: "phone"}); err == nil {
 			t.Error("a folder without all files takes a device")
 		}
 	}

@@ -18,13 +18,14 @@ import (
 type content struct {
 	file     string
 	hash     merkle.Hash
-	uploaded bool // the device has written it
+	uploaded bool   // the device has written it
+	newMode  uint32 // see pathRecord
 }
 
 // placeTries is how often a put is tried while the file that it replaces keeps changing.
 const placeTries = 5
 
-var errChanging = errors.New("it keeps changing on the server: try again")
+var errChanging error = failure("it keeps changing on the server: try again")
 
 // place moves a content to a path. A version there that the device does not know becomes a conflict copy. The content
 // always gets the name, because an app that checks its upload deletes any other file that it finds there.
@@ -36,16 +37,23 @@ func (d *device) place(c *content, path, action string) (err error) {
 	}
 	if err == nil {
 		delete(d.hidden, path)
-		d.versions.set(path, pathRecord{content: c.hash, wrote: c.uploaded})
+		d.versions.set(path, pathRecord{content: c.hash, wrote: c.uploaded, newMode: c.newMode})
 	}
 	return err
 }
 
 func (d *device) tryPlace(c *content, path, action string) error {
 	old, err := d.version(path)
-	if err == nil && old.Kind == 0 {
-		err = d.succeed(c, path)
+	newMode := d.versions.known[path].newMode
+	if c.newMode = 0; err == nil && old.Kind == 0 {
+		isNew := c.uploaded && folder.IsOurs(c.file) && (newMode != 0 || d.former(path).Kind != safefs.File)
+		if err = d.succeed(c, path); err == nil && isNew {
+			err = d.setNewMode(c, path)
+		}
 	} else if err == nil {
+		if old.Mode == newMode && folder.IsOurs(c.file) {
+			c.newMode = newMode
+		}
 		if err = d.checkDatabase(path, false); err == nil {
 			err = d.prepareSwap(c, path, old.Info)
 		}
@@ -72,17 +80,17 @@ func (d *device) logConflict(path, copyPath string) {
 }
 
 // version returns the file at a path, or zero. It fails unless a device may replace that.
-func (s *Server) version(path string) (v Version, err error) {
-	err = s.onLoop(func() (err error) {
-		if v.Info, err = s.replaceable(path); err == nil && v.Kind != 0 {
-			v.Content = s.Host.Content(path, v.Info)
+func (d *device) version(path string) (v Version, err error) {
+	err = d.onLoop(func() (err error) {
+		if v.Info, err = d.replaceable(path); err == nil && v.Kind != 0 {
+			v.Content = d.Host.Content(path, v.Info)
 		}
 		return err
 	})
 	if err != nil || v.Kind == 0 || !v.Content.IsZero() {
 		return v, err
 	}
-	v.Content, err = s.hashAt(path, v.Size)
+	v.Content, err = d.hashAt(path, v.Size)
 	return v, err
 }
 
@@ -98,10 +106,10 @@ func (s *Server) hashAt(file string, size int64) (merkle.Hash, error) {
 // prepareSwap gives a content the mode, owner and attributes of the file that it replaces, unless it is no upload and
 // has a mode of its own. If oldFile is "", only the mode is known. A temporary file also gets a name under which the
 // recovery keeps the displaced file.
-func (s *Server) prepareSwap(c *content, oldFile string, old safefs.Info) error {
-	root := s.Folder.Root
+func (d *device) prepareSwap(c *content, oldFile string, old safefs.Info) error {
+	root := d.Folder.Root
 	info, err := root.Lstat(c.file)
-	hasOwnMode := !folder.IsOurs(c.file) && info.Mode != fileapi.NewMode
+	hasOwnMode := !folder.IsOurs(c.file) && info.Mode != fileapi.NewMode && info.Mode != d.versions.known[c.file].newMode
 	if err != nil || hasOwnMode && !c.uploaded {
 		return err
 	}
@@ -109,7 +117,7 @@ func (s *Server) prepareSwap(c *content, oldFile string, old safefs.Info) error 
 		old.Mode &= info.Mode | 0o111
 	}
 	if folder.IsOurs(c.file) {
-		temp := s.Folder.TempName()
+		temp := d.Folder.TempName()
 		if err := root.Move("upload.whole", c.file, temp); err != nil {
 			return err
 		}
@@ -118,7 +126,7 @@ func (s *Server) prepareSwap(c *content, oldFile string, old safefs.Info) error 
 	var had folder.Attributes
 	if oldFile == "" {
 		old.UID, old.GID = info.UID, info.GID
-	} else if had, err = s.Folder.AttributesAt(oldFile); err != nil {
+	} else if had, err = d.Folder.AttributesAt(oldFile); err != nil {
 		return err
 	}
 	e := &merkle.Entry{Kind: merkle.File, Size: info.Size, MTime: info.MTime}
@@ -131,7 +139,7 @@ func (s *Server) prepareSwap(c *content, oldFile string, old safefs.Info) error 
 	if info.UID != old.UID || info.GID != old.GID {
 		_ = safefs.Fchown(f, old.UID, old.GID) // as far as this user may
 	}
-	_, err = s.Folder.SetMetadata(f, e)
+	_, err = d.Folder.SetMetadata(f, e)
 	return errors.Join(err, f.Close())
 }
 

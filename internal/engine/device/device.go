@@ -33,6 +33,7 @@ type device struct {
 	lastSlow span               // see noteUpload
 	staged   map[string]*staged
 	hidden   map[string]time.Time // since when
+	private  privateFiles
 }
 
 func (s *Server) newDevice(l Login) *device {
@@ -42,7 +43,7 @@ func (s *Server) newDevice(l Login) *device {
 		versions: versions{root: s.Folder.Root, log: log, known: make(map[string]pathRecord)},
 		uploads:  make(map[string]*upload), staged: make(map[string]*staged), hidden: make(map[string]time.Time),
 	}
-	d.versions.horizon = d.horizon
+	d.versions.horizon, d.private.removed = d.horizon, make(map[string]uint32)
 	return d
 }
 
@@ -62,7 +63,7 @@ func (d *device) stat(path string) (safefs.Info, error) {
 	if d.hides(path) {
 		return safefs.Info{}, fs.ErrNotExist
 	}
-	return d.Server.stat(path)
+	return d.statDisk(path)
 }
 
 func (d *device) hides(path string) bool {
@@ -89,7 +90,7 @@ func (d *device) change(path string, kind safefs.Kind, action string, do func() 
 }
 
 func (d *device) mkdir(path string) error {
-	if d.staged[path] != nil || path == "" {
+	if d.staged[path] != nil || path == d.Dir.Path {
 		return fs.ErrExist
 	}
 	if err := d.Room.Take(diskspace.Dir); err != nil {
@@ -123,7 +124,8 @@ func (d *device) remove(path string, kind safefs.Kind) error {
 	freed.removed = true
 	err = d.change(path, kind, "deleted", func() error { return d.Writer.Remove(path, kind) })
 	if err == nil {
-		d.versions.set(path, pathRecord{content: d.versions.known[path].content, freed: freed})
+		d.versions.set(path, d.versions.known[path].afterFreeing(freed))
+		d.private.noteRemoved(path, info)
 	}
 	return err
 }
@@ -133,7 +135,7 @@ func (d *device) setMTime(path string, mtime int64) error {
 		return d.Folder.Root.SetMTime("upload.mtime", st.file, mtime)
 	}
 	info, err := d.stat(path)
-	if err != nil || info.MTime == mtime || path == "" {
+	if err != nil || info.MTime == mtime || path == d.Dir.Path {
 		return err
 	}
 	return d.change(path, info.Kind, "set its time", func() error { return d.Writer.SetMTime(path, mtime) })

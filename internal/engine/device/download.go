@@ -36,10 +36,15 @@ func (d *device) openDownload(path string) (*download, error) {
 		if _, err = d.find(path); err == nil {
 			l, err = d.openOwn(path)
 		}
-		if err == nil {
-			l.path, l.hash = path, d.Host.Content(path, l.info)
+		if err != nil {
+			return err
 		}
-		return err
+		if err := d.checkDirectory(); err != nil { // it may have been replaced just now
+			l.file.Close()
+			return err
+		}
+		l.path, l.hash = path, d.Host.Content(path, l.info)
+		return nil
 	})
 	return l, err
 }

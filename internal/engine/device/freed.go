@@ -107,7 +107,7 @@ func (d *device) locate(f freeing, known map[merkle.Hash]bool) (file string, inf
 		f = next
 	}
 	if !f.removed {
-		info, _ = d.Server.stat(f.to) // it may be gone
+		info, _ = d.statDisk(f.to) // it may be gone
 		return f.to, info
 	}
 	for _, k := range d.History.KeptVersions(f.to, math.MaxInt) { // the newest first, which may be refused uploads

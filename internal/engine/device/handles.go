@@ -1,7 +1,9 @@
 package device
 
 import (
+	"cmp"
 	"io"
+	"io/fs"
 
 	"github.com/pkg/sftp"
 
@@ -19,7 +21,7 @@ func (s *session) add(h handle) { s.handles[h], s.stream.opened = true, h }
 
 // Fileread implements sftp.FileReader.
 func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
-	path := pathOf(r.Filepath)
+	path := s.pathOf(r.Filepath)
 	if len(s.handles) >= maxHandles {
 		return nil, s.answer(path, errManyHandles)
 	}
@@ -33,7 +35,7 @@ func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
 	if err != nil {
 		return nil, s.answer(path, err)
 	}
-	h := &reader{l, s}
+	h := &reader{l, s, l.path}
 	s.add(h)
 	return h, nil
 }
@@ -41,16 +43,32 @@ func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) {
 // A reader is the handle of a download.
 type reader struct {
 	*download
-	s *session
+	s    *session
+	name string // in the folder, when it was opened; "": it is the device's own
 }
 
 func (h *reader) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := h.file.ReadAt(p, offset)
+	if h.d.Dir.Path != "" {
+		if _, err := h.stat(); err != nil {
+			return 0, h.s.answer(h.name, err)
+		}
+	}
 	h.noteRead(offset, n)
-	return n, err
+	return n, h.s.answer(h.name, err)
 }
 
-func (h *reader) stat() (safefs.Info, error) { return safefs.Fstat(h.file) }
+// stat fails for a device with one directory if the file has left its name and has changed: it may be outside by now.
+func (h *reader) stat() (safefs.Info, error) {
+	info, err := h.d.Folder.Fstat(h.file)
+	if err != nil || h.d.Dir.Path == "" || h.name == "" || info.MTime == h.info.MTime && info.Size == h.info.Size {
+		return info, err
+	}
+	if now, err := h.d.statDisk(h.name); err != nil || now.Inode != info.Inode {
+		return safefs.Info{}, cmp.Or(err, fs.ErrNotExist)
+	}
+	return info, nil
+}
 
 // TransferError implements sftp.TransferError. The last bytes may not have arrived.
 func (h *reader) TransferError(error) { h.path = "" }
@@ -59,7 +77,7 @@ func (h *reader) Close() error {
 	if delete(h.s.handles, h); h.isComplete() {
 		h.remember()
 	}
-	return h.file.Close()
+	return h.s.answer(h.name, h.file.Close())
 }
 
 // rememberReads counts the complete downloads of a path that are still open, before the session replaces it.
@@ -76,7 +94,7 @@ func (s *session) Filewrite(r *sftp.Request) (io.WriterAt, error) { return s.Ope
 
 // OpenFile implements sftp.OpenFileWriter.
 func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
-	path := pathOf(r.Filepath)
+	path := s.pathOf(r.Filepath)
 	if len(s.handles) >= maxHandles {
 		return nil, s.answer(path, errManyHandles)
 	}

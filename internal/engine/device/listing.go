@@ -1,7 +1,6 @@
 package device
 
 import (
-	"errors"
 	"io"
 	"io/fs"
 	"iter"
@@ -18,11 +17,11 @@ import (
 // maxListed bounds the entries of a device's open directories, which are in memory. A single one may have more.
 const maxListed = 250_000
 
-var errManyListed = errors.New("this device has too many large directories open: close some")
+var errManyListed = failure("this device has too many large directories open: close some")
 
 // Filelist implements sftp.FileLister.
 func (s *session) Filelist(r *sftp.Request) (l sftp.ListerAt, err error) {
-	p := pathOf(r.Filepath)
+	p := s.pathOf(r.Filepath)
 	switch r.Method {
 	case "List":
 		l, err = s.openDir(p)
@@ -53,7 +52,7 @@ func (s *session) openDir(dir string) (*listing, error) {
 	d := s.d
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	info, err := d.Server.stat(dir)
+	info, err := d.statDisk(dir)
 	if err != nil {
 		return nil, err
 	}

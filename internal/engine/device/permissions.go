@@ -64,11 +64,11 @@ func (s *Server) find(path string) (info safefs.Info, err error) {
 	return info, nil
 }
 
-// stat is find, off the loop.
-func (s *Server) stat(path string) (info safefs.Info, err error) {
-	err = s.onLoop(func() (err error) {
-		info, err = s.find(path)
-		return err
+// statDisk is find, off the loop.
+func (d *device) statDisk(path string) (info safefs.Info, err error) {
+	err = d.onLoop(func() (err error) {
+		info, err = d.find(path)
+		return cmp.Or(d.checkDirectory(), err) // it may have been replaced just now
 	})
 	return info, err
 }
@@ -77,13 +77,13 @@ func (s *Server) stat(path string) (info safefs.Info, err error) {
 const listedPerTurn = 2000
 
 // list returns what a device may see in a directory, which it may see.
-func (s *Server) list(dir string) (shown []safefs.Stat, err error) {
-	all, err := s.Folder.Root.StatDir(cmp.Or(dir, "."))
+func (d *device) list(dir string) (shown []safefs.Stat, err error) {
+	all, err := d.Folder.Root.StatDir(cmp.Or(dir, "."))
 	shown = all[:0]
 	for part := range slices.Chunk(all, listedPerTurn) {
-		err = cmp.Or(err, s.onLoop(func() error {
+		err = cmp.Or(err, d.onLoop(func() error {
 			for _, e := range part {
-				if e.Err == nil && s.shows(merkle.Join(dir, e.Name), e.Info) {
+				if e.Err == nil && d.shows(merkle.Join(dir, e.Name), e.Info) {
 					shown = append(shown, e)
 				}
 			}
@@ -94,14 +94,14 @@ func (s *Server) list(dir string) (shown []safefs.Stat, err error) {
 }
 
 // checkName fails unless a path is a valid name in a directory that a device may see. It runs on the loop.
-func (s *Server) checkName(path string) error {
+func (d *device) checkName(path string) error {
 	dir, name := merkle.SplitPath(path)
-	switch parent, err := s.find(dir); {
+	switch parent, err := d.find(dir); {
 	case err != nil:
 		return err
 	case parent.Kind != safefs.Dir:
 		return syscall.ENOTDIR
-	case folder.Allowed(path) != nil, safefs.CheckName(name) != nil:
+	case path == d.Dir.Path, folder.Allowed(path) != nil, safefs.CheckName(name) != nil:
 		return errNotSynced
 	}
 	return nil
@@ -109,18 +109,18 @@ func (s *Server) checkName(path string) error {
 
 // writable fails unless a device may create, change or remove something of a kind at a path. It describes what is
 // there, or returns zero. It runs on the loop.
-func (s *Server) writable(path string, kind safefs.Kind) (safefs.Info, error) {
-	if err := s.checkName(path); err != nil {
+func (d *device) writable(path string, kind safefs.Kind) (safefs.Info, error) {
+	if err := d.checkName(path); err != nil {
 		return safefs.Info{}, err
 	}
 	// The names count in any spelling, and before a rule includes them: another machine's disk or a later rule may.
 	_, name := merkle.SplitPath(path)
-	if name = strings.ToLower(name); name == ignore.GitName || folder.HoldsRules(name) || s.Catalog.AffectsRules(path) {
+	if name = strings.ToLower(name); name == ignore.GitName || folder.HoldsRules(name) || d.Catalog.AffectsRules(path) {
 		return safefs.Info{}, errRules
 	}
-	info, err := s.Folder.Root.Lstat(path)
+	info, err := d.Folder.Root.Lstat(path)
 	switch {
-	case !s.shows(path, safefs.Info{Kind: kind}), err == nil && !s.shows(path, info):
+	case !d.shows(path, safefs.Info{Kind: kind}), err == nil && !d.shows(path, info):
 		return safefs.Info{}, errNotSynced
 	case err != nil:
 		return safefs.Info{}, folder.IgnoreMissing(err)
@@ -129,13 +129,13 @@ func (s *Server) writable(path string, kind safefs.Kind) (safefs.Info, error) {
 }
 
 // replaceable is writable for a file, which no program may be writing.
-func (s *Server) replaceable(path string) (safefs.Info, error) {
-	info, err := s.writable(path, safefs.File)
+func (d *device) replaceable(path string) (safefs.Info, error) {
+	info, err := d.writable(path, safefs.File)
 	switch info.Kind {
 	case safefs.Dir:
 		err = syscall.EISDIR
 	case safefs.File:
-		err = s.Host.CheckClosed(path)
+		err = d.Host.CheckClosed(path)
 	}
 	return info, err
 }
@@ -147,21 +147,24 @@ const (
 
 // checkUnlocked fails if a path is known to be locked, here or on another machine. If the lock service does not answer,
 // the change goes ahead. It is then published under the same rules as any other.
-func (s *Server) checkUnlocked(path string, below bool) error {
-	if s.Host.IsLockedHere(path, below) {
+func (d *device) checkUnlocked(path string, below bool) error {
+	if d.Host.IsLockedHere(path, below) {
 		return errLocked
 	}
-	if time.Now().UnixNano() < s.locksSilent.Load() {
+	if time.Now().UnixNano() < d.locksSilent.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.Loop.Context(), lockTimeout)
+	ctx, cancel := context.WithTimeout(d.Loop.Context(), lockTimeout)
 	defer cancel()
-	err := s.Host.CheckUnlocked(ctx, path, below)
-	if errors.Is(err, control.ErrHeldElsewhere) {
+	err := d.Host.CheckUnlocked(ctx, path, below)
+	switch held := errors.Is(err, control.ErrHeldElsewhere); {
+	case held && d.Dir.Path != "": // the lock and its reason may name other paths
+		return errLocked
+	case held:
 		return refusal(err.Error())
 	}
 	if ctx.Err() != nil {
-		s.locksSilent.Store(time.Now().Add(lockPause).UnixNano())
+		d.locksSilent.Store(time.Now().Add(lockPause).UnixNano())
 	}
 	return nil
 }

@@ -93,7 +93,7 @@ func (d *device) renameFile(from string, f freeing) error {
 		return err
 	}
 	moved, action := d.versions.below(from, false), "renamed from "+from
-	c := &content{from, moved[from].content, moved[from].wrote}
+	c := &content{file: from, hash: moved[from].content, uploaded: moved[from].wrote}
 	if target.Kind != 0 {
 		var source Version
 		if source, err = d.version(from); err == nil {
@@ -140,7 +140,7 @@ func (d *device) renameDir(from string, f freeing) error {
 	uploaded := false
 	for path, k := range moved {
 		if path = to + path[len(from):]; k.wrote {
-			uploaded, err = true, errors.Join(err, folder.IgnoreMissing(d.succeed(&content{path, k.content, true}, path)))
+			uploaded, err = true, errors.Join(err, folder.IgnoreMissing(d.succeed(&content{file: path, hash: k.content, uploaded: true}, path)))
 		}
 	}
 	if uploaded && mode != f.mode {

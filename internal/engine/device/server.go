@@ -4,10 +4,12 @@
 // peer and no lock service. docs/dev/devices.md has the rules. Each of them has one place:
 //
 //   - What a device sees, and what it may change: permissions.go.
+//   - How a login is kept to one directory: directory.go.
 //   - How an upload becomes a whole file: upload.go. How that replaces another, or becomes a conflict: commit.go.
 //   - Which versions a device knows: versions.go, and download.go.
 //   - How the connections of a device share an upload: sharing.go.
 //   - How a save in several steps replaces a file: freed.go. Through an ignored name: staging.go, and rename.go.
+//   - Which new files are private: private.go.
 //   - When a database may be in use: databases.go.
 //   - The order of requests, and their memory: serialize.go.
 package device
@@ -25,6 +27,7 @@ import (
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
+	"resonate/internal/folder/samefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/diskspace"
 	"resonate/pkg/fs/safefs"
@@ -98,7 +101,8 @@ type Login struct {
 	Name     string
 	Made     time.Time // tells it from an earlier device of that name
 	ReadOnly bool
-	State    string // its own directory, which goes with it
+	Dir      samefile.Directory // its "/"
+	State    string             // its own directory, which goes with it
 }
 
 // A Server serves the devices of one replica. Any goroutine but the loop may call its methods.
@@ -108,12 +112,16 @@ type Server struct {
 	recovered   sync.Once
 	locksSilent atomic.Int64 // until when the lock service is not asked, in nanoseconds since 1970
 
+	gone map[samefile.Directory]bool // those that a request has not found; it belongs to the loop
+
 	mu      sync.Mutex
 	devices map[string]*device
 }
 
 // New returns a Server.
-func New(c Config) *Server { return &Server{Config: c, devices: make(map[string]*device)} }
+func New(c Config) *Server {
+	return &Server{Config: c, gone: make(map[samefile.Directory]bool), devices: make(map[string]*device)}
+}
 
 // scanPoll is how often a session checks whether the first scan has ended.
 const scanPoll = 50 * time.Millisecond

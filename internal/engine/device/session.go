@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -24,7 +23,7 @@ const (
 	settleTick = 2 * time.Second
 )
 
-var errManyHandles = fmt.Errorf("this session has %d open files, which is the limit: close some", maxHandles)
+var errManyHandles = failure(fmt.Sprintf("this session has %d open files, which is the limit: close some", maxHandles))
 
 // A session answers the requests of one SFTP stream, one at a time.
 type session struct {
@@ -73,19 +72,19 @@ func (d *device) countSession(by int) {
 	}
 }
 
-// pathOf returns the folder's path for one of a request, which the library has made absolute and clean.
-func pathOf(requested string) string { return strings.TrimPrefix(requested, "/") }
-
 // answer converts an error to the form in which the library recognises it. Many apps show only its code, so it is
-// logged too.
+// logged too. A device with one directory gets no path in it.
 func (s *session) answer(path string, err error) error {
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, err == io.EOF:
+		return err
 	case folder.Absent(err):
 		return fs.ErrNotExist
 	case !errors.Is(err, fs.ErrExist):
 		s.d.refusals.Do(func() { s.d.log.Info("refused a request of a device", "path", path, "cause", err) })
+	}
+	if s.d.Dir.Path != "" {
+		err = withoutNames(err)
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w: %v", sftp.ErrSSHFxPermissionDenied, err)
@@ -95,7 +94,7 @@ func (s *session) answer(path string, err error) error {
 
 // Filecmd implements sftp.FileCmder.
 func (s *session) Filecmd(r *sftp.Request) error {
-	path := pathOf(r.Filepath)
+	path := s.pathOf(r.Filepath)
 	return s.answer(path, s.command(r, path))
 }
 
@@ -109,7 +108,7 @@ func (s *session) command(r *sftp.Request, path string) error {
 	case r.Method == "Setstat":
 		return s.setstat(path, r.AttrFlags(), r.Attributes())
 	case r.Method == "Rename", r.Method == "PosixRename":
-		to := pathOf(r.Target)
+		to := s.pathOf(r.Target)
 		s.rememberReads(to)
 		file, err := s.rename(path, to, r.Method == "PosixRename")
 		if err != nil || file == "" {

@@ -102,7 +102,7 @@ func (u *upload) join(s *session, flags sftp.FileOpenFlags, isNew bool) (*writer
 	case flags.Excl && !isNew:
 		return nil, fs.ErrExist
 	case flags.Trunc && (byOthers || u.failed != nil):
-		u.failed = cmp.Or(u.failed, errTakenOver)
+		u.failed = cmp.Or(u.failed, error(errTakenOver))
 		_ = u.end() // its handles report that
 		return nil, nil
 	case flags.Append && byOthers && u.changed: // the app may take the end of a lost upload for that of the file
@@ -154,7 +154,7 @@ func (h *writer) ReadAt(p []byte, offset int64) (int, error) {
 	if u.base != nil && !u.rewrote {
 		u.base.noteRead(offset, n)
 	}
-	return n, err
+	return n, h.s.answer(h.name, err)
 }
 
 func (h *writer) stat() (safefs.Info, error) {

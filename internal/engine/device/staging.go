@@ -78,7 +78,7 @@ func (d *device) stage(c content, at string) (file string, err error) {
 	if err != nil {
 		return at, d.placeUpload(c, at)
 	}
-	d.staged[at] = &staged{content: content{file, c.hash, c.uploaded}, since: time.Now()}
+	d.staged[at] = &staged{content: content{file: file, hash: c.hash, uploaded: c.uploaded}, since: time.Now()}
 	d.versions.setCut(at, false)
 	return file, nil
 }
@@ -139,7 +139,7 @@ func (d *device) settleBelow(dir string) {
 		at, file := merkle.Join(dir, e.Name), stored+"/"+e.Name
 		if e.Info.Kind == safefs.Dir {
 			d.settleBelow(at)
-		} else if hash, _, err := d.Folder.ContentOf(file, nil); err == nil && d.placeUpload(content{file, hash, true}, at) == nil {
+		} else if hash, _, err := d.Folder.ContentOf(file, nil); err == nil && d.placeUpload(content{file: file, hash: hash, uploaded: true}, at) == nil {
 			_ = d.flush(at) // else the next commit does
 		}
 	}

@@ -23,9 +23,9 @@ const (
 )
 
 var (
-	errInterrupted = errors.New("the last upload of this file was interrupted, and cannot be resumed: upload all of it again")
-	errTakenOver   = errors.New("another connection of this device has uploaded the file meanwhile")
-	errManyStaged  = fmt.Errorf("this device has %d temporary files: rename or remove some", maxStaged)
+	errInterrupted = failure("the last upload of this file was interrupted, and cannot be resumed: upload all of it again")
+	errTakenOver   = failure("another connection of this device has uploaded the file meanwhile")
+	errManyStaged  = failure(fmt.Sprintf("this device has %d temporary files: rename or remove some", maxStaged))
 )
 
 // An upload is a temporary file that becomes the content of a path when it is closed. It belongs to the device: see
@@ -118,7 +118,7 @@ func (u *upload) modify(offset, end int64, do func() error) error {
 		u.failed = cmp.Or(u.failed, error(syscall.EFBIG))
 	}
 	if u.ended {
-		u.failed = cmp.Or(u.failed, errTakenOver)
+		u.failed = cmp.Or(u.failed, error(errTakenOver))
 	}
 	if u.failed == nil && !u.changed {
 		u.changed, u.failed = true, u.markCut()
@@ -166,7 +166,7 @@ func (u *upload) finish() (content, error) {
 	synced := make(chan error, 1)
 	go func() { synced <- cmp.Or(u.d.Folder.Root.At("upload.flush"), u.file.Sync()) }()
 	hash, err := u.d.hash(u.file, u.size)
-	return content{u.temp, hash, true}, errors.Join(err, <-synced, u.file.Close())
+	return content{file: u.temp, hash: hash, uploaded: true}, errors.Join(err, <-synced, u.file.Close())
 }
 
 func (u *upload) discard() {

@@ -26,6 +26,17 @@ type pathRecord struct {
 	cut     bool        // an upload has begun, and has not succeeded
 	wrote   bool        // the content is its own upload
 	freed   freeing
+	// newMode is the mode that its upload has got as a new file, which says nothing about a file that it replaces later.
+	// It is not stored, so after a restart that file is as private as the upload.
+	newMode uint32
+}
+
+// afterFreeing returns the record of a path that has lost its file.
+func (k pathRecord) afterFreeing(f freeing) pathRecord {
+	if k.newMode != f.mode {
+		k.newMode = 0
+	}
+	return pathRecord{content: k.content, freed: f, newMode: k.newMode}
 }
 
 // isFreedSince reports whether the device has freed the path since a time. An interrupted upload extends that.
@@ -115,7 +126,8 @@ func (v *versions) follow(moved map[string]pathRecord, from string, f freeing) {
 	for path, k := range moved {
 		left := pathRecord{}
 		if path == from {
-			k.freed, left = freeing{}, pathRecord{content: k.content, freed: f}
+			left = k.afterFreeing(f)
+			k.freed, k.newMode = freeing{}, 0
 		}
 		v.set(path, left)
 		v.set(f.to+path[len(from):], k)

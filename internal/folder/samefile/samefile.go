@@ -120,3 +120,11 @@ type Key struct {
 
 // KeyOf returns the Key of a record.
 func KeyOf(d index.Disk) Key { return Key{d.Inode, FingerprintOf(d)} }
+
+// A Directory tells one directory of a folder from every later one of its name. The zero Directory is the folder.
+type Directory struct {
+	Path    string `json:"path"`
+	Inode   uint64 `json:"inode"`   // 0 on a disk without stable IDs
+	Born    int64  `json:"born"`    // as in Observation
+	Created uint64 `json:"created"` // the stamp of its version's Creation, which shows what peers have done
+}

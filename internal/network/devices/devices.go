@@ -24,6 +24,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
+	"resonate/internal/folder/samefile"
 	"resonate/internal/network/machine"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/flock"
@@ -33,8 +34,9 @@ import (
 )
 
 const (
-	devicesDir  = "devices" // in a node's state directory
-	loginFile   = "login"   // in a device's directory
+	devicesDir  = "devices"       // in a node's state directory
+	loginFile   = "login"         // in a device's directory
+	limitedFile = "limited-login" // in its place if the login has a directory or an end, which earlier releases would ignore
 	hostKeyFile = "device-key"
 
 	passwordLength = 20 // of five bits each
@@ -60,6 +62,20 @@ type Login struct {
 	Made     time.Time `json:"made"`
 	Password string    `json:"password_sha256,omitempty"`
 	Key      []byte    `json:"key,omitempty"` // in SSH's wire form
+
+	Part    samefile.Directory `json:"directory,omitzero"` // zero: the whole folder
+	Expires time.Time          `json:"expires,omitzero"`
+	Lost    bool               `json:"lost,omitempty"` // its directory, at Expires
+}
+
+// HasEnded reports whether the login is no longer valid. It is still listed, until it is removed or replaced.
+func (l Login) HasEnded() bool { return l.Lost || !l.Expires.IsZero() && !time.Now().Before(l.Expires) }
+
+func (l Login) file() string {
+	if l.Part.Path != "" || !l.Expires.IsZero() {
+		return filepath.Join(l.Dir(), limitedFile)
+	}
+	return filepath.Join(l.Dir(), loginFile)
 }
 
 // Dir returns the device's own directory.
@@ -68,16 +84,17 @@ func (l Login) Dir() string { return filepath.Join(l.State, devicesDir, l.Name) 
 // Describe returns the device as users see it.
 func (l Login) Describe() control.Device {
 	d := control.Device{Name: l.Name, Folder: folder.PlaceOf(l.State), ReadOnly: l.ReadOnly, Made: l.Made}
+	d.Dir, d.Expires, d.Ended = l.Part.Path, l.Expires, l.HasEnded()
 	if key, err := ssh.ParsePublicKey(l.Key); err == nil {
 		d.Key = ssh.FingerprintSHA256(key)
 	}
 	return d
 }
 
-// Exists reports whether the device has not been removed, nor replaced by another of its name.
+// Exists reports whether the device has not ended, and has been neither removed nor replaced by another of its name.
 func (l Login) Exists() bool {
 	now, ok := read(l.State, l.Name)
-	return ok && now.Made.Equal(l.Made)
+	return ok && now.Made.Equal(l.Made) && !now.HasEnded()
 }
 
 // EverHad reports whether a device was ever added to the node with a state directory.
@@ -96,7 +113,10 @@ func Of(state string) (all []Login) {
 
 func read(state, name string) (l Login, ok bool) {
 	l = Login{Name: name, State: state}
-	text, err := pathwatch.ReadFile(filepath.Join(l.Dir(), loginFile))
+	text, err := pathwatch.ReadFile(filepath.Join(l.Dir(), limitedFile))
+	if folder.Absent(err) {
+		text, err = pathwatch.ReadFile(filepath.Join(l.Dir(), loginFile))
+	}
 	if json.Unmarshal(text, &l) != nil {
 		l = Login{Name: name, State: state}
 	}
@@ -121,6 +141,9 @@ func (s Store) List() (all []Login) {
 	return all
 }
 
+// Valid returns the devices that have not ended.
+func (s Store) Valid() []Login { return slices.DeleteFunc(s.List(), Login.HasEnded) }
+
 // Find returns the device of a name among some, or fails with control.ErrNotFound.
 func Find(among []Login, name string) (Login, error) {
 	if i := slices.IndexFunc(among, func(l Login) bool { return l.Name == name }); i >= 0 {
@@ -132,7 +155,7 @@ func Find(among []Login, name string) (Login, error) {
 // LogIn returns the device of a name, if it has that key, or with a nil key that password. A wrong name takes as long
 // as a wrong password.
 func (s Store) LogIn(name string, key ssh.PublicKey, password string) (Login, bool) {
-	l, _ := Find(s.List(), name) // the zero Login matches nothing
+	l, _ := Find(s.Valid(), name) // the zero Login matches nothing
 	if key != nil {
 		return l, bytes.Equal(l.Key, key.Marshal())
 	}
@@ -144,10 +167,14 @@ func (s Store) HostKey() (ssh.Signer, error) {
 	return sshconn.LoadOrCreateDeviceKey(filepath.Join(s.machineDir(), hostKeyFile))
 }
 
-// Add adds a device to the node with a state directory. key is a line of authorized_keys(5), or "" for a new password.
-// The result lacks the hosts and the port.
-func (s Store) Add(state, name, key string, readOnly bool) (made control.NewDevice, err error) {
-	l := Login{Name: name, State: state, ReadOnly: readOnly, Made: time.Now()}
+// Add adds a device to the node with a state directory. part is the directory that q names. The result lacks the hosts
+// and the port.
+func (s Store) Add(state string, q control.DeviceRequest, part samefile.Directory) (made control.NewDevice, err error) {
+	name, key := q.Name, q.Key
+	l := Login{Name: name, State: state, ReadOnly: q.ReadOnly, Made: time.Now(), Part: part}
+	if q.TTL != 0 {
+		l.Expires = l.Made.Add(q.TTL)
+	}
 	if key == "" {
 		made.Password = strings.ToLower(rand.Text()[:passwordLength])
 		l.Password = control.HashSecret(made.Password)
@@ -175,7 +202,11 @@ func (s Store) store(l Login) error {
 		return err
 	}
 	defer lock.Close()
-	if other, err := Find(s.List(), l.Name); err == nil {
+	if other, err := Find(s.List(), l.Name); err == nil && other.HasEnded() {
+		if err := other.Remove(); err != nil {
+			return err
+		}
+	} else if err == nil {
 		return fmt.Errorf("the folder %s has a device of that name: choose another, or first run: resonate devices remove %s",
 			folder.PlaceOf(other.State), l.Name)
 	}
@@ -183,12 +214,33 @@ func (s Store) store(l Login) error {
 	if err = errors.Join(err, os.RemoveAll(l.Dir()), private.MkdirAll(l.Dir())); err != nil { // a removal may have left some
 		return err
 	}
-	return errors.Join(durable.ReplaceFile(filepath.Join(l.Dir(), loginFile), text), durable.SyncDir(filepath.Dir(l.Dir())), durable.SyncDir(l.State))
+	return errors.Join(durable.ReplaceFile(l.file(), text), durable.SyncDir(filepath.Dir(l.Dir())), durable.SyncDir(l.State))
+}
+
+// End ends a login with a directory now, and for good. Its open connections notice that.
+func (s Store) End(l Login) (ended bool, _ error) {
+	lock, err := flock.Dir(s.machineDir())
+	if err != nil {
+		return false, err
+	}
+	defer lock.Close()
+	if !l.Exists() {
+		return false, nil
+	}
+	l.Expires, l.Lost = time.Now(), true
+	text, err := json.Marshal(l)
+	if err == nil {
+		err = durable.ReplaceFile(l.file(), text)
+	}
+	return err == nil, err
 }
 
 // Remove removes a device. Its open connections notice that.
 func (l Login) Remove() error {
-	err := durable.Remove(filepath.Join(l.Dir(), loginFile))
+	err := durable.Remove(filepath.Join(l.Dir(), limitedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = durable.Remove(filepath.Join(l.Dir(), loginFile))
+	}
 	if err == nil {
 		err = durable.SyncDir(l.Dir()) // a power cut must not bring back the login of a lost phone
 	}

@@ -21,7 +21,7 @@ var passed = []string{
 	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove", "GET /v1/quorum", "GET /v1/only-here",
 	"POST /v1/history/restore/preview", "POST /v1/history/deleted/restore", "POST /v1/history/deleted/restore/preview",
 	"GET /v1/selection", "POST /v1/selection/change",
-	"GET /v1/devices", "POST /v1/devices/add", "POST /v1/devices/remove",
+	"GET /v1/devices", "POST /v1/devices/add", "POST /v1/devices/add/limited", "POST /v1/devices/remove",
 	"POST /v1/store/prepare", "POST /v1/store/create", "POST /v1/store/join", "POST /v1/store/sync", "POST /v1/store/check",
 	"POST /v1/store/resume", "POST /v1/store/remove",
 }

@@ -18,6 +18,7 @@ func TestDeviceJourney(t *testing.T) {
 	}
 	m := startMachine(t, build(t), "desktop", homes(t)+"/ann")
 	m.write("Documents/report.txt", report)
+	m.write("Documents/Films/film.txt", report)
 	p := openPage(t, m.link, false)
 	p.press("Add a folder")
 	p.enter("Directory", "~/Documents")
@@ -26,6 +27,7 @@ func TestDeviceJourney(t *testing.T) {
 	p.press("Read-only", "Add the device")
 	p.sees("dialog", "want a name of small letters")
 	p.replace("Name", "TV")
+	p.enter("Only this directory", "Films/")
 	p.press("Add the device")
 	p.sees("#fingerprint", "SHA256:")
 	if got := p.text("#password"); len(got) != 20 {
@@ -33,7 +35,7 @@ func TestDeviceJourney(t *testing.T) {
 	}
 	p.look("device-added")
 	p.press("Close")
-	p.sees("#devices", "Read-only")
+	p.sees("#devices", "Only Films · Read-only")
 	p.look("devices")
 	if got := m.run("devices"); !strings.HasPrefix(got, "tv ") {
 		t.Errorf("resonate devices prints %q", got)
