@@ -40,7 +40,7 @@ func joinEqual(plan Plan, mine, theirs *merkle.Entry, authorAway bool) Plan {
 	return Plan{Entry: joinDated(theirs, mine)}
 }
 
-// limitGuess returns e, which may be nil. If its mode is a guess, the group and others lose the rights that they lack in
+// limitGuess returns e, which may be nil. If its mode is a guess, the group and others lose the rights they lack in
 // other, which is a concurrent version of the same path.
 func limitGuess(e, other *merkle.Entry) *merkle.Entry {
 	if e == nil || !e.ModeGuessed || other == nil || other.Kind != e.Kind || e.Mode&0o077&^other.Mode == 0 {
@@ -51,7 +51,7 @@ func limitGuess(e, other *merkle.Entry) *merkle.Entry {
 	return limited
 }
 
-// CopyEntry returns the version that the conflict copy gets, or nil. A guessed mode is no wider there than the winner's.
+// CopyEntry returns the version that the conflict copy gets, or nil. A guessed mode is no wider than the winner's.
 func (p Plan) CopyEntry() *merkle.Entry { return limitGuess(p.Copy, p.Entry) }
 
 // joinDated is join for equal contents. The result may have the loser's date, but remains the winner's operation: a

@@ -18,7 +18,7 @@ import (
 // readBits are the rights of the group and of others that a new file has.
 const readBits = 0o044
 
-// listingAge is for how long the modes of a directory are reused, for each of its entries. Otherwise the cost of filling
+// listingAge is how long the modes of a directory are reused, for each of its entries. Otherwise the cost of filling
 // a directory would be quadratic.
 const listingAge = 50 * time.Microsecond
 

@@ -26,7 +26,7 @@ type pathRecord struct {
 	cut     bool        // an upload has begun, and has not succeeded
 	wrote   bool        // the content is its own upload
 	freed   freeing
-	// newMode is the mode that its upload has got as a new file, which says nothing about a file that it replaces later.
+	// newMode is the mode that its upload has got as a new file, which says nothing about a file that it replaces.
 	// It is not stored, so after a restart that file is as private as the upload.
 	newMode uint32
 }
