@@ -132,7 +132,7 @@ const (
 	// These grant access to the folder or give it up, and take no path.
 	wholeRoutes = `invite invite/read-only invite/reusable members/trust members/forget leave logins/meet store/create store/join store/remove`
 	// These grant access, and confine it to the directory that they get.
-	confinedRoutes = `devices/add`
+	confinedRoutes = `devices/add devices/add/limited`
 	// These do neither.
 	harmlessRoutes = `audit browse check conflicts conflicts/base conflicts/diff conflicts/merged conflicts/resolve conflicts/show
 		conflicts/text connect devices devices/connect devices/remove directory events held held/approve held/revert history
