@@ -37,7 +37,7 @@ type fastPath exclusion
 // The shortcuts. A move as one operation also decides where a peer's edit goes, so it cannot be switched off.
 const (
 	sendMove         = fastPath(ofThisNode | recovering | lockAwaits | switchedOff)
-	sendCreation     = sendMove | fastPath(heldBelow)
+	sendCreation     = sendMove | fastPath(heldBelow|inCommand)
 	applyTreeOp      = fastPath(ofThisNode | recovering | lockAwaits | inCommand | fenced | switchedOff)
 	bundleMoved      = fastPath(ofThisNode | lockAwaits | heldBelow)
 	moveFromUsedName = fastPath(keepsOwners | foldsNames | lockAwaits | switchedOff)

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"resonate/locking"
 )
@@ -81,7 +82,11 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 			return err
 		}
 	}
-	return r.await(r.ctx, covers, stageRead)
+	if err := r.await(r.ctx, covers, stageRead); err != nil {
+		return err
+	}
+	// A directory that the undo has made again stands for the old one.
+	return r.loop.Do(r.ctx, func() { r.scanner.laterDirs = slices.DeleteFunc(r.scanner.laterDirs, covers) })
 }
 
 func (h rollbackHost) Swap(temp, p string) error {

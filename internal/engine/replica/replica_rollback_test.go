@@ -22,7 +22,7 @@ func (n *node) undoable(dir string, f func()) locking.RequestID {
 	return id
 }
 
-// state is what is agreed on a node, as a hash.
+// state is what is synced on a node, as a hash.
 func (n *node) state() (h merkle.Hash) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) { h = r.tree.Root().State })
@@ -60,7 +60,7 @@ func TestUndo(t *testing.T) {
 	}
 	holds(t, installed, a, b)
 	if a.state() != before {
-		t.Error("something else is agreed than before")
+		t.Error("the synced state is not the one from before the command")
 	}
 	for _, content := range []string{"version 2", "in place", "new"} {
 		if !a.keeps(content) {
