@@ -33,7 +33,8 @@ func (ap *applier) setAsideJoinFiles(in *incoming, s reconcile.Step) error {
 	case yields && mine.IsDir() && !in.theirs.IsDir():
 		copies[in.path] = reconcile.ConflictPath(in.path, mine)
 	case joining.IsPackedRefs(in.path):
-		if ap.backlog.busyAt(unsent, folder.Below(merkle.Join(dirOf(in.path), "refs"))) { // they are not in the tree yet
+		// The refs have to be in the tree first. Their repairs do not count, because those wait for this file.
+		if ap.backlog.busyAt(unsent&^mergingRefs, folder.Below(merkle.Join(dirOf(in.path), "refs"))) {
 			return retrySoon(in)
 		}
 		for _, ref := range ap.git.Hiding(in.path, cmp.Or(in.content.Temp(), in.path)) {

@@ -151,7 +151,7 @@ func (s *State) setAsideOutdated(q *inquiry) {
 		case v&Replaced != 0 && f.Path == path && f.Kind != merkle.Dir && (untouched || disposable):
 			s.outdated[path] = f
 			markAbove(kept, path)
-		case disposable, f.Path != path && untouched:
+		case disposable, f.Path != path && untouched, v&Gone != 0 && q.isRefOfKeptRepository(path):
 			dropped = append(dropped, path)
 			markAbove(outdated, path)
 		default:
@@ -180,6 +180,17 @@ func (q *inquiry) unitsWithNewWork() map[string]bool {
 		}
 	}
 	return units
+}
+
+// isRefOfKeptRepository reports whether path is a loose ref of a git repository that the folder still has. If that is
+// gone there, git has packed or deleted it. Held, it would hide the packed ref, which looks like a conflict.
+func (q *inquiry) isRefOfKeptRepository(path string) bool {
+	f, _ := gitrepo.Locate(path)
+	if f.Role != gitrepo.Ref && f.Role != gitrepo.RemoteRef {
+		return false
+	}
+	head, asked := slices.BinarySearch(q.paths, merkle.Join(f.Dir, gitrepo.HeadName))
+	return asked && q.verdicts[head]&Gone == 0
 }
 
 // IsOutdated reports whether a peer's version replaces this node's own at a path without a trace. A disposable node
