@@ -65,6 +65,9 @@ foreground.`,
 				if absence != 0 && (!*reusable || time.Duration(absence) < time.Second) {
 					return c.usage("-ephemeral needs -reusable, and a time of at least 1s")
 				}
+				if _, given := config.GivenFlags(s.Flags)["only"]; given && *only == "" {
+					return c.usage("-only needs the id of a code, which resonate status shows")
+				}
 				c.dir = s.Dir
 				i := inviteRun{c, control.InviteOptions{TTL: time.Duration(ttl), ReadOnly: *readOnly, Ephemeral: time.Duration(absence)}, string(s.Relay), *reusable}
 				if *cancel {
