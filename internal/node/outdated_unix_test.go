@@ -135,6 +135,19 @@ func TestOutdatedCopyIsHeld(t *testing.T) {
 	}
 }
 
+// The inviter has come after the changes, so only the members that it asks know of them.
+func TestOutdatedCopyJoinsANewMember(t *testing.T) {
+	t.Parallel()
+	a, n := changedFolder(t), newMachine(t, "n", nil)
+	n.joins(a)
+	settled(t, a, n)
+	c := startOldCopy(t)
+	c.joins(n)
+	c.holds("deleted inbox/a inbox/below/b")
+	c.comes("edited", "second")
+	a.hasOnly(newFolder)
+}
+
 func sendOnly(o *Options) { o.Folder.Mode = replica.Send }
 
 func (m *testNode) syncStore() { m.t.Helper(); m.must(m.Store().SyncStore(m.t.Context())) }

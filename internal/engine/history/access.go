@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -17,6 +18,8 @@ type Requester struct {
 	Arrival members.JoinPoint
 	IsOwn   func(merkle.NodeID) bool // reports whether a node is on its machine
 	Self    merkle.NodeID            // the serving node
+	// Others, if set, returns the other connected members, to which its question about old files may be passed on.
+	Others func(context.Context) []Peer
 }
 
 // recordedWithin is how long before or after the displacement of a version the audit has the record of its end.

@@ -13,35 +13,71 @@ import (
 
 // A joining node asks on a history stream which of its files the folder has had before: see joining/outdated.go. A
 // question takes several messages, so that the member searches its audit log only once for it.
+//
+// A member knows nothing of the time before it came, and the joining node may have no other connection yet. So one
+// member passes the question on to its own peers. They do not pass it on again.
 
 const (
 	maxQuestion = 1 << 19 // files; their verdicts fit into one message
 	judgeTime   = time.Minute
-	fileBytes   = 64 // at most so many are sent for a file, besides its path
+	passOnTime  = judgeTime / 3 // the asker must not give up on a member that waits for a silent one
+	fileBytes   = 64            // at most so many are sent for a file, besides its path
 )
 
-// AskAbout returns the verdicts of some peers on files. The first peer that has had a file decides, and otherwise the
-// first of all. AskAbout fails only if the stream to that one does. A peer that cannot search knows nothing.
+// AskAbout returns the verdicts of some peers on files, as combine makes them. The first peer also asks its own peers.
+// AskAbout fails only if the stream to that one does. A peer that cannot search knows nothing.
 func AskAbout(ctx context.Context, peers []Peer, files []joining.File) ([]joining.Verdict, error) {
-	answers, errs := make([][]byte, len(peers)), make([]error, len(peers)+1)
-	var asking sync.WaitGroup
-	for i, peer := range peers {
-		asking.Go(func() { answers[i], errs[i] = askAbout(ctx, peer, files) })
-	}
-	asking.Wait()
+	answers, err := askAll(ctx, peers, files, true)
 	verdicts := make([]joining.Verdict, len(files))
-	for n, answer := range answers {
-		for i, b := range answer {
-			if v := joining.Verdict(b); n == 0 || v&^verdicts[i]&joining.Had != 0 {
-				verdicts[i] = v
+	if len(answers) > 0 {
+		copy(verdicts, answers[0])
+		combine(verdicts, answers[1:])
+	}
+	return verdicts, err
+}
+
+// combine completes the verdicts on the files that one member has never had with the answers of others. Among those,
+// one that calls a file outdated wins, because the others may be behind, or be joining with the same old copy.
+func combine(verdicts []joining.Verdict, answers [][]joining.Verdict) {
+	for i, first := range verdicts {
+		for _, answer := range answers {
+			if first&joining.Had != 0 || i >= len(answer) || answer[i]&joining.Had == 0 {
+				continue
+			}
+			if verdicts[i] = answer[i]; answer[i]&(joining.Gone|joining.Replaced) != 0 {
+				break
 			}
 		}
 	}
-	return verdicts, errs[0]
+}
+
+// askAll returns the answer of each peer, and the error of the first. passOn is for the first alone. It returns what it
+// has when ctx ends, because a stream to a frozen peer ends only with the connection.
+func askAll(ctx context.Context, peers []Peer, files []joining.File, passOn bool) (_ [][]joining.Verdict, err error) {
+	answers, arrived := make([][]joining.Verdict, len(peers)), make(chan func(), len(peers))
+	for i, peer := range peers {
+		go func() {
+			answer, failed := askAbout(ctx, peer, files, passOn && i == 0)
+			arrived <- func() {
+				if answers[i] = answer; i == 0 {
+					err = failed
+				}
+			}
+		}()
+	}
+	for range peers {
+		select {
+		case record := <-arrived:
+			record()
+		case <-ctx.Done():
+			return answers, context.Cause(ctx)
+		}
+	}
+	return answers, err
 }
 
 // askAbout returns one peer's verdicts on the first of files, or on all.
-func askAbout(ctx context.Context, peer Peer, files []joining.File) (verdicts []byte, _ error) {
+func askAbout(ctx context.Context, peer Peer, files []joining.File, passOn bool) (verdicts []joining.Verdict, _ error) {
 	c, err := dial(ctx, peer)
 	if err != nil {
 		return nil, err
@@ -51,7 +87,8 @@ func askAbout(ctx context.Context, peer Peer, files []joining.File) (verdicts []
 		var last message
 		parts := inMessages(question)
 		for i, part := range parts {
-			err := c.ask(message{files: part, get: uint64(len(parts) - i)}, judgeTime, func(m message) error { last = m; return nil })
+			request := message{files: part, get: uint64(len(parts) - i), passOn: passOn}
+			err := c.ask(request, judgeTime, func(m message) error { last = m; return nil })
 			if err != nil {
 				return verdicts, context.Cause(c.ctx) // nil if the peer has reported a failure
 			}
@@ -59,7 +96,9 @@ func askAbout(ctx context.Context, peer Peer, files []joining.File) (verdicts []
 		if len(last.verdicts) != len(question) {
 			break
 		}
-		verdicts = append(verdicts, last.verdicts...)
+		for _, b := range last.verdicts {
+			verdicts = append(verdicts, joining.Verdict(b))
+		}
 	}
 	return verdicts, nil
 }
@@ -73,6 +112,19 @@ func inMessages(files []joining.File) (parts [][]joining.File) {
 		}
 	}
 	return append(parts, files[start:])
+}
+
+// judgeWithOthers is Judge, with what the other members add in time. It does without those that fail.
+func (s *serving) judgeWithOthers(ctx context.Context, files []joining.File) ([]joining.Verdict, error) {
+	limited, cancel := context.WithTimeout(ctx, passOnTime)
+	defer cancel()
+	var answers [][]joining.Verdict
+	var asking sync.WaitGroup
+	asking.Go(func() { answers, _ = askAll(limited, s.asker.Others(limited), files, false) })
+	verdicts, err := s.Judge(ctx, files)
+	asking.Wait()
+	combine(verdicts, answers)
+	return verdicts, err
 }
 
 // A question is what a joining node has asked so far.

@@ -39,6 +39,7 @@ type message struct {
 
 	// Of a joining node's question. get is then the number of its messages that are left, including this one.
 	files    []joining.File
+	passOn   bool   // the member is to ask its own peers too
 	verdicts []byte // with the end of the last answer: one for each file of the question
 
 	path  string // of a list request, or of a listed version
@@ -82,6 +83,7 @@ func (m *message) fields(c *wire.Codec) {
 		wire.Fixed(c, 4, &f.MTime)
 	})
 	wire.Bytes(c, 20, &m.verdicts)
+	wire.Bool(c, 21, &m.passOn)
 }
 
 func decode(b []byte) (m message, err error) {

@@ -36,7 +36,9 @@ func (r *Restorer) Serve(ctx context.Context, stream io.ReadWriter, asker Reques
 			return err
 		}
 		last := message{end: true}
-		if len(m.files) > 0 {
+		if len(m.files) > 0 && m.passOn && s.Judge != nil && asker.Others != nil {
+			last.verdicts, err = s.question.add(ctx, m, s.judgeWithOthers)
+		} else if len(m.files) > 0 {
 			last.verdicts, err = s.question.add(ctx, m, s.Judge)
 		} else if m.get == 0 {
 			last.time, err = s.list(ctx, m)

@@ -92,15 +92,20 @@ func (h newcomerHost) Found(path string) *merkle.Attributes {
 	return attrs
 }
 
-func (h newcomerHost) Ask(source merkle.NodeID, files []joining.File, done func([]joining.Verdict, error)) {
-	r := h.r
-	var peers []history.Peer
-	for _, id := range merkle.SortedNodes(r.peers) {
-		if p := r.peers[id]; id == source && r.withdrawer.hears(p) {
-			peers = slices.Insert(peers, 0, history.Peer{Open: p.Link.OpenBlocks})
-		} else if r.withdrawer.hears(p) {
+// membersBut returns the connected members that have files, except one. Guests are not among the replica's peers.
+func (h newcomerHost) membersBut(except merkle.NodeID) (peers []history.Peer) {
+	for _, id := range merkle.SortedNodes(h.r.peers) {
+		if p := h.r.peers[id]; id != except && h.r.withdrawer.hears(p) {
 			peers = append(peers, history.Peer{Open: p.Link.OpenBlocks})
 		}
+	}
+	return peers
+}
+
+func (h newcomerHost) Ask(source merkle.NodeID, files []joining.File, done func([]joining.Verdict, error)) {
+	r, peers := h.r, h.membersBut(source)
+	if p := r.peers[source]; p != nil && r.withdrawer.hears(p) {
+		peers = slices.Insert(peers, 0, history.Peer{Open: p.Link.OpenBlocks})
 	}
 	connected := r.peers[source] != nil
 	r.loop.Go(func() {
@@ -113,6 +118,16 @@ func (h newcomerHost) Ask(source merkle.NodeID, files []joining.File, done func(
 		}
 		r.loop.Post(func() { done(verdicts, err) })
 	})
+}
+
+// requester returns a peer as its history stream needs it. Any goroutine may call it.
+func (h newcomerHost) requester(p *peer) history.Requester {
+	asker := h.r.asker(p)
+	asker.Others = func(ctx context.Context) []history.Peer {
+		peers, _ := loop.Call(ctx, h.r.loop, func() ([]history.Peer, error) { return h.membersBut(p.ID), nil })
+		return peers // there are none if the stream or the replica has ended
+	}
+	return asker
 }
 
 // judge answers a joining node's Ask. Any goroutine may call it.

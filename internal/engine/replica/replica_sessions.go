@@ -234,7 +234,7 @@ func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWri
 		if p.Guest {
 			return errors.New("a guest gets no history")
 		}
-		return h.r.restorer.Serve(ctx, both, h.r.asker(p))
+		return h.r.restorer.Serve(ctx, both, newcomerHost(h).requester(p))
 	}
 	return syncproto.Serve(both, h.r.blocks.For(p))
 }
