@@ -36,8 +36,7 @@ func joinCommand() command {
 		page:     "advanced/machines",
 		example:  "resonate join desktop.local:7373 7J3K-... -dir ~/shared",
 		long: `Creates DIR if necessary. If DIR has files, join shows the differences and asks before it merges the
-folders. Nothing is deleted: if a file differs, yours is kept as a conflict copy. If DIR has joined already, nothing
-changes.
+folders. Nothing is deleted: if a file differs, yours is kept. If DIR has joined already, nothing changes.
 
 At a terminal, the folder then syncs in the background. In a script, or with the daemon's flags, it runs in the
 foreground.`,
@@ -248,7 +247,9 @@ func renderPreview(p node.Preview) string {
 	} else if p.Returns {
 		onlyHere, differing = "only here: will be sent, unless the others have deleted it", "different: the changed version will be used; if both sides have changed a file, both changes are kept"
 	} else if p.Yields {
-		differing = "different: will be replaced by the other machine's file, and yours is kept beside it as a conflict copy"
+		onlyHere = "only here: will be sent, unless outdated"
+		differing = "different: the other machine's file is used, and yours is kept beside it as a conflict copy, " +
+			"unless outdated"
 	}
 	fmt.Fprintf(&b, "%s has %s, %s. This folder is not empty:\n", display.Text(p.Inviter), display.Count(p.Files, "file", "files"), display.Bytes(p.Bytes))
 	for _, part := range []struct {
@@ -278,7 +279,8 @@ func renderPreview(p node.Preview) string {
 		b.WriteString("Nothing is deleted.\n")
 	}
 	if p.Yields && p.Compared.OnlyHere.Count+p.Compared.Differing.Count > 0 {
-		b.WriteString("A file that the other machines have since deleted, moved or replaced is not sent: it is held, or kept in the history.\n")
+		b.WriteString("A file is outdated if a connected machine remembers that it was deleted, moved or replaced.\n" +
+			"It is then held, or kept in the history. If the machines that remember are off, it counts as new.\n")
 	}
 	if p.Yields && p.Compared.Differing.Count > 0 {
 		b.WriteString("To keep the newer versions instead, run after the first sync: resonate conflicts resolve PATH -keep newer\n")
