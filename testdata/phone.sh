@@ -12,7 +12,7 @@ echo old >"$server/slow.txt" && echo new >"$phone/slow.txt"
 in_background phone slow.log sftp -F slow.ssh -b <(printf '%s\n' 'put slow.txt slow.txt.part' 'rm slow.txt' '!touch begun; until [ -e go ]; do sleep 1; done' \
 	'get slow.txt reappeared') server
 until_true 60 "the save has begun" test -e "$phone/begun"
-[ ! -e "$server/slow.txt.part" ]
+grep -q old "$server/slow.txt"
 
 echo "== OpenSSH"
 add_device openssh && photos openssh
@@ -62,7 +62,7 @@ for client in paramiko jsch; do
 done
 no_conflicts
 
-until_true 90 "the unfinished save gets its own name" cmp "$phone/slow.txt" "$laptop/slow.txt.part"
+until_true 90 "the unfinished save keeps its own name" cmp "$phone/slow.txt" "$laptop/slow.txt.part"
 touch "$phone/go"
 until_true 60 "the removed file reappears" grep -q old "$phone/reappeared"
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"time"
 
 	"resonate/internal/engine/lock/fileapi"
 	"resonate/internal/engine/state/loop"
@@ -38,6 +39,9 @@ func (d *device) place(c *content, path, action string) (err error) {
 	if err == nil {
 		delete(d.hidden, path)
 		d.versions.set(path, pathRecord{content: c.hash, wrote: c.uploaded, newMode: c.newMode})
+		if c.uploaded && isTemporaryName(path) {
+			d.recent[path] = time.Now()
+		}
 	}
 	return err
 }

@@ -33,6 +33,7 @@ type device struct {
 	lastSlow span               // see noteUpload
 	staged   map[string]*staged
 	hidden   map[string]time.Time // since when
+	recent   map[string]time.Time // the uploads that have a temporary name in the folder, and since when
 	private  privateFiles
 }
 
@@ -42,6 +43,7 @@ func (s *Server) newDevice(l Login) *device {
 		Server: s, Login: l, log: log, refusals: rate.Sometimes{First: 20, Interval: 10 * time.Second},
 		versions: versions{root: s.Folder.Root, log: log, known: make(map[string]pathRecord)},
 		uploads:  make(map[string]*upload), staged: make(map[string]*staged), hidden: make(map[string]time.Time),
+		recent: make(map[string]time.Time),
 	}
 	d.versions.horizon, d.private.removed = d.horizon, make(map[string]uint32)
 	return d
@@ -100,7 +102,7 @@ func (d *device) mkdir(path string) error {
 	return d.change(path, safefs.Dir, "created", func() error { return d.Writer.Mkdir(path, mode) })
 }
 
-// remove removes a file, or only hides it if a staged upload is to replace it.
+// remove removes a file, or only hides it if a temporary upload is to replace it.
 func (d *device) remove(path string, kind safefs.Kind) error {
 	info, err := d.stat(path)
 	switch {

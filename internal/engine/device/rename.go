@@ -21,7 +21,7 @@ func (d *device) rename(from, to string) (flush string, err error) {
 		return "", d.renameDir(from, newFreeing(info, to))
 	case d.staged[from] != nil:
 		return d.renameStaged(from, to)
-	case d.stages(to) && d.isSaving(from):
+	case isTemporaryName(to) && d.isSaving(from):
 		return "", d.renameAside(from, to)
 	}
 	return to, d.renameFile(from, newFreeing(info, to))

@@ -13,8 +13,8 @@ import (
 )
 
 // A device cannot write an ignored path. But many folders ignore the temporary names through which apps upload, such as
-// NAME.tmp. Such an upload is staged, where only its device sees it. If the app then removes NAME or renames it aside,
-// NAME is merely hidden from that device, because the upload cannot stay in the folder in its place.
+// NAME.tmp. Such an upload is staged, where only its device sees it. Staged or not, if the app then removes NAME or
+// renames it aside, NAME is merely hidden from that device, so that no machine lacks it until the final rename.
 //
 // A staged upload is stored as StagedDir/DEVICE/PATH, so that the next start can finish what a crash has interrupted.
 
@@ -29,10 +29,14 @@ type staged struct {
 	copyOf string
 }
 
+func isTemporaryName(name string) bool {
+	return slices.Contains([]string{".tmp", ".part", ".partial", ".filepart"}, path.Ext(name))
+}
+
 // stages reports whether an upload to a name is staged. An upload to any other ignored name is refused: it would seem
 // to succeed, and never reach the folder.
 func (d *device) stages(name string) bool {
-	if !slices.Contains([]string{".tmp", ".part", ".partial", ".filepart"}, path.Ext(name)) {
+	if !isTemporaryName(name) {
 		return false
 	}
 	var shown bool
@@ -43,7 +47,7 @@ func (d *device) stages(name string) bool {
 	return !shown || d.staged[name] != nil
 }
 
-// isSaving reports whether the device has a staged upload, or an open one, that is probably to replace a path.
+// isSaving reports whether the device has a recent upload, or an open one, that is probably to replace a path.
 func (d *device) isSaving(path string) bool {
 	isBeside := func(temp string) bool {
 		rest, begins := strings.CutPrefix(temp, path+".")
@@ -55,7 +59,14 @@ func (d *device) isSaving(path string) bool {
 		}
 	}
 	for temp := range d.uploads {
-		if isBeside(temp) && d.stages(temp) {
+		if isBeside(temp) && isTemporaryName(temp) {
+			return true
+		}
+	}
+	for temp := range d.recent {
+		if !d.versions.known[temp].wrote { // it was renamed or removed
+			delete(d.recent, temp)
+		} else if isBeside(temp) {
 			return true
 		}
 	}
@@ -116,7 +127,9 @@ func (d *device) hide(path string) error {
 // their own names.
 func (d *device) settle(dir string, begun time.Time) {
 	below := folder.Below(dir)
-	maps.DeleteFunc(d.hidden, func(path string, since time.Time) bool { return below(path) && !since.After(begun) })
+	isOver := func(path string, since time.Time) bool { return below(path) && !since.After(begun) }
+	maps.DeleteFunc(d.hidden, isOver)
+	maps.DeleteFunc(d.recent, isOver)
 	for _, path := range d.stagedBelow(dir) {
 		switch st := d.staged[path]; {
 		case st.since.After(begun):
