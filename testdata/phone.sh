@@ -9,8 +9,7 @@ photos() { mkdir -p "$phone/$1/Summer é" && for i in 1 2 3 "Summer é/a b"; do 
 # An app that leaves its save unfinished, and stays connected. This takes a minute, so the others run meanwhile.
 add_device slow
 echo old >"$server/slow.txt" && echo new >"$phone/slow.txt"
-in_background phone slow.log sftp -F slow.ssh -b <(printf '%s\n' 'put slow.txt slow.txt.part' 'rm slow.txt' '!touch begun; until [ -e go ]; do sleep 1; done' \
-	'get slow.txt reappeared') server
+in_background phone slow.log sftp -F slow.ssh -b <(printf '%s\n' 'put slow.txt slow.txt.part' 'rm slow.txt' '!touch begun; until [ -e go ]; do sleep 1; done') server
 until_true 60 "the save has begun" test -e "$phone/begun"
 grep -q old "$server/slow.txt"
 
@@ -63,8 +62,10 @@ done
 no_conflicts
 
 until_true 90 "the unfinished save keeps its own name" cmp "$phone/slow.txt" "$laptop/slow.txt.part"
+reappears() { echo 'get slow.txt reappeared' | on phone sftp -F slow.ssh -b - server || { sleep 2 && false; }; } # logins are limited
+until_true 120 "the removed file reappears" reappears
+grep -q old "$phone/reappeared"
 touch "$phone/go"
-until_true 60 "the removed file reappears" grep -q old "$phone/reappeared"
 
 on server resonate remove shared -yes
 [ "$(on server resonate devices -json)" = '[]' ]
