@@ -292,7 +292,7 @@ func (s *ruleFiles) load(dir string) *ignore.File {
 	if file != nil {
 		delete(s.unread, dir)
 		s.remember(dir, file)
-	} else if v.absent && err == nil && s.files[dir] == nil {
+	} else if v.recorded && s.files[dir] == nil {
 		file = s.recall(dir)
 	}
 	if err != nil && file == nil {
@@ -356,8 +356,10 @@ func RulesProblem(err error) (cause, remedy string) {
 // read parses a directory's rule file. It returns rules even with ignore.ErrInclude or ErrBeingWritten.
 // A directory that is resonate's own as a whole has no rules of its own.
 func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
-	if all := s.ours.wholeDirRule(s.root, dir); all != nil {
-		return ruleVersion{file: all}, nil
+	if s == s.shared { // these rules come first, so git's need not look again
+		if all := s.ours.wholeDirRule(s.root, dir); all != nil {
+			return ruleVersion{file: all}, nil
+		}
 	}
 	path := merkle.Join(dir, s.name)
 	f, err := s.root.Open(path)
@@ -370,11 +372,12 @@ func (s *ruleFiles) read(dir string) (v ruleVersion, _ error) {
 		}
 	}
 	if Absent(err) || errors.Is(err, safefs.ErrNotRegular) {
-		if last, _ := s.last.Find(dir); !utf8.ValidString(last.Text) {
+		last, recorded := s.last.Find(dir)
+		if !utf8.ValidString(last.Text) {
 			return ruleVersion{absent: true}, errKeptInvalid
 		}
 		justGone := s.files[dir].Source() == path && !s.isMissing(dir) // editors and git remove it before they write it
-		return ruleVersion{absent: true, maybePartial: justGone}, nil
+		return ruleVersion{absent: true, recorded: recorded, maybePartial: justGone}, nil
 	}
 	if err != nil {
 		return v, err

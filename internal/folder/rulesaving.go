@@ -26,6 +26,7 @@ type ruleVersion struct {
 	file         *ignore.File // nil: there is none, or it is unusable
 	info         safefs.Info  // zero: there is none
 	absent       bool         // the directory has no rule file
+	recorded     bool         // it is absent, but its last rules are known
 	invalid      bool         // the file itself is no valid text
 	maybePartial bool         // a program may not have finished saving it
 }
