@@ -2,6 +2,7 @@ package importer
 
 import (
 	"cmp"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,22 +21,25 @@ const maxSampled = 5000
 func (im *Import) search() (err error) {
 	excluded, visited := matcherOf(im.Patterns), 0
 	mayHaveMore := im.isInToolsFolder()
-	walk(im.top, func(path string, isDir bool) bool {
-		if visited++; err != nil || visited > maxSampled && !mayHaveMore || excluded.Ignored(path, isDir) {
-			return false
+	walk(im.top, func(path string, isDir bool) error {
+		if visited++; err != nil || visited > maxSampled && !mayHaveMore {
+			return fs.SkipAll
+		}
+		if excluded.Ignored(path, isDir) {
+			return fs.SkipDir
 		}
 		if isMarked(filepath.Join(im.top, path)) {
 			im.note(dropbox)
 			im.add(patternFor(path))
 			im.Marked++
 			mayHaveMore = true
-			return false
+			return fs.SkipDir
 		}
 		if isDir && has(filepath.Join(im.top, path), nextcloudList) {
 			im.note(nextcloud, nextcloudList)
 			err, mayHaveMore = im.readList(path+"/"+nextcloudList, byLine(fromNextcloud(path))), true
 		}
-		return true
+		return nil
 	})
 	return err
 }
@@ -50,9 +54,9 @@ func (im *Import) isInToolsFolder() bool {
 	return slices.Contains(im.Tools, dropbox) || slices.Contains(im.Tools, nextcloud)
 }
 
-// walk visits the paths in the folder top, level by level, as far as a scan would. It enters a directory if visit
-// returns true.
-func walk(top string, visit func(path string, isDir bool) bool) {
+// walk visits the paths in the folder top, level by level, as far as a scan would. If visit returns fs.SkipDir, it
+// does not enter that path, and with fs.SkipAll it ends.
+func walk(top string, visit func(path string, isDir bool) error) {
 	root, err := safefs.Open(top)
 	if err != nil {
 		return // the start reports that
@@ -69,7 +73,9 @@ func walk(top string, visit func(path string, isDir bool) bool) {
 					continue
 				}
 			}
-			if visit(path, isDir) && isDir {
+			if skip := visit(path, isDir); skip == fs.SkipAll {
+				return
+			} else if skip == nil && isDir {
 				dirs = append(dirs, path)
 			}
 		}

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -225,7 +226,7 @@ func (im *Import) includeParents() {
 	})
 	var parents []string
 	included := make(map[string]bool)
-	walk(im.top, func(path string, isDir bool) bool {
+	walk(im.top, func(path string, isDir bool) error {
 		if !eachByItself.Ignored(path, isDir) {
 			for dir, _ := merkle.SplitPath(path); dir != "" && !included[dir] && strict.Ignored(dir, true); dir, _ = merkle.SplitPath(dir) {
 				included[dir], parents = true, append(parents, dir)
@@ -234,7 +235,10 @@ func (im *Import) includeParents() {
 		if isDir {
 			open[path] = true
 		}
-		return len(parents) < maxParents
+		if len(parents) >= maxParents {
+			return fs.SkipDir
+		}
+		return nil
 	})
 	slices.Sort(parents)
 	for _, dir := range parents {
