@@ -17,6 +17,9 @@ require (
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-wal v0.4.2
+	github.com/huin/goupnp v1.3.1
+	github.com/jackpal/gateway v1.2.5
+	github.com/jackpal/go-nat-pmp v1.1.1
 	github.com/klauspost/compress v1.21.1
 	github.com/mattn/go-shellwords v1.0.19
 	github.com/minio/minio-go/v7 v7.4.1

@@ -85,7 +85,7 @@ readonly LARGE_TOOLS=(rclone:rclone /usr/lib/libreoffice/program/libswlo.so:libr
 	qemu-arm-static:qemu-user-static sshfs:sshfs mergerfs:mergerfs gocryptfs:gocryptfs encfs:encfs
 	inotifywait:inotify-tools minidlnad:minidlna lsyncd:lsyncd /usr/lib/python3/dist-packages/watchdog:python3-watchdog
 	javac:default-jdk-headless /usr/share/java/jsch.jar:libjsch-java /usr/lib/python3/dist-packages/paramiko:python3-paramiko
-	/usr/lib/python3/dist-packages/pykeepass:python3-pykeepass)
+	/usr/lib/python3/dist-packages/pykeepass:python3-pykeepass nft:nftables miniupnpd:miniupnpd-nftables)
 
 # What .ci/with-desktop and its tests need.
 readonly DESKTOP_TOOLS=(Xvfb:xvfb dbus-send:dbus-bin openbox:openbox xfce4-panel:xfce4-panel xfce4-notifyd-config:xfce4-notifyd

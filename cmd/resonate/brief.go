@@ -117,6 +117,7 @@ func briefStatus(s control.Status, now time.Time) string {
 		a.say(1, display.Count(n, "path was", "paths were")+" recovered after a failure (see: resonate status -v)")
 	}
 	a.say(1, f.Whereabouts)
+	a.say(1, health.WayOut(s))
 	for _, name := range unsentNames(s, pathsShown) {
 		a.say(3, name)
 	}
@@ -139,6 +140,9 @@ func briefStatus(s control.Status, now time.Time) string {
 	}
 	if s.Progress != nil {
 		a.say(1, display.ProgressLine(*s.Progress, 79))
+	}
+	if !s.Public.IsZero() {
+		a.say(1, "public address", health.PublicAddress(s.Public))
 	}
 	a.say(1, modeLine(s))
 	size := display.Count(s.Files, "file", "files") + ", " + display.Bytes(s.Bytes)

@@ -14,6 +14,7 @@ import (
 	"resonate/internal/daemon/config"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
+	"resonate/internal/ui/health"
 	"resonate/internal/ui/locate"
 )
 
@@ -175,7 +176,11 @@ func machineConfig(ctx context.Context, c *call, flags *config.Settings, verb st
 		if err != nil {
 			return err
 		}
-		return printSet(c, operands, file)
+		if err := printSet(c, operands, file); err != nil || values.Get(config.PublicKey) == "" {
+			return err
+		}
+		_, err = fmt.Fprintf(c.Out, "public address: %s\n", display.Text(health.PublicAddress(m.Public(ctx))))
+		return err
 	}
 	if _, err := h.Machine(); err != nil || len(operands) > 0 {
 		return cmp.Or(err, c.usage("-machine takes no NAME"))

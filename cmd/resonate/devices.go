@@ -115,6 +115,9 @@ func renderNewDevice(d control.NewDevice) string {
 	if d.Key != "" {
 		secret, note = "Key          "+d.Key, ""
 	}
+	if outside := d.Public.Addresses; len(outside) > 0 {
+		note = "Away from home, use the host and port " + display.Text(strings.Join(outside, " or ")) + ".\n" + note
+	}
 	may := "read and change"
 	if d.ReadOnly {
 		may = "only read"

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"resonate/internal/test/level"
@@ -70,6 +71,16 @@ func TestLaptopLeavesHome(t *testing.T) {
 	for _, way := range []string{"port", "relay"} {
 		t.Run(way, func(t *testing.T) { runHosts(t, "away-"+way+".sh") })
 	}
+}
+
+// TestPublicAddress has miniupnpd open a port by each protocol, and tries routers that must open none.
+func TestPublicAddress(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	for _, way := range []string{"NAT-PMP", "PCP", "UPnP"} {
+		t.Run(way, func(t *testing.T) { runHosts(t, "public-port.sh "+way, "miniupnpd", "nft") })
+	}
+	t.Run("refused", func(t *testing.T) { runHosts(t, "public-refused.sh", "miniupnpd", "nft") })
 }
 
 // TestBackupServer stops, kills and restarts a receive-only daemon while two machines log in.
@@ -140,9 +151,9 @@ func runHosts(t *testing.T, script string, tools ...string) {
 	runScript(t, script, "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+tmp)
 }
 
-// runScript runs a script in testdata of the repository, with more variables in its environment.
+// runScript runs a script in testdata of the repository, with its arguments, and more variables in its environment.
 func runScript(t *testing.T, script string, env ...string) {
-	cmd := exec.CommandContext(t.Context(), "bash", "../../testdata/"+script)
+	cmd := exec.CommandContext(t.Context(), "bash", strings.Fields("../../testdata/"+script)...)
 	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	switch step := failedStep.Find(out); {

@@ -18,6 +18,8 @@ import (
 	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
 	"resonate/internal/network/members"
+	"resonate/internal/network/portmap"
+	"resonate/internal/network/relay"
 	"resonate/internal/node"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
@@ -173,6 +175,9 @@ func (i inviteRun) invite(ctx context.Context, cluster inviter) error {
 			fmt.Fprintf(i.Out, "or, if that address is unreachable, with another address of this machine:\n")
 		}
 		if at == 0 {
+			if !relay.IsAddress(addr) { // a relay is reached from anywhere
+				addr = strings.Join(slices.Compact(append([]string{addr}, made.Public.Addresses...)), ",")
+			}
 			fmt.Fprintf(i.Out, "\n  resonate join %s %s -dir %s\n\n", addressWord(addr), made.Code, fromHome(i.dir, i.Env("HOME")))
 		} else {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
@@ -184,8 +189,21 @@ func (i inviteRun) invite(ctx context.Context, cluster inviter) error {
 	if made.Ephemeral() > 0 {
 		fmt.Fprintf(i.Out, "Such a machine is forgotten after an absence of %s.\n", display.Duration(made.Ephemeral()))
 	}
-	fmt.Fprint(i.Out, rightsLine(made.ReadOnly))
+	fmt.Fprint(i.Out, elsewhereLine(made), rightsLine(made.ReadOnly))
 	return nil
+}
+
+// elsewhereLine says what to do if a machine in another network cannot use an invitation.
+func elsewhereLine(made control.Invitation) string {
+	switch {
+	case made.PublicMember != "":
+		return "If it is in another network, run resonate invite on " + display.Name(made.PublicMember) + ", which has a public address.\n"
+	case made.Public.Error != "":
+		return "No port is open for other networks: " + display.Text(made.Public.Error) + "\n"
+	case made.OnlyLocal:
+		return "If it is in another network, first run here: " + portmap.Command + "\n"
+	}
+	return ""
 }
 
 // rightsLine says what an invitation or an offer lets the other machine do.

@@ -93,12 +93,8 @@ type joinRun struct {
 
 // parse checks the addresses and the code that resonate invite has printed, and keeps them.
 func (j *joinRun) parse(addresses, code string) (err error) {
-	for address := range strings.SplitSeq(addresses, ",") {
-		address = config.WithPort(strings.TrimSpace(address))
-		if err := config.CheckJoinAddress(address); err != nil {
-			return j.usage(fmt.Sprintf("address %s: %v", display.Name(address), err))
-		}
-		j.addresses = append(j.addresses, address)
+	if j.addresses, err = config.JoinAddresses(addresses); err != nil {
+		return j.usage(err.Error())
 	}
 	if j.code, err = members.ParseCode(code); err != nil {
 		return failure.Usage{Command: j.cmd.name, Cause: err.Error(), Remedy: "to get a new code, run there: resonate invite"}

@@ -130,6 +130,9 @@ func stateLines(s control.Status, now time.Time, line lineWriter) {
 	} else if s.State == "forgotten" {
 		line("", "this machine was removed from the folder, and no longer syncs it; its files stay as they are")
 	}
+	if way := health.WayOut(s); way != "" {
+		line("", "%s", display.Text(way))
+	}
 	if s.Paused != nil {
 		line("", "for %s%s", display.Span(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
 	}
@@ -203,6 +206,9 @@ func contentLines(s control.Status, line lineWriter) {
 // nodeLines describes the node, its connections, and the files that it has made.
 func nodeLines(s control.Status, now time.Time, line lineWriter) {
 	line("node", "%s at %s, pid %d, up %s, version %s", s.Node, s.Listen, s.PID, display.Span(now.Sub(s.Started)), s.Version)
+	if !s.Public.IsZero() {
+		line("public", "%s", display.Text(health.PublicAddress(s.Public)))
+	}
 	if s.Relay != nil {
 		line("relay", "%s", relayLine(*s.Relay))
 	}

@@ -59,7 +59,8 @@ type NewDevice struct {
 	Device
 	Hosts       []string `json:"hosts"`
 	Port        int      `json:"port"`
-	HostKey     string   `json:"host_key"` // TYPE BASE64
+	Public      Public   `json:"public,omitzero"` // for a device in another network
+	HostKey     string   `json:"host_key"`        // TYPE BASE64
 	Fingerprint string   `json:"fingerprint"`
 	Password    string   `json:"password,omitempty"`
 }

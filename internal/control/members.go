@@ -113,6 +113,11 @@ type Invitation struct {
 	OwnPort int `json:"own_port,omitempty"`
 	// RelayError is why the node's relay is missing from Addresses.
 	RelayError string `json:"relay_error,omitempty"`
+	// Public has further addresses, for a machine in another network.
+	Public Public `json:"public,omitzero"`
+	// OnlyLocal says that all addresses are private. PublicMember then names a member that has a public one, if any.
+	OnlyLocal    bool   `json:"only_local,omitempty"`
+	PublicMember string `json:"public_member,omitempty"`
 	Reuse
 }
 

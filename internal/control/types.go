@@ -67,6 +67,7 @@ type Status struct {
 	// State.
 	Guests []Peer `json:"guests,omitempty"`
 	Relay  *Relay `json:"relay,omitempty"` // nil if the node has none
+	Public Public `json:"public,omitzero"`
 	Store  *Store `json:"store,omitempty"` // nil if the folder has none
 	Sites  []Site `json:"sites,omitempty"` // with -site; this node's site is first
 
@@ -174,6 +175,10 @@ type Peer struct {
 	// Machine and MachineID are the name and ID of its machine, as resonate machines lists them; "" if unknown.
 	Machine   string `json:"machine,omitempty"`
 	MachineID string `json:"machine_id,omitempty"`
+	// Public is the DNS name or public IPv4 address that it announces, with the port. OnlyLocal says that it announces
+	// only other addresses, and no relay.
+	Public    string `json:"public,omitempty"`
+	OnlyLocal bool   `json:"only_local,omitempty"`
 	// Suspended is set if it is refused, because another machine has removed its machine.
 	Suspended bool `json:"suspended,omitempty"`
 	// ClockAheadSeconds is how far its clock is ahead of this machine's, or behind if negative. It is 0 below a minute.

@@ -74,6 +74,7 @@ func (d Devices) Add(ctx context.Context, q control.DeviceRequest) (_ control.Ne
 	if err := n.listenPublicly("", members.Key{}); err != nil {
 		return control.NewDevice{}, errors.Join(err, devices.Login{Name: name, State: n.replica.State()}.Remove())
 	}
+	made.Public = fromOutside(n)
 	addresses, _ := n.invitationAddresses()
 	for _, a := range addresses {
 		host, text, _ := net.SplitHostPort(a)

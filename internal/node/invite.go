@@ -49,6 +49,9 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 // withAddresses adds to an invitation where a joiner reaches n.
 func withAddresses(ctx context.Context, n *Node, made control.Invitation) control.Invitation {
 	made.Addresses, made.OwnPort = n.invitationAddresses()
+	if made.Public = fromOutside(n); len(made.Public.Addresses) == 0 && isOnlyLocal(n.announcedAddresses()) {
+		made.OnlyLocal, made.PublicMember = true, publicMember(n.replica.Members())
+	}
 	if c := n.relay.client.Load(); c != nil {
 		if err := c.Await(ctx); err != nil {
 			made.RelayError = err.Error()

@@ -17,6 +17,7 @@ import (
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
+	"resonate/internal/network/portmap"
 	"resonate/internal/network/relay"
 	"resonate/pkg/sys/errkind"
 	"resonate/pkg/text/quote"
@@ -125,7 +126,8 @@ func joinFailed(err error) error {
 	var network net.Error
 	switch {
 	case errors.Is(err, errNotInviter):
-		e.Remedy = "check the address, each letter of the code, and that the folder is running there; a reusable code may also have ended"
+		e.Remedy = "check the address, each letter of the code, and that the folder is running there; " +
+			"a public address leads to one machine, so invite on that one; a reusable code may also have ended"
 	case errors.Is(err, sshconn.ErrUninvited):
 		e.Remedy = "compare it with the code on the inviting machine, or create a new one there: resonate invite"
 	case errors.Is(err, relay.ErrAbsent):
@@ -133,7 +135,8 @@ func joinFailed(err error) error {
 	case errkind.Is(err, syscall.ECONNREFUSED):
 		e.Remedy = "check that the daemon is running there, and the port that resonate invite printed"
 	case errors.As(err, &network):
-		e.Remedy = "check the address, and that no firewall is in the way; if both machines are behind NAT, see resonate help relay"
+		e.Remedy = "check the address, and that no firewall is in the way; if the inviting machine is in another " +
+			"network, run there: " + portmap.Command + ", and invite again (or see resonate help relay)"
 	}
 	return e
 }

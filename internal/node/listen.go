@@ -167,7 +167,7 @@ const (
 // ownAddresses returns the HOST:PORT addresses at which other machines may reach this node; none while it listens on
 // loopback. Those of its own port come first.
 func (n *Node) ownAddresses() []string {
-	all := slices.Concat(public(n.listensAt()), public(n.sharedAt()))
+	all := withPublic(slices.Concat(public(n.listensAt()), public(n.sharedAt())), machinePublic(n).Addresses)
 	return all[:min(len(all), maxOwnAddresses)]
 }
 

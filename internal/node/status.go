@@ -19,6 +19,8 @@ func (n *Node) AddStatus(st *control.Status) {
 	st.NoMembers = isGuest(set) && !slices.ContainsFunc(set.List(), func(m members.Member) bool {
 		return !m.Forgotten && !m.Guest && !m.Store && !m.Witness
 	})
+	st.Public = machinePublic(n)
+	notePublic(st.Peers, set)
 	n.ephemerals.addExpiry(st)
 	n.NameMachines(st)
 }

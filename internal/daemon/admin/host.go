@@ -9,9 +9,11 @@ import (
 	"net/url"
 	"slices"
 
+	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/host"
 	"resonate/internal/network/machine"
+	"resonate/internal/network/portmap"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
 	"resonate/pkg/timers"
@@ -136,7 +138,14 @@ func (m *Manager) SetMachine(ctx context.Context, values url.Values) (file strin
 	if err != nil {
 		return "", err
 	}
-	if err = ifRunning(m.host().Reload(ctx)); err != nil {
+	// The router is recorded now, and not by the host, which may first run in another network.
+	if now, _ := m.homes.Machine(); values.Has(config.PublicKey) && now.Public.Auto {
+		err = portmap.Allow(ctx, store.Dir())
+	}
+	if err == nil {
+		err = ifRunning(m.host().Reload(ctx))
+	}
+	if err != nil {
 		restoreErr := store.UpdateSettings(func(s *machine.Settings) error {
 			before.Folders = s.Folders
 			*s = before
@@ -146,6 +155,17 @@ func (m *Manager) SetMachine(ctx context.Context, values url.Values) (file strin
 		return "", errors.Join(failure.New("", err, "the previous settings are kept"), restoreErr)
 	}
 	return store.SettingsPath(), nil
+}
+
+// Public returns the machine's public address. Only a running host has one.
+func (m *Manager) Public(ctx context.Context) control.Public {
+	if _, err := m.host().Status(ctx); err == nil {
+		return control.Public(portmap.Read(m.homes.Store().Dir()))
+	}
+	if settings, _ := m.homes.Machine(); settings.Public == (portmap.Setting{}) {
+		return control.Public{}
+	}
+	return control.Public{Error: "no folder runs in the background; start one with: resonate start DIR"}
 }
 
 // MachineSettings returns the machine's settings by key. One that is not set is "".

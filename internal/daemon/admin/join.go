@@ -24,17 +24,21 @@ import (
 
 // Join implements web.Manager.
 func (m *Manager) Join(ctx context.Context, f web.NewFolder, address, code string) (web.Joined, error) {
-	address = strings.TrimSpace(address)
-	address = config.WithPort(address)
-	if err := config.CheckJoinAddress(address); err != nil {
-		return web.Joined{}, fmt.Errorf("address %s: %w", display.Name(address), err)
+	addresses, err := config.JoinAddresses(address)
+	if err != nil {
+		return web.Joined{}, err
 	}
 	parsed, err := members.ParseCode(strings.TrimSpace(code))
 	if err != nil {
 		return web.Joined{}, failure.New("", err, "check the code, or create a new invitation on the other machine")
 	}
-	return m.joinForPage(ctx, f, func(ctx context.Context, n *node.Node, decide decider) (string, error) {
-		return n.Join(ctx, address, parsed, decide)
+	return m.joinForPage(ctx, f, func(ctx context.Context, n *node.Node, decide decider) (peer string, err error) {
+		for _, address := range addresses {
+			if peer, err = n.Join(ctx, address, parsed, decide); !isUnreached(err) || ctx.Err() != nil {
+				break
+			}
+		}
+		return peer, err
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
+	"resonate/internal/network/portmap"
 	"resonate/internal/ui/display"
 )
 
@@ -18,11 +19,12 @@ const defaultWebPort = 7372
 
 // MachineKeys are the keys of the machine's settings that the user sets. Their values are written as for the daemon's
 // flags of the same names.
-var MachineKeys = []string{"name", "port", "listen", "web", "relay", "discover", "max-send", "max-recv", proxyKey}
+var MachineKeys = []string{"name", "port", "listen", PublicKey, "web", "relay", "discover", "max-send", "max-recv", proxyKey}
 
 // Machine are the checked settings of this machine.
 type Machine struct {
 	Network
+	Public           portmap.Setting
 	Web              int   // the port of the page; 0: any
 	MaxSend, MaxRecv int64 // bytes a second for all folders of the host; 0: no limit
 	Folders          []string
@@ -46,6 +48,7 @@ const foldersKey = "folders"
 type machineFlags struct {
 	set     *flag.FlagSet
 	daemon  *Settings
+	public  publicAddress
 	web     Port
 	proxy   proxyAddress
 	folders nameList
@@ -54,6 +57,7 @@ type machineFlags struct {
 func newMachineFlags() *machineFlags {
 	m := &machineFlags{set: flag.NewFlagSet("machine", flag.ContinueOnError), daemon: New(), web: defaultWebPort}
 	m.set.Var(new(machineName), "name", "")
+	m.set.Var(&m.public, PublicKey, "")
 	m.set.Var(&m.web, "web", "")
 	m.set.Var(&m.proxy, proxyKey, "")
 	m.set.Var(&m.folders, foldersKey, "")
@@ -116,7 +120,7 @@ func (h Homes) Machine() (Machine, error) {
 		Port: int(s.Port), AnyPort: stored.Values["port"] == "", Listen: s.Listen.Host(), Relay: string(s.Relay),
 		Discover: s.Discover, DiscoverLost: stored.Values["discover"] != "false",
 	}
-	return Machine{network, int(m.web), int64(s.MaxSend), int64(s.MaxRecv), stored.Folders}, err
+	return Machine{network, portmap.Setting(m.public), int(m.web), int64(s.MaxSend), int64(s.MaxRecv), stored.Folders}, err
 }
 
 // MachineValues returns the settings by key. One that is not set is "".

@@ -409,5 +409,17 @@ func CheckJoinAddress(text string) error {
 	return CheckAddress(text)
 }
 
+// JoinAddresses parses the addresses of an invitation, which commas separate.
+func JoinAddresses(list string) (addresses []string, _ error) {
+	for address := range strings.SplitSeq(list, ",") {
+		address = WithPort(strings.TrimSpace(address))
+		if err := CheckJoinAddress(address); err != nil {
+			return nil, fmt.Errorf("address %s: %w", display.Name(address), err)
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, nil
+}
+
 // SizeVar defines a flag for a number of bytes, such as 10MiB.
 func SizeVar(set *flag.FlagSet, p *int64, name, usage string) { set.Var((*size)(p), name, usage) }

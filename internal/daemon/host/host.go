@@ -44,6 +44,7 @@ type host struct {
 
 	changing sync.Mutex // held while the settings are applied, which may take long
 	settings config.Machine
+	public   *publicAddress
 
 	mu      sync.Mutex // writers of the following hold both mutexes
 	port    *port
@@ -155,6 +156,7 @@ func (h *host) apply(next config.Machine) error {
 			return err
 		}
 	}
+	h.changePublic(next)
 	h.settings = next
 	h.follow(next.Folders)
 	return nil
@@ -214,5 +216,6 @@ func (h *host) close() {
 	defer h.changing.Unlock()
 	h.page.close()
 	h.closeAll(slices.Concat(h.guests, h.leaving))
+	h.public.close()
 	h.port.close()
 }

@@ -213,6 +213,13 @@ func (h *household) configure() {
 	there.sees("header", "travel")
 	there.look("this-machine")
 	laptop.configured("machine/settings", `max-send = "2MiB"`)
+	there.press("Reach this machine from the internet", "Save the settings")
+	laptop.configured("machine/settings", `public = "auto"`)
+	there.sees("#public", "no IPv4 router") // the test's network has none
+	there.press("Reach this machine from the internet", "Save the settings")
+	there.sees("#public", "This asks the router")
+	laptop.run("config", "set", "-machine", "public=home.example.net:7373")
+	there.sees("#public", "The public address is home.example.net:7373")
 	there.press("Help")
 	there.look("help")
 }

@@ -6,11 +6,12 @@ import { day, visible } from './words.js'
 import { useGitignore } from './grant.js'
 import { Copyable } from './share.js'
 
-function Login({ made: { hosts: [host, ...others], port, name, password, fingerprint } }) {
+function Login({ made: { hosts: [host, ...others], port, public: outside, name, password, fingerprint } }) {
   return html`<p>In the app, add an SFTP server with these settings. Accept its key only if it has this fingerprint.</p>
     <${Copyable} id="host" label="Host" text=${host} />${others.length > 0 && html`<p class="quiet">If that cannot be reached, try: ${others.join(', ')}</p>`}
     <${Copyable} id="port" label="Port" text=${port} /><${Copyable} id="user" label="User" text=${name} />
     ${password && html`<${Copyable} id="password" label="Password" text=${password} />`}<${Copyable} id="fingerprint" label="Fingerprint" text=${fingerprint} />
+    ${outside?.addresses && html`<p class="quiet">Away from home, use the host and port ${outside.addresses.join(' or ')}.</p>`}
     ${password && html`<${Note}>The password is not shown again.<//>`}`
 }
 

@@ -48,6 +48,14 @@ export function Settings({ folder }) {
       <${Remove} folder=${folder} /></div>`
 }
 
+// Reachable is the switch for the public address. Turning it off and on keeps a name or an address that was set by command.
+function Reachable({ form, now }) {
+  const [on] = useState(form.values.public || 'auto')
+  return html`<${Check} label="Reach this machine from the internet" checked=${!!form.values.public} onChange=${e => form.set({ public: e.target.checked ? on : '' })} />
+    <p id="public" class=${now?.error ? 'warn' : 'quiet'}>${now?.error ? sentence(visible(now.error))
+      : now ? `The public address is ${visible(now.addresses.join(' or '))}.` : 'This asks the router of the present network, and no other, to open a port.'}</p>`
+}
+
 export function ThisMachine() {
   const live = useContext(Live)
   const apart = live.folders.filter(f => f.status && !f.status.hosted)
@@ -55,7 +63,8 @@ export function ThisMachine() {
     <${Stored} call="this-machine">${form => html`<div class="columns even">
       <div class="card"><h2>This machine</h2><${Text} of=${form} name="name" label="Name" placeholder="The host name" hint="Machines that pair with this one start with this name." />
         <${Text} of=${form} name="port" label="Port" type="number" min="1" max="65535" placeholder="7373, or the next free one" hint="Other machines reach all folders through it." />
-        <${Check} label="Find paired machines on the local network" checked=${form.values.discover !== 'false'} onChange=${e => form.set({ discover: e.target.checked ? '' : 'false' })} /></div>
+        <${Check} label="Find paired machines on the local network" checked=${form.values.discover !== 'false'} onChange=${e => form.set({ discover: e.target.checked ? '' : 'false' })} />
+        <${Reachable} form=${form} now=${live.folders.find(f => f.status?.public)?.status.public} /></div>
       <div class="card"><h2>Network</h2><${Network} ...${form} />
         ${apart.length > 0 && html`<p class="quiet">These settings do not cover folders with a process of their own: ${some(apart.map(f => f.name))}.</p>`}</div></div>`}<//>
     <${Browsers} />`

@@ -17,7 +17,8 @@ export function Copyable({ id, label, text }) {
     <${Button} aria-label=${'Copy: ' + label} act=${async () => { await navigator.clipboard.writeText(text); setCopied(true) }}>${copied ? 'Copied' : 'Copy'}<//></div></div>`
 }
 
-function Invitation({ folder, made: { addresses: [address = 'HOST:PORT', ...others], code, until }, cancel }) {
+function Invitation({ folder, made: { addresses: [address = 'HOST:PORT', ...others], public: outside, code, until }, cancel }) {
+  if (!address.startsWith('relay:')) address = [...new Set([address, ...outside?.addresses || []])].join(',')
   return html`<p>On the other machine, open resonate, choose <b>Join a folder</b>, and enter this address and code. The code works once, until ${when(until)}.</p>
     <${Copyable} id="address" label="Address" text=${address} /><${Copyable} id="code" label="Code" text=${code} />
     ${others.length > 0 && html`<p class="quiet">If that address cannot be reached, try: ${others.join(', ')}</p>`}

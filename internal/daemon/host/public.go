@@ -1,0 +1,43 @@
+package host
+
+import (
+	"context"
+	"net"
+
+	"resonate/internal/daemon/config"
+	"resonate/internal/network/portmap"
+)
+
+// A publicAddress is where the internet reaches the host's port.
+type publicAddress struct {
+	options portmap.Options
+	listener
+}
+
+func (p *publicAddress) close() {
+	if p != nil {
+		p.end()
+	}
+}
+
+// changePublic follows the setting and the port, without reopening the folders. After a change it waits for the
+// router's answer, so that the command can show it. A host that starts does not wait.
+func (h *host) changePublic(next config.Machine) {
+	dir, at := h.Homes.Store().Dir(), h.port.shared.Addr().(*net.TCPAddr).AddrPort()
+	o := portmap.Options{Setting: next.Public, Dir: dir, Router: portmap.Allowed(dir), Port: at.Port(), Log: h.log}
+	if ip := at.Addr().Unmap(); next.Listen != "" && !ip.IsUnspecified() {
+		o.Listen = ip
+	}
+	before, ready := h.public, make(chan struct{})
+	if before != nil && before.options == o {
+		return
+	}
+	before.close()
+	h.public = &publicAddress{o, h.begin(func(ctx context.Context) error {
+		portmap.Run(ctx, o, func() { close(ready) })
+		return nil
+	})}
+	if before != nil {
+		<-ready
+	}
+}
