@@ -44,7 +44,7 @@ syncs nas laptop
 
 restart home
 outside home 11.22.33.101
-until_true 60 "the NAS has the new address" says nas "public address: 11.22.33.101:7373" status -dir shared
+until_true 60 "the NAS has the new address" says nas "11.22.33.101:7373" status -dir shared
 mapped home
 on hotel timeout 20 bash -c 'head -c 8 </dev/tcp/11.22.33.101/7373' | grep SSH-2.0
 

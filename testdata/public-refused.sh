@@ -44,7 +44,10 @@ for protocol in NAT-PMP PCP UPnP; do
 	ip -n "$tag-home" route replace default via 192.168.3.1
 	restart home
 	plug nas home 20
-	says nas "only a relay, a VPN or a store helps" config set -machine public=auto
+	cause="no public IPv4 address"
+	[ $protocol != PCP ] || cause="PCP error 8" # miniupnpd does not tell why
+	says nas "$cause" config set -machine public=auto
+	says nas "only a relay, a VPN or a store helps" status -dir shared
 	closed home
 	closed provider
 done

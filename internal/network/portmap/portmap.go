@@ -18,7 +18,6 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -148,12 +147,13 @@ func (k *keeper) finish(ctx context.Context, step func(context.Context)) {
 }
 
 func (k *keeper) save() {
-	if fmt.Sprint(k.state) == fmt.Sprint(k.saved) {
+	moved := !slices.Equal(k.Addresses, k.saved.Addresses)
+	if !moved && k.Error == k.saved.Error && k.Mapping == k.saved.Mapping {
 		return
 	}
 	if k.Error != "" && k.Error != k.saved.Error {
 		k.Log.Warn("no port is open in the router", "cause", k.Error)
-	} else if k.Error == "" && len(k.Addresses) > 0 && !reflect.DeepEqual(k.Status, k.saved.Status) {
+	} else if k.Error == "" && len(k.Addresses) > 0 && (moved || k.saved.Error != "") {
 		k.Log.Info("The public address is " + strings.Join(k.Addresses, " or "))
 	}
 	data, _ := json.Marshal(k.state) // it has only strings and numbers
@@ -164,10 +164,12 @@ func (k *keeper) save() {
 	k.saved = k.state
 }
 
+const onlyRelay = "only a relay, a VPN or a store helps (see: resonate help relay)"
+
 var (
 	errNotAllowed = errors.New("the router of this network may not open a port; if it is yours, run here: " + Command)
 	errBehindNAT  = errors.New("the router has no public IPv4 address; unless it is offline, it is behind another NAT, " +
-		"such as the provider's, and only a relay, a VPN or a store helps (see: resonate help relay)")
+		"such as the provider's, and " + onlyRelay)
 )
 
 // check opens or renews the port. A router that is merely silent may still forward, so the addresses then stay.
@@ -213,7 +215,8 @@ func (k *keeper) open(ctx context.Context) (at netip.AddrPort, _ error) {
 	}
 	cause := cmp.Or(strings.Join(refusals, ", "), "it answers neither NAT-PMP, PCP nor UPnP")
 	return at, fmt.Errorf("the router opens no port (%s); allow that in its settings, or forward a TCP port to port %d "+
-		"of this machine, and run: resonate config set -machine public=HOST:PORT", cause, k.Port)
+		"of this machine, and run: resonate config set -machine public=HOST:PORT; if the router's own address is private, "+
+		onlyRelay, cause, k.Port)
 }
 
 // A refusal is the error code of a router.
@@ -245,7 +248,9 @@ func (k *keeper) release(ctx context.Context) {
 		k.Mapping.Protocol = ""
 		return
 	}
-	k.Log.Warn("cannot close the port in the router, so it stays open until its lease ends", "port", k.Mapping.Outer)
+	if k.Error == "" { // otherwise the log has the cause, and this would repeat at each check
+		k.Log.Warn("cannot close the port in the router, so it stays open until its lease ends", "port", k.Mapping.Outer)
+	}
 }
 
 // sharedSpace has the addresses behind a provider's NAT (RFC 6598).
