@@ -12,6 +12,7 @@ import (
 
 	"resonate/internal/daemon/admin"
 	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/host"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/health"
@@ -179,7 +180,7 @@ func machineConfig(ctx context.Context, c *call, flags *config.Settings, verb st
 		if err := printSet(c, operands, file); err != nil || values.Get(config.PublicKey) == "" {
 			return err
 		}
-		_, err = fmt.Fprintf(c.Out, "public address: %s\n", display.Text(health.PublicAddress(m.Public(ctx))))
+		_, err = fmt.Fprintln(c.Out, "public address:", display.Text(health.PublicAddress(host.PublicAddress(ctx, h))))
 		return err
 	}
 	if _, err := h.Machine(); err != nil || len(operands) > 0 {

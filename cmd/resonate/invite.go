@@ -197,7 +197,8 @@ func (i inviteRun) invite(ctx context.Context, cluster inviter) error {
 func elsewhereLine(made control.Invitation) string {
 	switch {
 	case made.PublicMember != "":
-		return "If it is in another network, run resonate invite on " + display.Name(made.PublicMember) + ", which has a public address.\n"
+		return "If it is in another network, run resonate invite on " + display.Name(made.PublicMember) +
+			", which has a public address.\n"
 	case made.Public.Error != "":
 		return "No port is open for other networks: " + display.Text(made.Public.Error) + "\n"
 	case made.OnlyLocal:

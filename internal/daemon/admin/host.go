@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 
-	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/host"
 	"resonate/internal/network/machine"
@@ -155,17 +154,6 @@ func (m *Manager) SetMachine(ctx context.Context, values url.Values) (file strin
 		return "", errors.Join(failure.New("", err, "the previous settings are kept"), restoreErr)
 	}
 	return store.SettingsPath(), nil
-}
-
-// Public returns the machine's public address. Only a running host has one.
-func (m *Manager) Public(ctx context.Context) control.Public {
-	if _, err := m.host().Status(ctx); err == nil {
-		return control.Public(portmap.Read(m.homes.Store().Dir()))
-	}
-	if settings, _ := m.homes.Machine(); settings.Public == (portmap.Setting{}) {
-		return control.Public{}
-	}
-	return control.Public{Error: "no folder runs in the background; start one with: resonate start DIR"}
 }
 
 // MachineSettings returns the machine's settings by key. One that is not set is "".

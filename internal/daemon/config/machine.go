@@ -19,7 +19,9 @@ const defaultWebPort = 7372
 
 // MachineKeys are the keys of the machine's settings that the user sets. Their values are written as for the daemon's
 // flags of the same names.
-var MachineKeys = []string{"name", "port", "listen", PublicKey, "web", "relay", "discover", "max-send", "max-recv", proxyKey}
+var MachineKeys = []string{
+	"name", "port", "listen", PublicKey, "web", "relay", "discover", "max-send", "max-recv", proxyKey,
+}
 
 // Machine are the checked settings of this machine.
 type Machine struct {
@@ -120,7 +122,8 @@ func (h Homes) Machine() (Machine, error) {
 		Port: int(s.Port), AnyPort: stored.Values["port"] == "", Listen: s.Listen.Host(), Relay: string(s.Relay),
 		Discover: s.Discover, DiscoverLost: stored.Values["discover"] != "false",
 	}
-	return Machine{network, portmap.Setting(m.public), int(m.web), int64(s.MaxSend), int64(s.MaxRecv), stored.Folders}, err
+	public := portmap.Setting(m.public)
+	return Machine{network, public, int(m.web), int64(s.MaxSend), int64(s.MaxRecv), stored.Folders}, err
 }
 
 // MachineValues returns the settings by key. One that is not set is "".

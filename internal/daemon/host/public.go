@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"resonate/internal/control"
 	"resonate/internal/daemon/config"
 	"resonate/internal/network/portmap"
 )
@@ -40,4 +41,12 @@ func (h *host) changePublic(next config.Machine) {
 	if before != nil {
 		<-ready
 	}
+}
+
+// PublicAddress returns the public address of a machine whose user has asked for one. Only a running host has it.
+func PublicAddress(ctx context.Context, h config.Homes) control.Public {
+	if _, err := Of(h).Status(ctx); err != nil {
+		return control.Public{Error: "no folder runs in the background; start one with: resonate start DIR"}
+	}
+	return control.Public(portmap.Read(h.Store().Dir()))
 }

@@ -96,8 +96,8 @@ type Options struct {
 	Log    *slog.Logger
 }
 
-// A keeper is one call of Run.
-type keeper struct {
+// A portMapper is one call of Run.
+type portMapper struct {
 	Options
 	find      func(context.Context) (router, error)
 	protocols []protocol
@@ -111,10 +111,10 @@ type keeper struct {
 func Run(ctx context.Context, o Options, ready func()) {
 	// PCP comes after NAT-PMP, because it has to open a port to learn that the router's address is of no use.
 	protocols := []protocol{{"NAT-PMP", openPMP, closePMP}, {"PCP", openPCP, closePCP}, new(upnp).protocol()}
-	(&keeper{Options: o, find: findRouter, protocols: protocols}).run(ctx, ready)
+	(&portMapper{Options: o, find: findRouter, protocols: protocols}).run(ctx, ready)
 }
 
-func (k *keeper) run(ctx context.Context, ready func()) {
+func (k *portMapper) run(ctx context.Context, ready func()) {
 	k.state = load(k.Dir)
 	k.saved = k.state
 	if m := k.Mapping; !k.Auto || m.Router != k.Router || m.Inner != k.Port {
@@ -139,14 +139,14 @@ func (k *keeper) run(ctx context.Context, ready func()) {
 }
 
 // finish runs a step to its end even if ctx is done, because a request that is abandoned could leave a port open.
-func (k *keeper) finish(ctx context.Context, step func(context.Context)) {
+func (k *portMapper) finish(ctx context.Context, step func(context.Context)) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkTime)
 	defer cancel()
 	step(ctx)
 	k.save()
 }
 
-func (k *keeper) save() {
+func (k *portMapper) save() {
 	moved := !slices.Equal(k.Addresses, k.saved.Addresses)
 	if !moved && k.Error == k.saved.Error && k.Mapping == k.saved.Mapping {
 		return
@@ -168,12 +168,12 @@ const onlyRelay = "only a relay, a VPN or a store helps (see: resonate help rela
 
 var (
 	errNotAllowed = errors.New("the router of this network may not open a port; if it is yours, run here: " + Command)
-	errBehindNAT  = errors.New("the router has no public IPv4 address; unless it is offline, it is behind another NAT, " +
-		"such as the provider's, and " + onlyRelay)
+	errBehindNAT  = errors.New("the router has no public IPv4 address; unless it is offline, it is behind another " +
+		"NAT, such as the provider's, and " + onlyRelay)
 )
 
 // check opens or renews the port. A router that is merely silent may still forward, so the addresses then stay.
-func (k *keeper) check(ctx context.Context) {
+func (k *portMapper) check(ctx context.Context) {
 	at, err := k.open(ctx)
 	if err == nil {
 		k.Status = Status{Addresses: []string{at.String()}}
@@ -191,7 +191,7 @@ func (k *keeper) check(ctx context.Context) {
 }
 
 // open tries the protocols, beginning with the one that has last worked.
-func (k *keeper) open(ctx context.Context) (at netip.AddrPort, _ error) {
+func (k *portMapper) open(ctx context.Context) (at netip.AddrPort, _ error) {
 	last := max(0, k.lastProtocol())
 	var refusals []string
 	for _, p := range slices.Concat(k.protocols[last:], k.protocols[:last]) {
@@ -215,8 +215,8 @@ func (k *keeper) open(ctx context.Context) (at netip.AddrPort, _ error) {
 	}
 	cause := cmp.Or(strings.Join(refusals, ", "), "it answers neither NAT-PMP, PCP nor UPnP")
 	return at, fmt.Errorf("the router opens no port (%s); allow that in its settings, or forward a TCP port to port %d "+
-		"of this machine, and run: resonate config set -machine public=HOST:PORT; if the router's own address is private, "+
-		onlyRelay, cause, k.Port)
+		"of this machine, and run: resonate config set -machine public=HOST:PORT; "+
+		"if the router's own address is private, %s", cause, k.Port, onlyRelay)
 }
 
 // A refusal is the error code of a router.
@@ -224,12 +224,12 @@ type refusal int
 
 func (r refusal) Error() string { return fmt.Sprintf("the router answers with error %d", int(r)) }
 
-func (k *keeper) lastProtocol() int {
+func (k *portMapper) lastProtocol() int {
 	return slices.IndexFunc(k.protocols, func(p protocol) bool { return p.name == k.Mapping.Protocol })
 }
 
 // allowedRouter returns the default gateway, if it is the router of the mapping.
-func (k *keeper) allowedRouter(ctx context.Context) (router, error) {
+func (k *portMapper) allowedRouter(ctx context.Context) (router, error) {
 	r, err := k.find(ctx)
 	if err == nil && r.id != k.Mapping.Router {
 		return router{}, errNotAllowed
@@ -238,7 +238,7 @@ func (k *keeper) allowedRouter(ctx context.Context) (router, error) {
 }
 
 // release closes the port, if one is open.
-func (k *keeper) release(ctx context.Context) {
+func (k *portMapper) release(ctx context.Context) {
 	last := k.lastProtocol()
 	if last < 0 {
 		return

@@ -25,10 +25,11 @@ type fakeNetwork struct {
 }
 
 func newNetwork(t *testing.T) *fakeNetwork {
-	return &fakeNetwork{dir: t.TempDir(), router: "home", outer: netip.MustParseAddr("203.0.113.7"), open: map[string]uint16{}}
+	outer := netip.MustParseAddr("203.0.113.7")
+	return &fakeNetwork{dir: t.TempDir(), router: "home", outer: outer, open: map[string]uint16{}}
 }
 
-// start runs a keeper that is allowed at home, until stop is called.
+// start runs a portMapper that is allowed at home, until stop is called.
 func (n *fakeNetwork) start(t *testing.T, o Options) (stop func()) {
 	o.Dir, o.Router, o.Port, o.Log = n.dir, "home", 7373, slog.New(slog.DiscardHandler)
 	find := func(context.Context) (router, error) {
@@ -54,7 +55,7 @@ func (n *fakeNetwork) start(t *testing.T, o Options) (stop func()) {
 		delete(n.open, r.id)
 		return nil
 	}
-	k := &keeper{Options: o, find: find, protocols: []protocol{{"silent", silent, nil}, {"fake", open, remove}}}
+	k := &portMapper{Options: o, find: find, protocols: []protocol{{"silent", silent, nil}, {"fake", open, remove}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { k.run(ctx, func() {}) })
@@ -78,8 +79,9 @@ func (n *fakeNetwork) want(t *testing.T, ports int, cause string, addresses ...s
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	got := Read(n.dir)
-	if len(n.open) != ports || !slices.Equal(got.Addresses, addresses) || !strings.Contains(got.Error, cause) || cause == "" && got.Error != "" {
-		t.Errorf("got %+v with the ports %v, want %q and the error %q with %d ports", got, n.open, addresses, cause, ports)
+	wrongError := !strings.Contains(got.Error, cause) || cause == "" && got.Error != ""
+	if len(n.open) != ports || !slices.Equal(got.Addresses, addresses) || wrongError {
+		t.Errorf("got %+v with the ports %v, want %q, %q and %d ports", got, n.open, addresses, cause, ports)
 	}
 }
 
@@ -118,7 +120,8 @@ func TestAsksNoOtherRouter(t *testing.T) {
 }
 
 func TestAnnouncesOnlyPublicAddresses(t *testing.T) {
-	for _, outer := range strings.Fields("10.0.0.2 100.64.0.2 127.0.0.1 0.0.0.0 169.254.1.1 224.0.0.1 255.255.255.255 2001:db8::1") {
+	const useless = "10.0.0.2 100.64.0.2 127.0.0.1 0.0.0.0 169.254.1.1 224.0.0.1 255.255.255.255 2001:db8::1"
+	for _, outer := range strings.Fields(useless) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNetwork(t)
 			n.start(t, auto)
@@ -138,7 +141,7 @@ func TestOpensNoPortThatLeadsElsewhere(t *testing.T) {
 }
 
 func FuzzAnswers(f *testing.F) {
-	request := pcpRequest(netip.MustParseAddr("192.168.1.20"), mapping{Inner: 7373, Outer: 7373, Nonce: "twelve bytes"}, leaseTime)
+	request := pcpRequest(netip.MustParseAddr("192.168.1.20"), mapping{Nonce: "twelve bytes"}, leaseTime)
 	answer := slices.Clone(request)
 	answer[1] |= 0x80
 	f.Add(answer)

@@ -200,7 +200,10 @@ func (u *upnp) add(ctx context.Context, r router, m mapping) error {
 	in := struct {
 		NewRemoteHost, NewExternalPort, NewProtocol, NewInternalPort, NewInternalClient string
 		NewEnabled, NewPortMappingDescription, NewLeaseDuration                         string
-	}{"", keyOf(m).NewExternalPort, "TCP", strconv.Itoa(int(m.Inner)), r.local.String(), "1", "resonate", strconv.FormatInt(lease, 10)}
+	}{
+		"", keyOf(m).NewExternalPort, "TCP", strconv.Itoa(int(m.Inner)), r.local.String(),
+		"1", "resonate", strconv.FormatInt(lease, 10),
+	}
 	if err = u.call(ctx, r, "AddPortMapping", &in, nil); err == upnpOnlyPermanent {
 		in.NewLeaseDuration = "0"
 		err = u.call(ctx, r, "AddPortMapping", &in, nil)

@@ -22,8 +22,9 @@ func serve(t *testing.T, padding int, handle func(action, request string) string
 		case "/moved":
 			http.Redirect(w, r, "/root.xml", http.StatusFound)
 		case "/root.xml":
-			fmt.Fprintf(w, `<root>%s<device><serviceList><service><serviceType>%s</serviceType><controlURL>http://%s/control`+
-				`</controlURL></service></serviceList></device></root>`, strings.Repeat(" ", padding),
+			fmt.Fprintf(w, `<root>%s<device><serviceList><service><serviceType>%s</serviceType>`+
+				`<controlURL>http://%s/control</controlURL></service></serviceList></device></root>`,
+				strings.Repeat(" ", padding),
 				"urn:schemas-upnp-org:service:WANIPConnection:1", strings.Replace(r.Host, "127.0.0.1", "127.0.0.2", 1))
 		default:
 			_, action, _ := strings.Cut(strings.Trim(r.Header.Get("SOAPACTION"), `"`), "#")
@@ -31,7 +32,8 @@ func serve(t *testing.T, padding int, handle func(action, request string) string
 			if request, _ := io.ReadAll(r.Body); action != "GetExternalIPAddress" {
 				body = handle(action, string(request))
 			}
-			fmt.Fprintf(w, `<Envelope xmlns="http://schemas.xmlsoap.org/soap/envelope/"><Body>%s</Body></Envelope>`, body)
+			fmt.Fprintf(w, `<Envelope xmlns="http://schemas.xmlsoap.org/soap/envelope/"><Body>%s</Body></Envelope>`,
+				body)
 		}
 	}))
 	t.Cleanup(server.Close)
@@ -84,7 +86,8 @@ func TestUPnPLeavesOtherEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if at, err := u.openAny(t.Context(), loopbackRouter, mapping{Inner: 7373, Outer: 7373}); err != nil || at.Port() != 7374 {
+		at, err := u.openAny(t.Context(), loopbackRouter, mapping{Inner: 7373, Outer: 7373})
+		if err != nil || at.Port() != 7374 {
 			t.Fatalf("got %v, %v, want port 7374", at, err)
 		}
 	}

@@ -31,10 +31,12 @@ func WayOut(st control.Status) string {
 	var names []string
 	for _, p := range peersOf(st) {
 		switch {
-		case p.Level != Idle || p.Peer.Paused || p.Peer.Witness || p.Machine == st.Machine || sshlogin.IsAddress(p.Peer.Address):
+		case p.Level != Idle || p.Peer.Paused || p.Peer.Witness:
+		case p.Machine == st.Machine || sshlogin.IsAddress(p.Peer.Address):
 		case p.Peer.Public != "":
-			return fmt.Sprintf("%s does not answer at %s; if resonate status there shows another public address, run here: "+
-				"resonate machines address %[1]s HOST:PORT; a dynamic DNS name avoids that", p.Machine, p.Peer.Public)
+			return fmt.Sprintf("%s does not answer at %s; if resonate status there shows another public address, "+
+				"run here: resonate machines address %[1]s HOST:PORT; a dynamic DNS name avoids that",
+				p.Machine, p.Peer.Public)
 		case p.Peer.OnlyLocal && !slices.Contains(names, p.Machine):
 			names = append(names, p.Machine)
 		}
