@@ -100,7 +100,7 @@ func (h *household) pair(home string) {
 	here.press("resonate", "Share Documents", "Create an invitation")
 	here.sees("dialog", "The code works once")
 	there.press("Join a folder")
-	there.enter("Address", here.text("#address"))
+	there.enter("Address", "127.0.0.1:1,"+here.text("#address")) // as with a public address, one is out of reach
 	there.enter("Code", here.text("#code"))
 	there.enter("Directory", "~/Documents")
 	there.press("Join the folder")
