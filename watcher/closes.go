@@ -47,7 +47,7 @@ func (w *Watcher) publishClosed() {
 		}
 	}
 	if w.o.Ordered != nil && w.o.Ordered() {
-		w.endPauses()
+		w.endPauses(".")
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -124,11 +124,11 @@ func (w *Watcher) aliasChanged(dir string) {
 // treated as new.
 func (w *Watcher) changed(rel string, op fsnotify.Op, away bool, seen *eventStat) {
 	if away || op.Has(fsnotify.Create) { // only writes in place are paced
-		delete(w.paces.files, rel)
+		w.paces.forget(rel)
 	}
 	left := w.leftTree
 	if w.leftTree = (leftTree{}); away {
-		w.endPauses()
+		w.endPauses(rel)
 		if op.Has(fsnotify.Rename) {
 			w.noteMove(rel)
 		}

@@ -22,7 +22,8 @@ type flush struct {
 	batch  uint64 // the last such batch
 	doneCh chan struct{}
 
-	dirs func(string) bool // of SyncDirs
+	dirs        func(string) bool // of SyncDirs
+	keepsPauses bool
 }
 
 // touchAgain is how long Flush waits before it raises another event. It is needed only when the sentinel directory was
@@ -37,12 +38,15 @@ const touchAgain = time.Second
 func (w *Watcher) Flush(ctx context.Context) error { return w.await(ctx, new(flush)) }
 
 // Sync is like Flush, but waits only for the events that the kernel has queued. It does not wait for files that are
-// being written, or rescan directories that are not watched, and it does not end the period of Gather.
-func (w *Watcher) Sync(ctx context.Context) error { return w.await(ctx, &flush{quick: true}) }
+// being written or pause, or rescan directories that are not watched, and it does not end the period of Gather.
+func (w *Watcher) Sync(ctx context.Context) error { return w.SyncDirs(ctx, nil) }
+
+// EndPauses is like Sync, but also waits for the closed files that pause.
+func (w *Watcher) EndPauses(ctx context.Context) error { return w.await(ctx, &flush{quick: true}) }
 
 // SyncDirs is like Sync, but also waits for rescans, and for the contents of the new directories that covers selects.
 func (w *Watcher) SyncDirs(ctx context.Context, covers func(dir string) bool) error {
-	return w.await(ctx, &flush{quick: true, dirs: covers})
+	return w.await(ctx, &flush{quick: true, dirs: covers, keepsPauses: true})
 }
 
 // walksFor reports whether a flush waits for the walk. Even Sync waits for the new name of a directory.
@@ -114,7 +118,9 @@ func (w *Watcher) reached(name string) {
 	if len(w.overflow) > 0 {
 		return // Earlier events were lost; the flush ends with the rescan for them.
 	}
-	w.endPauses()
+	if !f.keepsPauses {
+		w.endPauses(".")
+	}
 	if f.quick && f.dirs == nil {
 		f.seen = true
 		return

@@ -157,7 +157,9 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	case f.expedited:
 		pause = 0
 	case pause > 0:
-		state = pausing
+		if state = pausing; w.isHurried(f) {
+			pause = f.pace.reported.Sub(now)
+		}
 	}
 	switch {
 	case pause > 0:

@@ -3,6 +3,8 @@ package watcher
 import (
 	"io/fs"
 	"maps"
+	"strings"
+	"sync"
 	"time"
 )
 
@@ -10,8 +12,8 @@ import (
 // again and again, open or closed, pauses after each report, and each pause is twice as long as the last. A rest
 // starts that over.
 //
-// A pause ends early for a Flush or Sync, before a removal or rename is reported, and with Options.Ordered before
-// anything else is.
+// A pause ends early for Flush and EndPauses, when its file is moved or removed, and with Options.Ordered before
+// anything else is reported. Hurry only moves a report forward, so it does not make them more frequent.
 
 const (
 	maxDoublings = 6
@@ -23,14 +25,16 @@ const (
 
 // A pace is the state of a file that was reported lately. The zero value is that of any other.
 type pace struct {
-	reports  int // in a row
-	reported time.Time
+	reports  int       // in a row
+	reported time.Time // if that was hurried: when it would have been due
 	size     int64     // at that time
 	rested   time.Time // a change after this starts over
+	large    bool      // it was open and large, so that its pauses cannot be hurried
 }
 
 // throttles holds the pace of each file, by path.
 type throttles struct {
+	mu    sync.Mutex // Run holds it to change files, and other goroutines to read it
 	files map[string]pace
 	swept time.Time
 }
@@ -43,12 +47,20 @@ func (ps *throttles) of(rel string, now time.Time) pace {
 	return pace{}
 }
 
-func (ps *throttles) set(rel string, p pace) {
-	if p.reported.Sub(ps.swept) > leastRest {
-		ps.swept = p.reported
-		maps.DeleteFunc(ps.files, func(_ string, old pace) bool { return p.reported.After(old.rested) })
+func (ps *throttles) set(rel string, p pace, now time.Time) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if now.Sub(ps.swept) > leastRest {
+		ps.swept = now
+		maps.DeleteFunc(ps.files, func(_ string, old pace) bool { return now.After(old.rested) })
 	}
 	ps.files[rel] = p
+}
+
+func (ps *throttles) forget(rel string) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	delete(ps.files, rel)
 }
 
 // paceOf is paces.of, as far as Options.MayPause allows. A large open file pauses in any case.
@@ -86,23 +98,50 @@ func (p pace) pauseEnd(unit time.Duration, changed time.Time) time.Time {
 // noteReport begins the next pause of a file, unless even its longest would be too short to save anything.
 func (w *Watcher) noteReport(rel string, f *settler, now time.Time) {
 	if f.unit<<maxDoublings >= w.t.leastPause {
-		rested := f.unchangedSince.Add(rest(f.unit))
-		w.paces.set(rel, pace{reports: f.pace.reports + 1, reported: now, size: f.size, rested: rested})
+		p := pace{reports: f.pace.reports + 1, reported: now, size: f.size, large: f.state == writtenLarge}
+		p.rested = f.unchangedSince.Add(rest(f.unit))
+		if due := f.pace.pauseEnd(f.unit, f.unchangedSince); w.isHurried(f) && due.After(now) {
+			p.reported = due
+		}
+		w.paces.set(rel, p, now)
 	}
 }
 
-// endPauses ends the pauses, and reports the files that waited for nothing else. Files that count in full pause until a
-// Flush.
-func (w *Watcher) endPauses() {
+// Hurry has each file that pauses now reported one pause ahead of its time, unless it is that far ahead already. Its
+// next pause is longer by as much. So a single call is served at once, and many calls cost no more than none.
+func (w *Watcher) Hurry() { w.hurried.Store(new(time.Now())) }
+
+func (w *Watcher) isHurried(f *settler) bool {
+	at := w.hurried.Load()
+	return at != nil && !at.Before(f.since)
+}
+
+// endPauses ends the pauses at and below a path, and reports the files that waited for nothing else. Files that count
+// in full pause until a Flush.
+func (w *Watcher) endPauses(top string) {
 	for rel, f := range w.settling.files {
-		if f.state == pausing {
+		if f.state == pausing && (top == "." || strings.HasPrefix(rel+"/", top+"/")) {
 			f.expedited = true
 			w.check(rel, f, time.Now())
 		}
 	}
 }
 
-// Pausing returns those of the settling files whose pauses Sync would end.
+// Pausing returns those of the settling files whose pauses EndPauses would end.
 func (w *Watcher) Pausing() []string {
 	return w.settling.list(func(s waitState) bool { return s == pausing })
+}
+
+// Paced returns the files that pause, and those whose last report has followed a pause, since the reader may not be
+// done with that. A file may be listed twice.
+func (w *Watcher) Paced() []string {
+	paths := w.Pausing() // first, because a file gets its next pace before it leaves this list
+	w.paces.mu.Lock()
+	defer w.paces.mu.Unlock()
+	for rel, p := range w.paces.files {
+		if p.reports > 1 && !p.large {
+			paths = append(paths, rel)
+		}
+	}
+	return paths
 }

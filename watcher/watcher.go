@@ -119,8 +119,9 @@ type Watcher struct {
 	watched   atomic.Int64
 	gathers   atomic.Int64 // until when, in Unix nanoseconds; see Gather
 	overflows atomic.Uint64
-	rest      atomic.Int64            // the last result of Options.Rest
-	library   atomic.Pointer[backend] // that of the latest feed, for Status
+	hurried   atomic.Pointer[time.Time] // the last call of Hurry
+	rest      atomic.Int64              // the last result of Options.Rest
+	library   atomic.Pointer[backend]   // that of the latest feed, for Status
 
 	mu        sync.Mutex
 	recheck   map[string]struct{} // the directories passed to Recheck

@@ -161,7 +161,7 @@ func pathsOf(changes []*change) []string {
 // maxDrain bounds how long deletions wait for what the watcher has not handed over yet.
 const maxDrain = 100 * time.Millisecond
 
-// drained reports whether the loop has seen all events up to a time. If not, it flushes the watcher, which may lag.
+// drained reports whether the loop has seen all events up to a time. If not, it asks the watcher, which may lag.
 func (av *approvals) drained(upTo time.Time) bool {
 	if av.guard.drainedUpTo.After(upTo) {
 		return true
@@ -175,7 +175,7 @@ func (av *approvals) drained(upTo time.Time) bool {
 	av.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(av.ctx, maxDrain)
 		defer cancel()
-		err := av.watcher.Flush(ctx)
+		err := av.watcher.SyncDirs(ctx, func(string) bool { return true })
 		if err != nil {
 			av.log.Debug("evaluating deletions before all events have arrived", "cause", err)
 		}

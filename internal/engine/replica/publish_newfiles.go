@@ -2,19 +2,27 @@ package replica
 
 import (
 	"cmp"
+	"slices"
+	"sync"
 	"time"
 
 	"resonate/internal/engine/peers/deletionorder"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
+	"resonate/merkle"
+	"resonate/pkg/appfiles"
 )
 
 // This file keeps a local deletion behind the earlier new files that could replace it, and a link behind the earlier
 // new entries below its target. Package deletionorder has the rules, and backlog_deletions.go the receiver's side.
+//
+// A deletion also stays behind the earlier edits that the watcher has paused, because a script may have moved its
+// content into a log or a database. Sizes say nothing there, since other programs write to the same file.
 
 const (
 	newFilesPoll      = 100 * time.Millisecond // an open file grows without an event, so a waiting change checks again
 	longestBehindOpen = 10 * time.Minute       // a recording may go on for hours
+	longestBehindEdit = 10 * time.Second       // a pause is shorter, but the edit may then wait for its lock
 )
 
 // A newFileOrder decides for one publishPass which changes wait for new files. It looks for those files only once, and
@@ -30,6 +38,12 @@ type newFileOrder struct {
 
 // A leavingLink waits to be published with another target. Until then, its former target must not be deleted.
 type leavingLink struct{ path, former string }
+
+// A pausedEdit is the state of a file that is written again and again, which the peers do not have yet.
+type pausedEdit struct {
+	path        string
+	mtime, size int64
+}
 
 // A deletionKey is shared by the deletions that wait for the same files.
 type deletionKey struct {
@@ -91,6 +105,9 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 			return reconcile.Wait{For: reconcile.ForLink, Path: link.path}
 		}
 	}
+	if w := o.awaitedEdit(c); w.Exists() {
+		return w
+	}
 	left := longestBehindOpen - o.now.Sub(c.dueSince)
 	k := deletionKey{c.run, c.dueSince, left > 0 && !c.awaited && !o.pb.at(c.path).is(inbound)}
 	w, known := o.deletions[k]
@@ -104,6 +121,35 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	}
 	o.deletions[k] = w
 	return w
+}
+
+// awaitedEdit returns the wait of a deletion for a paused edit, if it has one, and hurries that edit.
+func (o *newFileOrder) awaitedEdit(c *change) (none reconcile.Wait) {
+	i, left := slices.IndexFunc(c.edits, o.pb.isComing), longestBehindEdit-o.now.Sub(c.dueSince)
+	if i < 0 || left <= 0 {
+		return none
+	}
+	o.pb.watcher.Hurry()
+	return reconcile.Wait{For: reconcile.ForUnsentFiles, Path: c.edits[i].path, Limit: left}
+}
+
+// pausedEdits returns the paused edits that are on their way now.
+func (pb *publisher) pausedEdits() (edits []pausedEdit) {
+	for _, path := range pb.watcher.Paced() {
+		info, err := pb.root.Lstat(path)
+		if e := (pausedEdit{path, info.MTime, info.Size}); err == nil && pb.isComing(e) {
+			edits = append(edits, e)
+		}
+	}
+	return edits
+}
+
+// isComing reports whether the synced version of a file is older than e, and will be replaced without anybody's help.
+func (pb *publisher) isComing(e pausedEdit) bool {
+	synced := pb.catalog.CurrentDisk(e.path)
+	isOlder := cmp.Or(cmp.Compare(synced.MTime, e.mtime), cmp.Compare(synced.Size, e.size)) < 0
+	return synced.Kind == merkle.File && isOlder && !pb.at(e.path).is(onHold|troubled|unsteady) &&
+		!pb.scanner.unfinished.Has(e.path) && !pb.catalog.Ignores(e.path, false)
 }
 
 // leftBy returns the former target of a changed link that waits for its new one, or "".
@@ -122,7 +168,7 @@ func (o *newFileOrder) leftBy(c *change) string {
 // deletions to their run.
 func (o *newFileOrder) listUnsent() {
 	pb, unfinished := o.pb, &o.pb.scanner.unfinished
-	unsent := &unfinished.unsent
+	unsent, edits := &unfinished.unsent, sync.OnceValue(pb.pausedEdits)
 	for _, path := range unfinished.stillOpen() {
 		if unfinished.isSent(path) || pb.at(path).is(onHold) || pb.catalog.Ignores(path, false) {
 			continue
@@ -149,6 +195,9 @@ func (o *newFileOrder) listUnsent() {
 				size = e.Size
 			}
 			c.run, c.dueSince = unsent.AddDeletion(size, o.now), o.now
+			if u, _ := appfiles.InRepository(path); u.Kind != appfiles.Git { // git moves nothing into a log
+				c.edits = edits()
+			}
 		}
 	}
 	unsent.Sweep(unfinished.isSent, o.now)

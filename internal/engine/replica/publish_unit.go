@@ -32,6 +32,14 @@ func (o *publishPass) awaitsRepository(c *change) bool {
 	return waits
 }
 
+// pausesWithDatabase reports whether c writes the journal of a database that pauses. The two are published together, so
+// the journal of each commit would otherwise end that pause.
+func (pb *publisher) pausesWithDatabase(c *change) bool {
+	u, role := pb.backlog.unitOf(c.path)
+	return role == appfiles.Journal && c.attrs != nil && !c.ofCommand && !pb.at(u.Root).is(changedHere|beingRead) &&
+		slices.Contains(pb.events.Pausing(), u.Root)
+}
+
 // withholdDatabases returns list without the files of databases that have another change left. In the mount, the
 // program's own locks and syncs decide when they are published.
 func (o *publishPass) withholdDatabases(list []cleared) []cleared {

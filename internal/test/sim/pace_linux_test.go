@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -73,7 +74,7 @@ func TestSmallFileIsNotPaced(t *testing.T) {
 
 func TestPauseEndsForWhatNeedsTheFile(t *testing.T) {
 	for step, ends := range map[string]bool{
-		"A: edit other w2 1": false, "A: remove other": true, "A: move other new": true, "A: wait": true, "B: wait": true,
+		"A: edit other w2 1": false, "A: move other new": false, "A: wait": true, "B: wait": true,
 		"B: lock log": true,
 	} {
 		t.Run(strings.ReplaceAll(step, " ", "-"), func(t *testing.T) {
@@ -96,6 +97,91 @@ func TestEachLockGetsAPacedFile(t *testing.T) {
 				l.fail("wrong", "round %d: B has the lock, but not the last line", round)
 			}
 			l.play("B: unlock log", "sleep 100ms")
+		}
+	})
+}
+
+// versions returns how many earlier versions of a file B has received.
+func (l *growingLog) versions(path string) int {
+	records, err := l.node("B").daemon.replica.History(l.ctx, path)
+	l.must(err)
+	return len(records)
+}
+
+func TestOtherWorkDoesNotAddVersions(t *testing.T) {
+	for name, work := range map[string]func(sh *shell, file string){
+		"delete":         func(sh *shell, file string) { sh.remove(file) },
+		"rename":         func(sh *shell, file string) { sh.move(file, file+".done") },
+		"save-by-rename": func(sh *shell, file string) { sh.write("new", sh.word()); sh.move("new", file) },
+		"commit":         func(sh *shell, _ string) { sh.edit("repo/src/f0"); sh.gitCommit("repo") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLog(t, 1<<20, func(l *growingLog) {
+				sh := l.prepareSpool()
+				for i := range 50 {
+					work(sh, fmt.Sprint("spool/f", i))
+					l.grow(2)
+				}
+				l.must(sh.err)
+				if got := l.versions("log"); got > 12 { // ten pauses fit, and one report may be ahead
+					l.fail("wrong", "100 lines have left %d versions", got)
+				}
+			})
+		})
+	}
+}
+
+// prepareSpool syncs a repository and the files spool/f0 to spool/f49, and returns a shell at A.
+func (l *growingLog) prepareSpool() *shell {
+	sh := newShell(l.node("A").dir)
+	sh.gitInit("repo", 1)
+	sh.fill("spool", 50)
+	time.Sleep(3 * time.Second)
+	return sh
+}
+
+func TestDeletionFollowsThePausedEdit(t *testing.T) {
+	withLog(t, 1<<20, func(l *growingLog) {
+		sh, b := l.prepareSpool(), l.node("B")
+		l.grow(25)
+		explained := false
+		for i := range 30 {
+			file := fmt.Sprint("spool/f", i)
+			l.add(file + "\n")
+			sh.remove(file)
+			time.Sleep(300 * time.Millisecond)
+			explained = explained || strings.Contains(fmt.Sprint(l.node("A").why(file)), "is sent after log")
+			log := b.read("log")
+			for j := range i + 1 {
+				file := fmt.Sprint("spool/f", j)
+				switch deleted := b.read(file) == ""; {
+				case deleted && !strings.Contains(log, file+"\n"):
+					l.fail("wrong", "B has deleted %s, and its log lacks that record", file)
+				case !deleted && (j == 0 || j < i-8): // the first one hurries the log, and the others wait for one pause
+					l.fail("late", "B still has %s after the deletion of f%d", file, i)
+				}
+			}
+		}
+		if !explained {
+			l.fail("wrong", "why has never named the log")
+		}
+	})
+}
+
+func TestJournalPausesWithItsDatabase(t *testing.T) {
+	withLog(t, 1, func(l *growingLog) {
+		sh := newShell(l.node("A").dir)
+		sh.write("app.db", sh.databasePages()+countUpTo(1<<20))
+		time.Sleep(3 * time.Second)
+		for range 100 {
+			sh.write("app.db-journal", fmt.Sprintf("%-4152s", sh.word()))
+			time.Sleep(50 * time.Millisecond)
+			l.must(write(sh.abs("app.db"), 0, sh.databasePages()))
+			sh.remove("app.db-journal")
+			time.Sleep(50 * time.Millisecond)
+		}
+		if got := l.versions("app.db"); got > 24 { // a journal that is sent with the database adds one when it goes
+			l.fail("wrong", "100 commits have left %d versions", got)
 		}
 	})
 }

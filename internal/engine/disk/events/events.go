@@ -61,7 +61,7 @@ func (s *Source) Watch() {
 func (s *Source) Flush(ctx context.Context) error { return s.await(ctx, (*watcher.Watcher).Flush) }
 
 // Sync is Flush, but does not wait for files that are being written.
-func (s *Source) Sync(ctx context.Context) error { return s.await(ctx, (*watcher.Watcher).Sync) }
+func (s *Source) Sync(ctx context.Context) error { return s.await(ctx, (*watcher.Watcher).EndPauses) }
 
 func (s *Source) await(ctx context.Context, flush func(*watcher.Watcher, context.Context) error) error {
 	select {
