@@ -44,6 +44,8 @@ type Folder interface {
 	// Written is called after the bytes from start to end may have changed, and before the descriptor is closed. The
 	// mount changes no content without calling it.
 	Written(file int, start, end int64)
+	// MakeRoom is called when a write of some bytes has failed. It reports whether it may have freed room for that.
+	MakeRoom(ctx context.Context, size int64, cause error) bool
 	// Wrote is called when a written file is closed. It must not block. It only lets the folder find the change sooner.
 	Wrote(path string)
 	// Sync returns when the writes to some paths have reached the nodes that fsync has to wait for.

@@ -33,6 +33,7 @@ type fakeFolder struct{ Folder }
 func (fakeFolder) Acquire(context.Context, Claim) (PathLock, error)       { return localHold{}, nil }
 func (fakeFolder) Opens(int)                                              {}
 func (fakeFolder) Written(int, int64, int64)                              {}
+func (fakeFolder) MakeRoom(context.Context, int64, error) bool            { return false }
 func (fakeFolder) Wrote(string)                                           {}
 func (fakeFolder) Sync(context.Context, []string) error                   { return nil }
 func (fakeFolder) Renamed(string, string)                                 {}

@@ -341,6 +341,9 @@ func (n *node) edit(request *fuse.Context, do edit) error {
 	}
 	n.m.invalidator.ownChanges.Add(1)
 	changed, err := do(fd)
+	if err != nil && changed.end != toEnd && n.m.o.Folder.MakeRoom(request, changed.end-changed.start, err) {
+		changed, err = do(fd)
+	}
 	if err == nil {
 		err = n.m.losePrivileges(request, fd)
 	}

@@ -100,6 +100,11 @@ func (f *MountedFolder) Opens(file int) { f.n.replica.Opens(file) }
 // Written implements fusefs.Folder.
 func (f *MountedFolder) Written(file int, start, end int64) { f.n.replica.Written(file, start, end) }
 
+// MakeRoom implements fusefs.Folder.
+func (f *MountedFolder) MakeRoom(ctx context.Context, size int64, cause error) bool {
+	return f.n.replica.MakeRoom(ctx, size, cause)
+}
+
 // Wrote implements fusefs.Folder.
 func (f *MountedFolder) Wrote(path string) { f.n.replica.Wrote(path) }
 

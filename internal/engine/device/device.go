@@ -95,7 +95,7 @@ func (d *device) mkdir(path string) error {
 	if d.staged[path] != nil || path == d.Dir.Path {
 		return fs.ErrExist
 	}
-	if err := d.Room.Take(diskspace.Dir); err != nil {
+	if err := d.Room.Demand(diskspace.Dir); err != nil {
 		return err
 	}
 	mode := d.dirMode(path, 0o755)

@@ -84,7 +84,7 @@ func (d *device) newUpload(path string, base *download) *upload {
 // start creates the file.
 func (u *upload) start() (err error) {
 	d := u.d
-	if err := d.Room.Take(diskspace.Need{}); err != nil {
+	if err := d.Room.Demand(diskspace.Need{}); err != nil {
 		return err
 	}
 	if u.file, err = d.Folder.Root.Create("upload.create", u.temp, fileapi.NewMode); err != nil || u.base == nil {
@@ -103,7 +103,7 @@ func (u *upload) start() (err error) {
 func (u *upload) grow(size int64) error {
 	if size > u.room {
 		more := max(size-u.room, min(u.room, roomStep))
-		if err := u.d.Room.Take(diskspace.Need{Bytes: more}); err != nil {
+		if err := u.d.Room.Demand(diskspace.Need{Bytes: more}); err != nil {
 			return err
 		}
 		u.room += more
@@ -128,7 +128,7 @@ func (u *upload) modify(offset, end int64, do func() error) error {
 	}
 	if u.failed == nil {
 		u.rewrote = u.rewrote || u.base != nil && offset < u.base.info.Size
-		u.failed = cmp.Or(u.d.Folder.Root.At("upload.write"), do())
+		u.failed = cmp.Or(u.d.Folder.Root.At("upload.write"), u.d.Room.Retry(end-offset, do)) // only the write finds a quota
 	}
 	return u.failed
 }

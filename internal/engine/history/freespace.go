@@ -4,15 +4,80 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"syscall"
 	"time"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
 	"resonate/pkg/fs/diskspace"
+	"resonate/pkg/sys/errkind"
 	"resonate/pkg/timers"
 )
 
 // This file decides how much a history gives up when its disk runs out of blocks or inodes.
+
+// A spaceRequest is what the writes that have failed need.
+type spaceRequest struct {
+	bytes  int64
+	quota  bool          // the user has no space, whatever the disk has
+	served chan struct{} // closed when the history has done what it can; may be nil
+}
+
+// Failed notes that a file of the given size could not be written. If it lacked space, the history frees some, and
+// then closes the channel. Otherwise that is nil.
+func (k *Pruner) Failed(size int64, cause error) (served <-chan struct{}) {
+	if !folder.NoRoom(cause) || k.bounds.Reserve == 0 {
+		return nil
+	}
+	if full, refused := errors.AsType[*diskspace.FullError](cause); refused {
+		size = full.Wanted
+	}
+	k.signal(func() {
+		if k.need.served == nil {
+			k.need.served = make(chan struct{})
+		}
+		k.need.bytes, k.need.quota = max(k.need.bytes, size, 1), k.need.quota || errkind.Is(cause, syscall.EDQUOT)
+		served = k.need.served
+	})
+	return served
+}
+
+// MakeRoom is Failed for a writer that nobody would start again. It waits for the history, and reports whether another
+// try may succeed. The replica's loop must not call it.
+func (k *Pruner) MakeRoom(ctx context.Context, size int64, cause error) bool {
+	if served := k.Failed(size, cause); served != nil {
+		select {
+		case <-served:
+			return true
+		case <-time.After(trimTimeout):
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// MakeRoomToStart gives way if other programs have filled the disk. The daemon has to write its state before it can
+// call Run. Downloads leave more than this free, so those of the last run do not cause it.
+func (k *Pruner) MakeRoomToStart(ctx context.Context) {
+	const startBytes, startInodes = 64 << 20, 64
+	free, capacity, err := k.space()
+	if free.Inodes == 0 && capacity.Inodes > 0 && k.createsFiles() { // some disks always report that
+		capacity.Inodes = 0
+	}
+	isFull := free.Bytes < min(startBytes, capacity.Bytes/400) || free.Inodes < min(startInodes, capacity.Inodes/400)
+	if err == nil && isFull && capacity.Bytes > 0 && k.bounds.Reserve > 0 {
+		k.makeRoom(ctx, spaceRequest{bytes: 1}, free, capacity)
+	}
+}
+
+func (k *Pruner) createsFiles() bool {
+	name := k.folder.TempName() + folder.Partial
+	f, err := k.folder.Root.Create("room.test", name, 0o600)
+	if err == nil {
+		_, _ = f.Close(), k.folder.Root.Remove("room.remove", name) // else the next start removes it
+	}
+	return !folder.NoRoom(err)
+}
 
 func (k *Pruner) diskSpace() (free, capacity historydir.Space, err error) {
 	freeBytes, freeErr := k.folder.Root.Free()
@@ -40,6 +105,9 @@ const (
 // giveWay removes versions if the disk is about to be full, or a write has failed. It returns how long the reserve will
 // stay free at least.
 func (k *Pruner) giveWay(ctx context.Context, n spaceRequest) (pause time.Duration) {
+	if n.served != nil {
+		defer close(n.served)
+	}
 	if use, known := k.history.Totals.Last(); known && use.Inodes == 0 && n.bytes == 0 {
 		return never
 	}

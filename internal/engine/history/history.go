@@ -82,6 +82,8 @@ type Restorer struct {
 	Store storehistory.Opener
 	// Lock, if set, takes the locks of the paths that a restore changes. Its error is that of the restore.
 	Lock func(ctx context.Context, paths []string, below bool) (unlock func(), err error)
+	// MakeRoom, if set, is that of the Pruner.
+	MakeRoom func(ctx context.Context, size int64, cause error) bool
 	// Judge, if set, says what the folder knows of the files that a joining node brings.
 	Judge func(ctx context.Context, files []joining.File) ([]joining.Verdict, error)
 	// Begin, if set, connects further peers for a restore, until end is called.

@@ -297,6 +297,9 @@ func (j *restoring) fetchWanted(ctx context.Context, w restoreTarget) (_ version
 		}
 		temp := j.Folder.TempName()
 		attrs, accepted, err := j.fetch(ctx, &w, v, temp)
+		if folder.NoRoom(err) && j.MakeRoom != nil && !j.usesOwnHistory() && j.MakeRoom(ctx, v.Size, err) {
+			attrs, accepted, err = j.fetch(ctx, &w, v, temp)
+		}
 		if err == nil && accepted {
 			dir, _ := merkle.SplitPath(w.path)
 			if err = j.makeDir(ctx, dir); err == nil {
@@ -310,6 +313,17 @@ func (j *restoring) fetchWanted(ctx context.Context, w restoreTarget) (_ version
 		}
 	}
 	return version{}, Fetched{}, cmp.Or(failed, errNotKept)
+}
+
+// usesOwnHistory reports whether the restore may need a version from this machine. The history must not give way then,
+// since it may drop that very version.
+func (j *restoring) usesOwnHistory() bool {
+	for _, versions := range j.versions {
+		if slices.ContainsFunc(versions, func(v version) bool { return v.from == nil && v.kind == merkle.File }) {
+			return true
+		}
+	}
+	return false
 }
 
 // fetch copies a candidate to temp, and reports whether it is the wanted version. attrs is as for Host.Put.

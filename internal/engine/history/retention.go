@@ -5,13 +5,11 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"resonate/internal/control"
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
-	"resonate/pkg/sys/errkind"
 )
 
 const (
@@ -60,12 +58,6 @@ type Pruner struct {
 	enough historydir.Space // with this much free, the history had nothing more to remove
 }
 
-// A spaceRequest is what a write that has failed needs.
-type spaceRequest struct {
-	bytes int64
-	quota bool // the user has no space, whatever the disk has
-}
-
 // NewPruner returns the pruner of a folder's history. It does nothing until it is Run.
 func NewPruner(fo *folder.Folder, h *historydir.History, b Bounds, log *slog.Logger) *Pruner {
 	k := &Pruner{folder: fo, history: h, bounds: b, log: log, wake: make(chan struct{}, 1), trimmed: make(chan struct{})}
@@ -85,13 +77,6 @@ func (k *Pruner) Displaced(size int64) {
 			k.thinAt = time.Now().Add(historydir.CompactAfter)
 		}
 	})
-}
-
-// Failed notes that a file of the given size could not be written. If it lacked space, the history frees some.
-func (k *Pruner) Failed(size int64, cause error) {
-	if quota := errkind.Is(cause, syscall.EDQUOT); quota || errkind.Is(cause, syscall.ENOSPC) {
-		k.signal(func() { k.need = spaceRequest{max(k.need.bytes, size, 1), k.need.quota || quota} })
-	}
 }
 
 func (k *Pruner) signal(change func()) {
@@ -118,7 +103,7 @@ func (k *Pruner) Run(ctx context.Context) {
 		k.mu.Lock()
 		need, thinAt := k.need, k.thinAt
 		due := !now.Before(trimAt) || !thinAt.IsZero() && !now.Before(thinAt)
-		if k.need.bytes, k.need.quota = 0, false; due {
+		if k.need = (spaceRequest{}); due {
 			k.thinAt, thinAt = time.Time{}, time.Time{}
 		}
 		k.mu.Unlock()

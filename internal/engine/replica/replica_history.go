@@ -32,6 +32,11 @@ func (r *Replica) HistoryLimits(newest time.Time) (expired time.Time, size int64
 	return r.pruner.Limits(newest)
 }
 
+// MakeRoom has the history give way to a write of some bytes that has failed, and reports whether to try it again.
+func (r *Replica) MakeRoom(ctx context.Context, size int64, cause error) bool {
+	return r.pruner.MakeRoom(ctx, size, cause)
+}
+
 // A historyHost is a replica as package history needs it.
 type historyHost struct{ r *Replica }
 

@@ -93,8 +93,11 @@ func Open(o Options) (*Replica, error) {
 	r := assemble(&ledger{o: o, log: o.Log, folder: p, history: h, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now()})
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
+	r.pruner = history.NewPruner(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
+	r.pruner.MakeRoomToStart(r.ctx)
 	r.initState()
 	r.reservations = diskspace.New(p.Root)
+	r.reservations.MakeRoom = func(size int64, cause error) bool { return r.MakeRoom(r.ctx, size, cause) }
 	r.backlog.transfers = transfer.NewReceiver(diskspace.NewContext(r.ctx, r.reservations), transfer.Options{
 		Folder: p, History: h, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
@@ -122,7 +125,7 @@ func Open(o Options) (*Replica, error) {
 	})
 	r.files = fileapi.New(fileapi.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Replication: r.replication,
-		Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
+		Room: r.reservations, Host: fileHost{r}, Writer: fileHost{r}, Log: r.log,
 	})
 	r.Devices = newDevices(r)
 	r.selection = r.newSelection()
@@ -134,9 +137,8 @@ func Open(o Options) (*Replica, error) {
 	r.pause = pause.Switch{State: p.State, Name: r.Label, Loop: r.loop, Journal: r.audit, Log: r.log, Resumed: o.Resumed}
 	r.scanner.readers = reader.New(p, r.loop, &r.scanner.spans, r.blocks)
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log}
-	r.pruner = history.NewPruner(p, h, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, History: h, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive, Begin: o.Restoring}
-	r.restorer.Lock, r.restorer.Judge = r.lockForCommand, newcomerHost{r}.judge
+	r.restorer.Lock, r.restorer.Judge, r.restorer.MakeRoom = r.lockForCommand, newcomerHost{r}.judge, r.MakeRoom
 	r.Restorer = r.restorer
 	r.initFetcher()
 	limits := probe.Run(p, r.temps, r.log)

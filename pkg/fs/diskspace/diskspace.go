@@ -75,6 +75,9 @@ func (*FullError) Unwrap() error { return syscall.ENOSPC }
 
 // A Reservations has the claims on a disk. It is safe for concurrent use. A nil Reservations grants all claims.
 type Reservations struct {
+	// MakeRoom, if set, is given the error of a write of some bytes. It reports whether it may have freed room for that.
+	MakeRoom func(bytes int64, cause error) bool
+
 	disk Disk
 
 	mu       sync.Mutex
@@ -241,6 +244,21 @@ func (l *Reservations) Take(n Need) error {
 	}
 	defer c.Release()
 	return c.Use(c.left)
+}
+
+// Retry calls write, and once more if that has lacked room for some bytes and MakeRoom has tried to free it. It may wait
+// for seconds.
+func (l *Reservations) Retry(bytes int64, write func() error) error {
+	err := write()
+	if err != nil && l != nil && l.MakeRoom != nil && l.MakeRoom(bytes, err) {
+		return write()
+	}
+	return err
+}
+
+// Demand is Take with Retry.
+func (l *Reservations) Demand(n Need) error {
+	return l.Retry(n.Bytes, func() error { return l.Take(n) })
 }
 
 // Use is called before some bytes are written. It fails with a FullError if their room has gone. It lets them have a

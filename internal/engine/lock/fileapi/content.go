@@ -13,6 +13,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
+	"resonate/pkg/fs/diskspace"
 	"resonate/pkg/fs/safefs"
 	"resonate/syncproto"
 )
@@ -54,8 +55,22 @@ func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, erro
 	return c, nil
 }
 
+// A roomWriter repeats a write for which the history has made room. w must not advance when it fails.
+type roomWriter struct {
+	w    io.Writer
+	room *diskspace.Reservations
+}
+
+func (r roomWriter) Write(p []byte) (n int, err error) {
+	err = r.room.Retry(int64(len(p)), func() (err error) {
+		n, err = r.w.Write(p)
+		return err
+	})
+	return n, err
+}
+
 func (c *Content) readInto(f *os.File, content io.Reader) (err error) {
-	c.Blocks, _, err = merkle.Split(io.TeeReader(content, folder.SparseWriter(f)), nil)
+	c.Blocks, _, err = merkle.Split(io.TeeReader(content, roomWriter{folder.SparseWriter(f), c.s.Room}), nil)
 	if c.Blocks == nil {
 		c.Blocks = merkle.BlockList{}
 	}

@@ -33,6 +33,7 @@ import (
 	"resonate/internal/reconcile"
 	"resonate/locking/lockservice"
 	"resonate/merkle"
+	"resonate/pkg/fs/diskspace"
 	"resonate/pkg/timers"
 )
 
@@ -74,6 +75,7 @@ type Config struct {
 	Sessions    *session.Manager
 	Replication *replication.Tracker
 	Locks       *lockservice.Service // only puts need it. It may be set until the loop runs
+	Room        *diskspace.Reservations
 	Host        Host
 	Writer      Writer
 	Log         *slog.Logger
