@@ -197,3 +197,27 @@ func TestPowerCutsOfADevice(t *testing.T) {
 		}
 	})
 }
+
+// The upload is larger than what the history leaves free, and succeeds at the first try.
+func TestHistoryGivesWayToADevice(t *testing.T) {
+	level.E2E(t)
+	needRoot(t)
+	c := newCluster(t)
+	a := c.add("a")
+	b := c.add("b", a)
+	b.onDisk(t, "40m")
+	a.start()
+	b.start()
+	for i := range 7 {
+		name, video := fmt.Sprint("video", i), strings.Repeat(fmt.Sprint(i), 4<<20)
+		a.write(name, video)
+		b.holds(name, video)
+		if err := os.Remove(filepath.Join(a.dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.mustAgree()
+	if err := b.addPhone().put("new", strings.Repeat("x", 20<<20)); err != nil {
+		t.Error(err)
+	}
+}

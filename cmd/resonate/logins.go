@@ -17,6 +17,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
+	"resonate/internal/daemon/runner"
 	"resonate/internal/folder"
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/ui/display"
@@ -150,7 +151,15 @@ func (o *handover) deliver(ctx context.Context) error {
 	if !folder.HasNode(o.dir, o.homes.State) || folder.IsPortable(o.dir) {
 		return nil
 	}
-	if err := o.settings.Save(folder.LastState(o.dir, o.homes.State)); err != nil {
+	state := folder.LastState(o.dir, o.homes.State)
+	err := o.settings.Save(state)
+	if folder.NoRoom(err) {
+		failed := runner.MakeRoomToStart(ctx, o.dir, o.homes)
+		if err = o.settings.Save(state); err != nil && failed != nil {
+			err = fmt.Errorf("%w; the history cannot make room: %v", err, failed)
+		}
+	}
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, locate.AnswerTime)

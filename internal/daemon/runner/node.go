@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"runtime/debug"
@@ -84,6 +85,14 @@ func (f *Folder) openNode(foreign []string, log *slog.Logger) (*node.Node, error
 		return nil, failure.New("", &folder.NestedError{Cause: nested.Cause}, nested.Remedy)
 	}
 	return n, err
+}
+
+// MakeRoomToStart has the history of a stopped folder give way on a full disk, for what a command has to store before
+// it starts the node.
+func MakeRoomToStart(ctx context.Context, dir string, h config.Homes) error {
+	return replica.MakeRoomToStart(ctx, replica.Options{
+		Dir: dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, DiskReserve: diskReserve, Log: slog.Default(),
+	})
 }
 
 // openExcluding adds the patterns of -exclude and of a former sync program to the machine's own, and opens the node.

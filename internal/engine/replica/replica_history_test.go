@@ -369,3 +369,25 @@ func TestRestoreTakesALogOfTheSameTimeAlong(t *testing.T) {
 	a.restores("d", time.Time{})
 	holds(t, files, a, b)
 }
+
+// Only b has the deleted file, so a's own history may go for it.
+func TestHistoryGivesWayToARestore(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
+	a.o.DiskReserve = 1
+	old := historydir.KeptPath("old", time.Now().Add(-time.Hour))
+	a.write(old, "ten bytes.")
+	a.on("restore.create", func() error {
+		if _, err := os.Lstat(a.path(old)); err != nil {
+			return nil
+		}
+		return syscall.EDQUOT
+	})
+	a.start()
+	connect(a, b)
+	holds(t, tree{"f": "f"}, a, b)
+	a.remove("f")
+	holds(t, tree{}, a, b)
+	a.restores("f", time.Time{})
+	holds(t, tree{"f": "f"}, a, b)
+}

@@ -171,6 +171,21 @@ func Open(o Options) (*Replica, error) {
 	return r, nil
 }
 
+// MakeRoomToStart frees the room on a full disk that Open would, and does nothing else.
+func MakeRoomToStart(ctx context.Context, o Options) error {
+	p, err := folder.Visit(o.folder())
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	h, err := historydir.Open(p, o.Log)
+	if err == nil {
+		defer h.Close()
+		history.NewPruner(p, h, history.Bounds{Reserve: o.DiskReserve}, o.Log).MakeRoomToStart(ctx)
+	}
+	return err
+}
+
 // assemble makes the parts from the bottom up, and connects them.
 func assemble(ld *ledger) *Replica {
 	bl := &backlog{ledger: ld, bundlesIn: make(map[*incoming]bool)}

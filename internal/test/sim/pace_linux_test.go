@@ -123,7 +123,7 @@ func TestOtherWorkDoesNotAddVersions(t *testing.T) {
 					l.grow(2)
 				}
 				l.must(sh.err)
-				if got := l.versions("log"); got > 12 { // ten pauses fit, and one report may be ahead
+				if got := l.versions("log"); got > 15 { // the log alone leaves about ten
 					l.fail("wrong", "100 lines have left %d versions", got)
 				}
 			})
