@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -91,7 +92,8 @@ func (f *Folder) openNode(foreign []string, log *slog.Logger) (*node.Node, error
 // it starts the node.
 func MakeRoomToStart(ctx context.Context, dir string, h config.Homes) error {
 	return replica.MakeRoomToStart(ctx, replica.Options{
-		Dir: dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, DiskReserve: diskReserve, Log: slog.Default(),
+		Dir: dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, DiskReserve: diskReserve,
+		Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 }
 

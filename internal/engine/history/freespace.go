@@ -157,7 +157,15 @@ func (k *Pruner) makeRoom(ctx context.Context, n spaceRequest, free, capacity hi
 		}
 		return
 	}
-	freed, err := k.history.Shrink(ctx, time.Now(), lack)
+	begun := time.Now()
+	freed, err := k.history.Shrink(ctx, begun, lack)
+	// The versions that were just kept are spared for a moment, and the writer may have only one more try.
+	if failed && err == nil && freed.Bytes < lack.Bytes && begun.Sub(size.Newest).Abs() < historydir.JustKept {
+		_ = timers.Sleep(ctx, historydir.JustKept) // Shrink fails too if ctx has ended
+		var more historydir.Space
+		more, err = k.history.Shrink(ctx, time.Now(), historydir.Space{Bytes: lack.Bytes - freed.Bytes})
+		freed.Bytes, freed.Inodes = freed.Bytes+more.Bytes, freed.Inodes+more.Inodes
+	}
 	if err != nil && ctx.Err() == nil {
 		k.log.Warn("cannot trim the history", "cause", err)
 	}

@@ -54,3 +54,11 @@ func TestRoomToStart(t *testing.T) {
 		t.Errorf("on a full disk: got %d free bytes and %v, want at least %d", free.Bytes, err, sizeUnit)
 	}
 }
+
+func TestWriterWaitsForWhatWasJustKept(t *testing.T) {
+	fo, h := claim(t)
+	keep(t, fo, "a", time.Now())
+	k := NewPruner(fo, h, Bounds{Reserve: 1}, slog.New(slog.DiscardHandler))
+	k.makeRoom(t.Context(), spaceRequest{bytes: 1}, historydir.Space{}, historydir.Space{Bytes: 10 * sizeUnit})
+	wantKept(t, h, "after a write has failed")
+}
