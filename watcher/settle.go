@@ -157,7 +157,7 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	case f.expedited:
 		pause = 0
 	case pause > 0:
-		if state = pausing; w.isHurried(f) {
+		if state = pausing; w.isUrgent(f) {
 			pause = f.pace.reported.Sub(now)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // starts that over.
 //
 // A pause ends early for Flush and EndPauses, when its file is moved or removed, and with Options.Ordered before
-// anything else is reported. Hurry only moves a report forward, so it does not make them more frequent.
+// anything else is reported. Prioritize only moves a report forward, so it does not make them more frequent.
 
 const (
 	maxDoublings = 6
@@ -26,10 +26,10 @@ const (
 // A pace is the state of a file that was reported lately. The zero value is that of any other.
 type pace struct {
 	reports  int       // in a row
-	reported time.Time // if that was hurried: when it would have been due
+	reported time.Time // if that was early: when it would have been due
 	size     int64     // at that time
 	rested   time.Time // a change after this starts over
-	large    bool      // it was open and large, so that its pauses cannot be hurried
+	large    bool      // it was open and large, so that its pauses cannot be shortened
 }
 
 // throttles holds the pace of each file, by path.
@@ -100,19 +100,19 @@ func (w *Watcher) noteReport(rel string, f *settler, now time.Time) {
 	if f.unit<<maxDoublings >= w.t.leastPause {
 		p := pace{reports: f.pace.reports + 1, reported: now, size: f.size, large: f.state == writtenLarge}
 		p.rested = f.unchangedSince.Add(rest(f.unit))
-		if due := f.pace.pauseEnd(f.unit, f.unchangedSince); w.isHurried(f) && due.After(now) {
+		if due := f.pace.pauseEnd(f.unit, f.unchangedSince); w.isUrgent(f) && due.After(now) {
 			p.reported = due
 		}
 		w.paces.set(rel, p, now)
 	}
 }
 
-// Hurry has each file that pauses now reported one pause ahead of its time, unless it is that far ahead already. Its
-// next pause is longer by as much. So a single call is served at once, and many calls cost no more than none.
-func (w *Watcher) Hurry() { w.hurried.Store(new(time.Now())) }
+// Prioritize has each file that pauses now reported one pause ahead of its time, unless it is that far ahead already.
+// Its next pause is longer by as much. So a single call is served at once, and many calls cost no more than none.
+func (w *Watcher) Prioritize() { w.urgent.Store(new(time.Now())) }
 
-func (w *Watcher) isHurried(f *settler) bool {
-	at := w.hurried.Load()
+func (w *Watcher) isUrgent(f *settler) bool {
+	at := w.urgent.Load()
 	return at != nil && !at.Before(f.since)
 }
 

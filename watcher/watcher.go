@@ -119,7 +119,7 @@ type Watcher struct {
 	watched   atomic.Int64
 	gathers   atomic.Int64 // until when, in Unix nanoseconds; see Gather
 	overflows atomic.Uint64
-	hurried   atomic.Pointer[time.Time] // the last call of Hurry
+	urgent    atomic.Pointer[time.Time] // the last call of Prioritize
 	rest      atomic.Int64              // the last result of Options.Rest
 	library   atomic.Pointer[backend]   // that of the latest feed, for Status
 

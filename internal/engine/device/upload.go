@@ -128,7 +128,8 @@ func (u *upload) modify(offset, end int64, do func() error) error {
 	}
 	if u.failed == nil {
 		u.rewrote = u.rewrote || u.base != nil && offset < u.base.info.Size
-		u.failed = cmp.Or(u.d.Folder.Root.At("upload.write"), u.d.Room.Retry(end-offset, do)) // only the write finds a quota
+		// Only the write itself finds a quota.
+		u.failed = cmp.Or(u.d.Folder.Root.At("upload.write"), u.d.Room.Retry(end-offset, do))
 	}
 	return u.failed
 }

@@ -123,13 +123,13 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	return w
 }
 
-// awaitedEdit returns the wait of a deletion for a paused edit, if it has one, and hurries that edit.
+// awaitedEdit returns the wait of a deletion for a paused edit, if it has one, and prioritizes that edit.
 func (o *newFileOrder) awaitedEdit(c *change) (none reconcile.Wait) {
 	i, left := slices.IndexFunc(c.edits, o.pb.isComing), longestBehindEdit-o.now.Sub(c.dueSince)
 	if i < 0 || left <= 0 {
 		return none
 	}
-	o.pb.watcher.Hurry()
+	o.pb.watcher.Prioritize()
 	return reconcile.Wait{For: reconcile.ForUnsentFiles, Path: c.edits[i].path, Limit: left}
 }
 

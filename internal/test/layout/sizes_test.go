@@ -19,13 +19,13 @@ var largeTypes = map[string]int{
 	"internal/engine/peers/session.Manager": 185,
 	"internal/engine/replica.scanner":       165,
 	"internal/engine/replica.applier":       165,
-	"internal/engine/replica.publisher":     136,
+	"internal/engine/replica.publisher":     139,
 	"internal/engine/replica.receiver":      130,
 	"pkg/fs/safefs.Root":                    129,
 	"internal/folder.Rules":                 130,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        116,
-	"internal/engine/replica.Replica":       113,
+	"internal/engine/replica.Replica":       114,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

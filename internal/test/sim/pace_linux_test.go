@@ -157,7 +157,7 @@ func TestDeletionFollowsThePausedEdit(t *testing.T) {
 				switch deleted := b.read(file) == ""; {
 				case deleted && !strings.Contains(log, file+"\n"):
 					l.fail("wrong", "B has deleted %s, and its log lacks that record", file)
-				case !deleted && (j == 0 || j < i-8): // the first one hurries the log, and the others wait for one pause
+				case !deleted && (j == 0 || j < i-8): // the first one prioritizes the log, and the others wait for one pause
 					l.fail("late", "B still has %s after the deletion of f%d", file, i)
 				}
 			}

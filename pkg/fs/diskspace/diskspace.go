@@ -75,7 +75,7 @@ func (*FullError) Unwrap() error { return syscall.ENOSPC }
 
 // A Reservations has the claims on a disk. It is safe for concurrent use. A nil Reservations grants all claims.
 type Reservations struct {
-	// MakeRoom, if set, is given the error of a write of some bytes. It reports whether it may have freed room for that.
+	// MakeRoom, if set, is given the error of a write of some bytes. It reports whether it may have freed room.
 	MakeRoom func(bytes int64, cause error) bool
 
 	disk Disk
@@ -246,8 +246,8 @@ func (l *Reservations) Take(n Need) error {
 	return c.Use(c.left)
 }
 
-// Retry calls write, and once more if that has lacked room for some bytes and MakeRoom has tried to free it. It may wait
-// for seconds.
+// Retry calls write, and once more if that has lacked room for some bytes and MakeRoom has tried to free it. It may
+// wait for seconds.
 func (l *Reservations) Retry(bytes int64, write func() error) error {
 	err := write()
 	if err != nil && l != nil && l.MakeRoom != nil && l.MakeRoom(bytes, err) {
