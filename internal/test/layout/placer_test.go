@@ -23,7 +23,7 @@ var ownFileLabels = []string{
 	"apply.link", "before.", "build.apart", "build.mkdir", "build.move", "build.remove", "commit.generation",
 	"fetch.create", "git.whole", "git.write", "lease.probe", "ondemand.remove", "put.create", "put.open", "recover.claim",
 	"recover.remove", "resolve.create", "resolve.remove", "resolve.whole", "restore.create", "restore.remove", "restore.whole",
-	"unstorable.", "waiting.", "tick.", "undo.link", "undo.over", "upload.",
+	"room.", "unstorable.", "waiting.", "tick.", "undo.link", "undo.over", "upload.",
 }
 
 func TestOnlyPlacerChangesUsersPaths(t *testing.T) {
