@@ -17,6 +17,8 @@ const (
 	trimInterval = 10 * time.Minute
 	// countDelay is how long after a change of the history its totals are brought up to date.
 	countDelay = 5 * time.Second
+	// countShare times the last count is the delay in a large directory, which each thinning has counted again.
+	countShare = 50
 	// sizeTimeout is how long Size waits for that.
 	sizeTimeout = 50 * time.Millisecond
 	// trimTimeout limits AwaitTrim.
@@ -43,11 +45,10 @@ type Pruner struct {
 	log     *slog.Logger
 	space   func() (free, capacity historydir.Space, err error)
 	wake    chan struct{}
-	trimmed chan struct{} // closed after the first trim
+	urgent  chan struct{} // Run receives from it between its rounds, and begins one
 
 	mu     sync.Mutex
 	need   spaceRequest
-	thinAt time.Time // zero: no large file waits to be thinned
 	cached cached
 
 	calendarMu sync.Mutex
@@ -60,23 +61,11 @@ type Pruner struct {
 
 // NewPruner returns the pruner of a folder's history. It does nothing until it is Run.
 func NewPruner(fo *folder.Folder, h *historydir.History, b Bounds, log *slog.Logger) *Pruner {
-	k := &Pruner{folder: fo, history: h, bounds: b, log: log, wake: make(chan struct{}, 1), trimmed: make(chan struct{})}
+	k := &Pruner{folder: fo, history: h, bounds: b, log: log, wake: make(chan struct{}, 1), urgent: make(chan struct{})}
 	k.space = k.diskSpace
 	k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
 	k.loadCached()
 	return k
-}
-
-// Displaced notes that a file of the given size has gone to the history.
-func (k *Pruner) Displaced(size int64) {
-	if size < historydir.MinDeltaSize {
-		return
-	}
-	k.signal(func() {
-		if k.thinAt.IsZero() {
-			k.thinAt = time.Now().Add(historydir.CompactAfter)
-		}
-	})
 }
 
 func (k *Pruner) signal(change func()) {
@@ -96,24 +85,30 @@ func (k *Pruner) Run(ctx context.Context) {
 	if err := k.history.FinishPatches(); err != nil {
 		k.log.Warn("cannot finish an interrupted update of a large file in the history", "cause", err)
 	}
-	noteTrimmed := sync.OnceFunc(func() { close(k.trimmed) })
-	trimAt, countAt, spaceAt := time.Now(), time.Now(), time.Now()
+	trimAt, countAt, spaceAt, thinAt := time.Now(), time.Now(), time.Now(), time.Time{}
+	delay := countDelay
 	for {
 		now := time.Now()
 		k.mu.Lock()
-		need, thinAt := k.need, k.thinAt
-		due := !now.Before(trimAt) || !thinAt.IsZero() && !now.Before(thinAt)
-		if k.need = (spaceRequest{}); due {
-			k.thinAt, thinAt = time.Time{}, time.Time{}
-		}
+		need := k.need
+		k.need = spaceRequest{}
 		k.mu.Unlock()
-		if !countAt.IsZero() && (due || !now.Before(countAt)) {
+		due := !now.Before(trimAt)
+		counts := !countAt.IsZero() && (due || !now.Before(countAt))
+		if due || counts || !thinAt.IsZero() && !now.Before(thinAt) {
+			var err error
+			if thinAt, err = k.history.Thin(ctx, now); err != nil && ctx.Err() == nil {
+				k.log.Warn("cannot thin the versions of a file: they take more space in the history", "cause", err)
+			}
+		}
+		if counts {
+			begun := time.Now()
 			k.count(ctx)
+			delay = max(countDelay, countShare*time.Since(begun))
 			countAt, spaceAt, k.enough = time.Time{}, now, historydir.Space{}
 		}
 		if due {
 			k.trim(ctx, now)
-			noteTrimmed()
 			trimAt = now.Add(trimInterval)
 		}
 		if k.bounds.Reserve > 0 && (need.bytes > 0 || !now.Before(spaceAt)) {
@@ -133,7 +128,9 @@ func (k *Pruner) Run(ctx context.Context) {
 		select {
 		case <-time.After(time.Until(next)):
 		case <-changes:
-			countAt = time.Now().Add(countDelay)
+			countAt = time.Now().Add(delay)
+		case <-k.urgent:
+			thinAt = time.Now()
 		case <-k.wake:
 		case <-ctx.Done():
 			return
@@ -141,13 +138,16 @@ func (k *Pruner) Run(ctx context.Context) {
 	}
 }
 
-// AwaitTrim waits until Run has brought the history within its bounds once, for trimTimeout at most. A node that runs
-// for a moment at a time would otherwise never finish that.
+// AwaitTrim waits until Run has trimmed the history once, and thinned what it has got since, for trimTimeout at most. A
+// node that runs for a moment at a time would otherwise never finish that.
 func (k *Pruner) AwaitTrim(ctx context.Context) {
-	select {
-	case <-k.trimmed:
-	case <-time.After(trimTimeout):
-	case <-ctx.Done():
+	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
+	defer cancel()
+	for range 2 { // the second is received when the round of the first has ended
+		select {
+		case k.urgent <- struct{}{}:
+		case <-ctx.Done():
+		}
 	}
 }
 
@@ -169,17 +169,12 @@ func (k *Pruner) count(ctx context.Context) {
 	k.saveCalendar()
 }
 
-// trim thins the history, and brings it within its bounds of age and size, if its totals show work.
+// trim brings the history within its bounds of age and size, if its totals show work.
 func (k *Pruner) trim(ctx context.Context, now time.Time) {
 	use, known := k.history.Totals.Last()
 	if !known {
 		k.count(ctx)
 		use, _ = k.history.Totals.Last()
-	}
-	if use.ToThin {
-		if err := k.history.Compact(ctx, now); err != nil && ctx.Err() == nil {
-			k.log.Warn("cannot store versions of a large file as differences: they are kept in full", "cause", err)
-		}
 	}
 	age := k.maxAge(now, use.Newest)
 	if !use.Exceeds(now, age, k.bounds.Size) {

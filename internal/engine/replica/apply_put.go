@@ -11,6 +11,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/merkle"
+	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/errkind"
 )
@@ -281,22 +282,30 @@ func (ap *applier) putFailed(path string, res placer.Result, err error) error {
 // keepDisplaced makes a displaced file its conflict copy, and returns the stat of that, or moves it to the history.
 func (ap *applier) keepDisplaced(d placer.Displaced) (info safefs.Info, copied bool) {
 	ap.readOnly.UndoAt(d.Temp)
-	info, copied = ap.placer.Keep(d)
-	if d.CopyPath == "" {
-		ap.pruner.Displaced(d.Disk.Size)
-	}
-	return info, copied
+	ap.history.Interrupted(d.Path)
+	return ap.placer.Keep(d)
 }
 
 // keepSuperseded moves a file that the version by replaces to the history. If it is the synced version and by has seen
-// that, a lazy node keeps it only as part of its cache.
+// that, a lazy node keeps it only as part of its cache. If both have one author, it may also be thinned.
 func (ap *applier) keepSuperseded(d placer.Displaced, by *merkle.Entry) {
-	if ap.o.CacheSize > 0 && ap.at(d.Path).held == nil {
-		if mine := ap.tree.Get(d.Path); mine.Live() && by.Version.Vector.Covers(mine.Version.Vector) {
-			defer func(from time.Time) { ap.pruner.Replaced(from, time.Now()) }(time.Now())
-		}
+	mine := ap.tree.Get(d.Path)
+	seen := ap.at(d.Path).held == nil && mine.Live() && by.Version.Vector.Covers(mine.Version.Vector)
+	if seen && ap.o.CacheSize > 0 {
+		defer func(from time.Time) { ap.pruner.Replaced(from, time.Now()) }(time.Now())
 	}
-	ap.keepDisplaced(d)
+	continues := by.Kind == merkle.File
+	if seen && !by.Live() { // SQLite deletes its journal at each commit
+		_, role := appfiles.Of(d.Path, ap.IsDatabase)
+		continues = role == appfiles.Journal
+	}
+	if !seen || !continues || by.Version.Author != mine.Version.Author {
+		ap.keepDisplaced(d)
+		return
+	}
+	ap.readOnly.UndoAt(d.Temp)
+	ap.history.Continued(d.Path, d.Disk.Size, d.Disk.MTime)
+	ap.placer.Keep(d)
 }
 
 // repairsDamage reports whether e is the synced version of path, and replaces a file that may be damaged.

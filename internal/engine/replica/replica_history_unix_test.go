@@ -58,7 +58,7 @@ func TestRestoreADifferenceFromAPeer(t *testing.T) {
 		a.write("f", string(data))
 		holds(t, tree{"f": string(data)}, a, b)
 	}
-	if err := b.replica().history.Compact(t.Context(), time.Now().Add(time.Hour)); err != nil {
+	if _, err := b.replica().history.Thin(t.Context(), time.Now().Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
 	if kept, _ := b.replica().History(t.Context(), "f"); len(kept) != 2 || !strings.HasSuffix(kept[1].File, "D") {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/historyname"
@@ -32,24 +33,38 @@ type blockLocation struct {
 	at   int64
 }
 
-// versions returns all files in the history that are versions of the same path as file, oldest first. If a crash has
-// left a version twice, it returns only the whole one.
-func (h *History) versions(file string) (files []string, err error) {
-	dir, name := path.Split(file)
-	base, _, _ := historyname.Parse(name)
-	entries, err := h.root.ReadDir(path.Clean(dir))
+// versions returns all files in the history that are versions of the same path as file, oldest first.
+func (h *History) versions(file string) ([]string, error) {
+	base := baseOf(file)
+	files, err := h.versionsIn(path.Dir(file), base)
+	return files[base], err
+}
+
+// versionsIn returns the files in a mirror whose names begin with prefix, by baseOf, oldest first. If a crash has left
+// a version twice, it returns only the whole one.
+func (h *History) versionsIn(mirror, prefix string) (map[string][]string, error) {
+	entries, err := h.root.ReadDir(mirror)
+	files := make(map[string][]string)
 	for _, e := range entries {
-		if other, _, ok := historyname.Parse(e.Name); ok && other == base && h.root.KindAt(dir+e.Name, e) == safefs.File {
-			files = append(files, dir+e.Name)
+		if !strings.HasPrefix(e.Name, prefix) {
+			continue
+		}
+		if base, _, ok := historyname.Parse(e.Name); ok && h.root.KindAt(mirror+"/"+e.Name, e) == safefs.File {
+			files[base] = append(files[base], mirror+"/"+e.Name)
 		}
 	}
-	slices.Sort(files) // names sort by time, and a difference before its whole file
-	for i := len(files) - 1; i > 0; i-- {
-		if isDifference(files[i-1]) && wholePath(files[i-1]) == files[i] {
-			files = slices.Delete(files, i-1, i)
-		}
+	for base, all := range files {
+		slices.SortFunc(all, func(a, b string) int { return strings.Compare(b, a) }) // names sort by time, and Z after D
+		files[base] = slices.CompactFunc(all, func(a, b string) bool { return a[:len(a)-1] == b[:len(b)-1] })
+		slices.Reverse(files[base])
 	}
 	return files, err
+}
+
+// baseOf returns the name of a version in the history without its time.
+func baseOf(file string) string {
+	base, _, _ := historyname.Parse(path.Base(file))
+	return base
 }
 
 // indexOf returns the block index of a version in the history. For a whole version it reads the entire file.

@@ -15,7 +15,8 @@ func TestVersionsToDrop(t *testing.T) {
 		return stored{Path: path, Time: at, File: KeptPath(path, at), space: Space{bytes, 1}}
 	}
 	brief := func(v stored) stored { v.MTime = v.Time.Add(-time.Second); return v }
-	difference := func(v stored) stored { v.File = differencePath(v.File); return v }
+	difference := func(v stored) stored { v.File, v.difference = differencePath(v.File), true; return v }
+	linked := func(v stored) stored { v.linked = true; return v }
 	films := []stored{kept("film1", 3*time.Second, film), kept("film2", 2*time.Second, film), kept("film3", time.Second, film)}
 	for name, row := range map[string]struct {
 		all  []stored
@@ -43,12 +44,24 @@ func TestVersionsToDrop(t *testing.T) {
 			[]stored{difference(kept("f", 2*time.Hour, block)), kept("f", time.Hour, film)},
 			Space{Bytes: 2 * block}, []string{"f 2h0m0s", "f 1h0m0s"},
 		},
+		"a chain from its old end": {
+			[]stored{
+				difference(kept("f", 3*time.Hour, block)), brief(difference(kept("f", 2*time.Hour, block))), kept("f", time.Hour, film),
+			},
+			Space{Bytes: 1}, []string{"f 3h0m0s"},
+		},
+		"no base of a difference that stays": {
+			[]stored{linked(difference(kept("f", 2*time.Hour, block))), kept("f", time.Hour, film), kept("g", time.Hour, block)},
+			Space{Bytes: 1}, []string{"g 1h0m0s"},
+		},
 		"inodes by age": {
 			append([]stored{kept("empty", time.Hour, inodeBytes)}, films...), Space{Inodes: 1}, []string{"empty 1h0m0s"},
 		},
 	} {
 		var got []string
-		for _, v := range versionsToDrop(row.all, now, row.need, func(stored) bool { return true }) {
+		c := dropChoice{now: now, need: row.need, may: func(v stored) bool { return !v.linked }, most: len(row.all)}
+		c.consider(row.all)
+		for _, v := range c.chosen() {
 			got = append(got, fmt.Sprint(v.Path, " ", now.Sub(v.Time)))
 		}
 		if !slices.Equal(got, row.want) {

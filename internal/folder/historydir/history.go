@@ -5,8 +5,8 @@
 // Each of these rules has one place:
 //
 //   - How versions are named: package historyname.
-//   - Which versions are dropped first: droprule.go. How much space they take: walk.go. Which parts of the history need
-//     to be read: totals.go.
+//   - Which versions of a busy file are thinned: thin.go. Which are dropped first at a limit: droprule.go. How much
+//     space they take: walk.go. Which parts of the history need to be read: totals.go.
 //   - When a version becomes a difference: reversedelta.go. How an edit of a large file reuses the last version:
 //     patch.go.
 package historydir
@@ -31,6 +31,7 @@ type History struct {
 
 	thinning sync.RWMutex // held while differences are read or replaced; shared by patches
 	spares   spares
+	recent   recent
 	unlike   map[string]bool // versions that share too little with the next; used only by the thinning goroutine
 	search   contentSearch
 }
@@ -38,6 +39,7 @@ type History struct {
 // New returns the history of a folder, and does not access the disk. It is enough for listing versions.
 func New(fo *folder.Folder, log *slog.Logger) *History {
 	h := &History{folder: fo, root: fo.Root, log: log, unlike: make(map[string]bool)}
+	h.recent.byPath = make(map[string]*series)
 	h.Totals.init(h)
 	return h
 }

@@ -24,11 +24,6 @@ type mirrorTotals struct {
 	entries        int64        // those, and empty directories
 	oldest, newest int64
 	newestRead     int64 // newest, when the whole mirror was read
-
-	large       int64 // versions of at least MinDeltaSize
-	largeWhole  int64 // those of them that could become differences
-	newestLarge int64 // of these
-	thinnedTo   int64 // newestLarge, when nothing was left to be thinned
 }
 
 // readMirror measures the mirror dir, and returns the names of the mirrors in it, in order.
@@ -78,12 +73,6 @@ func (m *mirrorTotals) count(versions []stored) {
 		if v.Kind != merkle.Dir.String() {
 			m.versions++
 		}
-		if v.Size >= MinDeltaSize {
-			m.large++
-		}
-		if v.isLargeAndWhole() {
-			m.largeWhole, m.newestLarge = m.largeWhole+1, max(m.newestLarge, at)
-		}
 	}
 }
 
@@ -92,14 +81,11 @@ func (m *mirrorTotals) replace(with mirrorTotals) {
 	m.mtime, m.ctime, m.own = with.mtime, with.ctime, with.own
 	m.space, m.linked, m.versions, m.entries = with.space, with.linked, with.versions, with.entries
 	m.oldest, m.newest, m.newestRead = with.oldest, with.newest, with.newestRead
-	m.large, m.largeWhole, m.newestLarge = with.large, with.largeWhole, with.newestLarge
 }
 
 func (m *mirrorTotals) hasOlder(than time.Time) bool {
 	return m.entries > 0 && m.oldest <= than.UnixMicro()
 }
-
-func (m *mirrorTotals) needsThinning() bool { return m.largeWhole > 1 && m.newestLarge != m.thinnedTo }
 
 // addTo adds the versions of m to use, and reports whether there are any. counted has the linked files in use.
 func (m *mirrorTotals) addTo(use *Usage, counted map[uint64]bool) bool {
@@ -107,7 +93,6 @@ func (m *mirrorTotals) addTo(use *Usage, counted map[uint64]bool) bool {
 		return false
 	}
 	use.Space, use.Versions = use.plus(m.space), use.Versions+int(m.versions)
-	use.Large, use.ToThin = use.Large+int(m.large), use.ToThin || m.needsThinning()
 	for _, f := range m.linked {
 		if !counted[f.inode] {
 			counted[f.inode], use.Space = true, use.plus(f.space)

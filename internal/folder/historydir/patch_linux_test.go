@@ -148,10 +148,8 @@ func TestPatches(t *testing.T) {
 	}
 	h.must(os.Remove(h.full("d/image"))) // the history rests on nothing in the folder
 	h.wantVersions()
-	for _, i := range []int{3, 5, 0} { // in the middle, the whole one, the oldest
-		h.must(h.remove(t.Context(), h.list()[i]))
-		h.previous = slices.Delete(h.previous, i, i+1)
-	}
+	h.must(h.thin(time.Now(), 1, 3, 4))
+	h.previous = [][]byte{h.previous[0], h.previous[2], h.previous[5], h.previous[6]}
 	h.wantVersions()
 }
 
@@ -284,11 +282,16 @@ func TestPatchOnAFullDisk(t *testing.T) {
 		t.Fatalf("got %v, want %v", err, syscall.ENOSPC)
 	}
 	h.wantAtPath()
+	film := h.full(KeptPath("film", time.Now().Add(-time.Hour)))
+	h.must(os.WriteFile(film, make([]byte, MinDeltaSize), 0o600))
 	if err := h.Trim(t.Context(), time.Now(), time.Second, 0); err == nil {
 		t.Error("the difference that undoes the patch was trimmed")
 	}
+	if _, err := os.Stat(film); err == nil {
+		t.Error("the patch keeps another file in the history")
+	}
 	writes = 0
-	h.must(h.Compact(t.Context(), time.Now()))
+	h.must(h.FinishPatches())
 	if k := h.list()[0]; isDifference(k.File) {
 		t.Errorf("%s is not whole again", k.File)
 	}

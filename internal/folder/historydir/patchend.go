@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"resonate/internal/folder"
@@ -106,7 +107,7 @@ func (h *History) recoverPatches() error {
 }
 
 // lock locks h.thinning, and retries finishing any unfinished patches. The lock is held even after an error,
-// but then no version may be removed or replaced.
+// but then no version may be replaced.
 func (h *History) lock() error {
 	h.thinning.Lock()
 	notes, err := h.readNotes()
@@ -114,6 +115,12 @@ func (h *History) lock() error {
 		err = errors.Join(err, h.endPatch(n))
 	}
 	return err
+}
+
+// isPatching reports whether an unfinished patch has taken the version kept, or may have.
+func (h *History) isPatching(kept string) bool {
+	notes, err := h.readNotes()
+	return err != nil || slices.ContainsFunc(notes, func(n patchNote) bool { return n.kept == kept })
 }
 
 // endPatch makes sure that the history has a whole version again, at whatever step the patch stopped.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -71,6 +72,17 @@ func (h *keptImage) list() (all []control.HistoryVersion) {
 	return all
 }
 
+// thin removes the versions with some indexes, and makes differences of the others.
+func (h *keptImage) thin(now time.Time, indexes ...int) error {
+	drop, all := make(map[string]int64), h.list()
+	for _, i := range indexes {
+		drop[wholePath(all[i].File)] = all[i].MTime.UnixNano()
+	}
+	files, err := h.History.versions(all[0].File)
+	h.must(err)
+	return h.thinPath(h.t.Context(), files, drop, now)
+}
+
 // room returns how many bytes the versions take.
 func (h *keptImage) room() (sum int64) {
 	for _, k := range h.list() {
@@ -104,7 +116,7 @@ func TestEarlierVersionsBecomeDifferences(t *testing.T) {
 	t.Parallel()
 	h := keepImage(t, 5)
 	stale := h.list()[0]
-	h.must(h.Compact(t.Context(), thinNow))
+	h.must(h.thin(thinNow))
 	if got, most := h.room(), int64(len(h.versions[h.times[4]]))+4*(1<<20); got > most {
 		t.Errorf("five versions take %d bytes, want at most %d", got, most)
 	}
@@ -126,26 +138,64 @@ func TestWhatMayStillChangeStaysWhole(t *testing.T) {
 		},
 	} {
 		h := keepImage(t, 2)
-		h.must(h.Compact(t.Context(), hinder(h, h.full(h.list()[1].File))))
+		h.must(h.thin(hinder(h, h.full(h.list()[1].File))))
 		if k := h.list()[0]; isDifference(k.File) {
 			t.Errorf("%s: the older version is a difference", name)
 		}
 	}
 }
 
-// TestTrimKeepsWhatOlderVersionsNeed removes versions in the middle, and then the whole one.
-func TestTrimKeepsWhatOlderVersionsNeed(t *testing.T) {
+func TestThinningKeepsWhatOlderVersionsNeed(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it writes many large files")
 	}
 	h := keepImage(t, 5)
-	h.must(h.Compact(t.Context(), thinNow))
-	for _, i := range []int{2, 1, 2} {
-		k := h.list()[i]
-		h.must(h.remove(t.Context(), k))
-		delete(h.versions, k.Time.UTC())
-		h.wantAll()
+	h.must(h.thin(thinNow))
+	h.keep(thinNow.Add(-time.Minute), h.versions[h.times[0]])
+	h.must(h.thin(thinNow, 1, 2, 4)) // two differences, and the base of another
+	for _, i := range []int{1, 2, 4} {
+		delete(h.versions, h.times[i])
+	}
+	h.wantAll()
+}
+
+func TestThinningLeavesWhatIsInUse(t *testing.T) {
+	t.Parallel()
+	h := keepImage(t, 3)
+	h.must(h.thin(thinNow))
+	all := h.list()
+	h.must(os.Link(h.full(all[2].File), h.full("link"))) // it may change, so it cannot be the base of the first
+	h.must(h.thin(thinNow, 1))
+	h.must(os.Remove(h.full("link")))
+	files, err := h.History.versions(all[0].File)
+	h.must(errors.Join(err, h.thinPath(t.Context(), files, map[string]int64{wholePath(all[1].File): 1}, thinNow)))
+	h.wantAll()
+}
+
+// TestMakingRoomNeedsNoRoom has each operation fail but the removals of a trim, and then the first of those too.
+func TestMakingRoomNeedsNoRoom(t *testing.T) {
+	t.Parallel()
+	h := keepImage(t, 4)
+	for _, at := range h.times[1:] { // they were current for a moment
+		h.must(os.Chtimes(h.full(KeptPath("d/image", at)), at, at))
+	}
+	h.must(h.thin(thinNow))
+	refusals := 1
+	h.fault = func(l safefs.Label) error {
+		if refusals--; l != "history.trim" || refusals >= 0 {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	if freed, err := h.Shrink(t.Context(), thinNow, Space{Bytes: imageSize}); err == nil || len(h.list()) != 4 {
+		t.Fatalf("got %v, %v, want nothing removed after the oldest difference has stayed", freed, err)
+	}
+	for left := 3; left >= 0; left-- {
+		_, err := h.Shrink(t.Context(), thinNow, Space{Bytes: 1})
+		if all := h.list(); err != nil || len(all) != left || left > 0 && !all[0].Time.Equal(h.times[4-left]) {
+			t.Fatalf("got %v, %v, want the newest %d versions", all, err, left)
+		}
 	}
 }
 
@@ -156,7 +206,7 @@ func TestDifferencesCountWithTheirRoom(t *testing.T) {
 		t.Skip("it writes many large files")
 	}
 	h := keepImage(t, 4)
-	h.must(h.Compact(t.Context(), thinNow))
+	h.must(h.thin(thinNow))
 	use, err := h.Totals.Measure(h.t.Context())
 	if h.must(err); use.Bytes > h.room()+1<<20 {
 		t.Errorf("the history counts %d bytes, want about %d", use.Bytes, h.room())
@@ -175,19 +225,27 @@ func TestThinningThatIsCutShort(t *testing.T) {
 		t.Skip("it writes many large files")
 	}
 	for n := 0; ; n++ {
-		h, calls := keepImage(t, 2), 0
+		h, calls := keepImage(t, 3), 0
+		h.must(h.thin(thinNow))
+		h.keep(thinNow.Add(-2*time.Minute), h.versions[h.times[1]])
+		h.keep(thinNow.Add(-time.Minute), h.versions[h.times[2]])
 		h.fault = func(safefs.Label) error {
 			if calls++; calls > n {
 				return errors.New("killed")
 			}
 			return nil
 		}
-		_ = h.Compact(t.Context(), thinNow)
+		_ = h.thin(thinNow, 1, 2)
 		h.fault = func(safefs.Label) error { return nil }
+		for _, at := range h.times[1:3] {
+			if !slices.ContainsFunc(h.list(), func(k control.HistoryVersion) bool { return k.Time.Equal(at) }) {
+				delete(h.versions, at)
+			}
+		}
 		h.wantAll()
-		h.must(h.Compact(t.Context(), thinNow))
-		if h.wantAll(); !isDifference(h.list()[0].File) {
-			t.Errorf("cut short at operation %d: the next run leaves the older version whole", n)
+		h.must(h.thin(thinNow))
+		if all := h.list(); !isDifference(all[len(all)-2].File) {
+			t.Errorf("cut short at operation %d: the next run leaves an older version whole", n)
 		}
 		if calls <= n {
 			return
@@ -198,7 +256,7 @@ func TestThinningThatIsCutShort(t *testing.T) {
 func TestDifferenceWithoutItsBase(t *testing.T) {
 	t.Parallel()
 	h := keepImage(t, 2)
-	h.must(h.Compact(t.Context(), thinNow))
+	h.must(h.thin(thinNow))
 	all := h.list()
 	h.must(os.Truncate(h.full(all[1].File), 1<<20))
 	if err := h.CopyKept(t.Context(), all[0], h.folder.TempName()); !errors.Is(err, errNoBase) {

@@ -26,8 +26,6 @@ type Usage struct {
 	Versions int       // files and links
 	Newest   time.Time // the time of the newest version
 	Oldest   time.Time
-	Large    int  // versions that Compact considers
-	ToThin   bool // it has not yet considered some of them
 }
 
 // spaceOf returns the space of one name in the history, with its note if it has one. What is gone takes none.

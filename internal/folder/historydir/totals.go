@@ -122,13 +122,6 @@ func (t *Totals) forget(dir string) {
 	t.notify()
 }
 
-// thinned notes that the large versions in the mirror dir, up to the one of a time, need no more thinning.
-func (t *Totals) thinned(dir string, newest int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.mirrorAt(dir).thinnedTo, t.sum, t.unsaved = newest, nil, true
-}
-
 // mirrors returns the totals for which wanted is true, by directory.
 func (t *Totals) mirrors(wanted func(*mirrorTotals) bool) (found []mirrorTotals) {
 	t.mu.Lock()

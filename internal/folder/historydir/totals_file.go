@@ -31,10 +31,6 @@ func (m *mirrorTotals) fields(c *wire.Codec) {
 	wire.Uint(c, 8, &m.entries)
 	wire.Fixed(c, 9, &m.oldest)
 	wire.Fixed(c, 10, &m.newest)
-	wire.Uint(c, 11, &m.large)
-	wire.Uint(c, 12, &m.largeWhole)
-	wire.Fixed(c, 13, &m.newestLarge)
-	wire.Fixed(c, 14, &m.thinnedTo)
 }
 
 func (s *Space) fields(c *wire.Codec) {
@@ -93,7 +89,7 @@ func (t *Totals) load() {
 		}
 		saved.newestRead = saved.newest
 		m.replace(saved)
-		byDir[saved.dir], m.thinnedTo = m, saved.thinnedTo
+		byDir[saved.dir] = m
 	}
 	t.sum = nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // This file removes versions from the history. A dropChoice chooses them. None of these functions may run beside
-// another, or beside Compact.
+// another, or beside Thin.
 
 // JustKept is how long a version stays whatever the space: the step that has displaced it may still take it back. No
 // other version goes in its place.
@@ -122,8 +122,7 @@ func (t trimming) expire(ctx context.Context, before time.Time) (failed error) {
 }
 
 // limit removes versions until those that have not expired take at most some bytes. It relies on no total that it has
-// not measured itself. After a removal it measures again: a version frees less than its space if its directory stays,
-// or if a difference grows in its place.
+// not measured itself. After a removal it measures again: a version frees less than its space if its directory stays.
 func (t trimming) limit(ctx context.Context, most int64, expired time.Time) error {
 	isCurrent := func(v stored) bool { return !v.Time.Before(expired) }
 	use, err := t.h.Totals.Measure(ctx)
@@ -180,29 +179,30 @@ func (t trimming) shrink(ctx context.Context, need Space, may func(stored) bool)
 		if err := t.walk(ctx, c.consider); err != nil {
 			return freed, err
 		}
-		wasFull := len(c.taken) == c.most
 		more, err := t.drop(ctx, c.chosen())
-		if freed = freed.plus(more); err != nil || !wasFull || more == (Space{}) {
+		if freed = freed.plus(more); err != nil || len(c.taken) < c.most || more == (Space{}) {
 			return freed, err
 		}
 	}
 	return freed, nil
 }
 
-// drop removes versions in order, except those that were just kept. It goes on after a failure, and returns the first.
+// drop removes versions in order, except those that were just kept, and those that a difference which stays may need.
+// It goes on after a failure, and returns the first.
 func (t trimming) drop(ctx context.Context, versions []stored) (freed Space, failed error) {
+	needed := make(map[string]bool)
 	for _, v := range versions {
 		if ctx.Err() != nil {
 			return freed, cmp.Or(failed, ctx.Err())
 		}
-		if t.now.Sub(v.Time).Abs() < JustKept {
-			continue
+		if !needed[v.Path] && t.now.Sub(v.Time).Abs() >= JustKept {
+			err := t.h.remove(v)
+			if failed = cmp.Or(failed, err); err == nil {
+				freed = freed.plus(v.space)
+				continue
+			}
 		}
-		if err := t.h.remove(ctx, v.HistoryVersion); err != nil {
-			failed = cmp.Or(failed, err)
-			continue
-		}
-		freed = freed.plus(v.space)
+		needed[v.Path] = needed[v.Path] || v.difference
 	}
 	return freed, failed
 }
@@ -213,18 +213,20 @@ func KeptTime(kept string) time.Time {
 	return at
 }
 
-// remove deletes a version from the history, and the directories that it leaves empty.
-func (h *History) remove(ctx context.Context, k control.HistoryVersion) error {
+// remove deletes a version that no difference needs, and the directories that it leaves empty.
+func (h *History) remove(k stored) error {
 	defer h.Totals.changed(k.File)
-	if k.Size >= MinDeltaSize || isDifference(k.File) {
-		if err := h.bridge(ctx, k.File); err != nil {
-			return fmt.Errorf("%s is kept, because an older version needs it: %w", k.File, err)
-		}
-		delete(h.unlike, k.File)
-		err := h.lock()
+	delete(h.unlike, k.File)
+	if isDifference(k.File) || k.Size >= MinDeltaSize {
+		unfinished := h.lock()
 		defer h.thinning.Unlock()
-		if err != nil {
-			return fmt.Errorf("%s is kept, because a patch may need it: %w", k.File, err)
+		if unfinished != nil && h.isPatching(wholePath(k.File)) {
+			return fmt.Errorf("%s is kept, because a patch may need it: %w", k.File, unfinished)
+		}
+		if twin := differencePath(k.File); twin != k.File && isDifference(twin) { // a crash or a patch may have left it
+			if err := folder.IgnoreMissing(h.root.Remove("history.trim", twin)); err != nil {
+				return err
+			}
 		}
 	}
 	remove := h.root.Remove

@@ -147,7 +147,7 @@ func (w *spaceWalk) describe(file, p string, at time.Time) (v stored, exists boo
 		v.link = &linkedFile{inode: info.Inode, space: space, names: int64(info.Links)}
 	}
 	if info.Kind == safefs.File && isDifference(file) {
-		v.Size = w.h.versionSize(file)
+		v.difference = true
 		return v, !w.h.exists(wholePath(file)) // a crash may have left both
 	}
 	return v, true

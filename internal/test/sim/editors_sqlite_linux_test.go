@@ -181,17 +181,21 @@ func connect(path string) (c *connection, err error) {
 
 // insert commits a row.
 func (c *connection) insert(table int, word string) error {
-	if len(c.newer) == 0 {
-		if err := c.restartLog(); err != nil {
-			return err
-		}
-	}
 	number := uint32(firstTable + table%len(sqliteTables))
 	var records [][]byte
 	for _, row := range append(c.table(number), word) {
 		records = append(records, sqliteRecord(row))
 	}
-	page := leafPage(0, records)
+	return c.commit(number, leafPage(0, records))
+}
+
+// commit appends a page to the log.
+func (c *connection) commit(number uint32, page []byte) error {
+	if len(c.newer) == 0 {
+		if err := c.restartLog(); err != nil {
+			return err
+		}
+	}
 	frame, sum := c.frame(c.header, number, page)
 	_, err := c.log.WriteAt(frame, int64(walHeaderSize+c.frames*len(frame)))
 	c.frames, c.sum, c.newer[number] = c.frames+1, sum, page

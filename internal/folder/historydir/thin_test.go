@@ -1,0 +1,164 @@
+package historydir
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"resonate/pkg/fs/safefs"
+)
+
+// A busyFile gives the rule the versions of one path, without a disk.
+type busyFile struct {
+	*History
+	now, thinned time.Time
+	kept         map[string]bool
+}
+
+func newBusyFile() *busyFile {
+	f := &busyFile{History: new(History), now: thinNow, kept: make(map[string]bool)}
+	f.recent.byPath = make(map[string]*series)
+	return f
+}
+
+// pass lets time pass, and thins as often as a daemon does.
+func (f *busyFile) pass(d time.Duration) {
+	if f.now = f.now.Add(d); f.now.Sub(f.thinned) < 5*time.Second {
+		return
+	}
+	f.thinned = f.now
+	work, _ := f.recent.due(f.now)
+	for _, drop := range work {
+		for file := range drop {
+			delete(f.kept, file)
+		}
+	}
+}
+
+// displace keeps a version that was current for some time, and returns its file.
+func (f *busyFile) displace(stood time.Duration, size int64, continued bool) string {
+	f.pass(stood)
+	if continued {
+		f.Continued("f", size, 1)
+	} else {
+		f.Interrupted("f")
+	}
+	file := KeptPath("f", f.now)
+	f.recent.add("f", file, safefs.Info{Size: size, MTime: 1})
+	f.kept[file] = true
+	return file
+}
+
+// write has the file changed n times, and returns the last version that it has kept.
+func (f *busyFile) write(n int, every time.Duration, size int64) (last string) {
+	for range n {
+		last = f.displace(every, size, true)
+	}
+	return last
+}
+
+func TestSavesOfAPersonStay(t *testing.T) {
+	for _, row := range []struct {
+		saves       int
+		every, stay time.Duration
+		size        int64
+	}{
+		{20, 100 * time.Millisecond, followFor, 1 << 10},
+		{40, time.Second, followFor, 100 << 10},
+		{10, 3 * time.Second, followFor, 900 << 10},
+		{15, 5 * time.Second, followFor, 20 << 20},
+		{200, 3 * time.Minute, followFor, 100 << 10},
+		{1700, 2 * time.Second, 3 * time.Minute, 100 << 10}, // an editor that saves by itself, for nearly an hour
+		{300, 10 * time.Second, 9 * time.Minute, 20 << 20},
+	} {
+		f := newBusyFile()
+		f.write(row.saves, row.every, row.size)
+		for range 100 {
+			f.pass(row.stay / 100)
+		}
+		if len(f.kept) != row.saves {
+			t.Errorf("%+v: %d versions stay, want all", row, len(f.kept))
+		}
+	}
+}
+
+func TestDayOfABusyFile(t *testing.T) {
+	for _, row := range []struct {
+		every time.Duration
+		size  int64
+	}{
+		{200 * time.Millisecond, 30 << 10},
+		{1700 * time.Millisecond, 900 << 10},
+		{4 * time.Second, 20 << 20},
+		{100 * time.Second, 700 << 10}, // a database that changes at the checkpoints of its log
+	} {
+		f := newBusyFile()
+		f.write(int(24*time.Hour/row.every), row.every, row.size)
+		if f.pass(time.Minute); len(f.kept) > 80 {
+			t.Errorf("%+v: %d versions stay, want at most 80", row, len(f.kept))
+		}
+		files := slices.Sorted(maps.Keys(f.kept))
+		for i := 1; i < len(files); i++ {
+			if gap, age := KeptTime(files[i]).Sub(KeptTime(files[i-1])), f.now.Sub(KeptTime(files[i-1])); gap > row.every+age/2 {
+				t.Errorf("%+v: no version stays for %v after the one of %v ago", row, gap, age)
+			}
+		}
+	}
+}
+
+func TestWhatStaysOfABusyFile(t *testing.T) {
+	const tick, size = 200 * time.Millisecond, 30 << 10
+	for name, event := range map[string]func(f *busyFile) (stays string){
+		"the version before a pause":      func(f *busyFile) string { return f.displace(10*time.Second, size, true) },
+		"the version before a deletion":   func(f *busyFile) string { return f.displace(tick, size, false) },
+		"the version before a truncation": func(f *busyFile) string { return f.displace(tick, 2*size, true) },
+		"the version before a conflict":   func(f *busyFile) string { defer f.Interrupted("f"); return f.write(1, tick, size) },
+		"another file than was announced": func(f *busyFile) string {
+			f.Continued("f", size, 2)
+			f.pass(tick)
+			file := KeptPath("f", f.now)
+			f.recent.add("f", file, safefs.Info{Size: size, MTime: 1})
+			f.kept[file] = true
+			return file
+		},
+	} {
+		f := newBusyFile()
+		f.write(1001, tick, size)
+		stays := event(f)
+		if f.write(3000, tick, size); !f.kept[stays] || len(f.kept) > 250 {
+			t.Errorf("%s: kept: %v, among %d versions; want it among few", name, f.kept[stays], len(f.kept))
+		}
+	}
+}
+
+func TestVersionsFromBeforeAClockStepStay(t *testing.T) {
+	f := newBusyFile()
+	f.write(1000, 200*time.Millisecond, 1)
+	f.displace(-time.Minute-time.Millisecond, 1, true)
+	before := maps.Clone(f.kept)
+	f.write(3000, 200*time.Millisecond, 1)
+	for file := range before {
+		if !f.kept[file] {
+			t.Fatalf("%s is gone, and a difference before it may have needed it", file)
+		}
+	}
+}
+
+func TestFilesAtRestAreForgotten(t *testing.T) {
+	f := newBusyFile()
+	for i := range 2 * maxSeries {
+		f.Continued(fmt.Sprint(i), 0, 0)
+		f.recent.add(fmt.Sprint(i), KeptPath(fmt.Sprint(i), f.now), safefs.Info{})
+	}
+	if got := len(f.recent.byPath); got > maxSeries {
+		t.Errorf("%d files are followed, want at most %d", got, maxSeries)
+	}
+	if f.write(1000, 200*time.Millisecond, 1); len(f.kept) > 200 {
+		t.Errorf("%d versions stay of a file that became busy after many others had changed", len(f.kept))
+	}
+	if _, next := f.recent.due(f.now.Add(followFor)); !next.IsZero() || len(f.recent.byPath) > 0 {
+		t.Errorf("after a day: got %d files, and more work at %v; want none", len(f.recent.byPath), next)
+	}
+}
