@@ -15,6 +15,7 @@ type activityConn struct {
 	net.Conn
 	reader *bufio.Reader // buffered, because the SSH library reads the version line byte by byte
 	rates  *rates        // nil: none
+	local  atomic.Bool   // it belongs to a session within the local networks
 	bulk   atomic.Bool   // throttled; otherwise its traffic is only counted
 	ctx    context.Context
 	cancel context.CancelFunc // called by Close
@@ -69,7 +70,7 @@ func (w *activityConn) limits() *rates {
 	if w.byChannel.Load() {
 		return nil
 	}
-	return w.rates
+	return w.rates.of(w.local.Load())
 }
 
 // Close also unblocks reads and writes that are waiting for the rate limit.

@@ -10,7 +10,7 @@ import (
 // leave. The rate is 0 unless it was measured lately. known is false if the system does not say, or the session does
 // not run over TCP.
 func (s *Session) Backlog() (bytes, rate int64, known bool) {
-	if bytes, rate = s.control.wire.rates.send.backlog(); bytes > 0 {
+	if bytes, rate = s.rates().send.backlog(); bytes > 0 {
 		return bytes, rate, true
 	}
 	_, bytes, rate, known = s.sampleQueues()

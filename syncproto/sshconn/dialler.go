@@ -33,6 +33,7 @@ type dialler struct {
 	addrs  []Address          // in the order in which they are tried
 	relay  string             // the relay that the member announces, or ""
 	met    NodeID             // the last Address.Met
+	last   NodeID             // the last Address.Last
 	id     NodeID
 	known  bool
 	state  PeerState // while there is no session
@@ -237,7 +238,7 @@ func (m *Mesh) currentClaim(d *dialler) *claim {
 
 // dialSession opens both connections to the first address that reaches the peer. It does not start the session.
 func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
-	again := retry{after: cmp.Or(d.paused, time.Now()), wake: d.wake}
+	again := retry{after: cmp.Or(d.paused, time.Now()), wake: d.wake, routine: !d.paused.IsZero()}
 	d.paused = time.Time{}
 	if d.direct == nil {
 		leave, err := m.endpoint.dials.enter(ctx, m.firstAddress(d))

@@ -136,8 +136,9 @@ type Endpoint struct {
 	handshakes handshakeLimiter
 	strays     handshakeLimiter // separate, so that the peers of stopped folders do not use up the limits of this node
 	rates      rates
-	dials      *sharedDials  // nil without Config.Limit
-	joins      chan struct{} // semaphore for joining strangers
+	dials      *sharedDials     // nil without Config.Limit
+	remote     *remoteAddresses // shared through Config.Limit
+	joins      chan struct{}    // semaphore for joining strangers
 	notices    notices
 	timing     timing
 
@@ -172,7 +173,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	e := &Endpoint{
 		identity: c.Identity, trusted: c.Trusted, mayDial: c.MayDial, joining: c.Joining, list: c.List, mayList: c.MayList,
 		members: c.Members, log: c.Log, keepalive: c.Keepalive,
-		listeners: listeners, readNetState: readNetState,
+		listeners: listeners, readNetState: readNetState, remote: new(remoteAddresses),
 		route: c.Route, devices: newDeviceDoor(c.Devices), lobby: acceptLimiter{places: make(chan struct{}, maxInLobby)},
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),
@@ -194,7 +195,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	e.SetRates(c.MaxSend, c.MaxRecv)
 	e.rates.share(c.Limit)
 	if c.Limit != nil {
-		e.dials = &c.Limit.dials
+		e.dials, e.remote = &c.Limit.dials, &c.Limit.remote
 	}
 	rand.Read(e.instance[:]) // documented never to fail
 	return e, nil

@@ -88,7 +88,7 @@ func (m *Mesh) runRacer(racing context.Context, r race, i int, opened chan<- str
 	e, addr, result := m.endpoint, r.addrs[i], raceResult{index: i}
 	opening, cancel := context.WithTimeout(racing, lookupTimeout+e.timeLimit(addr))
 	defer cancel()
-	conn, err := e.dials.open(opening, addr, e.timing.connect, r.retry)
+	conn, err := e.open(opening, addr, r.retry)
 	if result.err = err; err == nil {
 		opened <- struct{}{}
 		ctx, cancel := context.WithTimeout(m.ctx, e.timeLimit(addr))

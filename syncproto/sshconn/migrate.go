@@ -28,6 +28,10 @@ func endedFor(err, reason error) bool {
 // same numbers, it is a stranger's.
 const maxLocalPause = time.Hour
 
+// maxLocalWait is how long a busy session is left alone before it moves to the local network. That is much faster, and
+// transfers continue where they were.
+const maxLocalWait = 2 * time.Second
+
 // awaitBetterWay looks for a better way to the peer for as long as c's session lasts. When there is one, it ends the
 // session and returns the first connection for the next one. It returns nil once the session has ended.
 func (m *Mesh) awaitBetterWay(ctx context.Context, d *dialler, c *claim) *link {
@@ -79,7 +83,11 @@ func (m *Mesh) moveSession(ctx context.Context, s *Session, reason error, reach 
 		return nil
 	}
 	l.dismiss() // the peer would not keep it for as long as s may be busy
-	s.awaitIdle(ctx, m.endpoint.timing.idle)
+	within := m.endpoint.timing.idle
+	if reason == errMovingToLocal {
+		within.most = min(within.most, maxLocalWait)
+	}
+	s.awaitIdle(ctx, within)
 	if l = reach(ctx); l != nil {
 		s.end(reason)
 	}
@@ -107,6 +115,11 @@ type localNetworks []netip.Prefix
 
 func (n localNetworks) contain(ip netip.Addr) bool {
 	return slices.ContainsFunc(n, func(p netip.Prefix) bool { return p.Contains(ip) })
+}
+
+// reach reports whether the way to ip passes no router.
+func (n localNetworks) reach(ip netip.Addr) bool {
+	return ip.IsLoopback() || ip.IsLinkLocalUnicast() || n.contain(ip)
 }
 
 // has reports whether a is an IP address in one of the networks, other than this machine's own.

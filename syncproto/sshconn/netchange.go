@@ -3,6 +3,7 @@ package sshconn
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -92,7 +93,11 @@ func (m *Mesh) watchNetwork(ctx context.Context) {
 			return
 		}
 		now := e.readNetState()
-		if news := now.changeSince(then); news != "" {
+		news := now.changeSince(then)
+		if news != "" || !maps.Equal(now.addrs, then.addrs) {
+			e.remote.forget()
+		}
+		if news != "" {
 			e.log.Debug("the network may have changed", "why", news)
 			m.recheckPeers(now)
 		}

@@ -40,8 +40,13 @@ func (m *Mesh) Peers() []PeerState {
 	notified := make(map[NodeID]bool)
 	for _, d := range m.peers {
 		p := m.peerState(d)
+		if member := m.presumedAt(d); member != nil {
+			if p.ID = member.id; m.peerState(member).Session != nil {
+				p = m.peerState(member)
+			}
+		}
 		p.Address, p.Addresses = d.addrs[0].Name, names(d.addrs)
-		if member := m.members[p.ID]; d.known && member != nil {
+		if member := m.members[p.ID]; member != nil {
 			p.Addresses = append(p.Addresses, slices.DeleteFunc(names(member.addrs), func(name string) bool { return name == p.Address })...)
 		}
 		if at := p.Session.reachedAt(p.Addresses); at != p.Address {
@@ -79,6 +84,25 @@ func (m *Mesh) Peers() []PeerState {
 		return cmp.Or(a.ID.compare(b.ID), cmp.Compare(a.Address, b.Address))
 	})
 	return append(list, others...)
+}
+
+// presumedAt returns the member that a configured address belongs to, while nobody has answered there: the one that
+// has this address, or else the one that was there last. It may return nil. The caller holds m.mu.
+func (m *Mesh) presumedAt(d *dialler) *dialler {
+	if d.known || d.state.State == Self || stateAfter(d.state.Err) == Refused {
+		return nil
+	}
+	member, matches := m.members[d.last], 0
+	for _, other := range m.members {
+		if slices.ContainsFunc(other.addrs, d.addrs[0].isSame) {
+			member, matches = other, matches+1
+		}
+	}
+	// Before the first dial has failed, a pass must not take the member's session for that of this address.
+	if member == nil || matches > 1 || d.state.Err == nil && m.claims[member.id] != nil {
+		return nil
+	}
+	return member
 }
 
 // reachedAt returns the address that a session uses: if the peer has dialled, the one of known with the IP address that

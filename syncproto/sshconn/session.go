@@ -34,6 +34,7 @@ type Session struct {
 	peer      NodeID
 	dialled   bool // by this side
 	single    bool // the control connection is also blocks[0]: see singleconn.go
+	local     bool // see IsLocal
 	keepalive time.Duration
 	answer    time.Duration // timeout for the reply to a probe
 	control   *link
@@ -66,6 +67,8 @@ func (m *Mesh) newSession(ctx context.Context, c *claim, blocks *link) *Session 
 		closed:  make(chan struct{}),
 		extras:  extras{handlers: make(map[Kind]Handler), open: make(map[Kind]int)},
 	}
+	at := addrPortOf(c.control.conn.RemoteAddr()).Addr()
+	s.local = c.control.route() != Relayed && m.endpoint.readNetState().local.reach(at)
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	c.stream.release = s.finishSoon
 	s.stream = meteredStream{s.limited(c.stream, false), s}
@@ -90,6 +93,7 @@ func (s *Session) start() {
 
 // monitor starts the goroutines that monitor a link. The caller holds s.mu.
 func (s *Session) monitor(l *link) {
+	l.wire.local.Store(s.local)
 	s.wg.Go(func() { s.watch(l) })
 	s.wg.Go(func() { s.ping(l) })
 	s.wg.Go(func() { s.watchSilence(l) })
@@ -104,6 +108,12 @@ func (s *Session) PeerKey() ssh.PublicKey { return s.control.key }
 // Addr returns the peer's network address.
 func (s *Session) Addr() string { return s.control.conn.RemoteAddr().String() }
 
+// IsLocal reports whether the session stays within the machine's local networks. One over a command does not count.
+func (s *Session) IsLocal() bool { return s.local }
+
+// rates returns the limits that apply to the session now.
+func (s *Session) rates() *rates { return s.control.wire.rates.of(s.local) }
+
 // Control returns the one message stream.
 func (s *Session) Control() Stream { return s.stream }
 
@@ -113,11 +123,11 @@ func (s *Session) RTT() time.Duration { return s.flight.roundTrip() }
 
 // Room returns how many bytes can be sent now without exceeding Config.MaxSend. The control stream is not throttled, so
 // its owner should send only urgent data beyond that.
-func (s *Session) Room() int { return s.control.wire.rates.send.room() }
+func (s *Session) Room() int { return s.rates().send.room() }
 
 // RecvLimited reports whether Config.MaxRecv or a shared limit applies. The peer should then send no bulk data over the
 // control stream.
-func (s *Session) RecvLimited() bool { return s.control.wire.rates.recv.room() < math.MaxInt }
+func (s *Session) RecvLimited() bool { return s.rates().recv.room() < math.MaxInt }
 
 // Keepalives returns the numbers of keep-alives sent and received.
 func (s *Session) Keepalives() (sent, received uint64) {

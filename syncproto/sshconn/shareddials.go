@@ -43,6 +43,8 @@ type dialFailure struct {
 type retry struct {
 	after time.Time     // those after this time
 	wake  chan struct{} // is signalled if the address then answers another dialler
+
+	routine bool // nothing has happened since the last attempt: see remoteAddresses
 }
 
 // enter waits for a turn at the host of an address. The caller must call leave when its attempt is over.

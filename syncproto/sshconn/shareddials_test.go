@@ -83,11 +83,11 @@ func TestFailedDialCountsForOthers(t *testing.T) {
 	}
 	s.note(addr.Name, away)
 	failed := s.failures[addr.Name].at
-	paused := retry{failed.Add(-time.Second), make(chan struct{}, 1)}
+	paused := retry{after: failed.Add(-time.Second), wake: make(chan struct{}, 1)}
 	if err := open(paused); err != away {
 		t.Errorf("a dialler that has paused since before the failure got %v, want that failure", err)
 	}
-	if err := open(retry{failed, make(chan struct{}, 1)}); err != nil {
+	if err := open(retry{after: failed, wake: make(chan struct{}, 1)}); err != nil {
 		t.Errorf("a dialler that has tried since got %v, want a connection", err)
 	}
 	if len(paused.wake) != 1 {

@@ -19,6 +19,8 @@ type Address struct {
 	// Met is the node that answered at this address when it was configured, or zero if unknown. The address is not
 	// dialled while there is any session with that node. The next node to answer there replaces it.
 	Met NodeID
+	// Last is the node that was at this address in an earlier run, or zero. It only keeps Peers from listing it twice.
+	Last NodeID
 	// To names the node that DialJoin or DialList wants, in case several share the port. A Mesh sets it by itself.
 	To Tag
 
@@ -71,6 +73,12 @@ func (a Address) isLoopback() bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
+// isSame reports whether two addresses are equal, or are one port of this machine.
+func (a Address) isSame(b Address) bool {
+	port := func(name string) string { return name[strings.LastIndexByte(name, ':')+1:] }
+	return a.Name == b.Name || a.isLoopback() && b.isLoopback() && port(a.Name) == port(b.Name)
+}
+
 func names(addrs []Address) []string {
 	out := make([]string, len(addrs))
 	for i, a := range addrs {
@@ -99,12 +107,14 @@ func (m *Mesh) SetPeers(addrs []Address) error {
 		}
 		if i := slices.IndexFunc(old, same); i >= 0 && !m.waitsForOther(old[i], a) {
 			old[i].noteMet(a.Met)
+			old[i].last = a.Last
 			m.peers = append(m.peers, old[i])
 			old = slices.Delete(old, i, i+1)
 			continue
 		}
 		d := newDialler(a.Name, a)
 		d.met, d.id, d.known = a.Met, a.Met, a.Met != NodeID{}
+		d.last = a.Last
 		m.peers = append(m.peers, d)
 		m.launch(d)
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -23,12 +24,15 @@ const (
 // throttle limits the total rate of an endpoint's connections in one direction. Bulk data waits. Small messages never
 // wait, but count against the limit. It is safe for concurrent use.
 type throttle struct {
-	limiter rate.Limiter
-	shared  *throttle // a further limit, for several endpoints together; nil: none
+	limiter *rate.Limiter // nil until set is called
+	shared  *throttle     // a further limit, for several endpoints together; nil: none
 }
 
 // set sets the limit in bytes per second; 0 means none.
 func (t *throttle) set(limit int64) {
+	if t.limiter == nil {
+		t.limiter = new(rate.Limiter)
+	}
 	if limit <= 0 {
 		t.limiter.SetLimit(rate.Inf)
 		return
@@ -124,7 +128,20 @@ func (e *Endpoint) SetRates(send, recv int64) {
 }
 
 // rates are the limits of an endpoint, in both directions.
-type rates struct{ send, recv throttle }
+type rates struct {
+	send, recv throttle
+
+	own         *rates       // the same limiters without the shared limit; nil: there is no such limit
+	sparesLocal *atomic.Bool // of that limit
+}
+
+// of returns the limits of a connection, which may be within the local networks. r may be nil.
+func (r *rates) of(local bool) *rates {
+	if local && r != nil && r.own != nil && r.sparesLocal.Load() {
+		return r.own
+	}
+	return r
+}
 
 // read reads from a connection or channel. It throttles bulk data until ctx is done, and counts other data. r may be
 // nil.
@@ -167,8 +184,10 @@ func (r *rates) write(ctx context.Context, to io.Writer, p []byte, bulk bool) (s
 //
 // Endpoints that share a Limit also dial as one machine: see sharedDials.
 type Limit struct {
-	rates rates
-	dials sharedDials
+	rates       rates
+	sparesLocal atomic.Bool
+	dials       sharedDials
+	remote      remoteAddresses
 }
 
 // NewLimit returns a Limit that does not limit yet.
@@ -184,9 +203,13 @@ func (l *Limit) Set(send, recv int64) {
 	l.rates.recv.set(recv)
 }
 
+// SpareLocal says whether the sessions within the machine's local networks are exempt from the limit.
+func (l *Limit) SpareLocal(spare bool) { l.sparesLocal.Store(spare) }
+
 // share puts an endpoint's rates under a limit, which may be nil.
 func (r *rates) share(l *Limit) {
 	if l != nil {
+		r.own, r.sparesLocal = &rates{send: r.send, recv: r.recv}, &l.sparesLocal
 		r.send.shared, r.recv.shared = &l.rates.send, &l.rates.recv
 	}
 }
