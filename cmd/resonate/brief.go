@@ -128,7 +128,7 @@ func briefStatus(s control.Status, now time.Time) string {
 		switch {
 		case p.Connected && p.Peer.Blocked == "":
 			a.say(1, p.Machine, peerWork(p))
-		case p.Peer.Paused, p.Peer.Remedy != "":
+		case p.Peer.Paused, p.Peer.Remedy != "", control.IsMetered(p.Peer.Blocked):
 			a.say(1, p.Machine, p.Detail)
 		}
 	}

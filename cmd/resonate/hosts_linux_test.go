@@ -127,7 +127,10 @@ func TestRelayBehindSymmetricNAT(t *testing.T) {
 // failedStep matches the step that a script gave up on, and the line after it: see until_true in hosts.sh.
 var failedStep = regexp.MustCompile(`(?m)^not after .*\n.*`)
 
-func runHosts(t *testing.T, script string, tools ...string) {
+func runHosts(t *testing.T, script string, tools ...string) { runHostsWith(t, script, nil, tools...) }
+
+// runHostsWith is runHosts with more variables in the script's environment.
+func runHostsWith(t *testing.T, script string, env []string, tools ...string) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
@@ -148,7 +151,7 @@ func runHosts(t *testing.T, script string, tools ...string) {
 	if err := os.Chmod(tmp, 0o711); err != nil { // a script may run the program as another user
 		t.Fatal(err)
 	}
-	runScript(t, script, "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+tmp)
+	runScript(t, script, append(env, "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+tmp)...)
 }
 
 // runScript runs a script in testdata of the repository, with its arguments, and more variables in its environment.

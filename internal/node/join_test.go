@@ -377,12 +377,12 @@ func TestRename(t *testing.T) {
 
 func TestReach(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "reach")
-	want := listenState{open: true, joined: []string{"a.example:1", "[::1]:2"}}
+	want := listenState{open: true, joined: []string{"a.example:1", "[::1]:2"}, last: map[string]string{"b:3": "id"}}
 	if err := want.save(path); err != nil {
 		t.Fatal(err)
 	}
 	got, err := loadReach(path)
-	if err != nil || got.open != want.open || !slices.Equal(got.joined, want.joined) {
+	if err != nil || got.open != want.open || !slices.Equal(got.joined, want.joined) || got.last["b:3"] != "id" {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 	if got, err := parseReach([]byte("later\njoined nonsense\n")); err != nil || got.open || len(got.joined) > 0 {

@@ -17,6 +17,7 @@ import (
 	"resonate/internal/network/relay"
 	"resonate/internal/network/sshlogin"
 	"resonate/pkg/fs/durable"
+	"resonate/syncproto/sshconn"
 )
 
 // listenState is the node's stored connection state: whether it listens on all addresses because it has invited or
@@ -28,6 +29,7 @@ type listenState struct {
 	logins []string          // ssh:// and file:// addresses that are dialled even without -peer; one for each node
 	relay  string            // the address of its relay, with the secret; "": none
 	met    map[string]string // for these, the ID of the node that is expected there
+	last   map[string]string // for configured addresses, the ID of the node that was last there
 }
 
 const reachFile = "reach"
@@ -50,7 +52,7 @@ func loadReach(path string) (listenState, error) {
 
 // parseReach ignores unknown lines, which another version may have written.
 func parseReach(text []byte) (r listenState, err error) {
-	r.met = map[string]string{}
+	r.met, r.last = map[string]string{}, map[string]string{}
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	for lines.Scan() {
 		switch word, rest, hasRest := strings.Cut(lines.Text(), " "); word {
@@ -73,6 +75,10 @@ func parseReach(text []byte) (r listenState, err error) {
 		case "met":
 			if id, addr, ok := strings.Cut(rest, " "); ok {
 				r.met[addr] = id
+			}
+		case "last":
+			if id, addr, ok := strings.Cut(rest, " "); ok {
+				r.last[addr] = id
 			}
 		}
 	}
@@ -112,6 +118,9 @@ func (r listenState) text() []byte {
 	for _, addr := range slices.Sorted(maps.Keys(r.met)) {
 		fmt.Fprintln(&b, "met", r.met[addr], addr)
 	}
+	for _, addr := range slices.Sorted(maps.Keys(r.last)) {
+		fmt.Fprintln(&b, "last", r.last[addr], addr)
+	}
 	return b.Bytes()
 }
 
@@ -135,4 +144,23 @@ func (n *Node) remember(change func(*listenState)) error {
 	}
 	n.reach = r
 	return nil
+}
+
+// rememberLast saves which nodes are at the configured addresses. After a restart, an address that does not answer and
+// its member then count as one peer.
+func rememberLast(n *Node, peers []sshconn.PeerState) error {
+	n.mu.Lock()
+	last := maps.Clone(n.reach.last)
+	for _, p := range peers {
+		isPeer := slices.Contains(n.peers, p.Address) && p.ID != (sshconn.NodeID{}) && p.State != sshconn.Self
+		if isPeer && !isCommandAddress(p.Address) {
+			last[p.Address] = shortID(p.ID).String()
+		}
+	}
+	same := maps.Equal(last, n.reach.last)
+	n.mu.Unlock()
+	if same {
+		return nil
+	}
+	return n.remember(func(r *listenState) { r.last = last })
 }

@@ -66,6 +66,8 @@ type Options struct {
 	Shared *Port
 	// Limit is a further limit of rates and dials, which this node shares with others. It may be nil.
 	Limit *sshconn.Limit
+	// Metered is asked before downloads, from several goroutines. It may be nil.
+	Metered func() Metered
 
 	// Relay is the address of the relay to use and remember, RelayOff, or "" for the remembered one.
 	Relay string
@@ -116,6 +118,7 @@ type Node struct {
 	local       localPeers
 	programs    loginPrograms
 	disposables disposables
+	metering    metering
 	carried     bool // see folder.IsPortable
 	lockService *lockservice.Service
 	locks       *userlocks.Locker
@@ -159,6 +162,7 @@ func Open(o Options) (_ *Node, err error) {
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
 	n.o.Folder.Restoring, n.o.Folder.Store = n.openDisks, n.store.status
+	n.metering.n, n.o.Folder.Metered = n, n.metering.applies
 	n.o.Folder.JoinsOnContact = !o.Folder.Witness
 	n.o.Folder.Reverted = func() { n.store.client.Wake() }
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
@@ -356,6 +360,9 @@ func (n *Node) addressOf(addr string) (a sshconn.Address, forgotten bool) {
 		if m.ID.String() == n.reach.met[addr] {
 			a.Met, forgotten = meshID(m.Key), m.Forgotten
 		}
+		if m.ID.String() == n.reach.last[addr] {
+			a.Last = meshID(m.Key)
+		}
 	}
 	return a, forgotten
 }
@@ -405,6 +412,7 @@ func (n *Node) maintain(ctx context.Context) error {
 		n.followMachines(ctx)
 		n.dialMembers()
 		n.noteSeen(false)
+		n.metering.retryIfEnded()
 		if err := n.RefreshOffers(); err != nil {
 			n.o.Folder.Log.Debug("cannot refresh the offers", "err", err) // resonate offers reports it
 		}
@@ -423,7 +431,8 @@ func (n *Node) maintain(ctx context.Context) error {
 
 // noteSeen records which peers are connected.
 func (n *Node) noteSeen(end bool) {
-	if err := n.seen.note(n.mesh.Load().Peers(), time.Now(), end); err != nil {
+	peers := n.mesh.Load().Peers()
+	if err := errors.Join(n.seen.note(peers, time.Now(), end), rememberLast(n, peers)); err != nil {
 		n.o.Folder.Log.Warn("cannot save when members were last seen", "cause", err)
 	}
 }

@@ -36,6 +36,8 @@ func (f *Facts) receive() Step {
 		return do(DoRelease)
 	case t.Awaits != "":
 		return waitAt(t.Awaits)
+	case t.Pause > 0 && t.PauseReason == ForMetered:
+		return wait(ForMetered)
 	case t.Pause > 0:
 		return waitUpTo(t.PauseReason, t.Pause)
 	case !f.Examined:

@@ -59,6 +59,7 @@ const (
 	ForLink
 	ForSuccessor
 	ForTemporary
+	ForMetered
 )
 
 // reasons has the keyword of each reason, for programs, and its description. withPath is used instead of text if the
@@ -85,6 +86,7 @@ var reasons = [...]struct{ keyword, text, withPath string }{
 	ForContent:   {"content", "its content is being fetched", "it waits for the download of PATH, which is its new name"},
 	ForSource:    {"source", "no peer that has it is connected", ""},
 	ForNearer:    {"source", "it waits for a closer peer to get its content first", ""},
+	ForMetered:   {"metered", "its download waits for a connection that is not metered", ""},
 	ForMerge:     {"merge", "it is waiting for a merge with another version", ""},
 	ForBatch: {"batch", "it will be applied with the rest of its batch, which is being fetched",
 		"it will be applied with the rest of its batch, which waits for PATH"},

@@ -20,7 +20,8 @@ const defaultWebPort = 7372
 // MachineKeys are the keys of the machine's settings that the user sets. Their values are written as for the daemon's
 // flags of the same names.
 var MachineKeys = []string{
-	"name", "port", "listen", PublicKey, "web", "relay", "discover", "max-send", "max-recv", proxyKey,
+	"name", "port", "listen", PublicKey, "web", "relay", "discover", "max-send", "max-recv", "limit-lan", meteredKey,
+	proxyKey,
 }
 
 // Machine are the checked settings of this machine.
@@ -29,6 +30,7 @@ type Machine struct {
 	Public           portmap.Setting
 	Web              int   // the port of the page; 0: any
 	MaxSend, MaxRecv int64 // bytes a second for all folders of the host; 0: no limit
+	LimitLAN         bool  // these also apply in the local networks
 	Folders          []string
 }
 
@@ -54,6 +56,8 @@ type machineFlags struct {
 	web     Port
 	proxy   proxyAddress
 	folders nameList
+
+	limitLAN bool
 }
 
 func newMachineFlags() *machineFlags {
@@ -61,6 +65,8 @@ func newMachineFlags() *machineFlags {
 	m.set.Var(new(machineName), "name", "")
 	m.set.Var(&m.public, PublicKey, "")
 	m.set.Var(&m.web, "web", "")
+	m.set.BoolVar(&m.limitLAN, "limit-lan", true, "")
+	m.set.Var(new(meteredValue), meteredKey, "")
 	m.set.Var(&m.proxy, proxyKey, "")
 	m.set.Var(&m.folders, foldersKey, "")
 	for _, key := range MachineKeys {
@@ -123,7 +129,7 @@ func (h Homes) Machine() (Machine, error) {
 		Discover: s.Discover, DiscoverLost: stored.Values["discover"] != "false",
 	}
 	public := portmap.Setting(m.public)
-	return Machine{network, public, int(m.web), int64(s.MaxSend), int64(s.MaxRecv), stored.Folders}, err
+	return Machine{network, public, int(m.web), int64(s.MaxSend), int64(s.MaxRecv), m.limitLAN, stored.Folders}, err
 }
 
 // MachineValues returns the settings by key. One that is not set is "".

@@ -146,6 +146,7 @@ func (h *host) reload() error {
 // The caller holds h.changing, unless nothing else runs yet.
 func (h *host) apply(next config.Machine) error {
 	h.limit.Set(next.MaxSend, next.MaxRecv)
+	h.limit.SpareLocal(!next.LimitLAN)
 	if h.port == nil || next.Network != h.settings.Network {
 		if err := h.changePort(next); err != nil {
 			return err

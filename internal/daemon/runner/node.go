@@ -65,6 +65,7 @@ func (f *Folder) openNode(foreign []string, log *slog.Logger) (*node.Node, error
 	o.DiscoverLost = machine.DiscoverLost && !s.Has("discover") && !f.role.temporary()
 	o.MachineRelay, o.Made, o.Joining = machine.Relay, f.Made, f.Joining
 	o.StoreProxy, o.CheckStoreDisk = h.Proxy, locate.CheckDisk
+	o.Metered = f.metered
 	f.shareWithHost(&o)
 	if err := Instrument(&o.Folder); err != nil {
 		return nil, err

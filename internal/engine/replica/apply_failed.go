@@ -28,6 +28,9 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 	case o.why == reconcile.ForPath:
 		ap.backlog.awaitPath(in, o.path, now)
 		return
+	case errors.Is(err, transfer.ErrMetered):
+		ap.backlog.awaitUnmetered(in, now)
+		return
 	case o.exists():
 		in.obstacle.why = o.why
 	case folder.Absent(err), errors.Is(err, safefs.ErrOtherInode): // a user has moved it, its directory, or its temporary file

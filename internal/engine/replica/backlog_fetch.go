@@ -20,7 +20,7 @@ func (bl *backlog) prioritize(covers func(string) bool) {
 func (bl *backlog) prioritizeAt(path string) {
 	bl.deletionOrder.release(path)
 	for _, in := range bl.at(path).incoming {
-		if in.prioritize() {
+		if waited := bl.endMeteredWait(in); in.prioritize() || waited {
 			bl.resume(path)
 			bl.loop.WakeIn(0)
 		}

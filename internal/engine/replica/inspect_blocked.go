@@ -52,13 +52,17 @@ func (ip *inspector) firstBlocked(counts func(path string) bool) error {
 	return fmt.Errorf("%s: %s (%s)", first, p.Cause, remedy)
 }
 
-// precedes orders problems by path. Rule files and a full disk come first, because they cause other problems.
+// precedes orders problems by path. Rule files and a full disk come first, because they cause other problems. A
+// metered connection comes last, because it is no failure.
 func (ip *inspector) precedes(a, b string) bool {
 	if ruleA, ruleB := ip.at(a).is(badRules), ip.at(b).is(badRules); ruleA != ruleB {
 		return ruleA
 	}
 	if fullA, fullB := ip.backlog.lacksRoom(a), ip.backlog.lacksRoom(b); fullA != fullB {
 		return fullA
+	}
+	if meteredA, meteredB := ip.backlog.isMetered(a), ip.backlog.isMetered(b); meteredA != meteredB {
+		return meteredB
 	}
 	return a < b
 }

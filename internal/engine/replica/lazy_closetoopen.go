@@ -70,11 +70,13 @@ type closeToOpenHost struct{ lz *lazyFiles }
 
 func (h closeToOpenHost) Incoming(path string) (*merkle.Entry, bool) {
 	lz := h.lz
+	onRequest := lz.backlog.isMetered(path) // it arrives when a program opens it
 	if in, arrives := lz.lastAnnounced(path); in != nil {
-		return in.theirs, arrives
+		return in.theirs, arrives || onRequest && !lz.backlog.fromAbsent(in, time.Now())
 	}
 	if in := lz.at(path).first(); in != nil && in.own && lz.lacksFile(path) {
-		return in.theirs, !lz.at(path).is(troubled) && !in.metWriter && lz.maySupply(in.theirs, time.Now())
+		fails := lz.at(path).is(troubled) && !onRequest
+		return in.theirs, !fails && !in.metWriter && lz.maySupply(in.theirs, time.Now())
 	}
 	return nil, false
 }

@@ -29,6 +29,7 @@ const (
 	readOwner    problems.Owner = "read"    // a path cannot be read or listed
 	openOwner    problems.Owner = "open"    // a file cannot be read while another program uses it
 	roomOwner    problems.Owner = "room"    // a version does not fit on the disk
+	meteredOwner problems.Owner = "metered" // a version waits for an unmetered connection
 	rulesOwner   problems.Owner = "rules"   // a rule file cannot be used
 	indexOwner   problems.Owner = "index"   // commits fail
 	stampsOwner  problems.Owner = "stamps"  // no stamp can be reserved
@@ -52,7 +53,7 @@ func (ld *ledger) problem(path, cause, remedy string) {
 }
 
 // attemptOwners say why the last attempt to sync a path has failed. A path has the problem of at most one of them.
-var attemptOwners = [...]problems.Owner{syncOwner, readOwner, openOwner, roomOwner}
+var attemptOwners = [...]problems.Owner{syncOwner, readOwner, openOwner, roomOwner, meteredOwner}
 
 // replaceProblem reports the problem of one of attemptOwners.
 func (ld *ledger) replaceProblem(owner problems.Owner, path, cause, remedy string) {

@@ -187,6 +187,7 @@ func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 func (h fileHost) Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error {
 	r, w, now := h.r, new(fetcher.Want), time.Now()
 	r.backlog.fetcher.Add(w, path, e)
+	w.Prioritize()
 	plan, err := r.backlog.fetcher.Choose(w, fetcher.Request{
 		Names: r.backlog.formerNames(path), Since: now, Rotation: rand.IntN(math.MaxInt16), NotDownloaded: r.isNotDownloaded(path),
 	}, now)

@@ -276,7 +276,7 @@ func (r *Replica) initSessions() {
 		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy, Guest: o.guest,
 		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: sessionHost{r}.membersChanged, Notes: notes, DueNotes: due,
-		Supplies: sessionHost{r}.supplies, Waiting: r.waiting,
+		Supplies: sessionHost{r}.supplies, Waiting: r.waiting, Metered: o.Metered,
 	})
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, r.peers, barriersHost{r})

@@ -47,6 +47,9 @@ type Options struct {
 	Store func() *control.Store
 	// Met, if not nil, runs on its own goroutine for each accepted session. It must return when ctx ends.
 	Met func(ctx context.Context, link Link)
+	// Metered, if not nil, reports whether large downloads over a link are to wait. It is called concurrently. When
+	// that has ended, call RetryDownloads.
+	Metered func(Link) bool
 	// Resumed, if not nil, is called when a pause has ended. It must not block.
 	Resumed func()
 	// Reverted, if not nil, is called when held changes are being undone, which may need contents. It must not block.

@@ -40,6 +40,9 @@ func (r *Replica) IsPaused(ctx context.Context) bool {
 	return paused
 }
 
+// RetryDownloads tries the downloads again that wait for an unmetered connection.
+func (r *Replica) RetryDownloads() { r.loop.Post(r.retryAll) }
+
 // Resume implements control.Daemon.
 func (r *Replica) Resume(ctx context.Context) (was bool, err error) {
 	return loop.Call(ctx, r.loop, func() (bool, error) {

@@ -24,7 +24,12 @@ func (r *Receiver) fetchBatch(q *jobQueue, s blockStream, w *work) error {
 	files := make([]batchFile, len(w.batch))
 	for n, j := range w.batch {
 		f := &files[n]
-		if f.Job, f.err = j, r.beginFile(j); f.err != nil {
+		if f.Job = j; j.isRationed(s) {
+			if f.err = r.admit(j, j.Entry.Size); f.err != nil {
+				continue
+			}
+		}
+		if f.err = r.beginFile(j); f.err != nil {
 			continue
 		}
 		offset, blocks := int64(0), j.Blocks

@@ -19,8 +19,11 @@ import (
 // A blockStream is one stream to a source.
 type blockStream struct {
 	*syncproto.Fetcher
-	differences bool // see Link.Differences
+	differences bool        // see Link.Differences
+	isMetered   func() bool // see Link.Metered
 }
+
+func (s blockStream) metered() bool { return s.isMetered != nil && s.isMetered() }
 
 // fetch is syncproto.Fetcher.Differences, for any source.
 func (s blockStream) fetch(wants []syncproto.Want, old func(i int) []byte, got func(i int, data []byte, sent int, err error) error) error {

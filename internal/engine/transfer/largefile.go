@@ -236,21 +236,26 @@ func (r *Receiver) abandon(q *jobQueue) {
 
 // prepareLong gets the block list of a large file if the job lacks it, and finds the blocks that are on the local disk.
 // It copies these while streams fetch the others. It returns the stream's error.
-func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error {
+func (r *Receiver) prepareLong(q *jobQueue, s blockStream, j *Job) error {
 	l := j.long
-	err := r.listLong(f, j)
+	err := r.listLong(s.Fetcher, j)
 	if err != nil {
 		r.release(q, j, nil, err)
 		return streamError(err)
 	}
 	copies, repeats, todo, err := r.matchOwn(j)
+	var broken error // of the stream
+	if err == nil && j.isRationed(s) {
+		err = r.admitBlocks(s, j, todo)
+		broken = streamError(err)
+	}
 	if err == nil {
 		err = r.claimTested(j, j.toWrite(todo, copies, repeats))
 	}
 	if err != nil {
 		l.drop(nil, err)
 		r.release(q, j, nil, nil)
-		return nil
+		return broken
 	}
 	l.mu.Lock()
 	l.todo, l.repeats = todo, repeats
@@ -275,12 +280,15 @@ func (r *Receiver) CopyLocal(j *Job) {
 	}
 	l.mu.Unlock()
 	if !taken {
-		_ = r.prepareLong(nil, nil, j) // there is no stream that could fail
+		_ = r.prepareLong(nil, blockStream{}, j) // there is no stream that could fail
 	}
 }
 
-// streamError returns err if the stream has failed, and nil if the peer has only refused one file.
+// streamError returns err if the stream has failed, and nil if only one file was refused.
 func streamError(err error) error {
+	if errors.Is(err, ErrMetered) {
+		return nil
+	}
 	if errors.Is(err, syncproto.ErrGone) || errors.Is(err, syncproto.ErrFailed) || errors.Is(err, syncproto.ErrWrongHash) {
 		return nil
 	}
@@ -341,10 +349,14 @@ func (r *Receiver) fetchPart(q *jobQueue, s blockStream, w *work) error {
 		r.release(q, j, blocks, nil)
 		return nil
 	}
+	if err := r.admitPiece(s, j, blocks); err != nil {
+		r.release(q, j, blocks, err)
+		return streamError(err)
+	}
 	wants := make([]syncproto.Want, len(blocks))
 	l.mu.Lock()
 	for i, n := range blocks {
-		wants[i] = syncproto.Want{Path: j.Named, Content: j.Entry.Content, Offset: l.offsets[n], Block: j.Blocks[n]}
+		wants[i] = j.wantOf(n)
 	}
 	l.mu.Unlock()
 	left := slices.Clone(blocks)
@@ -370,6 +382,11 @@ func (r *Receiver) fetchPart(q *jobQueue, s blockStream, w *work) error {
 	}
 	r.release(q, j, left, cmp.Or(refused, err))
 	return err
+}
+
+// wantOf returns the request for a block. For a prefetch, whose list grows, the caller holds the mutex.
+func (j *Job) wantOf(n int) syncproto.Want {
+	return syncproto.Want{Path: j.Named, Content: j.Entry.Content, Offset: j.long.offsets[n], Block: j.Blocks[n]}
 }
 
 // got records that a block is in the temporary file, and how many of its bytes a peer has sent.

@@ -20,6 +20,7 @@ type Link struct {
 	Cancel func(cause error)
 
 	Differences func() bool // reports that the peer is to send differences within blocks; may be nil
+	Metered     func() bool // reports that the connection is metered now; may be nil
 }
 
 // A Source is a connected peer from which contents are fetched.
@@ -99,14 +100,17 @@ func (r *Receiver) fetchFrom(p *Source, take func(opened bool) *work) {
 			}
 		}
 		var err error
-		stream := blockStream{f, p.Differences != nil && p.Differences()}
+		stream := blockStream{f, p.Differences != nil && p.Differences(), nil}
+		if p.Metered != nil {
+			stream.isMetered = sync.OnceValue(p.Metered)
+		}
 		switch {
 		case w.nothing():
 		case w.long == nil:
 			err = r.fetchBatch(q, stream, w)
 		case w.blocks == nil:
 			s.limit += time.Duration(w.long.Entry.Size/listSpeed) * time.Second
-			err = r.prepareLong(q, f, w.long)
+			err = r.prepareLong(q, stream, w.long)
 			s.limit = r.Silence
 		default:
 			err = r.fetchPart(q, stream, w)

@@ -18,7 +18,7 @@
 // The package knows nothing of trees or locks. Its owner submits Jobs, and is called back on its own goroutine when a
 // job has ended.
 //
-// queue.go decides what is fetched first, and window.go how much at a time.
+// queue.go decides what is fetched first, window.go how much at a time, and metered.go what is not fetched now.
 package transfer
 
 import (
@@ -27,6 +27,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
@@ -62,11 +64,16 @@ type Receiver struct {
 	room   *diskspace.Reservations
 	limits hiddenLimits
 	local  *jobQueue // jobs with complete content
+
+	allowance *rate.Limiter // in bytes, for metered sources
 }
 
 // NewReceiver returns a Receiver. Its owner runs WriteSmall, and FetchFrom for each source.
 func NewReceiver(ctx context.Context, o Options) *Receiver {
-	return &Receiver{Silence: silentTime, o: o, ctx: ctx, room: diskspace.FromContext(ctx), local: newJobQueue()}
+	return &Receiver{
+		Silence: silentTime, o: o, ctx: ctx, room: diskspace.FromContext(ctx), local: newJobQueue(),
+		allowance: newAllowance(),
+	}
 }
 
 // Close makes WriteSmall return.
@@ -89,6 +96,7 @@ type Job struct {
 	Count      uint64                // the number of blocks; 0: not announced
 	Data       []byte                // the content, if it was announced; also that of a fetched small file
 	Edit       bool                  // it is a recent edit, which precedes bulk work if little has to be fetched
+	Awaited    bool                  // a caller waits for it, so it is fetched from a metered source too
 	Replaces   bool                  // a file is at Path, which a small one may resemble
 	Temp       string                // the temporary file; its name changes until the job has ended
 
@@ -101,6 +109,7 @@ type Job struct {
 	Ended func(disk index.Disk, err error)
 
 	urgent   atomic.Bool
+	admitted atomic.Bool // it may use metered sources
 	file     *os.File
 	room     *diskspace.Claim
 	testTook time.Duration // how long a failed test of its room by writing has taken

@@ -128,6 +128,7 @@ func (s *Store) awaitWork(ctx context.Context) request {
 			}
 		case <-s.wake:
 			s.again = backoff{} // the network may need a few seconds more
+			s.retryAt = time.Time{}
 		case <-again:
 		case <-poll:
 		case <-ctx.Done():

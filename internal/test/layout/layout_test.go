@@ -38,7 +38,7 @@ var libraries = map[string][]string{
 	"github.com/aymanbagabas/go-udiff":              {"pkg/text/textmerge"},
 	"github.com/coreos/go-systemd/v22/daemon":       {"internal/daemon/service"},
 	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/dirchanges", "watcher/internal/kqueue"},
-	"github.com/godbus/dbus/v5":                     {"pkg/sys/logind", "pkg/sys/sessionbus"},
+	"github.com/godbus/dbus/v5":                     {"pkg/sys/logind", "pkg/sys/metered", "pkg/sys/sessionbus"},
 	"github.com/hanwen/go-fuse/v2":                  {"fusefs", "internal/test/casefoldfs"},
 	"github.com/hashicorp/go-hclog":                 {"locking/quorum"},
 	"github.com/hashicorp/raft":                     {"locking/quorum"},
@@ -66,7 +66,7 @@ var libraries = map[string][]string{
 	"golang.org/x/sys/unix":                         {"bench/compare", "bench/link", "bench/longlink", "bench/mount", "fusefs", "internal/control", "internal/folder", "internal/test/casefoldfs", "internal/test/oldkernel", "internal/ui/patterns/importer", "internal/ui/terminal", "locking/lockservice", "locking/quorum", "pkg/fs/atime", "pkg/fs/pathwatch", "pkg/fs/safefs", "pkg/sys/kernel", "pkg/sys/sockopt", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/fakekqueue"},
 	"golang.org/x/term":                             {"internal/ui/terminal"},
 	"golang.org/x/text":                             {"internal/daemon/service", "internal/folder/ignore", "internal/folder/ignore/worktree", "internal/test/casefoldfs", "pkg/appfiles", "pkg/text/namesearch", "pkg/text/textfile"},
-	"golang.org/x/time/rate":                        {"bench/store", "internal/engine/device", "internal/network/relay", "syncproto/sshconn"},
+	"golang.org/x/time/rate":                        {"bench/store", "internal/engine/device", "internal/engine/transfer", "internal/network/relay", "syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "pkg/encoding/wire"},
 	"gopkg.in/ini.v1":                               {"pkg/text/structured"},
 }

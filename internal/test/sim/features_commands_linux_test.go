@@ -93,6 +93,10 @@ func (n *node) machineStep(s step) (result any, err error) {
 		n.setFlags(s)
 	case "max-recv":
 		n.limitReceiving(number(s.arg(0)))
+	case "metered":
+		n.metered.Store(s.arg(0) == "true")
+		n.awaitDaemon()
+		n.daemon.replica.RetryDownloads()
 	case "restart":
 		n.awaitDaemon()
 		old := n.daemon

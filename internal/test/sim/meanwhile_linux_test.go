@@ -68,6 +68,8 @@ var backgrounds = []background{
 	// A song is fetched as an edit, so it may use all block streams at once.
 	{name: "song", start: "$last: max-recv 100000\nA: noise other/song 2000000",
 		ongoing: "$last: now files !other/song=* ...", arrival: arrival{"other/song", "", 23 * time.Second}},
+	{name: "metered", start: "$last: metered true\nA: noise other/film 10500000",
+		ongoing: "$last: now problems other/film=*metered*\n$last: metered false"},
 	{name: "download", start: "A: open-empty other/film.part", repeat: every(300*time.Millisecond, "A: print ~x^10000"),
 		ongoing: "B: now files !other/film.part=* ..."},
 	{name: "import", repeat: every(100*time.Millisecond, "A: noise other/card/$n.jpg 20000"),

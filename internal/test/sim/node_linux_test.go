@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -47,6 +48,7 @@ type node struct {
 	noATime bool // its disk records no reads
 	alone   bool // it reaches no peer and no store
 
+	metered   atomic.Bool   // all its connections are
 	recvLimit *rate.Limiter // of all its block streams, in bytes; nil: none
 
 	// Scenarios may set these.
@@ -234,7 +236,8 @@ func (n *node) run(d *daemon) (err error) {
 			default:
 			}
 		},
-		Met: func(ctx context.Context, l replica.Link) { n.hasFolderID = true; d.met(ctx, l) },
+		Metered: func(replica.Link) bool { return n.metered.Load() },
+		Met:     func(ctx context.Context, l replica.Link) { n.hasFolderID = true; d.met(ctx, l) },
 		Fault: func(l safefs.Label) error {
 			if !d.killed {
 				n.beforeLabel(l)

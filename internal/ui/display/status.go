@@ -70,7 +70,9 @@ func blockages(s control.Status) (parts []string) {
 		parts = append(parts, full)
 	}
 	for _, p := range s.Peers {
-		if p.Blocked != "" && p.InUse == 0 {
+		if control.IsMetered(p.Blocked) {
+			parts = append(parts, Text(health.OfPeer(s, p).Machine)+" is on a metered connection")
+		} else if p.Blocked != "" && p.InUse == 0 {
 			parts = append(parts, Text("blocked on "+health.OfPeer(s, p).Machine+": "+p.Blocked))
 		}
 	}

@@ -34,6 +34,7 @@ var (
 	stopped    = Verdict{Warn, "no daemon", "Stopped", ""}
 	held       = Verdict{Warn, "held", "Needs approval", ""}
 	waiting    = Verdict{Warn, "waiting", "Waiting", "some changes are waiting for a lock"}
+	metered    = Verdict{Idle, "waiting", "Waiting", control.MeteredCause}
 	blocked    = Verdict{Bad, "waiting", "Blocked", ""}
 	incomplete = Verdict{Warn, "incomplete", "Incomplete", ""}
 	excepted   = Verdict{Warn, "in sync, with exceptions", "In sync, with exceptions", ""}
@@ -73,7 +74,7 @@ func Of(facts Facts) Folder {
 		f.Verdict = missing.because("mount its disk, or run resonate start NEWPATH if it was moved, or join again if it is lost; to give it up: " + facts.Forget)
 	case facts.Status != nil:
 		f.Running, f.Peers = true, peersOf(*facts.Status)
-		f.Verdict = running(*facts.Status, f.Peers)
+		f.Verdict = running(*facts.Status, needed(*facts.Status, f.Peers))
 		for _, g := range facts.Status.Guests {
 			f.Guests = append(f.Guests, OfGuest(*facts.Status, g))
 		}
@@ -107,6 +108,9 @@ func running(st control.Status, peers []Peer) Verdict {
 	if v, ok := byState[st.State]; ok {
 		if v == alone && len(st.Guests) > 0 {
 			return onlyGuests
+		}
+		if v == waiting && control.IsMetered(st.Blocked) {
+			return metered
 		}
 		if v == waiting && st.Blocked != "" {
 			return blocked
@@ -169,8 +173,19 @@ func Passes(st control.Status, now time.Time) bool {
 	f := OfStatus(st)
 	lags := func(p Peer) bool { return !p.Connected || p.Level.worse(Busy) }
 	fine := !f.Level.worse(Busy) || f.Level == Idle && strings.HasPrefix(f.State, inSync.State)
-	return fine && !slices.ContainsFunc(f.Peers, lags) && st.Blocked == "" && len(st.Held)+len(st.FailedHooks()) == 0 &&
+	return fine && !slices.ContainsFunc(needed(st, f.Peers), lags) &&
+		st.Blocked == "" && len(st.Held)+len(st.FailedHooks()) == 0 &&
 		!slices.ContainsFunc(ofNetwork(st, f.Peers, now), func(p Problem) bool { return p.Kind == "locks" })
+}
+
+// needed returns the peers that a folder has to be in sync with. A guest sends nothing. So while one member supplies
+// it, those that are away or lag behind do not count.
+func needed(st control.Status, peers []Peer) []Peer {
+	lags := func(p Peer) bool { return !p.Connected || p.Peer.Differs }
+	if st.ReadOnly && slices.ContainsFunc(peers, func(p Peer) bool { return !lags(p) && !p.Peer.Witness }) {
+		return slices.DeleteFunc(slices.Clone(peers), lags)
+	}
+	return peers
 }
 
 // SharingEnded reports whether this machine is a guest of a folder that all members have left.

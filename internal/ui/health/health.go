@@ -108,7 +108,9 @@ func Assess(all []Facts, now time.Time) Report {
 func (r Report) headline() (Level, string) {
 	folders := func(is func(Folder) bool) int { return countOf(r.Folders, is) }
 	in := func(v Verdict) int { return folders(func(f Folder) bool { return f.State == v.State }) }
-	away := slices.DeleteFunc(slices.Clone(r.Machines), func(m Machine) bool { return m.Level != Idle })
+	away := slices.DeleteFunc(slices.Clone(r.Machines), func(m Machine) bool {
+		return m.Level != Idle || m.State == metered.State
+	})
 	switch {
 	case r.Attention > 0:
 		level := Warn

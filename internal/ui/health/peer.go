@@ -78,6 +78,8 @@ func Absence(p control.Peer) string {
 // connected judges a connected peer. Its InSync means that no work is left, even if the files differ.
 func connected(st control.Status, p control.Peer) Verdict {
 	switch {
+	case control.IsMetered(st.Blocked) && p.ToSend.Files == 0:
+		return metered
 	case st.Blocked != "" && p.ToSend.Files+p.ToReceive.Files == 0:
 		return Verdict{Bad, "sync is blocked here", blocked.Label, ""}
 	case p.Scanning:
@@ -86,6 +88,8 @@ func connected(st control.Status, p control.Peer) Verdict {
 		return checking.because("it has not answered yet")
 	case p.InUse > 0:
 		return waiting.because(count(p.InUse, "file is", "files are") + " in use there")
+	case control.IsMetered(p.Blocked):
+		return metered.because("large downloads wait there, because its connection is metered")
 	case p.Blocked != "":
 		return blocked.because("sync is blocked there: " + p.Blocked)
 	case !p.InSync:

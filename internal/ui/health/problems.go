@@ -155,6 +155,9 @@ func ofPaths(st control.Status) (list []Problem) {
 			p.add(Path{it.Path, it.Path != "" && it.Path[0] != '/' && utf8.ValidString(it.Path)})
 		}
 		p.Title = count(len(p.Paths)+p.More, "path", "paths") + " cannot be synced"
+		if p.Cause == control.MeteredCause {
+			p.Level, p.Title = Warn, count(len(p.Paths)+p.More, "download waits", "downloads wait")
+		}
 		if same[0].NoRoom {
 			p.Title, p.Cause = "The disk is full", missingRoom(st)
 		}
@@ -177,7 +180,7 @@ var tempName = regexp.MustCompile(`\.resonate[/\\]tmp[/\\][^\s:]+`)
 
 // causeOf returns the cause of a problem without the names that differ from path to path.
 func causeOf(p control.Problem) string {
-	if p.NoRoom {
+	if p.NoRoom || p.Cause == control.MeteredCause {
 		return p.Cause
 	}
 	return strings.ReplaceAll(tempName.ReplaceAllString(p.Cause, ""), p.Path, "")
@@ -194,8 +197,9 @@ func ofDifferences(st control.Status, peers []Peer) (list []Problem) {
 		p.Title = count(len(p.Paths)+p.More, "change from other machines is", "changes from other machines are") + " not applied"
 		list = append(list, p)
 	}
-	for _, p := range peers {
-		if p.Peer.Blocked != "" && p.Peer.InUse == 0 { // files in use are listed as paths
+	for _, p := range needed(st, peers) {
+		// Files in use are listed as paths, and a metered connection needs no attention here.
+		if p.Peer.Blocked != "" && p.Peer.InUse == 0 && !control.IsMetered(p.Peer.Blocked) {
 			list = append(list, other(Bad, "Sync is blocked on "+p.Machine, p.Peer.Blocked, "run there: resonate status"))
 		}
 		if p.Peer.Differs {

@@ -122,7 +122,8 @@ func (r *Reporter) Complete(s *control.Status, w Work) {
 // cannotEnd reports whether the transfer in progress waits for a user, so that its rate does not tell the time left.
 func cannotEnd(s *control.Status) bool {
 	isBlocked := func(p control.Peer) bool { return p.Blocked != "" && p.InUse == 0 }
-	return s.Progress.What == "receive" && s.NoRoom.Files > 0 || s.Progress.What == "send" && slices.ContainsFunc(s.Peers, isBlocked)
+	waitsHere := s.NoRoom.Files > 0 || control.IsMetered(s.Blocked)
+	return s.Progress.What == "receive" && waitsHere || s.Progress.What == "send" && slices.ContainsFunc(s.Peers, isBlocked)
 }
 
 func cutTo[T any](list []T, most int) ([]T, int) {

@@ -235,7 +235,9 @@ func (h *PathLock) isCurrent() bool {
 	if h.o.Entry && h.ready() {
 		h.m.Host.Adopt(h.covers)
 	}
-	h.m.Host.Prioritize(h.needs)
+	if !h.o.Entry || h.ready() { // before Adopt, that could start a download that a metered connection has postponed
+		h.m.Host.Prioritize(h.needs)
+	}
 	// If the last holder has gone without releasing the lock, nothing says which files it has changed. So a program's
 	// lock then waits some seconds for all.
 	all := h.o.Guaranteed && h.barrier.FencedWithin(2*barriers.AnswerTime)

@@ -88,6 +88,8 @@ func (t *Table) finish(d download, disk index.Disk, err error) Result {
 		w.job = nil
 	case w.full != nil: // no fault of the source
 		w.job = nil
+	case errors.Is(err, transfer.ErrMetered): // nor is this
+		w.job, w.Blocks = nil, job.Blocks
 	case outcome == Missing, outcome == Failed:
 		w.countFailure()
 	}

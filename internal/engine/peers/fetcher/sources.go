@@ -152,7 +152,7 @@ func (t *Table) fitsOneRequest(w *Want, req Request) bool {
 // Start carries out a plan that Choose has just made. Unless it fails, a Result follows.
 func (t *Table) Start(w *Want, p Plan) error {
 	job := &transfer.Job{
-		Path: w.path, Named: p.name, Entry: w.entry, Temp: t.c.Folder.TempName(), Edit: p.edit,
+		Path: w.path, Named: p.name, Entry: w.entry, Temp: t.c.Folder.TempName(), Edit: p.edit, Awaited: w.urgent,
 		Data: w.Data, Blocks: p.blocks, Count: w.Count, Difference: w.Difference,
 		Replaces: t.c.Catalog.CurrentDisk(w.path).Kind == merkle.File,
 	}

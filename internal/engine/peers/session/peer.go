@@ -151,7 +151,10 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 		}
 		return heardStream{stream, &p.Silence.heard}, nil
 	}
-	p.Source = transfer.NewSource(transfer.Link{Open: open, RTT: link.RTT, Plain: p.isLocal, Differences: p.usesDifferences, Cancel: cancel})
+	p.Source = transfer.NewSource(transfer.Link{
+		Open: open, RTT: link.RTT, Plain: p.isLocal, Differences: p.usesDifferences, Cancel: cancel,
+		Metered: func() bool { return s.o.Metered != nil && !p.onDisk.Load() && s.o.Metered(link) },
+	})
 	p.conn.Plain, p.conn.Line = p.isLocal, p
 	defer p.conn.Close()
 	hello, err := s.handshake(ctx, p)

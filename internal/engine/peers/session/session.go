@@ -160,6 +160,8 @@ type Options struct {
 	OldLists     *transfer.OldLists                          // the block lists of replaced versions
 	StoredBlocks func(path string) (merkle.BlockList, error) // reads a block list from the index
 
+	Metered func(Link) bool // see the replica's option
+
 	// These are the replica's options.
 	SendOnly, ReceiveOnly, Witness, Lazy, Guest bool
 	Site, Version                               string
