@@ -23,7 +23,8 @@ import (
 type History struct {
 	Totals Totals
 	// OnKept, if not nil, is called with each file that has moved to the history from a path. Set it before any does.
-	OnKept func(file, path string, info safefs.Info)
+	// If it reports that a program may still write to that file, the file is not thinned.
+	OnKept func(file, path string, info safefs.Info) (mayBeOpen bool)
 
 	folder *folder.Folder
 	root   *safefs.Root

@@ -81,11 +81,11 @@ func (h *History) archiveAs(from, p string, most int) (string, error) {
 		} else {
 			h.Totals.Added(to)
 		}
+		if err == nil && h.OnKept != nil && h.OnKept(to, p, moved) {
+			h.Interrupted(p)
+		}
 		if moved.Kind == safefs.File {
 			h.recent.add(p, to, moved)
-		}
-		if err == nil && h.OnKept != nil {
-			h.OnKept(to, p, moved)
 		}
 		return to, err
 	}

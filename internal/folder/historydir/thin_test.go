@@ -3,6 +3,7 @@ package historydir
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -160,5 +161,26 @@ func TestFilesAtRestAreForgotten(t *testing.T) {
 	}
 	if _, next := f.recent.due(f.now.Add(followFor)); !next.IsZero() || len(f.recent.byPath) > 0 {
 		t.Errorf("after a day: got %d files, and more work at %v; want none", len(f.recent.byPath), next)
+	}
+}
+
+// What a program writes to a removed version would be lost.
+func TestVersionThatMayBeOpenIsNotThinned(t *testing.T) {
+	t.Parallel()
+	for _, mayBeOpen := range []bool{false, true} {
+		h := keepImage(t, 0)
+		h.OnKept = func(string, string, safefs.Info) bool { return mayBeOpen }
+		const written = 100
+		for range written {
+			h.must(os.WriteFile(h.full("old"), []byte("a line"), 0o600))
+			info, err := h.root.Lstat("old")
+			h.must(err)
+			h.Continued("d/image", info.Size, info.MTime)
+			h.must(h.Keep("old", "d/image"))
+		}
+		_, err := h.Thin(t.Context(), time.Now().Add(time.Hour))
+		if h.must(err); len(h.list()) == written != mayBeOpen {
+			t.Errorf("%d of %d versions stay; a program may have them open: %t", len(h.list()), written, mayBeOpen)
+		}
 	}
 }

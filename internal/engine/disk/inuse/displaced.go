@@ -81,12 +81,13 @@ func (d *Displaced) fields(c *wire.Codec) {
 	})
 }
 
-// Note is called with each file that has moved from path to the history. One with other names changes with those.
-func (d *Displaced) Note(file, path string, info safefs.Info) {
+// Note is called with each file that has moved from path to the history, and reports whether it lists that. One
+// with other names changes with those.
+func (d *Displaced) Note(file, path string, info safefs.Info) (listed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if info.Kind != safefs.File || info.Links > 1 || !d.mayBeOpen(file, info) {
-		return
+		return false
 	}
 	if len(d.files) >= maxDisplaced {
 		slices.SortFunc(d.files, func(a, b Kept) int { return cmp.Compare(b.mtime, a.mtime) })
@@ -97,6 +98,7 @@ func (d *Displaced) Note(file, path string, info safefs.Info) {
 	if d.changed = true; d.next.IsZero() || d.next.After(now.Add(firstPoll)) {
 		d.next = now.Add(firstPoll)
 	}
+	return true
 }
 
 // mayBeOpen reports whether the check for a writer, which has preceded the move, may have missed one.
