@@ -25,6 +25,7 @@ type CopyQuery struct {
 }
 
 // An EntryQuery asks what a peer's tree has at some paths. The peer sends its Root, and then a CopyAnswer with Entries.
+// A query without paths gets no Root.
 type EntryQuery struct {
 	ID    uint64   // chosen by the asker
 	Paths []string // at most MaxQueried

@@ -8,6 +8,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/folder/ignore"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -58,7 +59,8 @@ const compareTime = 10 * time.Second
 // leaves out paths of which only the versions differ, such as a file that the peer has created and deleted again. The
 // loop must not call it.
 func (t *Tracker) Untaken(ctx context.Context, p *session.Peer) (list []UnappliedChange, more int, err error) {
-	if _, err := t.entries(ctx, p, nil); err != nil { // for its current root
+	// The peer sends its current root first, but only if the query names a path. Any path will do.
+	if _, err := t.entries(ctx, p, []string{ignore.Name}); err != nil {
 		return nil, 0, err
 	}
 	comparing, cancel := context.WithTimeout(ctx, compareTime)
