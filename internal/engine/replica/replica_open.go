@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"resonate/internal/engine/disk/changecheck"
@@ -155,14 +154,15 @@ func Open(o Options) (*Replica, error) {
 	r.tick = fsclock.Tick(p.Volume.Tick)
 	r.rollback = rollback.New(p, r.catalog, time.Duration(r.tick), r.loop, r.temps, rollbackHost{r}, r.log)
 	r.batches = rollback.LoadBatches(p.State, r.rollback.Load(), r.log)
-	err = errors.Join(r.mountLocks.Load(), sessionHost{r}.loadMembers(), r.readOnly.Load(), r.openCache(), r.bases.OpenBeside(r.load), r.pause.Load(),
-		r.selection.Load(), r.newcomer.Load(o.sendsFiles()))
-	if err == nil { // these need the tree
-		err = errors.Join(r.splits.Load(), r.upgradeRules())
-	}
-	if err != nil {
-		r.Close()
-		return nil, err
+	for _, load := range []func() error{ // each may rely on those before it
+		r.mountLocks.Load, sessionHost{r}.loadMembers, r.readOnly.Load, r.openCache,
+		func() error { return r.bases.OpenBeside(r.load) }, r.pause.Load, r.selection.Load,
+		func() error { return r.newcomer.Load(o.sendsFiles()) }, r.splits.Load, r.upgradeRules,
+	} {
+		if err := load(); err != nil {
+			r.Close()
+			return nil, err
+		}
 	}
 	r.review = firstscan.Begin(triage.FilesHere(r.tree, r.rules.Selection()), p, r.catalog, r.loop, reviewHost{r.approvals})
 	r.unstorable.Open(r.unclean)

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 
@@ -44,11 +45,17 @@ func (s Store) identityOn(system string) (*sshconn.Identity, error) {
 	return sshconn.LoadOrCreateIdentity(filepath.Join(s.Dir(), name))
 }
 
-// keyOwner returns the tag of the first system that has used the store. If none has, that is the given one.
+var tagLine = regexp.MustCompile(`^[0-9a-f]{16}\s*$`)
+
+// keyOwner returns the tag of the first system that has used the store. If none has, or the record is damaged, that is
+// the given one. But a system that has a key of its own is not the owner, and gets "" then.
 func (s Store) keyOwner(tag string) (owner string, err error) {
 	path := filepath.Join(s.Dir(), "system")
 	read := func() error {
 		text, err := os.ReadFile(path)
+		if err == nil && !tagLine.Match(text) {
+			return fs.ErrNotExist
+		}
 		owner = strings.TrimSpace(string(text))
 		return err
 	}
@@ -58,6 +65,9 @@ func (s Store) keyOwner(tag string) (owner string, err error) {
 	err = locked(s.StateHome, s.Dir(), func() error {
 		if err := read(); !errors.Is(err, fs.ErrNotExist) {
 			return err
+		}
+		if _, err := os.Lstat(filepath.Join(s.Dir(), "key-"+tag)); err == nil {
+			return nil
 		}
 		owner = tag
 		return durable.ReplaceFile(path, []byte(tag+"\n"))

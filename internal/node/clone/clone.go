@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -51,25 +52,37 @@ func ThisSystem() System {
 
 func (s System) line() string { return fmt.Sprintf("%s %q", s.Tag, s.Host) }
 
-func systems(state string) []string {
+var systemLine = regexp.MustCompile(`^[0-9a-f]+ ".*"\n$`)
+
+// systems returns the valid lines of the record, and whether it has others.
+func systems(state string) (known []string, damaged bool) {
 	text, _ := durable.ReadFile(filepath.Join(state, systemsFile)) // an earlier release has written none
-	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+	for line := range strings.Lines(string(text)) {
+		if systemLine.MatchString(line) {
+			known = append(known, strings.TrimSuffix(line, "\n"))
+		} else {
+			damaged = true
+		}
+	}
+	return known, damaged
 }
 
 // Note records that the node with a state directory runs on a system.
 func Note(state string, here System) error {
-	known := systems(state)
-	if slices.Contains(known, here.line()) {
+	known, damaged := systems(state)
+	if !slices.Contains(known, here.line()) {
+		known = append(known[max(0, len(known)+1-maxSystems):], here.line())
+	} else if !damaged {
 		return nil
 	}
-	known = append(known[max(0, len(known)+1-maxSystems):], here.line())
 	return durable.ReplaceFile(filepath.Join(state, systemsFile), []byte(strings.Join(known, "\n")+"\n"))
 }
 
-// Is reports whether the node with a state directory needs Split.
+// Is reports whether the node with a state directory needs Split. A damaged record proves nothing, since the line
+// of this system may be the one that is lost.
 func Is(state string, here System) bool {
-	known := systems(state)
-	return reasonIn(state) != "" || len(known) > 0 && !slices.ContainsFunc(known, func(line string) bool {
+	known, damaged := systems(state)
+	return reasonIn(state) != "" || !damaged && len(known) > 0 && !slices.ContainsFunc(known, func(line string) bool {
 		tag, _, _ := strings.Cut(line, " ")
 		return tag == here.Tag || line == System{tag, here.Host}.line()
 	})
@@ -83,7 +96,10 @@ func IsUnsplit(dir string) bool {
 }
 
 // MayBe reports whether the node has run on more than one system, or under more than one name.
-func MayBe(state string) bool { return len(systems(state)) > 1 }
+func MayBe(state string) bool {
+	known, _ := systems(state)
+	return len(known) > 1
+}
 
 // A Reason is why the members refuse a node's key.
 type Reason string
@@ -98,9 +114,13 @@ func NoteRefused(state string, r Reason) error {
 	return durable.ReplaceFile(filepath.Join(state, splitFile), []byte(r))
 }
 
+// reasonIn returns the recorded reason, or "". If the record is damaged, the members refuse the key again.
 func reasonIn(state string) Reason {
 	text, _ := durable.ReadFile(filepath.Join(state, splitFile)) // most nodes have none
-	return Reason(text)
+	if r := Reason(text); r == InUse || r == Expired {
+		return r
+	}
+	return ""
 }
 
 // Split gives the folder a new node, which takes over the state of the one that it has. With the index, it knows which

@@ -24,6 +24,28 @@ func TestIs(t *testing.T) {
 	}
 }
 
+func TestDamageMakesNoClone(t *testing.T) {
+	here := System{"2", "web2"}
+	for _, row := range []struct{ name, text string }{
+		{"systems", "garbage\n"},
+		{"systems", "1 \"web1\"\n2"},
+		{"systems", "1 \"web1\"\n\x00\x00\x00\n"},
+		{"split", "garbage"},
+		{"split", "in u"},
+	} {
+		state := t.TempDir()
+		if err := os.WriteFile(filepath.Join(state, row.name), []byte(row.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if Is(state, here) {
+			t.Errorf("with %q in %s, the node is a clone", row.text, row.name)
+		}
+		if err := Note(state, here); err != nil || !Is(state, System{"3", "web3"}) {
+			t.Errorf("with %q in %s, a later clone is not recognised (%v)", row.text, row.name, err)
+		}
+	}
+}
+
 func FuzzSystems(f *testing.F) {
 	f.Add("1 \"web1\"\n2", "web\n2")
 	state := f.TempDir()
