@@ -4,16 +4,12 @@ import (
 	"cmp"
 	"fmt"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
 // A bind mount of the folder's own file system is synced like any directory. But mounting and unmounting delete no
 // file. So while such a path shows another directory than the synced one, it is left out like another file system.
-
-const (
-	bindsFile = "bind-mounts" // in the state directory
-	bindLine  = "%q %d %t\n"
-)
 
 // A bind describes the synced directory at the path of a bind mount.
 type bind struct {
@@ -28,22 +24,16 @@ type bindMounts struct {
 	at   map[string]bind
 }
 
-func openBindMounts(root *safefs.Root, file string) (*bindMounts, error) {
-	m := &bindMounts{file: file, root: root, at: make(map[string]bind)}
-	return m, m.load(m.parse)
-}
-
-func (m *bindMounts) parse(line string) error {
+func openBindMounts(root *safefs.Root, state string) (*bindMounts, error) {
+	m := &bindMounts{file: statefile.BindMounts, root: root, at: make(map[string]bind)}
 	var dir string
 	var b bind
-	_, err := fmt.Sscanf(line, bindLine, &dir, &b.inode, &b.mounted)
-	m.at[dir] = b
-	return err
+	return m, m.file.Scan(state, func() { m.at[dir] = b }, &dir, &b.inode, &b.mounted)
 }
 
 func (m *bindMounts) lines() (lines []string) {
 	for dir, b := range m.at {
-		lines = append(lines, fmt.Sprintf(bindLine, dir, b.inode, b.mounted))
+		lines = append(lines, fmt.Sprintf(m.file.Format, dir, b.inode, b.mounted))
 	}
 	return lines
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/private"
@@ -122,32 +123,20 @@ func missingMarker(o Options, dir string) error {
 }
 
 // MembersPath returns the file in a node's state directory that lists the members of its cluster.
-func MembersPath(state string) string { return filepath.Join(state, membersFile) }
-
-// Names of files in the state directory.
-const (
-	membersFile = "members"
-	placeFile   = "place" // where the folder is
-
-	// LoginsFile has what the user's commands have said about the folder's logins.
-	LoginsFile = "logins"
-	// HooksFile has the commands that this machine runs when the folder changes.
-	HooksFile = "hooks.json"
-)
+func MembersPath(state string) string { return statefile.Members.Path(state) }
 
 // recordPlace stores the folder's path in the state directory, in case its marker is lost.
 func (fo *Folder) recordPlace() error {
 	if fo.Portable || recordedPlace(fo.State) == fo.Root.Name() {
 		return nil
 	}
-	return durable.ReplaceFile(filepath.Join(fo.State, placeFile), []byte(fo.Root.Name()+"\n"))
+	return statefile.Place.Write(fo.State, []byte(fo.Root.Name()+"\n"))
 }
 
 // recordedPlace returns the folder path stored in a state directory. The path identifies a folder better than the
 // device number, which may change at each boot.
 func recordedPlace(state string) string {
-	text, _ := durable.ReadFile(filepath.Join(state, placeFile)) // an unreadable one records nothing
-	return strings.TrimSuffix(string(text), "\n")
+	return strings.TrimSuffix(statefile.Place.Text(state), "\n")
 }
 
 // prepare creates resonate's own directories and files in the folder.
@@ -214,9 +203,9 @@ func (fo *Folder) loadIdentity(known bool) error {
 	home := statesHome(fo.Root.Name(), fo.o.StateHome)
 	state := filepath.Join(home, fo.Marker.Node.String())
 	if known && !fo.o.Fresh && fo.belongsTo(state) {
-		if _, err := os.Stat(filepath.Join(state, "key")); err == nil {
+		if _, err := os.Stat(statefile.Key.Path(state)); err == nil {
 			fo.State, fo.MayLackFiles = state, IsRemoved(state) || fo.isCopyElsewhere(state)
-			fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(state, "key"))
+			fo.Identity, err = sshconn.LoadOrCreateIdentity(statefile.Key.Path(state))
 			if err == nil && nodeID(fo.Identity.ID()) != fo.Marker.Node {
 				err = fmt.Errorf("key %s/key does not belong to the node that its directory is named after; start with -fresh to become a new node", state)
 			}
@@ -263,7 +252,7 @@ func (fo *Folder) belongsTo(state string) bool {
 		here, err := os.Stat(fo.Root.Name())
 		return err == nil && os.SameFile(here, there) // the same directory under another name
 	}
-	_, err := os.Stat(filepath.Join(state, "key"))
+	_, err := os.Stat(statefile.Key.Path(state))
 	return err == nil
 }
 
@@ -288,7 +277,7 @@ func (fo *Folder) newIdentity(home string) error {
 	if err != nil {
 		return fmt.Errorf("create state directory: %w", err)
 	}
-	if fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(tmp, "key")); err != nil {
+	if fo.Identity, err = sshconn.LoadOrCreateIdentity(statefile.Key.Path(tmp)); err != nil {
 		return err
 	}
 	fo.State = filepath.Join(home, nodeID(fo.Identity.ID()).String())

@@ -6,7 +6,7 @@
 //
 // Each of these rules has one place:
 //
-//   - Every file that resonate keeps, here and in the state directory: doc_files.go.
+//   - Every file that resonate keeps, here and in the state directory: doc_files.go, and package statefile.
 //   - A record says what the disk did, not what was asked of it: readback.go. Which bits of a mode the disk stores:
 //     [Folder.StoredMode].
 //   - Which patterns outlast a conflict or a peer's rename: rules_missingfile.go. Which directories are left out:

@@ -114,7 +114,7 @@ func (fo *Folder) removeOurs(keepIgnored bool) (left string, err error) {
 		return "", IgnoreMissing(err)
 	}
 	isUsers := func(e safefs.Entry) bool {
-		return e.Name != filepath.Base(gitIgnorePath) && !slices.Contains(ruleStateFiles, e.Name)
+		return e.Name != filepath.Base(gitIgnorePath) && !isRuleStateFile(e.Name)
 	}
 	if slices.ContainsFunc(entries, isUsers) {
 		left = filepath.Join(fo.Root.Name(), StateDir)

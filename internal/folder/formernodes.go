@@ -7,12 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
-
-// formerFile, in the state directory, has the IDs of the nodes that the directory's marker has named before.
-const formerFile = "former"
 
 // Renew gives o.Dir a new node, in a folder that is not shared yet, so that it can join any other. The files, the
 // ignore patterns and the selection stay. undo puts the previous node back; the new one must not be running then.
@@ -66,15 +63,12 @@ func (fo *Folder) noteFormer(previous string, info safefs.Info, birth int64) err
 		return nil
 	}
 	nodes := append(FormerNodes(previous), filepath.Base(previous))
-	return durable.ReplaceFile(filepath.Join(fo.State, formerFile), []byte(strings.Join(nodes, "\n")+"\n"))
+	return statefile.Former.Write(fo.State, []byte(strings.Join(nodes, "\n")+"\n"))
 }
 
 // FormerNodes returns the IDs of the nodes that a directory, or the one that it is a copy of, has had before the node
 // with this state directory.
-func FormerNodes(state string) []string {
-	text, _ := durable.ReadFile(filepath.Join(state, formerFile)) // most nodes have none
-	return strings.Fields(string(text))
-}
+func FormerNodes(state string) []string { return strings.Fields(statefile.Former.Text(state)) }
 
 // HasFolder reports whether the node with a state directory still has its folder, if only under another name.
 func HasFolder(state string) bool {
@@ -96,7 +90,7 @@ func Supersede(state, stateHome string) (err error) {
 		return other == state || HasFolder(other)
 	})
 	for _, other := range others {
-		err = errors.Join(err, durable.Remove(filepath.Join(other, placeFile)))
+		err = errors.Join(err, statefile.Place.Remove(other))
 	}
 	return err
 }

@@ -1,7 +1,6 @@
 package folder
 
 import (
-	"bytes"
 	"errors"
 	"log/slog"
 	"os"
@@ -11,8 +10,8 @@ import (
 
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/worktree"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/appfiles/gitrepo"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/sys/process"
 )
@@ -20,28 +19,24 @@ import (
 // "git clean -xfd" removes StateDir like any other ignored directory. That must not end the sync, although a missing
 // marker otherwise means a missing disk or an emptied folder. So the state directory has a copy of the marker.
 
-const markerCopyFile = "marker"
-
 // copyMarker brings that copy up to date. Without one, the marker is merely not restored.
 func (fo *Folder) copyMarker() {
-	path, text := filepath.Join(fo.State, markerCopyFile), fo.Marker.String()
-	if old, _ := durable.ReadFile(path); fo.State == "" || fo.Portable || string(old) == text {
+	text := fo.Marker.String()
+	if fo.State == "" || fo.Portable || statefile.Marker.Text(fo.State) == text {
 		return
 	}
-	if durable.ReplaceFile(path, []byte(text)) != nil {
-		_ = os.Remove(path) // an outdated one must not be restored
+	if statefile.Marker.Write(fo.State, []byte(text)) != nil {
+		_ = statefile.Marker.Remove(fo.State) // an outdated one must not be restored
 	}
 }
 
 // git also removes the top rule file unless that is committed. Each later member would then send what it has ignored.
 // So that file has a copy too, with its mode, and comes back with the marker.
-const topRulesCopyFile = "top-rules"
 
 // copyTopRules brings that copy up to date, unless the marker is gone.
 func copyTopRules(root *safefs.Root, state string) error {
-	path, text := filepath.Join(state, topRulesCopyFile), worktree.Read(root, ignore.Name)
-	old, _ := durable.ReadFile(path) // an unreadable one is replaced
-	if bytes.Equal(old, text) {
+	text := worktree.Read(root, ignore.Name)
+	if statefile.TopRules.Text(state) == string(text) {
 		return nil
 	}
 	info, missing := root.Lstat(ignore.Name)
@@ -49,22 +44,21 @@ func copyTopRules(root *safefs.Root, state string) error {
 		return err
 	}
 	if missing != nil || len(text) == 0 {
-		return os.Remove(path)
+		return statefile.TopRules.Remove(state)
 	}
-	if err := durable.ReplaceFile(path, text); err != nil {
+	if err := statefile.TopRules.Write(state, text); err != nil {
 		return err
 	}
-	return os.Chmod(path, os.FileMode(info.Mode).Perm()|0o600)
+	return os.Chmod(statefile.TopRules.Path(state), os.FileMode(info.Mode).Perm()|0o600)
 }
 
 // restoreTopRules puts the top rule file back, if it is missing and has a copy.
 func (fo *Folder) restoreTopRules() error {
-	path := filepath.Join(fo.State, topRulesCopyFile)
-	info, none := os.Stat(path)
+	info, none := os.Stat(statefile.TopRules.Path(fo.State))
 	if _, err := fo.Root.Lstat(ignore.Name); none != nil || !Absent(err) {
 		return nil
 	}
-	text, err := durable.ReadFile(path)
+	text, err := statefile.TopRules.Read(fo.State)
 	if err == nil {
 		err = fo.replaceSmall(ignore.Name, string(text))
 	}
@@ -125,8 +119,7 @@ func (fo *Folder) wasCleaned() bool {
 		return false
 	}
 	dir := fo.Root.Name()
-	text, _ := durable.ReadFile(filepath.Join(fo.State, markerCopyFile)) // none is an invalid one
-	marker, invalid := ParseMarker(string(text))
+	marker, invalid := ParseMarker(statefile.Marker.Text(fo.State))
 	info, gone := fo.Root.Info()
 	used, unused := os.Stat(fo.IndexPath())
 	if invalid != nil || gone != nil || unused != nil || !marker.madeFor(info, safefs.Birth(dir)) {

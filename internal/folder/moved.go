@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
@@ -18,7 +19,7 @@ func LastState(dir, stateHome string) (last string) {
 	}
 	var newest time.Time
 	for _, state := range statesIn(filepath.Join(stateHome, programDir)) {
-		st, err := os.Stat(filepath.Join(state, placeFile))
+		st, err := os.Stat(statefile.Place.Path(state))
 		if err == nil && recordedPlace(state) == dir && st.ModTime().After(newest) {
 			last, newest = state, st.ModTime()
 		}

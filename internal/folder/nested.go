@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/text/quote"
@@ -52,7 +53,7 @@ func refuseNested(o Options, dir string) error {
 
 // statesIn returns the state directories of all nodes that have recorded their folder's path.
 func statesIn(home string) []string {
-	places, _ := filepath.Glob(filepath.Join(home, "*", placeFile))
+	places, _ := filepath.Glob(filepath.Join(home, "*", statefile.Place.Name))
 	for i := range places {
 		places[i] = filepath.Dir(places[i])
 	}

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -42,10 +42,9 @@ func Replacement(state string) string {
 // wasRecreated reports whether the folder of the node with this state directory is gone, and a new directory on the
 // same disk has its path. It is false on a file system without creation times.
 func wasRecreated(state string) bool {
-	dir, path := recordedPlace(state), filepath.Join(state, markerCopyFile)
-	text, _ := durable.ReadFile(path) // none is an invalid one
-	marker, invalid := ParseMarker(string(text))
-	written, missing := os.Stat(path)
+	dir := recordedPlace(state)
+	marker, invalid := ParseMarker(statefile.Marker.Text(state))
+	written, missing := os.Stat(statefile.Marker.Path(state))
 	if dir == "" || invalid != nil || missing != nil {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -32,7 +33,7 @@ func TestIsRecreated(t *testing.T) {
 		}, false},
 		{"an old mount point on the same disk", func(fo *Folder) error {
 			later := time.Now().Add(time.Hour)
-			return errors.Join(again(fo), os.Chtimes(filepath.Join(fo.State, markerCopyFile), later, later))
+			return errors.Join(again(fo), os.Chtimes(statefile.Marker.Path(fo.State), later, later))
 		}, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {

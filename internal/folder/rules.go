@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"iter"
@@ -23,16 +22,13 @@ import (
 	"resonate/internal/folder/ignore/lastrules"
 	"resonate/internal/folder/ignore/worktree"
 	"resonate/internal/folder/migrate"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/text/textfile"
 	"resonate/syncproto/sshconn"
 )
-
-// ownRules is the file in the state directory that holds the machine's own ignore patterns. They are never synced.
-const ownRules = "ignore"
 
 // errTooLong means that a rule file exceeds ignore.MaxSize.
 var errTooLong = errors.New("longer than 1 MiB")
@@ -52,8 +48,9 @@ var ErrBeingWritten = errors.New("it is being written")
 type Rules struct {
 	migration *migrate.Plan // of the state directory; the rules are read through it
 
-	root *safefs.Root
-	path string // the file of the machine's own patterns
+	root  *safefs.Root
+	state string // the state directory
+	path  string // the file of the machine's own patterns
 
 	device    uint64       // of the folder
 	opened    time.Time    // a file that has changed since then was watched
@@ -85,8 +82,7 @@ type Rules struct {
 	spareInstead ignore.ExemptFunc // if not nil, it stands in for spares during one question
 
 	choice      choice // the selected directories: see selection.go
-	choicePath  string
-	savedChoice []byte // what that file holds
+	savedChoice []byte // what its file holds
 }
 
 // ruleFiles are the rule files of one name. The callers of their methods hold the mutex.
@@ -104,8 +100,8 @@ type ruleFiles struct {
 	pinned  *string                 // the directory that refresh is working on: load must not read its file
 }
 
-func (s *Rules) openKind(name, lastFile string) (*ruleFiles, error) {
-	last, err := lastrules.Open(s.root, lastFile)
+func (s *Rules) openKind(name string, lastFile *statefile.File) (*ruleFiles, error) {
+	last, err := lastrules.Open(s.root, s.state, lastFile)
 	return &ruleFiles{
 		Rules: s, name: name, last: last, files: make(map[string]*ignore.File),
 		unread: make(map[string]bool), saves: make(map[string]ruleSave), missing: make(map[string]bool),
@@ -133,20 +129,20 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules)}
+	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), state: state, path: statefile.Ignore.Path(state)}
 	s.deepest, s.links, s.opened = make(map[string]bool), make(map[string]bool), time.Now()
 	s.otherCase, s.trashed = make(map[string]bool), make(map[string]uint64)
-	if s.shared, err = s.openKind(ignore.Name, filepath.Join(state, lastRulesFile)); err != nil {
+	if s.shared, err = s.openKind(ignore.Name, statefile.RuleFiles); err != nil {
 		return nil, err
 	}
-	if s.git, err = s.openKind(ignore.GitName, filepath.Join(state, lastGitRulesFile)); err != nil {
+	if s.git, err = s.openKind(ignore.GitName, statefile.GitignoreFiles); err != nil {
 		return nil, err
 	}
 	s.trees = worktree.NewSet(root, filepath.Join(state, trackedDir))
 	s.layer = gitignore.New(s.sharedIn, s.git.load, s.trees, s.spares)
 	s.layer.ByDefault = GitCountsByDefault(root)
 	s.usesGit = s.layer.ByDefault
-	if s.binds, err = openBindMounts(root, filepath.Join(state, bindsFile)); err != nil {
+	if s.binds, err = openBindMounts(root, state); err != nil {
 		return nil, err
 	}
 	if s.migration, err = migrate.New(migrate.Node{State: state, Root: root, Allowed: Allowed}); err != nil {
@@ -161,9 +157,9 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	if s.spared, err = openSparedNames(state); err != nil {
 		return nil, err
 	}
-	text, err := durable.ReadFile(s.path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
+	text, err := statefile.Ignore.Read(state)
+	if err != nil {
+		return nil, err
 	}
 	if text, s.ownErr = textfile.Decode(text); s.ownErr != nil {
 		text = []byte("*")
@@ -180,7 +176,7 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	s.matcher.SetLastResort(s.lastResort)
 	s.matcher.SetLister(s.namesIn)
 	s.matcher.SetSpares(s.spares)
-	return s, s.loadChoice(state)
+	return s, s.loadChoice()
 }
 
 // Ignored reports whether a path is ignored.

@@ -3,12 +3,11 @@ package folder
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 
 	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
@@ -17,11 +16,6 @@ import (
 // Patterns ignore more than they did up to 0.7: see ignore.Leniency. What was synced at the upgrade is *spared* those
 // readings of the patterns of that time. It is recognised by its last name, so that it goes on syncing on all machines
 // when its directory is renamed. That ends at a start when the folder has no such name.
-
-const (
-	sparedFile = "spared-names" // in the state directory; it exists once the names are recorded
-	sparedLine = "%q %q %t\n"
-)
 
 // newCompanions matches the names of the lock, swap and backup files that 0.7 did not ignore with their owners.
 var newCompanions = regexp.MustCompile(`^(?:\.~lock\.|~\$|\.#)|(?:\.~[^~]+~|\.save(?:\.[0-9]+)?|___jb_...___|\.sw[a-m])$`)
@@ -41,19 +35,14 @@ type sparedNames struct {
 }
 
 func openSparedNames(state string) (*sparedNames, error) {
-	l := &sparedNames{file: filepath.Join(state, sparedFile), has: make(map[sparedName]bool)}
-	l.ownFile = filepath.Join(state, ownRules)
-	return l, l.load(func(line string) error {
-		var n sparedName
-		_, err := fmt.Sscanf(line, sparedLine, &n.name, &n.pattern, &n.own)
-		l.has[n] = true
-		return err
-	})
+	l := &sparedNames{file: statefile.SparedNames, ownFile: statefile.Ignore.Path(state), has: make(map[sparedName]bool)}
+	var n sparedName
+	return l, l.file.Scan(state, func() { l.has[n] = true }, &n.name, &n.pattern, &n.own)
 }
 
 func (l *sparedNames) lines() (lines []string) {
 	for n := range l.has {
-		lines = append(lines, fmt.Sprintf(sparedLine, n.name, n.pattern, n.own))
+		lines = append(lines, fmt.Sprintf(l.file.Format, n.name, n.pattern, n.own))
 	}
 	return lines
 }
@@ -80,7 +69,7 @@ func (l *sparedNames) covers(path string, by ignore.Rule) bool {
 func (s *Rules) spareSynced(tree *merkle.Tree) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, err := os.Lstat(s.spared.file); err == nil {
+	if s.spared.file.Exists(s.state) {
 		s.spared.prune(tree)
 		return
 	}

@@ -5,22 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"resonate/internal/folder/migrate"
 	"resonate/internal/folder/samefile"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
 
 // Each outermost ignored path on the disk is recorded with the identity of its directory. So it is recognised when it
 // has lost its pattern, also after a rename of that directory. rules_sticky.go decides what becomes of it.
-
-const (
-	ignoredFile = "ignored-paths" // in the state directory
-	ignoredLine = "%q %t %d %d %t\n"
-)
 
 // An ignoredPath is a file or directory that was seen on the disk while it was ignored.
 type ignoredPath struct {
@@ -47,16 +42,18 @@ type ignoredPaths struct {
 
 func openIgnoredPaths(root *safefs.Root, state *migrate.Plan) (*ignoredPaths, error) {
 	l := &ignoredPaths{
-		file: filepath.Join(state.State, ignoredFile), root: root, volume: new(samefile.Volume),
+		file: statefile.IgnoredPaths, root: root, volume: new(samefile.Volume),
 		byName: make(map[string]map[uint64]*ignoredPath), byPath: make(map[string]*ignoredPath), staying: make(map[string]*ignoredPath),
 		filesIn: make(map[string]int),
 	}
-	text, err := state.ReadFile(ignoredFile)
-	if err == nil {
-		err = l.parseLines(text, l.parse)
+	text, err := state.ReadFile(l.file.Name)
+	if err != nil {
+		return l, IgnoreMissing(err)
 	}
+	p := ignoredPath{unseen: maxUnseen} // a pass scans only once
+	err = l.file.ScanText(text, func() { l.put(p) }, &p.path, &p.isDir, &p.inode, &p.born, &p.stays)
 	l.unsaved = false
-	return l, IgnoreMissing(err)
+	return l, l.file.Damaged(l.file.Path(state.State), err)
 }
 
 // saveSeen writes the recorded paths and inodes, if they have changed.
@@ -64,17 +61,10 @@ func (s *Rules) saveSeen() error {
 	return errors.Join(s.saveList(&s.seen.stateList, s.seen.lines), s.saveList(&s.inodes.stateList, s.inodes.lines))
 }
 
-func (l *ignoredPaths) parse(line string) error {
-	p := ignoredPath{unseen: maxUnseen} // a pass scans only once
-	_, err := fmt.Sscanf(line, ignoredLine, &p.path, &p.isDir, &p.inode, &p.born, &p.stays)
-	l.put(p)
-	return err
-}
-
 func (l *ignoredPaths) lines() (lines []string) {
 	for _, named := range l.byName {
 		for _, p := range named {
-			lines = append(lines, fmt.Sprintf(ignoredLine, p.path, p.isDir, p.inode, p.born, p.stays))
+			lines = append(lines, fmt.Sprintf(l.file.Format, p.path, p.isDir, p.inode, p.born, p.stays))
 		}
 	}
 	return lines

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"resonate/internal/folder/ignore/worktree"
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -17,15 +17,21 @@ import (
 // So StateDir has a copy of these files of the state directory, and a new node begins with them. The node goes by its
 // own, because the folder may be restored from an old backup, or lose its StateDir.
 
-var ruleStateFiles = []string{ownRules, lastRulesFile, lastGitRulesFile, ignoredFile, inodesFile, sparedFile}
+var ruleStateFiles = []*statefile.File{
+	statefile.Ignore, statefile.RuleFiles, statefile.GitignoreFiles, statefile.IgnoredPaths, statefile.IgnoredInodes, statefile.SparedNames,
+}
+
+func isRuleStateFile(name string) bool {
+	return slices.ContainsFunc(ruleStateFiles, func(f *statefile.File) bool { return f.Name == name })
+}
 
 // copyRules brings the copies in a folder up to date. An empty file has none.
 func copyRules(root *safefs.Root, state string) error {
-	for _, name := range ruleStateFiles {
-		path := StateDir + "/" + name
-		text, err := durable.ReadFile(filepath.Join(state, name))
+	for _, f := range ruleStateFiles {
+		path := StateDir + "/" + f.Name
+		text, err := f.Read(state)
 		switch {
-		case err != nil || bytes.Equal(text, worktree.Read(root, path)):
+		case text == nil || bytes.Equal(text, worktree.Read(root, path)):
 		case len(text) == 0:
 			err = root.Remove("place.remove", path)
 		default:
@@ -45,8 +51,8 @@ func (s *Rules) updateCopy() {
 	}
 	for done := false; !done; {
 		calls := s.copyCalls.Load()
-		_ = copyRules(s.root, filepath.Dir(s.path)) // patterns must work on a full disk too; each Save tries again
-		_ = copyTopRules(s.root, filepath.Dir(s.path))
+		_ = copyRules(s.root, s.state) // patterns must work on a full disk too; each Save tries again
+		_ = copyTopRules(s.root, s.state)
 		done = s.copyCalls.CompareAndSwap(calls, 0)
 	}
 }
@@ -64,39 +70,37 @@ func (fo *Folder) inheritedRules(previous string) string {
 // keepOwnRules gives a new node the ignore rules, the selection and the ways to log in of the folder's previous one,
 // whose state directory may be "". Otherwise it would send what the user has kept private.
 func (fo *Folder) keepOwnRules(previous string) error {
-	inherit := func(from, name string) error {
+	inherit := func(from string, f *statefile.File) error {
 		if from == "" {
 			return nil
 		}
-		text, err := durable.ReadFile(filepath.Join(from, name))
-		if err != nil {
-			return IgnoreMissing(err)
+		text, err := f.Read(from)
+		if text == nil {
+			return err
 		}
-		return durable.ReplaceFile(filepath.Join(fo.State, name), text)
+		return f.Write(fo.State, text)
 	}
-	from, err := fo.inheritedRules(previous), errors.Join(inherit(previous, selectionFile), inherit(previous, LoginsFile))
+	from, err := fo.inheritedRules(previous), errors.Join(inherit(previous, statefile.Selection), inherit(previous, statefile.Logins))
 	// Hooks are commands, so they come neither from a state that a disk has brought along, nor from a copy's original.
 	if filepath.Dir(previous) == filepath.Join(fo.o.StateHome, programDir) && recordedPlace(previous) == fo.Root.Name() {
-		err = errors.Join(err, inherit(previous, HooksFile))
+		err = errors.Join(err, inherit(previous, statefile.Hooks))
 	}
-	for _, name := range ruleStateFiles {
-		err = errors.Join(err, inherit(from, name))
+	for _, f := range ruleStateFiles {
+		err = errors.Join(err, inherit(from, f))
 	}
 	return err
 }
 
 // HasIgnored reports whether the StateDir of a folder has patterns of this machine, or names ignored paths.
 func HasIgnored(dir string) bool {
-	return slices.ContainsFunc([]string{ownRules, ignoredFile}, func(name string) bool {
-		_, err := os.Lstat(filepath.Join(dir, StateDir, name))
-		return err == nil
-	})
+	copies := filepath.Join(dir, StateDir)
+	return statefile.Ignore.Exists(copies) || statefile.IgnoredPaths.Exists(copies)
 }
 
 // removeCopies removes the copies from a folder that is no longer synced.
 func removeCopies(root *safefs.Root) (err error) {
-	for _, name := range ruleStateFiles {
-		err = errors.Join(err, IgnoreMissing(root.Remove("forget.remove", StateDir+"/"+name)))
+	for _, f := range ruleStateFiles {
+		err = errors.Join(err, IgnoreMissing(root.Remove("forget.remove", StateDir+"/"+f.Name)))
 	}
 	return err
 }

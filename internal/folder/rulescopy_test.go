@@ -22,8 +22,8 @@ func TestIgnoringOutlastsTheNode(t *testing.T) {
 	for name, end := range map[string]func(*Options){
 		"removed": forget,
 		"removed before its first start after an upgrade": func(o *Options) {
-			for _, name := range ruleStateFiles {
-				must(IgnoreMissing(os.Remove(filepath.Join(o.Dir, StateDir, name))))
+			for _, f := range ruleStateFiles {
+				must(IgnoreMissing(os.Remove(filepath.Join(o.Dir, StateDir, f.Name))))
 			}
 			forget(o)
 		},

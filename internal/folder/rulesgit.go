@@ -14,11 +14,7 @@ import (
 // Below the line ignore.IncludeGit, and by default (rules_undecided.go), each .gitignore is read like a
 // .resonateignore. Package gitignore applies them.
 
-// In the state directory:
-const (
-	lastGitRulesFile = "gitignore-files" // as lastRulesFile
-	trackedDir       = "git-tracked"     // see worktree.Set
-)
+const trackedDir = "git-tracked" // in the state directory: see worktree.Set
 
 // sharedIn returns the rules of a directory's .resonateignore, or nil. The caller holds the mutex.
 func (s *Rules) sharedIn(dir string) *ignore.File {

@@ -14,9 +14,6 @@ import (
 // decides that for its own disk, and the deletion of the file is synced like any other. These rules also cover
 // the files that are made meanwhile, which rules_sticky.go cannot.
 
-// lastRulesFile, in the state directory, holds the last known rules.
-const lastRulesFile = "rule-files"
-
 // lastKnown returns the last known rules of a directory, or nil.
 func (s *ruleFiles) lastKnown(dir string) *ignore.File {
 	last, ok := s.last.Find(dir)

@@ -8,8 +8,8 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -141,8 +141,8 @@ func (s *Rules) changeOwn(change func(lines []string) ([]string, int)) (n int, e
 	if len(text) > ignore.MaxSize && !hasOnlyExceptions(without(lines, s.own)) {
 		return 0, fmt.Errorf("%s would be %w", s.path, errTooLong)
 	}
-	if err := durable.ReplaceFile(s.path, text); err != nil {
-		return 0, fmt.Errorf("write this machine's ignore patterns: %w", err)
+	if err := statefile.Ignore.Write(s.state, text); err != nil {
+		return 0, err
 	}
 	added := without(lines, s.own)
 	s.useOwn(lines)

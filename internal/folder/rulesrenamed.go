@@ -2,20 +2,15 @@ package folder
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
 // A rename does not release what a pattern ignores by its full name, or what is kept: it is recognised by its inode,
 // and kept under the new name. A name that wildcards match is not followed, because "film.part" becomes "film.mkv" that
 // way. Nor is a file that replaces a synced one, as when an editor saves through an ignored name.
-
-const (
-	inodesFile = "ignored-inodes" // in the state directory
-	inodeLine  = "%q %d %d %d\n"
-)
 
 // An ignoredInode is a file or directory that stays ignored if it is renamed.
 type ignoredInode struct {
@@ -33,18 +28,15 @@ type ignoredInodes struct {
 }
 
 func openIgnoredInodes(root *safefs.Root, state string) (*ignoredInodes, error) {
-	l := &ignoredInodes{stateList{file: filepath.Join(state, inodesFile)}, root, make(map[uint64]*ignoredInode)}
-	return l, l.load(func(line string) error {
-		n, number := new(ignoredInode), uint64(0)
-		_, err := fmt.Sscanf(line, inodeLine, &n.path, &number, &n.birth, &n.missed)
-		l.byNumber[number] = n
-		return err
-	})
+	l := &ignoredInodes{file: statefile.IgnoredInodes, root: root, byNumber: make(map[uint64]*ignoredInode)}
+	var n ignoredInode
+	var number uint64
+	return l, l.file.Scan(state, func() { l.byNumber[number] = new(n) }, &n.path, &number, &n.birth, &n.missed)
 }
 
 func (l *ignoredInodes) lines() (lines []string) {
 	for number, n := range l.byNumber {
-		lines = append(lines, fmt.Sprintf(inodeLine, n.path, number, n.birth, n.missed))
+		lines = append(lines, fmt.Sprintf(l.file.Format, n.path, number, n.birth, n.missed))
 	}
 	return lines
 }

@@ -1,22 +1,17 @@
 package folder
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/ignore/gitignore"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 )
 
 // In earlier releases the rule files won over the machine's own patterns. An upgrade changes nothing for the paths on
 // the disk: one that is synced gets an exception among the own patterns, and one that is ignored is kept.
-
-// ownFirstFile exists in the state directory once that is done.
-const ownFirstFile = "ignore-first"
 
 // Upgrade must be called before the first scan. It does its work once for a folder of an earlier release, whose synced
 // paths are in tree. See also rules_exempt.go.
@@ -33,8 +28,7 @@ func (s *Rules) Upgrade(tree *merkle.Tree, known RuleRecords) error {
 }
 
 func (s *Rules) putOwnFirst(tree *merkle.Tree, known RuleRecords) error {
-	done := filepath.Join(filepath.Dir(s.path), ownFirstFile)
-	if _, err := os.Lstat(done); err == nil {
+	if statefile.IgnoreFirst.Exists(s.state) {
 		return nil
 	}
 	if s.HasOwn() && tree.HasLive("") {
@@ -45,7 +39,7 @@ func (s *Rules) putOwnFirst(tree *merkle.Tree, known RuleRecords) error {
 	if err := s.saveSeen(); err != nil {
 		return err
 	}
-	return durable.ReplaceFile(done, nil)
+	return statefile.IgnoreFirst.Write(s.state, nil)
 }
 
 // SparesNames reports whether Upgrade has kept names syncing that the rules ignored before it was called.

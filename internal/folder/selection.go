@@ -4,23 +4,19 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"resonate/internal/control"
 	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
 
 // A machine may keep only some directories. What is in the others is not downloaded. Whatever is on the disk there is
 // synced like any other file. Package internal/engine/subset/selection frees a directory once, when it is unselected.
-
-// selectionFile, in the state directory, holds a choice. It exists only once the user has made one.
-const selectionFile = "selection"
 
 // A choice is the state of a machine's selection.
 type choice struct {
@@ -29,12 +25,12 @@ type choice struct {
 	unsent  []string         // those that an earlier release ignored, until they have been scanned; sorted
 }
 
-// The words that begin the lines of selectionFile.
+// The words that begin the lines of the stored choice.
 var wantedWords = map[bool]string{true: "select", false: "unselect"}
 
 const freeWord = "free"
 
-// unsentEnd is a line of each selectionFile. The directories to free that come before it are those in choice.unsent.
+// unsentEnd is a line of each stored choice. The directories to free that come before it are those in choice.unsent.
 const unsentEnd = "sync \"\"\n"
 
 func (c choice) text() (text []byte) {
@@ -52,7 +48,7 @@ func (c choice) text() (text []byte) {
 	return text
 }
 
-// parseChoice reads selectionFile.
+// parseChoice reads the output of text.
 func parseChoice(text []byte) (c choice, _ error) {
 	marks, free := make(map[string]bool), &c.unsent
 	for line := range strings.Lines(string(text)) {
@@ -72,18 +68,12 @@ func parseChoice(text []byte) (c choice, _ error) {
 	return choice{ignore.NewSelection(marks), Outermost(c.freeing), Outermost(c.unsent)}, nil
 }
 
-// loadChoice reads the choice from a state directory.
-func (s *Rules) loadChoice(state string) error {
-	s.choicePath = filepath.Join(state, selectionFile)
-	text, err := s.migration.ReadFile(selectionFile)
-	if err == nil {
-		s.choice, err = parseChoice(text)
+// loadChoice reads the stored choice. There is none until the user has made one.
+func (s *Rules) loadChoice() (err error) {
+	if s.savedChoice, err = s.migration.ReadFile(statefile.Selection.Name); err == nil {
+		s.choice, err = parseChoice(s.savedChoice)
 	}
-	if IgnoreMissing(err) != nil {
-		return fmt.Errorf("read the selected directories from %s: %w; remove that file to keep all directories", s.choicePath, err)
-	}
-	s.savedChoice = text
-	return nil
+	return statefile.Selection.Damaged(statefile.Selection.Path(s.state), IgnoreMissing(err))
 }
 
 // onDisk returns the outermost directories on the disk that sel leaves out, and that no rule ignores. The caller
@@ -126,8 +116,8 @@ func (s *Rules) changeChoice(change func(choice) choice) (changed bool, _ error)
 	selected := func(dir string) bool { return !c.wanted.LeavesOut(dir, true) }
 	c.freeing = Outermost(slices.DeleteFunc(slices.Clone(c.freeing), selected))
 	if text := c.text(); !bytes.Equal(text, s.savedChoice) {
-		if err := durable.ReplaceFile(s.choicePath, text); err != nil {
-			return false, fmt.Errorf("save the selected directories: %w", err)
+		if err := statefile.Selection.Write(s.state, text); err != nil {
+			return false, err
 		}
 		s.savedChoice = text
 	}

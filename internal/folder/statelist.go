@@ -1,37 +1,17 @@
 package folder
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 )
 
 // A stateList is a file of unordered lines in the state directory. The mutex of Rules guards it.
 type stateList struct {
-	file    string
+	file    *statefile.File
 	unsaved bool
 	saving  bool
-}
-
-// load passes each line to parse. The file need not exist.
-func (l *stateList) load(parse func(line string) error) error {
-	text, err := durable.ReadFile(l.file)
-	if err != nil {
-		return IgnoreMissing(err)
-	}
-	return l.parseLines(text, parse)
-}
-
-// parseLines passes each line of the file's text to parse.
-func (l *stateList) parseLines(text []byte, parse func(line string) error) error {
-	for line := range strings.Lines(string(text)) {
-		if parse(line) != nil {
-			return fmt.Errorf("%s has the invalid line %.200q: remove that line", l.file, line)
-		}
-	}
-	return nil
 }
 
 // due reports whether the list has changed, and is not being written.
@@ -48,7 +28,7 @@ func (s *Rules) saveList(l *stateList, lines func() []string) error {
 	l.unsaved, l.saving = false, true
 	s.mu.Unlock()
 	slices.Sort(all)
-	err := durable.ReplaceFile(l.file, []byte(strings.Join(all, "")))
+	err := l.file.Write(s.state, []byte(strings.Join(all, "")))
 	s.mu.Lock()
 	l.unsaved, l.saving = l.unsaved || err != nil, false
 	return err

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"resonate/internal/folder/statefile"
 )
 
 // States returns the state directory of each of Folders, by the folder's path. Where several nodes have had a path, it
@@ -11,7 +13,7 @@ import (
 func States(stateHome string) map[string]string {
 	states, newest := map[string]string{}, map[string]time.Time{}
 	for _, state := range statesIn(filepath.Join(stateHome, programDir)) {
-		info, err := os.Stat(filepath.Join(state, placeFile))
+		info, err := os.Stat(statefile.Place.Path(state))
 		if place := recordedPlace(state); err == nil && place != "" && !info.ModTime().Before(newest[place]) {
 			states[place], newest[place] = state, info.ModTime()
 		}

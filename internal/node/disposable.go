@@ -5,17 +5,15 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/members"
 	"resonate/internal/network/remotesetup"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/timers"
 )
 
@@ -117,19 +115,15 @@ func (d *disposables) renew(ctx context.Context, addr string) error {
 	}
 }
 
-// takenFile, in the state directory, has the patterns that this node has taken from the one that logs in.
-const takenFile = "taken-patterns"
-
 // become makes this node disposable, and replaces the patterns that it has taken before.
 func (d *disposables) become(ctx context.Context, patterns []string) error {
 	r := d.n.replica
 	if err := d.n.sign(ctx, func(set *members.Set) (bool, error) { return set.MakeDisposable(time.Now()) }); err != nil {
 		return err
 	}
-	path := filepath.Join(r.State(), takenFile)
-	text, err := durable.ReadFile(path)
+	text, err := statefile.TakenPatterns.Read(r.State())
 	before := splitPatterns(text)
-	if err = folder.IgnoreMissing(err); err != nil || slices.Equal(before, patterns) {
+	if err != nil || slices.Equal(before, patterns) {
 		return err
 	}
 	if _, err := r.Ignore(ctx, patterns); err != nil {
@@ -138,5 +132,5 @@ func (d *disposables) become(ctx context.Context, patterns []string) error {
 	if _, err := r.Unignore(ctx, slices.DeleteFunc(before, func(p string) bool { return slices.Contains(patterns, p) })); err != nil {
 		return err
 	}
-	return durable.ReplaceFile(path, []byte(strings.Join(patterns, "\n")))
+	return statefile.TakenPatterns.Write(r.State(), []byte(strings.Join(patterns, "\n")))
 }

@@ -6,16 +6,14 @@ import (
 	"errors"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
-	"resonate/pkg/fs/durable"
 	"resonate/syncproto/sshconn"
 )
 
@@ -36,7 +34,7 @@ func (n *Node) invite(ctx context.Context, ttl time.Duration, readOnly bool) (co
 	code := create(set.Key(), ttl, now)
 	err := n.listenPublicly("", members.Key{})
 	if err == nil {
-		err = durable.ReplaceFile(invitationPath(n.replica.State()), n.invitation.Encode())
+		err = statefile.Invitation.Write(n.replica.State(), n.invitation.Encode())
 	}
 	if err != nil {
 		n.invitation.Cancel(now)
@@ -62,18 +60,13 @@ func withAddresses(ctx context.Context, n *Node, made control.Invitation) contro
 	return made
 }
 
-// invitationPath returns the file by which an open invitation survives a restart.
-func invitationPath(state string) string { return filepath.Join(state, "invitation") }
-
 func restoreInvitation(i *members.Invitation, state string) {
-	data, _ := durable.ReadFile(invitationPath(state)) // without it, none is open
+	data, _ := statefile.Invitation.Read(state) // without it, none is open
 	i.Restore(data)
 }
 
 // EraseInvitations removes the invitations from a node's state directory, so that no later start opens them again.
-func EraseInvitations(state string) error {
-	return folder.IgnoreMissing(durable.Remove(invitationPath(state)))
-}
+func EraseInvitations(state string) error { return statefile.Invitation.Remove(state) }
 
 // StoredInvitations returns the invitations in a node's state directory that are open whenever the node runs.
 func StoredInvitations(state string) []control.OpenInvitation {

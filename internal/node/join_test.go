@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/internal/test/level"
 )
@@ -376,17 +377,17 @@ func TestRename(t *testing.T) {
 }
 
 func TestReach(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "reach")
+	state := t.TempDir()
 	want := listenState{open: true, joined: []string{"a.example:1", "[::1]:2"}, last: map[string]string{"b:3": "id"}}
-	if err := want.save(path); err != nil {
+	if err := want.save(state); err != nil {
 		t.Fatal(err)
 	}
-	got, err := loadReach(path)
+	got, err := loadReach(statefile.Reach, state)
 	if err != nil || got.open != want.open || !slices.Equal(got.joined, want.joined) || got.last["b:3"] != "id" {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
-	if got, err := parseReach([]byte("later\njoined nonsense\n")); err != nil || got.open || len(got.joined) > 0 {
-		t.Errorf("unknown lines: got %+v, %v", got, err)
+	if got := parseReach([]byte("later\njoined nonsense\n")); got.open || len(got.joined) > 0 {
+		t.Errorf("unknown lines: got %+v", got)
 	}
 }
 

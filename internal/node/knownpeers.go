@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/devices"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
@@ -45,7 +46,7 @@ type Contacts struct {
 func ReadContacts(state, configHome string) (c *Contacts, err error) {
 	c = &Contacts{state: state}
 	c.trust.Path = filepath.Join(configHome, "resonate", sshconn.TrustedKeys)
-	key := filepath.Join(state, "key")
+	key := statefile.Key.Path(state)
 	if _, err := os.Stat(key); errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}
@@ -63,7 +64,7 @@ func ReadContacts(state, configHome string) (c *Contacts, err error) {
 	for i, m := range c.members {
 		c.members[i].Forgotten = m.Forgotten || c.machines.IsRemoved(m.ID.String())
 	}
-	c.reach, err = loadReach(filepath.Join(state, reachFile))
+	c.reach, err = loadReach(statefile.Reach, state)
 	c.Relay = c.reach.relay
 	return c, err
 }

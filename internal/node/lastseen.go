@@ -1,28 +1,21 @@
 package node
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
 	"net/url"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/timers"
 	"resonate/syncproto/sshconn"
 )
 
 // lastSeen records when each member was last connected, across restarts. It is safe for concurrent use.
 type lastSeen struct {
-	path string
+	state string // the state directory
 
 	mu      sync.Mutex
 	last    map[string]time.Time // by the node's ID, and by the addressKey at which it was dialled
@@ -40,35 +33,23 @@ const (
 	maxSeen     = 1024 // only the most recent nodes are kept
 )
 
-// loadSeen reads the file of an earlier run. It ignores a missing or unreadable file.
-func loadSeen(path string) (*lastSeen, error) {
-	s := &lastSeen{path: path, last: make(map[string]time.Time)}
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read when members were last seen: %w", err)
-	}
-	s.parse(text)
-	return s, nil
-}
-
-// parse ignores unknown lines.
-func (s *lastSeen) parse(text []byte) {
-	lines := bufio.NewScanner(bytes.NewReader(text))
-	for lines.Scan() && len(s.last) < maxSeen {
-		id, when, _ := strings.Cut(lines.Text(), " ")
-		if at, err := time.Parse(time.RFC3339, when); err == nil {
+// loadSeen reads the file of an earlier run.
+func loadSeen(state string) (*lastSeen, error) {
+	s := &lastSeen{state: state, last: make(map[string]time.Time)}
+	var id, when string
+	return s, statefile.Seen.Scan(state, func() {
+		if at, err := time.Parse(time.RFC3339, when); err == nil && len(s.last) < maxSeen {
 			s.last[id] = at
 		}
-	}
+	}, &id, &when)
 }
 
-func (s *lastSeen) text() []byte {
+func (s *lastSeen) text() (text []byte) {
 	ids := slices.SortedFunc(maps.Keys(s.last), func(a, b string) int { return s.last[b].Compare(s.last[a]) })
-	var b bytes.Buffer
 	for _, id := range ids[:min(len(ids), maxSeen)] {
-		fmt.Fprintln(&b, id, s.last[id].UTC().Format(time.RFC3339))
+		text = statefile.Seen.AppendLine(text, id, s.last[id].UTC().Format(time.RFC3339))
 	}
-	return b.Bytes()
+	return text
 }
 
 // note records the connected nodes, and writes the file if that is due. At the end it writes any unsaved change.
@@ -92,7 +73,7 @@ func (s *lastSeen) note(peers []sshconn.PeerState, now time.Time, end bool) erro
 		return nil
 	}
 	s.written, s.wrote, s.news, s.old = now, connected, false, false
-	return durable.ReplaceFile(s.path, s.text())
+	return statefile.Seen.Write(s.state, s.text())
 }
 
 // refresh has note write the file once in seenLatest, but only after a change of the folder: at rest, the disk may

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,13 +12,15 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder/statefile"
 	"resonate/syncproto/sshconn"
 )
 
 // TestSeen tracks the connected nodes minute by minute, and checks the file.
 func TestSeen(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "seen")
-	s, err := loadSeen(path)
+	state := t.TempDir()
+	path := filepath.Join(state, "seen")
+	s, err := loadSeen(state)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +60,7 @@ func TestSeen(t *testing.T) {
 			t.Errorf("minute %v: written %q, want %q in it", step.minute, text, step.written)
 		}
 		if step.end && step.written != "" {
-			if s, err = loadSeen(path); err != nil {
+			if s, err = loadSeen(state); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -76,7 +79,7 @@ func TestSeen(t *testing.T) {
 // While a peer stays connected, the file is written only after the folder has changed, and once an hour at most.
 func TestSeenIsNotWrittenAtRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &lastSeen{path: filepath.Join(t.TempDir(), "seen"), last: map[string]time.Time{}}
+		s := &lastSeen{state: t.TempDir(), last: map[string]time.Time{}}
 		changing := make(chan struct{})
 		go s.refresh(t.Context(), func(context.Context, time.Time) error {
 			<-changing
@@ -89,7 +92,7 @@ func TestSeenIsNotWrittenAtRest(t *testing.T) {
 				if err := s.note([]sshconn.PeerState{{ID: sshconn.NodeID{1}, Session: new(sshconn.Session)}}, time.Now(), false); err != nil {
 					t.Error(err)
 				}
-				if os.Remove(s.path) == nil {
+				if os.Remove(statefile.Seen.Path(s.state)) == nil {
 					n++
 				}
 			}
@@ -163,14 +166,21 @@ func TestShortSessionIsSeen(t *testing.T) {
 
 func FuzzParseSeen(f *testing.F) {
 	f.Add([]byte("azq3m7fldapwo4w7zsdptfto7e 2026-01-02T03:04:05Z\nx\n"))
+	state := f.TempDir()
 	f.Fuzz(func(t *testing.T, text []byte) {
-		s := &lastSeen{last: make(map[string]time.Time)}
-		s.parse(text)
+		load := func(text []byte) *lastSeen {
+			written := os.WriteFile(statefile.Seen.Path(state), text, 0o600)
+			s, err := loadSeen(state)
+			if err = errors.Join(written, err); err != nil {
+				t.Fatal(err)
+			}
+			return s
+		}
+		s := load(text)
 		if len(s.last) > maxSeen {
 			t.Errorf("%d nodes, want at most %d", len(s.last), maxSeen)
 		}
-		again := &lastSeen{last: make(map[string]time.Time)}
-		again.parse(s.text())
+		again := load(s.text())
 		if len(again.last) != len(s.last) {
 			t.Errorf("read again: %d nodes, want %d", len(again.last), len(s.last))
 		}

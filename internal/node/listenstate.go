@@ -1,22 +1,17 @@
 package node
 
 import (
-	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/relay"
 	"resonate/internal/network/sshlogin"
-	"resonate/pkg/fs/durable"
 	"resonate/syncproto/sshconn"
 )
 
@@ -32,30 +27,22 @@ type listenState struct {
 	last   map[string]string // for configured addresses, the ID of the node that was last there
 }
 
-const reachFile = "reach"
-
-func (n *Node) reachPath() string { return filepath.Join(n.replica.State(), reachFile) }
-
 // RememberedRelay returns the relay that the node with this state directory remembers, or "".
 func RememberedRelay(state string) string {
-	r, _ := loadReach(filepath.Join(state, reachFile)) // the node's next start reports the error
+	r, _ := loadReach(statefile.Reach, state) // the node's next start reports the error
 	return r.relay
 }
 
-func loadReach(path string) (listenState, error) {
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return listenState{}, fmt.Errorf("read this node's saved addresses: %w", err)
-	}
-	return parseReach(text)
+func loadReach(file *statefile.File, state string) (listenState, error) {
+	text, err := file.Read(state)
+	return parseReach(text), err
 }
 
 // parseReach ignores unknown lines, which another version may have written.
-func parseReach(text []byte) (r listenState, err error) {
+func parseReach(text []byte) (r listenState) {
 	r.met, r.last = map[string]string{}, map[string]string{}
-	lines := bufio.NewScanner(bytes.NewReader(text))
-	for lines.Scan() {
-		switch word, rest, hasRest := strings.Cut(lines.Text(), " "); word {
+	for line := range strings.Lines(string(text)) {
+		switch word, rest, hasRest := strings.Cut(strings.TrimRight(line, "\r\n"), " "); word {
 		case "open":
 			r.open = r.open || !hasRest
 		case "port":
@@ -82,7 +69,7 @@ func parseReach(text []byte) (r listenState, err error) {
 			}
 		}
 	}
-	return r, lines.Err()
+	return r
 }
 
 func parsePort(text string, fallback int) int {
@@ -124,13 +111,7 @@ func (r listenState) text() []byte {
 	return b.Bytes()
 }
 
-// save replaces the file atomically.
-func (r listenState) save(path string) error {
-	if err := durable.ReplaceFile(path, r.text()); err != nil {
-		return fmt.Errorf("save this node's addresses: %w", err)
-	}
-	return nil
-}
+func (r listenState) save(state string) error { return statefile.Reach.Write(state, r.text()) }
 
 // remember changes the reach, and saves it.
 func (n *Node) remember(change func(*listenState)) error {
@@ -139,7 +120,7 @@ func (n *Node) remember(change func(*listenState)) error {
 	r := n.reach
 	r.joined, r.logins, r.met = slices.Clone(r.joined), slices.Clone(r.logins), maps.Clone(r.met)
 	change(&r)
-	if err := r.save(n.reachPath()); err != nil {
+	if err := r.save(n.replica.State()); err != nil {
 		return err
 	}
 	n.reach = r

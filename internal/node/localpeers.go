@@ -1,8 +1,6 @@
 package node
 
 import (
-	"errors"
-	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -11,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/pathwatch"
 )
 
@@ -20,10 +18,7 @@ import (
 // are not announced to the members. Instead each daemon writes a file to its state directory, where the others find it.
 // The first line identifies the machine, and each further line is a HOST:PORT, or socketWord and the quoted path of the
 // control socket, through which the others pass on connections.
-const (
-	neighbourFile = "loopback"
-	socketWord    = "socket "
-)
+const socketWord = "socket "
 
 // thisMachine identifies the machine, its boot and this process's network namespace. Several machines may share a home
 // directory, and a container has its own loopback.
@@ -55,24 +50,21 @@ func (n *Node) loopbacks() []string {
 // publishLoopbacks publishes this node's addresses to the user's other daemons on this machine. No addresses mean that
 // it is unreachable there.
 func (n *Node) publishLoopbacks(addresses []string) error {
-	return publishLines(filepath.Join(n.replica.State(), neighbourFile), addresses)
+	return publishLines(statefile.Loopback, n.replica.State(), addresses)
 }
 
 // publishLines writes a file for the other processes of this machine. Without lines it removes the file.
-func publishLines(path string, lines []string) error {
+func publishLines(file *statefile.File, dir string, lines []string) error {
 	if len(lines) > 0 {
-		return durable.ReplaceFile(path, []byte(strings.Join(append([]string{thisMachine()}, lines...), "\n")+"\n"))
+		return file.Write(dir, []byte(strings.Join(append([]string{thisMachine()}, lines...), "\n")+"\n"))
 	}
-	if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return file.Remove(dir)
 }
 
 // neighbourAt returns a member's loopback addresses, if it is a daemon of the same user on this machine. state is this
 // node's state directory.
 func neighbourAt(state string, id members.ID, machine string) []string {
-	text, err := pathwatch.ReadFile(filepath.Join(filepath.Dir(state), id.String(), neighbourFile))
+	text, err := pathwatch.ReadFile(statefile.Loopback.Path(filepath.Join(filepath.Dir(state), id.String())))
 	if err != nil {
 		return nil
 	}
@@ -98,7 +90,7 @@ func linesFor(text, machine string) []string {
 // neighbourSocket returns the control socket of the running node with this state directory, or "". It need not check
 // the machine, whose name may have changed: another machine's socket does not answer here.
 func neighbourSocket(state string) string {
-	text, _ := pathwatch.ReadFile(filepath.Join(state, neighbourFile)) // a stopped node has none
+	text, _ := pathwatch.ReadFile(statefile.Loopback.Path(state)) // a stopped node has none
 	_, rest, _ := strings.Cut(string(text), "\n"+socketWord)
 	quoted, _, _ := strings.Cut(rest, "\n")
 	socket, _ := strconv.Unquote(quoted)

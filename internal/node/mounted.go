@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -11,6 +10,7 @@ import (
 
 	"resonate/fusefs"
 	"resonate/internal/engine/replica"
+	"resonate/internal/folder/statefile"
 	"resonate/locking"
 	"resonate/pkg/timers"
 )
@@ -164,11 +164,11 @@ func (h mountHold) Sync(ctx context.Context, paths []string) error {
 }
 
 // InodesFile returns the path for fusefs.Options.Inodes.
-func (f *MountedFolder) InodesFile() string { return filepath.Join(f.n.replica.State(), "inodes") }
+func (f *MountedFolder) InodesFile() string { return statefile.Inodes.Path(f.n.replica.State()) }
 
 // LockersFile returns the path for fusefs.Options.Lockers.
 func (f *MountedFolder) LockersFile() string {
-	return filepath.Join(f.n.replica.State(), "mount-lockers")
+	return statefile.MountLockers.Path(f.n.replica.State())
 }
 
 // RemoteAt implements fusefs.RemoteFiles.

@@ -34,6 +34,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/folder/topdir"
 	"resonate/internal/network/discover"
 	"resonate/internal/network/members"
@@ -192,14 +193,14 @@ func (n *Node) connect() (err error) {
 			return fmt.Errorf("trust this node's key: %w", err)
 		}
 	}
-	if n.reach, err = loadReach(n.reachPath()); err != nil {
+	if n.reach, err = loadReach(statefile.Reach, n.replica.State()); err != nil {
 		return err
 	}
 	if err := n.takeAccepted(); err != nil {
 		return err
 	}
 	n.warnOfLocalPeers()
-	if n.seen, err = loadSeen(filepath.Join(n.replica.State(), "seen")); err != nil {
+	if n.seen, err = loadSeen(n.replica.State()); err != nil {
 		return err
 	}
 	err = n.openPorts(sshconn.Config{
@@ -301,7 +302,7 @@ func (n *Node) SetPeers(addrs []string) error {
 	if len(n.reach.logins) == len(logins) {
 		return nil
 	}
-	return n.reach.save(n.reachPath())
+	return n.reach.save(n.replica.State())
 }
 
 // dialled returns the addresses to dial: the configured ones, and those remembered from a join or an ssh login, unless

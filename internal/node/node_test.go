@@ -98,6 +98,11 @@ func (m *testNode) start() {
 	if err != nil {
 		m.t.Fatalf("open %s: %v", m.name, err)
 	}
+	m.run(n)
+}
+
+// run runs an opened node until end is called.
+func (m *testNode) run(n *Node) {
 	m.Node = n
 	if m.lockless {
 		n.replica.UseLocks(nil)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/machine"
 	"resonate/pkg/sys/errkind"
 )
@@ -141,7 +142,7 @@ func isDialledAt(stateHome string, port int, except ...string) bool {
 
 // hostHas reports whether the user's Port has kept port, whether it is open or not.
 func hostHas(stateHome string, port int) bool {
-	r, err := loadReach(filepath.Join(machine.Store{StateHome: stateHome}.Dir(), reachFile))
+	r, err := loadReach(statefile.Reach, machine.Store{StateHome: stateHome}.Dir())
 	return err == nil && port != 0 && r.port == port
 }
 
@@ -160,7 +161,7 @@ func reaches(states string) map[string]listenState {
 	all := map[string]listenState{}
 	for _, dir := range dirs {
 		state := filepath.Join(states, dir.Name())
-		if r, err := loadReach(filepath.Join(state, reachFile)); err == nil {
+		if r, err := loadReach(statefile.Reach, state); err == nil {
 			all[state] = r
 		}
 	}

@@ -3,16 +3,14 @@ package node
 import (
 	"errors"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"resonate/internal/engine/replica"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/discover"
 	"resonate/internal/network/members"
-	"resonate/pkg/fs/durable"
 	"resonate/syncproto/sshconn"
 )
 
@@ -59,16 +57,14 @@ func (n *Node) noteRemote(s *sshconn.Session) {
 // remoteNodes is the stored list of the nodes on other machines. Their last addresses do not show that: a new router
 // may have given one of them to this machine.
 type remoteNodes struct {
-	path string
+	state string // the state directory
 
 	mu  sync.Mutex
 	ids []string // only ever replaced
 }
 
 func (r *remoteNodes) load(state string) {
-	r.path = filepath.Join(state, "remote")
-	text, _ := os.ReadFile(r.path) // the next sessions write it again
-	r.ids = strings.Fields(string(text))
+	r.state, r.ids = state, strings.Fields(statefile.Remote.Text(state))
 }
 
 func (r *remoteNodes) list() []string {
@@ -88,5 +84,5 @@ func (r *remoteNodes) set(id string, remote bool) error {
 	default:
 		return nil
 	}
-	return durable.ReplaceFile(r.path, []byte(strings.Join(r.ids, "\n")+"\n"))
+	return statefile.Remote.Write(r.state, []byte(strings.Join(r.ids, "\n")+"\n"))
 }

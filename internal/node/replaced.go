@@ -2,24 +2,18 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
-	"path/filepath"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/internal/network/sshlogin"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/text/quote"
 )
 
 // A machine that is installed again has a new node at its old address. The user's consent to that reaches the folder's
 // node through a file, whether that node runs or not.
-
-// acceptedFile, in the state directory, has "met" lines as in the reach file.
-const acceptedFile = "accepted"
 
 // Identify logs in at an ssh:// address, and returns the ID of the node there. The two do not become members.
 func Identify(ctx context.Context, addr string) (id string, err error) {
@@ -48,29 +42,24 @@ func (c *Contacts) Member(id string) (members.Member, bool) {
 
 // Accept lets the node with an ID take the place of the one that was met at an address, from the next start or pass on.
 func (c *Contacts) Accept(addr, id string) error {
-	path := filepath.Join(c.state, acceptedFile)
-	accepted, err := loadReach(path)
+	accepted, err := loadReach(statefile.Accepted, c.state)
 	if err != nil {
 		return err
 	}
 	accepted.met[addr] = id
-	return durable.ReplaceFile(path, accepted.text())
+	return statefile.Accepted.Write(c.state, accepted.text())
 }
 
 // takeAccepted applies what Accept has stored.
 func (n *Node) takeAccepted() error {
-	path := filepath.Join(n.replica.State(), acceptedFile)
-	accepted, err := loadReach(path)
+	accepted, err := loadReach(statefile.Accepted, n.replica.State())
 	if err != nil || len(accepted.met) == 0 {
 		return err
 	}
 	if err := n.remember(func(r *listenState) { maps.Copy(r.met, accepted.met) }); err != nil {
 		return err
 	}
-	if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return statefile.Accepted.Remove(n.replica.State())
 }
 
 // errReplaced refuses the node id at an address where the node before was met.

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/discover"
 	"resonate/internal/network/machine"
 	"resonate/pkg/fs/pathwatch"
@@ -74,8 +75,7 @@ func (p *Port) listen() error {
 	if !p.o.AnyPort {
 		return p.listenOn(p.host, p.o.Port)
 	}
-	path := filepath.Join(p.dir, reachFile)
-	r, err := loadReach(path)
+	r, err := loadReach(statefile.Reach, p.dir)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (p *Port) listen() error {
 	if taken := cmp.Or(r.port, p.o.Port); p.number() != taken {
 		p.o.Log.Warn(fmt.Sprintf("port %d is in use: this machine uses port %d from now on, unless port is set", taken, p.number()))
 	}
-	return listenState{port: p.number()}.save(path)
+	return listenState{port: p.number()}.save(p.dir)
 }
 
 func (p *Port) listenOn(host string, port int) error {
@@ -114,7 +114,7 @@ func (p *Port) publish() error {
 	for _, a := range boundBy(p.endpoint) {
 		lines = append(lines, a.String())
 	}
-	return publishLines(filepath.Join(p.dir, sharedPortFile), lines)
+	return publishLines(statefile.Listening, p.dir, lines)
 }
 
 // route is a sshconn.Router.
@@ -142,20 +142,16 @@ func (p *Port) Run(ctx context.Context) error {
 
 // Close stops listening.
 func (p *Port) Close() error {
-	_ = publishLines(filepath.Join(p.dir, sharedPortFile), nil) // a stale address only causes a failed dial
+	_ = publishLines(statefile.Listening, p.dir, nil) // a stale address only causes a failed dial
 	return p.endpoint.Close()
 }
-
-// sharedPortFile is in the machine's state directory while a Port listens. The first line identifies the machine, as in
-// neighbourFile, and each further line is an address of the Port.
-const sharedPortFile = "listening"
 
 // sharedPort returns where the user's Port listens, in this process or another.
 func (n *Node) sharedPort() (bound []netip.AddrPort) {
 	if p := n.o.Shared; p != nil {
 		return boundBy(p.endpoint)
 	}
-	text, err := pathwatch.ReadFile(filepath.Join(n.machines.store.Dir(), sharedPortFile))
+	text, err := pathwatch.ReadFile(statefile.Listening.Path(n.machines.store.Dir()))
 	if err != nil || n.carried {
 		return nil
 	}

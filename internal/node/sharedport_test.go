@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/internal/network/offers"
 	"resonate/internal/test/level"
@@ -150,7 +151,7 @@ func TestFolderKeepsItsPortInTheHost(t *testing.T) {
 	if err != nil || slices.Contains([]string{had[first], had[second]}, p.Addr().String()) {
 		t.Fatalf("got %v, %v, want a port that no stopped folder keeps", p, err)
 	}
-	if err := errors.Join(p.Close(), os.Remove(filepath.Join(p.dir, reachFile))); err != nil {
+	if err := errors.Join(p.Close(), os.Remove(statefile.Reach.Path(p.dir))); err != nil {
 		t.Fatal(err)
 	}
 

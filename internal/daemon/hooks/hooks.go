@@ -8,8 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,8 +15,7 @@ import (
 	"unicode/utf8"
 
 	"resonate/internal/control"
-	"resonate/internal/folder"
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/flock"
 	"resonate/pkg/fs/private"
 )
@@ -51,21 +48,12 @@ func (h Hook) String() string { return h.Path + "\x00" + strings.Join(h.Command,
 func (h Hook) timeout() time.Duration { return time.Duration(h.Seconds * float64(time.Second)) }
 
 // List returns the hooks in a node's state directory, sorted by name.
-func List(state string) ([]Hook, error) {
-	file := filepath.Join(state, folder.HooksFile)
-	info, err := os.Stat(file)
-	if err != nil {
-		return nil, folder.IgnoreMissing(err)
-	}
-	text, err := durable.ReadFile(file)
-	var all []Hook
-	if err = errors.Join(err, private.Ensure(file, info.Mode(), private.NoWrite)); err == nil {
+func List(state string) (all []Hook, err error) {
+	err = statefile.Hooks.LoadPrivate(state, private.NoWrite, func(text []byte) (err error) {
 		all, err = decode(text)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w; remove that file, and add the hooks again", file, err)
-	}
-	return all, nil
+		return err
+	})
+	return all, err
 }
 
 func decode(text []byte) (all []Hook, err error) {
@@ -103,7 +91,7 @@ func Remove(state, name string) error {
 		if !found {
 			return nil, fmt.Errorf("hook %.80q: %w", name, control.ErrNotFound)
 		}
-		return slices.Delete(all, at, at+1), folder.IgnoreMissing(os.Remove(successFile(state, name)))
+		return slices.Delete(all, at, at+1), statefile.HookDone.For(name).Remove(state)
 	})
 }
 
@@ -122,12 +110,5 @@ func update(state, name string, change func(all []Hook, at int, found bool) ([]H
 	if all, err = change(all, at, found); err != nil {
 		return err
 	}
-	text, err := json.Marshal(all)
-	if err != nil {
-		return err
-	}
-	return durable.ReplaceFile(filepath.Join(state, folder.HooksFile), text)
+	return statefile.Hooks.WriteJSON(state, all)
 }
-
-// successFile returns the file that says with which synced state a hook has last succeeded.
-func successFile(state, name string) string { return filepath.Join(state, "hook-"+name+".done") }

@@ -13,10 +13,9 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/child"
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/terminal"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/timers"
 )
 
@@ -145,8 +144,8 @@ func (s *Set) listen(ctx context.Context) {
 
 // work runs a hook whenever the synced state differs from that of its last success, until ctx is done.
 func (s *Set) work(ctx context.Context, w *worker) {
-	file := successFile(s.state, w.Name)
-	done, _ := durable.ReadFile(file) // without it, the hook runs
+	file := statefile.HookDone.For(w.Name)
+	done, _ := file.Read(s.state) // without it, the hook runs
 	retry, pause := time.AfterFunc(lastRetry, w.trigger.Fire), firstRetry
 	retry.Stop()
 	defer retry.Stop()
@@ -161,12 +160,12 @@ func (s *Set) work(ctx context.Context, w *worker) {
 		if err == nil {
 			retry.Stop()
 			s.locked(func() { w.status.State = "running" })
-			_ = os.Truncate(file, 0) // a run that fails or is interrupted may have undone the last success
+			_ = os.Truncate(file.Path(s.state), 0) // a run that fails or is interrupted may have undone the last success
 			output, err = s.execute(ctx, w.Hook)
 		}
 		if err == nil {
 			done = []byte(now)
-			err = durable.ReplaceFile(file, done)
+			err = file.Write(s.state, done)
 		}
 		if ctx.Err() != nil {
 			return
@@ -204,7 +203,7 @@ func (s *Set) Status() (all []control.Hook) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken != nil {
-		all = append(all, control.Hook{Name: folder.HooksFile, State: "idle", Error: s.broken.Error()})
+		all = append(all, control.Hook{Name: statefile.Hooks.Name, State: "idle", Error: s.broken.Error()})
 	}
 	for _, w := range s.workers {
 		all = append(all, w.status)

@@ -3,7 +3,6 @@ package runner
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
 	"os"
@@ -12,15 +11,11 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/private"
 )
-
-// keysPointer is the file in a node's state that records the last -http-keys directory, for commands that lack the
-// flag.
-const keysPointer = "http-keys"
 
 // KeysDir returns the directory of a node's tokens and certificate. If the state directory does not exist, the error
 // wraps fs.ErrNotExist.
@@ -28,14 +23,14 @@ func KeysDir(state string) (string, error) {
 	if _, err := os.Stat(state); err != nil {
 		return "", fmt.Errorf("find the tokens: %w", err)
 	}
-	text, err := os.ReadFile(filepath.Join(state, keysPointer))
-	if errors.Is(err, fs.ErrNotExist) {
-		return state, nil
-	}
-	if err != nil {
-		return "", fmt.Errorf("find the tokens: %w", err)
-	}
-	return strings.TrimSuffix(string(text), "\n"), nil
+	keys := state
+	err := statefile.HTTPKeys.Load(state, func(text []byte) error {
+		if keys = strings.TrimSuffix(string(text), "\n"); filepath.Base(keys) != locate.MarkerDir {
+			return errors.New("it names no directory of tokens")
+		}
+		return nil
+	})
+	return keys, err
 }
 
 // listenHTTP opens the port of the HTTP API. It returns nil without -http.
@@ -43,9 +38,9 @@ func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.HT
 	if s.HTTP == "" {
 		return nil, nil
 	}
-	keys, pointer := state, filepath.Join(state, keysPointer)
+	keys := state
 	if s.HTTPKeys == "" {
-		if err := os.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := statefile.HTTPKeys.Remove(state); err != nil {
 			return nil, fmt.Errorf("remove the recorded location of the tokens: %w", err)
 		}
 	} else {
@@ -53,8 +48,8 @@ func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.HT
 		if err := private.MkdirAll(keys); err != nil {
 			return nil, fmt.Errorf("create the -http-keys folder: %w", err)
 		}
-		if err := durable.ReplaceFile(pointer, []byte(keys+"\n")); err != nil {
-			return nil, fmt.Errorf("record the location of the tokens: %w", err)
+		if err := statefile.HTTPKeys.Write(state, []byte(keys+"\n")); err != nil {
+			return nil, err
 		}
 	}
 	listener, err := control.ListenHTTP(string(s.HTTP), keys)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
@@ -67,9 +68,11 @@ func (v *versions) load(dir string) error {
 		}
 	}
 	f := &k.freed
-	return errors.Join(
-		folder.ReadPathList(v.file, shortLine, found, &path, &hash, &k.cut),
-		folder.ReadPathList(v.file, versionLine, found, &path, &hash, &k.cut, &k.wrote, &f.at, &f.mode, &f.mtime, &f.isDir, &f.to, &f.removed),
+	text, err := durable.ReadFile(v.file)
+	short, long := statefile.File{Format: shortLine}, statefile.File{Format: versionLine}
+	return errors.Join(folder.IgnoreMissing(err),
+		short.ScanText(text, found, &path, &hash, &k.cut),
+		long.ScanText(text, found, &path, &hash, &k.cut, &k.wrote, &f.at, &f.mode, &f.mtime, &f.isDir, &f.to, &f.removed),
 	)
 }
 

@@ -2,11 +2,10 @@ package history
 
 import (
 	"encoding/json"
-	"os"
 	"slices"
 	"time"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 )
 
 // A version ages only by time that the daemon has seen pass. A long step between two readings of the clock may be a
@@ -34,20 +33,19 @@ type gap struct {
 }
 
 // loadCalendar reads a calendar. One that is missing or damaged is empty.
-func loadCalendar(file string) (c ageClock) {
-	text, err := os.ReadFile(file)
-	if err != nil || json.Unmarshal(text, &c) != nil {
+func loadCalendar(state string) (c ageClock) {
+	if statefile.HistoryClock.LoadJSON(state, &c) != nil {
 		return ageClock{}
 	}
 	return c
 }
 
-func (c *ageClock) save(file string) error {
+func (c *ageClock) save(state string) error {
 	text, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
-	return durable.ReplaceFile(file, append(text, '\n'))
+	return statefile.HistoryClock.Write(state, append(text, '\n'))
 }
 
 // look notes the time. It returns the length of the gap that ends now, or 0, and whether the calendar has changed.

@@ -3,27 +3,18 @@ package history
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
 	"sort"
-	"strings"
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/folder"
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 )
 
 // On a node with a cache size, the synced versions that peers have replaced or deleted count as cache. All others, such
 // as the loser of a conflict, may be the only copy of a user's work, and stay within the ordinary bounds.
-
-// cachedFile, in the node's state directory, has a line for each span: two times in microseconds since 1970. A version
-// that is missing there only stays longer.
-const cachedFile = "history-cached"
 
 // A span is the time in which such a version went to the history. The history names each version by its time.
 type span struct{ from, to int64 }
@@ -42,11 +33,8 @@ func (k *Pruner) Replaced(from, to time.Time) {
 	defer k.mu.Unlock()
 	s := span{from.UnixMicro(), to.UnixMicro()}
 	k.cached.spans, k.cached.due = append(k.cached.spans, s), true
-	k.cached.limit = -1 // a peer may need this version until the owner sets a limit again
-	if f, err := os.OpenFile(k.cachedName(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err == nil {
-		fmt.Fprintln(f, s.from, s.to)
-		f.Close()
-	}
+	k.cached.limit = -1                                                                                       // a peer may need this version until the owner sets a limit again
+	_ = statefile.HistoryCached.Append(k.folder.State, statefile.HistoryCached.AppendLine(nil, s.from, s.to)) // else it only stays longer
 }
 
 // LimitCached removes some of these versions in the background, until the others take at most bytes.
@@ -70,12 +58,10 @@ func (k *Pruner) Spare() int64 {
 	return min(free.Bytes, math.MaxInt64/2) - k.reserve(capacity).Bytes
 }
 
-func (k *Pruner) cachedName() string { return filepath.Join(k.folder.State, cachedFile) }
-
 func (k *Pruner) loadCached() {
 	k.cached.limit = -1
 	var s span
-	_ = folder.ReadPathList(k.cachedName(), "%d %d\n", func() {
+	_ = statefile.HistoryCached.Scan(k.folder.State, func() {
 		if s.to-s.from < time.Minute.Microseconds() {
 			k.cached.spans, k.cached.due = append(k.cached.spans, s), true
 		}
@@ -122,9 +108,9 @@ func (k *Pruner) trimCached(ctx context.Context) (again bool) {
 
 // saveCached writes the file of spans again. The caller holds the mutex.
 func (k *Pruner) saveCached() {
-	var text strings.Builder
+	var text []byte
 	for _, s := range k.cached.spans {
-		fmt.Fprintln(&text, s.from, s.to)
+		text = statefile.HistoryCached.AppendLine(text, s.from, s.to)
 	}
-	_ = durable.ReplaceFile(k.cachedName(), []byte(text.String())) // the old file is only longer
+	_ = statefile.HistoryCached.Write(k.folder.State, text) // the old file is only longer
 }

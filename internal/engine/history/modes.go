@@ -6,11 +6,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/encoding/wire"
 	"resonate/pkg/fs/durable"
@@ -20,9 +19,7 @@ import (
 // versions. No other node may have those: what a user deletes is kept only by the peers.
 
 const (
-	modesFile    = "history-modes"
-	oldModesFile = modesFile + ".old"
-	maxModesFile = 16 << 20        // bytes; then it replaces oldModesFile
+	maxModesFile = 16 << 20        // bytes; then it replaces the old file
 	coarsestTime = 2 * time.Second // the most by which a disk rounds an mtime
 )
 
@@ -60,17 +57,12 @@ func (m *Modes) Write() error {
 	if m.unwritten = nil; lines == nil {
 		return nil
 	}
-	name := filepath.Join(m.Dir, modesFile)
+	name := statefile.HistoryModes.Path(m.Dir)
 	if info, err := os.Stat(name); err == nil && info.Size() > maxModesFile {
-		_ = durable.Rename(name, filepath.Join(m.Dir, oldModesFile)) // else the next call does
+		_ = durable.Rename(name, statefile.OldHistoryModes.Path(m.Dir)) // else the next call does
 		m.dirs = nil
 	}
-	f, err := durable.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(lines)
-	return errors.Join(err, f.Close())
+	return statefile.HistoryModes.Append(m.Dir, lines)
 }
 
 // notedModes has lines of the log by their path.
@@ -112,8 +104,8 @@ func (m *Modes) OfDir(path string) (mode uint32, ok bool) {
 
 // each visits the lines of the log that can be read, oldest first. The caller holds mu.
 func (m *Modes) each(visit func(message)) error {
-	old, oldErr := durable.ReadFile(filepath.Join(m.Dir, oldModesFile))
-	last, err := durable.ReadFile(filepath.Join(m.Dir, modesFile))
+	old, oldErr := statefile.OldHistoryModes.Read(m.Dir)
+	last, err := statefile.HistoryModes.Read(m.Dir)
 	for _, text := range [][]byte{old, last, m.unwritten} {
 		for line := range bytes.FieldsSeq(text) {
 			b, cut := base64.StdEncoding.AppendDecode(nil, line)
@@ -122,7 +114,7 @@ func (m *Modes) each(visit func(message)) error {
 			}
 		}
 	}
-	return errors.Join(folder.IgnoreMissing(oldErr), folder.IgnoreMissing(err))
+	return errors.Join(oldErr, err)
 }
 
 func (v version) storedPath() string { return cmp.Or(v.StoredAs, v.Path) }

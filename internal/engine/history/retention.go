@@ -3,7 +3,6 @@ package history
 import (
 	"context"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -23,8 +22,6 @@ const (
 	sizeTimeout = 50 * time.Millisecond
 	// trimTimeout limits AwaitTrim.
 	trimTimeout = 30 * time.Second
-	// calendarFile is in the node's state directory.
-	calendarFile = "history-clock"
 )
 
 // Bounds say how much a history keeps. 0 is no bound.
@@ -63,7 +60,7 @@ type Pruner struct {
 func NewPruner(fo *folder.Folder, h *historydir.History, b Bounds, log *slog.Logger) *Pruner {
 	k := &Pruner{folder: fo, history: h, bounds: b, log: log, wake: make(chan struct{}, 1), urgent: make(chan struct{})}
 	k.space = k.diskSpace
-	k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
+	k.calendar = loadCalendar(fo.State)
 	k.loadCached()
 	return k
 }
@@ -225,7 +222,7 @@ func (k *Pruner) saveCalendar() {
 		return
 	}
 	k.unsaved = false
-	if err := k.calendar.save(filepath.Join(k.folder.State, calendarFile)); err != nil {
+	if err := k.calendar.save(k.folder.State); err != nil {
 		k.log.Warn("cannot save the current time: the history may keep versions longer", "cause", err)
 	}
 }

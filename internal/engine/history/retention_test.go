@@ -57,7 +57,7 @@ func TestClockThatJumpsExpiresNothing(t *testing.T) {
 			keep(t, fo, "b", now.Add(-time.Hour))
 			run := func(from time.Time, days int) { // a daemon that starts, and runs for some days
 				k := NewPruner(fo, h, Bounds{Age: 30 * day}, slog.New(slog.DiscardHandler))
-				k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
+				k.calendar = loadCalendar(fo.State)
 				for i := range days + 1 {
 					k.trim(t.Context(), from.Add(time.Duration(i)*day))
 				}

@@ -22,7 +22,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	meta := r.index.Meta()
-	r.catalog.UseIndex(r.index, filepath.Join(r.folder.State, "stamp"), meta.Boot == r.o.BootID)
+	r.catalog.UseIndex(r.index, r.folder.State, meta.Boot == r.o.BootID)
 	for _, k := range meta.Members {
 		if !r.Members().Forgotten(members.ID(k.Node)) { // since it was written
 			r.members[k.Node] = k.Seen

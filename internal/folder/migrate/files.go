@@ -3,6 +3,8 @@ package migrate
 import (
 	"bytes"
 	"slices"
+
+	"resonate/internal/folder/statefile"
 )
 
 // flagsFile is where 0.3 recorded the flags of the last daemon or pass, a line each. Only those about the folder's
@@ -39,17 +41,17 @@ func Settings(state string) (text []byte, _ error) {
 	return text, err
 }
 
-// exposedFile is where 0.6 kept those lines of ignoredFile that were about the patterns of git.
-const exposedFile, ignoredFile = "git-exposed", "ignored-paths"
+// exposedFile is where 0.6 kept those lines of ignored-paths that were about the patterns of git.
+const exposedFile = "git-exposed"
 
-// mergeExposedPaths appends exposedFile to ignoredFile. A line that is there twice counts once.
+// mergeExposedPaths appends exposedFile to ignored-paths. A line that is there twice counts once.
 func mergeExposedPaths(p *Plan) ([]write, error) {
 	exposed, exists, err := readStored(p.State, exposedFile)
 	if !exists {
 		return nil, err
 	}
-	ignored, _, err := readStored(p.State, ignoredFile)
-	return []write{{name: ignoredFile, text: append(ignored, exposed...)}, {name: exposedFile, remove: true}}, err
+	ignored, _, err := readStored(p.State, statefile.IgnoredPaths.Name)
+	return []write{{name: statefile.IgnoredPaths.Name, text: append(ignored, exposed...)}, {name: exposedFile, remove: true}}, err
 }
 
 // removeOrigins removes the file in which 0.3 noted which nodes an offer had paired. It showed which nodes of 0.1 to

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"resonate/internal/folder/index"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -169,10 +170,10 @@ func FuzzSelection(f *testing.F) {
 	f.Add([]byte("sync \"\"\nsync \"\"\nfree \"../x\"\n"))
 	n, _ := oldNode(f, nil, "a/b", "a/c")
 	convert := func(t *testing.T, text []byte) []byte {
-		must(t, os.WriteFile(filepath.Join(n.State, selectionFile), text, 0o600))
+		must(t, os.WriteFile(filepath.Join(n.State, statefile.Selection.Name), text, 0o600))
 		p, err := New(n)
 		must(t, err)
-		text, err = p.ReadFile(selectionFile)
+		text, err = p.ReadFile(statefile.Selection.Name)
 		must(t, err)
 		return text
 	}

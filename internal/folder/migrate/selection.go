@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -16,15 +17,12 @@ import (
 // Release 0.4 stored two selections: the user's choice in the lines "select" and "unselect", and what it had stopped
 // syncing in "sync" and "skip". It ignored the directories of its lines "free". Releases 0.5 to 0.7 repeated the choice
 // in "sync" and "skip", and wrote unsentEnd, which 0.4 never did.
-const (
-	selectionFile = "selection"
-	unsentEnd     = "sync \"\"\n" // the directories to free that come before it may have unsent changes
-)
+const unsentEnd = "sync \"\"\n" // the directories to free that come before it may have unsent changes
 
 // convertSelection drops the second selection. For 0.4, it goes on freeing what that had begun to free. It keeps
 // invalid lines, which the reader of the file reports.
 func convertSelection(p *Plan) ([]write, error) {
-	stored, exists, err := readStored(p.State, selectionFile)
+	stored, exists, err := readStored(p.State, statefile.Selection.Name)
 	if !exists {
 		return nil, err
 	}
@@ -55,7 +53,7 @@ func convertSelection(p *Plan) ([]write, error) {
 	if bytes.Equal(text, stored) {
 		return nil, nil
 	}
-	return []write{{name: selectionFile, text: text}}, nil
+	return []write{{name: statefile.Selection.Name, text: text}}, nil
 }
 
 // stillSynced returns the directories that the user has unselected, and that 0.4 had not stopped syncing.

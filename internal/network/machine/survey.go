@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/syncproto/sshconn"
 )
@@ -37,7 +38,7 @@ func (s Store) Survey() (k *Known, unread []error, err error) {
 }
 
 func storedMembers(state string) (*members.Set, error) {
-	key := filepath.Join(state, "key")
+	key := statefile.Key.Path(state)
 	if _, err := os.Stat(key); err != nil {
 		return nil, errors.Unwrap(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"sync"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/encoding/wire"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/private"
@@ -55,7 +56,7 @@ func (f *File) Load(private ed25519.PrivateKey) (*Set, error) {
 		return nil, err
 	}
 	if err := s.restore(b); err != nil {
-		return nil, fmt.Errorf("read members %s: %w: restore the file from a backup, or move it away and join again", f.Path, err)
+		return nil, statefile.Members.Damaged(f.Path, err)
 	}
 	return s, nil
 }

@@ -2,10 +2,6 @@ package sshlogin
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"os/exec"
@@ -17,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"resonate/internal/folder"
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 )
 
 // Settings are what the user's commands have said about the logins of a folder. They are a file in its node's state
@@ -70,28 +66,14 @@ func Load(state string) (s Settings, err error) {
 	if state == "" || strings.Contains(filepath.ToSlash(state), "/"+folder.StateDir+"/carried/") {
 		return s, nil
 	}
-	path := filepath.Join(state, folder.LoginsFile)
-	text, err := durable.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, &s)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Settings{}, fmt.Errorf("read %s: %w; remove it, and give -via and -disposable again", path, err)
+	if err := statefile.Logins.LoadJSON(state, &s); err != nil {
+		return Settings{}, err
 	}
 	return s, nil
 }
 
 // Save stores the settings in a state directory.
-func (s Settings) Save(state string) error {
-	text, err := json.Marshal(s)
-	if err == nil {
-		err = durable.ReplaceFile(filepath.Join(state, folder.LoginsFile), text)
-	}
-	if err != nil {
-		return fmt.Errorf("save the settings of the folder's logins: %w", err)
-	}
-	return nil
-}
+func (s Settings) Save(state string) error { return statefile.Logins.WriteJSON(state, s) }
 
 // maxPath bounds the directories of Settings.Path.
 const maxPath = 200

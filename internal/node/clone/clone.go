@@ -20,25 +20,22 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
 	"resonate/pkg/fs/durable"
 	"resonate/syncproto/sshconn"
 )
 
-// Files in a node's state directory.
-const (
-	systemsFile = "systems"      // a line for each System
-	splitFile   = "split"        // a Reason for which the next start makes a new node
-	originalKey = "original-key" // in a clone
-)
-
 const maxSystems = 8
 
 // ownFiles belong to the original alone. indexFiles cannot be kept once two machines have made changes as one node.
 var (
-	ownFiles   = []string{"key", "members", "marker", "former", "invitation", "locks", "held-locks", "batches", "loopback", splitFile, originalKey}
-	indexFiles = []string{"index.db", "intents", "stamp"}
+	ownFiles = []string{
+		statefile.Key.Name, statefile.Members.Name, statefile.Marker.Name, statefile.Former.Name, statefile.Invitation.Name,
+		statefile.Batches.Name, statefile.Loopback.Name, statefile.Split.Name, statefile.OriginalKey.Name, "locks", "held-locks",
+	}
+	indexFiles = []string{"index.db", "intents", statefile.Stamp.Name}
 )
 
 // A System is an installation of an operating system.
@@ -56,8 +53,7 @@ var systemLine = regexp.MustCompile(`^[0-9a-f]+ ".*"\n$`)
 
 // systems returns the valid lines of the record, and whether it has others.
 func systems(state string) (known []string, damaged bool) {
-	text, _ := durable.ReadFile(filepath.Join(state, systemsFile)) // an earlier release has written none
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(statefile.Systems.Text(state)) {
 		if systemLine.MatchString(line) {
 			known = append(known, strings.TrimSuffix(line, "\n"))
 		} else {
@@ -75,7 +71,7 @@ func Note(state string, here System) error {
 	} else if !damaged {
 		return nil
 	}
-	return durable.ReplaceFile(filepath.Join(state, systemsFile), []byte(strings.Join(known, "\n")+"\n"))
+	return statefile.Systems.Write(state, []byte(strings.Join(known, "\n")+"\n"))
 }
 
 // Is reports whether the node with a state directory needs Split. A damaged record proves nothing, since the line
@@ -110,14 +106,11 @@ const (
 )
 
 // NoteRefused records that the node needs Split.
-func NoteRefused(state string, r Reason) error {
-	return durable.ReplaceFile(filepath.Join(state, splitFile), []byte(r))
-}
+func NoteRefused(state string, r Reason) error { return statefile.Split.Write(state, []byte(r)) }
 
 // reasonIn returns the recorded reason, or "". If the record is damaged, the members refuse the key again.
 func reasonIn(state string) Reason {
-	text, _ := durable.ReadFile(filepath.Join(state, splitFile)) // most nodes have none
-	if r := Reason(text); r == InUse || r == Expired {
+	if r := Reason(statefile.Split.Text(state)); r == InUse || r == Expired {
 		return r
 	}
 	return ""
@@ -131,7 +124,7 @@ func Split(o folder.Options, here System) error {
 		return err
 	}
 	before.Close()
-	original := filepath.Join(before.State, "key")
+	original := statefile.Key.Path(before.State)
 	id, err := sshconn.LoadOrCreateIdentity(original)
 	if err != nil {
 		return err
@@ -148,7 +141,7 @@ func Split(o folder.Options, here System) error {
 	defer fo.Close()
 	node := fo.Marker.Node
 	fo.Marker, fo.Marker.Node = before.Marker, node // so the next start still sees whether the directory is a copy
-	if err := errors.Join(fo.WriteMarker(), folder.IgnoreMissing(durable.Remove(filepath.Join(fo.State, "former")))); err != nil {
+	if err := errors.Join(fo.WriteMarker(), statefile.Former.Remove(fo.State)); err != nil {
 		return err
 	}
 	reason, own := reasonIn(before.State), members.New(fo.Identity.Private())
@@ -162,7 +155,7 @@ func Split(o folder.Options, here System) error {
 	}
 	if id := set.Key().ID(); len(set.List()) > 1 && !set.IsGuest(id) && !set.Forgotten(id) && reason != Expired {
 		_, refused := own.Admit(set.Key(), "", time.Now())
-		err = errors.Join(err, refused, merge(own, set), durable.Rename(original, filepath.Join(fo.State, originalKey)))
+		err = errors.Join(err, refused, merge(own, set), durable.Rename(original, statefile.OriginalKey.Path(fo.State)))
 	}
 	if err = errors.Join(err, (&members.File{Path: folder.MembersPath(fo.State)}).Save(own)); err != nil {
 		return err
@@ -196,7 +189,7 @@ func moveState(from, to string, keepsIndex bool) error {
 // Introduction returns the original's key, and a set in which that has admitted the node with the set own. A clone of
 // an ephemeral node is ephemeral. The key is nil if the node needs no introduction, and is then deleted.
 func Introduction(state string, own *members.Set) (*sshconn.Identity, *members.Set, error) {
-	path := filepath.Join(state, originalKey)
+	path := statefile.OriginalKey.Path(state)
 	if _, err := os.Lstat(path); err != nil {
 		return nil, nil, folder.IgnoreMissing(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"resonate/internal/folder/statefile"
 )
 
 func TestIs(t *testing.T) {
@@ -50,7 +52,7 @@ func FuzzSystems(f *testing.F) {
 	f.Add("1 \"web1\"\n2", "web\n2")
 	state := f.TempDir()
 	f.Fuzz(func(t *testing.T, text, host string) {
-		if err := os.WriteFile(filepath.Join(state, systemsFile), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(statefile.Systems.Path(state), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if here := (System{"3", host}); Note(state, here) != nil || Is(state, here) {

@@ -3,11 +3,9 @@ package storeclient
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/pkg/fs/durable"
@@ -21,9 +19,7 @@ type access struct {
 	keys        *format.Keys
 }
 
-// accessFile is the name of the file with a storedAccess, as JSON.
-const accessFile = "access"
-
+// storedAccess is the content of statefile.StoreAccess.
 type storedAccess struct {
 	Address   string `json:"address"`
 	AccessKey string `json:"access_key,omitempty"`
@@ -31,28 +27,13 @@ type storedAccess struct {
 	Keys      []byte `json:"keys"`
 }
 
-// loadAccess reads the file in dir. It returns nil if there is none.
-func loadAccess(dir string) (*access, error) {
-	path := filepath.Join(dir, accessFile)
-	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err == nil {
-		err = private.Ensure(path, info.Mode(), private.NoAccess)
-	}
-	var text []byte
-	if err == nil {
-		text, err = os.ReadFile(path)
-	}
-	var a *access
-	if err == nil {
+// loadAccess reads the file in a state directory. It returns nil if there is none.
+func loadAccess(state string) (a *access, err error) {
+	err = statefile.StoreAccess.LoadPrivate(state, private.NoAccess, func(text []byte) (err error) {
 		a, err = parseAccess(text)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the store's keys in %s: %w; to write them again: resonate store join ADDRESS", path, err)
-	}
-	return a, nil
+		return err
+	})
+	return a, err
 }
 
 // errDamaged replaces the errors of the parsers, which may quote a secret.
@@ -69,20 +50,15 @@ func parseAccess(text []byte) (*access, error) {
 	return &access{address, backend.Credentials{AccessKey: s.AccessKey, SecretKey: s.SecretKey}, keys}, nil
 }
 
-// save writes the file in dir.
-func (a *access) save(dir string) error {
-	text, err := json.Marshal(storedAccess{a.address.String(), a.credentials.AccessKey, a.credentials.SecretKey, a.keys.Encode()})
+// save writes the file in a state directory.
+func (a *access) save(state string) error {
+	file := statefile.StoreAccess
+	err := private.MkdirAll(filepath.Dir(file.Path(state)))
 	if err == nil {
-		err = private.MkdirAll(dir)
-	}
-	if err == nil {
-		err = durable.ReplaceFile(filepath.Join(dir, accessFile), text)
+		err = file.WriteJSON(state, storedAccess{a.address.String(), a.credentials.AccessKey, a.credentials.SecretKey, a.keys.Encode()})
 	}
 	if err == nil {
-		err = durable.SyncDir(filepath.Dir(dir))
+		err = durable.SyncDir(state)
 	}
-	if err != nil {
-		return fmt.Errorf("save the store's keys: %w", err)
-	}
-	return nil
+	return err
 }

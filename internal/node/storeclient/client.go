@@ -88,7 +88,7 @@ func (e kindError) Unwrap() error { return e.kind }
 // Open reads the node's keys for its store. It makes no request.
 func Open(c Config) (*Client, error) {
 	client := &Client{c: c, dir: filepath.Join(c.Replica.State(), "store"), ready: make(chan struct{})}
-	a, err := loadAccess(client.dir)
+	a, err := loadAccess(c.Replica.State())
 	if a == nil && err == nil {
 		return client, nil
 	}

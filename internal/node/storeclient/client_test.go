@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/internal/node/storesync"
 	"resonate/internal/store/backend"
@@ -29,9 +30,9 @@ func saved(t testing.TB) (dir string, a *access, text []byte) {
 	must(t, err)
 	address, err := backend.ParseAddress("s3://s3.example.com/bucket/prefix")
 	must(t, err)
-	dir, a = filepath.Join(t.TempDir(), "store"), &access{address, backend.Credentials{AccessKey: "access", SecretKey: "hidden-secret"}, keys}
+	dir, a = t.TempDir(), &access{address, backend.Credentials{AccessKey: "access", SecretKey: "hidden-secret"}, keys}
 	must(t, a.save(dir))
-	text, err = os.ReadFile(filepath.Join(dir, accessFile))
+	text, err = os.ReadFile(statefile.StoreAccess.Path(dir))
 	must(t, err)
 	return dir, a, text
 }
@@ -43,7 +44,7 @@ func TestAccessIsKept(t *testing.T) {
 	if got.address != want.address || got.credentials != want.credentials || !bytes.Equal(got.keys.Encode(), want.keys.Encode()) {
 		t.Error("the file has other values than were saved")
 	}
-	must(t, os.WriteFile(filepath.Join(dir, accessFile), text[:len(text)-9], 0o600))
+	must(t, os.WriteFile(statefile.StoreAccess.Path(dir), text[:len(text)-9], 0o600))
 	if _, err := loadAccess(dir); err == nil || !strings.Contains(err.Error(), "store join") || strings.Contains(err.Error(), "hidden") {
 		t.Errorf("a cut file: got %v, want an error with a remedy and no secret", err)
 	}

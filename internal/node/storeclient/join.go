@@ -232,7 +232,7 @@ func (c *Client) adopt(ctx context.Context, t *target) error {
 	if err != nil {
 		return fmt.Errorf("make the store a member: %w", err)
 	}
-	if err := t.save(c.dir); err != nil {
+	if err := t.save(c.c.Replica.State()); err != nil {
 		return err
 	}
 	c.halt()

@@ -4,12 +4,11 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/locking"
 	"resonate/pkg/timers"
 )
@@ -18,7 +17,6 @@ import (
 // a trip, so long locks also have a file in the state directory.
 
 const (
-	storeDir = "held-locks"
 	// The first line of a file has the lock's ID, its kind, its expiry in seconds, and its first, home and next name.
 	// Each further line has a claim: its ID, its token, and its name.
 	lockFormat  = "%x %d %d %q %q %q\n"
@@ -28,19 +26,17 @@ const (
 	longLock = 45 * time.Second // more than that of a command, less than the shortest -offline
 )
 
-func (ds *documents) storeDir() string { return filepath.Join(ds.l.files.State(), storeDir) }
-
 // save writes the file of d, or removes it if the lock has ended. The caller holds the mutex.
 func (ds *documents) save(d *document) {
 	if !d.saved && (!ds.lists(d) || !d.free || d.stays || time.Until(d.until) < longLock) {
 		return
 	}
-	file := filepath.Join(ds.storeDir(), hex.EncodeToString(d.id[:len(family{})]))
+	file := statefile.HeldLocks.For(hex.EncodeToString(d.id[:len(family{})]))
 	var err error
 	if d.saved = ds.lists(d); !d.saved {
-		err = os.Remove(file)
-	} else if err = os.MkdirAll(ds.storeDir(), 0o700); err == nil {
-		err = os.WriteFile(file, d.encode(), 0o600)
+		err = file.Remove(ds.l.files.State())
+	} else {
+		err = file.Write(ds.l.files.State(), d.encode())
 	}
 	if err != nil {
 		ds.l.log.Debug("cannot save a lock: after a restart it follows renames only if the voters are reachable", "cause", err)
@@ -84,15 +80,13 @@ func decodeDocument(text string) *document {
 
 // load reads the locks of an earlier run.
 func (ds *documents) load() {
-	files, _ := os.ReadDir(ds.storeDir()) // without them, the table still has the locks
+	state := ds.l.files.State()
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	for _, f := range files {
-		name := filepath.Join(ds.storeDir(), f.Name())
-		text, _ := os.ReadFile(name)
-		d := decodeDocument(string(text))
+	for _, file := range statefile.HeldLocks.List(state) { // without them, the table still has the locks
+		d := decodeDocument(file.Text(state))
 		if d == nil || time.Now().After(d.until) {
-			_ = os.Remove(name) // or the next start does
+			_ = file.Remove(state) // or the next start does
 			continue
 		}
 		ds.all[familyOf(d.id)] = d

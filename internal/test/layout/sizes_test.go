@@ -15,7 +15,7 @@ var largeTypes = map[string]int{
 	"internal/node/storesync.Store":         206,
 	"locking/lockservice.Service":           184,
 	"fusefs.node":                           175,
-	"internal/node.Node":                    161,
+	"internal/node.Node":                    160,
 	"internal/engine/peers/session.Manager": 185,
 	"internal/engine/replica.scanner":       165,
 	"internal/engine/replica.applier":       165,

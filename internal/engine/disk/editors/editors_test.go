@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/test/fixture"
 	"resonate/merkle"
 )
@@ -78,13 +79,13 @@ func FuzzLoad(f *testing.F) {
 	l.Renamed("a", "b", []string{"a"})
 	l.replaced["c"] = &replaced{path: "c", opened: fixture.File("old", peer, 1), inode: 1, unread: true}
 	l.Save()
-	data, err := os.ReadFile(l.file())
+	data, err := os.ReadFile(statefile.Editors.Path(l.Folder.State))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := os.WriteFile(l.file(), data, 0o600); err != nil {
+		if err := os.WriteFile(statefile.Editors.Path(l.Folder.State), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		loaded := newList(fx)

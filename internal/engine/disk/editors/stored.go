@@ -1,23 +1,16 @@
 package editors
 
 import (
-	"errors"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/encoding/wire"
-	"resonate/pkg/fs/durable"
 )
 
-const (
-	listName = "editors" // in the state directory
-	// maxAppended is how many items are appended to the saved list before it is written again.
-	maxAppended = 1024
-)
+// maxAppended is how many items are appended to the saved list before it is written again.
+const maxAppended = 1024
 
 // stored is the stored form of a List. The numbers of the fields are part of the format.
 type stored struct {
@@ -68,10 +61,6 @@ func (s *stored) fields(c *wire.Codec) {
 	wire.Strings(c, 5, &s.loaded, maxLoaded+maxAppended)
 }
 
-var listFormat = wire.Format{Err: merkle.ErrFormat}
-
-func (l *List) file() string { return filepath.Join(l.Folder.State, listName) }
-
 func (l *List) save() {
 	if !l.changed {
 		return
@@ -84,7 +73,7 @@ func (l *List) save() {
 	for _, path := range slices.Sorted(maps.Keys(l.replaced)) {
 		s.replaced = append(s.replaced, *l.replaced[path])
 	}
-	if err := durable.ReplaceUnsynced(l.file(), wire.Append(nil, s.fields)); err != nil {
+	if err := statefile.Editors.Write(l.Folder.State, wire.Append(nil, s.fields)); err != nil {
 		l.appendable = 0
 		l.Log.Warn("cannot save the list of files that changed under a program: save and close them before a restart", "cause", err)
 	}
@@ -99,12 +88,7 @@ func (l *List) appendToSaved(item stored) {
 		}
 	}
 	l.appendable--
-	file, err := durable.OpenFile(l.file(), os.O_WRONLY|os.O_APPEND, 0)
-	if err == nil {
-		_, err = file.Write(wire.Append(nil, item.fields))
-		err = errors.Join(err, file.Close())
-	}
-	if err != nil { // the next save tries again, and reports it
+	if statefile.Editors.Append(l.Folder.State, wire.Append(nil, item.fields)) != nil { // the next save tries again, and reports it
 		l.changed, l.appendable = true, 0
 	}
 }
@@ -112,11 +96,7 @@ func (l *List) appendToSaved(item stored) {
 // Load reads the list of an earlier run.
 func (l *List) Load() {
 	var s stored
-	data, err := durable.ReadFile(l.file())
-	if err == nil {
-		err = listFormat.Decode(data, s.fields)
-	}
-	if folder.IgnoreMissing(err) != nil {
+	if err := statefile.Editors.LoadMessage(l.Folder.State, s.fields); err != nil {
 		l.Log.Warn("cannot read the list of files that changed under a program: open them again before you save", "cause", err)
 		return
 	}

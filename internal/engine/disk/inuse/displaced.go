@@ -3,15 +3,13 @@ package inuse
 import (
 	"cmp"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"resonate/internal/folder"
-	"resonate/merkle"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/encoding/wire"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -19,13 +17,10 @@ import (
 // and a program may go on writing to it in the history. So its size and mtime are compared until the next boot.
 
 const (
-	displacedName = "displaced" // in the state directory
-	maxDisplaced  = 4096        // those that were written longest ago are dropped
+	maxDisplaced = 4096 // those that were written longest ago are dropped
 	// A file is also checked between scans, at doubling intervals within these bounds.
 	firstPoll, lastPoll = time.Second, 10 * time.Minute
 )
-
-var displacedFormat = wire.Format{Err: merkle.ErrFormat}
 
 // A Kept is a file in the history.
 type Kept struct {
@@ -55,11 +50,8 @@ type Displaced struct {
 // files.
 func LoadDisplaced(f *folder.Folder, boot string, blind bool, log *slog.Logger) *Displaced {
 	d := &Displaced{folder: f, blind: blind, log: log, visible: make(map[uint32]bool), checkAll: true}
-	data, err := durable.ReadFile(d.file())
-	if err == nil {
-		err = displacedFormat.Decode(data, d.fields)
-	}
-	if folder.IgnoreMissing(err) != nil {
+	err := statefile.Displaced.LoadMessage(f.State, d.fields)
+	if err != nil {
 		log.Warn("cannot read the list of replaced files that may be open: later writes to them are only in the history", "cause", err)
 	}
 	if err != nil || d.boot != boot {
@@ -67,8 +59,6 @@ func LoadDisplaced(f *folder.Folder, boot string, blind bool, log *slog.Logger) 
 	}
 	return d
 }
-
-func (d *Displaced) file() string { return filepath.Join(d.folder.State, displacedName) }
 
 // fields describes the stored form. The numbers are part of the format.
 func (d *Displaced) fields(c *wire.Codec) {
@@ -175,7 +165,7 @@ func (d *Displaced) save() {
 		return
 	}
 	d.changed = false
-	if err := durable.ReplaceUnsynced(d.file(), wire.Append(nil, d.fields)); err != nil {
+	if err := statefile.Displaced.Write(d.folder.State, wire.Append(nil, d.fields)); err != nil {
 		d.log.Warn("cannot save the list of replaced files that may be open: close them before a restart", "cause", err)
 	}
 }

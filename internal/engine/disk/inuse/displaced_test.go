@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/test/fixture"
 )
 
@@ -74,13 +75,13 @@ func FuzzLoadDisplaced(f *testing.F) {
 	d := LoadDisplaced(fx.Folder, "boot", true, fx.Log)
 	d.files, d.changed = []Kept{{File: "kept", Path: "log", size: 1}}, true
 	d.Save()
-	data, err := os.ReadFile(d.file())
+	data, err := os.ReadFile(statefile.Displaced.Path(d.folder.State))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := os.WriteFile(d.file(), data, 0o600); err != nil {
+		if err := os.WriteFile(statefile.Displaced.Path(d.folder.State), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		LoadDisplaced(fx.Folder, "boot", true, fx.Log).Written(time.Now())

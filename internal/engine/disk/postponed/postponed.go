@@ -16,22 +16,18 @@ import (
 	"log/slog"
 	"maps"
 	"path"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 	"resonate/pkg/encoding/wire"
-	"resonate/pkg/fs/durable"
 )
 
-// contentDir has the contents, by hash. listName is the file in the state directory that has the versions.
-const (
-	contentDir = folder.StateDir + "/waiting"
-	listName   = "waiting"
-)
+// contentDir has the contents, by hash.
+const contentDir = folder.StateDir + "/waiting"
 
 // rest is the shortest time between two sets: each is flushed, and their author may write much more often.
 const rest = time.Second
@@ -250,28 +246,21 @@ func (l *list) fields(c *wire.Codec) {
 	})
 }
 
-var listFormat = wire.Format{Err: merkle.ErrFormat}
-
-func (s *Store) listFile() string { return filepath.Join(s.folder.State, listName) }
-
 func (s *Store) save() error {
 	if len(s.sets) == 0 {
-		return folder.IgnoreMissing(durable.Remove(s.listFile()))
+		return statefile.Waiting.Remove(s.folder.State)
 	}
 	l := list(slices.Collect(maps.Values(s.sets)))
-	return durable.ReplaceFile(s.listFile(), wire.Append(nil, l.fields))
+	return statefile.Waiting.Write(s.folder.State, wire.Append(nil, l.fields))
 }
 
 // Load reads the sets of an earlier run. The tree must be loaded. What is damaged is left out, and fetched again. The
 // contents are not flushed, so they are verified after an unclean boot.
 func (s *Store) Load(unclean bool) {
 	var l list
-	data, err := durable.ReadFile(s.listFile())
-	if err == nil {
-		err = listFormat.Decode(data, l.fields)
-	}
+	err := statefile.Waiting.LoadMessage(s.folder.State, l.fields)
 	_, noDir := s.folder.Root.Lstat(contentDir)
-	if s.changed = len(data) > 0 || noDir == nil; folder.IgnoreMissing(err) != nil {
+	if s.changed = statefile.Waiting.Exists(s.folder.State) || noDir == nil; err != nil {
 		s.log.Warn("cannot read the versions that wait for open files: they are fetched again", "cause", err)
 		return
 	}

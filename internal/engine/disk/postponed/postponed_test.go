@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/test/fixture"
 	"resonate/merkle"
 )
@@ -82,13 +83,13 @@ func TestLoad(t *testing.T) {
 
 func FuzzLoad(f *testing.F) {
 	fx, s, _ := storeDatabase(f)
-	data, err := os.ReadFile(s.listFile())
+	data, err := os.ReadFile(statefile.Waiting.Path(s.folder.State))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := os.WriteFile(s.listFile(), data, 0o600); err != nil {
+		if err := os.WriteFile(statefile.Waiting.Path(s.folder.State), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		loaded := New(fx.Folder, &fx.Catalog.Tree, fx.Log)

@@ -1,36 +1,29 @@
 package rollback
 
 import (
-	"fmt"
 	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/locking"
 )
 
 // This file lists the locks under which a command runs. Changes in their scopes gather, and are published as one
 // operation when the command ends. The list is saved, because the command outlives a restart of the daemon.
 
-// fileName, in the state directory, lists the locks for which changes gather. Each has a line "ID KIND PATH", with
-// PATH quoted as in Go. The file need not survive a loss of power, which ends the commands, too.
-const fileName, lineFormat = "batches", "%x %d %q\n"
-
 // A Batches belongs to a replica's loop.
 type Batches struct {
-	file string
-	log  *slog.Logger
-	open map[locking.RequestID]locking.Scope
+	state string
+	log   *slog.Logger
+	open  map[locking.RequestID]locking.Scope
 }
 
 // LoadBatches returns the batches that were open when the node with a state directory ended, together with more.
 func LoadBatches(state string, more map[locking.RequestID]locking.Scope, log *slog.Logger) *Batches {
-	l := &Batches{file: filepath.Join(state, fileName), log: log, open: make(map[locking.RequestID]locking.Scope)}
+	l := &Batches{state: state, log: log, open: make(map[locking.RequestID]locking.Scope)}
 	var id []byte
 	var s locking.Scope
-	_ = folder.ReadPathList(l.file, lineFormat, func() { // without the list, changes are published one by one
+	_ = statefile.Batches.Scan(state, func() { // without the list, changes are published one by one
 		if len(id) == len(locking.RequestID{}) {
 			l.open[locking.RequestID(id)] = s
 		}
@@ -72,9 +65,9 @@ func (l *Batches) Covers(path string) bool {
 func (l *Batches) save() {
 	var text []byte
 	for id, s := range l.open {
-		text = fmt.Appendf(text, lineFormat, id, s.Kind, s.Path)
+		text = statefile.Batches.AppendLine(text, id, s.Kind, s.Path)
 	}
-	if err := os.WriteFile(l.file, text, 0o600); err != nil {
+	if err := statefile.Batches.Write(l.state, text); err != nil {
 		l.log.Debug("cannot save the list of changes made under locks", "cause", err)
 	}
 }

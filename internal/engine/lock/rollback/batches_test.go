@@ -4,9 +4,9 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 	"testing"
 
+	"resonate/internal/folder/statefile"
 	"resonate/locking"
 )
 
@@ -32,7 +32,7 @@ func FuzzLoad(f *testing.F) {
 	f.Add("01 2 \"short ID\"\n01000000000000000000000000000000 1 \"torn")
 	state := f.TempDir()
 	f.Fuzz(func(t *testing.T, text string) {
-		if err := os.WriteFile(filepath.Join(state, fileName), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(statefile.Batches.Path(state), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		l := LoadBatches(state, nil, discard)

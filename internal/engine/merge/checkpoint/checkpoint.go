@@ -19,7 +19,6 @@ package checkpoint
 
 import (
 	"log/slog"
-	"path/filepath"
 	"slices"
 
 	"resonate/internal/engine/state/catalog"
@@ -60,7 +59,7 @@ type Tracker struct {
 // New returns the Tracker of a folder, with what the last run has stored.
 func New(o Config) *Tracker {
 	t := &Tracker{
-		o: o, self: o.Folder.Marker.Node, store: store(filepath.Join(o.Folder.State, "checkpoints")),
+		o: o, self: o.Folder.Marker.Node, store: store(o.Folder.State),
 		databases: make(map[string]*database), changed: make(map[string]bool), unsettled: make(map[string]bool),
 	}
 	for _, f := range t.store.load() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/internal/test/fixture"
 	"resonate/internal/test/walfile"
@@ -192,11 +193,11 @@ func TestDamagedStateIsDropped(t *testing.T) {
 	r.putBy("db", synced, peer, 10)
 	r.putLog()
 	r.publish(checkpointed, false)
-	if err := os.Truncate(r.store.fileFor("db"), 40); err != nil {
+	if err := os.Truncate(fileFor("db").Path(string(r.store)), 40); err != nil {
 		t.Fatal(err)
 	}
 	got := r.store.load()
-	if left, _ := os.ReadDir(string(r.store)); len(got) > 0 || len(left) > 0 {
+	if left := statefile.Checkpoints.List(string(r.store)); len(got) > 0 || len(left) > 0 {
 		t.Errorf("loaded %v, and left %v; want nothing", got, left)
 	}
 }

@@ -1,14 +1,9 @@
 package checkpoint
 
 import (
-	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 )
 
@@ -66,22 +61,19 @@ func (d *database) gapsOfClaims(seen merkle.Vector) (gaps []merkle.Gap) {
 	return gaps
 }
 
-// A store is the directory that has one file of facts for each database. Nothing in it is flushed.
+// A store is the state directory, which has one file of facts for each database.
 type store string
 
-func (s store) fileFor(path string) string {
-	return filepath.Join(string(s), merkle.HashBlock([]byte(path)).String())
+func fileFor(path string) *statefile.File {
+	return statefile.Checkpoints.For(merkle.HashBlock([]byte(path)).String())
 }
 
 // load returns the stored facts, and removes damaged ones.
 func (s store) load() (all []facts) {
-	entries, _ := os.ReadDir(string(s)) // unreadable facts are unknown ones
-	for _, e := range entries {
-		file := filepath.Join(string(s), e.Name())
-		data, _ := os.ReadFile(file)
+	for _, file := range statefile.Checkpoints.List(string(s)) {
 		var f facts
-		if json.Unmarshal(data, &f) != nil || s.fileFor(string(f.Path)) != file {
-			_ = os.Remove(file) // or at the next start
+		if file.LoadJSON(string(s), &f) != nil || fileFor(string(f.Path)).Name != file.Name {
+			_ = file.Remove(string(s)) // or at the next start
 			continue
 		}
 		all = append(all, f)
@@ -89,15 +81,6 @@ func (s store) load() (all []facts) {
 	return all
 }
 
-func (s store) save(f facts) error {
-	data, err := json.Marshal(f)
-	if err != nil {
-		return err
-	}
-	if err := os.Mkdir(string(s), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return os.WriteFile(s.fileFor(string(f.Path)), data, 0o600)
-}
+func (s store) save(f facts) error { return fileFor(string(f.Path)).WriteJSON(string(s), f) }
 
-func (s store) remove(path string) error { return folder.IgnoreMissing(os.Remove(s.fileFor(path))) }
+func (s store) remove(path string) error { return fileFor(path).Remove(string(s)) }

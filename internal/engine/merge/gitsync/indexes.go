@@ -3,12 +3,11 @@ package gitsync
 import (
 	"bytes"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
@@ -90,28 +89,27 @@ func (x *Indexes) parse(path string, content merkle.Hash) (gitrepo.Staged, bool)
 	return x.lastStaged, true
 }
 
-// fileFor returns the file that has the content hash and the digest of the index at path.
-func (x *Indexes) fileFor(path string) string {
-	return filepath.Join(x.Folder.State, "git", merkle.HashBlock([]byte(path)).String())
+// filesFor returns the files that have the digest and the names of the index at path.
+func filesFor(path string) (digest, names *statefile.File) {
+	key := merkle.HashBlock([]byte(path)).String()
+	return statefile.GitIndex.For(key), statefile.GitIndexNames.For(key)
 }
 
 // stored returns the stored digest of the index at path, if it is that of the given content.
 func (x *Indexes) stored(path string, content merkle.Hash) (s gitrepo.Staged, ok bool) {
-	data, _ := os.ReadFile(x.fileFor(path)) // an unreadable digest is an unknown one
+	file, _ := filesFor(path)
+	data, _ := file.Read(x.Folder.State) // an unreadable digest is an unknown one
 	if data, ok = bytes.CutPrefix(data, content[:]); !ok || len(data) != len(s) {
 		return s, false
 	}
 	return gitrepo.Staged(data), true
 }
 
-// namesSuffix makes the name of the file that lists an index's files, each ended by a zero byte.
-const namesSuffix = "-names"
-
 // tracked returns the stored names of the files in the index at path.
 func (x *Indexes) tracked(path string) map[string]bool {
-	data, _ := os.ReadFile(x.fileFor(path) + namesSuffix)
+	_, file := filesFor(path)
 	names := make(map[string]bool)
-	for name := range strings.SplitSeq(string(data), "\x00") {
+	for name := range strings.SplitSeq(file.Text(x.Folder.State), "\x00") {
 		names[name] = true
 	}
 	return names
@@ -119,12 +117,12 @@ func (x *Indexes) tracked(path string) map[string]bool {
 
 // store stores the digest and the names of e, the synced version of the index at path, if that is on the disk.
 func (x *Indexes) store(path string, e *merkle.Entry) error {
-	file := x.fileFor(path)
+	state := x.Folder.State
+	file, namesFile := filesFor(path)
 	if !e.Live() || e.Kind != merkle.File {
-		return errors.Join(folder.IgnoreMissing(os.Remove(file)), folder.IgnoreMissing(os.Remove(file+namesSuffix)))
+		return errors.Join(file.Remove(state), namesFile.Remove(state))
 	}
-	_, err := os.Stat(file + namesSuffix)
-	hasNames := err == nil
+	hasNames := namesFile.Exists(state)
 	if _, ok := x.stored(path, e.Content); ok && hasNames {
 		return nil
 	}
@@ -132,14 +130,14 @@ func (x *Indexes) store(path string, e *merkle.Entry) error {
 	if !ok {
 		return nil
 	}
-	if before, _ := os.ReadFile(file); !hasNames || !bytes.HasSuffix(before, staged[:]) { // a refresh changes no name
+	if before, _ := file.Read(state); !hasNames || !bytes.HasSuffix(before, staged[:]) { // a refresh changes no name
 		var names []byte
 		for name := range gitrepo.IndexFiles(readFile(x.Folder, path)) {
 			names = append(append(names, name...), 0)
 		}
-		if err := writeState(file+namesSuffix, names); err != nil {
+		if err := namesFile.Write(state, names); err != nil {
 			return err
 		}
 	}
-	return writeState(file, append(e.Content[:], staged[:]...))
+	return file.Write(state, append(e.Content[:], staged[:]...))
 }

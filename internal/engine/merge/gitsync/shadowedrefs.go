@@ -2,16 +2,13 @@ package gitsync
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
-	"resonate/pkg/fs/durable"
 )
 
 // A loose ref that hides another packed value is a conflict only if it is still there when all of the repository has
@@ -33,11 +30,8 @@ func hiddenTipOf(dir string, tip gitrepo.Tip, packed *merkle.Entry) hiddenTip {
 
 func (h hiddenTip) path() string { return merkle.Join(string(h.Dir), string(h.Ref)) }
 
-func hiddenFile(fo *folder.Folder) string { return filepath.Join(fo.State, "git", "hidden") }
-
 func loadHidden(fo *folder.Folder) (list []hiddenTip) {
-	data, _ := os.ReadFile(hiddenFile(fo)) // an unreadable list is an empty one
-	if json.Unmarshal(data, &list) != nil {
+	if statefile.GitHidden.LoadJSON(fo.State, &list) != nil { // an unreadable list is an empty one
 		return nil
 	}
 	return list
@@ -45,16 +39,9 @@ func loadHidden(fo *folder.Folder) (list []hiddenTip) {
 
 func (g *Guard) saveHidden() error {
 	if len(g.hidden) == 0 {
-		return folder.IgnoreMissing(os.Remove(hiddenFile(g.o.Folder)))
+		return statefile.GitHidden.Remove(g.o.Folder.State)
 	}
-	data, err := json.Marshal(g.hidden)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(hiddenFile(g.o.Folder)), 0o700); err != nil {
-		return err
-	}
-	return durable.ReplaceFile(hiddenFile(g.o.Folder), data)
+	return statefile.GitHidden.WriteJSON(g.o.Folder.State, g.hidden)
 }
 
 // noteHidden adds values to the list, before they are hidden.

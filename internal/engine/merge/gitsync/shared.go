@@ -1,10 +1,8 @@
 package gitsync
 
 import (
-	"os"
-	"path/filepath"
-
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -13,13 +11,9 @@ import (
 // after the pass would then look concurrent. So a node also stores which changes of refs and indexes it had when its
 // tree was last equal to the peer's. That is not flushed: without it, more is kept than needed.
 
-func sharedFile(fo *folder.Folder, peer merkle.NodeID) string {
-	return filepath.Join(fo.State, "git", "shared-"+peer.String())
-}
-
 // SharedWith returns the stored vector of the changes in git repositories that a peer is known to have.
 func SharedWith(fo *folder.Folder, peer merkle.NodeID) merkle.Vector {
-	data, _ := os.ReadFile(sharedFile(fo, peer)) // an unreadable vector is an empty one
+	data, _ := statefile.GitShared.For(peer.String()).Read(fo.State) // an unreadable vector is an empty one
 	v, _ := merkle.DecodeVector(data)
 	return v
 }
@@ -71,15 +65,7 @@ func (g *Guard) NoteEqual(peer merkle.NodeID) {
 
 func (g *Guard) setShared(peer merkle.NodeID, v merkle.Vector) {
 	g.shared[peer] = v
-	if err := writeState(sharedFile(g.o.Folder, peer), merkle.EncodeVector(v)); err != nil {
+	if err := statefile.GitShared.For(peer.String()).Write(g.o.Folder.State, merkle.EncodeVector(v)); err != nil {
 		g.o.Log.Debug("cannot store which git changes a peer has", "cause", err)
 	}
-}
-
-// writeState writes a file in the state directory, without a flush.
-func writeState(file string, data []byte) error {
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	return os.WriteFile(file, data, 0o600)
 }

@@ -2,18 +2,16 @@ package splitrenames
 
 import (
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"resonate/internal/engine/disk/editors"
 	"resonate/internal/engine/state/catalog"
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 	"resonate/pkg/encoding/wire"
-	"resonate/pkg/fs/durable"
 )
 
 // A change wins against a deletion, so a removed name can return. The deletion may have been one half of a rename that
@@ -21,9 +19,6 @@ import (
 //
 // The version that results does not show that it has met a deletion. Only the node that has joined the two knows, and
 // it publishes a notice.
-
-// returnedFile has the last notice of each name, in the state directory.
-const returnedFile = "returned"
 
 // returnedNames is the part of a List that is about those names.
 type returnedNames struct {
@@ -231,7 +226,7 @@ func (l *List) checkReturned() {
 	l.saveReturned()
 }
 
-// notices is the content of returnedFile.
+// notices is the content of statefile.Returned.
 type notices []notice
 
 func (s *notices) fields(c *wire.Codec) { wire.List(c, 1, (*[]notice)(s), maxStored, (*notice).fields) }
@@ -241,7 +236,7 @@ func (l *List) saveReturned() {
 		return
 	}
 	all := notices(slices.Collect(maps.Values(l.returned)))
-	if err := durable.ReplaceFile(filepath.Join(l.State, returnedFile), wire.Append(nil, all.fields)); err != nil {
+	if err := statefile.Returned.Write(l.State, wire.Append(nil, all.fields)); err != nil {
 		l.Log.Warn("cannot save the list of removed files that have returned: after a restart, resonate conflicts may not show them", "cause", err)
 		return
 	}
@@ -251,11 +246,7 @@ func (l *List) saveReturned() {
 // loadReturned reads the saved notices, and those in the tree.
 func (l *List) loadReturned() {
 	var all notices
-	data, err := durable.ReadFile(filepath.Join(l.State, returnedFile))
-	if err == nil {
-		err = noticeFormat.Decode(data, all.fields)
-	}
-	if folder.IgnoreMissing(err) != nil {
+	if err := statefile.Returned.LoadMessage(l.State, all.fields); err != nil {
 		l.Log.Warn("cannot read the list of removed files that have returned: resonate conflicts may not show them", "cause", err)
 	}
 	for _, n := range all {

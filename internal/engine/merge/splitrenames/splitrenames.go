@@ -11,23 +11,18 @@ package splitrenames
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"log/slog"
 	"maps"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 )
-
-// fileName has a line for each split: whether it is only watched, its three names, and the paths of its notes.
-const fileName, lineFormat = "splits", "%t %q %q %q %q %q\n"
 
 const (
 	maxStored = 10000
@@ -74,10 +69,9 @@ func New(c Config) *List {
 // Load reads the splits of an earlier run. The tree must be loaded.
 func (l *List) Load() error {
 	r := record{made: l.made()}
-	err := folder.ReadPathList(filepath.Join(l.State, fileName), lineFormat, func() { l.store(r) },
-		&r.watched, &r.Source, &r.Old, &r.New, &r.Notes[0], &r.Notes[1])
+	err := statefile.Splits.Scan(l.State, func() { l.store(r) }, &r.watched, &r.Source, &r.Old, &r.New, &r.Notes[0], &r.Notes[1])
 	if err != nil {
-		return fmt.Errorf("read the list of split renames: %w", err)
+		return err
 	}
 	l.saved = l.encode()
 	l.loadReturned()
@@ -252,7 +246,7 @@ func (l *List) Check() {
 	if bytes.Equal(text, l.saved) {
 		return
 	}
-	if err := durable.ReplaceFile(filepath.Join(l.State, fileName), text); err != nil {
+	if err := statefile.Splits.Write(l.State, text); err != nil {
 		l.Log.Warn("cannot save the list of split renames: after a restart, resonate conflicts may not show them", "cause", err)
 		return
 	}
@@ -262,7 +256,7 @@ func (l *List) Check() {
 func (l *List) encode() (text []byte) {
 	for _, old := range slices.Sorted(maps.Keys(l.stored)) {
 		for _, r := range l.stored[old] {
-			text = fmt.Appendf(text, lineFormat, r.watched, r.Source, r.Old, r.New, r.Notes[0], r.Notes[1])
+			text = statefile.Splits.AppendLine(text, r.watched, r.Source, r.Old, r.New, r.Notes[0], r.Notes[1])
 		}
 	}
 	return text

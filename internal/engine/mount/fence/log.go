@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
 )
@@ -28,11 +29,9 @@ type logRecord struct {
 	token            merkle.Token
 }
 
-const lineFormat = "%s %q %q %d %d\n"
-
 func encode(lines []logRecord) (text []byte) {
 	for _, l := range lines {
-		text = fmt.Appendf(text, lineFormat, l.kind, l.lock, l.path, l.token.Generation, l.token.Index)
+		text = statefile.Fences.AppendLine(text, l.kind, l.lock, l.path, l.token.Generation, l.token.Index)
 	}
 	return text
 }
@@ -41,7 +40,7 @@ func encode(lines []logRecord) (text []byte) {
 func decode(text string) (lines []logRecord) {
 	for text := range strings.Lines(text) {
 		var l logRecord
-		_, err := fmt.Sscanf(text, lineFormat, &l.kind, &l.lock, &l.path, &l.token.Generation, &l.token.Index)
+		_, err := fmt.Sscanf(text, statefile.Fences.Format, &l.kind, &l.lock, &l.path, &l.token.Generation, &l.token.Index)
 		if err == nil && strings.HasSuffix(text, "\n") {
 			lines = append(lines, l)
 		}

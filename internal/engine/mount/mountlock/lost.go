@@ -25,9 +25,6 @@ import (
 // peers' version, and changes that no peer has received become conflict copies. Otherwise this node takes the lock
 // again, and asks the peers for their versions. If none is later, the changes are sent like any others.
 
-// fencesFile is in the state directory.
-const fencesFile = "fences"
-
 // askAgainTime is the pause after a round of questions that has decided nothing.
 const askAgainTime = 200 * time.Millisecond
 

@@ -17,7 +17,6 @@ package mountlock
 import (
 	"context"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,6 +32,7 @@ import (
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/engine/state/problems"
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/locking"
 	"resonate/locking/lockservice"
 	"resonate/merkle"
@@ -157,7 +157,7 @@ func New(c Config) *Manager {
 
 // Load loads the locked sections of the last run.
 func (m *Manager) Load() (err error) {
-	m.fences, err = fence.Open(filepath.Join(m.Folder.State, fencesFile))
+	m.fences, err = fence.Open(statefile.Fences.Path(m.Folder.State))
 	return err
 }
 

@@ -14,18 +14,13 @@
 package joining
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
 	"resonate/pkg/appfiles/gitrepo"
-	"resonate/pkg/fs/durable"
 	"resonate/syncproto"
 )
 
@@ -80,8 +75,7 @@ type Peer struct {
 
 // A State is the progress of a node's join. It belongs to the replica's loop. Outside a join, its methods do nothing.
 type State struct {
-	c    Config
-	file string
+	c Config
 	join
 }
 
@@ -111,15 +105,14 @@ type differences struct {
 }
 
 // New returns the state of a node that is not joining. Call Load next.
-func New(c Config) *State { return &State{c: c, file: filepath.Join(c.State, "joining")} }
+func New(c Config) *State { return &State{c: c} }
 
 // Load resumes a join that the last run has not finished. If sends is false, it ends that join instead.
 func (s *State) Load(sends bool) error {
-	id, err := os.ReadFile(s.file)
+	id, err := statefile.Joining.Read(s.c.State)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
-		return fmt.Errorf("read the state of the join: %w", err)
+	case id == nil:
+		return err
 	case !sends || len(id) != len(s.inviter):
 		s.end()
 	default:
@@ -130,8 +123,8 @@ func (s *State) Load(sends bool) error {
 
 // Begin starts a join, durably. The node must never have had a session.
 func (s *State) Begin(inviter merkle.NodeID) error {
-	if err := durable.ReplaceFile(s.file, inviter[:]); err != nil {
-		return fmt.Errorf("save the state of the join: %w", err)
+	if err := statefile.Joining.Write(s.c.State, inviter[:]); err != nil {
+		return err
 	}
 	s.start(inviter)
 	return nil
@@ -150,7 +143,7 @@ func (s *State) end() {
 	s.join = join{sorted: true, withheld: s.withheld}
 	s.release()
 	s.join = join{}
-	if err := durable.Remove(s.file); err != nil && !errors.Is(err, fs.ErrNotExist) { // the next run ends it again
+	if err := statefile.Joining.Remove(s.c.State); err != nil { // the next run ends it again
 		s.c.Log.Warn("cannot save that the join is complete", "cause", err)
 	}
 }

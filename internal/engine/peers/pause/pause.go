@@ -6,21 +6,17 @@
 package pause
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"resonate/internal/engine/state/auditlog"
-	"resonate/internal/engine/state/loop"
-
 	"resonate/internal/control"
 	"resonate/internal/engine/peers/session"
-	"resonate/pkg/fs/durable"
+	"resonate/internal/engine/state/auditlog"
+	"resonate/internal/engine/state/loop"
+	"resonate/internal/folder/statefile"
 )
 
 // A Switch pauses and resumes one node. Set its exported fields, and call Load. It belongs to the replica's loop.
@@ -63,9 +59,6 @@ func (s *Switch) Err() error {
 type period struct {
 	since, until time.Time // until is zero if it lasts until resume
 }
-
-// stateFile is the file in the state directory that exists while the node is paused.
-const stateFile = "paused"
 
 func (p period) String() string {
 	text := "since " + p.since.UTC().Format(time.RFC3339Nano) + "\n"
@@ -111,19 +104,14 @@ func untilText(until time.Time) string {
 	return " until " + until.UTC().Format(time.RFC3339)
 }
 
-func (s *Switch) file() string { return filepath.Join(s.State, stateFile) }
-
 // Load restores the pause of an earlier run.
 func (s *Switch) Load() error {
-	text, err := os.ReadFile(s.file())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read the pause state: %w", err)
+	text, err := statefile.Paused.Read(s.State)
+	if text == nil {
+		return err
 	}
 	written := time.Now()
-	if info, err := os.Stat(s.file()); err == nil {
+	if info, err := os.Stat(statefile.Paused.Path(s.State)); err == nil {
 		written = info.ModTime()
 	}
 	p := parse(string(text), written)
@@ -145,8 +133,8 @@ func (s *Switch) Begin(length time.Duration, now time.Time) error {
 		p.until = now.Add(length)
 		s.Loop.WakeIn(length)
 	}
-	if err := durable.ReplaceFile(s.file(), []byte(p.String())); err != nil {
-		return fmt.Errorf("save the pause state: %w", err)
+	if err := statefile.Paused.Write(s.State, []byte(p.String())); err != nil {
+		return err
 	}
 	s.paused = &p
 	s.Journal.Emit(control.Event{Kind: control.EventPaused, Until: p.forUser().Until})
@@ -156,7 +144,7 @@ func (s *Switch) Begin(length time.Duration, now time.Time) error {
 
 // End ends a pause, so that peers are accepted again.
 func (s *Switch) End() error {
-	if err := os.Remove(s.file()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := statefile.Paused.Remove(s.State); err != nil {
 		return fmt.Errorf("clear the pause state: %w", err)
 	}
 	s.ended()

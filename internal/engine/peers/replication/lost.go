@@ -1,16 +1,11 @@
 package replication
 
 import (
-	"errors"
-	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 )
 
 // This file lists the versions whose content a node cannot get, and those of them that its user has given up. The
@@ -35,23 +30,17 @@ type LostVersion struct {
 	hash  string // of its entry
 }
 
-// The file has a line for each change: path, hash, size and state. The last line of a path counts.
-const (
-	fileName   = "lost"
-	lineFormat = "%q %x %d %q\n"
-)
-
 // A LostList belongs to the replica's loop.
 type LostList struct {
-	file     string
+	state    string
 	versions map[string]LostVersion
 }
 
 // LoadLost reads the list in a state directory.
 func LoadLost(state string) (*LostList, error) {
-	l := &LostList{file: filepath.Join(state, fileName), versions: make(map[string]LostVersion)}
+	l := &LostList{state: state, versions: make(map[string]LostVersion)}
 	var v LostVersion
-	return l, folder.ReadPathList(l.file, lineFormat, func() { l.put(v) }, &v.Path, &v.hash, &v.Size, &v.State)
+	return l, statefile.Lost.Scan(state, func() { l.put(v) }, &v.Path, &v.hash, &v.Size, &v.State)
 }
 
 func (l *LostList) put(v LostVersion) {
@@ -63,14 +52,9 @@ func (l *LostList) put(v LostVersion) {
 // change makes a change in memory, and then in the file. It does not flush: what a crash undoes is reported again.
 func (l *LostList) change(v LostVersion) error {
 	if l.put(v); len(l.versions) == 0 {
-		return folder.IgnoreMissing(durable.Remove(l.file))
+		return statefile.Lost.Remove(l.state)
 	}
-	f, err := durable.OpenFile(l.file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(f, lineFormat, v.Path, v.hash, v.Size, v.State)
-	return errors.Join(err, f.Close())
+	return statefile.Lost.Append(l.state, statefile.Lost.AppendLine(nil, v.Path, v.hash, v.Size, v.State))
 }
 
 func hashOf(e *merkle.Entry) string {

@@ -1,28 +1,18 @@
 package session
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 	"resonate/syncproto"
 )
 
 // A peer whose release is too old gets no session. It looks absent then, but it is not lost: with other such peers it
 // goes on granting locks, and it needs the deletions that it has missed. So a node remembers whom it has refused, also
 // across restarts and while that peer is off, until a supported release greets it under the same key.
-
-// outdatedFile is in the state directory. Each line has a node's ID, and the quoted text of its refusal.
-const outdatedFile = "outdated"
 
 // OutdatedPeers has the refusals of the peers that were too old at their last hello. It is safe for concurrent use.
 type OutdatedPeers struct {
@@ -71,29 +61,23 @@ func (o *OutdatedPeers) note(id merkle.NodeID, refusal string) {
 	if o.refusals[id] = refusal; refusal == "" {
 		delete(o.refusals, id)
 	}
-	var text bytes.Buffer
+	var text []byte
 	for _, id := range merkle.SortedNodes(o.refusals) {
-		fmt.Fprintf(&text, "%s %q\n", id, o.refusals[id])
+		text = statefile.Outdated.AppendLine(text, id, o.refusals[id])
 	}
-	if err := durable.ReplaceFile(filepath.Join(o.s.folder.State, outdatedFile), text.Bytes()); err != nil {
+	if err := statefile.Outdated.Write(o.s.folder.State, text); err != nil {
 		o.s.log.Warn("cannot save which peers need an upgrade", "cause", err)
 	}
 }
 
 // load reads the refusals of earlier runs. It ignores unknown lines.
 func (o *OutdatedPeers) load() error {
-	text, err := durable.ReadFile(filepath.Join(o.s.folder.State, outdatedFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read which peers need an upgrade: %w", err)
-	}
-	for line := range strings.Lines(string(text)) {
-		node, quoted, _ := strings.Cut(strings.TrimSpace(line), " ")
-		id, err := merkle.ParseNodeID(node)
-		if refusal, _ := strconv.Unquote(quoted); err == nil && refusal != "" {
+	var node, refusal string
+	return statefile.Outdated.Scan(o.s.folder.State, func() {
+		if id, err := merkle.ParseNodeID(node); err == nil && refusal != "" {
 			o.refusals[id] = refusal
 		}
-	}
-	return nil
+	}, &node, &refusal)
 }
 
 // Refusals returns the refusal of each peer that was too old at its last hello, unless it or this node was removed

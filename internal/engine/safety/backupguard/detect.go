@@ -2,10 +2,10 @@ package backupguard
 
 import (
 	"os"
-	"path/filepath"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
+	"resonate/internal/folder/statefile"
 )
 
 // A startState is what is known when the daemon starts.
@@ -47,7 +47,7 @@ func (s startState) currentCopy(g stored) index.Mismatch {
 
 // stateIsUndated reports whether the state is a copy that has not kept its dates. The node's key is never rewritten.
 func (s startState) stateIsUndated() bool {
-	key, err := os.Stat(filepath.Join(s.Folder.State, "key"))
+	key, err := os.Stat(statefile.Key.Path(s.Folder.State))
 	return err == nil && !s.Folder.Portable && key.ModTime().UnixNano() > s.Meta.Written+int64(writeLag)
 }
 

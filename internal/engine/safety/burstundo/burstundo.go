@@ -8,17 +8,14 @@ package burstundo
 
 import (
 	"errors"
-	"fmt"
 	"iter"
 	"maps"
-	"os"
-	"path/filepath"
 	"time"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
-	"resonate/pkg/fs/durable"
 )
 
 const (
@@ -46,7 +43,7 @@ const (
 
 // A List has the changes of bursts. It belongs to a replica's loop.
 type List struct {
-	file    string
+	state   string
 	changes map[string]Change
 	due     int
 	awaits  bool
@@ -58,16 +55,14 @@ type List struct {
 	isHeld bool              // the run has a hold
 }
 
-const lineFormat = "%d %d %t %x %q\n"
-
 // Load reads the list in a node's state directory. What cannot be read is left to resonate restore.
 func Load(state string) *List {
-	l := &List{file: filepath.Join(state, "burst"), changes: make(map[string]Change), series: make(map[string]Change)}
+	l := &List{state: state, changes: make(map[string]Change), series: make(map[string]Change)}
 	var c Change
 	var at int64
 	var left []byte
 	var path string
-	_ = folder.ReadPathList(l.file, lineFormat, func() {
+	_ = statefile.Burst.Scan(state, func() {
 		if len(left) == len(c.Left) && folder.Allowed(path) == nil {
 			c.At, c.Left = time.UnixMicro(at), audit.ContentHash(left)
 			l.changes[path] = c
@@ -84,7 +79,7 @@ func Load(state string) *List {
 }
 
 func appendLine(b []byte, path string, c Change) []byte {
-	return fmt.Appendf(b, lineFormat, c.stage, c.At.UnixMicro(), c.Deleted, c.Left[:], path)
+	return statefile.Burst.AppendLine(b, c.stage, c.At.UnixMicro(), c.Deleted, c.Left[:], path)
 }
 
 // save replaces the stored list.
@@ -97,9 +92,9 @@ func (l *List) save() error {
 		}
 	}
 	if len(text) == 0 {
-		return folder.IgnoreMissing(os.Remove(l.file))
+		return statefile.Burst.Remove(l.state)
 	}
-	return durable.ReplaceFile(l.file, text)
+	return statefile.Burst.Write(l.state, text)
 }
 
 // extend adds lines to the stored list. They outlast a kill.
@@ -107,12 +102,7 @@ func (l *List) extend(lines []byte) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	f, err := os.OpenFile(l.file, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(lines)
-	return errors.Join(err, f.Close())
+	return statefile.Burst.Append(l.state, lines)
 }
 
 // Sent adds changes that are being published, and have waited since began. Only the first change of a path prolongs a

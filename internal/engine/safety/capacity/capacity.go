@@ -8,11 +8,9 @@ package capacity
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 )
 
 // A Disk reports the size of a file system in bytes. One that fails, or reports 0, never counts as resized.
@@ -24,7 +22,7 @@ type Disk interface {
 // A Guard compares the capacity of a disk with the accepted one. It belongs to a replica's loop.
 type Guard struct {
 	disk     Disk // nil: its capacity says nothing
-	file     string
+	state    string
 	accepted uint64 // 0: none yet
 	atScan   uint64 // when the last scan of the whole folder began
 	pool     pool
@@ -32,14 +30,13 @@ type Guard struct {
 
 // Load reads the accepted capacity from a node's state directory. It writes nothing.
 func Load(state string, disk Disk) *Guard {
-	g := &Guard{file: filepath.Join(state, "capacity")}
+	g := &Guard{state: state}
 	g.pool = loadPool(state, func() []string { return partsOf(disk.Name()) })
 	if variesInUse(disk.Name()) {
 		return g
 	}
 	g.disk = disk
-	text, _ := os.ReadFile(g.file) // without it, the next scan's capacity is accepted
-	g.accepted, _ = strconv.ParseUint(string(text), 10, 64)
+	g.accepted, _ = strconv.ParseUint(statefile.Capacity.Text(state), 10, 64) // else the next scan's is accepted
 	return g
 }
 
@@ -82,8 +79,8 @@ func (g *Guard) Accept() error {
 	if now == 0 || distance(now, g.atScan) > g.atScan/10 || distance(now, g.accepted) <= g.accepted/100 {
 		return nil
 	}
-	if err := durable.ReplaceFile(g.file, fmt.Append(nil, now)); err != nil {
-		return fmt.Errorf("save the capacity of the folder's disk: %w", err)
+	if err := statefile.Capacity.Write(g.state, fmt.Append(nil, now)); err != nil {
+		return err
 	}
 	g.accepted = now
 	return nil

@@ -1,28 +1,25 @@
 package capacity
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 )
 
 // A pool has the parts of a folder: its directories on the disks of a pool that names them. A replacement disk has no
 // such part, or a new one, whatever its size.
 type pool struct {
 	list     func() []string // returns nil if the parts are not known
-	file     string
+	state    string
 	accepted []string
 	atScan   []string
 }
 
 func loadPool(state string, list func() []string) pool {
-	p := pool{list: list, file: filepath.Join(state, "pool")}
-	if text, _ := os.ReadFile(p.file); len(text) > 0 { // without it, the next scan's parts are accepted
-		p.accepted = strings.Split(string(text), "\x00")
+	p := pool{list: list, state: state}
+	if text := statefile.Pool.Text(state); text != "" { // without it, the next scan's parts are accepted
+		p.accepted = strings.Split(text, "\x00")
 	}
 	return p
 }
@@ -38,8 +35,8 @@ func (p *pool) accept() error {
 	if now == nil || lacksAny(now, p.atScan) || slices.Equal(now, p.accepted) {
 		return nil
 	}
-	if err := durable.ReplaceFile(p.file, []byte(strings.Join(now, "\x00"))); err != nil {
-		return fmt.Errorf("save the disks of the folder's pool: %w", err)
+	if err := statefile.Pool.Write(p.state, []byte(strings.Join(now, "\x00"))); err != nil {
+		return err
 	}
 	p.accepted = now
 	return nil

@@ -12,6 +12,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/folder"
 	"resonate/internal/folder/audit"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/machine"
 	"resonate/internal/network/members"
 	"resonate/merkle"
@@ -67,7 +68,7 @@ func ReadBackward(state, path string, since time.Time, each func(control.Audited
 // empty.
 func namesIn(state string) func(merkle.NodeID) string {
 	none := func(merkle.NodeID) string { return "" }
-	key := filepath.Join(state, "key")
+	key := statefile.Key.Path(state)
 	if _, err := os.Stat(key); err != nil {
 		return none
 	}

@@ -16,12 +16,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"time"
 
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
@@ -99,23 +99,23 @@ func New(o Options) *Catalog {
 	return cat
 }
 
-// UseIndex makes the catalog commit to x, and continues from the stamps and vectors that x has stored. stampFile holds
-// the last stamp that was issued. It is trusted only if the machine has not restarted since x was written.
-func (cat *Catalog) UseIndex(x *index.Index, stampFile string, sameBoot bool) {
+// UseIndex makes the catalog commit to x, and continues from the stamps and vectors that x has stored. The last
+// issued stamp in the state directory is trusted only if the machine has not restarted since x was written.
+func (cat *Catalog) UseIndex(x *index.Index, state string, sameBoot bool) {
 	meta := x.Meta()
-	cat.index, cat.stamp.path = x, stampFile
+	cat.index, cat.stamp.path = x, statefile.Stamp.Path(state)
 	cat.Stamps = Stamps{
 		last: meta.Reserved, reserved: meta.Reserved, Clock: time.Now,
 		reserve: func(limit merkle.Stamp) error { return x.Reserve(cat.o.Self, limit) },
 		note:    cat.stamp.write,
 	}
 	if sameBoot {
-		cat.Stamps.last = readLastStamp(stampFile, meta.Reserved)
+		cat.Stamps.last = readLastStamp(state, meta.Reserved)
 	}
 	cat.Stamps.Floor = max(meta.Reserved, merkle.Stamp(time.Now().UnixMicro()))
 	cat.seen, cat.horizon, cat.commit.gathered = meta.Seen, meta.Horizon, meta.Written
 	cat.NoteKnown(meta.Horizon)
-	cat.undelivered.restore(filepath.Join(filepath.Dir(stampFile), "undelivered"))
+	cat.undelivered.restore(state)
 }
 
 // Close closes the stamp file, and saves which files are only here.

@@ -1,26 +1,24 @@
 package catalog
 
 import (
-	"os"
 	"slices"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 )
 
 // holders are the members with which this node has ever had a session. Only they can have confirmed a copy of its
 // files, so the absence of another member is no reason to take a file for delivered.
 type holders struct {
-	file    string
+	state   string
 	ids     []byte // one after the other
 	unknown bool   // copies were confirmed before the file was kept, so any member may be one
 }
 
-const holdersFile = "holders"
-
 // load reads the file. confirmed says whether any copy has been confirmed so far.
-func (h *holders) load(file string, confirmed bool) {
-	ids, _ := os.ReadFile(file) // without it they are unknown
-	*h = holders{file: file, ids: ids, unknown: confirmed && len(ids) == 0 || len(ids)%merkle.NodeIDSize != 0}
+func (h *holders) load(state string, confirmed bool) {
+	ids, _ := statefile.Holders.Read(state) // without it they are unknown
+	*h = holders{state: state, ids: ids, unknown: confirmed && len(ids) == 0 || len(ids)%merkle.NodeIDSize != 0}
 }
 
 // MayHold reports whether a member may have confirmed a copy of one of this node's files.
@@ -36,7 +34,8 @@ func (h *holders) MayHold(member merkle.NodeID) bool {
 // NoteHolder notes a member before its word is taken.
 func (h *holders) NoteHolder(member merkle.NodeID) {
 	if !h.MayHold(member) {
-		h.ids = append(h.ids, member[:]...)
-		_ = os.WriteFile(h.file, h.ids, 0o600) // else its files may be counted as only here while it is away
+		if h.ids = append(h.ids, member[:]...); h.state != "" {
+			_ = statefile.Holders.Write(h.state, h.ids) // else its files may be counted as only here while it is away
+		}
 	}
 }

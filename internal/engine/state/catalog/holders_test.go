@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"path/filepath"
 	"testing"
 
 	"resonate/merkle"
@@ -9,14 +8,14 @@ import (
 
 func TestHoldersOutlastARestart(t *testing.T) {
 	met, stranger := merkle.NodeID{1}, merkle.NodeID{2}
-	file := filepath.Join(t.TempDir(), holdersFile)
+	state := t.TempDir()
 	var h holders
-	if h.load(file, true); !h.MayHold(stranger) {
+	if h.load(state, true); !h.MayHold(stranger) {
 		t.Error("in the state of an earlier release, a member is ruled out as a holder")
 	}
-	h.load(file, false)
+	h.load(state, false)
 	h.NoteHolder(met)
-	if h.load(file, true); !h.MayHold(met) || h.MayHold(stranger) {
+	if h.load(state, true); !h.MayHold(met) || h.MayHold(stranger) {
 		t.Errorf("may hold: the member that was met %v, another %v; want true and false", h.MayHold(met), h.MayHold(stranger))
 	}
 }

@@ -2,9 +2,8 @@ package catalog
 
 import (
 	"encoding/binary"
-	"hash/crc32"
-	"os"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 )
 
@@ -23,9 +22,9 @@ type lifetime struct {
 type lifetimes struct {
 	byPath map[uint64]lifetime
 
-	file    string
-	changed bool // since it was written
-	inFile  bool // the file has any
+	state   string // the state directory
+	changed bool   // since it was written
+	inFile  bool   // the file has any
 }
 
 // of returns the lifetime of a path whose entry is e.
@@ -51,19 +50,16 @@ func (l *lifetimes) drop(path uint64) {
 	}
 }
 
-const (
-	lifetimesFile = "lifetimes"
-	lifetimeSize  = 3*8 + 1
-)
+const lifetimeSize = 3*8 + 1
 
 // load reads the file, unless it is missing or damaged.
-func (l *lifetimes) load(file string) {
-	l.file = file
-	b, _ := os.ReadFile(file)
-	if len(b)%lifetimeSize != 4 || binary.BigEndian.Uint32(b) != crc32.ChecksumIEEE(b[4:]) {
+func (l *lifetimes) load(state string) {
+	l.state = state
+	b, ok := statefile.Lifetimes.Checked(state)
+	if !ok || len(b)%lifetimeSize != 0 {
 		return
 	}
-	for b = b[4:]; len(b) > 0; b = b[lifetimeSize:] {
+	for ; len(b) > 0; b = b[lifetimeSize:] {
 		first, last := binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])
 		l.set(binary.BigEndian.Uint64(b), lifetime{merkle.Stamp(first), merkle.Stamp(last), b[24] != 0})
 	}
@@ -71,10 +67,10 @@ func (l *lifetimes) load(file string) {
 }
 
 func (l *lifetimes) save() {
-	if !l.changed || l.file == "" {
+	if !l.changed || l.state == "" {
 		return
 	}
-	b := make([]byte, 4, 4+len(l.byPath)*lifetimeSize)
+	b := make([]byte, 0, len(l.byPath)*lifetimeSize)
 	for path, life := range l.byPath {
 		for _, n := range [...]uint64{path, uint64(life.first), uint64(life.last)} {
 			b = binary.BigEndian.AppendUint64(b, n)
@@ -83,8 +79,7 @@ func (l *lifetimes) save() {
 			b[len(b)-1] = 1
 		}
 	}
-	binary.BigEndian.PutUint32(b, crc32.ChecksumIEEE(b[4:]))
-	l.changed, l.inFile = os.WriteFile(l.file, b, 0o600) != nil, len(l.byPath) > 0
+	l.changed, l.inFile = statefile.Lifetimes.Write(l.state, b) != nil, len(l.byPath) > 0
 }
 
 // firstStamp returns the stamp with which this node has made a path appear, or 0 if that came from a peer or is long

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 )
 
@@ -126,8 +127,8 @@ func (l *lastStamp) close() {
 }
 
 // readLastStamp returns the last stamp that was issued, or reserved if that is unknown.
-func readLastStamp(file string, reserved merkle.Stamp) merkle.Stamp {
-	b, err := os.ReadFile(file)
+func readLastStamp(state string, reserved merkle.Stamp) merkle.Stamp {
+	b, err := statefile.Stamp.Read(state)
 	if err != nil || len(b) != 16 || merkle.Stamp(binary.BigEndian.Uint64(b)) != reserved {
 		return reserved
 	}

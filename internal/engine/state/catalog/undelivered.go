@@ -2,14 +2,12 @@ package catalog
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"hash/fnv"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -35,7 +33,7 @@ type undelivered struct {
 	examples   map[string]bool // paths that count, at most maxExamples
 	incomplete bool            // others may count too
 
-	path    string // of the file with stored and the keys of leftOut
+	state   string // the directory of the file with stored and the keys of leftOut
 	changed bool   // since it was written
 	saved   time.Time
 }
@@ -55,11 +53,11 @@ func hashOf(path string) uint64 {
 }
 
 // restore applies the saved state to the loaded tree.
-func (u *undelivered) restore(file string) {
-	u.load(file)
+func (u *undelivered) restore(state string) {
+	u.load(state)
 	u.live.dropUpTo(u.stored)
-	u.holders.load(filepath.Join(filepath.Dir(file), holdersFile), u.stored > 0)
-	u.lifetimes.load(filepath.Join(filepath.Dir(file), lifetimesFile))
+	u.holders.load(state, u.stored > 0)
+	u.lifetimes.load(state)
 	for _, life := range u.lifetimes.byPath {
 		if life.deleted {
 			u.deleted.add(life.last, -1)
@@ -80,35 +78,34 @@ func (u *undelivered) restore(file string) {
 
 // load reads the file. An earlier release has none, and what all members know then counts as stored. If it is damaged,
 // nothing does, until a peer has been asked.
-func (u *undelivered) load(path string) {
-	u.path, u.leftOut = path, make(map[fileKey]int)
-	b, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
+func (u *undelivered) load(state string) {
+	u.state, u.leftOut = state, make(map[fileKey]int)
+	if !statefile.Undelivered.Exists(state) {
 		u.stored, u.changed = u.known, true
 	}
-	if len(b)%16 != 12 || binary.BigEndian.Uint32(b) != crc32.ChecksumIEEE(b[4:]) {
+	b, ok := statefile.Undelivered.Checked(state)
+	if !ok || len(b)%16 != 8 {
 		return
 	}
-	u.stored = merkle.Stamp(binary.BigEndian.Uint64(b[4:]))
-	for b = b[12:]; len(b) > 0; b = b[16:] {
+	u.stored = merkle.Stamp(binary.BigEndian.Uint64(b))
+	for b = b[8:]; len(b) > 0; b = b[16:] {
 		u.leftOut[fileKey{merkle.Stamp(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])}] = 0
 	}
 }
 
 func (u *undelivered) save() {
-	if u.path == "" || !u.changed && !u.lifetimes.changed {
+	if u.state == "" || !u.changed && !u.lifetimes.changed {
 		return
 	}
 	u.saved = time.Now()
 	if u.lifetimes.save(); !u.changed {
 		return
 	}
-	b := binary.BigEndian.AppendUint64(make([]byte, 4), uint64(u.stored))
+	b := binary.BigEndian.AppendUint64(nil, uint64(u.stored))
 	for k := range u.leftOut {
 		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(k.stamp)), k.path)
 	}
-	binary.BigEndian.PutUint32(b, crc32.ChecksumIEEE(b[4:]))
-	u.changed = os.WriteFile(u.path, b, 0o600) != nil
+	u.changed = statefile.Undelivered.Write(u.state, b) != nil
 }
 
 // SaveUndelivered saves which files are only here, at most once a second, and less often if that is much to write.

@@ -3,7 +3,6 @@ package catalog
 import (
 	"iter"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -119,5 +118,5 @@ func (w withdrawal) keepsLiveIn(dir string) bool {
 
 // LoadLifetimes reads what Withdrawable needs from a state directory, for a catalog that has no index.
 func (cat *Catalog) LoadLifetimes(state string) {
-	cat.lifetimes.load(filepath.Join(state, lifetimesFile))
+	cat.lifetimes.load(state)
 }

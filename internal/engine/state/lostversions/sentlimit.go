@@ -1,12 +1,9 @@
 package lostversions
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
 )
@@ -16,7 +13,7 @@ import (
 // A SentLimit is the last stamp that a peer may have been shown. Its file exists only between sessions, so a crash
 // cannot leave it too low. It belongs to a replica's loop.
 type SentLimit struct {
-	file   string
+	state  string
 	stamp  merkle.Stamp
 	exists bool // the file does
 	saved  bool // it has the stamp
@@ -26,9 +23,9 @@ const sentLimitFormat = "up to %d"
 
 // LoadSentLimit reads the limit in a state directory. Without one, it is at stamp.
 func LoadSentLimit(state string, stamp merkle.Stamp) *SentLimit {
-	l := &SentLimit{file: filepath.Join(state, "shown"), stamp: stamp}
-	text, err := os.ReadFile(l.file)
-	l.exists = !errors.Is(err, fs.ErrNotExist)
+	l := &SentLimit{state: state, stamp: stamp}
+	text, err := statefile.Shown.Read(state)
+	l.exists = text != nil || err != nil
 	if _, err := fmt.Sscanf(string(text), sentLimitFormat, &stamp); err == nil {
 		l.stamp, l.saved = stamp, true
 	}
@@ -40,18 +37,18 @@ func (l *SentLimit) Raise(stamp merkle.Stamp) error {
 	if l.stamp = max(l.stamp, stamp); !l.exists {
 		return nil
 	}
-	if err := durable.Remove(l.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := statefile.Shown.Remove(l.state); err != nil {
 		return fmt.Errorf("note that changes leave this machine: %w", err)
 	}
 	l.exists, l.saved = false, false
-	return durable.SyncDir(filepath.Dir(l.file))
+	return durable.SyncDir(l.state)
 }
 
 // Keep saves the limit for the next run. There must be no session.
 func (l *SentLimit) Keep() {
 	if !l.saved {
 		l.exists, l.saved = true, true
-		_ = durable.ReplaceFile(l.file, fmt.Appendf(nil, sentLimitFormat, l.stamp)) // else the next run counts all as shown
+		_ = statefile.Shown.Write(l.state, fmt.Appendf(nil, sentLimitFormat, l.stamp)) // else the next run counts all as shown
 	}
 }
 

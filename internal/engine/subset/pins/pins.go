@@ -2,36 +2,27 @@
 package pins
 
 import (
-	"fmt"
 	"log/slog"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 )
-
-// fileName, in the node's state directory, has a line for each pinned path, quoted as in Go.
-const fileName, lineFormat = "pinned", "%q\n"
 
 // A Set is the pinned paths. A pin covers everything below its path. It is not safe for concurrent use.
 type Set struct {
-	file string
-	log  *slog.Logger
-	pins map[string]bool
+	state string
+	log   *slog.Logger
+	pins  map[string]bool
 }
 
 // Load reads the pins from a state directory. It returns an empty Set with any error.
 func Load(state string, log *slog.Logger) (*Set, error) {
-	s := &Set{file: filepath.Join(state, fileName), log: log, pins: make(map[string]bool)}
+	s := &Set{state: state, log: log, pins: make(map[string]bool)}
 	var path string
-	if err := folder.ReadPathList(s.file, lineFormat, func() { s.pins[path] = true }, &path); err != nil {
-		return s, fmt.Errorf("read the pins: %w", err)
-	}
-	return s, nil
+	return s, statefile.Pinned.Scan(state, func() { s.pins[path] = true }, &path)
 }
 
 // Len returns the number of pins.
@@ -71,12 +62,9 @@ func (s *Set) Change(paths []string, pinned bool) (int, error) {
 func (s *Set) save() error {
 	var text []byte
 	for _, path := range s.List() {
-		text = fmt.Appendf(text, lineFormat, path)
+		text = statefile.Pinned.AppendLine(text, path)
 	}
-	if err := durable.ReplaceFile(s.file, text); err != nil {
-		return fmt.Errorf("save the pins: %w", err)
-	}
-	return nil
+	return statefile.Pinned.Write(s.state, text)
 }
 
 // Move renames the pins at and below from. A file's old name stays pinned, too: editors save by renaming the file away,

@@ -2,40 +2,30 @@ package selection
 
 import (
 	"cmp"
-	"fmt"
-	"path/filepath"
 	"slices"
 
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
-	"resonate/pkg/fs/durable"
 )
 
 // This file follows the renames that are made here. The user's rename takes along only what is on this disk. The
 // unselected directories below it follow one by one, once a peer can rename them too.
 
-// movesFile, in the node's state directory, has a line for each such rename.
-const movesFile, moveFormat = "selection-moves", "%q %q\n"
-
-func (k *Manager) movesPath() string { return filepath.Join(k.Folder.State, movesFile) }
-
 func (k *Manager) loadMoves() error {
 	var m rename
-	if err := folder.ReadPathList(k.movesPath(), moveFormat, func() { k.moves = append(k.moves, m) }, &m.from, &m.to); err != nil {
-		return fmt.Errorf("read the renames of selected directories: %w", err)
-	}
-	return nil
+	return statefile.SelectionMoves.Scan(k.Folder.State, func() { k.moves = append(k.moves, m) }, &m.from, &m.to)
 }
 
 func (k *Manager) saveMoves() {
 	var text []byte
 	for _, m := range k.moves {
-		text = fmt.Appendf(text, moveFormat, m.from, m.to)
+		text = statefile.SelectionMoves.AppendLine(text, m.from, m.to)
 	}
-	if err := durable.ReplaceFile(k.movesPath(), text); err != nil {
+	if err := statefile.SelectionMoves.Write(k.Folder.State, text); err != nil {
 		k.Log.Warn("cannot save a rename: after a restart, unselected directories stay under the old name", "cause", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -28,8 +28,9 @@ type Record struct {
 
 // A Store has the records of one folder. It is safe for concurrent use.
 type Store struct {
-	root *safefs.Root
-	file string
+	root  *safefs.Root
+	state string
+	file  *statefile.File
 
 	mu      sync.Mutex
 	byDir   map[string]*Record
@@ -39,47 +40,38 @@ type Store struct {
 	saving  bool
 }
 
-// line is the format of a record in the file. The last field tells whether the directory is still at its path.
-const line = "%q %d %d %q %t %t\n"
-
 // Open reads the records from a file, which need not exist.
-func Open(root *safefs.Root, file string) (*Store, error) {
-	s := newStore(root, file)
-	text, err := durable.ReadFile(file)
-	if err == nil {
-		err = s.parse(string(text))
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read the last known ignore rules from %s: %w; check that no rule file is missing, and remove that file", file, err)
+func Open(root *safefs.Root, state string, file *statefile.File) (*Store, error) {
+	s := newStore(root, state, file)
+	if err := file.Load(state, s.parse); err != nil {
+		return nil, err
 	}
 	s.doom()
 	return s, nil
 }
 
-func newStore(root *safefs.Root, file string) *Store {
-	return &Store{root: root, file: file, byDir: make(map[string]*Record), byInode: make(map[uint64]*Record)}
+func newStore(root *safefs.Root, state string, file *statefile.File) *Store {
+	return &Store{root: root, state: state, file: file, byDir: make(map[string]*Record), byInode: make(map[uint64]*Record)}
 }
 
-func (s *Store) parse(text string) error {
-	for l := range strings.Lines(text) {
-		r, inPlace := new(Record), false
-		if _, err := fmt.Sscanf(l, strings.TrimSpace(line), &r.dir, &r.inode, &r.born, &r.Text, &r.Kept, &inPlace); err != nil {
-			return fmt.Errorf("invalid line %.200q", l)
-		}
+func (s *Store) parse(text []byte) error {
+	var read Record
+	var inPlace bool
+	return s.file.ScanText(text, func() {
+		r := new(read)
 		if inPlace {
 			s.byDir[r.dir] = r
 		}
 		if r.dir != "" {
 			s.byInode[r.inode] = r
 		}
-	}
-	return nil
+	}, &read.dir, &read.inode, &read.born, &read.Text, &read.Kept, &inPlace)
 }
 
 func (s *Store) text() []byte {
 	var lines []string
 	for _, r := range slices.AppendSeq(slices.Collect(maps.Values(s.byDir)), maps.Values(s.byInode)) {
-		lines = append(lines, fmt.Sprintf(line, r.dir, r.inode, r.born, r.Text, r.Kept, s.byDir[r.dir] == r))
+		lines = append(lines, fmt.Sprintf(s.file.Format, r.dir, r.inode, r.born, r.Text, r.Kept, s.byDir[r.dir] == r))
 	}
 	slices.Sort(lines)
 	return []byte(strings.Join(slices.Compact(lines), ""))
@@ -100,11 +92,11 @@ func (s *Store) Save() error {
 		text := s.text()
 		s.unsaved, s.saving = false, true
 		s.mu.Unlock()
-		err := durable.ReplaceFile(s.file, text)
+		err := s.file.Write(s.state, text)
 		s.mu.Lock()
 		if s.saving = false; err != nil {
 			s.unsaved = true
-			return fmt.Errorf("save the last known ignore rules: %w", err)
+			return err
 		}
 	}
 	return nil

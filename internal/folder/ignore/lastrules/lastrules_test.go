@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -15,15 +16,15 @@ func TestRecordsEndWithTheirDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	top, file := t.TempDir(), filepath.Join(t.TempDir(), "records")
+	top, state := t.TempDir(), t.TempDir()
 	root, err := safefs.Open(top)
 	must(err)
 	defer root.Close()
-	s := newStore(root, file)
+	s := newStore(root, state, statefile.RuleFiles)
 	pass := func() {
 		s.Prune()
 		must(s.Save())
-		s, err = Open(root, file)
+		s, err = Open(root, state, statefile.RuleFiles)
 		must(err)
 	}
 	must(os.Mkdir(filepath.Join(top, "a"), 0o700))
@@ -45,10 +46,10 @@ func FuzzRecords(f *testing.F) {
 	f.Add("a \"b\"\n\xff", "*.key\r\n\\")
 	f.Add("", `"d" 1 0 "x" true false`)
 	f.Fuzz(func(t *testing.T, dir, text string) {
-		_ = newStore(nil, "").parse(text) // it must not panic
-		s, again := newStore(nil, ""), newStore(nil, "")
+		_ = newStore(nil, "", statefile.RuleFiles).parse([]byte(text)) // it must not panic
+		s, again := newStore(nil, "", statefile.RuleFiles), newStore(nil, "", statefile.RuleFiles)
 		s.put(Record{Text: text, Kept: true, dir: dir, inode: 1 << 63, born: 2})
-		if err := again.parse(string(s.text())); err != nil || *again.byDir[dir] != *s.byDir[dir] {
+		if err := again.parse(s.text()); err != nil || *again.byDir[dir] != *s.byDir[dir] {
 			t.Errorf("%q is read back as %q, %v", s.text(), again.text(), err)
 		}
 	})
