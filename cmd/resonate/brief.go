@@ -32,10 +32,15 @@ func (a *answer) say(indent int, parts ...string) {
 
 // commandsFor has the remedies of the kinds of problems for which the page has buttons.
 var commandsFor = map[string]string{
-	"held":      "approve or revert with: resonate held",
-	"local":     "list or revert with: resonate held",
 	"conflicts": "list and resolve with: resonate conflicts",
 	"locks":     "see: resonate cluster",
+}
+
+// commandsForHeld has the same for held changes, by the decisions that are open.
+var commandsForHeld = map[control.HeldActions]string{
+	{Approve: true, Revert: true}: "approve or revert with: resonate held",
+	{Approve: true}:               "list or approve with: resonate held",
+	{Revert: true}:                "list or revert with: resonate held",
 }
 
 // pathsShown is how many paths of a problem a brief status names.
@@ -53,7 +58,7 @@ func (a *answer) sayProblem(p health.Problem) {
 	if more := len(p.Paths) + p.More - len(shown); more > 0 {
 		a.say(3, "and "+display.Number(more)+" more")
 	}
-	a.say(2, cmp.Or(commandsFor[p.Kind], p.Remedy))
+	a.say(2, cmp.Or(commandsFor[p.Kind], commandsForHeld[p.Actions], p.Remedy))
 }
 
 // sayNotes names the ignored paths that a command can sync.

@@ -92,6 +92,9 @@ func addDevice(ctx context.Context, c *call, q control.DeviceRequest, dir, keyFi
 		if err != nil {
 			return err
 		}
+		if made.ReadOnly && !q.ReadOnly {
+			c.warn("the device is read-only, because this machine sends no changes; if that changes, add the device again")
+		}
 		return c.print(made, renderNewDevice(made))
 	})
 }

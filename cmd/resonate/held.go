@@ -14,6 +14,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
+	"resonate/internal/ui/health"
 )
 
 func heldCommand() command {
@@ -124,6 +125,9 @@ func renderHeldList(held []control.Held, zone *time.Location) string {
 	for _, group := range byCause(held) {
 		first := group[0]
 		fmt.Fprintf(&b, "%s; %s\n", display.Text(first.Cause), display.Text(first.Remedy))
+		if first.Sent > 0 {
+			fmt.Fprintf(&b, "  %s\n", health.SentBefore(first))
+		}
 		if first.Approve != "" {
 			fmt.Fprintf(&b, "  approve %s\n  revert %s\n", display.Text(first.Approve), display.Text(first.Revert))
 		}

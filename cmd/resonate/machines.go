@@ -197,7 +197,7 @@ func confirmRemoval(ctx context.Context, c *call, plan machine.Removal) error {
 // renderOthers names the other machines on which a removal from a folder acts.
 func renderOthers(r machine.Removal, f machine.RemovedFrom) string {
 	if f.ReadOnly {
-		return "    this machine is a guest there: the removal acts only here\n"
+		return "    this machine is no full member there: the removal acts only here\n"
 	}
 	if len(f.Others) == 0 {
 		return ""
@@ -249,6 +249,8 @@ func renderRemoval(r machine.Removal) string {
 		switch {
 		case f.Error != "":
 			outcome = "not yet forgotten: " + f.Error
+		case f.ReadOnly:
+			outcome = "refused here; it stays a member, and is not notified"
 		case !f.Done:
 			outcome = "forgotten as soon as this folder starts"
 			if len(f.Others) > len(f.Unreached) {

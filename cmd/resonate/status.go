@@ -415,6 +415,9 @@ func renderHeld(b *strings.Builder, held []control.Held, more int) {
 	more += max(0, len(held)-heldShown)
 	for _, group := range byCause(held[:min(len(held), heldShown)]) {
 		fmt.Fprintf(b, "  %s; %s\n", display.Text(group[0].Cause), display.Text(group[0].Remedy))
+		if group[0].Sent > 0 {
+			fmt.Fprintf(b, "  %s\n", health.SentBefore(group[0]))
+		}
 		for _, h := range group {
 			fmt.Fprintf(b, "      %-9s  %s\n", h.Kind, display.Name(h.Path))
 		}

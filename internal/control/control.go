@@ -37,7 +37,7 @@ var (
 
 // ErrorText returns an error's text for users. It omits the text of ErrBadArgument, which only classifies the error.
 func ErrorText(err error) string {
-	return strings.TrimSuffix(err.Error(), ": "+ErrBadArgument.Error())
+	return strings.ReplaceAll(err.Error(), ": "+ErrBadArgument.Error(), "")
 }
 
 // Daemon is a running node's API for its folder. Paths are relative to the folder, with slashes; "" is the whole

@@ -209,6 +209,7 @@ func fullStatus() Status {
 		Held: []Held{{Path: "a\xff", Kind: "deleted", Cause: "burst", Remedy: "approve", Since: at}}, HeldMore: 7,
 		Problems: []Problem{{"b\xfe", "no permission", "chmod", at, false}}, ProblemsMore: 8, Conflicts: 12,
 		Untaken: []UnappliedChange{{"c\xfd", "nas"}}, UntakenMore: 11, Mode: "send", Paused: &Paused{at, &at},
+		Actions:  FolderActions{Share: true, Store: true, Direction: true, Change: true, AddDevice: true, Release: true},
 		Watch:    Watch{Mode: "mixed", Directories: 9, Uncovered: []string{"x"}, Cause: "limit", Remedy: "sysctl", Overflows: 10},
 		Progress: &Progress{"scan", 1, 2, 3, 4, 5.5, 6.5},
 	}
@@ -298,7 +299,7 @@ func TestErrorsSurvive(t *testing.T) {
 	for _, sent := range []error{ErrNotFound, ErrTimeout, ErrBadArgument, ErrPaused, errors.New("disk is full")} {
 		f.err = fmt.Errorf("restore a.txt: %w", sent)
 		_, err := c.Restore(t.Context(), "a.txt", time.Time{})
-		if err == nil || err.Error() != f.err.Error() {
+		if err == nil || err.Error() != ErrorText(f.err) {
 			t.Errorf("%v: got %q, want the daemon's words %q", sent, err, f.err)
 		}
 		for _, kind := range []error{ErrNotFound, ErrTimeout, ErrBadArgument, ErrPaused} {

@@ -109,7 +109,7 @@ func (s *server) routes() {
 	s.post(routeWait, s.wait)
 	s.post(routeWhole, with("path", s.d.AwaitWhole))
 	s.get(routeHistory, with("path", s.d.History))
-	s.get(routeHeld, without(s.d.Held))
+	s.get(routeHeld, without(s.held))
 	s.post(routeApprove, counting("path", s.d.Approve))
 	s.post(routeRevert, counting("path", s.revert))
 	s.post(routePause, s.pause)
@@ -180,6 +180,7 @@ func (s *server) status(r *http.Request) (any, error) {
 		st.Locks = "" // nothing syncs, with or without them
 	}
 	s.p.addStatus(&st)
+	st.addActions()
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)
 	return st, err
@@ -187,13 +188,33 @@ func (s *server) status(r *http.Request) (any, error) {
 
 var errDetached = errors.New("the folder is no longer shared with this machine, so no file could be fetched, and nothing was undone: keep your changes, or join the folder again")
 
+// membership returns a status that says whether the node is detached.
+func (s *server) membership(ctx context.Context) (Status, error) {
+	st, err := s.d.Status(ctx)
+	if err == nil {
+		s.c.AddStatus(&st)
+	}
+	return st, err
+}
+
+// held lists the held changes with the decisions that are open.
+func (s *server) held(ctx context.Context) ([]Held, error) {
+	list, err := s.d.Held(ctx)
+	if err != nil || len(list) == 0 {
+		return list, err
+	}
+	st, err := s.membership(ctx)
+	st.limitHeld(list)
+	return list, err
+}
+
 // revert refuses what could only take files away, and would then wait for ever.
 func (s *server) revert(ctx context.Context, paths []string) (int, error) {
-	st, err := s.d.Status(ctx)
+	st, err := s.membership(ctx)
 	if err != nil {
 		return 0, err
 	}
-	if s.c.AddStatus(&st); st.IsDetached() {
+	if st.IsDetached() {
 		return 0, errDetached
 	}
 	return s.d.Revert(ctx, paths)

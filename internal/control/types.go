@@ -45,6 +45,10 @@ type Status struct {
 	// ConfigError says why the configuration cannot be applied, or is "". The daemon keeps its previous settings.
 	ConfigError string `json:"config_error,omitempty"`
 
+	Actions FolderActions `json:"actions,omitzero"`
+	// Devices counts the logins of phones and other SFTP clients that have not ended.
+	Devices int `json:"devices,omitempty"`
+
 	Roots       Roots `json:"roots"`
 	Files       int   `json:"files"`
 	Directories int   `json:"directories"`
@@ -250,6 +254,11 @@ type Held struct {
 	Since  time.Time `json:"since"`
 
 	Deleted bool `json:"deleted,omitempty"` // the change is a deletion, whatever its Kind
+	// Reverting is set while it is being undone.
+	Reverting bool `json:"reverting,omitempty"`
+	// Sent counts the changes of its burst that had reached the other machines before the burst was held.
+	Sent    int         `json:"sent,omitempty"`
+	Actions HeldActions `json:"actions,omitzero"`
 
 	// What approving and reverting would each do.
 	Approve string `json:"approve,omitempty"`

@@ -74,7 +74,7 @@ var codes = []struct {
 
 // encodeError converts a daemon's error to its wire form.
 func encodeError(err error) (failure, int) {
-	f, status := failure{Code: "failed", Message: err.Error()}, http.StatusInternalServerError
+	f, status := failure{Code: "failed", Message: ErrorText(err)}, http.StatusInternalServerError
 	for _, c := range codes {
 		if errors.Is(err, c.err) {
 			f.Code, status = c.code, c.status

@@ -93,7 +93,7 @@ func (s *Rules) countUndecided(paths []*ignoredPath) *control.Undecided {
 		if u.Files > maxCounted {
 			break
 		}
-		if !s.isUndecided(p) {
+		if dir, _ := merkle.SplitPath(p.path); !s.IsUndecided(p.path, p.isDir) || dir != "" && s.Ignored(dir, true) {
 			continue
 		}
 		n := s.countFiles(p.path, maxCounted-u.Files)
@@ -121,14 +121,14 @@ func GitAnswers(top string) string {
 		" ; to send them to the other machines, also secrets such as .env: resonate ignore -gitignore=false" + dir
 }
 
-// isUndecided reports whether a path is ignored only by a .gitignore that counts by default, and its directory is not.
-func (s *Rules) isUndecided(p *ignoredPath) bool {
+// IsUndecided reports whether a path is ignored only by a .gitignore that counts by default.
+func (s *Rules) IsUndecided(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	dir, _ := merkle.SplitPath(p.path)
-	by, ignored := s.match(p.path, p.isDir)
+	dir, _ := merkle.SplitPath(path)
+	by, ignored := s.match(path, isDir)
 	kind, _ := s.kindOf(by.Source)
-	return ignored && kind == s.git && !s.layer.Chosen(dir) && (dir == "" || !s.ignored(dir, true))
+	return ignored && kind == s.git && s.layer.ByDefault && !s.layer.Chosen(dir)
 }
 
 // countFiles counts what is not a directory at and below a path. It stops once there are more than limit.

@@ -30,9 +30,15 @@ func (d Devices) logins() []devices.Login { return devices.Of(d.Node.replica.Sta
 // List implements control.Devices.
 func (d Devices) List(context.Context) (all []control.Device, _ error) {
 	for _, l := range d.logins() {
+		l.ReadOnly = l.ReadOnly || d.onlyReceives()
 		all = append(all, l.Describe())
 	}
 	return all, nil
+}
+
+// onlyReceives reports whether the node sends no changes, so that its devices can make none.
+func (d Devices) onlyReceives() bool {
+	return d.Node.replica.IsGuest() || d.Node.o.Folder.Mode == replica.Receive
 }
 
 // refusal returns why the node serves no device, or nil.
@@ -63,7 +69,7 @@ func (d Devices) Add(ctx context.Context, q control.DeviceRequest) (_ control.Ne
 			return control.NewDevice{}, fmt.Errorf("give a device the directory %q: %w", q.Dir, err)
 		}
 	}
-	q.ReadOnly = q.ReadOnly || n.replica.IsGuest() || n.o.Folder.Mode == replica.Receive
+	q.ReadOnly = q.ReadOnly || d.onlyReceives() // for good: a later mode must not grant what the user has not seen
 	made, err := d.store().Add(n.replica.State(), q, part)
 	if err != nil {
 		return control.NewDevice{}, err

@@ -2,6 +2,7 @@ package node
 
 import (
 	"resonate/internal/control"
+	"resonate/internal/network/devices"
 	"resonate/internal/network/members"
 	"slices"
 )
@@ -21,6 +22,7 @@ func (n *Node) AddStatus(st *control.Status) {
 	})
 	st.Public = machinePublic(n)
 	notePublic(st.Peers, set)
+	st.Devices = len(slices.DeleteFunc(Devices{n}.logins(), devices.Login.HasEnded))
 	n.ephemerals.addExpiry(st)
 	n.NameMachines(st)
 }

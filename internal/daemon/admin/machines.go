@@ -76,6 +76,8 @@ func (m *Machines) List(ctx context.Context) ([]machine.Summary, error) {
 		if s.Connected == 0 {
 			s.LastSeen = folders.lastSeen(s.ID)
 		}
+		among := machine.Summary{Folders: slices.DeleteFunc(slices.Clone(s.Folders), folders.hasNoSay)}
+		s.Actions = machine.Actions{Offer: len(among.Carriers()) > 0, Remove: len(among.Folders) > 0}
 		list = append(list, s)
 	}
 	return list, ctx.Err()
@@ -193,7 +195,7 @@ const peersTimeout = 10 * time.Second
 // A folderAnswer is a local folder, and the peers that its daemon reports.
 type folderAnswer struct {
 	config.Folder
-	readOnly bool // this machine is a guest in it
+	readOnly bool // this machine is a guest in it, or was removed
 	running  bool // even if it has not answered
 	silent   bool // its daemon has not answered in time, and is not asked again
 	peers    []control.Peer
@@ -201,6 +203,11 @@ type folderAnswer struct {
 
 // folderAnswers has an answer for each folder, by its path.
 type folderAnswers map[string]*folderAnswer
+
+// hasNoSay reports whether this machine is no full member of a share's folder, so that its removals act only here.
+func (all folderAnswers) hasNoSay(s machine.Share) bool {
+	return s.Hosts || all[s.Folder] != nil && all[s.Folder].readOnly
+}
 
 // askFolders asks the daemons of all folders, at the same time.
 func (m *Machines) askFolders(ctx context.Context) folderAnswers {
@@ -213,7 +220,7 @@ func (m *Machines) askFolders(ctx context.Context) folderAnswers {
 			asked := time.Now()
 			err := a.call(ctx, peersTimeout, func(ctx context.Context, client *control.Client) error {
 				st, err := client.Status(ctx)
-				a.peers, a.readOnly = slices.Concat(st.Peers, st.Guests), st.ReadOnly
+				a.peers, a.readOnly = slices.Concat(st.Peers, st.Guests), !st.IsMember()
 				return err
 			})
 			a.running = !errors.Is(err, control.ErrNoDaemon)

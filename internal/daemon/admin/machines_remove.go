@@ -41,8 +41,7 @@ func (m *Machines) planRemoval(ctx context.Context, wanted string, folders folde
 	plan := machine.Removal{ID: s.ID, Name: s.Name, Folders: []machine.RemovedFrom{}, Offers: []control.Offer{}, Uncovered: m.uncovered(r, found)}
 	plan.Advice = r.known.RenameAdvice(found)
 	for _, share := range s.Folders {
-		a := folders[share.Folder]
-		from := machine.RemovedFrom{Share: share, ReadOnly: a != nil && a.readOnly}
+		from := machine.RemovedFrom{Share: share, ReadOnly: folders.hasNoSay(share)}
 		if !from.ReadOnly {
 			from.Others = r.othersWith(share.Via, found)
 		}

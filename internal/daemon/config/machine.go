@@ -100,10 +100,17 @@ type machineName string
 func (n *machineName) String() string { return string(*n) }
 
 func (n *machineName) Set(name string) error {
-	if *n = machineName(name); members.FitName(name) != name {
-		return errors.New("it is too long, or has control characters")
+	switch *n = machineName(name); {
+	case members.FitName(name) == name:
+		return nil
+	case strings.TrimSpace(name) == "":
+		return errors.New("it is blank")
+	case strings.TrimSpace(name) != name:
+		return errors.New("it begins or ends with a space")
+	case len(name) > members.MaxName:
+		return fmt.Errorf("it is too long: want %d bytes at most", members.MaxName)
 	}
-	return nil
+	return errors.New("it has control characters")
 }
 
 // nameList is a flag value that may be repeated.

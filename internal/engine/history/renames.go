@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/folder/audit"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
@@ -43,6 +44,9 @@ const beforeAudit = -1
 type renames struct {
 	*replayedLog
 	byContent map[audit.ContentHash][]ref
+	// byName is set if the names have to support a rename that is not recorded. A restore can do without that, because
+	// any file with the right content will do, but a list must not show an unrelated file.
+	byName bool
 }
 
 func newRenames(p *replayedLog) *renames {
@@ -113,7 +117,20 @@ func (r *renames) looksRenamed(from, to ref) bool {
 	before, after := r.state(from), r.state(to)
 	unrecorded := ended && end.to == nil && after.from == nil
 	inTime := !before.since.After(after.since) && end.since.Sub(after.since).Abs() <= pauseOfRename
-	return from.path != to.path && unrecorded && inTime
+	return from.path != to.path && unrecorded && inTime && (!r.byName || namesFit(from.path, to.path, !end.live()))
+}
+
+// namesFit reports whether the file at one path is likely to have got the other. If its path was not freed, it can
+// only have become a backup or a conflict copy of that.
+func namesFit(from, to string, freed bool) bool {
+	if name, isCopy := reconcile.ParseCopy(to); isCopy {
+		return name.Of(from) || freed && baseName(from) == baseName(to)
+	}
+	stem := func(path string) string {
+		before, _, _ := strings.Cut(strings.TrimLeft(baseName(path), "."), ".")
+		return before
+	}
+	return freed || stem(from) == stem(to) || strings.Contains(baseName(to), baseName(from))
 }
 
 // renamedTo returns the states that a file has had next, under other names.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/folder/audit"
+	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
@@ -68,6 +69,30 @@ func TestPreviousVersionAcrossRenames(t *testing.T) {
 		}
 		if !slices.Equal(got, row.want) {
 			t.Errorf("%s: got %q, want %q", name, got, row.want)
+		}
+	}
+}
+
+func TestListsShowNoUnrelatedFile(t *testing.T) {
+	copyOf := func(path string) string {
+		return reconcile.ConflictPath(path, &merkle.Entry{Version: merkle.Version{Author: merkle.NodeID{1}, Stamp: 1e15}})
+	}
+	for records, want := range map[string][]string{
+		"a.txt=1 b.txt=1 a.txt=2":                   nil,
+		"a.txt=1 " + copyOf("b.txt") + "=1 a.txt=2": nil,
+		"a.txt=1 " + copyOf("a.txt") + "=1 a.txt=2": {copyOf("a.txt")},
+		"a.txt=1 a.txt~=1 a.txt=2":                  {"a.txt~"},
+		"a.txt=1 a.bak=1 a.txt=2":                   {"a.bak"},
+		"a.txt=1 b.txt=1 a.txt=":                    {"b.txt"},
+	} {
+		r := replayed(true, records)
+		r.byName = true
+		var got []string
+		for _, at := range r.elsewhere("a.txt") {
+			got = append(got, at.path)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", records, got, want)
 		}
 	}
 }

@@ -149,9 +149,14 @@ func (s *versionQuery) addRenamed(stored []version, states []otherName) {
 // covered path appears only under that name.
 func (s *versionQuery) listed() []version {
 	out := slices.Clone(s.versions)
-	for _, list := range s.renamed {
+	for path, list := range s.renamed {
+		strict, related := *s.renames, make(refSet)
+		strict.byName = true
+		for _, at := range strict.elsewhere(path) {
+			related.add(at)
+		}
 		for _, v := range list {
-			if !s.covers(v.StoredAs) {
+			if !s.covers(v.StoredAs) && (v.stored != nil || related.has(v.state)) {
 				out = append(out, v)
 			}
 		}

@@ -65,8 +65,13 @@ func (av *approvals) reportHeld(why hold.Hold, files int) {
 // heldList returns what is held, for the user.
 func (av *approvals) heldList() []control.Held {
 	out := make([]control.Held, 0, av.paths.count(onHold))
+	_, sent := av.sent.List.CountHeld(func(path string) bool { return !av.tree.Get(path).Live() })
 	for _, h := range av.paths.holds() {
-		out = append(out, av.describe(h))
+		item := av.describe(h)
+		if h.ofBurst() {
+			item.Sent = sent
+		}
+		out = append(out, item)
 	}
 	out = append(out, av.describeDue()...)
 	slices.SortFunc(out, func(a, b control.Held) int { return strings.Compare(a.Path, b.Path) })

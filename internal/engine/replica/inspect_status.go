@@ -284,7 +284,7 @@ func (ip *inspector) stateAt(path string) *report.PathState {
 	next := ip.explain(path, time.Now())
 	s := &report.PathState{
 		Next: next.String(), Problem: ip.problems.First(path), Scanned: ip.catalog.Scanned(), Unpublished: p.is(unpublished) || next.Left&unsent != 0, Unsent: next.Left&unsent != 0,
-		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending),
+		Arriving: next.Left&arriving != 0, DeletePending: p.is(deletePending), Sends: ip.o.Mode != Receive,
 	}
 	if next.Do == reconcile.DoWait {
 		s.Waits = append(s.Waits, waitGroup{next.Wait, []string{path}, !s.Unsent}.describe(time.Now()))

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,11 +15,17 @@ import (
 const MinTracked = 2 << 20
 
 // Uploads tracks the large files that peers are fetching from this node. If several peers fetch one file, it reports
-// the one that is furthest ahead.
+// the one that is furthest behind, because the file is on its way until the last one has it.
 type Uploads struct {
 	mu     sync.Mutex
-	files  map[string]*SentFile // by path
-	pruned time.Time            // when idle files were last dropped
+	files  map[upload]*SentFile
+	pruned time.Time // when idle files were last dropped
+}
+
+// An upload is a file on its way to one peer.
+type upload struct {
+	path string
+	to   merkle.NodeID
 }
 
 // A SentFile is a large file that a peer is fetching.
@@ -33,27 +40,27 @@ type SentFile struct {
 }
 
 // Track wraps a file that a peer requests, so that its reads record the peer's progress.
-func (s *Uploads) Track(f *safefs.Reader, path string, content merkle.Hash) syncproto.Content {
-	return sentContent{f, s, s.begin(path, content, f.Opened().Size)}
+func (s *Uploads) Track(f *safefs.Reader, to merkle.NodeID, path string, content merkle.Hash) syncproto.Content {
+	return sentContent{f, s, s.begin(upload{path, to}, content, f.Opened().Size)}
 }
 
 // begin records that a peer requests a large file. When an offered file is announced, its hash replaces the offer's
 // name, and its progress is kept.
-func (s *Uploads) begin(path string, content merkle.Hash, size int64) *SentFile {
+func (s *Uploads) begin(u upload, content merkle.Hash, size int64) *SentFile {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := s.files[path]
+	f := s.files[u]
 	if f == nil || f.Size != size || f.content != content && f.Reached == size || now.Sub(f.last) > silentTime {
-		f = &SentFile{Path: path, Size: size, Since: now}
+		f = &SentFile{Path: u.path, Size: size, Since: now}
 		if s.files == nil {
-			s.files = make(map[string]*SentFile)
+			s.files = make(map[upload]*SentFile)
 		}
 		if now.Sub(s.pruned) > silentTime {
-			maps.DeleteFunc(s.files, func(_ string, f *SentFile) bool { return now.Sub(f.last) > silentTime })
+			maps.DeleteFunc(s.files, func(_ upload, f *SentFile) bool { return now.Sub(f.last) > silentTime })
 			s.pruned = now
 		}
-		s.files[path] = f
+		s.files[u] = f
 	}
 	f.content, f.last = content, now
 	return f
@@ -61,17 +68,18 @@ func (s *Uploads) begin(path string, content merkle.Hash, size int64) *SentFile 
 
 // Underway returns the files that peers are fetching now. It drops those that no peer has read recently, or for which
 // wanted is false.
-func (s *Uploads) Underway(now time.Time, wanted func(path string) bool) (out []SentFile) {
+func (s *Uploads) Underway(now time.Time, wanted func(path string) bool) []SentFile {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for path, f := range s.files {
-		if now.Sub(f.last) > silentTime || !wanted(path) {
-			delete(s.files, path)
-			continue
+	last := make(map[string]SentFile)
+	for u, f := range s.files {
+		if now.Sub(f.last) > silentTime || !wanted(u.path) {
+			delete(s.files, u)
+		} else if other, known := last[u.path]; !known || f.Reached < other.Reached {
+			last[u.path] = *f
 		}
-		out = append(out, *f)
 	}
-	return out
+	return slices.Collect(maps.Values(last))
 }
 
 // sentContent records how much of a file a peer has read.

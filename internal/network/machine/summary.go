@@ -21,7 +21,15 @@ type Summary struct {
 
 	LastSeen time.Time `json:"last_seen,omitzero"` // if none is connected, and a running folder knows it
 
+	Actions Actions `json:"actions,omitzero"` // only in a list of machines
+
 	Advice string `json:"-"` // what to do if it is suspended, or seems replaced
+}
+
+// Actions are what a user of this machine may do with another one, besides giving it a name and an address.
+type Actions struct {
+	Offer  bool `json:"offer,omitempty"`  // a folder can carry an offer to it
+	Remove bool `json:"remove,omitempty"` // a removal would end its membership in some folder
 }
 
 // The states of a Share.

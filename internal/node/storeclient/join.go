@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"resonate/internal/control"
@@ -40,10 +41,10 @@ func (c *Client) open(given control.StoreAccess, withPhrase bool) (t *target, er
 	}
 	t = &target{phraseless: !withPhrase}
 	t.address, err = backend.ParseAddress(given.Address)
-	switch {
+	switch inHome := strings.HasPrefix(filepath.ToSlash(given.Address), "~/"); {
 	case err != nil:
-	case t.address.Kind == backend.Directory && !filepath.IsAbs(given.Address):
-		err = errors.New("the store's directory must be an absolute path")
+	case t.address.Kind == backend.Directory && !filepath.IsAbs(given.Address) && !inHome:
+		err = errors.New("the store's directory must be an absolute path, or start with ~/")
 	case t.address.Kind == backend.Directory && isInside(t.address.Path, c.c.Folder):
 		err = errors.New("the store's directory must be outside the folder")
 	case t.address.Kind == backend.S3 && (given.AccessKey == "" || given.SecretKey == ""):

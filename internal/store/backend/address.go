@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -93,6 +94,10 @@ func directoryAddress(text string) (Address, error) {
 	// HOST:PATH, as scp and rclone have it, must not become a directory of that name. C:\ is a drive.
 	if first, _, _ := strings.Cut(filepath.ToSlash(text), "/"); strings.Contains(first, ":") && !filepath.IsAbs(text) {
 		return Address{}, errors.New("the store's address is malformed: " + addressForms)
+	}
+	if rest, ok := strings.CutPrefix(filepath.ToSlash(text), "~/"); ok { // no shell has expanded what the page sends
+		home, err := os.UserHomeDir()
+		return Address{Path: filepath.Join(home, rest)}, err
 	}
 	dir, err := filepath.Abs(text)
 	return Address{Path: dir}, err

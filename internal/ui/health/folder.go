@@ -20,6 +20,8 @@ type Folder struct {
 	Problems []Problem `json:"problems"`        // only in a Report
 
 	Whereabouts string `json:"whereabouts,omitempty"` // as in Report, and only there
+
+	Role Role `json:"role,omitzero"`
 }
 
 var (
@@ -30,6 +32,8 @@ var (
 	paused     = Verdict{Idle, "paused", "Paused", ""}
 	alone      = Verdict{Idle, "alone", "Not shared", "no other machine has this folder yet"}
 	onlyGuests = Verdict{Idle, "only guests", "Shared read-only", "only guests have this folder, and their copies do not count as a backup"}
+	onlyPhones = Verdict{Idle, "only devices", "Used by devices", "only devices use this folder, and their copies do not count as a backup"}
+	noFullCopy = Verdict{Idle, "in sync, without a full copy", "The only full copy", "each peer ignores some of the files, or has not downloaded them"}
 	ended      = Verdict{Warn, "sharing has ended", "Sharing has ended", "no member shares this folder with you any more, and its files stay as they are"}
 	stopped    = Verdict{Warn, "no daemon", "Stopped", ""}
 	held       = Verdict{Warn, "held", "Needs approval", ""}
@@ -74,7 +78,7 @@ func Of(facts Facts) Folder {
 		f.Verdict = missing.because("mount its disk, or run resonate start NEWPATH if it was moved, or join again if it is lost; to give it up: " + facts.Forget)
 	case facts.Status != nil:
 		f.Running, f.Peers = true, peersOf(*facts.Status)
-		f.Verdict = running(*facts.Status, needed(*facts.Status, f.Peers))
+		f.Verdict, f.Role = running(*facts.Status, needed(*facts.Status, f.Peers)), roleOf(*facts.Status)
 		for _, g := range facts.Status.Guests {
 			f.Guests = append(f.Guests, OfGuest(*facts.Status, g))
 		}
@@ -108,6 +112,9 @@ func running(st control.Status, peers []Peer) Verdict {
 	if v, ok := byState[st.State]; ok {
 		if v == alone && len(st.Guests) > 0 {
 			return onlyGuests
+		}
+		if v == alone && st.Devices > 0 {
+			return onlyPhones
 		}
 		if v == waiting && control.IsMetered(st.Blocked) {
 			return metered
@@ -155,11 +162,11 @@ func running(st control.Status, peers []Peer) Verdict {
 		return v
 	}
 	if onlyHere(st) && !st.Store.Works() {
-		label := "The only full copy"
+		v := noFullCopy
 		if st.NotStored > 0 {
-			label = "No full copy"
+			v.Label = "No full copy"
 		}
-		return Verdict{Idle, inSync.State + ", without a full copy", label, "each peer ignores some of the files, or has not downloaded them"}
+		return v
 	}
 	if st.Temporary {
 		return Verdict{Idle, inSync.State, "In sync, without a daemon", ""}

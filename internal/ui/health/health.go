@@ -108,6 +108,7 @@ func Assess(all []Facts, now time.Time) Report {
 func (r Report) headline() (Level, string) {
 	folders := func(is func(Folder) bool) int { return countOf(r.Folders, is) }
 	in := func(v Verdict) int { return folders(func(f Folder) bool { return f.State == v.State }) }
+	good := folders(func(f Folder) bool { return f.Level == Good || f.State == withStore.State })
 	away := slices.DeleteFunc(slices.Clone(r.Machines), func(m Machine) bool {
 		return m.Level != Idle || m.State == metered.State
 	})
@@ -130,7 +131,7 @@ func (r Report) headline() (Level, string) {
 		return Idle, "Some changes are waiting"
 	case in(paused) > 0:
 		return Idle, count(in(paused), "folder is", "folders are") + " paused"
-	case folders(func(f Folder) bool { return f.Level == Good || f.State == withStore.State }) == len(r.Folders):
+	case good == len(r.Folders):
 		return Idle, uploaded.Label
 	case len(away) == 1 && away[0].State == paused.State:
 		return Idle, "Paused on " + away[0].Name
@@ -140,6 +141,10 @@ func (r Report) headline() (Level, string) {
 		return Idle, "Not connected to " + count(len(away), "machine", "machines")
 	case in(alone) > 0:
 		return Idle, count(in(alone), "folder is", "folders are") + " not shared"
+	case slices.ContainsFunc(r.Machines, func(m Machine) bool { return m.Level == Busy }): // a guest
+		return Busy, "Syncing…"
+	case in(onlyGuests)+in(onlyPhones)+in(noFullCopy)+good == len(r.Folders):
+		return Idle, "Everything is up to date" // not Good, because no other member has a full copy
 	}
 	return Idle, "Not everything is in sync"
 }

@@ -14,9 +14,9 @@ import (
 
 // A Problem is one cause that needs the user's attention.
 type Problem struct {
-	// Kind tells which action helps: "stopped", "restart", "missing", "moved", "held", "local" (held, and cannot be
-	// approved), "conflicts", "paths", "locks" (they are unavailable), "machine" (it still has folders, or is refused
-	// in them), "gitignore" (nobody has decided whether those files count) or "other".
+	// Kind tells which action helps: "stopped", "restart", "missing", "moved", "held", "conflicts", "paths",
+	// "locks" (they are unavailable), "machine" (it still has folders, or is refused in them), "gitignore" (nobody has
+	// decided whether those files count) or "other".
 	Kind    string   `json:"kind"`
 	Level   Level    `json:"level"`
 	Title   string   `json:"title"`
@@ -28,6 +28,8 @@ type Problem struct {
 	More    int      `json:"more,omitempty"`     // how many Paths omits
 
 	MachineID string `json:"machine_id,omitempty"` // with "machine"
+
+	Actions control.HeldActions `json:"actions"` // with "held": those that one of its changes allows
 }
 
 // A Path is a path in a folder that a problem concerns.
@@ -58,6 +60,8 @@ func other(level Level, title, cause, remedy string) Problem {
 func problemsOf(f Folder, facts Facts, now time.Time) []Problem {
 	list := []Problem{}
 	switch {
+	case f.Running && facts.Status.IsDetached(): // nothing syncs, so no path or peer has a problem of its own
+		list = append(list, slices.Concat(ofDaemon(*facts.Status, facts.Start), ofHeld(*facts.Status))...)
 	case f.Running:
 		st := *facts.Status
 		list = append(list, slices.Concat(ofDaemon(st, facts.Start), ofHeld(st), ofPaths(st), ofDifferences(st, f.Peers), ofNetwork(st, f.Peers, now), ofStore(st))...)
@@ -121,23 +125,29 @@ func ofHeld(st control.Status) (list []Problem) {
 			if p.add(Path{Path: h.Path}); h.Kind != "deleted" {
 				what = "change"
 			}
+			p.Actions.Approve = p.Actions.Approve || h.Actions.Approve
+			p.Actions.Revert = p.Actions.Revert || h.Actions.Revert
 		}
-		if same[0].Kind == "local" {
-			p.Kind = "local"
-		}
-		p.Title = count(len(p.Paths)+p.More, what+" needs", what+"s need") + " approval"
-		if p.Kind == "local" && (st.ReadOnly || st.Mode == "receive") || st.IsDetached() {
-			p.Title = count(len(p.Paths)+p.More, "change stays", "changes stay") + " on this machine"
-		}
-		if st.IsDetached() { // they can be neither sent nor undone
-			p.Kind, p.Cause = "paths", "the folder is no longer shared with it"
-		}
-		if same[0].Kind == "locked" { // there is nothing to decide
-			p.Kind, p.Title = "other", count(len(p.Paths)+p.More, "locked file waits", "locked files wait")+" for a machine that has a copy"
+		switch n := len(p.Paths) + p.More; {
+		case st.IsDetached(), same[0].Kind == "local" && st.Mode == "receive" && !same[0].Reverting:
+			p.Title = count(n, "change stays", "changes stay") + " on this machine"
+		case same[0].Kind == "locked":
+			p.Title = count(n, "locked file waits", "locked files wait") + " for a machine that has a copy"
+		case same[0].Reverting:
+			p.Title = count(n, what+" is", what+"s are") + " being undone"
+		case same[0].Sent > 0:
+			p.Title = count(n, what+" needs", what+"s need") + " approval, and " + SentBefore(same[0])
+		default:
+			p.Title = count(n, what+" needs", what+"s need") + " approval"
 		}
 		list = append(list, p)
 	}
 	return list
+}
+
+// SentBefore says how much of the burst of a held change was sent before it was held.
+func SentBefore(h control.Held) string {
+	return count(h.Sent, "earlier change was", "earlier changes were") + " already sent"
 }
 
 // ofPaths lists conflicts, the paths that cannot be synced by cause, and warnings.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"resonate/internal/control"
 )
@@ -28,10 +29,33 @@ type change struct {
 }
 
 // changes holds the most recent changes.
-type changes struct{ list []*change } // the newest first
+type changes struct {
+	list     []*change       // the newest first
+	byDevice []control.Event // the latest changes by devices that are not published yet
+}
+
+// publishTime is how long after a device's change the next version of its path counts as the device's.
+const publishTime = 30 * time.Second
+
+// credit returns e with the name of the device that has made the change, if one has.
+func (c *changes) credit(e control.Event) control.Event {
+	if e.Kind == "device" {
+		c.byDevice = append(c.byDevice[max(0, len(c.byDevice)-maxChanges):], e)
+	} else if e.Kind == "published" {
+		c.byDevice = slices.DeleteFunc(c.byDevice, func(d control.Event) bool {
+			same := d.Path == e.Path || d.Path == e.From
+			if same && e.Time.Sub(d.Time).Abs() < publishTime {
+				e.Device = d.Device
+			}
+			return same
+		})
+	}
+	return e
+}
 
 // add records an event if it is a change. Successive edits of a path by one machine count as one.
 func (c *changes) add(e control.Event) {
+	e = c.credit(e)
 	if e.Equal || e.Kind != "published" && e.Kind != "applied" && e.Kind != "conflict" {
 		return
 	}
@@ -59,7 +83,7 @@ func (c *changes) wasMoved(path string) bool {
 // continues reports whether e does to a path what old did, so that old need not be shown too.
 func continues(e, old control.Event) bool {
 	sameAuthor := e.Author == nil || old.Author == nil || e.Author.ID == old.Author.ID
-	return e.Kind == old.Kind && e.What == old.What && old.From == "" && sameAuthor
+	return e.Kind == old.Kind && e.What == old.What && old.From == "" && sameAuthor && e.Device == old.Device
 }
 
 // addOlder adds events, the newest last, that happened before all that were added so far, or are among them.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"resonate/internal/control"
 )
@@ -43,5 +44,26 @@ func TestFileThatBothHaveRenamedIsNotDeleted(t *testing.T) {
 	c.add(control.Event{Kind: "applied", Path: "old", What: "file"})
 	if c.add(deleted); c.list[0].Event.What != "deleted" {
 		t.Errorf("got %+v, want the deletion of the new file under that name", c.list[0].Event)
+	}
+}
+
+func TestChangeOfADeviceIsItsOwn(t *testing.T) {
+	var c changes
+	at := time.Unix(1e9, 0)
+	for _, e := range []control.Event{
+		{Kind: "device", Path: "photo", Device: "phone", Time: at},
+		{Kind: "device", Path: "unchanged", Device: "phone", Time: at},
+		{Kind: "published", Path: "photo", Time: at},
+		{Kind: "published", Path: "photo", Time: at.Add(time.Second)},
+		{Kind: "published", Path: "unchanged", Time: at.Add(time.Hour)},
+	} {
+		c.add(e)
+	}
+	var got []string
+	for _, it := range c.list {
+		got = append(got, it.Event.Path+":"+it.Event.Device)
+	}
+	if want := []string{"unchanged:", "photo:", "photo:phone"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

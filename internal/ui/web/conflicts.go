@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -194,7 +195,11 @@ func resolveConflicts(r *http.Request, client *control.Client) (any, error) {
 			return nil, fmt.Errorf("stopped after %d of %d conflicts: %w", done.Resolved, len(list), err)
 		default:
 			done.Failed++
-			done.Cause = cmp.Or(done.Cause, c.Path+": "+control.ErrorText(err))
+			cause := control.ErrorText(err)
+			if !strings.Contains(cause, " "+c.Path) && !strings.HasPrefix(cause, c.Path) {
+				cause = c.Path + ": " + cause
+			}
+			done.Cause = cmp.Or(done.Cause, cause)
 		}
 	}
 	return done, nil

@@ -26,6 +26,7 @@ func TestDeviceJourney(t *testing.T) {
 	p.enter("Name", "my tv")
 	p.press("Read-only", "Add the device")
 	p.sees("dialog", "want a name of small letters")
+	p.omits("dialog", "bad argument")
 	p.replace("Name", "TV")
 	p.enter("Only this directory", "Films/")
 	p.press("Add the device")
@@ -36,6 +37,7 @@ func TestDeviceJourney(t *testing.T) {
 	p.look("device-added")
 	p.press("Close")
 	p.sees("#devices", "Only Films · Read-only")
+	p.sees(".title", "Used by devices")
 	p.look("devices")
 	if got := m.run("devices"); !strings.HasPrefix(got, "tv ") {
 		t.Errorf("resonate devices prints %q", got)

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -58,10 +59,7 @@ func (s *Server) browseHistory(r *http.Request, client *control.Client) (any, er
 		paths = 0
 	}
 	all, err := s.history.get(r, paths, func() (control.AllHistory, error) {
-		if paths == 0 {
-			return client.AllHistory(r.Context(), top)
-		}
-		return client.LastVersions(r.Context(), top, paths)
+		return versionsAt(r.Context(), client, top, paths)
 	})
 	if err != nil {
 		return nil, err
@@ -84,6 +82,28 @@ func (s *Server) browseHistory(r *http.Request, client *control.Client) (any, er
 	return page, nil
 }
 
+// versionsAt lists the versions of the last paths at and below top, or with 0 of all. Those of a file include its
+// discarded conflict copies, which the history keeps under their own names.
+func versionsAt(ctx context.Context, client *control.Client, top string, paths int) (control.AllHistory, error) {
+	var all control.AllHistory
+	var err error
+	if paths == 0 {
+		all, err = client.AllHistory(ctx, top)
+	} else {
+		all, err = client.LastVersions(ctx, top, paths)
+	}
+	if err != nil || top == "" {
+		return all, err
+	}
+	copies, err := client.ConflictCopies(ctx, top)
+	for _, k := range copies {
+		if !slices.ContainsFunc(all.Versions, func(v control.Version) bool { return v.StoredAs == k.Path }) {
+			all.Versions = append(all.Versions, control.Version{HistoryVersion: k, StoredAs: k.Path})
+		}
+	}
+	return all, err
+}
+
 // historyRows groups versions, which are sorted by path and then the newest first. Unless flat is set, a directory
 // stands for everything in it. A version that several machines keep counts once, and this machine's copy is preferred.
 func historyRows(versions []control.Version, top string, matches func(string) bool, flat bool) []historyRow {
@@ -100,7 +120,7 @@ func historyRows(versions []control.Version, top string, matches func(string) bo
 		}
 		key := [2]string{v.Path, v.Kind}
 		i, known := below[key]
-		if !known || v.Path == top {
+		if !known || v.Path == top || v.Path == v.StoredAs {
 			i, below[key] = len(rows), len(rows)
 			rows = append(rows, historyRow{Version: v})
 		}

@@ -250,14 +250,15 @@ func TestGuestsPage(t *testing.T) {
 	n.omits("dialog", "already paired")
 	n.press("Close", "pc-2")
 	n.sees("main", "Folders that it has")
-	n.omits("main", "Offer all folders")
+	n.sees("main", "Only a full member of a folder can remove a machine")
+	n.omits("main", "Offer all folders", "Remove…")
 	if got, err := n.here.command("offer", "pc-2", "-dir", n.here.home+"/Mine").CombinedOutput(); err == nil || !bytes.Contains(got, []byte("only its guest")) {
 		t.Errorf("offer: got %q, %v; want a refusal", got, err)
 	}
 
 	t.Log("it is offered no store and no shared rules")
 	n.press("Photos", "Settings", "Ignore rules")
-	n.sees("#tab", "Only a full member can change these")
+	n.sees("#tab", "shared with you read-only. Change these on another machine")
 	n.omits(".views", "Store")
 
 	t.Log("a read-only offer says so, and has no direction")

@@ -208,8 +208,14 @@ func (n *namesakes) removedGuest() {
 	n.press("resonate", "Music")
 	n.finds("Undo", `target("Undo")`)
 	n.there.run("peers", "forget", "pc-2", "-dir", n.there.home+"/Music")
-	n.sees("#problems", "the folder is no longer shared with it")
+	n.sees("#problems", "the folder is no longer shared with this machine")
 	n.omits("#problems", "Undo")
+	n.press("Machines")
+	n.sees("#tab", "no longer shared with this machine")
+	n.omits("main", "shared with you", "is a guest")
+	if got := n.here.run("held", "-dir", n.here.home+"/Music"); strings.Contains(got, "revert") {
+		n.t.Errorf("held prints %q, want no revert", got)
+	}
 	if out, err := n.here.command("held", "revert", "-dir", n.here.home+"/Music").CombinedOutput(); err == nil || !strings.Contains(string(out), "nothing was undone") {
 		n.t.Errorf("held revert: got %v, %q, want a refusal", err, out)
 	}

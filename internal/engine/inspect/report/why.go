@@ -29,6 +29,7 @@ type PathState struct {
 	Incoming   []Incoming
 	Unstorable *unstorable.NameConflict // why this disk cannot store it; nil: it can
 
+	Sends         bool // the node is not receive-only
 	Scanned       bool // the first scan has ended
 	Unpublished   bool // it has a local change that no peer knows
 	Unsent        bool // that change is being published
@@ -145,6 +146,9 @@ func (r *Reporter) judge(w *control.Why, e *merkle.Entry, found safefs.Info, s *
 		w.Next = "it waits for the repair of that file"
 	case stays != "":
 		say("ignored", stays, "")
+	case w.Ignored != "" && s.Sends && r.folder.Marker.Folder.Shared && r.folder.Rules.IsUndecided(w.Path, mayBeDir):
+		say("ignored", "ignored by the rule "+w.Ignored, folder.GitAnswers(r.folder.Root.Name()))
+		w.Next = "it stays on this machine until you decide whether .gitignore files count"
 	case w.Ignored != "":
 		say("ignored", "ignored by the rule "+w.Ignored, "")
 	case w.Problem == nil && r.catalog.IsLeftBehind(w.Path):
@@ -282,7 +286,7 @@ func (r *Reporter) whoHas(path string, e *merkle.Entry, incoming []Incoming) (ou
 			continue
 		}
 		h := control.PeerHas{ID: n.String(), Name: r.sessions.MemberName(n), Has: "not known", Cause: r.sessions.Outdated.WhyAbsent(n) + "; at last contact it had not seen this version"}
-		if r.sessions.SeenByMembers()[n].Covers(e.Version.Vector) {
+		if n == e.Version.Author || r.sessions.SeenByMembers()[n].Covers(e.Version.Vector) {
 			h.Seen = !e.Live() || !r.catalog.IsOwnChange(path, e) || !r.catalog.IsUndelivered(path, e)
 			h.Cause = r.sessions.Outdated.WhyAbsent(n) + "; at last contact it had seen this version, or a later one"
 		}

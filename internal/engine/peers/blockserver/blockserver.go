@@ -97,7 +97,7 @@ func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content
 	}
 	var c syncproto.Content = f.Reader
 	if f.Opened().Size >= transfer.MinTracked {
-		c = s.server.offers.sending.Track(f.Reader, path, content)
+		c = s.server.offers.sending.Track(f.Reader, s.to.ID, path, content)
 	}
 	c = ruledContent{c, s.server.o.Folder.Rules, f.path}
 	if f.unverified != "" {

@@ -37,6 +37,8 @@ func (h Hold) Describe(path string, e Effect, receiveOnly bool) control.Held {
 	item := control.Held{
 		Path: path, Kind: cmp.Or(r.kind, effect.kind), Since: h.Began(), Deleted: e == Deleted,
 		Cause: h.Cause(), Remedy: r.remedy, Approve: effect.approve, Revert: effect.revert,
+		Reverting: h.IsReverted(),
+		Actions:   control.HeldActions{Approve: !receiveOnly && !h.NeedsPath(), Revert: !h.Reverting},
 	}
 	if u, _ := appfiles.InRepository(path); u.Kind == appfiles.Git && !h.Reverting {
 		item.Approve = "sends all held files of the repository; the other machines' branches lose the commits that it lacks"

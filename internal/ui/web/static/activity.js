@@ -2,7 +2,7 @@
 import { useEffect, useState } from './vendor/hooks.mjs'
 import { events, link, post, Name } from './api.js'
 import { html, sleep, Button, Empty, Graph, Icon, Path, Pending } from './parts.js'
-import { machineOf } from './state.js'
+import { machineOf, may } from './state.js'
 import { inTurn } from './tabs.js'
 import { sentence, visible, when } from './words.js'
 import { TakeOver } from './locks.js'
@@ -38,7 +38,7 @@ function useActivity({ key }) {
 }
 
 function delivery(folder, { all, has, not_here }) {
-  const words = p => p.has === 'yes' ? 'received by' : p.has === 'no' && p.knows ? 'not stored on' : 'not confirmed by'
+  const words = p => p.has === 'yes' || p.seen ? 'received by' : p.has === 'no' && p.knows ? 'not stored on' : 'not confirmed by'
   const part = label => {
     const names = (has || []).filter(p => words(p) === label).map(p => machineOf(folder, p)).join(', ')
     return names && `${label} ${names}`
@@ -50,7 +50,7 @@ function Change({ folder, change }) {
   const e = change.event, name = Name.of(e)
   const verb = e.kind === 'conflict' ? 'had a conflict' : e.from ? html`moved from <${Path} text=${e.from} />` : e.what === 'deleted' ? 'deleted' : 'changed'
   return html`<li><span class="quiet"><${Icon} name=${e.kind === 'conflict' ? 'conflict' : { deleted: 'close', directory: 'folder' }[e.what] || 'file'} /></span>
-    <span class="text"><${Path} text=${e.path} /> <span class="quiet">${verb}${e.author && e.kind !== 'conflict' && ` by ${machineOf(folder, e.author)}`}</span></span>
+    <span class="text"><${Path} text=${e.path} /> <span class="quiet">${verb}${e.author && e.kind !== 'conflict' && ` by ${e.device ? 'the device ' + e.device : machineOf(folder, e.author)}`}</span></span>
     <span class=${change.all ? 'good' : 'quiet'}>${delivery(folder, change)}</span><span class="time">${when(e.time)}</span>
     <div class="actions fixed">${change.restorable && !e.path.includes('.conflict-')
       ? html`<${Button} icon="undo" aria-label=${'Undo the deletion of ' + e.path} act=${() => restore(folder, name)}>Undo<//>`
@@ -65,7 +65,7 @@ function Lock({ folder, lock }) {
   return html`<li><span class="quiet"><${Icon} name="lock" /></span>
     <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.mode === 'shared' && ', shared'}${lock.why && ` (${visible(lock.why)})`}</span></span>
     <span class="time">${lock.since && when(lock.since)}</span>
-    <div class="actions fixed">${lock.state === 'held' && !lock.program && !folder.status.locks && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
+    <div class="actions fixed">${lock.state === 'held' && !lock.program && may(folder).release && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
       act=${() => post(folder, 'v1/locks/force', { resource: Name.of(lock, 'resource'), why: 'released in the browser' })}>Release<//>`}</div></li>`
 }
 
@@ -73,9 +73,9 @@ export function Activity({ folder }) {
   const activity = useActivity(folder), { status } = folder
   if (!activity.data) return html`<${Pending} of=${activity} />`
   const { locks, changes, reading } = activity.data
-  const unlisted = status.locks && !status.paused && !status.read_only && !folder.problems.some(p => p.kind === 'locks')
+  const unlisted = may(folder).take_over && !folder.problems.some(p => p.kind === 'locks')
   return html`${unlisted && html`<div class="note"><${Icon} name="lock" /><span class="text">Locks are ${status.locks}.</span>
-    ${!status.peers.some(p => p.outdated) && html`<${TakeOver} folders=${[folder]} />`}</div>`}
+    <${TakeOver} folders=${[folder]} /></div>`}
     ${locks.length > 0 && html`<h2>${status.locks ? 'Checked out when locks were last available' : 'Locks'}</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id || [l.resource, l.owner, l.since].join()} folder=${folder} lock=${l} />`)}
       ${locks.length > 100 && html`<li class="quiet">and ${(locks.length - 100).toLocaleString()} more</li>`}</ul>`}
     <div class="bar"><h2>Latest changes</h2><${Graph} rates=${folder.rates} /></div>

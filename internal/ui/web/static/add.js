@@ -15,7 +15,8 @@ const useNewFolder = (path = '') => useValues({ ...defaults, path })
 
 const fieldsOf = ({ values, changed }) => ({ ...changed, path: values.path.trim(), exclude: lines(values.exclude) })
 
-const Place = of => html`<${Chooser} label="Directory on this machine" hint="It is created if it does not exist, as private as the sender's folder, or else for you alone." value=${of.values.path} set=${path => of.set({ path })} />`
+const Place = ({ joining, ...of }) => html`<${Chooser} label="Directory on this machine"
+  hint=${`It is created if it does not exist${joining ? ', as private as on the other machines, or else for you alone' : ''}.`} value=${of.values.path} set=${path => of.set({ path })} />`
 
 // Options are the settings of a new folder. With joining, its files come from another machine. A guest has no direction.
 const Options = ({ joining, guest, ...of }) => html`${!guest && html`<${Direction} ...${of} />`}<details><summary>More options</summary><div class="stack">
@@ -64,7 +65,7 @@ function Join({ title, call, submit, fixed, suggested, guest, Source, close, chi
     return `${visible(joined.path)} now syncs with ${visible(joined.peer)}.${joined.read_only ? ' ' + asGuest : ''}${tooLarge}${joined.note ? ' ' + sentence(joined.note) : ''}`
   }
   return html`<div onInput=${() => setPreview()}><${Form} title=${title} submit=${previewed ? 'Merge the folders' : warning ? submit + ' anyway' : submit} act=${act} close=${close}>
-    ${children}${Source && html`<${Source} ...${folder} />`}<${Place} ...${folder} /><${Options} joining guest=${guest} ...${folder} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
+    ${children}${Source && html`<${Source} ...${folder} />`}<${Place} joining ...${folder} /><${Options} joining guest=${guest} ...${folder} />${warning}${previewed && html`<${Preview} joined=${previewed} />`}<//></div>`
 }
 
 export const addFolder = () => open(Add)

@@ -2,18 +2,16 @@
 import { useEffect, useState } from './vendor/hooks.mjs'
 import { get, link, post, Name } from './api.js'
 import { html, open, useKeptFocus, useList, Button, Empty, Pages, Path, Pending, Search } from './parts.js'
+import { limit, may } from './state.js'
 import { author, count, edited, size, visible, when, whose } from './words.js'
 import { Compare } from './compare.js'
 import { resumeMerge } from './merge.js'
 
 async function resolve(folder, fields) {
   const { resolved, failed, cause } = await post(folder, 'conflicts', fields)
-  if (failed) throw new Error(`${count(failed, 'conflict')} of ${(failed + resolved).toLocaleString()} could not be resolved. ${cause}`)
+  if (failed) throw new Error(failed + resolved === 1 ? cause : `${failed.toLocaleString()} of ${count(failed + resolved, 'conflict')} could not be resolved: ${cause}`)
   return resolved ? `Resolved ${count(resolved, 'conflict')}.` : 'That was resolved already.'
 }
-
-// mayResolve is false on a guest, whose choice would reach nobody.
-const mayResolve = folder => !folder.status.read_only
 
 // Comparisons are the buttons that show each copy beside the file, in the order of the authors. Without merging, they only show.
 function Comparisons({ folder, path, mine, copies, authors, merging, children }) {
@@ -39,7 +37,7 @@ function Conflict({ folder, conflict, authors, checked, toggle }) {
   const versions = [mine, ...copies].filter(Boolean)
   const keep = (keep, of) => () => resolve(folder, { path: Name.of(conflict), count: 1, keep, of })
   const newer = v => versions.length > 1 && versions.every(w => w === v || new Date(edited(w)) < new Date(edited(v)))
-  const resolving = mayResolve(folder)
+  const resolving = may(folder).change
   return html`<li><label class="file">${resolving && html`<input type="checkbox" checked=${checked} onChange=${toggle} />`}<${Path} text=${path} /></label>
     ${authors.map(a => html`<div key=${a.node} class="cell">${versions.filter(v => v.node === a.node).map(v => html`<div key=${v.path} class="version">
       ${resolving && html`<${Button} aria-label=${`Keep ${split ? v.path : path} from ${whose(v)}`} act=${keep('version', Name.of(v))}>Keep<//>`}
@@ -59,7 +57,7 @@ function Repository({ folder, conflict, authors }) {
     <ol>${advice.map((step, i) => html`<li key=${i}>${visible(step.text)}${step.command && html`<pre>${visible(step.command)}</pre>`}</li>`)}</ol>
     <div class="actions">${files.map(f => html`<${Comparisons} key=${f.path} folder=${folder} path=${f.path} mine=${f.mine} copies=${f.copies} authors=${authors}>
         Compare <${Path} text=${f.path.slice(path.length + 1)} /><//>`)}
-      ${mayResolve(folder) && html`<${Button} class="plain" aria-label=${'Remove the conflict copies in ' + path} confirm=${confirm}
+      ${may(folder).change && html`<${Button} class="plain" aria-label=${'Remove the conflict copies in ' + path} confirm=${confirm}
       act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Remove the copies<//>`}</div></li>`
 }
 
@@ -68,9 +66,9 @@ function Returned({ folder, conflict }) {
   const name = Name.of(conflict)
   return html`<li class="repository"><${Path} text=${conflict.path} />
     <p>It was deleted or renamed on one machine, but changes from another have brought it back.</p>
-    <p>If it has a new name, bring what you need there. Then delete it.</p>
+    <p>If it has a new name, bring what you need there. Then delete it in your file manager.</p>
     <div class="actions"><a class="button plain" aria-label=${'Show ' + conflict.path} href=${link(folder, 'files', conflict.split.directory ? name : name.parent)}>Show it</a>
-      ${mayResolve(folder) && html`<${Button} class="plain" aria-label=${`Keep ${conflict.path}`}
+      ${may(folder).change && html`<${Button} class="plain" aria-label=${`Keep ${conflict.path}`}
       act=${() => resolve(folder, { path: Name.of(conflict), count: 1, keep: 'both' })}>Keep it<//>`}</div></li>`
 }
 
@@ -99,11 +97,11 @@ export function Conflicts({ folder }) {
   const { rows, authors } = list.data
   const selected = rows.filter(c => ticked.includes(c.path)) // only rows that the user sees
   const toggle = c => () => setTicked(ticked.includes(c.path) ? ticked.filter(p => p !== c.path) : [...ticked, c.path])
-  return html`<div class="bar">${!mayResolve(folder) ? html`<p class="quiet">Only a full member can resolve conflicts.</p>` : rows.length > 0 && html`<${Bulk} folder=${folder} list=${list} selected=${selected.map(c => Name.of(c))} done=${() => setTicked([])} />`}
+  return html`<div class="bar">${!may(folder).change ? html`<p class="quiet">${limit(folder)} Resolve conflicts on another machine.</p>` : rows.length > 0 && html`<${Bulk} folder=${folder} list=${list} selected=${selected.map(c => Name.of(c))} done=${() => setTicked([])} />`}
       <${Search} label="Filter by path" value=${list.search} set=${list.setSearch} /></div>
     ${rows.length === 0 ? html`<div class="card"><${Empty} icon="conflict" title=${`No conflicts match “${visible(list.data.search)}”`} /></div>`
       : html`<ul class="card rows conflicts" ...${keptFocus} style=${{ '--machines': Math.max(authors.length, 1) }}>
-        <li class="heads"><label class="file">${mayResolve(folder) && html`<input type="checkbox" aria-label="Select this page" checked=${selected.length === rows.length}
+        <li class="heads"><label class="file">${may(folder).change && html`<input type="checkbox" aria-label="Select this page" checked=${selected.length === rows.length}
           onChange=${e => setTicked(e.target.checked ? rows.map(c => c.path) : [])} />`}File</label>${authors.map(a => html`<bdi key=${a.node} class="cell">${author(a)}</bdi>`)}</li>
         ${rows.map(c => html`<${c.repository ? Repository : c.split && !c.split.to ? Returned : Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
     <${Pages} list=${list} />`

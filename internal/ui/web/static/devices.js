@@ -2,6 +2,7 @@
 import { useState } from './vendor/hooks.mjs'
 import { get, post } from './api.js'
 import { html, open, useLoad, useTick, Button, Check, Choice, Field, Form, Icon, Note, Pending } from './parts.js'
+import { limit, may } from './state.js'
 import { day, visible } from './words.js'
 import { useGitignore } from './grant.js'
 import { Copyable } from './share.js'
@@ -34,7 +35,8 @@ function AddDevice({ folder, close }) {
     <${Field} label="Only this directory" name="dir" hint="Optional. A path in the folder, such as Photos/Camera. The login ends if that directory is renamed or removed." />
     <${Choice} label="Valid" options=${lifetimes} value=${ttl} set=${setTTL} />
     <${Field} label="Public key" name="key" rows="2" hint="Optional. With the app's public key, the device has no password." />
-    <${Check} label="Read-only" name="read_only" />${gitignore.question}<//>`
+    ${may(folder).change ? html`<${Check} label="Read-only" name="read_only" />`
+      : html`<${Note}>${limit(folder)} So the device is read-only. If that changes, add the device again.<//>`}${gitignore.question}<//>`
 }
 
 export function Devices({ folder }) {
@@ -42,11 +44,12 @@ export function Devices({ folder }) {
   const list = useLoad(() => get(folder, 'v1/devices'), [changes], useTick())
   const changing = act => async () => { await act(); setChanges(n => n + 1) }
   const confirm = name => ({ title: `Remove ${name}?`, text: 'It can no longer log in, and its connections end. It keeps the files that it has.', yes: 'Remove the device', danger: true })
-  return html`<div class="bar"><h2>Devices</h2><${Button} icon="plus" act=${changing(() => open(AddDevice, { folder }))}>Add a device<//></div>
+  return html`<div class="bar"><h2>Devices</h2>
+      ${may(folder).add_device && html`<${Button} icon="plus" act=${changing(() => open(AddDevice, { folder }))}>Add a device<//>`}</div>
     <${Pending} of=${list} />${list.data && html`<ul id="devices" class="card rows">${list.data.map(d => html`<li key=${d.name}>
       <span class="quiet"><${Icon} name="phone" /></span>
       <span class="text"><b>${d.name}</b> <span class="quiet">${describe(d)}</span></span>
       <div class="actions fixed"><${Button} class="plain danger" aria-label=${'Remove the device ' + d.name} confirm=${confirm(d.name)}
         act=${changing(() => post(folder, 'v1/devices/remove', { name: d.name }))}>Remove<//></div></li>`)}
-      ${list.data.length === 0 && html`<li class="quiet">A phone, or any SFTP app, can use this folder through this machine.</li>`}</ul>`}`
+      ${list.data.length === 0 && html`<li class="quiet">A phone, or any SFTP app, can use this folder through ${may(folder).add_device ? 'this machine' : 'a machine that stores all of it'}.</li>`}</ul>`}`
 }

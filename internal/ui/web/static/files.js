@@ -41,7 +41,12 @@ export function Files({ folder, name }) {
   const lazy = folder.status.on_demand
   const pins = useLoad(async () => lazy && get(folder, 'v1/pins'), [lazy?.pinned]).data
   const { rows, total, found } = list.data || {}
-  const leave = e => { if (e.currentTarget.hash === link(folder, 'files', name)) list.setSearch('') } // any other directory starts without one
+  const leave = e => {
+    if (e.currentTarget.hash !== link(folder, 'files', name)) return // any other directory starts without a search
+    e.preventDefault()
+    history.pushState(null, '') // the browser would replace the entry that has the search
+    list.setSearch('')
+  }
   return html`<div class="bar">${found ? html`<p class="trail" role="status"><b>${count(total, 'match', 'matches')}</b> in <bdi>${folder.name}</bdi></p>`
       : html`<${Trail} folder=${folder} tab="files" name=${name} />`}
       <${Search} label="Search the whole folder" value=${list.search} set=${list.setSearch} /></div>

@@ -1,7 +1,7 @@
 // One folder, with its tabs.
 import { link } from './api.js'
 import { html, Back, Empty, Path, Pill } from './parts.js'
-import { folderNote, offers } from './state.js'
+import { folderNote, may, offers } from './state.js'
 import { Controls, Progress, Whereabouts, facts } from './overview.js'
 import { Invitations, Offers } from './offers.js'
 import { Problems } from './problems.js'
@@ -33,7 +33,7 @@ const tabs = {
 }
 
 const Views = ({ folder, views, tab, name }) => Object.keys(views).length > 1 && html`<nav class="views" aria-label="Views">
-  ${Object.entries(views).filter(([id]) => id !== 'store' || !folder.status?.read_only).map(([id, [title]]) => html`<a key=${id} href=${link(folder, id, name)} aria-current=${id === tab && 'page'}>${title}</a>`)}</nav>`
+  ${Object.entries(views).filter(([id]) => id !== 'store' || !folder.status || may(folder).store).map(([id, [title]]) => html`<a key=${id} href=${link(folder, id, name)} aria-current=${id === tab && 'page'}>${title}</a>`)}</nav>`
 
 export function Folder({ folder, tab, name }) {
   const { verdict } = folder

@@ -1,7 +1,7 @@
 // Approving and undoing held changes. Both act only on the changes that their dialog has listed, and the user has left ticked.
 import { useState } from './vendor/hooks.mjs'
 import { get, post, Name } from './api.js'
-import { html, open, Check, Form, Path } from './parts.js'
+import { html, open, Check, Form, Note, Path } from './parts.js'
 import { count, visible, when } from './words.js'
 
 const maxListed = 100 // of each group
@@ -38,6 +38,7 @@ function Review({ folder, held, undoing, close }) {
   const text = !undoing ? 'If you approve, all machines apply the changes. They keep the old versions in their history.'
     : onlyDeleted ? 'The deleted files come back from the other machines.'
     : 'The synced versions come back. Files that were edited or added on this machine leave the folder, and move to its history.'
+  const { sent } = held[0]
   const act = async () => {
     await settle(folder, undoing ? 'v1/held/revert' : 'v1/held/approve', held, chosen)
     close()
@@ -45,12 +46,14 @@ function Review({ folder, held, undoing, close }) {
   }
   return html`<${Form} title=${`${verb} the changes in ${folder.name}?`} submit=${chosen.size > 0 && (undoing ? 'Undo ' + amount : 'Approve and sync ' + amount)}
       danger=${undoing && !onlyDeleted} act=${act} close=${close}><p>${text} Changes without a tick stay as they are, and are not sent.</p>
+    ${sent > 0 && html`<${Note}>${count(sent, 'earlier change was', 'earlier changes were')} sent before these were held.
+      ${undoing ? ' If you undo all that are listed, those are undone too.' : ''}<//>`}
     ${[...groups].map(([effect, list]) => html`<${Group} key=${effect} held=${list} effect=${effect && `For each file, ${verb} ${visible(effect)}.`} chosen=${chosen} tick=${tick} />`)}<//>`
 }
 
 // review opens the dialog for the changes that are held for one cause. The status lists only the first of them.
 async function review(folder, cause, undoing) {
-  const held = (await get(folder, 'v1/held')).filter(h => h.cause === cause)
+  const held = (await get(folder, 'v1/held')).filter(h => h.cause === cause && h.actions?.[undoing ? 'revert' : 'approve'])
   if (held.length > 0) await open(Review, { folder, held, undoing })
 }
 

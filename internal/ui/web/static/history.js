@@ -9,7 +9,7 @@ import { restore, Download, Viewer } from './viewer.js'
 
 // A Row is a version of the path that is shown, or a file or directory below it.
 function Row({ folder, top, row: { version: v, versions, deleted, deleted_below: below } }) {
-  const name = Name.of(v), own = v.path === top.text, dir = v.kind === 'directory'
+  const name = Name.of(v), own = v.path === top.text || v.path === v.stored_as, dir = v.kind === 'directory'
   const what = own ? `${v.path} of ${when(v.time)}` : v.path
   return html`<li><span class=${dir ? 'busy' : 'quiet'}><${Icon} name=${dir ? 'folder' : 'file'} /></span>
     <span class="text">${own ? html`Modified ${when(v.mtime)} <span class="quiet">· kept on ${v.peer ? visible(v.peer) : 'this machine'}</span>

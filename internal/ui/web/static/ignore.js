@@ -2,6 +2,7 @@
 import { get, post } from './api.js'
 import { useDraft } from './drafts.js'
 import { html, useLoad, Button, Field, Form, Icon, Note, Path, Pending } from './parts.js'
+import { limit, may } from './state.js'
 import { count, visible } from './words.js'
 
 const Group = ({ title, tone, group }) => group.count > 0 && html`<h3 class=${tone}>${title}: ${group.count.toLocaleString()}</h3>
@@ -42,7 +43,7 @@ export function Ignore({ folder }) {
   const rules = useLoad(() => get(folder, 'rules'), [])
   const [draft, setDraft] = useDraft('rules ' + folder.path, undefined, isEdited)
   if (!rules.data) return html`<${Pending} of=${rules} />`
-  const fields = draft ?? fieldsOf(rules.data), guest = folder.status.read_only
+  const fields = draft ?? fieldsOf(rules.data)
   const edit = name => ({ target: { value } }) => setDraft(now => ({ ...(now ?? fields), [name]: value }))
   const save = async () => {
     const { overridden } = await post(folder, 'rules', fields)
@@ -54,8 +55,8 @@ export function Ignore({ folder }) {
   return html`<div class="columns even"><div class="card"><${Form} title="Rules" submit="Save the rules" act=${save}>
       <p class="quiet">One pattern per line, as in .gitignore: <code>*.log</code> at any depth, <code>build/</code> for directories,${' '}
         <code>/notes.txt</code> only at the top, <code>!keep.log</code> for an exception.</p>
-      <${Field} label="On all machines" rows="7" value=${fields.shared} readonly=${guest} onInput=${edit('shared')}
-        hint=${guest ? 'Only a full member can change these.' : 'Saved as .resonateignore in the folder, and synced.'} />
+      <${Field} label="On all machines" rows="7" value=${fields.shared} readonly=${!may(folder).change} onInput=${edit('shared')}
+        hint=${may(folder).change ? 'Saved as .resonateignore in the folder, and synced.' : `${limit(folder)} Change these on another machine.`} />
       <${Field} label="On this machine only" rows="4" value=${fields.own} onInput=${edit('own')} hint="The later line wins. These take precedence over the rules for all machines." />
       ${isEdited(fields) && html`<div class="actions"><span class="quiet">Your edits are not saved yet.</span>
         <${Button} class="plain" confirm=${{ title: 'Discard your edits?', text: 'The saved rules stay as they are.', yes: 'Discard my edits', danger: true }}

@@ -1,7 +1,7 @@
 // Taking over the lock service of folders whose other voters are lost.
 import { get, post } from './api.js'
 import { forAll, html, open, useLoad, Button, Form, Note, Pending } from './parts.js'
-import { machineOf } from './state.js'
+import { machineOf, may } from './state.js'
 import { count, some } from './words.js'
 
 // lostVoters returns those of the folders that have no majority, each with the machines that are missing.
@@ -26,4 +26,7 @@ function Question({ folders, close }) {
         If they are merely unreachable, both sides would grant locks.</p>`}<//>`
 }
 
-export const TakeOver = ({ folders }) => html`<${Button} act=${() => open(Question, { folders: folders.filter(f => f.status) })}>Take over…<//>`
+export function TakeOver({ folders: all }) {
+  const folders = all.filter(f => may(f).take_over)
+  return folders.length > 0 && html`<${Button} act=${() => open(Question, { folders })}>Take over…<//>`
+}

@@ -48,11 +48,12 @@ const Sentences = ({ list }) => html`<ul class="bullets">${list.map(text => html
 export const notReached = names => `not reached: ${names.join(', ')}. These sync with it until they meet a running member that knows of the removal`
 
 function Removed({ name, removal: { folders, uncovered }, close }) {
-  const done = folders.filter(f => f.done), later = folders.filter(f => !f.done)
+  const { done = [], later = [], refused = [] } = Object.groupBy(folders, f => f.read_only ? 'refused' : f.done ? 'done' : 'later')
   const notes = folders.filter(f => f.error || f.locks).map(f => `${baseName(f.folder)}: ${f.error || f.locks}`)
     .concat(folders.filter(f => f.unreached).map(f => `${baseName(f.folder)}: ${notReached(f.unreached)}`))
   return html`<${Form} title=${`Removed ${name}`} close=${close}>
     ${done.length > 0 && html`<p>It is no longer a member of ${count(done.length, 'folder')}: ${folderNames(done)}.</p>`}
+    ${refused.length > 0 && html`<p>It stays a member of these, and is not notified. Only this machine refuses it there: ${folderNames(refused)}.</p>`}
     ${later.length > 0 && html`<p>It is removed from these when they next start, and now on the members that were reached: ${folderNames(later)}.</p>`}
     ${notes.length > 0 && html`<div class="warn" role="alert"><${Sentences} list=${notes} /></div>`}
     ${uncovered?.length > 0 && html`<h3>Left for you to do</h3><${Sentences} list=${uncovered} />`}<//>`
@@ -62,7 +63,8 @@ function Removal({ id, name, close }) {
   const live = useContext(Live)
   const plan = useLoad(() => get(manage, 'machine/removal', { machine: id }), [])
   const { folders, offers, uncovered } = plan.data || {}
-  const shared = new Set(folders?.map(f => f.folder)).size, onlyHere = folders?.some(f => f.read_only) && folders.every(f => f.read_only)
+  const { everywhere, onlyHere } = Object.groupBy(folders ?? [], f => f.read_only ? 'onlyHere' : 'everywhere')
+  const these = list => { const n = new Set(list.map(f => f.folder)).size; return n === 1 ? 'this folder' : `these ${n} folders` }
   const act = async () => {
     const removal = await post(manage, 'machine/remove', { machine: id })
     live.refresh()
@@ -70,10 +72,11 @@ function Removal({ id, name, close }) {
     open(Removed, { name, removal })
   }
   return html`<${Form} title=${`Remove ${name} from all folders?`} submit=${plan.data && 'Remove the machine'} danger act=${act} close=${close}><${Pending} of=${plan} />
-    ${plan.data && html`<p>${onlyHere ? 'This machine will not' : 'No machine will'} sync ${shared === 1 ? 'this folder' : `these ${shared} folders`} with it again: <b>${folderNames(folders)}</b>.
+    ${plan.data && html`<p>${everywhere && html`No machine will sync ${these(everywhere)} with it again: <b>${folderNames(everywhere)}</b>. `}
+        ${onlyHere && html`It stays a member of ${these(onlyHere)}, where only this machine will refuse it: <b>${folderNames(onlyHere)}</b>.`}
         ${offers?.length > 0 && ` ${count(offers.length, 'open offer is', 'open offers are')} cancelled.`} It keeps the files that it has.</p>
       ${folders.filter(f => f.others).map(f => html`<p>In ${baseName(f.folder)}, this also cuts it off from: <b>${visible(f.others.join(', '))}</b>.</p>`)}
-      ${!onlyHere && html`<p>The machines that hear of this refuse it in their other folders too, until their users keep it.</p>`}
+      ${everywhere && html`<p>The machines that hear of this refuse it in their other folders too, until their users keep it.</p>`}
       <p>To take only this machine out of a folder, remove that folder instead.</p>
       ${folders.map(f => html`<${LastCopies} of=${f.last_copies} label=${baseName(f.folder)} />`)}
       ${uncovered?.length > 0 && html`<h3>This does not cover</h3><${Sentences} list=${uncovered} />`}`}<//>`
@@ -120,7 +123,8 @@ export function Machine({ machine }) {
       ${stored && html`<div class="actions">
         ${!machine.guest && offering}
         <${Button} act=${() => rename(machine)}>Rename…<//><${Button} act=${() => setAddress(machine)}>Set the address…<//>${machine.guest && offering}
-        <${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//></div>`}</div>
+        ${stored.actions?.remove && html`<${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//>`}</div>`}</div>
+    ${stored && !stored.actions?.remove && html`<${Note}>Only a full member of a folder can remove a machine. To stop syncing with this one, remove its folders here.<//>`}
     ${stored && html`<dl id="addresses" class="card facts"><dt>Address</dt><dd>${visible(stored.address || '') || html`<span class="quiet">Automatic</span>`}</dd>
       ${others.length > 0 && html`<dt>Known addresses</dt><dd>${visible(some(others))}</dd>`}<dt>ID</dt><dd><code>${stored.id.slice(0, 16)}</code></dd>
       ${failure && html`<dt>Last attempt</dt><dd class="quiet">${visible(failure)}</dd>`}</dl>`}

@@ -1,5 +1,5 @@
 // Compares two versions of a text side by side, and merges them.
-import { useState } from './vendor/hooks.mjs'
+import { useMemo, useRef, useState } from './vendor/hooks.mjs'
 import { get, upload, Name } from './api.js'
 import { drafts, useDraft } from './drafts.js'
 import { html, open, useKeptOpen, Button, Failure, Field, Form, Path } from './parts.js'
@@ -21,11 +21,10 @@ function chosen(p, which, { order: [left, right], names, end }) {
   return which ? p[which] : [`<<<<<<< ${names[left]}`, p[left], `======= above: ${names[left]}; below: ${names[right]}`, p[right], `>>>>>>> ${names[right]}`].map(line).join('')
 }
 
-// markersIn returns the lines of a text that have conflict markers, unless one of the versions has them too.
-function markersIn(text, parts) {
-  const marked = text => asShown(text).split('\n').filter(line => /<{7}|>{7}|={7} above/.test(line))
-  const own = new Set(['mine', 'theirs'].flatMap(which => marked(textOf(parts, which))))
-  return marked(text).filter(line => !own.has(line))
+// markersIn returns the lines that have conflict markers. The text has only \n.
+function markersIn(text) {
+  const starts = new Set(Array.from(text.matchAll(/<{7}|>{7}|={7} above/g), m => text.lastIndexOf('\n', m.index) + 1))
+  return [...starts].map(start => text.slice(start).split('\n', 1)[0])
 }
 
 const context = 3 // unchanged lines that are shown around a change
@@ -55,8 +54,9 @@ function replaced(texts, value) {
 function commonEnds(a, b) {
   const most = Math.min(a.length, b.length)
   let start = 0, tail = 0
-  while (start < most && a[start] === b[start]) start++
-  while (tail < most - start && a.at(-1 - tail) === b.at(-1 - tail)) tail++
+  for (const step of [4096, 1]) while (start + step <= most && a.slice(start, start + step) === b.slice(start, start + step)) start += step
+  const before = (text, step) => text.slice(text.length - tail - step, text.length - tail)
+  for (const step of [4096, 1]) while (tail + step <= most - start && before(a, step) === before(b, step)) tail += step
   return [start, tail]
 }
 
@@ -64,7 +64,7 @@ function commonEnds(a, b) {
 // over itself. A new line gets the end of the line at which it is typed.
 function withLineEnds(old, shown, usual) {
   const before = asShown(old), [start, tail] = commonEnds(before, shown)
-  const offset = n => { let at = 0; for (; n > 0; n--) at += old.startsWith('\r\n', at) ? 2 : 1; return at }
+  const offset = n => { for (let at = old.indexOf('\r\n'); at >= 0 && at < n; at = old.indexOf('\r\n', at + 2)) n++; return n }
   const from = offset(start), to = offset(before.length - tail), first = before.slice(0, start).lastIndexOf('\n') + 1
   const ends = Map.groupBy(old.slice(offset(first), to).split(afterLineEnd), asShown)
   const end = endOf(old.slice(from)) || usual
@@ -101,6 +101,8 @@ function saveAs(name, text) {
   Object.assign(document.createElement('a'), { href, download: name }).click()
 }
 
+const Rows = ({ children }) => children // Preact skips a component whose element is the same as before
+
 const draftsOf = folder => `merge ${folder.path}\n`
 const isUnsaved = ({ picks, typed }) => !!typed || Object.keys(picks).length > 0
 
@@ -110,15 +112,18 @@ export function Editor({ folder, sides: loaded, order: columns, close, children 
   const [draft, set] = useDraft(draftsOf(folder) + Name.of(versionsOf(loaded).theirs).encoded, { sides: loaded, order: columns, picks: {} }, isUnsaved)
   const [{ note, leaving, failed, saving }, show] = useState({})
   const { sides, sides: { conflict, parts }, order, picks, typed } = draft
-  const versions = versionsOf(sides), style = styleOf(sides, order)
-  const made = parts.map((p, i) => chosen(p, choice(p, picks[i]), style))
-  const whole = (typed ?? made).join('')
-  const markers = typed ? markersIn(whole, parts) : []
+  // A text may have megabytes and hundreds of parts, so a key repeats only the work that depends on it.
+  const versions = versionsOf(sides), style = useMemo(() => styleOf(sides, order), [sides])
+  const made = useMemo(() => parts.map((p, i) => chosen(p, choice(p, picks[i]), style)), [sides, picks])
+  const ownMarkers = useMemo(() => new Set(order.flatMap(which => markersIn(asShown(textOf(parts, which))))), [sides])
+  const whole = (typed ?? made).join(''), shown = asShown(whole)
+  const markers = typed ? markersIn(shown).filter(line => !ownMarkers.has(line)) : []
   const undecided = typed ? markers.filter(line => line.includes('<<<<<<<')).length || Math.min(markers.length, 1) : parts.filter((p, i) => !choice(p, picks[i])).length
   const leave = () => { set({ sides, order, picks: {} }); close() }
   const cancel = () => isUnsaved(draft) ? show(now => ({ ...now, note: 'You have edited the merged file. Save it, or discard your edits.', leaving: true })) : close()
   useKeptOpen(isUnsaved(draft), cancel)
-  const choose = (i, which) => {
+  const choose = useRef()
+  choose.current = (i, which) => {
     if (saving) return
     const after = chosen(parts[i], which, style)
     if (typed && !typed[i].includes(made[i])) return show({ note: 'You have edited these lines, so they stay as they are. Change them in the merged file.' })
@@ -130,7 +135,11 @@ export function Editor({ folder, sides: loaded, order: columns, close, children 
     set(now => { const texts = now.typed ?? made; return { ...now, typed: replaced(texts, withLineEnds(texts.join(''), e.target.value, style.end)) } })
   }
   const pick = (i, which, label, name) => html`<button type="button" aria-pressed=${choice(parts[i], picks[i]) === which} aria-label=${name}
-    onClick=${() => choose(i, which)}>${label}</button>`
+    onClick=${() => choose.current(i, which)}>${label}</button>`
+  const rows = useMemo(() => html`<${Rows}>${parts.map((p, i) => p.by_mine || p.by_theirs ? html`<div key=${i} class="sides">
+      ${order.map(which => html`<div class=${p['by_' + which] ? 'side changed' : 'side'}><pre>${p[which] || html`<i>no lines</i>`}</pre>
+        ${pick(i, which, 'Use these lines', `Use these lines from ${author(versions[which])}`)}</div>`)}
+      ${pick(i, 'both', 'Use both')}</div>` : html`<${Equal} key=${i} text=${p.mine} />`)}<//>`, [sides, picks])
   const save = async () => {
     if (undecided && typed) throw new Error(`The merged file still has the conflict marker “${markers[0]}”. Choose the lines to keep, or remove the markers.`)
     if (undecided) throw new Error(`Both machines changed ${count(undecided, 'place')}. Choose the lines to keep, or edit the merged file.`)
@@ -149,12 +158,8 @@ export function Editor({ folder, sides: loaded, order: columns, close, children 
     return `Merged ${visible(conflict.path)}.`
   }
   return html`<${Form} title=${html`Merge <${Path} text=${conflict.path} />`} submit="Save the merged file" act=${save} close=${cancel}>
-    <div class="merge"><div class="sides">${order.map(which => html`<h3>${side(versions[which])}</h3>`)}</div>${children}
-      ${parts.map((p, i) => p.by_mine || p.by_theirs ? html`<div key=${i} class="sides">
-        ${order.map(which => html`<div class=${p['by_' + which] ? 'side changed' : 'side'}><pre>${p[which] || html`<i>no lines</i>`}</pre>
-          ${pick(i, which, 'Use these lines', `Use these lines from ${author(versions[which])}`)}</div>`)}
-        ${pick(i, 'both', 'Use both')}</div>` : html`<${Equal} key=${i} text=${p.mine} />`)}</div>
-    <${Field} label="Merged file" rows="8" value=${asShown(whole)} readonly=${saving} onInput=${type}
+    <div class="merge"><div class="sides">${order.map(which => html`<h3>${side(versions[which])}</h3>`)}</div>${children}${rows}</div>
+    <${Field} label="Merged file" rows="8" value=${shown} readonly=${saving} onInput=${type}
       hint=${undecided ? `${count(undecided, 'place')} left to decide.` : 'Both versions move to the history when you save.'} />
     <${Failure} error=${note} />
     ${(leaving || failed) && html`<div class="actions"><${Button} icon="download" act=${() => saveAs(Name.of(conflict).base, whole)}>Download the merged file<//>

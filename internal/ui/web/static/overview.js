@@ -1,7 +1,7 @@
 // The first screen: the problems, all folders and all machines, a row for each.
 import { get, link, machineLink, manage, post } from './api.js'
 import { forAll, html, open, useLoad, useVisitState, Button, Empty, Failure, Form, Graph, Icon, Path, Pending, Row, Search } from './parts.js'
-import { folderNote, mayShare, offers, progress, sum } from './state.js'
+import { folderNote, may, offers, progress, sum } from './state.js'
 import { baseName, count, size, some, visible } from './words.js'
 import { addFolder, joinFolder } from './add.js'
 import { connection } from './machine.js'
@@ -18,7 +18,7 @@ export function Controls({ folder, small }) {
     aria-label=${`${verb} ${folder.name}`} act=${act}>${!small && verb}<//>`
   const startable = folder.stopped && !folder.witness || folder.status?.temporary
   return html`<div class="actions controls">
-    ${mayShare(folder) && button('share', 'Share', 'share', () => share(folder))}
+    ${may(folder).share && button('share', 'Share', 'share', () => share(folder))}
     ${folder.status && (folder.status.paused ? button('pause', 'Resume', 'play', () => resume(folder)) : button('pause', 'Pause', 'pause', () => pause(folder)))}
     ${startable && button('run', 'Start', 'play', () => post(manage, 'start', { path: folder.path }))}</div>`
 }
@@ -58,10 +58,11 @@ export function Whereabouts({ of: { whereabouts }, folders }) {
 
 export function facts({ status: st, verdict }) {
   const names = [...new Set([...verdict.peers, ...verdict.guests || []].map(p => visible(p.machine) + (p.guest ? ' (guest)' : '')))].sort()
-  return [count(st.files, 'file'), size(st.bytes), st.only_here > 0 && names.length > 0 && `${count(st.only_here, 'change')} only here`,
+  return [count(st.files, 'file'), size(st.bytes), st.only_here > 0 && verdict.peers.length > 0 && `${count(st.only_here, 'change')} only here`,
     st.not_stored > 0 && `${st.not_stored.toLocaleString()} not stored here`,
-    st.read_only ? 'read-only: this machine is a guest' : { send: 'send only', receive: 'receive only' }[st.mode], st.temporary && 'temporary: runs only for resonate sync, an SSH login or a command',
-    names.length > 0 && (st.read_only ? 'shared by ' : 'shared with ') + some(names), st.store?.running && (st.store.uploaded ? 'uploaded to the store' : 'not uploaded yet')].filter(Boolean).join(' · ')
+    verdict.role?.label, st.temporary && 'temporary: runs only for resonate sync, an SSH login or a command',
+    names.length > 0 && `${verdict.role?.sharing} ${some(names)}`, st.devices > 0 && count(st.devices, 'device'),
+    st.store?.running && (st.store.uploaded ? 'uploaded to the store' : 'not uploaded yet')].filter(Boolean).join(' · ')
 }
 
 function FolderRow({ folder, ambiguous }) {

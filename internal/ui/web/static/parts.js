@@ -39,8 +39,21 @@ export function Overlays() {
     const timer = notice && !notice.failed && setTimeout(expire, 8000)
     return () => clearTimeout(timer)
   }, [notice])
+  const box = useRef()
+  useLayoutEffect(() => { // the notice moves to the top while it would cover the focused control
+    const dodge = () => {
+      box.current.classList.remove('top')
+      const focused = document.activeElement?.closest('a, button, input, select, textarea')?.getBoundingClientRect()
+      box.current.classList.toggle('top', focused?.bottom > box.current.getBoundingClientRect().top && focused.top < innerHeight)
+    }
+    if (!notice) return
+    const types = ['focusin', 'scroll']
+    dodge()
+    types.forEach(type => document.addEventListener(type, dodge))
+    return () => types.forEach(type => document.removeEventListener(type, dodge))
+  }, [notice])
   return html`${dialog && html`<${Modal} key=${dialog.done} dialog=${dialog} />`}
-    <div id="notice" role="status">${notice && html`<div class=${notice.failed ? 'bad' : 'good'}><${Icon} name=${notice.failed ? 'warn' : 'ok'} />
+    <div id="notice" ref=${box} role="status">${notice && html`<div class=${notice.failed ? 'bad' : 'good'}><${Icon} name=${notice.failed ? 'warn' : 'ok'} />
       <span>${notice.text}</span><button class="plain" aria-label="Dismiss" onClick=${() => setNotice()}><${Icon} name="close" /></button></div>`}</div>`
 }
 
@@ -171,6 +184,11 @@ export function useTick() {
 // useVisitState is useState for a value that the browser's Back and Forward bring back.
 export function useVisitState(name, initial) {
   const [value, set] = useState(history.state?.[name] ?? initial)
+  useEffect(() => { // between two entries with one address, the component stays
+    const { hash } = location, restore = () => { if (location.hash === hash) set(history.state?.[name] ?? initial) }
+    addEventListener('popstate', restore)
+    return () => removeEventListener('popstate', restore)
+  }, [])
   return [value, next => {
     set(next)
     try { history.replaceState({ ...history.state, [name]: next }, '') } catch {} // Safari limits how often

@@ -2,7 +2,7 @@
 import { useContext, useState } from './vendor/hooks.mjs'
 import { link, manage, post } from './api.js'
 import { forAll, html, Button, Icon, Path } from './parts.js'
-import { Live } from './state.js'
+import { may, Live } from './state.js'
 import { approve, undo } from './held.js'
 import { TakeOver } from './locks.js'
 import { removeMachine } from './machine.js'
@@ -11,11 +11,11 @@ import { pattern, sentence, some, visible } from './words.js'
 
 const start = folder => post(manage, 'start', { path: folder.path })
 
-function Fix({ problem: { kind, folders, cause, moved_to, machine_id } }) {
+function Fix({ problem: { kind, folders, cause, moved_to, machine_id, actions } }) {
   const machine = useContext(Live).machines.find(m => m.id === machine_id)
   const [folder] = folders
   if (kind === 'stopped') return html`<${Button} act=${() => forAll(folders, start)}>${folders.length > 1 ? 'Start all' : 'Start'}<//>`
-  if (kind === 'conflicts') return html`<a class="button" href=${link(folder, 'conflicts')}>Resolve</a>`
+  if (kind === 'conflicts') return html`<a class="button" href=${link(folder, 'conflicts')}>${may(folder).change ? 'Resolve' : 'Show'}</a>`
   if (kind === 'restart') return html`<${Button} act=${() => post(manage, 'restart', { path: folder.path })}>Restart<//>`
   if (kind === 'moved') return html`<${Button} act=${() => start({ path: moved_to })}>Continue there<//>`
   if (kind === 'missing') return html`<${Remove} folder=${folder} />`
@@ -25,9 +25,8 @@ function Fix({ problem: { kind, folders, cause, moved_to, machine_id } }) {
   if (kind === 'locks') return html`<${TakeOver} folders=${folders} />`
   if (kind === 'machine' && machine) return html`<${Button} class="plain" act=${() => post(manage, 'machine/keep', { machine: machine.id })}>Keep<//>
     <${Button} class="danger" act=${() => removeMachine(machine.id, machine.name)}>Remove…<//>`
-  if (kind !== 'held' && kind !== 'local') return null
-  return html`<${Button} act=${() => undo(folder, cause)}>Undo<//>
-    ${kind === 'held' && html`<${Button} act=${() => approve(folder, cause)}>Approve<//>`}`
+  return html`${actions.revert && html`<${Button} act=${() => undo(folder, cause)}>Undo<//>`}
+    ${actions.approve && html`<${Button} act=${() => approve(folder, cause)}>Approve<//>`}`
 }
 
 function Details({ problem: { folders, remedy, paths = [], more = 0 } }) {

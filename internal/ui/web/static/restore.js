@@ -2,6 +2,7 @@
 import { useState } from './vendor/hooks.mjs'
 import { post } from './api.js'
 import { html, open, useLoad, Button, Field, Form, Note, Path, Pending } from './parts.js'
+import { may } from './state.js'
 import { count, sentence, visible } from './words.js'
 
 // Unasked says which machines have not listed their history. Each text begins with a name.
@@ -12,7 +13,7 @@ const Group = ({ paths: { count: n, first }, one, many, tone }) => n > 0 && html
   <ul class="sheet paths" tabindex="0">${first.map(path => html`<li><${Path} text=${path} /></li>`)}
     ${n > first.length && html`<li class="quiet">and ${(n - first.length).toLocaleString()} more</li>`}</ul>`
 
-const reach = ({ status }) => status.read_only || status.mode === 'receive' ? 'on this machine only' : 'on all machines'
+const reach = folder => may(folder).change ? 'on all machines' : 'on this machine only'
 
 const filesOf = p => p.created.count + p.replaced.count
 const onlyDirectories = p => filesOf(p) + p.missing.count + p.moved.count === 0 && p.directories.count > 0

@@ -2,7 +2,7 @@
 import { useContext, useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
 import { html, useLoad, useTick, useVisitState, Back, Button, Check, Empty, Form, Icon, Pending, Search } from './parts.js'
-import { Live } from './state.js'
+import { limit, may, Live } from './state.js'
 import { sentence, some, visible } from './words.js'
 import { useValues, Direction, HistoryLimits, Network, Storage, Text } from './fields.js'
 import { Browsers } from './browsers.js'
@@ -40,7 +40,7 @@ function Stored({ call, about, children: fields }) {
 export function Settings({ folder }) {
   const relay = folder.status?.relay
   return html`<${Stored} call="settings" about=${{ path: folder.path }}>${form => html`<div class="columns even">
-      <div class="card"><h2>Files</h2>${folder.status?.read_only ? html`<p>This folder is shared with you read-only: changes made here are not sent.</p>` : html`<${Direction} ...${form} />`}<${Storage} path=${visible(folder.path)} ...${form} /><${HistoryLimits} ...${form} /></div>
+      <div class="card"><h2>Files</h2>${folder.status && !may(folder).direction ? html`<p>${limit(folder)} Changes made here are not sent.</p>` : html`<${Direction} ...${form} />`}<${Storage} path=${visible(folder.path)} ...${form} /><${HistoryLimits} ...${form} /></div>
       <div class="card"><h2>Network</h2><${Network} ...${form} />
         ${relay?.connected && html`<p class="good"><${Icon} name="ok" /> Connected to the relay ${relay.address}.</p>`}
         <p class="quiet">These are for this folder alone. See also the <a href="#/settings">settings of this machine</a>.</p></div></div>`}<//>

@@ -2,7 +2,7 @@
 import { useContext, useRef, useState } from './vendor/hooks.mjs'
 import { machineLink, manage, post } from './api.js'
 import { html, open, Button, Form, Icon, Note, Pill } from './parts.js'
-import { lacking, machineOf, mayShare, peerNote, route, wasRemoved, Live } from './state.js'
+import { lacking, limit, machineOf, may, peerNote, route, wasRemoved, Live } from './state.js'
 import { sentence, visible, when } from './words.js'
 import { useGitignore, Access } from './grant.js'
 import { canOfferAll, notReached, offerAll } from './machine.js'
@@ -104,10 +104,10 @@ function Member({ folder, member }) {
   }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
     <span class="text"><b>${machine ? html`<a href=${machineLink(machine)}><bdi>${name}</bdi></a>` : html`<bdi>${name}</bdi>`}</b> <span class="quiet">${[member.witness && 'Witness', member.guest && 'Guest, read-only', peer?.address_in_use || peer?.address, route(peer), verdict && peerNote(verdict), !verdict?.detail && peer?.error].filter(Boolean).join(' · ')}</span></span>
-    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && mayShare(folder) && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
+    ${member.self ? html`<span class="pill busy">This machine</span>` : verdict && html`<${Pill} verdict=${verdict} />`}<div class="actions fixed">${!member.self && may(folder).share && html`<${Button} class="plain danger" aria-label=${'Remove ' + name}
       act=${remove}>Remove<//>`}</div></li>`
 }
 
-export const Members = ({ folder }) => html`<div class="bar"><p class="quiet">These machines have the folder.${folder.status.read_only && ' It is shared with you read-only.'}</p>
-    ${mayShare(folder) && html`<${Button} icon="plus" act=${() => share(folder)}>Add a machine<//>`}</div>
+export const Members = ({ folder }) => html`<div class="bar"><p class="quiet">These machines have the folder. ${limit(folder)}</p>
+    ${may(folder).share && html`<${Button} icon="plus" act=${() => share(folder)}>Add a machine<//>`}</div>
   <ul class="card rows">${folder.members.filter(m => m.state !== 'forgotten' && !m.store).map(m => html`<${Member} key=${m.id} folder=${folder} member=${m} />`)}</ul>`

@@ -1,6 +1,6 @@
 // Combines the server's events for display. The server makes all verdicts: a level, a label, and maybe a detail.
 import { createContext } from './vendor/preact.mjs'
-import { baseName, byName, count, duration, sentence, size, visible, when } from './words.js'
+import { baseName, byName, count, duration, properNames, sentence, size, visible, when } from './words.js'
 
 // Live has the latest result of withMachines, also for a dialog, whose properties do not change.
 export const Live = createContext()
@@ -40,8 +40,11 @@ export function machineOf(folder, { id, name }) {
   return member?.self ? 'this machine' : visible(member?.label || name || id || '')
 }
 
-// mayShare reports whether this machine can add others to a running folder, and remove them.
-export const mayShare = ({ status }) => !!status && !status.read_only && status.state !== 'forgotten'
+// may returns the actions that a folder's daemon allows, as in control.FolderActions. A stopped folder allows none.
+export const may = folder => folder.status?.actions ?? {}
+
+// limit is the sentence that says why changes made here reach no other machine, or ''.
+export const limit = folder => folder.verdict.role?.limit ?? ''
 
 // sum adds up the transfer rates of folders.
 export const sum = folders => Array.from({ length: 60 }, (_, i) => [0, 1].map(way => folders.reduce((n, f) => n + (f.rates?.[i][way] || 0), 0)))
@@ -78,14 +81,12 @@ export function withMachines(report, { name = '', version = '', home, failure, m
     const paths = new Set([...m.shares.map(s => s.folder.path), ...(stored?.folders || []).map(s => s.folder)])
     return { ...m, stored, guest: stored ? stored.guest : m.guest, key: m.id || m.name, name: visible(stored?.name || m.name), folders: report.folders.filter(f => paths.has(f.path)) }
   }).sort(byName)
+  for (const it of [{ name }, ...machines, ...report.folders]) properNames.add(it.name)
   return { ...report, machines, name: visible(name), version, home, failure }
 }
 
-// carriesOffers reports whether a machine's share of a folder can bring it an offer, as machine.Summary.Carriers decides.
-const carriesOffers = s => !s.witness && !s.hosts && s.state !== 'stopped' && s.state !== 'missing'
-
 // lacking lists the running folders that a machine neither has nor was offered, if it can be offered any.
-export const lacking = (live, machine) => live.folders.filter(f => mayShare(f) && !f.witness && machine.stored?.folders.some(carriesOffers) && !machine.folders.includes(f) &&
+export const lacking = (live, machine) => live.folders.filter(f => may(f).share && !f.witness && machine.stored?.actions?.offer && !machine.folders.includes(f) &&
   !f.status.offers?.some(o => !o.received && o.state !== 'declined' && o.machine_id === machine.id))
 
 // wasRemoved reports whether a machine was removed from a folder. Offering all folders leaves such a one out.

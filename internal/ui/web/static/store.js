@@ -2,6 +2,7 @@
 import { useState } from './vendor/hooks.mjs'
 import { post } from './api.js'
 import { html, open, Button, Empty, Field, Form, Icon, Note, Path, Pill } from './parts.js'
+import { limit, may } from './state.js'
 import { count, sentence, size, visible, when } from './words.js'
 import { useGitignore } from './grant.js'
 import { Preview } from './preview.js'
@@ -10,7 +11,7 @@ import { Preview } from './preview.js'
 export function StoreFields({ address = '', phrase }) {
   const [text, setText] = useState(address)
   return html`<${Field} label="Address" name="address" required value=${text} onInput=${e => setText(e.target.value)}
-      hint="s3://HOST/BUCKET/PREFIX, sftp://USER@HOST/PATH, or the full path of a directory." />
+      hint="s3://HOST/BUCKET/PREFIX, sftp://USER@HOST/PATH, or a directory, such as /media/usb or ~/backup." />
     ${/^s3(\+http)?:/.test(text) && html`<${Field} label="Access key" name="access-key" required /><${Field} label="Secret key" name="secret-key" type="password" required />`}
     ${phrase && html`<${Field} label="Recovery phrase" name="phrase" required=${!address}
       hint=${address ? 'It is needed only if the store has lost its key.' : 'It was shown when the store was created.'} />`}`
@@ -82,7 +83,7 @@ export function Store({ folder }) {
   const store = folder.status.store, verdict = folder.verdict.store ?? { level: 'busy', label: 'Loading…' } // it arrives a moment later
   const join = (title, kind) => html`<${Button} class=${kind} act=${() => open(Join, { folder, title })}>${title}<//>`
   const call = name => async () => { await post(folder, 'v1/store/' + name) }
-  if (folder.status.read_only) return html`<div class="card"><${Empty} icon="store" title="A guest cannot use a store" /></div>`
+  if (!may(folder).store) return html`<div class="card"><${Empty} icon="store" title="This machine cannot use a store"><p>${limit(folder)}</p><//></div>`
   if (!store?.joined) return html`<div class="card"><${Empty} icon="store" title=${store ? 'Other machines use a store for this folder' : 'This folder has no store'}>
     <p>An encrypted store lets machines sync that are never on together. It is an S3 bucket, an SFTP account or a disk.</p>
     <div class="actions">${!store && html`<${Button} class="primary" act=${() => open(Create, { folder })}>Create a store<//>`}${join('Join a store', store && 'primary')}</div><//></div>`

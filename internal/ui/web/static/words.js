@@ -18,8 +18,11 @@ export function when(text) {
 
 export const duration = s => s < 90 ? `${Math.ceil(s)} s` : s < 5400 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3600)} h`
 
+// properNames has the names of the machines and folders, which keep their case.
+export const properNames = new Set()
+
 // sentence makes a sentence of a daemon's message. It leaves the case alone if the first word may be a name.
-export const sentence = text => text ? text.replace(/^[a-z](?=[a-z]* )/, c => c.toUpperCase()).replace(/[^.?!]$/, '$&.') : ''
+export const sentence = text => text ? text.replace(/^[a-z]+(?= )/, word => properNames.has(word) ? word : word[0].toUpperCase() + word.slice(1)).replace(/[^.?!]$/, '$&.') : ''
 
 // visible spells out control and direction characters, so that a name cannot hide or reverse its parts.
 export const visible = text => text.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`)
