@@ -126,7 +126,7 @@ func briefStatus(s control.Status, now time.Time) string {
 	for _, name := range unsentNames(s, pathsShown) {
 		a.say(3, name)
 	}
-	for _, line := range waitLines(s.Waits, pathsShown) {
+	for _, line := range append(waitLines(s.Waits, pathsShown), waitingHooks(s)...) {
 		a.say(1, line)
 	}
 	for _, p := range f.Peers {

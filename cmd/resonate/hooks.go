@@ -154,3 +154,13 @@ func renderFailedHooks(b *strings.Builder, failed []control.Hook) {
 		fmt.Fprintf(b, "\nhook %s\n      %s\n      %s\n", display.Name(h.Name), hookState(&h), health.HookRemedy)
 	}
 }
+
+// waitingHooks returns a line for each hook that waits for changes, which an open file can delay for long.
+func waitingHooks(s control.Status) (lines []string) {
+	for _, h := range s.Hooks {
+		if h.State == "waiting" {
+			lines = append(lines, "hook "+display.Name(h.Name)+": it runs when the changes to its files are complete")
+		}
+	}
+	return lines
+}

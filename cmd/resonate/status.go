@@ -165,7 +165,7 @@ func sharingLines(s control.Status, now time.Time, line lineWriter) {
 			line("", "%s", name)
 		}
 	}
-	for i, wait := range waitLines(s.Waits, len(s.Waits)) {
+	for i, wait := range append(waitLines(s.Waits, len(s.Waits)), waitingHooks(s)...) {
 		line([]string{"waiting", ""}[min(i, 1)], "%s", wait)
 	}
 	if way := modeLine(s); way != "" {

@@ -31,6 +31,7 @@ package folder
 //
 //	git-tracked/    a file for each work tree in which .gitignore files count: the paths in its index, separated
 //	                by zero bytes
+//	hook-NAME.log   what the hook's last run has printed, and the programs that it has left running
 //	index.db        entries, records, block lists, and what each node is known to have seen
 //	index.db.new    a copy that is about to replace it; a start removes it
 //	index.db.parked what a large move has yet to commit, in place of memory; a start removes it

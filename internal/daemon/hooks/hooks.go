@@ -8,6 +8,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -91,6 +93,7 @@ func Remove(state, name string) error {
 		if !found {
 			return nil, fmt.Errorf("hook %.80q: %w", name, control.ErrNotFound)
 		}
+		_ = os.Remove(outputFile(state, name)) // on Windows, a running command has it open
 		return slices.Delete(all, at, at+1), statefile.HookDone.For(name).Remove(state)
 	})
 }
@@ -112,3 +115,6 @@ func update(state, name string, change func(all []Hook, at int, found bool) ([]H
 	}
 	return statefile.Hooks.WriteJSON(state, all)
 }
+
+// outputFile returns the file to which a hook's command prints. Each run empties it.
+func outputFile(state, name string) string { return filepath.Join(state, "hook-"+name+".log") }

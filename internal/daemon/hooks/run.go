@@ -3,6 +3,9 @@ package hooks
 import (
 	"context"
 	"fmt"
+	"io"
+	"os"
+	"strings"
 	"time"
 
 	"resonate/internal/daemon/child"
@@ -33,14 +36,13 @@ func Run(ctx context.Context, p child.Program, c terminal.Console) error {
 	}
 }
 
-// maxOutput is how many bytes of a hook's output are kept.
+// maxOutput is how many bytes of a hook's output are shown.
 const maxOutput = 2048
 
-// A tail keeps the end of what is written to it.
-type tail []byte
-
-func (t *tail) Write(p []byte) (int, error) {
-	all := append(*t, p...)
-	*t = all[max(0, len(all)-maxOutput):]
-	return len(p), nil
+// tail returns the end of a file as text, or "" if it cannot be read.
+func tail(f *os.File) string {
+	size, _ := f.Seek(0, io.SeekEnd)
+	text := make([]byte, maxOutput)
+	n, _ := f.ReadAt(text, max(0, size-maxOutput))
+	return strings.TrimSpace(strings.ToValidUTF8(string(text[:n]), "?"))
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -193,9 +192,15 @@ func (s *Set) runCommand(ctx context.Context, h Hook) (output string, err error)
 	late := fmt.Errorf("%s was stopped after its time limit of %s", display.Name(p.Name), display.Duration(h.timeout()))
 	ctx, cancel := context.WithTimeoutCause(ctx, h.timeout(), late)
 	defer cancel()
-	var out tail
-	err = Run(ctx, p, terminal.Console{Out: &out, Err: &out})
-	return strings.TrimSpace(strings.ToValidUTF8(string(out), "?")), err
+	// A program that the command leaves running inherits the output. With a pipe, it would get SIGPIPE once this
+	// process no longer reads that, at the latest when the daemon restarts.
+	out, err := os.OpenFile(outputFile(s.state, h.Name), os.O_RDWR|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600)
+	if err != nil {
+		return "", err
+	}
+	defer out.Close()
+	err = Run(ctx, p, terminal.Console{Out: out, Err: out})
+	return tail(out), err
 }
 
 // Status describes the hooks. A file that cannot be read counts as one that has failed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -216,11 +217,13 @@ func TestWhichEventsFireATrigger(t *testing.T) {
 }
 
 func TestOutputIsBounded(t *testing.T) {
-	var out tail
-	for range 10 {
-		out.Write(make([]byte, maxOutput-1))
+	f, err := os.Create(outputFile(t.TempDir(), "web"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if out.Write([]byte("end")); len(out) != maxOutput || !strings.HasSuffix(string(out), "end") {
+	defer f.Close()
+	f.WriteString(strings.Repeat("x", 10*maxOutput) + "end")
+	if out := tail(f); len(out) != maxOutput || !strings.HasSuffix(out, "end") {
 		t.Errorf("got %d bytes, want the last %d", len(out), maxOutput)
 	}
 }
