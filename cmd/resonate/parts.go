@@ -57,7 +57,7 @@ func (l commandLine) grants() bool {
 	})
 }
 
-// namesPeer reports whether a line of start or sync has USER@HOST:PATH besides its folder.
+// namesPeer reports whether a line of start or sync names a peer besides its folder.
 func (l commandLine) namesPeer() bool {
 	return len(l.operands) > 1 || len(l.operands) == 1 && l.set.Lookup("dir").Value.String() != ""
 }

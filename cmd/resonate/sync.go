@@ -22,12 +22,12 @@ import (
 func syncCommand() command {
 	return command{
 		name:     "sync",
-		operands: "[FOLDER [USER@HOST:PATH]] [-peer ADDRESS]... [-dry-run] [-yes] [-timeout T]",
+		operands: "[FOLDER [DIR|USER@HOST:PATH]] [-peer ADDRESS]... [-dry-run] [-yes] [-timeout T]",
 		settings: true,
 		short:    "sync a folder once, in both directions, and exit",
 		page:     "advanced/ssh",
 		example: `resonate sync ~/shared you@desktop:shared
-resonate sync ~/shared -peer /media/usb/shared`,
+resonate sync ~/shared /media/usb/shared`,
 		long: `Syncs with the peers that you name, or else with all that the folder remembers. It exits with 3 if one
 cannot be reached or is not in sync. If the folder is running, its daemon does the work with its own settings.`,
 		part: func(l commandLine) partRule {
@@ -49,6 +49,9 @@ cannot be reached or is not in sync. If the folder is running, its daemon does t
 			set.Var(&timeout, "timeout", "give up after this `time`")
 			return func(ctx context.Context, operands []string) error {
 				operands, err := s.TakeOperands(operands)
+				if err == nil {
+					operands, err = s.TakeDirectories(operands)
+				}
 				if err != nil {
 					return c.usage(err.Error())
 				}

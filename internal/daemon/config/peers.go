@@ -71,6 +71,31 @@ func (s *Settings) TakeOperands(operands []string) (rest []string, err error) {
 	return operands, nil
 }
 
+// TakeDirectories sets the folder and a local peer from two operands that are both paths, as for Unison. It returns the
+// operands otherwise. A single word must be a directory already, since it may be meant as the name of a machine.
+func (s *Settings) TakeDirectories(operands []string) (rest []string, err error) {
+	if len(operands) != 2 || s.Dir != "" {
+		return operands, nil
+	}
+	other := operands[1]
+	if !isLocal(other) {
+		if locate.CheckDirectory(other) != nil && !strings.Contains(filepath.ToSlash(other), "/") {
+			return nil, fmt.Errorf("there is no directory %s: write ./%[1]s to create it, or name a machine with -peer",
+				display.Name(other))
+		}
+		other = "./" + other
+	}
+	addr, err := localURL(other)
+	if err == nil {
+		err = s.Flags.Set("peer", strings.ReplaceAll(addr, ",", "%2C"))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("invalid peer %s: %w", display.Name(operands[1]), err)
+	}
+	s.Dir = operands[0]
+	return nil, nil
+}
+
 // isRemote reports whether an operand names a folder on another machine. HOST:PORT does not.
 func isRemote(operand string) bool {
 	m := scpAddress.FindStringSubmatch(operand)
