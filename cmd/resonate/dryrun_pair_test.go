@@ -349,6 +349,18 @@ func (p *folderPair) change(bursts bool) {
 	}
 }
 
+// writeIntoDeleted deletes a directory on one side, and writes a file into it on the other. Whether the directory stays
+// depends on that file.
+func (p *folderPair) writeIntoDeleted() {
+	i, dir := p.random.IntN(2), []string{"r", "p/q"}[p.random.IntN(2)]
+	name := dir + "/" + []string{".DS_Store", ".DS_Store", "new.txt", "z.log"}[p.random.IntN(4)]
+	if p.sides[i].disk()[dir].kind == "directory" {
+		p.tell("%s: remove %s; %s: write %s", p.sides[i].word, dir, p.sides[1-i].word, name)
+		p.sides[i].vacate(dir)
+		p.sides[1-i].write(name, p.newText())
+	}
+}
+
 func (s *pairSide) changeOne() {
 	p, random, disk := s.p, s.p.random, s.disk()
 	name, other := pairNames[random.IntN(len(pairNames))], pairNames[random.IntN(len(pairNames))]

@@ -113,6 +113,9 @@ func dryRunsOf(t *testing.T, seed uint64) {
 		restore()
 	}
 	for round := range 2 {
+		if seed%9 == 0 { // both sides send and receive
+			p.writeIntoDeleted()
+		}
 		p.change(true)
 		if round == 1 && p.met && random.IntN(2) == 0 {
 			p.sides[1].startDaemon()
@@ -145,7 +148,9 @@ func (p *folderPair) compareDryRun() bool {
 	for i, s := range p.sides {
 		s.addWrongRenames(done, before[i], files[i])
 	}
-	p.allowRaces(listed, done, p.mayNotFollow(report.Peers[0]))
+	all, unknown := len(listed), dropUnknown(listed, done)
+	p.t.Logf("%d of %d lines are unknown", unknown, all)
+	p.allowRaces(listed, done)
 	if onlyListed, onlyDone := listed.without(done), done.without(listed); len(onlyListed)+len(onlyDone) > 0 {
 		p.t.Errorf("the dry run and the pass differ\nonly listed: %q\nonly done:   %q\n%s\n%s",
 			onlyListed, onlyDone, strings.Join(p.story, "\n"), strings.Join(listed.without(nil), "; "))
@@ -301,23 +306,28 @@ func mayBeIgnored(name string) bool {
 	return slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return path.Ext(part) == ".log" || part == "build" })
 }
 
-// mayNotFollow returns both names of each renamed file, unless texts are merged. Only then does a node keep the earlier
-// text, which shows that an edit has kept half of it. A dry run assumes that.
-func (p *folderPair) mayNotFollow(peer dryRunPeer) (names []string) {
-	for _, c := range peer.Changes {
-		if c.To != "" && !c.Directory && p.policy != "merge" {
-			names = append(names, c.Path, c.To)
+// dropUnknown removes the lines of the paths that a dry run has called unknown, and of the directories above them.
+// Below such a path, it keeps only what the dry run has named. It returns the number of those paths.
+func dropUnknown(listed, done lineSet) int {
+	var unknown []string
+	named := make(map[string]bool)
+	for l := range listed {
+		if named[l.path] = true; l.action == dryrun.Unknown {
+			unknown = append(unknown, l.path)
 		}
 	}
-	return names
+	for _, lines := range []lineSet{listed, done} {
+		maps.DeleteFunc(lines, func(l listLine, _ bool) bool {
+			return slices.ContainsFunc(unknown, folder.Below(l.path)) || !named[l.path] && folder.Below(unknown...)(l.path)
+		})
+	}
+	return len(unknown)
 }
 
-// allowRaces removes the lines that depend on the timing of a pass, or that the test cannot know, and those of open.
-func (p *folderPair) allowRaces(listed, done lineSet, open []string) {
+// allowRaces removes the lines that depend on the timing of a pass, or that the test cannot know.
+func (p *folderPair) allowRaces(listed, done lineSet) {
+	var open []string
 	for l := range listed {
-		if l.action == dryrun.Unknown {
-			open = append(open, l.path)
-		}
 		if l.action == dryrun.Blocked || l.action == dryrun.Differs && mayBeIgnored(l.path) { // the disks only differ
 			delete(listed, l)
 			maps.DeleteFunc(done, func(k listLine, isDir bool) bool {

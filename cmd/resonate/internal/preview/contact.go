@@ -266,9 +266,9 @@ func (c Contact) confirmMerge(ctx context.Context, l *local, peer node.Contact) 
 // maxExamples is how many paths of each kind a preview names.
 const maxExamples = 10
 
-// count adds a file to a preview, if the pass would sync it.
+// count adds a file to a preview, if the pass would sync it, or may.
 func count(p *node.Preview, c dryrun.Change) {
-	if c.Dir || c.Reason != "" || c.To != "" {
+	if c.Dir || c.Reason != "" && c.Action != dryrun.Unknown || c.To != "" {
 		return
 	}
 	if c.There != nil {

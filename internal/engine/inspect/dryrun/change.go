@@ -34,7 +34,7 @@ const (
 )
 
 // A Change is an action for a file or a symbolic link. A directory has one only if its mode changes, or if nothing
-// below it has the same action.
+// below it has the same action, or if it is unknown.
 type Change struct {
 	Path   string
 	To     string // the new name, for a rename
@@ -62,7 +62,7 @@ func (h Hold) reason() string {
 	switch h {
 	case HeldBurst:
 		return "many files were deleted or rewritten at once"
-	case HeldOldCopy:
+	case HeldOldCopy, HeldOldState:
 		return "it may come from an older copy of the folder"
 	case HeldLocal:
 		return "the folder is receive-only"
@@ -84,7 +84,7 @@ func (p *pass) changes() (all []Change) {
 		delete(below, r)
 		for _, c := range slices.Backward(p.changesOf(r)) {
 			k := kind{c.Action, c.Side}
-			implied := c.Dir && slices.Contains(listed, k) && !r.changesMode()
+			implied := c.Dir && slices.Contains(listed, k) && !r.changesMode() && c.Action != Unknown
 			if listed = append(listed, k); !implied {
 				all = append(all, c)
 			}
@@ -101,19 +101,31 @@ func (p *pass) changes() (all []Change) {
 
 // changesMode reports whether a directory stays on one side, and gets another mode there.
 func (r *row) changesMode() bool {
-	return slices.ContainsFunc(r.at[:], func(me folderPath) bool { return isDir(me.before) && isDir(me.Found) && !alike(me.before, me.Found) })
+	return slices.ContainsFunc(r.at[:], func(me folderPath) bool {
+		return isDir(me.Found) && isDir(me.after) && me.changes()
+	})
 }
+
+// changes reports whether the pass changes the disk at the path.
+func (me *folderPath) changes() bool { return !alike(me.Found, me.after) }
 
 // changesOf returns what has become of a path.
 func (p *pass) changesOf(r *row) (list []Change) {
 	here, there := &r.at[0], &r.at[1]
-	base := Change{Path: r.path, Here: fileOnly(here.before), There: fileOnly(there.before)}
-	all := []*merkle.Attributes{here.before, there.before, here.Found, there.Found, attributesOf(here.Entry), attributesOf(there.Entry)}
+	base := Change{Path: r.path, Here: fileOnly(here.Found), There: fileOnly(there.Found)}
+	all := []*merkle.Attributes{
+		here.Found, there.Found, here.after, there.after, attributesOf(here.Entry), attributesOf(there.Entry),
+	}
 	base.Dir = !slices.ContainsFunc(all, isFile)
 	add := func(a Action, side, reason string) {
 		c := base
 		c.Action, c.Side, c.Reason = a, side, reason
 		list = append(list, c)
+	}
+	isIdle := alike(here.Found, there.Found) && !here.changes() && !there.changes() && here.Held+there.Held == ""
+	if r.unknown != "" && (!isIdle || r.unknown == byRename && here.Found != nil) {
+		add(Unknown, "", r.unknown)
+		return list
 	}
 	for _, a := range r.actions() {
 		add(a, "", "")
@@ -121,19 +133,16 @@ func (p *pass) changesOf(r *row) (list []Change) {
 	for _, s := range p.sides {
 		s.remarks(r, func(a Action, reason string) { add(a, sideNames[s.index], reason) })
 	}
-	if r.unknown != "" {
-		add(Unknown, "", r.unknown)
-	}
 	ignored := p.sides[0].ignores(r, there.Entry) || p.sides[1].ignores(r, here.Entry) || here.Ignored || there.Ignored
 	switch {
 	case len(list) > 0 || ignored:
-	case !alike(here.Found, there.Found):
+	case !alike(here.after, there.after):
 		for _, s := range p.sides {
 			if s.Mode == modeSend && len(list) == 0 {
 				add(Differs, sideNames[s.index], "the folder is send-only")
 			}
 		}
-	case isFile(here.Found):
+	case isFile(here.after):
 		add(Same, "", "")
 	}
 	return list
@@ -149,15 +158,15 @@ func fileOnly(a *merkle.Attributes) *merkle.Attributes {
 // actions returns how the two disks change at a path.
 func (r *row) actions() (list []Action) {
 	switch {
-	case r.conflict:
+	case r.conflicts():
 		return []Action{Conflict}
 	case r.merged:
 		return []Action{Merge}
 	}
 	for i := range r.at {
 		switch me := &r.at[i]; {
-		case alike(me.before, me.Found):
-		case me.Found == nil, isFile(me.before) && isDir(me.Found):
+		case !me.changes():
+		case me.after == nil, isFile(me.Found) && isDir(me.after):
 			list = append(list, deletes[i])
 		default:
 			list = append(list, writes[i])
@@ -169,17 +178,18 @@ func (r *row) actions() (list []Action) {
 // remarks calls add with what the user of s has to know about a path.
 func (s *side) remarks(r *row, add func(Action, string)) {
 	me := &r.at[s.index]
-	if me.discarded && s.Mode == modeReceive {
+	discarded := me.Held != "" && isFile(me.Found) && !sameContent(me.Found, me.after)
+	if discarded && s.Mode == modeReceive {
 		add(Overwrite, "the folder is receive-only, so its changed file becomes a conflict copy that is not sent")
-	} else if me.discarded {
+	} else if discarded {
 		add(Overwrite, "the file is outdated or damaged, and goes to the history")
 	}
 	switch {
 	case me.Problem != "":
 		add(Unreadable, me.Problem)
-	case me.Held != "":
+	case me.Held != "" && !me.replaced && !s.ignores(r, nil):
 		add(Held, me.Held.reason())
-	case me.Refused && me.Entry.Live():
+	case me.refused:
 		add(Refused, "the file system cannot store the name")
 	case me.blocked != "":
 		add(Blocked, me.blocked)

@@ -29,7 +29,7 @@ func Compare(here, there Listing, each func(Change) error) error {
 	if err != nil {
 		return err
 	}
-	p.play()
+	p.predictAll()
 	for _, c := range append(p.renamed, p.changes()...) {
 		if err := each(c); err != nil {
 			return err
@@ -69,12 +69,11 @@ func join(here, there iter.Seq2[Item, error], each func(a, b Item) error) error 
 	return err
 }
 
-// A pass is the state of two folders while a pass between them is played through.
+// A pass has two folders, and what a pass between them would do.
 type pass struct {
 	sides  [2]*side
 	rows   []*row // in the order of their paths
 	byPath map[string]*row
-	moved  bool // an entry has changed in this sweep over the rows
 
 	renamed []Change
 }
@@ -85,13 +84,11 @@ type side struct {
 	index int // in pass.sides and row.at
 	peer  *side
 	views reconcile.Views
-	rules *ignore.Matcher   // as they change in the pass
-	first *ignore.Matcher   // as they were before it
+	rules *ignore.Matcher   // as they are before the pass
 	names map[string]string // on a disk that folds names: the paths that it keeps, by their folded forms
 
-	selection  ignore.Selection
-	byPath     map[string]*row // that of the pass
-	gitChanged map[string]bool // git directories with changes that the peer has not seen
+	selection ignore.Selection
+	byPath    map[string]*row // that of the pass
 }
 
 // A row is one path. Files that both folders have as synced get none.
@@ -101,31 +98,34 @@ type row struct {
 	children []*row
 	at       [2]folderPath
 
-	keeps    bool   // it is a directory with a file that has no row
-	conflict bool   // a conflict copy is made
-	merged   bool   // two texts are merged
-	unknown  string // why the outcome is not known
+	keeps   bool   // it is a directory with a file that has no row
+	merged  bool   // two texts are merged
+	unknown string // why the outcome is not known
 }
 
-// A folderPath is a path in one folder. Its Item changes as the pass goes on.
+// conflicts reports whether a conflict copy is made.
+func (r *row) conflicts() bool {
+	return r.at[0].copies || r.at[1].copies || r.at[0].Aside || r.at[1].Aside
+}
+
+// A folderPath is a path in one folder.
 type folderPath struct {
 	Item
-	before    *merkle.Attributes // what was on disk
-	oldRules  []byte             // Rules before the pass
-	reserved  bool               // it is ignored, but not by a pattern
-	discarded bool               // a held change was replaced
-	blocked   string             // why a version cannot be applied
+	reserved bool // it is ignored for a reason that only its node knows, such as a mount
+
+	after    *merkle.Attributes // what is on disk after the pass
+	replaced bool               // a version is put there, which ends a hold
+	copies   bool               // a conflict copy is made
+	refused  bool               // the disk does not store the version
+	blocked  string             // why a version cannot be applied
 }
 
 func newPass(here, there Header) *pass {
 	p := &pass{byPath: make(map[string]*row)}
 	for i, h := range []Header{here, there} {
 		s := &side{Header: h, index: i, names: make(map[string]string)}
-		s.Node = new(*h.Node)
-		own, _ := ignore.Read("", s.Node.Patterns) // what is no valid text ignores everything
-		s.rules = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, false) })
-		s.first = ignore.New(own, func(dir string) *ignore.File { return p.rulesIn(s, dir, true) })
 		s.selection, s.byPath = selectionOf(s.Node.Selection), p.byPath
+		s.rules = s.matcher(func(r *row) []byte { return r.at[i].Rules })
 		p.sides[i] = s
 	}
 	for i, s := range p.sides {
@@ -138,11 +138,6 @@ func newPass(here, there Header) *pass {
 		}
 	}
 	return p
-}
-
-// author returns the node with a stamp that is later than those of its scan.
-func (s *side) author() reconcile.Author {
-	return reconcile.Author{Node: s.Node.ID, Stamp: s.Node.Stamp + 1}
 }
 
 // add makes a row of two items. It returns false for a file that needs none.
@@ -163,12 +158,11 @@ func (p *pass) add(a, b Item) bool {
 		return false
 	}
 	r := p.row(a.Path)
-	r.conflict = a.Aside || b.Aside
 	for i, it := range []Item{a, b} {
 		if e := it.Entry; e != nil && !e.Live() && p.sides[i].views.Horizon.Covers(e.Version.Vector) {
 			it.Entry = nil // the peer's horizon drops it
 		}
-		r.at[i] = folderPath{Item: it, before: it.Found, oldRules: it.Rules}
+		r.at[i] = folderPath{Item: it, after: it.Found, refused: it.Refused && it.Entry.Live()}
 	}
 	return true
 }
@@ -192,29 +186,21 @@ func (p *pass) row(path string) *row {
 	return r
 }
 
-// maxSweeps limits how often play goes over the rows. A sweep answers what the one before has published, such as a
-// directory that stays for its contents.
-const maxSweeps = 4
-
-// play takes all steps of the pass.
-func (p *pass) play() {
-	p.findReserved()
+// predictAll fills in what becomes of each path.
+func (p *pass) predictAll() {
+	for _, r := range p.rows {
+		for i, s := range p.sides {
+			r.at[i].reserved = r.parent != nil && r.parent.at[i].reserved || r.at[i].Ignored && !s.ignores(r, nil)
+		}
+	}
 	p.followMoves()
-	p.examineRepositories()
-	p.moved = true
-	for sweep := 0; sweep < maxSweeps && p.moved; sweep++ {
-		p.moved = sweep == 0 // some changes are published only once the trees have been compared
-		for _, r := range p.rows {
-			if sweep > 0 {
-				p.publishLate(r)
-			}
-			p.exchange(r)
-		}
-		for _, s := range p.sides {
-			p.finishDirs(s)
-		}
+	for _, r := range p.rows {
+		p.predict(r)
 	}
 	for _, s := range p.sides {
 		p.findClashes(s)
+		p.markNewRules(s)
 	}
+	p.markRepositories()
+	p.markDirectories()
 }

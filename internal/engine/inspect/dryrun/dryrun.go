@@ -1,9 +1,10 @@
 // Package dryrun has the listing of a folder, and compares two of them: for "resonate sync -dry-run", and for the
 // preview of a first merge.
 //
-// A listing is what a folder would be after its scan: the versions that it would publish, and the changes that it would
-// hold. The replica makes it, with the rules of a real scan. Compare then plays the pass through in memory. It has no
-// rules of its own for two versions of a path: it gives their facts to reconcile.Next, and notes the steps.
+// A listing is what a folder would be after its scan: the versions that it would publish, and the changes that it
+// would hold. The replica makes it, with the rules of a real scan. Compare has no rules of its own for two versions of
+// a path: it gives their facts to reconcile.Next, as the pass does, and notes the step. It does not simulate the
+// exchange. Where the result depends on other paths or on later steps, it says that the path is unknown.
 package dryrun
 
 import (

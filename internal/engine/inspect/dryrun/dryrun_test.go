@@ -103,6 +103,9 @@ func sent(t testing.TB, l Listing) string {
 
 func TestCompare(t *testing.T) {
 	dir := &merkle.Attributes{Kind: merkle.Dir, Mode: 0o755}
+	oldDir := version(nil, dir, 1, 1)
+	rules := created(".resonateignore", 2, file("f\n"))
+	rules.Rules = []byte("f\n")
 	refused := Item{Path: "f", Entry: synced, Refused: true}
 	executable := edited("f", 2, "1\n2\n3\n4\n5\n")
 	executable.Found.Mode = 0o755
@@ -123,14 +126,14 @@ func TestCompare(t *testing.T) {
 		"merge": {
 			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "1\n2\n3\n4\nb\n")}, Header{}, "merge f",
 		},
-		"an edit keeps a change of the mode": {
-			[]Item{edited("f", 1, "a")}, []Item{executable}, Header{}, "receive f, send f",
+		"an edit meets a change of the mode": {
+			[]Item{edited("f", 1, "a")}, []Item{executable}, Header{}, "unknown f",
 		},
 		"the same line": {
 			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "b\n2\n3\n4\n5\n")}, Header{}, "conflict f",
 		},
 		"a text that is too large to list": {
-			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, large)}, Header{}, "conflict f, unknown f",
+			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, large)}, Header{}, "unknown f",
 		},
 		"a receive-only peer loses its edit": {
 			[]Item{deleted("f", 1)}, []Item{held(edited("f", 2, "b"), HeldLocal)}, Header{Mode: "receive"}, "delete there f, overwrite f there",
@@ -146,6 +149,19 @@ func TestCompare(t *testing.T) {
 		},
 		"only an empty directory is named": {
 			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("e", 1, dir)}, nil, Header{}, "send d/f, send e",
+		},
+		"a new file in a deleted directory": {
+			[]Item{{Path: "d", Entry: oldDir, Found: dir}, created("d/.DS_Store", 1, file("a")), unchanged("d/f")},
+			[]Item{{Path: "d", Entry: version(oldDir, nil, 2, 2)}, deleted("d/f", 2)}, Header{},
+			"unknown d, unknown d/.DS_Store, delete here d/f",
+		},
+		"a deleted directory": {
+			[]Item{{Path: "d", Entry: oldDir, Found: dir}, unchanged("d/f")},
+			[]Item{{Path: "d", Entry: version(oldDir, nil, 2, 2)}, deleted("d/f", 2)}, Header{}, "delete here d/f",
+		},
+		"new rules": {
+			[]Item{created("f", 1, file("a")), created("g", 1, file("a"))}, []Item{rules}, Header{},
+			"receive .resonateignore, unknown f, send g",
 		},
 		"an unreadable directory": {
 			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("g", 1, file("a"))}, []Item{unlisted}, Header{},

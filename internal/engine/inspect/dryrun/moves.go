@@ -4,114 +4,101 @@ import (
 	"cmp"
 	"slices"
 
-	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
 
-// This file lets each side repeat the other's moves before any versions are exchanged. reconcile.Follow decides.
-
-const bothRenamedText = "both sides have renamed it; the rename that the sync finds later wins"
-
-// A follower is a side while it takes the notes of its peer. Its tree has the entries of the rows.
-type follower struct {
-	reconcile.Follower
-	*side
-	p *pass
-
-	carried []reconcile.NewPath // its own changes that have followed, at their old names
-}
+// This file lists the renames that reconcile.Follow makes a side repeat. The other changes are then predicted under the
+// new names. A rename is unknown if it meets another one, a held change, or a rule that treats its names differently.
 
 func (p *pass) followMoves() {
 	if p.byPath[reconcile.NotesDir] == nil || !p.sides[0].Node.Moves || !p.sides[1].Node.Moves {
 		return
 	}
-	followers := [2]*follower{p.newFollower(p.sides[0]), p.newFollower(p.sides[1])}
-	notes := [2][]*reconcile.MoveNote{followers[0].Notes.Sorted(), followers[1].Notes.Sorted()}
-	for _, f := range followers {
-		for _, n := range notes[f.peer.index] {
-			if f.Mode != modeSend && f.Notes.Get(n.Path) == nil {
-				f.noteCompetingMoves(n)
-				f.followSelection(n)
-				f.follow(n)
-				f.Notes.Put(n)
+	followers := [2]reconcile.Follower{p.follower(p.sides[0]), p.follower(p.sides[1])}
+	var news [2][]*reconcile.MoveNote
+	for i, f := range followers {
+		news[i] = slices.DeleteFunc(slices.Clone(followers[1-i].Notes.Sorted()), func(n *reconcile.MoveNote) bool {
+			return n.Kind != reconcile.Whole || f.Notes.Get(n.Path) != nil
+		})
+	}
+	meets := p.meetings(slices.Concat(news[:]...))
+	for i, s := range p.sides {
+		for _, n := range news[i] {
+			from, to := p.row(n.From).subtree(nil), p.row(n.To).subtree(nil)
+			concerns := func(r *row) bool { return r.at[i].Entry != nil || r.unknown != "" }
+			if s.Mode == modeSend || !slices.ContainsFunc(from, concerns) {
+				continue
+			}
+			plan := reconcile.Follow(n, followers[i])
+			switch alone := !meets(n.From) && !meets(n.To) && !s.selection.Names(n.From); {
+			case alone && plan.Verdict == reconcile.MergeInParts:
+			case alone && plan.Verdict == reconcile.Rename && s.isPlainRename(n, plan, from):
+				p.rename(s, n, followers[i].Carrier(n), from)
+			default:
+				if plan.Verdict == reconcile.GiveWay { // the target of an earlier move is renamed
+					from = p.row(plan.From).subtree(from)
+				}
+				for _, r := range slices.Concat(from, to) {
+					r.markUnknown(byRename)
+				}
 			}
 		}
-		f.retireCarried()
 	}
 	slices.SortFunc(p.rows, func(a, b *row) int { return ComparePaths(a.path, b.path) })
 }
 
-func (p *pass) newFollower(s *side) *follower {
+func (p *pass) follower(s *side) reconcile.Follower {
 	tree := new(merkle.Tree)
 	for _, r := range p.rows {
 		if e := r.at[s.index].Entry; e != nil {
 			tree.Put(r.path, e)
 		}
 	}
-	return &follower{side: s, p: p, Self: s.Node.ID, Tree: tree, Notes: reconcile.NotesOf(tree), Seen: s.views.Seen}
+	return reconcile.Follower{Self: s.Node.ID, Tree: tree, Notes: reconcile.NotesOf(tree), Seen: s.views.Seen}
 }
 
-func (f *follower) follow(n *reconcile.MoveNote) {
-	plan := reconcile.Follow(n, f.Follower)
-	if plan.Verdict == reconcile.MergeInParts || !f.mayRename(plan.From, n.To) {
-		return
-	}
-	for _, dir := range plan.Parents {
-		e := reconcile.Merge(dir.Path, f.Tree.Get(dir.Path), dir.Entry).Entry
-		if !f.p.put(f.p.row(dir.Path), f.side, e) {
-			return
-		}
-		f.Tree.Put(dir.Path, e)
-	}
-	if parent := f.p.row(n.To).parent; parent != nil && !isDir(parent.at[f.index].Found) {
-		return
-	}
-	if plan.Verdict == reconcile.GiveWay {
-		n = reconcile.ExactNote(plan.From, n.To, f.nextAuthor())
-	}
-	f.rename(n)
-}
-
-// noteCompetingMoves marks the names of a move and of this side's own move of the same path, if the pass has yet to
-// stamp both.
-func (f *follower) noteCompetingMoves(n *reconcile.MoveNote) {
-	isNew := func(n *reconcile.MoveNote, s *side) bool { return f.p.row(n.Path).at[s.index].Edited }
-	for _, own := range f.Notes.From(n.From) {
-		if own.To != n.To && isNew(own, f.side) && isNew(n, f.peer) {
-			f.p.row(own.To).unknown, f.p.row(n.To).unknown = bothRenamedText, bothRenamedText
+// meetings returns a function that reports whether a name of one of the moves is at, above or below that of another.
+func (p *pass) meetings(notes []*reconcile.MoveNote) func(name string) bool {
+	at, atOrBelow := make(map[*row]bool), make(map[*row]int)
+	for _, n := range notes {
+		for _, r := range []*row{p.row(n.From), p.row(n.To)} {
+			for at[r] = true; r != nil; r = r.parent {
+				atOrBelow[r]++
+			}
 		}
 	}
+	return func(name string) bool {
+		for dir := p.row(name).parent; dir != nil; dir = dir.parent {
+			if at[dir] {
+				return true
+			}
+		}
+		return atOrBelow[p.row(name)] > 1
+	}
 }
 
-// nextAuthor returns the node with a stamp that nothing else has.
-func (f *follower) nextAuthor() reconcile.Author {
-	by := f.author()
-	f.Node.Stamp++
-	return by
-}
-
-// mayRename reports whether the disk allows a rename, and no hold or ignore rule sets a part of it apart.
-func (f *follower) mayRename(from, to string) bool {
-	source, target := f.p.row(from), f.p.byPath[to]
-	if target == nil { // both sides have one file there
+// isPlainRename reports whether nothing at the two names of a move, or above the new one, gets special treatment. from
+// has the rows of the old name.
+func (s *side) isPlainRename(n *reconcile.MoveNote, plan reconcile.MovePlan, from []*row) bool {
+	// If both sides have edited a renamed file, only the pass finds out whether it is still the same file.
+	target := &s.byPath[n.To].at[s.peer.index]
+	if target.Entry == nil || target.Edited && isFile(target.Found) && plan.Changed {
 		return false
 	}
-	if source.at[f.index].Found == nil || target.at[f.index].Found != nil || target.at[f.index].Held != "" {
-		return false
+	for dir := s.byPath[n.To]; dir != nil; dir = dir.parent {
+		me := &dir.at[s.index]
+		isTaken := me.Found != nil && (dir.path == n.To || !me.Entry.IsDir())
+		if isTaken || me.Held != "" || me.Problem != "" || dir.unknown != "" {
+			return false
+		}
 	}
-	return !slices.ContainsFunc(source.subtree(nil), func(r *row) bool {
-		me := &r.at[f.index]
+	return from[0].at[s.index].Found != nil && !slices.ContainsFunc(from, func(r *row) bool {
+		me, other := &r.at[s.index], &r.at[s.peer.index]
 		dir := isDir(cmp.Or(me.Found, attributesOf(me.Entry)))
-		rule, ignored := f.rules.Match(r.path, dir)
-		ignoredThere := f.rules.Ignored(to+r.path[len(from):], dir)
-		if me.Entry.Live() {
-			changesState := f.selection.LeavesOut(r.path, dir) != f.selection.LeavesOut(to+r.path[len(from):], dir)
-			arrivesWhole := me.Found != nil && f.selection.LeavesOut(r.path, dir)
-			return r.keeps || me.Held != "" || ignored || ignoredThere || changesState && !arrivesWhole
-		}
-		exposed := me.Found != nil && ignored && !ignoredThere && !folder.Below(from)(rule.Source)
-		return me.Held != "" || exposed
+		excluded := func(path string) bool { return s.rules.Ignored(path, dir) || s.selection.LeavesOut(path, dir) }
+		setApart := excluded(r.path) != excluded(n.NewName(r.path)) || excluded(r.path) && me.Entry.Live()
+		return setApart || r.keeps || me.Held != "" || other.Entry.Live()
 	})
 }
 
@@ -124,38 +111,15 @@ func (r *row) subtree(list []*row) []*row {
 	return list
 }
 
-// rename moves the places of a subtree, and gives both names their versions.
-func (f *follower) rename(n *reconcile.MoveNote) {
-	f.p.renamed = append(f.p.renamed, Change{Path: n.From, To: n.To, Dir: f.Tree.Get(n.From).IsDir(), Action: renames[f.index]})
-	carrier := f.Carrier(n)
-	for _, r := range f.p.row(n.From).subtree(nil) {
-		target, carried := f.p.row(n.NewName(r.path)), carrier.Carry(r.path)
-		was, stood := r.at[f.index], target.at[f.index].Entry
-		if carried.Unseen && was.Entry.Live() && was.Entry.Version.Author == f.Self {
-			f.carried = append(f.carried, reconcile.NewPath{Path: r.path, Entry: was.Entry})
-		}
-		f.setPlace(target, was, cmp.Or(carried.New, stood))
-		f.setPlace(r, folderPath{}, cmp.Or(carried.Old, was.Entry))
+// rename gives the paths of s their new names, and the versions that they get there.
+func (p *pass) rename(s *side, n *reconcile.MoveNote, carrier *reconcile.SubtreeMover, from []*row) {
+	dir := isDir(from[0].at[s.index].Found)
+	p.renamed = append(p.renamed, Change{Path: n.From, To: n.To, Dir: dir, Action: renames[s.index]})
+	for _, r := range from {
+		target, moved := p.row(n.NewName(r.path)), r.at[s.index]
+		moved.Entry = cmp.Or(carrier.Carry(r.path).New, target.at[s.index].Entry)
+		target.at[s.index], r.at[s.index] = moved, folderPath{Entry: r.at[s.peer.index].Entry}
 	}
-	for _, dir := range []string{n.From, n.To} {
-		f.rules.Forget(dir)
-		f.first.Forget(dir)
-	}
-}
-
-func (f *follower) setPlace(r *row, me folderPath, e *merkle.Entry) {
-	me.Path, me.Entry = r.path, e
-	if r.at[f.index] = me; e != nil {
-		f.Tree.Put(r.path, e)
-	}
-}
-
-// retireCarried deletes the carried changes at their old names: see reconcile.SubtreeMover.
-func (f *follower) retireCarried() {
-	by := f.nextAuthor()
-	for _, old := range f.carried {
-		if me := &f.p.row(old.Path).at[f.index]; !me.Entry.Live() {
-			me.Entry = reconcile.Keep(me.Entry, old.Entry, by)
-		}
-	}
+	s.rules.Forget(n.From)
+	s.rules.Forget(n.To)
 }

@@ -42,11 +42,3 @@ func (s *side) leavesOut(r *row, dir bool) bool {
 	has := func(path string) bool { return s.byPath[path] != nil && s.byPath[path].at[s.index].Found != nil }
 	return me.Entry.Live() || !reconcile.Accompanies(r.path, s.selection.LeavesOut, has)
 }
-
-// followSelection gives the new name of a directory that the peer has renamed the marks of the old one.
-func (s *side) followSelection(n *reconcile.MoveNote) {
-	target := s.byPath[n.To]
-	if s.selection.Names(n.From) && (target == nil || !target.at[s.index].Entry.IsDir()) {
-		s.selection = s.selection.Graft(n.To, s.selection, n.From)
-	}
-}

@@ -1,0 +1,101 @@
+package dryrun
+
+import (
+	"cmp"
+	"slices"
+
+	"resonate/internal/folder/ignore"
+	"resonate/internal/reconcile"
+	"resonate/merkle"
+)
+
+// This file finds the paths whose fate depends on that of others. The pass decides those in several steps, so a dry run
+// calls them unknown. Do not repeat such steps here: a copy falls behind the pass.
+
+// Why a path is unknown.
+const (
+	byOrder      = "the result depends on the order in which the two sides act"
+	afterRestore = "the state of one side was restored from a backup"
+	inDeletedDir = "one side has deleted or replaced a directory in which the other keeps something"
+	belowHeld    = "a change of a directory above it is held"
+	byNewRules   = "the ignore rules for it change in the same sync"
+	inRepository = "both sides have changed this git repository"
+	byRename     = "it is part of a rename that meets other changes"
+)
+
+// markUnknown makes a path unknown. The first reason stays.
+func (r *row) markUnknown(why string) { r.unknown = cmp.Or(r.unknown, why) }
+
+// markNewRules marks the paths that s ignores either before the pass or after it.
+func (p *pass) markNewRules(s *side) {
+	later := s.matcher(func(r *row) []byte {
+		if me := &r.at[s.index]; sameContent(me.Found, me.after) && !r.conflicts() && r.unknown == "" {
+			return me.Rules
+		}
+		return r.at[s.peer.index].Rules
+	})
+	for _, r := range p.rows {
+		me, other := &r.at[s.index], &r.at[s.peer.index]
+		for _, a := range []*merkle.Attributes{me.Found, attributesOf(me.Entry), attributesOf(other.Entry)} {
+			isSynced := me.Entry.Live() || other.Entry.Live() || me.Held != ""
+			if a != nil && isSynced && s.rules.Ignored(r.path, isDir(a)) != later.Ignored(r.path, isDir(a)) {
+				r.markUnknown(byNewRules)
+			}
+		}
+	}
+}
+
+// markRepositories marks the files of each git directory in which one side has news, and the other has too, or deletes
+// data that they may need.
+func (p *pass) markRepositories() {
+	var changed, deleted [2]map[string]bool
+	for i, s := range p.sides {
+		changed[i], deleted[i] = make(map[string]bool), make(map[string]bool)
+		id := s.peer.Node.ID
+		peer := reconcile.Sender{Peer: id, Seen: s.views.PeerSeen.Join(merkle.Vector(s.Node.GitSeen[id.String()]))}
+		for _, r := range p.rows {
+			me := &r.at[i]
+			f, _ := reconcile.GitFile(r.path)
+			if f.Role.NamesObjects() && (peer.Missed(me.Entry) || me.Held != "" && isFile(me.Found)) {
+				changed[i][f.Dir] = true
+			}
+			isGone := me.Found == nil && me.Entry != nil && !me.Lacking
+			if isGone && isFile(r.at[1-i].Found) && reconcile.IsGitData(r.path) {
+				deleted[i][f.Dir] = true
+			}
+		}
+	}
+	for _, r := range p.rows {
+		f, ok := reconcile.GitFile(r.path)
+		d := f.Dir
+		if ok && (changed[0][d] && (changed[1][d] || deleted[1][d]) || changed[1][d] && deleted[0][d]) {
+			r.markUnknown(inRepository)
+		}
+	}
+}
+
+// markDirectories marks what would be left without its directory, and that directory, children first. The pass may
+// keep the directory, delete the rest, or make a conflict copy.
+func (p *pass) markDirectories() {
+	for _, r := range slices.Backward(p.rows) {
+		for i := range r.at {
+			me := &r.at[i]
+			if r.keeps && isDir(me.Found) && !isDir(me.after) {
+				r.markUnknown(inDeletedDir)
+			}
+			dir := r.parent
+			if dir == nil || isDir(dir.at[i].after) {
+				continue
+			}
+			if me.after != nil || (r.unknown != "" || me.blocked != "") && isDir(dir.at[i].Found) {
+				dir.markUnknown(inDeletedDir)
+				if rules := p.byPath[merkle.Join(dir.path, ignore.Name)]; rules != nil {
+					rules.markUnknown(inDeletedDir) // it may stay for what it ignores
+				}
+			}
+			if me.after != nil && !me.Ignored {
+				r.markUnknown(inDeletedDir)
+			}
+		}
+	}
+}
