@@ -30,7 +30,11 @@ func (p *pass) followMoves() {
 			if s.Mode == modeSend || !slices.ContainsFunc(from, concerns) {
 				continue
 			}
-			plan := reconcile.Follow(n, followers[i])
+			// A dry scan makes the note first, and then finds the edit.
+			note, target := *n, &to[0].at[1-i]
+			isOtherFile := !sameContent(target.Found, attributesOf(from[0].at[i].Entry))
+			note.Edited = n.Edited || target.Edited && isFile(target.Found) && isOtherFile
+			plan := reconcile.Follow(&note, followers[i])
 			switch alone := !meets(n.From) && !meets(n.To) && !s.selection.Names(n.From); {
 			case alone && plan.Verdict == reconcile.MergeInParts:
 			case alone && plan.Verdict == reconcile.Rename && s.isPlainRename(n, plan, from):

@@ -56,7 +56,8 @@ func (s *Scan) findMoves() (found []*renames.Pair) {
 	}
 	edited := reconcile.Waiting{Total: s.tree.Root().Files}
 	for _, p := range matcher.Pairs() {
-		if !p.Same.Or(!p.Edited && s.keepsChild(p.From, p.To)) {
+		// The pass may take an edited file for the same one. If that matters, Compare calls it unknown.
+		if !p.Same.Or(s.keepsChild(p.From, p.To)) {
 			continue
 		}
 		found = append(found, p)
