@@ -48,9 +48,18 @@ until_true 60 "the NAS has the new address" says nas "11.22.33.101:7373" status 
 mapped home
 on hotel timeout 20 bash -c 'head -c 8 </dev/tcp/11.22.33.101/7373' | grep SSH-2.0
 
-# A host that is killed cannot close the port, so the next one does.
+# A host that is killed cannot close the port, so the command does. If that fails, it says so, and the next host tries.
 down nas KILL
+mapped home
 on nas resonate config set -machine public=
+closed home
+on nas resonate config set -machine public=auto
+on nas resonate start shared
+until_true 60 "the port is open again" grep protocol "$hosts/nas/.local/state/resonate/machine/public.json"
+down nas KILL
+ip -n "$tag-nas" route del default
+says nas "stays open until its lease ends" config set -machine public=
+ip -n "$tag-nas" route add default via 192.168.1.1
 mapped home
 on nas resonate start shared
 until_true 60 "the port is closed" closed home

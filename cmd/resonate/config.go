@@ -13,6 +13,7 @@ import (
 	"resonate/internal/daemon/admin"
 	"resonate/internal/daemon/config"
 	"resonate/internal/daemon/host"
+	"resonate/internal/network/portmap"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/health"
@@ -176,6 +177,9 @@ func machineConfig(ctx context.Context, c *call, flags *config.Settings, verb st
 		file, err := m.SetMachine(ctx, values)
 		if err != nil {
 			return err
+		}
+		if slices.Contains(operands, config.PublicKey+"=") && portmap.IsOpen(h.Store().Dir()) {
+			c.warn("cannot close the port in the router, so it stays open until its lease ends, within an hour")
 		}
 		if err := printSet(c, operands, file); err != nil || values.Get(config.PublicKey) == "" {
 			return err

@@ -126,6 +126,13 @@ func (p *Port) route(ctx context.Context, c sshconn.Caller) sshconn.Destination 
 	return to
 }
 
+// Announce has the nodes of this process check their addresses now, and tell their members of a change.
+func (p *Port) Announce() {
+	for _, n := range p.router.nodes.Range {
+		n.(*Node).wake()
+	}
+}
+
 // Addr returns the address that the port listens on.
 func (p *Port) Addr() net.Addr { return p.endpoint.Addr() }
 

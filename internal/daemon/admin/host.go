@@ -153,6 +153,9 @@ func (m *Manager) SetMachine(ctx context.Context, values url.Values) (file strin
 		_ = m.host().Reload(ctx) // takes back what it has applied; err is the one that matters
 		return "", errors.Join(failure.New("", err, "the previous settings are kept"), restoreErr)
 	}
+	if values.Has(config.PublicKey) {
+		host.ClosePublic(ctx, m.homes)
+	}
 	return store.SettingsPath(), nil
 }
 

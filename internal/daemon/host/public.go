@@ -12,6 +12,7 @@ import (
 // A publicAddress is where the internet reaches the host's port.
 type publicAddress struct {
 	options portmap.Options
+	port    *port
 	listener
 }
 
@@ -29,17 +30,27 @@ func (h *host) changePublic(next config.Machine) {
 	if ip := at.Addr().Unmap(); next.Listen != "" && !ip.IsUnspecified() {
 		o.Listen = ip
 	}
-	before, ready := h.public, make(chan struct{})
-	if before != nil && before.options == o {
+	before, ready, announce := h.public, make(chan struct{}), h.port.shared.Announce
+	if before != nil && before.options == o && before.port == h.port {
 		return
 	}
 	before.close()
-	h.public = &publicAddress{o, h.begin(func(ctx context.Context) error {
-		portmap.Run(ctx, o, func() { close(ready) })
+	h.public = &publicAddress{o, h.port, h.begin(func(ctx context.Context) error {
+		portmap.Run(ctx, o, func() { close(ready) }, announce)
 		return nil
 	})}
 	if before != nil {
 		<-ready
+	}
+}
+
+// ClosePublic tries to close the port that a killed host has left open in the router, unless a host is running.
+func ClosePublic(ctx context.Context, h config.Homes) {
+	if dir := h.Store().Dir(); portmap.IsOpen(dir) {
+		if lock, err := tryLock(h); err == nil {
+			defer lock.Close()
+			portmap.Close(ctx, dir)
+		}
 	}
 }
 

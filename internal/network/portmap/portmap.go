@@ -101,17 +101,32 @@ type portMapper struct {
 	Options
 	find      func(context.Context) (router, error)
 	protocols []protocol
+	moved     func()
 
 	state
 	saved state
 }
 
-// Run keeps the public address until ctx is done, and then closes the port in the router. It calls ready when it has
-// stored the first result.
-func Run(ctx context.Context, o Options, ready func()) {
+func newPortMapper(o Options, moved func()) *portMapper {
 	// PCP comes after NAT-PMP, because it has to open a port to learn that the router's address is of no use.
 	protocols := []protocol{{"NAT-PMP", openPMP, closePMP}, {"PCP", openPCP, closePCP}, new(upnp).protocol()}
-	(&portMapper{Options: o, find: findRouter, protocols: protocols}).run(ctx, ready)
+	return &portMapper{Options: o, find: findRouter, protocols: protocols, moved: moved}
+}
+
+// Run keeps the public address until ctx is done, and then closes the port in the router. It calls ready when it has
+// stored the first result, and moved whenever it has stored other addresses.
+func Run(ctx context.Context, o Options, ready, moved func()) {
+	newPortMapper(o, moved).run(ctx, ready)
+}
+
+// IsOpen reports whether the router has opened a port that has not been closed since.
+func IsOpen(dir string) bool { return load(dir).Mapping.Protocol != "" }
+
+// Close tries to close the port that a killed Run has left open. No Run may be using dir.
+func Close(ctx context.Context, dir string) {
+	k := newPortMapper(Options{Dir: dir, Log: slog.New(slog.DiscardHandler)}, func() {})
+	k.state = load(dir)
+	k.finish(ctx, k.release)
 }
 
 func (k *portMapper) run(ctx context.Context, ready func()) {
@@ -161,7 +176,9 @@ func (k *portMapper) save() {
 		k.Log.Warn("cannot store the public address, so the folders do not announce it", "cause", err)
 		return
 	}
-	k.saved = k.state
+	if k.saved = k.state; moved {
+		k.moved()
+	}
 }
 
 const onlyRelay = "only a relay, a VPN or a store helps (see: resonate help relay)"

@@ -22,6 +22,8 @@ type fakeNetwork struct {
 	taken  uint16 // by another machine
 	err    error
 	open   map[string]uint16 // by router
+
+	announced []string // what Read returned when moved was last called
 }
 
 func newNetwork(t *testing.T) *fakeNetwork {
@@ -56,6 +58,11 @@ func (n *fakeNetwork) start(t *testing.T, o Options) (stop func()) {
 		return nil
 	}
 	k := &portMapper{Options: o, find: find, protocols: []protocol{{"silent", silent, nil}, {"fake", open, remove}}}
+	k.moved = func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.announced = Read(n.dir).Addresses
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { k.run(ctx, func() {}) })
@@ -82,6 +89,9 @@ func (n *fakeNetwork) want(t *testing.T, ports int, cause string, addresses ...s
 	wrongError := !strings.Contains(got.Error, cause) || cause == "" && got.Error != ""
 	if len(n.open) != ports || !slices.Equal(got.Addresses, addresses) || wrongError {
 		t.Errorf("got %+v with the ports %v, want %q, %q and %d ports", got, n.open, addresses, cause, ports)
+	}
+	if !slices.Equal(n.announced, addresses) {
+		t.Errorf("the folders were told of %q, want %q", n.announced, addresses)
 	}
 }
 
