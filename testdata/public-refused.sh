@@ -22,6 +22,7 @@ says laptop "public address: 11.22.33.1:7373" config set -machine public=auto
 plug laptop hotel 30
 until_true 60 "the laptop sees another router" says laptop "this network may not open a port" status -dir shared
 until_true 60 "the laptop names the way out" says laptop "run on nas: $command" status -dir shared
+says laptop "resonate machines address nas ADDRESS" status -dir shared
 read -r _ _ address code _ < <(on nas resonate invite -dir shared | grep 'resonate join')
 says laptop "another network, run there: $command" join "$address" "$code" -dir second -yes -no-daemon
 down laptop TERM

@@ -44,6 +44,7 @@ func TestOfferSurvivesRestarts(t *testing.T) {
 	a.says("1 peer", "status", "-all")
 	a.says("no paired machine has that name", "offer", "nobody", "-dir", "photos")
 	a.says("will be delivered when", "offer", id, "-dir", "photos")
+	a.says("needs a public address: resonate config set -machine public=auto", "offers")
 	a.do("POST stop", nil, "path", "photos")
 	b.do("POST start", nil, "path", "shared")
 	b.says("offers the folder photos", "status", "shared")

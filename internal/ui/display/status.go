@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/network/portmap"
 	"resonate/internal/ui/health"
 )
 
@@ -199,7 +200,8 @@ func Offers(list []control.Offer) string {
 func OfferState(o control.Offer) string {
 	switch o.State {
 	case "queued":
-		return "will be delivered when the machine is connected"
+		return "will be delivered when the machine is connected; if it is in another network, this one needs a " +
+			"public address: " + portmap.Command
 	case "pending":
 		return "delivered, waiting for an answer"
 	}

@@ -46,5 +46,10 @@ func WayOut(st control.Status) string {
 	}
 	slices.Sort(names)
 	where := strings.Join(names[:min(len(names), awayShown)], " or ")
-	return "if this machine is away from home, run on " + where + ": " + portmap.Command
+	name := "NAME"
+	if len(names) == 1 {
+		name = where
+	}
+	return "if this machine is away from home, run on " + where + ": " + portmap.Command +
+		"; then run here, with the address that it prints: resonate machines address " + name + " ADDRESS"
 }

@@ -13,6 +13,7 @@ func TestWayOut(t *testing.T) {
 		want   string
 	}{
 		"private":       {func(*control.Status) {}, "run on nas: resonate config set -machine public=auto"},
+		"second step":   {func(*control.Status) {}, "that it prints: resonate machines address nas ADDRESS"},
 		"moved":         {func(s *control.Status) { s.Peers[0].Public = "203.0.113.7:7373" }, "machines address nas"},
 		"reachable":     {func(s *control.Status) { s.Public.Addresses = []string{"203.0.113.7:7373"} }, ""},
 		"relay":         {func(s *control.Status) { s.Relay = new(control.Relay) }, ""},
