@@ -164,7 +164,7 @@ func (d *dialler) pauses(t timing, state State) span {
 	return t.redial
 }
 
-// A PostponedError is the result of an Address.Dial that repeats its last error until some time, without trying.
+// A PostponedError is the result of a dial that repeats its last error until some time, without trying.
 type PostponedError struct {
 	Err   error
 	Until time.Time
@@ -172,6 +172,16 @@ type PostponedError struct {
 
 func (e PostponedError) Error() string { return e.Err.Error() }
 func (e PostponedError) Unwrap() error { return e.Err }
+
+// postponedUntil returns when the first of the addresses that have failed with err is really dialled again. It is zero
+// if one of them is not postponed.
+func postponedUntil(err error) time.Time {
+	if all, ok := errors.AsType[attempts](err); ok && len(all) > 0 {
+		err = slices.MinFunc(all, func(a, b error) int { return postponedUntil(a).Compare(postponedUntil(b)) })
+	}
+	later, _ := errors.AsType[PostponedError](err)
+	return later.Until
+}
 
 // waitToRedial waits until the next dial is due.
 func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
@@ -188,8 +198,8 @@ func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
 	if !errors.Is(err, errNoAddress) {
 		wait := d.pause.next(within)
 		p.NextTry = time.Now().Add(wait)
-		if later, ok := errors.AsType[PostponedError](err); ok && time.Until(later.Until) > 0 {
-			p.NextTry = later.Until.Add(wait) // the dials before that do nothing
+		if later := postponedUntil(err); time.Until(later) > 0 {
+			p.NextTry = later.Add(wait) // the dials before that do nothing
 		}
 		over = time.After(wait)
 	}

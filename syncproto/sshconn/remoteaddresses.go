@@ -37,7 +37,7 @@ func (r *remoteAddresses) postponed(a Address) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if known := r.byName[a.Name]; time.Now().Before(known.next) {
-		return known.err
+		return PostponedError{known.err, known.next}
 	}
 	return nil
 }
@@ -88,6 +88,7 @@ func (e *Endpoint) open(ctx context.Context, a Address, r retry) (net.Conn, erro
 	conn, err := e.dials.open(ctx, a, e.timing.connect, r)
 	if err == nil || ctx.Err() == nil {
 		e.remote.note(a, began, err, e.readNetState)
+		err = cmp.Or(e.remote.postponed(a), err)
 	}
 	return conn, err
 }

@@ -1,6 +1,7 @@
 package sshconn
 
 import (
+	"cmp"
 	"os"
 	"syscall"
 	"testing"
@@ -43,6 +44,24 @@ func TestPrivateAddressesElsewhereAreSeldomDialled(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNextTryIsThatOfTheFirstAddress(t *testing.T) {
+	var r remoteAddresses
+	hotel := func() netState { return netState{addrs: map[string]bool{"192.168.2.30/24": true}} }
+	failed := func(addr string, since time.Duration) error {
+		r.note(TCP(addr), time.Now().Add(-since), os.ErrDeadlineExceeded, hotel)
+		return cmp.Or(r.postponed(TCP(addr)), os.ErrDeadlineExceeded)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		private := attempts{failed("192.168.1.20:7373", time.Hour), failed("10.0.0.20:7373", time.Minute)}
+		if got := time.Until(postponedUntil(private)); got != time.Minute {
+			t.Errorf("private addresses: got a pause of %v, want a minute", got)
+		}
+		if got := postponedUntil(append(private, failed("203.0.113.7:7373", time.Hour))); !got.IsZero() {
+			t.Errorf("with a public address: got a pause until %v, want none", got)
+		}
+	})
 }
 
 func TestAnAddressAndItsMemberAreOnePeer(t *testing.T) {
