@@ -46,9 +46,16 @@ on laptop bash -ec '
 	kill $!
 	wait'
 
+# A lock fetches a file that waits, and does not call it missing.
+on laptop resonate start shared -mount "" # the limit below covers only the folders in the host
+film draft
+until_true 60 "the film waits" on laptop bash -c 'resonate status shared | grep "^blocked *draft.*metered=false"'
+on laptop resonate lock shared/draft >"$hosts/lock.log" 2>&1
+[[ $(<"$hosts/lock.log") = "locked draft until "* ]]
+on laptop resonate unlock shared/draft
+
 # Outside, this download would take four minutes. The old connection stays alive when the laptop gets a cable at home.
 on laptop resonate config set -machine metered=false max-recv=50kB limit-lan=false
-on laptop resonate start shared -mount "" # the limit covers only the folders in the host
 film second
 received() { on laptop awk "/$1:/ { print \$2 }" /proc/net/dev; }
 exceeds() { [ "$(received "$1")" -gt "$2" ]; }

@@ -142,14 +142,21 @@ func (l *lockCall) resource(operands []string) (control.Resource, error) {
 	return control.Resource{Path: rel, Below: l.missing || err == nil && st.IsDir()}, nil // it may become a directory
 }
 
-// warn reports a likely mistake: the path does not exist, or the name is also a path.
-func (l *lockCall) warn(on control.Resource, got control.Lock) {
+// warn reports a likely mistake: the path does not exist, or the name is also a path. It returns what the user has
+// locked: a path that was missing may have arrived with the lock, as a file.
+func (l *lockCall) warn(on control.Resource, got control.Lock) control.Resource {
 	if got.Warning != "" {
 		fmt.Fprintf(l.Err, "resonate: %s\n  to lock the file: resonate lock %s\n", display.Text(got.Warning), display.ShellWord(on.Name))
 	}
-	if l.missing {
+	if !l.missing {
+		return on
+	}
+	if st, err := os.Lstat(filepath.Join(l.dir, filepath.FromSlash(on.Path))); err == nil {
+		on.Below = st.IsDir()
+	} else {
 		fmt.Fprintf(l.Err, "resonate: %s does not exist here; the path is locked, so nobody else can create it\n", display.Name(on.Path))
 	}
+	return on
 }
 
 // request builds the lock request from the flags.
@@ -175,8 +182,7 @@ func userName(env func(string) string) string {
 // lock takes a lock that outlives this program.
 func (l *lockCall) lock(ctx context.Context, client *control.Client, on control.Resource) error {
 	_, err := client.LockFor(ctx, l.request(on), func(got control.Lock) error {
-		l.warn(on, got)
-		return l.print(got, "locked "+display.Resource(on)+display.Until(got, time.Local)+"\n")
+		return l.print(got, "locked "+display.Resource(l.warn(on, got))+display.Until(got, time.Local)+"\n")
 	})
 	return lockrun.Explain(on, err)
 }

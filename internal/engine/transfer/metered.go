@@ -2,7 +2,9 @@ package transfer
 
 import (
 	"errors"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -12,7 +14,8 @@ import (
 )
 
 // Downloads from metered sources share an allowance, which refills in an hour. One download may take a third of what is
-// left. So a film waits, and so do most photos of an import, which then leave room for documents.
+// left. So a film waits, and so do most photos of an import. Media have an allowance of their own, because a photo is
+// no larger than a document, and an import must not delay those.
 const (
 	meteredAllowance = 30e6 // bytes
 	meteredShare     = 3
@@ -27,17 +30,29 @@ func newAllowance() *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(meteredAllowance/time.Hour.Seconds()), meteredAllowance)
 }
 
+var mediaExtensions = strings.Fields(`.jpg .jpeg .heic .heif .avif .webp .png .gif .tif .tiff .dng .arw .cr2 .cr3 .nef
+	.orf .raf .rw2 .mp4 .m4v .mov .mkv .avi .mts .webm .mp3 .m4a .flac .ogg .opus .wav`)
+
+func (r *Receiver) allowanceOf(j *Job) *rate.Limiter {
+	if slices.Contains(mediaExtensions, strings.ToLower(path.Ext(j.Path))) {
+		return r.mediaAllowance
+	}
+	return r.allowance
+}
+
 // isRationed reports whether a job has to be admitted before it uses a stream.
 func (j *Job) isRationed(s blockStream) bool {
 	return j.Entry.Size > meteredFree && !j.Awaited && !j.urgent.Load() && !j.admitted.Load() && s.metered()
 }
 
 // largestAdmitted returns how many bytes a download may now take from the allowance.
-func (r *Receiver) largestAdmitted() int64 { return int64(r.allowance.Tokens()) / meteredShare }
+func (r *Receiver) largestAdmitted(j *Job) int64 {
+	return int64(r.allowanceOf(j).Tokens()) / meteredShare
+}
 
 // admit takes the bytes of a job from the allowance, or fails with ErrMetered.
 func (r *Receiver) admit(j *Job, bytes int64) error {
-	if bytes > meteredFree && (bytes > r.largestAdmitted() || !r.allowance.AllowN(time.Now(), int(bytes))) {
+	if bytes > meteredFree && (bytes > r.largestAdmitted(j) || !r.allowanceOf(j).AllowN(time.Now(), int(bytes))) {
 		return ErrMetered
 	}
 	j.admitted.Store(true)
@@ -47,7 +62,7 @@ func (r *Receiver) admit(j *Job, bytes int64) error {
 // admitBlocks is admit for the blocks that a long job lacks. A database may have a few changed bytes in each of many
 // blocks. So if the blocks are too large, the differences of some are fetched as a sample, and the rest is estimated.
 func (r *Receiver) admitBlocks(s blockStream, j *Job, missing []int) error {
-	bytes, most, old := j.toWrite(missing), r.largestAdmitted(), &j.long.own.old
+	bytes, most, old := j.toWrite(missing), r.largestAdmitted(j), &j.long.own.old
 	if bytes <= most || !s.differences || len(old.spans) == 0 || most < sampledBlocks*merkle.MaxBlock {
 		return r.admit(j, bytes)
 	}
@@ -67,7 +82,7 @@ func (r *Receiver) admitBlocks(s blockStream, j *Job, missing []int) error {
 	if err != nil {
 		return err
 	}
-	r.allowance.ReserveN(time.Now(), cost)
+	r.allowanceOf(j).ReserveN(time.Now(), cost)
 	return r.admit(j, int64(float64(bytes)/float64(j.toWrite(sample))*float64(cost)))
 }
 

@@ -65,14 +65,14 @@ type Receiver struct {
 	limits hiddenLimits
 	local  *jobQueue // jobs with complete content
 
-	allowance *rate.Limiter // in bytes, for metered sources
+	allowance, mediaAllowance *rate.Limiter // in bytes, for metered sources
 }
 
 // NewReceiver returns a Receiver. Its owner runs WriteSmall, and FetchFrom for each source.
 func NewReceiver(ctx context.Context, o Options) *Receiver {
 	return &Receiver{
 		Silence: silentTime, o: o, ctx: ctx, room: diskspace.FromContext(ctx), local: newJobQueue(),
-		allowance: newAllowance(),
+		allowance: newAllowance(), mediaAllowance: newAllowance(),
 	}
 }
 
