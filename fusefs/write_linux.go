@@ -14,6 +14,8 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"resonate/pkg/fs/diskspace"
 )
 
 const (
@@ -341,8 +343,11 @@ func (n *node) edit(request *fuse.Context, do edit) error {
 	}
 	n.m.invalidator.ownChanges.Add(1)
 	changed, err := do(fd)
-	if err != nil && changed.end != toEnd && n.m.o.Folder.MakeRoom(request, changed.end-changed.start, err) {
-		changed, err = do(fd)
+	if err != nil && changed.end != toEnd {
+		cause := &diskspace.GrowthError{Written: changed.start, Err: err}
+		if n.m.o.Folder.MakeRoom(request, changed.end-changed.start, cause) {
+			changed, err = do(fd)
+		}
 	}
 	if err == nil {
 		err = n.m.losePrivileges(request, fd)

@@ -78,6 +78,10 @@ func restoreOne(ctx context.Context, c *call, client *control.Client, path strin
 		return err
 	}
 	err = c.print(kept, renderRestored(kept))
+	if kept.Earlier > 0 {
+		fmt.Fprintf(c.Err, "note: %s came from an earlier time, the last from which a version is kept\n",
+			display.Count(kept.Earlier, "file", "files"))
+	}
 	if kept.Note != "" {
 		fmt.Fprintf(c.Err, "note: other versions may exist: %s\n", display.Text(kept.Note))
 	}

@@ -70,6 +70,8 @@ type Version struct {
 	Only string
 	// Ended is, in AllHistory, what has happened to the version: "deleted", "replaced", or "" if that is unknown.
 	Ended string
+	// Earlier is, after a restore for a time, how many files have got an earlier version because theirs was not kept.
+	Earlier int
 }
 
 // versionJSON is a Version without the methods that it would inherit from Kept.
@@ -80,13 +82,14 @@ type versionJSON struct {
 	StoredAs string `json:"stored_as,omitempty"`
 	Only     string `json:"only,omitempty"`
 	Ended    string `json:"ended,omitempty"`
+	Earlier  int    `json:"earlier,omitempty"`
 }
 
 type plainKept HistoryVersion
 
 // MarshalJSON adds "path_base64", "file_base64", "stored_as_base64" and "only_base64" for paths that are not UTF-8.
 func (v Version) MarshalJSON() ([]byte, error) {
-	j := versionJSON{plainKept(v.HistoryVersion), v.Peer, v.Note, v.StoredAs, v.Only, v.Ended}
+	j := versionJSON{plainKept(v.HistoryVersion), v.Peer, v.Note, v.StoredAs, v.Only, v.Ended, v.Earlier}
 	return marshalNames(j, named{"path", &v.Path}, named{"file", &v.File}, named{"stored_as", &v.StoredAs}, named{"only", &v.Only})
 }
 
@@ -94,7 +97,7 @@ func (v Version) MarshalJSON() ([]byte, error) {
 func (v *Version) UnmarshalJSON(data []byte) error {
 	var j versionJSON
 	err := unmarshalNames(data, &j, named{"path", &j.Path}, named{"file", &j.File}, named{"stored_as", &j.StoredAs}, named{"only", &j.Only})
-	*v = Version{HistoryVersion(j.plainKept), j.Peer, j.Note, j.StoredAs, j.Only, j.Ended}
+	*v = Version{HistoryVersion(j.plainKept), j.Peer, j.Note, j.StoredAs, j.Only, j.Ended, j.Earlier}
 	return err
 }
 

@@ -90,7 +90,7 @@ func (u *upload) start() (err error) {
 	if u.file, err = d.Folder.Root.Create("upload.create", u.temp, fileapi.NewMode); err != nil || u.base == nil {
 		return err
 	}
-	if err = u.grow(u.base.info.Size); err == nil && !safefs.Clone(u.file, u.base.file) {
+	if err = u.grow(0, u.base.info.Size); err == nil && !safefs.Clone(u.file, u.base.file) {
 		err = folder.CopySparse(u.file, io.NewSectionReader(u.base.file, 0, u.size))
 	}
 	if err = cmp.Or(err, d.Folder.Root.SetMTime("upload.mtime", u.temp, u.base.info.MTime)); err != nil {
@@ -100,10 +100,12 @@ func (u *upload) start() (err error) {
 }
 
 // grow makes the upload at least so long, if the disk has the room beside its reserve. A hole counts as data.
-func (u *upload) grow(size int64) error {
+// written is as for Reservations.Retry.
+func (u *upload) grow(written, size int64) error {
 	if size > u.room {
 		more := max(size-u.room, min(u.room, roomStep))
-		if err := u.d.Room.Demand(diskspace.Need{Bytes: more}); err != nil {
+		take := func() error { return u.d.Room.Take(diskspace.Need{Bytes: more}) }
+		if err := u.d.Room.Retry(written, more, take); err != nil {
 			return err
 		}
 		u.room += more
@@ -123,13 +125,17 @@ func (u *upload) modify(offset, end int64, do func() error) error {
 	if u.failed == nil && !u.changed {
 		u.changed, u.failed = true, u.markCut()
 	}
+	written := u.size
+	if offset == end { // the device announces the size
+		written = 0
+	}
 	if u.failed == nil {
-		u.failed = u.grow(end)
+		u.failed = u.grow(written, end)
 	}
 	if u.failed == nil {
 		u.rewrote = u.rewrote || u.base != nil && offset < u.base.info.Size
 		// Only the write itself finds a quota.
-		u.failed = cmp.Or(u.d.Folder.Root.At("upload.write"), u.d.Room.Retry(end-offset, do))
+		u.failed = cmp.Or(u.d.Folder.Root.At("upload.write"), u.d.Room.Retry(written, end-offset, do))
 	}
 	return u.failed
 }

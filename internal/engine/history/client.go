@@ -80,6 +80,8 @@ func (c *client) ask(request message, maxWait time.Duration, each func(message) 
 		switch {
 		case err != nil:
 			return c.fail(err)
+		case m.failure == errNotKept.Error():
+			return errNotKept
 		case m.failure != "":
 			return fmt.Errorf("it reports %q", m.failure)
 		case m.end:

@@ -18,9 +18,10 @@ import (
 
 // A spaceRequest is what the writes that have failed need.
 type spaceRequest struct {
-	bytes  int64
-	quota  bool          // the user has no space, whatever the disk has
-	served chan struct{} // closed when the history has done what it can; may be nil
+	bytes   int64
+	written int64         // of a file whose size is not known yet; 0: all sizes are
+	quota   bool          // the user has no space, whatever the disk has
+	served  chan struct{} // closed when the history has done what it can; may be nil
 }
 
 // Failed notes that a file of the given size could not be written. If it lacked space, the history frees some, and
@@ -32,10 +33,15 @@ func (k *Pruner) Failed(size int64, cause error) (served <-chan struct{}) {
 	if full, refused := errors.AsType[*diskspace.FullError](cause); refused {
 		size = full.Wanted
 	}
+	var written int64
+	if growing, ok := errors.AsType[*diskspace.GrowthError](cause); ok {
+		written = growing.Written
+	}
 	k.signal(func() {
 		if k.need.served == nil {
-			k.need.served = make(chan struct{})
+			k.need.served, k.need.written = make(chan struct{}), written
 		}
+		k.need.written = min(k.need.written, written)
 		k.need.bytes, k.need.quota = max(k.need.bytes, size, 1), k.need.quota || errkind.Is(cause, syscall.EDQUOT)
 		served = k.need.served
 	})
@@ -138,8 +144,14 @@ func (k *Pruner) makeRoom(ctx context.Context, n spaceRequest, free, capacity hi
 	if !failed && !fewInodes && !isLow(free.Bytes, reserve.Bytes, k.enough.Bytes) {
 		return
 	}
+	protected, _ := k.history.ProtectedBytes(ctx) // Shrink reports the error
 	lackOf := func(size historydir.Usage) historydir.Space {
-		lack := historydir.Space{Bytes: shortfall(free.Bytes, size.Bytes, n.bytes, reserve.Bytes)}
+		// A file of unknown size may never fit. It leaves the history a third of the room, however often it is tried.
+		stays := protected
+		if n.written > 0 {
+			stays = max(stays, (n.written+free.Bytes+size.Bytes)/3)
+		}
+		lack := historydir.Space{Bytes: shortfall(free.Bytes, max(size.Bytes-stays, 0), n.bytes, reserve.Bytes)}
 		if hasInodes {
 			lack.Inodes = shortfall(free.Inodes, size.Inodes, min(n.bytes, 1), reserve.Inodes)
 		}

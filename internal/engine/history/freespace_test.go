@@ -44,6 +44,31 @@ func TestWriterWaitsForRoom(t *testing.T) {
 	wantKept(t, h, "when the writer goes on", "c", "d")
 }
 
+func TestFileThatNeverFitsLeavesAHistory(t *testing.T) {
+	k, h := onSmallDisk(t, 0)
+	for range 3 { // the device tries again
+		for written := int64(sizeUnit); ; written += sizeUnit / 4 {
+			free, capacity, _ := k.space()
+			if free.Bytes -= written; free.Bytes < 0 {
+				break
+			} else if free.Bytes < sizeUnit/2 {
+				k.makeRoom(t.Context(), spaceRequest{bytes: sizeUnit / 2, written: written}, free, capacity)
+			}
+		}
+		wantKept(t, h, "after the upload", "b", "c", "d")
+	}
+}
+
+func TestVersionToRestoreDoesNotGiveWay(t *testing.T) {
+	k, h := onSmallDisk(t, 6)
+	defer h.Protect([]string{historydir.KeptPath("a", time.Now())})()
+	capacity := historydir.Space{Bytes: 10 * sizeUnit}
+	k.makeRoom(t.Context(), spaceRequest{bytes: 7 * sizeUnit / 2}, historydir.Space{}, capacity)
+	wantKept(t, h, "if the others free too little", "a", "b", "c", "d")
+	k.makeRoom(t.Context(), spaceRequest{bytes: sizeUnit / 2}, historydir.Space{}, capacity)
+	wantKept(t, h, "if they free enough", "a", "d")
+}
+
 func TestRoomToStart(t *testing.T) {
 	k, h := onSmallDisk(t, 5)
 	k.MakeRoomToStart(t.Context())

@@ -66,7 +66,7 @@ func (j *restoring) withJournals(ctx context.Context, c *chooser, wishes []resto
 		}
 	}
 	for _, database := range slices.Sorted(maps.Keys(databases)) {
-		j.unite(ctx, c, database, byPath, undoes && database == j.top)
+		j.unite(ctx, database, byPath, j.timeOf(ctx, byPath[database]), undoes && database == j.top)
 	}
 	if len(databases) == 0 {
 		return wishes
@@ -78,10 +78,29 @@ func (j *restoring) withJournals(ctx context.Context, c *chooser, wishes []resto
 	return wishes
 }
 
+// timeOf returns the time whose journals belong to the wish for a database. That is the time of the restore, unless
+// this names a version that a peer has displaced later than this machine.
+func (j *restoring) timeOf(ctx context.Context, w restoreTarget) time.Time {
+	if j.at.IsZero() || !w.at.IsZero() || w.kind != merkle.File || len(w.candidates) == 0 {
+		return j.at
+	}
+	states := j.chooser.past.of(w.path)
+	content, err := j.hash(ctx, w.candidates[0])
+	for i, at := states.at(j.at), j.at; i >= 0 && err == nil; i-- {
+		if states[i].content == content {
+			return at
+		}
+		at = states[i].since.Add(-time.Nanosecond)
+	}
+	return j.at
+}
+
 // unite is withJournals for one file that may be a database. undoes says that its own last change is to be undone.
-func (j *restoring) unite(ctx context.Context, c *chooser, database string, wishes map[string]restoreTarget, undoes bool) {
+func (j *restoring) unite(
+	ctx context.Context, database string, wishes map[string]restoreTarget, at time.Time, undoes bool,
+) {
+	c := j.chooser
 	w, replaced := wishes[database]
-	at := j.at
 	if commit := c.lastCommit(database); undoes && !commit.IsZero() && j.isDatabase(database) {
 		at, replaced = commit.Add(-listedTo), false
 	}
@@ -206,13 +225,12 @@ func (j *restoring) mayBeDatabase(ctx context.Context, v version) bool {
 	}
 	temp := j.Folder.TempName()                                         // a peer has it, or it may be stored as a difference
 	defer func() { _ = j.Folder.Root.Remove("restore.remove", temp) }() // else the next start does
-	_, _, err := j.fetch(ctx, new(restoreTarget), v, temp)
+	_, _, err := j.fetch(ctx, v, temp, false)
 	return err != nil || j.isDatabase(temp)
 }
 
-// restoreDatabase is restoreFile for a database, which it puts in place together with its journals. If no history has a
-// journal, an earlier version of the database comes back alone, and the journal is listed as missing.
-func (j *restoring) restoreDatabase(ctx context.Context, w restoreTarget) error {
+// putDatabase is put for a database with its journals.
+func (j *restoring) putDatabase(ctx context.Context, w restoreTarget) (restoreTarget, error) {
 	var files []Fetched
 	var versions []version
 	defer func() {
@@ -220,15 +238,11 @@ func (j *restoring) restoreDatabase(ctx context.Context, w restoreTarget) error 
 			_ = j.Folder.Root.Remove("restore.remove", f.Temp) // else the next start does
 		}
 	}()
-	for i, part := range append([]restoreTarget{w}, w.journals...) {
+	for _, part := range append([]restoreTarget{w}, w.journals...) {
 		v, f, err := j.fetchWanted(ctx, part)
 		switch {
-		case err != nil && i == 0:
-			return err
 		case err != nil:
-			if j.note(part, err); w.stays || err != errNotKept {
-				return nil
-			}
+			return part, err
 		case part.undoesLog && j.Host.HasCommits(w.path, f.Temp): // the last change was its checkpoint
 			_ = j.Folder.Root.Remove("restore.remove", f.Temp) // else the next start does
 		default:
@@ -239,5 +253,5 @@ func (j *restoring) restoreDatabase(ctx context.Context, w restoreTarget) error 
 	if files = nil; err == nil {
 		j.done = append(j.done, versions...)
 	}
-	return err
+	return w, err
 }

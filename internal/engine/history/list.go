@@ -105,6 +105,7 @@ func (r *Restorer) local(paths pathSet) (out []version, err error) {
 	unnamed := make(map[string]string) // by file in the history: the path, with its name shortened
 	walk := func() error {
 		out = nil
+		r.History.Listed(paths.covers, time.Now())
 		return r.History.KeptTrees(paths.roots(), func(k control.HistoryVersion) error {
 			if short, kept, is := r.History.Unnamed(k); is {
 				unnamed[kept] = short
@@ -174,7 +175,11 @@ func (r *Restorer) ReadVersion(ctx context.Context, want control.Version, w io.W
 	v := listed[i]
 	if v.from != nil {
 		_, err = v.from.get(v, w)
-		return err
+	} else {
+		err = r.History.ReadKept(ctx, v.HistoryVersion, func(merkle.Attributes) error { return nil }, w)
 	}
-	return r.History.ReadKept(ctx, v.HistoryVersion, func(merkle.Attributes) error { return nil }, w)
+	if isGone(err) {
+		return fmt.Errorf("read %s: this version is no longer kept: %w", want.Path, control.ErrNotFound)
+	}
+	return err
 }

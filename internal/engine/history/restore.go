@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -23,22 +24,29 @@ import (
 // seconds for its lock.
 const restoreTimeout = 8 * time.Second
 
-// errNotKept says that no history that could be asked has the wanted version.
+// errNotKept says that no history that could be asked has the wanted version. Peers send its text.
 var errNotKept = errors.New("not in the history")
+
+// isGone reports whether a listed version could not be read because it was removed meanwhile.
+func isGone(err error) bool { return errors.Is(err, errNotKept) || errors.Is(err, fs.ErrNotExist) }
 
 // A restoring is one restore.
 type restoring struct {
 	*Restorer
 	top      string
 	at       time.Time
+	chooser  *chooser
 	versions map[string][]version // by path, the newest first; also those that are stored under other names
 	modes    notedModes
 	made     []madeDir
 	dirs     map[string]bool // that are known to exist
 	done     []version
+	earlier  int // how many files or databases have come back from before at
 	failed   control.RestoreError
 	notKept  map[string]bool // those of the failed paths whose versions were not found
 	unasked  []string        // as in a survey
+
+	mayMakeRoom bool // the versions that the restore needs are protected
 }
 
 // A madeDir is a directory that gets its attributes when all is in it.
@@ -105,7 +113,7 @@ func (r *Restorer) plan(ctx context.Context, req request, use func(*restoring, [
 	c := r.newChooser(s)
 	c.only = named
 	job := &restoring{Restorer: r, top: req.top, at: req.at, versions: maps.Clone(c.versions), dirs: map[string]bool{"": true}, notKept: make(map[string]bool)}
-	job.failed.Unasked, job.unasked = s.gaps(), s.unasked
+	job.chooser, job.failed.Unasked, job.unasked = c, s.gaps(), s.unasked
 	for path, list := range s.renamed {
 		job.versions[path] = slices.SortedStableFunc(slices.Values(slices.Concat(job.versions[path], list)), byPathAndAge)
 	}
@@ -170,14 +178,14 @@ func (j *restoring) run(ctx context.Context, wishes []restoreTarget) (control.Ve
 		return control.Version{}, err
 	}
 	defer unlock()
+	defer j.History.Protect(ownFiles(wishes))()
+	j.mayMakeRoom = j.MakeRoom != nil
 	for _, dirs := range []bool{false, true} {
 		for _, w := range wishes {
 			switch {
 			case (w.kind == merkle.Dir) != dirs || ctx.Err() != nil:
-			case w.isDatabase:
-				j.note(w, j.restoreDatabase(ctx, w))
 			case !dirs:
-				j.note(w, j.restoreFile(ctx, w))
+				j.restoreFile(ctx, w)
 			case len(w.candidates) > 0 || len(j.failed.Missing) == 0: // else its mode may be with the missing files
 				j.note(w, j.makeDir(ctx, w.path))
 			}
@@ -192,6 +200,9 @@ func (j *restoring) run(ctx context.Context, wishes []restoreTarget) (control.Ve
 	if j.failed.Restored = len(j.done); len(j.failed.Missing) > 0 {
 		j.failed.NotKept = j.failed.NotKept && len(j.done) == 0
 		return control.Version{}, &j.failed
+	}
+	if len(j.done) == 0 && j.earlier > 0 {
+		return control.Version{}, j.nothingToDo()
 	}
 	return j.summary(), nil
 }
@@ -218,7 +229,7 @@ func (j *restoring) summary() control.Version {
 	if j.at.IsZero() { // what ended before this machine came is not the last change
 		gaps = j.unasked
 	}
-	sum.Note = strings.Join(gaps, "; ")
+	sum.Note, sum.Earlier = strings.Join(gaps, "; "), j.earlier
 	return sum
 }
 
@@ -277,8 +288,33 @@ func (e unnamedError) Error() string {
 	return "the end of its long name is unknown; it is stored as " + string(e)
 }
 
-// restoreFile puts the wanted version of a file in place.
-func (j *restoring) restoreFile(ctx context.Context, w restoreTarget) error {
+// restoreFile puts the wanted version of a file or a database in place, or lists it as missing.
+func (j *restoring) restoreFile(ctx context.Context, w restoreTarget) {
+	failed, err := j.put(ctx, w)
+	if err == errNotKept && !j.at.IsZero() {
+		err = j.putEarlier(ctx, w, failed)
+	}
+	if err == nil || failed.path == w.path {
+		j.note(w, err)
+		return
+	}
+	switch j.note(failed, err); {
+	case w.stays:
+	case err == errNotKept && len(j.unasked) == 0 && j.onDisk(w.path) == 0:
+		w.journals = nil // the database replaces nothing, and is all that is left
+		_, err = j.put(ctx, w)
+		j.note(w, err)
+	default:
+		j.notKept[w.path] = err == errNotKept
+		j.miss(w.path, "it is unchanged, because it can only be restored together with "+failed.path, seeHistory)
+	}
+}
+
+// put puts all files of a wish in place, or none. With an error it returns the wish for the file that has caused it.
+func (j *restoring) put(ctx context.Context, w restoreTarget) (restoreTarget, error) {
+	if w.isDatabase {
+		return j.putDatabase(ctx, w)
+	}
 	v, f, err := j.fetchWanted(ctx, w)
 	if err == nil {
 		err = j.Host.Put(ctx, f.Temp, f.Path, f.Attrs)
@@ -286,7 +322,7 @@ func (j *restoring) restoreFile(ctx context.Context, w restoreTarget) error {
 	if err == nil {
 		j.done = append(j.done, v)
 	}
-	return err
+	return w, err
 }
 
 // fetchWanted fetches the first candidate that proves to be the wanted version, and makes its directory.
@@ -296,11 +332,11 @@ func (j *restoring) fetchWanted(ctx context.Context, w restoreTarget) (_ version
 			return v, Fetched{}, unnamedError(v.File)
 		}
 		temp := j.Folder.TempName()
-		attrs, accepted, err := j.fetch(ctx, &w, v, temp)
-		if folder.NoRoom(err) && j.MakeRoom != nil && !j.usesOwnHistory() && j.MakeRoom(ctx, v.Size, err) {
-			attrs, accepted, err = j.fetch(ctx, &w, v, temp)
+		attrs, content, err := j.fetch(ctx, v, temp, w.states != nil)
+		if isGone(err) {
+			err = errNotKept
 		}
-		if err == nil && accepted {
+		if err == nil && w.accepts(v, content) {
 			dir, _ := merkle.SplitPath(w.path)
 			if err = j.makeDir(ctx, dir); err == nil {
 				v.Path = w.path // the file may have another name by now
@@ -308,36 +344,47 @@ func (j *restoring) fetchWanted(ctx context.Context, w restoreTarget) (_ version
 			}
 		}
 		_ = j.Folder.Root.Remove("restore.remove", temp) // else the next start does
-		if failed = cmp.Or(failed, err); err != nil && w.content == (audit.ContentHash{}) {
+		if err != errNotKept {
+			failed = cmp.Or(failed, err)
+		}
+		if err != nil && w.content == (audit.ContentHash{}) {
 			break // nothing would prove that the next one is no older version
 		}
 	}
 	return version{}, Fetched{}, cmp.Or(failed, errNotKept)
 }
 
-// usesOwnHistory reports whether the restore may need a version from this machine. The history must not give way then,
-// since it may drop that very version.
-func (j *restoring) usesOwnHistory() bool {
-	for _, versions := range j.versions {
-		if slices.ContainsFunc(versions, func(v version) bool { return v.from == nil && v.kind == merkle.File }) {
-			return true
+// fetch copies a candidate to temp, and hashes it if asked. attrs is as for Host.Put.
+func (j *restoring) fetch(
+	ctx context.Context, v version, temp string, hash bool,
+) (attrs *merkle.Attributes, content audit.ContentHash, err error) {
+	get := func() {
+		if v.from == nil {
+			attrs, err = j.modes.of(v), j.History.CopyKept(ctx, v.HistoryVersion, temp)
+		} else if attrs, err = v.download(j.Folder, temp); err != nil {
+			err = fmt.Errorf("fetch it from %s: %w", v.Peer, err)
 		}
 	}
-	return false
-}
-
-// fetch copies a candidate to temp, and reports whether it is the wanted version. attrs is as for Host.Put.
-func (j *restoring) fetch(ctx context.Context, w *restoreTarget, v version, temp string) (attrs *merkle.Attributes, accepted bool, err error) {
-	if v.from == nil {
-		attrs, err = j.modes.of(v), j.History.CopyKept(ctx, v.HistoryVersion, temp)
-	} else if attrs, err = v.download(j.Folder, temp); err != nil {
-		err = fmt.Errorf("fetch it from %s: %w", v.Peer, err)
+	if get(); folder.NoRoom(err) && j.mayMakeRoom && j.MakeRoom(ctx, v.Size, err) {
+		get()
 	}
-	var content audit.ContentHash
-	if err == nil && v.kind == merkle.File && w.states != nil {
+	if err == nil && v.kind == merkle.File && hash {
 		content, err = j.contentOf(ctx, temp)
 	}
-	return attrs, err == nil && w.accepts(v, content), err
+	return attrs, content, err
+}
+
+// ownFiles returns the files in this machine's history that some wishes may need.
+func ownFiles(wishes []restoreTarget) (files []string) {
+	for _, w := range wishes {
+		files = append(files, ownFiles(w.journals)...)
+		for _, v := range w.candidates {
+			if v.from == nil {
+				files = append(files, v.File)
+			}
+		}
+	}
+	return files
 }
 
 // contentOf hashes a file as the audit does.

@@ -158,7 +158,11 @@ func (s *serving) get(ctx context.Context, number uint64) error {
 		}
 	}
 	begin := func(a merkle.Attributes) error { return s.conn.send(message{attrs: s.modes.complete(v, a)}) }
-	return s.History.ReadKept(ctx, v.HistoryVersion, begin, s)
+	err := s.History.ReadKept(ctx, v.HistoryVersion, begin, s)
+	if isGone(err) {
+		return errNotKept
+	}
+	return err
 }
 
 // wasSynced fails unless the audit shows that a path once had the content of a version.

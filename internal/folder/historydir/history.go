@@ -30,11 +30,12 @@ type History struct {
 	root   *safefs.Root
 	log    *slog.Logger
 
-	thinning sync.RWMutex // held while differences are read or replaced; shared by patches
-	spares   spares
-	recent   recent
-	unlike   map[string]bool // versions that share too little with the next; used only by the thinning goroutine
-	search   contentSearch
+	thinning  sync.RWMutex // held while differences are read or replaced; shared by patches
+	spares    spares
+	recent    recent
+	unlike    map[string]bool // versions that share too little with the next; used only by the thinning goroutine
+	search    contentSearch
+	protected sync.Map // its keys are of the type *map[string]bool, which holds results of seriesOf
 }
 
 // New returns the history of a folder, and does not access the disk. It is enough for listing versions.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/pkg/appfiles"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -28,15 +29,18 @@ type pace struct {
 // paces has one that only a program reaches, and one that a person may reach too, whose versions stay for an hour.
 var paces = [...]pace{
 	{pause: 10 * time.Second, worth: 2 * time.Second, lead: 50 * time.Second, minAge: 10 * time.Second},
-	{pause: longPause, worth: 2 * time.Minute, lead: 4 * time.Hour, minAge: time.Hour},
+	{pause: LongPause, worth: 2 * time.Minute, lead: 4 * time.Hour, minAge: time.Hour},
 }
 
+// LongPause is how long a version has to be current so that it is never thinned.
+const LongPause = 10 * time.Minute
+
 const (
-	longPause  = 10 * time.Minute
-	worthBytes = 256 << 10      // a smaller version counts as this large, and none as larger than MinDeltaSize
-	perAge     = 4              // a busy run keeps one version for each period of at most 1/perAge of their age
-	followFor  = 24 * time.Hour // how long a busy run still gets sparser after its end
-	maxSeries  = 4096           // how many small files are followed
+	listedFor  = 10 * time.Minute // how long a version stays after it was listed
+	worthBytes = 256 << 10        // a smaller version counts as this large, and none as larger than MinDeltaSize
+	perAge     = 4                // a busy run keeps one version for each period of at most 1/perAge of their age
+	followFor  = 24 * time.Hour   // how long a busy run still gets sparser after its end
+	maxSeries  = 4096             // how many small files are followed
 )
 
 type run struct {
@@ -50,6 +54,9 @@ type candidate struct {
 	at          time.Time
 	size, mtime int64
 	runs        [len(paces)]*run // nil where it has ended a run
+	listed      time.Time
+	thinned     *bool
+	databases   [2]*bool // of a journal: thinned of the database's versions that were kept just before and after it
 }
 
 // A series is what is known of a path that has changed lately.
@@ -59,6 +66,7 @@ type series struct {
 	runs       [len(paces)]*run
 	candidates []candidate // the oldest first
 	compactAt  time.Time   // zero: no large version waits to become a difference
+	database   *bool       // of a journal: databases[0] of the next version
 }
 
 // recent has the series of each path that has changed lately.
@@ -89,6 +97,23 @@ func (h *History) Interrupted(p string) {
 	}
 }
 
+// Listed announces that the versions of some paths were listed. They stay for a while, since one may be restored next.
+// A list does not prolong that time, or a page that keeps asking would stop the thinning.
+func (h *History) Listed(covers func(path string) bool, now time.Time) {
+	h.recent.Lock()
+	defer h.recent.Unlock()
+	for p, s := range h.recent.byPath {
+		if !covers(p) {
+			continue
+		}
+		for i, v := range s.candidates {
+			if now.Sub(v.listed) > listedFor+time.Minute {
+				s.candidates[i].listed = now
+			}
+		}
+	}
+}
+
 // add notes that a file has come to the history from p.
 func (r *recent) add(p, file string, info safefs.Info) {
 	r.Lock()
@@ -96,12 +121,23 @@ func (r *recent) add(p, file string, info safefs.Info) {
 	if r.byPath[p] == nil && info.Size >= MinDeltaSize {
 		r.byPath[p] = new(series)
 	}
+	v := candidate{file: file, at: KeptTime(file), size: info.Size, mtime: info.MTime, thinned: new(bool)}
 	if s := r.byPath[p]; s != nil {
-		s.add(candidate{file: file, at: KeptTime(file), size: info.Size, mtime: info.MTime})
+		s.add(v)
+	}
+	// A database is restored only with its journal, which is displaced just before or after it.
+	for _, journal := range appfiles.Journals(p) {
+		if s := r.byPath[journal]; s != nil {
+			if n := len(s.candidates); n > 0 && s.database == nil {
+				s.candidates[n-1].databases[1] = v.thinned
+			}
+			s.database = v.thinned
+		}
 	}
 }
 
 func (s *series) add(v candidate) {
+	v.databases[0], s.database = s.database, nil
 	stood := v.at.Sub(s.last.at) // by the wall clock, which goes on while the machine sleeps
 	// After the clock is set back, new names sort between the old, so a difference may no longer be next to its base.
 	if stood < 0 {
@@ -137,7 +173,8 @@ func (s *series) thin(now time.Time) (drop map[string]int64, isBusy bool) {
 				isBusy, isDue = true, isDue || age >= paces[i].minAge
 			}
 		}
-		if !isDue {
+		isNeeded := slices.ContainsFunc(v.databases[:], func(thinned *bool) bool { return thinned != nil && !*thinned })
+		if !isDue || isNeeded || now.Sub(v.listed) < listedFor {
 			continue
 		}
 		// The periods are powers of two, so each is made of two earlier ones, and chooses among what those have kept.
@@ -150,7 +187,10 @@ func (s *series) thin(now time.Time) (drop map[string]int64, isBusy bool) {
 			drop[v.file] = v.mtime
 		}
 	}
-	s.candidates = slices.DeleteFunc(s.candidates, func(v candidate) bool { _, goes := drop[v.file]; return goes })
+	s.candidates = slices.DeleteFunc(s.candidates, func(v candidate) bool {
+		_, *v.thinned = drop[v.file]
+		return *v.thinned
+	})
 	return drop, isBusy
 }
 
@@ -174,7 +214,7 @@ func (r *recent) due(now time.Time) (work map[string]map[string]int64, next time
 			if at := now.Add(max(paces[0].minAge, idle/2)); next.IsZero() || at.Before(next) {
 				next = at
 			}
-		case idle >= longPause, crowded && len(s.candidates) == 0:
+		case idle >= LongPause, crowded && len(s.candidates) == 0:
 			delete(r.byPath, p)
 		}
 	}

@@ -147,6 +147,55 @@ func TestVersionsFromBeforeAClockStepStay(t *testing.T) {
 	}
 }
 
+func TestListedVersionsStay(t *testing.T) {
+	const tick = 200 * time.Millisecond
+	all := func(string) bool { return true }
+	f := newBusyFile()
+	f.write(1000, tick, 1)
+	f.Listed(all, f.now)
+	listed := maps.Clone(f.kept)
+	f.write(int(listedFor/tick)-1, tick, 1)
+	for file := range listed {
+		if !f.kept[file] {
+			t.Fatalf("%s is gone soon after it was listed", file)
+		}
+	}
+	for range 720 {
+		f.Listed(all, f.now)
+		f.write(25, tick, 1)
+	}
+	if most := 2 * int(listedFor/tick); len(f.kept) > most {
+		t.Errorf("%d versions stay of a file that is listed again and again, want at most %d", len(f.kept), most)
+	}
+}
+
+func TestLogStaysWithItsDatabase(t *testing.T) {
+	f, logOf := newBusyFile(), make(map[string]string)
+	displace := func(p string) string {
+		file := KeptPath(p, f.now)
+		f.Continued(p, MinDeltaSize, 1)
+		f.recent.add(p, file, safefs.Info{Size: MinDeltaSize, MTime: 1})
+		f.kept[file] = true
+		return file
+	}
+	for i := range 20_000 {
+		if f.pass(4 * time.Second); i%25 == 24 {
+			database := displace("db")
+			logOf[database] = displace("db-wal")
+		} else {
+			displace("db-wal")
+		}
+	}
+	for database, log := range logOf {
+		if f.kept[database] && !f.kept[log] {
+			t.Fatalf("%s stays without %s", database, log)
+		}
+	}
+	if len(f.kept) > 300 {
+		t.Errorf("%d versions stay, want at most 300", len(f.kept))
+	}
+}
+
 func TestFilesAtRestAreForgotten(t *testing.T) {
 	f := newBusyFile()
 	for i := range 2 * maxSeries {

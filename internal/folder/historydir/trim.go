@@ -93,7 +93,37 @@ func (h *History) Shrink(ctx context.Context, now time.Time, need Space) (freed 
 	if err != nil {
 		return freed, err
 	}
-	return trimming{h, now}.shrink(ctx, use.withMargin(need), func(v stored) bool { return !v.linked })
+	may := func(v stored) bool { return !v.linked && !h.isProtected(v) }
+	return trimming{h, now}.shrink(ctx, use.withMargin(need), may)
+}
+
+// Protect makes Shrink leave some files in the history, and the other versions of their paths, until release is called.
+func (h *History) Protect(files []string) (release func()) {
+	set := make(map[string]bool)
+	for _, file := range files {
+		set[seriesOf(file)] = true
+	}
+	h.protected.Store(&set, nil)
+	return func() { h.protected.Delete(&set) }
+}
+
+func seriesOf(file string) string { return path.Dir(file) + "/" + baseOf(file) }
+
+func (h *History) isProtected(v stored) bool {
+	for set := range h.protected.Range {
+		if (*set.(*map[string]bool))[seriesOf(v.File)] {
+			return true
+		}
+	}
+	return false
+}
+
+// ProtectedBytes returns how much the versions take that Protect concerns.
+func (h *History) ProtectedBytes(ctx context.Context) (int64, error) {
+	for range h.protected.Range {
+		return trimming{h: h}.bytesOf(ctx, h.isProtected)
+	}
+	return 0, nil
 }
 
 // A trimming removes versions at one time.

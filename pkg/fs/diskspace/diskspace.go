@@ -73,6 +73,16 @@ func (*FullError) Error() string { return syscall.ENOSPC.Error() }
 
 func (*FullError) Unwrap() error { return syscall.ENOSPC }
 
+// A GrowthError is the error of a write to a file whose final size is unknown.
+type GrowthError struct {
+	Written int64 // before that write
+	Err     error
+}
+
+func (e *GrowthError) Error() string { return e.Err.Error() }
+
+func (e *GrowthError) Unwrap() error { return e.Err }
+
 // A Reservations has the claims on a disk. It is safe for concurrent use. A nil Reservations grants all claims.
 type Reservations struct {
 	// MakeRoom, if set, is given the error of a write of some bytes. It reports whether it may have freed room.
@@ -247,10 +257,10 @@ func (l *Reservations) Take(n Need) error {
 }
 
 // Retry calls write, and once more if that has lacked room for some bytes and MakeRoom has tried to free it. It may
-// wait for seconds.
-func (l *Reservations) Retry(bytes int64, write func() error) error {
+// wait for seconds. written is as in a GrowthError, or 0 if the bytes are all that the file needs.
+func (l *Reservations) Retry(written, bytes int64, write func() error) error {
 	err := write()
-	if err != nil && l != nil && l.MakeRoom != nil && l.MakeRoom(bytes, err) {
+	if err != nil && l != nil && l.MakeRoom != nil && l.MakeRoom(bytes, &GrowthError{written, err}) {
 		return write()
 	}
 	return err
@@ -258,7 +268,7 @@ func (l *Reservations) Retry(bytes int64, write func() error) error {
 
 // Demand is Take with Retry.
 func (l *Reservations) Demand(n Need) error {
-	return l.Retry(n.Bytes, func() error { return l.Take(n) })
+	return l.Retry(0, n.Bytes, func() error { return l.Take(n) })
 }
 
 // Use is called before some bytes are written. It fails with a FullError if their room has gone. It lets them have a

@@ -57,20 +57,22 @@ func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, erro
 
 // A roomWriter repeats a write for which the history has made room. w must not advance when it fails.
 type roomWriter struct {
-	w    io.Writer
-	room *diskspace.Reservations
+	w       io.Writer
+	room    *diskspace.Reservations
+	written int64
 }
 
-func (r roomWriter) Write(p []byte) (n int, err error) {
-	err = r.room.Retry(int64(len(p)), func() (err error) {
+func (r *roomWriter) Write(p []byte) (n int, err error) {
+	err = r.room.Retry(r.written, int64(len(p)), func() (err error) {
 		n, err = r.w.Write(p)
 		return err
 	})
+	r.written += int64(n)
 	return n, err
 }
 
 func (c *Content) readInto(f *os.File, content io.Reader) (err error) {
-	c.Blocks, _, err = merkle.Split(io.TeeReader(content, roomWriter{folder.SparseWriter(f), c.s.Room}), nil)
+	c.Blocks, _, err = merkle.Split(io.TeeReader(content, &roomWriter{w: folder.SparseWriter(f), room: c.s.Room}), nil)
 	if c.Blocks == nil {
 		c.Blocks = merkle.BlockList{}
 	}
