@@ -10,7 +10,7 @@ import (
 
 func TestVersionKeepsItsBytes(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
-	sent, got := Version{HistoryVersion{Path: "n\xc3", Time: at, MTime: at, Size: 7}, "desk", "note", "o\xc3", "p\xc3", "deleted"}, Version{}
+	sent, got := Version{HistoryVersion{Path: "n\xc3", Time: at, MTime: at, Size: 7}, "desk", "note", "o\xc3", "p\xc3", "deleted", 2}, Version{}
 	text, err := json.Marshal(sent)
 	if err = errors.Join(err, json.Unmarshal(text, &got)); err != nil || got != sent {
 		t.Errorf("got %+v, %v, want %+v", got, err, sent)
