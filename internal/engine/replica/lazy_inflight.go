@@ -30,7 +30,10 @@ func (lz *lazyFiles) takeEntries(covers func(string) bool) {
 	now := time.Now()
 	var paths []string
 	for path, p := range lz.paths.with(inbound) {
-		if covers(path) && now.Sub(p.first().receivedAt) >= takeEntryAfter && !p.is(unpublished) && lz.closeToOpen.At(path) != nil {
+		if !covers(path) || p.is(unpublished) || lz.closeToOpen.At(path) == nil {
+			continue
+		}
+		if now.Sub(p.first().receivedAt) >= takeEntryAfter || lz.backlog.isMetered(path) { // else it may be here soon
 			paths = append(paths, path)
 		}
 	}
