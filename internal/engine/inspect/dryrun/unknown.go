@@ -20,6 +20,7 @@ const (
 	belowHeld    = "a change of a directory above it is held"
 	byNewRules   = "the ignore rules for it change in the same sync"
 	inRepository = "both sides have changed this git repository"
+	mayGetCopies = "both sides have changed this git repository, so its refs may get conflict copies"
 	byRename     = "it is part of a rename that meets other changes"
 )
 
@@ -70,6 +71,9 @@ func (p *pass) markRepositories() {
 		d := f.Dir
 		if ok && (changed[0][d] && (changed[1][d] || deleted[1][d]) || changed[1][d] && deleted[0][d]) {
 			r.markUnknown(inRepository)
+			if top := p.byPath[d]; top != nil { // the pass may add the copy of a ref that neither side has as a file
+				top.markUnknown(mayGetCopies)
+			}
 		}
 	}
 }
