@@ -63,6 +63,7 @@ until_true 60 "the download has begun" exceeds eth0 $(($(received eth0) + 300000
 ip -n "$tag-home" link add cable type veth peer name eth1 netns "$tag-laptop"
 ip -n "$tag-home" link set cable master wifi up
 ip -n "$tag-laptop" addr add 192.168.1.3/24 dev eth1
+on desktop ip neigh flush all # the laptop had this address a moment ago, with another hardware address
 ip -n "$tag-laptop" link set eth1 up
 began=$SECONDS
 until_true 50 "the download ends over the cable" same desktop laptop
