@@ -67,13 +67,12 @@ func (n *node) wantNoEcho() {
 // wantNothingTemporary fails the test if something is left in the directory for temporary files.
 func (n *node) wantNothingTemporary() {
 	n.t.Helper()
-	left, err := os.ReadDir(n.path(folder.TmpDir))
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	for _, e := range left {
-		n.t.Errorf("left over at %s: %s", n.name, e.Name())
-	}
+	eventually(n.t, "nothing is left over at "+n.name, func() string { // the node writes its own small files there too
+		if left, err := os.ReadDir(n.path(folder.TmpDir)); err != nil || len(left) > 0 {
+			return fmt.Sprintf("got %v, %v", left, err)
+		}
+		return ""
+	})
 }
 
 // TestDirectoryAppearsWhole looks at the receiver's folder all the time: a new directory is never seen without all that
