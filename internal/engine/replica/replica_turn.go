@@ -7,56 +7,110 @@ import (
 	"resonate/syncproto"
 )
 
-// runTurn ends each round of the loop. Its calls follow the way of a change, so that one turn takes it as far as
-// possible: local changes are published before peers' versions are applied, and peers are notified after both.
+// This file has the turn: the work that the loop does after it has handled the waiting events, messages and results.
+//
+// The parts of a replica do not call the next stage of a change. Each stage records what it has found in the path
+// table, and the next stage of the turn picks that up. A stage with nothing to do returns at once, and one that must
+// run again at a certain time calls WakeIn.
+
+// runTurn runs all stages once. They follow the way of a change, so one turn takes a change as far as it can go. These
+// orders matter:
+//
+//   - Local changes are found before they are published, and published before peers' versions are applied. A version
+//     that arrives for an edited file then meets the edit as a version, and the two are merged or both kept.
+//   - Every stage that can find a local change ends with passOnFindings. The next stage would otherwise publish or
+//     report a change that needs approval.
+//   - Peers are told after both directions are done. The root and the acknowledgements that they get then describe the
+//     state at the end of the turn, and a peer never takes this node to be in sync while it has work left.
+//   - The index is committed after the tree has changed, and waiting callers are released last, so they see the result
+//     of the whole turn.
 func (r *Replica) runTurn(now time.Time) {
+	r.collectResults(now)
+	r.findLocalChanges(now)
+	r.publishOutgoing(now)
+	r.applyIncoming(now)
+	r.followUpChanges()
+	r.cleanUp(now)
+	r.tellPeers(now)
+	r.startBackgroundWork(now)
+	r.saveState(now)
+	r.releaseWaiters()
+}
+
+// passOnFindings holds the newly found changes that need approval, and queues the synced versions that the scan has
+// found missing on disk. The scanner cannot do either, because it is a lower part. The loop also calls passOnFindings
+// after each event and each posted function, so no caller sees a change that is about to be held.
+func (r *Replica) passOnFindings() {
+	r.approvals.triageFound()
+	if r.paths.count(mustFetch) > 0 {
+		r.backlog.fetchMarked()
+	}
+}
+
+// collectResults takes what the workers have fetched and hashed since the last turn.
+func (r *Replica) collectResults(now time.Time) {
 	r.receiver.collectFetched(now)
 	r.scanner.collectReads()
 	r.publisher.collectSubtrees()
 	r.passOnFindings()
+}
+
+// findLocalChanges compares with the disk the paths that timers and other parts have marked.
+func (r *Replica) findLocalChanges(now time.Time) {
 	r.runTimers(now)
 	r.scanner.scanMarked()
 	r.passOnFindings()
-	r.publishOutgoing(now)
-	r.passOnFindings()
-	r.applyIncoming(now)
+}
+
+// followUpChanges does the work that publishing and applying have caused.
+func (r *Replica) followUpChanges() {
 	r.newcomer.Advance()
 	r.publisher.publishNotices()
-	r.scanner.scanMarked() // before the peers hear what this node has left to do
+	r.scanner.scanMarked() // Applying may have met a local change, which peers must hear of as work that is left.
 	r.passOnFindings()
 	r.closeToOpen.Update()
 	r.withdrawer.withdrawDue()
-	r.cleanUp(now)
+}
+
+// tellPeers answers the peers' questions, and sends announcements, acknowledgements and the root. EndTurn comes last,
+// because a peer relies on having the answers and the report when it gets the acknowledgements.
+func (r *Replica) tellPeers(now time.Time) {
 	r.barriers.SendReplies()
 	r.planner.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.receiver.mayResolve(m, now) })
 	r.syncCheck.DetectSleep(now)
 	r.replication.SendDueAnswers(now)
-	r.replication.UpdateWaits(now, r.paths.count(inbound) > 0, r.waitsForPeers)
+	r.replication.UpdateWaits(now, r.paths.count(inbound) > 0, r.waitsForPeers) // Report sends this list.
 	r.replication.Report(now, r.blockedAt)
 	r.sessions.EndTurn(now)
+}
+
+// startBackgroundWork does what no change of this turn waits for, and therefore comes after tellPeers. The next new
+// directories are read only now, so that peers can already fetch the previous ones.
+func (r *Replica) startBackgroundWork(now time.Time) {
 	r.metadata.EndTurn()
 	r.replication.CountUndelivered(r.ctx, now)
 	r.splits.CheckWhenDue(now)
 	r.unpacking.SurveyDue(now)
-	r.scanner.readSubtrees(now) // when the peers have been sent the last ones
+	r.scanner.readSubtrees(now)
+}
+
+// saveState starts the flushes and the commit that are due, and frees memory if nothing is left to do. expireFlushes
+// must come before the commit, which drops the intents of the versions that it restarts.
+func (r *Replica) saveState(now time.Time) {
 	r.applier.expireFlushes()
 	r.writeModes()
 	r.flusher.Start()
 	r.catalog.CommitWhenDue(now)
 	r.audit.WriteWhenDue(now)
 	r.freeMemory(now)
+}
+
+// releaseWaiters releases the mount's locks whose changes are published, and wakes the callers whose conditions hold.
+// Checking a condition can scan a path.
+func (r *Replica) releaseWaiters() {
 	r.mountLocks.EndPublished(time.Now())
 	r.loop.CheckConditions()
 	r.passOnFindings()
-}
-
-// passOnFindings hands what the scan has recorded to the higher parts. The loop also calls it after each event and each
-// posted function, so no caller sees a change that is about to be held.
-func (r *Replica) passOnFindings() {
-	r.approvals.triageFound()
-	if r.paths.count(mustFetch) > 0 {
-		r.backlog.fetchMarked()
-	}
 }
 
 // runTimers runs the periodic and timed work.
@@ -70,7 +124,7 @@ func (r *Replica) runTimers(now time.Time) {
 			r.ownWrites.Forget()
 			r.metadata.ForgetReplaced(now)
 		}
-		if len(r.members) == 0 { // no member needs the tombstones
+		if len(r.members) == 0 { // Without other members, nobody needs the tombstones.
 			r.sessions.AdvanceHorizon()
 		}
 		r.sessions.CheckMembersAndClocks(now)
@@ -90,7 +144,7 @@ func (r *Replica) publishOutgoing(now time.Time) {
 	r.barriers.Expire(now)
 	r.mountLocks.RecoverLostLocks(now)
 	r.publishLocks.AdvanceRequests(now)
-	r.sharedMemory.retire(r.ledger) // before the deletion of its directory
+	r.sharedMemory.retire(r.ledger) // An SQLite -shm file must go before its directory's deletion is published.
 	if !r.publisher.throttlesFlush(now) {
 		r.publisher.matchRenames()
 		r.publisher.publishReadyMoves(now)
@@ -104,11 +158,12 @@ func (r *Replica) publishOutgoing(now time.Time) {
 	r.publisher.dropStaleRebases()
 	r.publisher.flushLateRenames()
 	r.publishLocks.ReleaseDone(now)
+	r.passOnFindings()
 }
 
 // applyIncoming applies peers' versions, and synced versions that are missing on disk.
 func (r *Replica) applyIncoming(now time.Time) {
-	// These queue or resume versions.
+	// These steps queue or resume versions, so they come before advanceAll, which applies them.
 	r.notes.ApplyQueued(now)
 	r.applier.retryUnstorable()
 	r.receiver.closeStagedDirs(now)
@@ -127,7 +182,7 @@ func (r *Replica) applyIncoming(now time.Time) {
 		r.loop.WakeIn(0)
 	}
 
-	// These wait for versions to be applied.
+	// These steps wait for versions to be applied, so they come after advanceAll.
 	r.publishLocks.EndReturnedLoans()
 	r.publisher.recoverPuts()
 	r.applier.finishDirs(now)
