@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/internal/engine/replica"
 	"resonate/pkg/timers"
 )
 
@@ -37,7 +38,7 @@ func (n *Node) PrepareForSleep(ctx context.Context) (woken func()) {
 	if !n.lockService.Alone() {
 		sending, cancel := context.WithTimeout(online, lastSendTime)
 		defer cancel()
-		if err := n.replica.WaitSent(sending, ""); err != nil {
+		if err := n.replica.WaitFor(sending, "", replica.ConnectedPeersOneWay); err != nil {
 			n.o.Folder.Log.Info("some changes are synced only after the sleep", "cause", err)
 		}
 	}

@@ -163,7 +163,7 @@ func (s *folderStore) WaitStored(ctx context.Context, path string) error {
 	if !s.client.InUse() {
 		return s.replica.Wait(ctx, path)
 	}
-	if err := s.replica.WaitConnected(ctx, path); err != nil {
+	if err := s.replica.WaitFor(ctx, path, replica.ConnectedPeersIfAny); err != nil {
 		return err
 	}
 	err := s.client.Sync(ctx)

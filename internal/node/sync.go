@@ -105,4 +105,6 @@ func (f passFolder) Publish(ctx context.Context) error {
 	return f.AwaitAllPublished(ctx)
 }
 
-func (f passFolder) Wait(ctx context.Context, path string) error { return f.WaitSent(ctx, path) }
+func (f passFolder) Wait(ctx context.Context, path string) error {
+	return f.WaitFor(ctx, path, replica.ConnectedPeersOneWay)
+}

@@ -45,7 +45,7 @@ func (l passLocker) Lock(ctx context.Context, q control.LockRequest) (control.Lo
 	if path := q.Resource.Path; path != "" && replica.ScriptPath(path) == nil {
 		bounded, cancel := context.WithTimeout(ctx, publishTime)
 		defer cancel()
-		_ = l.replica.WaitConnected(bounded, path) // what is left is reconciled later
+		_ = l.replica.WaitFor(bounded, path, replica.ConnectedPeersIfAny) // what is left is reconciled later
 	}
 	return l.Locker.Lock(ctx, q)
 }

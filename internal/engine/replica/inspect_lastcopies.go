@@ -23,7 +23,7 @@ func (ip *inspector) LastCopies(ctx context.Context, node merkle.NodeID) (last c
 	}
 	arriving, cancel := context.WithTimeout(ctx, lastChangesTime)
 	defer cancel()
-	_ = ip.WaitConnected(arriving, "") // what has not arrived is listed
+	_ = ip.WaitFor(arriving, "", ConnectedPeersIfAny) // what has not arrived is listed
 
 	var silent, hasFolder bool
 	// These come first: a change that is published meanwhile is then found in the tree.

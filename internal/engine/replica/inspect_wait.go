@@ -25,27 +25,50 @@ const deliveryInterval = 20 * time.Millisecond
 
 var errRemoved = errors.New("this machine was removed from the folder; to join again, run on another machine: resonate invite")
 
+// A PeerSet says which peers must have the changes before a wait ends.
+type PeerSet int
+
+const (
+	// ConnectedPeers are all connected peers, which also confirm that this node has their changes. If the folder has
+	// other members, at least one must be connected.
+	ConnectedPeers PeerSet = iota
+	// ConnectedPeersIfAny is like ConnectedPeers, but no peer needs to be connected. It suits a caller that has another
+	// place for the changes, such as a store.
+	ConnectedPeersIfAny
+	// ConnectedPeersOneWay is like ConnectedPeers, but the peers are not asked for their changes. It suits a caller that
+	// asks them itself.
+	ConnectedPeersOneWay
+	// Majority is more than half of the folder's nodes, including this one.
+	Majority
+)
+
+// WaitFor returns when a set of peers has the changes that were made at and below path before the call. If ctx ends
+// first, the error says what is missing.
+func (ip *inspector) WaitFor(ctx context.Context, path string, peers PeerSet) error {
+	w := waiter{path: path, sends: true}
+	switch peers {
+	case ConnectedPeersOneWay:
+		w.oneWay, w.scanned = true, ip.endsSoon()
+		return ip.wait(ctx, &w)
+	case Majority:
+		asking, cancel := context.WithCancel(ctx)
+		defer cancel()
+		w.majority = ip.replication.Poll(asking, path)
+		w.alone = ip.o.Store != nil && ip.o.Store() != nil // The store may be the only other member.
+		return ip.wait(ctx, &w)
+	}
+	w.alone = peers == ConnectedPeersIfAny
+	return ip.waitForUnit(ctx, w)
+}
+
 // Wait implements control.Daemon.
 func (ip *inspector) Wait(ctx context.Context, path string) error {
-	return ip.waitForUnit(ctx, waiter{path: path, sends: true})
-}
-
-// WaitSent is Wait for a caller that asks the peers about their side itself.
-func (ip *inspector) WaitSent(ctx context.Context, path string) error {
-	return ip.wait(ctx, &waiter{path: path, sends: true, oneWay: true, scanned: ip.endsSoon()})
-}
-
-// WaitConnected is Wait for a caller that has another place for the changes: no peer needs to be connected.
-func (ip *inspector) WaitConnected(ctx context.Context, path string) error {
-	return ip.waitForUnit(ctx, waiter{path: path, sends: true, alone: true})
+	return ip.WaitFor(ctx, path, ConnectedPeers)
 }
 
 // WaitMajority implements control.Daemon.
 func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
-	asking, cancel := context.WithCancel(ctx)
-	defer cancel()
-	hasStore := ip.o.Store != nil && ip.o.Store() != nil // which may be the only other member
-	return ip.wait(ctx, &waiter{path: path, sends: true, majority: ip.replication.Poll(asking, path), alone: hasStore})
+	return ip.WaitFor(ctx, path, Majority)
 }
 
 // SendDelayed sends the files that pause, and the new ones that wait for a rule file, to the connected peers, as before

@@ -21,7 +21,7 @@ func startPass(t *testing.T, tr tree) *node {
 func (n *node) runPass() {
 	n.o.OnePass = true
 	n.start()
-	if err := n.r.Load().WaitConnected(n.t.Context(), ""); err != nil {
+	if err := n.r.Load().WaitFor(n.t.Context(), "", ConnectedPeersIfAny); err != nil {
 		n.t.Fatal(err)
 	}
 }
