@@ -9,6 +9,7 @@ import (
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/state/pathview"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
 )
@@ -46,32 +47,32 @@ type pathExtra struct {
 // A pathFlag is a flag of a path, or a set of flags.
 type pathFlag uint64
 
+// Other packages see these flags too. Package pathview describes them.
 const (
-	// Problems that the status shows.
-	troubled      pathFlag = 1 << iota // it cannot be synced
-	partlyRefused                      // this disk cannot store all of it
-	badRules                           // it is a rule file that cannot be used
+	mustScan       = pathFlag(pathview.MustScan)
+	beingRead      = pathFlag(pathview.Reading)
+	unsteady       = pathFlag(pathview.Unsteady)
+	openForWriting = pathFlag(pathview.OpenForWriting)
+	changedHere    = pathFlag(pathview.Changed)
+	onHold         = pathFlag(pathview.Held)
+	inbound        = pathFlag(pathview.Incoming)
+	troubled       = pathFlag(pathview.Problem)
+	partlyRefused  = pathFlag(pathview.PartlyRefused)
+	unpublished    = pathFlag(pathview.Unpublished)
+)
 
-	// Marks that other parts leave for the scan.
-	mustScan // it may differ from its record
-
-	// Reading and hashing.
-	beingRead      // the file is being read, or waits to be read again
-	unsteady       // it changes during every read, and is left alone for a while
-	openForWriting // a program had it open for writing when it was read
+const (
+	badRules pathFlag = 1 << (pathview.FlagCount + iota) // it is a rule file that cannot be used
 
 	// Local changes.
-	changedHere  // it differs from its record, and is not published yet
 	provisional  // that change only stands for a name that a rename may have changed
 	beingRebased // that change is being combined with a peer's version
 	approved     // the user has decided about the file while it was being read
-	onHold       // a change needs approval, or is being undone
 	onHoldBefore // the last run held a change here, and this one has not scanned it yet
 	reverted     // it was held and is restored, while others are still being undone
 
 	// Incoming versions.
 	mustFetch // its synced version may be missing on this disk
-	inbound   // versions are on their way in
 	runnable  // something has happened that they may have waited for
 	retrying  // they are retried at retryAt
 	blocking  // versions of other paths wait for a change here
@@ -102,11 +103,8 @@ const (
 	// Recovery.
 	unansweredPut // an earlier run has put it for a script that got no answer
 
-	flagCount = iota
+	flagCount = pathview.FlagCount + iota
 )
-
-// unpublished matches a path with a local change that no peer knows yet.
-const unpublished = mustScan | changedHere | beingRead | onHold
 
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
 // directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/barriers"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/reconcile"
 	"resonate/locking"
 	"resonate/merkle"
@@ -37,10 +38,10 @@ func (pb *publisher) askLocks(need []*change, now time.Time) {
 // A publishLocksHost is the publisher as package publishlock needs it. See also publish_refused.go and publish_undo.go.
 type publishLocksHost struct{ pb *publisher }
 
-func (h publishLocksHost) SharesLocks() bool         { return h.pb.sharesLocks() }
-func (h publishLocksHost) Requested()                { h.pb.mountLocks.ExpectVersions() }
-func (h publishLocksHost) Resume(path string)        { h.pb.resume(path) }
-func (h publishLocksHost) Arriving(path string) bool { return h.pb.paths.isInFlight(path) }
+func (h publishLocksHost) SharesLocks() bool    { return h.pb.sharesLocks() }
+func (h publishLocksHost) Requested()           { h.pb.mountLocks.ExpectVersions() }
+func (h publishLocksHost) Resume(path string)   { h.pb.resume(path) }
+func (h publishLocksHost) Paths() pathview.View { return &h.pb.paths }
 
 func (h publishLocksHost) Busy(path string) bool {
 	return h.pb.anyNameChanges(path) || slices.Contains(h.pb.events.Pausing(), path)
@@ -66,12 +67,6 @@ func (h publishLocksHost) Waive(covers func(string) bool) {
 			c.waived = true
 		}
 	}
-}
-
-// Overtaken implements publishlock.Host.
-func (h publishLocksHost) Overtaken(path string) bool {
-	p := h.pb.at(path)
-	return p.change != nil && len(p.incoming) > 0
 }
 
 // rankByLocks returns the operation under which a change is published, so that the holder of an explicit lock keeps the

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/blockserver"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
@@ -17,8 +18,8 @@ type blocksHost struct{ r *Replica }
 
 func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path) }
 
-func (h blocksHost) ReadWhileOpen(path string) bool { return h.r.at(path).is(openForWriting) }
-func (h blocksHost) Watch()                         { h.r.events.Watch() }
+func (h blocksHost) Paths() pathview.View { return &h.r.paths }
+func (h blocksHost) Watch()               { h.r.events.Watch() }
 
 func (h blocksHost) ReadAgain(path string) bool {
 	if h.r.at(path).is(unpublished) {

@@ -5,6 +5,7 @@ import (
 
 	"resonate/internal/engine/disk/changecheck"
 	"resonate/internal/engine/merge/conflicts"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -15,7 +16,7 @@ type resolver = conflicts.Resolver
 // A conflictsHost is a replica as package conflicts needs it.
 type conflictsHost struct{ r *Replica }
 
-func (h conflictsHost) Unpublished(path string) bool    { return h.r.at(path).is(unpublished) }
+func (h conflictsHost) Paths() pathview.View            { return &h.r.paths }
 func (h conflictsHost) Replace(temp, path string) error { return h.r.applier.putBack(temp, path) }
 func (h conflictsHost) CheckClosed(path string) error {
 	return h.r.mountView.probe().CheckForUser(path)

@@ -1,10 +1,10 @@
 package replica
 
 import (
-	"iter"
 	"slices"
 	"time"
 
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -21,9 +21,7 @@ func (h gitHost) Unsettled(covers func(string) bool) bool {
 	return h.r.backlog.busy(scanning|comparing) || h.r.backlog.busyAt(flowing|reconcile.Unpacking, covers) || h.r.sessions.AwaitsVersions(time.Now())
 }
 
-func (h gitHost) Deleting(path string) bool {
-	return slices.ContainsFunc(h.r.at(path).incoming, func(in *incoming) bool { return !in.theirs.Live() })
-}
+func (h gitHost) Paths() pathview.View { return &h.r.paths }
 
 func (h gitHost) Early(path string) bool {
 	queue := h.r.at(path).incoming
@@ -31,21 +29,6 @@ func (h gitHost) Early(path string) bool {
 }
 
 func (h gitHost) Unsent(e *merkle.Entry) bool { return h.r.lostVersions.Unsent(e) }
-
-func (h gitHost) Changes() iter.Seq2[string, *merkle.Attributes] {
-	return func(yield func(string, *merkle.Attributes) bool) {
-		for path, c := range h.r.paths.changes() {
-			if !yield(path, c.attrs) {
-				return
-			}
-		}
-		for path, held := range h.r.paths.holds() {
-			if !yield(path, held.attrs) {
-				return
-			}
-		}
-	}
-}
 
 func (h gitHost) UndoHeld(deletes func(string) bool) {
 	var paths []string

@@ -11,6 +11,7 @@ import (
 	"resonate/internal/engine/safety/firstscan"
 	"resonate/internal/engine/safety/hold"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
 	"resonate/internal/network/members"
@@ -43,7 +44,7 @@ func (h newcomerHost) Reading() bool {
 }
 func (h newcomerHost) IsConnected(id merkle.NodeID) bool { return h.r.peers[id] != nil }
 func (h newcomerHost) Announce(paths []string)           { h.r.sessions.AnnounceWithheld(paths) }
-func (h newcomerHost) Arriving(path string) bool         { return h.r.at(path).is(inbound) }
+func (h newcomerHost) Paths() pathview.View              { return &h.r.paths }
 
 func (h newcomerHost) Compare(id merkle.NodeID) {
 	if p := h.r.peers[id]; p != nil {
@@ -60,13 +61,6 @@ func (h newcomerHost) Reveal() {
 		}
 	}
 	h.r.loop.WakeIn(0)
-}
-
-func (h newcomerHost) Unpublished() (paths []string) {
-	for path := range h.r.paths.with(changedHere) {
-		paths = append(paths, path)
-	}
-	return paths
 }
 
 func (h newcomerHost) IsMember(id merkle.NodeID) bool {

@@ -3,6 +3,7 @@ package replica
 import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/safety/reread"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -22,22 +23,9 @@ func (h replicationHost) MayHaveMissed(path string) bool {
 	return h.r.at(path).is(inbound)
 }
 
-func (h replicationHost) Awaits(path string) bool { return h.r.at(path).is(inbound) }
+func (h replicationHost) Paths() pathview.View { return &h.r.paths }
 
 func (h replicationHost) Joining() bool { return h.r.newcomer.Active() }
-
-func (h replicationHost) Differences() (refused, held int) {
-	return h.r.paths.count(partlyRefused), h.r.paths.count(onHold)
-}
-
-func (h replicationHost) NeedingUser() (paths []string) {
-	for _, state := range []pathFlag{onHold, troubled} {
-		for path := range h.r.paths.with(state) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
 
 func (h replicationHost) LeavesOut(path string, isDir bool) bool {
 	return h.r.rules.Ignored(path, isDir) || h.r.catalog.LeavesOut(path, isDir)

@@ -174,7 +174,7 @@ func (pm *Manager) IsLent(path string) bool {
 // EndReturnedLoans ends the loans that have come back with their versions, and forgets those that have expired.
 func (pm *Manager) EndReturnedLoans() {
 	pm.lent = slices.DeleteFunc(pm.lent, func(l *lentPaths) bool {
-		if l.returned && !slices.ContainsFunc(l.paths, pm.o.Host.Arriving) {
+		if l.returned && !slices.ContainsFunc(l.paths, pm.o.Host.Paths().IsInFlight) {
 			pm.Locks.EndLoan(l.Loan)
 		}
 		if pm.Locks.Lends(l.Loan) {

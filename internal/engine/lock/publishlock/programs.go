@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/engine/state/pathview"
 	"resonate/locking"
 )
 
@@ -28,7 +29,10 @@ func (pm *Manager) yieldToProgram(p *lockRequest) bool {
 		return false
 	}
 	saved := maps.Clone(p.paths)
-	maps.DeleteFunc(saved, func(path string, _ bool) bool { return !pm.o.Host.Overtaken(path) })
+	maps.DeleteFunc(saved, func(path string, _ bool) bool {
+		flags := pm.o.Host.Paths().Flags(path)
+		return !flags.Any(pathview.Changed) || !flags.Any(pathview.Incoming)
+	})
 	if len(saved) == 0 {
 		return false
 	}

@@ -20,6 +20,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/engine/state/problems"
 	"resonate/internal/reconcile"
 	"resonate/locking"
@@ -29,6 +30,7 @@ import (
 
 // A Host is what a Manager needs of its replica.
 type Host interface {
+	pathview.Source
 	// SharesLocks reports whether the cluster has another member, which locks must keep out.
 	SharesLocks() bool
 	// Requested is called when a lock is requested.
@@ -39,10 +41,6 @@ type Host interface {
 	Resume(path string)
 	// Busy reports whether the file at path is changing, under this name or another.
 	Busy(path string) bool
-	// Arriving reports whether a peer's version of path is on its way in, and arrives by itself.
-	Arriving(path string) bool
-	// Overtaken reports whether a peer's version of path waits behind an unpublished change.
-	Overtaken(path string) bool
 	// Rebasing returns the covered paths whose changes are being rebased, or wait for one that is.
 	Rebasing(covers func(path string) bool) []string
 	// Waive lets the covered changes be published without a lock.

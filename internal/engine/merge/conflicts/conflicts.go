@@ -29,6 +29,7 @@ import (
 	"resonate/internal/engine/merge/mergebase"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -37,10 +38,9 @@ import (
 
 // A Host is what a Resolver needs of its replica. All methods are called on the loop.
 type Host interface {
+	pathview.Source
 	// NodeName returns the name of the node with a short ID, or "" if it is unknown.
 	NodeName(short string) string
-	// Unpublished reports whether a path has a change that no peer knows yet.
-	Unpublished(path string) bool
 	// Decided scans a path that the user has just decided about. The change does not count towards a burst.
 	Decided(path string)
 	// Replace moves temp to path, and the old file there to the history. If that fails, it removes temp.

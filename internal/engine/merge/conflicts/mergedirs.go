@@ -7,6 +7,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
@@ -98,7 +99,7 @@ func (r *Resolver) planStep(old, new string, keep control.Keep) (step, error) {
 	switch {
 	case folder.KindOf(info.Kind) == 0 || folder.IsOurs(old) || cat.Ignores(old, isDir): // it might be sent from its new place
 		return step{}, fmt.Errorf("%s is not synced: move it away or delete it first, or keep both", old)
-	case cat.Skips(new, isDir), isFree && cat.Tree.Get(new).Live() && !r.o.Host.Unpublished(new):
+	case cat.Skips(new, isDir), isFree && cat.Tree.Get(new).Live() && !r.o.Host.Paths().Flags(new).Any(pathview.Unpublished):
 		return step{}, errNotHere(new)
 	case !isFree && isDir != (other.Kind == safefs.Dir):
 		return step{}, fmt.Errorf("only one of %s and %s is a directory: rename one of them first, or keep both", old, new)
@@ -120,7 +121,7 @@ func errNotHere(path string) error {
 // checkAllHere fails if this disk lacks a file below a directory. That would be deleted with it, or keep it alive.
 func (r *Resolver) checkAllHere(dir string) error {
 	for path, e := range r.o.Catalog.Tree.All(dir) {
-		if e.Live() && r.o.Catalog.Presence(path) != catalog.Here && !r.o.Host.Unpublished(path) {
+		if e.Live() && r.o.Catalog.Presence(path) != catalog.Here && !r.o.Host.Paths().Flags(path).Any(pathview.Unpublished) {
 			return errNotHere(path)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -235,7 +236,7 @@ func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged
 func (r *Resolver) stillIs(path, hash string) error {
 	e := r.o.Catalog.Tree.Get(path)
 	info, err := r.o.Folder.Root.Lstat(path)
-	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.o.Host.Unpublished(path) || !folder.SameDisk(r.o.Catalog.CurrentDisk(path), info) {
+	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.o.Host.Paths().Flags(path).Any(pathview.Unpublished) || !folder.SameDisk(r.o.Catalog.CurrentDisk(path), info) {
 		return fmt.Errorf("%s has changed in the meantime, so nothing was done: review it again", path)
 	}
 	return r.o.Host.CheckClosed(path)

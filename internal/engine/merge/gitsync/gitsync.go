@@ -17,7 +17,6 @@
 package gitsync
 
 import (
-	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -27,6 +26,7 @@ import (
 	"resonate/internal/engine/disk/tempfiles"
 	"resonate/internal/engine/merge/mergebase"
 	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -35,14 +35,11 @@ import (
 
 // A Host is what a Guard needs of its replica.
 type Host interface {
+	pathview.Source
 	// Unread reports whether a covered path may have a local change that is not known yet.
 	Unread(covers func(string) bool) bool
-	// Changes yields the unpublished changes, including held ones. The attributes of a deletion are nil.
-	Changes() iter.Seq2[string, *merkle.Attributes]
 	// Unsettled reports whether covered paths may be about to change, here or by peers' versions.
 	Unsettled(covers func(string) bool) bool
-	// Deleting reports whether a peer's deletion of a path is on its way in.
-	Deleting(path string) bool
 	// Early reports whether the incoming version of a path has to wait for others of its repository.
 	Early(path string) bool
 	// Unsent reports whether this node has made e, and no peer is known to have got it. See
@@ -252,7 +249,7 @@ func (g *Guard) missedChange(dir string, from reconcile.Sender) bool {
 		f, _ := reconcile.GitFile(path)
 		return f.Dir == dir && f.Role.NamesObjects()
 	}
-	for path, attrs := range g.o.Host.Changes() {
+	for path, attrs := range g.o.Host.Paths().Changes() {
 		if namesObjects(path) && g.isNewContent(path, attrs) {
 			return true
 		}

@@ -27,7 +27,7 @@ import (
 func (g *Guard) beforePacked(dir, temp string, theirs *merkle.Entry, from reconcile.Sender) error {
 	packed, _ := gitrepo.ParsePacked(g.Read(temp))
 	changed := make(map[string]bool)
-	for path, attrs := range g.o.Host.Changes() {
+	for path, attrs := range g.o.Host.Paths().Changes() {
 		changed[path] = gitrepo.RoleOf(path) == gitrepo.Ref && g.isNewContent(path, attrs)
 	}
 	var hidden []hiddenTip

@@ -26,8 +26,8 @@ func (g *Guard) examineEntry(f gitrepo.File, path string, theirs *merkle.Entry) 
 	backLink, head := merkle.Join(entry, gitrepo.BackLinkName), merkle.Join(f.Dir, gitrepo.HeadName)
 	_, isCopy := reconcile.ParseCopy(path)
 	isSetting := f.Name == "config.worktree" || f.Name == "info/sparse-checkout" // git deletes these only with the entry
-	pruned := f.DefinesWorkTree() || isSetting || g.o.Host.Deleting(backLink) || g.followsPruning(entry, theirs)
-	if !pruned || isCopy || gitrepo.IsLock(path) || g.o.Host.Deleting(head) || !g.tree.Get(head).Live() {
+	pruned := f.DefinesWorkTree() || isSetting || g.hasIncomingDeletion(backLink) || g.followsPruning(entry, theirs)
+	if !pruned || isCopy || gitrepo.IsLock(path) || g.hasIncomingDeletion(head) || !g.tree.Get(head).Live() {
 		return false, false
 	}
 	dotGit, exists := g.treeOf(entry)
@@ -81,4 +81,8 @@ func follow(dir, line string) string {
 		return path
 	}
 	return filepath.Join(dir, path)
+}
+
+func (g *Guard) hasIncomingDeletion(path string) bool {
+	return slices.ContainsFunc(g.o.Host.Paths().Versions(path), func(e *merkle.Entry) bool { return !e.Live() })
 }

@@ -14,6 +14,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/engine/transfer"
 	"resonate/internal/folder"
 	"resonate/merkle"
@@ -23,6 +24,7 @@ import (
 
 // A Host is what a Server needs of its replica. The loop calls all methods except Search and Watch.
 type Host interface {
+	pathview.Source
 	// Locate returns the place of the content that a peer has asked for, and whether there is one. flush is true if the
 	// peer may be about to evict its own copy, so that the file must be durable first.
 	Locate(to *session.Peer, path string, content merkle.Hash) (at Location, found, flush bool)
@@ -34,8 +36,6 @@ type Host interface {
 	MayOffer(path string, info safefs.Info) bool
 	// MayUndo reports whether a change of path is undone if its command fails. It is then not offered.
 	MayUndo(path string) bool
-	// ReadWhileOpen reports whether a program had the file open for writing when it was read.
-	ReadWhileOpen(path string) bool
 	// ReadAgain has a synced file read again. It returns false if a change of the file is known already.
 	ReadAgain(path string) bool
 	// Watch has the folder scanned again, and watched from then on.
@@ -141,7 +141,8 @@ func (s source) find(path string, content merkle.Hash) (file, error) {
 	err := s.server.o.Loop.Do(s.server.o.Context, func() {
 		at, has, evicts = s.server.o.Host.Locate(s.to, path, content)
 		if has = has && !s.server.o.Host.GivesUp(s.to, at.File); has && s.server.o.OnePass {
-			scanned = scannedFile{at.File, s.server.o.Catalog.CurrentDisk(at.File), s.server.o.Host.ReadWhileOpen(at.File)}
+			wasOpen := s.server.o.Host.Paths().Flags(at.File).Any(pathview.OpenForWriting)
+			scanned = scannedFile{at.File, s.server.o.Catalog.CurrentDisk(at.File), wasOpen}
 		}
 	})
 	if err != nil || !has {

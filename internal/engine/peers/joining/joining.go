@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles"
@@ -26,16 +27,13 @@ import (
 
 // A Host is what a State needs of its replica.
 type Host interface {
+	pathview.Source
 	// Reading reports whether the disk may have files that are not read yet.
 	Reading() bool
-	// Unpublished returns the paths that are read, and not in the tree yet.
-	Unpublished() []string
 	// IsMember reports whether a node is a member, and is not forgotten.
 	IsMember(id merkle.NodeID) bool
 	// IsConnected reports whether there is a session with a node.
 	IsConnected(id merkle.NodeID) bool
-	// Arriving reports whether a peer's version of a path waits to be applied.
-	Arriving(path string) bool
 	// Compare compares the tree with that of a node again, if that is connected.
 	Compare(id merkle.NodeID)
 	// Reveal is called when the folder's rules are in effect. It withdraws the entries that they ignore.
@@ -177,7 +175,7 @@ func (s *State) Comparing(id merkle.NodeID) map[string]bool {
 		return nil
 	}
 	dirs := make(map[string]bool)
-	for _, path := range s.c.Host.Unpublished() {
+	for _, path := range slices.Collect(s.c.Host.Paths().With(pathview.Changed)) {
 		markAbove(dirs, path)
 	}
 	return dirs
@@ -234,7 +232,7 @@ func (s *State) contestedIn(d *differences) map[string]bool {
 			}
 		}
 	}
-	for _, path := range s.c.Host.Unpublished() {
+	for _, path := range slices.Collect(s.c.Host.Paths().With(pathview.Changed)) {
 		if s.c.Tree.Get(path) == nil && (differs[path] || isBelow(path, subtrees)) {
 			paths[path] = true
 		}
@@ -293,7 +291,7 @@ func (s *State) Advance() {
 	switch {
 	case s.first == nil || s.c.Host.Reading():
 	case !s.first.early && s.c.Yields && s.awaitsRules():
-	case s.first.early && len(s.own())+len(s.c.Host.Unpublished()) > 0:
+	case s.first.early && len(s.own())+s.c.Host.Paths().Count(pathview.Changed) > 0:
 		s.first = nil
 		s.c.Host.Compare(s.source)
 	case s.inquire():
@@ -325,7 +323,7 @@ func (s *State) sort() {
 	s.setAsideOutdated(s.first.inquiry)
 	contested := s.contestedIn(s.first)
 	for _, path := range s.own() {
-		if s.withheld[path] = true; s.c.Host.Arriving(path) { // it may be newer than the comparison
+		if s.withheld[path] = true; s.c.Host.Paths().Flags(path).Any(pathview.Incoming) { // it may be newer than the comparison
 			contested[path] = true
 		}
 	}

@@ -3,6 +3,7 @@ package joining
 import (
 	"slices"
 
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder/audit"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -71,7 +72,7 @@ type inquiry struct {
 
 func (s *State) newInquiry() *inquiry {
 	q := new(inquiry)
-	for _, path := range slices.Compact(slices.Sorted(slices.Values(append(s.own(), s.c.Host.Unpublished()...)))) {
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(s.own(), s.c.Host.Paths().With(pathview.Changed))))) {
 		if f, ok := s.brought(path); ok {
 			q.paths, q.files = append(q.paths, path), append(q.files, f)
 		}
@@ -119,7 +120,7 @@ func (s *State) brought(path string) (f File, ok bool) {
 func (s *State) setAsideOutdated(q *inquiry) {
 	needed := q.unitsWithNewWork()
 	outdated, kept := make(map[string]bool), make(map[string]bool) // the directories that have such paths
-	for _, path := range append(s.own(), s.c.Host.Unpublished()...) {
+	for _, path := range slices.AppendSeq(s.own(), s.c.Host.Paths().With(pathview.Changed)) {
 		if _, asked := slices.BinarySearch(q.paths, path); !asked && s.c.Host.Found(path) != nil {
 			markAbove(kept, path)
 		}

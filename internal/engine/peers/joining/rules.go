@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder/ignore"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
@@ -40,7 +41,7 @@ func (s *State) awaits(ruleFile string) bool {
 	}
 	isApplied := e != nil && !s.isOwn(e)
 	isAnnounced := s.announced[ruleFile] && s.c.Host.IsConnected(s.source) // it may be one that this node does not take
-	return s.c.Host.Arriving(ruleFile) || !isApplied && !isAnnounced
+	return s.c.Host.Paths().Flags(ruleFile).Any(pathview.Incoming) || !isApplied && !isAnnounced
 }
 
 // Displaces reports whether a peer's version would displace or change something of this node, or would take its

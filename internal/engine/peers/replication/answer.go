@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/pathview"
 	"resonate/syncproto"
 )
 
@@ -77,7 +78,7 @@ func (t *Tracker) answer(q *delayedQuery, now time.Time) bool {
 
 // mayPromise reports whether this node has no reason to leave out a file.
 func (t *Tracker) mayPromise() bool {
-	refused, held := t.host.Differences()
+	refused, held := t.host.Paths().Count(pathview.PartlyRefused), t.host.Paths().Count(pathview.Held)
 	return refused+held == 0 && t.catalog.Scanned() && !t.host.Selective() && !t.host.Verifying()
 }
 

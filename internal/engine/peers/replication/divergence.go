@@ -6,6 +6,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/pathview"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -31,7 +32,7 @@ type shortfalls struct {
 // sync while its files are missing here. blockedAt returns what blocks the sync at or below a path.
 func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	s := &t.shortfalls
-	refused, held := t.host.Differences()
+	refused, held := t.host.Paths().Count(pathview.PartlyRefused), t.host.Paths().Count(pathview.Held)
 	own := syncproto.Shortfall{Refused: uint32(refused), Held: uint32(held), NotStored: t.leftOut(now)}
 	t.review(blockedAt)
 	own.Blocked, own.Places, own.Scanning = s.blocked, s.places, !t.catalog.Scanned()
@@ -86,8 +87,8 @@ func (t *Tracker) review(blockedAt func(string) error) {
 		return
 	}
 	s.blocked, s.places, s.leftOutOf = syncproto.Reason(blockedAt("")), nil, nil
-	if _, held := t.host.Differences(); held > 0 || s.blocked != "" {
-		s.places = placesOf(t.host.NeedingUser())
+	if paths := t.host.Paths(); paths.Count(pathview.Held) > 0 || s.blocked != "" {
+		s.places = placesOf(slices.AppendSeq(slices.Collect(paths.With(pathview.Held)), paths.With(pathview.Problem)))
 	}
 	for p := range s.received {
 		if places := t.leftOutOf(p); places != nil {

@@ -19,6 +19,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/locking/lockservice"
 	"resonate/merkle"
@@ -27,17 +28,12 @@ import (
 
 // A Host is what a Tracker needs of its replica. The loop calls it.
 type Host interface {
+	pathview.Source
 	// Replaced reports whether an unsent change has deleted a path, or given it another content than that of e.
 	Replaced(path string, e *merkle.Entry) bool
 	// MayHaveMissed reports whether a version of a path may be acknowledged and not in the tree: it is a part of a
 	// move that waits to be applied, or was dropped because the path has been renamed.
 	MayHaveMissed(path string) bool
-	// Awaits reports whether a version of a path is incoming.
-	Awaits(path string) bool
-	// Differences counts the paths that this disk cannot store in full, and those with held changes.
-	Differences() (refused, held int)
-	// NeedingUser returns the paths that are held or have a problem.
-	NeedingUser() []string
 	// LeavesOut reports whether this node ignores a path, or has not selected it.
 	LeavesOut(path string, isDir bool) bool
 	// CannotApply reports whether peers' versions of a path wait for a user: behind a held change, an open file, or

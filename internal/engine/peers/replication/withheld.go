@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/pathview"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -36,7 +37,7 @@ func (t *Tracker) answerWanted(p *session.Peer, q *syncproto.EntryQuery) {
 			file.Why = syncproto.LackMissing
 		}
 		a.Entries = append(a.Entries, file)
-		if hasContent(file.Why) && !t.host.Awaits(path) { // or the tree has no such file
+		if hasContent(file.Why) && !t.host.Paths().Flags(path).Any(pathview.Incoming) { // or the tree has no such file
 			continue
 		}
 		if t.wanted[p] == nil {
@@ -86,7 +87,7 @@ func (t *Tracker) announceWanted() {
 			if !paths[path] || !hasContent(t.Lack(path, e)) {
 				return
 			}
-			if !t.host.Awaits(path) {
+			if !t.host.Paths().Flags(path).Any(pathview.Incoming) {
 				delete(paths, path)
 			}
 			if e != nil {
