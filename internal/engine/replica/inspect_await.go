@@ -20,8 +20,18 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file has the one way to wait for the changes that were made in the folder so far. The mount's fsync does not use
-// it: it knows its file, and must not wait for a scan (internal/mount/mountlock/reach.go).
+// This file lets a caller wait for the changes that were made in the folder before its call. The commands wait, sync
+// and lock rely on it, and so does the check that is made before a local copy is freed.
+//
+// A local change passes four stages: it is found, read, published and delivered. A waiter names the paths that it
+// covers and the stage that it needs. The loop checks each waiter at the end of every turn, and records what it still
+// lacks, so that a timeout can say why.
+//
+// A wait must not miss a change that was made before the call. It therefore begins by flushing the watcher's events,
+// and a wait for delivery also compares its path with the disk, because writes through a memory map cause no event.
+//
+// inspect_wait.go has the last stage, and inspect_wait_peers.go the side of the peer that confirms it. The mount's
+// fsync has its own wait (package mountlock), because it knows its file and must not wait for a scan.
 
 // A stage says how far a local change has come.
 type stage int
@@ -30,7 +40,7 @@ const (
 	stageFound     stage = iota + 1 // the loop knows of it, by an event, the first scan, or a scan for lost events
 	stageRead                       // its content is read
 	stagePublished                  // it is in the tree, or held
-	stageDelivered                  // it is not held, and peers have it (inspect_wait.go)
+	stageDelivered                  // it is in the tree, and the peers have it
 )
 
 // A waiter waits until the changes at some paths have reached a stage.
@@ -38,13 +48,19 @@ type waiter struct {
 	covers func(string) bool
 	upTo   stage
 	except reconcile.Work // only for stagePublished: work that it does not wait for
-	found  bool           // they have reached stageFound
-	why    error          // what it has last waited for
+	// found is true once the loop knows of all changes from before the call.
+	found bool
+	// why is what the waiter lacked at its last check, or nil.
+	why error
 
-	sends bool            // it needs the unfinished files too, as a waiter for stageRead always does
-	sent  map[string]bool // those that it has asked for
+	// If sends is set, files that programs still have open for writing are read and sent as they are. A waiter for
+	// stageRead always does that.
+	sends bool
+	// sent has the open files whose reading this waiter has already requested.
+	sent map[string]bool
 
-	ofPass bool // it shortens the waits of all new directories
+	// ofPass marks the waiter of a sync pass, which shortens the delay of every new directory.
+	ofPass bool
 
 	// Only for stageDelivered.
 	path     string
@@ -73,7 +89,8 @@ func (ip *inspector) await(ctx context.Context, covers func(string) bool, upTo s
 	return ip.awaitWith(ctx, &waiter{covers: covers, upTo: upTo})
 }
 
-// awaitWith is await with a waiter of the caller's. One that has been used goes on from the stage that it has reached.
+// awaitWith is like await, but the caller supplies the waiter. A waiter that is used again continues from the stage
+// that it has reached.
 func (ip *inspector) awaitWith(ctx context.Context, w *waiter) error {
 	if w.asked = time.Now(); !w.found {
 		if err := ip.events.Flush(ctx); err != nil {
@@ -102,8 +119,8 @@ func (ip *inspector) awaitWith(ctx context.Context, w *waiter) error {
 	return w.why
 }
 
-// flushEvents gives the loop the events so far, for a wait that must go on whatever programs do. Files that are being
-// written delay it by at most writerTimeout.
+// flushEvents hands the watcher's pending events to the loop. It waits at most writerTimeout for files that are still
+// being written, so a program that never closes its file cannot block the caller.
 func (ip *inspector) flushEvents(ctx context.Context) {
 	flushing, cancel := context.WithTimeout(ctx, writerTimeout)
 	defer cancel()
@@ -122,7 +139,9 @@ func (ip *inspector) missingFor(w *waiter) error {
 		return errComparing
 	}
 	w.found = true
-	if w.covers != nil && ip.scanner.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) { // it may wait for a part of one
+	// A deleted directory is tracked as one change. If the waiter covers only a part of it, it must be split into its
+	// paths.
+	if w.covers != nil && ip.scanner.expandAll(func(d *goneDir) bool { return !w.covers(d.path) }) {
 		return errComparing
 	}
 	if w.ofPass {
@@ -164,13 +183,14 @@ func (ip *inspector) AwaitPublished(ctx context.Context, scopes []locking.Scope)
 	return ip.awaitWith(ctx, &waiter{covers: inScopes(scopes...), upTo: stagePublished, sends: true})
 }
 
-// AwaitAllPublished is AwaitPublished for a pass. Like a wait, it shortens the waits of new directories.
+// AwaitAllPublished returns when all changes in the folder so far are published. A sync pass calls it. Like the wait
+// command, it shortens the delay of new directories.
 func (ip *inspector) AwaitAllPublished(ctx context.Context) error {
 	return ip.awaitWith(ctx, &waiter{covers: folder.Below(""), upTo: stagePublished, sends: true, ofPass: true})
 }
 
-// AwaitOwnChanges returns when the first scan has ended, and the changes so far are in the tree, except in files that
-// are still being written. After that scan it waits no longer than most.
+// AwaitOwnChanges returns when the first scan has ended, and the changes so far are in the tree, except those of files
+// that are still being written. The parameter most limits how long it waits after the scan.
 func (ip *inspector) AwaitOwnChanges(ctx context.Context, most time.Duration) error {
 	if err := ip.loop.Await(ctx, ip.catalog.Scanned); err != nil {
 		return err
@@ -182,8 +202,8 @@ func (ip *inspector) AwaitOwnChanges(ctx context.Context, most time.Duration) er
 	return ctx.Err()
 }
 
-// AwaitRead returns when all changes made in s so far are read, which takes long for large files. It fails if that
-// takes longer than reading can: then a program keeps changing them.
+// AwaitRead returns when all changes that were made in s so far are hashed, which takes long for large files. It fails
+// if that takes longer than the sizes of the files explain, which means that a program keeps changing them.
 func (ip *inspector) AwaitRead(ctx context.Context, s locking.Scope) error {
 	w := &waiter{covers: inScopes(s), upTo: stageFound}
 	if err := ip.awaitWith(ctx, w); err != nil {
@@ -242,10 +262,11 @@ func (ip *inspector) AwaitWhole(ctx context.Context, path string) (state string,
 	return state, err
 }
 
-// wholeInterval is how often an idle loop checks for AwaitWhole, which may wait long.
+// wholeInterval is how often an idle loop checks the condition of AwaitWhole. It is long because that wait may last for
+// hours.
 const wholeInterval = time.Second
 
-// scanForWaiter compares a waiter's file or directory with the disk.
+// scanForWaiter compares the waiter's file or directory with the disk, to find changes that have caused no event.
 func (ip *inspector) scanForWaiter(w *waiter) {
 	covers := folder.Below(w.path)
 	ip.displaced.CheckAll()

@@ -8,14 +8,18 @@ import (
 	"resonate/internal/folder"
 )
 
-// Equal trees do not prove equal folders. What cannot be read is in no tree, a rule file that cannot be used leaves out
-// the wrong files, and a peer's version may be unable to come in. Such a problem blocks the sync: status does not say
-// "in sync", and wait does not return. What is left out by design, such as a socket or a mount, blocks nothing.
+// This file finds the problems that block the sync.
+//
+// Equal trees do not prove that two folders are equal. An unreadable file is in no tree, a broken ignore file leaves
+// out the wrong files, and a peer's version may be impossible to apply. While such a problem exists, status does not
+// say "in sync", and wait does not return. Things that are never synced, such as sockets and mount points, block
+// nothing.
 
 // errRulesUnread is the error of a peer's version that has to wait for a rule file.
 var errRulesUnread = errors.New("its ignore rules cannot be read")
 
-// lostAndFound is at the root of a file system. Only root can read it, and no user owns it.
+// lostAndFound is the directory that fsck keeps at the root of a file system. Only root can read it, and it holds no
+// user's files, so it does not block the sync.
 const lostAndFound = "lost+found"
 
 // blockedAt returns the first problem that blocks the sync at or below at, or nil.

@@ -8,12 +8,15 @@ import (
 	"resonate/internal/engine/merge/conflicts"
 )
 
+// This file provides the listing of a directory, and the state of each path in it, for the web page and file managers.
+
 // Browse implements control.Daemon.
 func (ip *inspector) Browse(ctx context.Context, q control.BrowseQuery) (control.BrowsePage, error) {
 	return browse.Browser{Catalog: ip.catalog, OnLoop: ip.loop.DoFirst, Selection: ip.folder.Rules.Selection}.Browse(ctx, q)
 }
 
-// unsettled reports the paths with a conflict, a problem or work in progress. The lists of a status may be truncated.
+// unsettled calls report for every path that has a conflict, a problem or work in progress. A file manager cannot take
+// these from the status, whose lists are truncated.
 func (ip *inspector) unsettled(res *resolver, report func(string, control.PathState)) {
 	for path := range conflicts.Paths(res) {
 		report(path, control.PathConflict)

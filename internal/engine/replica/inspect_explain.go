@@ -38,8 +38,8 @@ func (ip *inspector) explain(path string, now time.Time) reconcile.Step {
 	return s
 }
 
-// unreadWait returns why the changes at a path are not read or judged yet, if they wait for the program that makes
-// them.
+// unreadWait returns the wait of a path whose change is not read or published yet because a program is still writing
+// the file or filling its directory. It returns the zero Wait otherwise.
 func (ip *inspector) unreadWait(path string, now time.Time) (none reconcile.Wait) {
 	unfinished, c := &ip.scanner.unfinished, ip.at(path).change
 	switch dir := ip.unpacking.Covering(path); {

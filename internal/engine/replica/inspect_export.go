@@ -14,16 +14,18 @@ import (
 	"resonate/syncproto"
 )
 
-// This file has what package internal/node/storesync needs besides Serve.
+// This file gives package storesync access to the tree and the files, so that it can upload them to an encrypted store.
 
 // ErrNotExportable reports that Export has to be tried again later.
 var ErrNotExportable = session.ErrWithheld
 
-// ErrSessionOutdated is the result of Serve for a store whose head has to be shown again, with the latest moves.
+// ErrSessionOutdated ends the session with a store when the store's snapshot must be presented again, with the latest
+// renames applied.
 var ErrSessionOutdated = session.ErrOutdated
 
-// Export makes mirror, which may be nil, equal to the tree, with the versions that wait for open files. It returns the
-// root of the tree, and how many paths wait for a version or its content. It fails while the node is paused.
+// Export updates mirror so that it equals the tree, and adds the versions that are postponed because their files are
+// open. mirror may be nil. Export returns the root of the tree, and the number of paths with incoming versions. It
+// fails while the folder is paused.
 func (ip *inspector) Export(ctx context.Context, mirror *merkle.Tree) (root *syncproto.Root, waiting int, err error) {
 	for root == nil && err == nil {
 		err = ip.loop.Try(ctx, func() (err error) {
@@ -42,8 +44,8 @@ func (ip *inspector) Export(ctx context.Context, mirror *merkle.Tree) (root *syn
 	return root, waiting, err
 }
 
-// Disclose must be called before the names in the last mirror are uploaded. It returns false if some of them have
-// become ignored and were withdrawn, so that Export has to be called again.
+// Disclose must be called before the file names of the last export are uploaded. It returns false if some of the names
+// have become ignored meanwhile and were taken out of the tree. The caller must then export again.
 func (ip *inspector) Disclose(ctx context.Context) (bool, error) {
 	return loop.Call(ctx, ip.loop, ip.withdrawer.beforeUpload)
 }
@@ -68,7 +70,7 @@ func (ip *inspector) NeedsNoContent(path string) bool {
 	return ip.Ignores(path) && !ip.rules.Unindexed(path, false)
 }
 
-// AwaitChange returns when the tree may have changed since a time, here or by a peer.
+// AwaitChange returns when a local change or a peer's version may have changed the tree after since.
 func (ip *inspector) AwaitChange(ctx context.Context, since time.Time) error {
 	return ip.loop.AwaitEvery(ctx, time.Hour, func() bool { return !ip.sessions.LastChange.Before(since) })
 }

@@ -11,12 +11,14 @@ import (
 	"resonate/merkle"
 )
 
+// This file finds the content that exists on only one node, so that a user is warned before that node is removed.
+
 const (
 	lastChangesTime = 2 * time.Second // how long LastCopies lets changes arrive that are under way
 	maxUnsentPaths  = 100
 )
 
-// LastCopies reports what the other members would lack without a node, which may be this one.
+// LastCopies reports the files and unsent changes that would be lost if node left the folder. node may be this one.
 func (ip *inspector) LastCopies(ctx context.Context, node merkle.NodeID) (last control.LastCopies, err error) {
 	if err := ip.await(ctx, folder.Below(""), stageFound); err != nil {
 		return last, err
@@ -26,7 +28,8 @@ func (ip *inspector) LastCopies(ctx context.Context, node merkle.NodeID) (last c
 	_ = ip.WaitFor(arriving, "", ConnectedPeersIfAny) // what has not arrived is listed
 
 	var silent, hasFolder bool
-	// These come first: a change that is published meanwhile is then found in the tree.
+	// The unsent changes are counted before the tree is searched. A change that is published in between is then found
+	// twice, and is never missed.
 	err = ip.loop.Do(ctx, func() {
 		hasFolder = !ip.sessions.IsWitness(node) && !ip.sessions.IsStore(node)
 		if node == ip.self {

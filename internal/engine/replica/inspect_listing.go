@@ -12,7 +12,8 @@ import (
 	"resonate/merkle"
 )
 
-// This file lists a folder for a dry run: see packages dryscan and survey.
+// This file lists a folder for a dry run, from its index if no daemon runs, and otherwise from the running replica.
+// Package dryscan does the scan, and package dryrun compares two listings.
 
 // ListOptions say which folder List reads, and with which settings a node would run it.
 type ListOptions struct {

@@ -14,15 +14,19 @@ import (
 	"resonate/merkle"
 )
 
-// WatchFolder makes a node with Options.OnePass follow changes as a daemon does. Its own pass needs only the first
-// scan, but any other user of the node expects more.
+// This file reports the result of a sync pass on this side: what still differs from the peer and why, and what was
+// merged.
+
+// WatchFolder starts the watcher on a node that was opened with Options.OnePass. A pass needs only the first scan, but
+// any other caller expects the node to notice later changes.
 func (ip *inspector) WatchFolder() { ip.events.Watch() }
 
-// AwaitBases returns when the bases for later merges are stored. A node that is about to exit has little time for that.
+// AwaitBases returns when the merge bases of all synced files are stored. A pass calls it before it exits, since the
+// shutdown itself leaves too little time.
 func (ip *inspector) AwaitBases(ctx context.Context) error { return ip.bases.Await(ctx) }
 
-// AfterPass reports what differs from the peer with that ID because of this side, and what was merged here since a
-// time. It first waits until the peer has the git refs that were repaired here since then.
+// AfterPass reports the paths that differ from the peer id because of this node, and the files that were merged here
+// after since. It first waits until the peer has the git refs that this node has repaired in that time.
 func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) (side control.PassSide, err error) {
 	undelivered := ip.deliverRepairs(ctx, id, since)
 	if ip.o.OnePass {
@@ -62,7 +66,7 @@ func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) 
 	return side, err
 }
 
-// repairsTime limits deliverRepairs. What is left then is sent by the next pass.
+// repairsTime limits how long deliverRepairs waits. The next pass sends whatever is left.
 const repairsTime = 30 * time.Second
 
 // deliverRepairs waits until the peer with that ID has the repairs of git repositories that were made here since a

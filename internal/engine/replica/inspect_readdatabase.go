@@ -7,9 +7,14 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// wasOnlyRead reports whether path belongs to a database that a program here has open, and the versions that wait for
-// that program come from a reader's checkpoint. They have no commit that is not here, so nothing waits for them. See
-// replication.Tracker.HasChanges for the reader's side.
+// This file recognises the versions of an SQLite database that contain no new data.
+//
+// A peer that only reads a database in WAL mode can still checkpoint it, which changes the files. If the database is
+// open here, those versions cannot be applied, and a wait would never end although nothing is missing.
+
+// wasOnlyRead reports whether path is a database or its write-ahead log that a program has open here, and all versions
+// that are postponed for it contain only commits that this node already has. replication.Tracker.HasChanges has the
+// same rule for the peer.
 func (ip *inspector) wasOnlyRead(path string) bool {
 	database := appfiles.Named(path).Root
 	log, mine := appfiles.Log(database), ip.tree.Get(database)

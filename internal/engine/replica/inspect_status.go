@@ -20,6 +20,9 @@ import (
 	"resonate/pkg/appfiles"
 )
 
+// This file answers the commands status and why. It gathers the replica's state on the loop, and package report turns
+// that into a verdict and sentences.
+
 var _ control.Daemon = (*Replica)(nil)
 
 // fullCopyTime is how long a status waits for peers to say whether they have a full copy.
@@ -46,8 +49,8 @@ func (ip *inspector) BriefStatus(ctx context.Context) (control.Status, error) {
 	return s, err
 }
 
-// undecided returns the files that this node would send, but for a decision on .gitignore files. It may read the disk,
-// so it is not for the loop.
+// undecided returns the files that are not sent because the user has not decided yet whether .gitignore files count. It
+// may read the disk, so the loop must not call it.
 func (ip *inspector) undecided(s *control.Status, recount bool) *control.Undecided {
 	if !s.Folder.Shared || s.ReadOnly || ip.o.Mode == Receive {
 		return nil
@@ -75,7 +78,8 @@ func (ip *inspector) hasFullCopy(ctx context.Context, p *peer) (full, answered b
 	return v.Has == replication.Yes, v.Has != replication.Unknown
 }
 
-// statusNow returns the status, and whether it lacks no answer of a peer.
+// statusNow returns the status without waiting. settled is false while a peer has not answered whether it has a full
+// copy.
 func (ip *inspector) statusNow(ctx context.Context) (s control.Status, settled bool, err error) {
 	if ip.o.Network != nil {
 		s.Listen, s.Peers = ip.o.Network()
@@ -138,7 +142,8 @@ func (ip *inspector) status(s *control.Status) {
 	})
 }
 
-// withheldWarning names the first file that is withheld from this node, if there is one, and counts the others.
+// withheldWarning returns a warning about the files that this node cannot get because every node that has them ignores
+// them. It names the first, and counts the others.
 func (ip *inspector) withheldWarning() []control.Problem {
 	first, count := "", 0
 	for path := range ip.catalog.Withheld() {
@@ -206,7 +211,8 @@ func (ip *inspector) toReceive(p *peer) (receive control.Work) {
 	return receive
 }
 
-// progress describes long work, or returns nil if there is none. It also names some files on their way.
+// progress describes the scan or transfer that is taking long, or returns nil if there is none. It also names some of
+// the files that are being transferred.
 func (ip *inspector) progress() (_ *control.Progress, names progress.Names) {
 	now := time.Now()
 	awaited := func(path string) bool { return ip.sessions.Awaits(path) || ip.at(path).is(unpublished) }

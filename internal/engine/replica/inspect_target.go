@@ -11,20 +11,29 @@ import (
 	"resonate/merkle"
 )
 
-// A passTarget is what this node has to receive in a pass with one peer. The trees of a folder that keeps changing may
-// never be equal, and its queues never empty. So the target is the versions that are queued when the peer has answered
-// a barrier, and those of no later stamps that follow from them, such as conflict copies and the files of a bundle.
+// This file decides when a sync pass has received enough.
+//
+// If a folder keeps changing, the two trees may never be equal, and the queues never empty, so a pass cannot wait for
+// either. It sends a barrier to the peer instead. The versions that are queued here when the answer arrives become the
+// target. Versions that follow from them without a later stamp, such as conflict copies and the files of a new
+// directory, join it. The pass ends when each path of the target has arrived, has a problem, or changes faster than it
+// can be fetched.
+
+// A passTarget is the set of paths that this node has to receive in a pass with one peer.
 type passTarget struct {
-	ip      *inspector
-	peer    merkle.NodeID
-	asked   *peer // the session that has got the barrier
+	ip   *inspector
+	peer merkle.NodeID
+	// asked is the session to which the barrier was sent. After a reconnection the barrier is sent again.
+	asked   *peer
 	barrier *barriers.Barrier
 
-	paths  map[string]*targetPath // those that have not arrived; nil: the target is not fixed yet
-	stamps merkle.Vector          // the highest when it was fixed
+	paths map[string]*targetPath // those that have not arrived; nil: the target is not fixed yet
+	// stamps has the highest stamp of each node at the time when the target was fixed.
+	stamps merkle.Vector
 }
 
-// A targetPath is a path of a passTarget. Any version that has seen the first one will do.
+// A targetPath is one path of the target. It has arrived once the tree has the version that was first queued for it, or
+// a later one.
 type targetPath struct {
 	first    merkle.Vector
 	current  *incoming
@@ -32,7 +41,7 @@ type targetPath struct {
 	replaced int  // versions whose fetch had begun, and that a newer one has replaced
 }
 
-// maxReplaced is after how many such versions a pass gives a path up.
+// maxReplaced is how often a path's download may be superseded by a newer version before the pass gives the path up.
 const maxReplaced = 5
 
 // PassTarget returns the target of a pass with the peer that has this ID.
@@ -44,7 +53,8 @@ func (ip *inspector) PassTarget(id string) control.PassTarget {
 	}
 }
 
-// isAnnounced reports whether the peer has announced all that it had at the first call. It asks the peer.
+// isAnnounced reports whether the peer has answered the barrier, and so has announced all changes that it had then. It
+// sends the barrier if the current session has not had one.
 func (t *passTarget) isAnnounced() bool {
 	switch p := t.ip.peers[t.peer]; {
 	case p == nil || !t.barrier.Passed():
@@ -56,6 +66,8 @@ func (t *passTarget) isAnnounced() bool {
 	return false
 }
 
+// check reports how many paths are still to arrive. With fix, it first fixes the target if the peer has announced its
+// changes.
 func (t *passTarget) check(fix bool) (a control.Arrivals) {
 	ip := t.ip
 	if p := ip.peers[t.peer]; p != nil && ip.replication.LeftOutAt(p) != nil {

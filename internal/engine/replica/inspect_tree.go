@@ -11,7 +11,9 @@ import (
 	"resonate/merkle"
 )
 
-// Tree implements control.Daemon. One page is one turn of the loop.
+// This file lists the synced tree, page by page, for the tree command and the HTTP API.
+
+// Tree implements control.Daemon. Each page is read in one call on the loop, so it is consistent in itself.
 func (ip *inspector) Tree(ctx context.Context, q control.TreeQuery) (page control.TreePage, err error) {
 	if err := catalog.CheckPath(q.Path); err != nil {
 		return page, err
@@ -44,7 +46,8 @@ func (ip *inspector) treePage(q control.TreeQuery) (page control.TreePage, err e
 	return page, nil
 }
 
-// isOnlyNotes reports whether a path with the entry e is the note of a move, or their directory.
+// isOnlyNotes reports whether path is a move note, or the directory that holds the notes. Users do not see these. e is
+// the path's entry.
 func (ip *inspector) isOnlyNotes(path string, e *merkle.Entry) bool {
 	return reconcile.IsNotePath(path) && !e.Live() && !ip.tree.HasLive(path)
 }

@@ -5,7 +5,10 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// maxUnreadListed keeps a status quick during a large first scan.
+// This file lists the local changes that no peer knows yet, which the status shows as "only on this machine".
+
+// maxUnreadListed limits how many unread files localChanges lists by name, which keeps a status quick during a large
+// first scan.
 const maxUnreadListed = 10_000
 
 // localChanges returns the files, links and deletions that are not in the tree yet, and whether each is a deletion. It

@@ -17,10 +17,10 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file has the last stage of a wait (inspect_await.go): peers have the changes, and confirm that this
-// node has theirs.
+// This file has the last stage of a wait, which inspect_await.go describes as a whole. A change is delivered when the
+// peers have acknowledged it. By default each peer must also confirm that this node has the peer's own changes.
 
-// deliveryInterval is how often an idle loop checks for a waiter whether they have.
+// deliveryInterval is how often an idle loop checks whether the peers have a waiter's changes.
 const deliveryInterval = 20 * time.Millisecond
 
 var errRemoved = errors.New("this machine was removed from the folder; to join again, run on another machine: resonate invite")
@@ -71,8 +71,9 @@ func (ip *inspector) WaitMajority(ctx context.Context, path string) error {
 	return ip.WaitFor(ctx, path, Majority)
 }
 
-// SendDelayed sends the files that pause, and the new ones that wait for a rule file, to the connected peers, as before
-// a stop. It returns at once if there are none, unless all says to wait for the other changes too.
+// SendDelayed sends the changes that are being delayed on purpose to the connected peers: those of busy files, and new
+// files that wait for an ignore file. The daemon calls it before it stops. If there are none, it returns at once,
+// unless all is set: then it waits for all other changes too.
 func (ip *inspector) SendDelayed(ctx context.Context, all bool) error {
 	pausing := len(ip.events.Pausing()) > 0
 	_ = ip.events.Sync(ctx) // if it fails, the next start sends what was not seen
@@ -99,8 +100,8 @@ func (ip *inspector) wait(ctx context.Context, w *waiter) error {
 	}
 }
 
-// withWait returns what a waiter has last been missing, and adds the wait of a peer's version, here or at a peer, if
-// that explains it. whyUnsent has already explained a local change.
+// withWait returns the reason for a waiter's timeout. If an incoming version is waiting at a covered path, here or at a
+// peer, it adds what that version waits for. The reason for an unpublished local change is already complete.
 func (ip *inspector) withWait(ctx context.Context, w *waiter) error {
 	if w.why == nil || w.since.IsZero() {
 		return w.why
@@ -114,11 +115,11 @@ func (ip *inspector) withWait(ctx context.Context, w *waiter) error {
 	return w.why
 }
 
-// explainTimeout limits that, because the caller's time is already over.
+// explainTimeout limits how long withWait may take. It is short because the caller's deadline has already passed.
 const explainTimeout = 250 * time.Millisecond
 
-// waitForUnit is wait, but for a database it goes on to the journals, which may have its last commits. Then it waits
-// for the database again, since a checkpoint may have moved those there.
+// waitForUnit is like wait, but for an SQLite database it also waits for the journals, which may hold the last commits.
+// It then waits for the database again, because a checkpoint may have moved those commits into it meanwhile.
 func (ip *inspector) waitForUnit(ctx context.Context, w waiter) error {
 	waitAt := func(path string) error {
 		one := w
@@ -143,7 +144,7 @@ func waitEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// unsettledFor returns why the folder may have changes for a waiter that are not published, or nil.
+// unsettledFor returns why a covered change may still be unpublished, or nil if all are published.
 func (ip *inspector) unsettledFor(w *waiter) error {
 	if !w.scanned && ip.scanner.scanIsDue() {
 		return errComparing
@@ -236,7 +237,7 @@ func (ip *inspector) undownloaded(covers func(string) bool) error {
 	return nil
 }
 
-// lacks returns why a node does not count for a majority, or "". p is nil for this node.
+// lacks returns why the peer p does not count toward the majority, or "" if it counts. A nil p stands for this node.
 func (w *waiter) lacks(p *peer) string {
 	why := w.majority.Lacks(p)
 	if p == nil {

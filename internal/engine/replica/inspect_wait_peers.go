@@ -14,9 +14,10 @@ import (
 	"resonate/syncproto"
 )
 
-// This file has the other side of a peer's wait.
+// This file answers a peer that runs a wait. The peer asks whether it has all changes of this node, and this node
+// confirms that once it has published them and the peer has acknowledged them. Package synccheck has the messages.
 
-// A syncCheckHost is the inspector as package synccheck needs it.
+// A syncCheckHost implements synccheck.Host.
 type syncCheckHost struct{ ip *inspector }
 
 func (h syncCheckHost) Send(to *peer, m syncproto.Message) { h.ip.sessions.Send(to, m) }
@@ -26,10 +27,12 @@ func (h syncCheckHost) NewBarrierID() uint64 { return h.ip.barriers.NewID() }
 // writerTimeout is how long a peer's wait is delayed by files that programs are writing here.
 const writerTimeout = 500 * time.Millisecond
 
-// AwaitTaken leaves out the changes that wait for a command, or for the holder of a lock: that may be the peer's user.
+// AwaitTaken returns nil when p has the changes that were made here at and below path. It skips changes that wait for a
+// command or for the holder of a lock, because that holder may be the very user who is waiting at p.
 func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) error {
 	ip := h.ip
-	ip.events.Watch() // the scan of a pass may be long ago
+	// A node that runs a single pass does not watch the folder, and its scan may be old.
+	ip.events.Watch()
 	ip.flushEvents(ctx)
 	if ctx.Err() != nil {
 		return errScanning
@@ -37,7 +40,8 @@ func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) err
 	ip.displaced.CheckAll()
 	w := &waiter{covers: folder.Below(path), upTo: stageRead, path: path, why: errUnread}
 	_ = ip.loop.AwaitEvery(ctx, deliveryInterval, func() bool {
-		if !ip.isConnected(p) { // nothing is queued for it any more, so it would seem to lack nothing
+		// Nothing is queued for a disconnected peer, so it would wrongly seem to have everything.
+		if !ip.isConnected(p) {
 			w.why = errors.New("the connection is lost")
 			return true
 		}
@@ -53,7 +57,8 @@ func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) err
 	return w.why
 }
 
-// unappliedRules returns an error while a covered rule file from p is on its way: it may admit files to download.
+// unappliedRules returns an error while a covered ignore file from p is not applied yet. Its rules may add files that
+// this node has to download.
 func (h syncCheckHost) unappliedRules(w *waiter, p *peer) error {
 	for path, at := range h.ip.paths.with(inbound) {
 		if _, affects := h.ip.rules.DependOn(path); affects && slices.Contains(at.first().from, p) && w.covers(path) {
@@ -63,8 +68,8 @@ func (h syncCheckHost) unappliedRules(w *waiter, p *peer) error {
 	return nil
 }
 
-// needsUser returns what keeps the paths at and below at from being in sync with p until a user acts here, in words for
-// that peer. What it leaves out does not count.
+// needsUser returns an error if a problem or a held change on this node keeps the paths at and below at from being in
+// sync with p. The error is worded for p's user. Paths that p ignores or has not selected do not count.
 func (ip *inspector) needsUser(p *peer, at string) error {
 	leftOut, below := ip.replication.LeftOutAt(p), folder.Below(at)
 	counts := func(path string) bool { return leftOut == nil || !leftOut(path) }
@@ -80,7 +85,8 @@ func (ip *inspector) needsUser(p *peer, at string) error {
 	return errors.New("changes are held there (run there: resonate held)")
 }
 
-// isLocking reports whether a covered change waits for a lock that nobody is known to keep, as when the peer has slept.
+// isLocking reports whether a covered change is waiting for a lock that has no known holder. Such a request is about to
+// be granted or to time out, for example after the peer has slept, so the change is worth waiting for.
 func (h syncCheckHost) isLocking(w *waiter) bool {
 	locks := h.ip.publishLocks
 	for p := range h.ip.backlog.pending(reconcile.Withheld, w.covers) {

@@ -61,7 +61,8 @@ func (ip *inspector) addIncoming(w waitingPaths, covers func(string) bool, now t
 	return soon
 }
 
-// addOutgoing is addIncoming for local changes, and for the files and new directories that are not read yet.
+// addOutgoing adds the covered paths whose local changes have been waiting for a noticeable time, and the files and new
+// directories that are not read yet.
 func (ip *inspector) addOutgoing(w waitingPaths, covers func(string) bool, now time.Time) {
 	if !ip.catalog.Scanned() { // then all changes wait, and the status says so
 		return
@@ -133,7 +134,8 @@ func (g waitGroup) describe(now time.Time) control.Wait {
 	return w
 }
 
-// waitsForPeers returns the waits of the peers' versions, to be sent to them. With soon, more may follow in a moment.
+// waitsForPeers returns the waits of incoming versions, so that the peers that sent them can show them. soon reports
+// whether other versions are waiting that are still too young to be listed.
 func (ip *inspector) waitsForPeers(now time.Time) (list []syncproto.Wait, soon bool) {
 	w := make(waitingPaths)
 	soon = ip.addIncoming(w, func(string) bool { return true }, now)

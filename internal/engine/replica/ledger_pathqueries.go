@@ -10,7 +10,7 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file has what needs nothing but the path table.
+// This file has the questions that need nothing but the path table (ledger_pathtable.go). None of them reads the disk.
 
 // foundGone reports whether the deletion of a path was found and is not published yet.
 func (t *pathTable) foundGone(path string) bool {
@@ -40,7 +40,7 @@ func (t *pathTable) publishesFirst(path string) bool {
 	return p.is(changedHere|beingRead) || p.held.fact() == reconcile.HeldForApproval
 }
 
-// undoes reports whether a version is the synced one, and undoes a held change.
+// undoes reports whether in is the synced version of its path, which is being restored to undo a held local change.
 func (t *pathTable) undoes(in *incoming) bool {
 	return in.own && t.at(in.path).held.fact() == reconcile.Undoing
 }
@@ -55,7 +55,8 @@ func (t *pathTable) anyIncoming(match func(*incoming) bool) bool {
 	return false
 }
 
-// carrier returns the version of a directory that has the file at path in its bundle, or nil.
+// carrier returns the incoming version of path's directory if the file at path travels in that directory's bundle, and
+// nil otherwise.
 func (t *pathTable) carrier(path string) *incoming {
 	dir, name := merkle.SplitPath(path)
 	for _, in := range t.at(dir).incoming {
@@ -66,7 +67,8 @@ func (t *pathTable) carrier(path string) *incoming {
 	return nil
 }
 
-// openStaged returns the group that gathers the contents of dir, or nil if there is none or it is closed.
+// openStaged returns the group in which the new directory dir is being assembled, or nil if there is none or it accepts
+// no more files.
 func (t *pathTable) openStaged(dir string) *applyGroup {
 	if b := t.at(dir).staged; b != nil && !b.closed {
 		return b
@@ -74,6 +76,7 @@ func (t *pathTable) openStaged(dir string) *applyGroup {
 	return nil
 }
 
+// stagedDirs returns the groups of all new directories that are being assembled, each once.
 func (t *pathTable) stagedDirs() (all []*applyGroup) {
 	for dir, p := range t.with(beingStaged) {
 		if p.staged.top == dir {
@@ -83,8 +86,8 @@ func (t *pathTable) stagedDirs() (all []*applyGroup) {
 	return all
 }
 
-// isInFlight reports whether the incoming version at path arrives by itself. A version that waits for anything else may
-// be waiting for the asker's own lock.
+// isInFlight reports whether the first incoming version at path is being fetched or applied, and no local change is in
+// its way. A lock request may wait only for such a version: any other may itself be waiting for the requester's lock.
 func (t *pathTable) isInFlight(path string) bool {
 	p := t.at(path)
 	in := p.first()
@@ -98,9 +101,9 @@ func (t *pathTable) announcedByOthers(p *peer, path string) bool {
 	})
 }
 
-// isAwaitedAbove reports whether a version that replaces a directory above path is ready, and waits for the directory
-// to be empty. The deletion of path must not wait then. The two would wait for each other if the content of path goes
-// there, or to the place of another such directory.
+// isAwaitedAbove reports whether a file or link that replaces a directory above path is ready to be applied, and only
+// waits for that directory to become empty. The deletion of path must not wait for new files then, or the two could
+// wait for each other.
 func (t *pathTable) isAwaitedAbove(path string) bool {
 	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
 		queue := t.at(dir).incoming
@@ -111,7 +114,7 @@ func (t *pathTable) isAwaitedAbove(path string) bool {
 	return false
 }
 
-// dropSeekers forgets the searches for a file by the peers that match.
+// dropSeekers removes the matching peers from the list of those that are waiting to hear of the content at path.
 func (t *pathTable) dropSeekers(path string, match func(*peer) bool) {
 	if p := t.at(path); p.is(sought) {
 		t.setSeekers(path, slices.DeleteFunc(p.seekers, match))
@@ -123,7 +126,8 @@ func (t *pathTable) stagedParent(in *incoming) *applyGroup {
 	return t.at(dirOf(in.path)).staged
 }
 
-// spoilStaged prevents the commit of the staged directories that the changed rules of dir affect.
+// spoilStaged is called when the ignore rules of dir have changed. It marks the staged directories above and below dir,
+// so that they are not committed under the old rules.
 func (t *pathTable) spoilStaged(dir string) {
 	for _, b := range t.stagedDirs() {
 		if folder.Below(dir)(b.top) || folder.Below(b.top)(dir) {
@@ -138,7 +142,8 @@ func (t *pathTable) asStaged(dir string, info safefs.Info) bool {
 	return left != nil && info.Inode == left.Inode && info.CTime == left.CTime && info.MTime == left.MTime && info.Mode == left.Mode
 }
 
-// heldAt is hold.Units.At.
+// heldAt returns the hold of a path and the attributes of the held change, for hold.Units. Both are zero if nothing is
+// held.
 func (t *pathTable) heldAt(path string) (hold.Hold, *merkle.Attributes) {
 	if h := t.at(path).held; h != nil {
 		return h.Hold, h.attrs
