@@ -11,7 +11,10 @@ import (
 	"time"
 )
 
-// ancestorCacheTime is how long the ancestors of a thread are remembered. Its ID is not used again that soon.
+// This file maps the thread ID in a FUSE request to its process and that process's ancestors. A program's lock also
+// covers the changes of its child processes (fence_linux.go).
+
+// ancestorCacheTime is how long the ancestors of a thread are cached. The kernel does not reuse a thread ID that soon.
 const ancestorCacheTime = time.Second
 
 // ancestorCache finds the process of a thread, and its ancestors. The zero value is ready.

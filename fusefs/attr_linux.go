@@ -9,10 +9,14 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// This file reads and changes attributes: stat, truncate, chmod, chown, times and extended attributes. Each change
+// takes the cluster's lock of the file, as write_linux.go describes.
+
+// setAttr converts st into the attributes that the kernel gets. It hides downloads, and shows a pending O_TRUNC.
 func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
 	defer n.showTruncation(out, st)
 	if n.m.o.Lazy {
-		st = new(n.steadied(*st))
+		st = new(n.withStableAttrs(*st))
 	}
 	*out = fuse.Attr{
 		Ino: n.number, Size: st.Size, Blocks: st.Blocks, Blksize: st.Blksize, Mode: uint32(st.Mode), Nlink: st.Nlink,
@@ -27,7 +31,9 @@ func (s *server) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOu
 	return s.answer(in.NodeId, s.node(in.NodeId).getAttr(in.Pid, out))
 }
 
+// getAttr fills out, and lets the kernel cache it if an inotify event would report a change.
 func (n *node) getAttr(thread uint32, out *fuse.AttrOut) error {
+	// This comes before the stat, so that a change in between invalidates the answer.
 	kept := n.isWatched()
 	var st unix.Statx_t
 	if err := n.stat(&st); err != nil {
@@ -38,7 +44,7 @@ func (n *node) getAttr(thread uint32, out *fuse.AttrOut) error {
 	case err == nil && n.isLockedElsewhere(at):
 		n.m.showLocked(thread, out)
 	case err != errNameless && kept && n.cacheable(&st):
-		out.SetTimeout(keepTime)
+		out.SetTimeout(cacheTime)
 	case err == errNameless && n.isDir():
 		out.Nlink = 0
 	case err == errNameless && st.Nlink > 0: // its name in the history does not count
@@ -54,7 +60,7 @@ func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 		if err := n.refusesMode(); err != nil {
 			return s.answer(in.NodeId, err)
 		}
-		in.Mode = s.unshown(in.Pid, in.Mode)
+		in.Mode = s.intendedMode(in.Pid, in.Mode)
 	}
 	if size, ok := in.GetSize(); ok {
 		if err := n.resize(ctx, 0, int64(size)); err != nil {
@@ -81,7 +87,8 @@ func (n *node) resize(ctx *fuse.Context, flags uint32, size int64) error {
 	return n.write(ctx, flags, truncate(size))
 }
 
-// changeAttributes changes the metadata of a node under its lock. in is nil for extended attributes.
+// changeAttributes calls do under the cluster's lock of n. If that needs a long download, it defers the request where
+// it can (deferred_linux.go). in is nil for extended attributes.
 func (n *node) changeAttributes(request *fuse.Context, in *fuse.SetAttrIn, do func(*file) error) error {
 	change := func(brief bool) error { return n.changeAttributesNow(request, in, brief, do) }
 	if dir := n.defersIn(); dir != nil {
@@ -90,7 +97,8 @@ func (n *node) changeAttributes(request *fuse.Context, in *fuse.SetAttrIn, do fu
 	return change(false)
 }
 
-// changeAttributesNow is one attempt of changeAttributes. For brief, see deferrable.
+// changeAttributesNow is one attempt of changeAttributes. If brief is set, it returns a transferError instead of
+// waiting long for a download.
 func (n *node) changeAttributesNow(request *fuse.Context, in *fuse.SetAttrIn, brief bool, do func(*file) error) error {
 	if n.isLost() {
 		return errLockLost
@@ -105,12 +113,12 @@ func (n *node) changeAttributesNow(request *fuse.Context, in *fuse.SetAttrIn, br
 	if n.isDir() {
 		return n.onDownloaded(request, func(f *file) error { return n.m.visibly(func() error { return do(f) }) })
 	}
-	defer n.m.keepHere(p)()
+	defer n.m.preventEviction(p)()
 	if in != nil && n.setRemoteAttrs(p, in) {
 		return nil
 	}
-	if brief && n.isRemote() && n.on(func(safefs.Ref) error { return nil }) == errNotDownloaded { // and not stale
-		if err := n.m.bringing(p).briefly(request, brief); err != nil {
+	if brief && n.isRemote() && n.withFile(func(safefs.Ref) error { return nil }) == errNotDownloaded { // and not stale
+		if err := n.m.fetchWait(p).briefly(request, brief); err != nil {
 			return err
 		}
 	}
@@ -203,7 +211,7 @@ func (s *server) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name stri
 		if err := n.refusesMode(); err != nil {
 			return s.answer(in.NodeId, err)
 		}
-		value = s.unshownACL(in.Pid, value)
+		value = s.intendedACL(in.Pid, value)
 	}
 	return s.answer(in.NodeId, n.changeAttributes(request(cancel, &in.InHeader), nil, func(f *file) error {
 		return f.ref.SetXattr(name, value, int(in.Flags))

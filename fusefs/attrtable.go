@@ -23,7 +23,8 @@ type shownAttrs struct {
 	Mode                 uint32 // only compared
 }
 
-// An shownEntry has the attributes to show, and hashes of the real ones for which they are valid.
+// A shownEntry has the attributes to show for one file. Content and Change are hashes of the real attributes for which
+// the entry is valid.
 type shownEntry struct {
 	Content, Change      uint64
 	Number, Size, Blocks uint64
@@ -53,7 +54,7 @@ type shownTable struct {
 	young, old map[uint64]shownEntry
 }
 
-// Put makes get return shown for as long as the file has the attributes real.
+// Put makes get return shown for as long as the file's real attributes equal real.
 func (t *shownTable) Put(key uint64, real, shown shownAttrs) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,8 +77,8 @@ func (t *shownTable) delete(key uint64) {
 	delete(t.old, key)
 }
 
-// get returns the attributes to show for a file with the attributes real. Any change of the file reveals its real
-// ctime. A change of its size or mtime reveals all but its inode number, and edited reports that.
+// get returns the attributes to show for a file, given its real ones. If the file has changed since Put, the real ctime
+// is shown. If its size or mtime has changed, only the inode number is still replaced, and edited is true.
 func (t *shownTable) get(key uint64, real shownAttrs) (a shownAttrs, edited bool) {
 	t.mu.Lock()
 	e, ok := t.young[key]

@@ -13,7 +13,7 @@ var (
 	toShow = shownAttrs{Number: 11, Size: 12, Blocks: 13, MTime: 14, CTime: 15, Mode: 0o644}
 )
 
-func TestChangesAreRevealed(t *testing.T) {
+func TestShownTableRevealsRealChanges(t *testing.T) {
 	var table shownTable
 	table.Put(7, onDisk, toShow)
 	for _, row := range []struct {
@@ -51,7 +51,7 @@ func TestTableKeepsWhatIsUsed(t *testing.T) {
 	}
 }
 
-func TestSaveAndLoad(t *testing.T) {
+func TestShownTableSurvivesSaveAndLoad(t *testing.T) {
 	var saved, loaded shownTable
 	path := filepath.Join(t.TempDir(), "inodes")
 	loaded.load(path)

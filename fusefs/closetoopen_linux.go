@@ -16,12 +16,12 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file gives close-to-open consistency: lookup and open give the newest version that the folder has been notified
-// of.
+// This file provides close-to-open consistency: a lookup or an open sees the newest version that this machine has heard
+// of, even if its content is still being transferred.
 //
-// A lookup does not wait for a file's content: it holds the kernel's lock of the directory, and would stop all who work
-// there. So it describes the expected version: a new file like one that is not downloaded (remote_linux.go), and an
-// edit by the old file's node with the new size and time.
+// Only the open waits for the content. The kernel locks the directory during a lookup, so a waiting lookup would block
+// other programs there. Instead, it describes the expected version: a new file as a remote file (remote_linux.go), and
+// an edit as the old file's node with the new size and mtime.
 
 // expects reports whether the folder may expect a version anywhere.
 func (m *Mount) expects() bool { return !m.o.Folder.ExpectsNothing() }
@@ -51,23 +51,23 @@ func (m *Mount) expectsFileIn(dir string) bool {
 	return m.expects() && slices.Contains(slices.Collect(maps.Values(m.o.Folder.ExpectedIn(dir))), ExpectedFile)
 }
 
-// isFile reports whether v is a file. It may be nil, as for the other methods.
+// isFile reports whether v is a regular file. All predicates of Expected accept a nil receiver.
 func (v *Expected) isFile() bool { return v != nil && v.Kind == ExpectedFile }
 
 func (v *Expected) isOther() bool { return v != nil && v.Kind == ExpectedOther }
 
-// isLarge reports whether v is a file for which no request may wait that blocks its directory.
+// isLarge reports whether v is a file that is too large to wait for while the kernel has its directory locked.
 func (v *Expected) isLarge() bool { return v.isFile() && v.Size > largeFile }
 
 const largeFile = 64 << 10 // bytes
 
-// takesName reports whether the file that has the name now is about to lose it.
+// takesName reports whether v deletes or replaces the file that has the name now, rather than editing it.
 func (v *Expected) takesName() bool { return v != nil && (v.Kind != ExpectedFile || v.Replaces) }
 
 // statxExpected marks the attributes of an edit that has not arrived. The kernel must not cache them.
 const statxExpected = 1 << 30
 
-// showEdit gives the attributes of a file those of its expected edit.
+// showEdit overwrites the mode, size and mtime in st with those of the expected edit v.
 func (v *Expected) showEdit(st *unix.Statx_t) {
 	edited := describeRemote(identity{}, "", &v.RemoteFile)
 	st.Mask |= statxExpected
@@ -82,24 +82,24 @@ func (d directory) statExpected(name string, v *Expected, st *unix.Statx_t) erro
 	if v.Replaces || d.child(name).readsArriving() || d.ref.StatName(name, st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		is, _, _ := d.lastSeen()
 		*st = describeRemote(is, name, &v.RemoteFile)
-	} else if n := d.m.nodes.nodeOf(identityOf(st)); n == nil || !n.isOpen() { // its readers go by the size
+	} else if n := d.m.nodes.nodeOf(identityOf(st)); n == nil || !n.isOpen() { // readers need the size that is on disk
 		v.showEdit(st)
 	}
 	return nil
 }
 
-// awaitExpected returns when the version that is expected at a path is in the store, or nobody can supply it.
+// awaitExpected returns when the version that is expected at a path is on disk, or nobody can supply it.
 func (m *Mount) awaitExpected(request context.Context, path string) error {
 	if m.expectedAt(path) == nil {
 		return nil
 	}
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	return m.o.Folder.AwaitExpected(ctx, path)
 }
 
-// awaitBriefly makes the lookup of a name wait for a directory or link that is expected there. After an ESTALE it also
-// waits for a small file, which is then kept open: the kernel does not repeat a request twice.
+// awaitBriefly makes a lookup wait for an expected directory or link. After an ESTALE it also waits for a small file,
+// which lookup then keeps open, because the kernel retries a system call only once.
 func (n *node) awaitBriefly(request *fuse.Context, name string) error {
 	if v := n.expected(name); !v.isOther() && !(v.isFile() && !v.isLarge() && n.m.stale.has(name)) {
 		return nil
@@ -114,7 +114,8 @@ func (n *node) awaitBriefly(request *fuse.Context, name string) error {
 // listWait is how long a listing waits for the directories and links that are expected in it.
 const listWait = time.Second
 
-// expectedFiles returns the names of the files that are expected in a directory.
+// expectedFiles returns the names of the files that are expected in d. It first waits up to listWait for expected
+// directories and links, which a listing can show only when they are on disk.
 func (d directory) expectedFiles() (names []string) {
 	if !d.m.expects() {
 		return nil
@@ -134,11 +135,14 @@ func (d directory) expectedFiles() (names []string) {
 	return names
 }
 
-// awaitNewest makes an open wait for the newest version of its file. The error is ESTALE if the kernel has cached the
-// name of a file that has lost it. That can last: a request that waits for a lock blocks the invalidations of its
-// directory. The kernel then looks the name up, and repeats the open once. For h, see awaitArriving.
+// awaitNewest makes an open wait for the expected version of its file. It returns a handle only if the file can be read
+// while it arrives.
+//
+// It returns ESTALE if the kernel has used a cached name that no longer belongs to n. This happens while a request that
+// waits for a lock blocks the directory's invalidations. The kernel then looks the name up and retries the open once,
+// and repeated is true.
 func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool, out *fuse.OpenOut) (h *handle, err error) {
-	if !n.m.expects() && !n.isOpen() { // the open itself goes by the name
+	if !n.m.expects() && !n.isOpen() { // opening by name finds the newest file anyway
 		return nil, nil
 	}
 	is, parent, name := n.lastSeen()
@@ -170,13 +174,13 @@ func (n *node) awaitNewest(request *fuse.Context, flags uint32, repeated bool, o
 func (n *node) hasName() bool {
 	var st unix.Statx_t
 	_, parent, name := n.lastSeen()
-	if parent == nil || parent.on(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) != nil {
+	if parent == nil || parent.withFile(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) != nil {
 		return false
 	}
 	return n.m.nodes.nodeOf(identityOf(&st)) == n
 }
 
-// isRemote reports whether n stands for a file that was not in the store when it was last seen. n may be nil.
+// isRemote reports whether n was a remote file when it was last seen. n may be nil.
 func (n *node) isRemote() bool {
 	if n == nil {
 		return false
@@ -185,8 +189,8 @@ func (n *node) isRemote() bool {
 	return is.number&remoteBit != 0
 }
 
-// isExpected reports whether n, which is not downloaded, stands for a version that is still on its way. If a program
-// has waited for it, any file that has come is good: a later version may be expected by now.
+// isExpected reports whether the remote file n is still being transferred. It returns false once a program has waited
+// for n, because a later version may be expected by then, and the program must not wait forever.
 func (n *node) isExpected(parent *node, name string) bool {
 	return !n.awaited.Load() && parent.expected(name).isFile()
 }
@@ -207,7 +211,7 @@ func (m *Mount) Refresh(paths []string) {
 			files = append(files, child)
 		}
 		if child != nil && !edited {
-			dir.changes(name)
+			dir.invalidateName(name)
 		}
 		dirs[dir] = dirs[dir] || !edited
 	}

@@ -14,14 +14,17 @@ import (
 	"resonate/pkg/timers"
 )
 
+// This file handles a race between machines that create the same name, as flock(1) does with its lock file. The winner
+// may keep the lock for long, so the loser stops waiting when the file arrives, and opens it instead.
+
 // arrivalStep is the interval at which a creation that waits for its lock checks whether the file has arrived.
 const arrivalStep = 20 * time.Millisecond
 
-// holdToCreate asks for the right to create a name. Another machine may have created and locked it. So the
-// wait ends with EEXIST as soon as the name is here.
+// holdToCreate takes the cluster's lock of a name that is to be created in the directory n. It fails with EEXIST if the
+// name appears during the wait.
 func (n *node) holdToCreate(request *fuse.Context, name string, dir bool) (PathLock, string, error) {
 	exists := func() bool {
-		return n.expected(name).isOther() || n.in(func(d directory) error { return d.statName(name, new(unix.Statx_t)) }) == nil
+		return n.expected(name).isOther() || n.withDir(func(d directory) error { return d.statName(name, new(unix.Statx_t)) }) == nil
 	}
 	var arrived bool
 	claim, most := limits(n.m.o.NameWait)
@@ -45,12 +48,13 @@ func (n *node) holdToCreate(request *fuse.Context, name string, dir bool) (PathL
 	return hold, p, err
 }
 
-// errVanished reports that a file which has come while its lock was waited for has gone again.
+// errVanished reports that a peer's file appeared during the wait for its lock, and was removed before it could be
+// opened. Create then starts again.
 var errVanished = errors.New("the file has vanished")
 
-// openArrived opens a file that has come while its lock was waited for. That needs no lock. The kernel is made to
-// repeat the request if it has to check that the caller may open the file, or if the directory would be blocked for a
-// long transfer.
+// openArrived answers a create request by opening the existing file, which needs no lock. It returns ESTALE, so that
+// the kernel retries the call as an ordinary open, if permissions have to be checked, or if a long transfer would block
+// the directory.
 func (d directory) openArrived(ctx *fuse.Context, flags uint32, name string, out *fuse.CreateOut) error {
 	n, err := d.lookup(name, &out.EntryOut)
 	if err == unix.ENOENT && !d.expected(name).isOther() {

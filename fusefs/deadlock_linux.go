@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file connects a blocking fcntl lock to the cluster's deadlock detection, which locking/deadlock.go describes.
+// Deadlocks within one machine are detected in locks_linux.go.
+
 // deadlockCheckAfter is how long a program waits for another machine until the cluster looks for a deadlock.
 const deadlockCheckAfter = 500 * time.Millisecond
 
@@ -19,8 +22,8 @@ type lockWait struct {
 	who owner
 }
 
-// begin is beginLock. It fails with EDEADLK if programs on several machines wait for each other. As on a disk, that
-// holds only for fcntl.
+// begin calls beginLock, and fails with EDEADLK if programs on several machines wait for each other. As on a local
+// disk, deadlocks are detected only for fcntl, and not for flock.
 func (w lockWait) begin(ctx context.Context, guaranteed bool, c Claim) (*writeState, error) {
 	detector, ok := w.n.m.o.Folder.(DeadlockDetector)
 	if !ok || w.who.whole || !w.n.m.lockers.any.Load() {
@@ -44,8 +47,8 @@ func (w lockWait) begin(ctx context.Context, guaranteed bool, c Claim) (*writeSt
 	return locked, err
 }
 
-// describe returns the file that w is for, and those that stay locked until it ends: by its owner, or by one that waits
-// for that on this machine.
+// describe returns the path that w waits for, and the paths that stay locked until the wait ends. Those are locked by
+// the owner of w, or by a local owner that waits for it.
 func (w lockWait) describe() (wants string, keeps []string) {
 	m := w.n.m
 	wants, err := w.n.path()
@@ -55,7 +58,7 @@ func (w lockWait) describe() (wants string, keeps []string) {
 	m.mu.Lock()
 	waiting := maps.Clone(m.waiting)
 	m.mu.Unlock()
-	isStuck := func(l rangeLock) bool { return waiting.closes(w.who, l.owner) }
+	isStuck := func(l rangeLock) bool { return waiting.formsCycle(w.who, l.owner) }
 	for _, locked := range m.lockers.all() {
 		if _, path := locked.held(); path != "" && locked.n.hasLock(isStuck) {
 			keeps = append(keeps, path)

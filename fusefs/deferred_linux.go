@@ -14,10 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel locks a directory during a request that changes a name in it. A few of these do need a transfer, such as a
-// hard link to a file that is not downloaded. Such a request fails with ESTALE, and the kernel repeats the system call
-// once. On its way there it checks the permissions of the directory, before it takes the lock. The thread waits in that
-// request for attributes.
+// This file lets a request wait for a transfer without blocking its directory. The kernel locks a directory during each
+// request that changes a name in it. A few of those need a download, such as a hard link to a remote file, and would
+// stall all programs in the directory. So such a request is deferred:
+//
+//  1. It waits for lockedWait, and then returns a transferError before it has changed anything.
+//  2. deferring records the wait for the thread, invalidates the directory's attributes, and answers ESTALE.
+//  3. The kernel retries the system call. It first fetches the directory's attributes to check permissions, without
+//     the directory's lock. That GetAttr runs the recorded wait.
+//  4. The request comes again, and now waits without a limit, because the kernel retries only once.
 
 const (
 	// lockedWait is how long a request waits for a transfer while its directory is locked.
@@ -26,10 +31,10 @@ const (
 	repeatTime = 5 * time.Second
 )
 
-// A wait returns when a request no longer depends on a transfer.
+// A wait blocks until the transfer that a request needs has finished.
 type wait func(request context.Context) error
 
-// A transferError ends a request that would have to wait.
+// A transferError aborts a request that needs a long transfer. It carries the wait to run before the retry.
 type transferError struct{ wait wait }
 
 func (transferError) Error() string { return "the request waits for a transfer" }
@@ -49,7 +54,7 @@ func andThen(err error, next wait) error {
 	}}
 }
 
-// deferred are the requests that the kernel is about to repeat.
+// deferred records, by thread, the requests that the kernel is about to retry.
 type deferred struct {
 	any      atomic.Bool
 	mu       sync.Mutex
@@ -85,7 +90,8 @@ func (d *deferred) take(thread uint32) (wait, bool) {
 	return r.wait, ok
 }
 
-// await is called with each request for attributes. The repeated request reports all errors but an interruption.
+// await runs the recorded wait of the calling thread, if there is one. GetAttr calls it. It returns only EINTR, because
+// the retried request reports any other failure itself.
 func (d *deferred) await(cancel <-chan struct{}, in *fuse.InHeader) error {
 	w, ok := d.take(in.Pid)
 	if w != nil && statusOf(w(request(cancel, in))) == fuse.EINTR {
@@ -97,13 +103,13 @@ func (d *deferred) await(cancel <-chan struct{}, in *fuse.InHeader) error {
 	return nil
 }
 
-// deferrable runs a request about a name in the directory n. If brief is set, do may return a transferError before it
-// has changed anything.
+// deferrable runs a request that changes a name in the directory n. brief is true in the first attempt, in which do may
+// return a transferError if it has not changed anything yet.
 func (n *node) deferrable(thread uint32, do func(brief bool) error) fuse.Status {
 	return n.m.answer(n.id, n.deferring(thread, do))
 }
 
-// deferring is deferrable with an error for its result.
+// deferring is deferrable, but returns an error instead of a FUSE status.
 func (n *node) deferring(thread uint32, do func(brief bool) error) error {
 	_, repeated := n.m.deferred.take(thread)
 	err := do(!repeated && thread != 0)
@@ -115,9 +121,11 @@ func (n *node) deferring(thread uint32, do func(brief bool) error) error {
 	return err
 }
 
-// defersIn returns the directory in which a change of the attributes of n can be deferred, or nil. The kernel locks the
-// file for such a change, and a removal would wait for that with the directory locked. It repeats only calls that name
-// a path, and those only once.
+// defersIn returns the directory through which a change of the attributes of n can be deferred. Deferring matters
+// because the kernel locks the file during the change, and an unlink would wait for it with the directory locked.
+//
+// It returns nil if the kernel might not retry the call: an open file may be changed through its descriptor, and a name
+// that was stale a moment ago may have used up the one retry.
 func (n *node) defersIn() *node {
 	_, parent, name := n.lastSeen()
 	if n.kind != unix.S_IFREG || n.isOpen() || n.m.stale.has(name) {
@@ -126,9 +134,9 @@ func (n *node) defersIn() *node {
 	return parent
 }
 
-// bringing returns the wait for the download of a file.
-func (m *Mount) bringing(path string) wait {
-	return func(request context.Context) error { return m.bring(request, path) }
+// fetchWait returns the wait for the download of a file.
+func (m *Mount) fetchWait(path string) wait {
+	return func(request context.Context) error { return m.fetch(request, path) }
 }
 
 // briefly waits. If brief is set, it returns a transferError after lockedWait.
@@ -145,14 +153,15 @@ func (w wait) briefly(request context.Context, brief bool) error {
 	return transferError{w}
 }
 
-// A briefContext ends a wait with a lazyTimeout, too.
+// A briefContext marks a context whose cancellation withLazyTimeout must honour, which it otherwise ignores.
 type briefContext struct{ context.Context }
 
-// awaitingHold returns the wait of a claim that has failed with ErrArriving.
-func (m *Mount) awaitingHold(c Claim) wait {
+// acquireWait returns the wait for a claim that has failed with ErrArriving. It acquires the lock, which waits for the
+// transfer, and releases it again.
+func (m *Mount) acquireWait(c Claim) wait {
 	c.Brief = 0
 	return func(request context.Context) error {
-		ctx, cancel, _ := waiting(request, c.Wait)
+		ctx, cancel, _ := lockWaitContext(request, c.Wait)
 		defer cancel()
 		hold, err := m.o.Folder.Acquire(ctx, c)
 		if err == nil {
@@ -162,9 +171,9 @@ func (m *Mount) awaitingHold(c Claim) wait {
 	}
 }
 
-// waitingForName is waiting for a removal, a rename or a change of attributes.
+// waitingForName is lockWaitContext for a removal, a rename or a change of attributes, which need no content.
 func (m *Mount) waitingForName(request context.Context, brief bool) (context.Context, context.CancelFunc, Claim) {
-	ctx, cancel, claim := waiting(request, m.o.NameWait)
+	ctx, cancel, claim := lockWaitContext(request, m.o.NameWait)
 	if claim.Entry = true; brief {
 		claim.Brief = lockedWait
 	}

@@ -12,27 +12,27 @@ import (
 	"resonate/internal/test/level"
 )
 
-// An ignoringCloud ignores all new names, and needs longer for each lock than a request may block its directory.
-type ignoringCloud struct {
-	cloud
+// An ignoringLazyFolder ignores all new names, and needs longer for each lock than a request may block its directory.
+type ignoringLazyFolder struct {
+	lazyFolder
 	fetch func() error
 }
 
-func (c *ignoringCloud) Acquire(_ context.Context, claim Claim) (PathLock, error) {
+func (c *ignoringLazyFolder) Acquire(_ context.Context, claim Claim) (PathLock, error) {
 	if claim.Brief > 0 {
 		return nil, ErrArriving
 	}
 	return localHold{}, nil
 }
 
-func (c *ignoringCloud) WouldIgnore(string, string) bool     { return true }
-func (c *ignoringCloud) Fetch(context.Context, string) error { return c.fetch() }
+func (c *ignoringLazyFolder) WouldIgnore(string, string) bool     { return true }
+func (c *ignoringLazyFolder) Fetch(context.Context, string) error { return c.fetch() }
 
 func TestRenameWaitsForLockAndContentWithoutBlocking(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	must(t, m.Close())
-	remote, listed := new(ignoringCloud), make(chan error, 1)
+	remote, listed := new(ignoringLazyFolder), make(chan error, 1)
 	remote.size.Store(1)
 	remote.fetch = func() error {
 		go func() {

@@ -18,7 +18,7 @@ type dirLocks struct {
 	byNode map[*node]*sync.WaitGroup // of the latest request
 }
 
-// note notes a request until end is called. A directory may be nil.
+// note records that the current request has dirs locked, until end is called. Elements of dirs may be nil.
 func (l *dirLocks) note(dirs ...*node) (end func()) {
 	request := new(sync.WaitGroup)
 	request.Add(1)
@@ -52,7 +52,8 @@ func (l *dirLocks) await(dir *node) {
 	}
 }
 
-// A lockRecorder server notes the locks of the requests that change names.
+// A lockRecorder is the outermost layer of the server. It records in dirLocks which directories each request has
+// locked.
 type lockRecorder struct{ truncateFlusher }
 
 // Create implements fuse.RawFileSystem.

@@ -14,13 +14,13 @@ import (
 	"resonate/internal/test/level"
 )
 
-// A stalling folder grants each lock when a function has returned.
-type stalling struct {
+// A stallingFolder grants each lock when a function has returned.
+type stallingFolder struct {
 	fakeFolder
 	stall func()
 }
 
-func (s stalling) Acquire(context.Context, Claim) (PathLock, error) {
+func (s stallingFolder) Acquire(context.Context, Claim) (PathLock, error) {
 	s.stall()
 	return localHold{}, nil
 }
@@ -29,7 +29,7 @@ func (s stalling) Acquire(context.Context, Claim) (PathLock, error) {
 func TestInvalidationWaitsForARenameOutsideTheKernel(t *testing.T) {
 	level.E2E(t)
 	var store string
-	m, store, dir := mounted(t, stalling{stall: func() {
+	m, store, dir := mounted(t, stallingFolder{stall: func() {
 		if err := os.Remove(filepath.Join(store, "other")); err != nil {
 			return // the rename's second lock
 		}

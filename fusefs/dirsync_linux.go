@@ -17,8 +17,12 @@ import (
 	"resonate/pkg/timers"
 )
 
-// mostUnsynced is how many changed names, and how many of their directories, the mount remembers.
-const mostUnsynced = 8192
+// This file implements the fsync of a directory, by which programs make a creation, rename or removal durable. In the
+// mount, that includes waiting for the peers. The mount records the changed names of each directory, so that the fsync
+// waits only for those. If the record overflows, it waits for all names in the directory.
+
+// maxUnsynced is how many changed names, and how many of their directories, the mount remembers.
+const maxUnsynced = 8192
 
 // unsynced are the names that were created, renamed or removed in the mount, and that no fsync has waited for.
 type unsynced struct {
@@ -35,7 +39,7 @@ func (n *node) noteUnsynced(name string) {
 	u := &n.m.unsynced
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.last++; u.count >= mostUnsynced {
+	if u.last++; u.count >= maxUnsynced {
 		u.forget()
 	}
 	if u.dirs == nil {
@@ -52,10 +56,11 @@ func (n *node) noteUnsynced(name string) {
 	names[name] = u.last
 }
 
-// forget forgets all names. The fsync of their directories then waits for all that is in them. A removal needs no
-// content, and is announced before the later changes.
+// forget drops all recorded names when there are too many. The next fsync of their directories then waits for every
+// name in the listing. Removed names may be left out, because a removal needs no content, and is announced before later
+// changes.
 func (u *unsynced) forget() {
-	if u.count = 0; len(u.dirs) >= mostUnsynced {
+	if u.count = 0; len(u.dirs) >= maxUnsynced {
 		u.dirs, u.lost = nil, true
 	}
 	for dir := range u.dirs {
@@ -99,8 +104,8 @@ func (u *unsynced) synced(dir inode, upTo uint64, names ...string) {
 	}
 }
 
-// syncsName is called before the fsync of the file n waits for the peers, and done if they have it. That includes its
-// name, so the fsync of its directory need not ask again.
+// syncsName is called before the fsync of the file n waits for the peers. The caller calls done if the wait succeeds.
+// The peers then have the file's name too, so the fsync of its directory can skip it.
 func (n *node) syncsName() (done func()) {
 	_, parent, name := n.lastSeen()
 	if parent == nil {
@@ -119,7 +124,7 @@ func (n *node) syncsName() (done func()) {
 // for those that were changed.
 func (s *server) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	n := s.node(in.NodeId)
-	f, err := n.reach()
+	f, err := n.acquireFile()
 	if err != nil {
 		return s.answer(in.NodeId, err)
 	}
@@ -132,19 +137,19 @@ func (s *server) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status 
 	if err := unix.Fsync(int(dir)); err != nil {
 		return s.answer(in.NodeId, err)
 	}
-	if err := n.in(func(d directory) error { return d.sendChangedNames(request(cancel, &in.InHeader)) }); err != errNameless {
+	if err := n.withDir(func(d directory) error { return d.sendChangedNames(request(cancel, &in.InHeader)) }); err != errNameless {
 		return s.answer(in.NodeId, err)
 	}
 	return fuse.OK
 }
 
 // sendChangedNames waits until the peers have the changed names. The new name of a rename comes first, so that the
-// folder does not take the old one for a deletion.
+// replica does not take the old one for a deletion.
 func (d directory) sendChangedNames(request *fuse.Context) error {
 	is, _, _ := d.lastSeen()
 	names, more, done := d.m.unsynced.in(is.inode)
 	if more {
-		list, err := d.list(dotDotPlace)
+		list, err := d.list(dotDotOffset)
 		if err != nil {
 			return err
 		}
@@ -167,9 +172,9 @@ func (d directory) sendChangedNames(request *fuse.Context) error {
 	return nil
 }
 
-// sendWithoutContents is send for names in d. A peer stores a name only with its content, and the kernel has locked the
-// directory. So it leaves out large files that no program has synced. After lockedWait it leaves out small ones
-// too, if they are many, and whatever else waits for a transfer.
+// sendWithoutContents waits for the peers to store names in d, but not for long transfers: a peer stores a name only
+// together with its content, and the kernel has the directory locked. It skips large files that were written and not
+// synced. After lockedWait it also skips paths that are in transfer, and unsynced small files if there are many names.
 func (d directory) sendWithoutContents(request *fuse.Context, sections []*writeState, paths []string) error {
 	ctx, cancel := withLazyTimeout(request, max(d.m.o.WriteWait, absentWait))
 	defer cancel()
@@ -195,18 +200,18 @@ func (d directory) sendWithoutContents(request *fuse.Context, sections []*writeS
 	return nil
 }
 
-// awaitTransfer returns when some paths of left, which is a part of all, wait for a transfer, or ctx has ended. It
-// returns the others.
+// awaitTransfer polls until some paths in left can be skipped, or ctx ends. It returns the paths that must still be
+// waited for. all is the complete list of the fsync.
 func (d directory) awaitTransfer(ctx context.Context, all, left []string) []string {
 	rest, bulk := slices.Clone(left), len(left) > fewNames
 	for len(rest) == len(left) && timers.Sleep(ctx, lockedWait) == nil {
-		slow, _ := d.m.o.Folder.InTransfer(ctx, all) // if the folder has stopped, send says so
+		slow, _ := d.m.o.Folder.InTransfer(ctx, all) // if the replica has stopped, send says so
 		rest = slices.DeleteFunc(rest, func(p string) bool { return slices.Contains(slow, p) || bulk && d.dirtySize(path.Base(p)) > 0 })
 	}
 	return rest
 }
 
-// fewNames is how many small files are no transfer.
+// fewNames is the number of names up to which the fsync of a directory waits for the contents of small files.
 const fewNames = 16
 
 // dirtySize returns the size of a file in d that was written to since its last fsync, and 0 for any other name.

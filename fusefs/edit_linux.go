@@ -11,10 +11,12 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// The folder puts every version from a peer in place by a rename. If the peer has replaced the file, that is all: open
-// handles keep the old inode, as on a disk. If the peer has edited it in place, the folder calls Edit, and the node
-// switches to the new inode. Programs that have opened the file after the peer was done read on in the old one: see
-// readersnapshot_linux.go.
+// This file lets open files follow a peer's edits. The replica installs every incoming version by a rename, so the file
+// always gets a new inode on disk.
+//
+// If the peer has replaced the file, open handles keep the old inode, as on a local disk. If the peer has written to it
+// in place, programs expect to see the new content through their descriptors. The replica then calls Edit around the
+// rename, and the node switches to the new inode. readersnapshot_linux.go describes which readers keep the old version.
 
 // Edit implements View.
 func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
@@ -33,24 +35,26 @@ func (m *Mount) EditMade(path, temp string, from, until time.Time) (done func(sw
 	if !ok {
 		return func(bool) {}
 	}
-	n := m.nodes.refer(m, identityOf(&st), m.numberOf(&st), nil, "") // also if the kernel does not know it: a program may open it right now
+	// The node is created even if the kernel does not know the file, because a program may open it during the swap.
+	n := m.nodes.addRef(m, identityOf(&st), m.numberOf(&st), nil, "")
 	if other := m.nodes.nodeOf(after); other != nil && n.isOpen() && !other.isOpen() {
 		other.detach() // the peer has renamed the file, and its new name was looked up meanwhile
 	}
-	if n.isLost() || n.isLockedHereAlone() || !m.nodes.alias(n, after) {
+	if n.isLost() || n.hasUnconfirmedLock() || !m.nodes.alias(n, after) {
 		ref.Close()
 		return func(swapped bool) {
-			if swapped && n.isLockedHereAlone() {
+			if swapped && n.hasUnconfirmedLock() {
 				n.loseLock()
 			}
 			n.forget(1)
 		}
 	}
+	// n.mu stays locked until done is called, so that no request opens the old inode for writing during the swap.
 	n.mu.Lock()
 	n.keepForReaders(period{from, until})
 	return func(swapped bool) {
 		m.edits.Add(1)
-		open := swapped && n.goOnWith(ref, after)
+		open := swapped && n.switchTo(ref, after)
 		if !swapped {
 			m.nodes.dropAlias(after)
 		}
@@ -80,7 +84,7 @@ func (m *Mount) EditRemote(path string, mode uint32, size, mtime int64, from, un
 	switch {
 	case n == nil || n.isLost():
 		return
-	case n.isLockedHereAlone():
+	case n.hasUnconfirmedLock():
 		n.loseLock()
 		return
 	}
@@ -158,8 +162,8 @@ func (m *Mount) openKind(path string, kind uint16, st *unix.Statx_t) (safefs.Ref
 	return ref, true
 }
 
-// alias lists n under a second identity, unless another node has that: it is another hard link of a file that has been
-// edited already.
+// alias registers n under a second identity, so that a lookup during the swap finds n by either inode. It fails if
+// another machine has that identity, which happens when another hard link of the file was edited first.
 func (t *table) alias(n *node, is identity) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,8 +181,9 @@ func (t *table) dropAlias(is identity) {
 	delete(t.byInode, is.inode)
 }
 
-// goOnWith gives n another inode. If n is open, it takes over ref and returns true. The caller holds the mutex.
-func (n *node) goOnWith(ref safefs.Ref, is identity) bool {
+// switchTo gives n the identity of another inode on disk. If n is open, it takes ownership of ref and returns true. The
+// caller holds n.mu.
+func (n *node) switchTo(ref safefs.Ref, is identity) bool {
 	n.become(is)
 	if n.file == nil {
 		return false

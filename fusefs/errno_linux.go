@@ -13,7 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A causedError is an errno that does not come from the store, with its cause.
+// This file converts errors to errnos. A program sees only the number, so errors that the mount itself causes are also
+// recorded with their cause for resonate status (package incidents).
+
+// A causedError is an errno that the mount causes, rather than the disk, together with an explanation.
 type causedError struct {
 	errno syscall.Errno
 	cause string

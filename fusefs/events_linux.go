@@ -12,16 +12,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file reads the invalidator's events. Each write through the mount raises one, of which the kernel's cache knows
-// already. Waking a thread for it costs as much as the write. So during a series of writes, the events gather and are
-// read at intervals, unless a peer is at work. Whoever waits for them reads them.
+// This file reads the inotify events for invalidate_linux.go. Each write through the mount raises an event that tells
+// the kernel nothing new, and waking a thread for it costs as much as the write. So during a series of writes, events
+// are read in batches at intervals. A peer's change ends the batching, and a caller that depends on the events reads
+// them itself (readQueued).
 
 const (
 	seriesLength = 32                   // changes through the mount, from which on events gather
 	gatherTime   = 2 * time.Millisecond // for how long they do
 )
 
-// A pace decides when the invalidator's events are read.
+// A pace decides whether inotify events are read at once or in batches.
 type pace struct {
 	ownChanges    atomic.Int64  // through the mount, since events have last gathered or were read at once
 	readRequested chan struct{} // holds a token after readNow
@@ -35,7 +36,7 @@ func newPace() (p pace) {
 	return
 }
 
-// readNow has events read at once, until the next series of writes.
+// readNow ends the batching of events, until the next series of writes.
 func (p *pace) readNow() {
 	p.ownChanges.Store(0)
 	select {
@@ -44,7 +45,7 @@ func (p *pace) readNow() {
 	}
 }
 
-// gather lets events gather, and reports whether the series of writes goes on.
+// gather waits for one interval while events queue up. It reports whether the series of writes continues.
 func (p *pace) gather() bool {
 	p.ownChanges.Store(0)
 	select {
@@ -74,8 +75,8 @@ func (m *Mount) readEvents() {
 	}
 }
 
-// readPromptly handles each event at once, until a series of writes begins. Go wakes a thread for each event of a File,
-// also if nobody reads it. So the File exists only meanwhile.
+// readPromptly handles each event at once, until a series of writes begins. It uses a temporary os.File, because Go's
+// poller wakes a thread for each event of an open File, even if nobody reads it.
 func (m *Mount) readPromptly() error {
 	e := m.invalidator
 	fd, err := unix.FcntlInt(uintptr(e.fd), unix.F_DUPFD_CLOEXEC, 0)

@@ -11,13 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A program's lock that has expired, as in a sleep, may be regained (see Section). Until that is decided, nothing is
-// cut off. The calls that depend on the lock wait for the decision, and fail if it does not come.
+// This file handles a program's lock that has expired, as when the machine has slept. The replica may reacquire it if
+// no other machine has used it meanwhile (see Section). Until that is decided, the program's files stay open. Calls
+// that depend on the lock wait for the decision, and fail if it does not come in time.
 
-// errLockExpired is the error of such a call.
+// errLockExpired is the error of a call that needs an expired lock, if the lock is neither reacquired nor lost in time.
 var errLockExpired = error(causedError{unix.EIO, "the program's lock has expired, and no majority of the voters is reachable"})
 
-// confirm returns nil if the program's lock is held, EIO if it was lost, and errLockExpired if that stays open.
+// confirm checks a program's lock, and waits for an expired one to be reacquired. It returns nil if the lock is held,
+// errLockLost if it is lost, and errLockExpired if that is still undecided.
 func (w *writeState) confirm(ctx context.Context) error {
 	state := w.state()
 	if state == lockExpired {
@@ -49,13 +51,13 @@ func (n *node) confirmLock(ctx context.Context) error {
 	return nil
 }
 
-// outlastsSilence reports whether a request that has ended with err is to be repeated: a download has failed in a
-// silence, which is over, and the program still has its lock.
-func (m *Mount) outlastsSilence(request *fuse.Context, err error) bool {
+// retriesAfterOutage reports whether a request that has failed with err should be retried. That is so if a download of
+// a lock holder has failed while the leader was unreachable, and the lock has survived. It waits until the outage ends.
+func (m *Mount) retriesAfterOutage(request *fuse.Context, err error) bool {
 	if !errors.Is(err, errNotSupplied) {
 		return false
 	}
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	for _, w := range m.lockers.of(request.Pid) {
 		hold, _ := w.held()
@@ -66,8 +68,8 @@ func (m *Mount) outlastsSilence(request *fuse.Context, err error) bool {
 	return false
 }
 
-// isLostFor is isLost for a program that opens n. One that is to write the file takes it from another program's expired
-// lock, so that work goes on while there is no majority.
+// isLostFor reports whether n is cut off, for a program that opens it. If the program opens it for writing while
+// another program's lock has expired, that lock is declared lost, so that work can continue without a majority.
 func (n *node) isLostFor(request *fuse.Context, writes bool) bool {
 	expired := n.confirmLock(request) == errLockExpired
 	if expired && writes && !slices.Contains(n.m.lockers.of(request.Pid), n.locks.claim.Load()) {
@@ -76,9 +78,9 @@ func (n *node) isLostFor(request *fuse.Context, writes bool) bool {
 	return n.lost.Load()
 }
 
-// writeBack is write for the pages of a memory map. The kernel does not repeat that, and tells no program of a failure.
-// So the pages of a locked file are stored even while the lock has expired, and withheld. Another file is cut off if it
-// fails.
+// writeBack is write for the dirty pages of a memory map. The kernel neither retries a failed write-back nor reports it
+// to the program. So the pages of a locked file are stored even while the lock has expired, and are withheld from the
+// peers. If pages cannot be stored because a lock has expired, the file is cut off.
 func (n *node) writeBack(request *fuse.Context, flags uint32, do edit) error {
 	if w := n.locks.claim.Load(); w != nil && w.takesPagesWhileExpired(request.Pid) {
 		return n.edit(request, do)
@@ -91,8 +93,8 @@ func (n *node) writeBack(request *fuse.Context, flags uint32, do edit) error {
 	return err
 }
 
-// takesPagesWhileExpired reports whether w or another lock of a program has expired, and the file of w may still be
-// changed.
+// takesPagesWhileExpired reports whether mapped pages may be stored although w, or another lock of the thread's
+// process, has expired. If so, it has recorded the change in the section of w.
 func (w *writeState) takesPagesWhileExpired(thread uint32) bool {
 	hold, path := w.held()
 	r, ok := hold.(Section)

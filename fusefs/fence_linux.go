@@ -12,12 +12,16 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// While a program holds flock or fcntl on a file, all that it changes belongs to that lock, whichever file it is in,
-// and so does what its child processes change. The mount reports each such path to the folder (see Section). If the
-// cluster's lock is lost, the locked file and the written ones are cut off from their names: their handles get EIO, and
-// a new open gets a new node. The program can change nothing else either, until it unlocks.
+// This file fences the changes of a program whose lock is lost. A program uses flock or fcntl on one file to protect
+// others, such as a database's journal. If the cluster gives the lock to another machine, the program must stop
+// writing.
+//
+// While a process holds a lock, every change by it or its children belongs to that lock's section, whichever file it is
+// in. The mount reports each path to the replica before the change (Section.Add). A lock is held, expired
+// (expiredlocks_linux.go) or lost, and a loss is final. The locked file and the files written under it are then cut
+// off: their handles get EIO, and a new open gets a new node. The program can change nothing else until it unlocks.
 
-// fenced is the part of a writing that is about a program's lock. The mutex of the writing guards it.
+// fenced is the part of a writeState that tracks the changes under a program's lock. writeState.mu guards it.
 type fenced struct {
 	written map[*node]bool // the open files that were written under the lock
 	names   []string       // removed or renamed under it, and not known to be at a peer
@@ -47,7 +51,7 @@ type lockers struct {
 	ancestry  ancestorCache
 }
 
-// set notes the processes that hold locks under w; none: w is no program's lock any more.
+// set records the processes that hold locks under w. An empty list removes w.
 func (l *lockers) set(w *writeState, processes []uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,14 +74,14 @@ func (l *lockers) set(w *writeState, processes []uint32) {
 	l.any.Store(len(l.processes) > 0)
 }
 
-// all returns the writings under which programs hold locks.
+// all returns the writeStates of all files that programs have locked.
 func (l *lockers) all() []*writeState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Keys(l.processes))
 }
 
-// of returns those of a thread's process and of its ancestors.
+// of returns the writeStates of the files that a thread's process or its ancestors have locked.
 func (l *lockers) of(thread uint32) (list []*writeState) {
 	if !l.any.Load() {
 		return nil
@@ -95,8 +99,8 @@ func (l *lockers) of(thread uint32) (list []*writeState) {
 	return list
 }
 
-// sections returns the locks that a thread's change of a file belongs to. n is nil for a name. The error is EIO if one
-// of them was lost.
+// sections returns the programs' locks under which a thread changes the file n: its own locks, and any lock on n. n is
+// nil for a change of a name. The error is EIO if one of the locks is lost or stays expired.
 func (m *Mount) sections(thread uint32, n *node) ([]*writeState, error) {
 	list := m.lockers.of(thread)
 	if n != nil {
@@ -137,9 +141,11 @@ func (m *Mount) addNamesToSections(thread uint32, paths ...string) error {
 	return err
 }
 
-// manyWritten is the number of written files at which those are forgotten that are not open any more.
+// manyWritten bounds what a section remembers. After that many written files, it drops the closed ones.
 const manyWritten = 1024
 
+// add records a change under the program's lock w, and reports paths to the replica. n is the written file, or nil.
+// names are the removed or renamed paths, which sendNames waits for.
 func (w *writeState) add(n *node, names []string, paths ...string) error {
 	w.mu.Lock()
 	if w.written == nil {
@@ -174,8 +180,8 @@ func (n *node) isOpen() bool {
 	return n.opened > 0
 }
 
-// sendNames returns when the names that were removed or renamed under the lock of n are as durable as Folder.Sync makes
-// them. It runs before an unlock. Programs commit in this way, and cannot fsync a file that is gone.
+// sendNames waits for the peers to store the removals and renames that were made under the lock of n. It runs before an
+// unlock, because programs commit by deleting a journal, and cannot fsync a file that is gone.
 func (n *node) sendNames(request *fuse.Context) error {
 	w := n.locks.claim.Load()
 	if w == nil {
@@ -199,8 +205,8 @@ func (n *node) isLost() bool {
 	return w != nil && w.state() == lockLost || n.lost.Load()
 }
 
-// isLockedHereAlone reports whether a program has a lock on n that was granted without a majority, or has expired.
-func (n *node) isLockedHereAlone() bool {
+// hasUnconfirmedLock reports whether a program has a lock on n that was granted without a majority, or has expired.
+func (n *node) hasUnconfirmedLock() bool {
 	w := n.locks.claim.Load()
 	if w == nil {
 		return false
@@ -218,7 +224,7 @@ const (
 	lockLost
 )
 
-// state returns the state of the program's lock, and cuts its files off if it finds it lost. It does not wait.
+// state returns the state of the program's lock, without waiting. If it finds the lock lost, it cuts the files off.
 func (w *writeState) state() lockState {
 	w.mu.Lock()
 	hold, broken := w.hold, w.broken
@@ -232,7 +238,8 @@ func (w *writeState) state() lockState {
 	if r, ok := hold.(Section); ok && !r.Lost() {
 		return lockExpired
 	}
-	if now, _ := w.held(); now != hold { // it was released after a rename
+	// The hold may be invalid only because follow has just replaced and released it.
+	if now, _ := w.held(); now != hold {
 		return w.state()
 	}
 	w.lose()
@@ -245,6 +252,7 @@ func (n *node) loseLock() {
 	}
 }
 
+// lose marks the program's lock as lost, and cuts off the locked file and those written under it.
 func (w *writeState) lose() {
 	w.mu.Lock()
 	nodes, before := append(slices.Collect(maps.Keys(w.written)), w.n), w.broken
@@ -275,16 +283,16 @@ func (n *node) detach() {
 	parent, name := n.m.nodes.detach(n)
 	n.m.invalidator.later(func() { n.invalidate(true) })
 	if parent != nil {
-		parent.changes(name)
+		parent.invalidateName(name)
 	}
 }
 
-// followRenames moves the cluster's lock of each locked file to the path that it has now. renamed are nodes that are
-// known to have another name: their idle locks are released.
+// followRenames moves the cluster's lock of each locked file to the file's current path. It also releases the idle
+// holds of the nodes in renamed, which are for their old names.
 func (m *Mount) followRenames(renamed ...*node) {
 	for _, n := range renamed {
 		if n != nil {
-			n.endRest()
+			n.releaseIfIdle()
 		}
 	}
 	if !m.lockers.any.Load() {
@@ -303,14 +311,15 @@ func (m *Mount) followRenames(renamed ...*node) {
 	}
 }
 
+// follow replaces the hold of w by one on the file's new path. If it cannot get one, the program's lock is lost.
 func (w *writeState) follow() {
 	n := w.n
-	ctx, cancel, claim := waiting(context.Background(), n.m.o.NameWait)
+	ctx, cancel, claim := lockWaitContext(context.Background(), n.m.o.NameWait)
 	defer cancel()
-	if n.asking.lock(ctx) != nil {
+	if n.acquiring.lock(ctx) != nil {
 		return // its holder requests the lock of the new path
 	}
-	defer n.asking.unlock()
+	defer n.acquiring.unlock()
 	n.mu.Lock()
 	current := n.writes == w
 	if current {

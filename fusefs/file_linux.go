@@ -11,10 +11,10 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A file is an inode of the store that is open. All handles of a node share one.
+// A file is an open inode in the backing directory. It is reference-counted, and all handles of a node share one.
 //
-// Its descriptor is not open for writing: the folder neither sends nor replaces a file that is. A second descriptor is
-// opened for writes, and closed when they pause.
+// Its main descriptor is never open for writing, because the replica neither sends nor replaces a file that has a
+// writer. A second descriptor is opened for writes, and closed when they pause.
 type file struct {
 	ref      safefs.Ref
 	users    atomic.Int32
@@ -61,8 +61,8 @@ func (f *file) stat(st *unix.Statx_t) error {
 	return f.ref.Stat(st)
 }
 
-// reopen opens the file for reading or writing. The kernel has allowed that when the program opened it, so a mode that
-// forbids it by now is lifted for the moment. The caller holds the mutex.
+// reopen opens another descriptor with flags. The kernel checked the permissions when the program opened the file, so
+// if a later chmod forbids the access, reopen lifts the mode for a moment. The caller holds f.mu.
 func (f *file) reopen(flags int) (safefs.Ref, error) {
 	ref, err := f.ref.Reopen(flags)
 	var st unix.Statx_t
@@ -137,7 +137,8 @@ func (f *file) closeWriter(wanted bool) bool {
 	return true
 }
 
-// chmod sets the mode. written says that a handle may write: it can still do so afterwards.
+// chmod sets the mode. written says that a handle is open for writing. If the new mode forbids writes, chmod first
+// opens the descriptor for writes, so that the handle keeps working.
 func (f *file) chmod(perm uint32, written bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

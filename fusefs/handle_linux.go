@@ -18,6 +18,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// This file opens, reads, flushes, syncs and closes files. Writes are in write_linux.go.
+
 // A handle is a file that a program has open.
 type handle struct {
 	n      *node
@@ -30,9 +32,9 @@ type handle struct {
 	cached bool // the kernel has kept its pages at the open
 
 	inode    uint64        // the kernel's inode that it belongs to; guarded by the mutex of n
-	sections []*writeState // the locks under which it began a rewrite; guarded by the mutex of that
+	sections []*writeState // the programs' locks under which it began a rewrite; guarded by n.rewrite.mu
 
-	readAt   atomic.Int64 // when it last read from the store, in ns since 1970
+	readAt   atomic.Int64 // when it last read from disk, in ns since 1970
 	readUpTo atomic.Int64
 	locks    atomic.Bool // a lock was asked for through it
 	unlocked atomic.Bool // the close of another descriptor has ended its lock, and it has not locked or unlocked since
@@ -42,7 +44,7 @@ type handle struct {
 	failed   atomic.Bool // its last change could not truncate the file
 }
 
-// asOpener returns the context for work that no request asks for.
+// asOpener returns a request context with the identity of the thread that opened h, for work outside any request.
 func (h *handle) asOpener() *fuse.Context {
 	return &fuse.Context{Owner: h.owner, Pid: h.opener}
 }
@@ -98,6 +100,8 @@ type version struct {
 // versionTick is longer than a tick of a file system's clock: two changes within it may look alike.
 const versionTick = 50 * time.Millisecond
 
+// versionOf returns the version that st describes. It returns the zero version, which never matches, for a remote file,
+// and for one that has changed too recently for its ctime to be trusted.
 func versionOf(st *unix.Statx_t) version {
 	if isRemote(st) || time.Since(time.Unix(st.Ctime.Sec, int64(st.Ctime.Nsec))) < versionTick {
 		return version{}
@@ -108,13 +112,13 @@ func versionOf(st *unix.Statx_t) version {
 // Open implements fuse.RawFileSystem. The kernel has checked that the program may open the file.
 func (s *server) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	for ctx := request(cancel, &in.InHeader); ; {
-		if err := s.node(in.NodeId).open(ctx, in.NodeId, in.Flags, out); !s.outlastsSilence(ctx, err) {
+		if err := s.node(in.NodeId).open(ctx, in.NodeId, in.Flags, out); !s.retriesAfterOutage(ctx, err) {
 			return s.answer(in.NodeId, err)
 		}
 	}
 }
 
-// open opens the file as one of its inodes in the kernel.
+// open opens the file. inode is the kernel's ID for it, which may be an older one (readersnapshot_linux.go).
 func (n *node) open(ctx *fuse.Context, inode uint64, flags uint32, out *fuse.OpenOut) error {
 	access := flags & unix.O_ACCMODE
 	_, parent, name := n.lastSeen()
@@ -143,20 +147,20 @@ func (n *node) open(ctx *fuse.Context, inode uint64, flags uint32, out *fuse.Ope
 	case needsNoContent(flags):
 		h, err = n.openWithoutContent(ctx, flags, out)
 	default:
-		h, err = n.openWhereItIs(ctx, flags, out)
+		h, err = n.openOrDownload(ctx, flags, out)
 	}
 	if err != nil {
 		return err
 	}
 	h.openedAs(inode, out)
-	if access == unix.O_RDONLY && flags&unix.O_TRUNC == 0 && !n.ranged.Load() { // a close has nothing to end
+	if access == unix.O_RDONLY && flags&unix.O_TRUNC == 0 && !n.ranged.Load() { // a close would release no lock
 		out.OpenFlags |= fuse.FOPEN_NOFLUSH
 	}
 	return nil
 }
 
-// openHere opens a file that is in the store, or is being downloaded and is only to be read.
-func (n *node) openHere(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
+// openLocal opens a file that is on disk. It also accepts a running download, but only for reading.
+func (n *node) openLocal(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var st unix.Statx_t
@@ -196,8 +200,8 @@ func (n *node) openFile(st *unix.Statx_t) (*file, error) {
 	return newFile(ref, readable), nil
 }
 
-// openCreated takes over the descriptor by which a file was created. Until that is closed, the folder does not take the
-// file for complete.
+// openCreated returns the first handle of a new file, and takes ownership of writer, the descriptor that created it.
+// The replica does not publish the file until writer is closed.
 func (n *node) openCreated(ctx *fuse.Context, writer safefs.Ref, st *unix.Statx_t, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	ref, err := writer.Reopen(unix.O_RDONLY)
 	readable := err == nil
@@ -227,7 +231,8 @@ func (n *node) openCreated(ctx *fuse.Context, writer safefs.Ref, st *unix.Statx_
 	return h, nil
 }
 
-// addHandle returns a new handle of the file, which has a version now. The caller holds the mutex.
+// addHandle registers a new handle. now is the file's current version: if the kernel's cached pages are of that
+// version, it may keep them. The caller holds n.mu.
 func (n *node) addHandle(ctx *fuse.Context, flags uint32, now version, out *fuse.OpenOut) *handle {
 	h := &handle{
 		n: n, opener: ctx.Pid, owner: ctx.Owner, flags: flags, writes: flags&unix.O_ACCMODE != unix.O_RDONLY, since: time.Now(),
@@ -272,7 +277,7 @@ func (h *handle) release() {
 	n.closed(h.writes)
 }
 
-// closed notes that a handle was closed.
+// closed records that a handle was closed.
 func (n *node) closed(writer bool) {
 	n.mu.Lock()
 	if n.opened--; writer {
@@ -289,7 +294,7 @@ func (n *node) closed(writer bool) {
 		n.closeWriter()
 	}
 	if last || lastWriter {
-		n.endRest()
+		n.releaseIfIdle()
 	}
 }
 
@@ -298,8 +303,8 @@ func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fus
 	off, n := int64(in.Offset), s.node(in.NodeId)
 	edits := n.remoteEdits.Load()
 	ctx := request(cancel, &in.InHeader)
-	f, err := n.reachToRead(ctx, in.NodeId)
-	if s.outlastsSilence(ctx, err) {
+	f, err := n.acquireFileToRead(ctx, in.NodeId)
+	if s.retriesAfterOutage(ctx, err) {
 		return s.Read(cancel, in, dest)
 	}
 	if err != nil {
@@ -319,7 +324,7 @@ func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fus
 	var done int
 	if f.download != nil {
 		done, err = f.download.read(ctx, int(f.ref), dest, off)
-		if s.outlastsSilence(ctx, err) || errors.Is(err, unix.EIO) && n.readAgain(ctx, f, edits) {
+		if s.retriesAfterOutage(ctx, err) || errors.Is(err, unix.EIO) && n.readAgain(ctx, f, edits) {
 			return s.Read(cancel, in, dest)
 		}
 	} else {
@@ -349,7 +354,7 @@ func readAt(fd int, dest []byte, off int64) (done int, err error) {
 // Lseek implements fuse.RawFileSystem, for holes.
 func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
 	n := s.node(in.NodeId)
-	f, _, err := n.reachAs(in.NodeId)
+	f, _, err := n.acquireFileAs(in.NodeId)
 	if err != nil {
 		return s.answer(in.NodeId, err)
 	}
@@ -369,9 +374,9 @@ func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) 
 	return s.answer(in.NodeId, err)
 }
 
-// Flush implements fuse.RawFileSystem. It comes with each close of a descriptor: the fcntl locks of the process end,
-// and what was written so far is complete. That is not so in a rewrite, nor for a new file before its first write: a
-// shell has only moved the descriptor.
+// Flush implements fuse.RawFileSystem. The kernel sends it for each close of a descriptor. It releases the process's
+// fcntl locks on the file, and publishes what was written. It does not publish during a rewrite, or a new file before
+// its first write, because shells duplicate and close a descriptor before the command runs.
 func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	n, h := s.node(in.NodeId), s.handles.get(in.Fh)
 	if h.noteFlush(in.Pid); !h.blank.Load() && n.rewrite.output.Load() == nil {
@@ -387,7 +392,7 @@ func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	return s.answer(in.NodeId, errors.Join(n.finishRewritesUnder(ctx), n.sendNames(ctx)))
 }
 
-// publish lets the folder send what was written so far.
+// publish lets the replica send what was written so far.
 func (n *node) publish() {
 	if !n.closeWriter() {
 		return
@@ -410,7 +415,7 @@ func (n *node) sync(request *fuse.Context) error {
 	if err := n.finishRewrite(request); err != nil {
 		return err
 	}
-	f, err := n.reach()
+	f, err := n.acquireFile()
 	if err != nil {
 		return err
 	}
@@ -420,7 +425,7 @@ func (n *node) sync(request *fuse.Context) error {
 	}
 	n.closeWriter()
 	p, err := n.path()
-	if err != nil || f.download != nil { // no peer is to have it
+	if err != nil || f.download != nil { // the file is deleted or remote, so there is nothing to send
 		return n.refuseDisplaced(f)
 	}
 	done := n.syncsName()
@@ -437,7 +442,7 @@ func (n *node) sync(request *fuse.Context) error {
 // send waits for Folder.Sync of paths, or for Section.Sync under a program's lock.
 func (m *Mount) send(ctx context.Context, sections []*writeState, paths ...string) error {
 	ctx = incidents.With(ctx, m.o.Incidents)
-	for some := range slices.Chunk(paths, sentAtOnce) {
+	for some := range slices.Chunk(paths, syncBatchSize) {
 		if err := m.sendTogether(ctx, sections, some); errors.Is(err, context.DeadlineExceeded) {
 			return causedError{unix.EIO, err.Error()}
 		} else if err != nil {
@@ -447,8 +452,8 @@ func (m *Mount) send(ctx context.Context, sections []*writeState, paths ...strin
 	return nil
 }
 
-// sentAtOnce is how many paths share one wait for the peers.
-const sentAtOnce = 128
+// syncBatchSize is how many paths share one wait for the peers.
+const syncBatchSize = 128
 
 func (m *Mount) sendTogether(ctx context.Context, sections []*writeState, paths []string) error {
 	sent := false
@@ -474,8 +479,8 @@ const (
 	minSplice = 128 << 10
 )
 
-// A spliced answer goes from the store's file to the kernel through a pipe, which spares a copy. It uses the file until
-// it is sent: the node may switch to a peer's version meanwhile.
+// A spliced is a read result that goes from the disk to the kernel through a pipe, which saves a copy. It keeps a
+// reference to the file until it is sent, because the node may switch to a peer's version meanwhile.
 type spliced struct {
 	fuse.ReadResult
 	f      *file

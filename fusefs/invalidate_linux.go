@@ -18,18 +18,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel may cache a directory's entries and attributes while the mount watches its backing directory in the store.
-// Each event there invalidates one, whether a peer's version or a program in the plain folder caused it. The watch is
-// added before the lookup, so that no change in between is missed.
+// This file keeps the kernel's cache correct. Without caching, each step of each path would cost a request. But peers
+// and programs in the plain folder change files behind the kernel's back.
 //
-// Attributes can be invalidated at any time. Invalidating a name blocks while a request changes names in that
-// directory. So that runs in a separate goroutine for each directory, or a slow lock of another node would delay all.
+// The kernel may cache a directory's names and attributes only while the mount watches the backing directory with
+// inotify. Each event invalidates one name or its attributes. The watch is added before the lookup, so that no change
+// in between is missed.
+//
+// Attributes can be invalidated at any time. Invalidating a name blocks while a request has the directory locked, and
+// that request may be waiting for another machine. So each directory has its own goroutine for names (notifyChanged).
 
 const (
-	keepTime   = time.Hour              // how long the kernel caches what is watched
-	mostAbsent = 1000                   // cached missing names per directory
+	cacheTime  = time.Hour              // how long the kernel caches what is watched
+	maxAbsent  = 1000                   // cached missing names per directory
 	sharedTime = 10 * time.Second       // how long no missing name is cached in a directory after a peer's change there
-	answerTime = time.Second            // after this, the kernel has the answer to a creation
+	answerTime = time.Second            // by then the kernel has processed the reply to a creation
 	answerStep = 500 * time.Microsecond // the interval at which that is checked
 	watchShare = 4                      // the mount uses 1/watchShare of the user's inotify watches; the folder needs the rest
 	watchMask  = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO | unix.IN_MODIFY | unix.IN_ATTRIB | unix.IN_CLOSE_WRITE |
@@ -37,10 +40,10 @@ const (
 	namesMask = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO
 )
 
-// An invalidator watches the store, and invalidates the kernel's cache of what changes there.
+// An invalidator watches the backing directory, and invalidates the kernel's cache of what changes there.
 type invalidator struct {
-	fd   int // of inotify; -1: there is none
-	most int
+	fd         int // of inotify; -1: there is none
+	maxWatches int
 	pace
 
 	work    sync.WaitGroup
@@ -58,22 +61,22 @@ type invalidator struct {
 type kernelDirCache struct {
 	watch     int32                    // 0: it is not watched, and nothing is cached
 	absent    map[string]bool          // names that the kernel has cached as missing
-	made      map[string]time.Time     // names that were made through the mount lately: the kernel may not have the answer yet
+	made      map[string]time.Time     // names just created in the mount; the kernel may lack the reply
 	files     map[string]pendingCreate // those of them that are files
 	changed   map[string]bool          // names to invalidate
 	notifying bool
 	shared    time.Time // when a peer last changed something in it
 }
 
-// A pendingCreate is a file that is being created through the mount. The kernel learns of it from the answer, so its
-// event, which may come before or after the answer, needs no invalidation.
+// A pendingCreate tracks a file that is being created through the mount. The kernel learns of the file from the reply,
+// so its inotify event needs no invalidation. The event may come before or after the reply.
 type pendingCreate struct{ seen, answered bool }
 
 // fullyWatched lists the file systems without a device number of their own on which inotify sees every change. On
 // others of that kind, another machine may change files.
 var fullyWatched = []int64{unix.TMPFS_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.RAMFS_MAGIC, 0x2fc12fc1} // the last is zfs
 
-// newInvalidator starts inotify for the store. If that is unavailable, the kernel caches nothing.
+// newInvalidator starts inotify for the backing directory. If that is unavailable, the kernel caches nothing.
 func newInvalidator(store string) *invalidator {
 	e := &invalidator{fd: -1, pace: newPace(), dirs: make(map[int32]*node)}
 	var st unix.Stat_t
@@ -88,11 +91,11 @@ func newInvalidator(store string) *invalidator {
 	e.fd = fd
 	text, _ := os.ReadFile("/proc/sys/fs/inotify/max_user_watches")
 	limit, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-	e.most = limit / watchShare
+	e.maxWatches = limit / watchShare
 	return e
 }
 
-// close returns when the invalidator no longer accesses the store.
+// close returns when the invalidator no longer accesses the backing directory.
 func (e *invalidator) close() {
 	e.mu.Lock()
 	e.closed = true
@@ -111,7 +114,7 @@ func (d directory) watch() bool {
 	n, e := d.node, d.m.invalidator
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if watched := n.kept.watch != 0; watched || e.fd < 0 || e.closed || len(e.dirs) >= e.most || d.at == marker {
+	if watched := n.cache.watch != 0; watched || e.fd < 0 || e.closed || len(e.dirs) >= e.maxWatches || d.at == marker {
 		return watched
 	}
 	wd, err := unix.InotifyAddWatch(e.fd, d.ref.ProcPath(), watchMask)
@@ -119,10 +122,10 @@ func (d directory) watch() bool {
 		return false
 	}
 	if old := e.dirs[int32(wd)]; old != nil { // the kernel has forgotten that one, or is about to
-		old.kept = kernelDirCache{}
+		old.cache = kernelDirCache{}
 	}
 	e.dirs[int32(wd)] = n
-	n.kept = kernelDirCache{
+	n.cache = kernelDirCache{
 		watch: int32(wd), absent: make(map[string]bool), made: make(map[string]time.Time), files: make(map[string]pendingCreate),
 		changed: make(map[string]bool),
 	}
@@ -134,15 +137,15 @@ func (n *node) unwatch() {
 	e := n.m.invalidator
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if wd := n.kept.watch; wd != 0 && e.dirs[wd] == n {
+	if wd := n.cache.watch; wd != 0 && e.dirs[wd] == n {
 		delete(e.dirs, wd)
 		_, _ = unix.InotifyRmWatch(e.fd, uint32(wd)) // it may be gone with its directory
 	}
-	n.kept = kernelDirCache{}
+	n.cache = kernelDirCache{}
 }
 
-// isWatched is called before the kernel gets the node's attributes, and reports whether their changes raise events. A
-// directory's attributes change with its contents, so it needs its own watch.
+// isWatched reports whether a change of the attributes of n raises an event. A file needs a watch on its parent, and a
+// directory one on itself. It also sets n.known, so it must be called before the attributes are read for the kernel.
 func (n *node) isWatched() bool {
 	n.known.Store(true)
 	n.m.nodes.mu.RLock()
@@ -156,7 +159,7 @@ func (n *node) isWatched() bool {
 	}
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	return n.kept.watch != 0
+	return n.cache.watch != 0
 }
 
 // cacheable reports whether attributes stay valid until an event. A file with hard links may change through an
@@ -168,19 +171,20 @@ func (n *node) cacheable(st *unix.Statx_t) bool {
 	return st.Nlink == 1 && !isRemote(st) && st.Mask&statxExpected == 0
 }
 
-// keepEntry lets the kernel cache the name of n in a watched directory, and its attributes st.
+// keepEntry sets the timeouts in out, so that the kernel caches the name of n, and st if that is safe. The parent
+// directory must be watched.
 func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
 	if isRemote(st) {
 		return
 	}
-	out.SetEntryTimeout(keepTime)
+	out.SetEntryTimeout(cacheTime)
 	if (!n.isDir() || n.isWatched()) && n.cacheable(st) {
-		out.SetAttrTimeout(keepTime)
+		out.SetAttrTimeout(cacheTime)
 	}
 }
 
-// invalidate drops the kernel's cached attributes of n, and with content its pages or its listing. It reports whether
-// the kernel knows n.
+// invalidate drops the kernel's cached attributes of n. If content is set, it also drops the pages or the listing. It
+// reports whether the kernel knows n.
 func (n *node) invalidate(content bool) bool {
 	from := int64(-1)
 	if content {
@@ -190,73 +194,75 @@ func (n *node) invalidate(content bool) bool {
 	return n.m.server.InodeNotify(n.inode(), from, 0).Ok()
 }
 
-// absent reports whether the kernel may cache a name as missing, and if so notes that.
+// absent reports whether the kernel may cache name as missing. If so, it records the name for later invalidation.
 func (n *node) absent(name string) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	if n.kept.watch == 0 || len(n.kept.absent) >= mostAbsent || n.m.o.Lazy { // a file that is not downloaded appears without an event
+	if n.cache.watch == 0 || len(n.cache.absent) >= maxAbsent || n.m.o.Lazy { // a remote file raises no event
 		return false
 	}
-	if time.Since(n.kept.shared) < sharedTime {
+	if time.Since(n.cache.shared) < sharedTime {
 		return false
 	}
-	n.kept.absent[name] = true
+	n.cache.absent[name] = true
 	return true
 }
 
-// forgetAbsent makes the kernel forget the missing names of a directory in which a peer is at work, and cache none for
-// a while. A program that waits for that peer's lock blocks their invalidation, and goes on before it.
+// forgetAbsent invalidates the negative entries of a directory in which a peer is working, and prevents new ones for
+// sharedTime. A request that waits for the peer's lock blocks invalidations, so its program would continue with
+// outdated negative entries.
 func (n *node) forgetAbsent() {
 	n.m.invalidator.mu.Lock()
-	n.kept.shared = time.Now()
-	names := slices.Collect(maps.Keys(n.kept.absent))
+	n.cache.shared = time.Now()
+	names := slices.Collect(maps.Keys(n.cache.absent))
 	n.m.invalidator.mu.Unlock()
 	for _, name := range names {
-		n.changes(name)
+		n.invalidateName(name)
 	}
 }
 
-// makes notes that a name is being made through the mount.
-func (n *node) makes(name string) {
+// noteCreation records that a name is being made through the mount.
+func (n *node) noteCreation(name string) {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	if n.kept.watch != 0 {
-		n.kept.made[name] = time.Now()
+	if n.cache.watch != 0 {
+		n.cache.made[name] = time.Now()
 	}
 }
 
-// makesFile is makes for a file.
-func (n *node) makesFile(name string) {
-	n.makes(name)
+// noteFileCreation is noteCreation for a regular file, whose inotify event can then be skipped (see pendingCreate).
+func (n *node) noteFileCreation(name string) {
+	n.noteCreation(name)
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	if n.kept.watch != 0 {
-		n.kept.files[name] = pendingCreate{}
+	if n.cache.watch != 0 {
+		n.cache.files[name] = pendingCreate{}
 	}
 }
 
-// madeFile notes the outcome of a creation. If it failed, another program may have created the file.
-func (n *node) madeFile(name string, made bool) {
+// endFileCreation notes the outcome of a creation. If it failed, another program may have created the file.
+func (n *node) endFileCreation(name string, made bool) {
 	if !made {
-		n.settled(name)
-		n.changes(name)
+		n.clearName(name)
+		n.invalidateName(name)
 		return
 	}
 	n.noteCreating(name, pendingCreate{answered: true})
 }
 
-// noteCreating notes the event or the answer of a file's creation, and reports whether the mount is creating it.
+// noteCreating records that the event or the reply of a creation has occurred, and forgets the name when both have. It
+// reports whether the mount is creating that file.
 func (n *node) noteCreating(name string, now pendingCreate) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	before, is := n.kept.files[name]
+	before, is := n.cache.files[name]
 	switch {
 	case !is:
 		return false
 	case before.seen || before.answered:
-		n.kept.settled(name)
+		n.cache.clearName(name)
 	default:
-		n.kept.files[name] = now
+		n.cache.files[name] = now
 	}
 	return true
 }
@@ -283,7 +289,7 @@ func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
 	if mask&unix.IN_IGNORED != 0 {
 		if n != nil {
 			delete(e.dirs, wd)
-			n.kept = kernelDirCache{}
+			n.cache = kernelDirCache{}
 		}
 		e.mu.Unlock()
 		return
@@ -296,7 +302,7 @@ func (m *Mount) handleEvent(wd int32, mask uint32, name string) {
 	case mask&namesMask == 0 && n.attributesChanged(name):
 	case mask&namesMask == unix.IN_CREATE && n.noteCreating(name, pendingCreate{seen: true}):
 	default:
-		n.changes(name)
+		n.invalidateName(name)
 	}
 	if mask&unix.IN_MOVED_FROM != 0 && m.lockers.any.Load() && !m.following.Swap(true) {
 		e.work.Go(func() {
@@ -328,17 +334,17 @@ func (m *Mount) eventsLost() {
 	e.mu.Lock()
 	names := make(map[*node][]string, len(e.dirs))
 	for _, n := range e.dirs {
-		names[n] = slices.Collect(maps.Keys(n.kept.absent))
+		names[n] = slices.Collect(maps.Keys(n.cache.absent))
 	}
 	e.mu.Unlock()
 	for n, absent := range names {
 		n.invalidate(true)
-		n.changesAll(absent)
+		n.invalidateNames(absent)
 	}
 }
 
 // Settle returns when all changes so far are invalidated in the kernel. It waits a second at most, because a request
-// that waits for another node's lock may block a directory.
+// that waits for another machine's lock may block a directory.
 func (m *Mount) Settle(ctx context.Context) {
 	m.endBriefKeeping(ctx)
 	m.awaitInvalidations(ctx)
@@ -363,18 +369,18 @@ func (m *Mount) awaitInvalidations(ctx context.Context) {
 	}
 }
 
-// changes schedules the invalidation of a name in the directory n.
-func (n *node) changes(name string) {
+// invalidateName schedules the invalidation of a name in the directory n.
+func (n *node) invalidateName(name string) {
 	e := n.m.invalidator
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if n.kept.watch == 0 {
+	if n.cache.watch == 0 {
 		return
 	}
-	delete(n.kept.files, name) // another program may have created the file that is there now
-	n.kept.changed[name] = true
-	if !n.kept.notifying {
-		n.kept.notifying = true
+	delete(n.cache.files, name) // another program may have created the file that is there now
+	n.cache.changed[name] = true
+	if !n.cache.notifying {
+		n.cache.notifying = true
 		e.start(n.notifyChanged)
 	}
 }
@@ -408,13 +414,13 @@ func (n *node) notifyChanged() {
 	e := n.m.invalidator
 	for {
 		e.mu.Lock()
-		names := n.kept.changed
+		names := n.cache.changed
 		if len(names) == 0 {
-			n.kept.notifying = false
+			n.cache.notifying = false
 			e.mu.Unlock()
 			return
 		}
-		n.kept.changed = make(map[string]bool)
+		n.cache.changed = make(map[string]bool)
 		e.mu.Unlock()
 		for name := range names {
 			n.nameChanged(name)
@@ -422,25 +428,27 @@ func (n *node) notifyChanged() {
 	}
 }
 
-// nameChanged makes the kernel look a name up again, unless it already has the right node.
+// nameChanged invalidates a name in the directory n. If the kernel already has the right node for it, only the node's
+// cached data is dropped.
 func (n *node) nameChanged(name string) {
 	var child *node
 	var stays bool
 	for {
 		var st unix.Statx_t
 		child = n.child(name)
-		err := n.in(func(d directory) error { return d.ref.StatName(name, &st) })
+		err := n.withDir(func(d directory) error { return d.ref.StatName(name, &st) })
 		stays = err == nil && child != nil && child == n.m.nodes.nodeOf(identityOf(&st)) && !n.expected(name).takesName()
 		if stays && child.invalidate(child.isDir()) {
-			n.settled(name)
+			n.clearName(name)
 			return
 		}
 		if err != nil || !n.isCreating(name) {
 			break
 		}
+		// The kernel may not have processed the reply to the mount's own creation yet.
 		time.Sleep(answerStep)
 	}
-	n.settled(name)
+	n.clearName(name)
 	// A file keeps its node if it has only a new inode in the kernel, or may have been evicted or have arrived.
 	if !stays && !n.m.o.Lazy && !child.isRemote() {
 		n.dropChild(name, child)
@@ -452,19 +460,19 @@ func (n *node) nameChanged(name string) {
 	}
 	if child != nil && child.isDir() {
 		if _, err := child.path(); err == errNameless { // it was moved to the history with its contents
-			child.changesAll(nil)
+			child.invalidateNames(nil)
 		}
 	}
 	n.invalidate(true)
 }
 
-// changesAll is changes for names, and for all known names in the directory n.
-func (n *node) changesAll(names []string) {
+// invalidateNames schedules the invalidation of names, and of all known children of the directory n.
+func (n *node) invalidateNames(names []string) {
 	n.m.nodes.mu.RLock()
 	names = slices.AppendSeq(names, maps.Keys(n.children))
 	n.m.nodes.mu.RUnlock()
 	for _, name := range names {
-		n.changes(name)
+		n.invalidateName(name)
 	}
 }
 
@@ -472,18 +480,18 @@ func (n *node) changesAll(names []string) {
 func (n *node) isCreating(name string) bool {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	since, is := n.kept.made[name]
+	since, is := n.cache.made[name]
 	return is && time.Since(since) < answerTime
 }
 
-// settled forgets what was noted of a name.
-func (n *node) settled(name string) {
+// clearName forgets that a name is being created, or is cached as missing.
+func (n *node) clearName(name string) {
 	n.m.invalidator.mu.Lock()
 	defer n.m.invalidator.mu.Unlock()
-	n.kept.settled(name)
+	n.cache.clearName(name)
 }
 
-func (k *kernelDirCache) settled(name string) {
+func (k *kernelDirCache) clearName(name string) {
 	delete(k.made, name)
 	delete(k.files, name)
 	delete(k.absent, name)

@@ -15,19 +15,20 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// Each name has a fixed place in the listing of its directory, whatever comes and goes beside it. So a program that
-// reads on after a name misses nothing and gets nothing twice, and a listing needs no handle.
+// This file lists directories. The offset of each name is a hash of the name, so it does not move when other names come
+// and go. A program that continues after an offset therefore misses nothing and gets nothing twice, and a listing needs
+// no handle.
 
-// The places of the first two names.
-const dotPlace, dotDotPlace = 1, 2
+// The offsets of "." and "..".
+const dotOffset, dotDotOffset = 1, 2
 
-func placeOf(name string) uint64 { return listorder.Rank(name)>>2 + dotDotPlace + 1 }
+func offsetOf(name string) uint64 { return listorder.Rank(name)>>2 + dotDotOffset + 1 }
 
 // modeOf maps each kind to its type bits in a listing.
 var modeOf = map[safefs.Kind]uint32{safefs.File: unix.S_IFREG, safefs.Dir: unix.S_IFDIR, safefs.Symlink: unix.S_IFLNK}
 
-// OpenDir implements fuse.RawFileSystem. If it is refused, the kernel opens directories by itself, and caches their
-// listings. That is right only where all changes raise events.
+// OpenDir implements fuse.RawFileSystem. ENOSYS makes the kernel open directories without a request, and cache their
+// listings. That is safe only if every change raises an inotify event.
 func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
 	if s.invalidator.fd >= 0 && !s.o.Lazy {
 		return fuse.ENOSYS
@@ -53,7 +54,7 @@ func (s *server) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEn
 
 // readDir adds names until there is no room. add reports whether the kernel gets the name, and a reference to its node.
 func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut) (added, referred bool)) fuse.Status {
-	return statusOf(s.node(in.NodeId).in(func(d directory) (err error) {
+	return statusOf(s.node(in.NodeId).withDir(func(d directory) (err error) {
 		rest, ok := s.listings.take(d.id, in.Offset)
 		if !ok {
 			if rest, err = d.list(in.Offset); err != nil {
@@ -63,7 +64,7 @@ func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut
 		last := in.Offset
 		for ; len(rest) > 0; rest = rest[1:] {
 			e, found, child := rest[0], fuse.EntryOut{}, (*node)(nil)
-			if e.Off > dotDotPlace {
+			if e.Off > dotDotOffset {
 				if child, err = d.lookup(e.Name, &found); err == unix.ENOENT {
 					continue
 				} else if err == nil { // else the directory may be read, and not searched
@@ -86,35 +87,35 @@ func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut
 	}))
 }
 
-// list returns the names after a place.
+// list returns the entries whose offsets are greater than after, sorted. It includes expected and remote files.
 func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
 	d.watch()
-	absent := append(d.expectedFiles(), d.remoteNames()...) // before the store is listed, to miss none that arrives
+	absent := append(d.expectedFiles(), d.remoteNames()...) // first, or a file that arrives meanwhile is missed
 	entries, err := d.ref.List()
 	if err != nil {
 		return nil, err
 	}
 	list := make([]fuse.DirEntry, 0, len(entries)+2)
 	list = append(list,
-		fuse.DirEntry{Name: ".", Mode: unix.S_IFDIR, Ino: d.number, Off: dotPlace},
-		fuse.DirEntry{Name: "..", Mode: unix.S_IFDIR, Ino: d.numberAbove(), Off: dotDotPlace})
+		fuse.DirEntry{Name: ".", Mode: unix.S_IFDIR, Ino: d.number, Off: dotOffset},
+		fuse.DirEntry{Name: "..", Mode: unix.S_IFDIR, Ino: d.numberAbove(), Off: dotDotOffset})
 	for _, e := range entries {
 		if !d.isRoot() || e.Name != marker {
-			list = append(list, fuse.DirEntry{Name: e.Name, Mode: modeOf[e.Kind], Off: placeOf(e.Name)})
+			list = append(list, fuse.DirEntry{Name: e.Name, Mode: modeOf[e.Kind], Off: offsetOf(e.Name)})
 		}
 	}
-	absent = append(absent, d.remoteNames()...) // nor one that is evicted
+	absent = append(absent, d.remoteNames()...) // again, or a file that is evicted meanwhile is missed
 	for _, name := range absent {
-		list = append(list, fuse.DirEntry{Name: name, Mode: unix.S_IFREG, Off: placeOf(name)})
+		list = append(list, fuse.DirEntry{Name: name, Mode: unix.S_IFREG, Off: offsetOf(name)})
 	}
 	slices.SortFunc(list, func(a, b fuse.DirEntry) int { return cmp.Compare(a.Off, b.Off) })
-	list = slices.CompactFunc(list, func(a, b fuse.DirEntry) bool { return a.Name == b.Name }) // it has come meanwhile
+	list = slices.CompactFunc(list, func(a, b fuse.DirEntry) bool { return a.Name == b.Name }) // drop names found twice
 	return list[sort.Search(len(list), func(i int) bool { return list[i].Off > after }):], nil
 }
 
 // remoteNames returns the names of the files that are not downloaded.
 func (d directory) remoteNames() []string {
-	if !d.m.o.Lazy || ours(d.at) {
+	if !d.m.o.Lazy || isStatePath(d.at) {
 		return nil
 	}
 	return d.m.o.Folder.RemoteIn(d.at)
@@ -132,16 +133,16 @@ func (d directory) numberAbove() uint64 {
 	return st.Ino
 }
 
-// mostListings is how many listings are cached between the requests for their parts.
-const mostListings = 32
+// maxListings is how many listings are cached between the requests for their parts.
+const maxListings = 32
 
-// listings are those that programs are reading.
+// listings caches the unread rest of recent listings, so that a large directory is not read again for each request.
 type listings struct {
 	mu    sync.Mutex
 	parts []part // the oldest first
 }
 
-// A part is what is left of the listing of a directory, behind a place.
+// A part is the rest of a directory's listing after an offset.
 type part struct {
 	dir, after uint64
 	rest       []fuse.DirEntry
@@ -162,7 +163,7 @@ func (l *listings) take(dir, after uint64) ([]fuse.DirEntry, bool) {
 func (l *listings) put(p part) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.parts = append(l.parts, p); len(l.parts) > mostListings {
+	if l.parts = append(l.parts, p); len(l.parts) > maxListings {
 		l.parts = slices.Delete(l.parts, 0, 1)
 	}
 }

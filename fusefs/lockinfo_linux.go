@@ -15,26 +15,27 @@ import (
 	"resonate/pkg/sys/process"
 )
 
-// A lock that lasts is declared to the cluster, with its user and program. If the file is only read under it, the lock
-// is shared with other machines. It stays exclusive once a program has locked any part of the file exclusively or has
-// changed it, until the last lock ends. Programs that share memory through a file begin like that, and two machines
-// cannot share memory.
+// This file makes a program's lock known to other machines. Each lock begins as an exclusive hold, which usually costs
+// no message. If it lasts for declareAfter, it is declared to the cluster with its user and program, so that resonate
+// locks can show it. If the file is only read-locked then, the hold is replaced by one that other machines can share.
+//
+// Once a program has write-locked any part of the file or changed it, the hold stays exclusive until the last lock
+// ends. Programs that share memory through a file begin like that, and two machines cannot share memory.
 
-// declareAfter is how long a lock lasts at least until it is declared. Declaring sends waiting machines to the end of
-// the queue, so the time varies: a program whose locks all end at that moment would keep getting its turn first.
+// declareAfter is the minimum age at which a lock is declared. A random delay is added, because declaring sends waiting
+// machines to the end of the queue, and a program whose locks all last just that long would always come first.
 const declareAfter = 150 * time.Millisecond
 
-// publishedLock is the part of a writing that says what the cluster knows of its locks. The mutex of the writing guards
-// it.
+// publishedLock is the part of a writeState that tracks the declaration of its locks. writeState.mu guards it.
 type publishedLock struct {
 	timer     *time.Timer
 	pending   bool   // the timer runs, or declare does
 	pid       uint32 // of the lock that was declared under the current hold
-	known     bool   // one was
+	known     bool   // a lock was declared under the current hold
 	exclusive bool   // the locks are not to be shared
 }
 
-// noteLocks is called with the locks of the file whenever they or their hold have changed.
+// noteLocks schedules a declaration if the file's locks need one. It is called whenever they or their hold change.
 func (w *writeState) noteLocks(held rangeLocks) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -52,7 +53,7 @@ func (w *writeState) noteLocks(held rangeLocks) {
 	d.timer = time.AfterFunc(declareAfter+rand.N(declareAfter), w.declare)
 }
 
-// reviewLocks calls noteLocks, if w is the hold of locks.
+// reviewLocks calls noteLocks with the file's current locks, if programs hold them under w.
 func (w *writeState) reviewLocks() {
 	k := &w.n.locks
 	k.mu.Lock()
@@ -97,7 +98,8 @@ func (w *writeState) declare() {
 	w.reviewLocks()
 }
 
-// declareAs declares l under hold, and returns the hold that it has afterwards. done is false if it is to be repeated.
+// declareAs declares or shares l, and returns the hold that is in use afterwards. done is false if the declaration must
+// be retried.
 func (w *writeState) declareAs(hold Section, l rangeLock) (now PathLock, done bool) {
 	owner := l.String()
 	if !w.isExclusive() && !w.n.isWALDatabase() {
@@ -130,11 +132,11 @@ func (w *writeState) share(old, shared PathLock) bool {
 	n := w.n
 	ctx, cancel := context.WithTimeout(context.Background(), declareAfter)
 	defer cancel()
-	if n.asking.lock(ctx) != nil {
+	if n.acquiring.lock(ctx) != nil {
 		shared.Release()
 		return false
 	}
-	defer n.asking.unlock()
+	defer n.acquiring.unlock()
 	n.mu.Lock()
 	onlyLocked := n.writes == w && w.users == 1 && n.locks.claim.Load() == w
 	if onlyLocked {
@@ -187,7 +189,7 @@ func (n *node) isWALDatabase() bool {
 	return err == nil && header.UsesLog()
 }
 
-// String returns the owner of l, as Section.Declare wants it.
+// String returns the user and the program of l, in the format of Section.Declare.
 func (l rangeLock) String() string { return l.user() + OwnerSeparator + l.program() }
 
 func (l rangeLock) program() string {

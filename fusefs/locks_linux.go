@@ -14,25 +14,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	// A program that locks and unlocks a file again and again keeps the cluster's lock for lockRest in between, but no
-	// longer than lockTurn in all: some transactions of a database. Each hand-over costs half of one. A lock that
-	// has lasted for longLock is no such transaction, and is handed over at once.
-	lockRest = time.Millisecond
-	lockTurn = 50 * time.Millisecond
-	longLock = 20 * time.Millisecond
+// This file implements flock and fcntl locks that hold between machines. They have two levels. The cluster's lock
+// covers the whole file, and excludes other machines. Under it, a table of byte ranges (ranges_linux.go) arbitrates
+// between the programs of this machine.
+//
+// A request first takes the cluster's lock, which brings the newest version and invalidates the kernel's cache
+// (beginLock). It then enters the table, or waits for a local holder (tryLock). The first lock in the table becomes one
+// user of the file's writeState, and the last unlock ends that use.
 
-	// tryWait is how long a program that does not want to wait for a lock does so at most. Another node may have kept
-	// the lock, and gives it back when it is asked.
+const (
+	// The cluster's lock is kept for lockLinger after an unlock, up to lockTurn in all, because handing it over costs
+	// half a database transaction. A lock that has lasted for longLock is released at once.
+	lockLinger = time.Millisecond
+	lockTurn   = 50 * time.Millisecond
+	longLock   = 20 * time.Millisecond
+
+	// tryWait limits how long a non-blocking lock waits for another machine, which may have an idle delegation to
+	// return.
 	tryWait = time.Second
-	// releaseWait is how long it waits for a flock of this machine. close does not wait until that has ended.
+	// releaseWait is how long a non-blocking flock waits for a local holder, which may have closed its file already:
+	// close returns before the kernel sends the release.
 	releaseWait = 25 * time.Millisecond
 )
 
 // locks are those that programs of this machine have on a file. While there is one, the file is locked for the whole
 // cluster: exclusively, or shared with other machines (see lockinfo_linux.go).
 type locks struct {
-	claim   atomic.Pointer[writeState] // while something is held
+	claim   atomic.Pointer[writeState] // the cluster's lock; nil while held is empty
 	showing sync.Mutex                 // held while the kernel's cache is invalidated for a new lock
 
 	mu      sync.Mutex
@@ -40,13 +48,13 @@ type locks struct {
 	changed chan struct{} // closed when held changes
 }
 
-// asked turns a request into a lock.
-func (s *server) asked(in *fuse.LkIn) rangeLock {
+// requestedLock returns the lock that a request asks for.
+func (s *server) requestedLock(in *fuse.LkIn) rangeLock {
 	l := rangeLock{
 		owner: owner{id: in.Owner}, start: in.Lk.Start, end: in.Lk.End, exclusive: in.Lk.Typ == unix.F_WRLCK,
 		pid: in.Lk.Pid, uid: in.Uid, by: in.Fh, since: time.Now(),
 	}
-	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 { // the kernel may use its number again before the release of this file comes
+	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 { // the kernel may reuse its owner ID before it sends the release
 		l.owner = owner{whole: true, id: in.Fh}
 	}
 	return l
@@ -68,10 +76,11 @@ func (s *server) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 }
 
 func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.Status {
-	n, l := s.node(in.NodeId), s.asked(in)
+	n, l := s.node(in.NodeId), s.requestedLock(in)
 	var unsent error
-	// An exclusive lock may end here. A program without a lock must leave the names to the holder: that would unlock
-	// without waiting for them, and the end of its hold would look like a lost lock.
+	// An unlock or a downgrade may end an exclusive lock, so the peers must get its removals first. Only a holder may
+	// take the list of names: otherwise the real holder would unlock without waiting for them, and the end of its hold
+	// would look like a lost lock.
 	if !l.exclusive && n.hasLock(l.sameOwner) {
 		unsent = n.sendNames(request)
 	}
@@ -93,13 +102,13 @@ func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.S
 	}
 	if !wait {
 		var cancel func()
-		ctx, cancel, claim.Wait = s.trying(request)
+		ctx, cancel, claim.Wait = s.tryLockContext(request)
 		defer cancel()
 	}
-	switch err := n.lockBesideOthers(ctx, l, claim, wait); {
+	switch err := n.lockAndConfirmOthers(ctx, l, claim, wait); {
 	case lacksMajority(err):
 		return s.answer(in.NodeId, errNoMajority)
-	case errors.Is(err, ErrHeld): // the answer that the program has asked for
+	case errors.Is(err, ErrHeld): // an ordinary answer, and no incident
 		return fuse.EBUSY
 	case errors.Is(err, context.DeadlineExceeded):
 		return s.answer(in.NodeId, causedError{unix.EAGAIN, "another program here is still waiting for the lock"})
@@ -108,8 +117,8 @@ func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.S
 	}
 }
 
-// lockBesideOthers is lock with confirmOtherLocks.
-func (n *node) lockBesideOthers(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
+// lockAndConfirmOthers takes l, after it has confirmed the process's locks that were granted without a majority.
+func (n *node) lockAndConfirmOthers(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
 	unconfirmed := n.confirmOtherLocks(ctx, l.pid, claim)
 	if unconfirmed != nil && !lacksMajority(unconfirmed) {
 		return unconfirmed
@@ -125,10 +134,10 @@ func (n *node) lockBesideOthers(ctx context.Context, l rangeLock, claim Claim, w
 	return nil
 }
 
-// trying returns the context of a lock that is only tried, and how long it waits for another node.
-func (m *Mount) trying(request *fuse.Context) (context.Context, func(), time.Duration) {
+// tryLockContext returns the context of a non-blocking lock request, and how long it waits for another machine.
+func (m *Mount) tryLockContext(request *fuse.Context) (context.Context, func(), time.Duration) {
 	wait := max(min(m.o.NameWait, tryWait), time.Nanosecond)
-	ctx, cancel := withLazyTimeout(request, 4*tryWait) // a silence does not count
+	ctx, cancel := withLazyTimeout(request, 4*tryWait) // an outage of the leader does not count
 	return ctx, cancel, wait
 }
 
@@ -146,6 +155,7 @@ func (n *node) confirmOtherLocks(ctx context.Context, pid uint32, claim Claim) e
 	return nil
 }
 
+// lock takes l, and retries whenever the local locks change. Without wait, a local holder makes it fail with EAGAIN.
 func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
 	var maxWait <-chan time.Time
 	for {
@@ -170,13 +180,14 @@ func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) er
 		case <-ctx.Done():
 			err = unix.EINTR
 		}
-		if n.m.waitsNoMore(l.owner); err != nil {
+		if n.m.endOwnerWait(l.owner); err != nil {
 			return err
 		}
 	}
 }
 
-// attempt takes a lock, unless another of this machine is in the way. See tryLock.
+// attempt takes the cluster's lock, and then l. If a local lock conflicts, it returns that lock and a channel, as
+// tryLock does.
 func (n *node) attempt(ctx context.Context, l rangeLock, claim Claim, wait bool) (*rangeLock, <-chan struct{}, error) {
 	for {
 		if l.exclusive && n.isShared() { // the other machines are disturbed only if the lock can be had here
@@ -231,12 +242,12 @@ func (k *locks) nextChange() <-chan struct{} {
 	return k.changed
 }
 
-// beginLock is begin for a program that locks the file. Under a new hold the kernel forgets what it has cached: another
-// machine may have changed the file, and others with it. That comes after begin, because the kernel first writes back
-// what was stored in maps.
+// beginLock adds a user to the file's writeState for a program's lock. The first lock under a new hold invalidates the
+// kernel's cache, because another machine may have changed this file and others. That must come after begin has
+// returned, because the kernel first writes back dirty mapped pages, and those writes call begin too.
 func (n *node) beginLock(ctx context.Context, guaranteed bool, c Claim) (*writeState, error) {
 	w, err := n.begin(ctx, need{guaranteed: guaranteed, exclusive: !c.Shared}, func() (PathLock, string, error) {
-		if p, err := n.path(); n.m.o.ReadOnly || err == nil && ours(p) {
+		if p, err := n.path(); n.m.o.ReadOnly || err == nil && isStatePath(p) {
 			return localHold{}, p, nil
 		}
 		for {
@@ -275,8 +286,8 @@ func (w *writeState) writeBackMaps() {
 	}
 }
 
-// tryLock takes a lock if no other is in the way. w is the use of the file that was begun for it. Otherwise changed is
-// closed when that may have changed.
+// tryLock adds l to the table, and takes over the caller's use of w. If another lock conflicts, it returns that lock
+// instead, and a channel that is closed when the table changes.
 func (n *node) tryLock(l rangeLock, w *writeState) (blocker *rangeLock, changed <-chan struct{}) {
 	k := &n.locks
 	k.mu.Lock()
@@ -284,7 +295,7 @@ func (n *node) tryLock(l rangeLock, w *writeState) (blocker *rangeLock, changed 
 	if k.claim.CompareAndSwap(nil, w) {
 		w = nil
 	} else {
-		defer w.end(restTime)
+		defer w.end(writeLinger)
 	}
 	if b := k.held.blocker(l); b != nil {
 		blocker = new(*b)
@@ -311,7 +322,7 @@ func (n *node) setLocks(held rangeLocks) {
 	}
 }
 
-// unlock takes locks away by f. With the last one the cluster's lock of the file ends.
+// unlock replaces the file's locks by the result of f. If none is left, it ends their use of the cluster's lock.
 func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 	k := &n.locks
 	k.mu.Lock()
@@ -325,12 +336,12 @@ func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 	if claim == nil {
 		return
 	}
-	rest := lockRest
+	linger := lockLinger
 	if hold, _ := claim.held(); long || time.Since(claim.since) > lockTurn || !hold.Guaranteed() || isShared(hold) {
-		rest = 0
+		linger = 0
 		claim.writeBackMaps()
 	}
-	claim.end(rest)
+	claim.end(linger)
 }
 
 func (n *node) hasLock(f func(rangeLock) bool) bool {
@@ -351,7 +362,7 @@ func (s *server) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.S
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	out.Lk = fuse.FileLock{Typ: unix.F_UNLCK}
-	if b := k.held.blocker(s.asked(in)); b != nil {
+	if b := k.held.blocker(s.requestedLock(in)); b != nil {
 		out.Lk = fuse.FileLock{Start: b.start, End: b.end, Typ: unix.F_RDLCK, Pid: b.pid}
 		if b.exclusive {
 			out.Lk.Typ = unix.F_WRLCK
@@ -382,18 +393,18 @@ func (m *Mount) HasLock(covers func(path string) bool) bool {
 	return slices.ContainsFunc(m.Locks(), func(l Locked) bool { return covers(l.Path) })
 }
 
-// waits notes that one owner waits for another, unless that would be a deadlock.
+// waits records that the owner who waits for the owner whom. It returns false instead if an fcntl lock would deadlock.
 func (m *Mount) waits(who, whom owner) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !who.whole && m.waiting.closes(who, whom) {
+	if !who.whole && m.waiting.formsCycle(who, whom) {
 		return false
 	}
 	m.waiting[who] = whom
 	return true
 }
 
-func (m *Mount) waitsNoMore(who owner) {
+func (m *Mount) endOwnerWait(who owner) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.waiting, who)

@@ -14,14 +14,17 @@ import (
 	"resonate/pkg/sys/kernel"
 )
 
-// marker is the directory of resonate's own files. It is in no listing. The mount shows those files in it by which
-// commands find the folder, for reading.
+// This file looks names up, and creates their nodes. closetoopen_linux.go describes which version a lookup shows, and
+// invalidate_linux.go when the kernel may cache the answer.
+
+// marker is resonate's state directory. Listings omit it. Only the files in markerShows can be looked up in it,
+// read-only, because commands find their folder by them.
 const marker = ".resonate"
 
 var markerShows = []string{"marker", "control"}
 
-// ours reports whether a path is resonate's own.
-func ours(p string) bool { return p == marker || strings.HasPrefix(p, marker+"/") }
+// isStatePath reports whether a path is resonate's own.
+func isStatePath(p string) bool { return p == marker || strings.HasPrefix(p, marker+"/") }
 
 // hidden reports whether the mount hides a path.
 func hidden(p string) bool {
@@ -34,25 +37,25 @@ func (n *node) isMarker() bool {
 	return name == marker && parent != nil && parent.isRoot()
 }
 
-// A directory is a node that is reached for one request.
+// A directory is a directory's node together with its descriptor and path, for the duration of one request.
 type directory struct {
 	*node
 	ref safefs.Ref
 	at  string // its path
 }
 
-// in calls do with the directory n. A deleted directory has no names.
-func (n *node) in(do func(d directory) error) error {
+// withDir calls do with the directory n. It fails with errNameless if the directory was deleted.
+func (n *node) withDir(do func(d directory) error) error {
 	at, err := n.path()
 	if err != nil {
 		return err
 	}
-	return n.inAt(at, do)
+	return n.withDirAt(at, do)
 }
 
-// inAt is in for a caller that has just found the directory's path. Asking the kernel again costs as much as an open.
-func (n *node) inAt(at string, do func(d directory) error) error {
-	return n.on(func(ref safefs.Ref) error { return do(directory{n, ref, at}) })
+// withDirAt is withDir for a caller that already knows the path. Finding it again would cost as much as an open.
+func (n *node) withDirAt(at string, do func(d directory) error) error {
+	return n.withFile(func(ref safefs.Ref) error { return do(directory{n, ref, at}) })
 }
 
 func (d directory) pathOf(name string) string { return path.Join(d.at, name) }
@@ -92,7 +95,7 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 	}
 	err := error(unix.ENOENT)
 	if !n.isKnownMissing(name) {
-		err = n.in(func(d directory) error {
+		err = n.withDir(func(d directory) error {
 			child, err := d.lookup(name, out)
 			if err == nil && s.stale.has(name) {
 				s.stale.found(in.Pid, child)
@@ -101,20 +104,20 @@ func (s *server) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, 
 		})
 	}
 	if n.lacked.Store(err == unix.ENOENT); err == unix.ENOENT && n.absent(name) {
-		out.SetEntryTimeout(keepTime)
+		out.SetEntryTimeout(cacheTime)
 		return fuse.OK
 	}
 	return s.answer(in.NodeId, err)
 }
 
-// isKnownMissing reports whether a name is missing, if that is known without the directory's path, which is slow to
-// find. The kernel asks so before each creation. Only a directory in which the last lookup has failed is tried.
+// isKnownMissing is a fast path for the failing lookup that precedes each creation. It checks the name without finding
+// the directory's path, which is slow. It is tried only if the last lookup in the directory has failed.
 func (n *node) isKnownMissing(name string) bool {
 	if !n.lacked.Load() || n.m.o.Lazy || n.m.expects() || !n.isWatched() {
 		return false
 	}
 	var st unix.Statx_t
-	return n.on(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) == unix.ENOENT
+	return n.withFile(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) == unix.ENOENT
 }
 
 // lookup returns the node of a name, with a reference for the kernel.
@@ -127,6 +130,8 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 		child.known.Store(true)
 	}
 	var st unix.Statx_t
+	// This lookup may belong to the kernel's only retry after an ESTALE. Keep the file open, so that it cannot be
+	// replaced again before the retried request reaches it.
 	if v := d.expected(name); d.m.stale.has(name) && (v == nil || v.isFile() && !v.isLarge()) {
 		if ref, err := d.ref.Open(name, unix.O_PATH, 0); err == nil {
 			if ref.Stat(&st) == nil && st.Mode&unix.S_IFMT != unix.S_IFDIR {
@@ -146,12 +151,13 @@ func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
 		if d.m.edits.Load() == edits || child.isRemote() || child.hasName() {
 			return child, nil
 		}
-		child.forget(1) // the file's node has gone on with a peer's edit meanwhile
+		child.forget(1) // a peer's edit was swapped in after the stat, so st is outdated
 		*out = fuse.EntryOut{}
 	}
 }
 
-// enter is lookup for a name that st describes. kept says that the directory was watched before.
+// enter returns the node of a name that st describes, with a new reference, and fills out. kept says that the directory
+// was watched before st was read, so that the kernel may cache the entry.
 func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.EntryOut) *node {
 	if before := d.child(name); before != nil && (d.m.o.Lazy || before.isRemote()) {
 		before.mu.Lock()
@@ -161,7 +167,7 @@ func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.Ent
 		}
 		before.mu.Unlock()
 	}
-	child := d.m.nodes.refer(d.m, identityOf(st), d.m.numberOf(st), d.node, name)
+	child := d.m.nodes.addRef(d.m, identityOf(st), d.m.numberOf(st), d.node, name)
 	if child.isDir() {
 		child.pin(d.ref, name)
 	}
@@ -181,7 +187,7 @@ func (n *node) describe(out *fuse.EntryOut, st *unix.Statx_t) {
 
 // Readlink implements fuse.RawFileSystem.
 func (s *server) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []byte, _ fuse.Status) {
-	err := s.node(in.NodeId).on(func(ref safefs.Ref) error {
+	err := s.node(in.NodeId).withFile(func(ref safefs.Ref) error {
 		text, err := ref.Target()
 		target = []byte(text)
 		return err
@@ -192,7 +198,7 @@ func (s *server) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []byte, 
 // StatFs implements fuse.RawFileSystem.
 func (s *server) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	var st unix.Statfs_t
-	err := s.node(fuse.FUSE_ROOT_ID).on(func(ref safefs.Ref) error { return kernel.Fstatfs(int(ref), &st) })
+	err := s.node(fuse.FUSE_ROOT_ID).withFile(func(ref safefs.Ref) error { return kernel.Fstatfs(int(ref), &st) })
 	*out = fuse.StatfsOut{
 		Blocks: st.Blocks, Bfree: st.Bfree, Bavail: st.Bavail, Files: st.Files, Ffree: st.Ffree,
 		Bsize: uint32(st.Bsize), NameLen: uint32(st.Namelen), Frsize: uint32(st.Frsize),

@@ -18,17 +18,18 @@ import (
 	"resonate/pkg/sys/process"
 )
 
-// A program's lock ends with the mount, and the program is not notified. It can go on to write by path in the next
-// mount, while another machine has the lock. So each mount leaves a list of the processes that hold locks. The next one
-// lets them change nothing while they have a file of the former mount open.
+// This file fences programs across a restart of the daemon. A program's lock ends with the mount, but the program is
+// not told. It could continue to write by path in the next mount, while another machine has the lock. So each mount
+// saves a list of the processes that hold locks. The next mount refuses their changes for as long as they have a file
+// of the former mount open.
 
-// A formerLocker is a process that had a lock in the mount with a device number.
+// A formerLocker is a process that had a lock in an earlier mount, which its device number identifies.
 type formerLocker struct {
 	pid    uint32
 	device uint64
 }
 
-// formerLockers are those of earlier mounts, and the file that lists them for the next mount.
+// formerLockers lists the lock holders of earlier mounts. saved is the current content of the file Options.Lockers.
 type formerLockers struct {
 	any atomic.Bool
 
@@ -38,7 +39,8 @@ type formerLockers struct {
 	saved  []byte
 }
 
-// loadFormerLockers reads the list. It runs before the mount is made, which may get the number of one that is gone.
+// loadFormerLockers reads the saved list. It must run before mounting, because the new mount may reuse the device
+// number of an old one.
 func (m *Mount) loadFormerLockers() {
 	f := &m.former
 	f.saved, _ = os.ReadFile(m.o.Lockers) // without it, nobody had a lock

@@ -25,13 +25,16 @@ import (
 	"resonate/pkg/text/quote"
 )
 
+// This file mounts and unmounts the file system. Each request passes three layers: lockRecorder, truncateFlusher and
+// server.
+
 // A Mount is a folder that is mounted.
 type Mount struct {
 	o      Options
 	owner  fuse.Owner // of this process
-	umask  uint32     // likewise
+	umask  uint32     // of this process
 	root   *safefs.Root
-	prefix string // the kernel's path of the store, with a slash behind it
+	prefix string // the kernel's path of the backing directory, with a slash behind it
 	server *fuse.Server
 	closed chan struct{} // closed when no more requests are served
 
@@ -43,7 +46,7 @@ type Mount struct {
 	stale       staleNames
 	deferred    deferred
 	dirLocks    dirLocks
-	steady      stableAttrs
+	stable      stableAttrs
 	lockers     lockers
 	former      formerLockers
 	unsynced    unsynced
@@ -55,10 +58,10 @@ type Mount struct {
 	following   atomic.Bool   // followRenames is about to run
 	invalidator *invalidator
 	pinned      atomic.Int64 // directories that have a descriptor
-	mostPinned  int64
+	maxPinned   int64
 
 	mu      sync.Mutex
-	waiting waits // of locks
+	waiting waits // which local lock owner waits for which
 }
 
 // A server answers the kernel's requests. It refuses those that it does not know.
@@ -72,8 +75,8 @@ func request(cancel <-chan struct{}, in *fuse.InHeader) *fuse.Context {
 	return &fuse.Context{Caller: in.Caller, Cancel: cancel}
 }
 
-// hasRenameat2 is replaced in tests. Without that call the folder moves files by hard links. A descriptor then does not
-// follow its file, so the mount could not tell that a program writes to one that has gone to the history.
+// hasRenameat2 is replaced in tests. Without that call the replica moves files by hard links. A descriptor then does
+// not follow its file, so the mount could not tell that a program writes to one that has gone to the history.
 var hasRenameat2 = kernel.HasRenameat2
 
 // New mounts a folder. A mountpoint that a dead daemon has left is cleared first.
@@ -90,13 +93,13 @@ func New(o Options) (_ *Mount, err error) {
 	}
 	m := &Mount{
 		o: o, owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, closed: make(chan struct{}),
-		umask: ownUmask(), mostPinned: mostPinned(), waiting: make(waits),
+		umask: ownUmask(), maxPinned: maxPinned(), waiting: make(waits),
 	}
 	if err := m.openBackingDir(); err != nil {
 		return nil, err
 	}
 	if o.Lazy && o.Inodes != "" {
-		m.steady.table.load(o.Inodes)
+		m.stable.table.load(o.Inodes)
 	}
 	m.loadFormerLockers()
 	m.invalidator = newInvalidator(o.BackingDir)
@@ -105,7 +108,7 @@ func New(o Options) (_ *Mount, err error) {
 		m.closeBackingDir()
 		return nil, cannotMount(o.Dir, err)
 	}
-	roomForReaders()
+	raiseMaxProcs()
 	m.invalidator.work.Go(m.readEvents)
 	o.Folder.SetView(m)
 	go func() {
@@ -117,7 +120,7 @@ func New(o Options) (_ *Mount, err error) {
 		m.former.mu.Lock()
 		m.former.device = device
 		m.former.mu.Unlock()
-		// Only root may, and others read a file for the first time at two thirds of the speed.
+		// Raise the read-ahead. Only root may; without it, the first read of a file has two thirds of the speed.
 		_ = os.WriteFile(fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", unix.Major(device), unix.Minor(device)), []byte("1024"), 0)
 	}
 	return m, nil
@@ -187,7 +190,8 @@ func (m *Mount) openBackingDir() (err error) {
 	return nil
 }
 
-// closeBackingDir closes all that is open in the store. The kernel does not release its handles when the mount ends.
+// closeBackingDir closes all descriptors in the backing directory. The kernel does not release its handles when the
+// mount ends.
 func (m *Mount) closeBackingDir() {
 	m.invalidator.close()
 	for _, h := range m.handles.all() {
@@ -206,10 +210,10 @@ func (m *Mount) closeBackingDir() {
 	m.root.Close()
 }
 
-// roomForReaders lets Go run more goroutines at once. go-fuse has one reader more than there are processors, up to 17.
-// Each waits for the kernel in read(2), and counts as running until Go's monitor finds out. Without more room, the
-// readers keep all other goroutines waiting for that.
-var roomForReaders = sync.OnceFunc(func() {
+// raiseMaxProcs raises GOMAXPROCS by the number of go-fuse's readers, which is one more than there are processors, up
+// to 17. Each reader blocks in read(2), and occupies a processor until Go's monitor notices. Without the increase, all
+// other goroutines would wait for that.
+var raiseMaxProcs = sync.OnceFunc(func() {
 	n := runtime.GOMAXPROCS(0)
 	runtime.GOMAXPROCS(n + min(max(n, 2), 16) + 1)
 })
@@ -233,8 +237,9 @@ func prepare(dir string) error {
 	return nil
 }
 
-// protectMountPoint makes the directory writable, as fusermount3 demands, and returns a function that takes that away
-// again below the mount. While no daemon runs, programs would otherwise lock and write files there that nobody sees.
+// protectMountPoint makes the mountpoint writable, as fusermount3 requires. The returned function removes the write
+// bits from the directory that the mount then covers. Otherwise programs would lock and write unsynced files there
+// while no daemon runs.
 func protectMountPoint(dir string) (mounted func()) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -309,7 +314,7 @@ func (m *Mount) Close() error {
 	}
 	if err != nil {
 		m.o.Log.Warn("the mount is still in use; unmounting anyway", "mount", m.o.Dir, "by", process.Using(m.o.Dir))
-		defer m.writeBackAll() // they have gone on meanwhile
+		defer m.writeBackAll() // those programs may have written more meanwhile
 		if err := unmountDead(m.o.Dir); err != nil {
 			return fmt.Errorf("unmount %s: %w\nUnmount it with: fusermount3 -uz %s", m.o.Dir, err, quote.ShellPath(m.o.Dir))
 		}

@@ -123,8 +123,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestKernelForgets changes all that the kernel keeps behind its back.
-func TestKernelForgets(t *testing.T) {
+// TestChangesInThePlainFolderInvalidateTheCache changes all that the kernel keeps behind its back.
+func TestChangesInThePlainFolderInvalidateTheCache(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -186,8 +186,8 @@ func TestKernelForgets(t *testing.T) {
 	}
 }
 
-// TestSettled has each change be there once the mount says so.
-func TestSettled(t *testing.T) {
+// TestChangesAreVisibleAfterSettle has each change be there once the mount says so.
+func TestChangesAreVisibleAfterSettle(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	for i := range 100 {
@@ -228,8 +228,8 @@ func TestUsersWriteTakesPrivilegesAway(t *testing.T) {
 	}
 }
 
-// TestContainerHasTheMount ends a mount that is in another namespace, too, where it goes on.
-func TestContainerHasTheMount(t *testing.T) {
+// TestCloseReturnsWhileAContainerHasTheMount ends a mount that is in another namespace, too, where it goes on.
+func TestCloseReturnsWhileAContainerHasTheMount(t *testing.T) {
 	level.E2E(t)
 	m, _, _ := mounted(t, fakeFolder{})
 	container := exec.Command("sleep", "1000")
@@ -254,22 +254,22 @@ func TestDirectoriesAreSynced(t *testing.T) {
 	}
 }
 
-// A fickle folder grants locks that can be lost, and none once another node has them.
-type fickle struct {
+// An expiringFolder grants locks that can be lost, and none once another node has them.
+type expiringFolder struct {
 	fakeFolder
 	mu    sync.Mutex
 	taken bool // before the folder is used
-	held  []*fickleHold
+	held  []*expiringLock
 }
 
-type fickleHold struct {
+type expiringLock struct {
 	localHold
 	lost atomic.Bool
 }
 
-func (h *fickleHold) Valid() bool { return !h.lost.Load() }
+func (h *expiringLock) Valid() bool { return !h.lost.Load() }
 
-func (f *fickle) Acquire(ctx context.Context, c Claim) (PathLock, error) {
+func (f *expiringFolder) Acquire(ctx context.Context, c Claim) (PathLock, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.taken {
@@ -278,12 +278,12 @@ func (f *fickle) Acquire(ctx context.Context, c Claim) (PathLock, error) {
 		<-ctx.Done()
 		return nil, ErrHeld
 	}
-	h := &fickleHold{}
+	h := &expiringLock{}
 	f.held = append(f.held, h)
 	return h, nil
 }
 
-func (f *fickle) lose() {
+func (f *expiringFolder) lose() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, h := range f.held {
@@ -295,7 +295,7 @@ func (f *fickle) lose() {
 // opens the file again.
 func TestLostLockEndsWriting(t *testing.T) {
 	level.E2E(t)
-	folder := &fickle{}
+	folder := &expiringFolder{}
 	_, store, dir := mounted(t, folder, "EIO")
 	f, err := os.Create(filepath.Join(dir, "f"))
 	must(t, err)
@@ -319,7 +319,7 @@ func TestLostLockEndsWriting(t *testing.T) {
 
 func TestIncidentNamesDeletedFile(t *testing.T) {
 	level.E2E(t)
-	m, store, dir := mounted(t, &fickle{}, "EIO")
+	m, store, dir := mounted(t, &expiringFolder{}, "EIO")
 	must(t, os.WriteFile(filepath.Join(store, "f"), nil, 0o644))
 	f, err := os.Open(filepath.Join(dir, "f"))
 	must(t, err)
@@ -336,7 +336,7 @@ func TestIncidentNamesDeletedFile(t *testing.T) {
 // TestNonblockingWriteDoesNotWait has another node hold a file, for longer than this test may take.
 func TestNonblockingWriteDoesNotWait(t *testing.T) {
 	level.E2E(t)
-	_, store, dir := mounted(t, &fickle{taken: true}, "EBUSY")
+	_, store, dir := mounted(t, &expiringFolder{taken: true}, "EBUSY")
 	must(t, os.WriteFile(filepath.Join(store, "f"), []byte("theirs"), 0o644))
 	fd, err := unix.Open(filepath.Join(dir, "f"), unix.O_WRONLY|unix.O_NONBLOCK, 0)
 	must(t, err)
@@ -378,8 +378,8 @@ func TestDirectoryIsListedWhileItChanges(t *testing.T) {
 	must(t, os.Remove(filepath.Join(dir, "d")))
 }
 
-// TestLostEvents has the mount hear nothing for a while.
-func TestLostEvents(t *testing.T) {
+// TestCacheRecoversFromLostEvents has the mount hear nothing for a while.
+func TestCacheRecoversFromLostEvents(t *testing.T) {
 	level.E2E(t)
 	for _, asked := range []bool{false, true} {
 		t.Run(fmt.Sprint("asked for what is new ", asked), func(t *testing.T) { loseEvents(t, asked) })

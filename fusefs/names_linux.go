@@ -15,7 +15,8 @@ import (
 
 // This file creates, removes and renames names, each under the cluster's lock of its path.
 
-// holdNameIn asks for the right to change a name in the directory n.
+// holdNameIn takes the cluster's lock of a name in the directory n, and returns the name's path. It records the name
+// for the directory's next fsync.
 func (n *node) holdNameIn(ctx context.Context, claim Claim, name string) (PathLock, string, error) {
 	hold, paths, err := n.m.hold(ctx, claim, func() ([]string, error) {
 		p, err := n.below(name)
@@ -40,7 +41,7 @@ func (n *node) remove(request *fuse.Context, name string, dir bool, do func(d di
 		}
 		defer hold.Release()
 		n.m.invalidator.ownChanges.Add(1)
-		return n.inAt(path.Dir(p), do)
+		return n.withDirAt(path.Dir(p), do)
 	})
 }
 
@@ -51,10 +52,11 @@ func (n *node) add(ctx *fuse.Context, name string, dir bool, do func(d directory
 		return err
 	}
 	defer hold.Release()
-	return n.inAt(path.Dir(p), do)
+	return n.withDirAt(path.Dir(p), do)
 }
 
-// admit is called before a name is created.
+// admit is called before a name is created. It fails if a remote file has the name, or if the program has lost a lock.
+// Otherwise it adds the path to the program's sections.
 func (d directory) admit(ctx *fuse.Context, name string) error {
 	if d.m.remoteAt(d.pathOf(name)) != nil {
 		return unix.EEXIST
@@ -62,14 +64,14 @@ func (d directory) admit(ctx *fuse.Context, name string) error {
 	return d.m.addToSections(ctx.Pid, nil, d.pathOf(name))
 }
 
-// make creates anything but an open file.
+// make creates a directory, a symbolic link or a special file, or a regular file without opening it.
 func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fuse.EntryOut, create func(safefs.Ref, uint32) error) fuse.Status {
 	return n.m.answer(n.id, n.add(ctx, name, mode&unix.S_IFMT == unix.S_IFDIR, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
 		}
 		kept, c := d.watch(), n.m.creation(d.ref, ctx.Caller, mode, umask)
-		n.makes(name)
+		n.noteCreation(name)
 		if err := n.m.visibly(func() error { return create(d.ref, c.initial()) }); err != nil {
 			return err
 		}
@@ -113,14 +115,14 @@ func (s *server) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name
 func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	ctx, target := request(cancel, &in.InHeader), s.node(in.Oldnodeid)
 	p, err := target.path()
-	if err == nil && ours(p) {
+	if err == nil && isStatePath(p) {
 		return fuse.EPERM
 	}
-	defer s.keepHere(p)()
+	defer s.preventEviction(p)()
 	n := s.node(in.NodeId)
 	return n.deferrable(in.Pid, func(brief bool) error {
 		if err == nil && (target.isRemote() || s.expectedAt(p).isFile()) {
-			if err := s.bringing(p).briefly(ctx, brief); err != nil {
+			if err := s.fetchWait(p).briefly(ctx, brief); err != nil {
 				return err
 			}
 		}
@@ -136,7 +138,7 @@ func (n *node) link(ctx *fuse.Context, target *node, name string, out *fuse.Entr
 		}
 		return target.onDownloaded(ctx, func(f *file) error {
 			kept := d.watch()
-			d.makes(name)
+			d.noteCreation(name)
 			if err := n.m.visibly(func() error { return d.ref.Link(name, f.ref) }); err != nil {
 				return err
 			}
@@ -154,7 +156,7 @@ func (n *node) link(ctx *fuse.Context, target *node, name string, out *fuse.Entr
 // Create implements fuse.RawFileSystem.
 func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
-	for range mostVanished {
+	for range maxVanished {
 		if err := n.createOrOpen(ctx, in, name, out); err != errVanished {
 			return s.answer(in.NodeId, err)
 		}
@@ -162,20 +164,20 @@ func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, 
 	return s.answer(in.NodeId, s.stale.note(name))
 }
 
-// mostVanished is how often other machines may create and remove a file before a program here gets its turn.
-const mostVanished = 100
+// maxVanished limits how often Create retries because other machines create and remove the file first.
+const maxVanished = 100
 
 func (n *node) createOrOpen(ctx *fuse.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
 	hold, p, err := n.holdToCreate(ctx, name, false)
 	if err == unix.EEXIST && in.Flags&unix.O_EXCL == 0 {
-		return n.in(func(d directory) error { return d.openArrived(ctx, in.Flags, name, out) })
+		return n.withDir(func(d directory) error { return d.openArrived(ctx, in.Flags, name, out) })
 	}
 	if err != nil {
 		return err
 	}
 	var h *handle
 	begun := time.Now()
-	err = n.inAt(path.Dir(p), func(d directory) (err error) {
+	err = n.withDirAt(path.Dir(p), func(d directory) (err error) {
 		h, err = d.create(ctx, in, name, out)
 		if err == unix.EEXIST && in.Flags&unix.O_EXCL == 0 {
 			err = d.openArrived(ctx, in.Flags, name, out)
@@ -186,7 +188,7 @@ func (n *node) createOrOpen(ctx *fuse.Context, in *fuse.CreateIn, name string, o
 		h.n.created.Store(new(begun))
 	}
 	if h != nil && h.writes {
-		h.n.writeUnder(hold, p)
+		h.n.adoptLock(hold, p)
 		return nil
 	}
 	if h != nil {
@@ -198,9 +200,9 @@ func (n *node) createOrOpen(ctx *fuse.Context, in *fuse.CreateIn, name string, o
 
 func (d directory) create(ctx *fuse.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) (h *handle, err error) {
 	kept := d.watch()
-	d.makesFile(name)
+	d.noteFileCreation(name)
 	d.m.invalidator.ownChanges.Add(1)
-	defer func() { d.madeFile(name, err == nil) }()
+	defer func() { d.endFileCreation(name, err == nil) }()
 	if err := d.admit(ctx, name); err != nil {
 		return nil, err
 	}
@@ -234,8 +236,8 @@ func (c creation) open(ctx *fuse.Context, ref safefs.Ref, flags uint32, out *fus
 
 // Tmpfile implements fuse.RawFileSystem. A file without a name needs no lock.
 func (s *server) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
-	return s.answer(in.NodeId, s.node(in.NodeId).in(func(d directory) error {
-		if ours(d.at) {
+	return s.answer(in.NodeId, s.node(in.NodeId).withDir(func(d directory) error {
+		if isStatePath(d.at) {
 			return unix.EPERM
 		}
 		c := s.creation(d.ref, in.Caller, in.Mode, in.Umask)
@@ -244,7 +246,7 @@ func (s *server) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.Cr
 			return err
 		}
 		_, err = c.open(request(cancel, &in.InHeader), ref, in.Flags, out, func(st *unix.Statx_t) *node {
-			n := s.nodes.refer(s.Mount, identityOf(st), s.numberOf(st), nil, "")
+			n := s.nodes.addRef(s.Mount, identityOf(st), s.numberOf(st), nil, "")
 			n.removed.Store(true)
 			n.describe(&out.EntryOut, st)
 			out.Nlink = 1 // the kernel takes one away
@@ -265,7 +267,7 @@ func (s *server) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) 
 		if err == nil && child != nil {
 			d.dropChild(name, child)
 			child.removed.Store(true)
-			child.endRest()
+			child.releaseIfIdle()
 		}
 		return err
 	})
@@ -278,7 +280,7 @@ func (d directory) unlink(name string, flags int) error {
 // Rmdir implements fuse.RawFileSystem.
 func (s *server) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	return s.node(in.NodeId).remove(request(cancel, in), name, true, func(d directory) error {
-		if p := d.pathOf(name); s.expectsFileIn(p) || s.mayLack() && len(s.o.Folder.RemoteIn(p)) > 0 {
+		if p := d.pathOf(name); s.expectsFileIn(p) || s.mayHaveRemote() && len(s.o.Folder.RemoteIn(p)) > 0 {
 			return unix.ENOTEMPTY
 		}
 		err := d.unlink(name, unix.AT_REMOVEDIR)
@@ -297,7 +299,7 @@ func (s *server) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 func (s *server) rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName string, brief bool) error {
 	from, to := s.node(in.NodeId), s.node(in.Newdir)
 	var st unix.Statx_t
-	if err := from.in(func(d directory) error { return d.statName(name, &st) }); err != nil {
+	if err := from.withDir(func(d directory) error { return d.statName(name, &st) }); err != nil {
 		return err
 	}
 	ctx, end, claim := s.waitingForName(request(cancel, &in.InHeader), brief)
@@ -318,15 +320,15 @@ func (s *server) rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 		return []string{r.from, r.to, r.via}, err
 	})
 	if err != nil {
-		return andThen(err, r.bringIfNeeded)
+		return andThen(err, r.fetchIfNeeded)
 	}
 	defer hold.Release()
-	defer s.keepHere(paths...)()
+	defer s.preventEviction(paths...)()
 	if err := s.addNamesToSections(in.Pid, paths[:2]...); err != nil {
 		return err
 	}
-	err = from.in(func(a directory) error {
-		return to.in(func(b directory) error { return a.rename(r, name, b, newName, uint(in.Flags)) })
+	err = from.withDir(func(a directory) error {
+		return to.withDir(func(b directory) error { return a.rename(r, name, b, newName, uint(in.Flags)) })
 	})
 	if err == nil && in.Flags&unix.RENAME_EXCHANGE == 0 {
 		s.o.Folder.Renamed(r.from, r.to)
@@ -337,7 +339,7 @@ func (s *server) rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 func (d directory) rename(r renaming, name string, to directory, newName string, flags uint) (err error) {
 	moved, other := d.child(name), to.child(newName)
 	done := false
-	if d.m.mayLack() && (r.via != "" || flags&unix.RENAME_EXCHANGE == 0) {
+	if d.m.mayHaveRemote() && (r.via != "" || flags&unix.RENAME_EXCHANGE == 0) {
 		target := new(unix.Statx_t)
 		if to.statName(newName, target) != nil {
 			target = nil

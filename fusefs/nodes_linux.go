@@ -11,10 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An inode is the place of a file on a disk. A disk may use it again for another file.
+// This file has the table of the nodes that the kernel knows. A node is identified by its inode and birth time on disk,
+// and not by its path, because peers and programs in the plain folder rename files at any time. It remembers the
+// directory and name under which it was last seen, which resolve_linux.go uses and verifies. A node lives until the
+// kernel and the mount have dropped all references to it.
+
+// An inode is a device and an inode number. A file system may reuse the number for another file.
 type inode struct{ device, number uint64 }
 
-// An identity names one file of the store, and never another.
+// An identity distinguishes a file on disk from later files that reuse its inode number.
 type identity struct {
 	inode
 	born int64  // nanoseconds since 1970; 0: the file system does not tell
@@ -29,11 +34,11 @@ func identityOf(st *unix.Statx_t) identity {
 	return id
 }
 
-// A node is a file, a directory or a link as programs know it. It stays the same when it is renamed. Its identity in
-// the store changes only when a peer edits the file in place, when the file is downloaded, and when it is evicted.
+// A node is a file, a directory or a link as programs know it. It stays the same when it is renamed. Its identity on
+// disk changes only when a peer edits the file in place, when the file is downloaded, and when it is evicted.
 type node struct {
 	m          *Mount
-	id         uint64 // is never used again; the kernel knows a file by inode()
+	id         uint64 // never reused; the ID that the kernel gets is inode()
 	number     uint64 // st_ino
 	generation uint64
 	kind       uint32
@@ -49,13 +54,13 @@ type node struct {
 	file    *file   // of a directory, and of a file while it is open; else nil
 	opened  int     // handles of a file
 	writers int     // those of them that may write
-	read    version // of which the kernel may have cached pages; zero: not known
+	read    version // the version whose pages the kernel may have cached; zero: unknown
 	writes  *writeState
 	handles []*handle
 
-	locks  locks
-	asking cancellableMutex // held while the cluster's lock of the file is asked for
-	kept   kernelDirCache   // of a directory
+	locks     locks
+	acquiring cancellableMutex // held while the cluster's lock of the file is being acquired
+	cache     kernelDirCache   // of a directory
 
 	inodes      inodes
 	rewrite     rewrite
@@ -99,9 +104,9 @@ func (m *Mount) node(id uint64) *node {
 	return m.nodes.byID[id&nodeMask]
 }
 
-// refer returns the node of an identity, with one more reference. number is for a new node. parent is nil for a
-// file without a name.
-func (t *table) refer(m *Mount, is identity, number uint64, parent *node, name string) *node {
+// addRef returns the node of an identity, which it creates if needed, and adds a reference. number is the st_ino for a
+// new node. If parent is not nil, it records that the node was seen there under name.
+func (t *table) addRef(m *Mount, is identity, number uint64, parent *node, name string) *node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.find(is)
@@ -134,7 +139,7 @@ func (t *table) nodeOf(is identity) *node {
 // add creates a node. It shows the wanted inode number, unless another node does.
 func (t *table) add(m *Mount, is identity, wanted uint64) *node {
 	t.last++
-	n := &node{m: m, id: t.last, number: wanted, generation: uint64(is.born), kind: is.kind, is: is, asking: make(cancellableMutex, 1)}
+	n := &node{m: m, id: t.last, number: wanted, generation: uint64(is.born), kind: is.kind, is: is, acquiring: make(cancellableMutex, 1)}
 	for try := uint64(1); t.byNumber[n.number] != nil; try++ {
 		n.number = wanted ^ try<<48
 	}
@@ -152,7 +157,7 @@ func (t *table) unlist(n *node) {
 	}
 }
 
-// vacate unlists the node of a deleted file that had the inode of is, unless that node is n.
+// vacate handles the reuse of an inode number: it unlists the node of the deleted file that had it, unless that is n.
 func (t *table) vacate(is identity, n *node) {
 	if deleted := t.byInode[is.inode]; deleted != nil && deleted != n {
 		t.unlist(deleted)
@@ -167,11 +172,11 @@ func (t *table) detach(n *node) (parent *node, name string) {
 	return n.parent, n.name
 }
 
-// link notes that n was seen under a name.
+// link records that n was seen under a name.
 func (t *table) link(n, parent *node, name string) {
 	if n.parent != parent || n.name != name {
 		for above := parent; n.isDir() && above != nil; above = above.parent {
-			if above.parent == n { // it has moved out of n unseen
+			if above.parent == n { // a rename outside the mount has moved it out of n; avoid a cycle
 				t.unlink(above)
 			}
 		}
@@ -201,7 +206,7 @@ func (n *node) child(name string) *node {
 	return n.children[name]
 }
 
-// dropChild notes that child has lost a name in the directory n.
+// dropChild records that child has lost a name in the directory n.
 func (n *node) dropChild(name string, child *node) {
 	n.m.nodes.mu.Lock()
 	defer n.m.nodes.mu.Unlock()
@@ -210,8 +215,8 @@ func (n *node) dropChild(name string, child *node) {
 	}
 }
 
-// renamed notes that moved, a child of n, has another directory and name, which other has had. With exchange, other
-// moves the other way. Each of the two may be nil.
+// renamed records that moved, which had name in the directory n, now has newName in the directory to. other is the node
+// that had the new name. With exchange, it gets the old name. moved and other may be nil.
 func (n *node) renamed(moved *node, name string, to, other *node, newName string, exchange bool) {
 	t := &n.m.nodes
 	t.mu.Lock()
@@ -235,8 +240,8 @@ func (n *node) lastSeen() (is identity, parent *node, name string) {
 	return n.is, n.parent, n.name
 }
 
-// become gives n another identity, unless another node has that, or the kernel has forgotten n meanwhile: a lookup must
-// not find a node that has ended. The caller holds the mutex of n.
+// become changes the identity of n, and reports whether it could. It fails if another machine has the identity, or if
+// the kernel has forgotten n meanwhile, because a lookup must not find a dead node. The caller holds n.mu.
 func (n *node) become(is identity) bool {
 	t := &n.m.nodes
 	t.mu.Lock()

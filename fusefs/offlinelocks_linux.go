@@ -10,8 +10,11 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// Without a majority, two kinds of exclusive locks are granted on this machine alone: those on a file that it has
-// created with O_EXCL and sent to nobody, and those that SQLite needs to read a database in WAL mode.
+// This file grants exclusive locks while no majority of the voters is reachable. That is safe in two cases:
+//
+//   - This machine has created the file with O_EXCL, and no peer has got it. The file is withheld from the peers, and a
+//     timer keeps requesting the cluster's lock.
+//   - SQLite needs the lock only to read a database in WAL mode.
 
 func lacksMajority(err error) bool { return errors.Is(err, ErrCutOff) || err == errLockExpired }
 
@@ -58,9 +61,11 @@ func (w *writeState) keepPrivate(hold PathLock) error {
 	return nil
 }
 
-// confirmStep is the interval at which the cluster is asked for the lock of such a file.
+// confirmStep is the interval at which the cluster's lock of a withheld new file is requested.
 const confirmStep = 250 * time.Millisecond
 
+// confirmPrivate requests the cluster's lock of a withheld new file, and schedules itself again while there is no
+// majority.
 func (w *writeState) confirmPrivate() {
 	w.n.mu.Lock()
 	ended := w.n.writes != w
@@ -68,7 +73,7 @@ func (w *writeState) confirmPrivate() {
 	if ended {
 		return
 	}
-	ctx, cancel, claim := waiting(context.Background(), tryWait)
+	ctx, cancel, claim := lockWaitContext(context.Background(), tryWait)
 	defer cancel()
 	claim.Guaranteed = true
 	switch err := w.confirmLocal(ctx, claim); {
@@ -95,7 +100,7 @@ func (w *writeState) confirmLocal(ctx context.Context, claim Claim) error {
 		return errLockLost
 	}
 	if err == nil {
-		use.end(restTime)
+		use.end(writeLinger)
 	}
 	return err
 }
@@ -109,9 +114,9 @@ const (
 	walInUse      = 128
 )
 
-// isLockOfWALReader reports whether l is an exclusive lock that lets SQLite change only its shared memory. To rebuild
-// that, a reader takes the write lock and then the checkpoint lock. A writer has a read lock before the first, and a
-// checkpoint begins with the second.
+// isLockOfWALReader reports whether l is an exclusive lock with which SQLite changes only its -shm file, and not the
+// database. A reader that rebuilds the -shm file takes the write lock and then the checkpoint lock. In contrast, a
+// writer has a read lock before it takes the write lock, and a checkpoint takes its lock without the write lock.
 func (n *node) isLockOfWALReader(l rangeLock) bool {
 	path, err := n.path()
 	if err != nil || l.start < walWrite || l.end > walInUse || !appfiles.IsSharedMemory(n.m.root.OpenFile, path) {

@@ -17,7 +17,7 @@ func TestNoMountWithoutRenameat2(t *testing.T) {
 	}
 }
 
-func TestDeviceWithoutStatx(t *testing.T) {
+func TestDeviceIsFoundWithoutStatx(t *testing.T) {
 	dir := t.TempDir()
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil {

@@ -26,14 +26,14 @@ const (
 // A creation is the mode and the owner that a new file is to get.
 type creation struct {
 	perm     uint32
-	asStored bool // the store masks perm rightly: by the same umask, or by a default ACL, which replaces the umask
-	uid, gid int  // -1: as the store gives it
+	asStored bool // the disk masks perm correctly: the umasks are equal, or a default ACL replaces them
+	uid, gid int  // -1: no chown is needed
 }
 
-// creation finds out how a caller's file in a directory is to be created.
+// creation computes the mode and the owner of a file that caller creates in dir.
 func (m *Mount) creation(dir safefs.Ref, caller fuse.Caller, mode, umask uint32) creation {
 	if mode&unix.S_IFMT == unix.S_IFREG {
-		mode = m.unshown(caller.Pid, mode)
+		mode = m.intendedMode(caller.Pid, mode)
 	}
 	c := creation{perm: mode & 0o7777, uid: -1, gid: -1}
 	if c.asStored = umask == m.umask || hasDefaultACL(dir); !c.asStored {
@@ -42,7 +42,7 @@ func (m *Mount) creation(dir safefs.Ref, caller fuse.Caller, mode, umask uint32)
 	var st unix.Statx_t
 	switch {
 	case caller.Owner == m.owner:
-	case m.owner.Uid != 0 && caller.Uid != m.owner.Uid: // it stays the daemon's, whose rights it must not hand out
+	case m.owner.Uid != 0 && caller.Uid != m.owner.Uid: // the file stays the daemon's, so setuid would grant its rights
 		c.perm &^= privileged
 	case dir.Stat(&st) == nil && st.Mode&unix.S_ISGID != 0:
 		c.uid = int(caller.Uid)
@@ -66,7 +66,7 @@ func ownUmask() uint32 {
 	return uint32(statusField(status, "Umask", 8))
 }
 
-// initial is the mode to create the file with. It gets its privileges when it has its owner.
+// initial returns the mode to create the file with. The setuid and setgid bits are added only after the chown.
 func (c creation) initial() uint32 { return c.perm &^ privileged }
 
 // finish sets owner and mode of the new file, and describes it.
@@ -98,8 +98,8 @@ func (c creation) finish(ref safefs.Ref, st *unix.Statx_t) error {
 	return ref.Stat(st)
 }
 
-// losePrivileges takes the setuid and setgid bits from a file that a user has changed. The store does that by itself
-// only if the daemon is not root.
+// losePrivileges clears the setuid and setgid bits of a file that a user other than root has written to. The kernel
+// does that by itself only if the daemon is not root.
 func (m *Mount) losePrivileges(caller *fuse.Context, fd int) error {
 	if caller.Uid == 0 || m.owner.Uid != 0 {
 		return nil

@@ -15,26 +15,32 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A large file can be read while it is downloaded: the node opens the download's temporary file, and each read waits
-// for its part.
+// This file lets programs use a remote file before it is downloaded. The node's file then has a download, which goes
+// through these states:
+//
+//   - Postponed: the file is open, and nothing is fetched until a request needs content.
+//   - Running: the descriptor is that of the temporary file, and each read waits for its own bytes.
+//   - Over: the next read switches the node to the file on disk (endDownload).
+//
+// The switch happens only if the file on disk is the same version (became), so that unrelated contents are never mixed.
 
 // A download is a version of a file that is being fetched.
 type download struct {
 	PartialFile
 	stat    unix.Statx_t
 	failed  atomic.Bool // a read has failed, and no edit has followed
-	emptied bool        // the mount truncates the file, so it becomes whatever is put into the store
+	emptied bool        // the mount truncates the file, so it becomes whatever is put on disk
 
 	changed atomic.Pointer[unix.Statx_t] // stat with the metadata that a program has set since, or nil
 
 	arrivesAt string // the path of an expected version (partialread_linux.go); "": it was asked for
-	placed    bool   // that version is in the store; guarded by the mutex of the node
+	placed    bool   // that version is on disk; guarded by the mutex of the node
 }
 
-// shown describes the version.
+// shown returns the attributes that programs see during the download.
 func (d *download) shown() unix.Statx_t { return *cmp.Or(d.changed.Load(), &d.stat) }
 
-// showMetadata shows the programs that have a download open the metadata that its path has now.
+// showMetadata updates the attributes of an open download after a program has changed the remote file's mode or mtime.
 func (n *node) showMetadata(path string) {
 	var st unix.Statx_t
 	if !n.isOpen() || !n.m.statRemote(path, &st) {
@@ -47,9 +53,9 @@ func (n *node) showMetadata(path string) {
 	}
 }
 
-// became reports whether st describes that version. Any other must not be mixed with what was read of it.
+// became reports whether st describes the version that d fetches, so that its readers may switch to that file.
 func (d *download) became(st *unix.Statx_t) bool {
-	if d.arrivesAt != "" && !isRemote(st) { // the store may have an older version that looks alike: see arrived
+	if d.arrivesAt != "" && !isRemote(st) { // an older version on disk may look alike: see arrived
 		return false
 	}
 	mtime := d.shown().Mtime
@@ -78,7 +84,7 @@ func (d *download) isPostponed() bool {
 	return is
 }
 
-// readFrom makes d the content of n. It closes d if it fails. The caller holds the mutex.
+// readFrom makes the handles of n read from the download d. It closes d if it fails. The caller holds n.mu.
 func (n *node) readFrom(d *download) error {
 	fd, err := d.descriptor()
 	if err != nil {
@@ -93,14 +99,14 @@ func (n *node) readFrom(d *download) error {
 	return nil
 }
 
-// fetchAhead begins to download the file of n. It returns nil if that is in the store.
+// fetchAhead begins to download the file of n. It returns nil if that is on disk.
 func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 	d := new(download)
 	p, err := n.path()
 	if err != nil || !n.m.statRemote(p, &d.stat) {
 		return nil, nil
 	}
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	if d.PartialFile, err = n.m.o.Folder.FetchAhead(ctx, p); err != nil {
 		return nil, notSupplied(err)
@@ -112,8 +118,8 @@ func (n *node) fetchAhead(request *fuse.Context) (*download, error) {
 	return d, nil
 }
 
-// openPartial opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the
-// store, or is open already.
+// openPartial opens a file that is not downloaded, before all of it is there. It returns nil if the file is on disk, or
+// is open already.
 func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	return n.openRemote(request, flags, out, func() (*download, error) {
 		edits := n.remoteEdits.Load()
@@ -125,20 +131,20 @@ func (n *node) openPartial(request *fuse.Context, flags uint32, out *fuse.OpenOu
 	})
 }
 
-// begins reports whether the first byte of a download can be had.
+// begins waits for the first byte of a download, and reports whether it has come.
 func (d *download) begins(request *fuse.Context) bool {
 	if d.File() == nil { // a peer has just confirmed that it has the content
 		return true
 	}
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	return d.Await(ctx, 0, 1) == nil
 }
 
-// editWait is how long the announcement of an edit may follow a peer's refusal to supply the version before it.
+// editWait is how long to wait for the announcement of an edit, after a peer has refused to supply the older version.
 const editWait = time.Second
 
-// awaitEdit reports whether n has had more than some edits, or gets one soon.
+// awaitEdit waits up to editWait for n.remoteEdits to differ from edits, and reports whether it does.
 func (n *node) awaitEdit(edits uint32) bool {
 	for begun := time.Now(); n.remoteEdits.Load() == edits; time.Sleep(editWait / 100) {
 		if time.Since(begun) > editWait {
@@ -153,12 +159,12 @@ func (n *node) openWithoutContent(request *fuse.Context, flags uint32, out *fuse
 	if h, err := n.openPostponed(request, flags, out); h != nil || err != nil {
 		return h, err
 	}
-	return n.openWhereItIs(request, flags&^unix.O_TRUNC, out)
+	return n.openOrDownload(request, flags&^unix.O_TRUNC, out)
 }
 
-// openPostponed opens a file that is not downloaded, and fetches nothing. It returns nil if the file is in the store.
+// openPostponed opens a file that is not downloaded, and fetches nothing. It returns nil if the file is on disk.
 func (n *node) openPostponed(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
-	if !n.m.mayLack() {
+	if !n.m.mayHaveRemote() {
 		return nil, nil
 	}
 	return n.openRemote(request, flags, out, func() (*download, error) {
@@ -197,7 +203,7 @@ func (n *node) openRemote(request *fuse.Context, flags uint32, out *fuse.OpenOut
 	return n.addHandle(request, flags, version{}, out), nil
 }
 
-// beginPostponed begins the download of f, which was postponed, unless n has another file by then.
+// beginPostponed starts the postponed download of f. It does nothing if n has switched to another file meanwhile.
 func (n *node) beginPostponed(request *fuse.Context, f *file) error {
 	d, err := n.fetchAhead(request)
 	if err != nil {
@@ -225,7 +231,7 @@ func (n *node) beginPostponed(request *fuse.Context, f *file) error {
 	return err
 }
 
-// emptyPostponed puts an empty file in the place of an open one that is not downloaded. The caller has its lock.
+// emptyPostponed replaces an open remote file by an empty one, without downloading it. The caller has the hold.
 func (n *node) emptyPostponed(path string) error {
 	if was, err := n.giveUpDownload(); !was || err != nil {
 		return err
@@ -233,7 +239,8 @@ func (n *node) emptyPostponed(path string) error {
 	return n.m.o.Folder.EmptyRemote(path)
 }
 
-// giveUpDownload prepares the programs that have a download open for its truncation, and reports whether there are any.
+// giveUpDownload closes the open download of a file that is about to be truncated, so that its handles switch to the
+// truncated file later. It reports whether there was a download.
 func (n *node) giveUpDownload() (was bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -263,10 +270,10 @@ func (d *download) descriptor() (int, error) {
 	return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 }
 
-// reachToRead returns the file that an inode of n shows: the one in the store, if its download has ended.
-func (n *node) reachToRead(request *fuse.Context, inode uint64) (*file, error) {
+// acquireFileToRead returns the file that an inode of n shows: the one on disk, if its download has ended.
+func (n *node) acquireFileToRead(request *fuse.Context, inode uint64) (*file, error) {
 	for !n.lost.Load() {
-		f, old, err := n.reachAs(inode)
+		f, old, err := n.acquireFileAs(inode)
 		switch {
 		case err != nil, old, f.download == nil, n.looksEmpty(f):
 			return f, err
@@ -282,8 +289,8 @@ func (n *node) reachToRead(request *fuse.Context, inode uint64) (*file, error) {
 	return nil, errLockLost
 }
 
-// readAgain reports whether a read of f that has failed is to be repeated: a peer has overwritten that version, and the
-// node goes on with the new one. edits is their number before the read.
+// readAgain reports whether a failed read of the download f should be retried, because a peer has edited the file and n
+// has switched to the new version. edits is the value of n.remoteEdits before the read.
 func (n *node) readAgain(request *fuse.Context, f *file, edits uint32) bool {
 	if f.download.failed.Load() {
 		return false
@@ -298,7 +305,7 @@ func (n *node) readAgain(request *fuse.Context, f *file, edits uint32) bool {
 
 // read waits for a part of a download, and reads it from its descriptor. A part that does not come is read from peers.
 func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (done int, err error) {
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	if err = d.Await(ctx, off, int64(len(dest))); err == nil {
 		if done, err = readAt(fd, dest, off); err != nil {
@@ -318,7 +325,7 @@ func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (
 	return 0, notSupplied(err)
 }
 
-// endDownload switches the handles of a file that was being downloaded to the file in the store.
+// endDownload switches the handles of a file that was being downloaded to the file on disk.
 func (n *node) endDownload() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

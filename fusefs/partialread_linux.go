@@ -9,11 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file that is still arriving is treated as one that is not downloaded (remote_linux.go, partial_linux.go), also
-// without Options.Lazy. For a change, a Claim with Entry makes it one. A read changes nothing in the folder.
+// This file lets programs work on a large file that is still being transferred, even without Options.Lazy. A reader
+// opens the transfer like a download (partial_linux.go), which changes nothing in the folder. A change that needs no
+// content, such as a rename, claims the path with Claim.Entry, and the replica turns the file into a remote file
+// (remote_linux.go).
 
-// mayLack reports whether the folder may have files that are not downloaded.
-func (m *Mount) mayLack() bool { return m.o.Lazy || m.expects() }
+// mayHaveRemote reports whether the folder may have files that are not downloaded.
+func (m *Mount) mayHaveRemote() bool { return m.o.Lazy || m.expects() }
 
 // IsOpen implements View. It does not call the folder.
 func (m *Mount) IsOpen(path string) bool {
@@ -26,7 +28,8 @@ func (m *Mount) IsOpen(path string) bool {
 	return n != nil && n.isOpen()
 }
 
-// holdEntry is hold for a change that needs no content. If the file is not downloaded, n then stands for that.
+// holdEntry is hold for a change that needs no content. If the newest version is still being transferred, n becomes the
+// node of that remote file.
 func (n *node) holdEntry(ctx context.Context, c Claim) (PathLock, string, error) {
 	c.Shallow = n.isDir()
 	c.Entry = n.kind == unix.S_IFREG && (n.isRemote() || !n.isOpen())
@@ -37,16 +40,16 @@ func (n *node) holdEntry(ctx context.Context, c Claim) (PathLock, string, error)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err := n.standFor(&st); err != nil {
+	if err := n.becomeRemote(&st); err != nil {
 		hold.Release()
 		return nil, "", err
 	}
 	return hold, p, nil
 }
 
-// standFor makes n, which may be the node of an older version, that of the arriving file st. The caller holds the
-// mutex.
-func (n *node) standFor(st *unix.Statx_t) error {
+// becomeRemote makes n, which may be the node of an older version, the node of the remote file st. It returns ESTALE if
+// the older version is open, or st has another node. The caller holds n.mu.
+func (n *node) becomeRemote(st *unix.Statx_t) error {
 	if n.file != nil && n.file.download == nil || !n.become(identityOf(st)) {
 		_, _, name := n.lastSeen()
 		return n.m.stale.note(name)
@@ -55,19 +58,20 @@ func (n *node) standFor(st *unix.Statx_t) error {
 	return nil
 }
 
-// needsNoContent reports whether an open with some flags leaves the download to the first write that needs it. That of
-// touch and truncate asks not to block.
+// needsNoContent reports whether an open with these flags can leave the download to the first write. That is so for
+// O_TRUNC, and for the non-blocking write-only open of touch and truncate.
 func needsNoContent(flags uint32) bool {
 	return flags&unix.O_TRUNC != 0 || flags&(unix.O_ACCMODE|unix.O_NONBLOCK|unix.O_APPEND) == unix.O_WRONLY|unix.O_NONBLOCK
 }
 
-// awaitArriving waits for as much of v, the expected version of n, as an open needs. It returns a handle if the file is
-// read while it arrives.
+// awaitArriving waits for as much of the expected version v as an open needs: nothing but the entry for a truncation,
+// the start of the transfer for a reader of a large file, and otherwise all of it. It returns a handle only in the
+// second case.
 func (n *node) awaitArriving(request *fuse.Context, p string, v *Expected, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	switch {
 	case !v.isLarge(), n.isOpen() && !n.isRemote(), n.rewrite.pending.Load() != nil:
 	case needsNoContent(flags):
-		ctx, cancel, claim := waiting(request, n.m.o.WriteWait)
+		ctx, cancel, claim := lockWaitContext(request, n.m.o.WriteWait)
 		defer cancel()
 		hold, _, err := n.holdEntry(ctx, claim)
 		if err == nil {
@@ -86,8 +90,8 @@ func (n *node) awaitArriving(request *fuse.Context, p string, v *Expected, flags
 	return nil, n.endWait()
 }
 
-// endWait is called when an open has waited for the expected version. Programs may still be reading one through n that
-// has never arrived. The kernel then has to look the name up again.
+// endWait is called after an open has waited for the expected version. If other programs still read an unfinished
+// transfer through n, it detaches n and returns ESTALE, so that the kernel's retry gets a new node.
 func (n *node) endWait() error {
 	if n.awaited.Store(true); !n.readsArriving() {
 		return nil
@@ -108,7 +112,7 @@ func (n *node) readsArriving() bool {
 
 // openArriving opens the expected version of a file before all of it is there. It returns nil if it has waited for it.
 func (n *node) openArriving(request *fuse.Context, p string, flags uint32, out *fuse.OpenOut) (*handle, error) {
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	d := &download{arrivesAt: p}
 	coming, remote, err := n.m.o.Folder.ReadArriving(ctx, p, func(at string) { n.arrived(d, at) })
@@ -124,7 +128,7 @@ func (n *node) openArriving(request *fuse.Context, p string, flags uint32, out *
 		d.Close()
 		return nil, nil
 	}
-	switch err = n.standFor(&d.stat); {
+	switch err = n.becomeRemote(&d.stat); {
 	case err != nil:
 		d.Close()
 	case n.file != nil && !n.file.download.became(&d.stat): // its readers keep their version
@@ -140,7 +144,7 @@ func (n *node) openArriving(request *fuse.Context, p string, flags uint32, out *
 	return n.addHandle(request, flags, version{}, out), nil
 }
 
-// arrived switches the readers of d to the store's file at a path, which is that version or an edit of it.
+// arrived switches the readers of the transfer d to the finished file at path, which is that version or an edit of it.
 func (n *node) arrived(d *download, path string) {
 	ref, is, ok := n.m.identify(path, unix.S_IFREG)
 	if !ok {
@@ -148,7 +152,7 @@ func (n *node) arrived(d *download, path string) {
 	}
 	n.mu.Lock()
 	d.placed = true
-	reads := n.file != nil && n.file.download == d && n.goOnWith(ref, is)
+	reads := n.file != nil && n.file.download == d && n.switchTo(ref, is)
 	n.mu.Unlock()
 	if !reads {
 		ref.Close()

@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A truncateFlusher server carries out what an open has left pending before a request that depends on it
-// (rewrite_linux.go), and answers for the earlier inodes of a node (readersnapshot_linux.go).
+// A truncateFlusher is the middle layer of the server. Before it passes a request on, it carries out a pending O_TRUNC
+// or finishes a rewrite, if the request depends on that (rewrite_linux.go). It also runs deferred waits
+// (deferred_linux.go), and corrects the attributes of old kernel inodes (readersnapshot_linux.go).
 type truncateFlusher struct{ *server }
 
 // GetAttr implements fuse.RawFileSystem.
@@ -52,7 +53,8 @@ func (s truncateFlusher) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn)
 	return s.server.Fallocate(cancel, in)
 }
 
-// beforeChange carries out a pending truncation. It waits as an open does: Go sets O_NONBLOCK on each file afterwards.
+// beforeChange marks h as written, and carries out a pending truncation. It waits for the lock according to the flags
+// of the open, and not the current ones, because Go sets O_NONBLOCK on each file afterwards.
 func (h *handle) beforeChange(cancel <-chan struct{}, in *fuse.InHeader) error {
 	h.blank.Store(false)
 	h.wrote.Store(true)
@@ -89,6 +91,8 @@ func (s truncateFlusher) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Stat
 	return s.locking(cancel, in, s.server.SetLkw)
 }
 
+// locking wraps the lock request set. It finishes the rewrites under a lock before the unlock, and shows the newest
+// versions to a process that has got a lock.
 func (s truncateFlusher) locking(cancel <-chan struct{}, in *fuse.LkIn, set func(<-chan struct{}, *fuse.LkIn) fuse.Status) fuse.Status {
 	h, ctx := s.handles.get(in.Fh), request(cancel, &in.InHeader)
 	if h == nil {

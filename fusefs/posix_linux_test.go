@@ -20,8 +20,8 @@ import (
 	"resonate/internal/test/safety"
 )
 
-// TestPermissionsAreTheFolders runs commands as other users, in the mount and in a plain directory.
-func TestPermissionsAreTheFolders(t *testing.T) {
+// TestPermissionsMatchAPlainDirectory runs commands as other users, in the mount and in a plain directory.
+func TestPermissionsMatchAPlainDirectory(t *testing.T) {
 	level.E2E(t)
 	_, _, dir := mounted(t, fakeFolder{})
 	plain := t.TempDir()
@@ -161,7 +161,7 @@ func TestOpenNeverFailsWhileAFileIsReplaced(t *testing.T) {
 func TestDirectoryWithoutADescriptorIsNotMixedUp(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
-	m.pinned.Add(m.mostPinned)
+	m.pinned.Add(m.maxPinned)
 	must(t, os.Mkdir(filepath.Join(dir, "d"), 0o755))
 	fd, err := unix.Open(filepath.Join(dir, "d"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	must(t, err)
@@ -174,20 +174,20 @@ func TestDirectoryWithoutADescriptorIsNotMixedUp(t *testing.T) {
 	}
 }
 
-// A forestalled folder has a peer that creates each file first, and keeps it locked.
-type forestalled struct {
+// A preemptedFolder has a peer that creates each file first, and keeps it locked.
+type preemptedFolder struct {
 	fakeFolder
 	store *atomic.Pointer[string]
 }
 
-func (f forestalled) Acquire(_ context.Context, c Claim) (PathLock, error) {
+func (f preemptedFolder) Acquire(_ context.Context, c Claim) (PathLock, error) {
 	return nil, errors.Join(ErrHeld, os.WriteFile(filepath.Join(*f.store.Load(), c.Paths[0]), nil, 0o644))
 }
 
-// TestCreateOfALockedFile is two machines that run flock(1) on a new file.
-func TestCreateOfALockedFile(t *testing.T) {
+// TestCreateOpensAFileThatAPeerHasCreatedAndLocked is two machines that run flock(1) on a new file.
+func TestCreateOpensAFileThatAPeerHasCreatedAndLocked(t *testing.T) {
 	level.E2E(t)
-	folder := forestalled{store: new(atomic.Pointer[string])}
+	folder := preemptedFolder{store: new(atomic.Pointer[string])}
 	_, store, dir := mounted(t, folder)
 	folder.store.Store(&store)
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o644)

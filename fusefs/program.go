@@ -6,24 +6,25 @@ import (
 	"time"
 )
 
-// A Section is a Hold that can carry the lock of a program. The Hold of a file that no other machine knows of is none.
+// A Section is a PathLock that can carry a program's flock or fcntl lock. A file that no other machine knows of gets a
+// plain PathLock instead.
 //
-// It fences the program's changes: if the lock is lost and another node changes the files, the changes that no peer has
-// received become conflict copies. While it is neither valid nor lost, it has expired, and may become valid again if no
-// other machine uses the lock meanwhile. It may be released more than once.
+// A Section fences the program's changes: if the lock is lost and another machine changes the files, the changes that
+// no peer has received become conflict copies. A Section that is neither Valid nor Lost has expired, and becomes valid
+// again if no other machine uses the lock meanwhile. It may be released more than once.
 type Section interface {
 	PathLock
 	// Locked is called when a program has locked the file under the hold.
 	Locked()
 	// Add is called before each change that the program makes.
 	Add(paths []string) error
-	// Sync is Folder.Sync for such changes. It fails if they may still become conflict copies because of a lost lock.
+	// Sync is Folder.Sync for added paths. It fails if a lost lock could still turn the changes into conflict copies.
 	Sync(ctx context.Context, paths []string) error
 
 	// Declare shows the lock to the other machines when it has lasted a moment. It does not wait. owner is the user,
 	// OwnerSeparator, and the program.
 	Declare(owner string, since time.Time)
-	// Share is Declare for a shared lock. It returns a Hold to replace this one, or nil if this one is to stay.
+	// Share is Declare for a read lock. It returns a shared PathLock to replace this one, or nil to keep this one.
 	Share(owner string, since time.Time) PathLock
 	// Shared reports whether programs on other machines may hold the lock, too. Then the hold allows no change.
 	Shared() bool
@@ -32,13 +33,15 @@ type Section interface {
 	Lost() bool
 	// AwaitRegain returns when the hold is valid or lost, or when neither is to be expected soon.
 	AwaitRegain(ctx context.Context)
-	// Withhold is called before the locked file is changed while the lock has expired. The change is not sent until
-	// that is over.
+	// Withhold is called before the locked file is changed while the lock has expired. The change is not sent until the
+	// lock is reacquired, or its loss is resolved.
 	Withhold() error
-	// OutlastSilence waits while the leader is silent, and reports whether it was, and the hold is still valid.
+	// OutlastSilence waits while the leader does not answer. It reports whether it had to wait, and the hold is still
+	// valid.
 	OutlastSilence(ctx context.Context) bool
 
-	// KeepPrivate keeps a new file from the peers that is locked without a majority, or returns ErrCutOff.
+	// KeepPrivate withholds a new file that is locked without a majority. It returns ErrCutOff if a peer may have got
+	// the file since it was created.
 	KeepPrivate(created time.Time) error
 	// CheckWritable returns ErrCutOff if not even the shared memory of a database may be changed without a majority.
 	CheckWritable() error
@@ -54,5 +57,5 @@ type DeadlockDetector interface {
 // OwnerSeparator is between the user and the program in the owner of a lock.
 const OwnerSeparator = ": "
 
-// ErrDeadlock is the error of Folder.Hold if two machines share a lock, and each waits for the other to release it.
+// ErrDeadlock is the error of Folder.Acquire if two machines share a lock, and each waits for the other to release it.
 var ErrDeadlock = fmt.Errorf("%w, and waits for this node", ErrHeld)

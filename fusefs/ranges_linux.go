@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// This file is the table of byte-range locks between the programs of one machine. locks_linux.go combines it with the
+// cluster's lock.
+
 // An owner is the holder of a lock: for flock an open file, for fcntl a process, or an open file with an OFD lock.
 type owner struct {
 	whole bool // by flock, whose locks are apart from those of fcntl
@@ -47,7 +50,7 @@ func (r rangeLocks) blocker(l rangeLock) *rangeLock {
 	return nil
 }
 
-// without takes the range of l away from its owner.
+// without returns the locks after the owner of l has unlocked the range of l. A lock that extends beyond it is split.
 func (r rangeLocks) without(l rangeLock) rangeLocks {
 	var out rangeLocks
 	for _, o := range r {
@@ -87,8 +90,8 @@ func (r rangeLocks) processes() (list []uint32) {
 // waits maps each waiting owner to the one that it waits for.
 type waits map[owner]owner
 
-// closes reports whether who waiting for whom would close a cycle, which is a deadlock.
-func (w waits) closes(who, whom owner) bool {
+// formsCycle reports whether who waiting for whom would close a cycle, which is a deadlock.
+func (w waits) formsCycle(who, whom owner) bool {
 	for range len(w) + 1 {
 		if whom == who {
 			return true

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestRangeLocks(t *testing.T) {
+func TestRangeLocksConflictAndSplitAsOnADisk(t *testing.T) {
 	a, b, flock := owner{id: 1}, owner{id: 2}, owner{whole: true, id: 3}
 	whole := rangeLock{owner: a, start: 0, end: 99, exclusive: true}
 	held := rangeLocks{}.with(whole)
@@ -36,10 +36,10 @@ func TestRangeLocks(t *testing.T) {
 func TestDeadlockedWaitersAreFound(t *testing.T) {
 	a, b, c := owner{id: 1}, owner{id: 2}, owner{id: 3}
 	w := waits{a: b, b: c}
-	if !w.closes(c, a) {
+	if !w.formsCycle(c, a) {
 		t.Error("c for a, who waits for b, who waits for c: want a circle")
 	}
-	if w.closes(c, owner{id: 4}) {
+	if w.formsCycle(c, owner{id: 4}) {
 		t.Error("c for somebody who waits for nobody: want no circle")
 	}
 }

@@ -13,38 +13,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A peer's edit in place arrives some time after the writer has closed the file. A program that has opened the file in
-// between would have read only the new content on a disk, so it must not get parts of both. It keeps the old version.
-// A program that had the file open before the edit sees the edit, as on a disk.
+// This file keeps a reader from getting parts of two versions. A peer's edit in place arrives some time after the
+// writer has closed the file. A program that opens the file in between would, on a shared disk, have seen only the new
+// content. So it keeps the old version to the end. A program that had the file open before the edit sees the edit, as
+// on a disk.
 //
-// The kernel has one size and one page cache for each inode. So the node gets a new inode in the kernel, with the same
-// inode number, and the earlier inode shows the old version until its readers are done, lock the file, or meet an edit
-// that was made after their open. From then on both inodes show the current file.
+// The kernel has one size and one page cache for each inode. So the node gets a new ID in the kernel, with the same
+// st_ino, and the earlier kernel inode keeps showing the old version. That ends when its readers close the file, stay
+// idle, lock it, or meet an edit that was made after their open. Both inodes then show the current file.
 //
-// Handles that may write are never split between inodes, because their memory maps have to share pages.
+// A file that is open for writing is never split between kernel inodes, because memory maps have to share their pages.
 
 const (
 	// nodeBits is how many low bits of an inode's ID in the kernel name the node. The others count its inodes.
 	nodeBits = 44
 	nodeMask = 1<<nodeBits - 1
 
-	keepIdle    = time.Minute            // how long a reader keeps its version without reading from the store
+	keepIdle    = time.Minute            // how long a reader keeps its version without reading from disk
 	keepBriefly = time.Second            // how long one does that may have opened the file before the edit
-	keepLeast   = 20 * time.Millisecond  // Settle ends such a brief keeping after this time
+	minKeepTime = 20 * time.Millisecond  // Settle ends such a brief keeping after this time
 	clockError  = 100 * time.Millisecond // by which the clocks of two machines are expected to differ at most
 	readAhead   = 128 << 10              // bytes that the kernel may read before a program does
 
-	// The first open within recentEdit of an edit waits until its invalidations are sent, for at most settleMost.
-	recentEdit = time.Second
-	settleMost = 250 * time.Millisecond
+	// The first open within recentEdit of an edit waits until its invalidations are sent, for at most maxSettleTime.
+	recentEdit    = time.Second
+	maxSettleTime = 250 * time.Millisecond
 )
 
-// A period is when an edit was finished: not before from, and not after until. It is zero if the content is the same.
+// A period bounds the time at which a peer finished an edit. It is zero if the content has not changed.
 type period struct{ from, until time.Time }
 
 // inodes are the kernel's inodes of a node.
 type inodes struct {
-	count   atomic.Uint64  // of the earlier ones
+	count   atomic.Uint64  // how many earlier inodes the node has had
 	edited  atomic.Int64   // when a peer's edit came, in ns since 1970; 0: an open has refreshed the kernel's size since
 	keeping []*keptVersion // guarded by the mutex of the node
 }
@@ -72,7 +73,8 @@ func (n *node) keptBy(inode uint64) *keptVersion {
 	return nil
 }
 
-// until returns how long a handle keeps the version k. brief reports that it is not known to have come after the edit.
+// until returns the time until which h keeps the old version k, or zero if it does not. brief is true unless h is known
+// to have been opened after the edit, or was probably opened after it and is in the middle of the file.
 func (k *keptVersion) until(h *handle) (until time.Time, brief bool) {
 	if h.inode != k.inode || h.locks.Load() || k.edit == (period{}) || h.since.Before(k.edit.from.Add(-clockError)) {
 		return time.Time{}, true
@@ -85,7 +87,8 @@ func (k *keptVersion) until(h *handle) (until time.Time, brief bool) {
 	return k.since.Add(keepBriefly), true
 }
 
-// wanted returns how long any handle keeps k, and whether all do so briefly. The caller holds the mutex.
+// wanted returns the longest time for which a handle still keeps k, and whether all keep it only briefly. The caller
+// holds n.mu.
 func (n *node) wanted(k *keptVersion) (left time.Duration, brief bool) {
 	brief = true
 	for _, h := range n.handles {
@@ -96,7 +99,8 @@ func (n *node) wanted(k *keptVersion) (left time.Duration, brief bool) {
 	return left, brief
 }
 
-// keepForReaders is called before the node switches to a peer's edit. The caller holds the mutex.
+// keepForReaders keeps the current version for the readers that need it, before the node switches to a peer's edit. The
+// caller holds n.mu.
 func (n *node) keepForReaders(edit period) {
 	n.inodes.edited.Store(time.Now().UnixNano())
 	if edit == (period{}) || n.file == nil {
@@ -137,7 +141,8 @@ func (n *node) reviewKept() {
 	})
 }
 
-// endKept lets the earlier inodes that ends selects show the current file. The caller holds the mutex.
+// endKept drops the old versions for which ends returns true. Their kernel inodes then show the current file. The
+// caller holds n.mu.
 func (n *node) endKept(ends func(*keptVersion) bool) {
 	if len(n.inodes.keeping) == 0 {
 		return
@@ -163,8 +168,8 @@ func (n *node) endKeptIf(ends func(*keptVersion) bool) {
 	n.endKept(ends)
 }
 
-// followAppends ends the old versions that the current file begins with. Their readers cannot get a mixture, and may be
-// waiting for the new lines of a log.
+// followAppends drops the last kept version if the edit has only appended to it. Its readers cannot get a mixture, and
+// may be waiting for the new lines of a log.
 func (n *node) followAppends() {
 	n.mu.Lock()
 	if len(n.inodes.keeping) == 0 || n.file == nil {
@@ -203,7 +208,7 @@ func (m *Mount) endBriefKeeping(ctx context.Context) {
 		for _, n := range m.keeping.all() {
 			n.endKeptIf(func(k *keptVersion) bool {
 				_, brief := n.wanted(k)
-				young := time.Since(k.since) < keepLeast
+				young := time.Since(k.since) < minKeepTime
 				waits = waits || brief && young && k.since.Before(begun)
 				return brief && !young
 			})
@@ -260,9 +265,9 @@ func (n *node) invalidateEarlier(from int64) {
 	}
 }
 
-// outwait ends the old version of an earlier inode that is opened again, as through a bind mount of the file. Its
-// readers get a moment to finish.
-func (n *node) outwait(inode uint64) {
+// awaitOldReaders drops the old version of an earlier kernel inode that is opened again, as through a bind mount of the
+// file. It first gives the version's readers keepBriefly to finish.
+func (n *node) awaitOldReaders(inode uint64) {
 	for begun, kept := time.Now(), true; kept; {
 		kept = false
 		n.endKeptIf(func(k *keptVersion) bool {
@@ -285,7 +290,7 @@ func (h *handle) openedAs(inode uint64, out *fuse.OpenOut) {
 	}
 	earlier := inode != h.inodeNow() // else it may have become an earlier one since, and h is one of its readers
 	if earlier {
-		n.outwait(inode)
+		n.awaitOldReaders(inode)
 		out.OpenFlags &^= fuse.FOPEN_KEEP_CACHE
 		n.mu.Lock()
 		h.inode, n.read = inode, version{}
@@ -293,7 +298,7 @@ func (h *handle) openedAs(inode uint64, out *fuse.OpenOut) {
 		n.mu.Unlock()
 	}
 	if earlier || time.Since(time.Unix(0, edited)) < recentEdit {
-		ctx, cancel := context.WithTimeout(context.Background(), settleMost)
+		ctx, cancel := context.WithTimeout(context.Background(), maxSettleTime)
 		defer cancel()
 		n.m.awaitInvalidations(ctx)
 	}
@@ -319,10 +324,10 @@ func (n *node) describeEarlier(inode uint64, out *fuse.AttrOut) {
 	}
 }
 
-// reachAs is reach for the content that an inode shows. old reports that it is not the current file.
-func (n *node) reachAs(inode uint64) (f *file, old bool, err error) {
-	f, err = n.reach()
-	if inode == n.inode() { // after reach: the count changes before the file does
+// acquireFileAs is acquireFile for the content that one kernel inode shows. old reports that this is a kept version.
+func (n *node) acquireFileAs(inode uint64) (f *file, old bool, err error) {
+	f, err = n.acquireFile()
+	if inode == n.inode() { // checked afterwards, because the count changes before the file does
 		return f, false, err
 	}
 	n.mu.Lock()
@@ -337,7 +342,7 @@ func (n *node) reachAs(inode uint64) (f *file, old bool, err error) {
 	return k.file.use(), true, nil
 }
 
-// noteRead notes how far a handle has read from the store.
+// noteRead notes how far a handle has read from disk.
 func (h *handle) noteRead(end int64) {
 	h.readAt.Store(time.Now().UnixNano())
 	if end > h.readUpTo.Load() {

@@ -41,8 +41,8 @@ func inodeOf(t *testing.T, f *os.File) uint64 {
 	return info.Sys().(*syscall.Stat_t).Ino
 }
 
-// TestReaderDuringAnEdit has a program in the middle of a file when a peer's edit arrives.
-func TestReaderDuringAnEdit(t *testing.T) {
+// TestReaderNeverGetsPartsOfTwoVersions has a program in the middle of a file when a peer's edit arrives.
+func TestReaderNeverGetsPartsOfTwoVersions(t *testing.T) {
 	level.E2E(t)
 	for _, size := range []int{3000, 4 << 20} {
 		old, other := bytes.Repeat([]byte("o"), size), bytes.Repeat([]byte("n"), size+100)
@@ -95,8 +95,8 @@ func TestReaderDuringAnEdit(t *testing.T) {
 	}
 }
 
-// TestOpenRightAfterAnEdit opens a file before the kernel has been notified of its new size.
-func TestOpenRightAfterAnEdit(t *testing.T) {
+// TestOpenRightAfterAnEditSeesTheNewSize opens a file before the kernel has been notified of its new size.
+func TestOpenRightAfterAnEditSeesTheNewSize(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	must(t, os.WriteFile(filepath.Join(store, "f"), nil, 0o644))

@@ -15,14 +15,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file that another machine has locked is shown without its write bits, so that an editor warns before the user
-// types. The store keeps the real mode. The kernel does not cache such attributes, so they are right as soon as the
-// lock ends, and the mount learns which processes have seen them. If one of those gives that mode to a file, as when it
-// makes a backup or saves by a rename, the file gets the real mode.
+// This file shows a file that another machine has locked without its write bits, so that an editor warns before the
+// user types. The file on disk keeps its real mode.
+//
+// The kernel does not cache these attributes, so they are correct as soon as the lock ends, and the mount learns which
+// processes have seen them. If one of those processes gives the shown mode to a file, as when it makes a backup or
+// saves by a rename, the file gets the real mode instead.
 
 const writeBits = 0o222
 
-// lockMarks has the state of that. The zero value marks nothing.
+// lockMarks has the paths that other machines have locked, and the modes that processes were shown. The zero value
+// marks nothing.
 type lockMarks struct {
 	locked atomic.Pointer[lockedSet] // nil: nothing is locked
 
@@ -103,7 +106,7 @@ func (m *Mount) invalidateLocked(s lockedSet) {
 			case child.isDir() && (above[p] || s.covers(p)):
 				walk(child, p)
 			case !child.isDir() && s.covers(p) && !dir.attributesChanged(name):
-				dir.changes(name) // the kernel is just being notified of it
+				dir.invalidateName(name) // the kernel may not have processed its lookup yet
 			}
 		}
 	}
@@ -114,8 +117,8 @@ func (m *Mount) invalidateLocked(s lockedSet) {
 	}
 }
 
-// cachedTrees returns the directories from which all cached files can be reached: the root, and those that were
-// renamed in the store and have not been looked up since.
+// cachedTrees returns the directories from which all cached files can be reached: the root, and those that were renamed
+// on disk and have not been looked up since.
 func (m *Mount) cachedTrees() []*node {
 	m.invalidator.mu.Lock()
 	dirs := slices.Collect(maps.Values(m.invalidator.dirs))
@@ -162,8 +165,9 @@ func (m *Mount) showLocked(thread uint32, out *fuse.AttrOut) {
 	k.shown[shownMode{process, perm &^ writeBits}] = realMode{perm, time.Now()}
 }
 
-// unshown returns the mode that a thread means by one that it gives to a file.
-func (m *Mount) unshown(thread, mode uint32) uint32 {
+// intendedMode returns the mode to store when a thread sets mode. It restores the write bits if the thread's process
+// has recently seen that mode on a locked file.
+func (m *Mount) intendedMode(thread, mode uint32) uint32 {
 	if mode&writeBits != 0 {
 		return mode
 	}
@@ -189,8 +193,8 @@ const (
 	plainACL                     = aclHeader + 3*aclEntry
 )
 
-// unshownACL is unshown for an ACL. That is how cp -p and sed -i copy a mode.
-func (m *Mount) unshownACL(thread uint32, acl []byte) []byte {
+// intendedACL is intendedMode for an ACL. That is how cp -p and sed -i copy a mode.
+func (m *Mount) intendedACL(thread uint32, acl []byte) []byte {
 	if len(acl) != plainACL {
 		return acl
 	}
@@ -198,7 +202,7 @@ func (m *Mount) unshownACL(thread uint32, acl []byte) []byte {
 	for at := aclHeader + aclPerm; at < plainACL; at += aclEntry {
 		mode = mode<<3 | uint32(binary.LittleEndian.Uint16(acl[at:])&7)
 	}
-	real := m.unshown(thread, mode)
+	real := m.intendedMode(thread, mode)
 	if real == mode {
 		return acl
 	}

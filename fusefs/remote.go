@@ -5,42 +5,41 @@ import (
 	"os"
 )
 
-// RemoteFiles is the part of a Folder for files that are not downloaded until a program reads them.
+// RemoteFiles is the part of a Folder for remote files: files that are in the synced tree, but are not downloaded.
 type RemoteFiles interface {
 	// RemoteAt describes a file that is not downloaded. It returns nil for any other path.
 	RemoteAt(path string) *RemoteFile
-	// RemoteIn returns the names of such files in a directory.
+	// RemoteIn returns the names of remote files in a directory.
 	RemoteIn(dir string) []string
 	// State returns where the content of a path is: "here", "elsewhere" or "pinned".
 	State(path string) string
 	// Used is called when a program opens a file, downloaded or not.
 	Used(path string)
-	// Fetch returns when the file is in the store, or nothing is at the path any more.
+	// Fetch returns when the file is on disk, or nothing is at the path any more.
 	Fetch(ctx context.Context, path string) error
 	// FetchAhead begins to fetch a file for reading, and returns it before it is complete. It returns nil if the file
-	// is in the store, or no longer exists.
+	// is on disk, or no longer exists.
 	FetchAhead(ctx context.Context, path string) (PartialFile, error)
-	// EmptyRemote replaces such a file by an empty one in the store. It may do nothing, and the caller then fetches it.
+	// EmptyRemote replaces a remote file by an empty one on disk. It may do nothing, and the caller then fetches it.
 	EmptyRemote(path string) error
-	// RemoveRemote deletes such a file.
+	// RemoveRemote deletes a remote file.
 	RemoveRemote(path string) error
-	// RemoteBelow reports whether any such file is in a directory, or below.
+	// RemoteBelow reports whether any remote file is in a directory, or below.
 	RemoteBelow(dir string) bool
-	// Move renames such a file, or a directory with such files in it, or replaces such a file. A failure leaves both
-	// names as they were. The error errors.ErrUnsupported asks the caller to download the source first.
+	// Move renames a remote file, or a directory with remote files in it, or replaces a remote file. A failure leaves
+	// both names as they were. The error errors.ErrUnsupported asks the caller to download the source first.
 	Move(ctx context.Context, from, to string) error
-	// Exchange is Move that swaps two paths. via is a free name that it may use meanwhile.
+	// Exchange is like Move, but swaps two paths. via is an unused name that it may use temporarily.
 	Exchange(ctx context.Context, a, b, via string) error
 	// SetRemoteAttrs sets the permission bits and the mtime, where they are not nil. It reports whether it could.
 	SetRemoteAttrs(path string, mode *uint32, mtime *int64) bool
-	// TruncateRemote is EmptyRemote for a file that keeps its first size bytes. It calls ready before it changes the
-	// store.
+	// TruncateRemote is like EmptyRemote, but keeps the first size bytes. It calls ready before it changes the disk.
 	TruncateRemote(ctx context.Context, path string, size int64, ready func() error) error
 	// WouldIgnore reports whether a synced path at or below from would be ignored after a rename.
 	WouldIgnore(from, to string) bool
 }
 
-// A RemoteFile is what is known of a file that is not in the store.
+// A RemoteFile is what is known of a file that is not on disk.
 type RemoteFile struct {
 	Mode, UID, GID uint32
 	Size           int64
@@ -50,8 +49,8 @@ type RemoteFile struct {
 
 // A PartialFile is a file that is read while it is being fetched.
 type PartialFile interface {
-	// File returns the partial file, open for reading until Close. Once complete, it is the file in the store. It
-	// is nil if nothing is stored, as when the file is larger than the cache.
+	// File returns the partial file, open for reading until Close. Once complete, it is the file on disk. It is nil if
+	// nothing is stored, as when the file is larger than the cache.
 	File() *os.File
 	// Size returns the size of the complete file.
 	Size() int64

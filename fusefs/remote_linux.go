@@ -16,23 +16,25 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// With Options.Lazy, the mount shows files that are not downloaded. A request that needs the content downloads it
-// first. The node of such a file stays the same when the file is downloaded or evicted.
+// This file shows remote files, which are synced but not downloaded (Options.Lazy). Their attributes come from the
+// synced tree. A request that needs the content downloads it first, while removing, truncating and most changes of
+// attributes work without it. A file keeps its node when it is downloaded or evicted. partial_linux.go reads a file
+// during its download, and stableattrs_linux.go hides downloads from stat.
 
 const (
-	openTime = 24 * time.Hour   // how long a request waits for a download: the folder ends one that nobody supplies
-	moveTime = 10 * time.Second // for the changes in a directory to be sent under its old name
+	downloadTimeout = 24 * time.Hour   // for a download; the replica ends one earlier that no peer supplies
+	moveTimeout     = 10 * time.Second // for the changes in a directory to be sent under its old name
 )
 
-// remoteAt returns what is known of a file that is not downloaded; nil: there is none, or the store has it.
+// remoteAt describes the remote file at path. It returns nil if there is no file, or if it is downloaded.
 func (m *Mount) remoteAt(path string) *RemoteFile {
-	if !m.mayLack() || !m.o.Lazy && m.expectedAt(path) == nil || path == "." || ours(path) {
+	if !m.mayHaveRemote() || !m.o.Lazy && m.expectedAt(path) == nil || path == "." || isStatePath(path) {
 		return nil
 	}
 	return m.o.Folder.RemoteAt(path)
 }
 
-// used notes that a program has opened a file.
+// used records that a program has opened a file.
 func (m *Mount) used(path string) {
 	if m.o.Lazy {
 		m.o.Folder.Used(path)
@@ -50,9 +52,10 @@ func (m *Mount) statRemote(p string, st *unix.Statx_t) bool {
 	return ok
 }
 
-// statRemote is stat for a node that the store does not have under its name.
+// statRemote is the fallback of stat for a node whose name is missing on disk. It reports whether the name is a remote
+// file that n stands for, as after an eviction.
 func (n *node) statRemote(parent *node, name string, st *unix.Statx_t) bool {
-	if !n.m.o.Lazy || parent.in(func(d directory) error { return d.statName(name, st) }) != nil {
+	if !n.m.o.Lazy || parent.withDir(func(d directory) error { return d.statName(name, st) }) != nil {
 		return false
 	}
 	n.mu.Lock()
@@ -73,12 +76,12 @@ func (n *node) adopt(is identity, st *unix.Statx_t) bool {
 	return n.become(identityOf(st))
 }
 
-// bring downloads a file, unless it is in the store.
-func (m *Mount) bring(request context.Context, path string) error {
+// fetch downloads a file, unless it is on disk.
+func (m *Mount) fetch(request context.Context, path string) error {
 	if err := m.awaitExpected(request, path); err != nil || m.remoteAt(path) == nil {
 		return err
 	}
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	return downloadError(m.o.Folder.Fetch(ctx, path))
 }
@@ -96,18 +99,19 @@ func downloadError(err error) error {
 	return nil
 }
 
-// mostDownloads is how often a request downloads a file that is evicted again before it can be opened.
-const mostDownloads = 3
+// maxDownloads is how often a request downloads a file that is evicted again before it can be opened.
+const maxDownloads = 3
 
-// downloaded calls do, and downloads the file for as long as that returns errNotDownloaded.
-func (n *node) downloaded(ctx context.Context, do func() error) error {
-	for range mostDownloads {
+// retryAfterDownload calls do. If that returns errNotDownloaded, it downloads the file and calls do again, up to
+// maxDownloads times.
+func (n *node) retryAfterDownload(ctx context.Context, do func() error) error {
+	for range maxDownloads {
 		if err := do(); err != errNotDownloaded {
 			return err
 		}
 		p, err := n.path()
 		if err == nil {
-			err = n.m.bring(ctx, p)
+			err = n.m.fetch(ctx, p)
 			n.awaited.Store(err == nil)
 		}
 		if err == nil {
@@ -123,8 +127,8 @@ func (n *node) downloaded(ctx context.Context, do func() error) error {
 
 // onDownloaded downloads the file of a node, and calls do with it.
 func (n *node) onDownloaded(ctx context.Context, do func(*file) error) error {
-	return n.downloaded(ctx, func() error {
-		f, err := n.reach()
+	return n.retryAfterDownload(ctx, func() error {
+		f, err := n.acquireFile()
 		if err != nil {
 			return err
 		}
@@ -136,8 +140,8 @@ func (n *node) onDownloaded(ctx context.Context, do func(*file) error) error {
 	})
 }
 
-// openWhereItIs opens a file. A program that only reads it does not wait for the whole download.
-func (n *node) openWhereItIs(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (h *handle, err error) {
+// openOrDownload opens a file. A program that only reads it does not wait for the whole download.
+func (n *node) openOrDownload(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (h *handle, err error) {
 	if n.m.o.Lazy {
 		if p, err := n.path(); err == nil {
 			n.m.used(p)
@@ -149,8 +153,8 @@ func (n *node) openWhereItIs(ctx *fuse.Context, flags uint32, out *fuse.OpenOut)
 			return h, err
 		}
 	}
-	err = n.downloaded(ctx, func() error {
-		h, err = n.openHere(ctx, flags, out)
+	err = n.retryAfterDownload(ctx, func() error {
+		h, err = n.openLocal(ctx, flags, out)
 		return err
 	})
 	return h, err
@@ -158,7 +162,7 @@ func (n *node) openWhereItIs(ctx *fuse.Context, flags uint32, out *fuse.OpenOut)
 
 // truncateRemote replaces a file that is not downloaded by its first size bytes, under its lock. It may do nothing.
 func (n *node) truncateRemote(request *fuse.Context, flags uint32, size int64) error {
-	if !n.m.mayLack() {
+	if !n.m.mayHaveRemote() {
 		return nil
 	}
 	if p, err := n.path(); err != nil || n.m.expectedAt(p) == nil && n.m.remoteAt(p) == nil {
@@ -180,6 +184,7 @@ func (n *node) truncateRemote(request *fuse.Context, flags uint32, size int64) e
 	return n.m.o.Folder.EmptyRemote(p)
 }
 
+// shortenRemote truncates a remote file to size, and downloads only the bytes that remain. The caller has the hold.
 func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error {
 	if !n.isRemote() {
 		return nil
@@ -187,7 +192,7 @@ func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error 
 	if err := n.m.addToSections(request.Pid, n, p); err != nil {
 		return err
 	}
-	ctx, cancel := withLazyTimeout(request, openTime)
+	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()
 	return downloadError(n.m.o.Folder.TruncateRemote(ctx, p, size, func() error {
 		_, err := n.giveUpDownload()
@@ -195,11 +200,11 @@ func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error 
 	}))
 }
 
-// setRemoteAttrs sets the mode and the mtime of a file that is not downloaded, and reports whether that is all there
-// was to do.
+// setRemoteAttrs tries to change the attributes of a remote file without downloading it, which works for the mode and
+// the mtime. It reports whether the request is done.
 func (n *node) setRemoteAttrs(p string, in *fuse.SetAttrIn) bool {
 	var st unix.Statx_t
-	if p == "" || !n.m.mayLack() || n.stat(&st) != nil || !isRemote(&st) {
+	if p == "" || !n.m.mayHaveRemote() || n.stat(&st) != nil || !isRemote(&st) {
 		return false
 	}
 	uid, setsUID := in.GetUID()
@@ -225,7 +230,8 @@ func (n *node) setRemoteAttrs(p string, in *fuse.SetAttrIn) bool {
 	return true
 }
 
-// unlinkFile deletes a file, downloaded or not. The store may have an older version of one that is expected.
+// unlinkFile deletes a file, downloaded or not. If a version is expected, the replica deletes it, together with any
+// older version on disk.
 func (d directory) unlinkFile(name string) error {
 	if d.expected(name).isFile() {
 		return d.unlinkRemote(name)
@@ -237,9 +243,9 @@ func (d directory) unlinkFile(name string) error {
 	return err
 }
 
-// unlinkRemote deletes a file that the store did not have a moment ago.
+// unlinkRemote lets the replica delete a remote or expected file.
 func (d directory) unlinkRemote(name string) error {
-	defer d.m.keepHere(d.pathOf(name))()
+	defer d.m.preventEviction(d.pathOf(name))()
 	err := d.m.o.Folder.RemoveRemote(d.pathOf(name))
 	switch err {
 	case nil:
@@ -255,16 +261,16 @@ const stateXattr = "user.resonate.state"
 
 func (n *node) remoteState(value []byte) (int, error) {
 	p, err := n.path()
-	if err != nil || ours(p) {
+	if err != nil || isStatePath(p) {
 		return 0, unix.ENODATA
 	}
 	return fill(value, []byte(n.m.o.Folder.State(p)))
 }
 
-// readXattrs reads extended attributes from the store, or from what is known of a file that is not downloaded.
+// readXattrs reads extended attributes from disk, or from what is known of a file that is not downloaded.
 func (n *node) readXattrs(here func(safefs.Ref) (int, error), remote func(*RemoteFile) (int, error)) (int, error) {
 	for range 2 { // it may be downloaded just now
-		f, err := n.reach()
+		f, err := n.acquireFile()
 		if err != nil && err != errNotDownloaded {
 			return 0, err
 		}

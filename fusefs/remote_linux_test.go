@@ -13,28 +13,28 @@ import (
 	"resonate/internal/test/level"
 )
 
-// A cloud has one file, f, unless its size is 0.
-type cloud struct {
+// A lazyFolder has one file, f, unless its size is 0.
+type lazyFolder struct {
 	fakeFolder
 	size atomic.Int64
 }
 
-func (c *cloud) RemoteAt(path string) *RemoteFile {
+func (c *lazyFolder) RemoteAt(path string) *RemoteFile {
 	if size := c.size.Load(); path == "f" && size > 0 {
 		return &RemoteFile{Mode: 0o644, Size: size}
 	}
 	return nil
 }
 
-func (c *cloud) RemoteIn(string) []string { return nil }
+func (c *lazyFolder) RemoteIn(string) []string { return nil }
 
-// TestFileGoesAndComes has a file be here, then elsewhere, changed there, gone, and here again. Of what is here the
-// kernel keeps what it knows; nobody tells it of what happens elsewhere.
-func TestFileGoesAndComes(t *testing.T) {
+// TestMountFollowsAFileThroughEvictionAndDownload has a file be here, then elsewhere, changed there, gone, and here
+// again. Of what is here the kernel keeps what it knows; nobody tells it of what happens elsewhere.
+func TestMountFollowsAFileThroughEvictionAndDownload(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{}) // which skips, or tells what is lacking
 	must(t, m.Close())
-	remote := new(cloud)
+	remote := new(lazyFolder)
 	mountedWith(t, Options{Dir: dir, BackingDir: store, Folder: remote, Lazy: true, WriteWait: time.Hour, NameWait: time.Hour})
 	shows := func(want int64) {
 		t.Helper()

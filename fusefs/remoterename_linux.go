@@ -13,6 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file handles renames that involve remote files. rename(2) cannot move a file that is not on disk, so the replica
+// renames it in the synced tree. The files are downloaded first if the replica cannot do that, or if the new name is
+// ignored.
+
 // A renaming is a request to rename.
 type renaming struct {
 	m        *Mount
@@ -24,14 +28,14 @@ type renaming struct {
 
 // exchangeName returns a free name for an exchange, or "" if the mount needs none.
 func (m *Mount) exchangeName(flags uint32) string {
-	if !m.mayLack() || flags&unix.RENAME_EXCHANGE == 0 {
+	if !m.mayHaveRemote() || flags&unix.RENAME_EXCHANGE == 0 {
 		return ""
 	}
 	return "resonate-exchange-" + rand.Text()
 }
 
-// renameRemote renames what is not downloaded, or has such files in it, or replaces such a file. It leaves other
-// renames to the caller. target describes the new name, and is nil if that is free.
+// renameRemote performs a rename whose source or target is, or contains, a remote file. done is false if the caller
+// should use rename(2) instead. target describes the file at the new name, or is nil if there is none.
 func (r renaming) renameRemote(target *unix.Statx_t, flags uint) (done bool, err error) {
 	m := r.m
 	switch {
@@ -49,7 +53,7 @@ func (r renaming) renameRemote(target *unix.Statx_t, flags uint) (done bool, err
 	if !errors.Is(err, errors.ErrUnsupported) {
 		return done, err
 	}
-	if err = wait(r.bring).briefly(r.request, r.brief); err != nil {
+	if err = wait(r.fetch).briefly(r.request, r.brief); err != nil {
 		return true, err
 	}
 	if m.hasRemote(r.from) || r.via != "" && m.hasRemote(r.to) {
@@ -66,28 +70,28 @@ func (r renaming) needsContent() bool {
 	return r.m.leavesSync(r.from, r.to) || r.via != "" && r.m.leavesSync(r.to, r.from)
 }
 
-func (r renaming) bringIfNeeded(request context.Context) error {
+func (r renaming) fetchIfNeeded(request context.Context) error {
 	if !r.needsContent() {
 		return nil
 	}
-	return r.bring(request)
+	return r.fetch(request)
 }
 
-// bring downloads all that the rename moves.
-func (r renaming) bring(request context.Context) error {
-	err := r.m.bringAll(request, r.from)
+// fetch downloads all that the rename moves.
+func (r renaming) fetch(request context.Context) error {
+	err := r.m.fetchAll(request, r.from)
 	if err == nil && r.via != "" {
-		err = r.m.bringAll(request, r.to)
+		err = r.m.fetchAll(request, r.to)
 	}
 	return err
 }
 
-// move lets the folder do the rename, unless all affected files are in the store.
+// move lets the replica do the rename, unless all affected files are on disk.
 func (r renaming) move(taken bool) (done bool, err error) {
 	if !r.m.hasRemote(r.from) && !r.m.hasRemote(r.to) {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.request), moveTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.request), moveTimeout)
 	defer cancel()
 	if taken && r.via != "" {
 		return true, r.m.o.Folder.Exchange(ctx, r.from, r.to, r.via)
@@ -111,26 +115,26 @@ func (m *Mount) isEmpty(dir string) bool {
 	return len(entries) == 0 && !absent
 }
 
-// leavesSync reports whether a rename takes files that are not downloaded to ignored names. The other machines delete
-// those.
+// leavesSync reports whether a rename moves remote files to ignored names. The other machines then delete their copies,
+// so the content must be downloaded first.
 func (m *Mount) leavesSync(from, to string) bool {
 	return m.hasRemote(from) && m.o.Folder.WouldIgnore(from, to)
 }
 
-// bringAtOnce is how many files bringAll downloads at the same time.
-const bringAtOnce = 32
+// maxParallelFetches is how many files fetchAll downloads at the same time.
+const maxParallelFetches = 32
 
-// bringAll downloads all files at and below a path. It stops at the first failure.
-func (m *Mount) bringAll(request context.Context, top string) error {
+// fetchAll downloads all files at and below a path. It stops at the first failure.
+func (m *Mount) fetchAll(request context.Context, top string) error {
 	var work sync.WaitGroup
 	var failed atomic.Pointer[error]
-	slots := make(chan struct{}, bringAtOnce)
+	slots := make(chan struct{}, maxParallelFetches)
 	for _, p := range m.remoteFiles(top, []string{top}) {
 		if slots <- struct{}{}; failed.Load() != nil {
 			break
 		}
 		work.Go(func() {
-			if err := m.bring(request, p); err != nil {
+			if err := m.fetch(request, p); err != nil {
 				failed.Store(&err)
 			}
 			<-slots

@@ -14,17 +14,18 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file finds a node in the store. A directory and an open file have a descriptor, which follows every rename. Any
-// other node is opened where it was last seen, and must have its identity. If it has not, the answer is ESTALE, and the
-// kernel looks the name up again. So no request ever reaches another file than the one that it is about.
+// This file finds the file on disk that a node stands for. A directory and an open file have a descriptor, which
+// follows every rename. Any other node is opened under the name where it was last seen, and its identity is checked. If
+// another file is there, the request fails with ESTALE, and the kernel looks the name up again. So a request never
+// reaches a different file than the one that it is about.
 
 var (
 	errNameless      = errors.New("the file has no name in the folder")
 	errNotDownloaded = errors.New("the file is not downloaded")
 )
 
-// reach returns the file of a node, which the caller has to release.
-func (n *node) reach() (*file, error) {
+// acquireFile returns the open file of n, or opens it by name. The caller must release it.
+func (n *node) acquireFile() (*file, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.file != nil {
@@ -38,9 +39,9 @@ func (n *node) reach() (*file, error) {
 	return newFile(ref, false), nil
 }
 
-// on calls do with the file of a node.
-func (n *node) on(do func(safefs.Ref) error) error {
-	f, err := n.reach()
+// withFile calls do with the file of a node.
+func (n *node) withFile(do func(safefs.Ref) error) error {
+	f, err := n.acquireFile()
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (n *node) openByName(flags int, st *unix.Statx_t) (ref safefs.Ref, err erro
 	if is.number&remoteBit != 0 && n.isExpected(parent, name) {
 		return safefs.NoRef, errNotDownloaded
 	}
-	err = parent.on(func(dir safefs.Ref) error {
+	err = parent.withFile(func(dir safefs.Ref) error {
 		ref, err = dir.Open(name, flags, 0)
 		return err
 	})
@@ -97,7 +98,7 @@ func (n *node) stat(st *unix.Statx_t) error {
 		return nil
 	}
 	if parent != nil {
-		err = parent.on(func(dir safefs.Ref) error { return dir.StatName(name, st) })
+		err = parent.withFile(func(dir safefs.Ref) error { return dir.StatName(name, st) })
 	}
 	same := err == nil && (identityOf(st) == is || n.adopt(is, st))
 	n.mu.Unlock()
@@ -127,7 +128,7 @@ func (n *node) path() (string, error) {
 			return p, nil
 		}
 		var st unix.Statx_t // it may have another hard link, or a path too long for the kernel to tell
-		if parent == nil || parent.on(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) != nil || identityOf(&st) != is {
+		if parent == nil || parent.withFile(func(dir safefs.Ref) error { return dir.StatName(name, &st) }) != nil || identityOf(&st) != is {
 			return "", errNameless
 		}
 	}
@@ -160,9 +161,9 @@ func (m *Mount) pathOf(ref safefs.Ref, is identity) (string, bool) {
 	return p, true
 }
 
-// refuseDisplaced returns ESTALE, as NFS does, if the folder has moved f, the file of n, to its history. A peer has
-// then deleted or replaced it, or has renamed it in a way that looks alike. Writes would reach no folder, and spoil an
-// old version. A file that was removed in this mount stays writable, wherever its directory goes.
+// refuseDisplaced returns ESTALE, as NFS does, if the replica has moved f, the file of n, to the history. A peer has
+// then deleted or replaced it. A write would be lost, and would damage the old version. A file that was removed through
+// this mount stays writable, even if its directory moves to the history.
 func (n *node) refuseDisplaced(f *file) error {
 	if f.download != nil || n.removed.Load() {
 		return nil
@@ -174,11 +175,12 @@ func (n *node) refuseDisplaced(f *file) error {
 	return causedError{unix.ESTALE, "a peer has deleted or replaced the open file"}
 }
 
-// pin gives a directory its descriptor, unless too many have one.
+// pin opens a descriptor for the directory n, so that it can be found after any rename. It does nothing once maxPinned
+// directories have one.
 func (n *node) pin(parent safefs.Ref, name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.file != nil || n.m.pinned.Load() >= n.m.mostPinned {
+	if n.file != nil || n.m.pinned.Load() >= n.m.maxPinned {
 		return
 	}
 	ref, err := parent.Open(name, unix.O_PATH, 0)
@@ -204,8 +206,8 @@ func (n *node) unpin() {
 	}
 }
 
-// mostPinned returns how many directories may have a descriptor: a quarter of what the process may open.
-func mostPinned() int64 {
+// maxPinned returns how many directories may have a descriptor: a quarter of what the process may open.
+func maxPinned() int64 {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
 		return 0
@@ -216,15 +218,15 @@ func mostPinned() int64 {
 // staleTime is how long a file keeps a descriptor that was looked up again after ESTALE.
 const staleTime = time.Second
 
-// staleNames are the names for which requests have lately failed with ESTALE. The kernel repeats such a request only
-// once, so the file that it then finds must not be lost again, however often it is replaced.
+// staleNames records the names for which requests have recently failed with ESTALE. The kernel retries a system call
+// only once, so a lookup of such a name keeps the file open, and the retry succeeds however often the file is replaced.
 type staleNames struct {
 	mu    sync.Mutex
 	names map[string]time.Time
 	fresh map[uint32]*node // by thread: what it has found under such a name, and has not opened yet
 }
 
-// note returns ESTALE.
+// note records that a request for name is stale, and returns ESTALE.
 func (s *staleNames) note(name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -242,7 +244,7 @@ func (s *staleNames) has(name string) bool {
 	return ok && time.Since(at) < staleTime
 }
 
-// found notes the node on which a thread's repeated request is about to be made.
+// found records the node that a thread's retried open is about to reach.
 func (s *staleNames) found(thread uint32, n *node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

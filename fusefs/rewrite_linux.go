@@ -14,28 +14,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A program that opens a file with O_TRUNC rewrites it, and the peers keep the old version until it is done.
+// This file handles O_TRUNC. In "command >file", the file is empty or incomplete for a while, and peers should keep the
+// old version until the command is done. A rewrite has two phases:
 //
-// At first the file only looks empty in the mount. The store's file is truncated at the first change, or when the
-// handle is closed, synced or unlocked. So a command that has no output yet holds no lock, and a lock file can be
-// opened while another machine has locked it.
+//   - Pending: the file only looks empty in the mount. It is truncated on disk at the first change, or when the handle
+//     is closed, synced or unlocked. So a command without output holds no lock yet, and a lock file can be opened
+//     while another machine has locked it.
+//   - Output: from the first change on, the node keeps the cluster's lock, and the replica does not read the file (see
+//     Users.Rewrites). This ends with the handle's release, and not with the close of one descriptor, because shells
+//     close duplicates before the command runs.
 //
-// From the first change on, the node keeps the cluster's lock, and the folder does not read the file (see Rewriter).
-// Closing one of several descriptors does not end that: shells do so before the command runs. A file that stays open
-// with little output is a log, and is sent after all.
+// A file that stays open with little output is probably a log, and is sent unfinished.
 
 const (
 	lockFileSize = 1 << 10 // bytes that a lock file holds at most, such as a process ID
-	// lockFileWait is how long the open of such a file waits: what it takes a near node to give back a lock that it
-	// does not use.
+	// lockFileWait is how long the open of a possible lock file waits for the cluster's lock. It is enough for a nearby
+	// machine to return an idle delegation.
 	lockFileWait = 200 * time.Millisecond
 
 	// A rewrite is sent unfinished after a pause of rewritePause, or if it takes longer than rewriteTime plus a second
-	// for each rewriteRate bytes, or longer than rewriteMost.
-	rewritePause = 5 * time.Second
-	rewriteTime  = 10 * time.Second
-	rewriteRate  = 64 << 10
-	rewriteMost  = 10 * time.Minute
+	// for each rewriteRate bytes, or longer than maxRewriteTime.
+	rewritePause   = 5 * time.Second
+	rewriteTime    = 10 * time.Second
+	rewriteRate    = 64 << 10
+	maxRewriteTime = 10 * time.Minute
 
 	// releaseLag is how long the kernel's release of a handle may follow the close of its last descriptor.
 	releaseLag = 20 * time.Millisecond
@@ -43,13 +45,14 @@ const (
 
 // rewrite is the state of a node that was opened with O_TRUNC.
 type rewrite struct {
-	pending atomic.Pointer[truncation] // nil: the store's file is as the mount shows it
-	output  atomic.Pointer[output]     // nil: the folder may read the file
+	pending atomic.Pointer[truncation] // nil: the file on disk is as the mount shows it
+	output  atomic.Pointer[output]     // nil: the replica may read the file
 	flushed atomic.Int64               // when a descriptor was closed that may have been the last, in ns since 1970
-	mu      sync.Mutex                 // held while either of them is set; taken before the mutex of the node
+	// mu is held while pending or output is set. It is taken before the mutex of the node.
+	mu sync.Mutex
 }
 
-// A truncation is an O_TRUNC that has not reached the store yet.
+// A truncation is an O_TRUNC that is not carried out on disk yet. size and mtime describe the file at the open.
 type truncation struct {
 	at     time.Time
 	locked bool // the node had the cluster's lock then, and so the newest version
@@ -57,25 +60,26 @@ type truncation struct {
 	mtime  unix.StatxTimestamp
 }
 
-// covers reports whether the file that st describes was written before the truncation. A later write stays.
+// covers reports whether the truncation applies to the file that st describes. It does not if the file was written
+// after the open.
 func (t *truncation) covers(st *unix.Statx_t) bool {
 	return st.Size == t.size && st.Mtime == t.mtime || !t.locked && nanoseconds(st.Mtime) < t.at.UnixNano()
 }
 
-// An output is what a program writes after a truncation, and the peers do not get yet.
+// An output tracks what a program has written since a truncation, while that is withheld from the peers.
 type output struct {
 	lock  *writeState
 	since time.Time
 	timer *time.Timer
 	last  atomic.Int64 // the time of the last write, in ns after since
 	bytes atomic.Int64
-	wake  atomic.Pointer[func()] // see Rewriter
+	wake  atomic.Pointer[func()] // see Users.Rewrites
 }
 
 // left returns how much longer the output is withheld.
 func (o *output) left() time.Duration {
-	earned := time.Duration(min(o.bytes.Load()/rewriteRate, int64(rewriteMost/time.Second))) * time.Second
-	return min(time.Duration(o.last.Load())+rewritePause, rewriteTime+earned, rewriteMost) - time.Since(o.since)
+	earned := time.Duration(min(o.bytes.Load()/rewriteRate, int64(maxRewriteTime/time.Second))) * time.Second
+	return min(time.Duration(o.last.Load())+rewritePause, rewriteTime+earned, maxRewriteTime) - time.Since(o.since)
 }
 
 // Rewrites implements View.
@@ -119,11 +123,11 @@ func (h *handle) beginRewrite(ctx *fuse.Context, flags uint32) error {
 	}
 	switch {
 	case err == nil:
-		defer w.end(restTime)
+		defer w.end(writeLinger)
 		if err := n.stat(&st); err != nil {
 			return err
 		}
-		if _, path := w.held(); st.Size == 0 || path == "" { // no peer has anything to keep
+		if _, path := w.held(); st.Size == 0 || path == "" { // the peers have no old content to keep
 			return n.write(ctx, flags, truncate(0))
 		}
 	case !small || statusOf(err) != fuse.EBUSY:
@@ -138,14 +142,14 @@ func (h *handle) beginRewrite(ctx *fuse.Context, flags uint32) error {
 	return nil
 }
 
-// beginChange takes the right to empty the file. flags are those that it is open with.
+// beginChange takes the hold for emptying the file, without downloading it. flags are those of the open.
 func (n *node) beginChange(request *fuse.Context, flags uint32) (*writeState, error) {
 	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
 	defer cancel()
 	return n.begin(ctx, need{exclusive: true}, func() (PathLock, string, error) { return n.holdEntry(ctx, claim) })
 }
 
-// tryChange is beginChange for a caller that goes on without the right if that is not had at once.
+// tryChange is beginChange with the short timeout lockFileWait, for a caller that can continue without the lock.
 func (n *node) tryChange(request *fuse.Context) (*writeState, error) {
 	ctx, cancel := onceWaited(request, func() (context.Context, context.CancelFunc) {
 		return context.WithTimeout(context.WithoutCancel(request), min(n.m.o.WriteWait, lockFileWait))
@@ -169,8 +173,9 @@ func (n *node) showTruncation(out *fuse.Attr, st *unix.Statx_t) {
 	}
 }
 
-// truncatePending carries out a pending truncation. A version that was written after the open stays, unless always is
-// set: the handle that has asked for the truncation is about to write, and must not leave parts of another content.
+// truncatePending carries out a pending truncation. It spares a version that was written after the open, unless always
+// is set. always is for the handle that asked for the truncation and is about to write, which must not leave parts of
+// another content behind.
 func (n *node) truncatePending(ctx *fuse.Context, flags uint32, always bool) error {
 	r := &n.rewrite
 	if r.pending.Load() == nil {
@@ -180,7 +185,7 @@ func (n *node) truncatePending(ctx *fuse.Context, flags uint32, always bool) err
 	if err != nil {
 		return err
 	}
-	defer w.end(restTime)
+	defer w.end(writeLinger)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var st unix.Statx_t
@@ -190,6 +195,7 @@ func (n *node) truncatePending(ctx *fuse.Context, flags uint32, always bool) err
 	if t := r.pending.Load(); t == nil || !always && !t.covers(&st) {
 		return nil
 	}
+	// A small locked file probably names its holder, which other machines should see at once.
 	if namesHolder := st.Size <= lockFileSize && n.hasLock(func(rangeLock) bool { return true }); !namesHolder {
 		n.withhold(w)
 	}
@@ -205,7 +211,8 @@ func (n *node) truncatePending(ctx *fuse.Context, flags uint32, always bool) err
 	return err
 }
 
-// withhold keeps the lock w, and keeps the folder from reading the file. The caller holds the mutex of the rewrite.
+// withhold starts the output phase: it keeps a use of w, and stops the replica from reading the file. The caller holds
+// n.rewrite.mu.
 func (n *node) withhold(w *writeState) {
 	if n.rewrite.output.Load() != nil {
 		return
@@ -228,7 +235,7 @@ func (n *node) withhold(w *writeState) {
 	n.rewrite.output.Store(o)
 }
 
-// noteOutput notes that a program has written to the file.
+// noteOutput records that a program has written to the file.
 func (n *node) noteOutput(bytes uint32) {
 	if o := n.rewrite.output.Load(); o != nil {
 		o.last.Store(int64(time.Since(o.since)))
@@ -236,7 +243,7 @@ func (n *node) noteOutput(bytes uint32) {
 	}
 }
 
-// sendOutput lets the folder send what was written since a truncation.
+// sendOutput ends the output phase, so that the replica sends the file.
 func (n *node) sendOutput() {
 	r := &n.rewrite
 	r.mu.Lock()
@@ -256,10 +263,10 @@ func (n *node) sendOutput() {
 	if wake := o.wake.Load(); wake != nil {
 		(*wake)()
 	}
-	o.lock.end(restTime)
+	o.lock.end(writeLinger)
 }
 
-// finishRewrite makes the store's file what the mount shows, and lets the folder send it.
+// finishRewrite carries out a pending truncation, and lets the replica send the file.
 func (n *node) finishRewrite(ctx *fuse.Context) error {
 	if n.rewrite.pending.Load() == nil && n.rewrite.output.Load() == nil {
 		return nil
@@ -271,8 +278,8 @@ func (n *node) finishRewrite(ctx *fuse.Context) error {
 	return n.truncatePending(ctx, 0, false)
 }
 
-// endRewrite is called when a handle is closed. A program that was refused its write, or its lock of a file that
-// another machine has locked, leaves the file as it is.
+// endRewrite finishes the rewrite of a handle that is released. The file keeps its content if the program's write has
+// failed, or if it did not get its lock on a file that another machine has locked.
 func (h *handle) endRewrite() {
 	n := h.n
 	if !h.rewrites.Swap(false) {
@@ -299,7 +306,8 @@ func (h *handle) endRewrite() {
 	}
 }
 
-// noteFlush is called when a thread closes a descriptor. Children that have only inherited it do not count.
+// noteFlush records that a descriptor of a rewrite was closed, so that awaitReleases waits for the release that may
+// follow. A close by a child that has only inherited the descriptor does not count.
 func (h *handle) noteFlush(thread uint32) {
 	if wrote := h.wrote.Swap(false); h.rewrites.Load() && (wrote || thread == h.opener) {
 		h.n.rewrite.flushed.Store(time.Now().UnixNano())
@@ -314,8 +322,9 @@ func (n *node) endFlush() {
 	}
 }
 
-// awaitReleases is called before a change. close does not wait for the release that ends a rewrite, and the program's
-// next change must not reach the peers before that file.
+// awaitReleases waits briefly for the rewrites that were just closed. It runs before each change, because close returns
+// before the kernel sends the release, and the program's next change must not reach the peers before the rewritten
+// file.
 func (m *Mount) awaitReleases() {
 	for _, n := range m.flushed.all() {
 		for time.Since(time.Unix(0, n.rewrite.flushed.Load())) < releaseLag {

@@ -82,7 +82,7 @@ func TestRewriteIsWithheldUntilItIsDone(t *testing.T) {
 	}
 }
 
-func TestRewriteWithoutOutput(t *testing.T) {
+func TestRewriteWithoutOutputTruncatesAtClose(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	stored, shown := filepath.Join(store, "f"), filepath.Join(dir, "f")
@@ -125,23 +125,24 @@ func TestOutputOfALogIsSent(t *testing.T) {
 	}
 }
 
-// A contested folder has a peer that holds every lock, until it is freed.
-type contested struct {
+// A contestedFolder has a peer that holds every lock, until it is freed.
+type contestedFolder struct {
 	fakeFolder
 	free atomic.Bool
 }
 
-func (c *contested) Acquire(context.Context, Claim) (PathLock, error) {
+func (c *contestedFolder) Acquire(context.Context, Claim) (PathLock, error) {
 	if c.free.Load() {
 		return localHold{}, nil
 	}
 	return nil, ErrHeld
 }
 
-// TestLockFileOfAnotherMachine opens a lock file with O_TRUNC into which its holder has written its process ID.
-func TestLockFileOfAnotherMachine(t *testing.T) {
+// TestPeersLockFileOpensWithoutBeingTruncated opens a lock file with O_TRUNC into which its holder has written its
+// process ID.
+func TestPeersLockFileOpensWithoutBeingTruncated(t *testing.T) {
 	level.E2E(t)
-	folder := new(contested)
+	folder := new(contestedFolder)
 	m, store, dir := mounted(t, folder, "EBUSY")
 	stored, shown := filepath.Join(store, "f"), filepath.Join(dir, "f")
 	must(t, os.WriteFile(stored, []byte("123456"), 0o644))
@@ -169,14 +170,14 @@ func TestLockFileOfAnotherMachine(t *testing.T) {
 	must(t, errors.Join(err, holdsText(stored, "7")))
 }
 
-// A recording folder lists the paths that fsync waits for.
-type recording struct {
+// A recordingFolder lists the paths that fsync waits for.
+type recordingFolder struct {
 	fakeFolder
 	mu     sync.Mutex
 	synced []string
 }
 
-func (r *recording) Sync(_ context.Context, paths []string) error {
+func (r *recordingFolder) Sync(_ context.Context, paths []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.synced = append(r.synced, paths...)
@@ -185,7 +186,7 @@ func (r *recording) Sync(_ context.Context, paths []string) error {
 
 func TestFsyncOfADirectoryWaitsForItsNames(t *testing.T) {
 	level.E2E(t)
-	folder := new(recording)
+	folder := new(recordingFolder)
 	_, store, dir := mounted(t, folder)
 	at := func(name string) string { return filepath.Join(dir, name) }
 	fsync := func(name string, want ...string) {

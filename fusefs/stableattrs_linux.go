@@ -14,11 +14,12 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// With a RemoteFiles, programs must not see downloads and evictions. The folder announces them (see Cache), and the
-// mount carries the attributes that it has shown over to the new state of the file and of its directory.
+// This file hides downloads and evictions from programs. Both change a file's inode number and ctime, and its
+// directory's mtime, which git, tar and backup tools would take for edits. The replica reports each of them (see
+// Cache), and the mount carries the attributes that it has shown over to the new state, in a shownTable (attrtable.go).
 //
-// Without an entry in the table, the inode number of a file is a hash. That is so for files in the store, too: the disk
-// reuses the inode of an evicted file, whose number is still shown.
+// Without an entry in the table, a file's inode number is a hash. That also applies to downloaded files, because the
+// disk reuses the inode of an evicted file whose number is still shown.
 
 // stableAttrs is the state that hides downloads and evictions.
 type stableAttrs struct {
@@ -26,8 +27,9 @@ type stableAttrs struct {
 
 	// mu is locked during a download's last step and during an eviction, and read-locked by requests that must not see
 	// half of one. Its holder must not wait for the folder, nor for the mutex of a node.
-	mu     sync.RWMutex
-	needed []string // paths at and below which requests need the files to stay
+	mu sync.RWMutex
+	// needed lists the paths at and below which running requests forbid evictions.
+	needed []string
 }
 
 // remoteBit is in the st_ino of a file that is not downloaded. The rest is the file's key, and is not shown.
@@ -46,7 +48,7 @@ func describeRemote(dir identity, name string, f *RemoteFile) unix.Statx_t {
 	}
 }
 
-// asRemote describes a file of the store as it is when it is not downloaded.
+// asRemote describes a file on disk as it is when it is not downloaded.
 func asRemote(dir identity, name string, st *unix.Statx_t) unix.Statx_t {
 	return describeRemote(dir, name, &RemoteFile{Mode: uint32(st.Mode), Size: int64(st.Size), MTime: nanoseconds(st.Mtime)})
 }
@@ -97,7 +99,7 @@ func (m *Mount) saveInodes() {
 	if !m.o.Lazy || m.o.Inodes == "" {
 		return
 	}
-	if err := m.steady.table.save(m.o.Inodes); err != nil {
+	if err := m.stable.table.save(m.o.Inodes); err != nil {
 		m.o.Log.Warn("cannot save inode numbers: files in the mount will have different ones after the next start", "cause", err)
 	}
 }
@@ -107,20 +109,20 @@ func (m *Mount) numberOf(st *unix.Statx_t) uint64 {
 	if !m.o.Lazy && !isRemote(st) {
 		return st.Ino
 	}
-	m.steady.mu.RLock()
-	defer m.steady.mu.RUnlock()
-	return m.steady.get(st).Number
+	m.stable.mu.RLock()
+	defer m.stable.mu.RUnlock()
+	return m.stable.get(st).Number
 }
 
-// steadied returns st without the traces of downloads and evictions.
-func (n *node) steadied(st unix.Statx_t) unix.Statx_t {
+// withStableAttrs returns st without the traces of downloads and evictions.
+func (n *node) withStableAttrs(st unix.Statx_t) unix.Statx_t {
 	var dir *file
 	if n.isDir() {
-		if dir, _ = n.reach(); dir != nil {
+		if dir, _ = n.acquireFile(); dir != nil {
 			defer dir.release()
 		}
 	}
-	s := &n.m.steady
+	s := &n.m.stable
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if now := st; dir != nil && dir.stat(&now) == nil { // st may be from the middle of a download
@@ -133,18 +135,20 @@ func (n *node) steadied(st unix.Statx_t) unix.Statx_t {
 	return st
 }
 
-// setStamp sets a time. It leaves one alone that is outside the range of ns, and was cut to that value.
+// setStamp sets stamp to ns. If ns already equals its value in nanoseconds, stamp stays as it is, which preserves a
+// time that overflows an int64.
 func setStamp(stamp *unix.StatxTimestamp, ns int64) {
 	if t := time.Unix(0, ns); ns != nanoseconds(*stamp) {
 		*stamp = unix.StatxTimestamp{Sec: t.Unix(), Nsec: uint32(t.Nanosecond())}
 	}
 }
 
-// visibly runs a system call that changes a directory, so that the change is not hidden along with a download.
+// visibly runs a system call that changes a directory. It excludes downloads and evictions meanwhile, because hideIn
+// would hide this change along with theirs.
 func (m *Mount) visibly(call func() error) error {
 	if m.o.Lazy {
-		m.steady.mu.RLock()
-		defer m.steady.mu.RUnlock()
+		m.stable.mu.RLock()
+		defer m.stable.mu.RUnlock()
 	}
 	return call()
 }
@@ -156,12 +160,12 @@ func (d directory) touch() {
 	})
 }
 
-// keepHere prevents evictions at and below some paths, until end is called.
-func (m *Mount) keepHere(paths ...string) (end func()) {
+// preventEviction prevents evictions at and below some paths, until end is called.
+func (m *Mount) preventEviction(paths ...string) (end func()) {
 	if !m.o.Lazy {
 		return func() {}
 	}
-	s := &m.steady
+	s := &m.stable
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.needed = append(s.needed, paths...)
@@ -203,17 +207,17 @@ func (s *stableAttrs) hideIn(dir safefs.Ref) (end func()) {
 	}
 }
 
-// carry makes the file to show the attributes that from has shown. It returns the node of from, or nil. The caller
-// holds the mutex.
+// carry transfers the shown attributes from one state of a file to the next. It returns the node of from, or nil. The
+// caller holds m.stable.mu.
 func (m *Mount) carry(from, to *unix.Statx_t, renamed bool) *node {
-	a, n := m.steady.get(from), m.nodes.nodeOf(identityOf(from))
+	a, n := m.stable.get(from), m.nodes.nodeOf(identityOf(from))
 	if n != nil {
 		a.Number = n.number
 	}
 	if renamed {
 		a.CTime = time.Now().UnixNano()
 	}
-	m.steady.put(to, a)
+	m.stable.put(to, a)
 	return n
 }
 
@@ -223,7 +227,7 @@ func (m *Mount) Download(p string) (done func(placed bool)) {
 	if !ok {
 		return func(bool) {}
 	}
-	end := m.steady.hideIn(dir)
+	end := m.stable.hideIn(dir)
 	return func(placed bool) {
 		defer dir.Close()
 		var st unix.Statx_t
@@ -253,13 +257,13 @@ func (m *Mount) Evict(p string, evict func() bool) bool {
 	if dir.StatName(name, &before) != nil || before.Mode&unix.S_IFMT != unix.S_IFREG {
 		return false
 	}
-	n := m.nodes.refer(m, identityOf(&before), m.numberOf(&before), nil, "") // a program may open it right now
+	n := m.nodes.addRef(m, identityOf(&before), m.numberOf(&before), nil, "") // a program may open it right now
 	defer n.forget(1)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	defer m.steady.hideIn(dir)()
+	defer m.stable.hideIn(dir)()
 	needs := func(top string) bool { return p == top || strings.HasPrefix(p, top+"/") }
-	if n.file != nil || slices.ContainsFunc(m.steady.needed, needs) || dir.StatName(name, &after) != nil || after != before {
+	if n.file != nil || slices.ContainsFunc(m.stable.needed, needs) || dir.StatName(name, &after) != nil || after != before {
 		return false
 	}
 	if !evict() {
@@ -271,7 +275,7 @@ func (m *Mount) Evict(p string, evict func() bool) bool {
 	after = asRemote(above, name, &before)
 	m.carry(&before, &after, false)
 	if key, _ := keyOf(&before); identityOf(&before).born == 0 { // the next file with this inode has the same key
-		m.steady.table.delete(key)
+		m.stable.table.delete(key)
 	}
 	n.takeOver(identityOf(&after))
 	return true
@@ -286,9 +290,9 @@ func (m *Mount) RemoteMoved(from, to string, mode uint32, size, mtime int64) {
 	}
 	f := &RemoteFile{Mode: mode, Size: size, MTime: mtime}
 	before, after := describeRemote(oldDir, path.Base(from), f), describeRemote(newDir, path.Base(to), f)
-	m.steady.mu.Lock()
+	m.stable.mu.Lock()
 	n := m.carry(&before, &after, true)
-	m.steady.mu.Unlock()
+	m.stable.mu.Unlock()
 	if n == nil {
 		return
 	}
@@ -310,7 +314,7 @@ func (n *node) remoteChanged(before *unix.Statx_t) {
 	if n.stat(&st) != nil || !isRemote(&st) {
 		return
 	}
-	s := &n.m.steady
+	s := &n.m.stable
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.get(before)
@@ -318,8 +322,8 @@ func (n *node) remoteChanged(before *unix.Statx_t) {
 	s.put(&st, a)
 }
 
-// takeOver gives n the identity of a file that is not downloaded. A node that has it is left from an earlier file of
-// that name. The caller holds the mutex of n.
+// takeOver gives n the identity of a remote file. Any other node with that identity belongs to an earlier file of the
+// same name, and is unlisted. The caller holds n.mu.
 func (n *node) takeOver(is identity) {
 	t := &n.m.nodes
 	t.mu.Lock()

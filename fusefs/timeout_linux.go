@@ -13,9 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A lazyTimeout is a context for calls that programs do not expect to be interrupted, such as open and write. It ends
-// when the wait has made no progress for some time (see package timers), or when a signal asks the program to stop.
-// Other signals do not end it: a timer's would make a write fail. It costs nothing unless a caller waits on it.
+// This file decides when a waiting request gives up. The kernel interrupts a FUSE request for any signal, but programs
+// do not expect EINTR from open or write on a disk. So the mount reads /proc to see which signal is pending.
+
+// A lazyTimeout is the context of a request that may wait. It ends after a time without progress (see package timers),
+// or when a signal asks the program to stop. Other signals, such as a timer's, are ignored. It is lazy: its timer is
+// created only when a caller first waits on it.
 type lazyTimeout struct {
 	context.Context // that of the request, without its cancellation
 	begin           func() (context.Context, context.CancelFunc)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestLazyTimeout(t *testing.T) {
+func TestLazyTimeoutStartsOnlyWhenAwaited(t *testing.T) {
 	ctx, end := withLazyTimeout(t.Context(), time.Hour)
 	if err := ctx.Err(); err != nil {
 		t.Errorf("at first: %v", err)

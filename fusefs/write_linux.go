@@ -18,42 +18,53 @@ import (
 	"resonate/pkg/fs/diskspace"
 )
 
+// This file changes the content of files under the cluster's lock. Taking the lock for each write would be slow, and
+// keeping it until the close would block other machines. So all local users of a file share one writeState:
+//
+//   - begin adds a user: a running change, or the programs' locks. The first user acquires the hold, and later users
+//     replace it if it has become invalid or is too weak. node.acquiring lets only one of them do so at a time.
+//   - end removes a user. Without users, the hold lingers for a moment, in case another write follows.
+//   - endIfIdle closes the descriptor for writes, and releases the hold. The replica then publishes the file.
+//
+// A hold is for a path, so the path is checked again after the hold is acquired (Mount.hold).
+
 const (
-	// restTime is how long a file stays locked after a write. Asking for the lock again costs little, and two nodes
-	// that write two files in turns do not wait for each other.
-	restTime = 100 * time.Millisecond
-	// absentWait is how long a change waits at least if no node is known to use its lock. The folder continues without
-	// an absent node well before that.
+	// writeLinger is how long a file stays locked after a write. It is short, because acquiring the lock again is
+	// cheap, and two machines that write two files in turns must not wait for each other.
+	writeLinger = 100 * time.Millisecond
+	// absentWait is the minimum timeout of a change whose lock no machine is known to use. The replica stops waiting
+	// for an unreachable machine well before that.
 	absentWait = 10 * time.Second
 )
 
-// A writeState is the right to change a file, for all who write to it here and for the programs that have locked it.
+// A writeState is the hold on one file, which all local writers and lock holders share.
 type writeState struct {
-	n     *node
-	since time.Time
-	users int // changes that are under way, and locks of programs; guarded by the mutex of n
-	rest  *time.Timer
+	n      *node
+	since  time.Time
+	users  int // changes that are under way, and locks of programs; guarded by the mutex of n
+	linger *time.Timer
 
 	private atomic.Bool // see keepPrivate
 
 	mu    sync.Mutex
 	hold  PathLock
-	path  string // that hold is about; "": the file has no name
+	path  string // the path that hold is for; "" for a deleted file
 	shown bool   // a program has locked the file under hold, and the kernel has no older pages
 	fenced
 	declared publishedLock
 }
 
-func newWriting(n *node, hold PathLock, path string) *writeState {
+func newWriteState(n *node, hold PathLock, path string) *writeState {
 	w := &writeState{n: n, hold: hold, path: path, since: time.Now()}
-	w.rest = time.AfterFunc(time.Hour, func() {
+	w.linger = time.AfterFunc(time.Hour, func() {
 		w.writeBackMaps()
 		w.endIfIdle()
 	})
-	w.rest.Stop()
+	w.linger.Stop()
 	return w
 }
 
+// held returns the current hold, and the path that it is for.
 func (w *writeState) held() (PathLock, string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,15 +86,15 @@ func (n *node) writtenAt() string {
 	return ""
 }
 
-// localHold is the right to change what no other machine knows of.
+// A localHold is the PathLock of a file that is not synced, and so needs no lock of the cluster.
 type localHold struct{}
 
 func (localHold) Valid() bool      { return true }
 func (localHold) Guaranteed() bool { return true }
 func (localHold) Release()         {}
 
-// hold asks the folder for the right to change the paths that find returns, and returns these. The newest version that
-// comes with the lock may be a rename, so it asks until they are the same afterwards.
+// hold acquires the cluster's lock of the paths that find returns, and returns them with it. A peer's rename may arrive
+// together with the lock, so it calls find again afterwards, and retries if the paths have changed.
 func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)) (PathLock, []string, error) {
 	if m.o.ReadOnly {
 		return nil, nil, unix.EROFS
@@ -94,7 +105,7 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 	m.awaitReleases()
 	paths, err := find()
 	for err == nil {
-		if slices.ContainsFunc(paths, ours) {
+		if slices.ContainsFunc(paths, isStatePath) {
 			return nil, nil, unix.EPERM
 		}
 		if c.Paths = paths; paths[0] == "." { // the attributes of the folder itself are not synced
@@ -102,7 +113,7 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 		}
 		var hold PathLock
 		if hold, err = m.o.Folder.Acquire(ctx, c); errors.Is(err, ErrArriving) {
-			err = transferError{m.awaitingHold(c)}
+			err = transferError{m.acquireWait(c)}
 		}
 		if errors.Is(err, ErrHeld) || errors.Is(err, ErrCutOff) {
 			err = &fs.PathError{Op: "lock", Path: paths[0], Err: err}
@@ -118,7 +129,7 @@ func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)
 	return nil, nil, err
 }
 
-// hold asks for the right to change a node. A file without a name needs none.
+// hold acquires the cluster's lock of n, and returns its path. A deleted file needs no lock, and has the path "".
 func (n *node) hold(ctx context.Context, c Claim) (PathLock, string, error) {
 	var st unix.Statx_t
 	c.Dir = n.isDir()
@@ -137,30 +148,32 @@ func (n *node) hold(ctx context.Context, c Claim) (PathLock, string, error) {
 	return nil, "", err
 }
 
-// waiting returns the context and the claim of a change that waits for some time for a lock that another node uses.
-func waiting(request context.Context, wait time.Duration) (context.Context, context.CancelFunc, Claim) {
+// lockWaitContext returns the context and the claim for a change that waits up to wait while another machine uses the
+// lock.
+func lockWaitContext(request context.Context, wait time.Duration) (context.Context, context.CancelFunc, Claim) {
 	claim, most := limits(wait)
 	ctx, cancel := withLazyTimeout(request, most)
 	return ctx, cancel, claim
 }
 
-// limits returns the claim of such a change, and how long it waits at most without progress.
+// limits returns the claim of lockWaitContext, and the timeout after which a wait without progress fails.
 func limits(wait time.Duration) (c Claim, most time.Duration) {
 	return Claim{Wait: max(wait, time.Nanosecond)}, max(wait, absentWait)
 }
 
-// waitingToWrite is waiting for a write through a file that has some flags. O_NONBLOCK shortens only the wait for a
-// lock that is in use, and not that for a slow or silent node: Go sets it on each file.
+// waitingToWrite is lockWaitContext for a write through a file that is open with flags. O_NONBLOCK shortens the wait
+// for a lock that is in use. It does not shorten the wait for a slow machine, because Go sets that flag on every file.
 func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.Context, context.CancelFunc, Claim) {
 	if flags&unix.O_NONBLOCK == 0 {
-		return waiting(request, m.o.WriteWait)
+		return lockWaitContext(request, m.o.WriteWait)
 	}
-	return waiting(request, min(m.o.WriteWait, tryWait))
+	return lockWaitContext(request, min(m.o.WriteWait, tryWait))
 }
 
 // A need says what a user of a file needs of its hold.
 type need struct {
-	guaranteed bool // it is not enough that no lock can be had
+	// guaranteed requires a real lock, even while locks are unavailable.
+	guaranteed bool
 	exclusive  bool // it must not be shared with other machines
 }
 
@@ -168,12 +181,13 @@ func (d need) metBy(hold PathLock) bool {
 	return (!d.guaranteed || hold.Guaranteed()) && !(d.exclusive && isShared(hold))
 }
 
-// begin adds a user who changes or locks the file. Users who come while the lock is asked for wait for the same answer.
+// begin adds a user to the file's writeState. It calls acquire unless there is a valid hold that meets d. On success,
+// the caller must call end.
 func (n *node) begin(ctx context.Context, d need, acquire func() (PathLock, string, error)) (*writeState, error) {
-	if err := n.asking.lock(ctx); err != nil {
+	if err := n.acquiring.lock(ctx); err != nil {
 		return nil, err
 	}
-	defer n.asking.unlock()
+	defer n.acquiring.unlock()
 	expiry := n.confirmLock(ctx)
 	readsOn := expiry == errLockExpired && d == need{} // a shared lock needs no majority
 	if expiry != nil && !readsOn {
@@ -183,7 +197,7 @@ func (n *node) begin(ctx context.Context, d need, acquire func() (PathLock, stri
 	w := n.writes
 	if w != nil {
 		w.users++
-		w.rest.Stop()
+		w.linger.Stop()
 	}
 	n.mu.Unlock()
 	var before PathLock
@@ -195,7 +209,7 @@ func (n *node) begin(ctx context.Context, d need, acquire func() (PathLock, stri
 	hold, path, err := acquire()
 	switch {
 	case err == nil && w == nil:
-		w = newWriting(n, hold, path)
+		w = newWriteState(n, hold, path)
 		w.users = 1
 		n.mu.Lock()
 		n.writes = w
@@ -203,7 +217,7 @@ func (n *node) begin(ctx context.Context, d need, acquire func() (PathLock, stri
 	case err == nil:
 		w.replace(hold, path, isShared(before) && before.Valid())
 	}
-	if err == nil && n.lost.Load() { // the newest version has come under a lock that was granted here alone
+	if err == nil && n.lost.Load() { // a peer's version has ended a lock that was granted without a majority
 		err = errLockLost
 	}
 	if err != nil && w != nil {
@@ -227,39 +241,40 @@ func (w *writeState) replace(hold PathLock, path string, same bool) {
 	w.reviewLocks()
 }
 
-// writeUnder lets a new file be written under the hold that it was created under.
-func (n *node) writeUnder(hold PathLock, path string) {
-	if !n.asking.try() {
+// adoptLock keeps the hold under which a file was created for its first writes. It releases the hold if the file
+// already has one, or is acquiring one.
+func (n *node) adoptLock(hold PathLock, path string) {
+	if !n.acquiring.try() {
 		hold.Release()
 		return
 	}
-	defer n.asking.unlock()
+	defer n.acquiring.unlock()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.writes != nil {
 		hold.Release()
 		return
 	}
-	n.writes = newWriting(n, hold, path)
-	n.writes.rest.Reset(restTime)
+	n.writes = newWriteState(n, hold, path)
+	n.writes.linger.Reset(writeLinger)
 }
 
-// end removes a user. The lock is released when it has had no user for the time rest.
-func (w *writeState) end(rest time.Duration) {
+// end removes a user. The hold is released when it has had no user for the time linger.
+func (w *writeState) end(linger time.Duration) {
 	w.n.mu.Lock()
 	w.users--
 	idle := w.users == 0
-	if idle && rest > 0 {
-		w.rest.Reset(rest)
+	if idle && linger > 0 {
+		w.linger.Reset(linger)
 	}
 	w.n.mu.Unlock()
-	if idle && rest == 0 {
+	if idle && linger == 0 {
 		w.endIfIdle()
 	}
 }
 
-// endRest lets other nodes have the file now, unless it is being changed or is locked.
-func (n *node) endRest() {
+// releaseIfIdle releases a lingering hold at once, unless the file is being changed or is locked.
+func (n *node) releaseIfIdle() {
 	n.mu.Lock()
 	w := n.writes
 	n.mu.Unlock()
@@ -276,7 +291,7 @@ func (w *writeState) endIfIdle() {
 		return
 	}
 	n.writes = nil
-	w.rest.Stop()
+	w.linger.Stop()
 	n.mu.Unlock()
 	w.stopDeclaring()
 	n.closeWriter()
@@ -284,7 +299,8 @@ func (w *writeState) endIfIdle() {
 	hold.Release()
 }
 
-// closeWriter closes the store's file for writing, so that it is sent to the peers. It reports whether it did.
+// closeWriter closes the idle descriptor for writes, so that the replica can publish the file. It reports whether it
+// did.
 func (n *node) closeWriter() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -320,7 +336,7 @@ func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	if err != nil {
 		return err
 	}
-	defer w.end(restTime)
+	defer w.end(writeLinger)
 	w.noteChange()
 	if _, path := w.held(); path != "" {
 		if err := n.m.addToSections(request.Pid, n, path); err != nil {
@@ -330,7 +346,7 @@ func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	return n.edit(request, do)
 }
 
-// edit is write for a caller that has the right to change the file.
+// edit is write for a caller that already has the hold. It retries once if the disk is full and space can be freed.
 func (n *node) edit(request *fuse.Context, do edit) error {
 	f, fd, err := n.beginWrite(request)
 	if err != nil {
@@ -338,7 +354,7 @@ func (n *node) edit(request *fuse.Context, do edit) error {
 	}
 	defer f.release()
 	defer f.endWrite()
-	if err := n.refuseDisplaced(f); err != nil { // from here on the folder sees the writer
+	if err := n.refuseDisplaced(f); err != nil { // after the open, when the replica no longer replaces the file
 		return err
 	}
 	n.m.invalidator.ownChanges.Add(1)
@@ -356,10 +372,10 @@ func (n *node) edit(request *fuse.Context, do edit) error {
 	return err
 }
 
-// beginWrite opens the file for writing. It holds the mutex meanwhile, so the folder either sees the writer, or has
-// finished putting a peer's version in place.
+// beginWrite downloads the file if needed, and opens it for writing. It holds n.mu during the open, as Edit does during
+// a swap. So the replica either sees the writer, or has finished installing a peer's version.
 func (n *node) beginWrite(ctx context.Context) (f *file, fd int, err error) {
-	err = n.downloaded(ctx, func() error {
+	err = n.retryAfterDownload(ctx, func() error {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		var st unix.Statx_t
@@ -389,7 +405,7 @@ func (s *server) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byte)
 	}
 	err := write(h.n, ctx, flags, func(fd int) (_ span, err error) {
 		off := int64(in.Offset)
-		if flags&unix.O_APPEND != 0 { // the kernel's offset is the size that it remembers
+		if flags&unix.O_APPEND != 0 { // the kernel's offset is its cached size, which may be outdated
 			if off, err = unix.Seek(fd, 0, unix.SEEK_END); err != nil {
 				return span{}, err
 			}
@@ -420,7 +436,7 @@ func writeAt(fd int, data [][]byte, off int64) (written uint32, err error) {
 func (s *server) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	return s.answer(in.NodeId, s.node(in.NodeId).write(request(cancel, &in.InHeader), 0, func(fd int) (span, error) {
 		changed := span{int64(in.Offset), int64(in.Offset + in.Length)}
-		if in.Mode&^(unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_ZERO_RANGE) != 0 { // what follows may move
+		if in.Mode&^(unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_ZERO_RANGE) != 0 { // later bytes may move
 			changed.end = toEnd
 		}
 		return changed, unix.Fallocate(fd, in.Mode, int64(in.Offset), int64(in.Length))

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The folder does not replace or delete a file that is open for writing. It sees only the mount's own descriptor, which
-// is closed when the writes pause, and may stay open under a lock. So it asks the mount about the programs.
+// This file tells the replica which files programs have open for writing, because it must not replace or delete those.
+// It cannot find that out from the disk: the mount's descriptor for writes is closed when the writes pause, and may
+// stay open under a lock.
 
 // OpenUnlocked implements View.
 func (m *Mount) OpenUnlocked(path string) bool {
@@ -28,8 +29,9 @@ func (m *Mount) CloseLocked(path string) bool {
 	return n.file != nil && n.file.closeWriter(false)
 }
 
-// writesUnlocked reports whether h may write, and no lock tells its program when to read the file again. Either it has
-// lost its lock, or it has never asked for one, and its process holds none on another file.
+// writesUnlocked reports whether h is open for writing by a program that would not notice a peer's version, because it
+// uses no lock. Either the close of another descriptor has ended its lock, or it has never locked h and its process
+// holds no other lock.
 func (h *handle) writesUnlocked() bool {
 	return h.writes && (h.unlocked.Load() || !h.locks.Load() && len(h.n.m.lockers.of(h.opener)) == 0)
 }

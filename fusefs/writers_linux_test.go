@@ -12,9 +12,9 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestWriterWhoseLockEndsAtClose does what LibreOffice does when it loads a document. A peer's version has to wait for
-// that program, although it still has a lock on another document.
-func TestWriterWhoseLockEndsAtClose(t *testing.T) {
+// TestWriterWhoseLockEndsAtCloseCountsAsUnlocked does what LibreOffice does when it loads a document. A peer's version
+// has to wait for that program, although it still has a lock on another document.
+func TestWriterWhoseLockEndsAtCloseCountsAsUnlocked(t *testing.T) {
 	level.E2E(t)
 	m, store, dir := mounted(t, fakeFolder{})
 	open := func(name string) *os.File {

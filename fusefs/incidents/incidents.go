@@ -19,7 +19,7 @@ const (
 	repeatAfter = time.Minute
 )
 
-// An Incident is an error that the mount has caused, or an fsync that has ended by its time-out.
+// An Incident is an error that the mount has caused, or an fsync that has ended by its timeout.
 type Incident struct {
 	Path   string
 	Result string // what the program got
