@@ -1,10 +1,14 @@
-// Package closetoopen knows the versions that this node has been notified of, and that are not in the folder yet. A
-// mount shows them at once, and makes a program that opens one wait for it. That gives close-to-open consistency, as in
-// NFS.
+// Package closetoopen tracks expected versions: peers' versions that this node has heard of, and that are not in the
+// folder yet. A user who saves a file on one machine expects to read it on the next, however large it is. So a mount
+// shows these versions at once, and makes a program that opens one wait for it. That gives close-to-open consistency,
+// as in NFS.
 //
-// A node is notified by an announcement, or earlier by a notice (notices.go). A version is expected only while it
-// arrives by itself: not if its peers are absent, if fetching it has failed, or if the path was changed here. A program
-// then reads the old version, and a save that follows counts as concurrent with the new one (missed.go).
+// A node hears of a version by its announcement, or earlier by a notice (notices.go). The version is expected only
+// while it will arrive without help: not if its peers are absent, if fetching it has failed, or if the path was changed
+// here. A program then reads the old version, and a save that follows counts as concurrent with the new one
+// (missed.go).
+//
+// The loop marks paths with Touch, and Update recomputes them into a table that the mount reads from any goroutine.
 package closetoopen
 
 import (
@@ -70,11 +74,11 @@ func New(c Config) *Table {
 	}
 }
 
-// Show registers a mount. The loop calls changed with the paths whose expected versions have come or changed, or will
-// not arrive.
+// Show registers a mount. The loop calls changed with the paths whose expected version is new, has changed, or will not
+// arrive.
 func (t *Table) Show(changed func(paths []string)) { t.changed = changed }
 
-// Touch notes that the incoming versions of a path, or their prospects, may have changed.
+// Touch marks a path for the next Update, because its incoming versions, or whether they can arrive, may have changed.
 func (t *Table) Touch(path string) {
 	if t.changed != nil {
 		t.dirty[path] = true
@@ -118,8 +122,8 @@ func (t *Table) Update() {
 // has reports whether v, or a later version, has arrived.
 func (t *Table) has(v *Version) bool { return v.In(t.Tree.Get(v.Path)) && !t.Host.Lacks(v.Path) }
 
-// examine returns the version that is expected at a path, or else one that this node was notified of and cannot get
-// now.
+// examine returns the expected version of a path as v. If this node knows of a version that it cannot get now, it
+// returns that as missed instead.
 func (t *Table) examine(path string, now time.Time) (v, missed *Version) {
 	synced := t.Tree.Get(path)
 	incoming, arrives := t.Host.Incoming(path)
@@ -145,7 +149,8 @@ func (t *Table) examine(path string, now time.Time) (v, missed *Version) {
 	return v, nil
 }
 
-// changesName reports whether v is worth waiting for. A directory that stays one is not, nor is a needless deletion.
+// changesName reports whether v changes what a lookup finds. A directory that stays a directory does not, nor does the
+// deletion of a path that is already gone.
 func changesName(synced *merkle.Entry, v *Version) bool {
 	switch v.Kind {
 	case merkle.File, merkle.Symlink:
@@ -192,7 +197,8 @@ func (t *Table) In(dir string) map[string]*Version {
 	return maps.Clone(t.dirs[dir])
 }
 
-// Any reports whether a version is expected at a covered path. It examines those that it finds again.
+// Any reports whether a version is expected at a covered path. It touches the path that it finds, so that a caller who
+// polls notices when the version's peers become absent.
 func (t *Table) Any(covers func(string) bool) bool {
 	for _, names := range t.dirs {
 		for _, v := range names {
@@ -208,8 +214,8 @@ func (t *Table) Any(covers func(string) bool) bool {
 const (
 	// stallTime is how long Await waits for an announced version while this node works on none.
 	stallTime = 10 * time.Second
-	// maxOvertaken is how many later versions may replace the awaited one before it is here. A file may change on its
-	// peer faster than it can be fetched.
+	// maxOvertaken is how many newer versions may supersede the awaited one before Await gives up. A file may change on
+	// its peer faster than it can be fetched.
 	maxOvertaken = 5
 )
 
@@ -219,7 +225,7 @@ func (t *Table) Await(ctx context.Context, path string) error {
 	return t.AwaitOr(ctx, path, func() bool { return false })
 }
 
-// AwaitOr is Await, and also returns when enough, which the loop calls, is true.
+// AwaitOr is like Await, but also returns when enough returns true. The loop calls enough.
 func (t *Table) AwaitOr(ctx context.Context, path string, enough func() bool) error {
 	first := t.At(path)
 	if first == nil || first.Size <= syncproto.MaxInline && t.endsAtOnce(path) {
@@ -251,8 +257,8 @@ func (t *Table) AwaitOr(ctx context.Context, path string, enough func() bool) er
 	})
 }
 
-// endsAtOnce waits for a moment, and reports whether no version of a path is expected by then. A small file has most
-// often come with its announcement. The loop is then putting it in place, and would take a further turn to say so.
+// endsAtOnce waits briefly without the loop, and reports whether no version of path is expected any more. A small file
+// usually comes with its announcement and is being applied already, and asking the loop would cost another turn.
 func (t *Table) endsAtOnce(path string) bool {
 	limit := time.NewTimer(2 * time.Millisecond)
 	defer limit.Stop()

@@ -5,11 +5,12 @@ import (
 	"resonate/syncproto"
 )
 
-// A program may read the old version of a file because nobody could supply the new one. If the new one arrives before
-// the program saves, the save would replace a version that its user has never seen, and without a trace. So this file
-// remembers such reads, until the file is read again or saved.
+// This file prevents a silent overwrite. A program may read the old version of a file because no peer could supply the
+// new one. If the new one arrives before the program saves, the save would replace a version that the user has never
+// seen. So such reads are remembered until the file is read again or saved, and the replica asks Unseen before it
+// publishes.
 
-// A miss is a version that this node was notified of, and could not get.
+// A miss is a version that this node has heard of, and could not fetch at that time.
 type miss struct {
 	*Version
 	arrived bool // since then
@@ -22,13 +23,15 @@ type misses map[string]miss
 // maxMisses limits their number.
 const maxMisses = 8192
 
-// GivenUp is Touch for a path whose expected version is dropped with the session of its peer.
+// GivenUp records the expected version of path as missed, because the session with its peer has ended, and touches the
+// path.
 func (t *Table) GivenUp(path string) {
 	t.noteMissed(path, t.At(path))
 	t.Touch(path)
 }
 
-// noteMissed notes that v cannot be had at a path. With nil it only checks whether an earlier one has arrived.
+// noteMissed records that the version v of path cannot be fetched. If v is nil, it only checks whether an earlier miss
+// has arrived.
 func (t *Table) noteMissed(path string, v *Version) {
 	if v == nil && t.Idle() {
 		return
@@ -50,7 +53,7 @@ func (t *Table) noteMissed(path string, v *Version) {
 	t.any.Store(len(t.dirs)+len(t.misses) > 0)
 }
 
-// Reads notes that a program opens a file for reading. Any goroutine may call it.
+// Reads records that a program opens a file for reading. Any goroutine may call it.
 func (t *Table) Reads(path string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -63,7 +66,7 @@ func (t *Table) Reads(path string) {
 	}
 }
 
-// ReadsOlder notes that a program gets an earlier version of a file than the synced one.
+// ReadsOlder records that a program gets an earlier version of a file than the synced one.
 func (t *Table) ReadsOlder(path string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,7 +74,7 @@ func (t *Table) ReadsOlder(path string) {
 	t.any.Store(true)
 }
 
-// Unseen reports whether programs have read a file only before its synced version arrived, which they had to miss.
+// Unseen reports whether a program has read an older version of path than the synced one, and none has read it since.
 func (t *Table) Unseen(path string) bool {
 	if t.Idle() {
 		return false
@@ -82,7 +85,7 @@ func (t *Table) Unseen(path string) bool {
 	return m.read && m.In(t.Tree.Get(path))
 }
 
-// Saved notes that a change of a path is published.
+// Saved records that a change of a path is published.
 func (t *Table) Saved(path string) {
 	if t.Idle() {
 		return

@@ -10,7 +10,11 @@ import (
 	"resonate/syncproto"
 )
 
-// notices are those of one session. A node without a mount keeps them, too, to pass them on.
+// This file stores the peers' notices. A notice is a peer's early word that a path is changing, sent before the peer
+// can announce the version. It holds until the peer withdraws it, or the session ends. closetoopen.go turns notices
+// into expected versions.
+
+// notices are the notices from one peer's session. A node without a mount keeps them too, to relay them.
 type notices struct {
 	open  map[string]notice
 	group []syncproto.Notice // received so far of a list that goes on
@@ -65,8 +69,9 @@ func (t *Table) put(of *notices, n notice) {
 	t.Touch(n.Path)
 }
 
-// AskedToExpand notes that a peer's move to a path cannot be applied as a whole. Its single versions come a round trip
-// later, and so behind those of later changes. Meanwhile the path counts as a directory, for which a lookup waits.
+// AskedToExpand records that a peer's move to the path to cannot be applied as a whole, so that this node has asked for
+// its single versions. Those come a round trip later, behind later changes. Meanwhile the path is expected as a
+// directory, which makes a lookup wait.
 func (t *Table) AskedToExpand(p *session.Peer, to string, change merkle.Component) {
 	if t.changed == nil {
 		return
@@ -108,7 +113,8 @@ func (t *Table) Notices() (n int) {
 	return n
 }
 
-// noticeOf returns a notice of a path whose change is in neither of two versions, and whether its peer is present.
+// noticeOf returns a notice of path that is newer than both synced and incoming, and whether its peer is present. It
+// prefers present peers, and then higher stamps.
 func (t *Table) noticeOf(path string, synced, incoming *merkle.Entry, now time.Time) (v *Version, present bool) {
 	for p, of := range t.notices {
 		n, ok := of.open[path]

@@ -9,11 +9,13 @@ import (
 	"resonate/syncproto"
 )
 
-// A peer sends the notice of a large file in its plain folder while it reads it, and asks for the lock only afterwards.
-// A program here sees that file. If it took the lock first, it would change the version before: a file that it removes
-// would come back. So it lets the peer go first. The peer withdraws the notice while it asks for the lock.
+// This file orders a change in the mount after a large file that a peer has not announced yet. The peer sends a notice
+// while it hashes the file in its plain folder, and requests the lock only afterwards. A program here already sees the
+// file. If it took the lock first, it would change the previous version, so a file that it removes would come back. It
+// therefore waits for the announcement. The peer withdraws the notice while it requests the lock, so withdrawn notices
+// still count for lockTime.
 
-// lockTime is how long the announcement may follow a withdrawn notice. The lock may be in use for longer.
+// lockTime is how long a withdrawn notice still counts. It is limited, because the peer may wait long for the lock.
 const lockTime = 2 * time.Second
 
 // isUnannounced reports whether n is the notice of a large file whose version this node does not know yet.
@@ -37,7 +39,7 @@ func (of *notices) forgetWithdrawn(now time.Time) {
 	maps.DeleteFunc(of.withdrawn, func(_ string, n notice) bool { return now.After(n.until) })
 }
 
-// unannounced returns the notices of such files at the covered paths.
+// unannounced returns the present peers' notices of large, unannounced files at the covered paths.
 func (t *Table) unannounced(covers func(string) bool) (list []Version) {
 	now := time.Now()
 	for p, of := range t.notices {
@@ -53,8 +55,9 @@ func (t *Table) unannounced(covers func(string) bool) (list []Version) {
 	return list
 }
 
-// Announced returns a condition that holds when the covered files that are unannounced now no longer are. It returns
-// nil if there are none. Later ones do not count, or a busy peer could keep a program waiting.
+// Announced returns a function that reports whether the covered files that are unannounced now have since been
+// announced or given up. It returns nil if there are none. Later notices do not count, or a busy peer could keep a
+// program waiting forever.
 func (t *Table) Announced(covers func(string) bool) func() bool {
 	first := make(map[Version]bool)
 	for _, v := range t.unannounced(covers) {

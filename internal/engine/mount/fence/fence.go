@@ -1,8 +1,12 @@
-// Package fence keeps track of the paths that programs change while they hold a lock in the mount.
+// Package fence records which paths programs change while they hold a lock in the mount.
 //
-// These changes belong together, like a database and its journal. If the lock is lost before a peer has them, another
-// node may have continued without them. They are then withheld until that is known. If it has, they become conflict
-// copies.
+// The changes under one lock form a section. They belong together, like a database and its journal. If the lock is lost
+// before a peer has them, another node may have continued without them, and sending them late would mix two histories.
+//
+// A section starts as Held, and ends with the release of its lock. If the lock is lost instead, it becomes Lost, and
+// its changes are withheld. If another node turns out to have changed one of its paths, it becomes Overtaken, and its
+// changes become conflict copies. Package mountlock makes those decisions. Each path is logged before it is changed
+// (log.go), so after a crash all sections are found again, as Lost or Overtaken.
 package fence
 
 import (
@@ -111,7 +115,7 @@ func (t *Table) remove(s *Section) {
 	t.any.Store(len(t.sections) > 0)
 }
 
-// check returns the state of a section, and notices if its lock is lost.
+// check returns the state of s. It first marks a held section as Lost if one of its holds is no longer valid.
 func (s *Section) check() State {
 	for h := range s.holds {
 		if s.state == Held && !h.Valid() {
@@ -121,8 +125,8 @@ func (s *Section) check() State {
 	return s.state
 }
 
-// Add notes that paths are about to be changed under a hold of the lock of a file. When it returns, that survives a
-// kill of the daemon. It returns nil if the lock is lost.
+// Add records that paths are about to be changed under h, a hold on the file named lock. When it returns, the record
+// survives a kill of the daemon. It returns a nil section if the lock is lost.
 func (t *Table) Add(h PathLock, lock string, token merkle.Token, paths []string, now time.Time) (*Section, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -139,7 +143,8 @@ func (t *Table) Add(h PathLock, lock string, token merkle.Token, paths []string,
 	return s, t.log.append(lines, now)
 }
 
-// Withhold notes that a locked file is about to be changed although its lock is lost.
+// Withhold records that the file named lock is about to be changed although its lock has expired. It marks the section
+// as Lost, so that the change is not sent.
 func (t *Table) Withhold(lock string, token merkle.Token, now time.Time) (*Section, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,7 +153,8 @@ func (t *Table) Withhold(lock string, token merkle.Token, now time.Time) (*Secti
 	return s, t.log.append([]logRecord{{kind: tokenLine, lock: lock, token: token}}, now)
 }
 
-// Revive continues a section that is not overtaken under h, which has regained the lock.
+// Revive marks s as held again after h has reacquired its expired lock. No other node may have held the lock in
+// between.
 func (t *Table) Revive(s *Section, h PathLock) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,7 +169,7 @@ func (t *Table) Sync() error {
 	return t.log.sync()
 }
 
-// StateOf returns the latest state of the sections that a path is in.
+// StateOf returns the highest state of the sections that contain path, or None.
 func (t *Table) StateOf(path string) (state State) {
 	if !t.any.Load() {
 		return None
@@ -231,7 +237,7 @@ func (t *Table) Release(s *Section, h PathLock) {
 	}
 }
 
-// Overtake notes on the disk that another node has continued without the changes of a section.
+// Overtake durably marks s as Overtaken: another node has continued without its changes.
 func (t *Table) Overtake(s *Section, now time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -263,7 +269,8 @@ func (t *Table) Resolve(s *Section, paths ...string) error {
 // program that locks again and again then causes no writes to the file.
 const keepTime = 2 * time.Second
 
-// Tidy forgets the paths that were changed long ago and are delivered. It returns true while there is more to forget.
+// Tidy removes paths from held sections if their last change is older than keepTime and delivered returns true, and
+// shrinks the file. more reports that it should be called again later.
 func (t *Table) Tidy(now time.Time, delivered func(path string) bool) (more bool, err error) {
 	t.mu.Lock()
 	var old []string

@@ -47,7 +47,7 @@ func wantStates(t *testing.T, table *Table, want State, paths ...string) {
 	}
 }
 
-func TestLossCoversAllPathsAndLasts(t *testing.T) {
+func TestLostLockCoversAllPathsAndStaysLost(t *testing.T) {
 	table, s, h := begin(t)
 	wantStates(t, table, Held, "db", "journal")
 	h.lost = true

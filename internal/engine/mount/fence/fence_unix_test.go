@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestRestart(t *testing.T) {
+func TestSectionsAreLostAfterARestart(t *testing.T) {
 	table, _, _ := begin(t)
 	table = open(t, table.log.name)
 	lost := table.Unresolved()

@@ -16,6 +16,9 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
+// This file stores the sections of fence.go in an append-only file. A line is written only if the file lacks it, and is
+// kept for a moment after its section ends, so that a database's repeated transactions cause no writes.
+
 // The kinds of lines: see docs/formats.md.
 const (
 	pathLine      = "path"
@@ -48,7 +51,7 @@ func decode(text string) (lines []logRecord) {
 	return lines
 }
 
-// A log is the file of a table. It may say more than the table, and never less.
+// A log is the file of a Table. It may still list paths that the table has dropped, but never lacks one.
 type log struct {
 	name     string
 	file     *os.File                // nil: not open
@@ -126,7 +129,8 @@ func (g *log) isDue(now time.Time) bool { return len(g.has) > 0 && now.Sub(g.tid
 // manyTokens is the number of outdated tokens at which the file is rewritten.
 const manyTokens = 10000
 
-// tidy drops the lines that are neither needed now, nor were a moment ago.
+// tidy rewrites the file without the lines that were not needed within keepTime. Outdated tokens alone cause a rewrite
+// only when there are manyTokens of them.
 func (g *log) tidy(needed []logRecord, now time.Time) error {
 	g.tidied = now
 	for _, l := range needed {

@@ -14,23 +14,25 @@ import (
 	"resonate/merkle"
 )
 
-// A command that changes files takes their locks first. Otherwise it would report success, and the replica would then
-// undo the change. Only a lock that is not released on request refuses it. Where an edit would go ahead without its
-// lock, or wait for it, so does the change of a command. But a check-out that this node knows of refuses it even
-// while locks are unavailable: it is made for that time.
+// This file takes locks for commands that change files, such as restore. Without them, a command would report success,
+// and the replica would then undo its change because another node has locked the file.
+//
+// Only a firm claim, which is not released on request, makes a command fail. If locks are unavailable or their holder
+// is absent, the command's change is treated like any edit. The exception is another node's check-out that this node
+// knows of: it refuses the command even then, because it is meant for exactly that situation.
 
 const (
 	// programTimeout is how long a command waits for a program's lock, which may be that of one transaction.
 	programTimeout = time.Second
-	// commandTimeout is how long it waits for any answer.
+	// commandTimeout is how long a command waits for any answer from the lock service.
 	commandTimeout = 6 * time.Second
-	// maxCommandPaths is how many locks a command keeps. More would keep a wide delegation from the other nodes while
-	// it runs, so they are only checked.
+	// maxCommandPaths is the most locks that a command takes. More paths are only checked, because locking them would
+	// keep a wide delegation from the other nodes while the command runs.
 	maxCommandPaths = 256
 )
 
-// LockForCommand takes the locks of paths, with all below them if asked. They are released when unlock has been called,
-// and the changes are published. If another node holds one, the error wraps a *control.HeldError.
+// LockForCommand takes the locks of paths, and with below those of their subtrees. They are released when unlock has
+// been called and the changes are published. If another node holds one, the error wraps a *control.HeldError.
 func (m *Manager) LockForCommand(ctx context.Context, paths []string, below bool) (unlock func(), err error) {
 	scopes := scopesOf(paths, below)
 	if len(scopes) == 0 || m.Locks == nil {
@@ -97,8 +99,8 @@ func (m *Manager) checkUnlocked(ctx context.Context, scopes []locking.Scope) err
 	return cmp.Or(m.firstRefusal(claims, scopes), err)
 }
 
-// checkLastKnown fails if the lock service does not answer, and another node had checked out one of scopes when it last
-// did. asked is the error of the request to it.
+// checkLastKnown applies while the lock service does not answer. It fails if the last known list of locks has another
+// node's check-out on one of scopes. asked is the error of the request to the lock service.
 func (m *Manager) checkLastKnown(ctx context.Context, scopes []locking.Scope, asked error) error {
 	if asked == nil && m.Locks.Guaranteed() && !m.PublishLocks.LeaderAbsent() {
 		return nil
@@ -123,8 +125,8 @@ func (m *Manager) firstRefusal(claims []locking.Claim, scopes []locking.Scope) e
 	return nil
 }
 
-// judgeCommand is judgeWait for a command.
-func judgeCommand(scopes []locking.Scope, b *locking.Claim, absent bool, waited time.Duration) error {
+// checkCommandWait is checkWait for a command.
+func checkCommandWait(scopes []locking.Scope, b *locking.Claim, absent bool, waited time.Duration) error {
 	switch {
 	case absent:
 		return errUnlocked
@@ -152,7 +154,7 @@ func refusalBy(b *locking.Claim, scopes []locking.Scope) error {
 	return nil
 }
 
-// A refusal words the error of a command for a user, who has not asked for a lock.
+// A refusal wraps a HeldError in a message for the user of a command, who has not asked for a lock.
 type refusal struct{ held *control.HeldError }
 
 func (r refusal) Unwrap() error { return r.held }

@@ -8,7 +8,11 @@ import (
 	"resonate/locking/lockservice"
 )
 
-// AwaitDeadlock is lockservice.AwaitDeadlock for paths. The lock of a kept file may cover its other names, too.
+// This file passes a program's wait for a lock to the cluster's deadlock detection, which locking/deadlock.go
+// describes.
+
+// AwaitDeadlock is lockservice.AwaitDeadlock for paths. describe returns the path that a program waits for, and the
+// paths that stay locked meanwhile.
 func (m *Manager) AwaitDeadlock(ctx context.Context, describe func() (wants string, keeps []string)) bool {
 	return m.Locks != nil && lockservice.AwaitDeadlock(ctx, m.Locks, func() (locking.Scope, []locking.Scope) {
 		wants, keeps := describe()
@@ -16,6 +20,7 @@ func (m *Manager) AwaitDeadlock(ctx context.Context, describe func() (wants stri
 	})
 }
 
+// withOtherNames returns paths together with the other names that their locks cover, such as hard links.
 func (m *Manager) withOtherNames(paths []string) []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

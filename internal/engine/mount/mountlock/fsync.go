@@ -18,7 +18,9 @@ import (
 	"resonate/syncproto"
 )
 
-// This file makes fsync in a mount wait until peers have a file.
+// This file makes fsync in a mount wait until peers store the file, so that a committed write survives the loss of this
+// machine. It has the file scanned at once, and polls until the SyncLevel is reached or waiting is useless. lease.go
+// adds the stricter rule for changes under a program's lock.
 
 // SyncLevel says which nodes must have a write before fsync returns.
 type SyncLevel int
@@ -29,14 +31,15 @@ const (
 	ReachMost                   // a majority of the voters stores it
 )
 
-// AwaitSyncLevel returns when the versions of paths have reached the given nodes. An idle time-out of ctx (see package
-// idle) is reset while the file is read or transferred. With ReachPeer, a time-out is no error: the file is on this
-// disk.
+// AwaitSyncLevel returns when the versions of paths have reached the nodes that reach names. It resets an idle timeout
+// of ctx (see package timers) while a file is being read or transferred. With ReachPeer, a timeout is recorded as an
+// incident, and is no error.
 func (m *Manager) AwaitSyncLevel(ctx context.Context, paths []string, reach SyncLevel) error {
 	return m.awaitSyncLevel(ctx, paths, reach, nil)
 }
 
-// awaitSyncLevel is AwaitSyncLevel. The loop calls stop, if that is not nil, with whether peers store all the files.
+// awaitSyncLevel is AwaitSyncLevel with an optional stop function. The loop calls that at each check with whether all
+// paths have reached the level, and ends the wait if it returns true.
 func (m *Manager) awaitSyncLevel(ctx context.Context, paths []string, reach SyncLevel, stop func(reached bool) bool) error {
 	if reach == ReachLocal {
 		return nil
@@ -110,8 +113,8 @@ func (m *Manager) hasReached(n replication.Need, reach SyncLevel) bool {
 	return stored
 }
 
-// awaitsPeer reports whether there is any use in waiting for a file that no peer is known to store. When all peers know
-// its version, there is none unless the caller needs their answers.
+// awaitsPeer reports whether it is worth waiting longer for a file that no peer is known to store. Once all peers know
+// its version, it is only if needsAnswers is set and a peer may still store the file.
 func (m *Manager) awaitsPeer(n replication.Need, needsAnswers bool, now time.Time) bool {
 	switch work := m.Host.Work(n.Path); {
 	case m.Withholds(n.Path):
@@ -126,8 +129,8 @@ func (m *Manager) awaitsPeer(n replication.Need, needsAnswers bool, now time.Tim
 	return !allKnow || needsAnswers && mayStore
 }
 
-// need returns what a program waits for at a path. It has written no content to a file that is not downloaded or not
-// synced.
+// need returns what peers must store of a path. For a file that is not downloaded or not synced, the name is enough,
+// because no program has written to it.
 func (m *Manager) need(path string, since time.Time) replication.Need {
 	return replication.Need{Path: path, Since: since, NameOnly: m.Catalog.Presence(path) != catalog.Here}
 }
@@ -146,8 +149,9 @@ func (m *Manager) delivers(paths []string, now time.Time) bool {
 	return m.Replication.Delivers(paths, now)
 }
 
-// InTransfer returns those of paths that are being delivered, and are directories or too large to be sent with their
-// announcements. If there is one, it adds such deletions: a peer confirms both names of a rename together.
+// InTransfer returns those of paths whose delivery to a peer needs a transfer: directories, and files that are too
+// large to go with their announcements or are not downloaded. If there are any, it adds the deletions that are being
+// delivered, because a peer confirms both names of a rename together.
 func (m *Manager) InTransfer(paths []string) (large []string) {
 	var deleted []string
 	now := time.Now()
@@ -166,7 +170,8 @@ func (m *Manager) InTransfer(paths []string) (large []string) {
 	return append(large, deleted...)
 }
 
-// A deliveryWait probes whether the nodes that a delivery waits for are absent. The zero value has not begun.
+// A deliveryWait probes the peers and the leader during a wait, to find out whether they are absent. The zero value is
+// ready.
 type deliveryWait struct {
 	barriers.Prober
 	progressed time.Time // when the delivery was last seen to go on

@@ -18,18 +18,22 @@ import (
 	"resonate/pkg/timers"
 )
 
-// ErrHeld is the error of Hold while another node holds the lock.
+// This file acquires a hold: it gets the lock, or decides to go without one, and then waits for the newest versions.
+// The package comment in mountlock.go describes the whole life of a hold.
+
+// ErrHeld is the error of Acquire while another node holds the lock.
 var ErrHeld = errors.New("another node holds the lock")
 
-// ErrCutOff is the error of Hold if no majority is reachable, and the change must not be made without a lock.
+// ErrCutOff is the error of Acquire if no majority is reachable, and the change must not be made without a lock.
 var ErrCutOff = errors.New("no majority of the voters is reachable")
 
-// ErrArriving is the error of Hold if a version is still on its way after Options.Brief.
+// ErrArriving is the error of Acquire if a version is still on its way after Options.Brief.
 var ErrArriving = errors.New("the newest version is still being transferred")
 
 // Arrivals is the part of a Host for files that are still arriving.
 type Arrivals interface {
-	// Adopt turns the covered files that are being transferred into files that are not downloaded, where it can.
+	// Adopt records the covered files that are being transferred as synced but not downloaded, where it can. They can
+	// then be renamed or removed without their content.
 	Adopt(covers func(string) bool)
 	// LacksOnlyContent reports whether the newest version of a path is in the tree, and is not downloaded.
 	LacksOnlyContent(path string) bool
@@ -40,7 +44,7 @@ type Arrivals interface {
 	Announced(covers func(string) bool) func() bool
 }
 
-// A PathLock is the right to change some paths, with the newest version of them in the folder.
+// A PathLock, or hold, is the right to change some paths whose newest versions are in the folder.
 type PathLock struct {
 	m       *Manager
 	o       Options
@@ -55,9 +59,10 @@ type PathLock struct {
 	claim locking.RequestID // of a shared hold, which has no uses; zero: it is exclusive
 	owner string            // of that claim
 
-	madeWay  bool              // see makeWayAfter
-	blocker  locking.RequestID // the claim that its request last waited for
-	advanced time.Time         // see advances
+	madeWay bool              // its request has moved to the end of the queue: see makeWayAfter
+	blocker locking.RequestID // the claim that its request last waited for
+	// advanced is when its wait last made progress, as advances defines it.
+	advanced time.Time
 
 	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
 
@@ -67,7 +72,7 @@ type PathLock struct {
 	reacquisition reacquireState
 }
 
-// Options are the options of a request for a Hold.
+// Options are the options of a request for a hold.
 type Options struct {
 	Guaranteed bool          // for a program's lock, which needs a majority unless this node is alone
 	Shared     bool          // with Guaranteed: without a majority it is granted on this node alone
@@ -86,8 +91,8 @@ type Options struct {
 }
 
 const (
-	holdStep    = 20 * time.Millisecond // the interval at which Hold checks whether locks are available
-	publishMost = 5 * time.Second       // how long the end of a hold waits for changes that are read, and not published
+	pollInterval   = 20 * time.Millisecond // the interval at which Acquire checks whether locks are available
+	publishTimeout = 5 * time.Second       // how long a release waits for unpublished changes
 )
 
 // lockAt returns the hold under which a path is changed; nil: there is none.
@@ -107,8 +112,8 @@ func (m *Manager) lockAt(path string) *PathLock {
 
 func (h *PathLock) ready() bool { return h.barrier.Passed() }
 
-// Acquire returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If
-// locks are unavailable, or the lock holder has gone away, it returns a Hold without a lock where o and ReadOnly allow
+// Acquire returns when this node has the lock of all scopes, which must be sorted, and the newest versions in them. If
+// locks are unavailable, or the lock holder is absent, it returns a hold without a lock where o and ReadOnly allow
 // that.
 func (m *Manager) Acquire(ctx context.Context, scopes []locking.Scope, o Options) (*PathLock, error) {
 	h := &PathLock{m: m, o: o, path: scopes[0].Path, scopes: scopes}
@@ -123,6 +128,8 @@ func (m *Manager) Acquire(ctx context.Context, scopes []locking.Scope, o Options
 			if renamed = first && h.mayBeRenamed(); renamed {
 				return
 			}
+			// A peer may be reading a large file here, and ask for its lock only afterwards. Let it go first, or this
+			// change would apply to the version before.
 			if first && !o.Guaranteed && !o.resolves && !o.command {
 				if announced = m.Host.Announced(h.covers); announced != nil {
 					return
@@ -168,19 +175,19 @@ func (m *Manager) Acquire(ctx context.Context, scopes []locking.Scope, o Options
 		if state == reconcile.LocksSoon {
 			timers.ResetIdle(ctx)
 		}
-		if err := timers.Sleep(ctx, holdStep); err != nil {
+		if err := timers.Sleep(ctx, pollInterval); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// mayBeRenamed reports whether a program locks a file with an unknown name. The file may just have been renamed in the
-// plain folder, and another node may have locked it under its old name.
+// mayBeRenamed reports whether a program locks a path that has no record yet. The file may just have been renamed in
+// the plain folder, and another node may have locked it under its old name.
 func (h *PathLock) mayBeRenamed() bool {
 	return h.o.Guaranteed && !h.o.resolves && h.m.Catalog.CurrentDisk(h.path).Kind == 0
 }
 
-// awaitRename waits for the watcher to report such a rename.
+// awaitRename waits up to a second for the watcher's pending events, which may include a rename of the file.
 func (h *PathLock) awaitRename(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -204,8 +211,8 @@ func (h *PathLock) addOtherNames() {
 	}
 }
 
-// covers reports whether the hold waits for the versions of a path: those at and below its own. A program's lock also
-// waits for the names that begin with its file's, since a journal belongs to the file that it is named after.
+// covers reports whether the hold waits for the versions of path, which is so at and below its own paths. A program's
+// lock also covers all names that begin with the locked one, because journals are named after their database.
 func (h *PathLock) covers(path string) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
 		rest, ok := strings.CutPrefix(path, s.Path)
@@ -213,7 +220,7 @@ func (h *PathLock) covers(path string) bool {
 	})
 }
 
-// needs is covers without the files of which the hold has all that it needs.
+// needs is like covers, but excludes files whose content the hold does not need (Options.Entry and Options.Removes).
 func (h *PathLock) needs(path string) bool {
 	if !h.covers(path) || h.o.Entry && h.m.Host.LacksOnlyContent(path) {
 		return false
@@ -221,13 +228,14 @@ func (h *PathLock) needs(path string) bool {
 	return !h.o.Removes || !h.m.Host.Removable(path)
 }
 
-// skipsRelays reports whether the peers may answer the hold's barrier before their own downloads of its path have
-// ended. This node has been notified of the version, and needs no content.
+// skipsRelays reports whether peers may answer the hold's barrier without finishing their own downloads of its path.
+// That is so if this node already knows of the version, and needs no content.
 func (h *PathLock) skipsRelays() bool {
 	return h.o.Entry && (h.m.Host.Expects(h.covers) || h.m.Host.LacksOnlyContent(h.path))
 }
 
-// isCurrent reports whether the newest version is in the folder.
+// isCurrent reports whether all versions that the hold needs are in the folder. It also has the missing ones fetched
+// first.
 func (h *PathLock) isCurrent() bool {
 	if h.o.resolves || h.o.command {
 		return h.o.command || h.ready()
@@ -245,7 +253,8 @@ func (h *PathLock) isCurrent() bool {
 		(h.grant == nil || !h.m.Host.AwaitsVersion(h.needs, h.o.Guaranteed, all))
 }
 
-// awaitCurrent returns when the newest version is here. A version that cannot arrive now becomes a conflict later.
+// awaitCurrent waits until isCurrent is true, and ends the hold if that fails. It does not wait for a version that no
+// peer can supply now, which becomes a conflict later.
 func (h *PathLock) awaitCurrent(ctx context.Context) error {
 	err := h.awaitArrival(ctx, h.isCurrent, func() bool {
 		return h.m.Host.AwaitsVersion(h.needs, false, false) || h.m.Host.Expects(h.needs)
@@ -256,7 +265,8 @@ func (h *PathLock) awaitCurrent(ctx context.Context) error {
 	return err
 }
 
-// awaitArrival returns when done holds. It waits as long as something is underWay, or for Options.Brief.
+// awaitArrival waits until done returns true. While underWay returns true, the idle timeout of ctx is reset, and
+// Options.Brief limits the wait with ErrArriving. A timeout gives ErrHeld.
 func (h *PathLock) awaitArrival(ctx context.Context, done, underWay func() bool) error {
 	var w deliveryWait
 	begun, late := time.Now(), false
@@ -286,6 +296,8 @@ func (h *PathLock) Valid() bool {
 	return h.hasLock() && h.reacquisition.since.Load() == nil && (s == nil || h.m.fences.State(s) == fence.Held)
 }
 
+// hasLock reports whether the claims of h, or a check-out, are still in force. It is true for a hold without a grant,
+// which has nothing to lose.
 func (h *PathLock) hasLock() bool {
 	return h.grant == nil || !h.dropped.Load() && (h.hasClaims() || h.isCheckedOut())
 }
@@ -330,15 +342,17 @@ func (h *PathLock) ask(ctx context.Context, begun time.Time) (had bool, err erro
 	return h.grant != nil, err // without a grant the caller asks again: there may be a new leader
 }
 
-// queuedTimeout is how long a rename waits behind another node's request, by when a delegation would be recalled.
+// queuedTimeout is how long a rename waits behind another node's queued request. A delegation would have been recalled
+// by then.
 const queuedTimeout = 300 * time.Millisecond
 
-// judgeWait returns an error if a hold that waits behind b continues without its lock, or has waited long enough. The
-// time counts only while another node is known to use the lock: detecting an absent node takes longer.
-func (h *PathLock) judgeWait(b *locking.Claim, absent bool, begun time.Time) error {
+// checkWait decides whether a hold that is blocked by the claim b keeps waiting. It returns errUnlocked if the change
+// should go ahead without a lock, and ErrHeld after Options.Wait. That timeout applies only while another node is known
+// to use the lock, because detecting an absent node takes longer.
+func (h *PathLock) checkWait(b *locking.Claim, absent bool, begun time.Time) error {
 	m, now := h.m, time.Now()
 	if h.o.command {
-		return judgeCommand(h.scopes, b, absent, now.Sub(begun))
+		return checkCommandWait(h.scopes, b, absent, now.Sub(begun))
 	}
 	if absent && !h.o.Guaranteed {
 		return errUnlocked

@@ -7,10 +7,10 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// Each machine has its own file at an ignored path, so such a path takes no lock of the cluster. The shared memory of a
-// synced database does: SQLite locks that in order to write the log.
+// This file exempts ignored paths from locking, because each machine has its own file there. The exception is the -shm
+// file of a synced SQLite database, which SQLite locks in order to write the database's log.
 
-// dropIgnored takes the ignored paths out of h, and reports whether none is left. Then h needs no lock.
+// dropIgnored removes the ignored paths from h. It returns true if all are ignored, so that h needs no lock.
 func (h *PathLock) dropIgnored() bool {
 	ignored := func(s locking.Scope) bool {
 		rules := h.m.Folder.Rules

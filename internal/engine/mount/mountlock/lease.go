@@ -12,10 +12,12 @@ import (
 	"resonate/pkg/timers"
 )
 
-// This file has the rule of waiting: silence is no error while this node's lease is valid. A program that has a lock,
-// or asks for one, waits until the leader answers or the lease ends.
+// This file decides how long a program waits while the leader of the lock service does not answer. As long as this
+// node's lease is valid, no other node can get its locks, so an outage is no error. A program that has a lock, or asks
+// for one, waits until the leader answers or the lease ends.
 
-// awaitsLeader reports whether the leader's answer is late, and the lease still valid. No time-out counts meanwhile.
+// awaitsLeader reports whether the leader's answer is overdue while the lease is still valid. Timeouts are suspended
+// meanwhile.
 func (m *Manager) awaitsLeader() bool {
 	return m.Locks != nil && m.Locks.Unheard() > barriers.ProbeAfter && m.Locks.Guaranteed()
 }
@@ -26,8 +28,8 @@ func (m *Manager) lacksMajority() bool {
 	return !m.Locks.Guaranteed() && (state == reconcile.NoLocks || state == reconcile.LocksCutOff)
 }
 
-// OutlastSilence waits while the leader is silent, and reports whether it was, and h is still valid. What has failed
-// for lack of a peer may then be tried again.
+// OutlastSilence waits while the leader does not answer. It reports whether it had to wait, and h is still valid. A
+// download that has failed for lack of a peer may then be retried.
 func (h *PathLock) OutlastSilence(ctx context.Context) (outlasted bool) {
 	if h.grant == nil {
 		return false
@@ -39,8 +41,8 @@ func (h *PathLock) OutlastSilence(ctx context.Context) (outlasted bool) {
 	return outlasted && ctx.Err() == nil && h.Valid()
 }
 
-// Sync is AwaitSyncLevel for paths that were added. Without a peer it succeeds only if no other node can take the lock
-// over.
+// Sync is AwaitSyncLevel for paths that were changed under a program's lock. If no peer stores them, it succeeds only
+// when it is confirmed that no other node can take the lock over. It waits for an expired lock to be reacquired.
 func (h *PathLock) Sync(ctx context.Context, paths []string, reach SyncLevel) error {
 	if h.grant == nil {
 		return h.m.awaitSyncLevel(ctx, paths, reach, nil)
@@ -62,10 +64,10 @@ func (h *PathLock) Sync(ctx context.Context, paths []string, reach SyncLevel) er
 	}
 }
 
-// isInterrupted reports whether ctx has ended other than by its time-out.
+// isInterrupted reports whether ctx has ended other than by its timeout.
 func isInterrupted(ctx context.Context) bool { return errors.Is(context.Cause(ctx), context.Canceled) }
 
-// deliver is Sync until the lock expires. Then the error is errUndelivered.
+// deliver is one attempt of Sync. It returns errUndelivered if the lock expires.
 func (h *PathLock) deliver(ctx context.Context, paths []string, reach SyncLevel) error {
 	for confirmed := false; ; confirmed = true {
 		var reached, expired bool
@@ -86,8 +88,8 @@ func (h *PathLock) deliver(ctx context.Context, paths []string, reach SyncLevel)
 	}
 }
 
-// confirm returns when the lock table has shown that this node is not cut off, or peers store the paths after all. late
-// says that the leader was absent meanwhile.
+// confirm waits until the lock service answers a query, which proves that this node is not cut off, or until peers
+// store the paths after all. late reports that the leader was absent meanwhile.
 func (h *PathLock) confirm(ctx context.Context, paths []string) (late bool, err error) {
 	m := h.m
 	var asking sync.WaitGroup
@@ -97,7 +99,7 @@ func (h *PathLock) confirm(ctx context.Context, paths []string) (late bool, err 
 	asking.Go(func() {
 		defer answered()
 		for {
-			if _, err := m.Locks.Claims(unanswered, onePath(h.path)); err == nil || timers.Sleep(unanswered, askAgainTime) != nil {
+			if _, err := m.Locks.Claims(unanswered, onePath(h.path)); err == nil || timers.Sleep(unanswered, retryInterval) != nil {
 				return
 			}
 		}

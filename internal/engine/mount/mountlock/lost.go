@@ -18,23 +18,26 @@ import (
 	"resonate/syncproto"
 )
 
-// This file resolves the sections of package fence whose lock was lost. Until then, nothing at their paths is
-// published, announced or put in place.
+// This file recovers from a program's lost lock. Another node may have taken the lock and continued without this node's
+// last changes, so sending them now could corrupt a database. The lock's section (package fence) is therefore frozen:
+// nothing at its paths is published, announced or applied. It is resolved in one of two ways:
 //
-// A section is overtaken as soon as a peer announces a later version of one of its paths. Each path then gets the
-// peers' version, and changes that no peer has received become conflict copies. Otherwise this node takes the lock
-// again, and asks the peers for their versions. If none is later, the changes are sent like any others.
+//   - A peer announces a version of one of its paths that was made under a later lock, or without one. The section is
+//     then overtaken. Each path gets the peers' version, and changes that no peer has received become conflict copies.
+//   - This node takes the lock again, and asks the peers for their versions. If none is later, the changes are sent
+//     like any others.
 
-// askAgainTime is the pause after a round of questions that has decided nothing.
-const askAgainTime = 200 * time.Millisecond
+// retryInterval is the pause before the peers or the lock service are asked again.
+const retryInterval = 200 * time.Millisecond
 
-// A resolution is the state of one lost section.
+// A resolution is the progress of the recovery of one lost section.
 type resolution struct {
 	locking bool              // the lock is being asked for
 	hold    *PathLock         // nil: it is not held
 	asking  bool              // the peers were asked for their versions
 	asked   *barriers.Barrier // the barrier that follows those requests; nil: there is no peer
-	after   time.Time
+	// after is the earliest time for the next attempt.
+	after time.Time
 }
 
 func (o *resolution) unlock() {
@@ -44,12 +47,13 @@ func (o *resolution) unlock() {
 	o.hold = nil
 }
 
-// Withholds reports whether a path belongs to a lost section, or has a lock that only this node knows of.
+// Withholds reports whether changes of path must not be sent: it belongs to a lost section, or is a new file that a
+// program has locked without a majority.
 func (m *Manager) Withholds(path string) bool {
 	return m.fences.StateOf(path) >= fence.Lost || m.private.has(path)
 }
 
-// Defers reports whether peers' versions of a path have to wait.
+// Defers reports whether peers' versions of path must not be applied yet, because it belongs to a lost section.
 func (m *Manager) Defers(path string) bool {
 	return m.fences.StateOf(path) >= fence.Lost && m.yielding[path] == nil
 }
@@ -70,7 +74,7 @@ func (m *Manager) RecoverLostLocks(now time.Time) {
 		if m.lost[s.Section] == nil {
 			m.lost[s.Section] = new(resolution)
 		}
-		if m.Loop.WakeIn(askAgainTime); m.Catalog.Scanned() {
+		if m.Loop.WakeIn(retryInterval); m.Catalog.Scanned() {
 			m.advance(s, m.lost[s.Section], now)
 		}
 	}
@@ -88,7 +92,8 @@ func (m *Manager) RecoverLostLocks(now time.Time) {
 // fencesOwner is the owner of a problem with the file of sections.
 const fencesOwner problems.Owner = "locked sections"
 
-// failed shows the result of a write of the sections in the status, and reports whether it is an error.
+// failed reports whether err, the result of writing the file of sections, is an error. It sets or clears the problem in
+// the status.
 func (m *Manager) failed(err error) bool {
 	if err == nil {
 		m.Problems.Clear(fencesOwner, folder.StateDir)
@@ -98,6 +103,7 @@ func (m *Manager) failed(err error) bool {
 	return true
 }
 
+// advance takes the next step in the recovery of the section s.
 func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 	if s.State == fence.Lost && m.isOvertaken(s) {
 		if m.failed(m.fences.Overtake(s.Section, now)) {
@@ -114,7 +120,7 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		m.resolve(s.Section, s.Paths...)
 	case o.asking && !o.asked.Passed(), now.Before(o.after):
 	case o.asking:
-		o.asking, o.after = false, now.Add(askAgainTime)
+		o.asking, o.after = false, now.Add(retryInterval)
 		m.answered(s, o)
 	case s.State == fence.Overtaken && m.isYielding(s):
 	case s.State == fence.Overtaken, o.hold != nil:
@@ -143,8 +149,8 @@ func (m *Manager) isOvertakenAt(path string, lost merkle.Token) bool {
 	})
 }
 
-// mayFollow reports whether another node has made e under a later lock than a lost one, or without a lock. The
-// empty log that the reader of a database makes without a lock does not count.
+// mayFollow reports whether e may have been made after the lock with the token lost: another node has made it under a
+// later lock, or without one. The empty log that an SQLite reader creates without a lock does not count.
 func (m *Manager) mayFollow(path string, e *merkle.Entry, lost merkle.Token) bool {
 	v := e.Version
 	_, isLog := appfiles.DatabaseOfLog(path)
@@ -152,7 +158,7 @@ func (m *Manager) mayFollow(path string, e *merkle.Entry, lost merkle.Token) boo
 	return v.Author != m.Self && (v.Token == merkle.Token{} && !byReader || v.Token.Compare(lost) > 0)
 }
 
-// isYielding reports whether a peer's version is on its way to each path.
+// isYielding reports whether each path of an overtaken section only waits for a peer's version to be applied.
 func (m *Manager) isYielding(s fence.Snapshot) bool {
 	return !slices.ContainsFunc(s.Paths, func(path string) bool {
 		w := m.Host.Work(path)
@@ -168,7 +174,7 @@ func (m *Manager) lock(s fence.Snapshot, o *resolution) {
 		m.Loop.Post(func() {
 			switch o.locking = false; {
 			case err != nil:
-				o.after = time.Now().Add(askAgainTime)
+				o.after = time.Now().Add(retryInterval)
 			case m.lost[s.Section] == o:
 				o.hold = h
 			default:
@@ -190,7 +196,8 @@ func (m *Manager) askPeers(lock string, token merkle.Token, paths []string) *bar
 	return m.Barriers.AskLost(onePath(lock), token, peers...)
 }
 
-// HasLostLater reports whether this node Withholds changes that it has made under a later lock than a peer's lost one.
+// HasLostLater answers a peer's barrier about its lost lock. It reports whether this node withholds changes that it has
+// made under a later, also lost, lock of the same file. The peer must then wait for those.
 func (m *Manager) HasLostLater(b *syncproto.Barrier) bool {
 	if b.Lost == (merkle.Token{}) {
 		return false
@@ -243,7 +250,8 @@ func (m *Manager) resume(paths []string) {
 	m.Loop.WakeIn(0)
 }
 
-// yield replaces a path of an overtaken section by the version that the peers have announced.
+// yield makes a path of an overtaken section take the peers' version. Local content that no peer has received becomes a
+// conflict copy.
 func (m *Manager) yield(s *fence.Section, path string) {
 	w, incoming, synced := m.Host.Work(path), m.Host.Incoming(path), m.Catalog.Tree.Get(path)
 	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(synced.Version.Vector) }
@@ -273,10 +281,11 @@ func (m *Manager) isRecorded(path string, now index.Disk) bool {
 	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
 }
 
-// errUndelivered reports that the lock of a Hold was lost before a peer has the change.
+// errUndelivered reports that the lock of a hold was lost before a peer has the change.
 var errUndelivered = errors.New("the lock was lost before a peer had the changes")
 
-// Add notes that a program which has locked the file of h is about to change paths.
+// Add records paths in the section of h, before the program that has the lock changes them. It fails if the lock is
+// lost.
 func (h *PathLock) Add(paths []string) error {
 	if h.grant == nil || h.isAwayWithCheckOut() {
 		return nil
@@ -301,13 +310,13 @@ func (h *PathLock) Withhold() error {
 	return err
 }
 
-// validity is a Hold as its section sees it.
+// validity adapts a hold to fence.PathLock. It cannot use PathLock.Valid, which itself asks the fence table.
 type validity struct{ h *PathLock }
 
 func (v validity) Valid() bool { return v.h.hasLock() }
 
-// deliverMost is how long the release of a program's lock waits for peers that answer, and make no progress.
-const deliverMost = 10 * time.Second
+// deliverTimeout is how long the release of a program's lock waits for peers that answer, but make no progress.
+const deliverTimeout = 10 * time.Second
 
 // mayEnd reports whether the peers have the changes of a released hold, or waiting for that is useless.
 func (m *Manager) mayEnd(h *PathLock, now time.Time) bool {
@@ -332,12 +341,13 @@ func (m *Manager) mayEnd(h *PathLock, now time.Time) bool {
 		_, may := m.Replication.Stored(m.need(path, time.Time{}))
 		return may
 	}
-	useless := waited > deliverMost || waited > session.SilentTime && !slices.ContainsFunc(lacking, mayStore)
+	useless := waited > deliverTimeout || waited > session.SilentTime && !slices.ContainsFunc(lacking, mayStore)
 	return useless && m.Locks.Unheard() < barriers.ProbeAgain
 }
 
-// isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
-// for the paths that its hold covers. A peer with -lazy has to know of the version, and fetches it when it is read.
+// isDelivered reports whether the next holder of the lock h will see the change of path. That is so if all present
+// peers know the version. For a path that the lock covers, one peer that stores it is enough, because the next holder
+// waits for those paths itself.
 func (m *Manager) isDelivered(h *PathLock, path string, now time.Time) bool {
 	if m.Host.Work(path).unsent() {
 		return false

@@ -1,17 +1,22 @@
-// Package mountlock takes the lock of a path before a mount changes the path (see package fusefs). Such a lock is a
-// Hold.
+// Package mountlock takes the cluster's lock of a path before a mount changes the path (see package fusefs). Such a
+// lock is a PathLock, or hold for short. The replica then finds the change on disk, like any other, and publishes it
+// under the same lock. A second request would queue behind the nodes that wait for the first.
 //
-// The replica finds the change on disk, like any program's, and publishes it under that same lock. A second request
-// would queue behind the nodes that wait for the first lock.
+// A hold goes through these steps:
 //
-// A Hold uses a delegation that this node already has (use.go), or asks the lock table (hold.go). It ends when the
-// changes made under it are published (release.go). A program's own lock, from flock or fcntl, also waits until peers
-// have the changes (fsync.go). If such a lock is lost, its changes are withheld until it is known whether another node
-// has changed the same files (lost.go). One that lasts is shown to all nodes, and may be shared with them (program.go).
-// One that has expired returns to its program if no other node has used it meanwhile (reacquire.go).
+//  1. It uses a delegation that this node already has (use.go), or asks the lock service (hold.go).
+//  2. It waits until the newest versions of its paths are in the folder. Acquire then returns.
+//  3. The mount changes the files, and calls End.
+//  4. The lock is released when the changes are published (release.go).
 //
-// How long a program waits in a silence is in lease.go, and which locks it gets without a majority in offline.go. A
-// command that changes files, such as a restore, takes a Hold too (command.go).
+// A hold may also carry a program's lock, from flock or fcntl. The changes under that form a section (package fence),
+// and the release also waits until peers have them. A program's lock that lasts is shown to all nodes, and may be
+// shared with them (program.go). If it expires, it is reacquired, provided that no other node has used it
+// (reacquire.go). If it is lost, its changes are withheld until it is known whether another node has changed the same
+// files (lost.go).
+//
+// fsync.go makes fsync wait for peers. lease.go says how long a program waits while the leader does not answer, and
+// offline.go which locks it gets without a majority. Commands such as restore take holds too (command.go).
 package mountlock
 
 import (
@@ -45,7 +50,8 @@ type Host interface {
 	Files
 	// SharesLocks reports whether the cluster has another member, which locks must keep out.
 	SharesLocks() bool
-	// CheckOut returns the token of this node's check-out that covers s. Any goroutine may call it.
+	// CheckOut returns the token of this node's check-out (resonate lock -offline) that covers s. Any goroutine may
+	// call it.
 	CheckOut(s locking.Scope) (_ locking.Token, ok bool)
 	// CountIncoming returns how many paths have a peer's version waiting.
 	CountIncoming() int
@@ -135,7 +141,8 @@ type Manager struct {
 	byPath   map[string][]*PathLock // by each of their paths
 	trees    []*PathLock            // those that cover a whole directory
 	programs []*PathLock            // those of the locks that programs have now
-	atRest   bool                   // see useNow
+	// fastPath is true while useNow may grant holds without asking the loop.
+	fastPath bool
 
 	checkingIn []locking.Scope // see EndCheckOut; guarded by mu
 
@@ -168,7 +175,7 @@ func (m *Manager) Close() {
 	}
 }
 
-// ShowIn registers a mount. settle returns when the mount shows all that is in the folder.
+// ShowIn registers a mount. settle must block until the mount's kernel cache shows all changes in the folder.
 func (m *Manager) ShowIn(settle func(context.Context)) { m.settle.Store(&settle) }
 
 // Settle returns when the mount, if there is one, shows all that is in the folder.
@@ -178,7 +185,7 @@ func (m *Manager) Settle(ctx context.Context) {
 	}
 }
 
-// StartBarrier is called with each new grant of a lock. See barriers.Set.AfterGrant.
+// StartBarrier returns the barrier that brings the newest versions under a new grant. See barriers.Set.AfterGrant.
 func (m *Manager) StartBarrier(g *locking.Grant, about locking.Scope, only bool) *barriers.Barrier {
 	m.expiryCheckAt = time.Time{} // an expired hold would keep this lock in use
 	return m.Barriers.AfterGrant(g, about, only, m.settle.Load() != nil)
@@ -191,8 +198,8 @@ func (m *Manager) Any() bool {
 	return len(m.byPath)+len(m.trees)+len(m.ending) > 0
 }
 
-// Covers reports whether a path is changed under a hold, and whether the peers have announced their versions since.
-// Once they have, the change of a command waits for whatever one in the plain folder does.
+// Covers reports whether a hold covers path, and whether the peers have announced their versions since it was granted.
+// A command's hold that is ready does not count, so that its change waits like any change in the plain folder.
 func (m *Manager) Covers(path string) (held, ready bool) {
 	h := m.lockAt(path)
 	if h == nil || h.o.command && h.ready() {
@@ -220,10 +227,10 @@ func (m *Manager) Drop(h *PathLock) {
 // InSection reports whether a path was changed under a program's lock, and the next holder of that lock needs it.
 func (m *Manager) InSection(path string) bool { return m.fences.StateOf(path) != fence.None }
 
-// Yields reports whether a path is to get a peer's version, whatever is synced here.
+// Yields reports whether path belongs to an overtaken section, and must take a peer's version whatever is synced here.
 func (m *Manager) Yields(path string) bool { return m.yielding[path] != nil }
 
-// Yielded notes that such a path has got the peer's version.
+// Yielded records that a path for which Yields is true has received the peer's version.
 func (m *Manager) Yielded(path string) { m.resolve(m.yielding[path], path) }
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }

@@ -8,8 +8,9 @@ import (
 	"resonate/locking"
 )
 
-// TestLocksEndInRush releases what was changed, and a file that a program has locked, for which another node may wait.
-func TestLocksEndInRush(t *testing.T) {
+// TestOnlyProgramLocksEndAtOnceDuringAFloodOfEvents releases what was changed, and a file that a program has locked,
+// for which another node may wait.
+func TestOnlyProgramLocksEndAtOnceDuringAFloodOfEvents(t *testing.T) {
 	var q released
 	changed, locked := &PathLock{path: "changed"}, &PathLock{path: "locked", o: Options{Guaranteed: true}}
 	if got := q.pauseFor(changed, false); got != 0 {

@@ -14,11 +14,12 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// Without a majority, a program gets an exclusive lock only where no other node can have one: under this node's
-// check-out (resonate lock -offline), and on a new file that no peer has heard of.
+// This file grants programs exclusive locks without a majority. That is safe only where no other node can have the
+// lock: under this node's check-out (resonate lock -offline), and on a new file that no peer has heard of. The new file
+// is withheld from the peers for as long as it is locked in this way.
 
-// checkOutOf returns the token of the check-out that covers s. That of a database covers its shared memory, which
-// SQLite locks only under a lock on the database.
+// checkOutOf returns the token of the check-out that covers s. The check-out of an SQLite database also covers its -shm
+// file, which SQLite locks only while it has a lock on the database.
 func (m *Manager) checkOutOf(s locking.Scope) (locking.Token, bool) {
 	token, ok := m.Host.CheckOut(s)
 	if database := appfiles.Named(s.Path).Root; !ok && s == onePath(appfiles.SharedMemory(database)) {
@@ -35,16 +36,18 @@ func (m *Manager) hasCheckedOut(scopes ...locking.Scope) bool {
 	})
 }
 
-// isCheckedOut reports whether a check-out keeps h valid. One that follows an expiry says nothing of the time between.
+// isCheckedOut reports whether a check-out keeps h valid. It is false once h has expired, because another node may have
+// had the lock before the check-out began.
 func (h *PathLock) isCheckedOut() bool {
 	return h.reacquisition.since.Load() == nil && h.m.hasCheckedOut(h.scopes...)
 }
 
-// isAwayWithCheckOut reports whether there is no lease besides. The changes then need no section: the next holder gets
-// them with the end of the check-out.
+// isAwayWithCheckOut reports whether only a check-out keeps h valid, because this node has no lease. Its changes then
+// need no section: the next holder gets them when the check-out ends.
 func (h *PathLock) isAwayWithCheckOut() bool { return h.isCheckedOut() && !h.m.Locks.Guaranteed() }
 
-// useCheckOut is use while locks are unavailable, for a hold that cannot do without one.
+// useCheckOut grants h under a check-out while locks are unavailable, and reports whether it did. Holds that may go
+// without a lock do not use it.
 func (h *PathLock) useCheckOut() bool {
 	m := h.m
 	if h.alone || !h.o.Guaranteed && !m.ReadOnly || h.isCheckingIn() || !h.isCheckedOut() {
@@ -94,7 +97,7 @@ func (m *Manager) EndCheckOut(ctx context.Context, s locking.Scope) (done func()
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
 	var path string
-	err = m.Loop.AwaitEvery(ctx, holdStep, func() bool {
+	err = m.Loop.AwaitEvery(ctx, pollInterval, func() bool {
 		path = m.claimAll(s)
 		return path == ""
 	})
@@ -104,7 +107,8 @@ func (m *Manager) EndCheckOut(ctx context.Context, s locking.Scope) (done func()
 	return done, err
 }
 
-// claimAll requests the claims that the programs' locks in s lack, and returns the path of such a lock, or "".
+// claimAll requests claims for the programs' locks in s that rely on a check-out. It returns the path of one that still
+// lacks its claim, or "".
 func (m *Manager) claimAll(s locking.Scope) (path string) {
 	m.mu.Lock()
 	holds := slices.Concat(append(slices.Collect(maps.Values(m.byPath)), m.programs)...)

@@ -16,17 +16,19 @@ import (
 	"resonate/pkg/timers"
 )
 
-// A program's lock begins as an exclusive use of a delegation, like any hold: that costs no message, and a database
-// that reads and then writes needs no second request. If the lock lasts, the mount declares it or, if it is only
-// shared, replaces it by a shared claim. A shared lock that meets such a claim of another node joins it.
+// This file declares and shares the locks of programs. Such a lock begins as an exclusive use of a delegation, like any
+// hold. That costs no message, and a database that reads and then writes needs no second request. If the lock lasts,
+// the mount declares it, or replaces a read lock by a shared claim. A read lock that is blocked by another node's
+// shared claim joins that claim.
 //
-// A shared hold allows no change. A node that has one asks for the right to change the file by an upgrade, which goes
-// ahead of the requests that wait for its shared claim. So does the request to rename a locked file's directory.
+// A shared hold allows no change. To write, its node requests an upgrade, which goes ahead of the requests that wait
+// for its shared claim. So does the request to rename a locked file's directory.
 
-// ErrDeadlock is the error of Hold if this node and another share a lock, and each waits for the other to release it.
+// ErrDeadlock is the error of Acquire if this node and another share a lock, and each waits for the other to release
+// it.
 var ErrDeadlock = fmt.Errorf("%w, and waits for this node", ErrHeld)
 
-// These end a wait, and make Hold send another request.
+// These end a wait, and make Acquire send another request.
 var (
 	errJoin  = errors.New("the lock is shared")
 	errAgain = errors.New("the request is withdrawn")
@@ -35,8 +37,8 @@ var (
 const (
 	// shareWait is how long Share waits for the requests that are queued before it.
 	shareWait = 2 * time.Second
-	// makeWayAfter is how long a request waits for a delegation until it goes to the end of the queue, once. The holder
-	// may be queued behind it for a claim of its own.
+	// makeWayAfter is how long a request waits for a delegation before it moves to the end of the queue, once. The
+	// delegation's holder may be queued behind it for a claim of its own, which would deadlock.
 	makeWayAfter = time.Second
 )
 
@@ -60,7 +62,7 @@ func (h *PathLock) declare(owner string) {
 // Shared reports whether programs on other nodes may hold the lock, too. Then h allows no change.
 func (h *PathLock) Shared() bool { return h.claim != locking.RequestID{} }
 
-// Share returns a shared Hold to replace h, which the caller then ends. It returns nil if h is to stay.
+// Share returns a shared hold to replace h, which the caller then ends. It returns nil if h is to stay.
 func (h *PathLock) Share(owner string, since time.Time) *PathLock {
 	if h.grant == nil || h.Shared() && h.owner == owner || h.isCheckedOut() {
 		return nil
@@ -101,17 +103,17 @@ func (h *PathLock) await(ctx context.Context, scopes []locking.Scope, begun time
 			timers.ResetIdle(ctx)
 		}
 		if h.o.Guaranteed && h.m.lacksMajority() {
-			return errAgain // Hold decides what is possible without one
+			return errAgain // Acquire decides what is possible without one
 		}
 		if (h.o.Guaranteed || h.m.ReadOnly && h.m.locksAny(wholeFolder)) && h.m.awaitsLeader() {
 			h.advanced = time.Now()
 			timers.ResetIdle(ctx)
 			return nil
 		}
-		if err := h.judgeWait(b, absent, begun); err != nil || absent && !h.joins(b) {
+		if err := h.checkWait(b, absent, begun); err != nil || absent && !h.joins(b) {
 			return err
 		}
-		return h.judgeRequest(r.Claim, b, time.Since(asked))
+		return h.checkRequest(r.Claim, b, time.Since(asked))
 	}
 	err := h.m.PublishLocks.Await(ctx, r)
 	if err == errJoin {
@@ -132,9 +134,10 @@ func (h *PathLock) await(ctx context.Context, scopes []locking.Scope, begun time
 	return err
 }
 
-// advances reports whether a wait behind b is work that goes on, and does not count against its time-out. For a change,
-// that is a queue which moves. For a program's lock, it is a node that has no such lock: one that lasts is declared.
-// That node still delivers its data, or is silent until its lease ends.
+// advances reports whether a wait behind the claim b is making progress, so that its timeout restarts. A change makes
+// progress when its blocker changes. A program's lock does while the holder has no program's lock of its own, which
+// would have been declared by now, and either has a mount that may still be delivering data, or is silent until its
+// lease ends.
 func (h *PathLock) advances(b *locking.Claim) bool {
 	if b == nil || b.Firm() {
 		return false
@@ -151,8 +154,9 @@ func answers(p *session.Peer) bool {
 	return p != nil && p.Silence.Left(time.Now()) > session.SilentTime-barriers.ProbeAfter
 }
 
-// judgeRequest returns an error if a request that has waited behind b is to be replaced. c is nil for a delegation.
-func (h *PathLock) judgeRequest(c *locking.Acquire, b *locking.Claim, waited time.Duration) error {
+// checkRequest returns errJoin or errAgain if the request that has waited behind b should be replaced. c is the
+// requested claim, or nil for a delegation.
+func (h *PathLock) checkRequest(c *locking.Acquire, b *locking.Claim, waited time.Duration) error {
 	switch {
 	case b == nil, c != nil:
 	case h.joins(b):

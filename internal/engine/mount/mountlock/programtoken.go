@@ -7,6 +7,8 @@ import (
 	"resonate/merkle"
 )
 
+// This file tells the replica whether a program may be writing under a lock. program.go describes those locks.
+
 // ProgramToken returns the token of a lock in s under which a program of this node may be changing a file.
 func (m *Manager) ProgramToken(s locking.Scope) (_ merkle.Token, held bool) {
 	m.mu.Lock()

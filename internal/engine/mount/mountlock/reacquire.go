@@ -16,21 +16,24 @@ import (
 	"resonate/pkg/timers"
 )
 
-// A program's lock expires when this node's lease ends, as after a sleep of this machine or of the voters. The hold is
-// then not valid, and not lost either. Once locks are available, this node requests the lock again, and asks the peers
-// for their versions. If nobody has taken the lock or changed its files, the hold is valid again. Otherwise it is
-// dropped, and lost.go resolves its section.
+// This file reacquires a program's lock that has expired, so that a program survives a sleep of this machine or of the
+// voters. The lock expires when this node's lease ends, and the hold is then neither Valid nor Lost.
+//
+// Once locks are available, this node requests the lock again, and asks the peers for their versions (regain). If no
+// other node has taken the lock or changed its files, the hold becomes valid again (revive). Otherwise it is dropped
+// (forfeit), and lost.go resolves its section.
 
 const (
 	// expiryCheckInterval is how often the locks of programs are checked while none is known to have expired.
 	expiryCheckInterval = 2 * time.Second
-	// regainTimeout is how long after an expiry the network may take to return, and how long a call waits.
+	// regainTimeout is how long a call waits for an expired lock, and how long after the expiry it waits for a
+	// majority.
 	regainTimeout = 10 * time.Second
 	// maxWritten is how many paths a hold remembers. Those that a peer may lack are in its section anyway.
 	maxWritten = 1024
 )
 
-// A reacquireState is the part of a Hold that is needed to regain its lock.
+// A reacquireState is the part of a hold that is needed to regain its lock.
 type reacquireState struct {
 	since atomic.Pointer[time.Time]     // when the lock was found to have expired; nil: it has not
 	token atomic.Pointer[locking.Token] // of the grant that has regained it last; nil: none
@@ -57,7 +60,7 @@ func (h *PathLock) token() locking.Token {
 	return h.grant.Token
 }
 
-// noteDeclared records what a lock that lasts is compared with after an expiry.
+// noteDeclared records the owner of a declared lock, and the file's current version. Both are needed after an expiry.
 func (h *PathLock) noteDeclared(owner string) {
 	h.reacquisition.mu.Lock()
 	h.reacquisition.owner = owner
@@ -137,7 +140,7 @@ func (h *PathLock) AwaitRegain(ctx context.Context) {
 		if !expired || time.Since(since) >= regainTimeout && !m.Locks.Guaranteed() {
 			return
 		}
-		if m.Loop.Do(maxWait, func() { m.expiryCheckAt = time.Time{} }) != nil || timers.Sleep(maxWait, holdStep) != nil {
+		if m.Loop.Do(maxWait, func() { m.expiryCheckAt = time.Time{} }) != nil || timers.Sleep(maxWait, pollInterval) != nil {
 			return
 		}
 	}
@@ -155,7 +158,7 @@ func (m *Manager) reacquireExpired(now time.Time) {
 	for _, h := range due {
 		if _, expired := h.noticeExpiry(now); expired {
 			h.regain(now)
-			m.expiryCheckAt = now.Add(askAgainTime)
+			m.expiryCheckAt = now.Add(retryInterval)
 		} else if h.isCheckedOut() {
 			h.claimCheckedOut()
 		}
@@ -188,7 +191,7 @@ func (h *PathLock) regain(now time.Time) {
 		l.asking, l.asked = true, m.askPeers(h.path, merkle.Token(h.token()), h.files())
 	case !l.asked.Passed():
 	case l.asked != nil && len(l.asked.Answered()) == 0:
-		l.asking, l.askAfter = false, now.Add(askAgainTime)
+		l.asking, l.askAfter = false, now.Add(retryInterval)
 	default:
 		l.asking = false
 		h.revive()
@@ -242,8 +245,8 @@ func (h *PathLock) requestAgain() {
 	})
 }
 
-// keepAgain continues h under a new grant, and reports whether it may. Otherwise the grant is released: a delegation
-// must not be used without the newest versions.
+// keepAgain moves h to the new grant g, and reports whether it could. If the program has unlocked, or another node may
+// have had the lock, it discards the grant, because a delegation must not be used without the newest versions.
 func (h *PathLock) keepAgain(id locking.RequestID, g *locking.Grant) bool {
 	m := h.m
 	if !h.Shared() {

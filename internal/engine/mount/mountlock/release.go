@@ -11,7 +11,12 @@ import (
 	"resonate/watcher"
 )
 
-// This file ends a Hold when the changes that were made under it are published.
+// This file releases holds. The next holder must get all changes that were made under a hold, so a release has three
+// steps:
+//
+//  1. End queues the hold, and returns at once.
+//  2. EndHolds waits until the watcher has reported all changes so far, and passes the hold to the loop.
+//  3. EndPublished drops the hold when those changes are published, and for a program's lock, delivered.
 
 // released is the queue of holds that are to end. Any goroutine may add to it.
 type released struct {
@@ -24,16 +29,17 @@ type released struct {
 	scanned string // the file that Wrote has last passed to the loop, until its hold is released
 }
 
-// rushPause is how long released holds gather in a rush, as its events do.
+// rushPause is how long releases are batched while the watcher batches a flood of events.
 const rushPause = watcher.RushPause
 
-// WritePause is how long events gather after a write in the mount, so that a series of writes needs one check. The
-// mount itself reports when the file is closed. The watcher's report then makes the loop read the file again, and must
-// not delay sending it. So the end of its hold, which needs that report, waits as long, unless something else changes.
+// WritePause is how long the watcher batches events after a write in the mount, so that a series of writes needs one
+// check. The mount itself reports a closed file (Wrote). The watcher's later report makes the loop read the file again,
+// which must not delay sending it. So the release of that file's hold, which flushes the watcher, is delayed by the
+// same time.
 const WritePause = 4 * time.Millisecond
 
-// unreported reports whether the watcher may not have reported the change under a released hold yet. A later change
-// must not be scanned before it. An earlier change of the one file that is to be scanned does not count.
+// unreported reports whether a released hold may have changes that the watcher has not reported yet. A later change
+// must not be scanned before those. If scanned is a single path, a hold on just that path does not count.
 func (q *released) unreported(scanned ...string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -43,7 +49,8 @@ func (q *released) unreported(scanned ...string) bool {
 	return slices.ContainsFunc(q.list, other) || slices.ContainsFunc(q.flushing, other)
 }
 
-// scansNow reports whether a closed file is to be scanned before the watcher reports it.
+// scansNow reports whether a closed file can be scanned before the watcher reports it, without overtaking an earlier
+// change. If so, it remembers the path for pauseFor.
 func (q *released) scansNow(path string) bool {
 	if q.unreported(path) {
 		return false
@@ -103,7 +110,8 @@ func (q *released) pauseFor(h *PathLock, rushes bool) time.Duration {
 	return 0
 }
 
-// EndHolds ends the released holds, until ctx ends.
+// EndHolds runs until ctx ends. It takes the holds that End has queued, waits for their events, and passes them to the
+// loop.
 func (m *Manager) EndHolds(ctx context.Context) {
 	for {
 		m.released.mu.Lock()
@@ -130,7 +138,7 @@ func (m *Manager) EndHolds(ctx context.Context) {
 // awaitEvents returns when the watcher has reported the changes so far. If that fails, as on a full disk, the locks end
 // before the changes are known, which may then conflict.
 func (m *Manager) awaitEvents(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, publishMost)
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	_ = m.Events.Flush(ctx)
 }
@@ -138,7 +146,7 @@ func (m *Manager) awaitEvents(ctx context.Context) {
 // endWhenPublished passes holds to EndPublished.
 func (m *Manager) endWhenPublished(ctx context.Context, holds ...*PathLock) error {
 	for _, h := range holds {
-		h.until = time.Now().Add(publishMost)
+		h.until = time.Now().Add(publishTimeout)
 	}
 	return m.Loop.Do(ctx, func() { m.ending = append(m.ending, holds...) })
 }
@@ -163,7 +171,7 @@ func (m *Manager) checkInterval(unsent int) time.Duration {
 }
 
 // EndPublished ends the holds whose changes are all published. A change that is held back delays the end only until
-// Hold.until.
+// PathLock.until.
 func (m *Manager) EndPublished(now time.Time) {
 	m.allowFastHolds(false)
 	if len(m.ending) == 0 {
@@ -202,7 +210,7 @@ func (m *Manager) awaitsPublication(h *PathLock, unsent []string, now time.Time)
 				m.Host.SkipWait(unsent[i])
 			}
 			if waits = true; m.Host.Work(unsent[i]).progresses() && InScopes(h.scopes, unsent[i]) {
-				h.until = now.Add(publishMost)
+				h.until = now.Add(publishTimeout)
 				return true
 			}
 		}

@@ -12,10 +12,11 @@ import (
 	"resonate/merkle"
 )
 
-// This file lets a Hold use the locks that this node already has, and keeps the list of holds.
+// This file grants a hold from the locks that this node already has, which needs no message, and keeps the lists of
+// holds. mountlock.go describes the whole life of a hold.
 
-// useNow is the fast form of use, for when neither a version nor a lock is on its way to this node. It does not ask the
-// loop, which may be busy: a program that makes many files would wait for it each time.
+// useNow is the fast path of use, for when no version and no lock is on its way to this node. It bypasses the loop, for
+// which a program that creates many files would otherwise wait each time.
 func (h *PathLock) useNow() bool {
 	m := h.m
 	if slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return m.Withholds(s.Path) }) {
@@ -23,24 +24,25 @@ func (h *PathLock) useNow() bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.atRest && m.Loop.Context().Err() == nil && m.Locks.Guaranteed() && h.useAll()
+	return m.fastPath && m.Loop.Context().Err() == nil && m.Locks.Guaranteed() && h.useAll()
 }
 
-// allowFastHolds enables useNow if a hold has just succeeded, until a lock is requested or a version arrives.
+// allowFastHolds updates fastPath. It is set when had says that a hold has just succeeded, and cleared while any lock
+// request, barrier or incoming version is pending.
 func (m *Manager) allowFastHolds(had bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.atRest = (had || m.atRest) && m.PublishLocks.Len()+m.Barriers.Len()+m.Host.CountIncoming() == 0
+	m.fastPath = (had || m.fastPath) && m.PublishLocks.Len()+m.Barriers.Len()+m.Host.CountIncoming() == 0
 }
 
 // ExpectVersions makes the next hold ask the loop, because a lock may soon bring versions.
 func (m *Manager) ExpectVersions() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.atRest = false
+	m.fastPath = false
 }
 
-// use takes the lock under a delegation that this node has, and the newest version with it.
+// use grants h under delegations that this node has, and reports whether it could. The loop calls it.
 func (h *PathLock) use() bool {
 	m := h.m
 	if slices.ContainsFunc(h.scopes, m.PublishLocks.AwaitsNewestIn) {
@@ -73,8 +75,7 @@ func (m *Manager) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier
 	return last
 }
 
-// useAll takes the delegations that cover the scopes, to publish changes under them. The caller holds the mutex, as for
-// keepUnder.
+// useAll begins a use of each scope of h, or of none, and registers h. The caller holds m.mu.
 func (h *PathLock) useAll() bool {
 	m := h.m
 	var token merkle.Token
@@ -95,7 +96,7 @@ func (h *PathLock) useAll() bool {
 	return true
 }
 
-// Locked notes that a program has locked the file under h.
+// Locked records that a program has locked the file under h.
 func (h *PathLock) Locked() {
 	m := h.m
 	m.mu.Lock()
@@ -105,9 +106,9 @@ func (h *PathLock) Locked() {
 	}
 }
 
-// borrow begins a use of a scope that a program of this node has locked, although another node has asked for it. That
-// node waits for the program, and the program may have to rename or delete the file first. After a rename, its lock
-// keeps the former name in this way. The caller holds the mutex.
+// borrow begins a use of a scope that a local program has locked, even if another node has requested it. That node
+// waits for the program, which may have to rename or delete the file before it unlocks. After a rename, the program's
+// lock keeps the former name in this way. The caller holds m.mu.
 func (h *PathLock) borrow(s locking.Scope) (locking.Token, bool) {
 	for _, lender := range h.m.programs {
 		if t, ok := lender.reserved[s]; ok && h.m.Locks.Check(s, t) {
@@ -173,6 +174,7 @@ func (h *PathLock) keep(g *locking.Grant) {
 	h.keepUnder(g)
 }
 
+// keepUnder sets the grant of h, and lists an exclusive hold by its paths. The caller holds m.mu.
 func (h *PathLock) keepUnder(g *locking.Grant) {
 	m := h.m
 	if h.grant = g; h.Shared() { // no change is published under it
@@ -186,7 +188,7 @@ func (h *PathLock) keepUnder(g *locking.Grant) {
 	}
 }
 
-// drop ends what keep began, once. The caller is the loop.
+// drop releases the lock of h at once, and unregisters it. A second call does nothing. The loop calls it.
 func (h *PathLock) drop() {
 	if h.dropped.Load() {
 		return
