@@ -1,6 +1,8 @@
-// Package doclocks has the state that keeps an explicit lock with its document: the locks of this node's users, which
-// follow renames (own.go), and the renames that this node has made without a lock, which may have to be taken back
-// (unlocked.go).
+// Package doclocks keeps an explicit lock attached to its document when the document is renamed.
+//
+// LocalLocks (own.go) lists the locks of this node's users. It remembers the inodes at their paths, so that the replica
+// can recognise a rename, and delays publishing the rename until the new name is locked too. UnlockedRenames
+// (unlocked.go) finds the renames that this node has made without a lock, and that may have to be undone.
 package doclocks
 
 import (
@@ -38,7 +40,7 @@ type LocalLocks struct {
 	byInode map[uint64][]Trace // nil: it has to be built
 }
 
-// A watch is a path whose rename takes locks along.
+// A watch is a locked path, or a directory above one. Renaming it moves locks.
 type watch struct {
 	locks int
 	seen  index.Disk // what was last found there; it may have no record yet
@@ -101,7 +103,7 @@ func (o *LocalLocks) remove(l *Lock) {
 	}
 }
 
-// CheckOut returns the token of the check-out that covers s.
+// CheckOut returns the token of an unexpired check-out (resonate lock -offline) that covers s.
 func (o *LocalLocks) CheckOut(s locking.Scope) (_ locking.Token, ok bool) {
 	if !o.Any() {
 		return locking.Token{}, false
@@ -145,14 +147,14 @@ func (o *LocalLocks) Covering(path string) *Lock {
 // Overlaps reports whether a lock covers a path, or something below it.
 func (o *LocalLocks) Overlaps(path string) bool { return o.Covering(path) != nil || o.Watches(path) }
 
-// Watches reports whether a rename of path takes a lock along.
+// Watches reports whether path is locked, or is a directory above a locked path, so that renaming it moves a lock.
 func (o *LocalLocks) Watches(path string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.watched[path] != nil
 }
 
-// Saw notes what was found at a path.
+// Saw records the file that a scan has found at a watched path, so that Traces can find it after a rename.
 func (o *LocalLocks) Saw(path string, d index.Disk) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -190,8 +192,8 @@ func (o *LocalLocks) RecordChanged(path string) {
 	}
 }
 
-// follows reports whether a lock that overlaps s waits for its new name. If locks are unavailable, only a free lock
-// does: any other ends with the session.
+// follows reports whether a lock that overlaps s is still waiting to lock its new name. While locks are unavailable,
+// only a lock that needs no session counts, because any other ends with the session.
 func (o *LocalLocks) follows(s locking.Scope, unavailable bool) bool {
 	if !o.Any() {
 		return false

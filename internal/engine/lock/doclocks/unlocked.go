@@ -9,8 +9,9 @@ import (
 	"resonate/merkle"
 )
 
-// UnlockedRenames finds the renames that this node has made without their locks, as when it was cut off, while another
-// node held a lock on what was renamed. It belongs to the replica's loop.
+// UnlockedRenames finds the renames that this node must undo after a partition: it has renamed a file without a lock,
+// while another node had the file locked. The holder restores the old name, the replica reports that with Kept, and
+// TakeKept says where the file is here. It belongs to the replica's loop.
 type UnlockedRenames struct {
 	Own func() []*reconcile.MoveNote // the notes of this node's renames
 
@@ -26,7 +27,7 @@ func nameAfter(n *reconcile.MoveNote, path string) string {
 	return path
 }
 
-// Kept notes that the holder of a lock has kept a path that this node has deleted, perhaps by a rename.
+// Kept records that the holder of a lock has kept a path that this node has deleted, perhaps by a rename.
 func (u *UnlockedRenames) Kept(path string, now time.Time) {
 	if u.kept == nil {
 		u.kept, u.notes = make(map[string]bool), u.Own()
@@ -43,11 +44,11 @@ func (u *UnlockedRenames) renames() []*reconcile.MoveNote {
 	return slices.CompactFunc(list, func(a, b *reconcile.MoveNote) bool { return a.Path == b.Path })
 }
 
-// KeptSince returns when the last path was kept; zero if none waits.
+// KeptSince returns the time of the last call of Kept, or zero if TakeKept has been called since.
 func (u *UnlockedRenames) KeptSince() time.Time { return u.last }
 
-// TakeKept returns the renames that have moved the kept paths, each as the old name and the name that it has now. A
-// path that came back may have been renamed again, so it can have several. Directories come before their contents.
+// TakeKept returns the renames to undo, as pairs of the old and the current name, and forgets the kept paths. An old
+// name can appear several times, if it was restored and renamed again. Directories come before their contents.
 func (u *UnlockedRenames) TakeKept() (moved [][2]string) {
 	renames := u.renames()
 	for path := range u.kept {

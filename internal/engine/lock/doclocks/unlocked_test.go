@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-func TestTakeKept(t *testing.T) {
+func TestKeptPathsAreTracedThroughUnlockedRenames(t *testing.T) {
 	type pairs = [][2]string
 	for name, c := range map[string]struct{ renames, want pairs }{
 		"another file":     {pairs{{"d/other", "x"}}, nil},

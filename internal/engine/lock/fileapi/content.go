@@ -18,11 +18,13 @@ import (
 	"resonate/syncproto"
 )
 
+// This file receives the body of a put into a temporary file, and prepares that file for the swap in put.go.
+
 // maxReceiving is how many contents are received at a time: each takes a buffer of some MiB.
 const maxReceiving = 16
 
-// A Content is a script's content that is to be put at some path: a temporary file on the folder's file system, with
-// its blocks. Only one goroutine uses it at a time.
+// A Content is the body of a script's put: a temporary file on the folder's file system, with its block hashes. Only
+// one goroutine uses it at a time.
 type Content struct {
 	s      *Server
 	Temp   string // "" once it is in place
@@ -34,8 +36,8 @@ type Content struct {
 	Disk  index.Disk
 }
 
-// Receive reads all of content into a temporary file. It closes the file, because many may wait for long. The caller
-// must always discard the result.
+// Receive reads content into a temporary file. It closes the file, because many puts may wait long for their locks. The
+// caller must call Discard on the result, even after a successful put.
 func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, error) {
 	select {
 	case s.receiving <- struct{}{}:
@@ -55,7 +57,8 @@ func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, erro
 	return c, nil
 }
 
-// A roomWriter repeats a write for which the history has made room. w must not advance when it fails.
+// A roomWriter retries a write that has failed on a full disk, after space was freed in the history. The offset of w
+// must not advance when a write fails.
 type roomWriter struct {
 	w       io.Writer
 	room    *diskspace.Reservations
@@ -95,8 +98,8 @@ func (c *Content) open() (*os.File, error) {
 	return c.s.Folder.Root.Reopen("put.open", c.Temp)
 }
 
-// Discard removes the temporary file. If the file is in place instead, Discard logs that: from then on the script may
-// get its answer, and the file survives a kill.
+// Discard removes the temporary file. If the put has moved it into the folder, Discard writes the index's log instead,
+// so that the new version survives a kill once the script has its answer.
 func (c *Content) Discard() {
 	_ = c.s.Loop.Do(context.Background(), func() { // else it is removed at the next start
 		switch {
@@ -116,7 +119,8 @@ func DiskError(err error) error {
 	return err
 }
 
-// Inherit gives a new content the attributes that it keeps of the file that it replaces.
+// Inherit copies to a the attributes that a put keeps from the old file: the mode, the owner and the extended
+// attributes. Like a write, it drops setuid, setgid and capabilities.
 func Inherit(a *merkle.Attributes, old merkle.Attributes) {
 	a.Mode, a.Owner = old.Mode&keptMode, old.Owner
 	for _, x := range old.Xattrs {

@@ -65,7 +65,7 @@ func wantNoTemps(t *testing.T, f *fixture.Fixture) {
 	}
 }
 
-func TestOpen(t *testing.T) {
+func TestOpenReturnsTheSyncedFileAndFetchesItIfNeeded(t *testing.T) {
 	f := fixture.New(t)
 	s := newServer(f)
 	f.Sync("plain", "plain")

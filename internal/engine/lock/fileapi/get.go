@@ -15,8 +15,11 @@ import (
 	"resonate/pkg/timers"
 )
 
-// openTime bounds how long a script waits for a content to arrive.
-const openTime = 30 * time.Second
+// This file opens the synced version of a file for a script. If the content is not on this disk, it is fetched into an
+// unlinked temporary file, and the folder stays as it is.
+
+// openTimeout bounds how long a script waits for a content to arrive.
+const openTimeout = 30 * time.Second
 
 // ErrNotHere reports that a content is not on this disk.
 var ErrNotHere = errors.New("it is not on this disk")
@@ -26,7 +29,7 @@ func (s *Server) Open(ctx context.Context, path string) (file *control.OpenFile,
 	if err := CheckPath(path); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	try := func() (err error) {
 		file, err = s.tryOpen(ctx, path)
@@ -80,8 +83,8 @@ func (s *Server) syncedFile(path string) (*merkle.Entry, error) {
 	return e, nil
 }
 
-// unnamedAgain is the pause after a failed fetch, before another peer is asked.
-const unnamedAgain = 200 * time.Millisecond
+// fetchRetryDelay is the pause after a failed fetch, before another peer is asked.
+const fetchRetryDelay = 200 * time.Millisecond
 
 // fetchUnnamed fetches the content of e into a file without a name. e is synced at path, and this disk lacks it.
 func (s *Server) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry) (*os.File, error) {
@@ -116,7 +119,7 @@ func (s *Server) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry)
 		if failed == nil {
 			return f, nil
 		}
-		_ = timers.Sleep(ctx, unnamedAgain) // the caller notices the end of ctx
+		_ = timers.Sleep(ctx, fetchRetryDelay) // the caller notices the end of ctx
 		return nil, LaterError{"it is not on this disk, and a peer did not send it: " + failed.Error()}
 	case <-ctx.Done():
 	case <-s.Loop.Ended():

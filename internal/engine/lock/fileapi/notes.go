@@ -9,8 +9,11 @@ import (
 	"resonate/internal/folder/statefile"
 )
 
-// note records that scripts are about to put contents. The function that it returns is called before they get
-// their answer.
+// This file records the puts that are in progress, so that the next run can recognise a put whose script never got an
+// answer. Otherwise its content could reappear as a conflict copy after a crash.
+
+// note records on disk that changes are about to be put. The caller calls answered before the script gets its answer,
+// which removes the record.
 func (s *Server) note(changes ...*Change) (answered func()) {
 	var text []byte
 	for _, c := range changes {
@@ -29,8 +32,8 @@ func (s *Server) note(changes ...*Change) (answered func()) {
 	}
 }
 
-// Unanswered calls found for each content that an earlier run was putting when it ended. content is a hash. It returns
-// the files that record them, which the caller removes when it has dealt with them.
+// Unanswered calls found with the path and the content hash of each put that an earlier run did not answer. It returns
+// the files that record them, which the caller removes when it has handled them.
 func (s *Server) Unanswered(found func(path, content string)) (files []string) {
 	for _, file := range statefile.Puts.List(s.Folder.State) { // without its note, a put is reconciled like any change
 		files = append(files, file.Path(s.Folder.State))

@@ -15,12 +15,16 @@ import (
 	"resonate/pkg/timers"
 )
 
+// This file implements the conditional put, whose three rules the package comment in fileapi.go states. The caller
+// holds the locks. Put asks a majority for their versions, compares and replaces the files in one turn of the loop, and
+// waits until a majority stores the result.
+
 const (
-	putTime   = time.Minute     // for all that is done under the lock
-	askTime   = 5 * time.Second // of that, for learning the newest version
-	askAgain  = 50 * time.Millisecond
-	maxAsking = 32     // puts and gets that ask the peers at a time; a peer limits its barriers
-	keptMode  = 0o1777 // the bits that a replaced file keeps: a write would clear the others
+	putTimeout    = time.Minute     // for all that is done under the lock
+	askTimeout    = 5 * time.Second // of that, for learning the newest version
+	askRetryDelay = 50 * time.Millisecond
+	maxAsking     = 32     // puts and gets that ask the peers at a time; a peer limits its barriers
+	keptMode      = 0o1777 // the bits that a replaced file keeps: a write would clear the others
 )
 
 // NewMode is the mode of a new file.
@@ -41,7 +45,7 @@ type Change struct {
 
 // Put makes all changes, or none. Without together there is one change, and it is not sent as a batch.
 func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]control.FileVersion, error) {
-	ctx, cancel := context.WithTimeout(ctx, putTime)
+	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
 	if err := s.askMajority(ctx); err != nil {
 		return nil, err
@@ -49,7 +53,7 @@ func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]c
 	defer s.note(changes...)()
 	versions, recipients, err := s.putWhenFree(ctx, changes, together)
 	if err != nil {
-		return nil, s.tooLate(ctx, changes, err)
+		return nil, s.confirmConflict(ctx, changes, err)
 	}
 	if err := s.awaitMajority(ctx, recipients, changes...); err != nil {
 		return nil, fmt.Errorf("%s: the change is stored on this node, but not yet on a majority of the voters, so it may be superseded: %w: %w",
@@ -85,7 +89,8 @@ func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bo
 	return versions, recipients, err
 }
 
-// mayPutAll returns why a change cannot be made now, or at all. Otherwise it notes which entry each change replaces.
+// mayPutAll checks all changes with mayPut, and sets their field Old. A permanent error takes precedence over a
+// LaterError.
 func (s *Server) mayPutAll(changes []*Change, together bool) (later error) {
 	for _, c := range changes {
 		old, err := s.mayPut(c.FilePut, together)
@@ -100,7 +105,7 @@ func (s *Server) mayPutAll(changes []*Change, together bool) (later error) {
 	return later
 }
 
-// mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
+// mayPut returns the entry that q would replace. The error is a LaterError if q has to wait.
 func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error) {
 	if err := s.Writer.Writable(q.Path, together); err != nil {
 		return nil, err
@@ -189,7 +194,7 @@ func (s *Server) versions(changes []*Change) (versions []control.FileVersion) {
 // askMajority asks every peer to announce all that it has. It fails unless a majority of the voters answers. A peer
 // that has just connected compares trees with this node first.
 func (s *Server) askMajority(ctx context.Context) error {
-	for end := time.Now().Add(askTime); ; {
+	for end := time.Now().Add(askTimeout); ; {
 		heard, err := s.askPeers(ctx)
 		if err != nil {
 			return err
@@ -197,7 +202,7 @@ func (s *Server) askMajority(ctx context.Context) error {
 		if err = s.Replication.NeedMajority(heard); err == nil || time.Now().After(end) {
 			return err
 		}
-		if timers.Sleep(ctx, askAgain) != nil {
+		if timers.Sleep(ctx, askRetryDelay) != nil {
 			return err
 		}
 	}
@@ -221,10 +226,10 @@ func (s *Server) awaitMajority(ctx context.Context, recipients replication.Recip
 	return err
 }
 
-// tooLate returns the error of a failed put. If the put failed because another version is there, tooLate first waits
-// until a majority of the voters has that version. Otherwise the version could be lost with this node, and a script
-// that had put it and got no answer would take it for done.
-func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) error {
+// confirmConflict returns the error of a failed put. If the put has failed because another version is there, it first
+// waits until a majority of the voters has that version. A script that retries an unanswered put takes its own version
+// in the error for success, and that version must not then be lost with this node.
+func (s *Server) confirmConflict(ctx context.Context, changes []*Change, err error) error {
 	var changed *control.ChangedError
 	if !errors.As(err, &changed) {
 		return err

@@ -9,19 +9,20 @@ import (
 	"resonate/merkle"
 )
 
-// A node keeps the lock for its changes after use (a delegation), and returns it within milliseconds when another node
-// asks. A node that disappears, like a laptop whose lid is closed, keeps the lock until its session ends. That may take
-// half a minute. Changes do not wait that long, for a holder or for a leader of the lock table: they are published
-// without a lock. What the absent node changes meanwhile is reconciled with them as after a partition.
+// This file keeps an absent node from stalling everybody's changes. A node keeps its lock after use (a delegation), and
+// returns it within milliseconds when another node asks. But a node that disappears, like a laptop whose lid is closed,
+// keeps the lock until its session ends, which may take half a minute. Changes do not wait that long for a holder, nor
+// for a leader: their lock is waived, and they are published without one. What the absent node changes meanwhile is
+// reconciled as after a partition.
 //
 // The leader and the holder are probed at the same time, and their silence is remembered until they answer again. So an
-// absent node costs one wait of ProbeAfter plus SilentTime, whatever its roles, and later changes none.
+// absent node costs one wait of ProbeAfter plus SilentTime, whatever its roles, and later changes do not wait at all.
 
 // LeaderAbsent reports whether no leader of the lock table has answered for so long that changes do not wait for one.
 // Any goroutine may call it.
 func (pm *Manager) LeaderAbsent() bool { return pm.Locks.Unheard() >= session.SilentTime }
 
-// Waives reports whether changes go without the locks that they lack, because no node would answer a request.
+// Waives reports whether changes are published without requesting their locks, because the leader is absent.
 func (pm *Manager) Waives() bool { return pm.LeaderAbsent() && !pm.o.ReadOnly }
 
 const (
@@ -29,8 +30,8 @@ const (
 	awayTimeout = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
 )
 
-// awaitsAbsentNode reports whether p waits for a leader that has gone away, or for a claim of such a node that is not
-// explicit. It probes both. A node that must not change anything without a lock waits anyway.
+// awaitsAbsentNode reports whether p waits for an absent leader or an absent holder, and probes both. It is always
+// false behind an explicit lock, and with Options.ReadOnly.
 func (pm *Manager) awaitsAbsentNode(p *lockRequest, now time.Time) bool {
 	b := p.blocker
 	if b != nil && b.Held && b.Explicit() {
@@ -60,7 +61,7 @@ func (pm *Manager) awaitsAbsentNode(p *lockRequest, now time.Time) bool {
 	return !pm.o.ReadOnly && pm.holderAbsent(holder, p.since, now)
 }
 
-// holderAbsent reports whether a node has gone away. A change has waited for its delegation since the given time.
+// holderAbsent reports whether the lock holder id counts as absent. since is when a change began to wait for it.
 func (pm *Manager) holderAbsent(id locking.NodeID, since, now time.Time) bool {
 	peer := pm.o.Sessions.Peers()[merkle.NodeID(id)]
 	if peer != nil && !peer.Silence.Waiting() {

@@ -10,18 +10,22 @@ import (
 	"resonate/locking/lockservice"
 )
 
+// This file lets another goroutine wait for a lock, as the mount does before a change. Its request shares the probing
+// for absent nodes with those of request.go.
+
 // A Request is what Await asks for. The loop calls its functions.
 type Request struct {
 	Scopes []locking.Scope
 	Claim  *locking.Acquire // see lockservice.AskFor; nil: a delegation around Scopes
-	// Keep gets the grant, and must end its uses, or a shared claim, later.
+	// Keep receives the grant. The caller must later end its uses, or its shared claim.
 	Keep func(locking.RequestID, *locking.Grant)
-	// Judge is called until then with what the request waits for, and whether that is a node which has gone away. An
-	// error cancels the request.
+	// Judge is called repeatedly during the wait, with the blocking claim, if any, and whether the leader or the holder
+	// is absent. An error cancels the request, and Await returns it.
 	Judge func(blocker *locking.Claim, absent bool) error
 }
 
-// A caller is a goroutine in Await. Its permit covers no change, delays no other request, and is never repeated.
+// A caller is a goroutine that waits in Await. Its request covers no change, delays no other request, and is never
+// retried.
 type caller struct {
 	Request
 	done chan error
@@ -43,7 +47,7 @@ func (pm *Manager) Await(ctx context.Context, r Request) error {
 	}
 }
 
-// answer passes the table's last word to the caller.
+// answer passes the lock service's final answer to the goroutine in Await.
 func (c *caller) answer(id locking.RequestID, a lockservice.RequestUpdate) {
 	var err error
 	if a.Grant != nil {
@@ -54,8 +58,8 @@ func (c *caller) answer(id locking.RequestID, a lockservice.RequestUpdate) {
 	c.done <- err
 }
 
-// LogBusy logs that a program in the mount has given up waiting for b, which may be nil. It logs each lock once in a
-// row. Any goroutine may call it.
+// LogBusy logs that a program in the mount has given up waiting for the claim b, which may be nil. It does not log the
+// same claim twice in a row. Any goroutine may call it.
 func (pm *Manager) LogBusy(path string, b *locking.Claim) {
 	if b == nil || len(b.Scopes) == 0 {
 		return

@@ -12,21 +12,23 @@ import (
 	"resonate/syncproto"
 )
 
-// A node asks for the lock of a change in its own site first. The node there that has the delegation lends the paths,
-// and gets them back with the change. So the delegation stays in the site, and its nodes take turns without asking the
-// lock table, which may be far away. Grant and return are sent behind the announcements, so each brings the newest
-// version. Package locking keeps a loan exclusive.
+// This file lets nearby nodes take turns on a file without asking the lock service, which may be far away. A node first
+// asks the nodes of its own site. The one that has the delegation lends the paths, and gets them back after the change.
+// If none lends within loanTimeout, the node asks the lock service.
+//
+// The grant and the return of a loan are queued behind the sender's announcements, so each brings the newest version.
+// Package locking keeps a loan exclusive, and lets it expire.
 
 // Lends reports whether any path is lent to another node.
 func (pm *Manager) Lends() bool { return len(pm.lent) > 0 }
 
 const (
-	loanTimeout = locking.LoanLength / 2 // how long a node waits for its site before it asks the table
-	loanLook    = 50 * time.Millisecond  // between checks of whether a loan has expired
-	maxLent     = 64                     // loans of one lender at a time
+	loanTimeout       = locking.LoanLength / 2 // how long a node waits for its site before it asks the lock service
+	loanCheckInterval = 50 * time.Millisecond  // between checks of whether a loan has expired
+	maxLent           = 64                     // loans of one lender at a time
 
-	// After this many loans of paths that no other node has changed, a node asks the table. It works alone there, and
-	// under a delegation of its own it needs no message.
+	// After maxLoneLoans loans of paths that no other node has changed, a node asks the lock service. It evidently
+	// works alone there, and needs no messages once it has its own delegation.
 	maxLoneLoans = 4
 )
 
@@ -41,13 +43,13 @@ type lentPaths struct {
 
 // A borrowedLock is a loan as its borrower knows it.
 type borrowedLock struct {
-	id     uint64
-	valid  func() bool
-	silent map[*session.Peer]bool // peers that have not answered
-	lender *session.Peer          // nil: none yet
+	id         uint64
+	valid      func() bool
+	unanswered map[*session.Peer]bool // peers that have not answered
+	lender     *session.Peer          // nil: none yet
 }
 
-// borrow asks the nodes of this site for the paths of p. It returns false if the table is to be asked instead.
+// borrow asks the nodes of this site for the paths of p. It returns false if the lock service is to be asked instead.
 func (pm *Manager) borrow(p *lockRequest, now time.Time) bool {
 	near := make(map[*session.Peer]bool)
 	for _, other := range pm.o.Sessions.Peers() {
@@ -66,9 +68,9 @@ func (pm *Manager) borrow(p *lockRequest, now time.Time) bool {
 		return false
 	}
 	pm.lastLoan++
-	p.loan = &borrowedLock{id: pm.lastLoan, valid: pm.Locks.Borrow(), silent: near}
+	p.loan = &borrowedLock{id: pm.lastLoan, valid: pm.Locks.Borrow(), unanswered: near}
 	p.since, pm.asked = now, now
-	pm.permits = append(pm.permits, p)
+	pm.requests = append(pm.requests, p)
 	ask := &syncproto.Loan{ID: p.loan.id, Step: syncproto.LoanAsked, Paths: slices.Sorted(maps.Keys(p.paths))}
 	for other := range near {
 		pm.o.Sessions.Send(other, ask)
@@ -89,9 +91,9 @@ func (pm *Manager) changedByOther(path string) bool {
 	return e != nil && e.Version.Author != pm.o.Self
 }
 
-// awaitLoan asks the table for p if no node of the site has lent its paths in time.
+// awaitLoan asks the lock service for p if no node of the site has lent its paths in time.
 func (pm *Manager) awaitLoan(p *lockRequest, now time.Time) {
-	if wait := loanTimeout - now.Sub(p.since); wait > 0 && len(p.loan.silent) > 0 {
+	if wait := loanTimeout - now.Sub(p.since); wait > 0 && len(p.loan.unanswered) > 0 {
 		pm.o.Loop.WakeIn(wait)
 		return
 	}
@@ -120,12 +122,12 @@ func (pm *Manager) HandleLoan(p *session.Peer, m *syncproto.Loan) {
 // loanAnswered handles what a node of the site has answered.
 func (pm *Manager) loanAnswered(from *session.Peer, m *syncproto.Loan) {
 	granted := m.Step == syncproto.LoanGranted
-	for _, p := range pm.permits {
-		if p.loan == nil || p.loan.id != m.ID || !p.loan.silent[from] {
+	for _, p := range pm.requests {
+		if p.loan == nil || p.loan.id != m.ID || !p.loan.unanswered[from] {
 			continue
 		}
-		if delete(p.loan.silent, from); granted {
-			clear(p.loan.silent)
+		if delete(p.loan.unanswered, from); granted {
+			clear(p.loan.unanswered)
 			p.loan.lender, p.grant = from, &locking.Grant{Token: locking.Token(m.Token)}
 			pm.o.Log.Debug("borrowed", "scope", p.scopes[0].String(), "paths", len(p.paths), "from", from.ID.Short())
 		}
@@ -159,10 +161,10 @@ func (pm *Manager) lend(p *session.Peer, m *syncproto.Loan) {
 	p.QueueMessage(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
 }
 
-// hasNewest reports whether this node has the newest versions of paths, given that it has their lock. That is so if it
-// waits neither for a lock nor for the versions that a lock brings.
+// hasNewest reports whether this node can vouch for having the newest versions of paths whose lock it holds. No lock
+// request or barrier may be pending, and none of the files may be changing.
 func (pm *Manager) hasNewest(paths []string) bool {
-	awaited := len(pm.permits) + pm.o.Barriers.Len()
+	awaited := len(pm.requests) + pm.o.Barriers.Len()
 	return awaited == 0 && pm.State(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, pm.o.Host.Busy)
 }
 
@@ -178,7 +180,7 @@ func (pm *Manager) EndReturnedLoans() {
 			pm.Locks.EndLoan(l.Loan)
 		}
 		if pm.Locks.Lends(l.Loan) {
-			pm.o.Loop.WakeIn(loanLook)
+			pm.o.Loop.WakeIn(loanCheckInterval)
 			return false
 		}
 		pm.o.Loop.WakeIn(0) // changes here may have waited for it

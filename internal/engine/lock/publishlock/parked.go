@@ -10,9 +10,12 @@ import (
 	"resonate/locking"
 )
 
-// A new path under another node's explicit lock waits until that lock ends. Its permit is then parked: it stays in the
-// lock table, and does not delay other requests. The replica undoes other changes under the lock (Host.Refuse).
-// An edit also waits while no peer can supply the version that would replace it, and is refused again when one can.
+// This file handles local changes that another node's explicit lock blocks. The replica undoes edits and deletions
+// under the lock (Host.Refuse). A new path waits until the lock ends, and its request is parked: it stays queued in the
+// lock service, and does not delay other requests.
+//
+// An edit is parked too while no peer can supply the version that would undo it. Its request is then called stranded,
+// and the edit is refused again when a peer returns.
 
 // remedy is what a user can do about somebody else's lock.
 const remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
@@ -37,8 +40,9 @@ func LockedBy(b *locking.Claim) string {
 	return text
 }
 
-// refusesUnder handles the changes of p that another node's firm claim blocks. It returns true if p needs nothing
-// more now: p was replaced, or p is parked and the lock table can report the end of the lock.
+// refusesUnder handles a request that another node's firm claim blocks: it has the changes undone, or parks them, and
+// requests the other paths again. It returns true if p needs no further step now, because it was replaced, or is parked
+// while locks are available.
 func (pm *Manager) refusesUnder(p *lockRequest, now time.Time) bool {
 	b := p.blocker
 	if p.parked && pm.needsNoLock(p) { // its paths ask again, and Refuse waives the lock or sets the file aside
@@ -73,7 +77,8 @@ func (pm *Manager) refusesUnder(p *lockRequest, now time.Time) bool {
 	return true
 }
 
-// needsNoLock reports whether a version has arrived that has the content of one of the changes of p, or its new name.
+// needsNoLock reports whether a peer has announced a version that settles a change of the parked request p: one with
+// the same content, or another file with the same new name.
 func (pm *Manager) needsNoLock(p *lockRequest) bool {
 	for path := range p.paths {
 		if pm.o.Host.EqualsAnnounced(path) || p.program == nil && pm.o.Host.BlocksAnnounced(path) {
@@ -83,15 +88,15 @@ func (pm *Manager) needsNoLock(p *lockRequest) bool {
 	return false
 }
 
-// maxParked is how many requests of this node wait for the end of one lock. The table limits the requests of a node, so
-// a node with too many parked ones could ask for nothing else.
+// maxParked is how many requests of this node may be parked behind one lock. The lock service limits each node's
+// requests, so too many parked ones would block all others.
 const maxParked = 4
 
 // parkedFor returns the request that new paths join to wait for the end of b. It returns nil while fewer than maxParked
 // requests wait: then the paths get a request of their own.
 func (pm *Manager) parkedFor(b *locking.Claim) (last *lockRequest) {
 	n := 0
-	for _, p := range pm.permits {
+	for _, p := range pm.requests {
 		if p.parked && p.grant == nil && p.blocker != nil && p.blocker.Request == b.Request {
 			last = p
 			n++
@@ -105,12 +110,12 @@ func (pm *Manager) parkedFor(b *locking.Claim) (last *lockRequest) {
 
 // IsParked reports whether the change of a path waits for the end of another node's lock. The status shows that.
 func (pm *Manager) IsParked(path string) bool {
-	return slices.ContainsFunc(pm.permits, func(p *lockRequest) bool { return p.parked && p.covers(path) })
+	return slices.ContainsFunc(pm.requests, func(p *lockRequest) bool { return p.parked && p.covers(path) })
 }
 
-// askParked asks for the locks of new paths under the lock b. The request may wait for long, and blocks others
-// meanwhile. So if the paths are too many, it asks for the scope of b, not for the tree around them. Paths that join a
-// waiting request ask for their own locks when that one is granted.
+// askParked requests the locks of the new paths fresh, and parks the request behind b. A queued request blocks later
+// ones, so if the paths are too many, it names the scope of b rather than a wider tree. Beyond maxParked requests, the
+// paths join an existing one, and request their own locks when that is granted.
 func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 	if p := pm.parkedFor(b); p != nil {
 		for _, path := range fresh {
@@ -120,7 +125,7 @@ func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 		p.stranded = p.stranded || !pm.o.Host.HasSource(b)
 		return
 	}
-	p := permitFor(fresh)
+	p := requestFor(fresh)
 	if TooMany(p.scopes) {
 		p.scopes = []locking.Scope{b.Scopes[0]}
 	}
@@ -128,14 +133,15 @@ func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 	pm.ask(p, now)
 }
 
-// narrow asks for just the paths of p, where the tree around them was asked for.
+// narrow replaces a request for a whole tree by requests for just its paths. It returns false if p is already that
+// narrow.
 func (pm *Manager) narrow(p *lockRequest, now time.Time) bool {
 	if len(p.scopes) == len(p.paths) {
 		return false
 	}
 	pm.cancel(p)
 	pm.narrowUntil = now.Add(narrowTime)
-	scopes := permitFor(slices.Collect(maps.Keys(p.paths))).scopes
+	scopes := requestFor(slices.Collect(maps.Keys(p.paths))).scopes
 	for _, some := range locking.SplitScopes(scopes) {
 		part := &lockRequest{scopes: some, paths: make(map[string]bool, len(some))}
 		for _, s := range some {
@@ -157,7 +163,7 @@ func (pm *Manager) park(p *lockRequest, b *locking.Claim) {
 	}
 }
 
-// Owner is the owner of the problem of a change that another node's lock keeps back.
+// Owner identifies the problems that report changes which wait for another node's lock.
 const Owner problems.Owner = "lock"
 
 func (pm *Manager) reportParked(path string, b *locking.Claim) {

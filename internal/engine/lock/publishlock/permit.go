@@ -11,35 +11,37 @@ import (
 	"resonate/locking/lockservice"
 )
 
+// This file defines a lock request, and the questions about a single one. request.go sends and advances the requests.
+
 // A lockRequest is a lock that changes wait for, or that a caller of Await waits for.
 type lockRequest struct {
-	id       locking.RequestID
-	since    time.Time      // when the request was sent
-	probed   time.Time      // when the nodes that it waits for were last probed
-	blocker  *locking.Claim // what the lock table has last said that it waits for
-	program  *locking.Claim // the lock of a program that it was parked behind; nil: none
-	caller   *caller        // nil: it is for changes
-	scopes   []locking.Scope
-	paths    map[string]bool // of the changes
-	queued   bool            // the lock table has the request
-	over     bool            // nobody waits for it any more
-	parked   bool            // it waits for the end of another node's firm claim
-	stranded bool            // it was parked while no peer could supply the versions that undo its changes
-	traced   bool            // its deletions are known to be no parts of renames
-	apart    bool            // it has waited long for one path that another node uses
-	from, to string          // of the move that it is for; "": none
+	id        locking.RequestID
+	since     time.Time      // when the request was sent
+	probed    time.Time      // when the nodes that it waits for were last probed
+	blocker   *locking.Claim // what the lock table has last said that it waits for
+	program   *locking.Claim // the lock of a program that it was parked behind; nil: none
+	caller    *caller        // the goroutine in Await; nil for a request for local changes
+	scopes    []locking.Scope
+	paths     map[string]bool // of the changes
+	queued    bool            // the lock table has the request
+	cancelled bool            // nobody waits for it any more
+	parked    bool            // it waits for the end of another node's firm claim
+	stranded  bool            // it was parked while no peer could supply the versions that undo its changes
+	traced    bool            // its deletions are known to be no parts of renames
+	apart     bool            // it has waited long for one path that another node uses
+	from, to  string          // of the move that it is for; "": none
 
-	move      *renames.Pair // that it was requested for; nil: none
+	move      *renames.Pair // the move that it was requested for, or nil
 	manyMoves bool          // it is for the tree around moves, whose names are its paths
 
-	grant   *locking.Grant    // nil: not yet
+	grant   *locking.Grant    // nil until the lock is granted
 	loan    *borrowedLock     // nil: the lock table was asked
 	barrier *barriers.Barrier // nil: the newest versions are here
 	shrunk  time.Time         // when it last released what no rebase needs
 }
 
-// permitFor returns a permit for the changes at paths, with a scope for each. The scopes are sorted.
-func permitFor(paths []string) *lockRequest {
+// requestFor returns a request for the changes at paths, with one scope for each path, sorted.
+func requestFor(paths []string) *lockRequest {
 	p := &lockRequest{paths: make(map[string]bool, len(paths))}
 	for _, path := range paths {
 		p.paths[path] = true
@@ -81,9 +83,9 @@ func (p *lockRequest) blocked(now time.Time) bool {
 	return p.parked || p.grant == nil && p.blocker != nil && now.Sub(p.since) >= shrinkAfter
 }
 
-// isNeedless reports whether this node has come to hold the lock of a path of p, as when its user has locked it. The
-// request may then be queued behind one that waits for that very lock. A move would be published in parts, so it is
-// given up only if its blocker does wait for that lock.
+// isNeedless reports whether the blocked request p should be cancelled, because this node now holds the lock of one of
+// its paths, as when its user has locked the file. p may then be queued behind a request that waits for that very lock.
+// A cancelled move is published in parts, so a move is cancelled only if its blocker does wait for that lock.
 func (p *lockRequest) isNeedless(locks *lockservice.Service) bool {
 	isHeld := func(path string) bool { return holds(locks, onePath(path)) }
 	if !p.moves() {
@@ -95,14 +97,15 @@ func (p *lockRequest) isNeedless(locks *lockservice.Service) bool {
 	return WaitsForOwn(locks, p.blocker) || !p.blocker.Held && anyPath(p.paths, isAwaited)
 }
 
-// WaitsForOwn reports whether b is queued for a lock that this node holds and does not give up. A rename that is queued
-// behind b would wait for the end of that lock. Its parts do not: they are under the lock, or beside it.
+// WaitsForOwn reports whether b is a queued request for a lock that this node holds and does not give up. A rename that
+// is queued behind b would wait until that lock ends. Published in parts, it need not, because each part is either
+// under the lock or outside it.
 func WaitsForOwn(locks *lockservice.Service, b *locking.Claim) bool {
 	return b != nil && !b.Held && len(b.Scopes) > 0 && holds(locks, b.Scopes[0])
 }
 
-// WouldBeRecalled reports whether no connected member can get the lock of a path without a recall from this node. Any
-// goroutine may call it. locks may be nil.
+// WouldBeRecalled reports whether this node would be asked before any connected member gets the lock of path. That is
+// so if it holds the lock, or is alone. Any goroutine may call it. locks may be nil.
 func WouldBeRecalled(locks *lockservice.Service, path string) bool {
 	return locks == nil || locks.Alone() || holds(locks, onePath(path))
 }
@@ -115,8 +118,8 @@ func holds(locks *lockservice.Service, s locking.Scope) bool {
 	return ok
 }
 
-// shrink releases what p has beyond some paths, so that other nodes do not wait for a slow rebase of another path. It
-// returns when to call it again.
+// shrink narrows the granted request p to paths, so that other nodes do not wait for the slow rebase of an unrelated
+// path. It acts at most once in shrinkAfter, and returns the time until the next call is due.
 func (p *lockRequest) shrink(locks *lockservice.Service, paths []string, now time.Time) time.Duration {
 	if p.shrunk.IsZero() {
 		p.shrunk = now
@@ -128,7 +131,7 @@ func (p *lockRequest) shrink(locks *lockservice.Service, paths []string, now tim
 	if p.loan != nil { // it expires soon
 		return shrinkAfter
 	}
-	rest := permitFor(paths)
+	rest := requestFor(paths)
 	locks.NarrowUse(p.scopes, rest.scopes)
 	p.paths, p.scopes, p.from, p.to = rest.paths, rest.scopes, "", ""
 	return shrinkAfter

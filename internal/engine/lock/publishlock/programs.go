@@ -9,20 +9,21 @@ import (
 	"resonate/locking"
 )
 
-// A change in the plain folder waits for the lock of a program in another node's mount. The program may only read the
-// file, or hold the lock for one transaction, so nothing is undone at once. But if it saves the file, its version keeps
-// the name, as under an explicit lock.
+// This file handles changes in the plain folder that are blocked by a program's lock in another node's mount. The
+// program may only read the file, or hold the lock for one transaction, so an edit is parked (parked.go) rather than
+// undone. If the program saves the file, its version keeps the name, as under an explicit lock. A rename is undone
+// after moveTimeout.
 
 const (
 	// moveTimeout is how long a rename waits for a program's lock until it is undone. Its request blocks others.
 	moveTimeout = time.Second
-	// splitAfter is how long a request waits for one path that another node uses, until its other paths go first.
+	// splitAfter is how long a request waits for one busy path before its other paths are requested separately.
 	splitAfter = 400 * time.Millisecond
-	// narrowTime is how long requests name only their paths, after one for a tree has met a lock that lasts.
+	// narrowTime is how long requests avoid whole trees, after a request for a tree was blocked by a lasting lock.
 	narrowTime = 30 * time.Second
 )
 
-// yieldToProgram sets aside the changes of p whose files a program has saved under the lock that p has waited for. It
+// yieldToProgram refuses the changes of p whose files the program that p was parked behind has saved meanwhile. It
 // reports whether there were any.
 func (pm *Manager) yieldToProgram(p *lockRequest) bool {
 	if p.program == nil || p.program.Mode != locking.Exclusive {
@@ -40,8 +41,8 @@ func (pm *Manager) yieldToProgram(p *lockRequest) bool {
 	return touched
 }
 
-// advanceBehindProgram advances p, which is parked behind a program's lock. Unlike an explicit lock, that is not waited
-// for once its node has gone away.
+// advanceBehindProgram takes the next step for p, which is parked behind a program's lock. Unlike an explicit lock, a
+// program's lock is waived if its node is absent.
 func (pm *Manager) advanceBehindProgram(p *lockRequest, now time.Time) {
 	switch {
 	case pm.yieldToProgram(p), p.blocker != nil && p.blocker.Held && p.blocker.Explicit(), !pm.Locks.Guaranteed() && now.Sub(p.since) >= lockTimeout:
@@ -82,19 +83,19 @@ func (pm *Manager) split(p *lockRequest, now time.Time) bool {
 		return pm.narrow(p, now)
 	}
 	pm.cancel(p)
-	alone := permitFor([]string{path})
+	alone := requestFor([]string{path})
 	alone.apart = true
 	pm.ask(alone, now)
 	pm.askOthers(p, []string{path}, now)
 	return true
 }
 
-// askOthers asks again for the paths of p but those that are blocked. The table names one blocker at a time, and there
-// may be many more. So it asks in two halves, which finds all of them in few round trips.
+// askOthers requests the paths of p again, except those in blocked. The lock service names only one blocker at a time,
+// so it sends two halves, which finds many blockers in few round trips.
 func (pm *Manager) askOthers(p *lockRequest, blocked []string, now time.Time) {
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(p.paths)), func(path string) bool { return slices.Contains(blocked, path) })
 	for half := range slices.Chunk(others, max((len(others)+1)/2, 1)) {
-		if part := permitFor(half); !TooMany(part.scopes) { // otherwise their changes ask again
+		if part := requestFor(half); !TooMany(part.scopes) { // otherwise their changes ask again
 			pm.ask(part, now)
 		}
 	}

@@ -1,14 +1,18 @@
-// Package publishlock gets the locks that a node's changes need before they are published.
+// Package publishlock gets the locks that a node needs before it publishes its changes.
 //
-// To publish is to lock, rebase and commit. Usually the lock costs nothing, because an earlier delegation covers the
-// path. Otherwise the changes wait, and one request asks for all their locks: that is a permit. A node that gets a lock
-// first gets the newest versions in its scope (package barriers). A change made here without having seen such a version
-// conflicts with it as any two versions do, and has the higher token. If locks are unavailable, as when no majority can
-// be reached, the node publishes without a token.
+// Usually that costs nothing, because an earlier delegation covers the path. Otherwise the changes wait, and one
+// lockRequest asks for all their locks (request.go). A request goes through these states:
 //
-// A permit may also be borrowed from another node of the site (loans.go), be given up because the lock's holder is
-// absent (absentholder.go), or wait for the end of another user's explicit lock (parked.go), or of a program's lock
-// (programs.go). The mount asks for its locks before it changes anything (await.go).
+//  1. It is sent, and may be queued behind another node's claim, its blocker.
+//  2. It is granted, and waits for a barrier, by which the peers announce their newest versions in its scope.
+//  3. It is ready. The replica rebases and publishes the changes, and the lock is released.
+//
+// A change that has not seen one of those versions conflicts with it as any two versions do, and has the higher token.
+// If locks are unavailable, as without a majority, the node publishes without a token, unless Options.ReadOnly is set.
+//
+// A lock may also be borrowed from a nearby node (loans.go), or be waived because its holder is absent
+// (absentholder.go). A request may wait for the end of another user's explicit lock (parked.go), or of a program's lock
+// (programs.go). The mount requests its locks before it changes anything (await.go).
 package publishlock
 
 import (
@@ -78,27 +82,27 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// A Manager has the permits of one replica, and the loans that it has given. It belongs to the replica's loop, except
+// A Manager has the requests of one replica, and the loans that it has given. It belongs to the replica's loop, except
 // where a method says otherwise.
 type Manager struct {
 	Locks *lockservice.Service // nil: no change needs a lock. It may be set until the loop runs
 
 	o                Options
-	permits          []*lockRequest
-	granting         reconcile.Locks              // the last result of State
+	requests         []*lockRequest
+	lastState        reconcile.Locks              // the last result of State
 	unavailableSince time.Time                    // since when locks are unavailable; zero: they work
-	lockFree         time.Time                    // until then changes need no locks, because no node has answered
+	skipLocksUntil   time.Time                    // until then changes need no locks, because no node has answered
 	asked            time.Time                    // when a lock was last requested
 	denied           bool                         // the last request was refused
 	streak           int                          // how many requests have followed each other closely
 	away             map[locking.NodeID]time.Time // holders that do not answer: since when changes have waited
 
-	narrowUntil time.Time                     // see narrowTime
+	narrowUntil time.Time                     // until then, requests avoid whole trees
 	busy        atomic.Pointer[locking.Claim] // the last that LogBusy was called with
 
 	lent      []*lentPaths
 	lastLoan  uint64 // the ID of the last loan that this node has asked for
-	loneLoans int    // in a row: see maxLoneLoans
+	loneLoans int    // consecutive loans of paths that no other node has changed
 }
 
 // New returns a Manager that needs no locks until Locks is set.
@@ -108,31 +112,32 @@ func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.One
 
 // Times and limits of lock requests.
 const (
-	// How long to wait for a node that grants locks. An election is over by then, even on a busy machine.
+	// lockTimeout is how long to wait for a leader. An election is over by then, even on a busy machine.
 	lockTimeout = 5 * time.Second
-	// How long to wait for members after the start: one may have a lock on what was changed meanwhile.
+	// connectTimeout is how long to wait for members after the start. One may have a lock on a file that was changed
+	// meanwhile.
 	connectTimeout = 2 * time.Second
 	lockGather     = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
 	maxGather      = 5                     // how often lockGather is doubled at most
-	// After this, a waiting request is made again: another lock may block it by now.
-	lockAgain    = 5 * time.Second
-	maxPermits   = 16   // requests under way
-	maxLockPaths = 1000 // in one request: beyond that, the tree around them is asked for
-	// After this many requests in a row, the node asks for the tree around the paths.
+	// requestRetryAfter is when a queued request is sent again, because another lock may be blocking it by now.
+	requestRetryAfter = 5 * time.Second
+	maxRequests       = 16   // requests under way
+	maxLockPaths      = 1000 // in one request: beyond that, the tree around them is asked for
+	// After maxStreak requests that are less than streakEnds apart, the node asks for the whole tree around the paths.
 	maxStreak  = 4
 	streakEnds = 500 * time.Millisecond
-	// After this, a request that waits for another node's use of a path delays no further requests. And a lock that was
-	// granted is kept only for the paths that are still being rebased.
+	// After shrinkAfter, a blocked request no longer delays new requests, and a granted lock shrinks to the paths that
+	// are still being rebased.
 	shrinkAfter = 100 * time.Millisecond
 )
 
-// State finds out whether changes need locks now, and whether these are available.
+// State returns whether changes need locks now, and whether locks are available. It keeps the result for LastState.
 func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
-	defer func() { pm.granting = state }()
+	defer func() { pm.lastState = state }()
 	switch {
 	case pm.Locks == nil, !pm.o.Host.SharesLocks():
 		return reconcile.NoLocks
-	case pm.Locks.Guaranteed() && !pm.lockFree.After(now):
+	case pm.Locks.Guaranteed() && !pm.skipLocksUntil.After(now):
 		pm.unavailableSince = time.Time{}
 		return reconcile.LocksGranted
 	case pm.unavailableSince.IsZero():
@@ -140,7 +145,7 @@ func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
 	}
 	alone := len(pm.o.Sessions.Peers()) == 0 && now.Sub(pm.o.Started) > connectTimeout
 	// No peer would hear of a change now, or no node grants locks.
-	over := alone || pm.LeaderAbsent() || now.Sub(pm.unavailableSince) >= lockTimeout || pm.lockFree.After(now)
+	over := alone || pm.LeaderAbsent() || now.Sub(pm.unavailableSince) >= lockTimeout || pm.skipLocksUntil.After(now)
 	switch {
 	case over && pm.o.ReadOnly:
 		pm.o.Loop.WakeIn(time.Second)

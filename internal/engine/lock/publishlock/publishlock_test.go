@@ -10,8 +10,9 @@ import (
 	"resonate/locking"
 )
 
-// TestTooManyForARequest: of what is not too many, a request can name all. Else changes would go out without a lock.
-func TestTooManyForARequest(t *testing.T) {
+// TestScopesWithinTheLimitFitOneRequest: of what is not too many, a request can name all. Else changes would go out
+// without a lock.
+func TestScopesWithinTheLimitFitOneRequest(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		count, length int
@@ -31,9 +32,9 @@ func TestTooManyForARequest(t *testing.T) {
 	}
 }
 
-func TestWhatAChangeWaitsFor(t *testing.T) {
+func TestChangeWaitsForItsLockAndThenForTheNewestVersion(t *testing.T) {
 	pm := New(Options{})
-	pm.permits = []*lockRequest{
+	pm.requests = []*lockRequest{
 		{paths: map[string]bool{"asked": true}},
 		{paths: map[string]bool{"parked": true}, parked: true},
 		{from: "old", to: "new"},

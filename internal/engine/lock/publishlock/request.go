@@ -11,15 +11,18 @@ import (
 	"resonate/locking/lockservice"
 )
 
+// This file sends lock requests, handles the answers, and retries or cancels requests that wait too long. The package
+// comment in publishlock.go lists their states.
+
 // Ask asks for the locks of the changes at paths, with one request. It does nothing if earlier requests are too recent
 // or too many: the caller asks again in a later turn.
 func (pm *Manager) Ask(paths []string, now time.Time) {
 	pending := pm.unanswered(now)
-	if wait := lockGather<<min(pending, maxGather) - now.Sub(pm.asked); (pending > 0 || pm.denied) && wait > 0 || pm.crowded() {
+	if wait := lockGather<<min(pending, maxGather) - now.Sub(pm.asked); (pending > 0 || pm.denied) && wait > 0 || pm.atRequestLimit() {
 		pm.o.Loop.WakeIn(max(wait, time.Millisecond))
 		return
 	}
-	p := permitFor(paths)
+	p := requestFor(paths)
 	if pm.streak++; now.Sub(pm.asked) > streakEnds {
 		pm.streak = 0
 	}
@@ -31,7 +34,7 @@ func (pm *Manager) Ask(paths []string, now time.Time) {
 // AskMoves asks for the locks of moves, and marks those that get a request of their own. For the others, the caller
 // asks again in a later turn. Many moves first try one request for the tree around them.
 func (pm *Manager) AskMoves(moves []*renames.Pair, scopesOf func(from, to string) []locking.Scope, now time.Time) {
-	if len(moves) > maxPermits && now.After(pm.narrowUntil) && !pm.denied && !pm.crowded() {
+	if len(moves) > maxRequests && now.After(pm.narrowUntil) && !pm.denied && !pm.atRequestLimit() {
 		p := &lockRequest{paths: make(map[string]bool), manyMoves: true}
 		for _, m := range moves {
 			p.paths[m.From], p.paths[m.To] = true, true
@@ -43,7 +46,7 @@ func (pm *Manager) AskMoves(moves []*renames.Pair, scopesOf func(from, to string
 		return
 	}
 	for _, m := range moves {
-		if pm.crowded() {
+		if pm.atRequestLimit() {
 			return
 		}
 		p := &lockRequest{paths: map[string]bool{m.From: true, m.To: true}, scopes: scopesOf(m.From, m.To), from: m.From, to: m.To}
@@ -55,7 +58,7 @@ func (pm *Manager) AskMoves(moves []*renames.Pair, scopesOf func(from, to string
 
 // unanswered returns how many recent requests are not granted yet. Blocked requests do not count.
 func (pm *Manager) unanswered(now time.Time) (n int) {
-	for _, p := range pm.permits {
+	for _, p := range pm.requests {
 		if p.caller == nil && p.grant == nil && !p.blocked(now) && now.Sub(p.since) < lockTimeout {
 			n++
 		}
@@ -63,18 +66,19 @@ func (pm *Manager) unanswered(now time.Time) (n int) {
 	return n
 }
 
-// crowded reports whether maxPermits requests are under way. Those that wait for long do not count.
-func (pm *Manager) crowded() bool {
+// atRequestLimit reports whether maxRequests requests are pending. Parked ones, those for one busy path, and those of
+// Await do not count.
+func (pm *Manager) atRequestLimit() bool {
 	n := 0
-	for _, p := range pm.permits {
+	for _, p := range pm.requests {
 		if !p.parked && !p.apart && p.caller == nil {
 			n++
 		}
 	}
-	return n >= maxPermits
+	return n >= maxRequests
 }
 
-// TooMany reports whether sorted scopes are more than one request is to name, or can.
+// TooMany reports whether sorted scopes exceed maxLockPaths, or do not fit into one request.
 func TooMany(scopes []locking.Scope) bool {
 	return len(scopes) > maxLockPaths || len(locking.SplitScopes(scopes)) > 1
 }
@@ -87,10 +91,10 @@ func (pm *Manager) askTable(p *lockRequest, now time.Time) {
 	pm.ask(p, now)
 }
 
-// ask sends the request for changes. If that fails, they need no locks for a while.
+// ask sends the request p. If that fails, changes are published without locks for lockTimeout.
 //
-// A node that would get the whole folder anyway asks for that. The lock table's log then has no name that no peer has
-// heard of, and that may yet be ignored.
+// If the lock service would grant the whole folder anyway, ask requests that. This keeps file names out of the Raft log
+// that no peer has heard of, and that may yet be ignored.
 func (pm *Manager) ask(p *lockRequest, now time.Time) {
 	if pm.Locks.Uncontested() {
 		p.scopes = []locking.Scope{{Kind: locking.Tree}}
@@ -98,7 +102,7 @@ func (pm *Manager) ask(p *lockRequest, now time.Time) {
 	pm.asked = now
 	if err := pm.send(p, now); err != nil {
 		pm.o.Log.Debug("cannot request a lock: changes are sent without one", "cause", err)
-		pm.lockFree = now.Add(lockTimeout)
+		pm.skipLocksUntil = now.Add(lockTimeout)
 		pm.o.Loop.WakeIn(0)
 	}
 }
@@ -119,13 +123,13 @@ func (pm *Manager) send(p *lockRequest, now time.Time) (err error) {
 		p.id, err = pm.Locks.Ask(p.scopes, locking.MaxWait, onAnswer)
 	}
 	if err == nil {
-		pm.permits = append(pm.permits, p)
+		pm.requests = append(pm.requests, p)
 		pm.o.Loop.WakeIn(barriers.ProbeAfter)
 	}
 	return err
 }
 
-// answered handles the lock service's news about a request.
+// answered handles an update from the lock service about p: a grant, a refusal, or a new blocker.
 func (pm *Manager) answered(p *lockRequest, a lockservice.RequestUpdate) {
 	p.queued = true
 	if p.caller == nil {
@@ -135,9 +139,9 @@ func (pm *Manager) answered(p *lockRequest, a lockservice.RequestUpdate) {
 	case p.caller != nil && a.Over():
 		p.caller.answer(p.id, a)
 		pm.drop(p)
-	case p.over && a.Grant != nil:
+	case p.cancelled && a.Grant != nil:
 		pm.EndUses(p.scopes)
-	case p.over:
+	case p.cancelled:
 	case a.Grant != nil:
 		p.grant, p.barrier = a.Grant, pm.o.Host.Granted(a.Grant)
 		if p.move != nil { // it asks again if an overlapping grant makes this one useless
@@ -165,9 +169,9 @@ func endedInQueue(err error) bool {
 	return ok && refused.Reason == locking.Over
 }
 
-// AdvanceRequests advances the permits. It runs before changes are published.
+// AdvanceRequests takes the next step for each pending request. The loop calls it before it publishes changes.
 func (pm *Manager) AdvanceRequests(now time.Time) {
-	for _, p := range slices.Clone(pm.permits) {
+	for _, p := range slices.Clone(pm.requests) {
 		switch waited := now.Sub(p.since); {
 		case p.caller != nil:
 			pm.checkCaller(p, now)
@@ -182,7 +186,7 @@ func (pm *Manager) AdvanceRequests(now time.Time) {
 			pm.cancel(p)
 		case p.program != nil:
 			pm.advanceBehindProgram(p, now)
-		case p.manyMoves && p.blocker != nil && (p.blocker.Firm() || waited >= lockAgain):
+		case p.manyMoves && p.blocker != nil && (p.blocker.Firm() || waited >= requestRetryAfter):
 			pm.narrowUntil = now.Add(narrowTime)
 			pm.cancel(p)
 		case p.queued && !p.manyMoves && (pm.refusesUnder(p, now) || pm.split(p, now)):
@@ -190,14 +194,14 @@ func (pm *Manager) AdvanceRequests(now time.Time) {
 			pm.cancel(p)
 		case pm.awaitsAbsentNode(p, now):
 			pm.waive(p)
-		case p.queued && waited >= lockAgain, !pm.Locks.Guaranteed() && waited >= lockTimeout:
+		case p.queued && waited >= requestRetryAfter, !pm.Locks.Guaranteed() && waited >= lockTimeout:
 			pm.o.Log.Debug("requesting a lock again", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.blocker)
 			if p.move != nil && p.blocker != nil {
 				p.move.Asked = false
 			}
 			pm.cancel(p)
 		case !p.queued && waited >= lockTimeout:
-			pm.lockFree = now.Add(lockTimeout)
+			pm.skipLocksUntil = now.Add(lockTimeout)
 			pm.cancel(p)
 		default:
 			pm.o.Loop.WakeIn(shrinkAfter)
@@ -207,7 +211,7 @@ func (pm *Manager) AdvanceRequests(now time.Time) {
 
 // ReleaseDone releases the locks of changes that are published by now.
 func (pm *Manager) ReleaseDone(now time.Time) {
-	for _, p := range slices.Clone(pm.permits) {
+	for _, p := range slices.Clone(pm.requests) {
 		if !p.ready() {
 			continue
 		}
@@ -224,17 +228,17 @@ func (pm *Manager) ReleaseDone(now time.Time) {
 	}
 }
 
-// cancel gives up waiting for p.
+// cancel withdraws p. If the answer is already on its way, answered releases the grant.
 func (pm *Manager) cancel(p *lockRequest) {
 	pm.drop(p)
 	if !pm.Locks.Cancel(p.id) {
-		p.over = true
+		p.cancelled = true
 	}
 }
 
 // drop forgets p. Its changes ask again, if they are still there.
 func (pm *Manager) drop(p *lockRequest) {
-	pm.permits = slices.DeleteFunc(pm.permits, func(o *lockRequest) bool { return o == p })
+	pm.requests = slices.DeleteFunc(pm.requests, func(o *lockRequest) bool { return o == p })
 	for path := range p.paths {
 		if p.parked {
 			pm.o.Problems.Clear(Owner, path)

@@ -1,10 +1,13 @@
-// Package readonly makes the files under other nodes' locks read-only in this folder, until the lock ends.
+// Package readonly makes the files under other nodes' locks read-only in this folder, so that an editor warns before
+// the user types.
 //
-// A protection is a file's lost write bits. It is local: the rest of the replica sees a protected file with its
-// original mode (see folder.Folder.Shown), so neither an event nor a scan finds a change, and nothing is published. A
-// protection belongs to the inode. The replica has it removed before it changes the file's attributes or replaces the
-// file. If the lock still exists, the new file is protected. Each protection is written to a file (folder.MarkFile)
-// before it is made, so that the next start undoes what a crash has left.
+// A protection is the removal of a file's write bits. It is local: the rest of the replica sees the original mode (see
+// folder.Folder.Shown), so no scan finds a change, and nothing is published. A protection belongs to the inode. The
+// replica has it undone before it replaces the file or changes its attributes, and the new file is protected again if
+// the lock still exists.
+//
+// A path is first queued. A worker then adds it to a list on disk (folder.MarkFile), and only then is the mode changed,
+// so that the next start can undo what a crash has left. When the lock ends, the mode is restored.
 package readonly
 
 import (
@@ -213,7 +216,7 @@ func (pr *Protector) Found(path string, info safefs.Info) {
 	}
 }
 
-// moveTo notes that the file of a protection is at path now, if a stat confirms that.
+// moveTo records that the file of a protection is at path now, if a stat confirms that.
 func (pr *Protector) moveTo(m *protection, path string) {
 	if m.Path == path && !m.lost {
 		return
@@ -360,8 +363,8 @@ func (pr *Protector) undoDue(now time.Time) {
 	}
 }
 
-// release undoes a protection. A file that is not at its path may have been renamed, so release tries once more later:
-// by then Found has been called with the new path.
+// release restores the write bits of a protected file. If the file is not at its path, it may have been renamed, so
+// release retries once after retryAfter, by when Found has reported the new path.
 func (pr *Protector) release(m *protection, now time.Time) {
 	err := pr.chmod("mark.undo", m, true)
 	gone := folder.Absent(err) || err == catalog.ErrChanged

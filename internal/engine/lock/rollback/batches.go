@@ -8,17 +8,18 @@ import (
 	"resonate/locking"
 )
 
-// This file lists the locks under which a command runs. Changes in their scopes gather, and are published as one
-// operation when the command ends. The list is saved, because the command outlives a restart of the daemon.
+// This file lists the locks under which commands are running. The changes in each lock's scope are held back as a
+// batch, and are published as one operation when the command ends. The list is saved, because a command outlives a
+// restart of the daemon.
 
-// A Batches belongs to a replica's loop.
+// Batches lists the open batches by their locks. It belongs to a replica's loop.
 type Batches struct {
 	state string
 	log   *slog.Logger
 	open  map[locking.RequestID]locking.Scope
 }
 
-// LoadBatches returns the batches that were open when the node with a state directory ended, together with more.
+// LoadBatches reads the batches that the last run has left open from the state directory, and adds those in more.
 func LoadBatches(state string, more map[locking.RequestID]locking.Scope, log *slog.Logger) *Batches {
 	l := &Batches{state: state, log: log, open: make(map[locking.RequestID]locking.Scope)}
 	var id []byte
@@ -52,7 +53,7 @@ func (l *Batches) Len() int { return len(l.open) }
 // All returns a copy of the list.
 func (l *Batches) All() map[locking.RequestID]locking.Scope { return maps.Clone(l.open) }
 
-// Covers reports whether the change of a path gathers with others.
+// Covers reports whether path is in the scope of an open batch.
 func (l *Batches) Covers(path string) bool {
 	for _, s := range l.open {
 		if s.Covers(locking.Scope{Kind: locking.OnePath, Path: path}) {

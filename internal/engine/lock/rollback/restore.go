@@ -17,6 +17,9 @@ import (
 	"resonate/pkg/text/quote"
 )
 
+// This file undoes a command from the copies of snapshot.go. Each step can be repeated, so that the next run can finish
+// an interrupted undo. rollback.go describes the whole.
+
 // A restorer brings the files in a scope back to the state in a saved list.
 type restorer struct {
 	un      *Undoer
@@ -28,7 +31,8 @@ type restorer struct {
 	err     error // the first failure
 }
 
-// all restores a scope: it clears what is new, and puts back what is in list.
+// all restores a scope in three passes: it moves new paths to the history, puts the saved paths back, and restores the
+// attributes of directories, deepest first.
 func (b *restorer) all(parts []locking.Scope, list []savedPath) {
 	for i := range list {
 		b.was[string(list[i].Path)] = &list[i]
@@ -110,7 +114,7 @@ func (b *restorer) clear(p string) {
 	}
 }
 
-// put restores one saved path.
+// put restores one saved path, unless it is unchanged. A later name of a file with hard links is linked to the first.
 func (b *restorer) put(one *savedPath) error {
 	un, p := b.un, string(one.Path)
 	now, err := un.root.Lstat(p)

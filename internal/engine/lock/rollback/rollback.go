@@ -188,8 +188,8 @@ func (un *Undoer) Keep(ctx context.Context, id locking.RequestID) error {
 	}))
 }
 
-// noteOver records on disk that a command must not be undone any more. Otherwise a later run would undo changes that
-// peers have seen, or that were made since.
+// noteOver records on disk that a command must no longer be undone, by renaming its list. Otherwise a later run would
+// undo changes that peers have seen, or that were made since.
 func (un *Undoer) noteOver(u *command) error {
 	if err := un.root.Move("undo.over", path.Join(u.dir, beforeList), path.Join(u.dir, beforeOver)); err != nil {
 		return err
@@ -247,8 +247,8 @@ func (un *Undoer) Undo(ctx context.Context, id locking.RequestID) error {
 	}
 }
 
-// undoCommand restores the scope of a command. The waiting changes go on only after the restored files were read.
-// Otherwise the command's changes would be sent.
+// undoCommand restores the scope of a command. It releases the held-back changes only after the restored files are
+// scanned, or the command's changes would be published.
 func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 	if err := un.loop.Await(un.ctx, un.catalog.Scanned); err != nil {
 		return err

@@ -20,8 +20,9 @@ import (
 	"resonate/pkg/timers"
 )
 
-// The whole scope is copied before the command begins. Otherwise a write in place would destroy the old content. The
-// copies share their blocks with the originals if the file system can do that.
+// This file copies a command's whole scope before the command begins, because a write in place would destroy the old
+// content. The copies share their blocks with the originals if the file system supports that. rollback.go describes the
+// whole.
 
 const (
 	beforeDir  = folder.StateDir + "/before" // a directory for each running command, with numbered copies
@@ -64,7 +65,7 @@ func (s savedScope) parts() []locking.Scope {
 	return parts
 }
 
-// A snapshot is the copying of all files in a scope.
+// A snapshot is the state of one run of save.
 type snapshot struct {
 	un     *Undoer
 	ctx    context.Context
