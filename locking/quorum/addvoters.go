@@ -13,27 +13,30 @@ import (
 	"resonate/pkg/timers"
 )
 
-// Raft adds one voter at a time. Going from one voter to three thus passes through two, when the death of either stops
-// the table. So a sole voter goes to three in one step: it fills the others' logs, stops Raft, and calls
-// raft.RecoverCluster to write the new configuration. That function is unsafe in general for two reasons, neither of
-// which applies here:
+// This file takes a table from one voter to three in one step. Raft adds one voter at a time, and so would pass through
+// two voters, where the failure of either stops the table.
+//
+// So the sole voter fills the others' logs, stops Raft, and calls raft.RecoverCluster to write the new configuration.
+// That function is unsafe in general for two reasons, neither of which applies here:
 //
 //   - It commits all entries. Those on a sole voter's disk are already committed.
 //   - A majority of the new voters need not overlap with one of the old. But the old majority is this node alone, and
 //     its disk has the new configuration before any other node learns of it.
+//
+// reconfigure.go has all other changes of the voters.
 
 // votesAlone reports whether this node is the only voter.
 func (i *instance) votesAlone() bool { return slices.Equal(i.voters(), []NodeID{i.transport.node}) }
 
-// expand gives a vote to all wanted nodes at once, if this node votes alone and two or more are to join it. It returns
-// the instance that leads then.
+// expand gives a vote to all wanted nodes at once, if this node is the only voter and two or more are to join it. That
+// restarts Raft, so it returns the instance to continue with.
 func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID, reached reached) (*instance, error) {
 	joining := without(want, q.config.Node)
 	if len(joining) < 2 || !i.votesAlone() {
 		return i, nil
 	}
 	for _, id := range joining {
-		if err := i.stage(ctx, id, reached[id]); err != nil {
+		if err := i.addNonvoter(ctx, id, reached[id]); err != nil {
 			return nil, fmt.Errorf("send the log to node %s: %w", id, err)
 		}
 	}
@@ -45,7 +48,7 @@ func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID, reached
 		if next, err := q.leader(); err == nil || errors.As(err, &other) && other.Leader != "" {
 			return next, err
 		}
-		if err := timers.Sleep(ctx, catchUp); err != nil {
+		if err := timers.Sleep(ctx, catchUpInterval); err != nil {
 			return nil, fmt.Errorf("wait for the election: %w", err)
 		}
 	}
@@ -71,21 +74,21 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 			c.Servers[n].Suffrage = raft.Voter
 		}
 	}
-	if err := q.force(resumed{i.drive}, c); err != nil {
+	if err := q.forceConfiguration(resumedFSM{i.fsm}, c); err != nil {
 		return err
 	}
-	q.tryStart(i.drive)
-	q.follow()
+	q.tryStart(i.fsm)
+	q.updateRecord()
 	return q.problem
 }
 
-// resumed drives a machine that has already applied part of the log, and applies only the rest. The machine thus keeps
-// state that is not in a snapshot, such as events that its listeners have not received yet.
-type resumed struct{ *fsmAdapter }
+// A resumedFSM drives a machine that has already applied part of the log, and applies only the rest. The machine thus
+// keeps state that is not in a snapshot, such as events that its subscribers have not received yet.
+type resumedFSM struct{ *fsmAdapter }
 
-func (resumed) Restore(io.ReadCloser) error { return nil }
+func (resumedFSM) Restore(io.ReadCloser) error { return nil }
 
-func (r resumed) Apply(l *raft.Log) any {
+func (r resumedFSM) Apply(l *raft.Log) any {
 	if l.Index <= r.applied.Load() {
 		return nil
 	}
@@ -95,23 +98,24 @@ func (r resumed) Apply(l *raft.Log) any {
 // announceVoters appends the configuration to the log if this leader has it only from a snapshot, because up-to-date
 // followers are not sent snapshots. Adding an existing voter has exactly that effect.
 func (i *instance) announceVoters() error {
-	if c := i.drive.committed.Load(); c != nil && slices.Equal(votersOf(*c), i.voters()) {
+	if c := i.fsm.committed.Load(); c != nil && slices.Equal(votersOf(*c), i.voters()) {
 		return nil
 	}
 	return i.raft.AddVoter(raft.ServerID(i.transport.node), i.transport.LocalAddr(), 0, 0).Error()
 }
 
-// recover makes this node the only voter of its log, whatever the configuration was. Raft must not be running.
-func (q *Quorum) recover() error {
-	d := &fsmAdapter{machine: q.config.Machine, full: func() {}, configured: func() {}}
+// forceSoleVoter makes this node the only voter of its log, whatever the configuration was. Raft must not be running.
+func (q *Quorum) forceSoleVoter() error {
+	d := &fsmAdapter{machine: q.config.Machine, snapshotDue: func() {}, configured: func() {}}
 	if err := d.reset(); err != nil {
 		return err
 	}
-	return q.force(d, q.soleVoter(q.record.log))
+	return q.forceConfiguration(d, q.soleVoter(q.record.log))
 }
 
-// force replaces the log by a snapshot of all its entries, with another configuration. Raft must not be running.
-func (q *Quorum) force(fsm raft.FSM, c raft.Configuration) error {
+// forceConfiguration replaces the log by a snapshot of all its entries, with another configuration. Raft must not be
+// running.
+func (q *Quorum) forceConfiguration(fsm raft.FSM, c raft.Configuration) error {
 	dir := logDir(q.config.Dir, q.record.log)
 	s, err := openStore(dir, q.hclog, q.fault, func() {})
 	if err != nil {

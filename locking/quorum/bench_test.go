@@ -58,7 +58,7 @@ func BenchmarkVerify(b *testing.B) {
 func BenchmarkIdle(b *testing.B) {
 	n := benchNet(b, 3)
 	n.cluster(benchNames[:3]...)
-	pause(n.pace.calm + n.pace.idle)
+	pause(n.pace.activeFor + n.pace.idle)
 	for range b.N {
 		const span = 20 * time.Second
 		n.mu.Lock()
@@ -107,7 +107,7 @@ func benchNet(b *testing.B, nodes int) *testNet {
 	n.pace = lan
 	dir := b.TempDir()
 	for _, name := range benchNames[:nodes] {
-		n.nodes[name] = &testNode{net: n, id: name, dir: filepath.Join(dir, string(name)), machine: new(ledger)}
+		n.nodes[name] = &testNode{net: n, id: name, dir: filepath.Join(dir, string(name)), machine: new(commandList)}
 		n.open(name)
 		b.Cleanup(func() { n.kill(name) })
 	}

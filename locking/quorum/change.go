@@ -7,11 +7,14 @@ import (
 	"time"
 )
 
+// This file has the methods that change a node's role: founding a table, following one, taking over, and starting a log
+// for a leader to fill. The package comment lists the roles.
+
 // Found makes this node the only voter of a new table, whose generation is above all that it has seen. The node's
 // previous table is discarded. It becomes the leader shortly afterwards: see Status.
 func (q *Quorum) Found() error {
 	return q.change(func(r *record) error {
-		q.drop()
+		q.clearLog()
 		r.enter(newID(), r.highest()+1)
 		r.log, r.founded, r.alone, r.restored = newID(), true, true, false
 		return nil
@@ -44,10 +47,10 @@ func (q *Quorum) Follow(table TableID, generation uint64) error {
 		if err := low(r); err != nil {
 			return err
 		}
-		q.drop()
+		q.clearLog()
 		r.enter(table, generation)
 		r.shared = true
-		r.marks = make(map[NodeID]known)
+		r.marks = make(map[NodeID]peerLog)
 		return nil
 	}, nil)
 }
@@ -57,7 +60,7 @@ func (q *Quorum) Follow(table TableID, generation uint64) error {
 // the others follow if they do return.
 func (q *Quorum) TakeOver() error {
 	q.mu.Lock()
-	voter := q.record.log != LogID{} && q.record.place != logIdentity{}
+	voter := q.record.log != LogID{} && q.record.identity != logIdentity{}
 	if i := q.current.Load(); i != nil && len(i.configuration().Servers) == 0 {
 		voter = false // a leader was about to send it the log, but has not
 	}
@@ -73,7 +76,7 @@ func (q *Quorum) TakeOver() error {
 		r.enter(newID(), r.highest()+1)
 		r.shared, r.alone, r.founded = true, true, true
 		return nil
-	}, q.recover)
+	}, q.forceSoleVoter)
 }
 
 // change stops the running log, calls f to modify the record, saves it, calls then if it is not nil, and starts the log
@@ -90,7 +93,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 		}
 	}
 	defer q.wake()
-	q.again, q.problem = time.Time{}, nil
+	q.retryAt, q.problem = time.Time{}, nil
 	old := *q.record
 	err := f(q.record)
 	if err == nil {
@@ -106,7 +109,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 			return err
 		}
 	}
-	if err := sweep(q.config.Dir, q.record.log); err != nil {
+	if err := removeOtherLogs(q.config.Dir, q.record.log); err != nil {
 		q.log.Warn("cannot remove an earlier lock log", "cause", err)
 	}
 	if q.record.log != (LogID{}) {
@@ -117,7 +120,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 }
 
 // Share marks the table as used by other nodes, which ranks it above a lone node's table. Call it before granting
-// anything to another node. It costs nothing if the table is already marked.
+// anything to another node. It writes nothing if the table is already marked.
 func (q *Quorum) Share() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -181,15 +184,15 @@ func (q *Quorum) Accept(peer NodeID, s io.ReadWriteCloser) error {
 	i := q.current.Load()
 	if i == nil {
 		var err error
-		if i, err = q.enlist(); err != nil {
+		if i, err = q.startEmptyLog(); err != nil {
 			return err
 		}
 	}
 	return i.transport.accept(peer, s)
 }
 
-// enlist starts an empty log for a leader to fill.
-func (q *Quorum) enlist() (*instance, error) {
+// startEmptyLog starts an empty log for a leader to fill.
+func (q *Quorum) startEmptyLog() (*instance, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := q.record
@@ -207,7 +210,7 @@ func (q *Quorum) enlist() (*instance, error) {
 	}
 	r.log = newID()
 	if err := q.save(); err != nil {
-		q.drop()
+		q.clearLog()
 		return nil, err
 	}
 	q.tryStart(nil)

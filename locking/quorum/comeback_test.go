@@ -32,8 +32,8 @@ func simulated(t *testing.T, names []NodeID, test func(*testing.T, *testNet)) {
 	})
 }
 
-// comesBack wants one of the nodes to take in a command in time.
-func (n *testNet) comesBack(names ...NodeID) {
+// mustCommitSoon wants one of the nodes to commit a command in time.
+func (n *testNet) mustCommitSoon(names ...NodeID) {
 	n.t.Helper()
 	began := time.Now()
 	propose(n.t, n.leader(names...), "back")
@@ -77,8 +77,8 @@ func TestALateHeartbeatDoesNotLowerTheTerm(t *testing.T) {
 		n.nodes["c"].current.Load().transport.ballot.take("b", time.Minute) // so b is the candidate
 		n.kill("a")
 		<-writing
-		n.part([]NodeID{"b"}, []NodeID{"c"})
-		if _, err := b.transport.follow(from, &request{kind: kindAppend, term: old}); err != nil {
+		n.partition([]NodeID{"b"}, []NodeID{"c"})
+		if _, err := b.transport.handleAppend(from, &request{kind: kindAppend, term: old}); err != nil {
 			t.Fatal(err)
 		}
 		pause(time.Second)
@@ -89,11 +89,11 @@ func TestALateHeartbeatDoesNotLowerTheTerm(t *testing.T) {
 }
 
 // A voter ends after it has dropped an entry that was never committed, and before it has stored the leader's.
-func TestALogThatDroppedEntriesIsNoOldCopy(t *testing.T) {
+func TestTruncatedLogIsNotTakenForAnOldCopy(t *testing.T) {
 	names := []NodeID{"a", "b", "c", "d", "e"}
 	simulated(t, names, func(t *testing.T, n *testNet) {
 		a := n.cluster(names...)
-		n.part(names[:2], names[2:])
+		n.partition(names[:2], names[2:])
 		if _, _, err := a.Propose(t.Context(), []byte("never")); !errors.Is(err, errUnknown) {
 			t.Fatalf("a command of a minority: got %v, want %v", err, errUnknown)
 		}
@@ -104,7 +104,7 @@ func TestALogThatDroppedEntriesIsNoOldCopy(t *testing.T) {
 			}
 			return nil
 		})
-		n.part(names[:1], names[1:])
+		n.partition(names[:1], names[1:])
 		wait(t, func() error {
 			if n.nodes["b"].Status().Problem == nil {
 				return errors.New("b has not tried to store the leader's entries")
@@ -114,7 +114,7 @@ func TestALogThatDroppedEntriesIsNoOldCopy(t *testing.T) {
 		n.kill("b")
 		n.setFault("b", nil)
 		was := n.nodes["b"].recorded(t).log
-		n.part(names[:2], names[2:])
+		n.partition(names[:2], names[2:])
 		n.open("b")
 		pause(comeBack) // a reports how far it has seen that log
 		if n.nodes["b"].recorded(t).log != was {
@@ -124,7 +124,7 @@ func TestALogThatDroppedEntriesIsNoOldCopy(t *testing.T) {
 }
 
 // The leader dies when only one of the others has the entry that gives the third its vote.
-func TestANewVoterThatOneKnowsOf(t *testing.T) {
+func TestLeaderIsElectedIfOnlyOneLogHasTheNewVoter(t *testing.T) {
 	for _, row := range []struct {
 		name          string
 		misses, knows NodeID
@@ -133,10 +133,10 @@ func TestANewVoterThatOneKnowsOf(t *testing.T) {
 			simulated(t, []NodeID{"a", "b", "c"}, func(t *testing.T, n *testNet) {
 				a := n.cluster("a", "b")
 				i, address := a.current.Load(), n.enrol(a, "c")
-				if err := i.stage(t.Context(), "c", address); err != nil {
+				if err := i.addNonvoter(t.Context(), "c", address); err != nil {
 					t.Fatal(err)
 				}
-				n.part([]NodeID{row.misses})
+				n.partition([]NodeID{row.misses})
 				// Do not wait for the commit: Raft drops an answer of c that comes before it counts c as a voter, and
 				// then commits only with the next entry.
 				i.raft.AddVoter("c", address, 0, 0)
@@ -147,15 +147,15 @@ func TestANewVoterThatOneKnowsOf(t *testing.T) {
 					return nil
 				})
 				n.kill("a")
-				n.part()
-				n.comesBack("b", "c")
+				n.partition()
+				n.mustCommitSoon("b", "c")
 			})
 		})
 	}
 }
 
 // A voter was away while another was replaced, so its log does not even list the new one.
-func TestANewVoterThatIsNotListed(t *testing.T) {
+func TestLeaderIsElectedIfALogLacksTheNewVoter(t *testing.T) {
 	simulated(t, []NodeID{"a", "b", "c", "d"}, func(t *testing.T, n *testNet) {
 		a := n.cluster("a", "b", "c")
 		n.kill("b")
@@ -164,7 +164,7 @@ func TestANewVoterThatIsNotListed(t *testing.T) {
 		n.kill("a")
 		n.kill("c")
 		n.open("b")
-		n.comesBack("b", "d")
+		n.mustCommitSoon("b", "d")
 	})
 }
 
@@ -181,7 +181,7 @@ func TestAVoterThatIsBackGetsEntriesAtOnce(t *testing.T) {
 			n.open(pair[0])
 			pause(time.Second)
 			n.kill(pair[1])
-			n.comesBack("a", pair[0])
+			n.mustCommitSoon("a", pair[0])
 			n.open(pair[1])
 		}
 	})
@@ -232,7 +232,7 @@ func expandUntil(t *testing.T, n *testNet, victim NodeID, nth int32) bool {
 		n.open("a")
 		others = names
 	}
-	n.comesBack(others...)
+	n.mustCommitSoon(others...)
 	n.agree([]string{"1:before", "1:back"}, n.leader(others...).id)
 	return died
 }

@@ -15,6 +15,9 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
+// This file stores a Copy, which is the state of a table without its log, and starts a new log from one. Copies carry
+// the table in a hand-over of the vote (vote.go), and preserve long-lived locks for a recovery (restored.go).
+
 // A Copy is the state of a table outside of a log. A new log can start from it.
 type Copy struct {
 	Table      TableID
@@ -143,14 +146,14 @@ func (q *Quorum) seed(log LogID, c Copy) error {
 	if err = cmp.Or(err, durable.SyncDir(dir), durable.SyncDir(q.config.Dir)); err != nil {
 		return &diskError{dir, err}
 	}
-	q.drop()
+	q.clearLog()
 	q.record.log, q.record.alone = log, true
 	return nil
 }
 
 // salvage saves the state of the log as a copy. Raft must not be running on the log, now or later.
 func (q *Quorum) salvage() error {
-	if err := q.recover(); err != nil { // compacts the whole log into one snapshot
+	if err := q.forceSoleVoter(); err != nil { // compacts the whole log into one snapshot
 		return err
 	}
 	snaps, err := q.snapshots(logDir(q.config.Dir, q.record.log))

@@ -14,9 +14,12 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A copyDetector is an empty file whose name, inode and ctime are stored in the record. A copy of a file never has the
-// original's ctime, so a record restored from a backup does not match its stamp. Each start and stop creates a new
-// stamp, so that a tool which restores only the files that differ has to recreate it.
+// This file detects at startup that the node's state directory is a copy, as after a restore from a backup. restored.go
+// says what follows from that.
+
+// A copyDetector describes the stamp, an empty file whose name, inode and ctime are stored in the record. A copy of a
+// file never has the original's ctime, so a record that was restored from a backup does not match its stamp. Each start
+// and stop creates a new stamp, so that even a tool which restores only the files that differ has to recreate it.
 type copyDetector struct {
 	id    [idSize]byte // zero if there is no stamp
 	inode uint64

@@ -22,12 +22,12 @@ func TestADeadLeaderIsReplacedInTime(t *testing.T) {
 				n := newNet(t, names...)
 				n.pace = lan
 				if row.idle {
-					n.pace.calm = 100 * time.Millisecond
+					n.pace.activeFor = 100 * time.Millisecond
 				}
 				n.setIdle(time.Hour) // nobody would notice by himself
 				n.cluster(names...)
 				propose(t, n.nodes["a"], "one")
-				dead, others := n.rested(row.idle, names...)
+				dead, others := n.leaderAndFollowers(row.idle, names...)
 
 				began := time.Now()
 				if row.silent {
@@ -46,15 +46,15 @@ func TestADeadLeaderIsReplacedInTime(t *testing.T) {
 	}
 }
 
-// rested returns the leader and the followers. For an idle table, it first waits until the leader has announced a long
-// silence to all.
-func (n *testNet) rested(idle bool, names ...NodeID) (leader NodeID, others []NodeID) {
+// leaderAndFollowers returns the leader and the followers. For an idle table, it first waits until the leader has
+// announced a long silence to all.
+func (n *testNet) leaderAndFollowers(idle bool, names ...NodeID) (leader NodeID, others []NodeID) {
 	n.t.Helper()
 	wait(n.t, func() error {
 		leader = n.leader(names...).id
 		others = slices.DeleteFunc(slices.Clone(names), func(name NodeID) bool { return name == leader })
 		for _, name := range others {
-			if c := &n.nodes[name].current.Load().transport.credit; c.leader() != leader || idle && !c.trusts() {
+			if c := &n.nodes[name].current.Load().transport.lease; c.leader() != leader || idle && !c.trusts() {
 				return fmt.Errorf("%s has not heard of %s, or will soon again", name, leader)
 			}
 		}

@@ -14,8 +14,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// full fails writes as a full disk does: the first time at what op names, if anything, and from then on all.
-func full(op string) func(string) error {
+// fullDisk fails writes as a full disk does: the first time at what op names, if anything, and from then on all.
+func fullDisk(op string) func(string) error {
 	begun := false
 	return func(at string) error {
 		if at == op || op == "" {
@@ -34,7 +34,7 @@ func TestAnOnlyVoterWhoseDiskIsFullSaysSoAndRecovers(t *testing.T) {
 		n := newNet(t, "a")
 		a := n.cluster("a")
 		propose(t, a, "one")
-		n.setFault("a", full(""))
+		n.setFault("a", fullDisk(""))
 		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		var disk *diskError
@@ -79,12 +79,12 @@ func TestAVoterWhoseDiskIsFullHasNoVote(t *testing.T) {
 			lead := n.leader("a", "b", "c") // on a busy machine that is not always who founded the table
 			others := slices.DeleteFunc([]NodeID{"a", "b", "c"}, func(id NodeID) bool { return id == lead.id })
 			well, ill := n.nodes[others[0]], n.nodes[others[1]]
-			n.setFault(ill.id, full(op))
+			n.setFault(ill.id, fullDisk(op))
 			if op == "append entries" {
 				propose(t, lead, "two") // by the disk of the one that is well
 			} else {
-				n.kill(lead.id)            // nobody leads without the vote of the ill one, and there is none
-				n.talk(well.id, ill.id, 4) // one has asked the other
+				n.kill(lead.id)                     // nobody leads without the vote of the ill one, and there is none
+				n.awaitMessages(well.id, ill.id, 4) // one has asked the other
 				if s := well.Status(); s.Leading {
 					t.Errorf("%s fails: %s leads without a majority", op, well.id)
 				}
@@ -116,7 +116,7 @@ func TestALeaderWhoseDiskIsFullIsReplaced(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
 		a := n.cluster("a", "b", "c")
 		propose(t, a, "one")
-		n.setFault("a", full(""))
+		n.setFault("a", fullDisk(""))
 		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
 		if _, _, err := a.Propose(ctx, []byte("lost")); !errors.Is(err, errUnknown) {
@@ -158,7 +158,7 @@ func TestAnEntryThatCannotBeReadIsReported(t *testing.T) {
 }
 
 // The disk is really full, as only a file system of its own can be.
-func TestAFullFileSystem(t *testing.T) {
+func TestLogRecoversFromAFullFileSystem(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	if os.Getuid() != 0 {
@@ -170,7 +170,7 @@ func TestAFullFileSystem(t *testing.T) {
 	}
 	t.Cleanup(func() { unmount(dir) })
 	n := newNet(t)
-	n.nodes["a"] = &testNode{net: n, id: "a", dir: filepath.Join(dir, "locks"), machine: new(ledger)}
+	n.nodes["a"] = &testNode{net: n, id: "a", dir: filepath.Join(dir, "locks"), machine: new(commandList)}
 	n.open("a")
 	t.Cleanup(func() { n.kill("a") })
 	a := n.cluster("a")

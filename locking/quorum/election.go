@@ -13,10 +13,18 @@ import (
 	"resonate/pkg/timers"
 )
 
-// poll requests a vote from the log at address. It fails unless the configuration lists this log as a voter. A log that
-// replaces a lost one has no vote until the leader adds it again, because the node may have voted before. It cannot
-// vote for itself, and other candidates count only the votes of logs that they know.
-func (t *transport) poll(id raft.ServerID, address raft.ServerAddress, q *request) (answer, error) {
+// This file carries Raft's elections over the transport (transport.go), and adjusts them in three ways:
+//
+//   - Only a log that is registered as a voter may ask for votes, and only the votes of such logs count.
+//   - Candidates take turns, and each voter supports one at a time, so that a split vote does not cost another timeout.
+//   - A voter whose log lacks the latest change of the voters may vote for a candidate that this change has added.
+
+// requestBallot sends a vote or pre-vote request to the node id, whose log must be the one at address.
+//
+// A log that replaces a lost one has no vote until the leader adds it again, because the node may already have voted in
+// this term. So the request fails if the configuration does not list this node's own log as a voter, or if another log
+// than the registered one answers.
+func (t *transport) requestBallot(id raft.ServerID, address raft.ServerAddress, q *request) (answer, error) {
 	if !t.host.votes(t.node, t.LocalAddr()) {
 		return answer{}, errors.New("this node is not a voter yet")
 	}
@@ -33,7 +41,7 @@ func (t *transport) poll(id raft.ServerID, address raft.ServerAddress, q *reques
 
 func (t *transport) RequestVote(id raft.ServerID, address raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	q := &request{kind: kindVote, term: args.Term, index: args.LastLogIndex, logTerm: args.LastLogTerm, flag: args.LeadershipTransfer}
-	a, err := t.poll(id, address, q)
+	a, err := t.requestBallot(id, address, q)
 	*resp = raft.RequestVoteResponse{Term: a.term, Granted: a.granted}
 	return err
 }
@@ -45,18 +53,18 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	q := &request{kind: kindPreVote, term: args.Term, index: args.LastLogIndex, logTerm: args.LastLogTerm}
 	began, step := time.Now(), t.pace.raft/10
 	var err error
-	for pause := time.Duration(t.place()) * step; time.Since(began)+pause < t.pace.raft; pause = step + rand.N(2*step) {
+	for pause := time.Duration(t.candidateRank()) * step; time.Since(began)+pause < t.pace.raft; pause = step + rand.N(2*step) {
 		if timers.Sleep(t.ctx, pause) != nil {
 			return raft.ErrTransportShutdown
 		}
-		if t.credit.heardSince(began) {
+		if t.lease.heardSince(began) {
 			return errors.New("a leader already exists")
 		}
 		if !t.ballot.take(t.node, step/2) {
 			continue
 		}
 		var a answer
-		if a, err = t.poll(id, address, q); err == nil && a.granted {
+		if a, err = t.requestBallot(id, address, q); err == nil && a.granted {
 			t.ballot.take(t.node, t.pace.raft/3)
 			*resp = raft.RequestPreVoteResponse{Term: a.term, Granted: true}
 			return nil
@@ -69,17 +77,19 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	return err
 }
 
-// place returns this node's turn in requesting votes: its rank by name among the voters, without the lost leader.
-func (t *transport) place() int {
-	gone := t.credit.leader()
+// candidateRank returns this node's turn in requesting votes: its position by name among the voters, without the lost
+// leader.
+func (t *transport) candidateRank() int {
+	gone := t.lease.leader()
 	return max(0, slices.Index(without(t.host.voters(), gone), t.node))
 }
 
-// consider answers a pre-vote. It refuses while this node is supporting another candidate.
-func (t *transport) consider(c *caller, q *request) (answer, error) {
+// handlePreVote answers a pre-vote request. It refuses while this node supports another candidate. The request also
+// shows that the candidate has lost its leader, so a leader sends heartbeats at once, and a follower probes its leader.
+func (t *transport) handlePreVote(c *caller, q *request) (answer, error) {
 	t.forceHeartbeats()
 	t.heartbeatNow(c.id)
-	t.distrust() // the leader may be alive, and unreachable only for the candidate
+	t.probeLeader() // the leader may be alive, and unreachable only for the candidate
 	t.adoptTerm(c, q)
 	own, theirs := t.host.position(), mark{logTerm: q.logTerm, index: q.index}
 	own.term = 0
@@ -97,7 +107,8 @@ func (t *transport) consider(c *caller, q *request) (answer, error) {
 }
 
 // adoptTerm raises this node's term to that of a candidate whose log is behind. This node may be the only one that can
-// win, and with its old term it would first lose an election. Raft refuses the vote, because of the log.
+// win, and with its old term it would first lose an election. adoptTerm passes Raft a vote request in that term: Raft
+// adopts the term, and refuses the vote because of the candidate's log.
 func (t *transport) adoptTerm(c *caller, q *request) {
 	own := t.host.position()
 	if q.term > own.term+1 && (mark{own.term, q.logTerm, q.index}).behind(own) && t.host.leader() == "" {
@@ -119,8 +130,9 @@ func (t *transport) preVote(c *caller, q *request) (answer, error) {
 	return answer{}, err
 }
 
-// vote passes a vote request to Raft. A new voter's request is passed without the sender's ID, as in the library's
-// earlier releases. Raft then applies all its rules for votes, but does not look the sender up.
+// vote passes a vote request to Raft. If the candidate is a new voter (see isNewVoter), the request omits its ID, as
+// requests did in the library's earlier releases. Raft then applies all its rules for votes, but does not check that
+// the candidate is in its configuration.
 func (t *transport) vote(c *caller, q *request) (answer, error) {
 	header := t.header(c.id, c.log)
 	if t.isNewVoter(c, q) {
@@ -134,7 +146,7 @@ func (t *transport) vote(c *caller, q *request) (answer, error) {
 		return answer{}, err
 	}
 	if a.Granted {
-		t.credit.cut(t.pace.raft) // a new leader is being elected
+		t.lease.limit(t.pace.raft) // a new leader is being elected
 	}
 	return answer{term: a.Term, granted: a.Granted}, err
 }
@@ -148,8 +160,9 @@ func (t *transport) isNewVoter(c *caller, q *request) bool {
 	return ahead && !slices.Contains(t.host.voters(), c.id)
 }
 
-// ballot records which candidate this node supports, possibly itself. It supports no other during a pre-vote or, after
-// a yes, for the length of an election. This only avoids split votes; nothing else depends on it.
+// A ballot records which candidate this node supports, possibly itself. The node supports no other during a pre-vote
+// or, after it has granted one, for the length of an election. That only avoids split votes: safety does not depend on
+// it.
 type ballot struct {
 	mu    sync.Mutex
 	who   NodeID

@@ -8,7 +8,7 @@ import (
 )
 
 // A node helps one at a time to lead, and for no longer than it said.
-func TestBallot(t *testing.T) {
+func TestBallotSupportsOneCandidateAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b ballot
 		step := func(who NodeID, d time.Duration, want bool) {

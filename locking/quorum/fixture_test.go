@@ -42,15 +42,15 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 
 // quick is a pace at which tests do not take long.
 var quick = pace{
-	raft: 200 * time.Millisecond, beat: 60 * time.Millisecond, idle: 400 * time.Millisecond, calm: 200 * time.Millisecond,
+	raft: 200 * time.Millisecond, beat: 60 * time.Millisecond, idle: 400 * time.Millisecond, activeFor: 200 * time.Millisecond,
 	short: 2 * time.Second, long: 5 * time.Second, commit: 50 * time.Millisecond, retry: 20 * time.Millisecond,
 }
 
 // maxWait is how long a test waits for what must come.
 const maxWait = 3 * time.Minute
 
-// ledger is a state machine: the list of applied commands.
-type ledger struct {
+// commandList is a state machine: the list of applied commands.
+type commandList struct {
 	mu         sync.Mutex
 	lines      []string // of each command, the generation and the beginning
 	said       []string
@@ -58,7 +58,7 @@ type ledger struct {
 	generation uint64
 }
 
-func (l *ledger) Apply(index uint64, command []byte) []byte {
+func (l *commandList) Apply(index uint64, command []byte) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if index <= l.index {
@@ -73,13 +73,13 @@ func (l *ledger) Apply(index uint64, command []byte) []byte {
 	return fmt.Appendf(nil, "line %d", len(l.lines))
 }
 
-func (l *ledger) Raise(generation uint64) {
+func (l *commandList) Raise(generation uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.generation = generation
 }
 
-func (l *ledger) Snapshot() []byte {
+func (l *commandList) Snapshot() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := binary.BigEndian.AppendUint64(nil, l.index)
@@ -89,7 +89,7 @@ func (l *ledger) Snapshot() []byte {
 	return b
 }
 
-func (l *ledger) Restore(b []byte) error {
+func (l *commandList) Restore(b []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines, l.said, l.index, l.generation = nil, nil, 0, 0
@@ -109,7 +109,7 @@ func (l *ledger) Restore(b []byte) error {
 	return nil
 }
 
-func (l *ledger) all() []string {
+func (l *commandList) all() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.lines)
@@ -120,7 +120,7 @@ type testNode struct {
 	net     *testNet
 	id      NodeID
 	dir     string
-	machine *ledger
+	machine *commandList
 	fault   func(string) error
 	*Quorum // nil while it is down
 }
@@ -184,7 +184,7 @@ func newNet(t testing.TB, names ...NodeID) *testNet {
 	}
 	dir := t.TempDir()
 	for _, name := range names {
-		n.nodes[name] = &testNode{net: n, id: name, dir: filepath.Join(dir, string(name)), machine: new(ledger)}
+		n.nodes[name] = &testNode{net: n, id: name, dir: filepath.Join(dir, string(name)), machine: new(commandList)}
 		n.open(name)
 	}
 	t.Cleanup(func() {
@@ -255,8 +255,8 @@ func (n *testNet) hangUp(which func([2]NodeID) bool) {
 	}
 }
 
-// part cuts the links between groups of nodes, and restores those within each.
-func (n *testNet) part(groups ...[]NodeID) {
+// partition cuts the links between groups of nodes, and restores those within each.
+func (n *testNet) partition(groups ...[]NodeID) {
 	n.mu.Lock()
 	group := make(map[NodeID]int)
 	for g, names := range groups {
@@ -330,8 +330,8 @@ func wait(t testing.TB, ok func() error) {
 	}
 }
 
-// talk waits until two nodes have exchanged the given number of further messages.
-func (n *testNet) talk(a, b NodeID, more int) {
+// awaitMessages waits until two nodes have exchanged the given number of further messages.
+func (n *testNet) awaitMessages(a, b NodeID, more int) {
 	n.t.Helper()
 	begin := -1
 	wait(n.t, func() error {
@@ -407,7 +407,7 @@ func (n *testNet) vote(leader *testNode, names ...NodeID) {
 	})
 }
 
-// propose has a node take in a command, or who leads instead.
+// propose commits a command at a node, or at the node that leads instead.
 func propose(t testing.TB, node *testNode, command string) (index uint64, reply string) {
 	t.Helper()
 	node.net.atLeader(node, func(q *Quorum) error {

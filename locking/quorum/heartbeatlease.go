@@ -5,28 +5,33 @@ import (
 	"time"
 )
 
-// heartbeatLease lets a follower trust its leader without frequent heartbeats. Each heartbeat promises when the next
-// will arrive. Until then, and while its stream stays open, the leader is presumed alive, and Raft's timeout is
-// extended to match. An idle table thus costs one message every few seconds, and no Raft work in between.
+// This file lets a follower trust its leader without frequent heartbeats, so that an idle machine is seldom woken.
+// idleheartbeat.go has the leader's side.
 //
-// When the credit ends, the timeout is reset to the usual one, and Raft checks it at once. A leader whose stream closes
-// is thus detected as soon as it has been silent for the usual timeout, which it usually has by then. One that just
-// goes silent, as in a power cut, is detected when the credit expires, or soon after Suspect.
+// Each heartbeat promises when the next will arrive. That gives the leader a lease: until then, and while its stream
+// stays open, the follower presumes it alive, and extends Raft's timeout to match. When the lease ends, the timeout
+// returns to the usual one, and Raft checks it at once.
+//
+// So a leader whose stream closes is detected as soon as it has been silent for the usual timeout, which it usually has
+// by then. One that just goes silent, as in a power cut, is detected when its lease expires, or soon after Suspect. The
+// lease only delays elections. No lock depends on it, because a leader always asks a majority (Verify).
+
+// A heartbeatLease is the time for which a follower presumes its leader alive.
 type heartbeatLease struct {
-	usual time.Duration       // Raft's timeout without credit
-	clock func(time.Duration) // sets Raft's timeout, and makes Raft check it at once
+	usual      time.Duration       // Raft's timeout without a lease
+	setTimeout func(time.Duration) // sets Raft's timeout, and makes Raft check it at once
 
 	mu    sync.Mutex
-	from  *caller // the leader that has credit, or nil
-	last  NodeID  // the last leader that had credit
+	from  *caller // the leader that has the lease, or nil
+	last  NodeID  // the last leader that had the lease
 	heard time.Time
 	until time.Time
-	timer *time.Timer // runs expire no later than until; nil before the first credit
+	timer *time.Timer // runs expire no later than until; nil before the first lease
 }
 
-// give presumes the leader on a stream alive until its next heartbeat is overdue. If next is 0, the message was not a
-// heartbeat, and the last promise still applies.
-func (c *heartbeatLease) give(from *caller, next time.Duration) {
+// extend presumes the leader on a stream alive until its next heartbeat is overdue. next is the promised interval. If
+// it is 0, the message was not a heartbeat, and the last promise still applies.
+func (c *heartbeatLease) extend(from *caller, next time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.heard = time.Now()
@@ -35,7 +40,7 @@ func (c *heartbeatLease) give(from *caller, next time.Duration) {
 	}
 	c.from, c.last = from, from.id
 	c.until = c.heard.Add(next + c.usual)
-	c.clock(next + c.usual)
+	c.setTimeout(next + c.usual)
 	if c.timer == nil {
 		c.timer = time.AfterFunc(next+c.usual, c.expire)
 		return
@@ -43,15 +48,15 @@ func (c *heartbeatLease) give(from *caller, next time.Duration) {
 	c.timer.Reset(next + c.usual)
 }
 
-// cut ends the credit after at most d. It returns the leader that has it, or nil.
-func (c *heartbeatLease) cut(d time.Duration) *caller {
+// limit ends the lease after at most d. It returns the leader that has the lease, or nil.
+func (c *heartbeatLease) limit(d time.Duration) *caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.shorten(time.Now().Add(d))
 	return c.from
 }
 
-// lost ends the credit of the leader on a closed stream, and reports whether it had any.
+// lost ends the lease if it belongs to the stream from, which has closed, and reports whether it did.
 func (c *heartbeatLease) lost(from *caller) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,7 +74,7 @@ func (c *heartbeatLease) shorten(until time.Time) {
 	}
 }
 
-// expire ends the credit once it has run out and the leader has also been silent for the usual timeout, so that Raft's
+// expire ends the lease once it has run out and the leader has also been silent for the usual timeout, so that Raft's
 // immediate check finds the leader missing.
 func (c *heartbeatLease) expire() {
 	c.mu.Lock()
@@ -82,20 +87,20 @@ func (c *heartbeatLease) expire() {
 		return
 	}
 	c.from = nil
-	c.clock(c.usual)
+	c.setTimeout(c.usual)
 }
 
-// void ends the credit at once, because this node is not following a leader.
-func (c *heartbeatLease) void() {
+// revoke ends the lease at once, because this node is not following a leader.
+func (c *heartbeatLease) revoke() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.from != nil {
 		c.from = nil
-		c.clock(c.usual)
+		c.setTimeout(c.usual)
 	}
 }
 
-// leader returns the last leader that had credit.
+// leader returns the last leader that had the lease.
 func (c *heartbeatLease) leader() NodeID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +114,7 @@ func (c *heartbeatLease) heardSince(t time.Time) bool {
 	return c.heard.After(t)
 }
 
-// stop ends the credit and stops its timer.
+// stop ends the lease and stops its timer.
 func (c *heartbeatLease) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// visit opens a stream to a node as peer, and greets it.
-func visit(t *testing.T, to *testNode, peer NodeID, g greeting) (net.Conn, *bufio.Reader, greeting) {
+// openGreetedStream opens a stream to a node as peer, and greets it.
+func openGreetedStream(t *testing.T, to *testNode, peer NodeID, g greeting) (net.Conn, *bufio.Reader, greeting) {
 	t.Helper()
 	local, remote := net.Pipe()
 	t.Cleanup(func() { local.Close() })
@@ -56,11 +56,11 @@ func TestStreamsOfAnotherTableAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")
 		a := n.cluster("a")
-		_, _, got := visit(t, a, "x", greeting{table: tableOf(9), log: LogID{1}})
+		_, _, got := openGreetedStream(t, a, "x", greeting{table: tableOf(9), log: LogID{1}})
 		if !strings.Contains(got.refusal, "its table is") || got.removed {
 			t.Errorf("got %+v, want that the table is another", got)
 		}
-		_, _, got = visit(t, a, "x", greeting{table: a.Status().Table, log: LogID{1}})
+		_, _, got = openGreetedStream(t, a, "x", greeting{table: a.Status().Table, log: LogID{1}})
 		if !got.removed {
 			t.Errorf("who is no voter: got %+v, want that it is none", got)
 		}
@@ -68,7 +68,7 @@ func TestStreamsOfAnotherTableAreRefused(t *testing.T) {
 }
 
 // An invalid message closes the member's stream, and has no other effect.
-func TestWhatIsWrongEndsTheStream(t *testing.T) {
+func TestInvalidMessageClosesTheStream(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
@@ -84,7 +84,7 @@ func TestWhatIsWrongEndsTheStream(t *testing.T) {
 				{Index: 2, Term: 1 << 40, Type: raft.LogConfiguration, Data: []byte("garbage")}}}).encode(),
 			"a snapshot of garbage": (&request{kind: kindSnapshot, term: 1 << 40, config: []byte("garbage"), size: 10}).encode(),
 		} {
-			c, r, _ := visit(t, b, "x", g)
+			c, r, _ := openGreetedStream(t, b, "x", g)
 			if err := writeFrame(c, message); err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +99,7 @@ func TestWhatIsWrongEndsTheStream(t *testing.T) {
 				t.Errorf("%s: the stream ends with %v, want io.EOF", name, err)
 			}
 		}
-		c, r, _ := visit(t, b, "x", g)
+		c, r, _ := openGreetedStream(t, b, "x", g)
 		if got, err := ask(t, c, r, &request{kind: kindNow}); err != nil || got.reason == "" {
 			t.Errorf("a stranger that wants an election: got %+v, %v, want a refusal", got, err)
 		}
@@ -156,7 +156,7 @@ func TestWithoutALogStreamsAreRefused(t *testing.T) {
 }
 
 // A peer that accepts a stream and stays silent blocks neither requests nor the shutdown.
-func TestASilentPeerHoldsUpNothing(t *testing.T) {
+func TestSilentPeerBlocksNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
@@ -219,11 +219,11 @@ func TestAnIdleTableIsQuiet(t *testing.T) {
 			return nil
 		})
 		used := a.current.Load().transport.active.Load()
-		n.talk("a", "b", 2) // the first heartbeat that promises a long silence
+		n.awaitMessages("a", "b", 2) // the first heartbeat that promises a long silence
 		n.mu.Lock()
 		before, term, begun := n.sent[key("a", "b")], a.Status().Term, time.Now()
 		n.mu.Unlock()
-		n.talk("a", "b", 2)
+		n.awaitMessages("a", "b", 2)
 		n.mu.Lock()
 		got, took := n.sent[key("a", "b")]-before, time.Since(begun)
 		n.mu.Unlock()

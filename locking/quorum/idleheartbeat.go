@@ -7,13 +7,16 @@ import (
 	"resonate/pkg/timers"
 )
 
-// heartbeatAligner synchronizes an idle leader's heartbeats. Raft runs a goroutine per follower that sends a heartbeat
-// a tenth of its timeout after each answer, and the transport answers those that need not be sent (see credit). If
-// these goroutines woke independently, they would be most of an idle leader's work. So they all wait for the same tick,
-// and Raft is then made to send again at once.
+// This file keeps an idle leader from waking up for heartbeats that its followers do not need yet. heartbeatlease.go
+// says how long they wait for one.
+
+// A heartbeatAligner makes an idle leader's heartbeats happen together. Raft runs a goroutine per follower, which sends
+// a heartbeat a tenth of its timeout after each answer. The transport answers most of these by itself, without sending
+// them. Still, waking those goroutines independently would be most of an idle leader's work. So they all wait for the
+// same tick, and Raft is then made to send again at once.
 type heartbeatAligner struct {
-	every time.Duration // half of the leader's lease, so that a tick may be that much late
-	press func()        // makes Raft send heartbeats at once
+	every   time.Duration // half of Raft's LeaderLeaseTimeout, so that a tick may be that much late
+	sendNow func()        // makes Raft send heartbeats at once
 
 	mu   sync.Mutex
 	next chan struct{} // closed at the next beat; nil if nobody waits
@@ -32,22 +35,23 @@ func (u *heartbeatAligner) beat() <-chan struct{} {
 			u.mu.Lock()
 			u.next = nil
 			u.mu.Unlock()
-			u.press()
+			u.sendNow()
 			close(next)
 		})
 	}
 	return u.next
 }
 
-// rest blocks until the next beat if q is a heartbeat that need not be sent before then, and reports whether it did.
-func (t *transport) rest(p *peer, q *request) bool {
-	if !q.heartbeat() || p.onCredit(q, t.interval()) <= t.pulse.every {
+// delayIdleHeartbeat blocks until the next beat if q is a heartbeat that need not be sent before then, and reports
+// whether it did.
+func (t *transport) delayIdleHeartbeat(p *peer, q *request) bool {
+	if !q.heartbeat() || p.skippableFor(q, t.interval()) <= t.aligner.every {
 		return false
 	}
 	select {
-	case <-t.pulse.beat():
+	case <-t.aligner.beat():
 	case <-p.wake:
-		t.pulse.press()
+		t.aligner.sendNow()
 	case <-t.ctx.Done():
 	}
 	return true

@@ -8,10 +8,10 @@ import (
 )
 
 // However many heartbeats wait, and since when, Raft is woken once for all.
-func TestHeartbeatsGoTogether(t *testing.T) {
+func TestIdleHeartbeatsWakeRaftOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // whose clock begins at midnight
 		pressed := 0
-		u := heartbeatAligner{every: time.Second, press: func() { pressed++ }}
+		u := heartbeatAligner{every: time.Second, sendNow: func() { pressed++ }}
 		var wg sync.WaitGroup
 		began := time.Now()
 		for i := range 3 {

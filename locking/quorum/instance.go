@@ -16,31 +16,34 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file starts, watches and stops an instance, which is one run of the Raft library on one log. An instance never
+// repairs itself: it records a stopReason, and the Quorum stops it, and then retries or discards the log (quorum.go).
+
 const (
 	snapshotEvery = time.Minute // how often Raft checks whether a snapshot is due
 	snapshotAfter = 1024        // entries
 	trailing      = 64          // entries kept after a snapshot, for followers that lag slightly
 )
 
-// An end is the reason why an instance has to stop.
-type end int
+// A stopReason says why an instance has to stop.
+type stopReason int
 
 const (
-	endDisk      end = iota + 1 // its log failed
-	endForgotten                // its log is an old copy
-	endRemoved                  // this node is no longer a voter
-	endUnfilled                 // no leader filled its new log
-	endReplaced                 // a snapshot has replaced a longer log
+	stopDiskFailed  stopReason = iota + 1 // its log failed
+	stopOldCopy                           // its log is an old copy
+	stopRemoved                           // this node is no longer a voter
+	stopUnfilled                          // no leader filled its new log
+	stopLogReplaced                       // a snapshot has replaced a longer log
 )
 
 // instance is one run of Raft on one log.
 type instance struct {
-	log       LogID
-	store     *store
-	transport *transport
-	drive     *fsmAdapter
-	raft      *raft.Raft
-	kick      func() // wakes the Quorum
+	log        LogID
+	store      *store
+	transport  *transport
+	fsm        *fsmAdapter
+	raft       *raft.Raft
+	wakeQuorum func() // wakes the Quorum
 
 	ready  chan struct{} // closed when raft is set
 	ctx    context.Context
@@ -50,30 +53,30 @@ type instance struct {
 	mu      sync.Mutex     // guards adding to pending against stop
 	pending sync.WaitGroup // goroutines that wait for Raft, which does not answer after shutdown
 
-	full     chan struct{} // a snapshot is due
-	ended    atomic.Int32  // the first end that occurred
-	leadTerm atomic.Uint64 // the term in which this node leads and has applied all earlier commits, or 0
+	snapshotDue chan struct{} // a snapshot is due
+	ended       atomic.Int32  // the first stopReason that occurred, or 0
+	leadTerm    atomic.Uint64 // the term in which this node leads and has applied all earlier commits, or 0
 }
 
 // start runs Raft on the log that the record names. An empty log that this node founded starts with this node as its
-// only voter. If kept is not nil, it has already driven the machine to the log's last snapshot, and the machine
-// continues from there.
+// only voter. If kept is not nil, it is the adapter of the previous instance, which has already applied all that is in
+// the log's last snapshot. The machine then continues without being restored.
 func (q *Quorum) start(kept *fsmAdapter) (_ *instance, err error) {
 	r := q.record
 	dir := logDir(q.config.Dir, r.log)
-	i := &instance{log: r.log, kick: q.wake, ready: make(chan struct{}), full: make(chan struct{}, 1)}
+	i := &instance{log: r.log, wakeQuorum: q.wake, ready: make(chan struct{}), snapshotDue: make(chan struct{}, 1)}
 	i.ctx, i.cancel = context.WithCancel(context.Background())
 	i.store, err = openStore(dir, q.hclog, q.fault, i.fail)
 	if err != nil {
 		return nil, err
 	}
 	i.transport = newTransport(&q.config, q.pace, r, i)
-	i.drive = &fsmAdapter{machine: q.config.Machine, full: func() { signal(i.full) }, configured: q.wake}
-	i.drive.dueAt = i.store.endIfLong()
+	i.fsm = &fsmAdapter{machine: q.config.Machine, snapshotDue: func() { signal(i.snapshotDue) }, configured: q.wake}
+	i.fsm.dueAt = i.store.endIfLong()
 	if kept == nil {
-		err = i.drive.reset()
+		err = i.fsm.reset()
 	} else {
-		i.drive.generation.Store(kept.generation.Load())
+		i.fsm.generation.Store(kept.generation.Load())
 	}
 	if err == nil {
 		err = i.run(q, dir, kept != nil)
@@ -84,8 +87,8 @@ func (q *Quorum) start(kept *fsmAdapter) (_ *instance, err error) {
 		i.cancel()
 		return nil, errors.Join(fmt.Errorf("start lock log: %w", err), i.store.close())
 	}
-	if err = i.store.problem(); err == nil && r.place == (logIdentity{}) {
-		r.place, err = placeOf(dir)
+	if err = i.store.problem(); err == nil && r.identity == (logIdentity{}) {
+		r.identity, err = identityOf(dir)
 		if err == nil {
 			err = q.save()
 		}
@@ -97,6 +100,8 @@ func (q *Quorum) start(kept *fsmAdapter) (_ *instance, err error) {
 	return i, nil
 }
 
+// run creates the Raft node on the open store, and starts the instance's goroutines. If resumes is set, the machine is
+// not restored from the last snapshot.
 func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 	conf := q.raftConfig()
 	conf.NoSnapshotRestoreOnStart = resumes
@@ -105,17 +110,17 @@ func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 		return err
 	}
 	snaps = logSnapshots{snaps, i.store}
-	if err := joinLog(i.store, snaps); err != nil {
+	if err := dropEntriesBeforeSnapshot(i.store, snaps); err != nil {
 		return &diskError{dir, err}
 	}
 	old, err := raft.HasExistingState(i.store, i.store, snaps)
-	if err == nil && !old && q.record.founded && q.record.place == (logIdentity{}) {
+	if err == nil && !old && q.record.founded && q.record.identity == (logIdentity{}) {
 		err = raft.BootstrapCluster(conf, i.store, i.store, snaps, i.transport, q.soleVoter(i.log))
 	}
 	if err != nil {
 		return err
 	}
-	i.raft, err = raft.NewRaft(conf, i.drive, i.store, i.store, snaps, i.transport)
+	i.raft, err = raft.NewRaft(conf, i.fsm, i.store, i.store, snaps, i.transport)
 	if err != nil {
 		return err
 	}
@@ -137,7 +142,7 @@ func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 		i.wg.Go(func() { i.setTimeout(q.pace.raft) })
 	}
 	i.wg.Go(func() { i.watch(q, events) })
-	i.wg.Go(i.trim)
+	i.wg.Go(i.snapshotWhenDue)
 	return nil
 }
 
@@ -159,15 +164,15 @@ func (q *Quorum) soleVoter(log LogID) raft.Configuration {
 }
 
 // finish records why the instance has to stop. The Quorum then stops it.
-func (i *instance) finish(why end) {
+func (i *instance) finish(why stopReason) {
 	if i.ended.CompareAndSwap(0, int32(why)) {
-		i.kick()
+		i.wakeQuorum()
 	}
 }
 
 // fail is called when the log on disk has failed.
 func (i *instance) fail() {
-	i.finish(endDisk)
+	i.finish(stopDiskFailed)
 	select {
 	case <-i.ready:
 	default:
@@ -189,7 +194,8 @@ func (i *instance) stop() error {
 	return errors.Join(err, i.store.close())
 }
 
-// watch tracks the leadership until the instance is stopped.
+// watch follows Raft's changes of state until the instance is stopped. It completes a takeover of the leadership,
+// cleans up after losing it, asks whether an unlisted node was removed, and gives up a log that no leader fills.
 func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 	begun := time.Now()
 	for {
@@ -199,24 +205,24 @@ func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 			}
 		}
 		if i.raft.State() != raft.Leader && i.leadTerm.Swap(0) != 0 {
-			i.transport.retire()
+			i.transport.closeIdleStreams()
 		}
 		if i.raft.State() != raft.Follower {
-			i.transport.credit.void()
+			i.transport.lease.revoke()
 		}
-		i.kick()
+		i.wakeQuorum()
 		var again <-chan time.Time
 		switch {
 		case i.raft.State() == raft.Leader && i.leadTerm.Load() != i.term():
 			again = time.After(q.pace.raft)
-		case i.left():
-			i.inquire()
-			again = time.After(q.pace.calm)
+		case i.isUnlisted():
+			i.askWhetherRemoved()
+			again = time.After(q.pace.activeFor)
 		case i.unfilled():
 			if left := q.pace.long - time.Since(begun); left > 0 {
 				again = time.After(left)
 			} else {
-				i.finish(endUnfilled)
+				i.finish(stopUnfilled)
 			}
 		}
 		select {
@@ -228,9 +234,9 @@ func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 	}
 }
 
-// left reports whether this log's configuration omits this node, and it has no leader. The node may have been removed,
-// or be about to be added.
-func (i *instance) left() bool {
+// isUnlisted reports whether this log's configuration omits this node, and it has no leader. The node may have been
+// removed, or be about to be added.
+func (i *instance) isUnlisted() bool {
 	leader, c := i.leader(), i.configuration()
 	return leader == "" && len(c.Servers) > 0 && !lists(c, i.transport.node)
 }
@@ -239,11 +245,12 @@ func (i *instance) left() bool {
 // but was not the leader.
 func (i *instance) unfilled() bool { return i.leader() == "" && len(i.configuration().Servers) == 0 }
 
-// inquire contacts the nodes in the configuration, so that the leader can confirm whether this node was removed. The
-// local configuration may be uncommitted, and then the cluster still relies on this log.
-func (i *instance) inquire() {
+// askWhetherRemoved contacts the nodes in the configuration, so that the leader can confirm whether this node was
+// removed. The node must not conclude that from its own log: the removal may be uncommitted, and then the cluster still
+// relies on this log.
+func (i *instance) askWhetherRemoved() {
 	for _, s := range i.configuration().Servers {
-		_, _ = i.reach(i.ctx, NodeID(s.ID)) // a refusal has already taken effect
+		_, _ = i.reach(i.ctx, NodeID(s.ID)) // if the leader answers that this node was removed, greet stops the log
 	}
 }
 
@@ -259,17 +266,17 @@ func (i *instance) takeLead(generation uint64) error {
 	if err := i.announceVoters(); err != nil {
 		return err
 	}
-	if i.drive.generation.Load() >= generation {
+	if i.fsm.generation.Load() >= generation {
 		return nil
 	}
 	return i.raft.Apply(raiseEntry(generation), 0).Error()
 }
 
-// trim takes a snapshot when much has been logged since the last.
-func (i *instance) trim() {
+// snapshotWhenDue takes a snapshot when much has been logged since the last.
+func (i *instance) snapshotWhenDue() {
 	for {
 		select {
-		case <-i.full:
+		case <-i.snapshotDue:
 			if i.begin() {
 				i.raft.Snapshot().Error() // the library also retries by itself
 				i.pending.Done()
@@ -289,12 +296,12 @@ func (i *instance) setTimeout(d time.Duration) {
 	c := i.raft.ReloadableConfig()
 	for _, d := range []time.Duration{d + 1, d} { // Raft checks when the timeout gets shorter
 		c.HeartbeatTimeout, c.ElectionTimeout = d, d
-		_ = i.raft.ReloadConfig(c) // never fails: d is not below the leader's lease
+		_ = i.raft.ReloadConfig(c) // never fails: d is not below LeaderLeaseTimeout
 	}
 }
 
-// press makes a leading Raft send heartbeats at once, which it does when its timeout gets shorter.
-func (i *instance) press() {
+// sendHeartbeats makes a leading Raft send heartbeats at once, which it does when its timeout gets shorter.
+func (i *instance) sendHeartbeats() {
 	<-i.ready
 	if i.raft.State() == raft.Leader {
 		i.setTimeout(i.transport.pace.raft)
@@ -333,6 +340,7 @@ func (i *instance) leader() NodeID {
 // mark returns the furthest position that the log has ever had.
 func (i *instance) mark() mark { return i.position().join(i.store.furthest()) }
 
+// position returns the current term and the last entry of the log, or of its snapshot if that is later.
 func (i *instance) position() mark {
 	<-i.ready
 	stats := i.raft.Stats()
@@ -353,11 +361,11 @@ func (i *instance) configuration() raft.Configuration {
 	return f.Configuration()
 }
 
-// expelled reports whether this node leads and a committed configuration omits the given node, which is also not being
-// added.
-func (i *instance) expelled(id NodeID) bool {
+// hasRemoved reports whether this node leads and a committed configuration omits the given node, which is also not
+// being added.
+func (i *instance) hasRemoved(id NodeID) bool {
 	<-i.ready
-	c := i.drive.committed.Load()
+	c := i.fsm.committed.Load()
 	return i.leads() && c != nil && !lists(*c, id) && !lists(i.configuration(), id)
 }
 

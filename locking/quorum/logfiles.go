@@ -12,9 +12,12 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
-// logFiles is the library's access to the log's files, with a cheaper flush. A lock waits for that flush. If it changes
-// a file's size, extents or times, it also waits for the file system's journal, and so for what other programs write.
-// Therefore a new file is filled with zeros, and only its data are flushed.
+// This file replaces parts of the raft-wal library's file access, to make a commit faster and to work on Windows.
+// store.go uses it.
+
+// logFiles is the library's access to the log's files, with a cheaper flush. Each grant waits for that flush. A flush
+// that changes a file's size, extents or times also waits for the file system's journal, and so for what other programs
+// write. Therefore a new file is filled with zeros, and only its data is flushed.
 type logFiles struct{ *fs.FS }
 
 // Create implements types.VFS.
@@ -32,8 +35,8 @@ func (logFiles) Create(dir, name string, size uint64) (types.WritableFile, error
 	return logFile{f}, nil
 }
 
-// fill writes size zeros. It writes page by page: the kernel would else cache them in larger units, and write a whole
-// unit for each entry.
+// fill writes size zeros, one page at a time. After a larger write the kernel would cache the file in larger units, and
+// write a whole unit for each entry.
 func fill(f *os.File, size int64) (err error) {
 	page := make([]byte, os.Getpagesize())
 	for at := int64(0); at < size && err == nil; at += int64(len(page)) {
@@ -71,8 +74,9 @@ func (logFiles) Delete(dir, name string) error {
 // logMeta is the library's database for the votes and the list of the log's files.
 type logMeta struct{ metadb.BoltMetaDB }
 
-// Load implements types.MetaStore. The last step of creating the database is to flush its directory, through a handle
-// that Windows does not allow that. Load then completes this step, and opens the database.
+// Load implements types.MetaStore. The library's last step in creating the database is to flush its directory, which
+// fails on Windows with the handle that it uses. In that case Load flushes the directory itself, and opens the database
+// again.
 func (m *logMeta) Load(dir string) (types.PersistentState, error) {
 	state, err := m.BoltMetaDB.Load(dir)
 	if failed, ok := errors.AsType[*os.PathError](err); !ok || failed.Op != "sync" || !errors.Is(err, os.ErrPermission) {

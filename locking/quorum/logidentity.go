@@ -9,12 +9,15 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// logIdentity identifies the file in which a log stores its votes. A copy of the log has a different place.
+// This file locates a log's directory, and recognizes a log that was copied or moved. Such a log may be outdated, so
+// Quorum.resume discards it.
+
+// A logIdentity identifies the file in which a log stores its votes. A copy of the log has another identity.
 type logIdentity struct{ device, inode uint64 }
 
-// same reports whether two places are the same. It ignores the device number, which may change with each mount. A copy
-// that happens to get its original's inode number on another disk is detected by the peers, like one that was restored
-// in place.
+// same reports whether two identities are of the same file. It ignores the device number, which may change with each
+// mount. A copy that happens to get its original's inode number on another disk is detected by the peers, like one that
+// was restored in place.
 func (p logIdentity) same(q logIdentity) bool { return p.inode == q.inode }
 
 const (
@@ -24,8 +27,8 @@ const (
 
 func logDir(dir string, id LogID) string { return filepath.Join(dir, logPrefix+id.String()) }
 
-// placeOf returns the place of the log in dir.
-func placeOf(dir string) (logIdentity, error) {
+// identityOf returns the identity of the log in dir.
+func identityOf(dir string) (logIdentity, error) {
 	info, err := safefs.StatPath(filepath.Join(dir, votesFile))
 	if err != nil {
 		return logIdentity{}, fmt.Errorf("inspect lock log: %w", err)
@@ -33,8 +36,8 @@ func placeOf(dir string) (logIdentity, error) {
 	return logIdentity{info.Device, info.Inode}, nil
 }
 
-// sweep removes all logs in dir except keep. They belong to discarded tables, or are old copies.
-func sweep(dir string, keep LogID) error {
+// removeOtherLogs removes all logs in dir except keep. They belong to discarded tables, or are old copies.
+func removeOtherLogs(dir string, keep LogID) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("list lock logs: %w", err)

@@ -81,7 +81,7 @@ func TestALostOrCopiedLogHasNoVote(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			n.part([]NodeID{"a", "b"}, []NodeID{"c"})
+			n.partition([]NodeID{"a", "b"}, []NodeID{"c"})
 			c := n.open("c")
 			n.role("c", Client)
 			if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
@@ -90,11 +90,11 @@ func TestALostOrCopiedLogHasNoVote(t *testing.T) {
 
 			// Its new log follows, and has no vote: with b down, and a gone, nobody leads.
 			n.kill("b")
-			n.part()
-			n.talk("a", "c", 6)
+			n.partition()
+			n.awaitMessages("a", "c", 6)
 			n.kill("a")
 			n.open("b")
-			n.talk("b", "c", 6)
+			n.awaitMessages("b", "c", 6)
 			wait(t, func() error {
 				for _, name := range []NodeID{"b", "c"} {
 					if s := n.nodes[name].Status(); s.Leader != "" { // a may not be missed yet
@@ -125,7 +125,7 @@ func TestALogOnADeviceOfAnotherNumberIsKept(t *testing.T) {
 		propose(t, n.cluster("a"), "one")
 		n.kill("a")
 		r := n.nodes["a"].recorded(t)
-		r.place.device++
+		r.identity.device++
 		if err := r.save(n.nodes["a"].dir, "a"); err != nil {
 			t.Fatal(err)
 		}
@@ -138,7 +138,7 @@ func TestALogOnADeviceOfAnotherNumberIsKept(t *testing.T) {
 
 // An only voter's log on a new disk may be an old copy. Its state is kept for the recovery, and new tokens are above
 // all earlier ones.
-func TestAnOnlyVoterGoesOnWithItsLogElsewhere(t *testing.T) {
+func TestSoleVoterWithAMovedLogRecoversItsState(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")
@@ -189,7 +189,7 @@ func (n *testNet) awaitSeen(id NodeID, others ...NodeID) {
 }
 
 // A log that was restored in place looks unchanged on disk, but the others have seen more of it.
-func TestAnOldCopyIsFoundOutByTheOthers(t *testing.T) {
+func TestOldCopyIsDetectedByPeers(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
@@ -221,7 +221,7 @@ func TestAnOldCopyIsFoundOutByTheOthers(t *testing.T) {
 }
 
 // An only voter that lost its log founds a table above the one it had, which its client then follows.
-func TestAnOnlyVoterThatLostItsLogBeginsAbove(t *testing.T) {
+func TestSoleVoterThatLostItsLogFoundsAHigherGeneration(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b")
@@ -257,7 +257,7 @@ func TestAnOnlyVoterThatLostItsLogBeginsAbove(t *testing.T) {
 	})
 }
 
-func TestTakeOverByAVoter(t *testing.T) {
+func TestTakeOverByAVoterStartsANewGeneration(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
@@ -301,7 +301,7 @@ func TestTakeOverByAVoter(t *testing.T) {
 	})
 }
 
-func TestTakeOverByAClient(t *testing.T) {
+func TestTakeOverByAClientStartsASharedTable(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b")
@@ -322,7 +322,7 @@ func TestTakeOverByAClient(t *testing.T) {
 	})
 }
 
-func TestATableDissolves(t *testing.T) {
+func TestNodeFollowsOnlyAHigherGeneration(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b")
@@ -381,7 +381,7 @@ func TestATableDissolves(t *testing.T) {
 	})
 }
 
-func TestVotersComeAndGo(t *testing.T) {
+func TestVotersCanBeAddedAndRemoved(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c", "d")
@@ -471,7 +471,7 @@ func (n *testNode) configurations(t *testing.T) (all [][]NodeID) {
 }
 
 // Any node that opens a stream starts a log. If it is not a leader, this node becomes a client again.
-func TestALogThatNobodyFillsIsGivenUp(t *testing.T) {
+func TestUnfilledLogIsDiscarded(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b")

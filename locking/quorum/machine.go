@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file connects the caller's state machine to Raft, and adds the table's generation to the log and its snapshots.
+
 // A Machine is the state machine that the log drives. It gets the same commands, in the same order, on every voter. Its
 // methods are never called concurrently, and must not call the Quorum.
 type Machine interface {
@@ -39,14 +41,14 @@ func raiseEntry(generation uint64) []byte {
 
 // fsmAdapter adapts a Machine to raft.FSM.
 type fsmAdapter struct {
-	machine    Machine
-	generation atomic.Uint64
-	applied    atomic.Uint64 // index
-	grown      atomic.Int64  // bytes of entries since the last snapshot
-	dueAt      uint64        // unless 0: a snapshot is due once the entry with this index is applied
-	full       func()        // called when a snapshot is due
-	committed  atomic.Pointer[raft.Configuration]
-	configured func() // called when a configuration is committed
+	machine     Machine
+	generation  atomic.Uint64
+	applied     atomic.Uint64 // the index of the last applied entry
+	grown       atomic.Int64  // bytes of entries since the last snapshot
+	dueAt       uint64        // if not 0, a snapshot is due once the entry with this index is applied
+	snapshotDue func()        // called when a snapshot is due
+	committed   atomic.Pointer[raft.Configuration]
+	configured  func() // called when a configuration is committed
 }
 
 var (
@@ -71,7 +73,7 @@ func (d *fsmAdapter) Apply(l *raft.Log) any {
 	if d.grown.Add(int64(len(l.Data))) > maxGrown || d.dueAt != 0 && l.Index >= d.dueAt {
 		d.grown.Store(0)
 		d.dueAt = 0
-		d.full()
+		d.snapshotDue()
 	}
 	if len(l.Data) == 0 {
 		return nil

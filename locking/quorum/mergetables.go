@@ -8,6 +8,10 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file decides what a node does when it learns of another node's table. Nodes that started apart each have their
+// own table, and must end up in one. The decision is a function of the two announced states, without I/O. change.go,
+// vote.go and restored.go carry it out.
+
 // A TableState is the state of a node's table, as it announces it to other nodes.
 type TableState struct {
 	Node         NodeID
@@ -25,7 +29,7 @@ type TableState struct {
 	Offer        LogID  // the copy that the recipient is to take, until it is known to have done so
 	Restored     bool   // its state is an old copy, and it has not yet learned who votes
 	HighestIndex uint64 // from a client: the highest index in an answer of any leader of the table
-	Hops         uint8  // over how many connections it relays to the leader; 0: it leads, or relays nothing
+	Hops         uint8  // its distance from the leader, in connections; 0 if it leads or has no route
 }
 
 // An Action is what a node should do after it has met another.
@@ -35,7 +39,7 @@ const (
 	Stay     Action = iota // change nothing
 	Found                  // call Quorum.Found: there is no table to follow
 	Follow                 // call Quorum.Follow: only the other node has a table, or its table ranks higher
-	Wait                   // the other node founds a table
+	Wait                   // change nothing: the other node founds a table
 	Take                   // call Quorum.Take: the other has given its vote to this node
 	Withdraw               // call Quorum.Withdraw: this node's state is outdated
 )
@@ -67,17 +71,18 @@ func Reconcile(mine, theirs TableState) Verdict {
 	case mine.Table == TableID{}:
 		return follow(mine, theirs, "the other node has a lock table")
 	case theirs.Table == TableID{}:
-		return Verdict{Raise: over(mine, theirs)}
+		return Verdict{Raise: generationOver(mine, theirs)}
 	case mine.Table == theirs.Table:
-		return meetInTable(mine, theirs)
-	case before(theirs, mine):
+		return reconcileInTable(mine, theirs)
+	case ranksAbove(theirs, mine):
 		return follow(mine, theirs, "the other node's lock table has priority")
 	}
-	return Verdict{Raise: over(mine, theirs)}
+	return Verdict{Raise: generationOver(mine, theirs)}
 }
 
-// meetInTable is Reconcile for two nodes of one table.
-func meetInTable(mine, theirs TableState) Verdict {
+// reconcileInTable is Reconcile for two nodes of one table. It detects that the vote was handed to this node, or that
+// this node has forgotten a hand-over or entries of its log, and so must be an old copy.
+func reconcileInTable(mine, theirs TableState) Verdict {
 	later, given := theirs.Turn > mine.Turn, theirs.Recipient == mine.Node
 	switch {
 	case later && given && theirs.Offer != LogID{} && !mine.Restored:
@@ -89,11 +94,11 @@ func meetInTable(mine, theirs TableState) Verdict {
 			theirs.Node, max(theirs.Index, theirs.HighestIndex), mine.Index)}
 	}
 	// The other node may know of a table that this table's leader has not met.
-	return Verdict{Raise: above(mine.Generation, max(mine.Seen, theirs.Seen))}
+	return Verdict{Raise: generationAbove(mine.Generation, max(mine.Seen, theirs.Seen))}
 }
 
-// before reports whether a's table ranks above b's, and so is kept when they meet.
-func before(a, b TableState) bool {
+// ranksAbove reports whether a's table ranks above b's, and so is kept when they meet.
+func ranksAbove(a, b TableState) bool {
 	if a.Shared != b.Shared {
 		return a.Shared
 	}
@@ -101,15 +106,17 @@ func before(a, b TableState) bool {
 }
 
 func follow(mine, theirs TableState, why string) Verdict {
-	return Verdict{Do: Follow, Why: why, Raise: over(theirs, mine)}
+	return Verdict{Do: Follow, Why: why, Raise: generationOver(theirs, mine)}
 }
 
-// over returns the generation that winner's table needs to be above all that loser has seen, or 0 if it already is.
-func over(winner, loser TableState) uint64 {
-	return above(winner.Generation, max(loser.Seen, loser.Generation))
+// generationOver returns the generation that winner's table needs to be above all that loser has seen, or 0 if it
+// already is.
+func generationOver(winner, loser TableState) uint64 {
+	return generationAbove(winner.Generation, max(loser.Seen, loser.Generation))
 }
 
-func above(generation, seen uint64) uint64 {
+// generationAbove returns seen+1 if generation has to be raised to exceed seen, and otherwise 0.
+func generationAbove(generation, seen uint64) uint64 {
 	if generation <= seen && seen > 0 {
 		return seen + 1
 	}

@@ -12,7 +12,7 @@ import (
 
 func tableOf(b byte) TableID { return TableID{b} }
 
-func TestMeet(t *testing.T) {
+func TestReconcileKeepsTheHigherRankedTable(t *testing.T) {
 	none := func(node NodeID) TableState { return TableState{Node: node} }
 	lone := func(node NodeID, table byte, generation uint64) TableState {
 		return TableState{Node: node, Table: tableOf(table), Generation: generation, Voter: true, Alone: true, HasLeader: true}
@@ -104,7 +104,7 @@ func newMeetings(seed uint64) *meetings {
 	return w
 }
 
-// meet has nodes exchange their standings, in any order and with delays.
+// meet has nodes exchange their table states, in any order and with delays.
 func (w *meetings) meet(times int) {
 	type applied struct {
 		to     int
@@ -176,7 +176,7 @@ func (w *meetings) hears(i int, theirs TableState) {
 	mine.Table, mine.Generation, mine.Seen = r.table, r.generation, r.seen
 }
 
-func TestStandingIsReadAsWritten(t *testing.T) {
+func TestTableStateIsReadAsWritten(t *testing.T) {
 	s := TableState{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Voter: true, Alone: true, HasLeader: true, Voters: 3,
 		Turn: 5, Recipient: "h", Offer: LogID{6}, Restored: true, HighestIndex: 7}
 	if got, err := DecodeTableState(s.Encode()); err != nil || got != s {

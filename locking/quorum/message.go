@@ -10,6 +10,9 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file has the messages of the transport (transport.go), and validates them. The Raft library panics on some
+// malformed input, so nothing from a peer reaches it unchecked.
+
 // maxCommand bounds a command, in bytes.
 const maxCommand = 1 << 20
 
@@ -195,7 +198,8 @@ func decodeAnswer(b []byte) (answer, error) {
 
 func clip(s string, n int) string { return s[:min(len(s), n)] }
 
-// A mark is the progress of a log. For any one log, it never goes backwards.
+// A mark is a position in a log's history: its term and its last entry. Nodes remember the furthest mark that they have
+// seen of each other's logs. A log that is behind its own mark has been restored from an old copy.
 type mark struct {
 	term    uint64 // the highest term in which it has voted or followed
 	logTerm uint64 // of its last entry

@@ -122,7 +122,7 @@ func TestWhatPeersSendIsBounded(t *testing.T) {
 	}
 }
 
-func TestEntriesArePartedByNumberAndSize(t *testing.T) {
+func TestEntriesAreSplitByNumberAndSize(t *testing.T) {
 	var entries []*raft.Log
 	for i := range 110 {
 		size := 10
@@ -134,7 +134,7 @@ func TestEntriesArePartedByNumberAndSize(t *testing.T) {
 	var got []*raft.Log
 	for rest := entries; len(rest) > 0; {
 		var first []*raft.Log
-		first, rest = part(rest)
+		first, rest = splitEntries(rest)
 		q := request{kind: kindAppend, term: 1, index: first[0].Index - 1, entries: first}
 		if n := len(q.encode()); len(first) == 0 || len(first) > maxEntries || n > maxRequest {
 			t.Fatalf("a part of %d entries, %d bytes", len(first), n)
@@ -152,7 +152,7 @@ func TestEntriesArePartedByNumberAndSize(t *testing.T) {
 	}
 }
 
-func TestALogThatFellBackIsFoundOut(t *testing.T) {
+func TestLogBehindItsMarkIsDetected(t *testing.T) {
 	m := mark{term: 5, logTerm: 4, index: 100}
 	for _, row := range []struct {
 		at   mark

@@ -15,13 +15,13 @@ import (
 	"resonate/internal/test/level"
 )
 
-func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
+func TestIsolatedLeaderCommitsNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
 		a := n.cluster("a", "b", "c")
 		propose(t, a, "one")
-		n.part([]NodeID{"a"}, []NodeID{"b", "c"})
+		n.partition([]NodeID{"a"}, []NodeID{"b", "c"})
 
 		ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 		defer cancel()
@@ -48,7 +48,7 @@ func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 			return nil
 		})
 
-		n.part()
+		n.partition()
 		n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
 		wait(t, func() error {
 			l, follower := n.leader("a", "b", "c"), a // on a busy machine any may lead by now
@@ -65,7 +65,7 @@ func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 }
 
 // Who cannot reach the leader, while the others can, gets no vote.
-func TestALeaderStaysThatTheMajorityHears(t *testing.T) {
+func TestLeaderStaysWhileAMajorityReachesIt(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
@@ -85,7 +85,7 @@ func TestALeaderStaysThatTheMajorityHears(t *testing.T) {
 			}
 			return nil
 		})
-		n.talk("b", "c", 4) // b tries to be elected, and again
+		n.awaitMessages("b", "c", 4) // b tries to be elected, and again
 		if s := a.Status(); !s.Leading || s.Term != term {
 			t.Errorf("the leader was deposed: %+v", s)
 		}
@@ -110,7 +110,7 @@ func TestASilentLeaderIsReplaced(t *testing.T) {
 				others = slices.DeleteFunc(slices.Clone(names), func(name NodeID) bool { return name == a.id })
 				for _, name := range names {
 					t := n.nodes[name].current.Load().transport
-					if t.interval() != n.pace.idle || name != a.id && !t.credit.trusts() {
+					if t.interval() != n.pace.idle || name != a.id && !t.lease.trusts() {
 						return fmt.Errorf("%s is not idle, or not on credit", name)
 					}
 				}
@@ -149,7 +149,7 @@ func TestASuspectedLeaderThatLivesStays(t *testing.T) {
 		for range 10 {
 			n.nodes["b"].Suspect()
 			n.nodes["c"].Suspect()
-			n.talk("a", "b", 1)
+			n.awaitMessages("a", "b", 1)
 		}
 		propose(t, a, "two")
 		if s := a.Status(); s.Term != term {
@@ -171,7 +171,7 @@ func (n *testNet) setIdle(d time.Duration) {
 // committed is on all nodes, once, in the order of the reported indices.
 //
 // It runs in real time. In simulated time no node would die in the middle of a proposal.
-func TestWhatWasTakenInStays(t *testing.T) {
+func TestCommittedCommandsSurviveFaults(t *testing.T) {
 	t.Parallel()
 	rounds, seed := 10, level.Seed(t)
 	if testing.Short() {
@@ -216,12 +216,12 @@ func TestWhatWasTakenInStays(t *testing.T) {
 		random.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 		switch random.IntN(3) {
 		case 0:
-			n.part(shuffled[:1], shuffled[1:])
+			n.partition(shuffled[:1], shuffled[1:])
 		case 1:
 			n.kill(shuffled[0])
 		case 2:
 			n.kill(shuffled[0])
-			n.part(shuffled[:2], shuffled[2:])
+			n.partition(shuffled[:2], shuffled[2:])
 		}
 		pause(time.Duration(random.IntN(int(3 * quick.raft))))
 		for _, name := range names {
@@ -232,7 +232,7 @@ func TestWhatWasTakenInStays(t *testing.T) {
 				n.open(name)
 			}
 		}
-		n.part()
+		n.partition()
 	}
 	cancel()
 	wg.Wait()

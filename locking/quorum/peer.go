@@ -7,56 +7,60 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file has what the transport (transport.go) knows of each other voter: the idle streams to it, how far its log
+// has been seen to reach, and what it has acknowledged.
+
 // maxIdle limits the idle streams kept to a peer. Entries, heartbeats and votes are sent concurrently.
 const maxIdle = 3
 
 // peer is another voter, as a transport sees it.
 type peer struct {
-	id    NodeID
-	wake  chan struct{} // wakes a heartbeat that is waiting on credit
-	waits leaderChecks  // pending checks of whether it follows this leader
+	id     NodeID
+	wake   chan struct{} // wakes a heartbeat that waits in delayIdleHeartbeat
+	checks leaderChecks  // pending checks of whether it follows this leader
 
-	mu      sync.Mutex
-	callers int // streams that it has open to this node
-	lines   []*outboundStream
-	log     LogID // the log that it last announced
-	mark    mark  // the furthest position seen of that log
+	mu          sync.Mutex
+	callers     int // streams that it has open to this node
+	idleStreams []*outboundStream
+	log         LogID // the log that it last announced
+	mark        mark  // the furthest position seen of that log
 
 	// What it has acknowledged as a follower in term.
-	term        uint64
-	beat        time.Time     // when its last acknowledged heartbeat was sent
-	next        time.Duration // the interval that this heartbeat promised
-	index       uint64
-	knownCommit uint64 // the commit index that it knows
+	term          uint64
+	lastHeartbeat time.Time     // when its last acknowledged heartbeat was sent
+	next          time.Duration // the interval that this heartbeat promised
+	index         uint64
+	knownCommit   uint64 // the commit index that it knows
 }
 
+// take removes and returns an idle stream to the peer, or nil if there is none.
 func (p *peer) take() *outboundStream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.lines) == 0 {
+	if len(p.idleStreams) == 0 {
 		return nil
 	}
-	l := p.lines[len(p.lines)-1]
-	p.lines = p.lines[:len(p.lines)-1]
+	l := p.idleStreams[len(p.idleStreams)-1]
+	p.idleStreams = p.idleStreams[:len(p.idleStreams)-1]
 	return l
 }
 
 func (p *peer) takeAll() []*outboundStream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	lines := p.lines
-	p.lines = nil
-	return lines
+	streams := p.idleStreams
+	p.idleStreams = nil
+	return streams
 }
 
 func newPeer(id NodeID) *peer { return &peer{id: id, wake: make(chan struct{}, 1)} }
 
-// put keeps a line for the next request, or drops it if enough are kept.
+// put keeps a stream for the next request, or closes it if enough are kept.
 func (p *peer) put(t *transport, l *outboundStream) {
 	p.mu.Lock()
-	kept := len(p.lines) < maxIdle
+	kept := len(p.idleStreams) < maxIdle
 	if kept {
-		p.lines = append(p.lines, l)
+		p.idleStreams = append(p.idleStreams, l)
 	}
 	p.mu.Unlock()
 	if !kept {
@@ -64,13 +68,13 @@ func (p *peer) put(t *transport, l *outboundStream) {
 	}
 }
 
-// met records the log that the peer announced.
-func (p *peer) met(log LogID) {
+// setLog records the log that the peer has announced. If that is a new log, the mark of the old one is forgotten.
+func (p *peer) setLog(log LogID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.log != log {
 		p.log, p.mark = log, mark{}
-		p.beat = time.Time{}
+		p.lastHeartbeat = time.Time{}
 	}
 }
 
@@ -116,15 +120,15 @@ func (q *request) end(term uint64) mark {
 	return mark{term, q.logTerm, q.index}
 }
 
-// heard records that the peer, as a follower, answered a request that was sent at began.
-func (p *peer) heard(q *request, began time.Time) {
+// noteAcknowledged records that the peer, as a follower, answered a request that was sent at began.
+func (p *peer) noteAcknowledged(q *request, began time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.term != q.term {
-		p.term, p.beat, p.index, p.knownCommit = q.term, time.Time{}, 0, 0
+		p.term, p.lastHeartbeat, p.index, p.knownCommit = q.term, time.Time{}, 0, 0
 	}
 	if q.heartbeat() {
-		p.beat, p.next = began, time.Duration(q.next)*time.Millisecond
+		p.lastHeartbeat, p.next = began, time.Duration(q.next)*time.Millisecond
 		return
 	}
 	p.index = max(p.index, q.index+uint64(len(q.entries)))
@@ -135,19 +139,19 @@ func (p *peer) heard(q *request, began time.Time) {
 func (p *peer) forceHeartbeat() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.beat = time.Time{}
+	p.lastHeartbeat = time.Time{}
 	signal(p.wake)
 }
 
-// onCredit returns for how long a request without entries can be skipped, because the peer has recently answered in
+// skippableFor returns for how long a request without entries can be skipped, because the peer has recently answered in
 // this term and already knows its content. It returns 0 if the request must be sent.
-func (p *peer) onCredit(q *request, interval time.Duration) time.Duration {
+func (p *peer) skippableFor(q *request, interval time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.term != q.term || !q.heartbeat() && (q.index != p.index || q.commit > p.knownCommit) {
 		return 0
 	}
-	return max(0, min(interval, p.next)-time.Since(p.beat))
+	return max(0, min(interval, p.next)-time.Since(p.lastHeartbeat))
 }
 
 // has reports whether the peer's log is the one at address, and contains the entry at index.

@@ -9,6 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file has the operations of a leader: committing a command, confirming the leadership, and transferring it. It
+// also converts the Raft library's errors into ones that say whether a command may have been committed.
+
 // begin registers an operation that waits for Raft, so that stop waits for it. It returns false if the instance is
 // stopping.
 func (i *instance) begin() bool {
@@ -41,7 +44,7 @@ func (q *Quorum) Raise(ctx context.Context, generation uint64) error {
 		return fmt.Errorf("raise generation to %d: %w", generation, errFormat)
 	}
 	i, err := q.leader()
-	if err == nil && i.drive.generation.Load() < generation {
+	if err == nil && i.fsm.generation.Load() < generation {
 		_, _, err = i.propose(ctx, raiseEntry(generation))
 		q.wake()
 	}
@@ -118,7 +121,7 @@ func (q *Quorum) Verify(ctx context.Context) error {
 		return err
 	}
 	term := i.leadTerm.Load()
-	if err := i.transport.confirm(ctx, term); err != nil {
+	if err := i.transport.confirmLeadership(ctx, term); err != nil {
 		return fmt.Errorf("confirm that this node leads: %w", err)
 	}
 	if !i.leads() || i.leadTerm.Load() != term {
@@ -131,7 +134,7 @@ func (q *Quorum) Verify(ctx context.Context) error {
 // the answer, and becomes a client.
 func (q *Quorum) Greet(ctx context.Context, leader NodeID) {
 	if i := q.current.Load(); i != nil {
-		_, _ = i.reach(ctx, leader) // a refusal has already taken effect
+		_, _ = i.reach(ctx, leader) // if the leader answers that this node was removed, greet stops the log
 	}
 }
 

@@ -1,18 +1,36 @@
 // Package quorum keeps a replicated log on a few nodes, and drives a state machine with it. That machine is the lock
-// table, which this package treats as opaque.
+// table, which this package treats as opaque. Unlike a usual Raft cluster, this one has no administrator: machines
+// join, sleep, leave and are restored from backups, and locks must keep working without ever being granted twice.
 //
-// A node either founds a table as its only voter, or follows another node's table as a client, which keeps no log until
-// the leader makes it a voter. Fixed rules decide who votes (Voters), and which table is kept when two meet
-// (Reconcile). Tables are disposable. Each has a generation above those of all tables that its members have seen, which
-// fences the grants of earlier tables. A sole voter can hand over its vote (vote.go). One that is restored from a
-// backup does not continue its log (restored.go).
+// # Roles
 //
-// The Raft library provides elections, replication and storage. The transport is our own, over streams that the caller
-// supplies, for four reasons: messages are size-checked before allocation and cannot crash the program; the stream
-// identifies the sender; a log that was restored from an old copy, or recreated, is detected before it votes; and the
-// heartbeats of an idle table cost almost nothing (see credit).
+// A node has no table, is a client of a table, or is one of its voters. Only a voter keeps a log.
 //
-// reconfigure.go has the order in which the voters change.
+//	Found     any role -> the only voter of a new table
+//	Follow    any role -> a client of another node's table
+//	Accept    client -> voter: the leader fills the new log, and then gives it a vote (reconfigure.go)
+//	Give      the only voter -> client, while Take makes the recipient the only voter (vote.go)
+//	TakeOver  any role -> the only voter of a new table, when the other voters are lost for good
+//
+// A voter also becomes a client when the leader removes it, or when its log is lost or turns out to be an old copy.
+// Fixed rules decide who votes (Voters), and which table is kept when two meet (Reconcile).
+//
+// # Invariants
+//
+//   - Tables are disposable. Each has a generation above those of all tables that its members have seen, which fences
+//     the grants of earlier tables.
+//   - A vote belongs to a log, and not to a node. A log that was recreated or restored may have forgotten a promise,
+//     so it does not vote until the leader adds it again. A sole voter does not continue such a log (restored.go).
+//
+// # Parts
+//
+// A Quorum owns the record, which stores the node's role (table.go), and at most one instance, which is one run of Raft
+// on one log (instance.go). A change of the role stops the instance, saves the record, and starts the next (change.go).
+//
+// The Raft library provides elections, replication and storage. The transport is our own (transport.go), over streams
+// that the caller supplies, for four reasons: messages are size-checked before allocation and cannot crash the program;
+// the stream identifies the sender; a log that was restored from an old copy, or recreated, is detected before it
+// votes; and the heartbeats of an idle table cost almost nothing (heartbeatlease.go).
 package quorum
 
 import (
@@ -82,14 +100,14 @@ type Quorum struct {
 	copies *copyFile
 
 	current  atomic.Pointer[instance]
-	raisedTo atomic.Uint64 // record.generation
+	raisedTo atomic.Uint64 // a copy of record.generation that needs no mutex
 
 	mu      longMutex // also held while a log shuts down
 	record  *record
 	unsaved bool  // the last save has failed, so the disk may have another record
 	sealed  LogID // this log must not be started: see Seal
 	problem error
-	again   time.Time // when to retry a log that failed
+	retryAt time.Time // when to retry a log that failed
 	pause   time.Duration
 	last    Status
 	closed  bool
@@ -137,8 +155,9 @@ func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
 	return q, nil
 }
 
-// resume checks the stored state at startup. It gives up the log if that is not the one written here, or if it is a
-// sole voter's and the state is a copy.
+// resume checks at startup whether the stored state has been copied or moved. It discards a log whose files are not the
+// ones that this node wrote. It also discards a sole voter's log if the record is a copy, after saving its state for
+// the recovery.
 func (q *Quorum) resume() error {
 	r, dir := q.record, q.config.Dir
 	copied, err := r.stamp.copied(dir)
@@ -146,12 +165,12 @@ func (q *Quorum) resume() error {
 		return err
 	}
 	moved := false
-	if r.place != (logIdentity{}) {
-		at, err := placeOf(logDir(dir, r.log))
+	if r.identity != (logIdentity{}) {
+		at, err := identityOf(logDir(dir, r.log))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		moved = !at.same(r.place)
+		moved = !at.same(r.identity)
 	}
 	switch {
 	case r.alone && (copied || moved):
@@ -159,33 +178,35 @@ func (q *Quorum) resume() error {
 		if err := q.salvage(); err != nil {
 			q.log.Warn("the locks in that log can be recovered only from the other members", "cause", err)
 		}
-		return q.forget()
+		return q.discardLog()
 	case moved:
 		q.log.Warn("the lock log is lost, or a copy: this node votes again when the leader has re-added it", "dir", dir)
-		return q.forget()
+		return q.discardLog()
 	case copied && r.log == LogID{} && r.table != TableID{}: // it may have been given the vote since
 		r.restored = true
 	}
-	return sweep(dir, r.log)
+	return removeOtherLogs(dir, r.log)
 }
 
-// forget discards a log that is outdated or no longer needed. The caller holds the mutex, or has exclusive access.
-func (q *Quorum) forget() error {
+// discardLog deletes a log that is outdated or no longer needed. A sole voter thereby becomes a restored node. The
+// caller holds the mutex, or has exclusive access.
+func (q *Quorum) discardLog() error {
 	r := q.record
 	r.restored = r.restored || r.alone
-	q.drop()
+	q.clearLog()
 	if err := q.save(); err != nil {
 		return err
 	}
-	return sweep(q.config.Dir, r.log)
+	return removeOtherLogs(q.config.Dir, r.log)
 }
 
-// drop removes the log from the record.
-func (q *Quorum) drop() {
+// clearLog removes the log from the record.
+func (q *Quorum) clearLog() {
 	r := q.record
-	r.log, r.place, r.founded, r.alone = LogID{}, logIdentity{}, false, false
+	r.log, r.identity, r.founded, r.alone = LogID{}, logIdentity{}, false, false
 }
 
+// save writes the record, with the current marks of the other nodes' logs. The caller holds the mutex.
 func (q *Quorum) save() error {
 	r := q.record
 	if i := q.current.Load(); i != nil {
@@ -255,11 +276,11 @@ func (q *Quorum) step() (wait time.Duration) {
 		q.stopEnded(i)
 	}
 	if q.current.Load() == nil && q.record.log != (LogID{}) && q.record.log != q.sealed {
-		if wait = time.Until(q.again); wait <= 0 {
+		if wait = time.Until(q.retryAt); wait <= 0 {
 			wait = q.tryStart(nil)
 		}
 	}
-	q.follow()
+	q.updateRecord()
 	if s := q.status(); !s.equal(q.last) {
 		q.last = s
 		signal(q.changes)
@@ -290,7 +311,7 @@ func (q *Quorum) backOff(err error) time.Duration {
 	}
 	q.problem = err
 	q.pause = min(2*q.pause, 16*q.pace.retry)
-	q.again = time.Now().Add(q.pause)
+	q.retryAt = time.Now().Add(q.pause)
 	return q.pause
 }
 
@@ -305,34 +326,35 @@ func (q *Quorum) halt(i *instance) error {
 func (q *Quorum) stopEnded(i *instance) {
 	why := i.store.problem()
 	q.halt(i)
-	switch end(i.ended.Load()) {
-	case endDisk:
+	switch stopReason(i.ended.Load()) {
+	case stopDiskFailed:
 		q.pause = q.pace.retry / 2
 		q.backOff(why)
 		return
-	case endReplaced:
+	case stopLogReplaced:
 		return
-	case endForgotten:
+	case stopOldCopy:
 		q.log.Warn("the lock log is an old copy: this node votes again when the leader has re-added it", "dir", q.config.Dir)
-	case endRemoved:
+	case stopRemoved:
 		q.log.Debug("this node is no longer a voter", "table", q.record.table)
-	case endUnfilled:
+	case stopUnfilled:
 		q.log.Debug("no leader has sent entries for the new lock log: this node is a client again", "table", q.record.table)
 	}
-	if err := q.forget(); err != nil {
+	if err := q.discardLog(); err != nil {
 		q.backOff(err)
 	}
 }
 
-// follow updates the record from the log.
-func (q *Quorum) follow() {
+// updateRecord saves what the running log shows: the table's generation, whether this node is the only voter, and
+// whether the table is shared.
+func (q *Quorum) updateRecord() {
 	i := q.current.Load()
 	if i == nil {
 		return
 	}
 	r := q.record
 	before := *r
-	r.generation = max(r.generation, i.drive.generation.Load())
+	r.generation = max(r.generation, i.fsm.generation.Load())
 	if voters := i.voters(); len(voters) > 0 {
 		r.alone = slices.Equal(voters, []NodeID{q.config.Node})
 		r.shared = r.shared || len(voters) > 1

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestALoneVoterTakesInCommandsAndKeepsThem(t *testing.T) {
+func TestSoleVoterCommitsAndKeepsCommands(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")
@@ -42,7 +42,7 @@ func TestALoneVoterTakesInCommandsAndKeepsThem(t *testing.T) {
 	})
 }
 
-func TestThreeVotersSurviveOne(t *testing.T) {
+func TestThreeVotersSurviveTheLossOfOne(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")

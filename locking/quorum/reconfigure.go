@@ -12,9 +12,12 @@ import (
 	"resonate/pkg/timers"
 )
 
-// Raft changes one voter at a time, and each step takes effect before it is committed. A step after which the reachable
-// voters are no majority therefore stops the table. So the leader first finds out which nodes answer, and then takes
-// only steps that keep their majority: it adds nodes that answer, removes those that do not, and removes the rest last.
+// This file changes the set of voters. Raft changes one voter at a time, and each step takes effect before it is
+// committed. A step after which the reachable voters are no majority therefore stops the table.
+//
+// So the leader first finds out which nodes answer, and then takes only steps that keep their majority: it adds nodes
+// that answer, removes those that do not, and removes the rest last. voters.go chooses the set, and addvoters.go has
+// the step from one voter to three.
 
 // Unreachable is the error of SetVoters if a node that it needs does not answer. The voters are unchanged.
 type Unreachable struct {
@@ -25,11 +28,12 @@ type Unreachable struct {
 func (e *Unreachable) Error() string { return fmt.Sprintf("node %s cannot vote: %v", e.Node, e.Err) }
 func (e *Unreachable) Unwrap() error { return e.Err }
 
-// catchUp is how often the leader checks whether a new voter has caught up.
-const catchUp = 20 * time.Millisecond
+// catchUpInterval is how often the leader checks whether a new voter has caught up.
+const catchUpInterval = 20 * time.Millisecond
 
-// SetVoters makes the given nodes the voters. A voter among them may be unreachable, if a majority of them is not. New
-// voters get the log before their vote. Only the leader can call it, and it should retry on failure.
+// SetVoters makes the given nodes the voters. Current voters among them may be unreachable, as long as a majority of
+// the given nodes is reachable. New voters get the log before their vote. Only the leader can call it, and it should
+// retry on failure.
 func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 	i, err := q.leader()
 	if err != nil {
@@ -38,7 +42,7 @@ func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 	if len(want) == 0 || len(want) > maxServers {
 		return fmt.Errorf("set %d voters: want 1 to %d", len(want), maxServers)
 	}
-	reached, err := i.survey(ctx, want)
+	reached, err := i.probeVoters(ctx, want)
 	if err != nil {
 		return err
 	}
@@ -62,8 +66,9 @@ func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 // reached has the address of the log of each node that has answered, including this one.
 type reached map[NodeID]raft.ServerAddress
 
-// survey contacts the current voters and the wanted ones. It fails if the wanted ones could not work.
-func (i *instance) survey(ctx context.Context, want []NodeID) (reached, error) {
+// probeVoters contacts the current voters and the wanted ones. It fails if a new voter does not answer, or if the
+// wanted voters that answer would be no majority.
+func (i *instance) probeVoters(ctx context.Context, want []NodeID) (reached, error) {
 	self, voters := i.transport.node, i.voters()
 	others := without(slices.Compact(slices.Sorted(slices.Values(slices.Concat(voters, want)))), self)
 	addresses, errs := make([]raft.ServerAddress, len(others)), make([]error, len(others))
@@ -106,8 +111,8 @@ func (i *instance) unwanted(want []NodeID, reached reached) []NodeID {
 
 // remove takes a node out of the configuration.
 func (i *instance) remove(ctx context.Context, id NodeID, reached reached) error {
-	// If another voter has just died, the removal would exist only in this log, and the unreachable node could not
-	// restore the majority by returning.
+	// Commit a barrier first, which proves that a majority is alive. If another voter had just died, the removal would
+	// exist only in this log, and the unreachable node could not restore the majority by returning.
 	if reached[id] == "" {
 		if err := i.await(ctx, func() raft.Future { return i.raft.Barrier(0) }); err != nil {
 			return err
@@ -127,10 +132,11 @@ func (i *instance) addVoter(ctx context.Context, id NodeID, want []NodeID, reach
 			return err
 		}
 	}
-	if err := i.stage(ctx, id, address); err != nil {
+	if err := i.addNonvoter(ctx, id, address); err != nil {
 		return err
 	}
-	// With both an unreachable voter and its successor, a majority would need one more of the reachable nodes.
+	// Remove an unreachable voter before adding its successor. With both, a majority would need one more reachable
+	// node.
 	if out := i.unwanted(want, reached); len(out) > 0 && reached[out[0]] == "" {
 		if err := i.remove(ctx, out[0], reached); err != nil {
 			return err
@@ -144,13 +150,13 @@ func (i *instance) addVoter(ctx context.Context, id NodeID, want []NodeID, reach
 	})
 }
 
-// stage adds a node as a non-voter, and waits until its log at address has all entries.
-func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddress) error {
+// addNonvoter adds a node as a non-voter, and waits until its log at address has all entries.
+func (i *instance) addNonvoter(ctx context.Context, id NodeID, address raft.ServerAddress) error {
 	if err := i.await(ctx, func() raft.Future { return i.raft.AddNonvoter(raft.ServerID(id), address, 0, 0) }); err != nil {
 		return err
 	}
 	for target := i.raft.LastIndex(); !i.transport.peer(id).has(address, target); {
-		if err := timers.Sleep(ctx, catchUp); err != nil {
+		if err := timers.Sleep(ctx, catchUpInterval); err != nil {
 			return fmt.Errorf("wait until it has the log: %w", err)
 		}
 		if !i.leads() {

@@ -71,7 +71,7 @@ func TestAnothersRemovalIsNotUndone(t *testing.T) {
 		if err := i.await(t.Context(), func() raft.Future { return i.raft.RemoveServer("b", 0, 0) }); err != nil {
 			t.Fatal(err)
 		}
-		n.part([]NodeID{"a"}, []NodeID{"b", "c"})
+		n.partition([]NodeID{"a"}, []NodeID{"b", "c"})
 		if err := i.await(t.Context(), func() raft.Future { return i.raft.RemoveServer("c", 0, 0) }); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestUncommittedEntriesAreNotAnnounced(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
 		a := n.cluster("a", "b", "c")
-		n.part([]NodeID{"a"}, []NodeID{"b", "c"})
+		n.partition([]NodeID{"a"}, []NodeID{"b", "c"})
 		for range 20 {
 			a.current.Load().raft.Apply(commandEntry([]byte("lost")), 0)
 		}

@@ -10,17 +10,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader that goes from three voters to one passes through two. If the other of the two is lost for good before it
-// has that entry, the table has no majority, though the removed voter is healthy. Earlier releases brought this about
-// by removing a forgotten voter last.
+// This file repairs a table that has lost its majority in the middle of a change of the voters. A leader that goes from
+// three voters to one passes through two. If the other of the two is lost for good before it has that entry, the table
+// has no majority, though the removed voter is healthy.
 //
-// The former leader then appends the three voters to its log again, in its old term, as if it had only been slow. That
-// is safe although the removal is not committed: only those two configurations exist, and their majorities overlap. It
-// decides nothing by itself, because an election among the three follows. But no node except the leader of a term may
-// append in it. The removal is this node's, and not the other's, if this node voted for itself in that term, and has
-// never seen the entry in the other's log.
+// The former leader then appends the configuration of three to its log again, in its old term, as if it had only been
+// slow. That is safe although the removal is not committed: only those two configurations exist, and their majorities
+// overlap. The entry decides nothing by itself, because an election among the three follows.
+//
+// Only the leader of a term may append in it, so this node must be sure that it made the removal, and not the other
+// voter. That holds if it voted for itself in that term, and has never seen the entry in the other's log.
 
-// Reinstate undoes such a removal, if the other voter is gone and the removed one is not. It reports whether it has.
+// Reinstate undoes this node's uncommitted removal of one of three voters, if the remaining other voter is gone and the
+// removed one is not. It reports whether it has done so.
 func (q *Quorum) Reinstate(gone func(NodeID) bool) (bool, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

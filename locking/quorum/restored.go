@@ -8,11 +8,11 @@ import (
 // A node whose state comes from a backup has forgotten what it did since. It may have granted locks, handed over its
 // vote, or been given the vote. Such a node is "restored": it has no log and accepts no offer, until it has seen
 // another node lead (Rejoin), or knows that no node votes and all forgotten leases have expired (Recover). The same
-// applies to a sole voter that has lost its log.
+// applies to a sole voter that has lost its log. lockservice/recovery.go takes these steps.
 //
-// The node detects this at startup, because copied files have a different identity: see stamp. A snapshot of a file
-// system or a machine keeps the identity. That case is detected at the first meeting with a node that knows of a later
-// turn or log entry: see Reconcile.
+// The node detects a restore at startup, because copied files have another identity (copydetect.go, logidentity.go). A
+// snapshot of a file system or a machine keeps the identity. That case is detected at the first meeting with a node
+// that knows of a later hand-over or log entry: see Reconcile.
 
 // Withdraw marks this node as restored and deletes its log, because theirs shows that its state is outdated.
 func (q *Quorum) Withdraw(theirs TableState) error {
@@ -20,7 +20,7 @@ func (q *Quorum) Withdraw(theirs TableState) error {
 		if r.table != theirs.Table {
 			return fmt.Errorf("withdraw from table %s: this node has table %s", theirs.Table, r.table)
 		}
-		q.drop()
+		q.clearLog()
 		r.restored, r.generation = true, max(r.generation, theirs.Generation)
 		r.handOvers = handOvers{turn: max(r.turn, theirs.Turn)}
 		return nil
@@ -38,8 +38,9 @@ func (q *Quorum) Rejoin() error {
 	return update(q, &q.record.restored, false)
 }
 
-// Awaits reports whether the restored node in state mine must not recover its table because of the node in state
-// theirs: that one votes, knows a leader, is handing over the vote, has a table to follow, or should recover it itself.
+// Awaits reports whether the restored node in state mine has to wait for the node in state theirs, instead of
+// recovering its table. That is so if the other node votes, knows a leader, is handing over the vote, has a table that
+// this node should follow, or is restored too and has the smaller ID.
 func Awaits(mine, theirs TableState) bool {
 	if theirs.Table != mine.Table {
 		return Reconcile(mine, theirs).Do == Follow

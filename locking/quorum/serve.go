@@ -11,10 +11,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file is the receiving side of the transport (transport.go). It accepts a peer's streams, checks their greetings,
+// and passes their requests to Raft.
+
 // maxCallers bounds the streams that one peer has open to this node.
 const maxCallers = 8
 
-// caller is a peer at the other end of a stream that it opened.
+// A caller is a stream that a peer has opened to this node, with the identity of that peer and of its log.
 type caller struct {
 	id  NodeID
 	log LogID
@@ -44,11 +47,12 @@ func (t *transport) accept(id NodeID, s io.ReadWriteCloser) error {
 // callerClosed handles the end of a caller's stream. If it was the leader's, the leader has died or must prove that it
 // is alive.
 func (t *transport) callerClosed(c *caller) {
-	if t.credit.lost(c) {
-		t.ask(c.id)
+	if t.lease.lost(c) {
+		t.sendAliveProbe(c.id)
 	}
 }
 
+// enter counts a stream that the peer has opened. It returns false if the peer has too many.
 func (p *peer) enter() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,7 +71,7 @@ func (p *peer) leave() {
 
 // serve answers a caller's requests. A malformed request closes the stream.
 func (t *transport) serve(p *peer, c *caller) {
-	if !t.welcome(p, c) {
+	if !t.acceptGreeting(p, c) {
 		return
 	}
 	for {
@@ -80,8 +84,8 @@ func (t *transport) serve(p *peer, c *caller) {
 			writeFrame(c.s, (&answer{reason: err.Error()}).encode())
 			return
 		}
-		if (q.kind == kindVote || q.kind == kindPreVote) && t.host.expelled(c.id) {
-			return // it reconnects, and the greeting says why it gets no votes
+		if (q.kind == kindVote || q.kind == kindPreVote) && t.host.hasRemoved(c.id) {
+			return // the caller reconnects, and learns from the greeting that it was removed
 		}
 		p.noteRequest(q)
 		a, err := t.answer(c, q)
@@ -97,8 +101,8 @@ func (t *transport) serve(p *peer, c *caller) {
 	}
 }
 
-// welcome exchanges greetings, within the short timeout.
-func (t *transport) welcome(p *peer, c *caller) bool {
+// acceptGreeting exchanges greetings, within the short timeout.
+func (t *transport) acceptGreeting(p *peer, c *caller) bool {
 	late := time.AfterFunc(t.pace.short, func() { c.s.Close() })
 	defer late.Stop()
 	b, err := readFrame(c.r, maxGreeting)
@@ -112,10 +116,10 @@ func (t *transport) welcome(p *peer, c *caller) bool {
 	own := greeting{table: t.table, log: t.log}
 	own.seenLog, own.seen = p.seen()
 	switch {
-	case g.table == t.table && t.host.expelled(c.id):
+	case g.table == t.table && t.host.hasRemoved(c.id):
 		own.removed, own.refusal = true, "the sender is not a voter of this table"
 	default:
-		if err := t.compare(p, &g); err != nil {
+		if err := t.checkGreeting(p, &g); err != nil {
 			own.refusal = err.Error()
 		}
 	}
@@ -127,16 +131,16 @@ func (t *transport) welcome(p *peer, c *caller) bool {
 func (t *transport) answer(c *caller, q *request) (answer, error) {
 	switch q.kind {
 	case kindAppend:
-		return t.follow(c, q)
+		return t.handleAppend(c, q)
 	case kindPreVote:
-		return t.consider(c, q)
+		return t.handlePreVote(c, q)
 	case kindVote:
 		return t.vote(c, q)
 	case kindSnapshot:
-		return t.install(c, q)
+		return t.handleSnapshot(c, q)
 	case kindAlive:
 		t.forceHeartbeats()
-		t.distrust()
+		t.probeLeader()
 		return answer{}, nil
 	}
 	if !lists(t.host.configuration(), c.id) {
@@ -147,15 +151,15 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 
 // campaign starts an election at once, at the request of the given node.
 func (t *transport) campaign(id NodeID, log LogID) error {
-	t.credit.void() // so that a failed election is retried after the usual timeout
+	t.lease.revoke() // so that a failed election is retried after the usual timeout
 	_, err := t.submit(&raft.TimeoutNowRequest{RPCHeader: t.header(id, log)}, nil)
 	return err
 }
 
-// follow passes a leader's AppendEntries request to Raft.
-func (t *transport) follow(c *caller, q *request) (answer, error) {
+// handleAppend passes a leader's AppendEntries request to Raft, and extends the leader's lease if Raft accepts it.
+func (t *transport) handleAppend(c *caller, q *request) (answer, error) {
 	if len(q.entries) > 0 {
-		t.touch()
+		t.markActive()
 	}
 	if q.index > 0 {
 		q = q.after(t.host.compacted())
@@ -169,7 +173,7 @@ func (t *transport) follow(c *caller, q *request) (answer, error) {
 		return answer{}, err
 	}
 	if a.Success {
-		t.credit.give(c, min(time.Duration(min(q.next, 1<<20))*time.Millisecond, t.pace.idle))
+		t.lease.extend(c, min(time.Duration(min(q.next, 1<<20))*time.Millisecond, t.pace.idle))
 	}
 	return answer{term: a.Term, lastIndex: a.LastLog, granted: a.Success, noBackoff: a.NoRetryBackoff}, nil
 }
@@ -190,9 +194,9 @@ func (t *transport) submit(command any, data io.Reader) (any, error) {
 	}
 }
 
-// confirm returns nil if a majority of the voters follows this leader in term, at some moment after the call began. If
-// a concurrent caller asks for a later term, the result may be for that term.
-func (t *transport) confirm(ctx context.Context, term uint64) error {
+// confirmLeadership returns nil if a majority of the voters follows this leader in term, at some moment after the call
+// began. If a concurrent caller asks for a later term, the result may be for that term.
+func (t *transport) confirmLeadership(ctx context.Context, term uint64) error {
 	voters := t.host.voters()
 	others := without(voters, t.node)
 	ctx, cancel := context.WithCancel(ctx)
@@ -200,7 +204,7 @@ func (t *transport) confirm(ctx context.Context, term uint64) error {
 	follows := make(chan bool, len(others))
 	for _, id := range others {
 		p := t.peer(id)
-		r, run := p.waits.join(term)
+		r, run := p.checks.join(term)
 		if run && !t.spawn(func() { t.runRounds(p) }) {
 			return errStopped
 		}

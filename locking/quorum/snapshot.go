@@ -11,9 +11,10 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
-// The library (1.7.3) mishandles a follower whose log extends beyond a snapshot of the leader. It refuses entries that
-// directly follow its own snapshot. When it is then sent the snapshot, it deletes entries that it has acknowledged,
-// still counts them as present, and panics when they are committed. The transport shields it from those requests.
+// This file works around the Raft library's handling of snapshots. Version 1.7.3 mishandles a follower whose log
+// extends beyond a snapshot of the leader. It refuses entries that directly follow its own snapshot. When it is then
+// sent the snapshot, it deletes entries that it has acknowledged, still counts them as present, and panics when they
+// are committed. The transport (serve.go) shields it from those requests.
 
 // after returns the append request without the entries up to compacted. Those are committed, so they match any
 // leader's.
@@ -28,10 +29,10 @@ func (q *request) after(compacted uint64) *request {
 	return &rest
 }
 
-// install makes Raft install a leader's snapshot, unless this log already has the snapshot's last entry.
-func (t *transport) install(c *caller, q *request) (answer, error) {
+// handleSnapshot makes Raft install a leader's snapshot, unless this log already has the snapshot's last entry.
+func (t *transport) handleSnapshot(c *caller, q *request) (answer, error) {
 	data := io.LimitReader(c.r, int64(q.size))
-	a, err := t.follow(c, &request{kind: kindAppend, term: q.term, index: q.index, logTerm: q.logTerm})
+	a, err := t.handleAppend(c, &request{kind: kindAppend, term: q.term, index: q.index, logTerm: q.logTerm})
 	if err != nil {
 		return answer{}, err
 	}
@@ -48,7 +49,7 @@ func (t *transport) install(c *caller, q *request) (answer, error) {
 		return answer{}, err
 	}
 	if done.Success && a.lastIndex >= q.index {
-		t.host.finish(endReplaced)                               // Raft restarts, and so forgets the deleted entries
+		t.host.finish(stopLogReplaced)                           // Raft restarts, and so forgets the deleted entries
 		return answer{}, errors.New("the log is being reopened") // the leader repeats the request
 	}
 	return answer{term: done.Term, granted: done.Success}, err
@@ -65,9 +66,9 @@ func (i *instance) compacted() uint64 {
 	return i.position().index
 }
 
-// joinLog deletes entries that end before the latest snapshot. They remain after a crash between writing a leader's
-// snapshot and deleting the older entries, and no new entry could be appended to them.
-func joinLog(s *store, snaps raft.SnapshotStore) error {
+// dropEntriesBeforeSnapshot deletes entries that end before the latest snapshot. They remain after a crash between
+// writing a leader's snapshot and deleting the older entries, and no new entry could be appended to them.
+func dropEntriesBeforeSnapshot(s *store, snaps raft.SnapshotStore) error {
 	list, err := snaps.List()
 	first, firstErr := s.FirstIndex()
 	last, lastErr := s.LastIndex()
@@ -94,7 +95,7 @@ func (s logSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return list, err
 }
 
-// A snapshotStore is the library's store, which does not sync the names of a snapshot's files.
+// A snapshotStore wraps the library's store, and syncs the directories of a new snapshot, which the library omits.
 type snapshotStore struct {
 	*raft.FileSnapshotStore
 	dir string

@@ -2,6 +2,9 @@ package quorum
 
 import "slices"
 
+// This file reports a node's role in its table: Status to the caller, and TableState to other nodes. The package
+// comment lists the roles.
+
 // A Role is a node's part in a table.
 type Role string
 

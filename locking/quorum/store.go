@@ -17,6 +17,9 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
+// This file keeps a log and its votes on disk, with the raft-wal library. A full or failing disk must cost the node
+// only its vote, and not crash the program: see store. rewrite.go makes a log safe to use again after a failure.
+
 // segmentSize is the preallocated size of a log file, in bytes. The library's default of 64 MiB is meant for servers.
 const segmentSize = 2 << 20
 
@@ -39,16 +42,16 @@ type store struct {
 	dir      string
 	wal      *wal.WAL
 	fault    func(op string) error // for tests: fails an operation before it is tried
-	broken   func()                // called once
+	broken   func()                // called at the first failure
 	released chan struct{}
 	once     sync.Once
 
 	mu  sync.Mutex
 	err *diskError
-	end mark // see furthest
+	end mark // the last entry before a truncation: see furthest
 
-	ends  [2]raft.Log // the lowest and the highest entry that were read since entries were last dropped
-	drops int         // how often they were
+	cached [2]raft.Log // the lowest and the highest entry that were read since entries were last dropped
+	drops  int         // how often entries were dropped
 }
 
 var (
@@ -187,7 +190,7 @@ func (s *store) DeleteRange(from, to uint64) error {
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.ends, s.drops = [2]raft.Log{}, s.drops+1
+		s.cached, s.drops = [2]raft.Log{}, s.drops+1
 	}()
 	return s.write("drop entries", func() error { return s.wal.DeleteRange(from, to) })
 }
@@ -223,11 +226,11 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// read reads and checks an entry. An idle leader asks for the last one and, for the library's metrics, the first one
-// every few seconds. So these are kept in memory.
+// read reads and checks an entry. It caches the lowest and the highest entry, because an idle leader asks for the last
+// one and, for the library's metrics, the first one every few seconds.
 func (s *store) read(index uint64, l *raft.Log) error {
 	s.mu.Lock()
-	ends, drops := s.ends, s.drops
+	ends, drops := s.cached, s.drops
 	s.mu.Unlock()
 	for _, kept := range ends {
 		if index != 0 && index == kept.Index {
@@ -245,12 +248,12 @@ func (s *store) read(index uint64, l *raft.Log) error {
 	defer s.mu.Unlock()
 	switch {
 	case drops != s.drops:
-	case s.ends[0].Index == 0:
-		s.ends = [2]raft.Log{*l, *l}
-	case index < s.ends[0].Index:
-		s.ends[0] = *l
-	case index > s.ends[1].Index:
-		s.ends[1] = *l
+	case s.cached[0].Index == 0:
+		s.cached = [2]raft.Log{*l, *l}
+	case index < s.cached[0].Index:
+		s.cached[0] = *l
+	case index > s.cached[1].Index:
+		s.cached[1] = *l
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestEndsOfTheLogAreReadOnce(t *testing.T) {
+func TestFirstAndLastEntriesAreCached(t *testing.T) {
 	s, err := openStore(filepath.Join(t.TempDir(), "log"), hclog.NewNullLogger(), nil, func() {})
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,9 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
+// This file has the IDs of nodes, tables and logs, and the record: the small file that stores a node's table, its role,
+// and the generations that it has seen. The package comment says how the role changes.
+
 const idSize = 16
 
 // A NodeID is a node's name in the network layer. It is at most 128 bytes long.
@@ -50,8 +53,8 @@ type record struct {
 	shared     bool   // other nodes have used the table
 	restored   bool   // the state is an old copy: see restored.go
 	stamp      copyDetector
-	place      logIdentity
-	marks      map[NodeID]known
+	identity   logIdentity
+	marks      map[NodeID]peerLog
 	handOvers
 }
 
@@ -64,8 +67,8 @@ func (r *record) enter(table TableID, generation uint64) {
 	r.table, r.generation, r.handOvers = table, generation, handOvers{}
 }
 
-// known is what this node has seen of another node's log.
-type known struct {
+// peerLog is what this node has seen of another node's log.
+type peerLog struct {
 	log  LogID
 	mark mark
 }
@@ -88,8 +91,8 @@ func (r *record) fields(c *wire.Codec, node *NodeID) {
 	wire.Bool(c, 6, &r.founded)
 	wire.Bool(c, 7, &r.alone)
 	wire.Bool(c, 8, &r.shared)
-	wire.Uint(c, 10, &r.place.device)
-	wire.Uint(c, 11, &r.place.inode)
+	wire.Uint(c, 10, &r.identity.device)
+	wire.Uint(c, 11, &r.identity.inode)
 	wire.Each(c, 12, r.allMarks, (*storedMark).fields, r.takeMark)
 	wire.Uint(c, 13, &r.turn)
 	wire.String(c, 14, &r.recipient)
@@ -101,7 +104,7 @@ func (r *record) fields(c *wire.Codec, node *NodeID) {
 // A storedMark is one entry of record.marks.
 type storedMark struct {
 	node NodeID
-	known
+	peerLog
 }
 
 func (m *storedMark) fields(c *wire.Codec) {
@@ -122,7 +125,7 @@ func (r *record) takeMark(m *storedMark) error {
 	if len(r.marks) == maxMarks || len(m.node) > maxNodeID {
 		return malformed("marks")
 	}
-	r.marks[m.node] = m.known
+	r.marks[m.node] = m.peerLog
 	return nil
 }
 
@@ -142,7 +145,7 @@ func decodeRecord(b []byte, node NodeID) (*record, error) {
 	if sha256.Sum256(message) != [sha256.Size]byte(rest) {
 		return nil, malformed("wrong checksum")
 	}
-	r := &record{marks: make(map[NodeID]known)}
+	r := &record{marks: make(map[NodeID]peerLog)}
 	var of NodeID
 	err := format.Decode(message, func(c *wire.Codec) { r.fields(c, &of) })
 	switch {
@@ -162,7 +165,7 @@ func loadRecord(dir string, node NodeID) (*record, error) {
 	path := filepath.Join(dir, recordName)
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &record{marks: make(map[NodeID]known)}, nil
+		return &record{marks: make(map[NodeID]peerLog)}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open lock table's record: %w", err)

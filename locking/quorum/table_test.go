@@ -12,7 +12,7 @@ func sampleRecord() *record {
 	return &record{
 		table: tableOf(1), generation: 2, seen: 3, log: LogID{4}, founded: true, alone: true, shared: true, restored: true,
 		handOvers: handOvers{5, "h", LogID{6}}, stamp: copyDetector{[idSize]byte{7}, 8, 9},
-		place: logIdentity{6, 7}, marks: map[NodeID]known{"b": {LogID{8}, mark{9, 10, 11}}, "c": {LogID{12}, mark{13, 14, 15}}},
+		identity: logIdentity{6, 7}, marks: map[NodeID]peerLog{"b": {LogID{8}, mark{9, 10, 11}}, "c": {LogID{12}, mark{13, 14, 15}}},
 	}
 }
 

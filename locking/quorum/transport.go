@@ -15,22 +15,31 @@ import (
 	"resonate/pkg/timers"
 )
 
-// pace holds the timeouts and intervals.
+// This file is the sending side of the transport that carries Raft's requests between voters. serve.go is the receiving
+// side, election.go has the votes, and message.go the format.
+//
+// A stream begins with a greeting in each direction, and then carries one request and its answer at a time. The
+// greeting names the table and the sender's log, and the furthest mark that the sender has seen of the receiver's log.
+// A log that is behind that mark is an old copy: its instance stops before it answers any request on the stream.
+//
+// The transport skips the heartbeats that a follower does not need yet (heartbeatlease.go).
+
+// A pace is a set of timeouts and intervals. The program uses lan, and tests may use another.
 type pace struct {
-	raft   time.Duration // Raft's heartbeat, election and lease timeout
-	beat   time.Duration // heartbeat interval while the log is active
-	idle   time.Duration // heartbeat interval while it is idle
-	calm   time.Duration // how long the log counts as active after its last entry
-	short  time.Duration // timeout for an answer that needs at most one disk write
-	long   time.Duration // timeout for an answer that may need many
-	commit time.Duration // delay before followers learn of a commit, if no entry follows
-	retry  time.Duration // first retry interval after a disk failure
+	raft      time.Duration // Raft's heartbeat, election and lease timeout
+	beat      time.Duration // heartbeat interval while the log is active
+	idle      time.Duration // heartbeat interval while it is idle
+	activeFor time.Duration // how long the log counts as active after its last entry
+	short     time.Duration // timeout for an answer that needs at most one disk write
+	long      time.Duration // timeout for an answer that may need many
+	commit    time.Duration // delay before followers learn of a commit, if no entry follows
+	retry     time.Duration // first retry interval after a disk failure
 }
 
 // lan is the pace for nodes whose round trip is far below half a second. Raft waits up to twice its timeout, and two
 // such waits in a row have to stay below 5 s.
 var lan = pace{
-	raft: 1200 * time.Millisecond, beat: 250 * time.Millisecond, idle: 20 * time.Second, calm: 10 * time.Second,
+	raft: 1200 * time.Millisecond, beat: 250 * time.Millisecond, idle: 20 * time.Second, activeFor: 10 * time.Second,
 	short: 2 * time.Second, long: 10 * time.Second, commit: 5 * time.Second, retry: time.Second,
 }
 
@@ -46,11 +55,11 @@ type transport struct {
 	host  *instance
 
 	requests chan raft.RPC
-	credit   heartbeatLease
-	pulse    heartbeatAligner
+	lease    heartbeatLease
+	aligner  heartbeatAligner
 	ballot   ballot
 	active   atomic.Int64 // when the log was last active, in Unix nanoseconds
-	asking   atomic.Bool  // an ask is in progress
+	asking   atomic.Bool  // a sendAliveProbe is in progress
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -70,7 +79,7 @@ var (
 func newTransport(c *Config, p pace, r *record, h *instance) *transport {
 	t := &transport{
 		node: c.Node, table: r.table, log: r.log, pace: p, dial: c.Dial, host: h,
-		requests: make(chan raft.RPC), credit: heartbeatLease{usual: p.raft, clock: h.setTimeout}, pulse: heartbeatAligner{every: p.raft / 2, press: h.press},
+		requests: make(chan raft.RPC), lease: heartbeatLease{usual: p.raft, setTimeout: h.setTimeout}, aligner: heartbeatAligner{every: p.raft / 2, sendNow: h.sendHeartbeats},
 		peers: make(map[NodeID]*peer), streams: make(map[io.Closer]struct{}),
 	}
 	for id, k := range r.marks {
@@ -78,17 +87,18 @@ func newTransport(c *Config, p pace, r *record, h *instance) *transport {
 		t.peers[id].log, t.peers[id].mark = k.log, k.mark
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.touch()
+	t.markActive()
 	return t
 }
 
-// closing is how long Close waits for its goroutines. The streams of an unresponsive peer end only with its session.
-const closing = time.Second
+// closeTimeout is how long Close waits for its goroutines. The streams of an unresponsive peer end only with its
+// session.
+const closeTimeout = time.Second
 
 // Close closes all streams. Nothing that Raft does afterwards reaches another node.
 func (t *transport) Close() error {
 	t.cancel()
-	t.credit.stop()
+	t.lease.stop()
 	t.mu.Lock()
 	for s := range t.streams {
 		s.Close()
@@ -101,7 +111,7 @@ func (t *transport) Close() error {
 	}()
 	select {
 	case <-gone:
-	case <-time.After(closing):
+	case <-time.After(closeTimeout):
 	}
 	return nil
 }
@@ -137,13 +147,13 @@ func (t *transport) drop(s io.Closer) {
 }
 
 // marks returns what is known of the other nodes' logs.
-func (t *transport) marks() map[NodeID]known {
+func (t *transport) marks() map[NodeID]peerLog {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := make(map[NodeID]known, len(t.peers))
+	out := make(map[NodeID]peerLog, len(t.peers))
 	for id, p := range t.peers {
 		if log, m := p.seen(); log != (LogID{}) && len(out) < maxMarks {
-			out[id] = known{log, m}
+			out[id] = peerLog{log, m}
 		}
 	}
 	return out
@@ -160,35 +170,35 @@ func (t *transport) peer(id NodeID) *peer {
 	return p
 }
 
-// touch marks the log as active.
-func (t *transport) touch() { t.active.Store(time.Now().UnixNano()) }
+// markActive marks the log as active.
+func (t *transport) markActive() { t.active.Store(time.Now().UnixNano()) }
 
 // interval returns the current heartbeat interval.
 func (t *transport) interval() time.Duration {
-	if time.Since(time.Unix(0, t.active.Load())) < t.pace.calm {
+	if time.Since(time.Unix(0, t.active.Load())) < t.pace.activeFor {
 		return t.pace.beat
 	}
 	return t.pace.idle
 }
 
-// distrust asks the leader for a heartbeat, and ends its credit unless one arrives soon.
-func (t *transport) distrust() {
-	t.touch()
-	if leader := t.credit.cut(t.pace.raft / 2); leader != nil {
-		t.ask(leader.id)
+// probeLeader asks the leader for a heartbeat, and ends its lease unless one arrives soon.
+func (t *transport) probeLeader() {
+	t.markActive()
+	if leader := t.lease.limit(t.pace.raft / 2); leader != nil {
+		t.sendAliveProbe(leader.id)
 	}
 }
 
-// suspect makes all voters distrust the leader. A new one can be elected only if they time out, too.
+// suspect makes all voters probe the leader. A new leader can be elected only if their leases end, too.
 func (t *transport) suspect() {
-	t.touch()
-	if t.credit.cut(t.pace.raft/2) != nil {
-		t.ask(without(t.host.voters(), t.node)...)
+	t.markActive()
+	if t.lease.limit(t.pace.raft/2) != nil {
+		t.sendAliveProbe(without(t.host.voters(), t.node)...)
 	}
 }
 
-// ask sends kindAlive to nodes, unless that is already in progress. A live leader responds with heartbeats.
-func (t *transport) ask(nodes ...NodeID) {
+// sendAliveProbe sends kindAlive to nodes, unless that is already in progress. A live leader responds with heartbeats.
+func (t *transport) sendAliveProbe(nodes ...NodeID) {
 	if !t.asking.CompareAndSwap(false, true) {
 		return
 	}
@@ -206,7 +216,7 @@ func (t *transport) ask(nodes ...NodeID) {
 
 // forceHeartbeats makes sure that the next heartbeat to every peer is really sent.
 func (t *transport) forceHeartbeats() {
-	t.touch()
+	t.markActive()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
@@ -214,9 +224,9 @@ func (t *transport) forceHeartbeats() {
 	}
 }
 
-// retire closes the idle streams after this node lost the leadership, so that its followers notice at once that the
-// promised heartbeats will not come.
-func (t *transport) retire() {
+// closeIdleStreams closes the idle streams after this node lost the leadership, so that its followers notice at once
+// that the promised heartbeats will not come.
+func (t *transport) closeIdleStreams() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
@@ -246,6 +256,8 @@ func (t *transport) header(id NodeID, log LogID) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(log.String())}
 }
 
+// AppendEntries implements raft.Transport. It splits many entries into several messages. It answers a request without
+// entries by itself if the follower has recently acknowledged all that the request says.
 func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.ctx.Err() != nil {
 		return raft.ErrTransportShutdown
@@ -254,14 +266,14 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	entries := args.Entries
 	q := &request{kind: kindAppend, term: args.Term, index: args.PrevLogEntry, logTerm: args.PrevLogTerm, commit: args.LeaderCommitIndex}
 	if len(entries) > 0 {
-		t.touch()
-	} else if !q.heartbeat() && p.onCredit(q, t.interval()) > 0 || t.rest(p, q) {
+		t.markActive()
+	} else if !q.heartbeat() && p.skippableFor(q, t.interval()) > 0 || t.delayIdleHeartbeat(p, q) {
 		*resp = raft.AppendEntriesResponse{Term: q.term, LastLog: q.index, Success: true}
 		return nil
 	}
 	for {
-		q.entries, entries = part(entries)
-		send, maxWait := t.deliver, t.pace.long
+		q.entries, entries = splitEntries(entries)
+		send, maxWait := t.callWithRetry, t.pace.long
 		if q.heartbeat() {
 			send, maxWait = t.call, t.pace.short
 			q.next = uint64(t.interval().Milliseconds())
@@ -277,9 +289,9 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 			p.forceHeartbeat()
 			return nil
 		}
-		p.heard(q, began)
+		p.noteAcknowledged(q, began)
 		if len(entries) == 0 {
-			t.rest(p, q)
+			t.delayIdleHeartbeat(p, q)
 			return nil
 		}
 		last := q.entries[len(q.entries)-1]
@@ -287,8 +299,8 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	}
 }
 
-// part splits off as many entries as fit in one message.
-func part(entries []*raft.Log) (first, rest []*raft.Log) {
+// splitEntries splits off as many entries as fit in one message.
+func splitEntries(entries []*raft.Log) (first, rest []*raft.Log) {
 	size := 0
 	for n, e := range entries {
 		if size += len(e.Data); n == maxEntries || n > 0 && size > maxPart {
@@ -308,7 +320,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 	if err != nil {
 		return err
 	}
-	a, err := t.deliver(t.peer(NodeID(id)), q, snapshot, maxWait)
+	a, err := t.callWithRetry(t.peer(NodeID(id)), q, snapshot, maxWait)
 	*resp = raft.InstallSnapshotResponse{Term: a.term, Success: a.granted}
 	return err
 }
@@ -318,9 +330,9 @@ func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 	return err
 }
 
-// deliver repeats call until the peer answers or no longer needs the request. After a failure, Raft would retry only
-// with the next entry, and after a pause of up to ten seconds. But a returning voter may be needed at once.
-func (t *transport) deliver(p *peer, q *request, data []byte, maxWait time.Duration) (answer, error) {
+// callWithRetry repeats call until the peer answers or no longer needs the request. After a failure, Raft would retry
+// only with the next entry, and after a pause of up to ten seconds. But a returning voter may be needed at once.
+func (t *transport) callWithRetry(p *peer, q *request, data []byte, maxWait time.Duration) (answer, error) {
 	for {
 		a, err := t.call(p, q, data, maxWait)
 		if err == nil {
@@ -444,23 +456,24 @@ func (t *transport) greet(p *peer, l *outboundStream) error {
 	case err != nil:
 		return err
 	case g.removed:
-		t.host.finish(endRemoved)
+		t.host.finish(stopRemoved)
 		return errors.New(g.refusal)
 	case g.refusal != "":
 		return errors.New(g.refusal)
 	}
-	return t.compare(p, &g)
+	return t.checkGreeting(p, &g)
 }
 
-// compare checks an accepted greeting: it must be about the same table, and must not show that this log is an old copy.
-func (t *transport) compare(p *peer, g *greeting) error {
+// checkGreeting checks an accepted greeting: it must be about the same table, and must not show that this log is an old
+// copy.
+func (t *transport) checkGreeting(p *peer, g *greeting) error {
 	if g.table != t.table {
 		return fmt.Errorf("its table is %s, this node's is %s", g.table, t.table)
 	}
 	if g.seenLog == t.log && t.host.mark().behind(g.seen) {
-		t.host.finish(endForgotten)
+		t.host.finish(stopOldCopy)
 		return errors.New("this node's lock log is an old copy")
 	}
-	p.met(g.log)
+	p.setLog(g.log)
 	return nil
 }

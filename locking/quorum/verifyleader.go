@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// This file asks a follower whether it still follows this leader, for Quorum.Verify. The answer must be from after the
+// call began, so a call never joins a round that is already running. It shares the next round with all calls that
+// arrive meanwhile.
+
 // leaderChecks merges concurrent checks of whether a peer follows this leader into one request. Streams to a peer are
 // limited, and failing to get one would look as if the peer did not follow.
 type leaderChecks struct {
@@ -20,8 +24,8 @@ type round struct {
 	follows bool // valid when done is closed
 }
 
-// join returns a round that has not begun yet, and whether the caller must run it. The round's term is the highest of
-// those who joined.
+// join returns a round that has not begun yet, and whether the caller must run it. The round's term is the highest that
+// any of its callers has asked for.
 func (c *leaderChecks) join(term uint64) (r *round, run bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,19 +54,19 @@ func (t *transport) heartbeatNow(id NodeID) {
 		return
 	}
 	p := t.peer(id)
-	if _, run := p.waits.join(term); run {
+	if _, run := p.checks.join(term); run {
 		t.spawn(func() { t.runRounds(p) })
 	}
 }
 
 // runRounds runs rounds with p for as long as callers keep joining.
 func (t *transport) runRounds(p *peer) {
-	for r := p.waits.take(); r != nil; r = p.waits.take() {
+	for r := p.checks.take(); r != nil; r = p.checks.take() {
 		q := &request{kind: kindAppend, term: r.term, next: uint64(t.interval().Milliseconds())}
 		began := time.Now()
 		a, err := t.call(p, q, nil, t.pace.short)
 		if r.follows = err == nil && a.granted && a.term == r.term; r.follows {
-			p.heard(q, began)
+			p.noteAcknowledged(q, began)
 		}
 		close(r.done)
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestManyAskAtOnceWhoLeads has more ask at once than there may be streams between two nodes.
-func TestManyAskAtOnceWhoLeads(t *testing.T) {
+// TestConcurrentVerifyCallsSucceed has more ask at once than there may be streams between two nodes.
+func TestConcurrentVerifyCallsSucceed(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a", "b", "c")
@@ -34,7 +34,7 @@ func TestManyAskAtOnceWhoLeads(t *testing.T) {
 	})
 }
 
-func TestWhoComesWhileARoundRunsSharesTheNext(t *testing.T) {
+func TestChecksDuringARoundShareTheNext(t *testing.T) {
 	var c leaderChecks
 	first, run := c.join(3)
 	if !run {

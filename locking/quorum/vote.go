@@ -40,7 +40,7 @@ func (q *Quorum) Seal() (Copy, error) {
 		return Copy{}, err
 	}
 	// The machine has applied every command that was answered. The index has never been used for an entry.
-	c := Copy{q.record.table, i.drive.generation.Load(), i.raft.LastIndex() + 1, newID(), q.config.Machine.Snapshot()}
+	c := Copy{q.record.table, i.fsm.generation.Load(), i.raft.LastIndex() + 1, newID(), q.config.Machine.Snapshot()}
 	switch {
 	case !i.votesAlone(): // a change of the voters was under way
 		return Copy{}, errNotSole
@@ -68,13 +68,14 @@ func (q *Quorum) Give(recipient NodeID, offer Copy) error {
 		if err := q.copies.put(offer); err != nil { // to offer it again if the recipient has lost it
 			return err
 		}
-		q.drop()
+		q.clearLog()
 		r.turn, r.recipient, r.offer, r.shared = r.turn+1, recipient, offer.Offer, true
 		return nil
 	}, nil)
 }
 
-// Take makes this node the only voter, as the giver's standing says. It does nothing until Keep has stored the offer.
+// Take makes this node the only voter, if the giver's announced state says so. It does nothing until Keep has stored
+// the offer.
 func (q *Quorum) Take(giver TableState) error {
 	c := q.copies.get(giver.Table)
 	if c.Offer == (LogID{}) || c.Offer != giver.Offer || giver.Recipient != q.config.Node {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestMeetInOneTable(t *testing.T) {
+func TestReconcileDetectsHandOversAndOldCopies(t *testing.T) {
 	client := TableState{Node: "a", Table: tableOf(1), Generation: 2, Shared: true, Turn: 1}
 	voter, restored := client, client
 	voter.Voter, voter.Alone, voter.Index, restored.Restored = true, true, 10, true
@@ -73,8 +73,8 @@ func TestVoteIsHandedOver(t *testing.T) {
 	})
 }
 
-// TestBackupIsNoticedInPlace restores the files of an only voter over the present ones, which keep their inodes.
-func TestBackupIsNoticedInPlace(t *testing.T) {
+// TestRestoreInPlaceIsDetected restores the files of an only voter over the present ones, which keep their inodes.
+func TestRestoreInPlaceIsDetected(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := newNet(t, "a")

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// This file decides which members should vote, without I/O. reconfigure.go and vote.go carry out the change.
+
 // A Member is a node that may be a voter.
 type Member struct {
 	ID       NodeID
@@ -22,19 +24,19 @@ type Member struct {
 // loses nothing: it gets locks as a client when it returns.
 const longAway = 90 * time.Second
 
-// Voters returns the nodes that should vote: one of one or two nodes, three if at least three are always on, and five
-// if want is 5 and that many are available. It never returns two or four, which survive no more failures than one or
-// three. self is the current leader.
+// Voters returns the nodes that should vote: three if at least three always-on nodes are available, five if want is 5
+// and that many are, and otherwise one. It never returns two or four, which survive no more failures than one or three.
+// self is the current leader.
 //
 // A current voter keeps its vote, even while unreachable, until it is gone, or has been away for long and can be
 // replaced. New voters must be up, and witnesses are preferred. If there are not enough for three, self remains the
 // only voter, or an always-on node takes over from it. If self is gone, any node that is up does.
 func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID {
 	votes := func(m Member) bool { return slices.Contains(current, m.ID) }
-	var fit []Member // the eligible members
+	var eligible []Member // the eligible members
 	for _, m := range members {
 		if !m.Gone && (m.AlwaysOn || m.Witness) && (m.Up || votes(m) || m.ID == self) {
-			fit = append(fit, m)
+			eligible = append(eligible, m)
 		}
 	}
 	rank := func(m Member) int { // the lower the better
@@ -48,27 +50,27 @@ func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID 
 		}
 		return 2
 	}
-	slices.SortFunc(fit, func(a, b Member) int {
+	slices.SortFunc(eligible, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
 	})
 	for _, n := range []int{5, 3} {
-		if n <= max(want, 3) && len(fit) >= n {
-			return ids(fit[:n])
+		if n <= max(want, 3) && len(eligible) >= n {
+			return ids(eligible[:n])
 		}
 	}
-	return []NodeID{single(self, fit, members)}
+	return []NodeID{chooseSoleVoter(self, eligible, members)}
 }
 
-// single chooses the only voter: the leader, unless it is not always on and an always-on node is up, or it is gone and
-// any other node is up. fit has the always-on members, the best first.
-func single(self NodeID, fit, members []Member) NodeID {
-	if slices.ContainsFunc(fit, func(m Member) bool { return m.ID == self }) {
+// chooseSoleVoter chooses the only voter: the leader, unless it is not always on and an always-on node is up, or it is
+// gone and any other node is up. fit has the always-on members, the best first.
+func chooseSoleVoter(self NodeID, eligible, members []Member) NodeID {
+	if slices.ContainsFunc(eligible, func(m Member) bool { return m.ID == self }) {
 		return self
 	}
 	if slices.ContainsFunc(members, func(m Member) bool { return m.ID == self && m.Gone }) {
-		fit = slices.Concat(fit, slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.ID, b.ID) }))
+		eligible = slices.Concat(eligible, slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.ID, b.ID) }))
 	}
-	for _, m := range fit {
+	for _, m := range eligible {
 		if m.Up && !m.Gone {
 			return m.ID
 		}

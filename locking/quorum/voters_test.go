@@ -34,7 +34,7 @@ func nodeIDs(s string) (out []NodeID) {
 	return out
 }
 
-func TestVoters(t *testing.T) {
+func TestVotersAreChosenByAvailability(t *testing.T) {
 	for _, row := range []struct {
 		name    string
 		current string // who votes; the first leads
@@ -91,7 +91,7 @@ func TestVoters(t *testing.T) {
 }
 
 // The choice is stable, whichever of the voters leads, unless the members change.
-func TestVotersSettle(t *testing.T) {
+func TestChoiceOfVotersIsStable(t *testing.T) {
 	for _, members := range []string{"a", "a b", "a! b", "a! b! w+", "a b c", "a b c d e", "a b- c", "a! b! c", "a! b! c!", "a b c d w+ v+", "a b c~ d", "a b~ c~ d e"} {
 		for _, want := range []int{0, 3, 5} {
 			all := parseMembers(members)

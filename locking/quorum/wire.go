@@ -10,6 +10,8 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file has the framing and the encodings that the messages of message.go and the stored files share.
+
 // errFormat is wrapped by every error about malformed bytes from a peer or from disk.
 var errFormat = errors.New("malformed")
 
