@@ -12,6 +12,9 @@ import (
 	"resonate/locking"
 )
 
+// This file lets any node list the claims in the leader's table. A query is not logged: the leader confirms its
+// leadership with a quorum, and then answers from memory. use.go has the requests that change the table.
+
 // maxListed limits the number of claims in one answer.
 const maxListed = 1000
 
@@ -27,15 +30,15 @@ func (d *Service) Claims(ctx context.Context, s locking.Scope) ([]locking.Claim,
 func (d *Service) Claim(ctx context.Context, id locking.RequestID) (*locking.Claim, locking.Reason, error) {
 	a, err := d.ask(ctx, append([]byte{askRequest}, id[:]...))
 	if err != nil || len(a.claims) == 0 {
-		return nil, a.fate, err
+		return nil, a.endReason, err
 	}
 	return &a.claims[0], locking.NoReason, nil
 }
 
 // An answer is the leader's reply to a query.
 type answer struct {
-	claims []locking.Claim
-	fate   locking.Reason // for a request without a claim
+	claims    []locking.Claim
+	endReason locking.Reason // for a request without a claim
 }
 
 // askRequest takes the place of the scope kind in a query, and means that a request ID follows.
@@ -43,28 +46,29 @@ const askRequest byte = 0
 
 // ask sends the leader a query, which is a scope or a request ID. If there is no leader, it waits for one for a while.
 func (d *Service) ask(ctx context.Context, question []byte) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	for {
 		a, err := d.askOnce(ctx, question)
 		if !errors.Is(err, ErrNoLeader) || !d.pause(ctx, retryPause) {
 			a.claims = slices.Clone(a.claims)
 			for i, c := range a.claims {
-				a.claims[i] = d.named(c)
+				a.claims[i] = d.withHostName(c)
 			}
 			return a, err
 		}
 	}
 }
 
-// named returns c with the name that Config.HostOf gives its holder.
-func (d *Service) named(c locking.Claim) locking.Claim {
+// withHostName returns c with the name that Config.HostOf gives its holder.
+func (d *Service) withHostName(c locking.Claim) locking.Claim {
 	if d.c.HostOf != nil {
 		c.Host = cmp.Or(d.c.HostOf(c.Session.Node), c.Host)
 	}
 	return c
 }
 
+// askOnce answers a query here if this node leads, and otherwise sends it towards the leader.
 func (d *Service) askOnce(ctx context.Context, question []byte) (answer, error) {
 	d.mu.Lock()
 	leads, l := d.server != nil, d.towardsLeader()
@@ -90,7 +94,7 @@ func (d *Service) ownClaims(ctx context.Context, question []byte) (answer, error
 		if c, ok := d.table.Claim(id); ok {
 			return answer{claims: []locking.Claim{c}}, nil
 		}
-		return answer{fate: d.table.EndReason(id)}, nil
+		return answer{endReason: d.table.EndReason(id)}, nil
 	}
 	s := locking.Scope{Kind: locking.ScopeKind(question[0]), Path: string(question[1:])}
 	claims := d.table.Claims(s)
@@ -100,8 +104,8 @@ func (d *Service) ownClaims(ctx context.Context, question []byte) (answer, error
 	return answer{claims: listed(claims, s)}, nil
 }
 
-// listed selects the claims in s to put in an answer. Delegations can exceed the size limit, in number and in scopes,
-// so they get only the room that other locks leave, and one scope each.
+// listed selects the claims in s to put in an answer. Delegations could fill the answer by their number or their
+// scopes. So they get only the room that other locks leave, and one scope each.
 func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 	room := maxListed
 	cached := func(c locking.Claim) bool { return c.Delegation && !c.OfProgram() }
@@ -124,34 +128,34 @@ func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 	return claims[:min(len(claims), maxListed)]
 }
 
-// claimsOf sends a query over l, and repeats it until it is answered. It gives up when l is no longer the line towards
+// claimsOf sends a query over l, and repeats it until it is answered. It gives up when l is no longer the link towards
 // the leader.
 func (d *Service) claimsOf(ctx context.Context, l *link, question []byte) (answer, error) {
-	came := make(chan answer, 1)
+	answered := make(chan answer, 1)
 	d.mu.Lock()
-	d.asked++
-	number := d.asked
-	d.queries[number] = came
+	d.lastQuery++
+	number := d.lastQuery
+	d.queries[number] = answered
 	d.mu.Unlock()
 	defer func() {
 		d.mu.Lock()
 		delete(d.queries, number)
 		d.mu.Unlock()
 	}()
-	look := time.NewTicker(lookInterval)
-	defer look.Stop()
+	check := time.NewTicker(queryCheckInterval)
+	defer check.Stop()
 	for n := 0; ; n++ {
-		if n%looksToAskAgain == 0 {
+		if n%checksPerResend == 0 {
 			l.send(frameAsk, append(binary.BigEndian.AppendUint64(nil, number), question...))
 		}
 		select {
-		case a := <-came:
+		case a := <-answered:
 			return a, nil
-		case <-look.C:
+		case <-check.C:
 			d.mu.Lock()
-			leads := d.towardsLeader() == l
+			sameRoute := d.towardsLeader() == l
 			d.mu.Unlock()
-			if !leads {
+			if !sameRoute {
 				return answer{}, fmt.Errorf("%w: the leader has disconnected", ErrNoLeader)
 			}
 		case <-ctx.Done():
@@ -164,19 +168,19 @@ func (d *Service) claimsOf(ctx context.Context, l *link, question []byte) (answe
 
 // How often a pending query checks that the leader is unchanged, and after how many checks it is resent.
 const (
-	lookInterval    = 100 * time.Millisecond
-	looksToAskAgain = 20
+	queryCheckInterval = 100 * time.Millisecond
+	checksPerResend    = 20
 )
 
-// numbered splits the content of a frameAsk or frameClaims into the query number and the rest.
-func numbered(content []byte) (number uint64, rest []byte, err error) {
+// splitNumber splits the content of a frameAsk or frameClaims into the query number and the rest.
+func splitNumber(content []byte) (number uint64, rest []byte, err error) {
 	if len(content) < 8 {
 		return 0, nil, fmt.Errorf("question of %d bytes: %w", len(content), locking.ErrFormat)
 	}
 	return binary.BigEndian.Uint64(content), content[8:], nil
 }
 
-func isQuestion(b []byte) bool {
+func isValidQuery(b []byte) bool {
 	switch {
 	case len(b) == 0 || len(b) > 1+locking.MaxPath || b[0] > byte(locking.Name):
 		return false
@@ -188,17 +192,17 @@ func isQuestion(b []byte) bool {
 
 // handleQuery answers a member's query. The member's stream is not read meanwhile, so it gets one answer at a time.
 func (d *Service) handleQuery(id locking.NodeID, content []byte) error {
-	number, rest, err := numbered(content)
-	if err == nil && !isQuestion(rest) {
+	number, rest, err := splitNumber(content)
+	if err == nil && !isValidQuery(rest) {
 		err = fmt.Errorf("question of %d bytes: %w", len(rest), locking.ErrFormat)
 	}
 	if err != nil {
 		return err
 	}
-	if d.carriesQuestion(id, number, rest) {
+	if d.relayQuery(id, number, rest) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	ctx, cancel := context.WithTimeout(d.ctx, commitTimeout)
 	defer cancel()
 	if a, err := d.ownClaims(ctx, rest); err == nil { // otherwise the member gives up, or asks another leader
 		d.answerTo(id, number, a)
@@ -206,17 +210,17 @@ func (d *Service) handleQuery(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// answerTo sends an answer.
+// answerTo sends a member the answer to its query with the given number.
 func (d *Service) answerTo(id locking.NodeID, number uint64, a answer) {
-	if l := d.lineTo(id); l != nil {
-		head := append(binary.BigEndian.AppendUint64(nil, number), byte(a.fate))
+	if l := d.linkTo(id); l != nil {
+		head := append(binary.BigEndian.AppendUint64(nil, number), byte(a.endReason))
 		l.send(frameClaims, append(head, locking.EncodeClaims(a.claims)...))
 	}
 }
 
 // handleClaims passes an answer to the query that waits for it.
 func (d *Service) handleClaims(id locking.NodeID, content []byte) error {
-	number, rest, err := numbered(content)
+	number, rest, err := splitNumber(content)
 	if err == nil && len(rest) == 0 {
 		err = fmt.Errorf("answer of %d bytes: %w", len(content), locking.ErrFormat)
 	}
@@ -229,7 +233,7 @@ func (d *Service) handleClaims(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if came := d.queries[number]; came != nil && d.speaksFor(id) {
+	if came := d.queries[number]; came != nil && d.isTowardsLeader(id) {
 		trySend(came, answer{claims, locking.Reason(rest[0])})
 	}
 	return nil

@@ -10,9 +10,9 @@ import (
 	"resonate/locking"
 )
 
-// TestWhatSomebodyLockedIsListed gives a node more delegations, or more paths in them, than fit in one response. A
-// later explicit lock is still listed, by the leader and by others.
-func TestWhatSomebodyLockedIsListed(t *testing.T) {
+// TestExplicitLocksAreListedDespiteManyDelegations gives a node more delegations, or more paths in them, than fit in
+// one response. A later explicit lock is still listed, by the leader and by others.
+func TestExplicitLocksAreListedDespiteManyDelegations(t *testing.T) {
 	t.Parallel()
 	for what, row := range map[string]struct{ claims, paths int }{"many claims": {maxListed + 10, 1}, "many paths": {20, 1000}} {
 		t.Run(what, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestWhatSomebodyLockedIsListed(t *testing.T) {
 	}
 }
 
-// propose has the log take in a command.
+// propose commits a command.
 func propose(leader *node, c locking.Command) {
 	leader.t.Helper()
 	b, err := locking.Encode(c)

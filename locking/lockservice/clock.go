@@ -5,17 +5,21 @@ import (
 	"time"
 )
 
+// This file reads the time for leases. It must include a suspend, or a laptop would wake up and rely on a lock that the
+// leader has long given to another node. The files clock_*.go choose such a clock for each system.
+
 // now returns the time since boot, including suspend.
 func (d *Service) now() time.Duration {
 	now, err := d.c.Clock()
-	if err != nil { // it worked in Open
+	if err != nil { // unlikely, because the clock worked in Open
 		d.log.Error("cannot read the clock: all locks are treated as lost", "cause", err)
 		d.end()
 	}
 	return now
 }
 
-// useTime is a cheaper now for uses of held claims. They are frequent, and a lease tolerates an error of a millisecond.
+// useTime is like now, but cheaper, and up to a millisecond behind. It is for the frequent calls such as Use and Check.
+// The margin of a lease is much larger than that error.
 func (d *Service) useTime() time.Duration {
 	now, err := d.quick.now(d.c.Clock)
 	if err != nil {
@@ -83,9 +87,9 @@ func wallLead() time.Duration {
 // noticeSuspend drops the lease if the machine may have slept since the last call. The caller holds the mutex.
 func (d *Service) noticeSuspend(now time.Duration) {
 	lead := wallLead()
-	if lead-d.lead >= minSuspend {
+	if lead-d.lastWallLead >= minSuspend {
 		d.holder.Resumed(now)
 		d.wake()
 	}
-	d.lead = lead
+	d.lastWallLead = lead
 }

@@ -8,6 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file chooses the clock for leases on the other Unix systems: see clock.go.
+
 // clockMayStop is true if bootTime may stop during suspend. On macOS CLOCK_MONOTONIC keeps running. FreeBSD's manual
 // says the same, but its kernel gives that clock the value of CLOCK_UPTIME.
 const clockMayStop = runtime.GOOS != "darwin"

@@ -6,6 +6,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
+// This file reads the clock for leases on Windows: see clock.go.
+
 // clockMayStop is true if bootTime may stop during suspend.
 const clockMayStop = false
 

@@ -9,8 +9,11 @@ import (
 	"resonate/locking"
 )
 
-// AwaitDeadlock reports a program's wait for a lock to the leader, until ctx ends. It returns true as soon as that wait
-// causes a deadlock. describe returns the current state of the wait: see locking.WaitReport.
+// This file is the waiting program's side of deadlock detection. locking/deadlock.go explains the search on the leader.
+
+// AwaitDeadlock repeatedly reports a program's wait for a lock to the leader. It returns true as soon as the leader
+// finds that this wait causes a deadlock, and false when ctx ends. describe returns the lock that the program wants,
+// and those that it keeps meanwhile.
 func AwaitDeadlock(ctx context.Context, d *Service, describe func() (wants locking.Scope, keeps []locking.Scope)) bool {
 	var id locking.RequestID
 	rand.Read(id[:])

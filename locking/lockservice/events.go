@@ -9,13 +9,14 @@ import (
 	"resonate/locking"
 )
 
-// This file passes the leader's messages to this node's holder, and acts on the holder's events.
+// This file passes the leader's messages to this node's holder, and the holder's events to the callers that wait for
+// them. The package comment has the way of a request.
 
-// handleEvent handles an event of the holder.
+// handleEvent dispatches an event of the holder. The caller does not hold the mutex.
 func (d *Service) handleEvent(e locking.Event) {
 	if e.Result != nil && e.Result.Blocker != nil {
 		e.Result = new(*e.Result)
-		e.Result.Blocker = new(d.named(*e.Result.Blocker))
+		e.Result.Blocker = new(d.withHostName(*e.Result.Blocker))
 	}
 	switch e.What {
 	case locking.Got:
@@ -23,7 +24,7 @@ func (d *Service) handleEvent(e locking.Event) {
 	case locking.Refusal:
 		d.answered(e.Request, RequestUpdate{Err: refusalOf(e)})
 	case locking.Waiting:
-		d.waits(e)
+		d.queued(e)
 	case locking.Lost:
 		d.lost(e)
 	case locking.Ended:
@@ -47,8 +48,8 @@ func refusalOf(e locking.Event) error {
 	return &RefusedError{e.Result.Reason, e.Cause, e.Result.Blocker}
 }
 
-// granted delivers a grant to its waiter. A claim from before a restart has no waiter, and was already reported to
-// Config.Note.
+// granted delivers a grant to its waiter, and reports it to Config.Note. A free claim that the holder has adopted after
+// a restart has no waiter, and the previous process has already reported it.
 func (d *Service) granted(e locking.Event) {
 	d.mu.Lock()
 	known := d.waiters[e.Request] != nil
@@ -72,8 +73,8 @@ func (d *Service) answered(id locking.RequestID, o RequestUpdate) {
 	}
 }
 
-// waits reports to the caller of Ask that its request is queued. For Lock, it only records the blocker.
-func (d *Service) waits(e locking.Event) {
+// queued reports to the caller of Ask that its request is queued. For Lock, it only records the blocker.
+func (d *Service) queued(e locking.Event) {
 	d.mu.Lock()
 	w := d.waiters[e.Request]
 	if w != nil {
@@ -85,6 +86,8 @@ func (d *Service) waits(e locking.Event) {
 	}
 }
 
+// lost reports that a held claim has ended without an Unlock: to Config.Note, and to the caller of Lock, if there is
+// one.
 func (d *Service) lost(e locking.Event) {
 	d.mu.Lock()
 	w := d.waiters[e.Request]
@@ -98,7 +101,7 @@ func (d *Service) lost(e locking.Event) {
 		}
 		d.note(n)
 	}
-	if w != nil && w.over != nil {
+	if w != nil && w.ended != nil {
 		about := []any{"lock", hex.EncodeToString(e.Request[:]), "because", e.Cause.String()}
 		if len(e.Holding.Scopes) > 0 {
 			about[1] = e.Holding.Scopes[0].String()
@@ -107,8 +110,8 @@ func (d *Service) lost(e locking.Event) {
 			about = append(about, "by", e.By)
 		}
 		d.log.Warn("a lock is no longer held", about...)
-		w.over.Cause, w.over.By = e.Cause, e.By
-		close(w.over.Done)
+		w.ended.Cause, w.ended.By = e.Cause, e.By
+		close(w.ended.Done)
 	}
 }
 
@@ -117,10 +120,10 @@ func (d *Service) extended(id locking.RequestID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if w := d.waiters[id]; w != nil {
-		for _, c := range w.more {
+		for _, c := range w.renewed {
 			close(c)
 		}
-		w.more = nil
+		w.renewed = nil
 	}
 }
 
@@ -167,8 +170,8 @@ func (d *Service) give(e locking.Event) {
 func (d *Service) freed(e locking.Event) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, over := range d.ends[e.Request] {
+	for _, over := range d.freeWaiters[e.Request] {
 		over <- e.Result.Reason
 	}
-	delete(d.ends, e.Request)
+	delete(d.freeWaiters, e.Request)
 }

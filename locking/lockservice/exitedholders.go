@@ -8,20 +8,26 @@ import (
 	"resonate/locking"
 )
 
-// A silent node keeps its claims until its session expires, because it may be alive behind a partition. For a process
-// on the same machine, the kernel can confirm that it exited, and the leader then ends its session early. For a remote
-// process, the network may give a hint: see Crashed.
+// This file releases the locks of a crashed node early. Normally a silent node keeps its claims until its session
+// expires, because it may be alive behind a partition. The leader does not wait that long if it has evidence:
+//
+//   - The node ran on the leader's machine, and the kernel confirms that its process has exited. Its session ends.
+//     The leader checks that when the node's link closes, and when it sends the node a recall.
+//   - The node's machine has reset the connection and refuses a new one (Crashed). That is only a hint, so its
+//     explicit locks stay.
+//
+// In both cases the leader first waits for locking.LoanLength, because a borrower may still rely on the node's loans.
 
 const (
-	deathTime = 2 * time.Second       // how long after a disconnect to watch for the process to exit
-	crashTime = 5 * time.Second       // how long a crash is remembered; the others may have to elect a leader
-	deathStep = 20 * time.Millisecond // polling interval for the exit
+	exitWatchTime    = 2 * time.Second       // how long after a disconnect to watch for the process to exit
+	crashMemory      = 5 * time.Second       // how long a crash is remembered; the others may have to elect a leader
+	exitPollInterval = 20 * time.Millisecond // polling interval for the exit
 )
 
-// A disconnected is a node whose line has closed.
+// A disconnected is the record of a node whose link has closed, and whose process may have exited.
 type disconnected struct {
 	process string        // its ownProcess string
-	since   time.Duration // when the line closed, or when it was found dead or crashed
+	since   time.Duration // when the link closed, or when it was found dead or crashed
 	dead    bool          // according to the kernel
 	crashed bool          // according to the network
 }
@@ -39,7 +45,7 @@ func (d *Service) setProcess(id locking.NodeID, content []byte) error {
 func (d *Service) Crashed(id locking.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s := d.silent[id]; s != nil && !s.dead {
+	if s := d.disconnected[id]; s != nil && !s.dead {
 		s.crashed, s.since = true, d.now()
 		d.wake()
 	}
@@ -49,31 +55,31 @@ func (d *Service) Crashed(id locking.NodeID) {
 // check. The caller holds the mutex.
 func (d *Service) expireDead(now time.Duration) (next time.Duration) {
 	next = maxIdle
-	for id, s := range d.silent {
+	for id, s := range d.disconnected {
 		if !s.dead && d.hasEnded(s.process) {
 			s.dead, s.since = true, now
 		}
 		switch past := now - s.since; {
 		case past < locking.LoanLength: // its loans may still be in use
-			next = deathStep
+			next = exitPollInterval
 		case s.dead && d.server != nil:
 			d.server.Died(now, id)
 		case s.dead:
 		case s.crashed && d.server != nil:
 			d.server.Crashed(now, id)
-			delete(d.silent, id)
-		case past > crashTime, past > deathTime && !s.crashed: // a network failure, or another node leads
-			delete(d.silent, id)
+			delete(d.disconnected, id)
+		case past > crashMemory, past > exitWatchTime && !s.crashed: // a network failure, or another node leads
+			delete(d.disconnected, id)
 		default:
-			next = deathStep
+			next = exitPollInterval
 		}
 	}
 	return next
 }
 
-// A closed line does not always reveal that a process died: the line may have broken earlier, or the close may not have
+// A closed link does not always reveal that a process died: the link may have broken earlier, or the close may not have
 // arrived yet. So each node announces which process owns its session. When the leader recalls a delegation, it checks
-// whether that process has exited, whatever the state of the line.
+// whether that process has exited, whatever the state of the link.
 
 // An owner is the process that has opened a node's session.
 type owner struct {
@@ -109,7 +115,8 @@ func (d *Service) handleOwner(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// checkOwner checks whether the recipient of a recall has exited. The caller holds the mutex.
+// checkOwner checks, if l is a recall, whether the process that should answer it has exited. The caller holds the
+// mutex.
 func (d *Service) checkOwner(now time.Duration, l locking.Envelope) {
 	recall, ok := l.Message.(*locking.Recall)
 	if o := d.owners[l.To]; ok && o != nil && o.ended == 0 && d.hasEnded(o.process) {
@@ -126,7 +133,7 @@ func (d *Service) expireOwners(now time.Duration) (next time.Duration) {
 		switch {
 		case o.ended == 0:
 		case now-o.ended < locking.LoanLength: // its loans may still be in use
-			next = deathStep
+			next = exitPollInterval
 		default:
 			if c, ok := d.table.Claim(o.recalled); ok && d.server != nil && c.Session.Epoch == o.epoch {
 				d.server.Died(now, id)

@@ -14,9 +14,9 @@ import (
 	"resonate/locking"
 )
 
-// TestDeadProcess has a node end without a word. What it holds is free when its process is known to have ended, also
-// where it led; and else stays its own.
-func TestDeadProcess(t *testing.T) {
+// TestExitedProcessLosesItsLocksAtOnce has a node end without a word. What it holds is free when its process is known
+// to have ended, also where it led; and else stays its own.
+func TestExitedProcessLosesItsLocksAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name        string
@@ -66,8 +66,8 @@ func TestDeadProcess(t *testing.T) {
 	}
 }
 
-// TestCrashedElsewhere kills a node with a delegation, which only the network reports.
-func TestCrashedElsewhere(t *testing.T) {
+// TestCrashSeenByTheNetworkEndsDelegations kills a node with a delegation, which only the network reports.
+func TestCrashSeenByTheNetworkEndsDelegations(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}
@@ -89,9 +89,9 @@ func TestCrashedElsewhere(t *testing.T) {
 	})
 }
 
-// TestDeadHolderBehindAnOpenLine has the process of a holder end, while the leader's line to it shows nothing. Only the
-// session of that very process ends.
-func TestDeadHolderBehindAnOpenLine(t *testing.T) {
+// TestExitedHolderIsDetectedBehindAnOpenLink has the process of a holder end, while the leader's link to it shows
+// nothing. Only the session of that very process ends.
+func TestExitedHolderIsDetectedBehindAnOpenLink(t *testing.T) {
 	for _, sameSession := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: usualSession}
@@ -120,8 +120,8 @@ func TestDeadHolderBehindAnOpenLine(t *testing.T) {
 	}
 }
 
-// TestProcessEnded asks the kernel for processes.
-func TestProcessEnded(t *testing.T) {
+// TestOnlyAnExitedProcessCountsAsEnded asks the kernel for processes.
+func TestOnlyAnExitedProcessCountsAsEnded(t *testing.T) {
 	if runtime.GOOS != "linux" || clockMayStop { // the second is true with the tag portable
 		t.Skip("it is known on Linux alone")
 	}
@@ -144,8 +144,8 @@ func TestProcessEnded(t *testing.T) {
 	}
 }
 
-// TestLostLockIsNamed has a lock be lost, and reads the log.
-func TestLostLockIsNamed(t *testing.T) {
+// TestLostLockIsNamedInTheLog has a lock be lost, and reads the log.
+func TestLostLockIsNamedInTheLog(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	d, err := Open(Config{Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&log, nil))})
@@ -153,7 +153,7 @@ func TestLostLockIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	d.waiters[locking.RequestID{1}] = &waiter{over: &Ended{Done: make(chan struct{})}}
+	d.waiters[locking.RequestID{1}] = &waiter{ended: &Ended{Done: make(chan struct{})}}
 	d.lost(locking.Event{What: locking.Lost, Request: locking.RequestID{1}, Cause: locking.Expired, Holding: locking.Holding{Scopes: []locking.Scope{name("x")}}})
 	if !strings.Contains(log.String(), `"a lock is no longer held" lock=name:x because=expired`+"\n") {
 		t.Errorf("the log has %s", log.String())

@@ -8,9 +8,9 @@ import (
 	"resonate/locking"
 )
 
-// TestALockIsLetGoThroughAnotherNode releases a lock through a node that does not know its holder's changes. The next
-// holder must then ask all peers.
-func TestALockIsLetGoThroughAnotherNode(t *testing.T) {
+// TestReleaseThroughAnotherNodeLeavesVersionsUnknown releases a lock through a node that does not know its holder's
+// changes. The next holder must then ask all peers.
+func TestReleaseThroughAnotherNodeLeavesVersionsUnknown(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())

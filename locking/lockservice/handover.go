@@ -12,8 +12,9 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A sole voter hands its vote to another node, the recipient, before it stops or pauses. Package quorum describes the
-// steps and why they are safe. This file has the frames and the time limits.
+// If the only voter stops or sleeps, no other node can get a lock. So it first hands its vote to another node, the
+// recipient. It does the same when a node that is always on becomes available. quorum/vote.go has the steps, and says
+// why they are safe. This file chooses the recipient, and has the frames and the timeouts.
 
 const (
 	// handOverStep bounds each of the two waits for the recipient: until it has stored the offer, and until it votes.
@@ -30,16 +31,16 @@ var (
 	errNotPassed = errors.New("it is not ready for a hand-over of the vote")
 )
 
-// Suspend prepares for a pause or a sleep. This node releases its delegations, and transfers the leadership if it has
-// that. Its other locks last as long as its session. It accepts no vote until the caller calls paused, after the node's
-// connections have closed or the sleep is over.
+// Suspend prepares for a pause or a sleep. This node releases its delegations, and transfers the leadership if it
+// leads. Its other locks last as long as its session. It announces that it must not be handed the vote, until the
+// caller calls paused: after the node's connections have closed, or the sleep is over.
 func (d *Service) Suspend() (paused func()) {
 	d.setLeaving(+1)
 	d.mu.Lock()
-	heard := d.server != nil && len(d.links) > 0 || d.towardsLeader() != nil
+	reachesLeader := d.server != nil && len(d.links) > 0 || d.towardsLeader() != nil
 	d.mu.Unlock()
-	if heard {
-		ctx, cancel := context.WithTimeout(d.ctx, maxLettingGo)
+	if reachesLeader {
+		ctx, cancel := context.WithTimeout(d.ctx, releaseAllTimeout)
 		defer cancel()
 		d.returnDelegations(ctx)
 		d.resign(ctx)
@@ -57,7 +58,7 @@ func (d *Service) setLeaving(n int) {
 
 // returnDelegations releases this node's delegations as if they were recalled: each as soon as it is out of use.
 func (d *Service) returnDelegations(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, maxInUse)
+	ctx, cancel := context.WithTimeout(ctx, useEndTimeout)
 	defer cancel()
 	now := d.now()
 	d.mu.Lock()
@@ -68,7 +69,7 @@ func (d *Service) returnDelegations(ctx context.Context) {
 		d.holder.Receive(now, &locking.Recall{Request: h.Request, Token: h.Token, Needed: h.Scopes})
 	}
 	d.mu.Unlock()
-	d.settle(ctx, func() bool {
+	d.waitUntil(ctx, func() bool {
 		return d.holder.Settled() && !slices.ContainsFunc(held, func(h locking.Holding) bool {
 			_, still := d.holder.Holding(h.Request)
 			return still
@@ -97,11 +98,12 @@ func (d *Service) resign(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
-	d.settle(ctx, func() bool { return recipient.announced.leads || d.links[recipient.id] != recipient })
+	d.waitUntil(ctx, func() bool { return recipient.announced.leads || d.links[recipient.id] != recipient })
 }
 
-// votesBesideServer reports whether this node is a laptop, and one of several voters, while a node that is always on is
-// connected. The leader would take its vote at the next review, but cannot once the majority has left.
+// votesBesideServer reports whether this node is a laptop that is one of several voters, while a node that is always on
+// is connected. The leader would move the laptop's vote at its next review. It must happen before the laptop leaves,
+// because the remaining voters may be no majority.
 func (d *Service) votesBesideServer() bool {
 	s := d.quorum.Status()
 	if !d.c.Mobile || d.c.Witness || len(s.Voters) < 2 || !slices.Contains(s.Voters, nameOf(d.c.Node)) {
@@ -117,7 +119,7 @@ func (d *Service) votesBesideServer() bool {
 	return false
 }
 
-// chooseRecipient returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
+// chooseRecipient returns the link to the node that should get the vote, or nil. It prefers nodes that are always on.
 func (d *Service) chooseRecipient() (recipient *link) {
 	now := d.now()
 	d.mu.Lock()
@@ -134,8 +136,9 @@ func (d *Service) chooseRecipient() (recipient *link) {
 	return recipient
 }
 
-// recipientLine returns the line to a node, or nil if it cannot accept a hand-over, so that Raft has to move the vote.
-func (d *Service) recipientLine(id locking.NodeID) *link {
+// recipientLink returns the link to a node that can be handed the vote. It returns nil if the node is a witness, or has
+// not announced its state. The vote then has to move through Raft.
+func (d *Service) recipientLink(id locking.NodeID) *link {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if l := d.links[id]; l != nil && l.announced.Node != "" && !l.announced.witness {
@@ -144,11 +147,12 @@ func (d *Service) recipientLine(id locking.NodeID) *link {
 	return nil
 }
 
-// passVote hands the only vote to a better suited node, and reports whether it has.
+// passVote hands the only vote to a better suited node while this node keeps running, and reports whether it has. It
+// tries each node at most once per offerPause, unless this node is being removed.
 func (d *Service) passVote(recipient *link) bool {
 	now := d.now()
 	d.mu.Lock()
-	due := !recipient.announced.leaving && !recipient.announced.Restored && (now >= recipient.nextOffer || d.goes(now, d.c.Node))
+	due := !recipient.announced.leaving && !recipient.announced.Restored && (now >= recipient.nextOffer || d.isBeingRemoved(now, d.c.Node))
 	d.mu.Unlock()
 	if !due || !d.caughtUp(d.ctx, recipient.id) {
 		return false
@@ -161,11 +165,12 @@ func (d *Service) passVote(recipient *link) bool {
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
-	d.settle(ctx, func() bool { return d.server != nil }) // the log restarts, and only then can another node be tried
+	// The log restarts after a failed offer, and only then can another node be tried.
+	d.waitUntil(ctx, func() bool { return d.server != nil })
 	return false
 }
 
-// handOver gives the vote to the node at the other end of a line, and reports whether it has.
+// handOver gives the vote to the node at the other end of a link, and reports whether it has.
 func (d *Service) handOver(recipient *link) bool {
 	err := d.offerVote(recipient)
 	d.statusChanged() // the announcement lets the recipient take the vote
@@ -177,18 +182,20 @@ func (d *Service) handOver(recipient *link) bool {
 	return true
 }
 
+// offerVote stops the log, and sends the table to the recipient. It gives up the vote if the recipient has stored the
+// table and has this node's changes in time. Otherwise the log restarts.
 func (d *Service) offerVote(recipient *link) error {
 	offer, err := d.quorum.Seal()
 	if err != nil {
 		return err
 	}
 	defer d.quorum.Unseal()
-	d.takeStatus()
+	d.reloadStatus()
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
 	recipient.send(frameCopy, offer.Encode())
 	caughtUp := d.caughtUp(ctx, recipient.id)
-	d.settle(ctx, func() bool { return recipient.stored == offer.Offer || d.links[recipient.id] != recipient })
+	d.waitUntil(ctx, func() bool { return recipient.stored == offer.Offer || d.links[recipient.id] != recipient })
 	d.mu.Lock()
 	stored := recipient.stored == offer.Offer && d.links[recipient.id] == recipient
 	d.mu.Unlock()
@@ -208,12 +215,13 @@ func (d *Service) caughtUp(ctx context.Context, id locking.NodeID) bool {
 	return d.c.CatchUp == nil || d.c.CatchUp(ctx, id)
 }
 
-// offered stores and confirms an offer of the vote. If the vote has already been given, this node takes it.
+// offered stores and confirms another node's offer of the vote. If that node has already announced that it has given
+// the vote, this node goes on to take it.
 func (d *Service) offered(id locking.NodeID, offer quorum.Copy) {
 	if err := d.quorum.Keep(offer); err != nil {
 		d.log.Warn("this node cannot take over the vote on locks", "peer", nameOf(id), "cause", err)
 	}
-	l := d.lineTo(id)
+	l := d.linkTo(id)
 	if l == nil || d.quorum.Kept().Offer != offer.Offer {
 		return
 	}
@@ -243,7 +251,7 @@ func (d *Service) offerStored(id locking.NodeID, content []byte) error {
 // repeatOffer sends the offer again to a recipient that has not taken the vote, in case it has lost its copy.
 func (d *Service) repeatOffer() {
 	own := d.quorum.TableState()
-	recipient := d.lineTo(nodeOf(own.Recipient))
+	recipient := d.linkTo(nodeOf(own.Recipient))
 	if own.Offer == (quorum.LogID{}) || recipient == nil {
 		return
 	}

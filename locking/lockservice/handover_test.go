@@ -22,7 +22,7 @@ func TestLaptopReturnsTheVote(t *testing.T) {
 		until(t, "the desktop leads", func() bool { return oneTable(t, desktop, laptop) == desktop })
 		held := laptop.mustLock(name("x"), 0)
 		until(t, "the laptop votes", func() bool { // on a machine that stalls, a hand-over may run out of time
-			desktop.letGo()
+			desktop.releaseAll()
 			return laptop.d.Status().Role == quorum.Voter
 		})
 		desktop.kill()
@@ -47,9 +47,9 @@ func TestLaptopReturnsTheVote(t *testing.T) {
 	})
 }
 
-// TestRolledBackVoterIsFoundOut takes entries from the voter's log, and leaves all else, as a snapshot of a file system
+// TestRolledBackVoterIsDetected takes entries from the voter's log, and leaves all else, as a snapshot of a file system
 // does.
-func TestRolledBackVoterIsFoundOut(t *testing.T) {
+func TestRolledBackVoterIsDetected(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -71,7 +71,7 @@ func TestRolledBackVoterIsFoundOut(t *testing.T) {
 		connect(a, b)
 		oneTable(t, a, b)
 		for range 30 { // more entries than a start adds
-			client.unlock(client.mustLock(name("x"), maxWait), name("x"))
+			client.unlock(client.mustLock(name("x"), leaderTimeout), name("x"))
 		}
 		voter.kill()
 		if err := os.WriteFile(segments[0], old, 0o600); err != nil {

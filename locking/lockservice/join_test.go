@@ -34,9 +34,9 @@ func TestTwoTablesBecomeOne(t *testing.T) {
 	})
 }
 
-// TestSessionOfAnotherTable has a node with a long session come to another table: it has locks there long before it
-// would have said that it is alive.
-func TestSessionOfAnotherTable(t *testing.T) {
+// TestNodeOpensASessionAtOnceInANewTable has a node with a long session come to another table: it has locks there long
+// before it would have said that it is alive.
+func TestNodeOpensASessionAtOnceInANewTable(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}, &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: locking.MaxLength}

@@ -14,6 +14,10 @@ import (
 	"resonate/pkg/timers"
 )
 
+// This file has the link to each connected member: its streams, the format of the frames, and the dispatch of those
+// that arrive. A frame may be dropped at any time, so each sender repeats what must arrive. The package comment has the
+// way of a request.
+
 // A Kind says what a stream between two members is for.
 type Kind uint8
 
@@ -26,8 +30,8 @@ const (
 // An Opener opens a stream to a member. Closing the stream or the peer session must interrupt its reads and writes.
 type Opener func(ctx context.Context, kind Kind) (io.ReadWriteCloser, error)
 
-// A link is the link to one member. This node sends on a stream that it opened, and receives on one that the member
-// opened.
+// A link is the connection to one member. This node sends on a stream that it opened, and receives on one that the
+// member opened.
 type link struct {
 	id        locking.NodeID
 	open      Opener
@@ -36,10 +40,10 @@ type link struct {
 	epoch     uint64      // this node's session epoch as last sent; guarded by the lock service's mutex
 
 	// These are also guarded by the lock service's mutex.
-	copied    quorum.Copy      // the latest that was sent, without its state
-	stored    quorum.LogID     // the latest offer of the vote that the other has stored
+	copied    quorum.Copy      // the latest copy of the table that was sent, without its state
+	stored    quorum.LogID     // the latest offer of the vote that the member has stored
 	vouches   []locking.NodeID // the nodes in its last frameVouch
-	nextOffer time.Duration    // see passVote
+	nextOffer time.Duration    // the earliest time at which passVote may offer it the vote again
 }
 
 // memberState is the state that a node announces about itself.
@@ -51,29 +55,29 @@ type memberState struct {
 	leaving bool // it is about to stop or pause
 }
 
-// flags returns the fields in the first byte of a frameMemberState, lowest bit first. The fourth is retired.
+// flags returns the fields in the first byte of a frameMemberState, lowest bit first. The fourth bit is no longer used.
 func (s *memberState) flags() []*bool {
 	return []*bool{&s.leads, &s.mobile, &s.witness, new(bool), &s.leaving}
 }
 
 // A frame is the length of the rest (4 bytes, big-endian), a kind (1 byte) and the content. Unknown kinds are skipped.
 const (
-	frameMemberState byte = 1 // flags (1 byte), then the standing
+	frameMemberState byte = 1 // flags (1 byte), then a quorum.TableState
 	frameMessage     byte = 2
 	frameAsk         byte = 3 // number (8 bytes); scope kind (1 byte) and path, or 0 and a request ID
-	frameClaims      byte = 4 // number (8 bytes), fate of the request (1 byte), then claims
-	frameCarry       byte = 5 // to a carrier: a message for the leader
-	frameRelayed     byte = 6 // from a carrier: the sender (16 bytes), the message
-	frameReturn      byte = 7 // to a carrier: the recipient (16 bytes), the leader's message
+	frameClaims      byte = 4 // number (8 bytes), why the request has ended (1 byte), then claims
+	frameCarry       byte = 5 // to a relay: a message for the leader
+	frameRelayed     byte = 6 // from a relay: the sender (16 bytes), the message
+	frameReturn      byte = 7 // to a relay: the recipient (16 bytes), the leader's message
 	frameHandBack    byte = 8 // a request ID: asks the holder to release that lock
 	frameHanding     byte = 9 // a request ID: the holder confirms that it is releasing it
 
-	framePass   byte = 10 // to a relay: recipient (16 bytes), kind (1 byte), content of a hand-back or news frame
+	framePass   byte = 10 // to a relay: recipient (16 bytes), kind (1 byte), content of a frame for another node
 	framePassed byte = 11 // from a relay: sender (16 bytes), kind, content
 
 	frameProcess byte = 12 // the node's process identity as text; see ownProcess
 
-	frameSubscribe byte = 13 // subscribes to events: number (8 bytes), where to start (1 byte), a place
+	frameSubscribe byte = 13 // subscribes to events: number (8 bytes), where to start (1 byte), a log position
 	frameNews      byte = 14 // number (8 bytes), a report
 
 	frameCopy   byte = 15 // a copy of the table: an extract, or an offer of the vote
@@ -85,7 +89,7 @@ const (
 	frameRetire  byte = 19 // the requester (16 bytes), the node that it is about to remove from the members (16 bytes)
 	frameRetired byte = 20 // from the leader: a node (16 bytes) whose removal need not wait any longer
 
-	// Kind 21 is retired.
+	// Kind 21 is no longer used.
 
 	frameRouted byte = 22 // between relays: sender and recipient (16 bytes each), hops left (1 byte), kind, content
 
@@ -96,8 +100,8 @@ const (
 // send queues a frame. If the queue is full, it drops the frame and returns false.
 func (l *link) send(kind byte, content []byte) bool { return trySend(l.out, frameOf(kind, content)) }
 
-// lineTo returns the line to a member, or nil. The caller does not hold the mutex.
-func (d *Service) lineTo(id locking.NodeID) *link {
+// linkTo returns the link to a member, or nil. The caller does not hold the mutex.
+func (d *Service) linkTo(id locking.NodeID) *link {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.links[id]
@@ -123,19 +127,19 @@ const (
 	lastRetry  = time.Second
 )
 
-// ServePeer maintains a line to a member until ctx, the context of the peer session, ends.
+// ServePeer maintains a link to a member until ctx, the context of the peer session, ends.
 func (d *Service) ServePeer(ctx context.Context, id locking.NodeID, open Opener) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(d.ctx, cancel)()
 	l := &link{id: id, open: open, out: make(chan []byte, maxOut)}
 	d.mu.Lock()
-	l.announced = d.early[id]
-	delete(d.early, id)
+	l.announced = d.earlyStates[id]
+	delete(d.earlyStates, id)
 	d.links[id] = l
-	rerouted := d.measureWay()
+	rerouted := d.updateRoute()
 	d.mu.Unlock()
-	defer d.removeLine(l)
+	defer d.removeLink(l)
 	if rerouted {
 		d.announceAll()
 	}
@@ -147,22 +151,22 @@ func (d *Service) ServePeer(ctx context.Context, id locking.NodeID, open Opener)
 	}
 }
 
-// removeLine removes a line, unless another has replaced it.
-func (d *Service) removeLine(l *link) {
+// removeLink removes a link, unless another has replaced it.
+func (d *Service) removeLink(l *link) {
 	d.mu.Lock()
 	if d.links[l.id] == l {
 		delete(d.links, l.id)
-		if delete(d.missed, l.id); l.announced.Voter {
-			d.missed[l.id] = l.announced.Table
+		if delete(d.absentVoters, l.id); l.announced.Voter {
+			d.absentVoters[l.id] = l.announced.Table
 		}
-		d.silent[l.id] = &disconnected{process: d.processes[l.id], since: d.now()}
+		d.disconnected[l.id] = &disconnected{process: d.processes[l.id], since: d.now()}
 	}
-	delete(d.early, l.id)
+	delete(d.earlyStates, l.id)
 	d.mu.Unlock()
 	d.statusChanged()
 }
 
-// writeFrames opens a stream and writes the line's frames to it, until that fails or ctx ends.
+// writeFrames opens a stream and writes the link's frames to it, until that fails or ctx ends.
 func (d *Service) writeFrames(ctx context.Context, l *link) error {
 	s, err := l.open(ctx, Locks)
 	if err != nil {
@@ -201,7 +205,7 @@ func (d *Service) Accept(ctx context.Context, id locking.NodeID, kind Kind, s io
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	defer context.AfterFunc(d.ctx, func() { s.Close() })()
 	d.mu.Lock()
-	delete(d.silent, id) // the node is alive, and may be another process now
+	delete(d.disconnected, id) // the node is alive, and may be another process now
 	delete(d.processes, id)
 	d.mu.Unlock()
 	return d.readFrames(id, s)
@@ -255,16 +259,16 @@ var handlers = map[byte]func(*Service, locking.NodeID, []byte) error{
 	frameMessage:     (*Service).handleMessage,
 	frameAsk:         (*Service).handleQuery,
 	frameClaims:      (*Service).handleClaims,
-	frameCarry:       (*Service).carry,
+	frameCarry:       (*Service).handleCarry,
 	frameRelayed:     (*Service).handleRelayed,
-	frameReturn:      (*Service).returned,
+	frameReturn:      (*Service).handleReturn,
 	frameHandBack:    (*Service).handleHandBack,
-	frameHanding:     (*Service).handedBack,
-	framePass:        (*Service).pass,
-	framePassed:      (*Service).passed,
+	frameHanding:     (*Service).handleHanding,
+	framePass:        (*Service).handlePass,
+	framePassed:      (*Service).handlePassed,
 	frameProcess:     (*Service).setProcess,
 	frameOwner:       (*Service).handleOwner,
-	frameSubscribe:   func(d *Service, id locking.NodeID, content []byte) error { return d.wantsNews(id, id, content) },
+	frameSubscribe:   func(d *Service, id locking.NodeID, content []byte) error { return d.handleSubscribe(id, id, content) },
 	frameNews:        (*Service).handleNews,
 	frameCopy:        (*Service).handleCopy,
 	frameStored:      (*Service).offerStored,
@@ -287,7 +291,7 @@ func (d *Service) handleMessage(id locking.NodeID, content []byte) error {
 	switch {
 	case d.server != nil:
 		d.toServer(now, id, m)
-	case d.speaksFor(id):
+	case d.isTowardsLeader(id):
 		if a, ok := m.(*locking.Answer); ok {
 			d.lastIndex = max(d.lastIndex, a.Index)
 		}
@@ -296,7 +300,10 @@ func (d *Service) handleMessage(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// toServer passes a holder's message to this node's server. The caller holds the mutex.
+// toServer passes another node's message to this node's server. The caller holds the mutex.
+//
+// Before the first such message, the table is durably marked as shared. A table without that mark gives way to any
+// shared one when they meet, which would drop the other node's locks.
 func (d *Service) toServer(now time.Duration, id locking.NodeID, m locking.Message) {
 	if d.shared {
 		d.server.Receive(now, id, m)
@@ -342,7 +349,7 @@ func (d *Service) share() {
 	})
 }
 
-// leader returns the line to the leader of this node's table, or nil if none is known. The caller holds the mutex.
+// leader returns the link to the leader of this node's table, or nil if none is known. The caller holds the mutex.
 func (d *Service) leader() *link {
 	// Raft's view is more current than the announcements, unless the leader has removed this node.
 	if d.status.Role == quorum.Voter && !d.isLeftOut(d.status) {

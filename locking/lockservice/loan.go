@@ -2,6 +2,9 @@ package lockservice
 
 import "resonate/locking"
 
+// This file gives the engine access to loans, in which a node lends part of a delegation to a nearby node.
+// locking/loan.go has the rules.
+
 // Lend lends scopes of this node's delegations to a nearby node. It returns nil if they are not available here.
 func (d *Service) Lend(scopes []locking.Scope) *locking.Loan {
 	now := d.now()

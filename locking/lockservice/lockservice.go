@@ -1,13 +1,24 @@
-// Package lockservice runs the cluster's lock service on one node. It connects the lock table (package locking), the
-// replicated log (package locking/quorum) and the streams to the other members.
+// Package lockservice runs the cluster's lock service on one node. It connects the lock table (package locking, whose
+// comment has the terms), the replicated log (package locking/quorum) and the streams to the other members. The
+// decisions are made in those two packages. This one has the goroutines, the clock and the streams.
 //
-// Every node has a locking.Holder, and the leader also has a locking.Server. The holder's messages go to the leader
-// over a stream, or directly if this node leads, and answers return the same way. Nodes also announce which table they
-// use, so that when two tables meet, all nodes converge on one by a fixed rule. The decisions are made in those two
-// packages; this one has the goroutines, the clock and the streams. Messages may be lost, and those that must arrive
-// are resent.
+// Every node has a locking.Holder, and the leader also has a locking.Server. A request takes this way:
 //
-// retire.go decides how a member's vote moves before the member is removed, and whether a take-over is needed.
+//  1. A method in use.go passes it to the holder, registers a waiter, and wakes the loop.
+//  2. The loop (Service.turn) sends the holder's messages to the leader: by a call if this node leads, and otherwise
+//     over a link (link.go) or through other members (relay.go).
+//  3. The leader's loop proposes the command to the quorum, which commits it and applies it to each voter's table.
+//  4. The server's answer returns the same way, and events.go passes the outcome to the waiter.
+//
+// Messages may be lost, and those that must arrive are resent. One mutex guards the holder, the server and the table.
+// The quorum takes that mutex to apply commands, so it must not be called while the mutex is held.
+//
+// Other files change the table or its voters. Most of that runs in a second goroutine, manageTables:
+//
+//   - tables.go: nodes announce which table they use, and all converge on one.
+//   - voters.go: the leader chooses the voters. handover.go: a sole voter passes its vote on before it stops.
+//   - retire.go: a member's vote moves before the member is removed.
+//   - recovery.go: a node that was restored from a backup recovers the table, with the copies of tablebackup.go.
 package lockservice
 
 import (
@@ -43,8 +54,9 @@ type Config struct {
 	// Leave returns the versions that the next holder needs for scopes that are being released. If Leave is nil, no
 	// versions are recorded. It is called without any lock, and must return quickly.
 	Leave func(scopes []locking.Scope) []locking.LastVersion
-	// BeforeRecall returns the work that needs a delegation which is being recalled, or nil. The recall takes effect
-	// when that has returned. BeforeRecall may be nil. It must neither block nor call the Service; the work may.
+	// BeforeRecall is called when a recall arrives. It may return work that still needs the delegation, and the recall
+	// then takes effect only after that work has returned. BeforeRecall may be nil. It must neither block nor call the
+	// Service, but the work may do both.
 	BeforeRecall func(scopes []locking.Scope) func(context.Context)
 	// Members returns the members of the cluster. If it is nil, only connected nodes count. It is called without any
 	// lock.
@@ -80,54 +92,54 @@ type Service struct {
 	ctx      context.Context // cancelled when Run ends
 	end      context.CancelFunc
 	wg       sync.WaitGroup
-	turns    chan struct{} // wakes the loop
+	wakeup   chan struct{} // wakes the loop
 	quick    quickClock
 	meetings chan tableAnnouncement
 	// cannotFollow is set when joining a member's table failed, until the next review. Only manageTables uses it.
-	cannotFollow bool
-	recovery     recovery
-	verified     chan []pendingReply
-	asking       chan struct{} // semaphore for relayed queries
-	taking       chan struct{} // held by takeStatus, which may wait for a log to shut down
+	cannotFollow   bool
+	recovery       recovery
+	toVerify       chan []pendingReply
+	relayedQueries chan struct{} // semaphore for relayed queries
+	reloading      chan struct{} // held by reloadStatus, which may wait for a log to shut down
 
-	mu           sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
-	table        *locking.Table
-	holder       *locking.Holder
-	lead         time.Duration   // wallLead at the last noticeSuspend
-	server       *locking.Server // nil unless this node is the leader
-	term         uint64          // the term in which it leads
-	shared       bool            // the table is marked as shared, so other nodes may get grants
-	sharing      bool
-	deferred     []request // messages deferred until the shared mark is stored
-	links        map[locking.NodeID]*link
-	early        map[locking.NodeID]memberState // states that members announced before their line existed
-	carries      map[locking.NodeID]*link       // where the relayed messages of each node have come from
-	way          leaderRoute
-	waiters      map[locking.RequestID]*waiter
-	status       quorum.Status
-	own          quorum.TableState // read with status; cached because quorum's mutex may be held during a shutdown
-	queries      map[uint64]chan answer
-	ends         map[locking.RequestID][]chan locking.Reason // callers of Free; capacity 1, sent to once
-	back         map[locking.RequestID]time.Time             // locks that others will release: their last confirmation
-	handing      map[locking.RequestID]bool                  // locks that this node is releasing for others
-	asked        uint64
-	unverified   []pendingReply                    // messages that wait for a leadership check
-	gone         map[locking.NodeID]bool           // removed members
-	missed       map[locking.NodeID]quorum.TableID // nodes that were voters when their line closed, with their table
-	silent       map[locking.NodeID]*disconnected  // nodes whose line has closed
-	processes    map[locking.NodeID]string         // the members' process identities
-	owners       map[locking.NodeID]*owner         // the processes that own the members' sessions
-	hasEnded     func(process string) bool
-	closed       bool // no more requests are accepted
-	settled      []*condition
-	leaving      int    // number of stops and pauses in progress
-	lastIndex    uint64 // the highest index of this table's log in an answer from another leader
-	copies       copies
-	retirements  retirements
-	reannounce   int // number of further reviews that resend this node's state to all members
-	past         locking.EventLog
-	subscription subscription
-	subscribers  map[locking.NodeID]*subscriber // on the leader: the subscribers to lock events
+	mu                sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
+	table             *locking.Table
+	holder            *locking.Holder
+	lastWallLead      time.Duration   // wallLead at the last noticeSuspend
+	server            *locking.Server // nil unless this node is the leader
+	term              uint64          // the term in which it leads
+	shared            bool            // the table is marked as shared, so other nodes may get grants
+	sharing           bool
+	deferred          []request // messages deferred until the shared mark is stored
+	links             map[locking.NodeID]*link
+	earlyStates       map[locking.NodeID]memberState // states that members announced before their link existed
+	returnRoutes      map[locking.NodeID]*link       // where the relayed messages of each node have come from
+	leaderRoute       leaderRoute
+	waiters           map[locking.RequestID]*waiter
+	status            quorum.Status
+	own               quorum.TableState // read with status; cached because quorum's mutex may be held during a shutdown
+	queries           map[uint64]chan answer
+	freeWaiters       map[locking.RequestID][]chan locking.Reason // callers of Free; capacity 1, sent to once
+	handBackConfirmed map[locking.RequestID]time.Time             // for HandBack: when the holder last confirmed
+	handingBack       map[locking.RequestID]bool                  // locks that this node is releasing for others
+	lastQuery         uint64
+	unverified        []pendingReply                    // messages that wait for a leadership check
+	removed           map[locking.NodeID]bool           // removed members
+	absentVoters      map[locking.NodeID]quorum.TableID // the tables of the voters whose link has closed
+	disconnected      map[locking.NodeID]*disconnected  // nodes whose link has closed
+	processes         map[locking.NodeID]string         // the members' process identities
+	owners            map[locking.NodeID]*owner         // the processes that own the members' sessions
+	hasEnded          func(process string) bool
+	closed            bool // no more requests are accepted
+	conditions        []*condition
+	leaving           int    // number of stops and pauses in progress
+	lastIndex         uint64 // the highest index of this table's log in an answer from another leader
+	copies            copies
+	retirements       retirements
+	reannounce        int // number of further reviews that resend this node's state to all members
+	eventLog          locking.EventLog
+	subscription      subscription
+	subscribers       map[locking.NodeID]*subscriber // on the leader: the subscribers to lock events
 }
 
 // Open loads the stored lock table and returns a Service for it.
@@ -137,16 +149,16 @@ func Open(c Config) (*Service, error) {
 		c.Clock = bootTime
 	}
 	d := &Service{
-		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan tableAnnouncement, 64), verified: make(chan []pendingReply, 1),
-		taking: make(chan struct{}, 1), asking: make(chan struct{}, maxRelayedAsks), queries: make(map[uint64]chan answer),
+		c: c, log: c.Log, wakeup: make(chan struct{}, 1), meetings: make(chan tableAnnouncement, 64), toVerify: make(chan []pendingReply, 1),
+		reloading: make(chan struct{}, 1), relayedQueries: make(chan struct{}, maxRelayedAsks), queries: make(map[uint64]chan answer),
 		// by node
-		links: make(map[locking.NodeID]*link), early: make(map[locking.NodeID]memberState), carries: make(map[locking.NodeID]*link),
-		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
-		silent: make(map[locking.NodeID]*disconnected), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
+		links: make(map[locking.NodeID]*link), earlyStates: make(map[locking.NodeID]memberState), returnRoutes: make(map[locking.NodeID]*link),
+		removed: make(map[locking.NodeID]bool), absentVoters: make(map[locking.NodeID]quorum.TableID),
+		disconnected: make(map[locking.NodeID]*disconnected), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
 		subscribers: make(map[locking.NodeID]*subscriber), owners: make(map[locking.NodeID]*owner), copies: copies{arrived: make(chan struct{}, 1)},
 		// by lock
-		waiters: make(map[locking.RequestID]*waiter), ends: make(map[locking.RequestID][]chan locking.Reason),
-		back: make(map[locking.RequestID]time.Time), handing: make(map[locking.RequestID]bool),
+		waiters: make(map[locking.RequestID]*waiter), freeWaiters: make(map[locking.RequestID][]chan locking.Reason),
+		handBackConfirmed: make(map[locking.RequestID]time.Time), handingBack: make(map[locking.RequestID]bool),
 	}
 	d.ctx, d.end = context.WithCancel(context.Background())
 	d.table, d.retirements = locking.NewTable(d.watch), newRetirements()
@@ -197,14 +209,14 @@ func (d *Service) Run(ctx context.Context) error {
 	for d.ctx.Err() == nil {
 		select {
 		case <-d.ctx.Done():
-		case <-d.turns:
+		case <-d.wakeup:
 		case <-timer.C:
 		case <-d.quorum.Changes():
 			d.statusChanged()
 		}
 		timer.Reset(d.turn())
 	}
-	d.refuse()
+	d.rejectRequests()
 	d.wg.Wait()
 	return d.quorum.Close()
 }
@@ -216,7 +228,7 @@ func (d *Service) Close() error {
 }
 
 // wake wakes the loop. It does not block.
-func (d *Service) wake() { trySend(d.turns, struct{}{}) }
+func (d *Service) wake() { trySend(d.wakeup, struct{}{}) }
 
 // trySend sends v unless that would block, and reports whether it did.
 func trySend[T any](c chan<- T, v T) bool {
@@ -231,20 +243,23 @@ func trySend[T any](c chan<- T, v T) bool {
 // maxIdle limits how long the loop sleeps.
 const maxIdle = time.Minute
 
-// turn runs one iteration of the loop, and returns the time until the next.
+// turn runs one iteration of the loop, and returns the time until the next. It ticks the server and the holder under
+// the mutex, and runs the proposals and callbacks that result after releasing it.
 func (d *Service) turn() time.Duration {
 	now := d.now()
 	d.mu.Lock()
 	d.noticeSuspend(now)
-	look := min(d.expireDead(now), d.expireOwners(now))
-	heard, listen := d.pollEvents(now) // before grants are delivered, so that a lock's event precedes changes made under it
+	exitCheck := min(d.expireDead(now), d.expireOwners(now))
+	// Poll before grants are delivered, so that a lock's event precedes the changes made under it.
+	batches, listen := d.pollEvents(now)
 	extract := d.sendExtracts(now)
 	var proposals []locking.Proposal
 	var events []locking.Event
+	// On the leader, the holder and the server pass messages to each other directly. Repeat until neither has one.
 	for again := true; again; {
 		replies := []locking.Envelope(nil)
 		if d.server != nil {
-			for id := range d.gone {
+			for id := range d.removed {
 				d.server.Removed(now, id)
 			}
 			out := d.server.Tick(now)
@@ -256,21 +271,21 @@ func (d *Service) turn() time.Duration {
 		again = d.toLeader(now, messages) || again
 	}
 	d.announceSession()
-	next := min(d.holder.Next()-now, look, listen, extract)
+	next := min(d.holder.Next()-now, exitCheck, listen, extract)
 	server := d.server
 	if server != nil {
 		next = min(next, server.Next()-now)
 	}
-	d.settled = slices.DeleteFunc(d.settled, (*condition).over)
-	owed := server == nil && d.holder.AnswerOverdue(now)
+	d.conditions = slices.DeleteFunc(d.conditions, (*condition).signalIfMet)
+	overdue := server == nil && d.holder.AnswerOverdue(now)
 	d.mu.Unlock()
-	if owed {
+	if overdue {
 		d.quorum.Suspect() // detect a dead leader now, instead of when its next heartbeat is due
 	}
 	for _, p := range proposals {
 		d.wg.Go(func() { d.propose(server, p) })
 	}
-	for _, h := range heard {
+	for _, h := range batches {
 		d.c.OnEvents(h)
 	}
 	for _, e := range events {
@@ -293,7 +308,7 @@ func (d *Service) toLeader(now time.Duration, messages []locking.Message) bool {
 	}
 	l, kind := d.leader(), frameMessage
 	if l == nil {
-		l, kind = d.carrier(), frameCarry
+		l, kind = d.relayPeer(), frameCarry
 	}
 	if l != nil {
 		for _, m := range messages {
@@ -314,31 +329,33 @@ func (d *Service) post(now time.Duration, messages []locking.Envelope) (own bool
 		}
 		own = d.deliver(now, l) || own
 	}
-	if len(d.unverified) > 0 && trySend(d.verified, d.unverified) { // otherwise they go with the next check
+	if len(d.unverified) > 0 && trySend(d.toVerify, d.unverified) { // otherwise they go with the next check
 		d.unverified = nil
 	}
 	return own
 }
 
+// deliver sends a message of the server to its recipient, and reports whether that is this node. The caller holds the
+// mutex.
 func (d *Service) deliver(now time.Duration, l locking.Envelope) (own bool) {
 	if l.To == d.c.Node {
 		d.toHolder(now, l.Message)
 		return true
 	}
-	if line := d.links[l.To]; line != nil {
-		line.send(frameMessage, locking.EncodeMessage(l.Message))
+	if link := d.links[l.To]; link != nil {
+		link.send(frameMessage, locking.EncodeMessage(l.Message))
 	} else {
 		d.sendBack(l)
 	}
 	return false
 }
 
-// maxProposing limits the wait for a command to commit. After that, the requester retries.
-const maxProposing = 10 * time.Second
+// commitTimeout limits the wait for a command to commit. After that, the requester retries.
+const commitTimeout = 10 * time.Second
 
 // propose appends a command to the log and passes the result to the server.
 func (d *Service) propose(k *locking.Server, p locking.Proposal) {
-	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	ctx, cancel := context.WithTimeout(d.ctx, commitTimeout)
 	defer cancel()
 	_, reply, err := d.quorum.Propose(ctx, p.Command)
 	if err != nil {
@@ -366,8 +383,8 @@ func (d *Service) verify() {
 		select {
 		case <-d.ctx.Done():
 			return
-		case messages := <-d.verified:
-			ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+		case messages := <-d.toVerify:
+			ctx, cancel := context.WithTimeout(d.ctx, commitTimeout)
 			err := d.quorum.Verify(ctx)
 			cancel()
 			if err != nil {
@@ -394,10 +411,10 @@ func (d *Service) watch(c locking.Change) {
 		d.server.Changed(c)
 	}
 	if c.OutdatesExtract() {
-		d.copies.outdated, d.copies.inLocks = true, d.copies.inLocks || c.What != locking.SessionOpened
+		d.copies.outdated, d.copies.locksChanged = true, d.copies.locksChanged || c.What != locking.SessionOpened
 	}
 	if !c.Claim.Delegation {
-		d.past.Changed(d.table, c, d.now())
+		d.eventLog.Changed(d.table, c, d.now())
 	}
 }
 
@@ -435,7 +452,7 @@ func (m *machine) Restore(snapshot []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if snapshot == nil {
-		m.table, m.server, m.past = locking.NewTable((*Service)(m).watch), nil, locking.EventLog{}
+		m.table, m.server, m.eventLog = locking.NewTable((*Service)(m).watch), nil, locking.EventLog{}
 		return nil
 	}
 	return m.table.Restore(snapshot)
@@ -443,8 +460,8 @@ func (m *machine) Restore(snapshot []byte) error {
 
 // dial opens a Raft stream to another voter.
 func (d *Service) dial(ctx context.Context, peer quorum.NodeID) (io.ReadWriteCloser, error) {
-	l := d.lineTo(nodeOf(peer))
-	if l == nil || d.isGone(l.id) { // the line of a removed member is about to close
+	l := d.linkTo(nodeOf(peer))
+	if l == nil || d.isRemoved(l.id) { // the link of a removed member is about to close
 		return nil, fmt.Errorf("node %s: %w", peer, errNotConnected)
 	}
 	return l.open(ctx, Log)
@@ -461,7 +478,7 @@ type LockEvent struct {
 	By    string          // for NoteEnded: who forced it, and why
 }
 
-// A NoteKind is the type of a Note.
+// A NoteKind says what a LockEvent reports.
 type NoteKind uint8
 
 // The kinds of notes.
@@ -471,7 +488,7 @@ const (
 	NoteEnded
 )
 
-// note passes n to Config.Note, if that is set. The claims that a node makes for what it is using have no notes.
+// note passes n to Config.Note, if that is set. It omits internal claims: see locking.Holding.ForUse.
 func (d *Service) note(n LockEvent) {
 	if d.c.Note != nil && !n.ForUse() {
 		d.c.Note(n)

@@ -8,7 +8,7 @@ import (
 	"resonate/locking"
 )
 
-func TestAloneLocks(t *testing.T) {
+func TestLoneNodeGrantsLocks(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a := start(t, 1, t.TempDir())
@@ -24,7 +24,7 @@ func TestAloneLocks(t *testing.T) {
 	})
 }
 
-func TestWaiterIsNext(t *testing.T) {
+func TestWaiterGetsTheReleasedLock(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())

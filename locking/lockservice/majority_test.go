@@ -11,8 +11,8 @@ import (
 	"resonate/locking/quorum"
 )
 
-// TestClientNamesWhoIsMissing has the one who votes go away from the other.
-func TestClientNamesWhoIsMissing(t *testing.T) {
+// TestClientNamesTheMissingVoter has the one who votes go away from the other.
+func TestClientNamesTheMissingVoter(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -30,9 +30,9 @@ func TestClientNamesWhoIsMissing(t *testing.T) {
 	})
 }
 
-// TestWaitOverAnElection elects a new leader while a node waits for a lock, which restarts its wait. In the end it
-// learns the holder, and not that locks are unavailable.
-func TestWaitOverAnElection(t *testing.T) {
+// TestWaitAcrossAnElectionNamesTheHolder elects a new leader while a node waits for a lock, which restarts its wait. In
+// the end it learns the holder, and not that locks are unavailable.
+func TestWaitAcrossAnElectionNamesTheHolder(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a := start(t, 1, t.TempDir())
@@ -48,7 +48,7 @@ func TestWaitOverAnElection(t *testing.T) {
 			return err == nil && len(claims) == 2
 		})
 		a.d.mu.Lock()
-		a.d.server = locking.NewServer(a.d.table, a.d.now()+2*maxWait) // as if the election were over only then
+		a.d.server = locking.NewServer(a.d.table, a.d.now()+2*leaderTimeout) // as if the election were over only then
 		a.d.mu.Unlock()
 		var refused *RefusedError
 		if err := <-got; !errors.As(err, &refused) || refused.Cause != locking.TimedOut || refused.Blocker == nil || refused.Blocker.Request != l.ID {
@@ -57,8 +57,9 @@ func TestWaitOverAnElection(t *testing.T) {
 	})
 }
 
-// TestThreeVote kills the leader of three nodes: the other two go on, and so do locks that are bound to no session.
-func TestThreeVote(t *testing.T) {
+// TestLocksSurviveTheLossOfOneOfThreeVoters kills the leader of three nodes: the other two go on, and so do locks that
+// are bound to no session.
+func TestLocksSurviveTheLossOfOneOfThreeVoters(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		var nodes []*node
@@ -94,9 +95,9 @@ func TestThreeVote(t *testing.T) {
 	})
 }
 
-// TestMessagesAreCarried connects a node to the leader only through a third. It gets locks, recalls and listings like
-// any other.
-func TestMessagesAreCarried(t *testing.T) {
+// TestMessagesAreRelayedToTheLeader connects a node to the leader only through a third. It gets locks, recalls and
+// listings like any other.
+func TestMessagesAreRelayedToTheLeader(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b, c := start(t, 1, t.TempDir()), start(t, 2, t.TempDir()), start(t, 3, t.TempDir())
@@ -138,7 +139,7 @@ func chainOf(t *testing.T, end *node, numbers ...byte) (nodes []*node, cuts []fu
 	return nodes, cuts
 }
 
-func TestLocksAtAnyDistance(t *testing.T) {
+func TestLocksWorkOverSeveralRelays(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -185,7 +186,7 @@ func TestLocksAtAnyDistance(t *testing.T) {
 	})
 }
 
-func TestWayGrowsOnlyAfterAReview(t *testing.T) {
+func TestRouteGrowsOnlyAfterAReview(t *testing.T) {
 	at := func(hops uint8) *link {
 		return &link{announced: memberState{TableState: quorum.TableState{Hops: hops}}}
 	}
@@ -197,7 +198,7 @@ func TestWayGrowsOnlyAfterAReview(t *testing.T) {
 		if row.review {
 			w.limit = 0
 		}
-		if w.measure(nil, at(row.carrier)); w.hops != row.want {
+		if w.update(nil, at(row.carrier)); w.hops != row.want {
 			t.Errorf("%+v: got %d hops", row, w.hops)
 		}
 	}
@@ -224,8 +225,8 @@ func TestSideWithoutMajorityGrantsNothing(t *testing.T) {
 	})
 }
 
-// TestTakeOver has the survivor of two carry on by hand; the other follows when it is back.
-func TestTakeOver(t *testing.T) {
+// TestSurvivorTakesOverAndTheOtherFollows has the survivor of two carry on by hand; the other follows when it is back.
+func TestSurvivorTakesOverAndTheOtherFollows(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())

@@ -45,7 +45,7 @@ type node struct {
 	left   func(scopes []locking.Scope) []locking.LastVersion
 	stop   context.CancelFunc
 	seen   notes
-	heard  news
+	heard  receivedEvents
 	done   chan struct{}
 	cuts   []func()
 

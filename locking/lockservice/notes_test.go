@@ -56,9 +56,9 @@ func (s *notes) want(t *testing.T, want ...string) {
 	}
 }
 
-// TestNotes has a node note what becomes of its locks, once each: a delegation over a thousand paths is one, and its
-// uses are none.
-func TestNotes(t *testing.T) {
+// TestEachLockEventIsNotedOnce has a node note what becomes of its locks, once each: a delegation over a thousand paths
+// is one, and its uses are none.
+func TestEachLockEventIsNotedOnce(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -89,7 +89,7 @@ func TestNotes(t *testing.T) {
 			a.d.EndUse(p)
 		}
 		b.ask(path("d/5"))
-		a.letGo()
+		a.releaseAll()
 		a.seen.want(t, "granted 1 x", "ended 1 x released", "granted 1 z", "ended 1 z expired", "granted 1 ", "recalled 1  of it [d/]", "ended 1  closed")
 		b.seen.want(t, "granted 1 y", "ended 1 y forceda: no reason", "granted 1 d")
 	})

@@ -12,6 +12,8 @@ import (
 	"syscall"
 )
 
+// This file finds out whether another node's process on this machine has exited. exitedholders.go uses that.
+
 // ownProcess identifies this process to others on the same machine: boot ID, PID namespace, PID and start time. It is
 // empty if these are not available.
 var ownProcess = sync.OnceValue(func() string {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// TestQuickClock compares it with the real clock, also across a suspend, in which wall time advances and Go's monotonic
-// clock does not.
-func TestQuickClock(t *testing.T) {
+// TestQuickClockFollowsTheBootClock compares it with the real clock, also across a suspend, in which wall time advances
+// and Go's monotonic clock does not.
+func TestQuickClockFollowsTheBootClock(t *testing.T) {
 	var c quickClock
 	var step time.Duration // by which bootTime advances
 	if runtime.GOOS == "windows" {

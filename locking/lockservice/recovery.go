@@ -9,14 +9,17 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A node that is restored from a backup grants nothing from its old table. If another node leads, it becomes that
-// node's client. Otherwise it recovers the table in three steps:
+// A node that was restored from a backup may have forgotten locks that it granted, so it grants nothing from its old
+// table. If another node leads, it becomes that node's client. Otherwise it recovers the table in three steps:
 //
-//  1. Every member confirms that it does not vote, directly or through one other node. No timeout can replace this:
-//     a member may have been given the vote since the backup, and would keep granting locks behind a partition.
+//  1. Every member confirms that it does not vote, directly or through one other node, which vouches for it. No timeout
+//     can replace this: a member may have been given the vote since the backup, and would keep granting locks behind
+//     a partition.
 //  2. While that stays true, the node waits for the longest lease. Then all sessions and short locks have expired.
 //  3. It starts a new generation with the long-lived locks of the latest copy that it or a member has: see
 //     tablebackup.go.
+//
+// quorum/restored.go says how a restore is detected.
 
 // A recovery is the progress of a restored node. Only manageTables uses it.
 type recovery struct {
@@ -56,8 +59,9 @@ func (d *Service) advanceRecovery() {
 	}
 }
 
-// recoverAfter recovers the table, if the wait has been long enough.
+// recoverAfter recovers the table from the latest copy, if waited is at least the longest lease.
 func (d *Service) recoverAfter(own quorum.TableState, waited time.Duration) error {
+	// An empty table has the lowest possible bound. Checking it first saves decoding the copy at each review.
 	table := locking.NewTable(nil)
 	if waited < table.LongestLease() {
 		return nil
@@ -91,22 +95,22 @@ func (d *Service) awaited(own quorum.TableState) []locking.NodeID {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	settled := map[locking.NodeID]bool{d.c.Node: true}
+	confirmed := map[locking.NodeID]bool{d.c.Node: true}
 	for _, l := range d.links {
 		for _, id := range l.vouches {
-			settled[id] = true
+			confirmed[id] = true
 		}
 	}
 	for id, l := range d.links {
-		if settled[id] = l.leavesTableTo(own); !slices.Contains(members, id) {
+		if confirmed[id] = l.allowsRecovery(own); !slices.Contains(members, id) {
 			members = append(members, id)
 		}
 	}
-	return slices.DeleteFunc(members, func(id locking.NodeID) bool { return settled[id] || d.gone[id] })
+	return slices.DeleteFunc(members, func(id locking.NodeID) bool { return confirmed[id] || d.removed[id] })
 }
 
-// leavesTableTo reports whether a restored node need not wait for the node at the other end of the line.
-func (l *link) leavesTableTo(restored quorum.TableState) bool {
+// allowsRecovery reports whether the member has announced a state for which a restored node need not wait.
+func (l *link) allowsRecovery(restored quorum.TableState) bool {
 	return l.announced.Node != "" && !quorum.Awaits(restored, l.announced.TableState)
 }
 
@@ -128,7 +132,7 @@ func (d *Service) helpRestored() {
 		}
 		var ids []byte
 		for id, l := range d.links {
-			if l != to && l.leavesTableTo(to.announced.TableState) && len(ids) < maxVouches*len(id) {
+			if l != to && l.allowsRecovery(to.announced.TableState) && len(ids) < maxVouches*len(id) {
 				ids = append(ids, id[:]...)
 			}
 		}
@@ -136,7 +140,7 @@ func (d *Service) helpRestored() {
 	}
 }
 
-// handleVouch handles a frameVouch.
+// handleVouch records the nodes for which a member vouches that this restored node need not wait for them.
 func (d *Service) handleVouch(by locking.NodeID, content []byte) error {
 	if len(content)%len(by) != 0 || len(content) > maxVouches*len(by) {
 		return fmt.Errorf("list of nodes of %d bytes: %w", len(content), locking.ErrFormat)

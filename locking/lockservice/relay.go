@@ -11,29 +11,31 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A node that has no connection to the leader, as in a star or a chain, sends its messages through the member that is
-// nearest to the leader: its carrier. That relays them in the same way, and remembers where they came from, for the
-// answers. The leader trusts the carriers to name the sender; any member can forcibly release a lock anyway. Raft
-// streams are not relayed: a voter without a connection to the leader takes locks in this way too, but its log falls
-// behind.
+// This file lets a node take locks without a connection to the leader, as in a star or a chain. The node sends its
+// messages to the member that is nearest to the leader. That relay forwards them in the same way, and remembers the
+// link on which they came, for the answers. The leader trusts the relays to name the sender, because any member can
+// forcibly release a lock anyway. Raft streams are not relayed: a voter without a connection to the leader takes locks
+// in this way too, but its log falls behind.
 //
-// Each node announces how many hops it is from the leader. When the leader is gone, two nodes would take each other for
-// carriers, and count up together. So a node first announces that it has no way, and a longer one only after a review.
+// Each node announces how many hops it is from the leader. When the leader is gone, two nodes could take each other for
+// relays, and count their hops up forever. So a node whose route would get longer first announces that it has none, and
+// accepts a longer route only after the next review (tables.go).
 
 const (
-	maxRelayed     = 1024 // nodes whose carrier is remembered
+	maxRelayed     = 1024 // nodes whose return route is remembered
 	maxRelayedAsks = 16   // concurrent queries relayed to the leader
 	maxHops        = 255
 )
 
 // A leaderRoute is this node's distance from the leader. The lock service's mutex guards it.
 type leaderRoute struct {
-	hops  uint8 // as announced; 0: it leads, or relays nothing
-	limit uint8 // the least hops since the last review; 0: it has had no way
+	hops  uint8 // as announced; 0 if this node leads or has no route
+	limit uint8 // the least hops since the last review; 0: it has had no route
 }
 
-// measure sets the hops, and reports whether they have changed.
-func (w *leaderRoute) measure(leader, carrier *link) (changed bool) {
+// update sets the hops from the link to the leader or to a relay, either of which may be nil. It reports whether the
+// hops have changed.
+func (w *leaderRoute) update(leader, carrier *link) (changed bool) {
 	var hops uint8
 	switch {
 	case leader != nil:
@@ -45,18 +47,19 @@ func (w *leaderRoute) measure(leader, carrier *link) (changed bool) {
 	return changed
 }
 
-// measureWay updates this node's way, and reports whether that is to be announced. The caller holds the mutex.
-func (d *Service) measureWay() bool {
-	changed := d.way.measure(d.leader(), d.carrier())
+// updateRoute recomputes this node's distance from the leader, and reports whether it has changed and must be
+// announced. The caller holds the mutex.
+func (d *Service) updateRoute() bool {
+	changed := d.leaderRoute.update(d.leader(), d.relayPeer())
 	if changed {
 		d.reannounce = reannouncements
 	}
 	return changed
 }
 
-// carrier returns the line to a member that can relay to the leader. It returns nil if this node needs no carrier or
-// knows none. The caller holds the mutex.
-func (d *Service) carrier() (found *link) {
+// relayPeer returns the link to the member that is fewest hops from the leader. It returns nil if this node needs no
+// relay, or knows none. The caller holds the mutex.
+func (d *Service) relayPeer() (found *link) {
 	if d.server != nil || d.leader() != nil || d.status.Table == (quorum.TableID{}) {
 		return nil
 	}
@@ -71,44 +74,47 @@ func (d *Service) carrier() (found *link) {
 	return found
 }
 
-// upstream returns the line on which this node relays to the leader, or nil. The caller holds the mutex.
+// upstream returns the link on which this node forwards other nodes' messages to the leader, or nil. While it announces
+// no route, it does not forward to another relay, because that could form a loop. The caller holds the mutex.
 func (d *Service) upstream() *link {
-	if d.way.hops == 0 {
+	if d.leaderRoute.hops == 0 {
 		return d.leader()
 	}
 	return d.towardsLeader()
 }
 
-// downstream returns the line on which the messages of a node last came, or nil. The caller holds the mutex.
+// downstream returns the link on which the messages of a node last came, or nil. The caller holds the mutex.
 func (d *Service) downstream(id locking.NodeID) *link {
-	if by := d.carries[id]; by != nil && d.links[by.id] == by {
+	if by := d.returnRoutes[id]; by != nil && d.links[by.id] == by {
 		return by
 	}
 	return nil
 }
 
-// towardsLeader returns the line to the leader, or else to a carrier. The caller holds the mutex.
+// towardsLeader returns the link to the leader, or else to a relay, or nil. The caller holds the mutex.
 func (d *Service) towardsLeader() *link {
 	if l := d.leader(); l != nil {
 		return l
 	}
-	return d.carrier()
+	return d.relayPeer()
 }
 
-// speaksFor reports whether a member is the leader or this node's carrier. The caller holds the mutex.
-func (d *Service) speaksFor(id locking.NodeID) bool {
+// isTowardsLeader reports whether a member is the leader or this node's relay, and so may deliver the leader's
+// messages. The caller holds the mutex.
+func (d *Service) isTowardsLeader(id locking.NodeID) bool {
 	l := d.towardsLeader()
 	return l != nil && l.id == id
 }
 
-// carry handles a member's own message for the leader.
-func (d *Service) carry(id locking.NodeID, content []byte) error {
+// handleCarry handles a message for the leader that comes directly from its sender.
+func (d *Service) handleCarry(id locking.NodeID, content []byte) error {
 	return d.handleRelayed(id, append(id[:], content...))
 }
 
-// handleRelayed handles a node's message for the leader, which the member by has sent on.
+// handleRelayed handles a node's message for the leader, which has come from the member by. It passes the message to
+// this node's server, or forwards it.
 func (d *Service) handleRelayed(by locking.NodeID, content []byte) error {
-	id, message, err := addressed(content)
+	id, message, err := splitNodeID(content)
 	if err != nil {
 		return err
 	}
@@ -119,15 +125,15 @@ func (d *Service) handleRelayed(by locking.NodeID, content []byte) error {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.gone[id] {
+	if d.removed[id] {
 		return nil
 	}
-	if d.carries[id] == nil && len(d.carries) >= maxRelayed {
-		clear(d.carries) // active nodes are added again by their next message
+	if d.returnRoutes[id] == nil && len(d.returnRoutes) >= maxRelayed {
+		clear(d.returnRoutes) // active nodes are added again by their next message
 	}
-	d.carries[id] = d.links[by]
+	d.returnRoutes[id] = d.links[by]
 	if d.server != nil {
-		delete(d.silent, id)
+		delete(d.disconnected, id)
 		d.toServer(now, id, m)
 		d.wake()
 	} else if l := d.upstream(); l != nil && l.id != by {
@@ -136,16 +142,17 @@ func (d *Service) handleRelayed(by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// sendBack sends a message through the carrier that last relayed for its recipient. The caller holds the mutex.
+// sendBack sends a message of the server through the relay that last forwarded a message of its recipient. The caller
+// holds the mutex.
 func (d *Service) sendBack(l locking.Envelope) {
 	if by := d.downstream(l.To); by != nil {
 		by.send(frameReturn, append(l.To[:], locking.EncodeMessage(l.Message)...))
 	}
 }
 
-// returned relays a message from the leader towards its recipient.
-func (d *Service) returned(from locking.NodeID, content []byte) error {
-	id, message, err := addressed(content)
+// handleReturn relays a message from the leader towards its recipient.
+func (d *Service) handleReturn(from locking.NodeID, content []byte) error {
+	id, message, err := splitNodeID(content)
 	if err != nil {
 		return err
 	}
@@ -161,8 +168,9 @@ func (d *Service) returned(from locking.NodeID, content []byte) error {
 	return nil
 }
 
-// route sends a frame of one node towards another, which has come on the line in. It follows the ways of the nodes'
-// messages to the leader: back along that of the recipient, and until then along this node's.
+// route forwards a frame from one node towards another. in is the member that it has come from. There is no routing
+// table, so the frame follows the routes of the messages to the leader: towards the leader, until it reaches a node
+// that is connected to the recipient or has relayed for it, and from there towards the recipient.
 func (d *Service) route(in locking.NodeID, hopsLeft byte, from, to locking.NodeID, frame []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -179,7 +187,7 @@ func (d *Service) route(in locking.NodeID, hopsLeft byte, from, to locking.NodeI
 	}
 }
 
-// handleRouted handles a frameRouted.
+// handleRouted forwards a frame that another relay has routed here.
 func (d *Service) handleRouted(by locking.NodeID, content []byte) error {
 	const size = len(by)
 	if len(content) <= 2*size {
@@ -189,29 +197,29 @@ func (d *Service) handleRouted(by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// addressed splits a relayed frame into the ID of its sender or recipient, and the message.
-func addressed(content []byte) (id locking.NodeID, message []byte, err error) {
+// splitNodeID splits a relayed frame into the ID of its sender or recipient, and the message.
+func splitNodeID(content []byte) (id locking.NodeID, message []byte, err error) {
 	if len(content) < len(id) {
 		return id, nil, fmt.Errorf("carried message of %d bytes: %w", len(content), locking.ErrFormat)
 	}
 	return locking.NodeID(content), content[len(id):], nil
 }
 
-// carriesQuestion relays a member's query to the leader. It returns false if this node leads, has no way to the
-// leader, or is closed.
-func (d *Service) carriesQuestion(id locking.NodeID, number uint64, question []byte) bool {
+// relayQuery forwards a member's query to the leader, and the answer back. It returns false if this node leads, has no
+// route to the leader, or is closed.
+func (d *Service) relayQuery(id locking.NodeID, number uint64, question []byte) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := d.upstream()
 	if d.server != nil || l == nil || d.closed {
 		return false
 	}
-	if !trySend(d.asking, struct{}{}) {
+	if !trySend(d.relayedQueries, struct{}{}) {
 		return true // the member will retry
 	}
 	d.wg.Go(func() {
-		defer func() { <-d.asking }()
-		ctx, cancel := context.WithTimeout(d.ctx, maxWait)
+		defer func() { <-d.relayedQueries }()
+		ctx, cancel := context.WithTimeout(d.ctx, leaderTimeout)
 		defer cancel()
 		if a, err := d.claimsOf(ctx, l, question); err == nil {
 			d.answerTo(id, number, a)

@@ -9,13 +9,16 @@ import (
 	"resonate/locking"
 )
 
-// A free lock can be released through any node, but only the holder's node can first publish the changes made under it.
-// So that node is asked to release it, and confirms each repeated request while it works. If there is no connection to
-// it, as in a star topology, other members relay the frames (relay.go).
+// This file lets a user release a free lock, such as a check-out, through another node than the one that holds it. Only
+// the holder's node can first publish the changes made under the lock. So it is asked to hand the lock back.
+//
+// The requester repeats a frameHandBack until the lock has left the table, and the holder confirms each with a
+// frameHanding while it works. The timeout thus measures silence, and not the length of the upload. If the two nodes
+// are not connected, other members relay the frames (relay.go).
 
 const (
 	backTimeout = 3 * time.Second       // how long to wait without a confirmation
-	passTimeout = time.Second           // the same before the first relayed one; usually the holder is gone
+	passTimeout = time.Second           // the same until the first relayed one: the holder may be offline
 	backStep    = 10 * time.Millisecond // first interval between requests; it doubles each time
 	maxBackStep = 500 * time.Millisecond
 )
@@ -25,17 +28,17 @@ const (
 func (d *Service) HandBack(ctx context.Context, c *locking.Claim) bool {
 	defer func() {
 		d.mu.Lock()
-		delete(d.back, c.Request)
+		delete(d.handBackConfirmed, c.Request)
 		d.mu.Unlock()
 	}()
 	heard, maxWait := time.Now(), backTimeout
 	for step := backStep; time.Since(heard) < maxWait; step = min(2*step, maxBackStep) {
 		d.mu.Lock()
-		last := d.back[c.Request]
-		d.back[c.Request] = last
-		there, direct := d.sayTo(c.Session.Node, frameHandBack, c.Request[:])
+		last := d.handBackConfirmed[c.Request]
+		d.handBackConfirmed[c.Request] = last
+		sent, direct := d.sendTo(c.Session.Node, frameHandBack, c.Request[:])
 		d.mu.Unlock()
-		if !there {
+		if !sent {
 			return false
 		}
 		if last.After(heard) {
@@ -47,7 +50,7 @@ func (d *Service) HandBack(ctx context.Context, c *locking.Claim) bool {
 		if !d.pause(ctx, step) {
 			return false
 		}
-		if now, _, err := d.Claim(ctx, c.Request); err == nil && now == nil {
+		if current, _, err := d.Claim(ctx, c.Request); err == nil && current == nil {
 			return true
 		}
 	}
@@ -65,22 +68,22 @@ func (d *Service) handleHandBack(from locking.NodeID, content []byte) error {
 	if h, held := d.holder.Holding(id); !held || h.Delegation || d.c.HandBack == nil || d.closed {
 		return nil
 	}
-	if !d.handing[id] {
-		d.handing[id] = true
+	if !d.handingBack[id] {
+		d.handingBack[id] = true
 		d.wg.Go(func() {
 			d.c.HandBack(d.ctx, id)
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			delete(d.handing, id)
+			delete(d.handingBack, id)
 		})
 	}
-	d.sayTo(from, frameHanding, content)
+	d.sendTo(from, frameHanding, content)
 	return nil
 }
 
-// sayTo sends a frame to a member. Without a line to it, the frame is relayed through all connected members; there
+// sendTo sends a frame to a member. Without a link to it, all connected members are asked to relay the frame, and sent
 // is false if there are none. The caller holds the mutex.
-func (d *Service) sayTo(id locking.NodeID, kind byte, content []byte) (there, direct bool) {
+func (d *Service) sendTo(id locking.NodeID, kind byte, content []byte) (sent, direct bool) {
 	if l := d.links[id]; l != nil {
 		l.send(kind, content)
 		return true, true
@@ -91,9 +94,9 @@ func (d *Service) sayTo(id locking.NodeID, kind byte, content []byte) (there, di
 	return len(d.links) > 0, false
 }
 
-// pass relays a frame from one member to another.
-func (d *Service) pass(from locking.NodeID, content []byte) error {
-	to, frame, err := addressed(content)
+// handlePass relays a frame from one member to another.
+func (d *Service) handlePass(from locking.NodeID, content []byte) error {
+	to, frame, err := splitNodeID(content)
 	if err != nil {
 		return err
 	}
@@ -101,36 +104,36 @@ func (d *Service) pass(from locking.NodeID, content []byte) error {
 	return nil
 }
 
-// passed handles a frame that a member has relayed.
-func (d *Service) passed(by locking.NodeID, content []byte) error {
-	from, frame, err := addressed(content)
+// handlePassed handles a frame that a member has relayed.
+func (d *Service) handlePassed(by locking.NodeID, content []byte) error {
+	from, frame, err := splitNodeID(content)
 	switch {
 	case err != nil:
 		return err
 	case len(frame) > 0 && frame[0] == frameHandBack:
 		return d.handleHandBack(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameHanding:
-		return d.handedBack(from, frame[1:])
+		return d.handleHanding(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameRetired:
 		return d.handleRetired(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameSubscribe:
-		return d.wantsNews(from, by, frame[1:])
+		return d.handleSubscribe(from, by, frame[1:])
 	case len(frame) > 0 && frame[0] == frameNews:
 		return d.handleNews(by, frame[1:])
 	}
 	return nil
 }
 
-// handedBack records a member's confirmation that it is releasing a lock.
-func (d *Service) handedBack(_ locking.NodeID, content []byte) error {
+// handleHanding records a member's confirmation that it is releasing a lock.
+func (d *Service) handleHanding(_ locking.NodeID, content []byte) error {
 	id, err := requestIn(content)
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, waits := d.back[id]; waits {
-		d.back[id] = time.Now()
+	if _, waits := d.handBackConfirmed[id]; waits {
+		d.handBackConfirmed[id] = time.Now()
 	}
 	return nil
 }

@@ -11,10 +11,16 @@ import (
 	"resonate/locking/quorum"
 )
 
-// Members disconnect a node as soon as they learn that it was removed. But moving its vote may need that node: it may
-// be the only voter, or part of the only majority. So a node is retired before it is removed. The requester asks all
-// its peers, again and again, and they pass that on to the leader. The leader chooses the voters as if the node were
-// gone, and then confirms.
+// This file keeps locks available when a member is removed. Members disconnect a node as soon as they learn that it was
+// removed. But moving its vote may need that node: it may be the only voter, or part of the only majority. So a node is
+// retired before it is removed:
+//
+//  1. The requester (Retire) repeatedly asks all its peers, which forward the request to the leader.
+//  2. For retiredFor, the leader chooses the voters as if the node were already removed (voters.go).
+//  3. The leader confirms when the node has no vote, or no other node could take it.
+//  4. The caller removes the member, and each node calls Forget, which ends the member's locks.
+//
+// If voters were removed without these steps, the others may never form a majority again. needsTakeOver detects that.
 
 const (
 	retireStep = 200 * time.Millisecond // interval between requests
@@ -27,8 +33,8 @@ const (
 
 // retirements is the state of the nodes that are about to be removed. The lock service's mutex guards its maps.
 type retirements struct {
-	until     map[locking.NodeID]time.Duration // when each may vote again
-	requests  map[retireRequest]bool           // those that this node, as the leader, has yet to answer
+	until     map[locking.NodeID]time.Duration // when each node may vote again
+	requests  map[retireRequest]bool           // the requests that this node, as the leader, has yet to answer
 	confirmed map[locking.NodeID]bool          // this node's own requests, and whether the leader has answered
 	due       chan struct{}                    // signals that the voters should be reviewed
 }
@@ -59,7 +65,7 @@ func (d *Service) Retire(ctx context.Context, id locking.NodeID) error {
 	for confirmed := false; !confirmed && limited.Err() == nil && d.ctx.Err() == nil; {
 		d.requestRetirement(id)
 		step, done := context.WithTimeout(limited, retireStep)
-		d.settle(step, func() bool { return d.retirements.confirmed[id] })
+		d.waitUntil(step, func() bool { return d.retirements.confirmed[id] })
 		done()
 		d.mu.Lock()
 		confirmed = d.retirements.confirmed[id]
@@ -86,7 +92,7 @@ func (d *Service) expectsLeader() bool {
 func (d *Service) receivesVote() bool {
 	for _, l := range d.links {
 		recipient := nodeOf(l.announced.Recipient)
-		if l.announced.Offer != (quorum.LogID{}) && !d.gone[recipient] && (recipient == d.c.Node || d.links[recipient] != nil) {
+		if l.announced.Offer != (quorum.LogID{}) && !d.removed[recipient] && (recipient == d.c.Node || d.links[recipient] != nil) {
 			return true
 		}
 	}
@@ -104,7 +110,8 @@ func (d *Service) requestRetirement(id locking.NodeID) {
 	}
 }
 
-// handleRetire handles a frameRetire. The requester may have no line to the leader, so it is passed on, once.
+// handleRetire records a request to retire a node, and forwards it towards the leader, to which the requester may have
+// no link.
 func (d *Service) handleRetire(from locking.NodeID, content []byte) error {
 	if len(content) != 2*len(from) {
 		return fmt.Errorf("request to retire a node of %d bytes: %w", len(content), locking.ErrFormat)
@@ -139,7 +146,7 @@ func (d *Service) confirmRetirements() {
 	s, now := d.quorum.Status(), d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	alone := !slices.ContainsFunc(slices.Collect(maps.Keys(d.links)), func(id locking.NodeID) bool { return !d.goes(now, id) })
+	alone := !slices.ContainsFunc(slices.Collect(maps.Keys(d.links)), func(id locking.NodeID) bool { return !d.isBeingRemoved(now, id) })
 	for r := range d.retirements.requests {
 		votes := slices.Contains(s.Voters, nameOf(r.node))
 		switch {
@@ -150,13 +157,13 @@ func (d *Service) confirmRetirements() {
 			d.retirements.confirmed[r.node] = true
 			d.wake()
 		default:
-			d.sayTo(r.by, frameRetired, r.node[:])
+			d.sendTo(r.by, frameRetired, r.node[:])
 		}
 		delete(d.retirements.requests, r)
 	}
 }
 
-// handleRetired handles a frameRetired.
+// handleRetired records the leader's confirmation of a request that this node has made.
 func (d *Service) handleRetired(_ locking.NodeID, content []byte) error {
 	if len(content) != len(locking.NodeID{}) {
 		return fmt.Errorf("ID of a retired node of %d bytes: %w", len(content), locking.ErrFormat)
@@ -170,17 +177,19 @@ func (d *Service) handleRetired(_ locking.NodeID, content []byte) error {
 	return nil
 }
 
-// helpRetire does what a voter that is not the leader can do about a voter that goes.
-func (d *Service) helpRetire(s quorum.Status) {
+// restoreLeaderForRemoval runs on a node that does not lead. If a voter is being removed, a leader has to move its
+// vote. So this node checks that the leader is alive. If there is none, it tries to undo a change of the voters that
+// depends on a removed node: see quorum.Reinstate.
+func (d *Service) restoreLeaderForRemoval(s quorum.Status) {
 	now := d.now()
 	d.mu.Lock()
-	due := slices.ContainsFunc(s.Voters, func(v quorum.NodeID) bool { return d.goes(now, nodeOf(v)) })
-	gone := maps.Clone(d.gone)
+	due := slices.ContainsFunc(s.Voters, func(v quorum.NodeID) bool { return d.isBeingRemoved(now, nodeOf(v)) })
+	gone := maps.Clone(d.removed)
 	d.mu.Unlock()
 	switch {
 	case !due:
 	case s.Leader != "":
-		d.quorum.Suspect() // it may be asleep
+		d.quorum.Suspect() // the leader may be asleep
 	default:
 		undone, err := d.quorum.Reinstate(func(v quorum.NodeID) bool { return gone[nodeOf(v)] })
 		if err != nil {
@@ -195,30 +204,30 @@ func (d *Service) helpRetire(s quorum.Status) {
 func (d *Service) Forget(id locking.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.gone[id] {
-		d.gone[id] = true
+	if !d.removed[id] {
+		d.removed[id] = true
 		d.wake()
 		trySend(d.retirements.due, struct{}{})
 	}
 }
 
-// isGone reports whether a node is no longer a member. The caller does not hold the mutex.
-func (d *Service) isGone(id locking.NodeID) bool {
+// isRemoved reports whether a node is no longer a member. The caller does not hold the mutex.
+func (d *Service) isRemoved(id locking.NodeID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.gone[id]
+	return d.removed[id]
 }
 
-// goes reports whether a node is no longer a member, or is about to be removed. The caller holds the mutex.
-func (d *Service) goes(now time.Duration, id locking.NodeID) bool {
+// isBeingRemoved reports whether a node is no longer a member, or is about to be removed. The caller holds the mutex.
+func (d *Service) isBeingRemoved(now time.Duration, id locking.NodeID) bool {
 	until, retires := d.retirements.until[id]
-	return d.gone[id] || retires && now < until
+	return d.removed[id] || retires && now < until
 }
 
-// membersIfAnyIsGone returns the members, or nil if none was ever removed. The caller does not hold the mutex.
-func (d *Service) membersIfAnyIsGone() []locking.NodeID {
+// membersIfAnyWasRemoved returns the members, or nil if none was ever removed. The caller does not hold the mutex.
+func (d *Service) membersIfAnyWasRemoved() []locking.NodeID {
 	d.mu.Lock()
-	none := len(d.gone) == 0
+	none := len(d.removed) == 0
 	d.mu.Unlock()
 	if none || d.c.Members == nil {
 		return nil
@@ -226,17 +235,17 @@ func (d *Service) membersIfAnyIsGone() []locking.NodeID {
 	return d.c.Members()
 }
 
-// needsTakeOver reports whether the remaining members can never form a majority of the voters. A take-over on a wrong
-// suspicion would grant locks twice, so every member that is not connected counts as a voter. The caller holds the
-// mutex.
+// needsTakeOver reports whether the remaining members can never form a majority of the voters. A take-over while a
+// majority still exists would grant locks twice, so every member that is not connected counts as a possible voter. The
+// caller holds the mutex.
 func (d *Service) needsTakeOver(s Status, members []locking.NodeID) bool {
-	members = slices.DeleteFunc(members, func(id locking.NodeID) bool { return d.gone[id] })
+	members = slices.DeleteFunc(members, func(id locking.NodeID) bool { return d.removed[id] })
 	switch {
 	case len(members) == 0, s.Role == quorum.NoTable, s.Restored:
 		return false
-	case d.gone[d.c.Node]:
+	case d.removed[d.c.Node]:
 		return d.leftWithVote(s)
-	case s.Leads != locking.NodeID{} && !d.gone[s.Leads], s.Through != locking.NodeID{}, d.receivesVote():
+	case s.Leads != locking.NodeID{} && !d.removed[s.Leads], s.Through != locking.NodeID{}, d.receivesVote():
 		return false
 	}
 	voters, possible := len(s.Voters), 0
@@ -259,7 +268,7 @@ func (d *Service) needsTakeOver(s Status, members []locking.NodeID) bool {
 // leftWithVote reports whether this node has left with a vote that the others need. The caller holds the mutex.
 func (d *Service) leftWithVote(s Status) bool {
 	self := nameOf(d.c.Node)
-	staying := slices.DeleteFunc(slices.Clone(s.Voters), func(v quorum.NodeID) bool { return d.gone[nodeOf(v)] })
+	staying := slices.DeleteFunc(slices.Clone(s.Voters), func(v quorum.NodeID) bool { return d.removed[nodeOf(v)] })
 	outdated := d.retirements.confirmed[d.c.Node] && len(s.Voters) > 1 // its log may lack the entry that removed it
 	return slices.Contains(s.Voters, self) && !outdated && 2*len(staying) <= len(s.Voters)
 }

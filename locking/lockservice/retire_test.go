@@ -95,7 +95,7 @@ func (tm *team) takeLocks() {
 	}
 }
 
-func (tm *team) takeLock(n *node) { tm.held[n] = n.mustLock(n.ownName(), maxWait) }
+func (tm *team) takeLock(n *node) { tm.held[n] = n.mustLock(n.ownName(), leaderTimeout) }
 
 // remove removes a member by a command on another node, or on itself, as package node does.
 func (tm *team) remove(n, by *node) {
@@ -124,7 +124,7 @@ func (tm *team) check(when string) {
 	awake := tm.awake()
 	for _, n := range awake {
 		until(tm.t, fmt.Sprintf("%s: node %d gets a lock", when, n.id[0]), func() bool {
-			l, err := n.lock(name("free"), maxWait)
+			l, err := n.lock(name("free"), leaderTimeout)
 			return err == nil && n.d.Unlock(l.ID, []locking.Scope{name("free")}) == nil
 		})
 		if n.d.Status().NeedsTakeOver {
@@ -258,7 +258,7 @@ func TestRemovalsKeepLocks(t *testing.T) {
 	}
 }
 
-func TestRemovalsInManyOrders(t *testing.T) {
+func TestLocksSurviveRemovalsInManyOrders(t *testing.T) {
 	level.E2E(t)
 	t.Setenv("TMPDIR", "") // in simulated time a real disk shows nothing, and takes a minute
 	level.InMemory()
@@ -267,14 +267,14 @@ func TestRemovalsInManyOrders(t *testing.T) {
 	}
 }
 
-func TestRemovalsInEveryOrder(t *testing.T) {
+func TestLocksSurviveRemovalsInEveryOrder(t *testing.T) {
 	level.Soak(t)
 	runRemovals(t, 4, 1)
 	runRemovals(t, 5, 1)
 }
 
-// TestVotersLeaveAtOnce has all three voters of five nodes leave at the same time.
-func TestVotersLeaveAtOnce(t *testing.T) {
+// TestAllVotersMayLeaveAtOnce has all three voters of five nodes leave at the same time.
+func TestAllVotersMayLeaveAtOnce(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		tm := newTeam(t, 5, "desktop")
@@ -287,8 +287,9 @@ func TestVotersLeaveAtOnce(t *testing.T) {
 	})
 }
 
-// TestRemovalWithoutNotice drops a voter that was not retired, as a node of an earlier release or an offline one does.
-func TestRemovalWithoutNotice(t *testing.T) {
+// TestVoterMayBeRemovedWithoutRetiring drops a voter that was not retired, as a node of an earlier release or an
+// offline one does.
+func TestVoterMayBeRemovedWithoutRetiring(t *testing.T) {
 	t.Parallel()
 	for i := range 3 {
 		inBubble(t, func(t *testing.T) {
@@ -300,8 +301,8 @@ func TestRemovalWithoutNotice(t *testing.T) {
 	}
 }
 
-// TestRemovalThroughACarrier forgets the only voter on a node that has no line to it.
-func TestRemovalThroughACarrier(t *testing.T) {
+// TestVoterIsRetiredThroughARelay forgets the only voter on a node that has no link to it.
+func TestVoterIsRetiredThroughARelay(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		tm := newTeam(t, 2, "desktop")
@@ -321,8 +322,8 @@ func TestRemovalThroughACarrier(t *testing.T) {
 	})
 }
 
-// TestOnlyVoterLeavesAlone has the only voter leave while the other node is dead.
-func TestOnlyVoterLeavesAlone(t *testing.T) {
+// TestSoleVoterThatLeavesAloneRequiresATakeOver has the only voter leave while the other node is dead.
+func TestSoleVoterThatLeavesAloneRequiresATakeOver(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		tm := newTeam(t, 2, "desktop")

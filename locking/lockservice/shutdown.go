@@ -7,9 +7,12 @@ import (
 	"resonate/locking"
 )
 
+// This file releases a node's locks when it stops, so that the others need not wait until its session expires.
+// handover.go passes on its vote.
+
 const (
-	maxLettingGo = time.Second            // limit for ReleaseAll, which delays shutdown
-	maxInUse     = 500 * time.Millisecond // the part of it spent waiting for uses to end
+	releaseAllTimeout = time.Second            // limit for ReleaseAll, which delays shutdown
+	useEndTimeout     = 500 * time.Millisecond // the part of that limit for waiting for uses to end
 )
 
 // ReleaseAll closes this node's session before shutdown. That releases its claims at once, with their versions, instead
@@ -17,25 +20,25 @@ const (
 // vote. Nothing is granted to this node afterwards. ReleaseAll returns when it is done, or when another node has not
 // answered for about a second. Run must keep running until then.
 func (d *Service) ReleaseAll() {
-	ctx, cancel := context.WithTimeout(d.ctx, maxLettingGo)
+	ctx, cancel := context.WithTimeout(d.ctx, releaseAllTimeout)
 	defer cancel()
-	d.refuse()
+	d.rejectRequests()
 	d.setLeaving(+1)
 	d.mu.Lock()
-	heard := d.server != nil || d.towardsLeader() != nil
+	reachesLeader := d.server != nil || d.towardsLeader() != nil
 	d.mu.Unlock()
-	if !heard {
+	if !reachesLeader {
 		return
 	}
-	using, done := context.WithTimeout(ctx, maxInUse)
-	d.settle(using, func() bool { return !d.holder.InUse() })
+	using, done := context.WithTimeout(ctx, useEndTimeout)
+	d.waitUntil(using, func() bool { return !d.holder.InUse() })
 	done()
 	if d.c.Leave != nil {
-		d.leaveAll()
-		d.settle(ctx, d.holder.Settled)
+		d.releaseWithVersions()
+		d.waitUntil(ctx, d.holder.Settled)
 	}
 	d.close()
-	d.settle(ctx, d.holder.Settled)
+	d.waitUntil(ctx, d.holder.Settled)
 	d.resign(ctx)
 }
 
@@ -49,8 +52,9 @@ func (d *Service) Ends() bool {
 // Done returns a channel that is closed when the lock service has stopped.
 func (d *Service) Done() <-chan struct{} { return d.ctx.Done() }
 
-// refuse rejects new requests, and notifies everyone who waits for or holds a lock that the lock service is closing.
-func (d *Service) refuse() {
+// rejectRequests rejects new requests, and notifies everyone who waits for or holds a lock that the lock service is
+// closing.
+func (d *Service) rejectRequests() {
 	now := d.now()
 	d.mu.Lock()
 	d.closed = true
@@ -58,22 +62,22 @@ func (d *Service) refuse() {
 	d.waiters = make(map[locking.RequestID]*waiter)
 	for id, w := range ended {
 		if d.holder.Waits(id) { // a lock that was granted may have been renewed through another node
-			d.takeBack(now, id, w.named)
+			d.cancelRequest(now, id, w.callerChoseID)
 		}
 	}
 	d.mu.Unlock()
 	d.wake()
 	for _, w := range ended {
 		w.end(RequestUpdate{Err: ErrEnded})
-		if w.over != nil {
-			w.over.Cause = locking.Closed
-			close(w.over.Done)
+		if w.ended != nil {
+			w.ended.Cause = locking.Closed
+			close(w.ended.Done)
 		}
 	}
 }
 
-// leaveAll releases all claims bound to the session, and reports their versions.
-func (d *Service) leaveAll() {
+// releaseWithVersions releases all claims bound to the session, and reports their versions.
+func (d *Service) releaseWithVersions() {
 	d.mu.Lock()
 	held, seen := d.holder.Held(), d.holder.HighestIndex()
 	d.mu.Unlock()
@@ -100,26 +104,26 @@ func (d *Service) close() {
 	}
 }
 
-// A condition is a condition that a goroutine waits for.
+// A condition is one pending call of waitUntil.
 type condition struct {
-	is   func() bool // called with the lock service's mutex held
-	done chan struct{}
+	holds func() bool // called with the lock service's mutex held
+	done  chan struct{}
 }
 
-// over ends the wait if the condition holds, and reports whether it does.
-func (s *condition) over() bool {
-	if !s.is() {
+// signalIfMet ends the wait if the condition holds, and reports whether it does.
+func (s *condition) signalIfMet() bool {
+	if !s.holds() {
 		return false
 	}
 	close(s.done)
 	return true
 }
 
-// settle waits until a condition holds, or ctx ends.
-func (d *Service) settle(ctx context.Context, is func() bool) {
-	s := &condition{func() bool { return ctx.Err() != nil || is() }, make(chan struct{})}
+// waitUntil waits until holds returns true, or ctx ends. The loop calls holds after each turn, with the mutex held.
+func (d *Service) waitUntil(ctx context.Context, holds func() bool) {
+	s := &condition{func() bool { return ctx.Err() != nil || holds() }, make(chan struct{})}
 	d.mu.Lock()
-	d.settled = append(d.settled, s)
+	d.conditions = append(d.conditions, s)
 	d.mu.Unlock()
 	d.wake()
 	select {

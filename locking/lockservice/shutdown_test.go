@@ -9,8 +9,8 @@ import (
 	"resonate/locking"
 )
 
-// letGo has a node release all its locks, and checks that this is quick.
-func (n *node) letGo() {
+// releaseAll has a node release all its locks, and checks that this is quick.
+func (n *node) releaseAll() {
 	n.t.Helper()
 	begun := time.Now()
 	n.d.ReleaseAll()
@@ -19,8 +19,8 @@ func (n *node) letGo() {
 	}
 }
 
-// TestWhatIsLetGoIsFreeAtOnce ends a node that holds a lock, waits for another, and has a delegation.
-func TestWhatIsLetGoIsFreeAtOnce(t *testing.T) {
+// TestReleaseAllFreesLocksAtOnce ends a node that holds a lock, waits for another, and has a delegation.
+func TestReleaseAllFreesLocksAtOnce(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -49,7 +49,7 @@ func TestWhatIsLetGoIsFreeAtOnce(t *testing.T) {
 			claims, err := leader.d.Claims(context.Background(), name("y"))
 			return err == nil && len(claims) == 2
 		})
-		other.letGo()
+		other.releaseAll()
 		if err := <-waiting; !errors.Is(err, ErrEnded) {
 			t.Errorf("who waits: got %v, want %v", err, ErrEnded)
 		}
@@ -75,8 +75,8 @@ func TestWhatIsLetGoIsFreeAtOnce(t *testing.T) {
 	})
 }
 
-// TestLettingGoWaitsForUses releases all locks while one is in use. The node briefly waits for that.
-func TestLettingGoWaitsForUses(t *testing.T) {
+// TestReleaseAllWaitsForUses releases all locks while one is in use. The node briefly waits for that.
+func TestReleaseAllWaitsForUses(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -89,7 +89,7 @@ func TestLettingGoWaitsForUses(t *testing.T) {
 			a.d.ReleaseAll()
 		}()
 		until(t, "nothing is asked for any more", func() bool { _, err := a.lock(name("y"), 0); return errors.Is(err, ErrEnded) })
-		if !a.d.Check(path("docs/x"), g.Token) && time.Since(begun) < maxInUse {
+		if !a.d.Check(path("docs/x"), g.Token) && time.Since(begun) < useEndTimeout {
 			t.Error("what is in use was let go")
 		}
 		a.d.EndUse(path("docs/x"))
@@ -101,9 +101,9 @@ func TestLettingGoWaitsForUses(t *testing.T) {
 	})
 }
 
-// TestLeaderThatLetsGoIsFollowed has the leader of three release everything without exiting. Another node becomes the
-// leader.
-func TestLeaderThatLetsGoIsFollowed(t *testing.T) {
+// TestReleaseAllTransfersTheLeadership has the leader of three release everything without exiting. Another node becomes
+// the leader.
+func TestReleaseAllTransfersTheLeadership(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		nodes := []*node{start(t, 1, t.TempDir()), start(t, 2, t.TempDir()), start(t, 3, t.TempDir())}
@@ -112,7 +112,7 @@ func TestLeaderThatLetsGoIsFollowed(t *testing.T) {
 		}
 		leader := allVote(t, nodes...)
 		leader.mustLock(name("x"), 0)
-		leader.letGo()
+		leader.releaseAll()
 		if s := leader.d.Status(); s.Leading {
 			t.Error("it leads still")
 		}
@@ -148,7 +148,7 @@ func TestHolderIsNotifiedAfterARepeatedRequest(t *testing.T) {
 		for err == nil { // the answer and the end of the context are both at hand
 			_, err = ask(gone)
 		}
-		a.letGo()
+		a.releaseAll()
 		select {
 		case <-held.Ended.Done:
 		default:
@@ -177,7 +177,7 @@ func TestStopLeavesANamedRequestAlone(t *testing.T) {
 		b.d.mu.Lock() // as if b's own request were on its way
 		id, _ := b.d.holder.Lock(b.d.now(), request())
 		b.d.holder.Tick(b.d.now())
-		b.d.waiters[id] = &waiter{named: true}
+		b.d.waiters[id] = &waiter{callerChoseID: true}
 		b.d.mu.Unlock()
 		b.d.ReleaseAll()
 		if claim, _, err := a.d.Claim(t.Context(), held.ID); err != nil || claim == nil || !claim.Held {

@@ -42,9 +42,9 @@ func TestExpiredLockIsReacquired(t *testing.T) {
 		"nothing happens":       {func(*node) {}, true},
 		"other files are saved": {func(n *node) { n.delegated(path("note")); n.delegated(path("books/other")) }, true},
 		"it is used":            {func(n *node) { n.delegated(file) }, false},
-		"it is held":            {func(n *node) { n.mustLock(file, maxWait) }, false},
-		"it was locked":         {func(n *node) { n.unlock(n.mustLock(file, maxWait), file) }, false},
-		"its directory was":     {func(n *node) { n.unlock(n.mustLock(dir, maxWait), dir) }, false},
+		"it is held":            {func(n *node) { n.mustLock(file, leaderTimeout) }, false},
+		"it was locked":         {func(n *node) { n.unlock(n.mustLock(file, leaderTimeout), file) }, false},
+		"its directory was":     {func(n *node) { n.unlock(n.mustLock(dir, leaderTimeout), dir) }, false},
 	} {
 		for _, shared := range []bool{false, true} {
 			t.Run(fmt.Sprint(what, ", shared=", shared), func(t *testing.T) {
@@ -78,8 +78,8 @@ func TestExpiredLockIsReacquired(t *testing.T) {
 	}
 }
 
-// TestServerKeepsItsLocks stops two laptops in both orders, with each node as the first voter.
-func TestServerKeepsItsLocks(t *testing.T) {
+// TestAlwaysOnNodeKeepsItsLocksWhenLaptopsStop stops two laptops in both orders, with each node as the first voter.
+func TestAlwaysOnNodeKeepsItsLocksWhenLaptopsStop(t *testing.T) {
 	t.Parallel()
 	for i := range 6 {
 		inBubble(t, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestServerKeepsItsLocks(t *testing.T) {
 				}
 			}
 			server, leader := nodes[0], oneTable(t, nodes...)
-			held := server.mustLock(name("nightly"), maxWait)
+			held := server.mustLock(name("nightly"), leaderTimeout)
 			all := []quorum.NodeID{nameOf(nodes[0].id), nameOf(nodes[1].id), nameOf(nodes[2].id)}
 			if err := leader.d.quorum.SetVoters(t.Context(), all); err != nil { // until the next review
 				t.Fatal(err)

@@ -11,10 +11,13 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A node with listeners subscribes to the lock events of all nodes. It periodically sends the leader the log position
-// up to which it has all events. The leader replies with the later ones, and then sends new ones as they happen. Lost
-// frames thus do no harm, and a new leader continues where the old one stopped, because all voters store the same
-// events. If there is no line to the leader, other members relay the frames.
+// This file delivers the lock events of all nodes to a node that has listeners. That node periodically sends the leader
+// the log position up to which it has all events. The leader replies with the later ones, and then sends new ones as
+// they happen.
+//
+// Each report names the position at which it starts, so a subscriber notices a lost frame, and asks again. A new leader
+// continues where the old one stopped, because all voters store the same events (locking/events.go). If there is no
+// link to the leader, other members relay the frames.
 
 // EventBatch is a batch of lock events from all nodes.
 type EventBatch struct {
@@ -25,25 +28,25 @@ type EventBatch struct {
 // A subscription is the state of the lock events that this node receives while it has listeners. The lock service's
 // mutex guards it.
 type subscription struct {
-	listeners int
-	ready     chan struct{}       // closed when begun is set
-	begun     bool                // at is known
-	late      bool                // Listen returned before begun was set
-	table     quorum.TableID      // the table that at refers to
-	at        locking.LogPosition // all events up to here were received
-	last      time.Time           // when at was last confirmed
-	number    uint64              // of the last request
-	of        *link               // where that request was sent
-	about     quorum.TableID      // the table that it was about
-	again     time.Duration       // when the next request is due
-	pause     time.Duration       // the retry interval while there is no answer
-	pending   []EventBatch        // events not yet passed to Config.OnEvents
+	listeners      int
+	ready          chan struct{}       // closed when begun is set
+	begun          bool                // at is known
+	late           bool                // Listen returned before begun was set
+	table          quorum.TableID      // the table that at refers to
+	at             locking.LogPosition // all events up to here were received
+	last           time.Time           // when at was last confirmed
+	number         uint64              // of the last request
+	link           *link               // where that request was sent
+	requestedTable quorum.TableID      // the table that it was about
+	nextRequest    time.Duration       // when the next request is due
+	pause          time.Duration       // the retry interval while there is no answer
+	pending        []EventBatch        // events not yet passed to Config.OnEvents
 }
 
 // A subscriber is the leader's record of a node that wants lock events.
 type subscriber struct {
 	number uint64
-	how    byte                // where the next report starts: one of the hear constants
+	start  byte                // where the next report starts: subscribeAfter, or its like
 	at     locking.LogPosition // all events up to here were sent
 	due    bool                // send a report even if there are no events
 	by     locking.NodeID
@@ -52,7 +55,7 @@ type subscriber struct {
 
 // Where a request for events asks the report to start.
 const (
-	subscribeAfter byte = 0 // after a given place
+	subscribeAfter byte = 0 // after a given position
 	subscribeBegin byte = 1 // from now on
 	subscribeHeld  byte = 2 // with the list of held locks
 )
@@ -61,7 +64,7 @@ const (
 	subscribeRetry    = 250 * time.Millisecond // first retry interval of an unanswered request; it doubles
 	subscribeInterval = 10 * time.Second       // interval until the next request after an answer
 	subscribeTimeout  = 4 * subscribeInterval  // how long a subscription lasts without renewal
-	leaderless        = time.Second            // how long Listen waits if no leader is known, as after startup
+	leaderlessWait    = time.Second            // how long Listen waits if no leader is known, as after startup
 )
 
 // Listen delivers the lock events of all nodes to Config.OnEvents until stop is called. It returns once the leader has
@@ -73,9 +76,9 @@ func (d *Service) Listen(ctx context.Context) (stop func()) {
 	if h.listeners++; h.listeners == 1 {
 		h.ready = make(chan struct{})
 	}
-	ready, wait := h.ready, maxWait
+	ready, wait := h.ready, leaderTimeout
 	if d.server == nil && d.towardsLeader() == nil {
-		wait = leaderless
+		wait = leaderlessWait
 	}
 	d.mu.Unlock()
 	d.wake()
@@ -103,7 +106,7 @@ func (d *Service) Listen(ctx context.Context) (stop func()) {
 // the time until the next call. The caller holds the mutex.
 func (d *Service) pollEvents(now time.Duration) (batches []EventBatch, next time.Duration) {
 	h := &d.subscription
-	d.sendNews(now)
+	d.sendEvents(now)
 	if h.listeners == 0 {
 		return nil, maxIdle
 	}
@@ -111,39 +114,39 @@ func (d *Service) pollEvents(now time.Duration) (batches []EventBatch, next time
 	next = subscribeInterval
 	switch {
 	case d.server != nil:
-		h.of = nil
+		h.link = nil
 		for more := true; more; {
-			how, at := h.wants(table)
+			how, at := h.nextStart(table)
 			r := d.report(how, at, now)
-			h.take(table, r)
+			h.addReport(table, r)
 			more = len(r.News) > 0 && !r.Gap
 		}
 	case l != nil:
-		if l != h.of || h.about != table {
-			h.of, h.about, h.again, h.pause = l, table, now, subscribeRetry
+		if l != h.link || h.requestedTable != table {
+			h.link, h.requestedTable, h.nextRequest, h.pause = l, table, now, subscribeRetry
 		}
-		if now >= h.again {
-			d.askForNews(now)
+		if now >= h.nextRequest {
+			d.renewSubscription(now)
 		}
-		next = h.again - now
+		next = h.nextRequest - now
 	default:
-		h.of = nil // the next leader may be the same node, and have forgotten the subscription
+		h.link = nil // the next leader may be the same node, and have forgotten the subscription
 	}
 	batches, h.pending = h.pending, nil
 	return batches, next
 }
 
-// askForNews sends the leader the position up to which this node has all events. The caller holds the mutex.
-func (d *Service) askForNews(now time.Duration) {
+// renewSubscription sends the leader the position up to which this node has all events. The caller holds the mutex.
+func (d *Service) renewSubscription(now time.Duration) {
 	h := &d.subscription
-	d.asked++
-	h.number, h.again, h.pause = d.asked, now+h.pause, min(2*h.pause, subscribeInterval)
-	how, at := h.wants(h.about)
-	h.of.send(frameSubscribe, append(append(binary.BigEndian.AppendUint64(nil, h.number), how), locking.EncodePlace(at)...))
+	d.lastQuery++
+	h.number, h.nextRequest, h.pause = d.lastQuery, now+h.pause, min(2*h.pause, subscribeInterval)
+	how, at := h.nextStart(h.requestedTable)
+	h.link.send(frameSubscribe, append(append(binary.BigEndian.AppendUint64(nil, h.number), how), locking.EncodePlace(at)...))
 }
 
-// wants returns where the next report from the leader of table should start.
-func (h *subscription) wants(table quorum.TableID) (how byte, at locking.LogPosition) {
+// nextStart returns where the next report from the leader of table should start.
+func (h *subscription) nextStart(table quorum.TableID) (how byte, at locking.LogPosition) {
 	switch {
 	case !h.begun && !h.late:
 		return subscribeBegin, at
@@ -153,8 +156,9 @@ func (h *subscription) wants(table quorum.TableID) (how byte, at locking.LogPosi
 	return subscribeAfter, h.at
 }
 
-// take adds a report. It returns false if earlier events are missing.
-func (h *subscription) take(table quorum.TableID, r locking.Report) bool {
+// addReport queues the events of a report that this node does not have yet. It returns false if events are missing
+// between the last report and this one.
+func (h *subscription) addReport(table quorum.TableID, r locking.Report) bool {
 	last := h.last
 	switch {
 	case r.Gap || !h.begun:
@@ -181,28 +185,28 @@ func (h *subscription) take(table quorum.TableID, r locking.Report) bool {
 func (d *Service) report(how byte, at locking.LogPosition, now time.Duration) locking.Report {
 	switch how {
 	case subscribeBegin:
-		return d.past.Begin(d.table)
+		return d.eventLog.Begin(d.table)
 	case subscribeHeld:
-		return d.past.Held(d.table)
+		return d.eventLog.Held(d.table)
 	}
-	return d.past.Report(d.table, at, now)
+	return d.eventLog.Report(d.table, at, now)
 }
 
-// sendNews sends pending events to the subscribers, if this node is the leader. The caller holds the mutex.
-func (d *Service) sendNews(now time.Duration) {
+// sendEvents sends pending events to the subscribers, if this node is the leader. The caller holds the mutex.
+func (d *Service) sendEvents(now time.Duration) {
 	for id, x := range d.subscribers {
 		by := d.links[x.by]
 		if by == nil || now > x.until {
 			delete(d.subscribers, id)
 			continue
 		}
-		for d.server != nil { // else it may lead again in a moment, before the subscriber notices
-			r := d.report(x.how, x.at, now)
+		for d.server != nil { // a former leader keeps its subscribers: it may lead again before they notice
+			r := d.report(x.start, x.at, now)
 			if !x.due && len(r.News) == 0 {
 				break
 			}
 			content := append(binary.BigEndian.AppendUint64(nil, x.number), locking.EncodeReport(&r)...)
-			x.how, x.at, x.due = subscribeAfter, r.Upto, false
+			x.start, x.at, x.due = subscribeAfter, r.Upto, false
 			if id == x.by {
 				by.send(frameNews, content)
 			} else {
@@ -212,9 +216,9 @@ func (d *Service) sendNews(now time.Duration) {
 	}
 }
 
-// wantsNews handles a node's subscription request, which came directly or was relayed by the member by.
-func (d *Service) wantsNews(id, by locking.NodeID, content []byte) error {
-	number, rest, err := numbered(content)
+// handleSubscribe handles a node's subscription request, which came directly or was relayed by the member by.
+func (d *Service) handleSubscribe(id, by locking.NodeID, content []byte) error {
+	number, rest, err := splitNumber(content)
 	if err == nil && len(rest) == 0 {
 		err = fmt.Errorf("question for news of %d bytes: %w", len(content), locking.ErrFormat)
 	}
@@ -230,7 +234,7 @@ func (d *Service) wantsNews(id, by locking.NodeID, content []byte) error {
 	defer d.mu.Unlock()
 	switch l := d.upstream(); {
 	case d.server != nil && (d.subscribers[id] != nil || len(d.subscribers) < maxRelayed):
-		d.subscribers[id] = &subscriber{number: number, how: rest[0], at: at, due: true, by: by, until: now + subscribeTimeout}
+		d.subscribers[id] = &subscriber{number: number, start: rest[0], at: at, due: true, by: by, until: now + subscribeTimeout}
 		d.wake()
 	case d.server == nil && l != nil && l.id != by:
 		l.send(framePassed, slices.Concat(id[:], []byte{frameSubscribe}, content))
@@ -240,7 +244,7 @@ func (d *Service) wantsNews(id, by locking.NodeID, content []byte) error {
 
 // handleNews handles a report from the leader, which came directly or was relayed.
 func (d *Service) handleNews(by locking.NodeID, content []byte) error {
-	number, rest, err := numbered(content)
+	number, rest, err := splitNumber(content)
 	if err != nil {
 		return err
 	}
@@ -251,12 +255,12 @@ func (d *Service) handleNews(by locking.NodeID, content []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	h := &d.subscription
-	if h.listeners == 0 || number != h.number || h.of == nil || h.of.id != by || h.about != d.status.Table {
+	if h.listeners == 0 || number != h.number || h.link == nil || h.link.id != by || h.requestedTable != d.status.Table {
 		return nil
 	}
-	h.again, h.pause = d.now()+subscribeInterval, subscribeRetry
-	if !h.take(h.about, r) {
-		h.again = 0
+	h.nextRequest, h.pause = d.now()+subscribeInterval, subscribeRetry
+	if !h.addReport(h.requestedTable, r) {
+		h.nextRequest = 0
 	}
 	d.wake()
 	return nil

@@ -12,13 +12,13 @@ import (
 	"resonate/locking"
 )
 
-// news are the lock events that a node has received, one per line.
-type news struct {
+// receivedEvents are the lock events that a node has received, one per line.
+type receivedEvents struct {
 	mu   sync.Mutex
 	list []string
 }
 
-func (n *news) add(h EventBatch) {
+func (n *receivedEvents) add(h EventBatch) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if h.Gap {
@@ -36,13 +36,13 @@ func (n *news) add(h EventBatch) {
 	}
 }
 
-func (n *news) get() []string {
+func (n *receivedEvents) get() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.list)
 }
 
-func (n *news) want(t *testing.T, want ...string) {
+func (n *receivedEvents) want(t *testing.T, want ...string) {
 	t.Helper()
 	end := time.Now().Add(time.Minute)
 	for len(n.get()) < len(want) && time.Now().Before(end) {
@@ -55,8 +55,8 @@ func (n *news) want(t *testing.T, want ...string) {
 
 func (n *node) host() string { return string('a' + rune(n.id[0]) - 1) }
 
-// lasting starts nodes whose sessions outlast a busy machine.
-func lasting(t *testing.T, count int) (nodes []*node) {
+// startWithLongSessions starts nodes whose sessions outlast a busy machine.
+func startWithLongSessions(t *testing.T, count int) (nodes []*node) {
 	t.Helper()
 	for i := range count {
 		n := &node{t: t, id: locking.NodeID{byte(i + 1)}, dir: t.TempDir(), long: locking.MaxLength}
@@ -66,10 +66,10 @@ func lasting(t *testing.T, count int) (nodes []*node) {
 	return nodes
 }
 
-// trio are three nodes with one table, each with a line to the others; the first leads, and all vote.
-func trio(t *testing.T) (leader, b, c *node) {
+// threeVoters starts three connected nodes with one table. All vote, and the first leads.
+func threeVoters(t *testing.T) (leader, b, c *node) {
 	t.Helper()
-	nodes := lasting(t, 3)
+	nodes := startWithLongSessions(t, 3)
 	for i, n := range nodes {
 		connect(n, nodes[(i+1)%3])
 	}
@@ -78,11 +78,12 @@ func trio(t *testing.T) (leader, b, c *node) {
 	return leader, nodes[0], nodes[1]
 }
 
-// TestAllHearOfLocks listens on three nodes. All get all lock events in the same order, and none about delegations.
-func TestAllHearOfLocks(t *testing.T) {
+// TestAllSubscribersGetTheSameEvents listens on three nodes. All get all lock events in the same order, and none about
+// delegations.
+func TestAllSubscribersGetTheSameEvents(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := threeVoters(t)
 		nodes := []*node{a, b, c}
 		a.mustLock(name("before"), 0)
 		for _, n := range nodes {
@@ -117,7 +118,7 @@ func TestAllHearOfLocks(t *testing.T) {
 func TestMissedEventsAreReported(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
-		leader, b, c := trio(t)
+		leader, b, c := threeVoters(t)
 		defer c.d.Listen(t.Context())()
 		b.unlock(b.mustLock(name("x"), 0), name("x"))
 		heard := []string{b.host() + " x granted", b.host() + " x released"}
@@ -137,11 +138,12 @@ func TestMissedEventsAreReported(t *testing.T) {
 	})
 }
 
-// TestGapInNews listens on two nodes that then meet. The one that changes tables reports a gap, and the current locks.
-func TestGapInNews(t *testing.T) {
+// TestChangeOfTableIsReportedAsAGap listens on two nodes that then meet. The one that changes tables reports a gap, and
+// the current locks.
+func TestChangeOfTableIsReportedAsAGap(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
-		nodes := lasting(t, 2)
+		nodes := startWithLongSessions(t, 2)
 		for _, n := range nodes {
 			oneTable(t, n)
 			defer n.d.Listen(t.Context())()
@@ -162,13 +164,14 @@ func TestGapInNews(t *testing.T) {
 	})
 }
 
-// TestListenWithoutALeader listens while locks are unavailable. The call soon continues, so other events still flow.
-func TestListenWithoutALeader(t *testing.T) {
+// TestListenReturnsWithoutALeader listens while locks are unavailable. The call soon continues, so other events still
+// flow.
+func TestListenReturnsWithoutALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, begun := &Service{ctx: t.Context()}, time.Now()
 		d.Listen(t.Context())()
-		if took := time.Since(begun); took != leaderless {
-			t.Errorf("it took %v, want %v", took, leaderless)
+		if took := time.Since(begun); took != leaderlessWait {
+			t.Errorf("it took %v, want %v", took, leaderlessWait)
 		}
 	})
 }

@@ -12,7 +12,7 @@ func TestJumpOfTheWallClockDropsTheLease(t *testing.T) {
 	until(t, "a valid lease", a.d.Guaranteed)
 	a.d.mu.Lock()
 	now := a.d.now()
-	a.d.lead -= time.Hour
+	a.d.lastWallLead -= time.Hour
 	a.d.noticeSuspend(now)
 	guaranteed := a.d.holder.LeaseValid(now)
 	a.d.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"resonate/pkg/timers"
 )
 
-// The leader sends an extract of its table to the connected nodes whenever its long-lived locks change, and they store
-// it. So they know those locks while no majority is reachable. A sole voter can also recover them if it is restored
-// from a backup: see recovery.go.
+// The leader sends an extract of its table (locking/extract.go) to the connected nodes whenever its long-lived locks
+// change, and they store it. So they know those locks while no majority is reachable. A sole voter can also recover
+// them if it is restored from a backup: see recovery.go.
 
 const (
 	// extractByteTime paces extracts: after each, the next waits this long for each of its bytes.
@@ -21,18 +21,18 @@ const (
 
 // copies is the state of the extracts that a node sends and receives. The lock service's mutex guards it.
 type copies struct {
-	sent     quorum.Copy   // the latest extract of this node's table
-	outdated bool          // the table has changed since
-	inLocks  bool          // so have its locks, and not only its sessions, which only a sole voter's recovery needs
-	next     time.Duration // when the next extract may be made
+	sent         quorum.Copy   // the latest extract of this node's table
+	outdated     bool          // the table has changed since
+	locksChanged bool          // its locks have changed; a change of only its sessions matters just for a sole voter
+	next         time.Duration // when the next extract may be made
 
 	received quorum.Copy   // the latest extract received
 	arrived  chan struct{} // signals that received needs to be stored
 }
 
-// sendExtracts sends the extract to the nodes that lack it, and returns the time until the next call. It is called
-// before the server's answers are sent, so a node gets the extract with a lock before it gets the lock. The caller
-// holds the mutex.
+// sendExtracts sends the extract to the nodes that lack it, and returns the time until the next call. The loop calls it
+// before it sends the server's answers, so that the extract with a new lock normally arrives before the grant. The
+// caller holds the mutex.
 func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
 	if d.server == nil {
 		return maxIdle
@@ -42,13 +42,13 @@ func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
 		if l.announced.Table != d.status.Table {
 			continue
 		}
-		if c.inLocks || c.outdated && sole || c.sent.Table != d.status.Table {
+		if c.locksChanged || c.outdated && sole || c.sent.Table != d.status.Table {
 			if now < c.next {
 				return c.next - now
 			}
 			c.sent = quorum.Copy{Table: d.status.Table, Generation: d.table.Generation(), Index: d.table.Index(), State: d.table.Extract()}
-			c.outdated, c.inLocks, c.next = false, false, now+time.Duration(len(c.sent.State))*extractByteTime
-			if !sole { // after a restart, it cannot apply its log without a majority
+			c.outdated, c.locksChanged, c.next = false, false, now+time.Duration(len(c.sent.State))*extractByteTime
+			if !sole { // store it here too: after a restart, this node cannot apply its log without a majority
 				c.receive(c.sent)
 			}
 		}
@@ -84,7 +84,7 @@ func (d *Service) handleCopy(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// receive has an extract stored, unless a later one is.
+// receive passes an extract to storeExtracts, unless the same or a later one has been received.
 func (c *copies) receive(extract quorum.Copy) {
 	if extract.After(c.received) {
 		c.received = extract
@@ -109,7 +109,7 @@ func (d *Service) LastKnown() []locking.Claim {
 	var known []locking.Claim
 	for _, c := range claims {
 		if since, _ := locking.UnstampOwner(c.Owner); c.IsLongLived() && time.Since(since) < c.TTL {
-			known = append(known, d.named(c))
+			known = append(known, d.withHostName(c))
 		}
 	}
 	return known

@@ -14,6 +14,16 @@ import (
 	"resonate/pkg/timers"
 )
 
+// This file makes all nodes use one lock table. Each node starts with a table of its own, so that it can work alone,
+// but locks exclude each other only within one table.
+//
+// Each node announces its memberState to its peers when they connect, and whenever the state changes. Handling one such
+// announcement is a meeting: quorum.Reconcile compares the two states, and this node keeps its table, follows the
+// peer's, takes a vote that was handed over, or discards its outdated log. A periodic review repeats the announcements
+// and meetings that may have been lost or have failed, and adjusts the voters (voters.go).
+//
+// Meetings and reviews run one at a time, in manageTables.
+
 // A tableAnnouncement is a member's announcement of its table.
 type tableAnnouncement struct {
 	id     locking.NodeID
@@ -22,15 +32,17 @@ type tableAnnouncement struct {
 
 // statusChanged reloads the state of this node's table and announces it to the members.
 func (d *Service) statusChanged() {
-	d.takeStatus()
+	d.reloadStatus()
 	d.announceAll()
 	d.wake()
 }
 
-// takeStatus copies the quorum's status into the lock service, and starts or stops the server.
-func (d *Service) takeStatus() {
-	d.taking <- struct{}{} // keep reads in order, or a stale status could hide that this node leads
-	defer func() { <-d.taking }()
+// reloadStatus copies the quorum's status into the Service, and starts or stops the server.
+func (d *Service) reloadStatus() {
+	// Two calls must not overlap: the one that read the older status could store it last, and hide that this node
+	// leads.
+	d.reloading <- struct{}{}
+	defer func() { <-d.reloading }()
 	s, own := d.quorum.Status(), d.quorum.TableState()
 	now := d.now()
 	d.mu.Lock()
@@ -51,7 +63,7 @@ func (d *Service) takeStatus() {
 		d.holder.Repeat()
 	}
 	d.reannounce = reannouncements
-	d.measureWay()
+	d.updateRoute()
 	d.mu.Unlock()
 	if s.Leading != before.Leading || s.Table != before.Table {
 		d.log.Debug("lock table status", "table", s.Table.String(), "generation", s.Generation, "role", string(s.Role), "leads", s.Leading)
@@ -61,9 +73,9 @@ func (d *Service) takeStatus() {
 // announceAll sends this node's state to all members.
 func (d *Service) announceAll() {
 	d.mu.Lock()
-	lines := slices.Collect(maps.Values(d.links))
+	links := slices.Collect(maps.Values(d.links))
 	d.mu.Unlock()
-	for _, l := range lines {
+	for _, l := range links {
 		d.announceTo(l)
 	}
 }
@@ -73,14 +85,14 @@ func (d *Service) ownState() memberState {
 	s := memberState{TableState: d.quorum.TableState(), mobile: d.c.Mobile, witness: d.c.Witness}
 	leading := d.quorum.Status().Leading
 	if d.c.Abstains != nil && d.c.Abstains(d.c.Node) {
-		s.mobile = true // so a leader that does not know this yet prefers others, too
+		s.mobile = true // so that even a leader that does not know of the abstention prefers other voters
 		if !s.Shared {  // a table that only this node has used must give way to any other
 			s.TableState, leading = quorum.TableState{Node: s.Node, Seen: max(s.Seen, s.Generation)}, false
 		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.leads, s.leaving, s.Hops = leading && d.server != nil, d.leaving > 0, d.way.hops
+	s.leads, s.leaving, s.Hops = leading && d.server != nil, d.leaving > 0, d.leaderRoute.hops
 	if l := d.leader(); !s.Voter && l != nil && l.announced.Table == s.Table {
 		s.Index, s.HasLeader = l.announced.Index, true
 	}
@@ -118,19 +130,19 @@ func (d *Service) handleMemberState(id locking.NodeID, content []byte) error {
 		*set = content[0]&(1<<bit) != 0
 	}
 	d.mu.Lock()
-	reached := false
+	routeChanged := false
 	if l := d.links[id]; l != nil {
-		reached = l.announced.leads != theirs.leads // others may want to reach the leader through this node
+		routeChanged = l.announced.leads != theirs.leads // others may want to reach the leader through this node
 		before := d.towardsLeader()
-		if l.announced = theirs; reached || d.towardsLeader() != before {
+		if l.announced = theirs; routeChanged || d.towardsLeader() != before {
 			d.holder.Repeat()
 		}
-		reached = d.measureWay() || reached
+		routeChanged = d.updateRoute() || routeChanged
 	} else {
-		d.early[id] = theirs
+		d.earlyStates[id] = theirs
 	}
 	d.mu.Unlock()
-	if reached {
+	if routeChanged {
 		d.announceAll()
 	}
 	d.wake()
@@ -183,7 +195,7 @@ func (d *Service) manageTables() {
 func (d *Service) untilReview() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.reannounce > 0 || len(d.apart()) > 0 || d.own.Restored {
+	if d.reannounce > 0 || len(d.peersInOtherTables()) > 0 || d.own.Restored {
 		return reviewInterval
 	}
 	return timers.UntilTick(restInterval)
@@ -220,7 +232,8 @@ func (d *Service) handleMeeting(m tableAnnouncement) {
 	}
 }
 
-// changeLog follows a member's table, takes a vote that it has handed over, or withdraws this node's outdated vote.
+// changeLog carries out a verdict that replaces this node's log: it follows a member's table, takes a vote that the
+// member has handed over, or discards this node's outdated log.
 func (d *Service) changeLog(v quorum.Verdict, theirs quorum.TableState) error {
 	switch v.Do {
 	case quorum.Take:
@@ -240,7 +253,7 @@ func (d *Service) raise(generation uint64) error {
 	if generation == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	ctx, cancel := context.WithTimeout(d.ctx, commitTimeout)
 	defer cancel()
 	return d.quorum.Raise(ctx, generation)
 }
@@ -250,10 +263,10 @@ func (d *Service) raise(generation uint64) error {
 func (d *Service) review(away absences) {
 	d.cannotFollow = false
 	d.mu.Lock()
-	d.way.limit = 0
-	again := d.measureWay() || d.reannounce > 0
+	d.leaderRoute.limit = 0
+	again := d.updateRoute() || d.reannounce > 0
 	d.reannounce = max(d.reannounce-1, 0)
-	ahead, others := d.ahead(), d.apart()
+	ahead, others := d.peersWithLaterTurn(), d.peersInOtherTables()
 	d.mu.Unlock()
 	for _, m := range append(ahead, others...) {
 		d.handleMeeting(m)
@@ -275,8 +288,8 @@ func (d *Service) review(away absences) {
 	d.reviewVoters(away)
 }
 
-// apart returns the connected members that have a different table. The caller holds the mutex.
-func (d *Service) apart() (others []tableAnnouncement) {
+// peersInOtherTables returns the connected members that have a different table. The caller holds the mutex.
+func (d *Service) peersInOtherTables() (others []tableAnnouncement) {
 	for id, l := range d.links {
 		if l.announced.Node != "" && l.announced.Table != d.status.Table {
 			others = append(others, tableAnnouncement{id, l.announced})
@@ -285,8 +298,9 @@ func (d *Service) apart() (others []tableAnnouncement) {
 	return others
 }
 
-// ahead returns the members that know of a later hand-over of the vote than this node. The caller holds the mutex.
-func (d *Service) ahead() (others []tableAnnouncement) {
+// peersWithLaterTurn returns the members that know of a later hand-over of the vote than this node. The caller holds
+// the mutex.
+func (d *Service) peersWithLaterTurn() (others []tableAnnouncement) {
 	for id, l := range d.links {
 		if l.announced.Table == d.own.Table && l.announced.Turn > d.own.Turn {
 			others = append(others, tableAnnouncement{id, l.announced})
@@ -313,7 +327,7 @@ func (d *Service) Status() Status {
 	if s.Restored {
 		s.Awaited = d.awaited(d.quorum.TableState())
 	}
-	now, members := d.now(), d.membersIfAnyIsGone()
+	now, members := d.now(), d.membersIfAnyWasRemoved()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s.Guaranteed = d.holder.LeaseValid(now)
@@ -323,7 +337,7 @@ func (d *Service) Status() Status {
 	case l != nil:
 		s.Leads = l.id
 	default:
-		if l = d.carrier(); l != nil {
+		if l = d.relayPeer(); l != nil {
 			s.Through = l.id
 		}
 	}
@@ -332,25 +346,26 @@ func (d *Service) Status() Status {
 		s.Keepers = append(s.Keepers, VoterState{id, id == d.c.Node || d.links[id] != nil})
 	}
 	if len(s.Keepers) == 0 {
-		s.Keepers = d.votersMet(s.Table)
+		s.Keepers = d.announcedVoters(s.Table)
 	}
 	s.NeedsTakeOver = d.needsTakeOver(s, members)
 	return s
 }
 
-// votersMet returns the voters of a table as a client knows them, from their announcements. The caller holds the mutex.
-func (d *Service) votersMet(table quorum.TableID) (out []VoterState) {
+// announcedVoters returns the voters of a table for a node that has no log, and so knows them only from their
+// announcements. The caller holds the mutex.
+func (d *Service) announcedVoters(table quorum.TableID) (out []VoterState) {
 	for id, l := range d.links {
 		if l.announced.Voter && l.announced.Table == table {
 			out = append(out, VoterState{id, true})
 		}
 	}
-	for id, of := range d.missed {
-		if d.links[id] == nil && of == table && !d.gone[id] {
+	for id, of := range d.absentVoters {
+		if d.links[id] == nil && of == table && !d.removed[id] {
 			out = append(out, VoterState{id, false})
 		}
 	}
-	if recipient := nodeOf(d.own.Recipient); len(out) == 0 && d.own.Recipient != "" && !d.gone[recipient] && d.links[recipient] == nil {
+	if recipient := nodeOf(d.own.Recipient); len(out) == 0 && d.own.Recipient != "" && !d.removed[recipient] && d.links[recipient] == nil {
 		out = append(out, VoterState{recipient, false})
 	}
 	slices.SortFunc(out, func(a, b VoterState) int { return bytes.Compare(a.Node[:], b.Node[:]) })

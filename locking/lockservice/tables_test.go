@@ -13,9 +13,9 @@ import (
 	"resonate/locking/quorum"
 )
 
-// TestLeadsWhateverTheOrder has many goroutines read the table's status during an election. A stale status must not
-// overwrite the final one, which no later change would correct.
-func TestLeadsWhateverTheOrder(t *testing.T) {
+// TestStaleStatusDoesNotHideTheLeadership has many goroutines read the table's status during an election. A stale
+// status must not overwrite the final one, which no later change would correct.
+func TestStaleStatusDoesNotHideTheLeadership(t *testing.T) {
 	t.Parallel()
 	for range 8 {
 		n := start(t, 1, t.TempDir())
@@ -63,8 +63,8 @@ func TestATableThatIsGivenUpGrantsNothing(t *testing.T) {
 	})
 }
 
-// TestAStandingThatComesEarlyCounts delivers a member's standing before the line to it exists.
-func TestAStandingThatComesEarlyCounts(t *testing.T) {
+// TestAnnouncementBeforeTheLinkIsKept delivers a member's state before the link to it exists.
+func TestAnnouncementBeforeTheLinkIsKept(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := start(t, 1, t.TempDir())
@@ -91,9 +91,9 @@ func TestAStandingThatComesEarlyCounts(t *testing.T) {
 	})
 }
 
-// TestTheFirstLetterCounts has another node ask the leader of a table that nobody else has used: once, and it is
-// answered when it is written down that others use the table.
-func TestTheFirstLetterCounts(t *testing.T) {
+// TestFirstRequestIsAnsweredOnceTheTableIsShared has another node ask the leader of a table that nobody else has used:
+// once, and it is answered when it is written down that others use the table.
+func TestFirstRequestIsAnsweredOnceTheTableIsShared(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		n := start(t, 1, t.TempDir())

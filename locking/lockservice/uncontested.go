@@ -1,5 +1,7 @@
 package lockservice
 
+// This file tells the engine when no other node could hold or want a lock.
+
 // Uncontested reports whether this node is the only voter, no member is connected, and no lock is held or requested.
 func (d *Service) Uncontested() bool {
 	d.mu.Lock()

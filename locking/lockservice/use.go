@@ -10,6 +10,14 @@ import (
 	"resonate/locking"
 )
 
+// This file has the methods by which the rest of the program takes and releases locks. There are two kinds:
+//
+//   - Delegations, for a node's own changes. Use succeeds without a message if the node has one. Otherwise Ask
+//     requests one, and reports the outcome to a callback. Check confirms the lock, and EndUse ends the use.
+//   - Explicit locks, for users and scripts. Lock blocks until the grant. Renew, Unlock, Free and Force follow.
+//
+// The package comment has the way of a request.
+
 // Use starts a use of a path or tree under a delegation that this node already holds, without sending a message. If it
 // succeeds, the caller must call EndUse. If there is no such delegation, it returns false: call Ask then.
 func (d *Service) Use(s locking.Scope) (locking.Token, bool) {
@@ -58,7 +66,7 @@ func (d *Service) Guaranteed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.noticeSuspend(now)
-	return d.holder.LeaseValid(now) && !slices.ContainsFunc(d.apart(), d.yieldsTo)
+	return d.holder.LeaseValid(now) && !slices.ContainsFunc(d.peersInOtherTables(), d.yieldsTo)
 }
 
 // RequestUpdate is an update on a request for a delegation.
@@ -75,15 +83,15 @@ func (a RequestUpdate) Over() bool { return a.Grant != nil || a.Err != nil }
 // is Over. onAnswer is called without any lock, and must not block.
 func (d *Service) Ask(scopes []locking.Scope, wait time.Duration, onAnswer func(RequestUpdate)) (locking.RequestID, error) {
 	return d.request(onAnswer, func(now time.Duration) (locking.RequestID, error) {
-		if d.leaving > 0 { // it could not be recalled during the sleep or pause
+		if d.leaving > 0 { // ask for no wide delegation: it could not be recalled during the sleep or pause
 			return d.holder.Lock(now, &locking.Acquire{Scopes: scopes, Delegation: true, Wait: wait})
 		}
 		return d.holder.Ask(now, scopes, wait)
 	})
 }
 
-// AskFor is Ask for a request of locking.Upgrade or locking.SharedByProgram. The grant of the second begins no use, and
-// is released by EndShared.
+// AskFor is like Ask, for a request that locking.Upgrade, locking.SharedByProgram or locking.Regain has built. The
+// grant of a shared lock begins no use, and is released by EndShared.
 func (d *Service) AskFor(c *locking.Acquire, onAnswer func(RequestUpdate)) (locking.RequestID, error) {
 	return d.request(onAnswer, func(now time.Duration) (locking.RequestID, error) { return d.holder.Lock(now, c) })
 }
@@ -100,14 +108,16 @@ func (d *Service) Discard(id locking.RequestID) {
 	d.wake()
 }
 
-// Unbroken reports whether no other node has held an expired lock until g, the grant for a request of locking.Regain.
+// Unbroken reports whether no other node has held a lock since it expired under the given token. g is the grant for the
+// request of locking.Regain.
 func (d *Service) Unbroken(expired locking.Token, g *locking.Grant) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.holder.IsContinuous(expired, g)
 }
 
-// Declare gives a use a claim of its own, which shows all nodes that a program has locked s. It ends with the use.
+// Declare gives the use of s a dedicated claim, which shows all nodes that a program has locked s. The claim ends with
+// the use.
 func (d *Service) Declare(s locking.Scope, owner string) {
 	now := d.now()
 	d.mu.Lock()
@@ -163,12 +173,12 @@ func (d *Service) Cancel(id locking.RequestID) bool {
 
 // A waiter waits for the outcome of a claim.
 type waiter struct {
-	notify  func(RequestUpdate) // for Ask
-	got     chan RequestUpdate  // for Lock; capacity 1
-	over    *Ended              // for Lock
-	named   bool                // for Lock: the caller chose the request ID
-	blocker *locking.Claim      // for Lock: the last reported blocker, or nil
-	more    []chan struct{}     // for Renew: closed when the TTL has restarted
+	notify        func(RequestUpdate) // for Ask
+	got           chan RequestUpdate  // for Lock; capacity 1
+	ended         *Ended              // for Lock
+	callerChoseID bool                // for Lock: the caller chose the request ID
+	blocker       *locking.Claim      // for Lock: the last reported blocker, or nil
+	renewed       []chan struct{}     // for Renew: closed when the TTL has restarted
 }
 
 // Ended signals that a lock has ended other than by Unlock, and says why.
@@ -212,8 +222,8 @@ type Lock struct {
 }
 
 const (
-	maxWait    = 5 * time.Second       // how long a request waits for a leader, even one that must not queue
-	retryPause = 50 * time.Millisecond // between its attempts
+	leaderTimeout = 5 * time.Second       // how long a request waits for a leader, even one that must not queue
+	retryPause    = 50 * time.Millisecond // between the attempts of a request
 )
 
 // Lock requests c, and waits for the grant until c.Wait has passed or ctx ends. It fills in c.Session, and c.Request if
@@ -221,7 +231,7 @@ const (
 // may have repeated the request through another node. Repeating the Request of a held lock returns the same lock. The
 // error is a *RefusedError, ErrNoLeader, the error of ctx, or says why c is invalid.
 func (d *Service) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
-	limit := time.After(c.Wait + maxWait)
+	limit := time.After(c.Wait + leaderTimeout)
 	named := c.Request != locking.RequestID{}
 	for {
 		id, w, err := d.begin(c, named)
@@ -237,7 +247,7 @@ func (d *Service) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
 			case o.Err != nil:
 				return nil, o.Err
 			}
-			return &Lock{ID: id, Grant: o.Grant, Ended: w.over}, nil
+			return &Lock{ID: id, Grant: o.Grant, Ended: w.ended}, nil
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		case <-limit:
@@ -285,9 +295,9 @@ func (d *Service) begin(c *locking.Acquire, named bool) (locking.RequestID, *wai
 		return id, nil, err
 	}
 	before := d.waiters[id]
-	w := &waiter{got: make(chan RequestUpdate, 1), over: &Ended{Done: make(chan struct{})}, named: named}
-	if before != nil && before.over != nil { // an earlier request may hold the lock, and waits for its end
-		w.over = before.over
+	w := &waiter{got: make(chan RequestUpdate, 1), ended: &Ended{Done: make(chan struct{})}, callerChoseID: named}
+	if before != nil && before.ended != nil { // an earlier request may hold the lock, and waits for its end
+		w.ended = before.ended
 	}
 	if token, held := d.holder.Valid(now, id); held {
 		w.got <- RequestUpdate{Grant: &locking.Grant{Token: token, Again: true}}
@@ -299,21 +309,21 @@ func (d *Service) begin(c *locking.Acquire, named bool) (locking.RequestID, *wai
 	return id, w, nil
 }
 
-// giveUp drops a request that nobody here waits for any more. See takeBack for what happens in the table.
+// giveUp removes the waiter of a Lock call that has timed out or was cancelled, and cancels its request.
 func (d *Service) giveUp(id locking.RequestID, named bool) {
 	now := d.now()
 	d.mu.Lock()
 	if _, held := d.holder.Holding(id); !named || !held { // otherwise an earlier request may wait for the lock's end
 		delete(d.waiters, id)
 	}
-	d.takeBack(now, id, named)
+	d.cancelRequest(now, id, named)
 	d.mu.Unlock()
 	d.wake()
 }
 
-// takeBack cancels a request in the table. If the caller chose the ID, it only forgets the request locally: the caller
-// may be repeating it through another node, and get that same lock. The mutex must be held.
-func (d *Service) takeBack(now time.Duration, id locking.RequestID, named bool) {
+// cancelRequest cancels a request in the table. If the caller chose the ID, it only forgets the request locally: the
+// caller may be repeating it through another node, and get that same lock. The mutex must be held.
+func (d *Service) cancelRequest(now time.Duration, id locking.RequestID, named bool) {
 	if named {
 		d.holder.Withdraw(id)
 	} else {
@@ -344,18 +354,18 @@ func (d *Service) Unlock(id locking.RequestID, scopes []locking.Scope) error {
 // returns Freed or Over, and otherwise NoReason. If no answer arrives in time, the error is ErrNoLeader, and the claim
 // is ended once a leader is reachable.
 func (d *Service) Free(ctx context.Context, id locking.RequestID, scopes []locking.Scope) (locking.Reason, error) {
-	ctx, cancel := context.WithTimeout(ctx, maxProposing)
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	over := make(chan locking.Reason, 1)
 	d.mu.Lock()
-	d.ends[id] = append(d.ends[id], over)
+	d.freeWaiters[id] = append(d.freeWaiters[id], over)
 	d.mu.Unlock()
 	if err := d.Unlock(id, scopes); err != nil {
 		return locking.NoReason, err
 	}
 	select {
-	case fate := <-over:
-		return fate, nil
+	case reason := <-over:
+		return reason, nil
 	case <-d.ctx.Done():
 		return locking.NoReason, ErrEnded
 	case <-ctx.Done():
@@ -374,7 +384,7 @@ func unknown(scopes []locking.Scope) (left []locking.LastVersion) {
 	return left
 }
 
-// release releases a claim, and reports cause to Config.Note. seen is what EventBatch returned before left was
+// release releases a claim, and reports cause to Config.Note. seen is what Holder.HighestIndex returned before left was
 // computed.
 func (d *Service) release(id locking.RequestID, left []locking.LastVersion, seen uint64, cause locking.Cause) error {
 	now := d.now()
@@ -395,26 +405,26 @@ func (d *Service) release(id locking.RequestID, left []locking.LastVersion, seen
 // Renew restarts the TTL of a lock of this node, or of a free lock. A nonzero ttl replaces the TTL. The error is
 // ErrLost if the lock is no longer held.
 func (d *Service) Renew(ctx context.Context, id locking.RequestID, ttl time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, maxProposing)
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	for {
 		now := d.now()
 		more := make(chan struct{})
 		d.mu.Lock()
 		w := d.waiters[id]
-		if w == nil || w.over == nil { // another node's lock, unless the leader says that it is not held
-			w = &waiter{over: &Ended{Done: make(chan struct{})}}
+		if w == nil || w.ended == nil { // another node's lock, unless the leader says that it is not held
+			w = &waiter{ended: &Ended{Done: make(chan struct{})}}
 			d.waiters[id] = w
 			defer d.stopWaiting(id, w)
 		}
-		w.more = append(w.more, more)
+		w.renewed = append(w.renewed, more)
 		d.holder.Renew(now, id, ttl)
 		d.mu.Unlock()
 		d.wake()
 		select {
 		case <-more:
 			return nil
-		case <-w.over.Done:
+		case <-w.ended.Done:
 			return ErrLost
 		case <-ctx.Done():
 			return ErrNoLeader

@@ -11,6 +11,9 @@ import (
 	"resonate/locking/quorum"
 )
 
+// This file keeps the set of voters up to date. At each review (tables.go), the leader lists the members, lets
+// quorum.Voters choose among them, and carries out the change.
+
 // Voters returns the reachable voters, including this node if it votes, and the total number of voters, or 0 if that is
 // unknown.
 func (d *Service) Voters() (reached []locking.NodeID, all int) {
@@ -36,13 +39,15 @@ const maxVoters = 1 << 10
 // absences is the leader's record of when each unreachable voter went missing.
 type absences map[quorum.NodeID]time.Time
 
-// reviewVoters makes the right nodes vote, as far as this node can.
+// reviewVoters adds and removes voters until the set is the one that quorum.Voters chooses, and confirms retirements.
+// Only the leader can change the set. Another node checks instead whether it is still a voter, and whether a removal
+// waits for a leader.
 func (d *Service) reviewVoters(away absences) {
 	s := d.quorum.Status()
 	if !s.Leading {
 		clear(away)
 		d.greetNewLeader(s)
-		d.helpRetire(s)
+		d.restoreLeaderForRemoval(s)
 		return
 	}
 	own := d.quorum.TableState() // it may have seen other tables before it became the leader
@@ -89,15 +94,16 @@ func markDown(members []quorum.Member, id quorum.NodeID) bool {
 	return at >= 0
 }
 
-// setVoters replaces the voters: by a hand-over if one takes the place of another, and otherwise through Raft.
+// setVoters replaces the voters. One sole voter replaces another by a hand-over, if it can accept that. All other
+// changes go through Raft.
 func (d *Service) setVoters(now, want []quorum.NodeID) error {
-	if recipient := d.recipientLine(nodeOf(want[0])); len(now) == 1 && len(want) == 1 && recipient != nil {
+	if recipient := d.recipientLink(nodeOf(want[0])); len(now) == 1 && len(want) == 1 && recipient != nil {
 		if !d.passVote(recipient) {
 			return &quorum.Unreachable{Node: want[0], Err: errNotPassed}
 		}
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	ctx, cancel := context.WithTimeout(d.ctx, commitTimeout)
 	defer cancel()
 	return d.quorum.SetVoters(ctx, want)
 }
@@ -124,9 +130,10 @@ func (d *Service) greetNewLeader(s quorum.Status) {
 	}
 }
 
-// mayNotVote reports whether a node goes, or abstains. The caller holds the mutex.
+// mayNotVote reports whether a node is excluded from voting, because it is being removed or abstains. The caller holds
+// the mutex.
 func (d *Service) mayNotVote(now time.Duration, id locking.NodeID) bool {
-	return d.goes(now, id) || d.c.Abstains != nil && d.c.Abstains(id)
+	return d.isBeingRemoved(now, id) || d.c.Abstains != nil && d.c.Abstains(id)
 }
 
 // members returns the candidates for voting, and records which voters are unreachable.
@@ -156,7 +163,7 @@ func (d *Service) members(voters []quorum.NodeID, away absences) []quorum.Member
 }
 
 // Probe sends the leader a keep-alive, whose delay Unheard then reports. It returns the leader, or the zero ID if this
-// node has no line to one.
+// node has no link to one.
 func (d *Service) Probe() (leader locking.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -171,7 +178,7 @@ func (d *Service) Probe() (leader locking.NodeID) {
 // Unheard returns how long the oldest keep-alive has been unanswered, or 0 if none is. Unlike the answer to a request,
 // that answer does not wait for the leader's disk.
 func (d *Service) Unheard() time.Duration {
-	now := d.useTime() // each waiting request asks in each turn of its replica
+	now := d.useTime() // the replica calls this in each turn, for each waiting request
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return max(0, d.holder.UnansweredFor(now))
