@@ -2,6 +2,11 @@ package locking
 
 import "slices"
 
+// This file decides whether the Table grants, queues or refuses an Acquire, and which queued claims it grants when
+// scopes become free. It also applies Narrow. table.go has the states of a claim.
+
+// apply grants, queues or refuses the request. A repeated request gets the current state of its claim, or the reason
+// why that claim has ended.
 func (c *Acquire) apply(t *Table) Result {
 	if k := t.claims[c.Request]; k != nil {
 		if k.owner.node != c.Session.Node {
@@ -28,17 +33,17 @@ func (c *Acquire) apply(t *Table) Result {
 		return t.refuse(k, TableFull, nil)
 	case blocker != nil && c.Wait == 0:
 		return t.refuse(k, Taken, blocker)
-	case blocker != nil && t.crowded(k):
+	case blocker != nil && t.queueIsFull(k):
 		return t.refuse(k, QueueFull, blocker)
 	}
 	t.seq++
 	k.seq = t.seq
 	t.claims[k.Request] = k
 	o.claims = append(o.claims, k)
-	t.resize(k, len(k.Scopes))
+	t.addScopeCount(k, len(k.Scopes))
 	if blocker != nil {
 		t.waiting++
-		t.places.insert(k)
+		t.tree.insert(k)
 		t.notify(ClaimQueued, k, 0, "")
 		return t.answer(k)
 	}
@@ -56,8 +61,8 @@ func (t *Table) newClaim(c *Acquire, o *owner) *claim {
 	return k
 }
 
-// resize adds n to the scope counts of k's owner and of the table.
-func (t *Table) resize(k *claim, n int) {
+// addScopeCount adds n to the scope counts of k's owner and of the table.
+func (t *Table) addScopeCount(k *claim, n int) {
 	k.owner.scopes += n
 	t.scopes += n
 }
@@ -67,15 +72,15 @@ func (t *Table) refuse(k *claim, r Reason, blocker *claim) Result {
 	t.finished.add(k.Request, r)
 	res := deny(r)
 	if blocker != nil {
-		res.Blocker = t.outlasting(k, blocker).show(k.Scopes)
+		res.Blocker = t.blockerToReport(k, blocker).summary(k.Scopes)
 	}
 	return res
 }
 
-// crowded reports whether the wait queue of one of k's scopes is full.
-func (t *Table) crowded(k *claim) bool {
+// queueIsFull reports whether the wait queue of one of k's scopes is full.
+func (t *Table) queueIsFull(k *claim) bool {
 	return slices.ContainsFunc(k.Scopes, func(s Scope) bool {
-		at := t.places.find(s)
+		at := t.tree.find(s)
 		return at != nil && len(at.waits) >= MaxWaiters
 	})
 }
@@ -87,7 +92,7 @@ func (t *Table) answer(k *claim) Result {
 	}
 	r := Result{Status: Queued, Position: t.position(k)}
 	if b := t.blocker(k); b != nil {
-		r.Blocker = t.outlasting(k, b).show(k.Scopes)
+		r.Blocker = t.blockerToReport(k, b).summary(k.Scopes)
 	}
 	return r
 }
@@ -95,12 +100,12 @@ func (t *Table) answer(k *claim) Result {
 // grantOf returns the Grant for k, which must be held.
 func (t *Table) grantOf(k *claim) *Grant {
 	g := &Grant{Token: k.Token, Except: k.Except}
-	if k.changed {
+	if k.scopesChanged {
 		g.Scopes = k.Scopes
 	}
-	t.lefts.fillGrant(g, k.Scopes, k.Except)
+	t.lastVersions.fillGrant(g, k.Scopes, k.Except)
 	if k.mayOvertake() {
-		g.Previous = t.lefts.previous(k.Scopes)
+		g.Previous = t.lastVersions.previous(k.Scopes)
 	}
 	return g
 }
@@ -110,9 +115,9 @@ func (t *Table) position(k *claim) int {
 	t.searches++
 	n := 0
 	for _, s := range k.Scopes {
-		t.places.overlapping(s, waitingOnes, func(o *claim) bool {
-			if o.seq < k.seq && o.marked != t.searches && !k.passes(o) {
-				o.marked = t.searches
+		t.tree.overlapping(s, waitingOnes, func(o *claim) bool {
+			if o.seq < k.seq && o.lastSearch != t.searches && !k.neverBlocks(o) {
+				o.lastSearch = t.searches
 				n++
 			}
 			return n < MaxWaiters
@@ -121,8 +126,8 @@ func (t *Table) position(k *claim) int {
 	return n
 }
 
-// show returns a copy of c for other nodes. It has only one scope: the first that overlaps one of scopes.
-func (c *claim) show(scopes []Scope) *Claim {
+// summary returns a copy of c for other nodes. It has only one scope: the first that overlaps one of scopes.
+func (c *claim) summary(scopes []Scope) *Claim {
 	out := c.Claim
 	out.Scopes, out.Except = nil, nil
 	if i := slices.IndexFunc(c.Scopes, func(s Scope) bool { return slices.ContainsFunc(scopes, s.Overlaps) }); i >= 0 {
@@ -136,7 +141,7 @@ func (t *Table) blocker(k *claim) (found *claim) {
 	for _, s := range k.Scopes {
 		found = t.holderOf(s, k, false)
 		if found == nil && t.waiting > 0 {
-			t.places.overlapping(s, waitingOnes, func(o *claim) bool {
+			t.tree.overlapping(s, waitingOnes, func(o *claim) bool {
 				if k.queuesBehind(o) {
 					found = o
 				}
@@ -150,11 +155,12 @@ func (t *Table) blocker(k *claim) (found *claim) {
 	return nil
 }
 
-// holderOf returns a held claim that blocks k from getting s, or nil. If asked is set, it must be a firm one.
-func (t *Table) holderOf(s Scope, k *claim, asked bool) (found *claim) {
+// holderOf returns a held claim that blocks k from getting s, or nil. If firmOnly is set, it skips the delegations that
+// a recall would release.
+func (t *Table) holderOf(s Scope, k *claim, firmOnly bool) (found *claim) {
 	permits := uint32(0)
-	t.places.overlapping(s, heldOnes, func(o *claim) bool {
-		if !(asked && !o.Firm()) && o != k && !k.passes(o) && !o.excludes(s) && !k.compatible(o, &permits) {
+	t.tree.overlapping(s, heldOnes, func(o *claim) bool {
+		if !(firmOnly && !o.Firm()) && o != k && !k.neverBlocks(o) && !o.excludes(s) && !k.compatible(o, &permits) {
 			found = o
 		}
 		return found == nil
@@ -162,9 +168,9 @@ func (t *Table) holderOf(s Scope, k *claim, asked bool) (found *claim) {
 	return found
 }
 
-// outlasting returns the claim to report as blocking k, given that b blocks it. It prefers a firm claim to a
-// delegation, which is released as soon as it is recalled.
-func (t *Table) outlasting(k, b *claim) *claim {
+// blockerToReport returns the claim to name as the one that blocks k, given that b blocks it. A delegation is released
+// as soon as it is recalled, so a firm claim (see Claim.Firm) tells the user more, and is preferred.
+func (t *Table) blockerToReport(k, b *claim) *claim {
 	for i := 0; b.Delegation && !b.Firm() && i < len(k.Scopes); i++ {
 		if o := t.holderOf(k.Scopes[i], k, true); o != nil {
 			return o
@@ -185,16 +191,16 @@ func (k *claim) compatible(o *claim, permits *uint32) bool {
 
 // grant grants k. The caller has checked that nothing blocks it.
 func (t *Table) grant(k *claim) {
-	if k.places != nil { // it was queued
-		t.places.remove(k)
+	if k.treeNodes != nil { // it was queued
+		t.tree.remove(k)
 		t.waiting--
 	}
 	if wide, ok := t.widest(k); ok {
-		t.resize(k, 1-len(k.Scopes))
-		k.Scopes, k.changed = []Scope{wide}, true
+		t.addScopeCount(k, 1-len(k.Scopes))
+		k.Scopes, k.scopesChanged = []Scope{wide}, true
 	}
-	k.Held, k.Token = true, t.token()
-	t.places.insert(k)
+	k.Held, k.Token = true, t.nextToken()
+	t.tree.insert(k)
 	t.notify(ClaimGranted, k, 0, "")
 }
 
@@ -206,7 +212,7 @@ func (t *Table) widest(k *claim) (Scope, bool) {
 		return Scope{}, false
 	}
 	return widestTree(k.desired.Path, common.Path, func(s Scope) bool {
-		return t.places.overlapping(s, allOnes, func(o *claim) bool { return o.owner == k.owner || o.excludes(s) })
+		return t.tree.overlapping(s, allOnes, func(o *claim) bool { return o.owner == k.owner || o.excludes(s) })
 	})
 }
 
@@ -218,9 +224,9 @@ func (t *Table) promote(freed []Scope) {
 	t.searches++
 	var waits []*claim
 	for _, s := range freed {
-		t.places.overlapping(s, waitingOnes, func(o *claim) bool {
-			if o.marked != t.searches {
-				o.marked = t.searches
+		t.tree.overlapping(s, waitingOnes, func(o *claim) bool {
+			if o.lastSearch != t.searches {
+				o.lastSearch = t.searches
 				waits = append(waits, o)
 			}
 			return true
@@ -234,6 +240,7 @@ func (t *Table) promote(freed []Scope) {
 	}
 }
 
+// apply removes c.Except from the claim, records the last versions there, and grants the claims that waited for it.
 func (c *Narrow) apply(t *Table) Result {
 	k := t.claims[c.Request]
 	if k == nil || !k.Held || k.Session.Epoch != 0 && k.Session != c.Session || k.Session.Node != c.Session.Node {
@@ -243,15 +250,15 @@ func (c *Narrow) apply(t *Table) Result {
 	if !ok || len(except) > 0 && !k.Delegation {
 		return deny(NoRoom)
 	}
-	t.leave(k, slices.DeleteFunc(c.Left, func(l LastVersion) bool { return !anyCovers(c.Except, l.Scope) }), c.Seen)
-	t.places.remove(k)
-	t.resize(k, len(scopes)-len(k.Scopes))
-	k.Scopes, k.Except, k.changed = scopes, except, true
+	t.recordLastVersions(k, slices.DeleteFunc(c.Left, func(l LastVersion) bool { return !anyCovers(c.Except, l.Scope) }), c.Seen)
+	t.tree.remove(k)
+	t.addScopeCount(k, len(scopes)-len(k.Scopes))
+	k.Scopes, k.Except, k.scopesChanged = scopes, except, true
 	if len(scopes) == 0 {
 		t.finish(k, Released, "")
 		t.dropOwner(k.owner)
 	} else {
-		t.places.insert(k)
+		t.tree.insert(k)
 		t.notify(ClaimNarrowed, k, 0, "")
 	}
 	t.promote(c.Except)

@@ -97,7 +97,7 @@ func (a *app) open(path string, token Token, id RequestID) {
 		length = 400 * time.Millisecond
 	}
 	a.s.on(w.upTo(length), func() {
-		if length > stuckAfter && w.r.IntN(2) == 0 {
+		if length > longUseAfter && w.r.IntN(2) == 0 {
 			a.s.holder.Declare(a.s.clock(), onePath(path), "program")
 			a.s.flush()
 		}
@@ -246,8 +246,9 @@ func (a *app) force() {
 	a.s.flush()
 }
 
-// A judge writes down what happened to each path, for porcupine to say whether one after the other could have done it.
-type judge struct {
+// A historyChecker writes down what happened to each path, for porcupine to say whether one after the other could have
+// done it.
+type historyChecker struct {
 	w       *world
 	newest  map[string]int
 	history map[string][]porcupine.Operation
@@ -256,15 +257,15 @@ type judge struct {
 	grants  map[Token]RequestID
 }
 
-func newJudge(w *world) *judge {
-	return &judge{
+func newHistoryChecker(w *world) *historyChecker {
+	return &historyChecker{
 		w: w, newest: map[string]int{}, history: map[string][]porcupine.Operation{}, forced: map[Token]bool{}, events: map[EventKind]int{},
 		grants: map[Token]RequestID{},
 	}
 }
 
 // changed checks that every voter grants the same, and no token twice.
-func (j *judge) changed(c Change) {
+func (j *historyChecker) changed(c Change) {
 	if c.What != ClaimGranted {
 		return
 	}
@@ -292,12 +293,12 @@ const (
 	opLeave
 )
 
-func (j *judge) add(path string, o op, call, end time.Duration) {
+func (j *historyChecker) add(path string, o op, call, end time.Duration) {
 	j.history[path] = append(j.history[path], porcupine.Operation{Input: o, Call: int64(call), Return: int64(end)})
 }
 
 // write notes a version, made on top of base.
-func (j *judge) write(a *app, c *section, base int) int {
+func (j *historyChecker) write(a *app, c *section, base int) int {
 	j.newest[c.path]++
 	made := j.newest[c.path]
 	j.add(c.path, op{opWrite, a.s.n, a.s.life, c.token, base, made}, j.w.now, j.w.now)
@@ -306,7 +307,7 @@ func (j *judge) write(a *app, c *section, base int) int {
 
 // section notes that c was entered and left. One that was not seen to be covered at its end may have been left at any
 // time since.
-func (j *judge) section(a *app, c *section) {
+func (j *historyChecker) section(a *app, c *section) {
 	o := op{kind: opEnter, node: a.s.n, life: a.s.life, token: c.token}
 	j.add(c.path, o, c.begin, c.begin)
 	o.kind = opLeave
@@ -348,7 +349,7 @@ var simModel = porcupine.Model{
 	},
 }
 
-func (j *judge) verdict() {
+func (j *historyChecker) check() {
 	for _, path := range simPaths {
 		if r := porcupine.CheckOperationsTimeout(simModel, j.history[path], 20*time.Second); r != porcupine.Ok {
 			j.w.t.Errorf("%s: %d steps that no order explains: %v", path, len(j.history[path]), r)
@@ -356,7 +357,7 @@ func (j *judge) verdict() {
 	}
 }
 
-func TestSimulation(t *testing.T) {
+func TestSimulatedClusterIsLinearizable(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for n := range *simRuns {
@@ -365,8 +366,8 @@ func TestSimulation(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, seed, simVoters+int(seed%4), true)
 			w.run(time.Minute)
-			w.settle()
-			w.judge.verdict()
+			w.healAndCheck()
+			w.judge.check()
 			steps := 0
 			for _, h := range w.judge.history {
 				steps += len(h)

@@ -34,7 +34,7 @@ func BenchmarkBatch(b *testing.B) {
 
 // BenchmarkUse is one use under a delegation: all that an edit costs on a node that is alone.
 func BenchmarkUse(b *testing.B) {
-	q := newQuiet(b)
+	q := newManualWorld(b)
 	q.use(1, "src/package/file.go")
 	q.endUse(1, "src/package/file.go")
 	s, now := q.nodes[1].holder, q.nodes[1].clock()

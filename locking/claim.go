@@ -8,6 +8,8 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file defines a claim, which is a held or queued lock, and its wire format. table.go has the states of a claim.
+
 // A Claim is a lock that is held or queued. Its slices must not be modified.
 type Claim struct {
 	Request    RequestID
@@ -42,12 +44,13 @@ func (c *Claim) String() string {
 // A claim is a Claim with the table's bookkeeping.
 type claim struct {
 	Claim
-	owner   *owner
-	seq     uint64 // request order
-	desired Scope
-	changed bool        // Scopes differ from the requested scopes
-	places  []*lockNode // one for each of Scopes
-	marked  uint64      // the last search that visited it
+	owner *owner
+	seq   uint64 // request order
+	// desired is Acquire.Desired: the widest tree that a delegation may get when it is granted.
+	desired       Scope
+	scopesChanged bool        // Scopes differ from the requested scopes
+	treeNodes     []*lockNode // one for each of Scopes
+	lastSearch    uint64      // the last search that visited it: see Table.searches
 }
 
 func bySeq(a, b *claim) int { return cmp.Compare(a.seq, b.seq) }
@@ -64,15 +67,15 @@ type owner struct {
 
 func (o *owner) session() Session { return Session{o.node, o.epoch} }
 
-// passes reports whether c and o never block each other: they belong to the same node, and one is a delegation. A node
-// orders its own users itself.
-func (c *claim) passes(o *claim) bool {
+// neverBlocks reports whether c and o may overlap whatever their modes: they belong to the same node, and one is a
+// delegation. The table need not order them, because a node serializes its own work.
+func (c *claim) neverBlocks(o *claim) bool {
 	return c.owner == o.owner && (c.Delegation || o.Delegation)
 }
 
 // queuesBehind reports whether c has to wait for o, a queued claim that overlaps it.
 func (c *claim) queuesBehind(o *claim) bool {
-	return o.seq < c.seq && !c.passes(o) && (c.Mode != Shared || o.Mode != Shared)
+	return o.seq < c.seq && !c.neverBlocks(o) && (c.Mode != Shared || o.Mode != Shared)
 }
 
 // excludes reports whether s is within one of c's exclusions.

@@ -8,6 +8,9 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file defines the commands that change the Table, and validates them. Their effects are in table.go and
+// acquire.go, and their encoding is in commandwire.go.
+
 // A Command is one log entry: a pointer to one of the structs below. It is encoded as a protobuf message with a single
 // field, whose number is the command's kind.
 type Command interface {
@@ -48,21 +51,22 @@ type Close struct {
 // An Acquire requests scopes. It gets all of them at once, or none.
 type Acquire struct {
 	Request    RequestID
-	Session    Session       // of the requesting node
-	Scopes     []Scope       // sorted and unique; in mode Permits exactly one, and not a tree
-	Mode       Mode          // Exclusive for a delegation
-	Permits    uint32        // in mode Permits, the most holders; the lowest of the request and the holders applies
-	Delegation bool          // can be recalled; never blocks other claims of the same node
-	Desired    Scope         // for a delegation, the widest tree it would like instead of Scopes; zero for none
-	Wait       time.Duration // how long to queue if the lock is taken; 0 to fail at once
-	TTL        time.Duration // the longest it may be held; 0 for as long as the session
-	Free       bool          // a free claim outlives the session: it ends by its TTL, by End or by force
-	Why        string        // for display
-	Owner      string        // for display: user, command, process
+	Session    Session // of the requesting node
+	Scopes     []Scope // sorted and unique; in mode Permits exactly one, and not a tree
+	Mode       Mode    // Exclusive for a delegation
+	Permits    uint32  // in mode Permits, the most holders; the lowest of the request and the holders applies
+	Delegation bool    // can be recalled; never blocks other claims of the same node
+	Desired    Scope   // for a delegation, the widest tree it would like instead of Scopes; zero for none
+	// Wait is how long the request may be queued if the lock is taken. With 0 it is refused at once.
+	Wait  time.Duration
+	TTL   time.Duration // the longest it may be held; 0 for as long as the session
+	Free  bool          // a free claim outlives the session: it ends by its TTL, by End or by force
+	Why   string        // for display
+	Owner string        // for display: user, command, process
 }
 
-// An End ends claims in any state: it releases held ones and cancels queued ones. An unknown request is refused if it
-// arrives later, so an End may overtake its Acquire.
+// An End releases held claims and cancels queued ones. The table remembers the ID of a request that it does not know,
+// and refuses that request if it arrives later. So it does no harm if an End overtakes its Acquire.
 type End struct {
 	Endings []Ending
 	Cause   Cause
@@ -84,11 +88,13 @@ type Narrow struct {
 	Session Session // must be the holder's
 	Except  []Scope
 	Left    []LastVersion // entries outside Except are ignored
-	Seen    uint64        // a log index from before Left was computed; Left does not cover versions lost after it
+	// Seen is a log index from before the holder computed Left. If another holder has lost the scope after that index,
+	// without reporting its versions, Left may lack those versions. The table then keeps them marked as unknown.
+	Seen uint64
 }
 
-// An Age records the remaining TTL of claims, so that TTLs do not restart with each new leader. The remaining time is
-// capped at the TTL.
+// An Age records the remaining TTL of claims. Timers run only on the leader, so without it each new leader would start
+// with the full TTL. The remaining time is capped at the TTL.
 type Age struct{ Remaining []Remaining }
 
 // A Remaining is the remaining TTL of one claim.
@@ -194,7 +200,7 @@ func (c *Close) check() error {
 func (c *Acquire) check() error {
 	most := MaxTTL
 	if c.Free {
-		most = maxOffline
+		most = maxFreeTTL
 	}
 	switch {
 	case c.Request == RequestID{} || len(c.Scopes) == 0:
@@ -237,7 +243,7 @@ func (c *End) check() error {
 		if e.Request == (RequestID{}) {
 			return malformed("ending without request")
 		}
-		if err := checkLeft(e.Left); err != nil {
+		if err := checkLastVersions(e.Left); err != nil {
 			return err
 		}
 	}
@@ -248,7 +254,7 @@ func (c *Narrow) check() error {
 	if c.Request == (RequestID{}) || len(c.Except) == 0 {
 		return malformed("narrow without request or scope")
 	}
-	return cmp.Or(checkScopes(c.Except, maxScopes), checkLeft(c.Left), checkSession(c.Session))
+	return cmp.Or(checkScopes(c.Except, maxScopes), checkLastVersions(c.Left), checkSession(c.Session))
 }
 
 func (c *Age) check() error {
@@ -263,7 +269,7 @@ func (c *Age) check() error {
 func (c *Raise) check() error { return nil }
 
 func (c *Extend) check() error {
-	if c.Request == (RequestID{}) || c.TTL < MinTTL || c.TTL > maxOffline {
+	if c.Request == (RequestID{}) || c.TTL < MinTTL || c.TTL > maxFreeTTL {
 		return malformed("extend to %v", c.TTL)
 	}
 	return nil
@@ -283,7 +289,7 @@ func checkText(s string) error {
 	return nil
 }
 
-func checkLeft(left []LastVersion) error {
+func checkLastVersions(left []LastVersion) error {
 	for _, l := range left {
 		if err := l.Scope.check(); err != nil {
 			return err

@@ -2,6 +2,9 @@ package locking
 
 import "resonate/pkg/encoding/wire"
 
+// This file has the wire format of the commands in command.go. The field numbers are stored in logs, and must not
+// change.
+
 func (c *Open) kind() commandKind    { return kindOpen }
 func (c *Close) kind() commandKind   { return kindClose }
 func (c *Acquire) kind() commandKind { return kindAcquire }

@@ -5,24 +5,28 @@ import (
 	"time"
 )
 
-// Programs on several nodes may each hold a lock, and wait for that of the next one. The table cannot see it: it knows
-// nodes, and a node that holds one file and waits for another may be running two programs that never meet. So a program
-// that waits for long, and holds locks, repeats a WaitReport message. The server refuses the wait that has caused a
-// deadlock. None of this is logged: a new leader learns it from the next messages.
+// This file detects deadlocks between programs on different nodes, each of which holds a lock and waits for that of the
+// next. The table cannot see such a cycle, because it knows only nodes: a node that holds one file and waits for
+// another may be running two unrelated programs.
+//
+// So a program that holds locks and waits for another sends a WaitReport every StuckInterval. The Server joins the
+// recent reports with the table's queues, and searches for a cycle. It refuses the wait that began last, which is the
+// one that closed the cycle. Reports are not logged: a new leader learns them when they are repeated.
 
 const (
 	// StuckInterval is how long a program waits until its first WaitReport message, and between the others.
 	StuckInterval = 500 * time.Millisecond
-	// stuckLife is how long the server remembers one.
+	// stuckLife is how long the server remembers a WaitReport that is not repeated.
 	stuckLife = 4 * StuckInterval
-	// maxStuckPrograms is how many it remembers.
+	// maxStuckPrograms is how many waits the server remembers.
 	maxStuckPrograms = 256
 )
 
-// ReportWait sends m. If its wait causes a deadlock, a Refusal for m.Wait follows, by Deadlock.
+// ReportWait sends m to the leader. If the wait causes a deadlock, a Refusal event for m.Wait follows, with By set to
+// Deadlock.
 func (h *Holder) ReportWait(m *WaitReport) { h.send(m) }
 
-// A stuckProgram is the last WaitReport message of a wait.
+// A stuckProgram is a waiting program, as its latest WaitReport describes it.
 type stuckProgram struct {
 	*WaitReport
 	node        NodeID
@@ -30,32 +34,34 @@ type stuckProgram struct {
 }
 
 // noteWaitReport records m, and breaks the deadlock that it has caused, if any.
-func (k *Server) noteWaitReport(from NodeID, m *WaitReport) {
-	p := &stuckProgram{m, from, k.now, k.now}
-	k.stuck = slices.DeleteFunc(k.stuck, func(o *stuckProgram) bool {
+func (srv *Server) noteWaitReport(from NodeID, m *WaitReport) {
+	p := &stuckProgram{m, from, srv.now, srv.now}
+	srv.stuck = slices.DeleteFunc(srv.stuck, func(o *stuckProgram) bool {
 		same := o.node == from && o.Wait == m.Wait
 		if same && o.Wants == m.Wants && slices.Equal(o.Keeps, m.Keeps) {
 			p.since = o.since
 		}
-		return same || k.now > o.last+stuckLife
+		return same || srv.now > o.last+stuckLife
 	})
-	// Only waits count that had begun before this one, and have lasted into it. So all have existed at one moment, and
-	// only the last program of a deadlock is refused.
-	members := slices.DeleteFunc(slices.Clone(k.stuck), func(o *stuckProgram) bool { return o.since > p.since || o.last < p.since })
-	search := deadlockSearch{table: k.table, members: append(members, p), target: p}
-	requests := k.table.requestsOf(p)
+	// Reports arrive at different times, so a wait that has already ended could seem to close a cycle. A wait counts
+	// only if it was reported both before and after this one began. All waits of a cycle have then existed at one
+	// moment, and only the last of them is refused.
+	members := slices.DeleteFunc(slices.Clone(srv.stuck), func(o *stuckProgram) bool { return o.since > p.since || o.last < p.since })
+	search := deadlockSearch{table: srv.table, members: append(members, p), target: p}
+	requests := srv.table.requestsOf(p)
 	if search.reachesFrom(requests, false) {
-		k.send(from, &Gone{Request: m.Wait, Cause: TimedOut, By: Deadlock}, false)
+		srv.send(from, &Gone{Request: m.Wait, Cause: TimedOut, By: Deadlock}, false)
 		return
 	}
-	if len(k.stuck) < maxStuckPrograms {
-		k.stuck = append(k.stuck, p)
+	if len(srv.stuck) < maxStuckPrograms {
+		srv.stuck = append(srv.stuck, p)
 	}
-	// A cycle that leads through the order of a queue is no fault of the programs. The request ahead asks again.
+	// A cycle may exist only because of the order of a queue. The programs are not at fault then, so the server ends
+	// the wait of the request that is ahead. Its node asks again, at the back of the queue.
 	for _, c := range requests {
-		for _, ahead := range k.table.queuedBefore(c, m.Wants) {
+		for _, ahead := range srv.table.queuedBefore(c, m.Wants) {
 			if search.reachesFrom([]*claim{ahead}, true) {
-				k.propose(&End{Endings: []Ending{{Request: ahead.Request}}, Cause: TimedOut}, requestKey{})
+				srv.propose(&End{Endings: []Ending{{Request: ahead.Request}}, Cause: TimedOut}, requestKey{})
 			}
 		}
 	}
@@ -63,7 +69,7 @@ func (k *Server) noteWaitReport(from NodeID, m *WaitReport) {
 
 // requestsOf returns the queued claims that p waits for.
 func (t *Table) requestsOf(p *stuckProgram) (list []*claim) {
-	t.places.overlapping(p.Wants, waitingOnes, func(c *claim) bool {
+	t.tree.overlapping(p.Wants, waitingOnes, func(c *claim) bool {
 		if c.owner.node == p.node && slices.Contains(c.Scopes, p.Wants) {
 			list = append(list, c)
 		}
@@ -104,10 +110,10 @@ func (s deadlockSearch) reachesFrom(claims []*claim, inQueues bool) bool {
 	return false
 }
 
-// blockers returns the members whose locks keep c from getting scope.
+// blockers returns the waiting programs whose locks keep c from getting scope.
 func (s deadlockSearch) blockers(c *claim, scope Scope) (list []*stuckProgram) {
-	s.table.places.overlapping(scope, heldOnes, func(held *claim) bool {
-		if !held.OfProgram() || c.passes(held) || c.compatible(held, new(uint32)) {
+	s.table.tree.overlapping(scope, heldOnes, func(held *claim) bool {
+		if !held.OfProgram() || c.neverBlocks(held) || c.compatible(held, new(uint32)) {
 			return true
 		}
 		for _, p := range s.members {

@@ -14,7 +14,7 @@ type waitingProgram struct {
 
 // reportStuck has the programs repeat their messages, each beginning after the one before it. It returns the numbers of
 // those that are refused, which then stop.
-func (q *quiet) reportStuck(programs ...waitingProgram) (refused []int) {
+func (q *manualWorld) reportStuck(programs ...waitingProgram) (refused []int) {
 	over := make(map[int]bool)
 	for round := range len(programs) + 3 {
 		for i, p := range programs[:min(round+1, len(programs))] {
@@ -37,9 +37,9 @@ func (q *quiet) reportStuck(programs ...waitingProgram) (refused []int) {
 	return refused
 }
 
-func (q *quiet) lockAsProgram(n int, path string) {
+func (q *manualWorld) lockAsProgram(n int, path string) {
 	q.lock(n, &Acquire{Scopes: []Scope{onePath(path)}, Delegation: true, Why: WhyProgram})
-	q.need(n, Got)
+	q.mustTake(n, Got)
 }
 
 func TestDeadlockOfProgramsIsRefused(t *testing.T) {
@@ -56,7 +56,7 @@ func TestDeadlockOfProgramsIsRefused(t *testing.T) {
 		{"a later program waits for the circle", []waitingProgram{{0, "y", x}, {2, "x", z}, {1, "x", y}}, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			q := newQuiet(t)
+			q := newManualWorld(t)
 			q.lockAsProgram(0, "w")
 			for n, path := range []string{"x", "y", "z"} {
 				q.lockAsProgram(n, path)
@@ -73,7 +73,7 @@ func TestDeadlockOfProgramsIsRefused(t *testing.T) {
 }
 
 func TestEndedWaitCausesNoDeadlock(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	q.lockAsProgram(0, "x")
 	q.lockAsProgram(1, "y")
 	q.ask(0, "y") // another program goes on waiting
@@ -85,7 +85,7 @@ func TestEndedWaitCausesNoDeadlock(t *testing.T) {
 }
 
 func TestCycleThroughAQueueRefusesNoProgram(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	file := []Scope{onePath("x")}
 	q.lock(0, SharedByProgram(file, "a"))
 	q.lockAsProgram(1, "y")

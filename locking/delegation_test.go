@@ -16,7 +16,7 @@ func (g *rig) scopes(n int) []Scope {
 	return c.Scopes
 }
 
-func TestADelegationIsAsWideAsNobodyElseNeeds(t *testing.T) {
+func TestDelegationCoversTheWidestUnclaimedTree(t *testing.T) {
 	for _, row := range []struct {
 		name   string
 		others []Scope // held by another node
@@ -45,7 +45,7 @@ func TestADelegationIsAsWideAsNobodyElseNeeds(t *testing.T) {
 	}
 }
 
-func TestADelegationIsNoWiderThanOthersWaitFor(t *testing.T) {
+func TestDelegationAvoidsQueuedScopes(t *testing.T) {
 	g := newRig(t)
 	a, b, c := g.session(1), g.session(2), g.session(3)
 	g.want(lock(1, c, onePath("d/x")), Granted, NoReason)
@@ -56,7 +56,7 @@ func TestADelegationIsNoWiderThanOthersWaitFor(t *testing.T) {
 	}
 }
 
-func TestADelegationIsNarrowedForWhoAsks(t *testing.T) {
+func TestDelegationIsNarrowedForAWaiter(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	r := g.want(delegate(1, a, onePath("x")), Granted, NoReason)
@@ -83,7 +83,7 @@ func TestADelegationIsNarrowedForWhoAsks(t *testing.T) {
 	g.want(try(5, b, onePath("docs/z")), Granted, NoReason)
 }
 
-func TestADelegationLeavesOutSoMuchAndNoMore(t *testing.T) {
+func TestExclusionsOfADelegationAreLimited(t *testing.T) {
 	g := newRig(t)
 	a := g.session(1)
 	g.want(delegate(1, a, onePath("x")), Granted, NoReason)
@@ -118,7 +118,7 @@ func TestANarrowDelegationOfManyPathsLosesOne(t *testing.T) {
 	}
 }
 
-func TestANodesDelegationIsNotInTheWayOfItsLocks(t *testing.T) {
+func TestDelegationDoesNotBlockItsNodesLocks(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	g.want(delegate(1, a, onePath("x")), Granted, NoReason)
@@ -136,7 +136,7 @@ func TestANodesDelegationIsNotInTheWayOfItsLocks(t *testing.T) {
 	}
 }
 
-func TestWhatIsLeftBehindComesWithTheGrant(t *testing.T) {
+func TestGrantCarriesTheLastVersions(t *testing.T) {
 	for _, row := range []struct {
 		name    string
 		before  func(g *rig, a, b Session)
@@ -245,7 +245,7 @@ func TestWhatIsLeftBehindComesWithTheGrant(t *testing.T) {
 }
 
 // If versions are dropped for lack of room, a grant reports them as unknown. It never names an older one as the newest.
-func TestForgettingIsReportedAsNotKnowing(t *testing.T) {
+func TestEvictedVersionsAreReportedAsUnknown(t *testing.T) {
 	table := NewTable(nil)
 	index := uint64(0)
 	apply := func(c Command) *Result {
@@ -263,23 +263,23 @@ func TestForgettingIsReportedAsNotKnowing(t *testing.T) {
 	a := Session{nodeID(1), apply(&Open{Request: id(1), Node: nodeID(1), Length: minLength}).Epoch}
 	apply(lock(2, a, tree("")))
 	apply(release(2, leftAt(tree(""), "all")))
-	for n := range maxLefts {
+	for n := range maxLastVersions {
 		apply(lock(10+n, a, onePath(fmt.Sprintf("d/%d", n))))
 		apply(release(10+n, leftAt(onePath(fmt.Sprintf("d/%d", n)), "v")))
 	}
-	for path, unknown := range map[string]bool{"elsewhere": true, "d/0": false, fmt.Sprintf("d/%d", maxLefts-1): false} {
+	for path, unknown := range map[string]bool{"elsewhere": true, "d/0": false, fmt.Sprintf("d/%d", maxLastVersions-1): false} {
 		if r := apply(try(100000+len(path), a, onePath(path))); r.Grant.Unknown != unknown {
 			t.Errorf("%s: got %+v, want unknown %v", path, r.Grant, unknown)
 		}
 	}
-	if n := table.lefts.order.Len(); n != maxLefts {
-		t.Errorf("%d versions are remembered, want %d", n, maxLefts)
+	if n := table.lastVersions.order.Len(); n != maxLastVersions {
+		t.Errorf("%d versions are remembered, want %d", n, maxLastVersions)
 	}
 }
 
-// TestWhoIsNamed has somebody wait for a node's delegation, and for what that node's user has locked: the delegation is
-// given up at once.
-func TestWhoIsNamed(t *testing.T) {
+// TestBlockerIsTheExplicitLockNotTheDelegation has somebody wait for a node's delegation, and for what that node's user
+// has locked: the delegation is given up at once.
+func TestBlockerIsTheExplicitLockNotTheDelegation(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	g.want(delegate(1, a, onePath("d/f")), Granted, NoReason)
@@ -295,13 +295,13 @@ func TestWhoIsNamed(t *testing.T) {
 }
 
 // A delegation of single paths that gives up their directory needs no exclusion for it.
-func TestARecalledTreeTakesItsPathsAlong(t *testing.T) {
-	q := newQuiet(t)
+func TestReleasingATreeReleasesThePathsInIt(t *testing.T) {
+	q := newManualWorld(t)
 	paths := []Scope{onePath("other/a"), onePath("proj/a")}
 	q.lock(1, &Acquire{Scopes: paths, Delegation: true})
 	q.nodes[1].holder.EndUse(paths...)
 	checkOut := q.lock(2, &Acquire{Scopes: []Scope{tree("proj")}, Wait: MaxWait, TTL: time.Hour, Free: true})
-	q.obey(1, time.Second)
+	q.answerRecalls(1, time.Second)
 	if !q.valid(2, checkOut) || q.usable(1, "proj/a") || !q.usable(1, "other/a") {
 		t.Errorf("lock granted: %v, proj/a usable: %v, other/a usable: %v; want true, false, true",
 			q.valid(2, checkOut), q.usable(1, "proj/a"), q.usable(1, "other/a"))

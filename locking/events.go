@@ -9,13 +9,17 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
-// A LogPosition is a position in the table's log. It orders News the same way on all nodes.
+// This file records when explicit locks are granted and ended, for the nodes that subscribe to these events. Each voter
+// derives the same events at the same positions from the log, so a subscriber can resume with any leader.
+// lockservice/subscribe.go has the protocol.
+
+// A LogPosition is a position in the table's log. It orders lock events the same way on all nodes.
 type LogPosition struct {
 	Generation, Index uint64
 	Nth               uint64 // orders the events at one index
 }
 
-// Compare orders places.
+// Compare orders positions by generation, index and Nth.
 func (p LogPosition) Compare(q LogPosition) int {
 	return cmp.Or(cmp.Compare(p.Generation, q.Generation), cmp.Compare(p.Index, q.Index), cmp.Compare(p.Nth, q.Nth))
 }
@@ -31,73 +35,76 @@ type LockEvent struct {
 	By    string        // who forced it, and why
 }
 
-// A Report is a batch of News for a listener.
+// A Report is a batch of lock events for a subscriber.
 type Report struct {
-	After, Upto LogPosition // the report has all news between these places
-	Gap         bool        // news before Upto was dropped; News lists the locks held at Upto instead
+	After, Upto LogPosition // the report has all events between these positions
+	Gap         bool        // events before Upto were dropped; News lists the locks held at Upto instead
 	News        []LockEvent
 }
 
-// EventLog stores the recent news of a table, in log order. The zero value is valid for a new table. It is not safe for
-// concurrent use.
+// An EventLog stores the recent lock events of a table, in log order. The zero value is valid for a new table. It is
+// not safe for concurrent use.
 type EventLog struct {
-	news  []pastNews
-	after LogPosition // news is complete after this place
+	events []loggedEvent
+	after  LogPosition // all events after this position are stored
 }
 
-type pastNews struct {
+type loggedEvent struct {
 	LockEvent
 	when time.Duration
 }
 
 const (
-	maxPast   = 4096 // news items that are stored
-	maxReport = 256  // news items in one report
-	maxGap    = 1024 // locks listed after a gap
+	maxLoggedEvents = 4096 // events that are stored
+	maxReport       = 256  // events in one report
+	maxGap          = 1024 // locks listed after a gap
 )
 
-// Changed records a change of t.
+// Changed records a change of t, if it grants or ends an explicit lock. A restore of the table discards all events.
 func (p *EventLog) Changed(t *Table, c Change, now time.Duration) {
 	if c.What == TableRestored {
-		p.news, p.after = nil, t.place()
+		p.events, p.after = nil, t.logPosition()
 		return
 	}
 	if !c.Claim.Explicit() || !c.Claim.Held || c.What != ClaimGranted && c.What != ClaimEnded {
 		return
 	}
 	at := LogPosition{Generation: t.generation, Index: t.index}
-	if n := len(p.news); n > 0 && p.news[n-1].At.Generation == at.Generation && p.news[n-1].At.Index == at.Index {
-		at.Nth = p.news[n-1].At.Nth + 1
+	if n := len(p.events); n > 0 && p.events[n-1].At.Generation == at.Generation && p.events[n-1].At.Index == at.Index {
+		at.Nth = p.events[n-1].At.Nth + 1
 	}
-	if len(p.news) == maxPast {
-		gone := maxPast / 4
-		p.after = p.news[gone-1].At
-		p.news = slices.Delete(p.news, 0, gone)
+	if len(p.events) == maxLoggedEvents {
+		gone := maxLoggedEvents / 4
+		p.after = p.events[gone-1].At
+		p.events = slices.Delete(p.events, 0, gone)
 	}
 	// Copy By, so that it does not keep the whole command in memory.
 	n := LockEvent{At: at, Over: c.What == ClaimEnded, Claim: c.Claim, Cause: c.Cause, By: strings.Clone(c.By)}
-	p.news = append(p.news, pastNews{n, now})
+	p.events = append(p.events, loggedEvent{n, now})
 }
 
-// place returns the table's current position, which is after all of its events.
-func (t *Table) place() LogPosition { return LogPosition{t.generation, t.index, ^uint64(0)} }
+// logPosition returns the table's current position, which is after all of its events.
+func (t *Table) logPosition() LogPosition { return LogPosition{t.generation, t.index, ^uint64(0)} }
 
-// Begin returns the first report for a listener that wants only future news.
-func (p *EventLog) Begin(t *Table) Report { return Report{After: t.place(), Upto: t.place()} }
+// Begin returns the first report for a subscriber that wants only future events.
+func (p *EventLog) Begin(t *Table) Report {
+	return Report{After: t.logPosition(), Upto: t.logPosition()}
+}
 
-// Report returns the news after a place, at most maxReport items.
+// Report returns the events after a position, at most maxReport. If some of them are no longer stored, it returns the
+// result of Held.
 func (p *EventLog) Report(t *Table, after LogPosition, now time.Duration) Report {
 	if after.Compare(p.after) < 0 {
 		return p.Held(t)
 	}
-	r := Report{After: after, Upto: t.place()}
+	r := Report{After: after, Upto: t.logPosition()}
 	if r.Upto.Compare(after) < 0 { // another voter was ahead of this one
 		r.Upto = after
 	}
-	from, _ := slices.BinarySearchFunc(p.news, after, func(n pastNews, after LogPosition) int {
+	from, _ := slices.BinarySearchFunc(p.events, after, func(n loggedEvent, after LogPosition) int {
 		return cmp.Or(n.At.Compare(after), -1)
 	})
-	for i, n := range p.news[from:] {
+	for i, n := range p.events[from:] {
 		if i == maxReport {
 			r.Upto = r.News[i-1].At
 			break
@@ -108,9 +115,10 @@ func (p *EventLog) Report(t *Table, after LogPosition, now time.Duration) Report
 	return r
 }
 
-// Held returns the report for a listener that missed more news than is stored. It lists the held locks.
+// Held returns the report for a subscriber that has missed events which are no longer stored. It lists the explicit
+// locks that are held now.
 func (p *EventLog) Held(t *Table) Report {
-	r := Report{Upto: t.place(), Gap: true}
+	r := Report{Upto: t.logPosition(), Gap: true}
 	for _, s := range []Scope{{Kind: Tree}, {Kind: Name}} {
 		for _, c := range t.Claims(s) {
 			if c.Held && c.Explicit() && len(r.News) < maxGap {
@@ -143,7 +151,7 @@ func (n *LockEvent) fields(c *wire.Codec) {
 	wire.String(c, 6, &n.By)
 }
 
-// EncodePlace encodes a place.
+// EncodePlace encodes a log position.
 func EncodePlace(p LogPosition) []byte { return wire.Append(nil, p.fields) }
 
 // DecodePlace reads what EncodePlace wrote.
@@ -152,8 +160,8 @@ func DecodePlace(b []byte) (p LogPosition, err error) {
 	return p, err
 }
 
-// EncodeReport encodes a report. News that does not fit is removed from r and left for the next report; if r.Gap is
-// set, it is never reported.
+// EncodeReport encodes a report. Events that do not fit are removed from r and left for the next report. If r.Gap is
+// set, they are never reported.
 func EncodeReport(r *Report) []byte {
 	news := []byte(nil)
 	for i := range r.News {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// newsOf returns a table with its news, and what gives it a command.
-func newsOf(t testing.TB) (table *Table, past *EventLog, do func(Command)) {
+// tableWithEventLog returns a table, its event log, and a function that applies a command.
+func tableWithEventLog(t testing.TB) (table *Table, past *EventLog, do func(Command)) {
 	past = new(EventLog)
 	table = NewTable(func(c Change) { past.Changed(table, c, time.Duration(table.Index())*time.Second) })
 	return table, past, func(c Command) {
@@ -20,7 +20,7 @@ func newsOf(t testing.TB) (table *Table, past *EventLog, do func(Command)) {
 	}
 }
 
-// seenEvent is one piece of news, without the fields that all share.
+// seenEvent is a lock event without the fields that all events of a test share.
 type seenEvent struct {
 	id   RequestID
 	over bool
@@ -34,9 +34,10 @@ func eventsIn(r Report) (out []seenEvent) {
 	return out
 }
 
-// TestNews has one listener get in pieces what another gets at once. A third has been away for too long.
-func TestNews(t *testing.T) {
-	table, past, do := newsOf(t)
+// TestEventsAreTheSameInOneReportOrSeveral has one listener get in pieces what another gets at once. A third has been
+// away for too long.
+func TestEventsAreTheSameInOneReportOrSeveral(t *testing.T) {
+	table, past, do := tableWithEventLog(t)
 	open := &Open{Request: id(100), Node: nodeID(1), Host: "h", Length: time.Minute}
 	do(open)
 	s := Session{nodeID(1), open.epoch()}
@@ -57,24 +58,24 @@ func TestNews(t *testing.T) {
 		t.Errorf("all: got %v", eventsIn(got))
 	}
 	table.Raise(7) // at no index of its own; all sessions end
-	last := past.Report(table, past.news[2].At, 0)
+	last := past.Report(table, past.events[2].At, 0)
 	if want := []seenEvent{{id(3), true, 0}}; !reflect.DeepEqual(eventsIn(last), want) {
 		t.Errorf("after a raise: got %v, want %v", eventsIn(last), want)
 	}
 }
 
-// TestNewsAfterAGap has more happen than is remembered, and a table be restored.
-func TestNewsAfterAGap(t *testing.T) {
-	table, past, do := newsOf(t)
+// TestDroppedEventsAreReportedAsAGap has more happen than is remembered, and a table be restored.
+func TestDroppedEventsAreReportedAsAGap(t *testing.T) {
+	table, past, do := tableWithEventLog(t)
 	open := &Open{Request: id(100), Node: nodeID(1), Host: "h", Length: time.Minute}
 	do(open)
 	s, begin := Session{nodeID(1), open.epoch()}, past.Begin(table).Upto
 	do(lock(1, s, named("held")))
-	for i := range maxPast / 2 {
+	for i := range maxLoggedEvents / 2 {
 		do(lock(1000+i, s, named("n")))
 		do(release(1000 + i))
 	}
-	late := past.news[0].At
+	late := past.events[0].At
 	gap := past.Report(table, begin, 0)
 	if want := []seenEvent{{id(1), false, 0}}; !gap.Gap || !reflect.DeepEqual(eventsIn(gap), want) {
 		t.Errorf("who has missed too much: got %+v, want a gap, and %v", gap, want)

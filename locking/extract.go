@@ -7,12 +7,17 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// An extract is a small snapshot of the table with only its long-lived locks, such as check-outs. The leader sends it
+// to the connected nodes, so that these locks are known without a majority, and survive the loss of a sole voter's log.
+// lockservice/tablebackup.go distributes extracts, and lockservice/recovery.go starts a new table from one.
+
 // shortTTL is the longest TTL of a lock that an extract omits. A node that continues a table from an extract first
 // waits for LongestLease, and such locks have expired by then.
 const shortTTL = 30 * time.Second
 
-// Extract returns a snapshot with only those parts of the table that a wait of LongestLease does not make obsolete: the
-// held locks that are bound to no session and have a long TTL. It also has the sessions, for their lengths.
+// Extract returns a snapshot with the held locks that are bound to no session and have a long TTL. Once the table stops
+// answering, all other locks expire within LongestLease. The snapshot also has the sessions, because LongestLease
+// depends on their lengths.
 func (t *Table) Extract() []byte {
 	var claims []*claim
 	holds := make(map[*owner]bool)
@@ -23,7 +28,7 @@ func (t *Table) Extract() []byte {
 	}
 	owners := slices.DeleteFunc(t.sortedOwners(), func(o *owner) bool { return o.epoch == 0 && !holds[o] })
 	bare := NewTable(nil)
-	bare.generation, bare.index, bare.last, bare.seq = t.generation, t.index, t.last, t.seq
+	bare.generation, bare.index, bare.lastToken, bare.seq = t.generation, t.index, t.lastToken, t.seq
 	s := snapshot{bare, snapshotFormat, owners, claims}
 	return wire.Append(nil, s.fields)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestExtract(t *testing.T) {
+func TestExtractHasOnlyLongLivedLocks(t *testing.T) {
 	outdated := false
 	table := NewTable(func(c Change) { outdated = outdated || c.OutdatesExtract() })
 	apply := func(c Command) (outdates bool) {

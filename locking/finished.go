@@ -1,5 +1,7 @@
 package locking
 
+// This file makes requests idempotent: the Table remembers the IDs of those that have ended.
+
 // finished records the requests that have ended, so that a late duplicate has no effect. Beyond maxFinished, the oldest
 // are forgotten. A duplicate of a forgotten request creates an unwanted claim, which its node releases when it learns
 // of it.

@@ -23,7 +23,7 @@ func commands() []Command {
 		&Close{s, Closed}, &Close{s, Expired},
 		lock(1, s, onePath("p")), try(2, s, tree("")), share(3, s, scopes...), permit(4, s, maxPermits, named("n")),
 		delegate(5, s, onePath("a"), tree("b")),
-		&Acquire{Request: id(6), Session: s, Scopes: scopes, TTL: maxOffline, Free: true, Why: "why", Owner: "who"},
+		&Acquire{Request: id(6), Session: s, Scopes: scopes, TTL: maxFreeTTL, Free: true, Why: "why", Owner: "who"},
 		release(1), release(1, left...),
 		&End{Endings: []Ending{{Request: id(1), Token: Token{1, 2}}, {Request: id(2)}}, Cause: Forced, By: "me", Seen: 7},
 		&Narrow{Request: id(1), Session: s, Except: []Scope{onePath("a")}}, &Narrow{Request: id(1), Session: s, Except: scopes, Left: left, Seen: 9},
@@ -41,7 +41,7 @@ func encode(t testing.TB, c Command) []byte {
 	return b
 }
 
-func TestCommandsAreWhatTheyWere(t *testing.T) {
+func TestCommandsAreDecodedAsEncoded(t *testing.T) {
 	for _, c := range commands() {
 		if got, err := decodeCommand(encode(t, c)); err != nil || !reflect.DeepEqual(got, c) {
 			t.Errorf("got %+v, %v; want %+v", got, err, c)
@@ -144,7 +144,7 @@ func FuzzResult(f *testing.F) {
 	})
 }
 
-func TestMessagesAreWhatTheyWere(t *testing.T) {
+func TestMessagesAreDecodedAsEncoded(t *testing.T) {
 	for _, m := range messages() {
 		got, err := DecodeMessage(EncodeMessage(m))
 		if s, ok := m.(*State); ok && s.Session == (Session{}) {

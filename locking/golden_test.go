@@ -14,7 +14,7 @@ var update = flag.Bool("update", false, "rewrite the golden file: a change of a 
 
 // Logs and snapshots outlive the program that wrote them, and nodes of different versions talk to each other: their
 // bytes stay as they are.
-func TestFormatsAreWhatTheyWere(t *testing.T) {
+func TestFormatsMatchTheGoldenFile(t *testing.T) {
 	var b strings.Builder
 	for _, c := range commands() {
 		if raw := encode(t, c); len(raw) < 4096 {

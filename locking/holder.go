@@ -7,6 +7,25 @@ import (
 	"time"
 )
 
+// This file has the Holder, which is a node's client of the lock table, and the methods that request, use and release
+// locks. holdersend.go sends its requests, and holderreceive.go handles the leader's messages.
+//
+// A Holder opens a session, and extends its lease by KeepAlives. If the lease runs out, the claims stay, but none that
+// depends on the session is valid until the leader answers again. If the leader answers that the session is over, those
+// claims are lost, and the Holder opens a new session.
+//
+// The Holder has a holding for each of its claims, which passes through these states:
+//
+//	requested  index is 0: the table has not answered yet
+//	queued     index is set, and token is zero
+//	held       token is set
+//	recalled   recalled is set: no new use may begin in those scopes (recall.go)
+//	releasing  releasing is set: the caller is looking up the last versions, and will call Give
+//
+// A holding is dropped before its End is sent, so the node never relies on a claim that the table may have ended at its
+// request. Each KeepAlive carries a digest of the holdings. If that differs from the table's, the leader sends its
+// list, which repairs the effect of any lost message.
+
 const (
 	// hysteresis is how long after a recall a node requests only what it needs there. Otherwise two nodes that edit in
 	// one directory would keep recalling all of it from each other.
@@ -27,30 +46,30 @@ type Holder struct {
 	length time.Duration
 	newID  func() RequestID
 
-	now     time.Duration
-	ticked  time.Duration
-	until   time.Duration // end of the session's lease; 0 if there is none
-	resumed time.Duration // see Resumed
+	now      time.Duration
+	lastTick time.Duration
+	leaseEnd time.Duration // end of the session's lease; 0 if there is none
+	resumed  time.Duration // when Resumed was last called
 
 	session Session // epoch 0 if there is none
 	opening uint64  // number of the pending Open request, or 0
 	closed  bool    // no further session is opened
 
-	number   uint64
-	sent     [sentKept]sending
-	alive    time.Duration // when a KeepAlive was last sent
-	unheard  time.Duration // when the oldest unanswered KeepAlive was sent, or 0
-	requests map[uint64]*outgoing
-	claims   map[RequestID]*holding
-	at       map[Scope]*holding // granted claims by scope
-	uses     map[Scope]*use
-	recent   []recalled
-	heard    uint64 // the highest log index seen
-	recalled int    // number of holdings that are being recalled
+	number          uint64
+	sent            [sentKept]sending
+	lastKeepAlive   time.Duration // when a KeepAlive was last sent
+	unansweredSince time.Duration // when the oldest unanswered KeepAlive was sent, or 0
+	requests        map[uint64]*outgoing
+	claims          map[RequestID]*holding
+	byScope         map[Scope]*holding // held claims by scope, for Use
+	uses            map[Scope]*use
+	recentRecalls   []recentRecall
+	highestIndex    uint64 // the highest log index seen
+	recallCount     int    // number of holdings that are being recalled
 
-	idleAt time.Duration // when a delegation may have become idle, or 0
-	tokens tokenRange    // of the session
-	ended  []tokenRange  // of earlier sessions
+	idleAt        time.Duration // when a delegation may have become idle, or 0
+	tokens        tokenRange    // the tokens of the current session
+	endedSessions []tokenRange  // the tokens of earlier sessions
 
 	loans        []*Loan       // oldest first
 	unknownUntil time.Duration // after a loan expired, this node may lack the newest versions until then
@@ -59,8 +78,8 @@ type Holder struct {
 	events []Event
 }
 
-// recalled is a scope that was recently recalled.
-type recalled struct {
+// A recentRecall is a scope that was recalled, and that this node leaves out of its wide requests for a while.
+type recentRecall struct {
 	scope Scope
 	until time.Duration
 }
@@ -71,15 +90,16 @@ type holding struct {
 	scopes, except []Scope
 	token          Token         // zero if not held
 	index          uint64        // log index of this state; 0 until the first answer
-	asked          time.Duration // when it was first requested in this session
+	requestedAt    time.Duration // when it was first requested in this session
 	deadline       time.Duration // end of its TTL; 0 if none is known
-	needed         []Scope       // recalled scopes, which allow no new uses
-	recalledAt     time.Duration // since when needed is not empty
-	give           []Scope       // the part of needed that awaits a call of Give
+	recalled       []Scope       // recalled scopes, which allow no new uses
+	recalledAt     time.Duration // when the recall began
+	releasing      []Scope       // the part of recalled that awaits a call of Give
 	absorbed       []Token       // tokens of delegations that were merged into this one
-	whole          bool          // the whole claim is to be released
+	releaseWhole   bool          // the whole claim is to be released
 	free           bool          // survives the session, and has a known deadline
-	ofUse          bool          // it is the own claim of a use, and allows no new ones
+	// dedicated marks a claim that exists for one long use (uses.go). Use begins no new use under it.
+	dedicated bool
 
 	used      []Scope       // the paths that it was used for, oldest first
 	usedAt    time.Duration // when its last use began
@@ -91,8 +111,8 @@ func (k *holding) covers(s Scope) bool {
 	return anyCovers(k.scopes, s) && !slices.ContainsFunc(k.except, s.Overlaps)
 }
 
-// answersTo reports whether k continues the claim that was granted with token.
-func (k *holding) answersTo(token Token) bool {
+// continuesToken reports whether k was granted with token, or has replaced the claim that was.
+func (k *holding) continuesToken(token Token) bool {
 	return k.token == token || slices.Contains(k.absorbed, token)
 }
 
@@ -127,8 +147,8 @@ const (
 func NewHolder(node NodeID, host string, length time.Duration, now time.Duration, newID func() RequestID) *Holder {
 	first := newID()
 	return &Holder{
-		node: node, host: host, length: length, newID: newID, now: now, ticked: now,
-		requests: make(map[uint64]*outgoing), claims: make(map[RequestID]*holding), at: make(map[Scope]*holding), uses: make(map[Scope]*use),
+		node: node, host: host, length: length, newID: newID, now: now, lastTick: now,
+		requests: make(map[uint64]*outgoing), claims: make(map[RequestID]*holding), byScope: make(map[Scope]*holding), uses: make(map[Scope]*use),
 		// Start at a random number, so that answers to an earlier process are not mistaken for answers to this one.
 		number: uint64(binary.BigEndian.Uint32(first[:])) << 31,
 	}
@@ -136,7 +156,7 @@ func NewHolder(node NodeID, host string, length time.Duration, now time.Duration
 
 // LeaseValid reports whether the session's lease is valid now.
 func (h *Holder) LeaseValid(now time.Duration) bool {
-	return now < h.until && now-h.ticked <= h.length/3
+	return now < h.leaseEnd && now-h.lastTick <= h.length/3
 }
 
 // Session returns the session. Its epoch is 0 if there is none.
@@ -173,14 +193,14 @@ func (h *Holder) Use(now time.Duration, s Scope) (Token, bool) {
 
 // usable returns a holding under which s may be used.
 func (h *Holder) usable(now time.Duration, s Scope) *holding {
-	if k := h.at[s]; k != nil && h.allows(now, k, s) {
+	if k := h.byScope[s]; k != nil && h.allows(now, k, s) {
 		return k
 	}
 	if s.Kind == Name {
 		return nil
 	}
 	for path := s.Path; ; path = parentDir(path) {
-		if k := h.at[Scope{Tree, path}]; k != nil && h.allows(now, k, s) {
+		if k := h.byScope[Scope{Tree, path}]; k != nil && h.allows(now, k, s) {
 			return k
 		}
 		if path == "" {
@@ -189,9 +209,10 @@ func (h *Holder) usable(now time.Duration, s Scope) *holding {
 	}
 }
 
+// allows reports whether a new use of s may begin under k, one of whose scopes covers s.
 func (h *Holder) allows(now time.Duration, k *holding, s Scope) bool {
 	return h.valid(k, now) && k.Mode == Exclusive && !h.lent(s) &&
-		!slices.ContainsFunc(k.except, s.Overlaps) && !slices.ContainsFunc(k.needed, s.Overlaps)
+		!slices.ContainsFunc(k.except, s.Overlaps) && !slices.ContainsFunc(k.recalled, s.Overlaps)
 }
 
 // Check reports whether token, under which a use of s began, still covers s, so that the change is not fenced yet.
@@ -199,13 +220,14 @@ func (h *Holder) Check(now time.Duration, s Scope, token Token) bool {
 	return h.continues(s, token, func(k *holding) bool { return h.valid(k, now) })
 }
 
-// continues reports whether a claim that covers s answers to token, and is ok.
+// continues reports whether this node has a claim that covers s, continues token, and satisfies ok.
 func (h *Holder) continues(s Scope, token Token, ok func(*holding) bool) bool {
-	if u := h.uses[s]; u != nil && u.own != nil && u.own.answersTo(token) && ok(u.own) { // one of possibly thousands
+	// Try the dedicated claim first, which saves a search among possibly thousands.
+	if u := h.uses[s]; u != nil && u.dedicated != nil && u.dedicated.continuesToken(token) && ok(u.dedicated) {
 		return true
 	}
 	for _, k := range h.claims {
-		if k.answersTo(token) && ok(k) && k.covers(s) {
+		if k.continuesToken(token) && ok(k) && k.covers(s) {
 			return true
 		}
 	}
@@ -225,9 +247,9 @@ func (h *Holder) desired(now time.Duration, scopes []Scope) Scope {
 	if !ok {
 		return Scope{}
 	}
-	h.recent = slices.DeleteFunc(h.recent, func(r recalled) bool { return now >= r.until })
+	h.recentRecalls = slices.DeleteFunc(h.recentRecalls, func(r recentRecall) bool { return now >= r.until })
 	widest, _ := widestTree("", common.Path, func(s Scope) bool {
-		return !slices.ContainsFunc(h.recent, func(r recalled) bool { return r.scope.Overlaps(s) })
+		return !slices.ContainsFunc(h.recentRecalls, func(r recentRecall) bool { return r.scope.Overlaps(s) })
 	})
 	return widest
 }
@@ -258,18 +280,18 @@ func (h *Holder) Lock(now time.Duration, c *Acquire) (RequestID, error) {
 
 // askFor requests k in the current session.
 func (h *Holder) askFor(k *holding) {
-	k.Session, k.asked = h.session, h.now
+	k.Session, k.requestedAt = h.session, h.now
 	h.request(k.Acquire)
 }
 
 // HighestIndex returns the highest log index seen. Call it before looking up the versions to pass to Unlock or Give.
-func (h *Holder) HighestIndex() uint64 { return h.heard }
+func (h *Holder) HighestIndex() uint64 { return h.highestIndex }
 
 // Unlock releases or cancels a claim of this node, or a free claim of any node. seen is what HighestIndex returned
 // before left was computed. An empty left means that nothing was changed under the claim.
 func (h *Holder) Unlock(now time.Duration, id RequestID, left []LastVersion, seen uint64) error {
 	h.now = now
-	e := &End{Endings: []Ending{{Request: id, Left: h.trustedLeft(left)}}, Seen: seen}
+	e := &End{Endings: []Ending{{Request: id, Left: h.trustedVersions(left)}}, Seen: seen}
 	if _, err := Encode(e); err != nil {
 		return err
 	}
@@ -314,14 +336,14 @@ func (h *Holder) Force(now time.Duration, id RequestID, token Token, by string) 
 // TTL. An Extended event reports success. The request is not retried.
 func (h *Holder) Renew(now time.Duration, id RequestID, ttl time.Duration) {
 	h.now = now
-	h.send(&Renew{h.next(), id, ttl})
+	h.send(&Renew{h.nextNumber(), id, ttl})
 }
 
 // DropLease drops the lease and sends a KeepAlive at the next Tick. Call it when this node changes to another table.
-func (h *Holder) DropLease() { h.until, h.alive, h.unheard = 0, 0, 0 }
+func (h *Holder) DropLease() { h.leaseEnd, h.lastKeepAlive, h.unansweredSince = 0, 0, 0 }
 
-// Resumed is DropLease for a suspend that the clock has not counted. Answers to earlier KeepAlives no longer give a
-// lease.
+// Resumed is like DropLease, for a suspend that the clock has not counted. It also ignores the answers to KeepAlives
+// that were sent before now, because the session may have expired during the suspend.
 func (h *Holder) Resumed(now time.Duration) {
 	h.DropLease()
 	h.resumed = now
@@ -333,7 +355,7 @@ func (h *Holder) Close(now time.Duration) {
 	if h.session.Epoch != 0 {
 		h.request(&Close{h.session, Closed})
 	}
-	h.forget(Closed)
+	h.endSession(Closed)
 }
 
 // InUse reports whether anything is in use under a delegation.
@@ -368,7 +390,8 @@ type Holding struct {
 	Owner, Why string // empty for a claim made before the node restarted
 }
 
-// ForUse reports whether the node has made the claim for a program's lock, or for a scope that it was already using.
+// ForUse reports whether the claim is internal: the node has made it for a program's lock, for a scope that it was
+// already using, or as the remnant of an idle delegation.
 func (h Holding) ForUse() bool {
 	return h.Delegation && h.Why != "" || h.Mode == Shared && h.Why == WhyProgram
 }
@@ -380,7 +403,7 @@ func (k *holding) holding() Holding {
 // Refresh repeats the request for a queued claim. The claim keeps its place, and the answer names its current blocker.
 func (h *Holder) Refresh(now time.Duration, id RequestID) {
 	h.now = now
-	if k := h.claims[id]; k != nil && k.index != 0 && k.token == (Token{}) && !h.asking(id) {
+	if k := h.claims[id]; k != nil && k.index != 0 && k.token == (Token{}) && !h.hasPendingRequest(id) {
 		h.request(k.Acquire)
 	}
 }

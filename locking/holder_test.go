@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// A quiet is a world in which nothing fails by itself, and all is done by the test.
-type quiet struct {
+// A manualWorld is a world in which nothing fails by itself, and all is done by the test.
+type manualWorld struct {
 	*world
 	events [][]Event // of each node
 }
 
-func newQuiet(t testing.TB) *quiet {
-	q := &quiet{world: newWorld(t, 1, simVoters, false), events: make([][]Event, simVoters)}
+func newManualWorld(t testing.TB) *manualWorld {
+	q := &manualWorld{world: newWorld(t, 1, simVoters, false), events: make([][]Event, simVoters)}
 	q.still = true
 	for _, s := range q.nodes {
 		q.hook(s)
@@ -28,13 +28,13 @@ func newQuiet(t testing.TB) *quiet {
 	return q
 }
 
-func (q *quiet) hook(s *simNode) {
+func (q *manualWorld) hook(s *simNode) {
 	s.app.stopped = true
 	s.app.hook = func(e Event) { q.events[s.n] = append(q.events[s.n], e) }
 }
 
 // take returns the last event of a kind on a node since take was called for it last.
-func (q *quiet) take(n int, what EventKind) (found *Event) {
+func (q *manualWorld) take(n int, what EventKind) (found *Event) {
 	for _, e := range q.events[n] {
 		if e.What == what {
 			found = &e
@@ -46,8 +46,8 @@ func (q *quiet) take(n int, what EventKind) (found *Event) {
 	return found
 }
 
-// need is take for what must have happened.
-func (q *quiet) need(n int, what EventKind) *Event {
+// mustTake is take for what must have happened.
+func (q *manualWorld) mustTake(n int, what EventKind) *Event {
 	q.t.Helper()
 	e := q.take(n, what)
 	if e == nil {
@@ -57,7 +57,7 @@ func (q *quiet) need(n int, what EventKind) *Event {
 }
 
 // use begins a use on a node, asking for it where that is needed, and waits for d at most.
-func (q *quiet) use(n int, path string) {
+func (q *manualWorld) use(n int, path string) {
 	q.t.Helper()
 	s := q.nodes[n]
 	if _, ok := s.holder.Use(s.clock(), onePath(path)); ok {
@@ -65,10 +65,10 @@ func (q *quiet) use(n int, path string) {
 	}
 	q.ask(n, path)
 	q.run(100 * time.Millisecond)
-	q.need(n, Got)
+	q.mustTake(n, Got)
 }
 
-func (q *quiet) ask(n int, path string) {
+func (q *manualWorld) ask(n int, path string) {
 	q.t.Helper()
 	s := q.nodes[n]
 	if _, err := s.holder.Ask(s.clock(), []Scope{onePath(path)}, time.Minute); err != nil {
@@ -77,15 +77,15 @@ func (q *quiet) ask(n int, path string) {
 	s.flush()
 }
 
-func (q *quiet) endUse(n int, path string) {
+func (q *manualWorld) endUse(n int, path string) {
 	q.nodes[n].holder.EndUse(onePath(path))
 	q.nodes[n].flush()
 }
 
 // give answers a Give with the versions left behind.
-func (q *quiet) give(n int, version string) []Scope {
+func (q *manualWorld) give(n int, version string) []Scope {
 	q.t.Helper()
-	e := q.need(n, Give)
+	e := q.mustTake(n, Give)
 	var left []LastVersion
 	for _, s := range e.Scopes {
 		left = append(left, leftAt(s, version))
@@ -98,7 +98,7 @@ func (q *quiet) give(n int, version string) []Scope {
 	return e.Scopes
 }
 
-func (q *quiet) lock(n int, c *Acquire) RequestID {
+func (q *manualWorld) lock(n int, c *Acquire) RequestID {
 	q.t.Helper()
 	s := q.nodes[n]
 	id, err := s.holder.Lock(s.clock(), c)
@@ -110,13 +110,13 @@ func (q *quiet) lock(n int, c *Acquire) RequestID {
 	return id
 }
 
-func (q *quiet) valid(n int, id RequestID) bool {
+func (q *manualWorld) valid(n int, id RequestID) bool {
 	_, ok := q.nodes[n].holder.Valid(q.nodes[n].clock(), id)
 	return ok
 }
 
 // usable reports whether a node may use a path without asking.
-func (q *quiet) usable(n int, path string) bool {
+func (q *manualWorld) usable(n int, path string) bool {
 	s := q.nodes[n]
 	if _, ok := s.holder.Use(s.clock(), onePath(path)); ok {
 		s.holder.EndUse(onePath(path))
@@ -125,8 +125,8 @@ func (q *quiet) usable(n int, path string) bool {
 	return false
 }
 
-func TestWhoIsAloneAsksOnce(t *testing.T) {
-	q := newQuiet(t)
+func TestLoneWriterSendsOneRequest(t *testing.T) {
+	q := newManualWorld(t)
 	q.use(1, "a/b/c")
 	q.endUse(1, "a/b/c")
 	commands := len(q.log)
@@ -135,7 +135,7 @@ func TestWhoIsAloneAsksOnce(t *testing.T) {
 			t.Errorf("%s: not usable under the delegation", path)
 		}
 	}
-	q.obey(1, time.Minute)
+	q.answerRecalls(1, time.Minute)
 	if got := len(q.log) - commands; got != 2 {
 		t.Errorf("%d commands in a quiet minute, want the two that shrink the delegation", got)
 	}
@@ -144,8 +144,8 @@ func TestWhoIsAloneAsksOnce(t *testing.T) {
 	}
 }
 
-func TestARecallIsAnsweredWithAPart(t *testing.T) {
-	q := newQuiet(t)
+func TestRecallReleasesOnlyPartOfADelegation(t *testing.T) {
+	q := newManualWorld(t)
 	q.use(1, "docs/x")
 	q.endUse(1, "docs/x")
 	q.ask(2, "docs/y")
@@ -154,7 +154,7 @@ func TestARecallIsAnsweredWithAPart(t *testing.T) {
 		t.Errorf("gives %v, want docs/", got)
 	}
 	q.run(100 * time.Millisecond)
-	g := q.need(2, Got).Result.Grant
+	g := q.mustTake(2, Got).Result.Grant
 	if len(g.Left) != 1 || g.Left[0].Version != "v1" || g.Unknown {
 		t.Errorf("got %+v, want what was left", g)
 	}
@@ -169,7 +169,7 @@ func TestARecallIsAnsweredWithAPart(t *testing.T) {
 		t.Errorf("gives %v, want docs/x alone", got)
 	}
 	q.run(100 * time.Millisecond)
-	q.need(1, Got)
+	q.mustTake(1, Got)
 	q.endUse(1, "docs/x")
 	for range 100 {
 		if !q.usable(1, "docs/x") || !q.usable(2, "docs/y") {
@@ -180,7 +180,7 @@ func TestARecallIsAnsweredWithAPart(t *testing.T) {
 }
 
 func TestARecallWaitsForUses(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	q.use(1, "a")
 	q.ask(2, "a")
 	q.run(20 * time.Second)
@@ -196,15 +196,15 @@ func TestARecallWaitsForUses(t *testing.T) {
 	q.endUse(1, "a")
 	q.give(1, "v1")
 	q.run(100 * time.Millisecond)
-	q.need(2, Got)
+	q.mustTake(2, Got)
 }
 
-// TestNothingThatIsAskedBackWaits checks that a recalled scope is returned as soon as it is unused, without a second
-// recall.
-func TestNothingThatIsAskedBackWaits(t *testing.T) {
+// TestRecalledScopeIsReleasedOnceUnused checks that a recalled scope is returned as soon as it is unused, without a
+// second recall.
+func TestRecalledScopeIsReleasedOnceUnused(t *testing.T) {
 	const soon = 100 * time.Millisecond
 	t.Run("uses end one after the other", func(t *testing.T) {
-		q := newQuiet(t)
+		q := newManualWorld(t)
 		q.use(1, "a/x")
 		q.use(1, "b/x")
 		s := q.nodes[2]
@@ -219,10 +219,10 @@ func TestNothingThatIsAskedBackWaits(t *testing.T) {
 		q.run(soon)
 		q.give(1, "v1")
 		q.run(soon)
-		q.need(2, Got)
+		q.mustTake(2, Got)
 	})
 	t.Run("another is in use", func(t *testing.T) {
-		q := newQuiet(t)
+		q := newManualWorld(t)
 		q.use(1, "a/x")
 		q.ask(2, "a/x")
 		q.run(soon)
@@ -230,10 +230,10 @@ func TestNothingThatIsAskedBackWaits(t *testing.T) {
 		q.run(soon)
 		q.give(1, "v1")
 		q.run(soon)
-		q.need(0, Got)
+		q.mustTake(0, Got)
 	})
 	t.Run("the holder was out of reach", func(t *testing.T) {
-		q := newQuiet(t)
+		q := newManualWorld(t)
 		q.use(1, "a/x")
 		q.endUse(1, "a/x")
 		s := q.nodes[1]
@@ -246,10 +246,10 @@ func TestNothingThatIsAskedBackWaits(t *testing.T) {
 		q.run(soon)
 		q.give(1, "v1")
 		q.run(soon)
-		q.need(2, Got)
+		q.mustTake(2, Got)
 	})
 	t.Run("another is being given", func(t *testing.T) {
-		q := newQuiet(t)
+		q := newManualWorld(t)
 		q.use(1, "a/x")
 		q.endUse(1, "a/x")
 		q.ask(2, "a/x")
@@ -260,20 +260,20 @@ func TestNothingThatIsAskedBackWaits(t *testing.T) {
 		q.run(soon)
 		q.give(1, "v1")
 		q.run(soon)
-		q.need(0, Got)
-		q.need(2, Got)
+		q.mustTake(0, Got)
+		q.mustTake(2, Got)
 	})
 }
 
-func TestAfterAWhileAllIsAskedForAgain(t *testing.T) {
-	q := newQuiet(t)
+func TestWideDelegationIsRequestedAgainAfterHysteresis(t *testing.T) {
+	q := newManualWorld(t)
 	q.use(1, "a/x")
 	q.endUse(1, "a/x")
 	q.ask(2, "a/y")
 	q.run(100 * time.Millisecond)
 	q.give(1, "v1")
 	q.run(100 * time.Millisecond)
-	id := q.need(2, Got).Request
+	id := q.mustTake(2, Got).Request
 	q.endUse(2, "a/y")
 	s := q.nodes[2]
 	if err := s.holder.Unlock(s.clock(), id, nil, s.holder.HighestIndex()); err != nil {
@@ -295,8 +295,8 @@ func TestAfterAWhileAllIsAskedForAgain(t *testing.T) {
 	}
 }
 
-func TestAHolderThatIsNotHeardHoldsNothing(t *testing.T) {
-	q := newQuiet(t)
+func TestSilentHolderLosesItsLocks(t *testing.T) {
+	q := newManualWorld(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}})
 	other := q.lock(2, &Acquire{Scopes: []Scope{onePath("a")}, Wait: time.Minute})
 	q.nodes[1].cut = q.now + time.Hour
@@ -309,18 +309,18 @@ func TestAHolderThatIsNotHeardHoldsNothing(t *testing.T) {
 	if !q.valid(2, other) {
 		t.Fatal("nobody else got it")
 	}
-	if !q.need(2, Got).Result.Grant.Unknown {
+	if !q.mustTake(2, Got).Result.Grant.Unknown {
 		t.Error("the next one is not notified that nobody knows what was left")
 	}
 	q.nodes[1].cut = 0
 	q.run(5 * time.Second)
-	if e := q.need(1, SessionValid); e == nil || q.valid(1, id) {
+	if e := q.mustTake(1, SessionValid); e == nil || q.valid(1, id) {
 		t.Error("the old session's lock came back")
 	}
 }
 
-func TestAMachineThatSleptTrustsNothing(t *testing.T) {
-	q := newQuiet(t)
+func TestSuspendInvalidatesTheLease(t *testing.T) {
+	q := newManualWorld(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}})
 	s := q.nodes[1]
 	s.paused = q.now + 4*time.Second // the session would last longer
@@ -336,7 +336,7 @@ func TestAMachineThatSleptTrustsNothing(t *testing.T) {
 
 // Where the clock stops during suspend, neither the lease nor an answer from before it counts.
 func TestResumeDropsTheLease(t *testing.T) {
-	s := newStraight(t)
+	s := newLoneHolder(t)
 	s.now += MaxLength / 4
 	s.Probe()
 	before := sent[*KeepAlive](s)
@@ -353,8 +353,8 @@ func TestResumeDropsTheLease(t *testing.T) {
 	}
 }
 
-func TestATTLEndsALockAndARenewalDoesNot(t *testing.T) {
-	q := newQuiet(t)
+func TestLockExpiresUnlessItsTTLIsRenewed(t *testing.T) {
+	q := newManualWorld(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{named("n")}, TTL: 2 * time.Second})
 	next := q.lock(2, &Acquire{Scopes: []Scope{named("n")}, TTL: 2 * time.Second, Wait: time.Minute})
 	for range 5 {
@@ -384,11 +384,11 @@ func TestATTLEndsALockAndARenewalDoesNot(t *testing.T) {
 	}
 }
 
-func TestAWaitEnds(t *testing.T) {
-	q := newQuiet(t)
+func TestQueuedRequestTimesOut(t *testing.T) {
+	q := newManualWorld(t)
 	q.lock(1, &Acquire{Scopes: []Scope{named("n")}})
 	q.lock(2, &Acquire{Scopes: []Scope{named("n")}, Wait: 5 * time.Second})
-	if e := q.need(2, Waiting); e.Result.Blocker == nil || e.Result.Blocker.Host != "host1" {
+	if e := q.mustTake(2, Waiting); e.Result.Blocker == nil || e.Result.Blocker.Host != "host1" {
 		t.Errorf("reported %+v, want who is in the way", e.Result)
 	}
 	q.run(4 * time.Second)
@@ -396,13 +396,13 @@ func TestAWaitEnds(t *testing.T) {
 		t.Fatal("it ended too early")
 	}
 	q.run(3 * time.Second)
-	if e := q.need(2, Refusal); e.Cause != TimedOut {
+	if e := q.mustTake(2, Refusal); e.Cause != TimedOut {
 		t.Errorf("reported %+v, want that it has waited long enough", e)
 	}
 }
 
-func TestForceTellsTheHolder(t *testing.T) {
-	q := newQuiet(t)
+func TestForcedReleaseNotifiesTheHolder(t *testing.T) {
+	q := newManualWorld(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}})
 	s := q.nodes[2]
 	claim := s.table.Claims(onePath("a"))[0]
@@ -411,12 +411,12 @@ func TestForceTellsTheHolder(t *testing.T) {
 	}
 	s.flush()
 	q.run(100 * time.Millisecond)
-	if e := q.need(1, Lost); e.Cause != Forced || q.valid(1, id) {
+	if e := q.mustTake(1, Lost); e.Cause != Forced || q.valid(1, id) {
 		t.Errorf("reported %+v, want that it was forced", e)
 	}
 }
 
-func TestANodeMayNotSpeakForAnother(t *testing.T) {
+func TestNodeMayNotActForAnother(t *testing.T) {
 	k := NewServer(NewTable(nil), 0)
 	a := Session{nodeID(1), 1}
 	for _, c := range []Command{
@@ -448,9 +448,9 @@ func messages() []Message {
 
 // A late grant does not show when its TTL started, so it is valid only once the leader confirms it.
 func TestALateGrantIsNotTrusted(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{named("n")}, TTL: 3 * time.Second, Wait: time.Minute, Request: id(7)})
-	q.need(1, Got)
+	q.mustTake(1, Got)
 	s := q.nodes[1]
 	k := s.holder.claims[id]
 	for _, number := range []uint64{0, s.holder.number} { // no message that is known; one of now
@@ -468,15 +468,15 @@ func TestALateGrantIsNotTrusted(t *testing.T) {
 	}
 }
 
-// A straight is a holder whose messages a test answers itself.
-type straight struct {
+// A loneHolder is a holder whose messages a test answers itself.
+type loneHolder struct {
 	t *testing.T
 	*Holder
 	now time.Duration
 }
 
 // sent returns the last message of a kind that the holder sends now.
-func sent[M Message](s *straight) M {
+func sent[M Message](s *loneHolder) M {
 	s.t.Helper()
 	var found M
 	ok := false
@@ -492,12 +492,12 @@ func sent[M Message](s *straight) M {
 	return found
 }
 
-func (s *straight) answer(m *Request, r Result) {
+func (s *loneHolder) answer(m *Request, r Result) {
 	s.Receive(s.now, &Answer{Number: m.Number, Index: 7, Result: r.encode()})
 }
 
 // command returns a request's command.
-func (s *straight) command(m *Request) Command {
+func (s *loneHolder) command(m *Request) Command {
 	s.t.Helper()
 	c, err := decodeCommand(m.Command)
 	if err != nil {
@@ -507,7 +507,7 @@ func (s *straight) command(m *Request) Command {
 }
 
 // begin has the holder open a session, and count on it.
-func (s *straight) begin() {
+func (s *loneHolder) begin() {
 	s.t.Helper()
 	open := sent[*Request](s)
 	s.answer(open, Result{Status: Done, Epoch: s.command(open).(*Open).epoch()})
@@ -518,18 +518,18 @@ func (s *straight) begin() {
 	}
 }
 
-func newStraight(t *testing.T) *straight {
+func newLoneHolder(t *testing.T) *loneHolder {
 	next := byte(0)
-	s := &straight{t: t, now: time.Hour, Holder: NewHolder(nodeID(1), "a", MaxLength, time.Hour, func() RequestID { next++; return RequestID{next} })}
+	s := &loneHolder{t: t, now: time.Hour, Holder: NewHolder(nodeID(1), "a", MaxLength, time.Hour, func() RequestID { next++; return RequestID{next} })}
 	s.begin()
 	return s
 }
 
 // The versions of many paths may not fit in a command. The delegation is still released, and the next holder asks all
 // peers.
-func TestADelegationOfManyPathsIsGivenUp(t *testing.T) {
+func TestDelegationIsReleasedIfItsVersionsDoNotFit(t *testing.T) {
 	t.Parallel()
-	s := newStraight(t)
+	s := newLoneHolder(t)
 	var paths []Scope
 	var left []LastVersion
 	for i := range 3900 {

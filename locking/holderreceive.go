@@ -6,30 +6,34 @@ import (
 	"time"
 )
 
+// This file updates a Holder from the leader's messages. They may be late, repeated, or from a former leader, so each
+// handler first checks that the message still applies. holder.go has the states.
+
 // Receive handles a message from the current or a former leader. It ignores messages that only holders send.
 func (h *Holder) Receive(now time.Duration, m Message) {
 	h.now = now
 	switch m := m.(type) {
 	case *Answer:
-		h.heard = max(h.heard, m.Index)
-		h.answer(m)
+		h.highestIndex = max(h.highestIndex, m.Index)
+		h.handleAnswer(m)
 	case *Alive:
 		h.handleAlive(m)
 	case *Renewed:
-		h.renewed(m)
+		h.handleRenewed(m)
 	case *ClaimUpdate:
-		h.heard = max(h.heard, m.Index)
+		h.highestIndex = max(h.highestIndex, m.Index)
 		h.handleClaimUpdate(m)
 	case *Gone:
 		h.handleGone(m)
 	case *Recall:
 		h.recall(m)
 	case *State:
-		h.state(m)
+		h.handleState(m)
 	}
 }
 
-func (h *Holder) answer(m *Answer) {
+// handleAnswer completes the request that m answers. It ignores a repeated answer.
+func (h *Holder) handleAnswer(m *Answer) {
 	r := h.requests[m.Number]
 	if r == nil {
 		return
@@ -48,7 +52,7 @@ func (h *Holder) answer(m *Answer) {
 			return
 		}
 		if k := h.claims[c.Request]; k != nil && k.Session == c.Session {
-			since := k.asked
+			since := k.requestedAt
 			if res.Grant != nil && res.Grant.Again { // possibly granted before this node restarted
 				since = h.now - k.TTL
 			}
@@ -63,6 +67,7 @@ func (h *Holder) answer(m *Answer) {
 	}
 }
 
+// opened begins the session that c has opened, and requests the claims that were waiting for one.
 func (h *Holder) opened(c *Open, number uint64, res *Result) {
 	if number != h.opening {
 		return
@@ -109,12 +114,12 @@ func (h *Holder) applyResult(k *holding, index uint64, res *Result, since time.D
 // refuse drops k, which was not granted. e has the details of the Refusal.
 func (h *Holder) refuse(k *holding, e Event) {
 	h.drop(k)
-	if k.ofUse {
-		h.ownRefused(k, e.Result.Reason)
+	if k.dedicated {
+		h.dedicatedRefused(k, e.Result.Reason)
 		return
 	}
 	if k.remnantOf != nil {
-		h.retire(k.remnantOf)
+		h.releaseWhenUnused(k.remnantOf)
 		return
 	}
 	e.What, e.Request = Refusal, k.Request
@@ -126,6 +131,8 @@ func (h *Holder) abandon(id RequestID, token Token) {
 	h.request(&End{Endings: []Ending{{Request: id, Token: token}}, Cause: Abandoned})
 }
 
+// granted marks k as held, and reports that to the caller unless the claim is internal. deadline is the earliest time
+// at which its TTL may end.
 func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	g := res.Grant
 	g.Unknown = g.Unknown || h.now < h.unknownUntil
@@ -136,8 +143,8 @@ func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	if !k.Free {
 		h.tokens.add(k.token)
 	}
-	if k.ofUse {
-		h.ownGranted(k)
+	if k.dedicated {
+		h.dedicatedGranted(k)
 		return
 	}
 	if k.remnantOf != nil {
@@ -160,13 +167,14 @@ func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	}
 	for _, s := range k.scopes {
 		if k.Mode == Exclusive {
-			h.at[s] = k
+			h.byScope[s] = k
 		}
 	}
 	h.emit(Event{What: Got, Request: k.Request, Result: res, Holding: k.holding()})
 }
 
-// absorb releases the delegations that k covers. No other node can get their scopes while k is held.
+// absorb releases the delegations that the new delegation k covers. Their uses continue under k, so no other node can
+// get those scopes meanwhile.
 func (h *Holder) absorb(k *holding) {
 	if len(k.scopes) != 1 || k.scopes[0].Kind != Tree || len(k.except) > 0 {
 		return
@@ -174,7 +182,7 @@ func (h *Holder) absorb(k *holding) {
 	for _, id := range h.sortedClaims() {
 		o := h.claims[id]
 		outside := func(s Scope) bool { return !k.scopes[0].Covers(s) }
-		if o != k && o.Delegation && !o.ofUse && o.token != (Token{}) && o.give == nil && !slices.ContainsFunc(o.scopes, outside) {
+		if o != k && o.Delegation && !o.dedicated && o.token != (Token{}) && o.releasing == nil && !slices.ContainsFunc(o.scopes, outside) {
 			k.absorbed = append(append(k.absorbed, o.token), o.absorbed...)
 			k.used = append(o.lastUsed(), k.used...)
 			h.discard(o)
@@ -186,12 +194,12 @@ func (h *Holder) absorb(k *holding) {
 func (h *Holder) drop(k *holding) {
 	delete(h.claims, k.Request)
 	for _, s := range k.scopes {
-		if h.at[s] == k {
-			delete(h.at, s)
+		if h.byScope[s] == k {
+			delete(h.byScope, s)
 		}
 	}
-	if k.ofUse {
-		h.forgetOwn(k)
+	if k.dedicated {
+		h.detachDedicated(k)
 	}
 	h.clearRecall(k)
 	for _, r := range h.requests {
@@ -203,47 +211,49 @@ func (h *Holder) drop(k *holding) {
 
 // clearRecall clears the recall state of k.
 func (h *Holder) clearRecall(k *holding) {
-	if k.needed != nil {
-		h.recalled--
+	if k.recalled != nil {
+		h.recallCount--
 	}
-	k.needed, k.give, k.whole = nil, nil, false
+	k.recalled, k.releasing, k.releaseWhole = nil, nil, false
 }
 
+// handleAlive extends the lease, counted from when the KeepAlive was sent, or ends a session that the table lacks.
 func (h *Holder) handleAlive(m *Alive) {
 	at, ok := h.sentAt(m.Number)
 	if !ok || m.Session != h.session || h.session.Epoch == 0 {
 		return
 	}
-	h.unheard = 0
+	h.unansweredSince = 0
 	if m.Over {
 		h.sessionLost()
 		return
 	}
-	// A KeepAlive sent before a gap says nothing about the time since. Nor does one whose lease has already run out.
+	// The answer may have been delayed, for example by a suspend. It gives no lease if that lease has already run out,
+	// or if the KeepAlive was sent before a suspend that the clock has not counted.
 	until := at + lease(h.length)
-	if until <= h.until || h.now >= until || at < h.resumed {
+	if until <= h.leaseEnd || h.now >= until || at < h.resumed {
 		return
 	}
 	was := h.LeaseValid(h.now)
-	if h.now-h.ticked > h.length/3 {
+	if h.now-h.lastTick > h.length/3 {
 		return // Tick has to detect the gap first
 	}
-	h.until = until
+	h.leaseEnd = until
 	if !was {
 		h.emit(Event{What: SessionValid})
 	}
 }
 
-// sessionLost handles the news that the table has no such session. Claims that the table never answered are requested
+// sessionLost ends the session because the table no longer has it. Claims that the table never answered are requested
 // again in the next session.
 func (h *Holder) sessionLost() {
-	h.forget(Expired)
+	h.endSession(Expired)
 	h.emit(Event{What: SessionLost})
 }
 
-// forget ends the session locally, with the claims bound to it.
-func (h *Holder) forget(cause Cause) {
-	h.session, h.until, h.alive, h.unheard, h.heard = Session{}, 0, 0, 0, 0
+// endSession forgets the session, and the claims that are bound to it.
+func (h *Holder) endSession(cause Cause) {
+	h.session, h.leaseEnd, h.lastKeepAlive, h.unansweredSince, h.highestIndex = Session{}, 0, 0, 0, 0
 	h.endTokens()
 	for _, id := range h.sortedClaims() {
 		k := h.claims[id]
@@ -269,7 +279,8 @@ func (h *Holder) forget(cause Cause) {
 	h.opening = 0
 }
 
-func (h *Holder) renewed(m *Renewed) {
+// handleRenewed moves the deadline of a claim, or reports the claim as lost if the leader has refused the renewal.
+func (h *Holder) handleRenewed(m *Renewed) {
 	k := h.claims[m.Request]
 	at, ok := h.sentAt(m.Number)
 	switch {
@@ -294,6 +305,7 @@ func (h *Holder) lose(k *holding, cause Cause) {
 	h.emit(Event{What: Lost, Request: k.Request, Cause: cause, Holding: k.holding()})
 }
 
+// handleClaimUpdate records that a queued claim has been granted.
 func (h *Holder) handleClaimUpdate(m *ClaimUpdate) {
 	res, err := DecodeResult(m.Result)
 	if err != nil {
@@ -303,13 +315,16 @@ func (h *Holder) handleClaimUpdate(m *ClaimUpdate) {
 	if k == nil {
 		return // it is being ended, or is used through another node; the next State resolves it
 	}
-	since := h.now - k.TTL // unless we learn more, assume that the TTL has run out
+	// The message may have been delayed for any time. The leader sent it after it received this node's message
+	// m.Number, which bounds the start of the TTL. If that send time is forgotten, the TTL counts as run out.
+	since := h.now - k.TTL
 	if at, ok := h.sentAt(m.Number); ok {
 		since = min(at, at+m.Remaining-k.TTL)
 	}
 	h.applyResult(k, m.Index, res, since)
 }
 
+// handleGone reports a held claim as lost, or a queued one as refused, because the table has ended it.
 func (h *Holder) handleGone(m *Gone) {
 	k := h.claims[m.Request]
 	switch {
@@ -324,22 +339,24 @@ func (h *Holder) handleGone(m *Gone) {
 	}
 }
 
-// state reconciles the local claims with the table's list of them.
-func (h *Holder) state(m *State) {
-	if m.Session != h.session || m.Index < h.heard {
+// handleState reconciles the holdings with the table's list of this node's claims. It adopts the free claims that it
+// has forgotten, ends other unknown claims, repeats the requests whose grants it has missed, and drops the holdings
+// that the table lacks.
+func (h *Holder) handleState(m *State) {
+	if m.Session != h.session || m.Index < h.highestIndex {
 		return // stale: the listed claims may have ended since
 	}
-	h.heard = m.Index
+	h.highestIndex = m.Index
 	listed := make(map[RequestID]bool, len(m.Claims))
 	for _, c := range m.Claims {
 		listed[c.Request] = true
 		k := h.claims[c.Request]
 		switch {
-		case k == nil && len(c.Free) > 0 && c.Token != (Token{}) && !h.asking(c.Request):
+		case k == nil && len(c.Free) > 0 && c.Token != (Token{}) && !h.hasPendingRequest(c.Request):
 			h.adopt(c, m.Index)
-		case k == nil && len(c.Free) == 0 && !h.asking(c.Request):
+		case k == nil && len(c.Free) == 0 && !h.hasPendingRequest(c.Request):
 			h.abandon(c.Request, c.Token)
-		case k != nil && k.token != c.Token && m.Index >= k.index && !h.asking(c.Request):
+		case k != nil && k.token != c.Token && m.Index >= k.index && !h.hasPendingRequest(c.Request):
 			h.request(k.Acquire) // the answer contains the grant
 		}
 	}
@@ -362,8 +379,8 @@ func (h *Holder) Waits(id RequestID) bool {
 	return k != nil && k.token == (Token{})
 }
 
-// asking reports whether an Acquire or End for the claim is unanswered.
-func (h *Holder) asking(id RequestID) bool {
+// hasPendingRequest reports whether an Acquire or End for the claim is unanswered.
+func (h *Holder) hasPendingRequest(id RequestID) bool {
 	for _, r := range h.requests {
 		if c, ok := r.command.(*Acquire); ok && c.Request == id {
 			return true
@@ -384,7 +401,7 @@ func (h *Holder) adopt(c ClaimState, index uint64) {
 	}
 	h.claims[c.Request] = k
 	for _, s := range k.scopes {
-		h.at[s] = k
+		h.byScope[s] = k
 	}
 	res := &Result{Status: Granted, Grant: &Grant{Token: c.Token, Scopes: c.Free, Unknown: true}}
 	h.emit(Event{What: Got, Request: c.Request, Result: res, Holding: k.holding()})

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// This file decides when a Holder sends its requests and KeepAlives, and tracks which of them are unanswered.
+// This file decides when a Holder sends its requests and KeepAlives, and tracks which of them are unanswered. holder.go
+// has the states.
 
 // sentKept is the number of messages whose send time is remembered.
 const sentKept = 256
@@ -21,14 +22,14 @@ type sending struct {
 // outgoing is a request that has not been answered.
 type outgoing struct {
 	number      uint64
-	first, last time.Duration // when it was sent
+	first, last time.Duration // when it was created, and when it was last due to be sent
 	command     Command
 	left        []LastVersion // the versions that the command reports
 	sent        bool
 }
 
-// next allocates a message number and records the send time.
-func (h *Holder) next() uint64 {
+// nextNumber allocates a message number and records the send time.
+func (h *Holder) nextNumber() uint64 {
 	h.number++
 	h.sent[h.number%sentKept] = sending{h.number, h.now}
 	return h.number
@@ -44,7 +45,7 @@ func (h *Holder) send(m Message) { h.out = append(h.out, m) }
 
 // request sends c, and resends it until it is answered.
 func (h *Holder) request(c Command) uint64 {
-	r := &outgoing{number: h.next(), first: h.now, last: h.now, command: c}
+	r := &outgoing{number: h.nextNumber(), first: h.now, last: h.now, command: c}
 	switch c := c.(type) {
 	case *End:
 		r.left = c.Endings[0].Left
@@ -56,13 +57,14 @@ func (h *Holder) request(c Command) uint64 {
 	return r.number
 }
 
-// mustWait reports whether r has to wait for an earlier, unanswered request that reports a version in the same scope.
-// If that one reached the log after r, its older version would count as the newest. An Acquire of lent scopes also
-// waits, unless it is the own claim of the loan's use.
+// mustWait reports whether r must not be sent yet. There are two cases. An Acquire waits while one of its scopes is
+// lent, unless it is the dedicated claim for that loan. An End or a Narrow waits for an earlier, unanswered request
+// that reports a version in the same scope: if the earlier one reached the log last, its older version would count as
+// the newest.
 func (h *Holder) mustWait(r *outgoing) bool {
 	if c, ok := r.command.(*Acquire); ok {
 		k := h.claims[c.Request]
-		return (k == nil || !k.ofUse) && slices.ContainsFunc(c.Scopes, h.lent)
+		return (k == nil || !k.dedicated) && slices.ContainsFunc(c.Scopes, h.lent)
 	}
 	for _, own := range r.left {
 		overlaps := func(l LastVersion) bool { return own.Scope.Overlaps(l.Scope) }
@@ -97,50 +99,51 @@ func (h *Holder) emit(e Event) { h.events = append(h.events, e) }
 // after the other methods, and at the time that Next returns.
 func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 	h.now = now
-	if now-h.ticked > h.length/3 {
-		h.until, h.unheard = 0, 0 // the machine was suspended, or the process was stopped
+	if now-h.lastTick > h.length/3 {
+		h.leaseEnd, h.unansweredSince = 0, 0 // the machine was suspended, or the process was stopped
 	}
-	h.unheard += h.stalled(now)
-	h.ticked = now
+	h.unansweredSince += h.stalled(now)
+	h.lastTick = now
 	h.expireLoans()
-	h.unstick()
+	h.isolateLongUses()
 	h.shrinkIdle()
 	if h.session.Epoch == 0 && h.opening == 0 && !h.closed {
 		h.opening = h.request(&Open{Request: h.newID(), Node: h.node, Host: h.host, Length: h.length})
 	}
-	if pause := h.pause(); h.session.Epoch != 0 && now >= h.alive+pause {
+	if interval := h.keepAliveInterval(); h.session.Epoch != 0 && now >= h.lastKeepAlive+interval {
 		h.keepAlive()
 	}
-	for _, r := range h.sorted() {
+	for _, r := range h.sortedRequests() {
 		if now >= r.last+resendInterval || !r.sent {
 			r.last = now
 			h.sendRequest(r)
 		}
 	}
-	h.trim()
+	h.limitDelegations()
 	out, events := h.out, h.events
 	h.out, h.events = nil, nil
 	return out, events
 }
 
-// pause returns the interval between KeepAlives.
-func (h *Holder) pause() time.Duration {
-	if h.until == 0 || h.unheard != 0 || h.now >= h.until-h.length/4 {
+// keepAliveInterval returns the interval between KeepAlives.
+func (h *Holder) keepAliveInterval() time.Duration {
+	if h.leaseEnd == 0 || h.unansweredSince != 0 || h.now >= h.leaseEnd-h.length/4 {
 		return min(resendInterval, h.length/4)
 	}
 	return h.length / 2
 }
 
-func (h *Holder) sorted() []*outgoing {
+func (h *Holder) sortedRequests() []*outgoing {
 	out := slices.AppendSeq(make([]*outgoing, 0, len(h.requests)), maps.Values(h.requests))
 	slices.SortFunc(out, func(a, b *outgoing) int { return cmp.Compare(a.number, b.number) })
 	return out
 }
 
+// keepAlive sends a KeepAlive with the digest of the claims that the table has confirmed.
 func (h *Holder) keepAlive() {
-	h.alive = h.now
-	if h.unheard == 0 {
-		h.unheard = h.now
+	h.lastKeepAlive = h.now
+	if h.unansweredSince == 0 {
+		h.unansweredSince = h.now
 	}
 	d := uint64(0)
 	for id, k := range h.claims {
@@ -148,24 +151,25 @@ func (h *Holder) keepAlive() {
 			d ^= digest(id, k.token)
 		}
 	}
-	h.send(&KeepAlive{h.next(), h.session, d})
+	h.send(&KeepAlive{h.nextNumber(), h.session, d})
 }
 
 // Next returns the latest time at which Tick must be called.
 func (h *Holder) Next() time.Duration {
-	next := h.ticked + h.length/6 // often enough to detect a gap
+	next := h.lastTick + h.length/6 // often enough to detect a gap
 	if h.session.Epoch != 0 {
-		next = min(next, h.alive+h.pause())
+		next = min(next, h.lastKeepAlive+h.keepAliveInterval())
 	}
-	if owed := h.unheard + resendInterval; h.unheard != 0 && owed > h.now { // Owed becomes true then
-		next = min(next, owed)
+	// The caller has to notice when AnswerOverdue becomes true.
+	if overdue := h.unansweredSince + resendInterval; h.unansweredSince != 0 && overdue > h.now {
+		next = min(next, overdue)
 	}
 	for _, r := range h.requests {
 		next = min(next, r.last+resendInterval)
 	}
-	if h.recalled > 0 {
+	if h.recallCount > 0 {
 		for _, k := range h.claims {
-			if stuck := k.recalledAt + stuckAfter; k.needed != nil && stuck > h.ticked {
+			if stuck := k.recalledAt + longUseAfter; k.recalled != nil && stuck > h.lastTick {
 				next = min(next, stuck)
 			}
 		}
@@ -181,7 +185,7 @@ func (h *Holder) Next() time.Duration {
 
 // Repeat makes the next Tick send a KeepAlive and all unanswered requests. Call it when a leader becomes reachable.
 func (h *Holder) Repeat() {
-	h.alive = 0
+	h.lastKeepAlive = 0
 	for _, r := range h.requests {
 		r.last = min(r.last, h.now-resendInterval)
 	}
@@ -192,7 +196,7 @@ func (h *Holder) Settled() bool { return len(h.requests) == 0 }
 
 // AnswerOverdue reports whether an answer from the leader is overdue.
 func (h *Holder) AnswerOverdue(now time.Duration) bool {
-	if h.unheard != 0 && now >= h.unheard+resendInterval {
+	if h.unansweredSince != 0 && now >= h.unansweredSince+resendInterval {
 		return true
 	}
 	for _, r := range h.requests {
@@ -203,26 +207,27 @@ func (h *Holder) AnswerOverdue(now time.Duration) bool {
 	return false
 }
 
-// Probe makes the next Tick send a KeepAlive, unless one is unanswered. Unheard then shows whether a leader responds.
+// Probe makes the next Tick send a KeepAlive, unless one is unanswered. UnansweredFor then shows whether a leader
+// responds.
 func (h *Holder) Probe() {
-	if h.unheard == 0 {
-		h.alive = 0
+	if h.unansweredSince == 0 {
+		h.lastKeepAlive = 0
 	}
 }
 
 // UnansweredFor returns how long the oldest unanswered KeepAlive has been waiting, or 0 if there is none.
 func (h *Holder) UnansweredFor(now time.Duration) time.Duration {
-	if h.unheard == 0 || now-h.ticked > h.length/3 {
+	if h.unansweredSince == 0 || now-h.lastTick > h.length/3 {
 		return 0
 	}
-	return now - h.unheard - h.stalled(now)
+	return now - h.unansweredSince - h.stalled(now)
 }
 
-// stalled returns for how long this process has not run, while a KeepAlive is unanswered. A Tick is then due after each
-// resendInterval.
+// stalled returns how long this process was stopped while a KeepAlive was unanswered. That time must not count as the
+// leader's silence. In this state Tick is due every resendInterval, so a much longer gap shows a stop.
 func (h *Holder) stalled(now time.Duration) time.Duration {
-	if gap := now - h.ticked; h.unheard != 0 && gap > 2*resendInterval {
-		return now - max(h.ticked, h.unheard)
+	if gap := now - h.lastTick; h.unansweredSince != 0 && gap > 2*resendInterval {
+		return now - max(h.lastTick, h.unansweredSince)
 	}
 	return 0
 }

@@ -10,7 +10,7 @@ import (
 
 // A node that came to another table finds out at once that it has no session there, and asks again in another one.
 func TestASessionOfAnotherTableIsOver(t *testing.T) {
-	s := newStraight(t)
+	s := newLoneHolder(t)
 	id, err := s.Lock(s.now, &Acquire{Scopes: []Scope{onePath("x")}})
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestASessionOfAnotherTableIsOver(t *testing.T) {
 // A lock that outlives its session is looked for in the next one also where the log of that is a new one, which counts
 // from the beginning.
 func TestAFreeLockIsNotHeldInATableThatLacksIt(t *testing.T) {
-	s := newStraight(t)
+	s := newLoneHolder(t)
 	id, err := s.Lock(s.now, &Acquire{Scopes: []Scope{onePath("x")}, TTL: time.Hour, Free: true})
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestAFreeLockIsNotHeldInATableThatLacksIt(t *testing.T) {
 }
 
 func TestUncertainSessionIsRenewedAtOnce(t *testing.T) {
-	s := newStraight(t)
+	s := newLoneHolder(t)
 	s.now += time.Millisecond
 	s.DropLease()
 	if s.LeaseValid(s.now) {
@@ -63,8 +63,8 @@ func TestUncertainSessionIsRenewedAtOnce(t *testing.T) {
 	}
 }
 
-func TestAClosedSessionIsTheLast(t *testing.T) {
-	s := newStraight(t)
+func TestClosedHolderOpensNoSession(t *testing.T) {
+	s := newLoneHolder(t)
 	was := s.Session()
 	s.Close(s.now)
 	if s.Settled() {
@@ -81,8 +81,8 @@ func TestAClosedSessionIsTheLast(t *testing.T) {
 	}
 }
 
-func TestAnAnswerThatIsOwed(t *testing.T) {
-	s := newStraight(t)
+func TestAnswerIsOverdueAfterTheResendInterval(t *testing.T) {
+	s := newLoneHolder(t)
 	if s.AnswerOverdue(s.now + time.Hour) {
 		t.Error("something is owed, and nothing was asked")
 	}
@@ -106,7 +106,7 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 	}
 
 	s.now = s.Next()
-	for s.now < s.alive+s.pause() {
+	for s.now < s.lastKeepAlive+s.keepAliveInterval() {
 		s.Tick(s.now)
 		s.now = s.Next()
 	}
@@ -121,8 +121,8 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 }
 
 // Messages from a time without a leader are sent again as soon as there is one.
-func TestRepeat(t *testing.T) {
-	s := newStraight(t)
+func TestRepeatResendsUnansweredMessages(t *testing.T) {
+	s := newLoneHolder(t)
 	if _, err := s.Lock(s.now, &Acquire{Scopes: []Scope{onePath("x")}}); err != nil {
 		t.Fatal(err)
 	}
@@ -137,8 +137,8 @@ func TestRepeat(t *testing.T) {
 }
 
 // An old grant, as for a restarted node that asks again, does not show when its TTL started.
-func TestAGrantFromBeforeIsNotTrusted(t *testing.T) {
-	s := newStraight(t)
+func TestRepeatedGrantDoesNotRestartTheTTL(t *testing.T) {
+	s := newLoneHolder(t)
 	id, err := s.Lock(s.now, &Acquire{Request: RequestID{9}, Scopes: []Scope{onePath("x")}, TTL: time.Minute, Free: true})
 	if err != nil {
 		t.Fatal(err)
@@ -156,8 +156,8 @@ func TestAGrantFromBeforeIsNotTrusted(t *testing.T) {
 
 // An offline lock is checked out for a trip: it survives the session, and a restart of the node's process; it ends with
 // its TTL.
-func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
-	q := newQuiet(t)
+func TestFreeLockSurvivesItsSession(t *testing.T) {
+	q := newManualWorld(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}, Free: true, TTL: 7 * 24 * time.Hour, Why: "trip"})
 	other := q.lock(2, &Acquire{Scopes: []Scope{onePath("b")}})
 	q.nodes[1].cut = q.now + time.Hour
@@ -166,7 +166,7 @@ func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
 		t.Error("it is gone with the session")
 	}
 	next := q.lock(2, &Acquire{Scopes: []Scope{onePath("a")}, Wait: time.Second})
-	if e := q.need(2, Waiting); e.Result.Blocker.Why != "trip" || !q.valid(2, other) || q.valid(2, next) {
+	if e := q.mustTake(2, Waiting); e.Result.Blocker.Why != "trip" || !q.valid(2, other) || q.valid(2, next) {
 		t.Errorf("another one is informed %+v", e.Result.Blocker)
 	}
 	q.nodes[1].cut = 0
@@ -177,7 +177,7 @@ func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
 	q.nodes[1].start()
 	q.hook(q.nodes[1])
 	q.run(20 * time.Second)
-	if e := q.need(1, Got); e.Request != id || !q.valid(1, id) {
+	if e := q.mustTake(1, Got); e.Request != id || !q.valid(1, id) {
 		t.Errorf("after a restart the node is informed %+v", e)
 	}
 	if err := q.nodes[1].holder.Unlock(q.nodes[1].clock(), id, nil, 0); err != nil {
@@ -192,7 +192,7 @@ func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
 
 // A restarted node knows that its lock is shared, and so permits no changes.
 func TestASharedLockIsSharedAfterARestart(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	shared := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}, Free: true, TTL: time.Hour, Mode: Shared})
 	permit := q.lock(1, &Acquire{Scopes: []Scope{onePath("b")}, Free: true, TTL: time.Hour, Mode: Permits, Permits: 2})
 	alone := q.lock(1, &Acquire{Scopes: []Scope{onePath("c")}, Free: true, TTL: time.Hour})
@@ -213,7 +213,7 @@ func TestASharedLockIsSharedAfterARestart(t *testing.T) {
 func TestLongTTLDoesNotRestartWithEachLeader(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	const ttl = 3 * time.Hour
 	begin := q.now
 	id := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}, Free: true, TTL: ttl})
@@ -232,8 +232,8 @@ func TestLongTTLDoesNotRestartWithEachLeader(t *testing.T) {
 	}
 }
 
-func TestANewLeaderKnowsWhoIsThere(t *testing.T) {
-	q := newQuiet(t)
+func TestSessionsSurviveAChangeOfLeader(t *testing.T) {
+	q := newManualWorld(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}})
 	other := q.lock(2, &Acquire{Scopes: []Scope{onePath("a")}, Wait: time.Minute})
 	for n := range 6 {
@@ -249,14 +249,14 @@ func TestANewLeaderKnowsWhoIsThere(t *testing.T) {
 	}
 	s.flush()
 	q.run(100 * time.Millisecond)
-	if e := q.need(2, Got); e.Request != other || len(e.Result.Grant.Left) != 1 {
+	if e := q.mustTake(2, Got); e.Request != other || len(e.Result.Grant.Left) != 1 {
 		t.Errorf("the next one is informed %+v", e.Result)
 	}
 }
 
 // When two tables merge, all sessions end. A node learns that at its next request, without waiting for a KeepAlive.
 func TestRequestReopensALostSession(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	b, err := Encode(&Raise{7})
 	if err != nil {
 		t.Fatal(err)
@@ -265,7 +265,7 @@ func TestRequestReopensALostSession(t *testing.T) {
 	leader.commit(leader.server, Proposal{Command: b})
 	for n := range simVoters {
 		id := q.lock(n, &Acquire{Scopes: []Scope{onePath(string(rune('a' + n)))}})
-		q.need(n, SessionLost)
+		q.mustTake(n, SessionLost)
 		q.run(200 * time.Millisecond)
 		if !q.valid(n, id) {
 			t.Errorf("node %d: no lock a moment later", n)

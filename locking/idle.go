@@ -6,9 +6,14 @@ import (
 	"time"
 )
 
-// A machine may fall asleep at any time, and its delegations then block the others until its session expires. So a
-// delegation of a tree shrinks when it is idle. Its node requests a second one, the remnant, for the paths that it has
-// used, and then releases the first as if it were recalled. The table needs no rule for that.
+// This file shrinks idle delegations. A machine may fall asleep at any time, and its delegations then block the other
+// nodes until its session expires. So a node keeps a delegation of a tree only while it uses it.
+//
+// After idleTime without a use, the Holder requests a second delegation, the remnant, for the paths that it used last.
+// When that is answered, it releases the tree as if it had been recalled. The table needs no rule for this.
+//
+// A remnant keeps other nodes from getting a delegation of its directories. If that happens often, the Server recalls
+// the paths that are in the way.
 
 const (
 	idleTime   = 10 * time.Second // without a use, until a delegation shrinks
@@ -39,7 +44,7 @@ func (k *holding) lastUsed() (paths []Scope) {
 
 // mayShrink reports whether k is a delegation of a tree that is kept for later uses.
 func (k *holding) mayShrink() bool {
-	kept := k.Delegation && k.token != (Token{}) && !k.ofUse && !k.whole
+	kept := k.Delegation && k.token != (Token{}) && !k.dedicated && !k.releaseWhole
 	return kept && slices.ContainsFunc(k.scopes, func(s Scope) bool { return s.Kind == Tree })
 }
 
@@ -60,7 +65,7 @@ func (h *Holder) shrinkIdle() {
 		k := h.claims[id]
 		if k.mayShrink() && h.now >= k.usedAt+idleTime {
 			k.usedAt = h.now // if it is still there after another idleTime, this is repeated
-			if h.LeaseValid(h.now) && !h.needs(k, k.scopes...) {
+			if h.LeaseValid(h.now) && !h.usesDependOn(k, k.scopes...) {
 				h.shrink(k)
 			}
 		}
@@ -78,58 +83,61 @@ func (h *Holder) shrink(k *holding) {
 			return
 		}
 	}
-	h.retire(k)
+	h.releaseWhenUnused(k)
 }
 
-// mayRemain reports whether k has the path s, and no other claim of this node is for just that path.
+// mayRemain reports whether the path s may go into the remnant of k: k is still held and covers s, and no other claim
+// of this node is for exactly that path.
 func (h *Holder) mayRemain(k *holding, s Scope) bool {
-	return h.claims[k.Request] == k && k.covers(s) && (h.at[s] == nil || h.at[s] == k)
+	return h.claims[k.Request] == k && k.covers(s) && (h.byScope[s] == nil || h.byScope[s] == k)
 }
 
-// remnantGranted puts k in the place of the idle delegation. If that has given up one of the paths meanwhile, another
-// node may have changed it, and k would allow a use without the newest version.
+// remnantGranted replaces the idle delegation by its remnant k.
 func (h *Holder) remnantGranted(k *holding) {
 	wide := k.remnantOf
 	k.remnantOf = nil
+	// A recall may have taken one of the paths while k was being requested, and another node may have changed that
+	// file. A use under k would then begin without the newest version, so k is released.
 	if slices.ContainsFunc(k.scopes, func(s Scope) bool { return !h.mayRemain(wide, s) }) {
 		h.discard(k)
 	} else {
 		for _, s := range k.scopes {
-			h.at[s] = k
+			h.byScope[s] = k
 		}
 	}
-	h.retire(wide)
+	h.releaseWhenUnused(wide)
 }
 
-// retire releases all of k once it is out of use.
-func (h *Holder) retire(k *holding) {
-	if h.claims[k.Request] == k && !k.whole {
-		h.markRecalled(k, slices.Concat(k.scopes, k.give))
-		h.giveUp()
+// releaseWhenUnused releases all of k once it is out of use.
+func (h *Holder) releaseWhenUnused(k *holding) {
+	if h.claims[k.Request] == k && !k.releaseWhole {
+		h.markRecalled(k, slices.Concat(k.scopes, k.releasing))
+		h.releaseRecalled()
 	}
 }
 
-// maxCramped is how often a remnant may keep another node from getting a directory, until it is recalled. That node
-// pays a round trip for each file there.
-const maxCramped = 8
+// maxRemnantBlocks is how often a remnant may keep another node from getting a delegation of a directory, before it is
+// recalled. Until then, that node pays a round trip for each file there.
+const maxRemnantBlocks = 8
 
-// noteRemnants is called with each claim that is held. It recalls the remnants that are in the way of a busy node.
-func (k *Server) noteRemnants(c *claim) {
+// noteRemnants is called for each held claim c. It registers c if c is a remnant. If c wanted a tree and did not get
+// one, it counts that against the other nodes' remnants in c's directory, and recalls those that reach the limit.
+func (srv *Server) noteRemnants(c *claim) {
 	if c.Delegation && c.Why == whyIdle {
-		k.remnants[c.Request] = 0
+		srv.remnants[c.Request] = 0
 	}
-	if len(k.remnants) == 0 || c.changed || c.desired.Kind != Tree {
+	if len(srv.remnants) == 0 || c.scopesChanged || c.desired.Kind != Tree {
 		return
 	}
 	dir := Around(c.Scopes)
-	for _, id := range slices.SortedFunc(maps.Keys(k.remnants), compareIDs) {
-		r := k.table.claims[id]
+	for _, id := range slices.SortedFunc(maps.Keys(srv.remnants), compareIDs) {
+		r := srv.table.claims[id]
 		if r == nil || r.owner == c.owner || !slices.ContainsFunc(r.Scopes, dir.Overlaps) {
 			continue
 		}
-		if k.remnants[id]++; k.remnants[id] >= maxCramped {
-			k.remnants[id] = 0
-			k.send(r.Session.Node, &Recall{id, r.Token, within(r.Scopes, dir)}, false)
+		if srv.remnants[id]++; srv.remnants[id] >= maxRemnantBlocks {
+			srv.remnants[id] = 0
+			srv.send(r.Session.Node, &Recall{id, r.Token, within(r.Scopes, dir)}, false)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func (q *quiet) save(n int, paths ...string) {
+func (q *manualWorld) save(n int, paths ...string) {
 	q.t.Helper()
 	for _, path := range paths {
 		q.use(n, path)
@@ -16,15 +16,15 @@ func (q *quiet) save(n int, paths ...string) {
 }
 
 func TestAnIdleDelegationShrinks(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	q.save(1, "notes/a")
-	q.obey(1, idleTime-time.Second)
+	q.answerRecalls(1, idleTime-time.Second)
 	commands := len(q.log)
 	q.save(1, "notes/b")
-	if q.obey(1, idleTime-time.Second); len(q.log) != commands {
+	if q.answerRecalls(1, idleTime-time.Second); len(q.log) != commands {
 		t.Fatal("a delegation has shrunk although it was used")
 	}
-	q.obey(1, 2*time.Second)
+	q.answerRecalls(1, 2*time.Second)
 	q.save(2, "books/db", "notes/c") // node 1 answers no recall
 	if !q.usable(1, "notes/a") || !q.usable(1, "notes/b") || q.usable(1, "notes/d") {
 		t.Error("not just the used paths remain")
@@ -32,13 +32,13 @@ func TestAnIdleDelegationShrinks(t *testing.T) {
 }
 
 func TestARemnantOutlastsTheNextDelegation(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	for i := range 10 * maxRemnant {
 		q.save(1, fmt.Sprint(i), "document")
 	}
-	q.obey(1, idleTime+time.Second)
+	q.answerRecalls(1, idleTime+time.Second)
 	q.save(1, "other")
-	q.obey(1, idleTime+time.Second)
+	q.answerRecalls(1, idleTime+time.Second)
 	held := q.nodes[1].holder.Held()
 	if len(held) != 1 || len(held[0].Scopes) != maxRemnant || !q.usable(1, "document") || !q.usable(1, "other") {
 		t.Errorf("got %v, want the last %d paths", held, maxRemnant)
@@ -46,22 +46,22 @@ func TestARemnantOutlastsTheNextDelegation(t *testing.T) {
 }
 
 func TestAProgramKeepsItsLockWhenTheDelegationShrinks(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	covered := q.useLong(1, "document")
 	q.declare(1, "document")
-	q.obey(1, idleTime+time.Second)
+	q.answerRecalls(1, idleTime+time.Second)
 	if q.save(2, "other"); !covered() {
 		t.Error("the lock is lost")
 	}
 }
 
-func TestARemnantMakesWayForABusyNode(t *testing.T) {
-	q := newQuiet(t)
+func TestRemnantIsRecalledForABusyNode(t *testing.T) {
+	q := newManualWorld(t)
 	q.save(1, "a/note", "b/note")
-	q.obey(1, idleTime+time.Second)
-	for i := range maxCramped + 1 {
+	q.answerRecalls(1, idleTime+time.Second)
+	for i := range maxRemnantBlocks + 1 {
 		q.save(2, fmt.Sprint("a/", i))
-		q.obey(1, 100*time.Millisecond)
+		q.answerRecalls(1, 100*time.Millisecond)
 	}
 	if !q.usable(2, "a/new") || !q.usable(1, "b/note") {
 		t.Error("not just the directory of the busy node has gone over")

@@ -6,30 +6,38 @@ import (
 	"strings"
 )
 
-// A lastVersion records the version that a holder left in a scope. An empty version means that it was lost: nobody
-// knows it.
+// A lock alone does not prevent a conflict: the next holder must also start from the newest version, which may still be
+// on its way. So a holder that releases a scope reports the version that it left there, and the next grant carries that
+// version. This file stores these records.
 //
-// Invariant: a record for part of a left's scope, outside except, is newer than the left. The oldest records are
-// evicted first, so eviction never makes an old version look like the newest.
+// If an exclusive claim ends without a report, as when its session expires, the table records an empty version, which
+// means that the version is lost. A grant is marked Unknown if a version in its scopes is lost, was evicted, or was
+// never recorded. The new holder then asks all members that it can reach.
+//
+// Invariant: a record for part of a tree is newer than the record for the whole tree, except in the parts that the
+// latter excludes. The oldest records are evicted first, so eviction never makes an old version look like the newest.
+
+// A lastVersion records the version that a holder left in a scope. An empty version means that it was lost.
 type lastVersion struct {
 	LastVersion
-	except []Scope // parts of the scope that the record does not apply to
-	place  *lockNode
-	item   *list.Element
-	index  uint64 // log index at which it was recorded
-	marked uint64 // the last grant that included it
+	except    []Scope // parts of the scope that the record does not apply to
+	treeNode  *lockNode
+	item      *list.Element
+	index     uint64 // log index at which it was recorded
+	lastGrant uint64 // the last grant that included it
 }
 
-// lastVersions is the bounded set of left records.
+// lastVersions is the bounded set of all records. They are stored in the nodes of the lockTree.
 type lastVersions struct {
-	places *lockTree
-	order  *list.List // of *left, oldest first
+	tree   *lockTree
+	order  *list.List // of *lastVersion, oldest first
 	bytes  int        // total size of scopes and versions
 	grants uint64     // number of calls of fillGrant
 }
 
 func (l *LastVersion) size() int { return len(l.Scope.Path) + len(l.Version) }
 
+// slot returns the index in lockNode.versions for a scope of kind k.
 func slot(k ScopeKind) int {
 	if k == Tree {
 		return 1
@@ -45,29 +53,29 @@ func (ls *lastVersions) lostSince(s Scope, index uint64) (lost bool) {
 	return lost
 }
 
-// note records l at a log index, replacing the records within its scope. It keeps those that overlap except, and the
-// losses after the index seen, which l cannot account for.
-func (ls *lastVersions) note(l LastVersion, except []Scope, index, seen uint64) {
+// record stores l at a log index, and drops the older records within its scope. It keeps those that overlap except. It
+// also keeps the versions below l that were lost after the index seen, because l was computed without them.
+func (ls *lastVersions) record(l LastVersion, except []Scope, index, seen uint64) {
 	var kept []*lastVersion
-	if at := ls.places.find(l.Scope); at != nil {
+	if at := ls.tree.find(l.Scope); at != nil {
 		if l.Scope.Kind == Tree {
 			kept = ls.forgetBelow(at, except, seen)
 		}
-		if old := at.left[slot(l.Scope.Kind)]; old != nil {
+		if old := at.versions[slot(l.Scope.Kind)]; old != nil {
 			ls.forget(old)
 		}
 	}
-	at := ls.places.make(l.Scope) // only now, because forget drops places
+	at := ls.tree.make(l.Scope) // only now, because forget drops empty nodes
 	// Copy the strings, so that they do not keep the whole command in memory.
 	l.Scope.Path, l.Version = strings.Clone(l.Scope.Path), strings.Clone(l.Version)
-	n := &lastVersion{LastVersion: l, except: except, place: at, index: index}
+	n := &lastVersion{LastVersion: l, except: except, treeNode: at, index: index}
 	n.item = ls.order.PushBack(n)
-	at.left[slot(l.Scope.Kind)] = n
+	at.versions[slot(l.Scope.Kind)] = n
 	at.count(0, 0, 1)
 	for _, k := range kept {
 		ls.order.MoveToBack(k.item)
 	}
-	for ls.bytes += n.size(); ls.order.Len() > maxLefts || ls.bytes > maxLeftBytes; {
+	for ls.bytes += n.size(); ls.order.Len() > maxLastVersions || ls.bytes > maxLastVersionBytes; {
 		ls.forget(ls.order.Front().Value.(*lastVersion))
 	}
 }
@@ -78,16 +86,16 @@ func (l *lastVersion) covers(s Scope) bool { return l.Scope.Covers(s) && !anyCov
 func (ls *lastVersions) forget(l *lastVersion) {
 	ls.order.Remove(l.item)
 	ls.bytes -= l.size()
-	l.place.left[slot(l.Scope.Kind)] = nil
-	l.place.count(0, 0, -1)
-	ls.places.drop(l.place)
+	l.treeNode.versions[slot(l.Scope.Kind)] = nil
+	l.treeNode.count(0, 0, -1)
+	ls.tree.drop(l.treeNode)
 }
 
 // forgetBelow drops the records at and below at, unless they overlap except. It also keeps the losses after the index
 // seen, and returns those.
 func (ls *lastVersions) forgetBelow(at *lockNode, except []Scope, seen uint64) (lost []*lastVersion) {
 	var all []*lastVersion
-	at.lefts(func(l *lastVersion) { all = append(all, l) })
+	at.eachVersion(func(l *lastVersion) { all = append(all, l) })
 	for _, l := range all {
 		switch {
 		case slices.ContainsFunc(except, l.Scope.Overlaps):
@@ -100,18 +108,18 @@ func (ls *lastVersions) forgetBelow(at *lockNode, except []Scope, seen uint64) (
 	return lost
 }
 
-// lefts calls each for the records at and below this place, which may be nil, wider scopes first.
-func (at *lockNode) lefts(each func(*lastVersion)) {
-	if at == nil || at.leftBelow == 0 {
+// eachVersion calls each for the records at and below this node, wider scopes first. The node may be nil.
+func (at *lockNode) eachVersion(each func(*lastVersion)) {
+	if at == nil || at.versionsBelow == 0 {
 		return
 	}
-	for k := len(at.left) - 1; k >= 0; k-- {
-		if l := at.left[k]; l != nil {
+	for k := len(at.versions) - 1; k >= 0; k-- {
+		if l := at.versions[k]; l != nil {
 			each(l)
 		}
 	}
 	for _, c := range at.children {
-		c.lefts(each)
+		c.eachVersion(each)
 	}
 }
 
@@ -124,7 +132,7 @@ func (ls *lastVersions) fillGrant(g *Grant, scopes, except []Scope) {
 		if s.Kind != Tree {
 			continue
 		}
-		ls.places.find(s).lefts(func(l *lastVersion) {
+		ls.tree.find(s).eachVersion(func(l *lastVersion) {
 			if !anyCovers(except, l.Scope) {
 				t.add(l)
 			}
@@ -134,7 +142,7 @@ func (ls *lastVersions) fillGrant(g *Grant, scopes, except []Scope) {
 
 // addCover adds the newest record that covers s, and the records for the parts of s that it excludes.
 func (ls *lastVersions) addCover(t *grantBuilder, s Scope) {
-	l := ls.cover(s)
+	l := ls.newestCovering(s)
 	if l == nil {
 		t.Unknown = true
 		return
@@ -147,8 +155,8 @@ func (ls *lastVersions) addCover(t *grantBuilder, s Scope) {
 	}
 }
 
-// cover returns the newest record that covers s, or nil.
-func (ls *lastVersions) cover(s Scope) (found *lastVersion) {
+// newestCovering returns the newest record that covers s, or nil.
+func (ls *lastVersions) newestCovering(s Scope) (found *lastVersion) {
 	ls.above(s, func(l *lastVersion) {
 		if l != nil && l.covers(s) {
 			found = l // deeper records are newer
@@ -160,19 +168,19 @@ func (ls *lastVersions) cover(s Scope) (found *lastVersion) {
 // above calls each for the records of s and its enclosing trees, outermost first. It passes nil for a missing record.
 func (ls *lastVersions) above(s Scope, each func(*lastVersion)) {
 	if s.Kind == Name {
-		if at := ls.places.find(s); at != nil {
-			each(at.left[0])
+		if at := ls.tree.find(s); at != nil {
+			each(at.versions[0])
 		}
 		return
 	}
-	at := &ls.places.root
-	each(at.left[1])
+	at := &ls.tree.root
+	each(at.versions[1])
 	for name, rest := cutName(s.Path); name != ""; name, rest = cutName(rest) {
-		if at = at.child(name); at == nil || at.leftBelow == 0 {
+		if at = at.child(name); at == nil || at.versionsBelow == 0 {
 			return
 		}
-		each(at.left[1])
-		each(at.left[0])
+		each(at.versions[1])
+		each(at.versions[0])
 	}
 }
 
@@ -183,16 +191,17 @@ type grantBuilder struct {
 	size int
 }
 
+// add adds l to the grant, once. It sets Unknown instead if the version is lost, or the grant is full.
 func (t *grantBuilder) add(l *lastVersion) {
-	if l.marked == t.mark {
+	if l.lastGrant == t.mark {
 		return
 	}
-	l.marked = t.mark
+	l.lastGrant = t.mark
 	if l.Version == "" {
 		t.Unknown = true
 		return
 	}
-	if t.size += l.size() + 32; t.size > maxGrantLeft {
+	if t.size += l.size() + 32; t.size > maxGrantVersionBytes {
 		t.Unknown = true
 		return
 	}

@@ -5,9 +5,12 @@ import (
 	"time"
 )
 
-// A node may lend paths of its delegations to a nearby node for one change. The table does not know about loans: the
-// paths count as in use by the lender, so no other node is granted them. The lender neither uses nor requests them
-// during the loan.
+// This file lets a node lend paths of its delegations to a nearby node for one change, which saves the round trip to a
+// distant leader. A loan begins with Lend, and ends with EndLoan when it is returned, or expires after loanWait.
+//
+// The table does not know about loans. The lent paths count as in use by the lender, so no other node is granted them,
+// and the lender neither uses nor requests them meanwhile. The borrower relies on a loan for LoanLength, which ends
+// well before the loan expires here, and before the lender's lease does.
 
 const (
 	// LoanLength is how long a borrower may rely on a loan, counted from before its request. The leader waits this long
@@ -27,7 +30,7 @@ type Loan struct {
 // Lend lends scopes. It returns nil unless delegations cover all of them, and this node neither uses nor wants any.
 func (h *Holder) Lend(now time.Duration, scopes []Scope) *Loan {
 	l := &Loan{Scopes: scopes, until: now + loanWait}
-	if l.until >= h.until {
+	if l.until >= h.leaseEnd {
 		return nil
 	}
 	tokens := make([]Token, len(scopes))
@@ -85,15 +88,15 @@ func (h *Holder) expireLoans() {
 			outside := func(s Scope) bool { return !slices.ContainsFunc(k.scopes, s.Overlaps) }
 			needed := slices.DeleteFunc(slices.Clone(l.Scopes), outside)
 			if len(needed) > 0 {
-				h.recall(&Recall{id, k.token, append(needed, k.needed...)})
+				h.recall(&Recall{id, k.token, append(needed, k.recalled...)})
 			}
 		}
 		h.EndLoan(l)
 	}
 }
 
-// trustedLeft returns left, with the versions blanked if a loan expired recently and they may not be the newest.
-func (h *Holder) trustedLeft(left []LastVersion) []LastVersion {
+// trustedVersions returns left, with the versions blanked if a loan expired recently and they may not be the newest.
+func (h *Holder) trustedVersions(left []LastVersion) []LastVersion {
 	if h.now >= h.unknownUntil {
 		return left
 	}

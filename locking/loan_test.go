@@ -6,7 +6,7 @@ import (
 )
 
 // lends has node 0 get a delegation, and lend the path "f" of it.
-func (q *quiet) lends() (*simNode, *Loan) {
+func (q *manualWorld) lends() (*simNode, *Loan) {
 	q.t.Helper()
 	s := q.nodes[0]
 	q.use(0, "f")
@@ -24,7 +24,7 @@ func (q *quiet) lends() (*simNode, *Loan) {
 // TestLoanIsExclusive has the lender, or another node, ask for a path that is lent.
 func TestLoanIsExclusive(t *testing.T) {
 	for asker := range 2 {
-		q := newQuiet(t)
+		q := newManualWorld(t)
 		s, l := q.lends()
 		if _, ok := s.holder.Use(s.clock(), onePath("f")); ok || s.holder.Lend(s.clock(), l.Scopes) != nil {
 			t.Error("a path that is lent was used, or lent again")
@@ -40,7 +40,7 @@ func TestLoanIsExclusive(t *testing.T) {
 			q.give(0, "v")
 			q.run(100 * time.Millisecond)
 		}
-		if q.need(asker, Got).Result.Grant.Token.Compare(l.Token) <= 0 {
+		if q.mustTake(asker, Got).Result.Grant.Token.Compare(l.Token) <= 0 {
 			t.Errorf("node %d has no higher token than the borrower had", asker)
 		}
 	}
@@ -49,7 +49,7 @@ func TestLoanIsExclusive(t *testing.T) {
 // TestExpiredLoanIsFenced has a loan never come back.
 func TestExpiredLoanIsFenced(t *testing.T) {
 	for asker := range 2 {
-		q := newQuiet(t)
+		q := newManualWorld(t)
 		s, l := q.lends()
 		q.run(3 * loanWait)
 		if _, ok := s.holder.Use(s.clock(), onePath("f")); ok || s.holder.Lends(l) {
@@ -58,14 +58,14 @@ func TestExpiredLoanIsFenced(t *testing.T) {
 		q.give(0, "older than the borrower's")
 		q.ask(asker, "f")
 		q.run(100 * time.Millisecond)
-		if g := q.need(asker, Got).Result.Grant; g.Token.Compare(l.Token) <= 0 || !g.Unknown {
+		if g := q.mustTake(asker, Got).Result.Grant; g.Token.Compare(l.Token) <= 0 || !g.Unknown {
 			t.Errorf("node %d: got %+v; want a token above %v, and that the newest version is unknown", asker, g, l.Token)
 		}
 	}
 }
 
-func TestWhatIsNotLent(t *testing.T) {
-	q := newQuiet(t)
+func TestOnlyUncontestedDelegationsAreLent(t *testing.T) {
+	q := newManualWorld(t)
 	s, l := q.lends()
 	s.holder.EndLoan(l)
 	if other := q.nodes[1]; other.holder.Lend(other.clock(), l.Scopes) != nil {
@@ -77,15 +77,15 @@ func TestWhatIsNotLent(t *testing.T) {
 	if s.holder.Lend(s.clock(), l.Scopes) != nil {
 		t.Error("a node has lent what somebody locks there")
 	}
-	s.holder.until = s.clock() + LoanLength
+	s.holder.leaseEnd = s.clock() + LoanLength
 	if s.holder.Lend(s.clock(), []Scope{onePath("g")}) != nil {
 		t.Error("a loan outlasts the session")
 	}
 }
 
-// TestCrashEndsDelegationsAlone reports to the leader that a node's process is gone.
-func TestCrashEndsDelegationsAlone(t *testing.T) {
-	q := newQuiet(t)
+// TestCrashEndsDelegationsButNotExplicitLocks reports to the leader that a node's process is gone.
+func TestCrashEndsDelegationsButNotExplicitLocks(t *testing.T) {
+	q := newManualWorld(t)
 	s := q.nodes[0]
 	q.use(0, "f")
 	explicit, err := s.holder.Lock(s.clock(), &Acquire{Scopes: []Scope{{Name, "job"}}})
@@ -100,7 +100,7 @@ func TestCrashEndsDelegationsAlone(t *testing.T) {
 		}
 	}
 	q.run(time.Second)
-	if !q.need(1, Got).Result.Grant.Unknown {
+	if !q.mustTake(1, Got).Result.Grant.Unknown {
 		t.Error("the next holder is not asked to ask all for the newest version")
 	}
 	if _, held := s.holder.Valid(s.clock(), explicit); !held {

@@ -1,18 +1,49 @@
-// Package locking implements the logic of the cluster's locks: the Table, which is replicated on every voter; the
-// Server, which tracks expiry on the leader; and the Holder, which is each node's client. The package reads no clock,
-// starts no goroutine and touches no file. Callers pass in commands, messages and the time, and get the output back.
+// Package locking implements the logic of the cluster's locks. Two machines that edit one file at the same time would
+// cause a conflict, so a node first locks the paths that it changes. Users, scripts and programs in a mount take locks,
+// too.
 //
-// Only commands from a log change the table. It stores sessions, claims (held or queued locks), the versions that
-// holders left for their successors, and durations, but no timestamps. The expiry of a session, a lock or a wait is a
-// command too, which the server proposes.
+// The package reads no clock, starts no goroutine and touches no file. Callers pass in commands, messages and the time,
+// and get the output back. Package lockservice is that caller. There are three parts:
 //
-// Each of these rules has one place:
+//   - The Table is the state that Raft replicates on every voter (table.go). Only commands from the log change it.
+//   - The Server runs on the leader (server.go). It turns messages into commands, and proposes the expiries.
+//   - The Holder is each node's client (holder.go). It knows which locks its node may rely on, and until when.
 //
-//   - When a use gets a claim of its own: uses.go. Whose wait ends for it: queuejump.go.
-//   - When an idle delegation shrinks: idle.go. When one is overdue: overdue.go.
-//   - Whether a claim is a program's, explicit, or released on request: program.go.
-//   - Who has taken a lock since it expired: reacquire.go.
-//   - Whose wait causes a deadlock of programs: deadlock.go.
+// # Terms
+//
+//   - A scope is what a lock covers: a path, a directory tree, or a name that a script has chosen.
+//   - A claim is a lock in the table, held or queued. Each grant has a fencing token, which is above all earlier ones.
+//   - A session is the time for which the leader takes a node to be alive. Most claims end with their session.
+//   - A free claim is bound to no session, and lasts for its time to live (TTL). A check-out is a free claim.
+//   - The lease is the time for which a node may rely on its session without another answer of the leader.
+//   - A delegation is an exclusive claim that a node keeps after an edit, so that the next edit needs no message.
+//   - A use is one piece of work under a delegation, such as publishing a file.
+//   - A recall asks a node to release part of a delegation, because another claim waits for it.
+//   - A last version is the version that a holder left in a scope. The next holder fetches it before it writes.
+//
+// # The way of one lock
+//
+//  1. A node wants to change a file. If Holder.Use finds a delegation that covers it, the node goes ahead at once.
+//  2. Otherwise Holder.Ask sends an Acquire. The Server proposes it, and the Table grants or queues it (acquire.go).
+//  3. If a delegation of another node is in the way, the Server sends that node a Recall. The node lets its uses
+//     finish, and releases the scopes by a Narrow or an End that carries their last versions (recall.go).
+//  4. The Table grants the queued claim, as widely as possible, with a new token and those versions.
+//  5. The node makes its change, confirms by Holder.Check that the lock is still valid, and calls Holder.EndUse.
+//
+// # Invariants
+//
+//   - The table stores durations, but no timestamps. An expiry is a command, so all voters have the same table.
+//   - A lease is counted from before its request, and is shorter than the Server's timeout. So a node stops relying on
+//     a lock before the lock expires in the table. If a lock is released by force, its lower token fences the holder.
+//   - Messages may be lost, repeated or delayed. Each request has an ID, and repeating it has no further effect.
+//
+// # Further mechanisms
+//
+//   - uses.go: a long use gets a claim of its own. queuejump.go: that claim overtakes the queue.
+//   - idle.go: an idle delegation shrinks. overdue.go: a delegation whose node does not answer is shown as overdue.
+//   - loan.go: a node lends part of a delegation to a nearby node.
+//   - program.go: the locks of programs. reacquire.go: they are reacquired after an expiry. deadlock.go: deadlocks.
+//   - events.go: the events that subscribers receive. extract.go: the copy of the long-lived locks that nodes store.
 package locking
 
 import (
@@ -83,25 +114,25 @@ const (
 	MaxPath    = 4096      // bytes
 	maxName    = 256       // bytes in the name of a named lock
 	maxText    = 256       // bytes in an owner, a host or a reason
-	MaxVersion = 4096      // bytes in Left.Version
+	MaxVersion = 4096      // bytes in LastVersion.Version
 	maxPermits = 10000
 	MaxWaiters = 100 // on one path or name
 	MaxExcept  = 16  // exclusions in a delegation; if it needs more, it is released
 
 	MinTTL     = time.Second
 	MaxTTL     = 24 * time.Hour
-	maxOffline = 90 * 24 * time.Hour // TTL of a free claim
+	maxFreeTTL = 90 * 24 * time.Hour // TTL of a free claim
 	MaxWait    = 10 * time.Minute
 	minLength  = time.Second // of a session
 	MaxLength  = 10 * time.Minute
 
-	maxOwners      = 1024
-	maxClaims      = 65536
-	maxNodeClaims  = 8192
-	maxTableScopes = 1 << 18
-	maxNodeScopes  = 1 << 16
-	maxFinished    = 65536
-	maxLefts       = 8192
-	maxLeftBytes   = 4 << 20
-	maxGrantLeft   = 256 << 10 // bytes of versions in one grant
+	maxOwners            = 1024
+	maxClaims            = 65536
+	maxNodeClaims        = 8192
+	maxTableScopes       = 1 << 18
+	maxNodeScopes        = 1 << 16
+	maxFinished          = 65536
+	maxLastVersions      = 8192
+	maxLastVersionBytes  = 4 << 20
+	maxGrantVersionBytes = 256 << 10 // bytes of versions in one grant
 )

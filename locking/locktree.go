@@ -5,37 +5,40 @@ import (
 	"strings"
 )
 
-// A lockNode is one path or name, with the claims and left records for it or for its tree. Places form a tree of paths,
-// so that a search for overlaps visits only the relevant branch.
+// This file indexes the Table's claims and last versions by path, so that a search for overlapping claims visits only
+// the relevant branch. table.go has the rules.
+
+// A lockNode is one path or name. It has the claims and the last versions for that path, and for the tree below it.
 //
 // The children are a sorted slice, not a map, so that walks have the same order on all voters.
 type lockNode struct {
-	up       *lockNode
+	parent   *lockNode
 	name     string
 	children []*lockNode
 	held     []entry // sorted by token
 	waits    []entry // sorted by seq
-	left     [2]*lastVersion
-	// Counts for this place and its descendants, so that walks can skip empty branches.
-	heldBelow, waitsBelow, leftBelow int
+	// versions has the record for the path or name itself, and the one for its tree: see slot.
+	versions [2]*lastVersion
+	// Counts for this node and its descendants, so that walks can skip empty branches.
+	heldBelow, waitsBelow, versionsBelow int
 }
 
-// An entry says that a claim has the place, or its whole tree, among its scopes.
+// An entry says that a claim has the node's path, or the whole tree below it, among its scopes.
 type entry struct {
 	c    *claim
 	tree bool
 }
 
-// lockTree is the index of all places that have a claim or a left record.
+// A lockTree has a node for each path or name with a claim or a last version, and for the parents of those paths.
 type lockTree struct {
 	root  lockNode
 	names map[string]*lockNode
 	// Cache of the last directory looked up. It is effective because batches are sorted.
-	lastDir   string
-	lastPlace *lockNode
+	lastDir     string
+	lastDirNode *lockNode
 }
 
-// find returns the place of s, or nil if there is none.
+// find returns the node of s, or nil if there is none.
 func (p *lockTree) find(s Scope) *lockNode {
 	if s.Kind == Name {
 		return p.names[s.Path]
@@ -47,7 +50,7 @@ func (p *lockTree) find(s Scope) *lockNode {
 	return at
 }
 
-// make returns the place of s, creating it if needed. A caller that stores nothing there must drop it.
+// make returns the node of s, creating it if needed. A caller that stores nothing there must drop it.
 func (p *lockTree) make(s Scope) *lockNode {
 	if s.Kind == Name {
 		at := p.names[s.Path]
@@ -62,11 +65,11 @@ func (p *lockTree) make(s Scope) *lockNode {
 	}
 	at, rest := &p.root, s.Path
 	dir := parentDir(s.Path)
-	if p.lastPlace != nil && dir == p.lastDir {
-		at, rest = p.lastPlace, strings.TrimPrefix(s.Path[len(dir):], "/")
+	if p.lastDirNode != nil && dir == p.lastDir {
+		at, rest = p.lastDirNode, strings.TrimPrefix(s.Path[len(dir):], "/")
 	}
 	for name, rest := cutName(rest); name != ""; name, rest = cutName(rest) {
-		p.lastPlace = at
+		p.lastDirNode = at
 		at = at.makeChild(name)
 	}
 	p.lastDir = dir
@@ -97,40 +100,41 @@ func (at *lockNode) makeChild(name string) *lockNode {
 	i, ok := at.search(name)
 	if !ok {
 		// Clone the name, so that it does not keep the whole command in memory.
-		at.children = slices.Insert(at.children, i, &lockNode{up: at, name: strings.Clone(name)})
+		at.children = slices.Insert(at.children, i, &lockNode{parent: at, name: strings.Clone(name)})
 	}
 	return at.children[i]
 }
 
 // drop removes at and its ancestors, as far as they are empty.
 func (p *lockTree) drop(at *lockNode) {
-	for at.heldBelow == 0 && at.waitsBelow == 0 && at.leftBelow == 0 && at != &p.root {
-		p.lastPlace = nil
-		if at.up == nil {
+	for at.heldBelow == 0 && at.waitsBelow == 0 && at.versionsBelow == 0 && at != &p.root {
+		p.lastDirNode = nil
+		if at.parent == nil {
 			delete(p.names, at.name)
 			return
 		}
-		if i, ok := at.up.search(at.name); ok && at.up.children[i] == at {
-			at.up.children = slices.Delete(at.up.children, i, i+1)
+		if i, ok := at.parent.search(at.name); ok && at.parent.children[i] == at {
+			at.parent.children = slices.Delete(at.parent.children, i, i+1)
 		}
-		at = at.up
+		at = at.parent
 	}
 }
 
+// count adds to the counters of at and of all its ancestors.
 func (at *lockNode) count(held, waits, lefts int) {
-	for ; at != nil; at = at.up {
+	for ; at != nil; at = at.parent {
 		at.heldBelow += held
 		at.waitsBelow += waits
-		at.leftBelow += lefts
+		at.versionsBelow += lefts
 	}
 }
 
-// insert adds c to the places of its scopes.
+// insert adds c to the nodes of its scopes.
 func (p *lockTree) insert(c *claim) {
-	c.places = make([]*lockNode, len(c.Scopes))
+	c.treeNodes = make([]*lockNode, len(c.Scopes))
 	for i, s := range c.Scopes {
 		at := p.make(s)
-		c.places[i] = at
+		c.treeNodes[i] = at
 		at.enter(c, s)
 	}
 }
@@ -153,13 +157,13 @@ func (at *lockNode) enter(c *claim, s Scope) {
 	at.count(0, 1, 0)
 }
 
-// remove removes c from all its places. It goes backwards, because deleting from the end of a slice of children is
+// remove removes c from all its nodes. It goes backwards, because deleting from the end of a slice of children is
 // cheap.
 func (p *lockTree) remove(c *claim) {
-	for i, v := range slices.Backward(c.places) {
+	for i, v := range slices.Backward(c.treeNodes) {
 		p.leave(v, entry{c, c.Scopes[i].Kind == Tree})
 	}
-	c.places = nil
+	c.treeNodes = nil
 }
 
 // leave removes one entry from at.
@@ -219,7 +223,7 @@ func (p *lockTree) overlapping(s Scope, w entryFilter, each func(*claim) bool) b
 	return at.each(w, true, each)
 }
 
-// each calls f for the claims at this place. Unless all is set, it visits only claims on the place's whole tree.
+// each calls f for the claims at this node. Unless all is set, it visits only claims on the node's whole tree.
 func (at *lockNode) each(w entryFilter, all bool, f func(*claim) bool) bool {
 	if w&heldOnes != 0 {
 		for _, e := range at.held {
@@ -238,7 +242,7 @@ func (at *lockNode) each(w entryFilter, all bool, f func(*claim) bool) bool {
 	return true
 }
 
-// walk calls f with the claims at this place and below.
+// walk calls f with the claims at this node and below.
 func (at *lockNode) walk(w entryFilter, f func(*claim) bool) bool {
 	if at.below(w) == 0 {
 		return true

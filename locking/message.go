@@ -9,6 +9,9 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file defines the messages between a Holder and the leader's Server, and their wire format. The package comment
+// shows the order in which they are sent.
+
 // A Message is sent between a node's Holder and the leader's Server. It is a pointer to one of the structs below, and
 // is encoded as a protobuf message with a single field, whose number is the message's kind. Messages may be lost,
 // duplicated or delayed; those that must arrive are resent until they are answered.
@@ -79,14 +82,15 @@ type Renewed struct {
 	TTL     time.Duration // counted from when the Renew was sent; 0 if the claim is not held
 }
 
-// A WaitReport says that a program waits for a lock, and holds others: see deadlock.go. A Gone for Wait refuses it.
+// A WaitReport says that a program waits for a lock while it holds others: see deadlock.go. If that is a deadlock, the
+// leader answers with a Gone whose Request is Wait.
 type WaitReport struct {
 	Wait  RequestID // of the wait, not of a claim
 	Wants Scope
 	Keeps []Scope // the locks of its node that stay until the wait ends
 }
 
-// A ClaimUpdate notifies a node of the state of a queued claim: it has been granted, or it is waiting.
+// A ClaimUpdate notifies a node that one of its queued claims has been granted.
 type ClaimUpdate struct {
 	Request   RequestID
 	Index     uint64 // log index at which Result was true

@@ -101,8 +101,8 @@ func (m *model) grant(c *modelClaim) {
 	}
 }
 
-// A play is one random run of the table and the model.
-type play struct {
+// A modelRun is one random run of the table and the model.
+type modelRun struct {
 	*rig
 	model    model
 	r        *rand.Rand
@@ -112,12 +112,12 @@ type play struct {
 	tokens   map[Token]RequestID
 }
 
-func TestTheTableDoesAsItsModel(t *testing.T) {
+func TestTableMatchesItsModel(t *testing.T) {
 	t.Parallel()
 	for seed := range *tableRuns {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			p := &play{
+			p := &modelRun{
 				rig: newRig(t), r: rand.New(rand.NewPCG(uint64(seed), 5)), sessions: map[byte]Session{}, tokens: map[Token]RequestID{},
 			}
 			for range 400 {
@@ -128,7 +128,7 @@ func TestTheTableDoesAsItsModel(t *testing.T) {
 	}
 }
 
-func (p *play) step() {
+func (p *modelRun) step() {
 	node := byte(1 + p.r.IntN(4))
 	if _, ok := p.sessions[node]; !ok {
 		p.sessions[node] = p.session(node)
@@ -153,7 +153,7 @@ func (p *play) step() {
 	}
 }
 
-func (p *play) closeSession(node byte) {
+func (p *modelRun) closeSession(node byte) {
 	s := p.sessions[node]
 	p.apply(&Close{s, Expired})
 	delete(p.sessions, node)
@@ -163,14 +163,14 @@ func (p *play) closeSession(node byte) {
 	p.model.settle()
 }
 
-func (p *play) lefts(c *modelClaim) []LastVersion {
+func (p *modelRun) lefts(c *modelClaim) []LastVersion {
 	if p.r.IntN(2) == 0 {
 		return nil
 	}
 	return []LastVersion{leftAt(c.scopes[0], fmt.Sprint(p.n))}
 }
 
-func (p *play) narrowOne(c *modelClaim) {
+func (p *modelRun) narrowOne(c *modelClaim) {
 	all := allScopes()
 	s := all[p.r.IntN(len(all))]
 	r := p.apply(&Narrow{Request: c.Request, Session: c.Session, Except: []Scope{s}})
@@ -188,7 +188,7 @@ func (p *play) narrowOne(c *modelClaim) {
 	p.model.settle()
 }
 
-func (p *play) ask(node byte) {
+func (p *modelRun) ask(node byte) {
 	p.n++
 	c := &Acquire{Request: id(p.n), Session: p.sessions[node], Wait: time.Duration(p.r.IntN(2)) * time.Minute}
 	all := allScopes()
@@ -222,7 +222,7 @@ func (p *play) ask(node byte) {
 }
 
 // compare checks that table and model have the same claims, and what must hold of them by themselves.
-func (p *play) compare() {
+func (p *modelRun) compare() {
 	p.t.Helper()
 	if got := len(p.table.claims); got != len(p.model.claims) {
 		p.t.Fatalf("%d claims, want %d", got, len(p.model.claims))
@@ -242,7 +242,7 @@ func (p *play) compare() {
 		}
 		p.last = c.Claim.Token
 	}
-	if len(p.model.claims) == 0 && p.table.places.root.below(allOnes)+len(p.table.places.root.children) > 0 && p.table.lefts.order.Len() == 0 {
+	if len(p.model.claims) == 0 && p.table.tree.root.below(allOnes)+len(p.table.tree.root.children) > 0 && p.table.lastVersions.order.Len() == 0 {
 		p.t.Fatal("places are left of which nothing is known")
 	}
 }

@@ -5,25 +5,29 @@ import (
 	"time"
 )
 
+// This file marks the delegations whose node seems to be asleep or cut off, so that a list of locks can show why others
+// wait. The mark is only for display, and does not end a claim. server.go sends the recalls.
+
 // overdueAfter is how long a node may take to answer a recall until its delegation is listed as overdue.
 const overdueAfter = 500 * time.Millisecond
 
 // noteRecall records that a delegation was recalled. The record lasts until the next message of its node.
 func (s *sessionState) noteRecall(now time.Duration, id RequestID, needed []Scope) {
 	if s.unanswered == nil {
-		s.unanswered = make(map[RequestID]recalling)
+		s.unanswered = make(map[RequestID]sentRecall)
 	}
 	if first, ok := s.unanswered[id]; ok {
 		now = first.at
 	}
-	s.unanswered[id] = recalling{now, needed}
+	s.unanswered[id] = sentRecall{now, needed}
 }
 
-// MarkOverdue sets Overdue in a list of the table's claims. It moves a recalled scope to the front of such a claim.
-func (k *Server) MarkOverdue(now time.Duration, claims []Claim) {
+// MarkOverdue sets Overdue on the delegations in claims whose node has missed a KeepAlive or has not answered a recall.
+// It also moves a recalled scope to the front of its claim, because lists show only one scope of a delegation.
+func (srv *Server) MarkOverdue(now time.Duration, claims []Claim) {
 	for i := range claims {
 		c := &claims[i]
-		s := k.sessions[c.Session.Node]
+		s := srv.sessions[c.Session.Node]
 		if s == nil || !c.Held || c.Firm() {
 			continue
 		}

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// This file tells the kinds of claims apart: the explicit locks of users and scripts, the locks of programs in a mount,
+// and the delegations that a node releases on request. The package comment has the terms.
+
 // Some values of Claim.Why mark the claims that a node makes for what it is using. The table treats them like any other
 // text, so that it stays the same on voters of all releases. They are part of the format.
 const (
@@ -26,7 +29,7 @@ func (c *Claim) OfProgram() bool {
 // Explicit reports whether a user or a script has asked for c, as by resonate lock.
 func (c *Claim) Explicit() bool { return !c.Delegation && !c.OfProgram() }
 
-// Firm reports whether c is held, and is not released on request: it is explicit, or the lock of a program.
+// Firm reports whether c is held, and a recall does not release it: it is an explicit lock, or the lock of a program.
 func (c *Claim) Firm() bool { return c.Held && (!c.Delegation || c.OfProgram()) }
 
 // SharedByProgram returns the request for a program's shared lock.
@@ -39,8 +42,8 @@ func Upgrade(scopes []Scope) *Acquire {
 	return &Acquire{Scopes: scopes, Delegation: true, Wait: MaxWait, Why: whyInUse}
 }
 
-// StampOwner returns the Owner of a claim that is requested at some time. The table has no clock, and users want to see
-// a lock's age.
+// StampOwner prefixes owner with the time of the request, for Claim.Owner. The table has no clock, and users want to
+// see a lock's age.
 func StampOwner(at time.Time, owner string) string {
 	return CutText(strconv.FormatInt(at.UnixMilli(), 36) + " " + owner)
 }

@@ -5,55 +5,60 @@ import (
 	"slices"
 )
 
-// The table serves claims in order. But a node that holds a scope may need a second claim on it: the own claim of a
-// use, a shared lock in place of an exclusive one, or the reverse. Other nodes queued for the scope wait for that
-// node anyway, and would wait forever if it queued behind them. So the server ends their waits as timed out, which is
-// safe: the table ignores that for a claim that has been granted meanwhile. They then ask again.
+// The table grants claims in request order. But a node that holds a scope may need a second claim on it: the dedicated
+// claim of a long use (uses.go), a shared lock in place of an exclusive one, or the reverse. If other nodes are queued
+// for the scope, that would be a deadlock: they wait for the first claim, which is released only when the second,
+// behind them in the queue, is granted.
+//
+// So the Server ends the waits of those nodes as timed out, and they ask again. If one of their claims is granted
+// before that End reaches the log, the table ignores the End.
 
-// Deadlock is the By of the End that refuses an Upgrade, because an earlier one waits for its node's shared lock. It
-// is also that of the Gone that refuses a WaitReport.
+// Deadlock is the value of By when a request is refused because of a deadlock: an Upgrade that would wait for an
+// earlier Upgrade, which waits for this node's shared lock, or a wait that a WaitReport describes.
 const Deadlock = "deadlock"
 
-// mayOvertake reports whether c is marked as a second claim.
+// mayOvertake reports whether c is of a kind that a node requests while it may already hold the scope: the lock of a
+// program, an upgrade, or the dedicated claim of a long use.
 func (c *Claim) mayOvertake() bool { return c.OfProgram() || c.Delegation && c.Why == whyInUse }
 
 // queued notes that c waits.
-func (k *Server) queued(c *Claim) {
-	k.waits[c.Request] = true
+func (srv *Server) queued(c *Claim) {
+	srv.waits[c.Request] = true
 	if c.mayOvertake() {
-		k.ahead[c.Request] = 0
+		srv.secondClaims[c.Request] = 0
 	}
 }
 
-// makeWay ends the waits that keep second claims from being granted.
-func (k *Server) makeWay() {
-	for _, id := range slices.SortedFunc(maps.Keys(k.ahead), compareIDs) {
-		c := k.table.claims[id]
+// unblockSecondClaims ends the waits that keep second claims from being granted. It also refuses an upgrade that would
+// deadlock.
+func (srv *Server) unblockSecondClaims() {
+	for _, id := range slices.SortedFunc(maps.Keys(srv.secondClaims), compareIDs) {
+		c := srv.table.claims[id]
 		if c == nil || c.Held {
-			delete(k.ahead, id)
+			delete(srv.secondClaims, id)
 			continue
 		}
-		if proposed := k.ahead[id]; proposed != 0 && k.now < proposed+resendInterval {
+		if proposed := srv.secondClaims[id]; proposed != 0 && srv.now < proposed+resendInterval {
 			continue
 		}
 		end := &End{Cause: TimedOut}
-		if k.table.deadlocks(c) {
+		if srv.table.deadlocks(c) {
 			end.Endings, end.By = []Ending{{Request: id}}, Deadlock
 		}
-		for _, o := range k.table.overtaken(c) {
+		for _, o := range srv.table.overtaken(c) {
 			end.Endings = append(end.Endings, Ending{Request: o.Request})
 		}
-		if k.ahead[id] = 0; len(end.Endings) > 0 {
-			k.ahead[id] = max(k.now, 1)
-			k.propose(end, requestKey{})
+		if srv.secondClaims[id] = 0; len(end.Endings) > 0 {
+			srv.secondClaims[id] = max(srv.now, 1)
+			srv.propose(end, requestKey{})
 		}
 	}
 }
 
-// heldBy returns a claim of o that is held and overlaps s, and whose mode is exclusive or, with shared, that of a
-// program's shared lock. It returns nil if there is none.
+// heldBy returns an exclusive claim that o holds and that overlaps s, or nil. If shared is set, it looks for a
+// program's shared lock instead.
 func (t *Table) heldBy(o *owner, s Scope, shared bool) (found *claim) {
-	t.places.overlapping(s, heldOnes, func(c *claim) bool {
+	t.tree.overlapping(s, heldOnes, func(c *claim) bool {
 		if c.owner == o && !c.excludes(s) && (!shared && c.Mode == Exclusive || shared && c.Mode == Shared && c.OfProgram()) {
 			found = c
 		}
@@ -64,7 +69,7 @@ func (t *Table) heldBy(o *owner, s Scope, shared bool) (found *claim) {
 
 // queuedBefore returns the queued claims of other nodes that c has to wait for in s.
 func (t *Table) queuedBefore(c *claim, s Scope) (list []*claim) {
-	t.places.overlapping(s, waitingOnes, func(o *claim) bool {
+	t.tree.overlapping(s, waitingOnes, func(o *claim) bool {
 		if o.owner != c.owner && c.queuesBehind(o) {
 			list = append(list, o)
 		}
@@ -95,7 +100,7 @@ func (t *Table) overtaken(c *claim) (list []*claim) {
 			continue
 		}
 		for _, o := range t.queuedBefore(c, s) {
-			if t.keepsPlace(o, first) {
+			if t.keepsQueuePosition(o, first) {
 				return nil
 			}
 			list = append(list, o)
@@ -105,12 +110,13 @@ func (t *Table) overtaken(c *claim) (list []*claim) {
 	return slices.Compact(list)
 }
 
-// keepsPlace reports whether o, which waits for first, is not overtaken. An explicit request may be unable to ask
-// again, so it gives way only to avoid a deadlock, or if first would otherwise block claims on other scopes.
-func (t *Table) keepsPlace(o, first *claim) bool {
+// keepsQueuePosition reports whether the queued claim o, which waits for the held claim first, must not be overtaken.
+// The user behind an explicit request may be unable to ask again. So an explicit request is overtaken only to avoid a
+// deadlock, or if first would otherwise block claims on other scopes.
+func (t *Table) keepsQueuePosition(o, first *claim) bool {
 	if !o.Explicit() || first.Mode == Shared {
 		return false
 	}
-	remain, _, ok := without(first.Scopes, first.Except, t.needed(first))
+	remain, _, ok := without(first.Scopes, first.Except, t.wantedScopes(first))
 	return !first.Delegation || ok && (len(remain) > 0 || anyCovers(o.Scopes, first.Scopes[0]))
 }

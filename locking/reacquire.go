@@ -6,18 +6,21 @@ import (
 	"time"
 )
 
-// A program's lock expires when the session of its node expires, as in a sleep. The node requests it again, and the
-// program may go on if no other node has held it in between. The table knows that: each exclusive claim leaves a record
-// with its token (lastversion.go), and the grant names the highest.
+// This file lets a program continue after its lock has expired, as happens when a laptop sleeps for longer than its
+// session. The node requests the lock again (Regain), and the program may go on if no other node has held it in between
+// (IsContinuous). The table knows that: each exclusive claim leaves a record with its token (lastversion.go), and the
+// grant names the highest of these tokens.
 //
-// A delegation of a tree counts as holding every lock in it. So the server does not let delegations widen over an
-// expired lock. A new leader does not know of such locks; that can cost a program its lock, but never grants one twice.
+// A delegation of a tree counts as holding every lock in it. So the Server remembers the expired locks, and does not
+// let a delegation widen over one. A new leader does not know them. That can cost a program its lock, but never grants
+// a lock twice.
 
 const (
-	maxEnded  = 16                 // ended sessions that a holder remembers
-	maxSpared = 1024               // expired locks that a server spares
-	spareTime = 4 * 24 * time.Hour // how long it does so: a long weekend
-	// regainTime replaces spareTime once the node is back. The program may have exited.
+	maxEnded        = 16                 // ended sessions that a holder remembers
+	maxExpiredLocks = 1024               // expired locks that a server remembers
+	expiredLockLife = 4 * 24 * time.Hour // how long it remembers each: a long weekend
+	// regainTime replaces expiredLockLife once the node has opened a new session. It is short because the program may
+	// have exited, and would then never ask.
 	regainTime = time.Minute
 )
 
@@ -31,10 +34,11 @@ func Regain(scopes []Scope, shared bool, owner string) *Acquire {
 	return c
 }
 
-// previous returns Grant.Previous for paths.
+// previous returns the highest token in the records that cover paths, for Grant.Previous. It returns zero if a scope is
+// no single path, or has no record.
 func (ls *lastVersions) previous(paths []Scope) (highest Token) {
 	for _, s := range paths {
-		if s.Kind != OnePath || ls.cover(s) == nil {
+		if s.Kind != OnePath || ls.newestCovering(s) == nil {
 			return Token{}
 		}
 		ls.above(s, func(l *lastVersion) {
@@ -58,21 +62,22 @@ func (r *tokenRange) add(t Token) {
 	}
 }
 
-// endTokens remembers the tokens of the session, which has ended.
+// endTokens moves the token range of the session that has just ended to endedSessions.
 func (h *Holder) endTokens() {
 	if h.tokens != (tokenRange{}) {
-		h.ended = append(h.ended[max(len(h.ended)+1-maxEnded, 0):], h.tokens)
+		h.endedSessions = append(h.endedSessions[max(len(h.endedSessions)+1-maxEnded, 0):], h.tokens)
 		h.tokens = tokenRange{}
 	}
 }
 
-// IsContinuous reports whether g, which answers Regain, continues a lock that this node has held under a token until
-// the end of a session. Whoever has held it since has left a token above all of that session.
+// IsContinuous reports whether no other node has held a lock between its expiry and g, the grant for Regain. expired is
+// the token under which this node held it. Any other holder would have left a token above all tokens of the session
+// that expired.
 func (h *Holder) IsContinuous(expired Token, g *Grant) bool {
 	if g.Previous == (Token{}) || g.Token.Generation != expired.Generation {
 		return false
 	}
-	return slices.ContainsFunc(h.ended, func(r tokenRange) bool {
+	return slices.ContainsFunc(h.endedSessions, func(r tokenRange) bool {
 		return r.first.Compare(expired) <= 0 && expired.Compare(r.last) <= 0 && g.Previous.Compare(r.last) <= 0
 	})
 }
@@ -91,7 +96,8 @@ func (l programLock) overlaps(scopes ...Scope) bool {
 // programLocks are the held and the expired locks of programs.
 type programLocks map[RequestID]programLock
 
-// granted notes that c is held. The expired locks in it are thereby regained or taken.
+// granted records that c is held. It forgets the expired locks that c overlaps if c is exclusive, because they are now
+// reacquired or taken by another node, and those whose time is over.
 func (p programLocks) granted(now time.Duration, c *Claim) {
 	maps.DeleteFunc(p, func(_ RequestID, l programLock) bool {
 		return l.until != 0 && (now >= l.until || c.Mode == Exclusive && l.overlaps(c.Scopes...))
@@ -101,17 +107,17 @@ func (p programLocks) granted(now time.Duration, c *Claim) {
 	}
 }
 
-// ended notes that a claim has ended.
+// ended forgets a program's lock, unless it has expired and may be reacquired.
 func (p programLocks) ended(now time.Duration, id RequestID, cause Cause) {
-	if l, ok := p[id]; ok && cause == Expired && len(p) <= maxSpared {
-		l.until = now + spareTime
+	if l, ok := p[id]; ok && cause == Expired && len(p) <= maxExpiredLocks {
+		l.until = now + expiredLockLife
 		p[id] = l
 	} else {
 		delete(p, id)
 	}
 }
 
-// returned notes that a node has opened a session.
+// returned shortens the time for which a node's expired locks are remembered, because it has opened a new session.
 func (p programLocks) returned(now time.Duration, node NodeID) {
 	for id, l := range p {
 		if l.node == node {
@@ -121,9 +127,9 @@ func (p programLocks) returned(now time.Duration, node NodeID) {
 	}
 }
 
-// spare narrows the tree that c desires, so that it has no lock that c does not ask for, and reports whether that is a
-// change. The held locks of other nodes count too, because they may expire while c is queued.
-func (p programLocks) spare(c *Acquire) bool {
+// narrowDesired shrinks c.Desired until it contains no expired lock that c does not ask for, and reports whether it has
+// changed. The held locks of other nodes count too, because they may expire while c is queued.
+func (p programLocks) narrowDesired(c *Acquire) bool {
 	if len(p) == 0 || c.Desired.Kind != Tree {
 		return false
 	}

@@ -5,59 +5,70 @@ import (
 	"time"
 )
 
+// This file is the Holder's side of a recall: another node waits for part of a delegation, and this node has to release
+// that part without interrupting its own work.
+//
+//  1. The Recall marks the scopes as recalled. No new use of them can begin.
+//  2. When the running uses of a scope have ended, the Holder emits a Give event. For a file it offers the whole
+//     directory if it can, because the other node is likely to edit more files there.
+//  3. The caller looks up the last versions and calls Give. That sends a Narrow, or an End if nothing would remain or
+//     the delegation would have too many exclusions.
+//
+// No use can begin in the scopes of a Give event, so the versions of step 3 include all changes made there.
+
 // recall records the recalled scopes of a delegation. No new use of them can start from now on.
 func (h *Holder) recall(m *Recall) {
 	k := h.claims[m.Request]
-	if k == nil || k.token == (Token{}) || k.token != m.Token || !k.Delegation || k.whole || k.ofUse {
+	if k == nil || k.token == (Token{}) || k.token != m.Token || !k.Delegation || k.releaseWhole || k.dedicated {
 		return
 	}
 	var needed []Scope
 	for _, n := range m.Needed {
-		if !anyCovers(k.except, n) && !anyCovers(k.give, n) {
+		if !anyCovers(k.except, n) && !anyCovers(k.releasing, n) {
 			needed = append(needed, n)
 		}
 	}
 	if len(needed) == 0 {
 		return
 	}
-	h.markRecalled(k, slices.Concat(needed, k.give)) // k.give stays recalled until Give is called
+	h.markRecalled(k, slices.Concat(needed, k.releasing)) // k.releasing stays recalled until Give is called
 	for _, n := range needed {
-		h.recent = append(h.recent, recalled{n, h.now + hysteresis})
+		h.recentRecalls = append(h.recentRecalls, recentRecall{n, h.now + hysteresis})
 	}
-	if over := len(h.recent) - maxRecent; over > 0 {
-		h.recent = slices.Delete(h.recent, 0, over)
+	if over := len(h.recentRecalls) - maxRecent; over > 0 {
+		h.recentRecalls = slices.Delete(h.recentRecalls, 0, over)
 	}
-	h.giveUp()
+	h.releaseRecalled()
 }
 
 // markRecalled sets the scopes of k that are to be released once they are out of use.
 func (h *Holder) markRecalled(k *holding, needed []Scope) {
-	if k.needed == nil {
-		h.recalled++
+	if k.recalled == nil {
+		h.recallCount++
 		k.recalledAt = h.now
 	}
-	k.needed = needed
+	k.recalled = needed
 }
 
-// giveUp emits Give events for the recalled scopes that are not in use.
-func (h *Holder) giveUp() {
+// releaseRecalled emits Give events for the recalled scopes that are not in use.
+func (h *Holder) releaseRecalled() {
 	var due []*holding
 	for _, k := range h.claims {
-		if k.needed != nil && k.give == nil {
+		if k.recalled != nil && k.releasing == nil {
 			due = append(due, k)
 		}
 	}
 	slices.SortFunc(due, func(a, b *holding) int { return compareIDs(a.Request, b.Request) })
 	for _, k := range due {
-		h.giveUpOf(k)
+		h.releaseRecalledOf(k)
 	}
 }
 
-func (h *Holder) giveUpOf(k *holding) {
+func (h *Holder) releaseRecalledOf(k *holding) {
 	var out []Scope
-	for _, n := range k.needed {
-		if !h.needs(k, n) {
-			out = append(out, h.scopeToGive(k, n))
+	for _, n := range k.recalled {
+		if !h.usesDependOn(k, n) {
+			out = append(out, h.scopeToRelease(k, n))
 		}
 	}
 	if len(out) == 0 {
@@ -67,28 +78,28 @@ func (h *Holder) giveUpOf(k *holding) {
 	out = slices.Compact(out)
 	remain, _, ok := without(k.scopes, k.except, out)
 	if !ok {
-		k.needed = k.scopes // too many exclusions: release the whole claim once it is out of use
+		k.recalled = k.scopes // too many exclusions: release the whole claim once it is out of use
 	}
 	if !ok || len(remain) == 0 {
-		if h.needs(k, k.scopes...) {
+		if h.usesDependOn(k, k.scopes...) {
 			return
 		}
-		k.whole, out = true, k.scopes
+		k.releaseWhole, out = true, k.scopes
 	}
-	k.give = out
-	k.needed = slices.Concat(k.needed, out)
+	k.releasing = out
+	k.recalled = slices.Concat(k.recalled, out)
 	h.emit(Event{What: Give, Request: k.Request, Scopes: out, Holding: k.holding()})
 }
 
-// scopeToGive returns what to release when n is recalled. For a path, that is its directory, if the directory is not in
-// use and is only part of k. Otherwise it is n.
-func (h *Holder) scopeToGive(k *holding, n Scope) Scope {
+// scopeToRelease returns what to release when n is recalled. For a path, that is its directory, if the directory is not
+// in use and is only part of k. Otherwise it is n.
+func (h *Holder) scopeToRelease(k *holding, n Scope) Scope {
 	if n.Kind != OnePath {
 		return n
 	}
 	dir := Scope{Tree, parentDir(n.Path)}
 	inside := slices.ContainsFunc(k.scopes, func(s Scope) bool { return s != dir && s.Covers(dir) })
-	if !inside || h.needs(k, dir) {
+	if !inside || h.usesDependOn(k, dir) {
 		return n
 	}
 	return dir
@@ -99,40 +110,40 @@ func (h *Holder) scopeToGive(k *holding, n Scope) Scope {
 func (h *Holder) Give(now time.Duration, id RequestID, left []LastVersion, seen uint64) error {
 	h.now = now
 	k := h.claims[id]
-	if k == nil || k.give == nil {
+	if k == nil || k.releasing == nil {
 		return nil // it was lost meanwhile
 	}
-	left = h.trustedLeft(left)
-	var c Command = &Narrow{Request: id, Session: k.Session, Except: k.give, Left: left, Seen: seen}
-	if k.whole {
+	left = h.trustedVersions(left)
+	var c Command = &Narrow{Request: id, Session: k.Session, Except: k.releasing, Left: left, Seen: seen}
+	if k.releaseWhole {
 		c = &End{Endings: []Ending{{Request: id, Token: k.token, Left: left}}, Seen: seen}
 	}
 	if _, err := Encode(c); err != nil {
-		if !k.whole {
+		if !k.releaseWhole {
 			return err
 		}
 		// The versions of so many scopes do not fit in a command. Abandon the claim, so that the next holder asks
 		// everyone.
 		c = &End{Endings: []Ending{{Request: id, Token: k.token}}, Cause: Abandoned}
 	}
-	if k.whole {
+	if k.releaseWhole {
 		h.drop(k)
 	} else {
-		given := k.give
+		given := k.releasing
 		for _, s := range k.scopes { // a tree that is given takes the scopes below it along, and leaves no exclusion
-			if h.at[s] == k && anyCovers(given, s) {
-				delete(h.at, s)
+			if h.byScope[s] == k && anyCovers(given, s) {
+				delete(h.byScope, s)
 			}
 		}
 		k.scopes, k.except, _ = without(k.scopes, k.except, given)
-		k.give = nil
-		k.needed = slices.DeleteFunc(slices.Clone(k.needed), func(n Scope) bool { return anyCovers(given, n) })
-		if len(k.needed) == 0 {
+		k.releasing = nil
+		k.recalled = slices.DeleteFunc(slices.Clone(k.recalled), func(n Scope) bool { return anyCovers(given, n) })
+		if len(k.recalled) == 0 {
 			h.clearRecall(k)
 		}
 	}
 	h.request(c)
-	h.giveUp() // for scopes that were recalled or went out of use meanwhile
+	h.releaseRecalled() // for scopes that were recalled or went out of use meanwhile
 	return nil
 }
 
@@ -150,14 +161,14 @@ func (h *Holder) narrowed(c *Narrow, res *Result) {
 	}
 }
 
-// trim releases the oldest unused delegation if there are too many.
-func (h *Holder) trim() {
+// limitDelegations releases the oldest unused delegation if there are too many.
+func (h *Holder) limitDelegations() {
 	if len(h.claims) <= maxDelegations {
 		return
 	}
 	var kept []*holding
 	for _, k := range h.claims {
-		if k.Delegation && !k.ofUse && k.token != (Token{}) && k.needed == nil {
+		if k.Delegation && !k.dedicated && k.token != (Token{}) && k.recalled == nil {
 			kept = append(kept, k)
 		}
 	}
@@ -166,9 +177,9 @@ func (h *Holder) trim() {
 	}
 	slices.SortFunc(kept, func(a, b *holding) int { return a.token.Compare(b.token) })
 	for _, k := range kept {
-		if !h.needs(k, k.scopes...) {
+		if !h.usesDependOn(k, k.scopes...) {
 			h.markRecalled(k, k.scopes)
-			k.give, k.whole = k.scopes, true
+			k.releasing, k.releaseWhole = k.scopes, true
 			h.emit(Event{What: Give, Request: k.Request, Scopes: k.scopes, Holding: k.holding()})
 			return
 		}

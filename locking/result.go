@@ -7,6 +7,8 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file defines the Table's answer to a command, and its wire format. table.go and acquire.go produce the answers.
+
 // A Result is the table's answer to a command.
 type Result struct {
 	Status   Status
@@ -65,8 +67,8 @@ type Grant struct {
 	// it can reach.
 	Unknown bool
 	Again   bool // it was granted before this request, and its TTL started then
-	// Previous is the highest token of the exclusive claims that have ended there. It is zero if that is unknown, and
-	// is set only for the claims that a node makes for paths that it is using.
+	// Previous is the highest token of the exclusive claims that have ended in the scopes, or zero if that is unknown.
+	// It is set only for the locks of programs, for upgrades and for dedicated claims: see reacquire.go.
 	Previous Token
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+// This file defines the scope of a lock, and how scopes overlap, contain each other and are sorted.
+
 // A ScopeKind is the type of a scope.
 type ScopeKind uint8
 
@@ -162,7 +164,7 @@ func commonTree(scopes []Scope) (Scope, bool) {
 	return Scope{Tree, dir}, true
 }
 
-// widestTree returns the first tree that fits on the way down from the path top to the path bottom.
+// widestTree returns the widest tree for which fits is true, among the directories from top down to bottom.
 func widestTree(top, bottom string, fits func(Scope) bool) (Scope, bool) {
 	for at := top; ; at = step(at, bottom) {
 		if s := (Scope{Tree, at}); fits(s) {

@@ -59,7 +59,7 @@ func TestScopesOverlapAndCoverAsTheirPathsDo(t *testing.T) {
 	}
 }
 
-func TestScopesAreOrderedByPlace(t *testing.T) {
+func TestScopesAreOrderedDepthFirst(t *testing.T) {
 	want := []Scope{
 		tree(""), onePath("a"), tree("a"), onePath("a/a"), onePath("a/b"), tree("a/b"), onePath("a/b/c"), onePath("a-b"), onePath("b"),
 		named("a"), named("b"),
@@ -72,7 +72,7 @@ func TestScopesAreOrderedByPlace(t *testing.T) {
 	}
 }
 
-func TestScopesThatCannotBe(t *testing.T) {
+func TestInvalidScopesAreRejected(t *testing.T) {
 	for _, s := range []Scope{
 		{}, onePath(""), onePath("/a"), onePath("a/"), onePath("a//b"), onePath("."), onePath("a/../b"), onePath("a\x00b"), tree("a/."),
 		named(""), named(strings.Repeat("n", maxName+1)), onePath(strings.Repeat("p", MaxPath+1)), {Kind: 4, Path: "a"},

@@ -6,6 +6,17 @@ import (
 	"time"
 )
 
+// This file has the Server, which does for the Table what needs a clock or a message. It runs only on the leader:
+//
+//   - It checks the nodes' requests, proposes them for the log, and returns the results.
+//   - It answers KeepAlives and renewals, and proposes the expiry of sessions, TTLs and waits (server_expiry.go).
+//   - It follows the table's changes, notifies nodes of late grants and of ended claims, and recalls the delegations
+//     for which other claims wait.
+//
+// Two rules keep a node from relying on a lock that has expired. An answer that extends a lease or a TTL is sent only
+// after a quorum has confirmed this leader (Envelope.Verify), because a deposed leader may not know of its successor.
+// And once an expiry has been proposed, the session or claim is not extended any more.
+
 const (
 	// resendInterval is how long the server and the holder wait for an answer before they resend a message.
 	resendInterval = time.Second
@@ -37,16 +48,18 @@ type Server struct {
 	now      time.Duration
 	sessions map[NodeID]*sessionState
 	timers   map[RequestID]*timer
-	recalls  map[RequestID]recalling     // delegations that block another claim
-	waits    map[RequestID]bool          // queued claims
-	ahead    map[RequestID]time.Duration // those that may overtake others: when an End was last proposed for them, or 0
-	pending  map[requestKey]bool         // requests that were proposed and are not answered yet
-	renewals map[RequestID]requestKey    // to be answered once the new TTL is in the log
-	remnants map[RequestID]int           // of idle delegations: see maxCramped
-	stuck    []*stuckProgram
-	programs programLocks
-	changes  []Change
-	out      Out
+	recalls  map[RequestID]sentRecall // delegations that block another claim
+	waits    map[RequestID]bool       // queued claims
+	// secondClaims has the queued claims that may overtake others (queuejump.go), each with the time at which an End
+	// was last proposed for its sake, or 0.
+	secondClaims map[RequestID]time.Duration
+	pending      map[requestKey]bool      // requests that were proposed and are not answered yet
+	renewals     map[RequestID]requestKey // to be answered once the new TTL is in the log
+	remnants     map[RequestID]int        // how often each remnant was in the way: see idle.go
+	stuck        []*stuckProgram
+	programs     programLocks
+	changes      []Change
+	out          Out
 }
 
 // An Out is the work that a Server asks its caller to do.
@@ -61,7 +74,7 @@ type Proposal struct {
 	from    requestKey
 }
 
-// A Envelope is a message to a node. If Verify is set, it may be sent only after a quorum has confirmed that this node
+// An Envelope is a message to a node. If Verify is set, it may be sent only after a quorum has confirmed that this node
 // is still the leader, in a round that began after the request arrived.
 type Envelope struct {
 	To      NodeID
@@ -83,7 +96,7 @@ type sessionState struct {
 	number  uint64        // of the last message received
 	closing time.Duration // when its Close was last proposed, or 0
 
-	unanswered map[RequestID]recalling // the recalls since its last message
+	unanswered map[RequestID]sentRecall // the recalls since its last message
 }
 
 // A timer tracks the TTL of a held claim, the wait limit of a queued one, or the end of a removed node's claim.
@@ -94,14 +107,14 @@ type timer struct {
 	aged     time.Duration // when its remaining time was last proposed in an Age, or 0
 }
 
-// A recalling is the last recall sent for a delegation. needed is empty if none was sent yet.
-type recalling struct {
+// A sentRecall is the last recall sent for a delegation. needed is empty if none was sent yet.
+type sentRecall struct {
 	at     time.Duration
 	needed []Scope // sorted
 }
 
-// asks reports whether the recall included all of needed.
-func (r recalling) asks(needed []Scope) bool {
+// includes reports whether the recall included all of needed.
+func (r sentRecall) includes(needed []Scope) bool {
 	return !slices.ContainsFunc(needed, func(n Scope) bool {
 		_, found := slices.BinarySearchFunc(r.needed, n, Scope.Compare)
 		return !found
@@ -111,142 +124,147 @@ func (r recalling) asks(needed []Scope) bool {
 // NewServer returns a server of t on a node that has just become leader.
 func NewServer(t *Table, now time.Duration) *Server {
 	k := &Server{table: t, now: now}
-	k.begin()
+	k.reset()
 	return k
 }
 
-// begin resets the server and restarts all timers.
-func (k *Server) begin() {
-	k.sessions = make(map[NodeID]*sessionState)
-	k.timers = make(map[RequestID]*timer)
-	k.recalls = make(map[RequestID]recalling)
-	k.waits = make(map[RequestID]bool)
-	k.ahead = make(map[RequestID]time.Duration)
-	k.pending = make(map[requestKey]bool)
-	k.renewals = make(map[RequestID]requestKey)
-	k.remnants = make(map[RequestID]int)
-	k.programs = make(programLocks)
-	k.changes = nil
-	for _, o := range k.table.owners {
+// reset resets the server and restarts all timers.
+func (srv *Server) reset() {
+	srv.sessions = make(map[NodeID]*sessionState)
+	srv.timers = make(map[RequestID]*timer)
+	srv.recalls = make(map[RequestID]sentRecall)
+	srv.waits = make(map[RequestID]bool)
+	srv.secondClaims = make(map[RequestID]time.Duration)
+	srv.pending = make(map[requestKey]bool)
+	srv.renewals = make(map[RequestID]requestKey)
+	srv.remnants = make(map[RequestID]int)
+	srv.programs = make(programLocks)
+	srv.changes = nil
+	for _, o := range srv.table.owners {
 		if o.epoch != 0 {
-			k.sessions[o.node] = &sessionState{epoch: o.epoch, length: o.length, last: k.now}
+			srv.sessions[o.node] = &sessionState{epoch: o.epoch, length: o.length, last: srv.now}
 		}
 	}
-	for _, c := range k.table.sortedClaims() {
-		k.arm(&c.Claim)
+	for _, c := range srv.table.sortedClaims() {
+		srv.startTimer(&c.Claim)
 		if c.Held {
-			k.recall(c)
-			k.noteRemnants(c)
-			k.programs.granted(k.now, &c.Claim)
+			srv.markForRecall(c)
+			srv.noteRemnants(c)
+			srv.programs.granted(srv.now, &c.Claim)
 		} else {
-			k.queued(&c.Claim)
+			srv.queued(&c.Claim)
 		}
 	}
 }
 
-// arm starts the timer of a claim.
-func (k *Server) arm(c *Claim) {
+// startTimer starts the timer of a claim.
+func (srv *Server) startTimer(c *Claim) {
 	switch {
 	case c.Held && c.TTL > 0:
-		k.timers[c.Request] = &timer{cause: Expired, deadline: k.now + paddedTTL(c.Remaining)}
+		srv.timers[c.Request] = &timer{cause: Expired, deadline: srv.now + paddedTTL(c.Remaining)}
 	case !c.Held && c.Wait > 0:
-		k.timers[c.Request] = &timer{cause: TimedOut, deadline: k.now + c.Wait}
+		srv.timers[c.Request] = &timer{cause: TimedOut, deadline: srv.now + c.Wait}
 	default:
-		delete(k.timers, c.Request)
+		delete(srv.timers, c.Request)
 	}
 }
 
-// recall marks c as a candidate for recall if it is a held delegation. Tick checks whether it blocks another claim.
-func (k *Server) recall(c *claim) {
-	if _, marked := k.recalls[c.Request]; c.Held && c.Delegation && !marked {
-		k.recalls[c.Request] = recalling{at: k.now}
+// markForRecall marks c as a candidate for recall if it is a held delegation. Tick checks whether it blocks another
+// claim.
+func (srv *Server) markForRecall(c *claim) {
+	if _, marked := srv.recalls[c.Request]; c.Held && c.Delegation && !marked {
+		srv.recalls[c.Request] = sentRecall{at: srv.now}
 	}
 }
 
 // recallAgain makes the next Tick resend a node's recalls, because the node may just have become reachable.
-func (k *Server) recallAgain(from NodeID) {
-	for id := range k.recalls {
-		if c := k.table.claims[id]; c != nil && c.Session.Node == from {
-			k.recalls[id] = recalling{at: k.now}
+func (srv *Server) recallAgain(from NodeID) {
+	for id := range srv.recalls {
+		if c := srv.table.claims[id]; c != nil && c.Session.Node == from {
+			srv.recalls[id] = sentRecall{at: srv.now}
 		}
 	}
 }
 
 // Changed queues a table change for the next Tick. It is called inside Table.Apply, so it does not read the table.
-func (k *Server) Changed(c Change) { k.changes = append(k.changes, c) }
+func (srv *Server) Changed(c Change) { srv.changes = append(srv.changes, c) }
 
-// Receive handles a message from a node. It ignores messages that only keepers send.
-func (k *Server) Receive(now time.Duration, from NodeID, m Message) {
-	k.now = now
+// Receive handles a message from a node. It ignores messages that only servers send.
+func (srv *Server) Receive(now time.Duration, from NodeID, m Message) {
+	srv.now = now
 	switch m := m.(type) {
 	case *Request:
-		k.heardOf(from, m.Number)
-		k.request(from, m)
+		srv.noteMessage(from, m.Number)
+		srv.request(from, m)
 	case *KeepAlive:
-		k.heardOf(from, m.Number)
-		k.keepAlive(from, m)
+		srv.noteMessage(from, m.Number)
+		srv.keepAlive(from, m)
 	case *Renew:
-		k.heardOf(from, m.Number)
-		k.renew(from, m)
+		srv.noteMessage(from, m.Number)
+		srv.renew(from, m)
 	case *WaitReport:
 		if m.Wants.check() == nil {
-			k.noteWaitReport(from, m)
+			srv.noteWaitReport(from, m)
 		}
 	}
 }
 
-func (k *Server) heardOf(from NodeID, number uint64) {
-	if s := k.sessions[from]; s != nil {
+// noteMessage records the number of a node's latest message. Any message shows that the node is responsive, so its
+// recalls no longer count as unanswered.
+func (srv *Server) noteMessage(from NodeID, number uint64) {
+	if s := srv.sessions[from]; s != nil {
 		s.number = number
 		clear(s.unanswered)
 	}
 }
 
-func (k *Server) send(to NodeID, m Message, verify bool) {
-	k.out.Send = append(k.out.Send, Envelope{to, m, verify})
+func (srv *Server) send(to NodeID, m Message, verify bool) {
+	srv.out.Send = append(srv.out.Send, Envelope{to, m, verify})
 }
 
-func (k *Server) propose(c Command, from requestKey) {
+func (srv *Server) propose(c Command, from requestKey) {
 	b, err := Encode(c)
 	if err != nil {
 		return // we built it, so a retry would fail too
 	}
-	k.out.Propose = append(k.out.Propose, Proposal{b, from})
+	srv.out.Propose = append(srv.out.Propose, Proposal{b, from})
 }
 
-func (k *Server) request(from NodeID, m *Request) {
+// request proposes a node's command, unless it is already pending or the node may not make it.
+func (srv *Server) request(from NodeID, m *Request) {
 	key := requestKey{from, m.Number}
-	if k.pending[key] {
+	if srv.pending[key] {
 		return
 	}
 	c, err := decodeCommand(m.Command)
-	if err != nil || !k.may(from, c) {
+	if err != nil || !srv.isAllowed(from, c) {
 		r := deny(Invalid)
-		k.send(from, &Answer{m.Number, k.table.index, r.encode()}, false)
+		srv.send(from, &Answer{m.Number, srv.table.index, r.encode()}, false)
 		return
 	}
 	a, acquires := c.(*Acquire)
-	if acquires && k.isExpiring(a.Session) {
-		return // it is resent
+	if acquires && srv.isExpiring(a.Session) {
+		return // the holder resends it
 	}
-	k.pending[key] = true
-	if acquires && k.programs.spare(a) {
-		k.propose(a, key)
+	srv.pending[key] = true
+	if acquires && srv.programs.narrowDesired(a) {
+		srv.propose(a, key)
 		return
 	}
-	k.out.Propose = append(k.out.Propose, Proposal{m.Command, key})
+	srv.out.Propose = append(srv.out.Propose, Proposal{m.Command, key})
 }
 
-// isExpiring reports whether the next Tick ends a session, as after a sleep of this node. Its holder might never learn
-// the token of a last grant, and would take that for another node's: see Holder.IsContinuous.
-func (k *Server) isExpiring(of Session) bool {
-	s := k.sessions[of.Node]
-	return s != nil && s.epoch == of.Epoch && s.closing == 0 && k.now >= s.last+grace(s.length)
+// isExpiring reports whether the next Tick will end a session, as after this node has slept. An Acquire of that session
+// is not proposed: its holder might never learn the token of the grant, and would later mistake it for another node's
+// (see Holder.IsContinuous).
+func (srv *Server) isExpiring(of Session) bool {
+	s := srv.sessions[of.Node]
+	return s != nil && s.epoch == of.Epoch && s.closing == 0 && srv.now >= s.last+grace(s.length)
 }
 
-// may reports whether a node is allowed to request c. It may act on its own session and claims, end free claims, and
-// force the release of any claim.
-func (k *Server) may(from NodeID, c Command) bool {
+// isAllowed reports whether a node is allowed to request c. It may act on its own session and claims, end free claims,
+// and force the release of any claim.
+func (srv *Server) isAllowed(from NodeID, c Command) bool {
 	switch c := c.(type) {
 	case *Open:
 		return c.Node == from
@@ -258,7 +276,7 @@ func (k *Server) may(from NodeID, c Command) bool {
 		return c.Session.Node == from
 	case *End:
 		for _, e := range c.Endings {
-			o := k.table.claims[e.Request]
+			o := srv.table.claims[e.Request]
 			if c.Cause != Forced && o != nil && o.Session.Epoch != 0 && o.Session.Node != from {
 				return false
 			}
@@ -268,23 +286,25 @@ func (k *Server) may(from NodeID, c Command) bool {
 	return false
 }
 
-func (k *Server) keepAlive(from NodeID, m *KeepAlive) {
-	s := k.sessions[from]
+// keepAlive extends a node's session, or answers that it is over. If the node's digest differs from the table's, it
+// also sends the list of the node's claims.
+func (srv *Server) keepAlive(from NodeID, m *KeepAlive) {
+	s := srv.sessions[from]
 	if m.Session.Node != from {
 		return
 	}
 	if s == nil || s.epoch != m.Session.Epoch {
-		k.send(from, &Alive{m.Number, m.Session, true}, true)
+		srv.send(from, &Alive{m.Number, m.Session, true}, true)
 		return
 	}
 	if s.closing != 0 {
 		return // its Close has been proposed, so the lease must not be extended
 	}
-	s.last = k.now
-	k.recallAgain(from)
-	k.send(from, &Alive{m.Number, m.Session, false}, true)
-	if o := k.table.owners[from]; o != nil && o.digest() != m.Digest {
-		k.send(from, o.state(k.table.index), false)
+	s.last = srv.now
+	srv.recallAgain(from)
+	srv.send(from, &Alive{m.Number, m.Session, false}, true)
+	if o := srv.table.owners[from]; o != nil && o.digest() != m.Digest {
+		srv.send(from, o.state(srv.table.index), false)
 	}
 }
 
@@ -311,174 +331,178 @@ func (o *owner) state(index uint64) *State {
 	return m
 }
 
-func (k *Server) renew(from NodeID, m *Renew) {
-	c, t := k.table.claims[m.Request], k.timers[m.Request]
+// renew restarts the TTL of a claim. If the log has a shorter or another TTL, the answer waits until the log has the
+// new one: see aged.
+func (srv *Server) renew(from NodeID, m *Renew) {
+	c, t := srv.table.claims[m.Request], srv.timers[m.Request]
 	if c == nil || !c.Held || t == nil || t.proposed != 0 || c.Session.Epoch != 0 && c.Session.Node != from {
-		k.send(from, &Renewed{Number: m.Number, Request: m.Request}, true)
+		srv.send(from, &Renewed{Number: m.Number, Request: m.Request}, true)
 		return
 	}
 	if m.TTL != 0 && m.TTL != c.TTL {
-		t.deadline = max(t.deadline, k.now+paddedTTL(m.TTL))
-		k.renewals[m.Request] = requestKey{from, m.Number}
-		k.propose(&Extend{m.Request, m.TTL}, requestKey{})
+		t.deadline = max(t.deadline, srv.now+paddedTTL(m.TTL))
+		srv.renewals[m.Request] = requestKey{from, m.Number}
+		srv.propose(&Extend{m.Request, m.TTL}, requestKey{})
 		return
 	}
-	t.deadline = k.now + paddedTTL(c.TTL)
+	t.deadline = srv.now + paddedTTL(c.TTL)
 	if c.Remaining == c.TTL {
-		k.send(from, &Renewed{m.Number, m.Request, c.TTL}, true)
+		srv.send(from, &Renewed{m.Number, m.Request, c.TTL}, true)
 		return
 	}
 	// The next leader would start with the lower remaining time in the log. Log the full TTL before confirming it.
-	k.renewals[m.Request] = requestKey{from, m.Number}
-	k.propose(&Age{[]Remaining{{m.Request, c.TTL}}}, requestKey{})
+	srv.renewals[m.Request] = requestKey{from, m.Number}
+	srv.propose(&Age{[]Remaining{{m.Request, c.TTL}}}, requestKey{})
 }
 
 // Done passes the table's result for a proposal to the server. result is nil if the outcome is unknown.
-func (k *Server) Done(now time.Duration, p Proposal, result []byte) {
-	k.now = now
+func (srv *Server) Done(now time.Duration, p Proposal, result []byte) {
+	srv.now = now
 	if p.from == (requestKey{}) {
 		return
 	}
-	delete(k.pending, p.from)
+	delete(srv.pending, p.from)
 	if result != nil {
-		k.send(p.from.node, &Answer{p.from.number, k.table.index, result}, false)
-		k.recallAgain(p.from.node) // a recall may have overtaken this grant and been ignored
+		srv.send(p.from.node, &Answer{p.from.number, srv.table.index, result}, false)
+		srv.recallAgain(p.from.node) // a recall may have overtaken this grant and been ignored
 	}
 }
 
 // Tick does the work that is due, and returns the output collected since the last call.
-func (k *Server) Tick(now time.Duration) Out {
-	k.now = now
-	changes := k.changes
-	k.changes = nil
+func (srv *Server) Tick(now time.Duration) Out {
+	srv.now = now
+	changes := srv.changes
+	srv.changes = nil
 	for _, c := range changes {
-		k.follow(c)
+		srv.handleChange(c)
 	}
-	k.endSessions()
-	k.endClaims()
-	k.makeWay()
-	k.sendRecalls()
-	out := k.out
-	k.out = Out{}
+	srv.endSessions()
+	srv.endClaims()
+	srv.unblockSecondClaims()
+	srv.sendRecalls()
+	out := srv.out
+	srv.out = Out{}
 	return out
 }
 
-// follow updates the server for a change of the table.
-func (k *Server) follow(c Change) {
+// handleChange updates the server for a change of the table.
+func (srv *Server) handleChange(c Change) {
 	id, node := c.Claim.Request, c.Claim.Session.Node
 	switch c.What {
 	case TableRestored:
-		k.begin()
+		srv.reset()
 	case SessionOpened:
-		k.programs.returned(k.now, node)
-		if o := k.table.owners[node]; o != nil {
-			k.sessions[node] = &sessionState{epoch: o.epoch, length: o.length, last: k.now}
+		srv.programs.returned(srv.now, node)
+		if o := srv.table.owners[node]; o != nil {
+			srv.sessions[node] = &sessionState{epoch: o.epoch, length: o.length, last: srv.now}
 		}
 	case SessionEnded:
-		if s := k.sessions[node]; s != nil && s.epoch == c.Claim.Session.Epoch {
-			delete(k.sessions, node)
+		if s := srv.sessions[node]; s != nil && s.epoch == c.Claim.Session.Epoch {
+			delete(srv.sessions, node)
 		}
 	case ClaimQueued:
-		k.queued(&c.Claim)
-		k.arm(&c.Claim)
-		k.recallFor(&c.Claim)
+		srv.queued(&c.Claim)
+		srv.startTimer(&c.Claim)
+		srv.recallFor(&c.Claim)
 	case ClaimGranted:
-		k.arm(&c.Claim)
-		k.programs.granted(k.now, &c.Claim)
-		if o := k.table.claims[id]; o != nil {
-			k.recall(o)
-			k.noteRemnants(o)
-			if k.waits[id] {
-				k.sendGrant(o)
+		srv.startTimer(&c.Claim)
+		srv.programs.granted(srv.now, &c.Claim)
+		if o := srv.table.claims[id]; o != nil {
+			srv.markForRecall(o)
+			srv.noteRemnants(o)
+			if srv.waits[id] {
+				srv.sendGrant(o)
 			}
 		}
-		delete(k.waits, id)
+		delete(srv.waits, id)
 	case ClaimAged:
-		k.aged(id)
+		srv.aged(id)
 	case ClaimEnded:
-		delete(k.timers, id)
-		delete(k.recalls, id)
-		delete(k.waits, id)
-		delete(k.renewals, id)
-		delete(k.remnants, id)
-		k.programs.ended(k.now, id, c.Cause)
+		delete(srv.timers, id)
+		delete(srv.recalls, id)
+		delete(srv.waits, id)
+		delete(srv.renewals, id)
+		delete(srv.remnants, id)
+		srv.programs.ended(srv.now, id, c.Cause)
 		if c.Cause != Released && c.Cause != Abandoned || c.Claim.Session.Epoch == 0 {
-			k.send(node, &Gone{id, c.Claim.Token, c.Cause, c.By}, false)
+			srv.send(node, &Gone{id, c.Claim.Token, c.Cause, c.By}, false)
 		}
 	}
 }
 
 // sendGrant notifies c's node that c, which was queued, is now granted.
-func (k *Server) sendGrant(c *claim) {
-	m := &ClaimUpdate{Request: c.Request, Index: k.table.index}
-	if s := k.sessions[c.Session.Node]; s != nil {
+func (srv *Server) sendGrant(c *claim) {
+	m := &ClaimUpdate{Request: c.Request, Index: srv.table.index}
+	if s := srv.sessions[c.Session.Node]; s != nil {
 		m.Number = s.number
 	}
-	if t := k.timers[c.Request]; t != nil && c.TTL > 0 {
-		m.Remaining = max(t.deadline-k.now-(paddedTTL(c.TTL)-c.TTL), 0)
+	if t := srv.timers[c.Request]; t != nil && c.TTL > 0 {
+		m.Remaining = max(t.deadline-srv.now-(paddedTTL(c.TTL)-c.TTL), 0)
 	}
-	r := k.table.answer(c)
+	r := srv.table.answer(c)
 	m.Result = r.encode()
-	k.send(c.Session.Node, m, false)
+	srv.send(c.Session.Node, m, false)
 }
 
 // recallFor marks the delegations that overlap the queued claim c for recall.
-func (k *Server) recallFor(c *Claim) {
+func (srv *Server) recallFor(c *Claim) {
 	for _, s := range c.Scopes {
-		k.table.places.overlapping(s, heldOnes, func(o *claim) bool {
-			k.recall(o)
+		srv.table.tree.overlapping(s, heldOnes, func(o *claim) bool {
+			srv.markForRecall(o)
 			return true
 		})
 	}
 }
 
 // aged answers the renewal that was waiting for the claim's TTL to be logged.
-func (k *Server) aged(id RequestID) {
-	a, ok := k.renewals[id]
-	c, t := k.table.claims[id], k.timers[id]
+func (srv *Server) aged(id RequestID) {
+	a, ok := srv.renewals[id]
+	c, t := srv.table.claims[id], srv.timers[id]
 	if !ok || c == nil || c.Remaining != c.TTL {
 		return
 	}
-	delete(k.renewals, id)
+	delete(srv.renewals, id)
 	if t != nil && t.proposed == 0 {
-		t.deadline = k.now + paddedTTL(c.TTL)
-		k.send(a.node, &Renewed{a.number, id, c.TTL}, true)
+		t.deadline = srv.now + paddedTTL(c.TTL)
+		srv.send(a.node, &Renewed{a.number, id, c.TTL}, true)
 	}
 }
 
-func (k *Server) sendRecalls() {
-	for _, id := range slices.SortedFunc(maps.Keys(k.recalls), compareIDs) {
-		c := k.table.claims[id]
+// sendRecalls recalls the delegations for which claims are queued. It repeats a recall after resendInterval, or at once
+// if more scopes are wanted.
+func (srv *Server) sendRecalls() {
+	for _, id := range slices.SortedFunc(maps.Keys(srv.recalls), compareIDs) {
+		c := srv.table.claims[id]
 		if c == nil || !c.Held {
-			delete(k.recalls, id)
+			delete(srv.recalls, id)
 			continue
 		}
-		needed := k.table.needed(c)
+		needed := srv.table.wantedScopes(c)
 		switch {
 		case len(needed) == 0:
-			delete(k.recalls, id)
-		case k.now >= k.recalls[id].at+resendInterval || !k.recalls[id].asks(needed):
-			k.recalls[id] = recalling{k.now, needed}
-			if s := k.sessions[c.Session.Node]; s != nil {
-				s.noteRecall(k.now, id, needed)
+			delete(srv.recalls, id)
+		case srv.now >= srv.recalls[id].at+resendInterval || !srv.recalls[id].includes(needed):
+			srv.recalls[id] = sentRecall{srv.now, needed}
+			if s := srv.sessions[c.Session.Node]; s != nil {
+				s.noteRecall(srv.now, id, needed)
 			}
-			k.send(c.Session.Node, &Recall{id, c.Token, needed}, false)
+			srv.send(c.Session.Node, &Recall{id, c.Token, needed}, false)
 		}
 	}
 }
 
-// needed returns the scopes of the delegation c that other claims wait for. If there are more than maxNeeded, it
+// wantedScopes returns the scopes of the delegation c that other claims wait for. If there are more than maxNeeded, it
 // returns the whole folder, so that all of c is released.
-func (t *Table) needed(c *claim) []Scope {
+func (t *Table) wantedScopes(c *claim) []Scope {
 	var out []Scope
 	t.searches++
 	search := t.searches
 	for _, s := range c.Scopes {
-		t.places.overlapping(s, waitingOnes, func(o *claim) bool {
-			if o.marked == search || c.passes(o) {
+		t.tree.overlapping(s, waitingOnes, func(o *claim) bool {
+			if o.lastSearch == search || c.neverBlocks(o) {
 				return true
 			}
-			o.marked = search
+			o.lastSearch = search
 			for _, u := range o.Scopes {
 				if !c.excludes(u) && slices.ContainsFunc(c.Scopes, u.Overlaps) {
 					out = append(out, u)
@@ -495,28 +519,28 @@ func (t *Table) needed(c *claim) []Scope {
 }
 
 // Next returns the latest time at which Tick must be called.
-func (k *Server) Next() time.Duration {
-	next := k.now + MaxLength
-	for _, s := range k.sessions {
+func (srv *Server) Next() time.Duration {
+	next := srv.now + MaxLength
+	for _, s := range srv.sessions {
 		next = min(next, max(s.last+grace(s.length), s.closing+resendInterval))
 	}
-	for id, t := range k.timers {
+	for id, t := range srv.timers {
 		due := t.deadline
-		if c := k.table.claims[id]; c != nil {
-			due = min(due, k.ageAt(c, t))
+		if c := srv.table.claims[id]; c != nil {
+			due = min(due, srv.ageAt(c, t))
 		}
 		if t.proposed != 0 {
 			due = t.proposed + resendInterval
 		}
 		next = min(next, due)
 	}
-	for _, proposed := range k.ahead {
+	for _, proposed := range srv.secondClaims {
 		if proposed != 0 {
 			next = min(next, proposed+resendInterval)
 		}
 	}
-	for _, r := range k.recalls {
+	for _, r := range srv.recalls {
 		next = min(next, r.at+resendInterval)
 	}
-	return max(next, k.now)
+	return max(next, srv.now)
 }

@@ -7,80 +7,84 @@ import (
 	"time"
 )
 
-// This file has how a Server ends the sessions and claims whose time is up, or whose node is gone.
+// This file ends the sessions and claims whose time is up, or whose node is gone. The Server proposes a command for
+// each, and repeats it until the table has changed. server.go has the whole.
 
 // Died expires the session of a node whose process is known to have exited.
-func (k *Server) Died(now time.Duration, node NodeID) {
-	k.now = now
-	if s := k.sessions[node]; s != nil && s.closing == 0 {
+func (srv *Server) Died(now time.Duration, node NodeID) {
+	srv.now = now
+	if s := srv.sessions[node]; s != nil && s.closing == 0 {
 		s.last = now - grace(s.length)
 	}
 }
 
-// Crashed ends the delegations and the mount's locks of a node whose process appears, from the network, to have exited.
-// Its explicit locks last until its session expires: they may protect more than files, where no token fences them.
-func (k *Server) Crashed(now time.Duration, node NodeID) {
-	k.now = now
-	for _, id := range slices.SortedFunc(maps.Keys(k.table.claims), compareIDs) {
-		if c := k.table.claims[id]; !c.Explicit() && c.Session.Node == node {
-			k.propose(&End{Endings: []Ending{{Request: id}}, Cause: Expired}, requestKey{})
+// Crashed ends the delegations and the programs' locks of a node whose process appears, from the network, to have
+// exited. That guess may be wrong. So the node's explicit locks last until its session expires: they may protect other
+// things than files, where no token fences the holder.
+func (srv *Server) Crashed(now time.Duration, node NodeID) {
+	srv.now = now
+	for _, id := range slices.SortedFunc(maps.Keys(srv.table.claims), compareIDs) {
+		if c := srv.table.claims[id]; !c.Explicit() && c.Session.Node == node {
+			srv.propose(&End{Endings: []Ending{{Request: id}}, Cause: Expired}, requestKey{})
 		}
 	}
 }
 
 // Removed ends all claims of a node that is no longer a member, also those that would outlive its session. It may be
 // called again and again.
-func (k *Server) Removed(now time.Duration, node NodeID) {
-	o := k.table.owners[node]
+func (srv *Server) Removed(now time.Duration, node NodeID) {
+	o := srv.table.owners[node]
 	if o == nil {
 		return
 	}
 	for _, c := range o.claims {
-		if t := k.timers[c.Request]; t != nil && t.cause == Forced {
+		if t := srv.timers[c.Request]; t != nil && t.cause == Forced {
 			continue
 		}
-		k.timers[c.Request] = &timer{cause: Forced, deadline: now}
+		srv.timers[c.Request] = &timer{cause: Forced, deadline: now}
 		if c.Delegation { // its loans may still be in use
-			k.timers[c.Request].deadline += LoanLength
+			srv.timers[c.Request].deadline += LoanLength
 		}
 	}
 }
 
-func (k *Server) endSessions() {
-	for _, node := range slices.SortedFunc(maps.Keys(k.sessions), compareIDs) {
-		s := k.sessions[node]
-		if k.now < s.last+grace(s.length) || s.closing != 0 && k.now < s.closing+resendInterval {
+// endSessions proposes to close the sessions that have been silent for too long.
+func (srv *Server) endSessions() {
+	for _, node := range slices.SortedFunc(maps.Keys(srv.sessions), compareIDs) {
+		s := srv.sessions[node]
+		if srv.now < s.last+grace(s.length) || s.closing != 0 && srv.now < s.closing+resendInterval {
 			continue
 		}
-		s.closing = max(k.now, 1)
-		k.propose(&Close{Session{node, s.epoch}, Expired}, requestKey{})
+		s.closing = max(srv.now, 1)
+		srv.propose(&Close{Session{node, s.epoch}, Expired}, requestKey{})
 	}
 }
 
 func compareIDs[ID NodeID | RequestID](a, b ID) int { return bytes.Compare(a[:], b[:]) }
 
-func (k *Server) endClaims() {
+// endClaims proposes to end the claims whose timers have run out, and to log the remaining time of long TTLs.
+func (srv *Server) endClaims() {
 	age := new(Age)
-	for _, id := range slices.SortedFunc(maps.Keys(k.timers), compareIDs) {
-		t, c := k.timers[id], k.table.claims[id]
+	for _, id := range slices.SortedFunc(maps.Keys(srv.timers), compareIDs) {
+		t, c := srv.timers[id], srv.table.claims[id]
 		switch {
-		case c == nil || t.proposed != 0 && k.now < t.proposed+resendInterval:
-		case k.now >= t.deadline:
-			t.proposed = max(k.now, 1)
-			k.propose(&End{Endings: []Ending{{Request: id, Token: c.Token}}, Cause: t.cause}, requestKey{})
-		case k.now >= k.ageAt(c, t) && len(age.Remaining) < maxScopes:
-			t.aged = k.now
-			age.Remaining = append(age.Remaining, Remaining{id, t.deadline - k.now})
+		case c == nil || t.proposed != 0 && srv.now < t.proposed+resendInterval:
+		case srv.now >= t.deadline:
+			t.proposed = max(srv.now, 1)
+			srv.propose(&End{Endings: []Ending{{Request: id, Token: c.Token}}, Cause: t.cause}, requestKey{})
+		case srv.now >= srv.ageAt(c, t) && len(age.Remaining) < maxScopes:
+			t.aged = srv.now
+			age.Remaining = append(age.Remaining, Remaining{id, t.deadline - srv.now})
 		}
 	}
 	if len(age.Remaining) > 0 {
-		k.propose(age, requestKey{})
+		srv.propose(age, requestKey{})
 	}
 }
 
 // ageAt returns when c's remaining TTL should next be logged. For a short TTL it returns the deadline, which means
 // never.
-func (k *Server) ageAt(c *claim, t *timer) time.Duration {
+func (srv *Server) ageAt(c *claim, t *timer) time.Duration {
 	if !c.Held || c.TTL <= agedTTL {
 		return t.deadline
 	}

@@ -26,7 +26,7 @@ type world struct {
 	rough  bool // whether anything fails at all
 	still  bool // nobody begins anything new
 	ids    uint64
-	judge  *judge
+	judge  *historyChecker
 }
 
 type simEvent struct {
@@ -75,7 +75,7 @@ const simVoters = 3
 
 func newWorld(t testing.TB, seed uint64, nodes int, rough bool) *world {
 	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 77)), rough: rough, term: 1}
-	w.judge = newJudge(w)
+	w.judge = newHistoryChecker(w)
 	for n := range nodes {
 		s := &simNode{w: w, n: n, id: nodeID(byte(n + 1)), offset: time.Duration(w.r.IntN(1000)) * time.Hour}
 		if rough {
@@ -94,7 +94,7 @@ func newWorld(t testing.TB, seed uint64, nodes int, rough bool) *world {
 	}
 	w.lead(0)
 	if rough {
-		w.after(w.upTo(20*time.Second), w.trouble)
+		w.after(w.upTo(20*time.Second), w.injectFault)
 	}
 	return w
 }
@@ -173,7 +173,7 @@ func (s *simNode) flush() {
 		if s.w.rough && s.w.r.IntN(20) == 0 || !s.reaches(to) {
 			to = s.w.nodes[s.w.r.IntN(simVoters)]
 		}
-		s.w.carry(s, to, func() { to.fromHolder(s.id, b) })
+		s.w.transmit(s, to, func() { to.fromHolder(s.id, b) })
 	}
 	for _, e := range events {
 		s.app.event(e)
@@ -183,8 +183,8 @@ func (s *simNode) flush() {
 	}
 }
 
-// carry brings something from one machine to another, or not.
-func (w *world) carry(from, to *simNode, do func()) {
+// transmit brings something from one machine to another, or not.
+func (w *world) transmit(from, to *simNode, do func()) {
 	times := 1
 	if w.rough && from != to {
 		switch k := w.r.IntN(100); {
@@ -283,7 +283,7 @@ func (s *simNode) tickServer() {
 			if l.Verify && !s.leads(k) {
 				return
 			}
-			s.w.carry(s, to, func() { to.fromServer(b) })
+			s.w.transmit(s, to, func() { to.fromServer(b) })
 		})
 	}
 }
@@ -347,8 +347,8 @@ func (w *world) elect() {
 	w.after(time.Second, w.elect)
 }
 
-// trouble makes one thing go wrong, and comes again.
-func (w *world) trouble() {
+// injectFault makes one thing go wrong, and comes again.
+func (w *world) injectFault() {
 	if !w.rough {
 		return
 	}
@@ -383,11 +383,11 @@ func (w *world) trouble() {
 	if l := w.nodes[w.leader]; !l.majority() || w.now < l.paused || l.server == nil {
 		w.after(time.Second, w.elect)
 	}
-	w.after(w.upTo(15*time.Second), w.trouble)
+	w.after(w.upTo(15*time.Second), w.injectFault)
 }
 
-// settle repairs all faults, lets all waiters get their locks, and checks that the voters agree.
-func (w *world) settle() {
+// healAndCheck repairs all faults, lets all waiters get their locks, and checks that the voters agree.
+func (w *world) healAndCheck() {
 	w.rough, w.still, w.split = false, true, 0
 	for _, s := range w.nodes {
 		s.paused, s.cut, s.app.stopped = 0, 0, true

@@ -8,6 +8,9 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file encodes and restores the whole Table, for Raft's snapshots and for the copies that nodes send each other. A
+// snapshot may come from a peer, so Restore validates it.
+
 // snapshotFormat is the version of the format, in its first field.
 const snapshotFormat = 1
 
@@ -52,11 +55,11 @@ func (s *snapshot) fields(c *wire.Codec) {
 	}
 	wire.Uint(c, 2, &s.generation)
 	wire.Uint(c, 3, &s.index)
-	wire.Uint(c, 4, &s.last)
+	wire.Uint(c, 4, &s.lastToken)
 	wire.Uint(c, 5, &s.seq)
 	wire.Each(c, 6, slices.Values(s.byNode), (*owner).fields, s.takeOwner)
 	wire.Each(c, 7, slices.Values(s.bySeq), (*claim).fields, s.takeClaim)
-	wire.Each(c, 8, s.allLefts, (*storedLeft).fields, s.takeLeft)
+	wire.Each(c, 8, s.allVersions, (*storedVersion).fields, s.takeVersion)
 	wire.Each(c, 9, s.allFinished, (*storedEnd).fields, s.takeFinished)
 }
 
@@ -81,7 +84,7 @@ func (c *claim) fields(w *wire.Codec) {
 	c.Claim.fields(w)
 	wire.Uint(w, 13, &c.seq)
 	desiredField(w, 14, &c.desired)
-	wire.Bool(w, 23, &c.changed)
+	wire.Bool(w, 23, &c.scopesChanged)
 }
 
 func (s *snapshot) takeClaim(c *claim) error {
@@ -89,23 +92,23 @@ func (s *snapshot) takeClaim(c *claim) error {
 	return nil
 }
 
-// A storedLeft is the snapshot form of a left record.
-type storedLeft struct {
+// A storedVersion is the snapshot form of a lastVersion.
+type storedVersion struct {
 	left   []LastVersion // exactly one
 	except []Scope
 	index  uint64
 }
 
-func (l *storedLeft) fields(c *wire.Codec) {
+func (l *storedVersion) fields(c *wire.Codec) {
 	wire.List(c, 1, &l.left, 1, (*LastVersion).fields)
 	scopesField(c, 2, &l.except, MaxExcept)
 	wire.Uint(c, 5, &l.index)
 }
 
-// allLefts yields the left records, oldest first.
-func (s *snapshot) allLefts(yield func(*storedLeft) bool) {
-	stored := storedLeft{left: make([]LastVersion, 1)}
-	for at := s.lefts.order.Front(); at != nil; at = at.Next() {
+// allVersions yields the last versions, oldest first.
+func (s *snapshot) allVersions(yield func(*storedVersion) bool) {
+	stored := storedVersion{left: make([]LastVersion, 1)}
+	for at := s.lastVersions.order.Front(); at != nil; at = at.Next() {
 		l := at.Value.(*lastVersion)
 		if stored.left[0], stored.except, stored.index = l.LastVersion, l.except, l.index; !yield(&stored) {
 			return
@@ -113,14 +116,14 @@ func (s *snapshot) allLefts(yield func(*storedLeft) bool) {
 	}
 }
 
-func (s *snapshot) takeLeft(l *storedLeft) error {
+func (s *snapshot) takeVersion(l *storedVersion) error {
 	if len(l.left) != 1 {
 		return malformed("%d versions left behind in one", len(l.left))
 	}
-	if err := cmp.Or(checkLeft(l.left), checkScopes(l.except, MaxExcept)); err != nil {
+	if err := cmp.Or(checkLastVersions(l.left), checkScopes(l.except, MaxExcept)); err != nil {
 		return err
 	}
-	s.lefts.note(l.left[0], l.except, l.index, ^uint64(0))
+	s.lastVersions.record(l.left[0], l.except, l.index, ^uint64(0))
 	return nil
 }
 
@@ -173,11 +176,11 @@ func (s *snapshot) build() error {
 		}
 		s.claims[c.Request] = c
 		c.owner.claims = append(c.owner.claims, c)
-		s.resize(c, len(c.Scopes))
+		s.addScopeCount(c, len(c.Scopes))
 		if !c.Held {
 			s.waiting++
 		}
-		s.places.insert(c)
+		s.tree.insert(c)
 	}
 	return nil
 }

@@ -8,6 +8,13 @@ import (
 	"time"
 )
 
+// This file has the Table, and the commands for sessions, releases and TTLs. acquire.go has those that grant and narrow
+// claims. The package comment has the terms.
+//
+// A claim is queued or held. Acquire creates it in either state, and a queued claim becomes held when a command frees
+// its scopes. End removes a claim, and so does the end of its session, unless it is a held free claim. The table then
+// remembers the request's ID (finished.go), and the versions that an exclusive holder left (lastversion.go).
+
 // A Table is the replicated state: sessions, claims, and the versions that holders left. Only Apply changes it, and the
 // same commands produce the same table and Snapshot on every machine. It is not safe for concurrent use.
 //
@@ -18,16 +25,17 @@ type Table struct {
 
 	generation uint64
 	index      uint64 // of the last command
-	last       uint64 // index of the last token
+	lastToken  uint64 // the Index of the last token
 	seq        uint64 // of the last claim
 
-	owners   map[NodeID]*owner
-	claims   map[RequestID]*claim
-	places   *lockTree
-	lefts    *lastVersions
-	finished *finished
-	waiting  int // number of queued claims
-	scopes   int // total of all claims
+	owners       map[NodeID]*owner
+	claims       map[RequestID]*claim
+	tree         *lockTree
+	lastVersions *lastVersions
+	finished     *finished
+	waiting      int // number of queued claims
+	scopes       int // number of scopes in all claims
+	// searches numbers the searches in tree, so that each can visit a claim only once: see claim.lastSearch.
 	searches uint64
 }
 
@@ -60,8 +68,8 @@ const (
 func NewTable(watch func(Change)) *Table {
 	at := &lockTree{names: make(map[string]*lockNode)}
 	return &Table{
-		watch: watch, owners: make(map[NodeID]*owner), claims: make(map[RequestID]*claim), places: at,
-		lefts: &lastVersions{places: at, order: list.New()}, finished: &finished{reasons: make(map[RequestID]Reason)},
+		watch: watch, owners: make(map[NodeID]*owner), claims: make(map[RequestID]*claim), tree: at,
+		lastVersions: &lastVersions{tree: at, order: list.New()}, finished: &finished{reasons: make(map[RequestID]Reason)},
 	}
 }
 
@@ -98,7 +106,7 @@ func (t *Table) apply(index uint64, command []byte) Result {
 func (t *Table) Raise(generation uint64) { (&Raise{generation}).apply(t) }
 
 // apply starts a new generation. A recovered table may be older than what its nodes have seen, so all sessions end and
-// all left records are dropped. Free claims stay, with their old tokens.
+// all last versions are dropped. Free claims stay, with their old tokens.
 func (c *Raise) apply(t *Table) Result {
 	if c.Generation <= t.generation {
 		return Result{Status: Done}
@@ -109,18 +117,18 @@ func (c *Raise) apply(t *Table) Result {
 			t.endSession(o, Closed)
 		}
 	}
-	for at := t.lefts.order.Front(); at != nil; at = t.lefts.order.Front() {
-		t.lefts.forget(at.Value.(*lastVersion))
+	for at := t.lastVersions.order.Front(); at != nil; at = t.lastVersions.order.Front() {
+		t.lastVersions.forget(at.Value.(*lastVersion))
 	}
 	return Result{Status: Done}
 }
 
 func deny(r Reason) Result { return Result{Status: Denied, Reason: r} }
 
-// token returns the token of the next grant.
-func (t *Table) token() Token {
-	t.last = max(t.last+1, t.index)
-	return Token{t.generation, t.last}
+// nextToken returns the token of the next grant.
+func (t *Table) nextToken() Token {
+	t.lastToken = max(t.lastToken+1, t.index)
+	return Token{t.generation, t.lastToken}
 }
 
 func (t *Table) notify(what ChangeKind, c *claim, cause Cause, by string) {
@@ -135,6 +143,7 @@ func (t *Table) notifySession(what ChangeKind, o *owner, cause Cause) {
 	}
 }
 
+// apply opens the session, and ends the node's previous one. Repeating the Open of the current session changes nothing.
 func (c *Open) apply(t *Table) Result {
 	// The epoch derives from the random request ID, so it is unique even in a table that replaces this one.
 	epoch := c.epoch()
@@ -196,6 +205,8 @@ func (t *Table) dropOwner(o *owner) {
 	}
 }
 
+// apply ends the claims, and grants those that waited for them. It spares a claim that is not held under the given
+// token, or that was granted before its timeout reached the log.
 func (c *End) apply(t *Table) Result {
 	var freed []Scope
 	r := Result{Status: Done}
@@ -211,7 +222,7 @@ func (c *End) apply(t *Table) Result {
 			continue
 		}
 		freed = append(freed, k.Scopes...)
-		t.leave(k, e.Left, c.Seen)
+		t.recordLastVersions(k, e.Left, c.Seen)
 		t.finish(k, c.Cause, c.By)
 		t.dropOwner(k.owner)
 	}
@@ -219,8 +230,9 @@ func (c *End) apply(t *Table) Result {
 	return r
 }
 
-// leave records the versions that the holder of c left, which it computed after the log index seen.
-func (t *Table) leave(c *claim, left []LastVersion, seen uint64) {
+// recordLastVersions stores the versions that the holder of c reports as it releases scopes. seen is a log index from
+// before the holder computed them.
+func (t *Table) recordLastVersions(c *claim, left []LastVersion, seen uint64) {
 	if !c.Held || c.Mode != Exclusive {
 		return
 	}
@@ -229,10 +241,10 @@ func (t *Table) leave(c *claim, left []LastVersion, seen uint64) {
 			continue
 		}
 		l.Token = c.Token
-		if t.lefts.lostSince(l.Scope, seen) {
+		if t.lastVersions.lostSince(l.Scope, seen) {
 			l.Version = "" // the lost version may be newer
 		}
-		t.lefts.note(l, within(c.Except, l.Scope), t.index, seen)
+		t.lastVersions.record(l, within(c.Except, l.Scope), t.index, seen)
 	}
 }
 
@@ -249,19 +261,20 @@ func within(scopes []Scope, s Scope) []Scope {
 
 // finish removes c from the table. The caller must call promote to grant its scopes to queued claims.
 func (t *Table) finish(c *claim, cause Cause, by string) {
-	t.places.remove(c)
+	t.tree.remove(c)
 	delete(t.claims, c.Request)
 	o := c.owner
 	if i := slices.Index(o.claims, c); i >= 0 {
 		o.claims = slices.Delete(o.claims, i, i+1)
 	}
-	t.resize(c, -len(c.Scopes))
+	t.addScopeCount(c, -len(c.Scopes))
 	if !c.Held {
 		t.waiting--
 	}
+	// The holder has not reported its versions, so they are recorded as lost.
 	if c.Held && c.Mode == Exclusive && cause != Released {
 		for _, s := range c.Scopes {
-			t.lefts.note(LastVersion{Scope: s, Token: c.Token}, within(c.Except, s), t.index, t.index)
+			t.lastVersions.record(LastVersion{Scope: s, Token: c.Token}, within(c.Except, s), t.index, t.index)
 		}
 	}
 	// A claim that was queued when its session ended is not recorded as finished: it may be requested again in another

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestOneHolderOfWhatOverlaps(t *testing.T) {
+func TestOverlappingScopesHaveOneExclusiveHolder(t *testing.T) {
 	for _, row := range []struct {
 		name       string
 		held, asks Scope
@@ -45,7 +45,7 @@ func TestOneHolderOfWhatOverlaps(t *testing.T) {
 	}
 }
 
-func TestWhoAskedFirstIsServedFirst(t *testing.T) {
+func TestClaimsAreGrantedInRequestOrder(t *testing.T) {
 	g := newRig(t)
 	a, b, c := g.session(1), g.session(2), g.session(3)
 	g.want(share(1, a, onePath("p")), Granted, NoReason)
@@ -66,7 +66,7 @@ func TestWhoAskedFirstIsServedFirst(t *testing.T) {
 	}
 }
 
-func TestPermits(t *testing.T) {
+func TestPermitsLimitTheNumberOfHolders(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	for n, s := range []Session{a, a, b} {
@@ -108,8 +108,8 @@ func TestABatchIsAllOrNothing(t *testing.T) {
 	}
 }
 
-// RaftLock let every replica's own clock end locks. Here only commands do: no command, no end.
-func TestRaftLockL1ExpiryIsInTheLog(t *testing.T) {
+// If each voter's own clock expired locks, their tables would differ.
+func TestOnlyACommandExpiresALock(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	k := lock(1, a, named("n"))
@@ -125,8 +125,8 @@ func TestRaftLockL1ExpiryIsInTheLog(t *testing.T) {
 	}
 }
 
-// RaftLock gave two that were promoted by one event the same fencing token.
-func TestRaftLockL2NoTwoGrantsShareAToken(t *testing.T) {
+// One command may grant several queued claims, and each needs its own fencing token.
+func TestNoTwoGrantsShareAToken(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	g.want(lock(1, a, tree("")), Granted, NoReason)
@@ -156,8 +156,8 @@ func TestRaftLockL2NoTwoGrantsShareAToken(t *testing.T) {
 	}
 }
 
-// RaftLock let a client lock again what it had: two processes with one ID both held it.
-func TestRaftLockL3TheSameNodeDoesNotHoldTwice(t *testing.T) {
+// Two processes on one node must exclude each other, too.
+func TestNodeCannotHoldOneLockTwice(t *testing.T) {
 	g := newRig(t)
 	a := g.session(1)
 	first := g.want(lock(1, a, onePath("p")), Granted, NoReason).Grant.Token
@@ -181,8 +181,8 @@ func TestRaftLockL3TheSameNodeDoesNotHoldTwice(t *testing.T) {
 	}
 }
 
-// RaftLock restarted all TTLs when it read a snapshot. This table has only durations, and logs their ageing.
-func TestRaftLockL4DurationsDoNotShift(t *testing.T) {
+// Restoring a snapshot must not restart a TTL. The table has only durations, and logs the time that remains.
+func TestRemainingTTLSurvivesASnapshot(t *testing.T) {
 	g := newRig(t)
 	a := g.session(1)
 	k := lock(1, a, onePath("p"))
@@ -201,8 +201,8 @@ func TestRaftLockL4DurationsDoNotShift(t *testing.T) {
 	}
 }
 
-// RaftLock did not take note of the index of commands that failed.
-func TestRaftLockL5FailedCommandsAdvanceTheIndex(t *testing.T) {
+// A command that fails is still part of the log.
+func TestFailedCommandsAdvanceTheIndex(t *testing.T) {
 	g := newRig(t)
 	a := g.session(1)
 	before := g.table.Index()
@@ -221,8 +221,8 @@ func TestRaftLockL5FailedCommandsAdvanceTheIndex(t *testing.T) {
 	}
 }
 
-// In id-lock, a loser was answered that its transaction does not exist. It had to retry, and timing decided the winner.
-func TestIDLockLosersAreQueued(t *testing.T) {
+// If the losers of a race had to retry, timing would decide who gets the lock next.
+func TestCompetingRequestsAreQueued(t *testing.T) {
 	g := newRig(t)
 	a, b, c := g.session(1), g.session(2), g.session(3)
 	g.want(lock(1, a, named("n")), Granted, NoReason)
@@ -283,7 +283,7 @@ func TestASessionThatIsOverHoldsNothing(t *testing.T) {
 }
 
 // A request has one identity on all nodes. A second node is notified neither of its grant nor of its waiting.
-func TestARequestIsOneForAllNodes(t *testing.T) {
+func TestRequestIDIsActiveThroughOneNodeOnly(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	free := func(s Session) *Acquire {
@@ -314,7 +314,7 @@ func TestARequestIsOneForAllNodes(t *testing.T) {
 	g.want(free(g.session(3)), Denied, Freed)
 }
 
-func TestOpeningASessionTwiceIsOnce(t *testing.T) {
+func TestOpenIsIdempotent(t *testing.T) {
 	g := newRig(t)
 	o := &Open{Request: id(7), Node: nodeID(1), Length: time.Second}
 	first := Session{nodeID(1), g.want(o, Done, NoReason).Epoch}
@@ -349,7 +349,7 @@ func TestForceFencesTheHolder(t *testing.T) {
 	}
 }
 
-func TestACancelThatComesFirstHolds(t *testing.T) {
+func TestEndMayOvertakeItsAcquire(t *testing.T) {
 	g := newRig(t)
 	a := g.session(1)
 	g.want(release(1), Done, NoReason)
@@ -364,7 +364,7 @@ func TestACancelThatComesFirstHolds(t *testing.T) {
 	}
 }
 
-func TestLimits(t *testing.T) {
+func TestCommandsBeyondTheLimitsAreRejected(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
 	g.want(lock(1, a, onePath("p")), Granted, NoReason)
@@ -396,7 +396,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-func TestTooManyClaimsOfOneNode(t *testing.T) {
+func TestClaimsOfOneNodeAreLimited(t *testing.T) {
 	table := NewTable(nil)
 	index := uint64(0)
 	apply := func(c Command) *Result {

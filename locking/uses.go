@@ -6,25 +6,29 @@ import (
 	"time"
 )
 
-// A use normally lasts for milliseconds, and a recalled delegation is released when its uses have ended. A use that
-// lasts must not keep a wide delegation from the other nodes. So it gets a claim of its own: a delegation on its scope
-// alone. That claim is requested while the wide one is still held, takes over the tokens of the use, and is released
-// when the use ends. If other nodes already wait for the scope, the leader makes way for it: see queuejump.go.
+// This file counts the uses of a Holder's delegations. A use normally lasts for milliseconds, and a recalled delegation
+// is released when its uses have ended (recall.go).
+//
+// A long use, such as a program's lock, must not keep a wide delegation from the other nodes. So it gets a dedicated
+// claim: a delegation on its scope alone. That claim is requested while the wide one is still held, so no other node
+// can get the scope in between. It continues the tokens under which the use began, and is released when the use ends.
+// If other nodes are already queued for the scope, it overtakes them: see queuejump.go.
 
 const (
-	// stuckAfter is how long a recall waits for the uses inside its scopes until these get claims of their own.
-	stuckAfter = 200 * time.Millisecond
-	// maxStuck is the most uses that get such claims at once. More are bulk work, which narrows its uses by itself.
-	maxStuck = 256
+	// longUseAfter is how long uses may delay a recall before they get dedicated claims.
+	longUseAfter = 200 * time.Millisecond
+	// maxLongUses is the most uses that get dedicated claims at once. A larger number is bulk work, which calls
+	// NarrowUse by itself.
+	maxLongUses = 256
 )
 
-// A use is all current uses of one scope.
+// A use counts the work that is in progress on one scope.
 type use struct {
-	count   int
-	under   []Token       // of the claims under which they began
-	own     *holding      // its own claim, which is held; nil: it needs the claims of under
-	asked   *holding      // an own claim that is not granted yet
-	refused time.Duration // when the table last refused one, or 0
+	count     int
+	tokens    []Token       // of the claims under which the work began
+	dedicated *holding      // its dedicated claim once that is held, or nil
+	requested *holding      // a dedicated claim that is not granted yet, or nil
+	refusedAt time.Duration // when a dedicated claim was last refused, or 0
 }
 
 // beginUse adds a use of s under the claims with the given tokens.
@@ -36,12 +40,12 @@ func (h *Holder) beginUse(s Scope, tokens ...Token) {
 	}
 	u.count++
 	for _, t := range tokens {
-		if !slices.Contains(u.under, t) {
-			u.under = append(u.under, t)
+		if !slices.Contains(u.tokens, t) {
+			u.tokens = append(u.tokens, t)
 		}
 	}
-	if u.own != nil {
-		u.own.absorbed = u.under
+	if u.dedicated != nil {
+		u.dedicated.absorbed = u.tokens
 	}
 }
 
@@ -56,15 +60,15 @@ func (h *Holder) EndUse(scopes ...Scope) {
 			continue
 		}
 		delete(h.uses, s)
-		if u.asked != nil {
-			h.discard(u.asked)
+		if u.requested != nil {
+			h.discard(u.requested)
 		}
-		if u.own != nil { // not released here: after NarrowUse, parts of s may still need it
-			h.markRecalled(u.own, u.own.scopes)
+		if u.dedicated != nil { // not released here: after NarrowUse, parts of s may still need it
+			h.markRecalled(u.dedicated, u.dedicated.scopes)
 		}
 	}
-	if h.recalled > 0 {
-		h.giveUp()
+	if h.recallCount > 0 {
+		h.releaseRecalled()
 	}
 }
 
@@ -76,7 +80,7 @@ func (h *Holder) NarrowUse(scopes, parts []Scope) {
 		var tokens []Token
 		for _, s := range trees {
 			if s.Covers(part) {
-				tokens = append(tokens, h.uses[s].under...)
+				tokens = append(tokens, h.uses[s].tokens...)
 			}
 		}
 		h.beginUse(part, tokens...)
@@ -94,18 +98,19 @@ func (h *Holder) inUse(s Scope) bool {
 	return false
 }
 
-// needs reports whether a use in one of scopes depends on k.
-func (h *Holder) needs(k *holding, scopes ...Scope) bool {
+// usesDependOn reports whether a use in one of scopes depends on k.
+func (h *Holder) usesDependOn(k *holding, scopes ...Scope) bool {
 	for s, u := range h.uses {
-		if u.needs(k) && slices.ContainsFunc(scopes, s.Overlaps) && k.covers(s) {
+		if u.dependsOn(k) && slices.ContainsFunc(scopes, s.Overlaps) && k.covers(s) {
 			return true
 		}
 	}
 	return false
 }
 
-func (u *use) needs(k *holding) bool {
-	return u.own == nil && slices.ContainsFunc(u.under, k.answersTo)
+// dependsOn reports whether u began under k, or under a claim that k has replaced, and has no dedicated claim.
+func (u *use) dependsOn(k *holding) bool {
+	return u.dedicated == nil && slices.ContainsFunc(u.tokens, k.continuesToken)
 }
 
 // Declare gives the use of s a claim of its own, which shows all nodes that a program has locked it. It does nothing if
@@ -113,93 +118,98 @@ func (u *use) needs(k *holding) bool {
 func (h *Holder) Declare(now time.Duration, s Scope, owner string) {
 	h.now = now
 	if u := h.uses[s]; u != nil {
-		h.askOwn(s, u, WhyProgram, owner)
+		h.requestDedicated(s, u, WhyProgram, owner)
 	}
 }
 
-// askOwn requests an own claim for the use of s.
-func (h *Holder) askOwn(s Scope, u *use, why, owner string) {
-	if u.asked != nil {
-		h.discard(u.asked)
+// requestDedicated requests a dedicated claim for the use of s, in place of any earlier request.
+func (h *Holder) requestDedicated(s Scope, u *use, why, owner string) {
+	if u.requested != nil {
+		h.discard(u.requested)
 	}
 	id, err := h.Lock(h.now, &Acquire{Scopes: []Scope{s}, Delegation: true, Wait: MaxWait, Why: why, Owner: owner})
 	if err != nil {
-		u.refused = max(h.now, 1)
+		u.refusedAt = max(h.now, 1)
 		return
 	}
-	u.asked = h.claims[id]
-	u.asked.ofUse = true
+	u.requested = h.claims[id]
+	u.requested.dedicated = true
 }
 
-// ownGranted makes k the own claim of its use. A use whose claims were lost meanwhile stays lost.
-func (h *Holder) ownGranted(k *holding) {
+// dedicatedGranted makes k the dedicated claim of its use.
+func (h *Holder) dedicatedGranted(k *holding) {
 	s := k.scopes[0]
 	u := h.uses[s]
+	// The claims under which the use began may have been lost while k was being requested, and another node may have
+	// held the scope. k must not make their tokens valid again.
 	lost := func(t Token) bool { return !h.continues(s, t, func(*holding) bool { return true }) }
-	if u.under = slices.DeleteFunc(slices.Clone(u.under), lost); len(u.under) == 0 {
+	if u.tokens = slices.DeleteFunc(slices.Clone(u.tokens), lost); len(u.tokens) == 0 {
 		h.discard(k)
 		return
 	}
-	if u.own != nil {
-		h.discard(u.own)
+	if u.dedicated != nil {
+		h.discard(u.dedicated)
 	}
-	u.own, u.asked, k.absorbed = k, nil, u.under
-	h.giveUp()
+	u.dedicated, u.requested, k.absorbed = k, nil, u.tokens
+	h.releaseRecalled()
 }
 
-// ownRefused handles the refusal of k, which has been dropped. After a wait it is requested again.
-func (h *Holder) ownRefused(k *holding, reason Reason) {
+// dedicatedRefused handles the refusal of the dedicated claim k, which has been dropped. If its wait was ended, it is
+// requested again at once. Otherwise isolateLongUses may retry later.
+func (h *Holder) dedicatedRefused(k *holding, reason Reason) {
 	s := k.scopes[0]
 	if u := h.uses[s]; reason == Over {
-		h.askOwn(s, u, k.Why, k.Owner)
+		h.requestDedicated(s, u, k.Why, k.Owner)
 	} else {
-		u.refused = max(h.now, 1)
+		u.refusedAt = max(h.now, 1)
 	}
 }
 
-// forgetOwn detaches k from its use.
-func (h *Holder) forgetOwn(k *holding) {
+// detachDedicated detaches k from its use.
+func (h *Holder) detachDedicated(k *holding) {
 	switch u := h.uses[k.scopes[0]]; {
 	case u == nil:
-	case u.own == k:
-		u.own = nil
-	case u.asked == k:
-		u.asked = nil
+	case u.dedicated == k:
+		u.dedicated = nil
+	case u.requested == k:
+		u.requested = nil
 	}
 }
 
-// discard ends k without reporting versions. Nothing was changed under it that another claim does not report.
+// discard ends k without reporting versions. Use it only if nothing was changed under k, or another claim of this node
+// will report those changes.
 func (h *Holder) discard(k *holding) {
 	h.drop(k)
 	h.request(&End{Endings: []Ending{{Request: k.Request}}})
 }
 
-// unstick requests own claims for the uses that have kept a recall of more than their scope waiting.
-func (h *Holder) unstick() {
-	if h.recalled == 0 {
+// isolateLongUses requests dedicated claims for the uses that have delayed the recall of a wider scope for
+// longUseAfter.
+func (h *Holder) isolateLongUses() {
+	if h.recallCount == 0 {
 		return
 	}
-	stuck := make(map[Scope]*use)
+	longUses := make(map[Scope]*use)
 	for _, k := range h.claims {
-		if k.needed == nil || k.whole || h.now < k.recalledAt+stuckAfter {
+		if k.recalled == nil || k.releaseWhole || h.now < k.recalledAt+longUseAfter {
 			continue
 		}
 		for s, u := range h.uses {
-			if u.asked == nil && u.needs(k) && (u.refused == 0 || h.now >= u.refused+resendInterval) && k.heldUpBy(s) {
-				stuck[s] = u
+			if u.requested == nil && u.dependsOn(k) && (u.refusedAt == 0 || h.now >= u.refusedAt+resendInterval) && k.isDelayedBy(s) {
+				longUses[s] = u
 			}
 		}
 	}
-	if len(stuck) > maxStuck {
+	if len(longUses) > maxLongUses {
 		return
 	}
-	for _, s := range slices.SortedFunc(maps.Keys(stuck), Scope.Compare) {
-		h.askOwn(s, stuck[s], whyInUse, "")
+	for _, s := range slices.SortedFunc(maps.Keys(longUses), Scope.Compare) {
+		h.requestDedicated(s, longUses[s], whyInUse, "")
 	}
 }
 
-// heldUpBy reports whether a use of s keeps k from releasing other scopes, too.
-func (k *holding) heldUpBy(s Scope) bool {
+// isDelayedBy reports whether a use of s keeps k from releasing other scopes, too.
+func (k *holding) isDelayedBy(s Scope) bool {
 	wider := func(n Scope) bool { return n != s && n.Covers(s) }
-	return slices.ContainsFunc(k.needed, wider) && k.covers(s) && !slices.Equal(k.scopes, []Scope{s})
+	return slices.ContainsFunc(k.recalled, wider) && k.covers(s) && !slices.Equal(k.scopes, []Scope{s})
 }

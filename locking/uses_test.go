@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// obey answers each recall of a node, while some time passes.
-func (q *quiet) obey(n int, d time.Duration) {
+// answerRecalls answers each recall of a node, while some time passes.
+func (q *manualWorld) answerRecalls(n int, d time.Duration) {
 	s := q.nodes[n]
 	for ; d > 0; d -= 10 * time.Millisecond {
 		events := q.events[n]
@@ -25,7 +25,7 @@ func (q *quiet) obey(n int, d time.Duration) {
 }
 
 // useLong begins a use under a delegation of the whole folder, and returns whether it is still covered.
-func (q *quiet) useLong(n int, path string) (covered func() bool) {
+func (q *manualWorld) useLong(n int, path string) (covered func() bool) {
 	q.use(n, "first")
 	q.endUse(n, "first")
 	s := q.nodes[n]
@@ -33,31 +33,31 @@ func (q *quiet) useLong(n int, path string) (covered func() bool) {
 	return func() bool { return s.holder.Check(s.clock(), onePath(path), token) }
 }
 
-func (q *quiet) declare(n int, path string) {
+func (q *manualWorld) declare(n int, path string) {
 	s := q.nodes[n]
 	s.holder.Declare(s.clock(), onePath(path), "editor")
 	s.flush()
-	q.obey(n, 200*time.Millisecond)
+	q.answerRecalls(n, 200*time.Millisecond)
 }
 
 // saveMany has node 2 use more paths than a delegation of node 1 can exclude, each within half a second.
-func (q *quiet) saveMany() {
+func (q *manualWorld) saveMany() {
 	q.t.Helper()
 	for i := range 3 * MaxExcept {
 		path := fmt.Sprint("letter", i)
 		q.ask(2, path)
-		if q.obey(1, 500*time.Millisecond); q.take(2, Got) == nil {
+		if q.answerRecalls(1, 500*time.Millisecond); q.take(2, Got) == nil {
 			q.t.Fatalf("%s was not granted", path)
 		}
 		q.endUse(2, path)
 	}
 }
 
-func TestALongUseStopsNoOtherPath(t *testing.T) {
+func TestLongUseBlocksNoOtherPath(t *testing.T) {
 	for _, declared := range []bool{false, true} {
 		for _, waiter := range []string{"none", "delegation", "explicit", "tree"} {
 			t.Run(fmt.Sprint("declared=", declared, ",waiter=", waiter), func(t *testing.T) {
-				q := newQuiet(t)
+				q := newManualWorld(t)
 				covered := q.useLong(1, "document")
 				switch waiter {
 				case "delegation":
@@ -75,44 +75,44 @@ func TestALongUseStopsNoOtherPath(t *testing.T) {
 					t.Error("the use has lost its lock")
 				}
 				q.ask(2, "document")
-				if q.obey(1, time.Second); q.take(2, Got) != nil || q.take(0, Got) != nil {
+				if q.answerRecalls(1, time.Second); q.take(2, Got) != nil || q.take(0, Got) != nil {
 					t.Fatal("the document was granted while it is in use")
 				}
 				q.endUse(1, "document")
-				q.obey(1, time.Second)
-				q.need(2, Got)
+				q.answerRecalls(1, time.Second)
+				q.mustTake(2, Got)
 			})
 		}
 	}
 }
 
 func TestAWaiterSeesTheProgram(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	q.useLong(1, "document")
 	q.declare(1, "document")
 	id := q.lock(2, &Acquire{Scopes: []Scope{onePath("document")}, Delegation: true, Wait: MaxWait})
-	q.obey(1, 100*time.Millisecond)
+	q.answerRecalls(1, 100*time.Millisecond)
 	q.nodes[2].holder.Refresh(q.nodes[2].clock(), id)
 	q.nodes[2].flush()
 	q.run(100 * time.Millisecond)
-	if b := q.need(2, Waiting).Result.Blocker; !b.OfProgram() || !b.Firm() || b.Explicit() || b.Owner != "editor" {
+	if b := q.mustTake(2, Waiting).Result.Blocker; !b.OfProgram() || !b.Firm() || b.Explicit() || b.Owner != "editor" {
 		t.Errorf("blocked by %+v, want the program's claim", b)
 	}
 }
 
 func TestAnExplicitRequestKeepsItsPlace(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	q.useLong(1, "document")
 	id := q.lock(2, &Acquire{Scopes: []Scope{onePath("document")}, Wait: MaxWait})
 	q.declare(1, "document")
 	q.endUse(1, "document")
-	if q.obey(1, time.Second); !q.valid(2, id) {
+	if q.answerRecalls(1, time.Second); !q.valid(2, id) {
 		t.Errorf("not granted: %+v", q.events[2])
 	}
 }
 
-func TestAnOwnClaimDoesNotReviveALostUse(t *testing.T) {
-	q := newQuiet(t)
+func TestDedicatedClaimDoesNotReviveALostUse(t *testing.T) {
+	q := newManualWorld(t)
 	covered := q.useLong(1, "document")
 	d := q.nodes[1].holder.Held()[0]
 	if err := q.nodes[2].holder.Force(q.nodes[2].clock(), d.Request, d.Token, "test"); err != nil {
@@ -125,23 +125,23 @@ func TestAnOwnClaimDoesNotReviveALostUse(t *testing.T) {
 	}
 }
 
-func TestPartsOfAUseKeepItsOwnClaim(t *testing.T) {
-	q := newQuiet(t)
+func TestPartsOfAUseKeepItsDedicatedClaim(t *testing.T) {
+	q := newManualWorld(t)
 	q.useLong(1, "other")
 	s := q.nodes[1]
 	token, _ := s.holder.Use(s.clock(), tree("dir"))
 	q.saveMany()
 	s.holder.NarrowUse([]Scope{tree("dir")}, []Scope{onePath("dir/x")})
 	q.ask(2, "dir/y")
-	q.obey(1, time.Second)
-	q.need(2, Got)
+	q.answerRecalls(1, time.Second)
+	q.mustTake(2, Got)
 	if !s.holder.Check(s.clock(), onePath("dir/x"), token) {
 		t.Error("the part has lost its lock")
 	}
 }
 
 func TestOfTwoUpgradesTheLaterIsRefused(t *testing.T) {
-	q := newQuiet(t)
+	q := newManualWorld(t)
 	file := []Scope{onePath("file")}
 	first, second := q.lock(1, SharedByProgram(file, "a")), q.lock(2, SharedByProgram(file, "b"))
 	if !q.valid(1, first) || !q.valid(2, second) || q.usable(1, "file") {
@@ -150,7 +150,7 @@ func TestOfTwoUpgradesTheLaterIsRefused(t *testing.T) {
 	q.lock(0, &Acquire{Scopes: file, Wait: MaxWait}) // both must get past this one
 	up := q.lock(1, Upgrade(file))
 	q.lock(2, Upgrade(file))
-	if e := q.need(2, Refusal); e.By != Deadlock || q.valid(1, up) {
+	if e := q.mustTake(2, Refusal); e.By != Deadlock || q.valid(1, up) {
 		t.Fatalf("refused by %q, first upgrade granted: %v; want a deadlock, and not yet", e.By, q.valid(1, up))
 	}
 	if err := q.nodes[2].holder.Unlock(q.nodes[2].clock(), second, nil, 0); err != nil {
@@ -162,8 +162,8 @@ func TestOfTwoUpgradesTheLaterIsRefused(t *testing.T) {
 	}
 }
 
-func TestALoanStopsNoOtherPath(t *testing.T) {
-	q := newQuiet(t)
+func TestLoanBlocksNoOtherPath(t *testing.T) {
+	q := newManualWorld(t)
 	q.use(1, "first")
 	q.endUse(1, "first")
 	s := q.nodes[1]
@@ -171,7 +171,7 @@ func TestALoanStopsNoOtherPath(t *testing.T) {
 	for i := range MaxExcept + 1 {
 		q.ask(2, fmt.Sprint("letter", i))
 	}
-	q.obey(1, loanWait/2)
+	q.answerRecalls(1, loanWait/2)
 	for i := range MaxExcept + 1 {
 		if !q.usable(2, fmt.Sprint("letter", i)) {
 			t.Fatalf("letter%d was not granted", i)

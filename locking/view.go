@@ -5,24 +5,26 @@ import (
 	"slices"
 )
 
+// This file has the queries that list the Table's claims. They do not change the replicated state.
+
 // Claims returns the held and queued claims in s, in request order. The tree of the empty path selects all path claims,
 // and the name "" selects all named claims.
 func (t *Table) Claims(s Scope) []Claim {
 	t.searches++
 	var found []*claim
 	add := func(c *claim) bool {
-		if c.marked != t.searches && !c.excludes(s) {
-			c.marked = t.searches
+		if c.lastSearch != t.searches && !c.excludes(s) {
+			c.lastSearch = t.searches
 			found = append(found, c)
 		}
 		return true
 	}
 	if s == (Scope{Kind: Name}) {
-		for _, at := range t.places.names {
+		for _, at := range t.tree.names {
 			at.each(allOnes, true, add)
 		}
 	} else {
-		t.places.overlapping(s, allOnes, add)
+		t.tree.overlapping(s, allOnes, add)
 	}
 	slices.SortFunc(found, bySeq)
 	out := make([]Claim, len(found))

@@ -7,6 +7,9 @@ import (
 	"resonate/pkg/encoding/wire"
 )
 
+// This file has the encodings that commands, results, messages and snapshots share: durations, scopes, tokens and
+// sessions. docs/formats/locks.md describes the format.
+
 // format is the wire format of commands, results, messages and snapshots. The field numbers in the fields methods are
 // part of it. Decoded strings share one copy of the message, because a batch has thousands of paths.
 var format = wire.Format{Err: ErrFormat, SharedText: true, LowNumbers: true}
