@@ -233,6 +233,7 @@ func (t *transport) closeIdleStreams() {
 		p.forceHeartbeat()
 		for _, l := range p.takeAll() {
 			l.Close()
+			delete(t.streams, l)
 		}
 	}
 }
