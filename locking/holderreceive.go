@@ -354,7 +354,7 @@ func (h *Holder) handleState(m *State) {
 		switch {
 		case k == nil && len(c.Free) > 0 && c.Token != (Token{}) && !h.hasPendingRequest(c.Request):
 			h.adopt(c, m.Index)
-		case k == nil && len(c.Free) == 0 && !h.hasPendingRequest(c.Request):
+		case k == nil && len(c.Free) == 0 && !c.Omitted && !h.hasPendingRequest(c.Request):
 			h.abandon(c.Request, c.Token)
 		case k != nil && k.token != c.Token && m.Index >= k.index && !h.hasPendingRequest(c.Request):
 			h.request(k.Acquire) // the answer contains the grant

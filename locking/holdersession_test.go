@@ -2,6 +2,8 @@ package locking
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -187,6 +189,21 @@ func TestFreeLockSurvivesItsSession(t *testing.T) {
 	q.run(time.Second)
 	if got := q.nodes[0].table.Claims(onePath("a")); len(got) != 0 {
 		t.Errorf("after unlock: %v", got)
+	}
+}
+
+func TestRestartKeepsMoreFreeLocksThanOneMessageDescribes(t *testing.T) {
+	q := newManualWorld(t)
+	var ids []RequestID
+	dir := strings.Repeat(strings.Repeat("d", 199)+"/", 10)
+	for i := range 3 * maxStateBytes / len(dir) {
+		ids = append(ids, q.lock(1, &Acquire{Scopes: []Scope{onePath(dir + strconv.Itoa(i))}, Free: true, TTL: time.Hour}))
+	}
+	q.nodes[1].start()
+	q.hook(q.nodes[1])
+	q.run(time.Minute)
+	if kept := slices.DeleteFunc(slices.Clone(ids), func(id RequestID) bool { return !q.valid(1, id) }); len(kept) != len(ids) {
+		t.Errorf("got %d locks after the restart, want %d", len(kept), len(ids))
 	}
 }
 

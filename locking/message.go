@@ -125,8 +125,9 @@ type State struct {
 type ClaimState struct {
 	Request RequestID
 	Token   Token   // zero if the claim is queued
-	Free    []Scope // scopes of a free claim, which the node may have forgotten; as many as fit
+	Free    []Scope // scopes of a free claim, which the node may have forgotten
 	Mode    Mode    // of a free claim
+	Omitted bool    // the claim is free, and a later State has its scopes
 }
 
 const (
@@ -254,6 +255,7 @@ func (s *ClaimState) fields(c *wire.Codec) {
 	wire.Message(c, 2, s.Token.fields)
 	scopesField(c, 3, &s.Free, maxScopes)
 	wire.Uint(c, 6, &s.Mode)
+	wire.Bool(c, 7, &s.Omitted)
 }
 
 // digest hashes one claim. The digest of a node's claims is the XOR of these hashes.

@@ -97,6 +97,8 @@ type sessionState struct {
 	closing time.Duration // when its Close was last proposed, or 0
 
 	unanswered map[RequestID]sentRecall // the recalls since its last message
+
+	nextDescribed int // the position of the first claim whose scopes the next State has
 }
 
 // A timer tracks the TTL of a held claim, the wait limit of a queued one, or the end of a removed node's claim.
@@ -304,7 +306,9 @@ func (srv *Server) keepAlive(from NodeID, m *KeepAlive) {
 	srv.recallAgain(from)
 	srv.send(from, &Alive{m.Number, m.Session, false}, true)
 	if o := srv.table.owners[from]; o != nil && o.digest() != m.Digest {
-		srv.send(from, o.state(srv.table.index), false)
+		var state *State
+		state, s.nextDescribed = o.state(srv.table.index, s.nextDescribed)
+		srv.send(from, state, false)
 	}
 }
 
@@ -315,20 +319,32 @@ func (o *owner) digest() (d uint64) {
 	return d
 }
 
-func (o *owner) state(index uint64) *State {
-	m := &State{Session: o.session(), Index: index}
+// state lists the claims of o. The scopes of all its free claims may not fit into one message, so it describes only
+// those from position first on that do fit, and marks the others as omitted. The holder's digest then still differs,
+// and the next State continues at next.
+func (o *owner) state(index uint64, first int) (m *State, next int) {
+	m = &State{Session: o.session(), Index: index}
 	room := maxStateBytes
-	for _, c := range o.claims {
+	for i, c := range o.claims {
 		s := ClaimState{Request: c.Request, Token: c.Token}
-		for _, u := range c.Scopes {
-			if room -= len(u.Path) + 4; c.Session.Epoch != 0 || room < 0 {
-				break
+		switch {
+		case c.Session.Epoch != 0:
+		case i < first, next != 0:
+			s.Omitted = true
+		default:
+			isFirst := room == maxStateBytes // One claim always fits, because it has fitted into a command.
+			for _, u := range c.Scopes {
+				room -= len(u.Path) + 4
 			}
-			s.Free, s.Mode = append(s.Free, u), c.Mode
+			if room >= 0 || isFirst {
+				s.Free, s.Mode = c.Scopes, c.Mode
+			} else {
+				s.Omitted, next = true, i
+			}
 		}
 		m.Claims = append(m.Claims, s)
 	}
-	return m
+	return m, next
 }
 
 // renew restarts the TTL of a claim. If the log has a shorter or another TTL, the answer waits until the log has the
