@@ -8,6 +8,7 @@ import (
 
 	"resonate/internal/engine/mount/mountlock"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder/audit"
 	"resonate/locking"
 	"resonate/merkle"
@@ -118,28 +119,7 @@ func (h mountLockHost) SkipWait(paths ...string) {
 	}
 }
 
-func (h mountLockHost) CountUnsent() int {
-	return h.r.paths.count(changedHere) + h.r.paths.count(beingRead)
-}
-
-func (h mountLockHost) Unsent() []string {
-	return append(h.r.paths.sorted(beingRead), h.r.paths.sorted(changedHere)...)
-}
-
-func (h mountLockHost) Work(path string) mountlock.Work {
-	p := h.r.at(path)
-	return mountlock.Work{
-		Changed: p.is(changedHere), Deleted: h.r.paths.foundGone(path), Reading: p.is(beingRead), Resting: p.is(unsteady),
-		Held: p.is(onHold),
-	}
-}
-
-func (h mountLockHost) Incoming(path string) (versions []*merkle.Entry) {
-	for _, in := range h.r.at(path).incoming {
-		versions = append(versions, in.theirs)
-	}
-	return versions
-}
+func (h mountLockHost) Paths() pathview.View { return &h.r.paths }
 
 func (h mountLockHost) OtherNames(path string, linked bool) (names []string) {
 	r := h.r

@@ -12,6 +12,7 @@ import (
 	"resonate/internal/engine/peers/replication"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 	"resonate/pkg/timers"
@@ -83,7 +84,7 @@ func (m *Manager) awaitSyncLevel(ctx context.Context, paths []string, reach Sync
 		return nil
 	}
 	cause, err := loop.Call(context.WithoutCancel(ctx), m.Loop, func() (string, error) {
-		if m.Host.Work(left[0]).unsent() {
+		if m.isUnsent(left[0]) {
 			return "this machine has not sent it yet", nil
 		}
 		return m.Replication.Delay(m.need(left[0], since)), nil
@@ -104,7 +105,7 @@ var errRefused = errors.New("too many voters cannot apply the file: see resonate
 // hasReached reports whether the given nodes store a file as it is here.
 func (m *Manager) hasReached(n replication.Need, reach SyncLevel) bool {
 	switch {
-	case m.Host.Work(n.Path) != (Work{}):
+	case m.Host.Paths().Flags(n.Path).Any(pathview.Changed | pathview.Reading | pathview.Unsteady | pathview.Held):
 		return false
 	case reach == ReachMost:
 		return m.Host.SharesLocks() && m.Replication.MajorityStores(n)
@@ -116,12 +117,12 @@ func (m *Manager) hasReached(n replication.Need, reach SyncLevel) bool {
 // awaitsPeer reports whether it is worth waiting longer for a file that no peer is known to store. Once all peers know
 // its version, it is only if needsAnswers is set and a peer may still store the file.
 func (m *Manager) awaitsPeer(n replication.Need, needsAnswers bool, now time.Time) bool {
-	switch work := m.Host.Work(n.Path); {
+	switch {
 	case m.Withholds(n.Path):
 		return false
-	case work.unsent():
+	case m.isUnsent(n.Path):
 		return !m.ReadOnly || m.PublishLocks.State(now) != reconcile.LocksCutOff
-	case work.Held:
+	case m.Host.Paths().Flags(n.Path).Any(pathview.Held):
 		return false
 	}
 	_, allKnow := m.Replication.Among(m.Replication.Takers(n, now), n.Path)
@@ -143,7 +144,7 @@ func (m *Manager) isStored(path string) bool {
 
 // delivers reports whether one of paths is being read, or is on its way to a peer that makes progress.
 func (m *Manager) delivers(paths []string, now time.Time) bool {
-	if slices.ContainsFunc(paths, func(path string) bool { return m.Host.Work(path).progresses() }) {
+	if slices.ContainsFunc(paths, m.isBeingRead) {
 		return true
 	}
 	return m.Replication.Delivers(paths, now)

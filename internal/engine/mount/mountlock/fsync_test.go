@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"resonate/internal/engine/peers/replication"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/test/fakepeer"
 	"resonate/internal/test/fixture"
 	"resonate/syncproto"
@@ -14,7 +15,8 @@ import (
 // A workHost reports the same work for ever. It ends a wait that has asked for that many times.
 type workHost struct {
 	Host
-	work   Work
+	pathview.View
+	work   pathview.Flags
 	asked  int
 	giveUp context.CancelFunc
 }
@@ -22,7 +24,9 @@ type workHost struct {
 func (*workHost) Observe(...string)  {}
 func (*workHost) SkipWait(...string) {}
 
-func (h *workHost) Work(string) Work {
+func (h *workHost) Paths() pathview.View { return h }
+
+func (h *workHost) Flags(string) pathview.Flags {
 	if h.asked++; h.asked == 20 {
 		h.giveUp()
 	}
@@ -32,14 +36,14 @@ func (h *workHost) Work(string) Work {
 func TestFsyncWaitsOnlyForWhatCanArrive(t *testing.T) {
 	for _, row := range []struct {
 		name               string
-		work               Work
+		work               pathview.Flags
 		peer, equal, waits bool
 	}{
 		{name: "without a peer"},
 		{name: "the peer has the file", peer: true, equal: true},
 		{name: "the peer lacks it", peer: true, waits: true},
-		{name: "the change is not published yet", work: Work{Changed: true}, peer: true, equal: true, waits: true},
-		{name: "the change needs approval", work: Work{Held: true}, peer: true},
+		{name: "the change is not published yet", work: pathview.Changed, peer: true, equal: true, waits: true},
+		{name: "the change needs approval", work: pathview.Held, peer: true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			f := fixture.New(t)

@@ -9,6 +9,7 @@ import (
 	"resonate/internal/engine/mount/fence"
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/engine/peers/session"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/engine/state/problems"
 	"resonate/internal/folder"
 	"resonate/internal/folder/index"
@@ -79,7 +80,7 @@ func (m *Manager) RecoverLostLocks(now time.Time) {
 		}
 	}
 	more, err := m.fences.Tidy(now, func(path string) bool {
-		if m.Host.Work(path).unsent() {
+		if m.isUnsent(path) {
 			return false
 		}
 		return m.isStored(path) || len(m.Sessions.Peers()) == 0 && m.Locks.Status().Leading
@@ -129,7 +130,7 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		m.lock(s, o)
 	}
 	for _, path := range s.Paths {
-		if m.Host.Work(path).Deleted && m.yielding[path] != nil { // it was moved aside
+		if m.Host.Paths().IsDeleted(path) && m.yielding[path] != nil { // it was moved aside
 			m.Host.DropChange(path)
 			m.Host.Resume(path)
 		}
@@ -143,7 +144,7 @@ func (m *Manager) isOvertaken(s fence.Snapshot) bool {
 
 func (m *Manager) isOvertakenAt(path string, lost merkle.Token) bool {
 	synced := m.Catalog.Tree.Get(path)
-	return slices.ContainsFunc(m.Host.Incoming(path), func(e *merkle.Entry) bool {
+	return slices.ContainsFunc(m.Host.Paths().Versions(path), func(e *merkle.Entry) bool {
 		isNew := synced == nil || synced.Version.Vector.Of(e.Version.Author) < e.Version.Stamp
 		return isNew && m.mayFollow(path, e, lost)
 	})
@@ -161,8 +162,7 @@ func (m *Manager) mayFollow(path string, e *merkle.Entry, lost merkle.Token) boo
 // isYielding reports whether each path of an overtaken section only waits for a peer's version to be applied.
 func (m *Manager) isYielding(s fence.Snapshot) bool {
 	return !slices.ContainsFunc(s.Paths, func(path string) bool {
-		w := m.Host.Work(path)
-		return m.yielding[path] == nil || len(m.Host.Incoming(path)) == 0 || w.Changed && !w.Deleted
+		return m.yielding[path] == nil || len(m.Host.Paths().Versions(path)) == 0 || m.hasUnpublishedEdit(path)
 	})
 }
 
@@ -253,20 +253,20 @@ func (m *Manager) resume(paths []string) {
 // yield makes a path of an overtaken section take the peers' version. Local content that no peer has received becomes a
 // conflict copy.
 func (m *Manager) yield(s *fence.Section, path string) {
-	w, incoming, synced := m.Host.Work(path), m.Host.Incoming(path), m.Catalog.Tree.Get(path)
+	flags, incoming, synced := m.Host.Paths().Flags(path), m.Host.Paths().Versions(path), m.Catalog.Tree.Get(path)
 	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(synced.Version.Vector) }
 	delivered := synced == nil || synced.Version.Author != m.Self || slices.ContainsFunc(incoming, known)
 	now := m.Folder.DiskAt(path)
 	switch {
-	case w.Reading: // try again in the next round
+	case flags.Any(pathview.Reading): // try again in the next round
 		return
-	case now.Kind == merkle.Dir, delivered && !w.Changed && m.isRecorded(path, now) && (now.Kind != 0 || !synced.Live()):
+	case now.Kind == merkle.Dir, delivered && !flags.Any(pathview.Changed) && m.isRecorded(path, now) && (now.Kind != 0 || !synced.Live()):
 		m.resolve(s, path)
 		return
 	case now.Kind != 0 && !m.Host.MoveAside(path):
 		return
 	}
-	if m.Host.Refetch(path, !delivered && len(incoming) == 0); len(m.Host.Incoming(path)) == 0 {
+	if m.Host.Refetch(path, !delivered && len(incoming) == 0); len(m.Host.Paths().Versions(path)) == 0 {
 		m.resolve(s, path)
 		return
 	}
@@ -349,7 +349,7 @@ func (m *Manager) mayEnd(h *PathLock, now time.Time) bool {
 // peers know the version. For a path that the lock covers, one peer that stores it is enough, because the next holder
 // waits for those paths itself.
 func (m *Manager) isDelivered(h *PathLock, path string, now time.Time) bool {
-	if m.Host.Work(path).unsent() {
+	if m.isUnsent(path) {
 		return false
 	}
 	peers := m.Replication.Present(now)

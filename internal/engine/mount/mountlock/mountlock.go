@@ -35,6 +35,7 @@ import (
 	"resonate/internal/engine/peers/session"
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/engine/state/problems"
 	"resonate/internal/folder"
 	"resonate/internal/folder/statefile"
@@ -70,21 +71,15 @@ type Host interface {
 
 // Local is what a Manager needs to know of unpublished changes. The loop calls it.
 type Local interface {
+	pathview.Source
 	// Observe scans paths as if the watcher had reported them.
 	Observe(paths ...string)
-	// Work returns what is unpublished at a path.
-	Work(path string) Work
-	// Unsent returns a new list of the paths that are changed or being read, and CountUnsent its length.
-	Unsent() []string
-	CountUnsent() int
 	// OtherNames returns the name that a file had before an unpublished rename, and with linked its hard links.
 	OtherNames(path string, linked bool) []string
 }
 
 // Files is what a Manager needs of its replica to resolve a lost lock. The loop calls it.
 type Files interface {
-	// Incoming returns the peers' versions that wait at a path.
-	Incoming(path string) []*merkle.Entry
 	// DropChange forgets the unpublished change of a path.
 	DropChange(path string)
 	// MoveAside makes a conflict copy of the file at a path, and reports whether it could. It removes the shared
@@ -95,19 +90,21 @@ type Files interface {
 	Refetch(path string, unknown bool)
 }
 
-// Work is what is unpublished at a path.
-type Work struct {
-	Changed bool // a change waits to be published
-	Deleted bool // that change is a deletion
-	Reading bool // the file is being read
-	Resting bool // it changes during every read, and is left alone for a while
-	Held    bool // a change waits for the user's approval, or is being undone
+// isUnsent reports whether path has a local change that is being read, or waits to be published.
+func (m *Manager) isUnsent(path string) bool {
+	return m.Host.Paths().Flags(path).Any(pathview.Changed | pathview.Reading)
 }
 
-func (w Work) unsent() bool { return w.Changed || w.Reading }
+// isBeingRead reports whether the file at path is being hashed now. That takes as long as its size requires.
+func (m *Manager) isBeingRead(path string) bool {
+	flags := m.Host.Paths().Flags(path)
+	return flags.Any(pathview.Reading) && !flags.Any(pathview.Unsteady)
+}
 
-// progresses reports whether the file is being read now. That takes as long as its size requires.
-func (w Work) progresses() bool { return w.Reading && !w.Resting }
+// hasUnpublishedEdit reports whether path has a local change that waits to be published, and is no deletion.
+func (m *Manager) hasUnpublishedEdit(path string) bool {
+	return m.Host.Paths().Flags(path).Any(pathview.Changed) && !m.Host.Paths().IsDeleted(path)
+}
 
 // Config has the dependencies of a Manager.
 type Config struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/state/loop"
+	"resonate/internal/engine/state/pathview"
 	"resonate/watcher"
 )
 
@@ -177,14 +178,16 @@ func (m *Manager) EndPublished(now time.Time) {
 	if len(m.ending) == 0 {
 		return
 	}
-	unsent := m.Host.CountUnsent()
+	paths := m.Host.Paths()
+	unsent := paths.Count(pathview.Changed) + paths.Count(pathview.Reading)
 	interval := m.checkInterval(unsent)
 	if wait := interval - now.Sub(m.endedLast); unsent > fewChanges && wait > 0 {
 		m.Loop.WakeIn(wait)
 		return
 	}
 	m.endedLast = now
-	under := slices.DeleteFunc(m.Host.Unsent(), m.Withholds)
+	under := slices.AppendSeq(slices.Collect(paths.With(pathview.Reading)), paths.With(pathview.Changed))
+	under = slices.DeleteFunc(under, m.Withholds)
 	slices.Sort(under)
 	m.ending = slices.DeleteFunc(m.ending, func(h *PathLock) bool {
 		if !h.Shared() && m.awaitsPublication(h, under, now) || !m.mayEnd(h, now) {
@@ -209,7 +212,7 @@ func (m *Manager) awaitsPublication(h *PathLock, unsent []string, now time.Time)
 			if h.isAwaited() { // a program's lock, which an archiver does not take
 				m.Host.SkipWait(unsent[i])
 			}
-			if waits = true; m.Host.Work(unsent[i]).progresses() && InScopes(h.scopes, unsent[i]) {
+			if waits = true; m.isBeingRead(unsent[i]) && InScopes(h.scopes, unsent[i]) {
 				h.until = now.Add(publishTimeout)
 				return true
 			}
